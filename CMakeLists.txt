@@ -6,7 +6,7 @@ set(CMAKE_CXX_STANDARD_REQUIRED ON)
 set(CMAKE_CXX_EXTENSIONS OFF)
 set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
 
-# __FILE__ is the same in every checkout, and with it what ccache remembers.
+# Make __FILE__ independent of the checkout's path, so that checkouts share ccache entries.
 add_compile_options(-fmacro-prefix-map=${PROJECT_SOURCE_DIR}/=)
 
 option(RUTILE_EXPENSIVE_CHECKS "Enable RUTILE_DCHECK: checks too slow for production" OFF)
@@ -39,11 +39,11 @@ include(cmake/allocator.cmake)
 include(cmake/embed.cmake)
 include(cmake/proto.cmake)
 
-# The order of these lines is the order of dependency: a room may use only rooms above it. The
-# rooms' own CMakeLists.txt name which of them; tools/tidy.py compares that with the includes.
-foreach(room base codec env crypto pairs raft wal engine mvcc txn cop store kv placement schedule
+# The modules are in dependency order: each may use only earlier ones. A module's own CMakeLists.txt lists its
+# dependencies, and tools/tidy.py checks them against its includes.
+foreach(module base codec env crypto pairs raft wal engine mvcc txn cop store kv placement schedule
         transport client backup access node rpc recovery server cmd)
-  add_subdirectory(src/${room})
+  add_subdirectory(src/${module})
 endforeach()
 add_subdirectory(src/testing)
 add_subdirectory(sim)
@@ -63,3 +63,5 @@ foreach(tool tidy tidy_test clang_tidy_test test_report_test)
            WORKING_DIRECTORY ${PROJECT_SOURCE_DIR})
 endforeach()
 set_tests_properties(clang_tidy_test PROPERTIES SKIP_RETURN_CODE 77)
+add_test(NAME reference
+         COMMAND Python3::Interpreter ${PROJECT_SOURCE_DIR}/tools/reference.py $<TARGET_FILE:rutile>)

@@ -10,8 +10,8 @@ rutile_test(bench
   SOURCES load/h2_client_test.cc load/histogram_test.cc load/runner_test.cc load/workload_test.cc
   DEPS base load proto rpc)
 if(RUTILE_SANITIZE)
-  # mold 1.10 begins the read-only-after-relocation part of this program before the page that it is
-  # on, and the loader refuses it.
+  # mold 1.10 starts this binary's RELRO segment before the page that contains it, and the loader rejects
+  # that.
   target_link_options(bench_test PRIVATE -Wl,-z,norelro)
 endif()
 
@@ -23,7 +23,7 @@ target_link_libraries(rutile_core_driver PRIVATE rutile_raft rutile_options ruti
 add_library(rutile_slow_sync MODULE fault/slow_sync.cc)
 target_link_libraries(rutile_slow_sync PRIVATE rutile_options rutile_warnings dl)
 
-# The log engine beside a bare file and RocksDB's log, and its part of bench/compare-logs.
+# Compares the WAL with a bare file and with RocksDB's WAL. The driver is used by bench/compare-logs.
 find_package(CLI11 REQUIRED)
 find_package(RocksDB REQUIRED CONFIG)
 add_executable(rutile_log_bench log/log_bench.cc log/targets.cc)
@@ -34,18 +34,18 @@ add_executable(rutile_log_driver log/rutile_driver.cc log/targets.cc)
 target_link_libraries(rutile_log_driver PRIVATE rutile_wal rutile_env rutile_load CLI11::CLI11
                       fmt::fmt rutile_options rutile_warnings)
 
-# A log that keeps many small entries.
+# Opening and purging a WAL that retains many small entries.
 add_executable(rutile_kept_log_bench log/kept_bench.cc log/targets.cc)
 target_link_libraries(rutile_kept_log_bench PRIVATE rutile_wal rutile_env rutile_load CLI11::CLI11
                       fmt::fmt rutile_options rutile_warnings)
 
-# What many regions cost a store.
+# The cost of many regions in a store.
 add_executable(rutile_regions_bench log/targets.cc regions/regions_bench.cc regions/store_group.cc)
 target_link_libraries(rutile_regions_bench PRIVATE rutile_kv rutile_engine rutile_env rutile_load
                       CLI11::CLI11 fmt::fmt rutile_options rutile_warnings)
 rutile_allocator(rutile_regions_bench)
 
-# Compactions that leave garbage out.
+# Compactions with and without the GC compaction filter.
 add_executable(rutile_garbage_bench garbage/garbage_bench.cc)
 target_link_libraries(rutile_garbage_bench PRIVATE rutile_kv rutile_engine rutile_mvcc
                       CLI11::CLI11 fmt::fmt rutile_options rutile_warnings)
@@ -55,44 +55,44 @@ add_executable(rutile_versions_bench versions/versions_bench.cc)
 target_link_libraries(rutile_versions_bench PRIVATE rutile_engine rutile_mvcc CLI11::CLI11 fmt::fmt
                       rutile_options rutile_warnings)
 
-# Readers of a key with many versions.
+# Reads of a key with many versions.
 add_executable(rutile_busy_key_bench versions/busy_key_bench.cc)
 target_link_libraries(rutile_busy_key_bench PRIVATE rutile_engine rutile_mvcc CLI11::CLI11 fmt::fmt
                       rutile_options rutile_warnings)
 
-# Random reads of data that are many times the cache.
+# Random reads of a data set that is much larger than the block cache.
 add_executable(rutile_cache_bench cache/cache_bench.cc cache/random_reads.cc)
 target_link_libraries(rutile_cache_bench PRIVATE rutile_engine rutile_env CLI11::CLI11 fmt::fmt
                       rutile_options rutile_warnings)
 
-# Bytes written and kept for each byte put.
+# Write and space amplification.
 add_executable(rutile_rewrite_bench cache/rewrite_bench.cc cache/random_reads.cc)
 target_link_libraries(rutile_rewrite_bench PRIVATE rutile_engine rutile_env CLI11::CLI11 fmt::fmt
                       rutile_options rutile_warnings)
 
-# Scans beside a bare iterator.
+# MVCC scans compared with a bare iterator.
 add_executable(rutile_scan_bench scan/scan_bench.cc)
 target_link_libraries(rutile_scan_bench PRIVATE rutile_engine rutile_mvcc CLI11::CLI11 fmt::fmt
                       rutile_options rutile_warnings)
 
-# Queries of TiDB's likewise.
+# Coprocessor queries compared with a bare iterator.
 add_executable(rutile_query_bench scan/query_bench.cc)
 target_link_libraries(rutile_query_bench PRIVATE rutile_cop rutile_engine CLI11::CLI11 fmt::fmt
                       rutile_options rutile_warnings)
 rutile_allocator(rutile_query_bench)
 
-# Transactions beside raw requests, for bench/transactions.
+# Transactions compared with raw requests, for bench/transactions.
 add_executable(rutile_txn_bench txn/session.cc txn/txn_bench.cc)
 target_link_libraries(rutile_txn_bench PRIVATE rutile_load rutile_engine rutile_proto CLI11::CLI11
                       rutile_options rutile_warnings)
 rutile_allocator(rutile_txn_bench)
 
-# How long a region takes no writes when it is split, for bench/splits.
+# How long a split blocks writes, for bench/splits.
 add_executable(rutile_gaps_bench split/gaps_bench.cc)
 target_link_libraries(rutile_gaps_bench PRIVATE rutile_client_grpc rutile_proto CLI11::CLI11
                       rutile_options rutile_warnings)
 
-# Which replicas move in a large cluster.
+# The scheduler's replica moves in a large cluster.
 add_executable(rutile_plan_bench plan/plan_bench.cc
                ${PROJECT_SOURCE_DIR}/src/schedule/testing/planned_world.cc)
 target_link_libraries(rutile_plan_bench PRIVATE rutile_schedule CLI11::CLI11 fmt::fmt rutile_options

@@ -11,33 +11,34 @@
 #include "base/status.h"
 #include "engine/kv_engine.h"
 
-// For measurements on an engine alone.
+// Helpers for benchmarks that run on the storage engine alone.
 namespace rutile::bench {
 
-// Ends the program with what is wrong, if anything is.
+// Prints the error and exits if `status` is not OK.
 inline void Must(const Status& status) {
   if (status.ok()) return;
   std::fprintf(stderr, "error: %s\n", status.ToString().c_str());
   std::exit(1);
 }
 
-// A key for each number, in an order of chance: by an odd constant, so that none comes twice.
+// Maps `number` to a key, so that consecutive numbers give keys in pseudo-random order. Multiplying
+// by an odd constant is a bijection, so no key occurs twice.
 inline std::string ScatteredKey(std::uint64_t number) {
   char key[24];
   std::snprintf(key, sizeof(key), "key-%016" PRIx64, number * 0x9E3779B97F4A7C15u);
   return key;
 }
 
-// Writes records in batches of a mebibyte.
+// Fills an engine with records, in write batches of 1 MiB. Exits on an error. Not thread-safe.
 class EngineFill {
  public:
   explicit EngineFill(engine::KvEngine& engine) : engine_(engine) {}
 
-  void Put(engine::Family family, std::string key, std::string value) {
+  void Put(engine::ColumnFamily family, std::string key, std::string value) {
     batch_.Put(family, std::move(key), std::move(value));
     if (batch_.size_bytes() >= kBatchBytes) Write();
   }
-  // Makes all of them durable.
+  // Writes the last batch and flushes the engine, which makes all records durable.
   void Finish() {
     Write();
     Must(engine_.Flush());

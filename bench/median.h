@@ -6,7 +6,7 @@
 
 namespace rutile::bench {
 
-// Zero of none.
+// Returns the median of `values`, or zero if there are none.
 inline double Median(std::vector<double> values) {
   if (values.empty()) return 0;
   const auto middle = values.begin() + static_cast<std::ptrdiff_t>(values.size() / 2);

@@ -10,7 +10,7 @@
 
 namespace rutile::bench {
 
-// Nothing that can be compressed.
+// Returns `size` random bytes, which are incompressible.
 inline Bytes RandomBytes(Random& random, std::size_t size) {
   std::string bytes;
   bytes.reserve(size);

@@ -1,5 +1,5 @@
-# Nghttp2::nghttp2: the library of HTTP/2, which brings no package file of its own for CMake. Installed
-# beside the package's file too, whose targets name it.
+# Defines Nghttp2::nghttp2 for the HTTP/2 library, which has no CMake package file of its own. This file is
+# also installed with Rutile's package, whose targets refer to it.
 find_path(Nghttp2_INCLUDE_DIR nghttp2/nghttp2.h)
 find_library(Nghttp2_LIBRARY nghttp2)
 include(FindPackageHandleStandardArgs)

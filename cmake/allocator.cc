@@ -1,7 +1,8 @@
-// Read by jemalloc when the program starts: a name that it looks for.
+// jemalloc reads its options from this symbol at startup.
 //
-// Without threads of its own it gives memory back only when somebody allocates, and an idle node
-// keeps what its last load took. Profiling rests until somebody asks for a profile of the heap.
+// Without background threads, jemalloc only returns memory to the system during allocations, so an
+// idle node would keep the memory of its last load. Profiling stays inactive until a heap profile
+// is requested.
 extern "C" {
 extern const char* const malloc_conf;
 const char* const malloc_conf = "background_thread:true,prof:true,prof_active:false";

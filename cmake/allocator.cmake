@@ -1,11 +1,11 @@
-# What a store allocates on one thread it often frees on another, in small pieces, all the time:
-# jemalloc takes a quarter of the processors' time less for that than the C library's allocator
-# (docs/benchmarks.md). Sanitizers bring allocators of their own.
+# A store constantly allocates small objects on one thread and frees them on another. With jemalloc it needs a
+# quarter less CPU time than with the C library's allocator (docs/benchmarks.md). Sanitizers use their own
+# allocators.
 if(NOT RUTILE_SANITIZE)
   find_library(JEMALLOC jemalloc REQUIRED)
 endif()
 
-# For programs, not for libraries: whoever takes one of those chooses for himself.
+# Links jemalloc into an executable. Do not use it for libraries, whose users choose their own allocator.
 function(rutile_allocator target)
   if(NOT RUTILE_SANITIZE)
     target_link_libraries(${target} PRIVATE ${JEMALLOC})

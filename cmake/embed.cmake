@@ -1,9 +1,10 @@
-# Makes text files a part of the program: each becomes a constant of `namespace`.
+# Embeds text files in a binary, each as a string constant in `namespace`.
 #
 #   rutile_embed(<variable> <namespace> kName=file ...)
 #
-# sets <variable> to the source that defines `extern const char* const kName;` for each. A header
-# that declares them is written by hand. Run as a script (cmake -P) this file writes that source.
+# This sets <variable> to a generated source file that defines `extern const char* const kName;` for each
+# file. The header that declares the constants is written by hand. When this file runs as a script (cmake -P),
+# it generates that source file.
 
 if(CMAKE_SCRIPT_MODE_FILE)
   set(text "// Made by cmake/embed.cmake.\n\nnamespace ${NAMESPACE} {\n\n")

@@ -1,9 +1,10 @@
-# The program, installed and packed.
+# Installs and packages the `rutile` binary.
 #
-#   cmake --install <tree> --component program --prefix <folder>     <folder>/bin/rutile
+#   cmake --install <tree> --component program --prefix <directory>  <directory>/bin/rutile
 #   scripts/package                                                  a .deb and a tar archive
 
-# The archive brings libraries along, and theirs: a RUNPATH would not be for these.
+# The tar archive bundles libraries and their dependencies. Use RPATH, because RUNPATH does not apply to
+# indirect dependencies.
 set_target_properties(rutile PROPERTIES INSTALL_RPATH "$ORIGIN/../lib/rutile")
 target_link_options(rutile PRIVATE -Wl,--disable-new-dtags)
 install(TARGETS rutile RUNTIME COMPONENT program)
@@ -13,8 +14,9 @@ install(PROGRAMS ${packaging}/scheduled-backup DESTINATION ${CMAKE_INSTALL_DATAD
 
 # The manual and what it links to keep the layout of the repository, so that the links work.
 install(DIRECTORY docs examples DESTINATION ${CMAKE_INSTALL_DOCDIR} COMPONENT program)
-foreach(file LICENSE README.md ARCHITECTURE.md CHANGELOG.md CONTRIBUTING.md src/raft/testing/etcd_differences.txt
-        tests/clients/README.md tests/scenarios/entry-that-was-cut-comes-back.scenario tests/tidb/README.md)
+foreach(file LICENSE README.md ARCHITECTURE.md CHANGELOG.md CONTRIBUTING.md SECURITY.md
+        src/raft/testing/etcd_differences.txt tests/clients/README.md
+        tests/scenarios/entry-that-was-cut-comes-back.scenario tests/tidb/README.md)
   cmake_path(GET file PARENT_PATH directory)
   install(FILES ${file} DESTINATION ${CMAKE_INSTALL_DOCDIR}/${directory} COMPONENT program)
 endforeach()
@@ -51,7 +53,8 @@ set(CPACK_DEBIAN_PACKAGE_CONTROL_EXTRA
 set(CPACK_DEBIAN_PACKAGE_CONTROL_STRICT_PERMISSION ON)
 include(CPack)
 
-# Of the optimised program, which people install. Alone, since it configures the tree again.
+# Tests the packages of the optimized build, which is what users install. It runs alone, because it
+# reconfigures the build tree.
 if(CMAKE_BUILD_TYPE STREQUAL "RelWithDebInfo")
   add_test(NAME package_program COMMAND ${PROJECT_SOURCE_DIR}/tests/package/run_program)
   set_tests_properties(package_program PROPERTIES SKIP_RETURN_CODE 77 RUN_SERIAL TRUE)

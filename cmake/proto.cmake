@@ -1,7 +1,7 @@
-# rutile_proto: the messages of proto/, generated. Messages only: calls are bound by name in src/rpc,
-# so that no stub, and no header of an RPC library, is needed to use a message.
+# Builds rutile_proto, the generated messages of proto/. No service stubs are generated. src/rpc binds methods
+# by name, so using a message requires no RPC library.
 #
-# Include "proto/<name>.pb.h"; the headers count as a system's, since our warnings are not theirs.
+# Include "proto/<name>.pb.h". These are system headers, so Rutile's warning flags do not apply to them.
 
 find_package(Protobuf REQUIRED)
 
@@ -17,7 +17,7 @@ foreach(proto IN LISTS RUTILE_PROTOS)
   add_custom_command(
     OUTPUT ${outputs}
     COMMAND protobuf::protoc -I ${PROJECT_SOURCE_DIR} --cpp_out=${RUTILE_GENERATED} ${proto}
-    # A file is generated again when any of them changes: they import each other, and are few.
+    # Regenerate each file when any .proto changes. They import each other, and there are few.
     DEPENDS ${RUTILE_PROTOS}
     WORKING_DIRECTORY ${PROJECT_SOURCE_DIR}
     VERBATIM)
@@ -25,11 +25,11 @@ foreach(proto IN LISTS RUTILE_PROTOS)
 endforeach()
 
 add_library(rutile_proto STATIC ${generated_sources})
-set_target_properties(rutile_proto PROPERTIES UNITY_BUILD OFF)  # All of them use the same names.
-add_custom_target(rutile_proto_sources DEPENDS ${generated_sources})  # For who reads, but does not build.
+set_target_properties(rutile_proto PROPERTIES UNITY_BUILD OFF)  # Their internal names collide.
+add_custom_target(rutile_proto_sources DEPENDS ${generated_sources})  # For tools that only parse the code.
 if(RUTILE_SANITIZE)
-  # The library that they lean on comes without instrumentation too, and with it the largest of them
-  # alone keeps a processor busy for minutes.
+  # The protobuf library is not instrumented either, and instrumenting the largest generated file takes
+  # minutes of CPU time.
   set_source_files_properties(${generated_sources} PROPERTIES COMPILE_OPTIONS -fno-sanitize=all)
 endif()
 target_include_directories(rutile_proto SYSTEM PUBLIC $<BUILD_INTERFACE:${RUTILE_GENERATED}>)
@@ -39,10 +39,10 @@ if(NOT PROJECT_IS_TOP_LEVEL)
   return()
 endif()
 
-# Found here, not in src/rpc, because whatever links that room must see the target too.
+# gRPC is found here and not in src/rpc, because everything that links that module must see the target.
 find_package(gRPC CONFIG REQUIRED)
 if(TARGET re2::re2)
-  # It brings -pthread along, with which the tests' precompiled header cannot be used.
+  # re2 adds -pthread, which is incompatible with the tests' precompiled header.
   set_target_properties(re2::re2 PROPERTIES INTERFACE_COMPILE_OPTIONS "")
 endif()
 

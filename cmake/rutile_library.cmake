@@ -1,15 +1,15 @@
-# What every target is compiled with, and the two ways to declare one:
+# Defines the common compile options, and the two functions that declare targets:
 #
-#   rutile_library(<room> [SOURCES a.cc ...] [DEPS room ...] [LIBS target ...])
-#   rutile_test(<room> SOURCES a_test.cc ... [DEPS room ...] [LIBS target ...])
+#   rutile_library(<module> [SOURCES a.cc ...] [DEPS module ...] [LIBS target ...])
+#   rutile_test(<module> SOURCES a_test.cc ... [DEPS module ...] [LIBS target ...])
 #
-# A room is a static library (header-only without SOURCES) that sees its own headers, those of its
-# DEPS and, privately, those of its LIBS: third-party headers stay in .cc files.
+# A module is a static library, or header-only if it has no SOURCES. It sees its own headers and those of its
+# DEPS. LIBS are private dependencies, so third-party headers stay in .cc files.
 
 include(GNUInstallDirs)
 
 add_library(rutile_options INTERFACE)
-# Programs that use the installed package include <rutile/room/header.h>.
+# Programs that use the installed package include <rutile/module/header.h>.
 target_include_directories(rutile_options INTERFACE
   "$<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}/src;${PROJECT_SOURCE_DIR}>"
   "$<INSTALL_INTERFACE:${CMAKE_INSTALL_INCLUDEDIR};${CMAKE_INSTALL_INCLUDEDIR}/rutile>")
@@ -29,106 +29,116 @@ target_compile_options(rutile_warnings INTERFACE
   -Wnon-virtual-dtor -Woverloaded-virtual -Wcast-qual -Wimplicit-fallthrough -Wextra-semi
   $<$<CXX_COMPILER_ID:GNU>:-Wduplicated-cond -Wlogical-op -Wsuggest-override>
   $<$<CXX_COMPILER_ID:Clang>:-Wthread-safety>)
-# The presets compile the files of a room eight at a time, which takes a third of the time. A name in
-# two files' anonymous namespaces must mean the same for that. Where g++ 12 sees much at once it reports
-# false positives from libstdc++ itself.
+# The presets use unity builds of eight files, which take a third of the time. Names in anonymous namespaces
+# must therefore not conflict within a module. In such large translation units, g++ 12 reports false positives
+# in libstdc++.
 if(CMAKE_UNITY_BUILD)
   target_compile_options(rutile_warnings INTERFACE
     $<$<CXX_COMPILER_ID:GNU>:-Wno-subobject-linkage -Wno-maybe-uninitialized>)
 endif()
-# Most of a sanitized build would go into making quick what takes no time: there only the rooms that
-# compute most are optimised. A fuzzer runs for as long as it is given, so all of its tree is. Sets
-# `variable` to the options for a room.
-function(rutile_optimisation room variable)
+# Sets `variable` to the optimization flags of a module. A sanitized build optimizes only the CPU-intensive
+# modules, because optimizing the rest would dominate the build time. A fuzzing build optimizes everything,
+# because a fuzzer runs for a fixed time.
+function(rutile_optimization module variable)
   set(${variable} "" PARENT_SCOPE)
-  if(RUTILE_SANITIZE AND NOT RUTILE_FUZZ AND NOT room MATCHES "^(base|codec|raft|wal|engine|mvcc)")
+  if(RUTILE_SANITIZE AND NOT RUTILE_FUZZ AND NOT module MATCHES "^(base|codec|raft|wal|engine|mvcc)")
     set(${variable} -O0 PARENT_SCOPE)
   endif()
 endfunction()
 
-function(rutile_library room)
+function(rutile_library module)
   cmake_parse_arguments(ARG "" "" "SOURCES;DEPS;LIBS" ${ARGN})
   list(TRANSFORM ARG_DEPS PREPEND rutile_ OUTPUT_VARIABLE deps)
   if(ARG_SOURCES)
-    add_library(rutile_${room} STATIC ${ARG_SOURCES})
-    rutile_optimisation(${room} optimisation)
-    target_compile_options(rutile_${room} PRIVATE ${optimisation})
-    target_link_libraries(rutile_${room} PUBLIC rutile_options ${deps}
+    add_library(rutile_${module} STATIC ${ARG_SOURCES})
+    rutile_optimization(${module} optimization)
+    target_compile_options(rutile_${module} PRIVATE ${optimization})
+    target_link_libraries(rutile_${module} PUBLIC rutile_options ${deps}
                           PRIVATE $<BUILD_INTERFACE:rutile_warnings> ${ARG_LIBS})
     # Every module may use fmt, except those that are installed or fetched: their users must not need it.
-    if(NOT room MATCHES "^(base|codec|env|raft|transport|client)(_|$)")
-      target_link_libraries(rutile_${room} PUBLIC fmt::fmt)
+    if(NOT module MATCHES "^(base|codec|env|raft|transport|client)(_|$)")
+      target_link_libraries(rutile_${module} PUBLIC fmt::fmt)
     endif()
   else()
-    add_library(rutile_${room} INTERFACE)
-    target_link_libraries(rutile_${room} INTERFACE rutile_options ${deps})
+    add_library(rutile_${module} INTERFACE)
+    target_link_libraries(rutile_${module} INTERFACE rutile_options ${deps})
   endif()
 endfunction()
 
-# Makes a room a part of the package that others build with (cmake/package.cmake): its library, in
-# one of the sets of targets base, raft and client, and headers of it with the components that offer
-# them. What is in `base` comes with every component.
+# Adds a module to the installable package (cmake/package.cmake). Its library joins one of the export sets
+# base, raft and client. Each listed header is installed with the component that it is listed under. The
+# `base` set comes with every component.
 #
-#   rutile_install(<room> IN <set> [NAME <as others call it>] [RAFT a.h ...] [CLIENT a.h ...])
-function(rutile_install room)
+#   rutile_install(<module> IN <set> [NAME <exported name>] [RAFT a.h ...] [CLIENT a.h ...])
+function(rutile_install module)
   cmake_parse_arguments(ARG "" "IN;NAME" "RAFT;CLIENT" ${ARGN})
   if(NOT ARG_NAME)
-    set(ARG_NAME ${room})
+    set(ARG_NAME ${module})
   endif()
   if(NOT PROJECT_IS_TOP_LEVEL)
-    add_library(rutile::${ARG_NAME} ALIAS rutile_${room})
+    add_library(rutile::${ARG_NAME} ALIAS rutile_${module})
     return()
   endif()
-  set_target_properties(rutile_${room} PROPERTIES EXPORT_NAME ${ARG_NAME})
-  install(TARGETS rutile_${room} EXPORT rutile-${ARG_IN}
+  set_target_properties(rutile_${module} PROPERTIES EXPORT_NAME ${ARG_NAME})
+  install(TARGETS rutile_${module} EXPORT rutile-${ARG_IN}
           ARCHIVE DESTINATION ${CMAKE_INSTALL_LIBDIR} COMPONENT ${ARG_IN})
   foreach(component raft client)
     string(TOUPPER ${component} keyword)
     foreach(header IN LISTS ARG_${keyword})
-      cmake_path(GET header PARENT_PATH folder)
-      install(FILES ${header} DESTINATION ${CMAKE_INSTALL_INCLUDEDIR}/rutile/${room}/${folder}
+      cmake_path(GET header PARENT_PATH directory)
+      install(FILES ${header} DESTINATION ${CMAKE_INSTALL_INCLUDEDIR}/rutile/${module}/${directory}
               COMPONENT ${component})
     endforeach()
   endforeach()
 endfunction()
 
-# A test program of its own, under a label: `room`, or in the folder of the simulation `world`. The tests
-# without one are of the program, from outside. The targets room_tests and world_tests build them.
-set(RUTILE_TEST_LABEL room)
+# Registers a test binary under the label in RUTILE_TEST_LABEL: `module` for unit tests, or `world` for tests
+# that need the simulator. The targets module_tests and world_tests build them. Tests without a label are
+# black-box tests of the `rutile` binary.
+#
+# The target room_tests and the label `room` are former names of module_tests and `module`, kept for
+# compatibility.
+set(RUTILE_TEST_LABEL module)
+add_custom_target(module_tests)
 add_custom_target(room_tests)
+add_dependencies(room_tests module_tests)
 add_custom_target(world_tests)
 function(rutile_labelled_test name program)
   add_dependencies(${RUTILE_TEST_LABEL}_tests ${program})
   add_test(NAME ${name} COMMAND ${program} ${ARGN})
-  set_tests_properties(${name} PROPERTIES LABELS ${RUTILE_TEST_LABEL} PROCESSORS 2)
+  set(labels ${RUTILE_TEST_LABEL})
+  if(RUTILE_TEST_LABEL STREQUAL "module")
+    list(APPEND labels room)
+  endif()
+  set_tests_properties(${name} PROPERTIES LABELS "${labels}" PROCESSORS 2)
 endfunction()
 
-# Tests share a precompiled header: gtest costs more to parse than most of our files. clang uses it only
-# for what is optimised as it was.
-function(rutile_test room)
+# Declares the unit tests of a module. Tests share a precompiled header, because gtest takes longer to parse
+# than most source files. There is one per optimization level, because clang requires the levels to match.
+function(rutile_test module)
   if(NOT PROJECT_IS_TOP_LEVEL)
     return()
   endif()
   cmake_parse_arguments(ARG "" "" "SOURCES;DEPS;LIBS" ${ARGN})
   list(TRANSFORM ARG_DEPS PREPEND rutile_ OUTPUT_VARIABLE deps)
-  rutile_optimisation(${room} optimisation)
+  rutile_optimization(${module} optimization)
   if(NOT RUTILE_SANITIZE)
     # Optimizing test code costs far more compile time than it saves when the tests run.
-    set(optimisation -O0)
+    set(optimization -O0)
   endif()
-  set(pch rutile_test_pch${optimisation})
+  set(pch rutile_test_pch${optimization})
   if(NOT TARGET ${pch})
     file(CONFIGURE OUTPUT ${PROJECT_BINARY_DIR}/test_pch.cc CONTENT "")
     add_library(${pch} OBJECT ${PROJECT_BINARY_DIR}/test_pch.cc)
     target_link_libraries(${pch} PUBLIC rutile_options rutile_warnings GTest::gmock)
     target_precompile_headers(${pch} PRIVATE
       <gtest/gtest.h> <gmock/gmock.h> <functional> <map> <memory> <string> <vector>)
-    target_compile_options(${pch} PRIVATE ${optimisation})
+    target_compile_options(${pch} PRIVATE ${optimization})
   endif()
-  add_executable(${room}_test ${ARG_SOURCES})
-  target_link_libraries(${room}_test PRIVATE ${deps} ${ARG_LIBS} rutile_options rutile_warnings
+  add_executable(${module}_test ${ARG_SOURCES})
+  target_link_libraries(${module}_test PRIVATE ${deps} ${ARG_LIBS} rutile_options rutile_warnings
                         fmt::fmt GTest::gmock GTest::gtest_main)
-  target_compile_options(${room}_test PRIVATE ${optimisation})
-  target_precompile_headers(${room}_test REUSE_FROM ${pch})
-  rutile_labelled_test(${room} ${room}_test)
+  target_compile_options(${module}_test PRIVATE ${optimization})
+  target_precompile_headers(${module}_test REUSE_FROM ${pch})
+  rutile_labelled_test(${module} ${module}_test)
 endfunction()

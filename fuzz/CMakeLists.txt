@@ -1,5 +1,5 @@
-# Fuzz targets, one a file: fuzz_<name>. With RUTILE_FUZZ (the preset `fuzz`, clang) they are
-# linked with libFuzzer; in every other tree they play the inputs of tests/fuzz/<name>, as a test.
+# Each source file is one fuzz target, fuzz_<name>. With RUTILE_FUZZ (the `fuzz` preset, which uses clang) it
+# is linked with libFuzzer. In every other build it is a test that replays tests/fuzz/<name>.
 function(rutile_fuzz name)
   cmake_parse_arguments(ARG "" "" "DEPS" ${ARGN})
   list(TRANSFORM ARG_DEPS PREPEND rutile_ OUTPUT_VARIABLE deps)

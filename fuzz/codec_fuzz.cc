@@ -1,5 +1,5 @@
-// Every decoder of what comes from a peer or from a disk: it refuses, or what it has decoded is
-// encoded and decoded to the same again. The first byte chooses the decoder.
+// Fuzzes the decoders of data that comes from a peer or from disk. A decoder must either reject the
+// input or produce a value that survives a round trip. The first byte selects the decoder.
 
 #include <string>
 #include <variant>
@@ -21,7 +21,8 @@
 namespace rutile::fuzz {
 namespace {
 
-// What `decode` takes, `encode` makes and `decode` takes again; and that is made to the same bytes.
+// Checks that if `bytes` decodes, the value's encoding also decodes and then encodes to the same
+// bytes.
 template <class Decode, class Encode>
 void RoundTrip(std::string_view bytes, Decode decode, Encode encode) {
   const auto first = decode(bytes);
@@ -32,7 +33,7 @@ void RoundTrip(std::string_view bytes, Decode decode, Encode encode) {
   RUTILE_CHECK(encode(*second) == encoded);
 }
 
-// A Result, so that it can be asked like an optional.
+// Converts a Result to an optional, so that RoundTrip() can treat all decoders alike.
 template <class T>
 std::optional<T> ToOptional(Result<T> result) {
   if (!result.ok()) return std::nullopt;
@@ -49,7 +50,7 @@ void TryBlock(std::string_view bytes) {
   const Bytes block = Bytes::Copy(bytes);
   const std::uint32_t count = bytes.empty() ? 0 : static_cast<std::uint8_t>(bytes[0]) % 8;
   wal::VerifyBlock(bytes, RegionId(2), Index(7), 1);
-  static_cast<void>(wal::PlainBytes(bytes));
+  static_cast<void>(wal::UncompressedSize(bytes));
   const auto entries = wal::DecodeBlock(block, count / 4, Index(7), Term(3), count);
   RUTILE_CHECK(!entries || entries->size() == count);
 }
@@ -65,9 +66,9 @@ void TryKey(std::string_view bytes) {
   codec::RegionOfDescriptorKey(bytes);
   const std::string encoded = codec::EncodeMemcomparable(bytes);
   std::string_view input = encoded;
-  RUTILE_CHECK(codec::TakeMemcomparable(&input) == std::optional(std::string(bytes)));
+  RUTILE_CHECK(codec::DecodeMemcomparable(&input) == std::optional(std::string(bytes)));
   input = bytes;
-  static_cast<void>(codec::TakeMemcomparable(&input));
+  static_cast<void>(codec::DecodeMemcomparable(&input));
 }
 
 void TryDisk(std::uint64_t choice, std::string_view bytes) {
@@ -132,7 +133,7 @@ void TryEntries(std::uint64_t choice, std::string_view bytes) {
 
 int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   if (size == 0) return 0;
-  const std::string_view bytes = rutile::fuzz::AsText(data + 1, size - 1);
+  const std::string_view bytes = rutile::fuzz::AsStringView(data + 1, size - 1);
   if (data[0] % 3 == 0) {
     rutile::fuzz::RoundTrip(
         bytes,

@@ -1,6 +1,6 @@
-// Runs any bytes as a coprocessor request over a few rows: a plan, ANALYZE or a checksum. The first
-// byte chooses which, and the rest is the request. It may be refused, but an answer must be well
-// formed, and all reserved memory must be released.
+// Runs arbitrary bytes as a coprocessor request over a few rows. The first byte selects a DAG,
+// ANALYZE or checksum request, and the rest is its body. The request may be rejected, but a
+// response must be well formed, and all reserved memory must be released.
 
 #include <string>
 #include <string_view>
@@ -26,7 +26,7 @@ class CountingClock final : public Clock {
 };
 
 std::string IntDatum(std::int64_t value) {
-  return std::string("\3").append(plans::SortedInt(value));
+  return std::string("\3").append(plans::ComparableInt(value));
 }
 
 std::string StringDatum(std::string_view text) {
@@ -42,12 +42,12 @@ plans::Pairs TableRows() {
     std::string row;
     row.append(IntDatum(1)).append(IntDatum(number));
     row.append(IntDatum(2)).append(StringDatum(text));
-    row.append(IntDatum(3)).append("\5").append(plans::SortedInt(number / 2));
+    row.append(IntDatum(3)).append("\5").append(plans::ComparableInt(number / 2));
     row.append(IntDatum(4)).append("\6");
     cop::PutDecimal(cop::Decimal::Parse(decimal).value, 0, &row);
     row.append(IntDatum(5)).append("\4");
     codec::PutBigEndian64(&row, cop::DateTime(date, cop::SqlType::kDateTime, 6).Pack());
-    row.append(IntDatum(6)).append("\7").append(plans::SortedInt(number));
+    row.append(IntDatum(6)).append("\7").append(plans::ComparableInt(number));
     pairs.emplace_back(plans::RowKey(std::ssize(pairs)), row);
   };
   add(0, "", "0", {});
@@ -65,7 +65,7 @@ plans::Pairs IndexEntries() {
   plans::Pairs pairs;
   for (std::int64_t handle = 0; handle < 6; ++handle) {
     std::string key = "t";
-    key.append(plans::SortedInt(7)).append("_i").append(plans::SortedInt(1));
+    key.append(plans::ComparableInt(7)).append("_i").append(plans::ComparableInt(1));
     key.append(IntDatum(handle / 2)).append(StringDatum("key")).append(IntDatum(handle));
     pairs.emplace_back(key, "0");
   }
@@ -77,19 +77,20 @@ void RunRequest(std::uint8_t choice, std::string_view request, const cop::Resour
   static const plans::Pairs entries = IndexEntries();
   const plans::Pairs& pairs = choice % 2 == 0 ? rows : entries;
   if (choice / 2 % 3 == 0) {
-    const Result<std::string> answer = plans::Feed(cop::MakeSelectJob(request, resources), pairs);
-    RUTILE_CHECK(!answer.ok() || tipb::SelectResponse().ParseFromString(answer.value()),
-                 "an answer is malformed");
-    RUTILE_CHECK(!answer.ok() || !resources.memory.has_failed(),
-                 "an answer lacks what the budget refused");
+    const Result<std::string> response =
+        plans::RunHandler(cop::MakeDagHandler(request, resources), pairs);
+    RUTILE_CHECK(!response.ok() || tipb::SelectResponse().ParseFromString(response.value()),
+                 "the response is malformed");
+    RUTILE_CHECK(!response.ok() || !resources.memory.has_failed(),
+                 "the request succeeded although a memory reservation failed");
     return;
   }
-  const Result<std::string> answer =
-      plans::Feed(choice / 2 % 3 == 1 ? cop::MakeAnalyzeJob(request, 1, resources)
-                                      : cop::MakeChecksumJob(request, resources),
-                  pairs);
-  RUTILE_CHECK(!answer.ok() || !resources.memory.has_failed(),
-               "an answer lacks what the budget refused");
+  const Result<std::string> response =
+      plans::RunHandler(choice / 2 % 3 == 1 ? cop::MakeAnalyzeHandler(request, 1, resources)
+                                            : cop::MakeChecksumHandler(request, resources),
+                        pairs);
+  RUTILE_CHECK(!response.ok() || !resources.memory.has_failed(),
+               "the request succeeded although a memory reservation failed");
 }
 
 }  // namespace
@@ -99,7 +100,7 @@ extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size
   if (size == 0) return 0;
   rutile::cop::MemoryBudget budget(std::size_t{2} << 20);
   const rutile::fuzz::CountingClock clock;
-  rutile::fuzz::RunRequest(data[0], rutile::fuzz::AsText(data + 1, size - 1),
+  rutile::fuzz::RunRequest(data[0], rutile::fuzz::AsStringView(data + 1, size - 1),
                            {.memory = budget, .clock = clock});
   RUTILE_CHECK(budget.used_bytes() == 0, "reserved memory was not released");
   return 0;

@@ -37,16 +37,16 @@ tipb::ColumnInfo ChooseColumn(std::int64_t id, Input& input) {
   return column;
 }
 
-// Checks that a plain answer is one row of so many datums.
-void CheckRow(const std::string& answer, int columns) {
+// Checks that a response in the default (datum) encoding is one row of `columns` datums.
+void CheckRow(const std::string& encoded, int columns) {
   tipb::SelectResponse response;
-  RUTILE_CHECK(response.ParseFromString(answer) && response.chunks_size() == 1,
-               "an answer is not one chunk");
+  RUTILE_CHECK(response.ParseFromString(encoded) && response.chunks_size() == 1,
+               "the response does not have exactly one chunk");
   std::string_view rest = response.chunks(0).rows_data();
   for (int i = 0; i < columns; ++i) {
-    RUTILE_CHECK(cop::TakeDatum(&rest).has_value(), "an answer has a malformed datum");
+    RUTILE_CHECK(cop::ConsumeDatum(&rest).has_value(), "the response has a malformed datum");
   }
-  RUTILE_CHECK(rest.empty(), "an answer has too many datums");
+  RUTILE_CHECK(rest.empty(), "the response has too many datums");
 }
 
 void ReadPair(Input input) {
@@ -56,7 +56,7 @@ void ReadPair(Input input) {
   tipb::DAGRequest plan;
   plan.set_time_zone_offset((flags & 4) != 0 ? -8 * 3600 : 0);
   tipb::Executor* scan =
-      plans::AddStep(&plan, is_index ? tipb::TypeIndexScan : tipb::TypeTableScan);
+      plans::AddExecutor(&plan, is_index ? tipb::TypeIndexScan : tipb::TypeTableScan);
   auto* columns = is_index ? scan->mutable_idx_scan()->mutable_columns()
                            : scan->mutable_tbl_scan()->mutable_columns();
   const auto count = static_cast<std::int64_t>(1 + input.Below(6));
@@ -76,19 +76,19 @@ void ReadPair(Input input) {
     has_opaque = has_opaque || cop::FieldType::Of(column).value().is_opaque();
   }
 
-  std::string key = std::string("t").append(plans::SortedInt(7)).append(is_index ? "_i" : "_r");
-  if (is_index) key.append(plans::SortedInt(1));
+  std::string key = std::string("t").append(plans::ComparableInt(7)).append(is_index ? "_i" : "_r");
+  if (is_index) key.append(plans::ComparableInt(1));
   key.append(input.Text(input.Byte()));
   std::string value;
   while (!input.empty()) value.push_back(static_cast<char>(input.Byte()));
   const plans::Pairs pairs = {{key, value}};
 
-  const Result<std::string> plain = plans::AnswerTo(plan, pairs);
+  const Result<std::string> plain = plans::RunDag(plan, pairs);
   RUTILE_CHECK(plain.ok() || plain.status().code() == Code::kCorruption,
-               "a pair fails with another error");
+               "a pair fails with an error other than corruption");
   if (plain.ok() && !has_opaque) CheckRow(plain.value(), columns->size());
   plan.set_encode_type(tipb::TypeChunk);
-  RUTILE_CHECK(plans::AnswerTo(plan, pairs).ok() == plain.ok(),
+  RUTILE_CHECK(plans::RunDag(plan, pairs).ok() == plain.ok(),
                "the encodings disagree about a pair");
 }
 

@@ -1,5 +1,5 @@
-// An etcd transaction on its way from the wire to the state: it is converted, checked, encoded,
-// decoded and applied to some values with history and a lease. The input is a TxnRequest.
+// Fuzzes an etcd transaction from the wire to the state machine. The input is a TxnRequest, which
+// is converted, validated, encoded, decoded and applied to a store that has history and a lease.
 
 #include <cstdint>
 #include <map>
@@ -17,23 +17,22 @@
 namespace rutile::fuzz {
 namespace {
 
-using placement::ValueBudget;
-using placement::ValueCommand;
-using placement::ValueOutcome;
-using placement::Values;
+using placement::EtcdBudget;
+using placement::EtcdCommand;
+using placement::EtcdOutcome;
+using placement::EtcdStore;
 
-constexpr ValueBudget::Limits kUnlimited = {
-    .scans = SIZE_MAX, .steps = SIZE_MAX, .bytes = SIZE_MAX};
+constexpr EtcdBudget::Limits kUnlimited = {.scans = SIZE_MAX, .steps = SIZE_MAX, .bytes = SIZE_MAX};
 
-// The values in memory, and as the engine has them.
+// The in-memory etcd state, and a map that stands in for the engine.
 struct Replica {
-  Values values = {};
+  EtcdStore values = {};
   std::map<std::string, std::string> stored = {};
 
-  ValueOutcome Apply(const ValueCommand& command, const ValueBudget::Limits& limits) {
+  EtcdOutcome Apply(const EtcdCommand& command, const EtcdBudget::Limits& limits) {
     engine::WriteBatch changes;
-    ValueBudget results(limits);
-    ValueOutcome outcome = ApplyTo(values, command, Index(1), changes, results);
+    EtcdBudget results(limits);
+    EtcdOutcome outcome = ApplyEtcdCommand(values, command, Index(1), changes, results);
     for (const engine::WriteBatch::Change& change : changes.changes()) {
       if (change.kind == engine::WriteBatch::Kind::kPut) {
         stored[change.key] = change.value;
@@ -49,16 +48,17 @@ Replica ReplicaWithHistory() {
   Replica replica;
   replica.Apply(placement::GrantLease{.id = 1, .ttl_seconds = 10}, kUnlimited);
   for (const char* key : {"a", "b", "c", "b", "d"}) {
-    const placement::WriteValue put{.key = key, .value = key, .lease = *key == 'c' ? 1 : 0};
-    replica.Apply(rpc::Alone(put), kUnlimited);
+    const placement::EtcdPutOp put{.key = key, .value = key, .lease = *key == 'c' ? 1 : 0};
+    replica.Apply(rpc::SingleOpTxn(put), kUnlimited);
   }
-  replica.Apply(rpc::Alone(placement::DeleteValues{.keys = {.key = "d"}}), kUnlimited);
-  replica.Apply(placement::CompactValues{.revision = 3}, kUnlimited);
+  replica.Apply(rpc::SingleOpTxn(placement::EtcdDeleteOp{.keys = {.key = "d"}}), kUnlimited);
+  replica.Apply(placement::CompactHistory{.revision = 3}, kUnlimited);
   return replica;
 }
 
+// Checks that loading the persisted records restores the same revision and size.
 void CheckRestart(const Replica& replica) {
-  Values loaded;
+  EtcdStore loaded;
   const std::size_t prefix = codec::PlacementKey("").size();
   for (const auto& [key, value] : replica.stored) {
     RUTILE_CHECK(loaded.Load(key.substr(prefix), value) == true);
@@ -67,24 +67,24 @@ void CheckRestart(const Replica& replica) {
   RUTILE_CHECK(loaded.bytes() == replica.values.bytes());
 }
 
-void TryTxn(const placement::ValueTxn& txn) {
+void TryTxn(const placement::EtcdTxn& txn) {
   static const Replica before = ReplicaWithHistory();
-  const std::string entry = placement::EncodeCommand(ValueCommand(txn));
-  if (!placement::CheckProposal({.values = before.values}, entry).ok()) return;
+  const std::string entry = placement::EncodeCommand(EtcdCommand(txn));
+  if (!placement::CheckProposal({.etcd = before.values}, entry).ok()) return;
   const placement::Command decoded = placement::DecodeCommand(entry).value();
   RUTILE_CHECK(placement::EncodeCommand(decoded) == entry);
 
-  Replica whole = before, cut = before;
-  const ValueOutcome outcome = whole.Apply(std::get<ValueCommand>(decoded), kUnlimited);
-  const std::string result = EncodeValueOutcome(outcome);
-  RUTILE_CHECK(EncodeValueOutcome(placement::DecodeValueOutcome(result).value()) == result);
-  RUTILE_CHECK(cut.Apply(txn, {}).error == outcome.error);
-  RUTILE_CHECK(cut.stored == whole.stored, "a limit on the result has changed what is written");
-  if (outcome.error != placement::ValueError::kNone) RUTILE_CHECK(whole.stored == before.stored);
-  if (OnlyReads(txn)) {
-    RUTILE_CHECK(EncodeValueOutcome(ReadTxn(before.values, txn).value()) == result);
+  Replica unlimited = before, limited = before;
+  const EtcdOutcome outcome = unlimited.Apply(std::get<EtcdCommand>(decoded), kUnlimited);
+  const std::string result = EncodeEtcdOutcome(outcome);
+  RUTILE_CHECK(EncodeEtcdOutcome(placement::DecodeEtcdOutcome(result).value()) == result);
+  RUTILE_CHECK(limited.Apply(txn, {}).error == outcome.error);
+  RUTILE_CHECK(limited.stored == unlimited.stored, "the result limit changed what was written");
+  if (outcome.error != placement::EtcdError::kNone) RUTILE_CHECK(unlimited.stored == before.stored);
+  if (IsReadOnly(txn)) {
+    RUTILE_CHECK(EncodeEtcdOutcome(ReadTxn(before.values, txn).value()) == result);
   }
-  CheckRestart(whole);
+  CheckRestart(unlimited);
 }
 
 }  // namespace

@@ -58,6 +58,7 @@ void Check(std::string_view bytes, std::size_t piece) {
 
 int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
   if (size < 2) return 0;
-  rutile::fuzz::Check(rutile::fuzz::AsText(data + 1, size - 1), std::size_t{1} + data[0] % 16);
+  rutile::fuzz::Check(rutile::fuzz::AsStringView(data + 1, size - 1),
+                      std::size_t{1} + data[0] % 16);
   return 0;
 }

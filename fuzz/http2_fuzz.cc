@@ -1,8 +1,9 @@
-// What a stranger sends to the port of a server: the frames of HTTP/2, gRPC's prefixes in them, and
-// the messages that are decoded from those. The server answers or hangs up, and serves the next.
+// Fuzzes a server's port with untrusted bytes: HTTP/2 frames, the gRPC message prefixes in them,
+// and the messages themselves. The server must respond or close the connection, and then serve the
+// next one.
 //
-// An input with an even first byte is sent as it is; an odd one follows the connection's preface
-// and empty settings, so that the fuzzer need not find those.
+// If the first byte is even, the rest is sent unchanged. If it is odd, the connection preface and
+// an empty SETTINGS frame are sent first, so that the fuzzer does not have to discover them.
 
 #include <arpa/inet.h>
 #include <netinet/in.h>
@@ -58,7 +59,7 @@ rpc::Methods MakeMethods() {
   return methods;
 }
 
-// One server for all inputs, as in life.
+// Returns the port of the server. All inputs share one server, as clients do in production.
 std::uint16_t ServerPort() {
   static auto* const loop = new posix::EventLoop("fuzz");
   static auto* const server = [] {
@@ -81,16 +82,16 @@ int ConnectTo(std::uint16_t port) {
   const int fd = ::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
   RUTILE_CHECK(fd >= 0, std::strerror(errno));
   if (::connect(fd, reinterpret_cast<const sockaddr*>(&address), sizeof address) != 0) {
-    // The fuzzer watches its time with a signal; the connection is made all the same.
+    // libFuzzer's timer signal can interrupt connect(). The connection is still established.
     RUTILE_CHECK(errno == EINTR, std::strerror(errno));
     pollfd connected = {.fd = fd, .events = POLLOUT, .revents = 0};
     while (::poll(&connected, 1, -1) < 0) RUTILE_CHECK(errno == EINTR, std::strerror(errno));
   }
-  // No waiting in TIME_WAIT, of which thousands a second would use up all ports.
-  const linger abort_at_once{.l_onoff = 1, .l_linger = 0};
-  ::setsockopt(fd, SOL_SOCKET, SO_LINGER, &abort_at_once, sizeof abort_at_once);
-  const timeval patience{.tv_sec = 5, .tv_usec = 0};
-  ::setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof patience);
+  // Avoid TIME_WAIT, because thousands of connections per second would exhaust the ports.
+  const linger reset_on_close{.l_onoff = 1, .l_linger = 0};
+  ::setsockopt(fd, SOL_SOCKET, SO_LINGER, &reset_on_close, sizeof reset_on_close);
+  const timeval receive_timeout{.tv_sec = 5, .tv_usec = 0};
+  ::setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &receive_timeout, sizeof receive_timeout);
   return fd;
 }
 
@@ -99,7 +100,7 @@ void Send(std::string_view bytes) {
   while (!bytes.empty()) {
     const ssize_t sent = ::send(fd, bytes.data(), bytes.size(), MSG_NOSIGNAL);
     if (sent < 0 && errno == EINTR) continue;
-    if (sent <= 0) break;  // It has hung up.
+    if (sent <= 0) break;  // The server has closed the connection.
     bytes.remove_prefix(static_cast<std::size_t>(sent));
   }
   ::shutdown(fd, SHUT_WR);
@@ -108,8 +109,8 @@ void Send(std::string_view bytes) {
   do {
     received = ::recv(fd, buffer, sizeof buffer, 0);
   } while (received > 0 || (received < 0 && errno == EINTR));
-  // The server has closed its end, in one way or the other, and does not let us wait.
-  RUTILE_CHECK(received == 0 || errno != EAGAIN, "the server neither answers nor hangs up");
+  // The server must close or reset the connection before the receive timeout.
+  RUTILE_CHECK(received == 0 || errno != EAGAIN, "the server did not close the connection");
   ::close(fd);
 }
 
@@ -123,7 +124,7 @@ int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
     bytes = "PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
     bytes.append("\0\0\0\4\0\0\0\0\0", 9);  // SETTINGS
   }
-  bytes += rutile::fuzz::AsText(data + 1, size - 1);
+  bytes += rutile::fuzz::AsStringView(data + 1, size - 1);
   rutile::fuzz::Send(bytes);
   return 0;
 }

@@ -7,7 +7,8 @@
 
 namespace rutile::fuzz {
 
-// What a fuzzer gave, read as choices. When it is used up, every further choice is zero.
+// Reads a fuzzer's input as a sequence of choices. Once the input is exhausted, every choice is
+// zero.
 class Input {
  public:
   Input(const std::uint8_t* data, std::size_t size) : data_(data), left_(size) {}
@@ -19,8 +20,9 @@ class Input {
     return *data_++;
   }
   bool Flag() { return (Byte() & 1) != 0; }
-  // In [0, bound). Requires 0 < bound <= 256.
+  // Returns a number in [0, bound). Requires 0 < bound <= 256.
   std::uint64_t Below(std::uint64_t bound) { return Byte() % bound; }
+  // Returns a string of the next `size` bytes.
   std::string Text(std::size_t size) {
     std::string text;
     while (text.size() < size) text.push_back(static_cast<char>(Byte()));
@@ -32,11 +34,12 @@ class Input {
   std::size_t left_;
 };
 
-inline std::string_view AsText(const std::uint8_t* data, std::size_t size) {
+inline std::string_view AsStringView(const std::uint8_t* data, std::size_t size) {
   return {reinterpret_cast<const char*>(data), size};
 }
 
 }  // namespace rutile::fuzz
 
-// What libFuzzer, or fuzz/replay.cc, calls with one input. Returns 0; a finding aborts.
+// The entry point that libFuzzer or fuzz/replay.cc calls for each input. It returns 0, and aborts
+// if it finds a bug.
 extern "C" int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size);

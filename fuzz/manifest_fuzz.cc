@@ -1,8 +1,9 @@
-// A backup that somebody has made up, as `rutile backup verify` and `prune` read it.
+// Fuzzes `rutile backup verify` and `prune` with a forged backup.
 //
-// The input is a manifest's JSON, then the objects, each after a line "--". Anybody can compute
-// checksums, so they are made to fit: "@N" in the JSON stands for the name and checksum of object
-// N. An object that begins with 'z' is stored without that byte, and any other is compressed.
+// The input is a manifest in JSON followed by the objects, each after a line "--". An attacker can
+// compute checksums, so the harness makes them valid: "@N" in the JSON is replaced with the name
+// and checksum of object N. An object that begins with 'z' is stored verbatim without that byte.
+// Any other object is compressed.
 
 #include <map>
 #include <memory>
@@ -22,6 +23,7 @@
 namespace rutile::fuzz {
 namespace {
 
+// In-memory backup storage. It aborts if a read tries to escape the repository's directory.
 class MemoryStorage final : public backup::Storage {
  public:
   const std::string& location() const override { return location_; }
@@ -35,10 +37,10 @@ class MemoryStorage final : public backup::Storage {
     if (found == files_.end()) return Status(Code::kNotFound, name);
     return found->second;
   }
-  Result<std::vector<std::string>> List(const std::string& folder) override {
+  Result<std::vector<std::string>> List(const std::string& directory) override {
     std::vector<std::string> names;
     for (const auto& [name, bytes] : files_) {
-      if (name.starts_with(folder + "/")) names.push_back(name.substr(folder.size() + 1));
+      if (name.starts_with(directory + "/")) names.push_back(name.substr(directory.size() + 1));
     }
     return names;
   }
@@ -52,7 +54,7 @@ class MemoryStorage final : public backup::Storage {
   std::map<std::string, std::string> files_;
 };
 
-std::string_view TakeSection(std::string_view* input) {
+std::string_view ConsumeSection(std::string_view* input) {
   constexpr std::string_view kSeparator = "\n--\n";
   const std::size_t end = input->find(kSeparator);
   const std::string_view section = input->substr(0, end);
@@ -61,17 +63,18 @@ std::string_view TakeSection(std::string_view* input) {
 }
 
 void StoreBackup(std::string_view input, backup::Repository& repository) {
-  std::string json(TakeSection(&input));
+  std::string json(ConsumeSection(&input));
   for (char number = '0'; number <= '9' && !input.empty(); ++number) {
-    const std::string_view bytes = TakeSection(&input);
+    const std::string_view bytes = ConsumeSection(&input);
     BackupObject object = repository.PutObject(backup::Repository::kData, 1, bytes).value();
     if (bytes.starts_with('z')) {
       RUTILE_CHECK(repository.storage().Put(object.name(), bytes.substr(1)).ok());
       object.set_sha256(crypto::Sha256(bytes.substr(1)));
     }
-    const std::string mark = {'@', number};
-    for (std::size_t at = json.find(mark); at != std::string::npos; at = json.find(mark, at)) {
-      json.replace(at, mark.size(),
+    const std::string placeholder = {'@', number};
+    for (std::size_t at = json.find(placeholder); at != std::string::npos;
+         at = json.find(placeholder, at)) {
+      json.replace(at, placeholder.size(),
                    R"({"name":")" + object.name() + R"(","sha256":")" + object.sha256() + "\"}");
     }
   }
@@ -87,7 +90,7 @@ void TryBackup(std::string_view input) {
   const auto loaded = repository.LoadUnfinished();
   if (!loaded.ok() || !loaded.value()) return;
   const BackupManifest& manifest = *loaded.value();
-  backup::TimeOf(manifest.timestamp());
+  backup::FormatTimestamp(manifest.timestamp());
   for (const BackupRange& range : manifest.scope()) backup::Gaps(range, manifest.spans());
   backup::Overlay(manifest.spans(), manifest.earlier());
   for (const BackupSpan& span : manifest.spans()) {
@@ -104,6 +107,6 @@ void TryBackup(std::string_view input) {
 }  // namespace rutile::fuzz
 
 int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
-  rutile::fuzz::TryBackup(rutile::fuzz::AsText(data, size));
+  rutile::fuzz::TryBackup(rutile::fuzz::AsStringView(data, size));
   return 0;
 }

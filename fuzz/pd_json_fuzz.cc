@@ -54,6 +54,6 @@ void Check(std::string_view body) {
 }  // namespace rutile::fuzz
 
 int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
-  rutile::fuzz::Check(rutile::fuzz::AsText(data, size));
+  rutile::fuzz::Check(rutile::fuzz::AsStringView(data, size));
   return 0;
 }

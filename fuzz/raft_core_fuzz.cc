@@ -1,5 +1,6 @@
-// Any sequence of messages, ticks, proposals and completions into one consensus core: it may refuse
-// or poison itself, but never abort, and never take back what it has said.
+// Feeds an arbitrary sequence of messages, ticks, proposals and completions into one Raft core. The
+// core may reject an input or poison itself, but it must never abort, regress its term or commit
+// index, or change its vote.
 
 #include <algorithm>
 #include <optional>
@@ -16,12 +17,13 @@ namespace {
 
 constexpr LogId kBase{Term(1), Index(4)};
 
+// Plays the host and the peers of one Raft core, taking every decision from the fuzzer's input.
 class Harness {
  public:
   explicit Harness(Input input) : input_(input), core_(Options(), MakeStart(), random_, now_) {}
 
   void Run() {
-    // As many steps as an input can ask for, none of which may take long.
+    // Limit the number of steps, so that no input runs for long.
     for (int step = 0; step < 400 && !input_.empty(); ++step) Step();
   }
 
@@ -56,43 +58,45 @@ class Harness {
 
   void Step() {
     switch (input_.Below(16)) {
-      case 0: now_ += Milliseconds(25); return Take(core_.Tick(now_));
+      case 0: now_ += Milliseconds(25); return HandleEffects(core_.Tick(now_));
       case 1: return Propose();
-      case 2: return Take(core_.Campaign(now_));
-      case 3: return Take(core_.ReadIndex(now_, raft::ReadId(input_.Below(8))));
-      case 4: return Take(core_.TransferLeadership(now_, PeerId(input_.Below(6))));
-      case 5: return Take(core_.OnUnreachable(now_, PeerId(input_.Below(6))));
-      case 6: return Applied();
+      case 2: return HandleEffects(core_.Campaign(now_));
+      case 3: return HandleEffects(core_.ReadIndex(now_, raft::ReadId(input_.Below(8))));
+      case 4: return HandleEffects(core_.TransferLeadership(now_, PeerId(input_.Below(6))));
+      case 5: return HandleEffects(core_.OnUnreachable(now_, PeerId(input_.Below(6))));
+      case 6: return CompleteApply();
       case 7:
         if (input_.Flag()) core_.CompactTo(NearIndex());
         core_.Evict(input_.Byte());
         return;
-      case 8: return ColdRead();
+      case 8: return CompleteColdRead();
       case 9:
-        return Take(core_.OnSnapshotSent(now_, PeerId(input_.Below(6)), NearId(), input_.Flag()));
+        return HandleEffects(
+            core_.OnSnapshotSent(now_, PeerId(input_.Below(6)), NearId(), input_.Flag()));
       case 10:
-      case 11: return Durable();
-      case 12: return Tell();
-      default: return Take(core_.Step(now_, MakeMessage()));
+      case 11: return CompleteWrite();
+      case 12: return SendHostEvent();
+      default: return HandleEffects(core_.Step(now_, MakeMessage()));
     }
   }
 
-  // What a host may tell at any time.
-  void Tell() {
+  // Reports an event that a host may report at any time: peer liveness, a new priority or new
+  // limits.
+  void SendHostEvent() {
     if (input_.Flag()) {
-      return Take(core_.OnPeerLiveness(now_, PeerId(input_.Below(5)), input_.Flag()));
+      return HandleEffects(core_.OnPeerLiveness(now_, PeerId(input_.Below(5)), input_.Flag()));
     }
     if (!input_.Flag()) {
-      return Take(core_.SetPriority(now_, static_cast<std::int32_t>(input_.Below(5)) - 2));
+      return HandleEffects(core_.SetPriority(now_, static_cast<std::int32_t>(input_.Below(5)) - 2));
     }
-    Take(core_.SetLimits(now_, {.max_inflight_messages = input_.Below(4),
-                                .max_inflight_bytes = input_.Below(200),
-                                .max_append_bytes = input_.Below(100),
-                                .max_uncommitted_bytes = input_.Below(2000),
-                                .max_backlog_bytes = input_.Below(2000)}));
+    HandleEffects(core_.SetLimits(now_, {.max_inflight_messages = input_.Below(4),
+                                         .max_inflight_bytes = input_.Below(200),
+                                         .max_append_bytes = input_.Below(100),
+                                         .max_uncommitted_bytes = input_.Below(2000),
+                                         .max_backlog_bytes = input_.Below(2000)}));
   }
 
-  // --- Choices around where the core is: others would be refused at the first look.
+  // --- Values near the core's current state. Arbitrary values would fail the first check.
 
   Term NearTerm() {
     const std::uint64_t term = core_.term().value() + input_.Below(5);
@@ -108,7 +112,7 @@ class Harness {
   }
   LogId NearId() {
     const Index index = NearIndex();
-    // Mostly an entry that is there.
+    // Usually return the id of an existing entry.
     const std::optional<Term> term = core_.tail().TermAt(index);
     return {term && input_.Below(4) != 0 ? *term : NearTerm(), index};
   }
@@ -134,7 +138,7 @@ class Harness {
       const auto type = static_cast<EntryType>(std::min<std::uint64_t>(input_.Below(8) / 3, 2));
       slice.entries.push_back({.id = at, .type = type, .payload = MakePayload(type)});
     }
-    // Now and then one that breaks the laws of slices.
+    // Occasionally violate the invariants of LogSlice.
     if (!slice.empty() && input_.Below(16) == 0) slice.entries.back().id = NearId();
     return slice;
   }
@@ -167,7 +171,7 @@ class Harness {
     return message;
   }
 
-  // --- What the host does.
+  // --- Actions of the host.
 
   void Propose() {
     std::vector<Bytes> payloads;
@@ -176,47 +180,49 @@ class Harness {
     }
     auto [outcome, effects] = core_.Propose(now_, std::move(payloads));
     RUTILE_CHECK(std::holds_alternative<raft::Proposed>(outcome) || effects.empty());
-    Take(std::move(effects));
+    HandleEffects(std::move(effects));
   }
 
-  void Durable() {
+  void CompleteWrite() {
     if (marks_.empty()) return;
-    // Late, repeated and out of order, too.
-    Take(core_.OnDurable(now_, marks_[input_.Byte() % marks_.size()]));
+    // Completions may be late, duplicated or out of order.
+    HandleEffects(core_.OnDurable(now_, marks_[input_.Byte() % marks_.size()]));
   }
 
-  void Applied() {
-    if (handed_out_.empty()) return;
-    Take(core_.OnApplied(now_, handed_out_[input_.Byte() % handed_out_.size()]));
+  void CompleteApply() {
+    if (dispatched_.empty()) return;
+    HandleEffects(core_.OnApplied(now_, dispatched_[input_.Byte() % dispatched_.size()]));
   }
 
-  void ColdRead() {
+  void CompleteColdRead() {
     if (reads_.empty()) return;
     const raft::ColdRead read = reads_[input_.Byte() % reads_.size()];
     LogSlice slice;
     if (input_.Flag()) slice = MakeSlice(core_.term());
-    Take(core_.OnColdRead(now_, read, std::move(slice)));
+    HandleEffects(core_.OnColdRead(now_, read, std::move(slice)));
   }
 
-  void Take(raft::Effects effects) {
+  // Checks `effects` and records the asynchronous work that they request.
+  void HandleEffects(raft::Effects effects) {
     if (!effects.poisoned.empty()) RUTILE_CHECK(core_.poisoned());
     if (core_.poisoned()) {
       RUTILE_CHECK(effects.messages.empty() && !effects.write && effects.committed.empty());
       return;
     }
-    CheckPromises(effects);
+    CheckInvariants(effects);
     if (effects.write) marks_.push_back(effects.write->log.mark);
-    if (effects.install) handed_ = effects.install->id;
+    if (effects.install) last_dispatched_ = effects.install->id;
     if (!effects.committed.empty()) {
-      RUTILE_CHECK(effects.committed.prev == handed_ && effects.committed.Validate());
-      handed_ = effects.committed.last();
-      handed_out_.push_back(handed_.index);
+      RUTILE_CHECK(effects.committed.prev == last_dispatched_ && effects.committed.Validate());
+      last_dispatched_ = effects.committed.last();
+      dispatched_.push_back(last_dispatched_.index);
     }
     for (const raft::ColdRead& read : effects.cold_reads) reads_.push_back(read);
   }
 
-  // Terms, votes and the commit index are never taken back.
-  void CheckPromises(const raft::Effects& effects) {
+  // Checks that the term and commit index never decrease, that a vote never changes within a term,
+  // and that only durable entries are acknowledged.
+  void CheckInvariants(const raft::Effects& effects) {
     const raft::HardState state = core_.hard_state();
     RUTILE_CHECK(state.term >= state_.term);
     const bool same_term = state.term == state_.term && !state_.vote.IsZero();
@@ -235,12 +241,12 @@ class Harness {
   SeededRandom random_{1};
   Instant now_{};
   raft::Raft core_;
-  std::vector<raft::Mark> marks_ = {};
-  std::vector<Index> handed_out_ = {};
+  std::vector<raft::Mark> marks_ = {};  // The write tokens of all writes so far.
+  std::vector<Index> dispatched_ = {};  // The last index of each batch dispatched to apply.
   std::vector<raft::ColdRead> reads_ = {};
-  LogId handed_ = kBase;
-  raft::HardState state_ = {};
-  Index committed_ = {};
+  LogId last_dispatched_ = kBase;
+  raft::HardState state_ = {};  // The hard state at the previous check.
+  Index committed_ = {};        // The commit index at the previous check.
 };
 
 }  // namespace

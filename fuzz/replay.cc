@@ -1,5 +1,5 @@
-// Runs a fuzz target on the files of the folders that are named, without libFuzzer: so that what a
-// fuzzer has found once is tried in every build, by every compiler.
+// Runs a fuzz target on the files in the given directories without libFuzzer, so that every build
+// with any compiler replays the corpus.
 
 #include <algorithm>
 #include <cstdio>
@@ -19,14 +19,14 @@ int main(int argc, char** argv) {
   }
   std::sort(files.begin(), files.end());
   if (files.empty()) {
-    std::fprintf(stderr, "error: no inputs; usage: %s FOLDER...\n", argv[0]);
+    std::fprintf(stderr, "error: no inputs; usage: %s DIRECTORY...\n", argv[0]);
     return 1;
   }
   for (const auto& path : files) {
     std::ifstream file(path, std::ios::binary);
     const std::vector<char> bytes{std::istreambuf_iterator<char>(file),
                                   std::istreambuf_iterator<char>()};
-    // Named before it runs, so that the last name is that of the input that aborts.
+    // Print the name first, so that the last line identifies an input that aborts.
     std::printf("%s\n", path.filename().c_str());
     std::fflush(stdout);
     const std::vector<std::uint8_t> data(bytes.begin(), bytes.end());

@@ -1,4 +1,5 @@
-// The reader of scenarios: any text is a scenario or a complaint that names its line.
+// Fuzzes the scenario parser. Any input must either parse or produce an error that names its
+// location.
 
 #include <string>
 
@@ -7,7 +8,8 @@
 #include "sim/scenario/scenario_text.h"
 
 int LLVMFuzzerTestOneInput(const std::uint8_t* data, std::size_t size) {
-  const auto text = rutile::sim::ParseScenario("a.scenario", rutile::fuzz::AsText(data, size));
+  const auto text =
+      rutile::sim::ParseScenario("a.scenario", rutile::fuzz::AsStringView(data, size));
   if (!text.ok()) {
     RUTILE_CHECK(text.status().message().starts_with("a.scenario:"),
                  std::string(text.status().message()));

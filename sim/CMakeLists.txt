@@ -1,7 +1,7 @@
 find_package(nlohmann_json REQUIRED)
 set(RUTILE_TEST_LABEL world)
 
-# Who looks on at consensus cores, and knows nothing of the rest.
+# The oracle, which checks the safety of Raft cores and does not depend on the rest of the simulator.
 rutile_library(sim_oracle
   SOURCES
     checkers/oracle_group.cc
@@ -23,7 +23,7 @@ rutile_test(sim_oracle
     trace/trace_test.cc
   DEPS base codec raft raft_testing sim_oracle)
 
-# What happened, as pictures: a page for a browser, and one for the documentation.
+# Visualizes a run, as an HTML page or as a diagram for the documentation.
 rutile_embed(page_files rutile::sim
   kPageHtml=page/page.html kPageCss=page/page.css kPageRunJs=page/run.js kPageLanesJs=page/lanes.js
   kPageJs=page/page.js)
@@ -121,12 +121,12 @@ rutile_test(majority_loss
   SOURCES system_tests/majority_loss_test.cc
   DEPS base client codec engine recovery sim)
 
-# The files of tests/scenarios.
+# Runs the scenario files in tests/scenarios.
 rutile_test(scenarios
   SOURCES scenario/scenario_files_test.cc scenario/scenario_language_test.cc
   DEPS base sim testing)
 
-# That they can fail is shown by changes of the code, which have to follow it.
+# Planted bugs prove that the scenarios can fail. This test checks that their patches still apply.
 find_package(Python3 REQUIRED COMPONENTS Interpreter)
 add_test(NAME planted_fit
          COMMAND Python3::Interpreter ${PROJECT_SOURCE_DIR}/tests/scenarios/plant --fit)

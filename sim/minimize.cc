@@ -8,26 +8,30 @@
 namespace rutile::sim {
 namespace {
 
+// Holds the state of one Minimize() call. It keeps the smallest failing run found so far, and
+// replaces it with each simpler candidate that still fails. Not thread-safe.
 class Minimizer {
  public:
   Minimizer(RunFile run, const MinimizeOptions& options)
       : best_(std::move(run)), options_(options) {}
 
-  Minimized Run() {
+  MinimizeResult Run() {
     std::size_t before = 0;
     do {
-      before = Weight();
+      before = Complexity();
       RemoveFaults();
       SimplifyOptions();
       ShortenFaults();
-    } while (Weight() < before && runs_ < options_.max_runs);
+    } while (Complexity() < before && runs_ < options_.max_runs);
     return {.run = best_, .runs = runs_};
   }
 
  private:
-  // Goes down with every success but those of shortening, which end by themselves.
-  std::size_t Weight() const { return 1000 * best_.script.size() + complex_; }
+  // Decreases whenever a fault is removed or an option is simplified. Shortening a fault does not
+  // count, because that loop terminates on its own.
+  std::size_t Complexity() const { return 1000 * best_.script.size() + unsimplified_options_; }
 
+  // Runs `candidate` and adopts it if it still fails. Returns whether it was adopted.
   bool Try(RunFile candidate) {
     if (runs_ >= options_.max_runs) return false;
     ++runs_;
@@ -51,29 +55,29 @@ class Minimizer {
           continue;
         }
         removed = true;
-        Say();
+        ReportProgress();
       }
       if (!removed || chunk > 1) chunk = chunk == 1 && removed ? 1 : chunk / 2;
     }
   }
 
   void SimplifyOptions() {
-    complex_ = 0;
+    unsimplified_options_ = 0;
     for (const NamedOption& option : NamedOptions()) {
       const auto drawn = DrawOptionsWith(best_.seed, best_.settings);
-      // Fewer nodes would make the script mean something else.
-      if (option.name == "nodes" || !drawn.ok() || option.get(drawn.value()) == option.simple) {
+      // With fewer nodes, the node numbers in the script would change their meaning.
+      if (option.name == "nodes" || !drawn.ok() || option.get(drawn.value()) == option.simplest) {
         continue;
       }
       RunFile candidate = best_;
       const std::string name(option.name);
       std::erase_if(candidate.settings, [&](const auto& setting) { return setting.first == name; });
-      candidate.settings.emplace_back(name, option.simple);
+      candidate.settings.emplace_back(name, option.simplest);
       if (!Try(std::move(candidate))) {
-        ++complex_;
+        ++unsimplified_options_;
         continue;
       }
-      if (options_.progress) options_.progress(fmt::format("with {}={}", name, option.simple));
+      if (options_.progress) options_.progress(fmt::format("with {}={}", name, option.simplest));
     }
   }
 
@@ -88,7 +92,7 @@ class Minimizer {
     }
   }
 
-  void Say() const {
+  void ReportProgress() const {
     if (options_.progress) {
       options_.progress(fmt::format("{} faults left after {} runs", best_.script.size(), runs_));
     }
@@ -96,13 +100,14 @@ class Minimizer {
 
   RunFile best_;
   const MinimizeOptions& options_;
-  std::size_t complex_ = 0;  // Options that could not be made simple.
+  // The number of options that had to keep their value in the last SimplifyOptions() pass.
+  std::size_t unsimplified_options_ = 0;
   std::uint64_t runs_ = 0;
 };
 
 }  // namespace
 
-Minimized Minimize(RunFile run, const MinimizeOptions& options) {
+MinimizeResult Minimize(RunFile run, const MinimizeOptions& options) {
   return Minimizer(std::move(run), options).Run();
 }
 

@@ -9,22 +9,24 @@
 namespace rutile::sim {
 
 struct MinimizeOptions {
-  // Whether a run still fails in the way that is being looked for.
+  // Returns whether the run still fails in the same way as the original.
   std::function<bool(const RunFile&)> fails;
-  // Is told what was found, in one line, as it is found.
+  // Receives a one-line message whenever the run has become simpler.
   std::function<void(const std::string&)> progress = {};
   std::uint64_t max_runs = 2000;
 };
 
-struct Minimized {
+struct MinimizeResult {
   RunFile run;
-  std::uint64_t runs = 0;  // That were tried.
+  std::uint64_t runs = 0;  // The number of candidate runs tried.
 };
 
-// The shortest run that still fails: faults are taken out in halves, quarters and so on down to
-// single ones ("ddmin" of Zeller and Hildebrandt, "Simplifying and Isolating Failure-Inducing
-// Input", 2002), those that are left are made shorter, then options are set to what is simplest, as
-// long as something can be left out. Requires that `run` fails.
-Minimized Minimize(RunFile run, const MinimizeOptions& options);
+// Shrinks a failing run to a minimal run that still fails. It removes faults in halves, quarters
+// and so on down to single faults ("ddmin" of Zeller and Hildebrandt, "Simplifying and Isolating
+// Failure-Inducing Input", 2002), sets options to their simplest values, and shortens the remaining
+// faults. It repeats these steps until they make no progress or max_runs is reached.
+//
+// REQUIRES: `run` fails.
+MinimizeResult Minimize(RunFile run, const MinimizeOptions& options);
 
 }  // namespace rutile::sim

@@ -1,3 +1,5 @@
+// The table of options that `rutile sim --set` and run files can set by name.
+
 #include <fmt/core.h>
 
 #include <algorithm>
@@ -10,19 +12,20 @@ namespace {
 
 using Options = SimulationOptions;
 
-// An option that is a number somewhere in SimulationOptions.
-#define RUTILE_SIM_NUMBER(name, what, simple, field)                                         \
-  NamedOption {                                                                              \
-    name, what, simple, [](const Options& o) { return static_cast<std::int64_t>(o.field); }, \
-        [](Options* o, std::int64_t value) {                                                 \
-          o->field = static_cast<std::remove_cvref_t<decltype(o->field)>>(value);            \
-        }                                                                                    \
-  }
-// The same for a time, in microseconds.
-#define RUTILE_SIM_TIME(name, what, simple, field)                                \
+// Defines a NamedOption for a numeric field of SimulationOptions.
+#define RUTILE_SIM_NUMBER(name, description, simplest, field)                     \
   NamedOption {                                                                   \
-    name, what, simple, [](const Options& o) { return ToMicroseconds(o.field); }, \
-        [](Options* o, std::int64_t value) { o->field = Microseconds(value); }    \
+    name, description, simplest,                                                  \
+        [](const Options& o) { return static_cast<std::int64_t>(o.field); },      \
+        [](Options* o, std::int64_t value) {                                      \
+          o->field = static_cast<std::remove_cvref_t<decltype(o->field)>>(value); \
+        }                                                                         \
+  }
+// Defines a NamedOption for a Duration field. Its value is given in microseconds.
+#define RUTILE_SIM_TIME(name, description, simplest, field)                                \
+  NamedOption {                                                                            \
+    name, description, simplest, [](const Options& o) { return ToMicroseconds(o.field); }, \
+        [](Options* o, std::int64_t value) { o->field = Microseconds(value); }             \
   }
 
 std::int64_t MaskOf(const std::vector<std::size_t>& nodes) {
@@ -31,22 +34,24 @@ std::int64_t MaskOf(const std::vector<std::size_t>& nodes) {
   return mask;
 }
 
-NamedOption Nodes() {
+NamedOption NodesOption() {
   return {
-      "nodes", "how many nodes", 3,
+      "nodes", "number of nodes", 3,
       [](const Options& o) { return static_cast<std::int64_t>(o.cluster.machines.size()); },
       [](Options* o, std::int64_t value) {
         o->cluster.machines.resize(static_cast<std::size_t>(std::clamp<std::int64_t>(value, 1, 9)));
-        const auto is_gone = [&](std::size_t node) { return node >= o->cluster.machines.size(); };
-        std::erase_if(o->dead, is_gone);
-        std::erase_if(o->faults.expendable, is_gone);
+        const auto is_removed = [&](std::size_t node) {
+          return node >= o->cluster.machines.size();
+        };
+        std::erase_if(o->dead, is_removed);
+        std::erase_if(o->faults.expendable, is_removed);
         const std::size_t needed = o->cluster.replicas + o->faults.expendable.size() + 1;
         if (o->cluster.machines.size() < needed) o->turnover.leaves = false;
       }};
 }
 
-NamedOption Dead() {
-  return {"dead", "mask of the nodes that never come back", 0,
+NamedOption DeadOption() {
+  return {"dead", "bit mask of the nodes that stay down after the faults end", 0,
           [](const Options& o) { return MaskOf(o.dead); },
           [](Options* o, std::int64_t value) {
             o->dead.clear();
@@ -56,8 +61,8 @@ NamedOption Dead() {
           }};
 }
 
-NamedOption Sync() {
-  return {"sync-us", "the longest sync of each disk", 200,
+NamedOption SyncOption() {
+  return {"sync-us", "maximum sync latency of each disk", 200,
           [](const Options& o) { return ToMicroseconds(o.cluster.machines[0].disk.sync.max); },
           [](Options* o, std::int64_t value) {
             for (Machine::Options& machine : o->cluster.machines) {
@@ -67,136 +72,133 @@ NamedOption Sync() {
           }};
 }
 
-NamedOption OfTurnover() {
-  return {"turnover", "nodes join, drain and leave, and the cluster puts itself in order", 0,
+NamedOption TurnoverOption() {
+  return {"turnover", "nodes join, drain and are decommissioned, and the balancer runs", 0,
           [](const Options& o) { return std::int64_t{o.turnover.joins}; },
           [](Options* o, std::int64_t value) {
             if (value != 0) return;
             o->turnover = {};
-            o->cluster.balance.plan_every = {};
+            o->cluster.balance.plan_interval = {};
           }};
 }
 
-std::vector<NamedOption> OfTransactions() {
+std::vector<NamedOption> TransactionOptions() {
   return {
-      RUTILE_SIM_NUMBER("txn-clients", "clients of transactions", 0, transactions.clients),
-      RUTILE_SIM_NUMBER("txn-accounts", "accounts of the bank, at least two", 2,
+      RUTILE_SIM_NUMBER("txn-clients", "number of transactional clients", 0, transactions.clients),
+      RUTILE_SIM_NUMBER("txn-accounts", "number of bank accounts, at least two", 2,
                         transactions.accounts),
-      RUTILE_SIM_NUMBER("txn-keys", "other keys of transactions", 2, transactions.keys),
-      RUTILE_SIM_TIME("txn-think-us", "a transactional client's longest pause", 400'000,
+      RUTILE_SIM_NUMBER("txn-keys", "number of other transactional keys", 2, transactions.keys),
+      RUTILE_SIM_TIME("txn-think-us", "maximum think time of a transactional client", 400'000,
                       transactions.max_think),
-      RUTILE_SIM_TIME("txn-timeout-us", "a transactional client's patience", 2'000'000,
+      RUTILE_SIM_TIME("txn-timeout-us", "timeout of a transactional client", 2'000'000,
                       transactions.timeout),
-      RUTILE_SIM_TIME("txn-ttl-us", "how long locks live", 3'000'000, transactions.lock_ttl),
-      RUTILE_SIM_NUMBER("txn-batch-keys", "keys of one request of a transaction", 256,
+      RUTILE_SIM_TIME("txn-ttl-us", "lock TTL", 3'000'000, transactions.lock_ttl),
+      RUTILE_SIM_NUMBER("txn-batch-keys", "maximum keys per transactional request", 256,
                         transactions.batch_keys),
-      RUTILE_SIM_NUMBER("txn-long-percent", "long values of transactions", 0,
+      RUTILE_SIM_NUMBER("txn-long-percent", "percentage of long values in transactions", 0,
                         transactions.long_value_percent),
-      RUTILE_SIM_NUMBER("txn-death-percent", "commits whose client dies", 0,
+      RUTILE_SIM_NUMBER("txn-death-percent", "percentage of commits whose client dies", 0,
                         transactions.death_percent),
-      RUTILE_SIM_NUMBER("txn-readers-pass", "readers pass locks", 0, transactions.readers_pass),
-      RUTILE_SIM_NUMBER("txn-follower-reads", "followers serve reads of transactions", 0,
+      RUTILE_SIM_NUMBER("txn-readers-pass", "readers bypass locks", 0, transactions.readers_pass),
+      RUTILE_SIM_NUMBER("txn-follower-reads", "followers serve transactional reads", 0,
                         transactions.follower_reads),
-      RUTILE_SIM_NUMBER("txn-pessimistic-percent", "pessimistic transactions", 0,
+      RUTILE_SIM_NUMBER("txn-pessimistic-percent", "percentage of pessimistic transactions", 0,
                         transactions.pessimistic_percent),
       RUTILE_SIM_NUMBER("txn-memory-lock-bytes",
-                        "pessimistic locks of a region in its leader's memory", 0,
+                        "memory for a region's in-memory pessimistic locks", 0,
                         cluster.memory_locks.max_region_bytes),
-      RUTILE_SIM_NUMBER("txn-async-percent", "transactions that ask for an asynchronous commit", 0,
+      RUTILE_SIM_NUMBER("txn-async-percent", "percentage of transactions that try async commit", 0,
                         transactions.async_percent),
-      RUTILE_SIM_NUMBER("txn-one-phase-percent", "transactions that ask for one phase", 0,
+      RUTILE_SIM_NUMBER("txn-one-phase-percent", "percentage of transactions that try 1PC", 0,
                         transactions.one_phase_percent),
-      RUTILE_SIM_NUMBER("txn-async-keys", "most keys of an asynchronous commit", 256,
+      RUTILE_SIM_NUMBER("txn-async-keys", "maximum keys of an async commit", 256,
                         transactions.async_keys),
-      RUTILE_SIM_TIME("txn-window-us", "how far ahead stores may choose a commit", 2'000'000,
+      RUTILE_SIM_TIME("txn-window-us", "how far ahead a store may choose a commit_ts", 2'000'000,
                       transactions.commit_window),
-      RUTILE_SIM_TIME("garbage-interval-us", "between rounds of collection; 0: none", 0,
-                      garbage.interval),
-      RUTILE_SIM_TIME("garbage-life-us", "how long versions live", 10'000'000, garbage.life),
-      RUTILE_SIM_NUMBER("garbage-batch-locks", "locks that are looked for at once", 256,
-                        garbage.batch_locks),
-      RUTILE_SIM_TIME("garbage-timeout-us", "a round's patience", 2'000'000, garbage.timeout),
-      RUTILE_SIM_TIME("garbage-notice-us", "from when nodes hear of a safe point until it counts",
-                      0, cluster.garbage.notice),
-      RUTILE_SIM_NUMBER("garbage-share", "one record in so many has to be old for a pass", 1000,
-                        cluster.garbage.share),
-      RUTILE_SIM_TIME("compaction-interval-us", "between compactions on any node; 0: none", 0,
+      RUTILE_SIM_TIME("garbage-interval-us", "time between GC rounds; 0 disables GC", 0,
+                      gc.interval),
+      RUTILE_SIM_TIME("garbage-life-us", "GC life time", 10'000'000, gc.life),
+      RUTILE_SIM_NUMBER("garbage-batch-locks", "locks per scan when GC resolves locks", 256,
+                        gc.batch_locks),
+      RUTILE_SIM_TIME("garbage-timeout-us", "timeout of a GC round", 2'000'000, gc.timeout),
+      RUTILE_SIM_TIME("garbage-notice-us", "delay before a node uses a new safe point", 0,
+                      cluster.gc.safe_point_delay),
+      RUTILE_SIM_NUMBER("garbage-share", "GC scans a region if 1 in N records may be obsolete",
+                        1000, cluster.gc.scan_one_in),
+      RUTILE_SIM_TIME("compaction-interval-us", "mean time between compactions; 0 disables them", 0,
                       compactions.interval),
-      RUTILE_SIM_NUMBER("garbage-look", "records looked at at once", 4096,
-                        cluster.garbage.region.look_records),
-      RUTILE_SIM_NUMBER("garbage-remove", "records removed at once", 4096,
-                        cluster.garbage.region.remove_records),
+      RUTILE_SIM_NUMBER("garbage-look", "records that GC scans per batch", 4096,
+                        cluster.gc.region.scan_records),
+      RUTILE_SIM_NUMBER("garbage-remove", "records that GC removes per batch", 4096,
+                        cluster.gc.region.remove_records),
   };
 }
 
-std::vector<NamedOption> OfAllElse() {
+std::vector<NamedOption> GeneralOptions() {
   return {
-      Nodes(),
-      Dead(),
-      Sync(),
-      OfTurnover(),
-      RUTILE_SIM_NUMBER("replicas", "on how many nodes the data begin", 3, cluster.replicas),
-      RUTILE_SIM_TIME("split-interval-us", "between splits of regions; 0: none", 0,
+      NodesOption(),
+      DeadOption(),
+      SyncOption(),
+      TurnoverOption(),
+      RUTILE_SIM_NUMBER("replicas", "initial number of replicas", 3, cluster.replicas),
+      RUTILE_SIM_TIME("split-interval-us", "mean time between split attempts; 0 disables them", 0,
                       splits.interval),
-      RUTILE_SIM_NUMBER("merge-percent", "of those that are merges instead", 0,
+      RUTILE_SIM_NUMBER("merge-percent", "percentage of split attempts that merge instead", 0,
                         splits.merge_percent),
-      RUTILE_SIM_NUMBER("moves", "changes of members and transfers of leadership", 0, faults.moves),
-      RUTILE_SIM_NUMBER("disk-faults", "faults of disks, besides those that are drawn", 0,
-                        faults.disk_faults),
-      RUTILE_SIM_NUMBER("lacks", "how often a node has no descriptors left, likewise", 0,
-                        faults.lacks),
-      RUTILE_SIM_NUMBER("bad-blocks", "how often data of one node become unreadable", 0,
-                        faults.bad_blocks),
-      RUTILE_SIM_TIME("faulty-us", "how long faults come", 20'000'000, faulty_time),
-      RUTILE_SIM_NUMBER("clients", "how many clients", 2, registers.clients),
-      RUTILE_SIM_NUMBER("keys", "how many registers", 1, registers.keys),
-      RUTILE_SIM_TIME("think-us", "a client's longest pause", 50'000, registers.max_think),
-      RUTILE_SIM_TIME("timeout-us", "a client's patience", 2'000'000, registers.timeout),
-      RUTILE_SIM_NUMBER("read-percent", "reads", 50, registers.read_percent),
-      RUTILE_SIM_NUMBER("fresh-percent", "calls to the set", 0, registers.fresh_percent),
+      RUTILE_SIM_NUMBER("moves", "additional membership changes and leader transfers", 0,
+                        faults.reconfigurations),
+      RUTILE_SIM_NUMBER("disk-faults", "additional transient disk faults", 0, faults.disk_faults),
+      RUTILE_SIM_NUMBER("lacks", "additional no-descriptors faults", 0, faults.descriptor_faults),
+      RUTILE_SIM_NUMBER("bad-blocks", "additional bad blocks on one node", 0, faults.bad_blocks),
+      RUTILE_SIM_TIME("faulty-us", "length of the fault phase", 20'000'000, faulty_time),
+      RUTILE_SIM_NUMBER("clients", "number of register clients", 2, registers.clients),
+      RUTILE_SIM_NUMBER("keys", "number of registers", 1, registers.keys),
+      RUTILE_SIM_TIME("think-us", "maximum think time of a client", 50'000, registers.max_think),
+      RUTILE_SIM_TIME("timeout-us", "client timeout", 2'000'000, registers.timeout),
+      RUTILE_SIM_NUMBER("read-percent", "percentage of reads", 50, registers.read_percent),
+      RUTILE_SIM_NUMBER("fresh-percent", "write-once key operations", 0, registers.fresh_percent),
       RUTILE_SIM_NUMBER("value-bytes", "size of values", 16, registers.value_bytes),
       RUTILE_SIM_NUMBER("follower-reads", "followers serve reads", 0, registers.follower_reads),
-      RUTILE_SIM_NUMBER("timestamp-clients", "clients that ask for timestamps", 0,
-                        timestamps.clients),
+      RUTILE_SIM_NUMBER("timestamp-clients", "number of TSO clients", 0, timestamps.clients),
       RUTILE_SIM_NUMBER("loss", "messages lost, per million", 0, cluster.network.loss_per_million),
-      RUTILE_SIM_NUMBER("duplicate", "messages sent twice, per million", 0,
+      RUTILE_SIM_NUMBER("duplicate", "messages duplicated, per million", 0,
                         cluster.network.duplicate_per_million),
-      RUTILE_SIM_NUMBER("in-order", "links keep the order", 1, cluster.network.in_order),
-      RUTILE_SIM_TIME("delay-us", "the longest delay of a link", 500, cluster.network.max_delay),
+      RUTILE_SIM_NUMBER("in-order", "links deliver in order", 1, cluster.network.in_order),
+      RUTILE_SIM_TIME("delay-us", "maximum link delay", 500, cluster.network.max_delay),
       RUTILE_SIM_NUMBER("segment-bytes", "size of a log segment", 1 << 20,
                         cluster.wal.segment_bytes),
-      RUTILE_SIM_NUMBER("max-segments", "log segments", 6, cluster.wal.max_segments),
+      RUTILE_SIM_NUMBER("max-segments", "maximum log segments", 6, cluster.wal.max_segments),
       RUTILE_SIM_NUMBER("spare-segments", "log segments kept for reuse", 2,
                         cluster.wal.spare_segments),
-      RUTILE_SIM_NUMBER("log-streams", "streams of a node's log", 1, cluster.log_streams),
-      RUTILE_SIM_NUMBER("log-streams-change", "each start has another number of them", 0,
+      RUTILE_SIM_NUMBER("log-streams", "number of log streams", 1, cluster.log_streams),
+      RUTILE_SIM_NUMBER("log-streams-change", "the number of log streams changes on restart", 0,
                         cluster.log_streams_change),
-      RUTILE_SIM_NUMBER("compress-from-bytes", "log entries that are compressed", 4096,
+      RUTILE_SIM_NUMBER("compress-from-bytes", "minimum size of a compressed log entry", 4096,
                         cluster.wal.compress_from_bytes),
-      RUTILE_SIM_NUMBER("kept-entries", "entries kept in the log", 10'000,
+      RUTILE_SIM_NUMBER("kept-entries", "entries kept after log compaction", 10'000,
                         cluster.replica.kept_log_entries),
-      RUTILE_SIM_NUMBER("cached-bytes", "log kept in memory", 1 << 20,
+      RUTILE_SIM_NUMBER("cached-bytes", "size of the entry cache", 1 << 20,
                         cluster.replica.cached_log_bytes),
-      RUTILE_SIM_NUMBER("log-memory-bytes", "what the log path of a node may hold in memory",
-                        256 << 20, cluster.replica.log_memory_bytes),
-      RUTILE_SIM_NUMBER("append-bytes", "size of an append message", 1 << 16,
+      RUTILE_SIM_NUMBER("log-memory-bytes", "memory quota of a node's log path", 256 << 20,
+                        cluster.replica.log_memory_bytes),
+      RUTILE_SIM_NUMBER("append-bytes", "maximum size of an append message", 1 << 16,
                         cluster.replica.max_append_bytes),
-      RUTILE_SIM_NUMBER("inflight", "messages under way to a follower", 256,
+      RUTILE_SIM_NUMBER("inflight", "maximum in-flight messages per follower", 256,
                         cluster.replica.max_inflight_messages),
-      RUTILE_SIM_NUMBER("apply-bytes", "size of an apply batch", 4 << 20,
+      RUTILE_SIM_NUMBER("apply-bytes", "maximum size of an apply batch", 4 << 20,
                         cluster.replica.max_apply_batch_bytes),
-      RUTILE_SIM_NUMBER("snapshot-bytes", "size of a part of a snapshot", 4096,
-                        cluster.replica.snapshot_part_bytes),
-      RUTILE_SIM_TIME("collect-us", "pause between collections of the log", 1'000'000,
-                      cluster.replica.log_collect_every),
-      RUTILE_SIM_TIME("lease-us", "length of a lease", 800'000, cluster.replica.lease),
-      RUTILE_SIM_NUMBER("early-apply", "apply before the own disk has it", 0,
+      RUTILE_SIM_NUMBER("snapshot-bytes", "size of a snapshot chunk", 4096,
+                        cluster.replica.snapshot_chunk_bytes),
+      RUTILE_SIM_TIME("collect-us", "time between log compactions", 1'000'000,
+                      cluster.replica.log_compaction_interval),
+      RUTILE_SIM_TIME("lease-us", "lease duration", 800'000, cluster.replica.lease),
+      RUTILE_SIM_NUMBER("early-apply", "a leader applies entries before it has persisted them", 0,
                         cluster.replica.apply_before_durable),
-      RUTILE_SIM_NUMBER("buggify", "percent of the places that take unusual choices", 0,
+      RUTILE_SIM_NUMBER("buggify", "percentage of buggify points that are enabled", 0,
                         buggify_percent),
-      RUTILE_SIM_NUMBER("quiet-groups", "a region with nothing to do sends nothing", 0,
-                        cluster.replica.quiet_groups),
-      RUTILE_SIM_NUMBER("lease-reads", "a lease serves reads", 1, cluster.replica.lease_reads),
+      RUTILE_SIM_NUMBER("quiet-groups", "idle regions hibernate", 0,
+                        cluster.replica.hibernate_regions),
+      RUTILE_SIM_NUMBER("lease-reads", "leaders serve lease reads", 1, cluster.replica.lease_reads),
   };
 }
 
@@ -204,8 +206,8 @@ std::vector<NamedOption> OfAllElse() {
 
 const std::vector<NamedOption>& NamedOptions() {
   static const auto* const options = [] {
-    auto* const all = new std::vector<NamedOption>(OfAllElse());
-    for (const NamedOption& option : OfTransactions()) all->push_back(option);
+    auto* const all = new std::vector<NamedOption>(GeneralOptions());
+    for (const NamedOption& option : TransactionOptions()) all->push_back(option);
     return all;
   }();
   return *options;
@@ -217,7 +219,7 @@ const std::vector<NamedOption>& NamedOptions() {
 Status SetOption(std::string_view name, std::int64_t value, SimulationOptions* options) {
   std::string names;
   for (const NamedOption& option : NamedOptions()) {
-    names.append("\n  ").append(option.name).append(": ").append(option.what);
+    names.append("\n  ").append(option.name).append(": ").append(option.description);
     if (option.name != name) continue;
     if (value < 0) {
       return Status(Code::kInvalidArgument,

@@ -25,54 +25,58 @@ namespace rutile::sim {
 class SimulationObserver;
 struct TraceEvent;
 
-// Everything that one run depends on besides its seed.
+// Everything that a run depends on besides its seed.
 struct SimulationOptions {
   Cluster::Options cluster = {};
   RegisterWorkload::Options registers = {};
   TimestampWorkload::Options timestamps = {};
   TransactionWorkload::Options transactions = {};
-  GarbageWorkload::Options garbage = {};
+  GcWorkload::Options gc = {};
   Compactions::Options compactions = {};
   Splits::Options splits = {};
   Turnover::Options turnover = {};
-  FaultDraw faults = {};                   // From which the seed's script is drawn,
-  std::optional<FaultScript> script = {};  // unless this one is played instead.
-  Duration faulty_time = Seconds(20);      // Phase one: faults. Only safety is asked for.
-  // How many of the places marked RUTILE_BUGGIFY act in it.
+  FaultScriptOptions faults = {};          // The fault script is generated from these and the seed.
+  std::optional<FaultScript> script = {};  // If set, it replaces the generated script.
+  // The length of the first phase, in which faults are injected and only safety is checked.
+  Duration faulty_time = Seconds(20);
+  // The percentage of RUTILE_BUGGIFY points that are enabled during the first phase.
   std::uint64_t buggify_percent = 0;
-  // Phase two: all faults are over, but these nodes, less than half, are dead. Within the first
-  // limit clients must be served again; within the second all replicas must agree; and within the
-  // third no call must take longer than is normal.
+  // In the second phase all faults have ended and liveness is checked, within the time limits
+  // below. These nodes, a minority, stay down during that phase.
   std::vector<std::size_t> dead = {};
-  Duration service_limit = Seconds(120);
-  // Thirty thousand entries that a new replica lacks take a quarter of an hour where each goes in a
-  // message of its own, nothing is under way but one, and disks are slow.
-  Duration agreement_limit = Seconds(1800);
-  Duration settle_limit = Seconds(60);
-  Duration moves_limit = Seconds(1200);  // Until members have changed, and the leader.
-  // Gets every event of every core; see TraceEvent.
+  // The time limit for clients to be served again.
+  Duration availability_limit = Seconds(120);
+  // The time limit for all replicas to converge. It is generous because a new replica needs a
+  // quarter of an hour for 30,000 entries if each message carries one entry, only one message is in
+  // flight, and disks are slow.
+  Duration convergence_limit = Seconds(1800);
+  // The time limit for request latency to return to normal.
+  Duration latency_limit = Seconds(60);
+  // The time limit for one more membership change and one more leader transfer to take effect.
+  Duration reconfiguration_limit = Seconds(1200);
+  // Receives every event of every Raft core; see TraceEvent.
   std::function<void(const TraceEvent&)> trace = {};
-  // Each makes an observer of the run; for those that every run of this process is to have.
+  // Factories of additional observers. Every run with these options calls each of them once.
   std::vector<std::function<std::unique_ptr<SimulationObserver>()>> observers = {};
 };
 
-// A run's options drawn from its seed ("swarm testing": each run has some of the faults, limits and
-// speeds, and runs differ in which). `log` gets the log lines of all nodes.
+// Draws a run's options from its seed. This is swarm testing: each run has a different subset of
+// the faults, and different limits and speeds. `log` receives the log lines of all nodes.
 SimulationOptions DrawOptions(std::uint64_t seed,
                               std::function<void(const std::string&)> log = nullptr);
-// One line.
+// Returns a one-line summary of the options.
 std::string Describe(const SimulationOptions& options);
 
-// An option that may be given by name, as a whole number, in place of what the seed drew.
+// An option that can be set by name to an integer, overriding the value drawn from the seed.
 struct NamedOption {
   std::string_view name;
-  std::string_view what;
-  std::int64_t simple;  // What makes a run easiest to understand.
+  std::string_view description;
+  std::int64_t simplest;  // The value that makes a run easiest to understand; see Minimize().
   std::int64_t (*get)(const SimulationOptions&);
   void (*set)(SimulationOptions*, std::int64_t);
 };
 const std::vector<NamedOption>& NamedOptions();
-// kInvalidArgument: no such option, or no such value.
+// Returns kInvalidArgument if the name is unknown or the value is out of range.
 Status SetOption(std::string_view name, std::int64_t value, SimulationOptions* options);
 
 }  // namespace rutile::sim

@@ -24,10 +24,10 @@ std::string_view WithoutComment(std::string_view line) {
   return Trim(line.substr(0, line.find('#')));
 }
 
-// Reads line after line.
-class Reader {
+// Parses a run file line by line.
+class RunFileParser {
  public:
-  Status Take(std::string_view line) {
+  Status ParseLine(std::string_view line) {
     if (line.empty()) return {};
     if (!has_seed_) {
       if (!line.starts_with("seed ")) return Expected("'seed NUMBER' first", line);
@@ -36,7 +36,7 @@ class Reader {
       return {};
     }
     if (line.starts_with("set ")) {
-      if (!run_.script.empty()) return Expected("faults only after the first of them", line);
+      if (!run_.script.empty()) return Expected("only faults after the first fault", line);
       RUTILE_ASSIGN_OR_RETURN(auto setting, ParseSetting(Trim(line.substr(4))));
       run_.settings.push_back(std::move(setting));
       return DrawOptionsWith(run_.seed, run_.settings).status();
@@ -64,7 +64,7 @@ class Reader {
 
   RunFile run_;
   bool has_seed_ = false;
-  std::size_t nodes_ = 0;
+  std::size_t nodes_ = 0;  // The size of the cluster. It is zero until the first fault is parsed.
 };
 
 }  // namespace
@@ -79,7 +79,7 @@ std::string ToString(const RunFile& run) {
 }
 
 Result<RunFile> ParseRunFile(std::string_view text, const std::string& name) {
-  Reader reader;
+  RunFileParser parser;
   const auto at = [&](std::size_t line, const Status& status) {
     return Status(status.code(), fmt::format("{}:{}: {}", name, line, status.message()));
   };
@@ -87,11 +87,11 @@ Result<RunFile> ParseRunFile(std::string_view text, const std::string& name) {
   while (!text.empty()) {
     ++number;
     const auto end = std::min(text.find('\n'), text.size());
-    const Status status = reader.Take(WithoutComment(text.substr(0, end)));
+    const Status status = parser.ParseLine(WithoutComment(text.substr(0, end)));
     if (!status.ok()) return at(number, status);
     text.remove_prefix(std::min(end + 1, text.size()));
   }
-  Result<RunFile> run = reader.Finish();
+  Result<RunFile> run = parser.Finish();
   if (!run.ok()) return at(number + 1, run.status());
   return run;
 }
@@ -128,12 +128,12 @@ FaultScript ScriptOf(std::uint64_t seed, const SimulationOptions& options) {
   SeededRandom random(seed ^ 0xFA0175C2197ull);
   const std::size_t nodes = options.cluster.machines.size();
   FaultScript script = DrawFaults(random, options.faults, nodes, options.faulty_time);
-  SeededRandom moves(seed ^ 0x30E5D12AF7ull);
-  AddMoves(moves, options.faults, nodes, options.faulty_time, &script);
+  SeededRandom reconfigurations(seed ^ 0x30E5D12AF7ull);
+  AddReconfigurations(reconfigurations, options.faults, nodes, options.faulty_time, &script);
   SeededRandom disks(seed ^ 0xD15C5D12AF7ull);
   AddDiskFaults(disks, options.faults, nodes, options.faulty_time, &script);
-  SeededRandom lacks(seed ^ 0x1ACC5D12AF7ull);
-  AddLacks(lacks, options.faults, nodes, options.faulty_time, &script);
+  SeededRandom descriptors(seed ^ 0x1ACC5D12AF7ull);
+  AddDescriptorFaults(descriptors, options.faults, nodes, options.faulty_time, &script);
   SeededRandom blocks(seed ^ 0xBADB10C4ull);
   AddBadBlocks(blocks, options.faults, nodes, options.faulty_time, &script);
   if (options.dead.empty()) AddSecondBadBlock(blocks, nodes, &script);

@@ -11,15 +11,15 @@
 
 namespace rutile::sim {
 
-// What one run is made of, as a text that a person may read, shorten and play again:
+// The complete description of one run, in a text form that a person can read, shorten and replay:
 //
-//   # Anything after a '#' is for people.
+//   # A comment extends from '#' to the end of the line.
 //   seed 17
 //   set clients=2
 //   1.250000 kill n2 for 0.300000
 //
-// One `seed`, then any `set` lines, which replace what the seed drew, then the faults; their order
-// does not matter.
+// The `seed` line comes first. It is followed by any number of `set` lines, which override options
+// drawn from the seed, and then by the faults in any order.
 struct RunFile {
   std::uint64_t seed = 0;
   std::vector<std::pair<std::string, std::int64_t>> settings = {};
@@ -27,17 +27,20 @@ struct RunFile {
 };
 
 std::string ToString(const RunFile& run);
-// kInvalidArgument: "<name>:<line>: expected ..., found ...".
+// Parses a run file. `name` is used only in errors, which are kInvalidArgument with a message of
+// the form "<name>:<line>: expected ..., found ...".
 Result<RunFile> ParseRunFile(std::string_view text, const std::string& name);
 
-// A seed, as in "17" or "0x1F". kInvalidArgument.
+// Parses a seed such as "17" or "0x1F". Returns kInvalidArgument for anything else.
 Result<std::uint64_t> ParseSeed(std::string_view text);
-// A setting, as in "clients=2"; its name and value are not checked.
+// Parses a setting such as "clients=2". It does not check that the option exists or that the value
+// is in range.
 Result<std::pair<std::string, std::int64_t>> ParseSetting(std::string_view text);
-// What the seed draws, with the settings in place of some of it.
+// Draws the options for `seed` and then overrides them with `settings`.
 Result<SimulationOptions> DrawOptionsWith(
     std::uint64_t seed, const std::vector<std::pair<std::string, std::int64_t>>& settings);
-// The script that a run with these options plays.
+// Returns the fault script of a run: options.script if it is set, otherwise one generated from the
+// seed.
 FaultScript ScriptOf(std::uint64_t seed, const SimulationOptions& options);
 
 }  // namespace rutile::sim

@@ -17,7 +17,7 @@ RunFile DrawnRun(std::uint64_t seed) {
   return {.seed = seed, .script = ScriptOf(seed, DrawOptions(seed))};
 }
 
-TEST(RunFile, WhatIsPrintedIsReadBack) {
+TEST(RunFile, RoundTripsThroughText) {
   std::set<Fault> kinds;
   for (std::uint64_t seed = 1; seed <= 30; ++seed) {
     RunFile run = DrawnRun(seed);
@@ -32,7 +32,7 @@ TEST(RunFile, WhatIsPrintedIsReadBack) {
   EXPECT_EQ(kinds.size(), kFaultKinds.size()) << "some kind is never drawn";
 }
 
-TEST(RunFile, WhatIsWrongIsSaidWithItsLine) {
+TEST(RunFile, ErrorsNameTheLine) {
   const auto error = [](const std::string& text) {
     const Result<RunFile> run = ParseRunFile(text, "bad");
     return run.ok() ? "no error" : std::string(run.status().message());
@@ -52,8 +52,8 @@ TEST(RunFile, WhatIsWrongIsSaidWithItsLine) {
   EXPECT_THAT(error("seed 1\n1 kill n1 for 1 x"), HasSubstr("expected the end of the line"));
 }
 
-// What is asked for is there in every run, and beside it all that the run would have had.
-TEST(RunFile, FaultsOfDisksOnRequest) {
+// The requested disk faults are added to every run, and all its other faults stay the same.
+TEST(RunFile, DiskFaultsSettingAddsDiskFaults) {
   std::set<Fault> kinds;
   for (std::uint64_t seed = 1; seed <= 100; ++seed) {
     const FaultScript drawn = ScriptOf(seed, DrawOptions(seed));
@@ -74,7 +74,7 @@ TEST(RunFile, FaultsOfDisksOnRequest) {
   EXPECT_EQ(kinds.size(), 8U);
 }
 
-// The script that is printed is the script that was played.
+// Replaying the printed script reproduces the run.
 TEST(RunFile, PlayedScriptGivesTheSameRun) {
   for (const std::uint64_t seed : {3u, 11u}) {
     SimulationOptions drawn = DrawOptions(seed);
@@ -89,8 +89,8 @@ TEST(RunFile, PlayedScriptGivesTheSameRun) {
   }
 }
 
-// What a seed draws changes with every kind of fault that there is: the first that is long enough
-// and has several registers.
+// Returns the first run that has enough faults and several registers. A fixed seed would not do,
+// because every new kind of fault changes what a seed draws.
 RunFile RunWithRegisters() {
   for (std::uint64_t seed = 1;; ++seed) {
     RunFile run = DrawnRun(seed);
@@ -98,7 +98,7 @@ RunFile RunWithRegisters() {
   }
 }
 
-TEST(Minimize, LeavesWhatIsNeeded) {
+TEST(Minimize, KeepsOnlyWhatTheFailureNeeds) {
   const RunFile run = RunWithRegisters();
   const TimedFault first = run.script[3], second = run.script[17];
   const auto has = [](const RunFile& candidate, const TimedFault& wanted) {
@@ -109,12 +109,12 @@ TEST(Minimize, LeavesWhatIsNeeded) {
   };
   MinimizeOptions options;
   options.fails = [&](const RunFile& candidate) {
-    // Needs two faults, and more than one register.
+    // The failure needs two specific faults and more than one register.
     return has(candidate, first) && has(candidate, second) &&
            DrawOptionsWith(candidate.seed, candidate.settings).value().registers.keys > 1;
   };
   ASSERT_TRUE(options.fails(run));
-  const Minimized found = Minimize(run, options);
+  const MinimizeResult found = Minimize(run, options);
   ASSERT_EQ(found.run.script.size(), 2u);
   EXPECT_EQ(found.run.script[0].at, first.at);
   EXPECT_EQ(found.run.script[1].at, second.at);

@@ -21,8 +21,8 @@
 namespace rutile::sim {
 namespace {
 
-// What a call may take when nothing is wrong: a generous multiple of what disks, links and threads
-// of this cluster need.
+// Returns an upper bound on request latency in a healthy cluster: a generous multiple of what its
+// disks, links and threads need.
 Duration NormalLatency(const SimulationOptions& options) {
   Duration sync = {}, dispatch = {};
   for (const Machine::Options& machine : options.cluster.machines) {
@@ -30,31 +30,34 @@ Duration NormalLatency(const SimulationOptions& options) {
     dispatch = std::max(dispatch, machine.executors.max_dispatch);
   }
   const Duration step = sync + options.cluster.network.max_delay + 4 * dispatch;
-  // Each call may wait for those of all other clients, one after another.
-  // A transaction has several on their way.
+  // Each request may queue behind those of all other clients. A transaction has several requests in
+  // flight.
   const auto clients =
       static_cast<Duration::rep>(options.registers.clients + 3 * options.transactions.clients);
   Duration normal = Milliseconds(100) + 4 * clients * step;
-  // Where next to nothing is kept of the log, whoever misses one message needs a snapshot, and so
-  // may a majority at a time. A part of one that is lost is sent again after half a second.
+  // If almost no log is retained, a follower that misses one message needs a snapshot, and a
+  // majority may need one at the same time. A lost snapshot chunk is resent after half a second.
   const bool snapshots = options.cluster.replica.kept_log_entries < options.registers.clients;
   if (snapshots) normal += Seconds(2);
-  // A voter alone is faster than whoever is sent one message at a time, and leaves learners behind
-  // for good. Who reads there waits in vain, and turns to the leader.
-  const bool reads_there = options.registers.follower_reads || options.transactions.follower_reads;
-  const bool behind = reads_there && options.cluster.replica.max_inflight_messages == 1;
-  return behind ? normal + RegisterWorkload::kCalmTimeout : normal;
+  // A single voter outpaces learners that are sent one message at a time, so they lag permanently.
+  // A follower read on such a learner times out before the client retries on the leader.
+  const bool uses_follower_reads =
+      options.registers.follower_reads || options.transactions.follower_reads;
+  const bool learners_lag =
+      uses_follower_reads && options.cluster.replica.max_inflight_messages == 1;
+  return learners_lag ? normal + RegisterWorkload::kRelaxedTimeout : normal;
 }
 
-// Of all that the nodes hold which are up.
+// Returns a hash of the engine contents of all nodes that are up.
 std::uint64_t StateHash(Cluster& cluster) {
   std::uint64_t hash = 0;
   for (std::size_t i = 0; i < cluster.size(); ++i) {
     hash = hash * 31 + i;
     if (!cluster.is_up(i)) continue;
     const auto snapshot = cluster.node(i)->engine().GetSnapshot();
-    using engine::Family;
-    for (const Family family : {Family::kDefault, Family::kLock, Family::kWrite, Family::kMeta}) {
+    using engine::ColumnFamily;
+    for (const ColumnFamily family :
+         {ColumnFamily::kDefault, ColumnFamily::kLock, ColumnFamily::kWrite, ColumnFamily::kMeta}) {
       const auto iterator = snapshot->NewIterator(family, {});
       for (iterator->Seek(""); iterator->Valid(); iterator->Next()) {
         hash = codec::Crc64(iterator->key(), hash) * 31;
@@ -65,7 +68,8 @@ std::uint64_t StateHash(Cluster& cluster) {
   return hash;
 }
 
-// Of this process: those that run simulations have one thread.
+// Returns the hit count of each probe. The counts are process-wide, which is sufficient because a
+// process that runs simulations has only one thread.
 std::map<std::string, std::uint64_t> ProbeHits() {
   std::map<std::string, std::uint64_t> hits;
   for (const Probe* probe : Probe::All()) hits[probe->name()] = probe->hits();
@@ -80,19 +84,19 @@ Simulation::Simulation(std::uint64_t seed, SimulationOptions options)
       script_(ScriptOf(seed, options_)),
       world_(seed),
       cluster_(world_, options_.cluster),
-      monitor_(world_, cluster_, Milliseconds(37), options_.cluster.garbage.notice),
+      monitor_(world_, cluster_, Milliseconds(37), options_.cluster.gc.safe_point_delay),
       registers_(world_, cluster_, options_.registers),
       timestamps_(world_, cluster_, options_.timestamps),
       transactions_(world_, cluster_, options_.transactions),
-      garbage_(world_, cluster_, options_.garbage),
+      gc_(world_, cluster_, options_.gc),
       compactions_(world_, cluster_, options_.compactions, seed),
       splits_(world_, cluster_, options_.splits, seed),
       turnover_(world_, cluster_, options_.turnover, seed),
       nemesis_(world_, cluster_, options_.cluster.network, script_) {
-  std::set<std::size_t> fragile(options_.faults.expendable.begin(),
-                                options_.faults.expendable.end());
-  fragile.insert(options_.dead.begin(), options_.dead.end());
-  nemesis_.orders().SetFragile(fragile);
+  std::set<std::size_t> expendable(options_.faults.expendable.begin(),
+                                   options_.faults.expendable.end());
+  expendable.insert(options_.dead.begin(), options_.dead.end());
+  nemesis_.changer().SetExpendable(expendable);
   auto oracle = std::make_unique<CoreOracle>();
   oracle_ = oracle.get();
   Observe(std::move(oracle));
@@ -105,13 +109,13 @@ void Simulation::Observe(std::unique_ptr<SimulationObserver> observer) {
   observers_.push_back(std::move(observer));
 }
 
-void Simulation::Violate(const std::string& what) {
-  constexpr std::size_t kKept = 50;
-  if (outcome_.violations.size() < kKept) outcome_.violations.push_back(what);
+void Simulation::ReportViolation(const std::string& what) {
+  constexpr std::size_t kMaxViolations = 50;
+  if (outcome_.violations.size() < kMaxViolations) outcome_.violations.push_back(what);
 }
 
-// What is wrong already cannot become right, and waiting for a broken cluster to recover takes
-// longer than all that led there.
+// The waits of the recovery phase end as soon as this returns true. A failed run cannot pass any
+// more, and waiting for a broken cluster to recover takes longer than the rest of the run.
 bool Simulation::HasFailed() const {
   return has_violations() || !cluster_.violations().empty() || !monitor_.problems().empty() ||
          !transactions_.problems().empty() || !health_.problems().empty();
@@ -132,8 +136,8 @@ SimulationOutcome Simulation::Run() {
       for (const auto& observer : observers_) observer->OnFault(*this, fault);
     });
   }
-  RunFaultyPhase();
-  RunRecovery();
+  RunFaultPhase();
+  RunRecoveryPhase();
   Finish();
   outcome_.probes = ProbeHits();
   for (const auto& [name, hits] : probes) outcome_.probes[name] -= hits;
@@ -152,7 +156,7 @@ raft::Observer* Simulation::WatchCore(std::size_t node, RegionId group, PeerId p
   return list.get();
 }
 
-void Simulation::RunFaultyPhase() {
+void Simulation::RunFaultPhase() {
   const Buggify buggify(seed_, options_.buggify_percent);
   for (std::size_t i = 0; i < cluster_.size(); ++i) cluster_.Start(i);
   monitor_.Start();
@@ -160,7 +164,7 @@ void Simulation::RunFaultyPhase() {
   registers_.Start();
   timestamps_.Start();
   transactions_.Start();
-  garbage_.Start();
+  gc_.Start();
   compactions_.Start();
   splits_.Start();
   turnover_.Start(options_.faulty_time);
@@ -168,25 +172,26 @@ void Simulation::RunFaultyPhase() {
   world_.RunFor(options_.faulty_time);
 }
 
-void Simulation::RunRecovery() {
+void Simulation::RunRecoveryPhase() {
   nemesis_.Stop(options_.dead);
-  registers_.CalmDown();
-  transactions_.CalmDown();
-  // On the slowest disks a commit may take longer than versions live.
-  garbage_.Stop();
+  registers_.RelaxTimeouts();
+  transactions_.RelaxTimeouts();
+  // Stop GC, because on the slowest disks a commit may take longer than the GC life time.
+  gc_.Stop();
   splits_.Stop();
   turnover_.Stop();
   const Duration healed = world_.Now();
   const std::uint64_t calls = registers_.completed();
-  const std::uint64_t stamps = timestamps_.completed();
+  const std::uint64_t timestamps_before = timestamps_.completed();
   const std::uint64_t commits = transactions_.counts().committed;
   const auto reads_and_writes = [&] {
     return options_.registers.clients == 0 || registers_.completed() >= calls + 20;
   };
   const auto gets_timestamps = [&] {
-    return options_.timestamps.clients == 0 || timestamps_.completed() >= stamps + 5;
+    return options_.timestamps.clients == 0 || timestamps_.completed() >= timestamps_before + 5;
   };
-  // Few: each is several writes one after the other, which take seconds on the slowest disks.
+  // Two commits suffice: each needs several sequential writes, which take seconds on the slowest
+  // disks.
   const auto commits_transactions = [&] {
     return options_.transactions.clients == 0 || transactions_.counts().committed >= commits + 2;
   };
@@ -194,12 +199,12 @@ void Simulation::RunRecovery() {
     return reads_and_writes() && gets_timestamps() && commits_transactions();
   };
   const auto is_over = [&] { return is_served() || HasFailed(); };
-  if (!world_.RunUntil(is_over, options_.service_limit)) {
+  if (!world_.RunUntil(is_over, options_.availability_limit)) {
     const char* const what = !reads_and_writes()  ? "reads and writes are not served"
-                             : !gets_timestamps() ? "no timestamps are given"
+                             : !gets_timestamps() ? "TSO requests are not served"
                                                   : "transactions are not committed";
-    Violate(std::string(what) + " although all faults are over" + monitor_.Leaderless() +
-            "; a call failed by " + registers_.last_failure());
+    ReportViolation(std::string(what) + " after all faults ended" + monitor_.DescribeLeaderless() +
+                    "; last request error: " + registers_.last_failure());
   }
   outcome_.service = world_.Now() - healed;
   AwaitNormalLatency();
@@ -207,81 +212,84 @@ void Simulation::RunRecovery() {
   registers_.Stop();
   timestamps_.Stop();
   transactions_.Stop();
-  AwaitMoves();
+  AwaitReconfiguration();
   AwaitAgreement();
   outcome_.recovery = world_.Now() - healed;
   AwaitHealth();
 }
 
 void Simulation::AwaitNormalLatency() {
-  const Duration limit = world_.Now() + options_.settle_limit;
+  const Duration limit = world_.Now() + options_.latency_limit;
   const Duration normal = NormalLatency(options_);
   do {
     if (HasFailed()) return;
     if (world_.Now() > limit) {
-      return Violate(fmt::format(
-          "a call still took {} ms although all faults are over; normal is at most {} ms{}",
+      return ReportViolation(fmt::format(
+          "a request still took {} ms after all faults ended; expected at most {} ms{}",
           ToMilliseconds(outcome_.slowest_normal), ToMilliseconds(normal), monitor_.Describe()));
     }
-    registers_.ResetLongest();
+    registers_.ResetMaxLatency();
     world_.RunFor(Seconds(2));
-    outcome_.slowest_normal = std::max(registers_.longest(), registers_.oldest());
+    outcome_.slowest_normal = std::max(registers_.max_latency(), registers_.oldest_call_age());
   } while (outcome_.slowest_normal > normal);
 }
 
-// An order that makes sense is carried out when all is well: so in every run with moves at least
-// one takes effect. Clients are gone by then: they could outrun a new replica where next to nothing
-// is kept of the log.
-void Simulation::AwaitMoves() {
-  if (options_.faults.moves == 0 || HasFailed()) return;
-  Operator& orders = nemesis_.orders();
-  const std::uint64_t changes = orders.changes(), transfers = orders.transfers();
-  orders.DemandBoth(Missing());
-  const Duration limit = world_.Now() + options_.moves_limit;
+// Checks that a healthy cluster performs a valid membership change and a leader transfer, so at
+// least one of each takes effect in every run that has reconfigurations. The clients have stopped
+// by now, because they could outrun a new replica if almost no log is retained.
+void Simulation::AwaitReconfiguration() {
+  if (options_.faults.reconfigurations == 0 || HasFailed()) return;
+  MembershipChanger& changer = nemesis_.changer();
+  const std::uint64_t changes = changer.changes(), transfers = changer.transfers();
+  changer.ForceChangeAndTransfer(AbsentNodes());
+  const Duration limit = world_.Now() + options_.reconfiguration_limit;
   for (;;) {
-    const bool changed = orders.changes() > changes;
-    if (HasFailed() || (changed && orders.transfers() > transfers)) break;
+    const bool changed = changer.changes() > changes;
+    if (HasFailed() || (changed && changer.transfers() > transfers)) break;
     if (world_.Now() > limit) {
-      Violate(std::string(changed ? "the leadership does not move" : "members do not change") +
-              " although all faults are over");
+      ReportViolation(std::string(changed ? "leader transfers do not succeed"
+                                          : "membership changes do not succeed") +
+                      " after all faults ended");
       break;
     }
     world_.RunFor(Milliseconds(20));
   }
-  orders.Stop();
-  outcome_.member_changes = orders.changes();
-  outcome_.transfers = orders.transfers();
+  changer.Stop();
+  outcome_.member_changes = changer.changes();
+  outcome_.transfers = changer.transfers();
 }
 
-// Whoever leads has collected all garbage up to the safe point that it knows.
-bool Simulation::IsCollected() {
+// Returns whether every leader has finished GC up to the safe point that it knows.
+bool Simulation::IsGcDone() {
   for (std::size_t i = 0; i < cluster_.size(); ++i) {
-    if (cluster_.is_up(i) && cluster_.node(i)->garbage().totals().waiting > 0) return false;
+    if (cluster_.is_up(i) && cluster_.node(i)->gc().totals().waiting > 0) return false;
   }
   return true;
 }
 
-std::set<std::size_t> Simulation::Missing() const {
-  std::set<std::size_t> missing = turnover_.Away();
+std::set<std::size_t> Simulation::AbsentNodes() const {
+  std::set<std::size_t> missing = turnover_.NonMembers();
   missing.insert(nemesis_.lost().begin(), nemesis_.lost().end());
   return missing;
 }
 
 void Simulation::AwaitAgreement() {
-  // Who is still down then may be all that holds the cluster at an older version.
-  if (options_.turnover.joins) turnover_.GiveUp(nemesis_.lost());
-  const Duration limit = world_.Now() + options_.agreement_limit;
+  // Tombstone the lost nodes that are still down: they may be all that keeps the cluster version
+  // from advancing.
+  if (options_.turnover.joins) turnover_.Tombstone(nemesis_.lost());
+  const Duration limit = world_.Now() + options_.convergence_limit;
   const auto are_idle = [&] { return registers_.is_idle() && transactions_.is_idle(); };
-  while (!HasFailed() && (!are_idle() || !IsCollected() || !turnover_.Missing().empty() ||
-                          !monitor_.HasConverged(Missing()))) {
+  while (!HasFailed() && (!are_idle() || !IsGcDone() || !turnover_.DescribePending().empty() ||
+                          !monitor_.HasConverged(AbsentNodes()))) {
     if (world_.Now() > limit) {
-      const char* const what = !registers_.is_idle()          ? "calls of registers do not end"
-                               : !transactions_.is_idle()     ? "transactions do not end"
-                               : !IsCollected()               ? "garbage stays"
-                               : !turnover_.Missing().empty() ? "nodes do not come or go"
-                                                              : "replicas do not agree";
-      return Violate(std::string(what) + " although all faults are over: " + turnover_.Missing() +
-                     "; " + monitor_.Describe());
+      const char* const what = !registers_.is_idle()      ? "register operations do not finish"
+                               : !transactions_.is_idle() ? "transactions do not finish"
+                               : !IsGcDone()              ? "GC does not finish"
+                               : !turnover_.DescribePending().empty()
+                                   ? "node state changes do not finish"
+                                   : "replicas do not converge";
+      return ReportViolation(std::string(what) + " after all faults ended: " +
+                             turnover_.DescribePending() + "; " + monitor_.Describe());
     }
     world_.RunFor(Milliseconds(50));
   }
@@ -291,85 +299,89 @@ void Simulation::AwaitHealth() {
   constexpr Duration kLimit = Seconds(120);
   if (HasFailed()) return;
   health_.AwaitAgreement(kLimit);
-  AwaitAgreement();  // The balancer may have begun a move meanwhile.
+  AwaitAgreement();  // The balancer may have started to move a replica meanwhile.
 }
 
-// What the nodes have that were not lost: of each region of users' keys, all that are whole.
-std::vector<Simulation::Held> Simulation::HeldRegions() {
-  std::vector<Held> held;
+// Returns the initialized replicas of user regions on all nodes that are up and not lost.
+std::vector<Simulation::HeldReplica> Simulation::HeldReplicas() {
+  std::vector<HeldReplica> held;
   for (std::size_t i = 0; i < cluster_.size(); ++i) {
     if (nemesis_.lost().contains(i) || !cluster_.is_up(i)) continue;
     const std::shared_ptr<const engine::Snapshot> snapshot =
         cluster_.node(i)->engine().GetSnapshot();
-    for (const store::GateState& gate : cluster_.node(i)->store().Gates()) {
-      if (gate.region->id < store::kFirstUserRegion || gate.region->IsWaiting()) continue;
-      held.push_back({.node = i, .region = gate.region, .snapshot = snapshot});
+    for (const store::LeaseState& lease : cluster_.node(i)->store().ListLeaseStates()) {
+      if (lease.region->id < store::kFirstUserRegion || lease.region->IsUninitialized()) continue;
+      held.push_back({.node = i, .region = lease.region, .snapshot = snapshot});
     }
   }
   return held;
 }
 
-// Whatever was acknowledged is on every member that was not lost. Of a run that has failed, members
-// may simply not have got there.
-void Simulation::CheckSet() {
+// Checks that every acknowledged write to a write-once key is on every replica that was not lost.
+// It skips a run that has already failed, whose replicas may simply not have caught up.
+void Simulation::CheckAcknowledgedWrites() {
   outcome_.facts = oracle_->compared();
   outcome_.trace_events = oracle_->traced();
   outcome_.set_elements = registers_.acknowledged().size();
   if (HasFailed()) return;
-  for (const Held& held : HeldRegions()) {
-    // Others are missing that could replace its data, and it need not have got there: see Monitor.
-    if (cluster_.damaged_records(held.node) > 0) continue;
+  for (const HeldReplica& held : HeldReplicas()) {
+    // A node may still be damaged if the replicas that could repair it are missing. It is then not
+    // required to have caught up; see Monitor.
+    if (cluster_.unrepaired_damage(held.node) > 0) continue;
     for (const auto& [key, value] : registers_.acknowledged()) {
       if (!held.region->Contains(key)) continue;
-      const auto found = held.snapshot->Get(engine::Family::kDefault, codec::DataKey(key));
+      const auto found = held.snapshot->Get(engine::ColumnFamily::kDefault, codec::DataKey(key));
       if (found.ok() && found.value()) {
         const Result<kv::RawValue> raw = kv::DecodeRawValue(*found.value());
         if (raw.ok() && raw.value().value == value) continue;
       }
-      Violate(fmt::format("node {} has lost {} of region {}, which was acknowledged", held.node + 1,
-                          key, ToString(held.region->id)));
-      break;  // One tells as much as a thousand.
+      ReportViolation(fmt::format("node {} has lost the acknowledged write of {} in region {}",
+                                  held.node + 1, key, ToString(held.region->id)));
+      break;  // One violation per replica is enough.
     }
   }
 }
 
-// What members have held tells what became of all transactions, and so what each of them had to
-// see.
+// Checks snapshot isolation and GC. The records that the replicas have stored determine the status
+// of every transaction, and therefore what each read had to return.
 void Simulation::CheckTransactions() {
   if (HasFailed() || options_.transactions.clients == 0) return;
-  std::vector<Held> all = HeldRegions();
+  std::vector<HeldReplica> all = HeldReplicas();
   std::set<RegionId> regions;
-  for (const Held& held : all) regions.insert(held.region->id);
-  std::erase_if(all, [&](const Held& held) { return cluster_.damaged_records(held.node) > 0; });
-  std::map<RegionId, TransactionRecords::Part> parts;  // Of one member each; all are the same.
-  for (const Held& held : all) {
-    parts.try_emplace(held.region->id,
-                      TransactionRecords::Part{held.snapshot.get(), store::BoundsOf(*held.region)});
+  for (const HeldReplica& held : all) regions.insert(held.region->id);
+  std::erase_if(all,
+                [&](const HeldReplica& held) { return cluster_.unrepaired_damage(held.node) > 0; });
+  // One replica per region; they are identical.
+  std::map<RegionId, TransactionRecords::RangeSnapshot> parts;
+  for (const HeldReplica& held : all) {
+    parts.try_emplace(held.region->id, TransactionRecords::RangeSnapshot{
+                                           held.snapshot.get(), store::BoundsOf(*held.region)});
   }
-  std::vector<TransactionRecords::Part> whole;
+  std::vector<TransactionRecords::RangeSnapshot> whole;
   whole.reserve(parts.size());
   for (const auto& [id, part] : parts) whole.push_back(part);
-  if (whole.empty() || whole.size() < regions.size()) return;  // Some cannot be read anywhere.
+  // Some region has no undamaged replica.
+  if (whole.empty() || whole.size() < regions.size()) return;
   const auto stored = records_.Read(whole);
-  if (!stored.ok()) return Violate("transactions: " + stored.status().ToString());
+  if (!stored.ok()) return ReportViolation("transactions: " + stored.status().ToString());
   for (const std::string& what : FindAnomalies(transactions_.history(), stored.value())) {
-    Violate(what);
+    ReportViolation(what);
   }
-  for (const Held& held : all) {
+  for (const HeldReplica& held : all) {
     const auto safe_point = kv::SafePointOf({.snapshot = *held.snapshot, .region = *held.region});
-    if (!safe_point.ok()) return Violate("transactions: " + safe_point.status().ToString());
+    if (!safe_point.ok()) return ReportViolation("transactions: " + safe_point.status().ToString());
     const auto missing =
         FindMissing(stored.value(), {held.snapshot.get(), store::BoundsOf(*held.region)},
                     safe_point.value().value());
-    if (!missing.ok()) return Violate("transactions: " + missing.status().ToString());
-    for (const std::string& what : missing.value()) Violate(what);
+    if (!missing.ok()) return ReportViolation("transactions: " + missing.status().ToString());
+    for (const std::string& what : missing.value()) ReportViolation(what);
   }
 }
 
 void Simulation::Finish() {
   for (const auto& observer : observers_) observer->OnEnd(*this);
   const auto add = [&](const std::vector<std::string>& found) {
-    for (const std::string& what : found) Violate(what);
+    for (const std::string& what : found) ReportViolation(what);
   };
   add(cluster_.violations());
   add(monitor_.problems());
@@ -377,7 +389,7 @@ void Simulation::Finish() {
   add(registers_.Check());
   add(timestamps_.Check());
   add(transactions_.problems());
-  CheckSet();
+  CheckAcknowledgedWrites();
   CheckTransactions();
   outcome_.trace_hash = world_.trace_hash();
   outcome_.state_hash = StateHash(cluster_);
@@ -385,7 +397,7 @@ void Simulation::Finish() {
   outcome_.calls = registers_.completed();
   outcome_.timestamps = timestamps_.completed();
   outcome_.transactions = transactions_.counts();
-  outcome_.safe_points = garbage_.raised();
+  outcome_.safe_points = gc_.raised();
   outcome_.states = monitor_.states();
   for (const FaultKind& kind : kFaultKinds) outcome_.faults.push_back(nemesis_.count(kind.fault));
   outcome_.simulated = world_.Now();

@@ -28,55 +28,65 @@ class CoreOracle;
 class ObserverList;
 class Simulation;
 
-// Looks on while a simulation runs: oracles, traces, coverage, pictures. It must not change what
-// happens: no events, no chance of the world, no time taken. All calls come from the thread that
-// runs the simulation.
+// Observes a running simulation. Checkers, traces, coverage and timelines are observers. An
+// observer must not change the run: it must not schedule events, draw from the world's random
+// generator or consume simulated time. All calls come from the thread that runs the simulation.
 class SimulationObserver {
  public:
   virtual ~SimulationObserver() = default;
-  // The cluster is there, nothing has happened yet.
+  // Called when the cluster exists, before any event has run.
   virtual void OnBegin(Simulation&) {}
-  // Who is to look on at the cores of `group` on `node`, if anybody. Asked once, when the first
-  // core of this peer is made; what it gives lives as long as this observer.
+  // Returns an observer for the Raft cores of `group` on `node`, or null. It is called once, when
+  // the first core of this peer is created. The result must live as long as this observer.
   virtual raft::Observer* WatchCore(Simulation&, std::size_t /*node*/, RegionId /*group*/,
                                     PeerId /*peer*/) {
     return nullptr;
   }
-  // After each event of the world. Called a million times in a run: be quick.
+  // Called after each event, about a million times in a run, so it must be fast.
   virtual void OnEvent(Simulation&) {}
-  // A fault is brought, or the last of them is over (`fault` is null).
+  // Called when a fault is injected, and with null when all faults have ended.
   virtual void OnFault(Simulation&, const TimedFault*) {}
-  // The run is over, all nodes are still there. What is wrong goes to simulation.Violate().
+  // Called at the end of the run, while all nodes still exist. Report problems with
+  // Simulation::ReportViolation().
   virtual void OnEnd(Simulation&) {}
 };
 
+// The verdict and the statistics of one run.
 struct SimulationOutcome {
-  std::vector<std::string> violations = {};  // Empty: all was well.
-  std::uint64_t trace_hash = 0;              // Of all events.
-  std::uint64_t state_hash = 0;              // Of what the disks and engines hold at the end.
+  std::vector<std::string> violations = {};  // Empty if the run passed.
+  std::uint64_t trace_hash = 0;              // A hash of all events.
+  std::uint64_t state_hash = 0;              // A hash of the engines' contents at the end.
   std::uint64_t events = 0;
-  std::uint64_t calls = 0;       // Answered, of registers.
-  std::uint64_t timestamps = 0;  // Likewise.
+  std::uint64_t calls = 0;       // Register operations that got a response.
+  std::uint64_t timestamps = 0;  // TSO requests that got a response.
   TransactionWorkload::Counts transactions = {};
-  std::uint64_t safe_points = 0;  // To which the safe point was raised.
-  std::uint64_t states = 0;       // Different states of replicas that were compared.
-  std::uint64_t boots = 0;
-  std::uint64_t member_changes = 0;  // Applied, of the group of the user's data.
-  std::uint64_t transfers = 0;       // Leaderships of that group that went where they were told.
-  std::vector<std::uint64_t> faults = {};  // How many of each kind, in the order of kFaultKinds.
-  Duration simulated = {};                 // The whole run.
-  Duration service = {};   // How long it took from the end of all faults until clients were served,
-  Duration settled = {};   // until calls took no longer than is normal,
-  Duration recovery = {};  // and until all replicas agreed.
-  std::uint64_t facts = 0;         // About cores that were compared with what they must be.
-  std::uint64_t trace_events = 0;  // Of cores, replayed by the rules of Raft.
-  std::uint64_t set_elements = 0;  // Acknowledged, and all there at the end.
-  Duration slowest_normal = {};    // The longest call at the end, when all is normal again.
-  // How often each Probe of the program was reached; none is left out.
+  std::uint64_t safe_points = 0;     // How often the GC safe point was advanced.
+  std::uint64_t states = 0;          // Distinct replica states that were compared.
+  std::uint64_t boots = 0;           // Process starts, on all nodes.
+  std::uint64_t member_changes = 0;  // Membership changes applied in the first user region.
+  std::uint64_t transfers = 0;       // Successful leader transfers of that region.
+  // The number of injected faults of each kind, in the order of kFaultKinds.
+  std::vector<std::uint64_t> faults = {};
+  Duration simulated = {};         // The simulated duration of the whole run.
+  Duration service = {};           // From the end of the faults until clients were served.
+  Duration settled = {};           // From the end of the faults until latency was normal.
+  Duration recovery = {};          // From the end of the faults until replicas converged.
+  std::uint64_t facts = 0;         // Assertions about Raft cores that the oracle checked.
+  std::uint64_t trace_events = 0;  // Raft core events replayed against the rules of Raft.
+  std::uint64_t set_elements = 0;  // Acknowledged writes to write-once keys.
+  Duration slowest_normal = {};    // The highest latency in the last measurement window.
+  // How often the run hit each Probe in the binary, including those with no hits.
   std::map<std::string, std::uint64_t> probes = {};
 };
 
-// One run: a world, a cluster in it, clients, faults, and who looks on.
+// One deterministic simulation run. It owns the simulated world, a cluster in it, the client
+// workloads, the fault injectors and the checkers.
+//
+// A run has two phases. In the fault phase the nemesis plays the fault script, and only safety is
+// checked. In the recovery phase all faults have ended, and the cluster must serve clients again
+// and converge within time limits. Finally, the clients' histories and the stored data are checked.
+//
+// Not thread-safe: everything runs on the thread that calls Run().
 class Simulation {
  public:
   Simulation(std::uint64_t seed, SimulationOptions options);
@@ -84,13 +94,16 @@ class Simulation {
   Simulation(const Simulation&) = delete;
   Simulation& operator=(const Simulation&) = delete;
 
-  // Before Run(). Called in the order in which they were added.
+  // Adds an observer. Must be called before Run(). Observers are called in the order in which they
+  // were added.
   void Observe(std::unique_ptr<SimulationObserver> observer);
-  // Runs to the end. A function of the seed and the options. Once.
+  // Runs the simulation to its end. The outcome depends only on the seed and the options. Must be
+  // called at most once.
   SimulationOutcome Run();
 
-  // What is wrong is reported here, at any time; the first few are kept. `what` is one line.
-  void Violate(const std::string& what);
+  // Records a violation, which fails the run. It may be called at any time; only the first 50 are
+  // kept. `what` must be a single line.
+  void ReportViolation(const std::string& what);
   bool has_violations() const { return !violations().empty(); }
   const std::vector<std::string>& violations() const { return outcome_.violations; }
 
@@ -108,22 +121,23 @@ class Simulation {
  private:
   raft::Observer* WatchCore(std::size_t node, RegionId group, PeerId peer);
   bool HasFailed() const;
-  void RunFaultyPhase();
-  void RunRecovery();
+  void RunFaultPhase();
+  void RunRecoveryPhase();
   void AwaitNormalLatency();
-  void AwaitMoves();
+  void AwaitReconfiguration();
   void AwaitAgreement();
   void AwaitHealth();
-  bool IsCollected();
-  // Those that need not be there at the end.
-  std::set<std::size_t> Missing() const;
-  struct Held {
+  bool IsGcDone();
+  // Returns the nodes that need not be up at the end: those that are lost or not in the cluster.
+  std::set<std::size_t> AbsentNodes() const;
+  // A replica of a user region, with a snapshot of its node's engine.
+  struct HeldReplica {
     std::size_t node = 0;
     std::shared_ptr<const store::Region> region;
     std::shared_ptr<const engine::Snapshot> snapshot;
   };
-  std::vector<Held> HeldRegions();
-  void CheckSet();
+  std::vector<HeldReplica> HeldReplicas();
+  void CheckAcknowledgedWrites();
   void CheckTransactions();
   void Finish();
 
@@ -133,24 +147,24 @@ class Simulation {
   World world_;
   Cluster cluster_;
   Monitor monitor_;
-  HealthJudge health_{world_, cluster_};
+  HealthChecker health_{world_, cluster_};
   RegisterWorkload registers_;
   TimestampWorkload timestamps_;
   TransactionWorkload transactions_;
   TransactionRecords records_;
-  GarbageWorkload garbage_;
+  GcWorkload gc_;
   Compactions compactions_;
   Splits splits_;
   Turnover turnover_;
   Nemesis nemesis_;
   std::vector<std::unique_ptr<SimulationObserver>> observers_;
-  const CoreOracle* oracle_ = nullptr;  // One of them.
+  const CoreOracle* oracle_ = nullptr;  // Points to an element of observers_.
   std::map<std::tuple<std::size_t, RegionId, PeerId>, std::unique_ptr<ObserverList>>
       core_observers_;
   SimulationOutcome outcome_;
 };
 
-// Runs one simulation to its end. A function of its arguments.
+// Runs one simulation to its end. The outcome depends only on the arguments.
 SimulationOutcome Simulate(std::uint64_t seed, const SimulationOptions& options);
 
 }  // namespace rutile::sim

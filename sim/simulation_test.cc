@@ -9,12 +9,12 @@
 namespace rutile::sim {
 namespace {
 
-// How many runs; more with RUTILE_TEST_SCALE.
+// Returns the number of runs, multiplied by RUTILE_TEST_SCALE if that is set.
 std::uint64_t Scaled(std::uint64_t runs) {
   const char* scale = std::getenv("RUTILE_TEST_SCALE");
   return scale == nullptr ? runs : runs * std::strtoull(scale, nullptr, 10);
 }
-// Which ones; others with RUTILE_SIM_SEED.
+// Returns the first seed to run: RUTILE_SIM_SEED, or 1 by default.
 std::uint64_t FirstSeed() {
   const char* seed = std::getenv("RUTILE_SIM_SEED");
   return seed == nullptr ? 1 : std::strtoull(seed, nullptr, 10);
@@ -59,7 +59,7 @@ TEST(Simulation, WritesTheTraceThatItReplays) {
   EXPECT_GT(outcome.trace_events, 500u);
 }
 
-// If this fails, no seed says anything: see World.SameSeedSameRun for where to look.
+// If this fails, seeds do not reproduce failures. See World.SameSeedSameRun for likely causes.
 TEST(Simulation, SameSeedSameRun) {
   for (const std::uint64_t seed : {7u, 8u}) {
     SimulationOptions options = DrawOptions(seed);

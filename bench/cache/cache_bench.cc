@@ -1,10 +1,10 @@
-// What a random read costs when the data are many times as large as the engine's cache.
+// Measures random point reads when the data set is many times larger than the block cache.
 //
 //   rutile_cache_bench DIRECTORY [--keys N] [--gets G] [--times 10,100,500]
 //
-// Writes values of 100 random bytes in an order of chance, lets RocksDB compact them, and reads
-// keys of chance with caches that are so many times smaller than the data. Bytes are those of read
-// calls, whether or not the operating system has them in memory: they do not depend on the machine.
+// Writes values of 100 random bytes in random key order, compacts them, and reads random keys once
+// for each ratio of data size to cache size. Bytes are counted at the read system call, including
+// page cache hits, so that figure does not depend on the machine.
 
 #include <fmt/format.h>
 
@@ -23,13 +23,13 @@
 namespace rutile::bench {
 namespace {
 
-using engine::Family;
+using engine::ColumnFamily;
 
 struct Flags {
   std::string directory = {};
   std::uint64_t keys = 5'000'000;
   std::uint64_t gets = 20'000;
-  std::vector<std::uint64_t> times = {10, 100, 500};
+  std::vector<std::uint64_t> times = {10, 100, 500};  // Ratios of data size to cache size.
 };
 
 constexpr std::size_t kValueBytes = 100;
@@ -40,11 +40,11 @@ void Fill(const std::string& directory, std::uint64_t keys) {
   EngineFill fill(*opened.value());
   SeededRandom random(1);
   for (std::uint64_t i = 0; i < keys; ++i) {
-    fill.Put(Family::kDefault, ScatteredKey(i),
+    fill.Put(ColumnFamily::kDefault, ScatteredKey(i),
              std::string(RandomBytes(random, kValueBytes).view()));
   }
   fill.Finish();
-  Must(opened.value()->Compact(Family::kDefault, {}));
+  Must(opened.value()->Compact(ColumnFamily::kDefault, {}));
 }
 
 void Measure(const std::string& directory, const Flags& flags, std::uint64_t times) {
@@ -62,7 +62,7 @@ int Run(const Flags& flags) {
   const std::string directory = flags.directory + "/cache";
   std::filesystem::remove_all(directory);
   Fill(directory, flags.keys);
-  fmt::print("| data are so many times the cache | KiB read a get | us a get | 99 of 100 |\n");
+  fmt::print("| data size / cache size | KiB read per get | p50, us | p99, us |\n");
   fmt::print("|---|---|---|---|\n");
   for (const std::uint64_t times : flags.times) Measure(directory, flags, times);
   std::filesystem::remove_all(directory);
@@ -74,11 +74,13 @@ int Run(const Flags& flags) {
 
 int main(int argc, char** argv) {
   rutile::bench::Flags flags;
-  CLI::App app("Random reads of data that are larger than the engine's cache");
-  app.add_option("directory", flags.directory, "Where the engine is made")->required();
-  app.add_option("--keys", flags.keys, "With a value of 100 bytes each")->capture_default_str();
-  app.add_option("--gets", flags.gets, "For each size of the cache")->capture_default_str();
-  app.add_option("--times", flags.times, "How many times the cache the data are")
+  CLI::App app("Measure random reads of a data set that is larger than the block cache");
+  app.add_option("directory", flags.directory, "Directory in which to create the engine")
+      ->required();
+  app.add_option("--keys", flags.keys, "Number of keys, each with a 100-byte value")
+      ->capture_default_str();
+  app.add_option("--gets", flags.gets, "Number of reads per cache size")->capture_default_str();
+  app.add_option("--times", flags.times, "Ratios of data size to cache size")
       ->delimiter(',')
       ->capture_default_str();
   CLI11_PARSE(app, argc, argv);

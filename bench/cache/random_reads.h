@@ -8,18 +8,19 @@
 
 namespace rutile::bench {
 
-// Of this process's calls so far, whether or not the operating system had the bytes in memory.
-// `name`: rchar for what was read, wchar for what was written.
-std::uint64_t BytesOf(std::string_view name);
+// Returns a counter from /proc/self/io: "rchar" for the bytes that this process has read, "wchar"
+// for the bytes it has written. Both count system calls, so they include page cache hits.
+std::uint64_t ProcessIoBytes(std::string_view name);
 
+// The cost of a point read.
 struct RandomReads {
-  double kibibytes = 0;  // Read from files, for each.
+  double kibibytes = 0;  // Mean KiB read from files per get.
   double median_us = 0;
   double p99_us = 0;
 };
 
-// `gets` reads of keys of chance, of ScatteredKey(0) to ScatteredKey(keys - 1), which are all
-// there. As many before them fill the cache.
+// Measures `gets` point reads of random keys from ScatteredKey(0) to ScatteredKey(keys - 1), which
+// must all exist. The same number of unmeasured reads warms up the block cache first.
 RandomReads ReadAtRandom(const engine::KvEngine& engine, std::uint64_t keys, std::uint64_t gets,
                          SeededRandom& random);
 

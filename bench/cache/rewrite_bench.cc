@@ -1,10 +1,11 @@
-// What it costs to keep data: bytes written for each byte put, bytes on disk for each byte kept,
-// and what a read takes then.
+// Measures the engine's write amplification and space amplification, and the read latency that
+// results.
 //
 //   rutile_rewrite_bench DIRECTORY [--mebibytes M] [--value-bytes 100,1000,16384] [--rounds R]
 //
-// Puts every key once in an order of chance, then as many again, each a key of chance, round by
-// round. Values are made-up JSON. Reads go to keys of chance, with a cache of a tenth of the data.
+// The first round writes every key once, in random order. Each further round overwrites the same
+// number of random keys. Values are synthetic JSON. Reads use random keys and a block cache of one
+// tenth of the data size.
 
 #include <fmt/format.h>
 
@@ -23,7 +24,7 @@
 namespace rutile::bench {
 namespace {
 
-using engine::Family;
+using engine::ColumnFamily;
 
 struct Flags {
   std::string directory = {};
@@ -34,11 +35,11 @@ struct Flags {
   std::string overrides = {};
 };
 
-// Records as applications keep them: names of fields that come again and again, words, numbers.
-std::string ValueOf(SeededRandom& random, std::size_t bytes) {
+// Returns a value that compresses like application data: repeated field names, words and numbers.
+std::string MakeValue(SeededRandom& random, std::size_t bytes) {
   std::string value = "{";
   while (value.size() < bytes) {
-    // Of a thousand words, each the same every time.
+    // Pick a word from a fixed vocabulary of 1,000. The seed determines its letters.
     SeededRandom letters(random.Below(1000));
     std::string word;
     for (std::uint64_t i = letters.Below(8) + 3; i > 0; --i) {
@@ -50,7 +51,7 @@ std::string ValueOf(SeededRandom& random, std::size_t bytes) {
   return value;
 }
 
-std::uint64_t BytesIn(const std::string& directory) {
+std::uint64_t DirectoryBytes(const std::string& directory) {
   std::uint64_t bytes = 0;
   for (const auto& file : std::filesystem::recursive_directory_iterator(directory)) {
     if (file.is_regular_file()) bytes += file.file_size();
@@ -64,7 +65,7 @@ void Measure(const Flags& flags, std::size_t value_bytes) {
   const std::uint64_t keys = (flags.mebibytes << 20) / value_bytes;
   const std::uint64_t bytes = keys * value_bytes;
   SeededRandom random(1);
-  const std::uint64_t written_before = BytesOf("wchar");
+  const std::uint64_t written_before = ProcessIoBytes("wchar");
   const std::clock_t cpu_before = std::clock();
   {
     auto opened = engine::OpenRocksEngine({.directory = directory, .overrides = flags.overrides});
@@ -72,14 +73,14 @@ void Measure(const Flags& flags, std::size_t value_bytes) {
     EngineFill fill(*opened.value());
     for (std::uint64_t i = 0; i < keys * flags.rounds; ++i) {
       const std::uint64_t key = i < keys ? i : random.Below(keys);
-      fill.Put(Family::kDefault, ScatteredKey(key), ValueOf(random, value_bytes));
+      fill.Put(ColumnFamily::kDefault, ScatteredKey(key), MakeValue(random, value_bytes));
     }
     fill.Finish();
-    Must(opened.value()->Compact(Family::kDefault, {}));
+    Must(opened.value()->Compact(ColumnFamily::kDefault, {}));
   }
-  const double written = static_cast<double>(BytesOf("wchar") - written_before);
+  const double written = static_cast<double>(ProcessIoBytes("wchar") - written_before);
   const double cpu = static_cast<double>(std::clock() - cpu_before) / CLOCKS_PER_SEC;
-  const double kept = static_cast<double>(BytesIn(directory));
+  const double kept = static_cast<double>(DirectoryBytes(directory));
 
   auto opened = engine::OpenRocksEngine(
       {.directory = directory, .block_cache_bytes = bytes / 10, .overrides = flags.overrides});
@@ -94,8 +95,8 @@ void Measure(const Flags& flags, std::size_t value_bytes) {
 
 int Run(const Flags& flags) {
   fmt::print(
-      "| value, B | written / put | on disk / data | CPU, s | KiB read a get | us a get | 99 of "
-      "100 |\n");
+      "| value, B | written / put | on disk / data | CPU, s | KiB read per get | get p50, us | get "
+      "p99, us |\n");
   fmt::print("|---|---|---|---|---|---|---|\n");
   for (const std::size_t value_bytes : flags.value_bytes) Measure(flags, value_bytes);
   return 0;
@@ -106,16 +107,19 @@ int Run(const Flags& flags) {
 
 int main(int argc, char** argv) {
   rutile::bench::Flags flags;
-  CLI::App app("What it costs to keep data in the engine");
-  app.add_option("directory", flags.directory, "Where the engine is made")->required();
-  app.add_option("--mebibytes", flags.mebibytes, "Of data")->capture_default_str();
-  app.add_option("--value-bytes", flags.value_bytes, "Of each value")
+  CLI::App app("Measure the engine's write and space amplification");
+  app.add_option("directory", flags.directory, "Directory in which to create the engine")
+      ->required();
+  app.add_option("--mebibytes", flags.mebibytes, "Size of the data set in MiB")
+      ->capture_default_str();
+  app.add_option("--value-bytes", flags.value_bytes, "Value sizes to measure")
       ->delimiter(',')
       ->capture_default_str();
-  app.add_option("--rounds", flags.rounds, "How often as much is put as there is")
+  app.add_option("--rounds", flags.rounds, "Total volume to write, as a multiple of the data set")
       ->capture_default_str();
-  app.add_option("--gets", flags.gets, "Reads")->capture_default_str();
-  app.add_option("--settings", flags.overrides, "Of RocksDB, instead of ours: 'name=value;...'");
+  app.add_option("--gets", flags.gets, "Number of reads")->capture_default_str();
+  app.add_option("--settings", flags.overrides,
+                 "RocksDB options that override the defaults: 'name=value;...'");
   CLI11_PARSE(app, argc, argv);
   return rutile::bench::Run(flags);
 }

@@ -8,7 +8,7 @@
 namespace rutile::bench {
 namespace {
 
-Allocations counted;  // The drivers that link this allocate on one thread.
+Allocations counted;  // Not atomic: the drivers that link this file use one thread.
 bool count_bytes = false;
 
 }  // namespace

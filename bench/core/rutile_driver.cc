@@ -1,9 +1,9 @@
-// Drives Rutile's Raft core without I/O and prints one JSON line a row. The rows, and what is done
-// in each, are the same in etcd-raft/main.go and raft-rs/src/main.rs; docs/benchmarks.md says what.
+// Benchmarks Rutile's Raft core without I/O and prints one JSON line per result row.
+// etcd-raft/main.go and raft-rs/src/main.rs run the same workloads. docs/benchmarks.md describes
+// them.
 //
-//   rutile_core_driver [--milliseconds N]     all rows, each for N ms (default 300)
-//   rutile_core_driver count ROW N            N operations of one row, silently: for callgrind
-//   callgrind
+//   rutile_core_driver [--milliseconds N]     runs every row for N ms (default 300)
+//   rutile_core_driver count ROW N            runs N operations of one row, for callgrind
 
 #include <chrono>
 #include <cstdio>
@@ -22,10 +22,10 @@
 namespace rutile::bench {
 namespace {
 
-constexpr std::size_t kKeep = 1024;          // Entries kept when the log is compacted,
-constexpr std::size_t kCompactEvery = 1024;  // and how often it is.
-constexpr std::size_t kGroups = 10'000;
-constexpr std::size_t kSlice = 64;
+constexpr std::size_t kRetainedEntries = 1024;  // Entries kept when the log is compacted.
+constexpr std::size_t kCompactEvery = 1024;     // Entries proposed between two compactions.
+constexpr std::size_t kGroups = 10'000;         // Raft groups in the idle benchmark.
+constexpr std::size_t kSlice = 64;              // Entries per append, fetch or truncation.
 
 double Now() {
   return std::chrono::duration<double>(std::chrono::steady_clock::now().time_since_epoch()).count();
@@ -36,22 +36,25 @@ void Print(const std::string& row, double value, const char* unit) {
   std::fflush(stdout);
 }
 
-struct Measured {
+// The mean cost of one operation.
+struct Measurement {
   double seconds = 0;
   double allocations = 0;
 };
 
-// Runs `operation`, which does `each` operations, for about `milliseconds`; figures are for one.
-Measured Measure(double milliseconds, std::size_t each, const std::function<void()>& operation) {
-  constexpr int kBetweenLooks = 16;  // So that reading the clock costs nothing.
-  for (int i = 0; i < kBetweenLooks; ++i) operation();
+// Calls `operation` repeatedly for about `milliseconds`. Each call performs `ops_per_call`
+// operations.
+Measurement Measure(double milliseconds, std::size_t ops_per_call,
+                    const std::function<void()>& operation) {
+  constexpr int kCallsPerClockRead = 16;  // Amortizes the cost of reading the clock.
+  for (int i = 0; i < kCallsPerClockRead; ++i) operation();
   const std::uint64_t allocations = CountAllocations().count;
   const double begin = Now();
   double end = begin;
   std::size_t done = 0;
   while (end - begin < milliseconds / 1e3) {
-    for (int i = 0; i < kBetweenLooks; ++i) operation();
-    done += kBetweenLooks * each;
+    for (int i = 0; i < kCallsPerClockRead; ++i) operation();
+    done += kCallsPerClockRead * ops_per_call;
     end = Now();
   }
   const double count = static_cast<double>(done);
@@ -59,6 +62,7 @@ Measured Measure(double milliseconds, std::size_t each, const std::function<void
           .allocations = static_cast<double>(CountAllocations().count - allocations) / count};
 }
 
+// Replicates batches of proposals through a three-member group, and compacts the log periodically.
 class Proposals {
  public:
   Proposals(std::size_t size, std::size_t batch)
@@ -66,18 +70,18 @@ class Proposals {
     trio_.Elect();
   }
 
-  void Batch() {
+  void ProposeBatch() {
     for (Bytes& payload : payloads_) payload = Bytes::Copy(pattern_);
     trio_.Propose(payloads_);
     proposed_ += batch_;
     since_compacted_ += batch_;
     if (since_compacted_ >= kCompactEvery) {
-      trio_.Compact(kKeep);
+      trio_.Compact(kRetainedEntries);
       since_compacted_ = 0;
     }
   }
 
-  // Every member has applied every proposal: what was measured was the work.
+  // Checks that every member has applied every proposal, so that no work was skipped.
   void Verify() {
     for (int tick = 0; tick < 4; ++tick) trio_.Tick();
     RUTILE_CHECK(trio_.applied() == proposed_);
@@ -97,10 +101,11 @@ void RunProposals(double milliseconds) {
     for (std::size_t batch : {1U, 64U}) {
       const std::string row = std::to_string(size) + "/" + std::to_string(batch);
       Proposals proposals(size, batch);
-      const Measured measured = Measure(milliseconds, batch, [&] { proposals.Batch(); });
+      const Measurement measured = Measure(milliseconds, batch, [&] { proposals.ProposeBatch(); });
       proposals.Verify();
       Print("propose/" + row, 1 / measured.seconds, "1/s");
-      // One call takes any number of proposals: the same figure for both ways of the others.
+      // Propose() takes a whole batch, so one figure serves for both variants that the other
+      // drivers report.
       if (batch > 1) Print("propose/" + row + "/one-call", 1 / measured.seconds, "1/s");
       if (size == 256) Print("allocations/" + row, measured.allocations, "1");
     }
@@ -121,7 +126,7 @@ void RunIdle(double milliseconds) {
   for (int i = 0; i < 4; ++i) tick_all();
   for (auto& group : groups) {
     group->Compact(0);
-    group->DropQueues();
+    group->ShrinkQueues();
   }
   const auto bytes = static_cast<double>(CountAllocations().live_bytes - before);
   Print("memory/idle-member", bytes / (3 * kGroups), "B");
@@ -147,7 +152,8 @@ LogSlice MakeSlice(Term term, LogId prev, const Bytes& payload, std::size_t coun
   return slice;
 }
 
-// A follower whose last 64 entries are replaced by those of the leader of the next term, each time.
+// Drives a follower through log conflicts. Every message comes from the leader of the next term and
+// replaces the follower's last 64 entries.
 class Conflicts {
  public:
   Conflicts() : payload_(Bytes::Copy(std::string(256, 'v'))) {
@@ -220,33 +226,35 @@ raft::LogTail FilledTail(const Bytes& payload) {
 
 void ApplyAll(raft::LogTail& tail) {
   tail.CommitTo(tail.last().index);
-  const LogSlice slice = tail.HandOut({.is_leader = false, .term = Term(1), .max_bytes = SIZE_MAX});
+  const LogSlice slice =
+      tail.DispatchToApply({.is_leader = false, .term = Term(1), .max_bytes = SIZE_MAX});
   tail.OnApplied(slice.last().index);
 }
 
-// Entries per second through one operation of the log's tail, on 10,000 entries of 256 B.
+// Measures entries per second for each LogTail operation, on 10,000 entries of 256 B.
 void RunTail(double milliseconds) {
   const Bytes payload = Bytes::Copy(std::string(256, 'v'));
-  double append = 0;
-  double fetch = 0;
-  double cut = 0;
-  double compact = 0;
+  double append_time = 0;
+  double fetch_time = 0;
+  double truncate_time = 0;
+  double compact_time = 0;
   std::size_t rounds = 0;
-  while (append + fetch + cut + compact < milliseconds / 1e3) {
+  while (append_time + fetch_time + truncate_time + compact_time < milliseconds / 1e3) {
     ++rounds;
     double begin = Now();
     raft::LogTail tail = FilledTail(payload);
-    append += Now() - begin;
+    append_time += Now() - begin;
 
     begin = Now();
     std::size_t read = 0;
     for (Index prev(5); prev < tail.last().index; prev = prev.Plus(kSlice)) {
       read += tail.Read(prev, prev.Plus(kSlice), SIZE_MAX)->entries.size();
     }
-    fetch += Now() - begin;
+    fetch_time += Now() - begin;
     RUTILE_CHECK(read == kTailEntries);
 
-    // From behind, 64 at a time, each replaced by one entry of a higher term and the next cut.
+    // Truncate from the end, 64 entries at a time. Each step appends one conflicting entry of a
+    // higher term, which the next step truncates too.
     std::vector<LogSlice> slices;
     Term term(1);
     for (std::size_t left = kTailEntries; left > kSlice; left -= kSlice) {
@@ -257,22 +265,23 @@ void RunTail(double milliseconds) {
     raft::LogTail victim = tail;
     begin = Now();
     for (LogSlice& slice : slices) RUTILE_CHECK(victim.Append(std::move(slice)));
-    cut += Now() - begin;
+    truncate_time += Now() - begin;
 
     ApplyAll(tail);
     begin = Now();
     for (Index to(5 + kSlice); to < tail.last().index; to = to.Plus(kSlice)) tail.CompactTo(to);
     tail.CompactTo(tail.last().index);
-    compact += Now() - begin;
+    compact_time += Now() - begin;
   }
   const double entries = static_cast<double>(rounds * kTailEntries);
-  Print("tail/append", entries / append, "1/s");
-  Print("tail/fetch-64", entries / fetch, "1/s");
-  Print("tail/cut-64", entries / cut, "1/s");
-  Print("tail/compact-64", entries / compact, "1/s");
+  Print("tail/append", entries / append_time, "1/s");
+  Print("tail/fetch-64", entries / fetch_time, "1/s");
+  Print("tail/cut-64", entries / truncate_time, "1/s");
+  Print("tail/compact-64", entries / compact_time, "1/s");
 }
 
-// What the tail needs for an entry beside the bytes of its payload, which is of 256 B and its own.
+// Measures the memory per log entry with a 256 B payload that is not shared: first the LogTail's
+// overhead alone, then the total including the payload.
 void RunMemory() {
   constexpr std::size_t kEntries = 100'000;
   const std::string pattern(256, 'v');
@@ -294,7 +303,8 @@ void RunMemory() {
 }
 
 void RunAll(double milliseconds) {
-  // A server has threads, and with one the reference counts of payloads are atomic ones.
+  // Reference counts only become atomic once a process has started a thread. Start one, so that
+  // payloads cost what they do in a server.
   std::thread([] {}).join();
   RunProposals(milliseconds);
   RunIdle(milliseconds);
@@ -303,11 +313,11 @@ void RunAll(double milliseconds) {
   RunMemory();
 }
 
-int Count(std::string_view row, std::size_t count) {
+int RunFixedCount(std::string_view row, std::size_t count) {
   if (row == "propose-1" || row == "propose-64") {
     const std::size_t batch = row == "propose-1" ? 1 : 64;
     Proposals proposals(256, batch);
-    for (std::size_t done = 0; done < count; done += batch) proposals.Batch();
+    for (std::size_t done = 0; done < count; done += batch) proposals.ProposeBatch();
     proposals.Verify();
   } else if (row == "idle") {
     Trio trio(1);
@@ -332,7 +342,8 @@ int Count(std::string_view row, std::size_t count) {
 int main(int argc, char** argv) {
   const std::vector<std::string> arguments(argv + 1, argv + argc);
   if (arguments.size() == 3 && arguments[0] == "count") {
-    return rutile::bench::Count(arguments[1], std::strtoul(arguments[2].c_str(), nullptr, 10));
+    return rutile::bench::RunFixedCount(arguments[1],
+                                        std::strtoul(arguments[2].c_str(), nullptr, 10));
   }
   double milliseconds = 300;
   if (arguments.size() == 2 && arguments[0] == "--milliseconds") {

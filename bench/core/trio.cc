@@ -46,7 +46,7 @@ void Trio::Compact(std::size_t keep) {
   }
 }
 
-void Trio::DropQueues() {
+void Trio::ShrinkQueues() {
   RUTILE_CHECK(sent_.empty() && arriving_.empty());
   sent_.shrink_to_fit();
   arriving_.shrink_to_fit();
@@ -68,7 +68,7 @@ void Trio::Handle(Member& member, raft::Effects&& effects) {
     const raft::Effects more = member.core->OnApplied(now_, effects.committed.last().index);
     RUTILE_CHECK(more.empty());
   }
-  // Each completion may have effects of its own; an empty one ends it.
+  // A completed write can produce further effects. The recursion ends when there is no write.
   if (effects.write) Handle(member, member.core->OnDurable(now_, effects.write->log.mark));
 }
 

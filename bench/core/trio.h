@@ -11,30 +11,35 @@
 
 namespace rutile::bench {
 
-// One tick of the options' defaults. Time here is counted, not measured.
+// The tick interval of the default options. Time is simulated.
 inline constexpr Duration kTick = Milliseconds(50);
 
-// Three members of one group in one thread, without I/O: what is written is durable at once, what
-// is committed is applied by counting it, messages are handed over in memory in the order in which
-// they were sent. The same is done to the other cores in bench/core/etcd-raft and raft-rs.
+// A Raft group of three members that runs on one thread without I/O.
+//
+// Writes are durable immediately, applying an entry only counts it, and messages are delivered in
+// memory in the order in which they were sent. bench/core/etcd-raft and bench/core/raft-rs drive
+// their libraries the same way.
+//
+// Not thread-safe.
 class Trio {
  public:
   explicit Trio(std::uint64_t seed);
 
-  // Proposes `payloads`, which it takes, on the leader in one call and runs until no message is on
-  // its way.
+  // Proposes `payloads` on the leader in one call, moving from them, and delivers messages until
+  // none is in flight.
   void Propose(std::span<Bytes> payloads);
-  // One tick on all three, then runs until no message is on its way.
+  // Ticks all three members and delivers messages until none is in flight.
   void Tick();
   // Elects member 1.
   void Elect();
-  // Lets go of all but the last `keep` applied entries on each member.
+  // Compacts each member's log down to the last `keep` applied entries.
   void Compact(std::size_t keep);
 
-  // Gives back the memory of what is on its way, which is nothing: it is none of the core's.
-  void DropQueues();
+  // Frees the capacity of the empty message queues, so that it does not count as the core's memory.
+  void ShrinkQueues();
 
-  // Entries applied by the member that has applied least, without those that terms begin with.
+  // Returns the number of entries that the slowest member has applied, excluding the no-op entries
+  // that start a term.
   std::uint64_t applied() const;
   raft::Raft& leader() { return *members_[0].core; }
 
@@ -50,8 +55,8 @@ class Trio {
   SeededRandom random_;
   Instant now_{};
   std::vector<Member> members_;
-  std::vector<raft::Message> sent_ = {};      // On their way.
-  std::vector<raft::Message> arriving_ = {};  // Of the round before; kept for its memory.
+  std::vector<raft::Message> sent_ = {};      // Sent and not yet delivered.
+  std::vector<raft::Message> arriving_ = {};  // Being delivered. A member so that it is reused.
 };
 
 }  // namespace rutile::bench

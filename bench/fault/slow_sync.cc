@@ -1,8 +1,8 @@
-// A library to be loaded before a program (LD_PRELOAD), which makes its log's disk slow: of the
-// thread named "log", so many of a thousand calls of fdatasync return later than they would.
+// An LD_PRELOAD library that simulates a slow WAL disk. It delays a fraction of the fdatasync calls
+// on the thread named "log".
 //
-// What is to be done stands in the file that RUTILE_SLOW_SYNC names, and may change at any time:
-// three numbers of 8 bytes in the order of `Orders`.
+// The environment variable RUTILE_SLOW_SYNC names a control file, which another process may change
+// at any time. It holds three 8-byte integers in the layout of `SlowSyncControl`.
 
 #include <dlfcn.h>
 #include <fcntl.h>
@@ -19,20 +19,21 @@
 
 namespace {
 
-struct Orders {
-  std::atomic<std::uint64_t> permille = 0;  // Of the calls that take longer.
-  std::atomic<std::uint64_t> delay_us = 0;  // By so much.
-  std::atomic<std::uint64_t> once_us = 0;   // One call takes so much longer, and sets it to zero.
+struct SlowSyncControl {
+  std::atomic<std::uint64_t> permille = 0;  // How many calls in 1,000 are delayed.
+  std::atomic<std::uint64_t> delay_us = 0;  // The delay of each such call.
+  std::atomic<std::uint64_t> once_us = 0;   // Delays the next call, which resets it to zero.
 };
 
-Orders* MapOrders() {
+SlowSyncControl* MapControlFile() {
   const char* path = std::getenv("RUTILE_SLOW_SYNC");
   if (path == nullptr) return nullptr;
   const int file = open(path, O_RDWR | O_CLOEXEC);
   if (file < 0) return nullptr;
-  void* const mapped = mmap(nullptr, sizeof(Orders), PROT_READ | PROT_WRITE, MAP_SHARED, file, 0);
+  void* const mapped =
+      mmap(nullptr, sizeof(SlowSyncControl), PROT_READ | PROT_WRITE, MAP_SHARED, file, 0);
   close(file);
-  return mapped == MAP_FAILED ? nullptr : static_cast<Orders*>(mapped);
+  return mapped == MAP_FAILED ? nullptr : static_cast<SlowSyncControl*>(mapped);
 }
 
 bool IsLogThread() {
@@ -50,7 +51,8 @@ void Sleep(std::uint64_t micros) {
   nanosleep(&span, nullptr);
 }
 
-// The same calls are slow in every run: every n-th, about.
+// Returns true for about `permille` calls in 1,000. The seed is fixed, so every run delays the same
+// calls.
 bool IsSlow(std::uint64_t permille) {
   thread_local std::uint64_t state = 1;
   state = state * 6364136223846793005U + 1442695040888963407U;
@@ -61,11 +63,11 @@ bool IsSlow(std::uint64_t permille) {
 
 extern "C" int fdatasync(int file) {
   static const auto real = reinterpret_cast<int (*)(int)>(dlsym(RTLD_NEXT, "fdatasync"));
-  // NOLINTNEXTLINE(cppcoreguidelines-avoid-non-const-global-variables): others write to it.
-  static Orders* const orders = MapOrders();
-  if (orders != nullptr && IsLogThread()) {
-    if (const std::uint64_t once = orders->once_us.exchange(0)) Sleep(once);
-    if (IsSlow(orders->permille)) Sleep(orders->delay_us);
+  // NOLINTNEXTLINE(cppcoreguidelines-avoid-non-const-global-variables): shared memory.
+  static SlowSyncControl* const control = MapControlFile();
+  if (control != nullptr && IsLogThread()) {
+    if (const std::uint64_t once = control->once_us.exchange(0)) Sleep(once);
+    if (IsSlow(control->permille)) Sleep(control->delay_us);
   }
   return real(file);
 }

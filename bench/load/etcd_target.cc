@@ -1,3 +1,5 @@
+// Implements Target for etcd's v3 KV API, and the NewTarget() factory.
+
 #include <utility>
 
 #include "bench/load/pending.h"
@@ -7,6 +9,7 @@
 namespace rutile::bench {
 namespace {
 
+// Sends all operations to one etcd member, and fails over to the next when it is unavailable.
 class EtcdTarget final : public Target {
  public:
   EtcdTarget(const TargetOptions& options, H2Client& client) : options_(options), client_(client) {
@@ -25,7 +28,7 @@ class EtcdTarget final : public Target {
   }
 
   void Start(const Op& op, OpDone done) override {
-    Send(pending_.Take(op, std::move(done), client_.Now() + options_.op_timeout));
+    Send(pending_.Acquire(op, std::move(done), client_.Now() + options_.op_timeout));
   }
 
   std::uint64_t retries() const override { return retries_; }
@@ -33,14 +36,14 @@ class EtcdTarget final : public Target {
  private:
   void Send(PendingOp* op) {
     op->sent_to = member_;
-    const auto answered = [this, op](const Status& status, std::string_view bytes) {
-      OnAnswer(op, status, bytes);
+    const auto on_response = [this, op](const Status& status, std::string_view bytes) {
+      OnResponse(op, status, bytes);
     };
     if (op->kind == OpKind::kPut) {
       put_.set_key(op->key);
       put_.set_value(op->value);
       put_.SerializeToString(&buffer_);
-      members_[member_]->Call("/etcdserverpb.KV/Put", buffer_, answered);
+      members_[member_]->Call("/etcdserverpb.KV/Put", buffer_, on_response);
       return;
     }
     range_.set_key(op->key);
@@ -52,24 +55,24 @@ class EtcdTarget final : public Target {
       range_.clear_limit();
     }
     range_.SerializeToString(&buffer_);
-    members_[member_]->Call("/etcdserverpb.KV/Range", buffer_, answered);
+    members_[member_]->Call("/etcdserverpb.KV/Range", buffer_, on_response);
   }
 
-  void OnAnswer(PendingOp* op, const Status& status, std::string_view bytes) {
+  void OnResponse(PendingOp* op, const Status& status, std::string_view bytes) {
     if (!status.ok()) return Retry(op, status);
     if (op->kind == OpKind::kPut) return pending_.Finish(op, {}, true);
-    if (!found_.ParseFromArray(bytes.data(), static_cast<int>(bytes.size()))) {
-      return pending_.Finish(op, Status(Code::kCorruption, "the answer cannot be read"), false);
+    if (!range_response_.ParseFromArray(bytes.data(), static_cast<int>(bytes.size()))) {
+      return pending_.Finish(op, Status(Code::kCorruption, "cannot parse the response"), false);
     }
-    pending_.Finish(op, {}, found_.kvs_size() > 0);
+    pending_.Finish(op, {}, range_response_.kvs_size() > 0);
   }
 
   void Retry(PendingOp* op, const Status& why) {
-    const bool elsewhere =
+    const bool retryable =
         why.code() == Code::kUnavailable || why.code() == Code::kDeadlineExceeded;
-    if (!elsewhere || client_.Now() >= op->deadline) return pending_.Finish(op, why, false);
+    if (!retryable || client_.Now() >= op->deadline) return pending_.Finish(op, why, false);
     ++retries_;
-    // Many operations fail at once: the first one moves on.
+    // Many operations fail together. Only the first of them switches to the next member.
     if (op->sent_to == member_) member_ = (member_ + 1) % members_.size();
     client_.RunAfter(kBackoff, [this, op] { Send(op); });
   }
@@ -77,12 +80,12 @@ class EtcdTarget final : public Target {
   const TargetOptions options_;
   H2Client& client_;
   std::vector<H2Peer*> members_;
-  std::size_t member_ = 0;
+  std::size_t member_ = 0;  // The index of the member in use.
   PendingOps pending_;
   std::uint64_t retries_ = 0;
   etcdserverpb::PutRequest put_;
   etcdserverpb::RangeRequest range_;
-  etcdserverpb::RangeResponse found_;
+  etcdserverpb::RangeResponse range_response_;
   std::string buffer_;
 };
 
@@ -93,9 +96,10 @@ std::unique_ptr<Target> NewEtcdTarget(const TargetOptions& options, H2Client& cl
 }
 
 Result<std::unique_ptr<Target>> NewTarget(const TargetOptions& options, H2Client& client) {
-  if (options.endpoints.empty()) return Status(Code::kInvalidArgument, "no endpoint is given");
+  if (options.endpoints.empty())
+    return Status(Code::kInvalidArgument, "at least one endpoint is required");
   if (options.batch == 0)
-    return Status(Code::kInvalidArgument, "a message holds a request or more");
+    return Status(Code::kInvalidArgument, "the batch size must be at least 1");
   if (options.kind == TargetKind::kEtcd) return NewEtcdTarget(options, client);
   return NewRawTarget(options, client);
 }

@@ -15,6 +15,7 @@
 namespace rutile::bench {
 namespace {
 
+// How often calls are checked for timeouts.
 constexpr Duration kExpiryInterval = Milliseconds(50);
 
 }  // namespace
@@ -46,7 +47,7 @@ H2Stream H2Peer::OpenStream(std::string_view path, H2StreamEvents* events) {
 H2Client::H2Client(const H2ClientOptions& options)
     : options_(options), epoll_(epoll_create1(EPOLL_CLOEXEC)) {
   RUTILE_CHECK(epoll_ >= 0, "epoll_create1 failed");
-  RUTILE_CHECK(options.connections > 0, "at least one connection");
+  RUTILE_CHECK(options.connections > 0, "at least one connection is required");
 }
 
 H2Client::~H2Client() {
@@ -67,14 +68,15 @@ void H2Client::RunAfter(Duration delay, std::function<void()> task) {
 Instant H2Client::Now() const { return posix::PosixClock().Now(); }
 
 void H2Client::Flush() {
-  // Callbacks of a flush may start calls, which make other connections dirty, or the same again.
+  // A flush can run callbacks that start new calls, which make this or another connection dirty
+  // again.
   while (!dirty_.empty()) {
     std::vector<H2Connection*> batch;
     batch.swap(dirty_);
     for (H2Connection* connection : batch) connection->Flush();
     if (dirty_.empty()) {
       batch.clear();
-      dirty_.swap(batch);  // Keeps the memory.
+      dirty_.swap(batch);  // Reuses the vector's capacity.
     }
   }
 }

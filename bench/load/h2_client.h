@@ -16,31 +16,34 @@ namespace rutile::bench {
 class H2Connection;
 struct H2Call;
 
-// What happens on a stream opened with H2Peer::OpenStream. Calls come from H2Client::Poll.
+// Receives the events of a stream opened with H2Peer::OpenStream. H2Client::Poll makes the calls.
 class H2StreamEvents {
  public:
   virtual ~H2StreamEvents() = default;
-  // `message` is valid during the call.
+  // `message` is only valid during the call.
   virtual void OnMessage(std::string_view message) = 0;
-  // The stream is over and must not be used again. Comes once.
+  // Called once, when the stream has ended. The stream must not be used afterwards.
   virtual void OnClosed(const Status& status) = 0;
 };
 
-// Names a stream until its OnClosed.
+// A handle to a stream. It is valid until the stream's OnClosed().
 struct H2Stream {
   H2Connection* connection = nullptr;
   H2Call* call = nullptr;
 
   explicit operator bool() const { return call != nullptr; }
-  // Queues one message; it leaves with the next Poll, together with what else was queued.
+  // Queues a message. The next Poll() sends it together with everything else that is queued.
   void Send(std::string_view message) const;
 };
 
-// `response` is valid during the call and empty unless the status is OK.
+// The callback of a unary call. `response` is only valid during the call, and is empty unless the
+// status is OK.
 using H2Done = std::function<void(const Status& status, std::string_view response)>;
 
-// One server. Its connections are made when first used and again after a loss; what was under way
-// on a lost connection fails with kUnavailable.
+// A pool of connections to one server, used round-robin. A connection is opened on first use and
+// reopened after a failure. Calls in progress on a lost connection fail with kUnavailable.
+//
+// Not thread-safe: used on the thread that calls H2Client::Poll.
 class H2Peer {
  public:
   H2Peer(const std::string& address, int connections, class H2Client& client);
@@ -48,10 +51,11 @@ class H2Peer {
   H2Peer(const H2Peer&) = delete;
   H2Peer& operator=(const H2Peer&) = delete;
 
-  // Calls `path`, "/package.Service/Call", with an encoded request. `path` must live as long as the
-  // client. `done` runs from a later Poll, never from within.
+  // Starts a unary call of `path` ("/package.Service/Method") with a serialized request. `path`
+  // must outlive the client. `done` runs from a later Poll(), never from within Call().
   void Call(std::string_view path, std::string_view request, H2Done done);
-  // Opens a stream of messages in both directions. `events` outlives the stream or the client.
+  // Opens a bidirectional stream. `events` must stay valid until the stream is closed or the client
+  // is destroyed.
   H2Stream OpenStream(std::string_view path, H2StreamEvents* events);
 
   const std::string& address() const { return address_; }
@@ -65,32 +69,33 @@ class H2Peer {
 };
 
 struct H2ClientOptions {
-  // To each server; calls take them in turn.
+  // The number of connections per server.
   int connections = 1;
-  // A unary call without an answer for this long is cancelled and fails with kDeadlineExceeded.
+  // A unary call with no response after this time is canceled and fails with kDeadlineExceeded.
   Duration call_timeout = Seconds(5);
 };
 
-// A gRPC client without TLS that costs a fraction of a gRPC library's processor time per call:
-// nghttp2 for the frames, epoll, and one thread, the caller's. Everything that was started in one
-// turn leaves in one write.
+// A minimal plaintext gRPC client that needs a fraction of a gRPC library's CPU time per call.
 //
-// Use from one thread.
+// It uses nghttp2 for framing and runs an epoll loop on the caller's thread. All calls that start
+// between two polls are sent in one write per connection.
+//
+// Not thread-safe.
 class H2Client {
  public:
   explicit H2Client(const H2ClientOptions& options);
-  // Ends connections; callbacks of what is under way are not run.
+  // Closes all connections without running the callbacks of calls in progress.
   ~H2Client();
   H2Client(const H2Client&) = delete;
   H2Client& operator=(const H2Client&) = delete;
 
-  // The server at "host:port". Lives as long as the client.
+  // Returns the peer for "host:port". It lives as long as the client.
   H2Peer& To(const std::string& address);
-  // Runs `task` from a Poll at least `delay` from now.
+  // Runs `task` from a Poll(), no earlier than `delay` from now.
   void RunAfter(Duration delay, std::function<void()> task);
-  // Sends what is queued, waits up to `max_wait` for something to happen and runs its callbacks.
+  // Sends queued data, waits up to `max_wait` for events or timers, and runs their callbacks.
   void Poll(Duration max_wait);
-  // The monotonic clock, read now.
+  // Reads the monotonic clock.
   Instant Now() const;
 
   const H2ClientOptions& options() const { return options_; }
@@ -104,9 +109,9 @@ class H2Client {
   int epoll_ = -1;
   std::map<std::string, std::unique_ptr<H2Peer>> peers_;
   std::vector<H2Connection*> all_;
-  std::vector<H2Connection*> dirty_;  // With something to send, or to say.
+  std::vector<H2Connection*> dirty_;  // Have data to send or a failure to report.
   std::multimap<Instant, std::function<void()>> timers_;
-  Instant next_expiry_ = {};  // When to look for calls past their time again.
+  Instant next_expiry_ = {};  // When to check for timed-out calls next.
 };
 
 }  // namespace rutile::bench

@@ -15,7 +15,8 @@ using kvrpcpb::RawGetResponse;
 constexpr char kGet[] = "/tikvpb.Tikv/RawGet";
 constexpr char kStream[] = "/tikvpb.Tikv/BatchCommands";
 
-// Answers each message of a stream with the values that were put.
+// Replies to each stream message with the values of its puts. An empty message ends the stream with
+// an error.
 class EchoHandler final : public transport::TypedStreamHandler<tikvpb::BatchCommandsRequest> {
  public:
   explicit EchoHandler(std::shared_ptr<transport::StreamSender> sender)
@@ -36,7 +37,8 @@ class EchoHandler final : public transport::TypedStreamHandler<tikvpb::BatchComm
   const std::shared_ptr<transport::StreamSender> sender_;
 };
 
-// A server that gives keys back as values; "fail" fails, "hang" is never answered.
+// Starts a server that returns the key as the value. The key "fail" returns an error, and the key
+// "hang" never gets a response.
 std::unique_ptr<rpc::Server> StartEcho(std::vector<rpc::Done>* hanging = nullptr) {
   rpc::Methods methods;
   methods.Handle<RawGetRequest, RawGetResponse>(
@@ -59,42 +61,42 @@ std::string EncodedGet(const std::string& key) {
   return request.SerializeAsString();
 }
 
-struct Answered {
+struct GetResult {
   Status status;
   std::string value;
 };
 
-Answered Get(H2Client& client, const std::string& address, const std::string& key,
-             std::string_view path = kGet) {
-  std::optional<Answered> answered;
+GetResult Get(H2Client& client, const std::string& address, const std::string& key,
+              std::string_view path = kGet) {
+  std::optional<GetResult> completed;
   client.To(address).Call(path, EncodedGet(key), [&](const Status& status, std::string_view bytes) {
     RawGetResponse response;
     EXPECT_TRUE(response.ParseFromString(std::string(bytes)));
-    answered = Answered{status, response.value()};
+    completed = GetResult{status, response.value()};
   });
-  EXPECT_FALSE(answered.has_value());  // Never from within.
-  while (!answered) client.Poll(Seconds(1));
-  return *answered;
+  EXPECT_FALSE(completed.has_value());  // The callback never runs inside Call().
+  while (!completed) client.Poll(Seconds(1));
+  return *completed;
 }
 
-TEST(H2Client, ManyCallsAtOnceOnFewConnections) {
+TEST(H2Client, MultiplexesManyCallsOnFewConnections) {
   const auto server = StartEcho();
   H2Client client({.connections = 3});
-  int answered = 0;
-  // Some larger than a frame, and all of them together larger than a window of flow control.
+  int completed = 0;
+  // Some requests exceed a frame, and together they exceed the flow control window.
   for (int i = 0; i < 500; ++i) {
     const std::string key = std::to_string(i) + std::string(i % 7 == 0 ? 40'000 : 10, 'k');
     client.To(rpc::LocalAddress(*server))
         .Call(kGet, EncodedGet(key),
-              [&answered, key](const Status& status, std::string_view bytes) {
+              [&completed, key](const Status& status, std::string_view bytes) {
                 RawGetResponse response;
                 EXPECT_TRUE(status.ok()) << status.ToString();
                 EXPECT_TRUE(response.ParseFromString(std::string(bytes)));
                 EXPECT_EQ(response.value(), key);
-                ++answered;
+                ++completed;
               });
   }
-  while (answered < 500) client.Poll(Seconds(1));
+  while (completed < 500) client.Poll(Seconds(1));
 }
 
 TEST(H2Client, CallsMayStartFromCallbacks) {
@@ -111,29 +113,29 @@ TEST(H2Client, CallsMayStartFromCallbacks) {
   while (left > 0) client.Poll(Seconds(1));
 }
 
-TEST(H2Client, ErrorsOfTheServerComeWithTheirCodeAndMessage) {
+TEST(H2Client, ServerErrorsKeepTheirCodeAndMessage) {
   const auto server = StartEcho();
   H2Client client({});
   const std::string address = rpc::LocalAddress(*server);
-  const Answered failed = Get(client, address, "fail");
+  const GetResult failed = Get(client, address, "fail");
   EXPECT_EQ(failed.status.code(), Code::kResourceExhausted);
   EXPECT_EQ(failed.status.message(), "no more");
   EXPECT_EQ(Get(client, address, "x", "/tikvpb.Tikv/Nothing").status.code(), Code::kUnimplemented);
   EXPECT_EQ(Get(client, address, "fine").value, "fine");
 }
 
-TEST(H2Client, SilenceEndsWithTheTimeout) {
+TEST(H2Client, CallWithoutResponseTimesOut) {
   std::vector<rpc::Done> hanging;
   const auto server = StartEcho(&hanging);
   H2Client client({.call_timeout = Milliseconds(100)});
   const std::string address = rpc::LocalAddress(*server);
   EXPECT_EQ(Get(client, address, "hang").status.code(), Code::kDeadlineExceeded);
-  H2Client patient({});
-  EXPECT_EQ(Get(patient, address, "fine").value, "fine");
+  H2Client default_timeout_client({});
+  EXPECT_EQ(Get(default_timeout_client, address, "fine").value, "fine");
   server->Stop(Duration(0));
 }
 
-TEST(H2Client, NobodyThereAndBackAgain) {
+TEST(H2Client, FailsWhileTheServerIsDownAndWorksAfterwards) {
   auto server = StartEcho();
   const std::string address = rpc::LocalAddress(*server);
   H2Client client({});
@@ -147,7 +149,7 @@ TEST(H2Client, NobodyThereAndBackAgain) {
   EXPECT_EQ(Get(client, rpc::LocalAddress(*server), "five").value, "five");
 }
 
-struct Collected final : H2StreamEvents {
+struct StreamCollector final : H2StreamEvents {
   void OnMessage(std::string_view message) override {
     tikvpb::BatchCommandsResponse response;
     EXPECT_TRUE(response.ParseFromString(std::string(message)));
@@ -161,10 +163,10 @@ struct Collected final : H2StreamEvents {
   std::optional<Status> closed = {};
 };
 
-TEST(H2Client, AStreamCarriesMessagesBothWaysUntilItsEnd) {
+TEST(H2Client, StreamCarriesMessagesBothWaysUntilClosed) {
   const auto server = StartEcho();
   H2Client client({});
-  Collected collected;
+  StreamCollector collected;
   const H2Stream stream = client.To(rpc::LocalAddress(*server)).OpenStream(kStream, &collected);
   const auto send = [&](std::uint64_t id, std::size_t bytes) {
     tikvpb::BatchCommandsRequest request;
@@ -174,7 +176,7 @@ TEST(H2Client, AStreamCarriesMessagesBothWaysUntilItsEnd) {
   };
   for (std::uint64_t id = 1; id <= 20; ++id) send(id, id * 10'000);
   while (collected.sizes.size() < 20) client.Poll(Seconds(1));
-  send(21, 1);  // After a pause.
+  send(21, 1);  // This resumes a paused stream.
   while (collected.sizes.size() < 21) client.Poll(Seconds(1));
   for (const auto& [id, size] : collected.sizes) EXPECT_EQ(size, id == 21 ? 1 : id * 10'000);
   EXPECT_FALSE(collected.closed.has_value());
@@ -184,7 +186,7 @@ TEST(H2Client, AStreamCarriesMessagesBothWaysUntilItsEnd) {
   EXPECT_EQ(collected.closed->message(), "enough");
 }
 
-TEST(H2Client, TimersRunInTheirOrder) {
+TEST(H2Client, TimersRunInDeadlineOrder) {
   H2Client client({});
   std::string order;
   client.RunAfter(Milliseconds(4), [&] { order += 'c'; });

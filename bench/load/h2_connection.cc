@@ -18,13 +18,13 @@
 namespace rutile::bench {
 namespace {
 
-// https://github.com/grpc/grpc/blob/master/doc/PROTOCOL-HTTP2.md: a byte that says whether the
-// message is compressed, four of its length, most significant first.
+// A gRPC message is prefixed with a one-byte compression flag and a four-byte big-endian length.
+// See https://github.com/grpc/grpc/blob/master/doc/PROTOCOL-HTTP2.md.
 constexpr std::size_t kPrefixBytes = 5;
-// Large enough that no answer waits for permission to be sent.
+// The windows are large enough that flow control never delays a response.
 constexpr std::int32_t kStreamWindow = 16 << 20;
 constexpr std::int32_t kConnectionWindow = 64 << 20;
-constexpr Duration kGoneAfter = Milliseconds(500);
+constexpr Duration kCancelGracePeriod = Milliseconds(500);
 constexpr std::size_t kReadBytes = 128u << 10;
 constexpr std::size_t kWriteBytes = 256u << 10;
 
@@ -46,7 +46,8 @@ std::size_t FramedSize(std::string_view bytes) {
 }
 
 nghttp2_nv Header(std::string_view name, std::string_view value) {
-  // nghttp2 copies neither and changes neither, although it asks for pointers to non-const.
+  // nghttp2 takes non-const pointers, but with these flags it neither copies nor modifies the
+  // bytes.
   const auto bytes = [](std::string_view text) {
     return const_cast<std::uint8_t*>(  // NOLINT(cppcoreguidelines-pro-type-const-cast)
         reinterpret_cast<const std::uint8_t*>(text.data()));
@@ -55,7 +56,7 @@ nghttp2_nv Header(std::string_view name, std::string_view value) {
                     NGHTTP2_NV_FLAG_NO_COPY_NAME | NGHTTP2_NV_FLAG_NO_COPY_VALUE};
 }
 
-// Status codes of gRPC: https://grpc.github.io/grpc/core/md_doc_statuscodes.html.
+// Converts a gRPC status code. See https://grpc.github.io/grpc/core/md_doc_statuscodes.html.
 Status FromGrpc(int grpc_status, const std::string& message) {
   switch (grpc_status) {
     case 0: return {};
@@ -79,7 +80,7 @@ int ParseInt(std::string_view text) {
 
 }  // namespace
 
-// What nghttp2 calls. `user_data` is the connection, a stream's user data its H2Call.
+// The nghttp2 callbacks. `user_data` is the H2Connection, and a stream's user data is its H2Call.
 struct H2Callbacks {
   static H2Call* CallOf(nghttp2_session* session, std::int32_t stream_id) {
     return static_cast<H2Call*>(nghttp2_session_get_stream_user_data(session, stream_id));
@@ -127,7 +128,7 @@ struct H2Callbacks {
     H2Call* call = CallOf(session, stream_id);
     if (call == nullptr) return 0;
     call->incoming.append(reinterpret_cast<const char*>(data), length);
-    if (call->events != nullptr) static_cast<H2Connection*>(user_data)->TakeMessages(call);
+    if (call->events != nullptr) static_cast<H2Connection*>(user_data)->DeliverMessages(call);
     return 0;
   }
 
@@ -139,12 +140,12 @@ struct H2Callbacks {
     if (call->grpc_status >= 0) {
       status = FromGrpc(call->grpc_status, call->grpc_message);
     } else if (error_code == NGHTTP2_CANCEL) {
-      status = Status(Code::kDeadlineExceeded, "no answer in time");
+      status = Status(Code::kDeadlineExceeded, "request timed out");
     } else if (error_code != NGHTTP2_NO_ERROR) {
       status = Status(Code::kUnavailable,
                       std::string("the stream was reset: ") + nghttp2_http2_strerror(error_code));
     } else {
-      status = Status(Code::kUnavailable, "answered without a gRPC status, HTTP status " +
+      status = Status(Code::kUnavailable, "the response has no gRPC status, HTTP status " +
                                               std::to_string(call->http_status));
     }
     static_cast<H2Connection*>(user_data)->Finish(call, status);
@@ -153,7 +154,7 @@ struct H2Callbacks {
 
   static int OnFrame(nghttp2_session*, const nghttp2_frame* frame, void* user_data) {
     if (frame->hd.type == NGHTTP2_GOAWAY) {
-      static_cast<H2Connection*>(user_data)->Break("the server closes the connection");
+      static_cast<H2Connection*>(user_data)->MarkBroken("the server sent GOAWAY");
     }
     return 0;
   }
@@ -161,7 +162,7 @@ struct H2Callbacks {
   static const nghttp2_session_callbacks* Table() {
     static const nghttp2_session_callbacks* const table = [] {
       nghttp2_session_callbacks* callbacks = nullptr;
-      RUTILE_CHECK(nghttp2_session_callbacks_new(&callbacks) == 0, "nghttp2: no memory");
+      RUTILE_CHECK(nghttp2_session_callbacks_new(&callbacks) == 0, "nghttp2: out of memory");
       nghttp2_session_callbacks_set_on_header_callback(callbacks, OnHeader);
       nghttp2_session_callbacks_set_on_data_chunk_recv_callback(callbacks, OnData);
       nghttp2_session_callbacks_set_on_stream_close_callback(callbacks, OnStreamClose);
@@ -200,7 +201,7 @@ void H2Connection::MarkDirty() {
 
 void H2Connection::Connect() {
   RUTILE_CHECK(nghttp2_session_client_new(&session_, H2Callbacks::Table(), this) == 0,
-               "nghttp2: no memory");
+               "nghttp2: out of memory");
   const std::array<nghttp2_settings_entry, 2> settings = {
       nghttp2_settings_entry{NGHTTP2_SETTINGS_ENABLE_PUSH, 0},
       nghttp2_settings_entry{NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, kStreamWindow}};
@@ -208,19 +209,19 @@ void H2Connection::Connect() {
   nghttp2_session_set_local_window_size(session_, NGHTTP2_FLAG_NONE, 0, kConnectionWindow);
 
   const std::size_t colon = address_.rfind(':');
-  if (colon == std::string::npos) return Break("not an address (host:port)");
+  if (colon == std::string::npos) return MarkBroken("invalid address, expected host:port");
   addrinfo hints = {};
   hints.ai_socktype = SOCK_STREAM;
   addrinfo* found = nullptr;
   const int error = getaddrinfo(address_.substr(0, colon).c_str(),
                                 address_.substr(colon + 1).c_str(), &hints, &found);
-  if (error != 0) return Break(gai_strerror(error));
+  if (error != 0) return MarkBroken(gai_strerror(error));
   fd_ = socket(found->ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
   const bool refused =
       fd_ < 0 || (connect(fd_, found->ai_addr, found->ai_addrlen) != 0 && errno != EINPROGRESS);
   const int why = errno;
   freeaddrinfo(found);
-  if (refused) return Break(std::strerror(why));
+  if (refused) return MarkBroken(std::strerror(why));
   const int one = 1;
   setsockopt(fd_, IPPROTO_TCP, TCP_NODELAY, &one, sizeof one);
   epoll_event interest = {};
@@ -241,8 +242,8 @@ void H2Connection::Submit(H2Call* call, std::string_view path) {
   body.read_callback = H2Callbacks::ReadBody;
   call->stream_id =
       nghttp2_submit_request(session_, nullptr, headers.data(), headers.size(), &body, call);
-  // Ids run out after 2^30 calls: another connection has new ones.
-  if (call->stream_id < 0) Break(nghttp2_strerror(call->stream_id));
+  // Stream ids run out after 2^30 calls. Reconnecting resets them.
+  if (call->stream_id < 0) MarkBroken(nghttp2_strerror(call->stream_id));
   MarkDirty();
 }
 
@@ -269,7 +270,7 @@ void H2Connection::Send(H2Call* call, std::string_view message) {
   MarkDirty();
 }
 
-void H2Connection::TakeMessages(H2Call* call) {
+void H2Connection::DeliverMessages(H2Call* call) {
   std::size_t begin = 0;
   const std::string_view all = call->incoming;
   while (all.size() - begin >= kPrefixBytes) {
@@ -295,7 +296,7 @@ void H2Connection::Finish(H2Call* call, const Status& status) {
       done(status, {});
     } else if (framed.size() < kPrefixBytes || framed[0] != 0 ||
                framed.size() - kPrefixBytes != FramedSize(framed)) {
-      done(Status(Code::kCorruption, "the answer is not one uncompressed message"), {});
+      done(Status(Code::kCorruption, "the response is not a single uncompressed message"), {});
     } else {
       done({}, framed.substr(kPrefixBytes));
     }
@@ -310,7 +311,7 @@ void H2Connection::Finish(H2Call* call, const Status& status) {
   free_.splice(free_.begin(), finished);
 }
 
-void H2Connection::Break(std::string_view why) {
+void H2Connection::MarkBroken(std::string_view why) {
   if (broken_.empty()) broken_ = address_ + ": " + std::string(why);
   MarkDirty();
 }
@@ -322,7 +323,7 @@ void H2Connection::FailAll() {
   connected_ = writable_ = false;
   out_.clear();
   out_sent_ = 0;
-  // What the callbacks start belongs to the next connection.
+  // Calls that the callbacks start belong to the next connection and must not fail here.
   std::list<H2Call> lost;
   lost.swap(calls_);
   while (!lost.empty()) {
@@ -337,7 +338,7 @@ void H2Connection::OnEvents(std::uint32_t events) {
     int error = 0;
     socklen_t size = sizeof error;
     getsockopt(fd_, SOL_SOCKET, SO_ERROR, &error, &size);
-    if (error != 0) return Break(std::strerror(error));
+    if (error != 0) return MarkBroken(std::strerror(error));
     connected_ = true;
   }
   if ((events & EPOLLOUT) != 0) {
@@ -351,17 +352,17 @@ void H2Connection::Read() {
   static thread_local std::array<std::uint8_t, kReadBytes> buffer;
   while (broken_.empty()) {
     const ssize_t size = recv(fd_, buffer.data(), buffer.size(), 0);
-    if (size == 0) return Break("the server closed the connection");
+    if (size == 0) return MarkBroken("the server closed the connection");
     if (size < 0) {
       if (errno == EINTR) continue;
-      if (errno != EAGAIN) Break(std::strerror(errno));
+      if (errno != EAGAIN) MarkBroken(std::strerror(errno));
       return;
     }
-    const ssize_t taken =
+    const ssize_t consumed =
         nghttp2_session_mem_recv(session_, buffer.data(), static_cast<std::size_t>(size));
-    if (taken < 0) return Break(nghttp2_strerror(static_cast<int>(taken)));
-    MarkDirty();  // Window updates and acknowledgements.
-    // A short read has emptied the socket; what comes later raises another event.
+    if (consumed < 0) return MarkBroken(nghttp2_strerror(static_cast<int>(consumed)));
+    MarkDirty();  // Window updates and acknowledgments may be pending.
+    // A short read has drained the socket. Later data raises another event.
     if (static_cast<std::size_t>(size) < buffer.size()) return;
   }
 }
@@ -371,7 +372,7 @@ void H2Connection::Write() {
     while (out_.size() - out_sent_ < kWriteBytes) {
       const std::uint8_t* frame = nullptr;
       const ssize_t size = nghttp2_session_mem_send(session_, &frame);
-      if (size < 0) return Break(nghttp2_strerror(static_cast<int>(size)));
+      if (size < 0) return MarkBroken(nghttp2_strerror(static_cast<int>(size)));
       if (size == 0) break;
       out_.append(reinterpret_cast<const char*>(frame), static_cast<std::size_t>(size));
     }
@@ -379,7 +380,7 @@ void H2Connection::Write() {
     const ssize_t size = send(fd_, out_.data() + out_sent_, out_.size() - out_sent_, MSG_NOSIGNAL);
     if (size < 0) {
       if (errno == EINTR) continue;
-      if (errno != EAGAIN) return Break(std::strerror(errno));
+      if (errno != EAGAIN) return MarkBroken(std::strerror(errno));
       writable_ = false;
       return;
     }
@@ -398,13 +399,14 @@ void H2Connection::Flush() {
 }
 
 void H2Connection::Expire(Instant now) {
-  // Unary calls are in the order of their deadlines; streams between them have none.
+  // Unary calls are ordered by deadline. The streams among them have no deadline.
   for (const H2Call& call : calls_) {
     if (call.events != nullptr) continue;
     if (call.deadline > now) break;
-    // A peer that does not even take our cancellation is gone.
-    if (!connected_ || call.deadline + kGoneAfter < now) return Break("no sign of life");
-    // When it has been sent, the stream closes and the call finishes.
+    // If even the cancellation cannot be sent, the connection is dead.
+    if (!connected_ || call.deadline + kCancelGracePeriod < now)
+      return MarkBroken("the server is not responding");
+    // Once the RST_STREAM has been sent, the stream closes and the call finishes.
     nghttp2_submit_rst_stream(session_, NGHTTP2_FLAG_NONE, call.stream_id, NGHTTP2_CANCEL);
     MarkDirty();
   }

@@ -14,20 +14,20 @@ struct nghttp2_session;
 
 namespace rutile::bench {
 
-// One call or stream on a connection.
+// The state of one unary call or stream on a connection.
 struct H2Call {
-  std::list<H2Call>::iterator self = {};  // Where it is in its list.
+  std::list<H2Call>::iterator self = {};  // Its position in the list that owns it.
   std::int32_t stream_id = 0;
-  std::string outgoing = {};  // Framed messages.
-  std::size_t sent = 0;       // Of `outgoing`.
-  bool paused = false;        // A stream that has nothing to send.
-  std::string incoming = {};  // Framed.
+  std::string outgoing = {};  // Length-prefixed messages to send.
+  std::size_t sent = 0;       // Bytes of `outgoing` that nghttp2 has consumed.
+  bool paused = false;        // True while a stream has nothing to send.
+  std::string incoming = {};  // Length-prefixed messages received so far.
   int http_status = 0;
-  int grpc_status = -1;
+  int grpc_status = -1;  // -1 until the status has arrived.
   std::string grpc_message = {};
   Instant deadline = {};
-  H2Done done = {};                  // Of a unary call.
-  H2StreamEvents* events = nullptr;  // Of a stream.
+  H2Done done = {};                  // Set for a unary call.
+  H2StreamEvents* events = nullptr;  // Set for a stream.
 };
 
 // One TCP connection of the load generator. It speaks HTTP/2 without TLS (prior knowledge).
@@ -53,9 +53,11 @@ class H2Connection {
   H2Call* StartStream(std::string_view path, H2StreamEvents* events);
   void Send(H2Call* call, std::string_view message);
 
-  // For H2Client: the socket has news; send what is queued; give up what is late.
+  // Handles epoll events of the socket. H2Client calls this and the next two methods.
   void OnEvents(std::uint32_t events);
+  // Sends queued data. If the connection is broken, fails all its calls.
   void Flush();
+  // Cancels unary calls that are past their deadline.
   void Expire(Instant now);
 
  private:
@@ -66,11 +68,11 @@ class H2Connection {
   void Submit(H2Call* call, std::string_view path);
   void Read();
   void Write();
-  // Nothing more comes from this connection: noted now, said by the next Flush.
-  void Break(std::string_view why);
+  // Records that the connection has failed. The next Flush() fails its calls.
+  void MarkBroken(std::string_view why);
   void FailAll();
   void Finish(H2Call* call, const Status& status);
-  void TakeMessages(H2Call* call);
+  void DeliverMessages(H2Call* call);
 
   const std::string address_;
   H2Client& client_;
@@ -78,12 +80,12 @@ class H2Connection {
   int fd_ = -1;
   bool connected_ = false;
   bool writable_ = false;
-  bool dirty_ = false;
-  std::string broken_ = {};  // Why, when the connection is lost.
-  std::string out_ = {};
-  std::size_t out_sent_ = 0;
-  std::list<H2Call> calls_;  // In the order in which they were started.
-  std::list<H2Call> free_;
+  bool dirty_ = false;        // True while the client has a Flush() scheduled.
+  std::string broken_ = {};   // The reason for the failure; empty while healthy.
+  std::string out_ = {};      // Serialized frames for the socket.
+  std::size_t out_sent_ = 0;  // Bytes of `out_` that have been written.
+  std::list<H2Call> calls_;   // Calls in progress, oldest first.
+  std::list<H2Call> free_;    // Finished calls, kept for reuse.
 };
 
 }  // namespace rutile::bench

@@ -9,7 +9,8 @@
 namespace rutile::bench {
 namespace {
 
-// Values below 2 * kSteps have a bucket each; from there on each power of two has kSteps.
+// Each value below 2 * kSteps has its own bucket. Above that, each power of two is divided into
+// kSteps buckets.
 constexpr unsigned kStepBits = 7;
 constexpr std::uint64_t kSteps = 1u << kStepBits;
 
@@ -19,7 +20,7 @@ std::size_t IndexOf(std::uint64_t value) {
   return (shift << kStepBits) + (value >> shift);
 }
 
-// The largest value whose index is `index`.
+// Returns the largest value in bucket `index`.
 std::uint64_t UpperEdge(std::size_t index) {
   if (index < 2 * kSteps) return index;
   const std::size_t shift = (index >> kStepBits) - 1;
@@ -52,7 +53,7 @@ Duration Histogram::Mean() const {
 }
 
 Duration Histogram::Percentile(double percent) const {
-  RUTILE_CHECK(percent >= 0 && percent <= 100, "not a percentage");
+  RUTILE_CHECK(percent >= 0 && percent <= 100, "percent must be between 0 and 100");
   const auto wanted = std::max<std::uint64_t>(
       static_cast<std::uint64_t>(std::ceil(static_cast<double>(count_) * percent / 100)), 1);
   std::uint64_t seen = 0;

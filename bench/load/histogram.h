@@ -8,9 +8,12 @@
 
 namespace rutile::bench {
 
-// How often each duration was seen, in buckets whose width is below 1/128 of their value: exact up
-// to 128 ns, within 0.8 % above. Recording costs a few instructions and allocates only when a new
-// power of two is seen.
+// A latency histogram with log-linear buckets.
+//
+// A bucket is narrower than 1/128 of its value, so results are exact up to 128 ns and within 0.8 %
+// above that. Recording takes a few instructions and only allocates on reaching a new power of two.
+//
+// Not thread-safe.
 class Histogram {
  public:
   // Negative durations count as zero.
@@ -20,8 +23,8 @@ class Histogram {
   std::uint64_t count() const { return count_; }
   Duration max() const { return max_; }
   Duration Mean() const;
-  // A duration that `percent` of the recorded ones do not exceed: the upper edge of the bucket
-  // where that is reached, at most max(). Zero when empty. Requires 0 <= percent <= 100.
+  // Returns the upper bound of the bucket that contains the given percentile, capped at max().
+  // Returns zero if the histogram is empty. Requires 0 <= percent <= 100.
   Duration Percentile(double percent) const;
 
  private:

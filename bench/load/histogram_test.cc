@@ -13,7 +13,7 @@ Duration ExactPercentile(const std::vector<Duration>& sorted, double percent) {
   return sorted[static_cast<std::size_t>(std::max(rank, 1.0)) - 1];
 }
 
-// Durations from nanoseconds to minutes, each power of two as likely as the others.
+// Returns random durations from nanoseconds to minutes, roughly uniform on a logarithmic scale.
 std::vector<Duration> ManyDurations(std::uint64_t seed, int count) {
   SeededRandom random(seed);
   std::vector<Duration> durations;
@@ -31,9 +31,9 @@ TEST(Histogram, PercentilesAreWithinOnePercentOfTheExactOnes) {
   std::sort(durations.begin(), durations.end());
   for (const double percent : {0.0, 1.0, 25.0, 50.0, 90.0, 99.0, 99.9, 99.99, 100.0}) {
     const auto exact = static_cast<double>(ExactPercentile(durations, percent).count());
-    const auto told = static_cast<double>(histogram.Percentile(percent).count());
-    EXPECT_GE(told, exact) << percent;
-    EXPECT_LE(told, exact * 1.008) << percent;
+    const auto reported = static_cast<double>(histogram.Percentile(percent).count());
+    EXPECT_GE(reported, exact) << percent;
+    EXPECT_LE(reported, exact * 1.008) << percent;
   }
   EXPECT_EQ(histogram.Percentile(100), durations.back());
   EXPECT_EQ(histogram.max(), durations.back());
@@ -61,7 +61,7 @@ TEST(Histogram, EveryPowerOfTwoIsInABucketThatHoldsIt) {
   }
 }
 
-TEST(Histogram, MergingIsRecordingTogether) {
+TEST(Histogram, MergeEqualsRecordingIntoOneHistogram) {
   Histogram together;
   Histogram small;
   Histogram large;

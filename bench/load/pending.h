@@ -12,22 +12,23 @@
 
 namespace rutile::bench {
 
-// An operation from its start to its end, with what it takes to send it again.
+// An operation in progress, with everything needed to retry it.
 struct PendingOp {
   OpKind kind = OpKind::kPut;
   std::string key = {};
   std::string value = {};
   std::uint32_t limit = 0;
   OpDone done = {};
-  Instant deadline = {};
-  Instant sent = {};          // The last time.
-  std::uint64_t sent_to = 0;  // Whom: a peer's id, or an endpoint's number.
+  Instant deadline = {};      // No retry starts after this time.
+  Instant sent = {};          // When the latest attempt was sent.
+  std::uint64_t sent_to = 0;  // The peer id or endpoint index of the latest attempt.
 };
 
-// Operations and their memory, used again.
+// A pool of PendingOp objects, which reuses their buffers. Not thread-safe.
 class PendingOps {
  public:
-  PendingOp* Take(const Op& op, OpDone done, Instant deadline) {
+  // Returns a PendingOp with a copy of `op`. It stays valid until Finish().
+  PendingOp* Acquire(const Op& op, OpDone done, Instant deadline) {
     if (free_.empty()) {
       all_.push_back(std::make_unique<PendingOp>());
       free_.push_back(all_.back().get());
@@ -43,7 +44,7 @@ class PendingOps {
     return pending;
   }
 
-  // Tells whoever waits for it, and takes the memory back.
+  // Returns `pending` to the pool and runs its callback.
   void Finish(PendingOp* pending, const Status& status, bool found) {
     const OpDone done = std::exchange(pending->done, nullptr);
     free_.push_back(pending);

@@ -1,3 +1,5 @@
+// Implements Target for TiKV's RawKV API, with unary calls or a BatchCommands stream.
+
 #include <map>
 #include <optional>
 #include <utility>
@@ -36,8 +38,8 @@ void Fill(const PendingOp& op, const Route& route, kvrpcpb::RawScanRequest* requ
   request->set_limit(op.limit);
 }
 
-// What an answer says, whatever was asked.
-struct Answer {
+// The fields that all RawKV responses have in common.
+struct RawResult {
   const errorpb::Error* region_error = nullptr;
   std::string error = {};
   bool found = true;
@@ -48,23 +50,23 @@ const errorpb::Error* RegionError(const Response& response) {
   return response.has_region_error() ? &response.region_error() : nullptr;
 }
 
-Answer ToAnswer(const kvrpcpb::RawPutResponse& response) {
+RawResult ToRawResult(const kvrpcpb::RawPutResponse& response) {
   return {.region_error = RegionError(response), .error = response.error()};
 }
 
-Answer ToAnswer(const kvrpcpb::RawGetResponse& response) {
+RawResult ToRawResult(const kvrpcpb::RawGetResponse& response) {
   return {.region_error = RegionError(response),
           .error = response.error(),
           .found = !response.not_found()};
 }
 
-Answer ToAnswer(const kvrpcpb::RawScanResponse& response) {
-  Answer answer{.region_error = RegionError(response), .found = response.kvs_size() > 0};
-  if (answer.found) answer.error = response.kvs(0).error().abort();
-  return answer;
+RawResult ToRawResult(const kvrpcpb::RawScanResponse& response) {
+  RawResult result{.region_error = RegionError(response), .found = response.kvs_size() > 0};
+  if (result.found) result.error = response.kvs(0).error().abort();
+  return result;
 }
 
-// Routing and trying again; how requests travel is left to the derived classes.
+// Routes RawKV operations to region leaders and retries them. Subclasses send the requests.
 class RawTarget : public Target {
  public:
   RawTarget(const TargetOptions& options, H2Client& client)
@@ -84,7 +86,7 @@ class RawTarget : public Target {
   }
 
   void Start(const Op& op, OpDone done) override {
-    Route(pending_.Take(op, std::move(done), client_.Now() + options_.op_timeout));
+    Route(pending_.Acquire(op, std::move(done), client_.Now() + options_.op_timeout));
   }
 
   std::uint64_t retries() const override { return retries_; }
@@ -93,21 +95,21 @@ class RawTarget : public Target {
   virtual void Send(PendingOp* op, const bench::Route& route, std::uint64_t store,
                     H2Peer& peer) = 0;
 
-  // The request may or may not have been carried out.
-  void OnLost(PendingOp* op, const Status& why) {
-    const bool elsewhere =
+  // Handles a call that failed without a usable response. The server may have executed it.
+  void OnRpcError(PendingOp* op, const Status& why) {
+    const bool retryable =
         why.code() == Code::kUnavailable || why.code() == Code::kDeadlineExceeded;
-    if (!elsewhere) return pending_.Finish(op, why, false);
+    if (!retryable) return pending_.Finish(op, why, false);
     Redirect(op, 0);
     RetryLater(op, why);
   }
 
-  void OnAnswer(PendingOp* op, const Answer& answer) {
-    if (answer.region_error != nullptr) return OnRegionError(op, *answer.region_error);
-    if (!answer.error.empty()) {
-      return pending_.Finish(op, Status(Code::kInternal, answer.error), false);
+  void OnResult(PendingOp* op, const RawResult& result) {
+    if (result.region_error != nullptr) return OnRegionError(op, *result.region_error);
+    if (!result.error.empty()) {
+      return pending_.Finish(op, Status(Code::kInternal, result.error), false);
     }
-    pending_.Finish(op, {}, answer.found);
+    pending_.Finish(op, {}, result.found);
   }
 
   H2Client& client() { return client_; }
@@ -125,7 +127,8 @@ class RawTarget : public Target {
     Send(op, *route, to.store, *peer);
   }
 
-  // Asks `leader` from now on, or, when that is 0 and nobody has moved on yet, the next peer.
+  // Directs later requests for the operation's region to peer `leader`. If that is 0, it moves on
+  // to the next peer, unless another operation has already done so.
   void Redirect(PendingOp* op, std::uint64_t leader) {
     bench::Route* route = routes_.Find(op->key);
     if (route == nullptr) return;
@@ -151,11 +154,11 @@ class RawTarget : public Target {
         error.has_mismatch_peer_id()) {
       return RetryWithNewRoutes(op, why);
     }
-    const bool later = error.has_server_is_busy() || error.has_stale_command() ||
-                       error.has_read_index_not_ready() || error.has_data_is_not_ready() ||
-                       error.has_region_not_initialized() || error.has_undetermined_result() ||
-                       error.has_proposal_in_merging_mode();
-    if (!later) return pending_.Finish(op, Status(Code::kInternal, why.message()), false);
+    const bool transient = error.has_server_is_busy() || error.has_stale_command() ||
+                           error.has_read_index_not_ready() || error.has_data_is_not_ready() ||
+                           error.has_region_not_initialized() || error.has_undetermined_result() ||
+                           error.has_proposal_in_merging_mode();
+    if (!transient) return pending_.Finish(op, Status(Code::kInternal, why.message()), false);
     RetryLater(op, why);
   }
 
@@ -179,6 +182,7 @@ class RawTarget : public Target {
   std::uint64_t retries_ = 0;
 };
 
+// Sends each operation as a unary call.
 class UnaryTarget final : public RawTarget {
  public:
   using RawTarget::RawTarget;
@@ -192,7 +196,7 @@ class UnaryTarget final : public RawTarget {
     }
   }
 
-  // Messages of one kind of call, used again and again.
+  // The request and response objects of one RPC method, reused for every call.
   template <class Request, class Response>
   struct Messages {
     UnaryTarget* target = nullptr;
@@ -205,14 +209,14 @@ class UnaryTarget final : public RawTarget {
             Messages<Request, Response>& messages) {
     Fill(*op, route, &messages.request);
     messages.request.SerializeToString(&buffer_);
-    // Two words are captured, not three: std::function keeps them without an allocation.
+    // Capture only two pointers, so that std::function stores them without allocating.
     peer.Call(path, buffer_, [&messages, op](const Status& status, std::string_view bytes) {
       UnaryTarget& self = *messages.target;
-      if (!status.ok()) return self.OnLost(op, status);
+      if (!status.ok()) return self.OnRpcError(op, status);
       if (!messages.response.ParseFromArray(bytes.data(), static_cast<int>(bytes.size()))) {
-        return self.OnLost(op, Status(Code::kCorruption, "the answer cannot be read"));
+        return self.OnRpcError(op, Status(Code::kCorruption, "cannot parse the response"));
       }
-      self.OnAnswer(op, ToAnswer(messages.response));
+      self.OnResult(op, ToRawResult(messages.response));
     });
   }
 
@@ -222,104 +226,104 @@ class UnaryTarget final : public RawTarget {
   std::string buffer_;
 };
 
-// A stream to each store. What gathers within one turn of the client leaves in messages of at most
-// `batch` requests.
+// Sends operations over one BatchCommands stream per store. Requests that start between two polls
+// of the client are combined into messages of at most `batch` requests.
 class BatchTarget final : public RawTarget {
  public:
   BatchTarget(const TargetOptions& options, H2Client& client) : RawTarget(options, client) {
-    Sweep();
+    ExpireRequests();
   }
 
  private:
-  struct Link final : H2StreamEvents {
-    explicit Link(BatchTarget& owner) : target(owner) {}
+  struct StoreStream final : H2StreamEvents {
+    explicit StoreStream(BatchTarget& owner) : target(owner) {}
     void OnMessage(std::string_view message) override { target.OnMessage(*this, message); }
     void OnClosed(const Status& status) override { target.OnClosed(*this, status); }
 
     BatchTarget& target;
     H2Stream stream = {};
-    tikvpb::BatchCommandsRequest gathered = {};
-    std::map<std::uint64_t, PendingOp*> waiting = {};  // By request id.
+    tikvpb::BatchCommandsRequest unsent = {};
+    std::map<std::uint64_t, PendingOp*> waiting = {};  // Keyed by request id.
   };
 
   void Send(PendingOp* op, const bench::Route& route, std::uint64_t store, H2Peer& peer) override {
-    std::unique_ptr<Link>& link = links_[store];
-    if (!link) link = std::make_unique<Link>(*this);
+    std::unique_ptr<StoreStream>& link = links_[store];
+    if (!link) link = std::make_unique<StoreStream>(*this);
     if (!link->stream) link->stream = peer.OpenStream("/tikvpb.Tikv/BatchCommands", link.get());
-    tikvpb::BatchCommandsRequest::Request* request = link->gathered.add_requests();
+    tikvpb::BatchCommandsRequest::Request* request = link->unsent.add_requests();
     switch (op->kind) {
       case OpKind::kPut: Fill(*op, route, request->mutable_rawput()); break;
       case OpKind::kGet: Fill(*op, route, request->mutable_rawget()); break;
       case OpKind::kScan: Fill(*op, route, request->mutable_rawscan()); break;
     }
-    link->gathered.add_request_ids(++last_id_);
+    link->unsent.add_request_ids(++last_id_);
     link->waiting.emplace(last_id_, op);
-    if (static_cast<std::size_t>(link->gathered.requests_size()) >= options().batch) {
+    if (static_cast<std::size_t>(link->unsent.requests_size()) >= options().batch) {
       return Flush(*link);
     }
-    if (flush_planned_) return;
-    flush_planned_ = true;
+    if (flush_scheduled_) return;
+    flush_scheduled_ = true;
     client().RunAfter(Duration(0), [this] {
-      flush_planned_ = false;
-      for (const auto& [id, gathering] : links_) Flush(*gathering);
+      flush_scheduled_ = false;
+      for (const auto& [id, store_link] : links_) Flush(*store_link);
     });
   }
 
-  void Flush(Link& link) {
-    if (link.gathered.requests_size() == 0) return;
-    link.gathered.SerializeToString(&buffer_);
-    link.gathered.Clear();
+  void Flush(StoreStream& link) {
+    if (link.unsent.requests_size() == 0) return;
+    link.unsent.SerializeToString(&buffer_);
+    link.unsent.Clear();
     if (link.stream) link.stream.Send(buffer_);
   }
 
-  void OnMessage(Link& link, std::string_view message) {
-    if (!answers_.ParseFromArray(message.data(), static_cast<int>(message.size())) ||
-        answers_.responses_size() != answers_.request_ids_size()) {
-      return;  // Whoever waits for it runs into the timeout.
+  void OnMessage(StoreStream& link, std::string_view message) {
+    if (!responses_.ParseFromArray(message.data(), static_cast<int>(message.size())) ||
+        responses_.responses_size() != responses_.request_ids_size()) {
+      return;  // The affected requests will time out.
     }
-    for (int i = 0; i < answers_.responses_size(); ++i) {
-      const auto found = link.waiting.find(answers_.request_ids(i));
-      if (found == link.waiting.end()) continue;  // Given up meanwhile.
+    for (int i = 0; i < responses_.responses_size(); ++i) {
+      const auto found = link.waiting.find(responses_.request_ids(i));
+      if (found == link.waiting.end()) continue;  // The request has timed out.
       PendingOp* op = found->second;
       link.waiting.erase(found);
-      const tikvpb::BatchCommandsResponse::Response& response = answers_.responses(i);
+      const tikvpb::BatchCommandsResponse::Response& response = responses_.responses(i);
       if (response.has_rawput()) {
-        OnAnswer(op, ToAnswer(response.rawput()));
+        OnResult(op, ToRawResult(response.rawput()));
       } else if (response.has_rawget()) {
-        OnAnswer(op, ToAnswer(response.rawget()));
+        OnResult(op, ToRawResult(response.rawget()));
       } else if (response.has_rawscan()) {
-        OnAnswer(op, ToAnswer(response.rawscan()));
+        OnResult(op, ToRawResult(response.rawscan()));
       } else {
-        OnLost(op, Status(Code::kUnimplemented, "the server does not know the command"));
+        OnRpcError(op, Status(Code::kUnimplemented, "the server does not support the command"));
       }
     }
   }
 
-  void OnClosed(Link& link, const Status& status) {
+  void OnClosed(StoreStream& link, const Status& status) {
     link.stream = {};
-    link.gathered.Clear();
+    link.unsent.Clear();
     std::map<std::uint64_t, PendingOp*> lost;
     lost.swap(link.waiting);
-    for (const auto& [id, op] : lost) OnLost(op, status);
+    for (const auto& [id, op] : lost) OnRpcError(op, status);
   }
 
-  // Gives up requests without an answer, as the client does for unary calls.
-  void Sweep() {
+  // Fails requests that have timed out, as H2Client does for unary calls, and reschedules itself.
+  void ExpireRequests() {
     const Instant oldest = client().Now() - client().options().call_timeout;
     for (const auto& [store, link] : links_) {
       while (!link->waiting.empty() && link->waiting.begin()->second->sent < oldest) {
         PendingOp* op = link->waiting.begin()->second;
         link->waiting.erase(link->waiting.begin());
-        OnLost(op, Status(Code::kDeadlineExceeded, "no answer in time"));
+        OnRpcError(op, Status(Code::kDeadlineExceeded, "request timed out"));
       }
     }
-    client().RunAfter(Milliseconds(100), [this] { Sweep(); });
+    client().RunAfter(Milliseconds(100), [this] { ExpireRequests(); });
   }
 
-  std::map<std::uint64_t, std::unique_ptr<Link>> links_;
-  bool flush_planned_ = false;
+  std::map<std::uint64_t, std::unique_ptr<StoreStream>> links_;
+  bool flush_scheduled_ = false;
   std::uint64_t last_id_ = 0;
-  tikvpb::BatchCommandsResponse answers_;
+  tikvpb::BatchCommandsResponse responses_;
   std::string buffer_;
 };
 

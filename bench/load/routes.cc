@@ -29,10 +29,10 @@ Route ToRoute(const pdpb::Region& from) {
 }
 
 template <class Response>
-Status ParseAnswer(const Status& status, std::string_view bytes, Response* response) {
+Status ParseResponse(const Status& status, std::string_view bytes, Response* response) {
   if (!status.ok()) return status;
   if (!response->ParseFromArray(bytes.data(), static_cast<int>(bytes.size()))) {
-    return Status(Code::kCorruption, "placement's answer cannot be read");
+    return Status(Code::kCorruption, "cannot parse the response from placement");
   }
   if (response->header().error().type() != pdpb::OK) {
     return Status(Code::kUnavailable, "placement: " + response->header().error().message());
@@ -61,32 +61,32 @@ void Routes::Refresh(std::function<void(const Status&)> done) {
   waiting_.push_back(std::move(done));
   if (waiting_.size() > 1) return;
   failed_ = 0;
-  AskMembers();
+  FetchMembers();
 }
 
-void Routes::Done(const Status& status) {
+void Routes::FinishRefresh(const Status& status) {
   std::vector<std::function<void(const Status&)>> waiting;
   waiting.swap(waiting_);
   for (const auto& done : waiting) done(status);
 }
 
-void Routes::TryNext(const Status& why) {
+void Routes::TryNextEndpoint(const Status& why) {
   endpoint_ = (endpoint_ + 1) % endpoints_.size();
-  if (++failed_ >= endpoints_.size()) return Done(why);
-  AskMembers();
+  if (++failed_ >= endpoints_.size()) return FinishRefresh(why);
+  FetchMembers();
 }
 
-void Routes::AskMembers() {
+void Routes::FetchMembers() {
   client_.To(endpoints_[endpoint_])
       .Call(
           "/pdpb.PD/GetMembers", pdpb::GetMembersRequest().SerializeAsString(),
           [this](const Status& status, std::string_view bytes) {
             pdpb::GetMembersResponse response;
-            Status parsed = ParseAnswer(status, bytes, &response);
+            Status parsed = ParseResponse(status, bytes, &response);
             if (parsed.ok() && response.leader().client_urls().empty()) {
               parsed = Status(Code::kUnavailable, "placement has no leader");
             }
-            if (!parsed.ok()) return TryNext(parsed);
+            if (!parsed.ok()) return TryNextEndpoint(parsed);
             cluster_ = response.header().cluster_id();
             for (const pdpb::Member& member : response.members()) {
               for (const std::string& url : member.client_urls()) {
@@ -96,11 +96,11 @@ void Routes::AskMembers() {
                 }
               }
             }
-            AskRegions(WithoutScheme(response.leader().client_urls(0)));
+            FetchRegions(WithoutScheme(response.leader().client_urls(0)));
           });
 }
 
-void Routes::AskRegions(const std::string& address) {
+void Routes::FetchRegions(const std::string& address) {
   H2Peer& peer = client_.To(address);
   placement_ = &peer;
   pdpb::ScanRegionsRequest request;
@@ -108,31 +108,31 @@ void Routes::AskRegions(const std::string& address) {
   peer.Call("/pdpb.PD/ScanRegions", request.SerializeAsString(),
             [this, &peer](const Status& status, std::string_view bytes) {
               pdpb::ScanRegionsResponse response;
-              if (const Status parsed = ParseAnswer(status, bytes, &response); !parsed.ok()) {
-                return TryNext(parsed);
+              if (const Status parsed = ParseResponse(status, bytes, &response); !parsed.ok()) {
+                return TryNextEndpoint(parsed);
               }
               routes_.clear();
               for (const pdpb::Region& region : response.regions()) {
                 if (region.region().peers().empty()) continue;
                 routes_.insert_or_assign(region.region().start_key(), ToRoute(region));
               }
-              AskStores(peer);
+              FetchStores(peer);
             });
 }
 
-void Routes::AskStores(H2Peer& peer) {
+void Routes::FetchStores(H2Peer& peer) {
   pdpb::GetAllStoresRequest request;
   request.mutable_header()->set_cluster_id(cluster_);
   peer.Call("/pdpb.PD/GetAllStores", request.SerializeAsString(),
             [this](const Status& status, std::string_view bytes) {
               pdpb::GetAllStoresResponse response;
-              if (const Status parsed = ParseAnswer(status, bytes, &response); !parsed.ok()) {
-                return TryNext(parsed);
+              if (const Status parsed = ParseResponse(status, bytes, &response); !parsed.ok()) {
+                return TryNextEndpoint(parsed);
               }
               for (const metapb::Store& store : response.stores()) {
                 stores_[store.id()] = &client_.To(store.address());
               }
-              Done({});
+              FinishRefresh({});
             });
 }
 

@@ -21,12 +21,12 @@ Duration ThreadCpu() {
   return Microseconds(micros(usage.ru_utime) + micros(usage.ru_stime));
 }
 
-// When an operation is started: all at once as far as concurrency allows, or at a rate.
+// Decides when operations are due: at a fixed rate, or immediately if there is no rate.
 class Schedule {
  public:
   Schedule(double rate, Instant begin) : interval_ns_(rate > 0 ? 1e9 / rate : 0), begin_(begin) {}
 
-  // When the next one should start; `now` without a rate.
+  // Returns when the next operation is due, which is `now` if there is no rate.
   Instant Next(Instant now) const {
     if (interval_ns_ == 0) return now;
     return begin_ + Duration(std::llround(interval_ns_ * static_cast<double>(started_)));
@@ -39,12 +39,12 @@ class Schedule {
   std::uint64_t started_ = 0;
 };
 
-// A part of a run: loading, warming up or measuring.
+// Runs and measures one phase of a run: preloading, warm-up or measurement.
 class Phase {
  public:
   struct Plan {
     const char* name = "";
-    Duration duration = {};  // 0: until `operations` are done.
+    Duration duration = {};  // If 0, the phase ends after `operations`.
     std::uint64_t operations = 0;
     double rate = 0;
     std::function<Op(std::uint64_t number)> next = {};
@@ -58,17 +58,17 @@ class Phase {
         begin_(client.Now()),
         schedule_(plan_.rate, begin_),
         last_success_(begin_),
-        told_(begin_) {}
+        last_report_(begin_) {}
 
   LoadReport Run() {
     const Duration cpu = ThreadCpu();
     const std::uint64_t retries = target_.retries();
     while (true) {
-      const Duration wait = StartWhatIsDue();
-      const bool is_time = client_.Now() - begin_ >= plan_.duration || options_.is_interrupted();
-      if (under_way_ == 0 && over_ && is_time) break;
+      const Duration wait = StartDueOperations();
+      const bool time_is_up = client_.Now() - begin_ >= plan_.duration || options_.is_interrupted();
+      if (in_flight_ == 0 && all_started_ && time_is_up) break;
       client_.Poll(wait);
-      Tell(client_.Now());
+      ReportProgress(client_.Now());
     }
     const Instant end = client_.Now();
     report_.elapsed = end - begin_;
@@ -79,24 +79,25 @@ class Phase {
   }
 
  private:
-  // Returns how long to wait at most for the next start.
-  Duration StartWhatIsDue() {
-    while (!over_ && under_way_ < options_.concurrency) {
+  // Starts all operations that are due, and returns the maximum time to wait before the next call.
+  Duration StartDueOperations() {
+    while (!all_started_ && in_flight_ < options_.concurrency) {
       const Instant now = client_.Now();
       const Instant due = schedule_.Next(now);
-      over_ = IsOver(now, due);
-      if (over_) break;
+      all_started_ = ShouldStopStarting(now, due);
+      if (all_started_) break;
       if (due > now) return due - now;
       schedule_.Started();
-      ++under_way_;
+      ++in_flight_;
       target_.Start(plan_.next(started_++),
                     [this, due](const Status& status, bool found) { OnDone(due, status, found); });
     }
     return Milliseconds(20);
   }
 
-  // With a rate, what should have started in time is started, though late, until it is hopeless.
-  bool IsOver(Instant now, Instant due) const {
+  // With a rate, operations that were due within the phase are still started after its end, for up
+  // to `op_timeout`.
+  bool ShouldStopStarting(Instant now, Instant due) const {
     if (options_.is_interrupted()) return true;
     if (plan_.duration == Duration(0)) return started_ >= plan_.operations;
     const Instant end = begin_ + plan_.duration;
@@ -104,7 +105,7 @@ class Phase {
   }
 
   void OnDone(Instant due, const Status& status, bool found) {
-    --under_way_;
+    --in_flight_;
     if (!status.ok()) {
       if (report_.errors++ == 0) report_.first_error = status.ToString();
       return;
@@ -117,23 +118,23 @@ class Phase {
     last_success_ = now;
   }
 
-  void Tell(Instant now) {
-    if (!options_.progress || now - told_ < kProgressInterval) return;
+  void ReportProgress(Instant now) {
+    if (!options_.progress || now - last_report_ < kProgressInterval) return;
     const double share =
         plan_.duration > Duration(0)
             ? ToSeconds(now - begin_) / ToSeconds(plan_.duration)
             : static_cast<double>(started_) / static_cast<double>(plan_.operations);
-    options_.progress(
-        LoadProgress{.phase = plan_.name,
-                     .elapsed = now - begin_,
-                     .share = std::min(share, 1.0),
-                     .operations = recent_.count(),
-                     .per_second = static_cast<double>(recent_.count()) / ToSeconds(now - told_),
-                     .p50 = recent_.Percentile(50),
-                     .p99 = recent_.Percentile(99),
-                     .errors = report_.errors});
+    options_.progress(LoadProgress{
+        .phase = plan_.name,
+        .elapsed = now - begin_,
+        .share = std::min(share, 1.0),
+        .operations = recent_.count(),
+        .per_second = static_cast<double>(recent_.count()) / ToSeconds(now - last_report_),
+        .p50 = recent_.Percentile(50),
+        .p99 = recent_.Percentile(99),
+        .errors = report_.errors});
     recent_ = Histogram();
-    told_ = now;
+    last_report_ = now;
   }
 
   const LoadOptions& options_;
@@ -142,22 +143,23 @@ class Phase {
   Target& target_;
   const Instant begin_;
   Schedule schedule_;
-  std::size_t under_way_ = 0;
+  std::size_t in_flight_ = 0;
   std::uint64_t started_ = 0;
-  bool over_ = false;
+  bool all_started_ = false;
   Instant last_success_;
   LoadReport report_;
-  Histogram recent_;  // Since progress was told.
-  Instant told_;
+  Histogram recent_;  // Latencies since the last progress report.
+  Instant last_report_;
 };
 
-Status Check(const LoadOptions& options) {
+Status ValidateOptions(const LoadOptions& options) {
   const auto bad = [](std::string_view why) { return Status(Code::kInvalidArgument, why); };
-  if (options.concurrency == 0) return bad("at least one operation must be under way");
-  if (options.duration <= Duration(0)) return bad("a run takes some time");
-  if (options.warmup < Duration(0)) return bad("a warm-up takes no negative time");
-  if (!(options.rate >= 0) || std::isinf(options.rate)) return bad("not a rate");
-  if (options.client.connections < 1) return bad("at least one connection is needed");
+  if (options.concurrency == 0) return bad("the concurrency must be at least 1");
+  if (options.duration <= Duration(0)) return bad("the duration must be positive");
+  if (options.warmup < Duration(0)) return bad("the warm-up time must not be negative");
+  if (!(options.rate >= 0) || std::isinf(options.rate))
+    return bad("the rate must be a finite, non-negative number");
+  if (options.client.connections < 1) return bad("at least one connection is required");
   return {};
 }
 
@@ -173,10 +175,11 @@ double LoadReport::ClientCpuMicros() const {
 }
 
 Result<LoadReport> RunLoad(const LoadOptions& options) {
-  RUTILE_RETURN_IF_ERROR(Check(options));
+  RUTILE_RETURN_IF_ERROR(ValidateOptions(options));
   RUTILE_ASSIGN_OR_RETURN(const std::unique_ptr<Workload> workload,
                           Workload::New(options.workload));
-  // Destroyed after the target, and runs no callbacks then.
+  // The client is destroyed after the target. That is safe because its destructor runs no
+  // callbacks.
   auto client = std::make_unique<H2Client>(options.client);
   RUTILE_ASSIGN_OR_RETURN(const std::unique_ptr<Target> target, NewTarget(options.target, *client));
   RUTILE_RETURN_IF_ERROR(target->Connect());

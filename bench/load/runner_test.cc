@@ -10,12 +10,13 @@
 namespace rutile::bench {
 namespace {
 
-// Two stores, of which the second leads the only region, while placement believes in the first.
+// Two fake stores with one region. Store 2 is the leader, but placement reports store 1.
+// Thread-safe.
 class FakeCluster {
  public:
   FakeCluster() {
     for (std::uint64_t store = 1; store <= 2; ++store) {
-      servers_.push_back(rpc::StartLocal(Serve(store)));
+      servers_.push_back(rpc::StartLocal(MakeMethods(store)));
     }
     const std::lock_guard lock(mutex_);
     for (const auto& server : servers_) addresses_.push_back(rpc::LocalAddress(*server));
@@ -32,19 +33,20 @@ class FakeCluster {
     const std::lock_guard lock(mutex_);
     return data_;
   }
-  // The next `count` requests get errors: of the region, or, if negative, of the transport.
+  // Makes the next `count` requests fail with region errors. A negative count injects that many
+  // transport errors instead.
   void FailNext(int count) {
     const std::lock_guard lock(mutex_);
     fail_ = count;
   }
-  int most_in_a_message() {
+  int max_batch_size() {
     const std::lock_guard lock(mutex_);
-    return most_in_a_message_;
+    return max_batch_size_;
   }
 
  private:
-  // What is wrong with a request to `store`, if anything. Requires mutex_.
-  bool Refuse(std::uint64_t store, const kvrpcpb::Context& context, errorpb::Error* error) {
+  // Returns true and fills in `error` if the request to `store` is to be rejected. Requires mutex_.
+  bool Reject(std::uint64_t store, const kvrpcpb::Context& context, errorpb::Error* error) {
     EXPECT_EQ(context.region_id(), 2u);
     EXPECT_EQ(context.region_epoch().version(), 5u);
     EXPECT_EQ(context.region_epoch().conf_ver(), 6u);
@@ -65,7 +67,7 @@ class FakeCluster {
               kvrpcpb::RawPutResponse* response) {
     const std::lock_guard lock(mutex_);
     errorpb::Error error;
-    if (Refuse(store, request.context(), &error)) {
+    if (Reject(store, request.context(), &error)) {
       *response->mutable_region_error() = error;
     } else {
       data_[request.key()] = request.value();
@@ -75,7 +77,7 @@ class FakeCluster {
               kvrpcpb::RawGetResponse* response) {
     const std::lock_guard lock(mutex_);
     errorpb::Error error;
-    if (Refuse(store, request.context(), &error)) {
+    if (Reject(store, request.context(), &error)) {
       *response->mutable_region_error() = error;
     } else {
       response->set_not_found(!data_.contains(request.key()));
@@ -85,7 +87,7 @@ class FakeCluster {
               kvrpcpb::RawScanResponse* response) {
     const std::lock_guard lock(mutex_);
     errorpb::Error error;
-    if (Refuse(store, request.context(), &error)) {
+    if (Reject(store, request.context(), &error)) {
       *response->mutable_region_error() = error;
       return;
     }
@@ -111,10 +113,10 @@ class FakeCluster {
         });
   }
 
-  class Batches final : public transport::TypedStreamHandler<tikvpb::BatchCommandsRequest> {
+  class BatchHandler final : public transport::TypedStreamHandler<tikvpb::BatchCommandsRequest> {
    public:
-    Batches(FakeCluster& cluster, std::uint64_t store,
-            std::shared_ptr<transport::StreamSender> sender)
+    BatchHandler(FakeCluster& cluster, std::uint64_t store,
+                 std::shared_ptr<transport::StreamSender> sender)
         : cluster_(cluster), store_(store), sender_(std::move(sender)) {}
     void OnTyped(const tikvpb::BatchCommandsRequest& request) override {
       tikvpb::BatchCommandsResponse response;
@@ -132,8 +134,7 @@ class FakeCluster {
       }
       {
         const std::lock_guard lock(cluster_.mutex_);
-        cluster_.most_in_a_message_ =
-            std::max(cluster_.most_in_a_message_, request.requests_size());
+        cluster_.max_batch_size_ = std::max(cluster_.max_batch_size_, request.requests_size());
         if (cluster_.fail_ < 0) {
           ++cluster_.fail_;
           return sender_->Finish(Status(Code::kUnavailable, "lost"));
@@ -150,14 +151,14 @@ class FakeCluster {
     const std::shared_ptr<transport::StreamSender> sender_;
   };
 
-  // PD refuses whoever does not name its cluster, and whoever asks a member that does not lead.
-  static Status Refusal(std::uint64_t store, const pdpb::RequestHeader& header) {
+  // Like PD, rejects requests that go to a follower or carry the wrong cluster id.
+  static Status CheckPdRequest(std::uint64_t store, const pdpb::RequestHeader& header) {
     if (store != 1) return Status(Code::kUnavailable, "not leader");
     if (header.cluster_id() == 77) return {};
     return Status(Code::kFailedPrecondition, "mismatch cluster id");
   }
 
-  void Placement(rpc::Methods& methods, std::uint64_t store) {
+  void AddPdMethods(rpc::Methods& methods, std::uint64_t store) {
     methods.Handle<pdpb::GetMembersRequest, pdpb::GetMembersResponse>(
         "/pdpb.PD/GetMembers", [this](const auto&, auto* response, rpc::Done done) {
           response->mutable_header()->set_cluster_id(77);
@@ -167,8 +168,8 @@ class FakeCluster {
         });
     methods.Handle<pdpb::ScanRegionsRequest, pdpb::ScanRegionsResponse>(
         "/pdpb.PD/ScanRegions", [store](const auto& request, auto* response, rpc::Done done) {
-          if (Status refusal = Refusal(store, request.header()); !refusal.ok()) {
-            return done(std::move(refusal));
+          if (Status checked = CheckPdRequest(store, request.header()); !checked.ok()) {
+            return done(std::move(checked));
           }
           pdpb::Region* region = response->add_regions();
           region->mutable_region()->set_id(2);
@@ -185,8 +186,8 @@ class FakeCluster {
     methods.Handle<pdpb::GetAllStoresRequest, pdpb::GetAllStoresResponse>(
         "/pdpb.PD/GetAllStores",
         [this, store](const auto& request, auto* response, rpc::Done done) {
-          if (Status refusal = Refusal(store, request.header()); !refusal.ok()) {
-            return done(std::move(refusal));
+          if (Status checked = CheckPdRequest(store, request.header()); !checked.ok()) {
+            return done(std::move(checked));
           }
           for (std::uint64_t id = 1; id <= 2; ++id) {
             metapb::Store* added = response->add_stores();
@@ -197,9 +198,9 @@ class FakeCluster {
         });
   }
 
-  rpc::Methods Serve(std::uint64_t store) {
+  rpc::Methods MakeMethods(std::uint64_t store) {
     rpc::Methods methods;
-    Placement(methods, store);
+    AddPdMethods(methods, store);
     Unary<kvrpcpb::RawPutRequest, kvrpcpb::RawPutResponse>(methods, "/tikvpb.Tikv/RawPut", store);
     Unary<kvrpcpb::RawGetRequest, kvrpcpb::RawGetResponse>(methods, "/tikvpb.Tikv/RawGet", store);
     Unary<kvrpcpb::RawScanRequest, kvrpcpb::RawScanResponse>(methods, "/tikvpb.Tikv/RawScan",
@@ -207,7 +208,7 @@ class FakeCluster {
     methods.HandleStream<tikvpb::BatchCommandsRequest>(
         "/tikvpb.Tikv/BatchCommands",
         [this, store](const std::string&, std::shared_ptr<transport::StreamSender> sender) {
-          return std::make_unique<Batches>(*this, store, std::move(sender));
+          return std::make_unique<BatchHandler>(*this, store, std::move(sender));
         });
     return methods;
   }
@@ -216,14 +217,14 @@ class FakeCluster {
   std::vector<std::string> addresses_;
   std::map<std::string, std::string> data_;
   int fail_ = 0;
-  int most_in_a_message_ = 0;
+  int max_batch_size_ = 0;
   std::vector<std::unique_ptr<rpc::Server>> servers_;
 };
 
 LoadOptions OptionsFor(FakeCluster& cluster, TargetKind kind) {
   LoadOptions options;
   options.target.kind = kind;
-  // Nobody is at the first one.
+  // Nothing listens on the first endpoint.
   options.target.endpoints = {"127.0.0.1:1", cluster.Address(2)};
   options.workload.keys = 40;
   options.concurrency = 16;
@@ -241,7 +242,7 @@ TEST_P(RawLoad, FindsTheLeaderAndWritesEveryKey) {
   const LoadReport report = RunLoad(options).value();
   EXPECT_GT(report.latency.count(), 0u);
   EXPECT_EQ(report.errors, 0u) << report.first_error;
-  EXPECT_EQ(report.retries, 0u);  // Placement's mistake was found out while loading.
+  EXPECT_EQ(report.retries, 0u);  // The real leader was found during the preload.
   EXPECT_GE(report.elapsed, options.duration);
   EXPECT_LE(report.latency.max(), report.elapsed);
   EXPECT_LE(report.max_gap, report.elapsed);
@@ -251,7 +252,7 @@ TEST_P(RawLoad, FindsTheLeaderAndWritesEveryKey) {
   for (const auto& [key, value] : data) EXPECT_EQ(value.size(), 256u) << key;
 }
 
-TEST_P(RawLoad, ReadsTellWhatIsNotThere) {
+TEST_P(RawLoad, ReadsCountMissingKeys) {
   FakeCluster cluster;
   LoadOptions options = OptionsFor(cluster, GetParam());
   for (const OpKind kind : {OpKind::kGet, OpKind::kScan}) {
@@ -269,7 +270,7 @@ TEST_P(RawLoad, ReadsTellWhatIsNotThere) {
   }
 }
 
-TEST_P(RawLoad, ErrorsThatPassAreTriedAgain) {
+TEST_P(RawLoad, RetriesTransientErrors) {
   for (const int failures : {6, -2}) {
     FakeCluster cluster;
     cluster.FailNext(failures);
@@ -280,7 +281,7 @@ TEST_P(RawLoad, ErrorsThatPassAreTriedAgain) {
   }
 }
 
-TEST_P(RawLoad, AnOpenLoopStartsWhatItsRateSays) {
+TEST_P(RawLoad, OpenLoopStartsOperationsAtTheGivenRate) {
   FakeCluster cluster;
   LoadOptions options = OptionsFor(cluster, GetParam());
   options.rate = 1000;
@@ -291,12 +292,12 @@ TEST_P(RawLoad, AnOpenLoopStartsWhatItsRateSays) {
 INSTANTIATE_TEST_SUITE_P(Apis, RawLoad,
                          ::testing::Values(TargetKind::kRawUnary, TargetKind::kRawBatch));
 
-TEST(RawLoad, MessagesHoldAsManyRequestsAsAllowed) {
+TEST(RawLoad, BatchesFillUpToTheLimit) {
   FakeCluster cluster;
   LoadOptions options = OptionsFor(cluster, TargetKind::kRawBatch);
   options.target.batch = 5;
   EXPECT_EQ(RunLoad(options).value().errors, 0u);
-  EXPECT_EQ(cluster.most_in_a_message(), 5);
+  EXPECT_EQ(cluster.max_batch_size(), 5);
 }
 
 TEST(EtcdLoad, PutsAndLinearizableGets) {
@@ -339,7 +340,7 @@ TEST(EtcdLoad, PutsAndLinearizableGets) {
   EXPECT_EQ(data.size(), 30u);
 }
 
-TEST(RunLoad, WhatCannotRunSaysWhy) {
+TEST(RunLoad, FailsOnInvalidOptionsOrUnreachableServer) {
   LoadOptions options;
   EXPECT_EQ(RunLoad(options).status().code(), Code::kInvalidArgument);  // No endpoint.
   options.target.endpoints = {"127.0.0.1:1"};

@@ -14,46 +14,48 @@
 
 namespace rutile::bench {
 
-// What is loaded, and by which calls.
+// The kind of server under load, and the API that is used.
 enum class TargetKind : std::uint8_t {
-  kRawUnary,  // Rutile, or another server of TiKV's protocol: RawPut, RawGet, RawScan.
+  kRawUnary,  // RawPut, RawGet and RawScan on Rutile or another TiKV-compatible server.
   kRawBatch,  // The same requests inside a BatchCommands stream.
-  kEtcd,      // etcd's version 3 API: Put and linearizable Range.
+  kEtcd,      // Put and linearizable Range of etcd's v3 API.
 };
 
 struct TargetOptions {
   TargetKind kind = TargetKind::kRawUnary;
-  // "host:port". Of a raw target: whom to ask for the others. etcd: all members; the first is used
-  // for as long as it answers, so the leader comes first.
+  // Addresses as "host:port". For a raw target these are seeds from which the cluster is
+  // discovered. For etcd, list all members with the leader first, because the first one is used for
+  // as long as it responds.
   std::vector<std::string> endpoints = {};
-  // Most requests in a message of a stream.
+  // The maximum number of requests in one BatchCommands message.
   std::size_t batch = 64;
-  // An operation is tried again until this long after its start.
+  // An operation is retried until this much time has passed since its start.
   Duration op_timeout = Seconds(10);
 };
 
-// How long whoever got no answer waits before it asks again.
+// The delay before a failed request is retried.
 constexpr Duration kBackoff = Milliseconds(10);
 
-// `found` tells whether a get or scan returned anything.
+// The callback of an operation. `found` is false if a get or scan returned nothing.
 using OpDone = std::function<void(const Status& status, bool found)>;
 
-// A store under load. Operations that reach the wrong place, or find nobody there, are tried again,
-// elsewhere or later; a put may therefore be carried out twice.
+// A client for the system under test. It retries operations that reach the wrong server or an
+// unavailable one, so a put may be executed twice.
 //
-// Use from the thread of the client.
+// Not thread-safe: used on the thread that calls H2Client::Poll.
 class Target {
  public:
   virtual ~Target() = default;
-  // Learns where everything is. Polls the client until that is known, or fails after op_timeout.
+  // Discovers the cluster. Polls the client until that succeeds, or fails after `op_timeout`.
   virtual Status Connect() = 0;
-  // Copies what it needs of `op`. `done` runs from a Poll.
+  // Starts an operation, copying what it needs from `op`. `done` runs from a Poll().
   virtual void Start(const Op& op, OpDone done) = 0;
-  // How often an operation was sent again.
+  // Returns the total number of retries so far.
   virtual std::uint64_t retries() const = 0;
 };
 
-// kInvalidArgument without endpoints. `client` outlives the target.
+// Creates the target for `options.kind`. Returns kInvalidArgument if there is no endpoint or the
+// batch size is 0. `client` must outlive the target.
 Result<std::unique_ptr<Target>> NewTarget(const TargetOptions& options, H2Client& client);
 
 std::unique_ptr<Target> NewRawTarget(const TargetOptions& options, H2Client& client);

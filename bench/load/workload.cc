@@ -12,24 +12,24 @@ namespace rutile::bench {
 namespace {
 
 constexpr std::size_t kNoiseBytes = 1u << 20;
-// A prime larger than any number of keys that fits in a machine, so that multiplying by it modulo
-// the number of keys moves every rank to a place of its own.
-constexpr std::uint64_t kSpreader = 0xFFFF'FFFF'FFFF'FFC5u;
+// A prime larger than any realistic key count. Multiplying by it modulo the key count is therefore
+// a permutation of the ranks.
+constexpr std::uint64_t kScatterPrime = 0xFFFF'FFFF'FFFF'FFC5u;
 
 double ToFraction(std::uint64_t bits) { return static_cast<double>(bits >> 11) * 0x1p-53; }
 
 std::size_t Digits(std::uint64_t number) { return std::to_string(number).size(); }
 
-std::uint64_t Spread(std::uint64_t rank, std::uint64_t count) {
+std::uint64_t Scatter(std::uint64_t rank, std::uint64_t count) {
   __extension__ using Wide = unsigned __int128;
-  return static_cast<std::uint64_t>(Wide{rank} * (kSpreader % count) % count);
+  return static_cast<std::uint64_t>(Wide{rank} * (kScatterPrime % count) % count);
 }
 
 }  // namespace
 
 Zipf::Zipf(std::uint64_t count, double exponent)
     : count_(static_cast<double>(count)), exponent_(exponent), zeta_(0) {
-  RUTILE_CHECK(count > 0 && exponent > 0 && exponent < 1, "not a distribution");
+  RUTILE_CHECK(count > 0 && exponent > 0 && exponent < 1, "invalid Zipf parameters");
   for (std::uint64_t i = 1; i <= count; ++i) zeta_ += std::pow(static_cast<double>(i), -exponent);
   const double zeta_of_two = 1 + std::pow(0.5, exponent);
   alpha_ = 1 / (1 - exponent);
@@ -47,21 +47,22 @@ std::uint64_t Zipf::Next(Random& random) const {
 
 Result<std::unique_ptr<Workload>> Workload::New(const WorkloadOptions& options) {
   const auto bad = [](const std::string& why) { return Status(Code::kInvalidArgument, why); };
-  if (options.keys == 0) return bad("there must be at least one key");
+  if (options.keys == 0) return bad("the number of keys must be at least 1");
   if (options.key_bytes < Digits(options.keys - 1)) {
-    return bad(std::to_string(options.keys) + " keys cannot be told apart in " +
+    return bad(std::to_string(options.keys) + " distinct keys do not fit in a key size of " +
                std::to_string(options.key_bytes) + " bytes");
   }
   if (options.value_bytes == 0 || options.value_bytes > kNoiseBytes / 2) {
-    return bad("values have 1 to " + std::to_string(kNoiseBytes / 2) + " bytes");
+    return bad("the value size must be between 1 and " + std::to_string(kNoiseBytes / 2) +
+               " bytes");
   }
   if (!(options.read_ratio >= 0 && options.read_ratio <= 1)) {
-    return bad("the ratio of reads is between 0 and 1");
+    return bad("the read ratio must be between 0 and 1");
   }
   if (!(options.zipf_exponent > 0 && options.zipf_exponent < 1)) {
-    return bad("the exponent of the zipf distribution is between 0 and 1");
+    return bad("the Zipf exponent must be greater than 0 and less than 1");
   }
-  if (options.scan_limit == 0) return bad("a scan reads at least one pair");
+  if (options.scan_limit == 0) return bad("the scan limit must be at least 1");
   return std::unique_ptr<Workload>(new Workload(options));
 }
 
@@ -95,7 +96,7 @@ std::string_view Workload::NextValue() {
 std::uint64_t Workload::NextKey(OpKind kind) {
   switch (options_.distribution) {
     case Distribution::kUniform: return random_.Below(options_.keys);
-    case Distribution::kZipf: return Spread(zipf_->Next(random_), options_.keys);
+    case Distribution::kZipf: return Scatter(zipf_->Next(random_), options_.keys);
     case Distribution::kLatest: break;
   }
   if (kind == OpKind::kPut) {
@@ -116,7 +117,7 @@ Op Workload::Next() {
 }
 
 Op Workload::Load(std::uint64_t number) {
-  RUTILE_CHECK(number < options_.keys, "no such key");
+  RUTILE_CHECK(number < options_.keys, "key number out of range");
   SetKey(number);
   return Op{.kind = OpKind::kPut, .key = key_, .value = NextValue()};
 }

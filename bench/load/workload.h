@@ -15,22 +15,22 @@ namespace rutile::bench {
 enum class OpKind : std::uint8_t { kPut, kGet, kScan };
 enum class Distribution : std::uint8_t {
   kUniform,
-  kZipf,    // A few keys, spread over the key space, are asked for most of the time.
-  kLatest,  // Puts go through the keys in order; reads prefer what was put last.
+  kZipf,    // A few hot keys, scattered over the key space, get most requests.
+  kLatest,  // Puts go through the keys in order, and reads favor the most recent ones.
 };
 
-// One operation. The views are valid until the next one is made.
+// One operation. The views are valid until the workload generates the next one.
 struct Op {
   OpKind kind = OpKind::kPut;
   std::string_view key = {};
-  std::string_view value = {};  // Of a put.
-  std::uint32_t limit = 0;      // Of a scan: most pairs.
+  std::string_view value = {};  // Only for a put.
+  std::uint32_t limit = 0;      // The maximum number of pairs of a scan.
 };
 
 struct WorkloadOptions {
   OpKind kind = OpKind::kPut;
-  bool mixed = false;       // Puts and gets instead of `kind`.
-  double read_ratio = 0.5;  // Of a mixed workload: the share of gets.
+  bool mixed = false;       // Mix puts and gets, and ignore `kind`.
+  double read_ratio = 0.5;  // The fraction of gets in a mixed workload.
   std::uint64_t keys = 100'000;
   std::size_t key_bytes = 16;
   std::size_t value_bytes = 256;
@@ -40,9 +40,11 @@ struct WorkloadOptions {
   std::uint64_t seed = 1;
 };
 
-// Ranks 0 .. count - 1, where rank r has a probability proportional to 1 / (r + 1)^exponent. The
-// method of Gray et al., "Quickly generating billion-record synthetic databases" (1994): O(count)
-// to make, O(1) a draw, exact for the first two ranks and close for the others.
+// Draws ranks in [0, count), where rank r has a probability proportional to 1/(r+1)^exponent.
+//
+// It uses the method of Gray et al., "Quickly generating billion-record synthetic databases"
+// (1994). Construction is O(count) and a draw is O(1). The first two ranks are exact and the others
+// are approximate.
 class Zipf {
  public:
   // Requires count > 0 and 0 < exponent < 1.
@@ -52,21 +54,21 @@ class Zipf {
  private:
   double count_;
   double exponent_;
+  // These three constants have the names that the paper gives them.
   double zeta_;
   double alpha_;
   double eta_;
 };
 
-// An endless sequence of operations, the same for the same options. Keys are numbers from 0 to
-// `keys` - 1 as decimal text of equal length; values are bytes that do not compress.
+// Generates an endless, deterministic sequence of operations. Keys are the numbers in [0, keys) as
+// zero-padded decimal strings. Values are incompressible. Not thread-safe.
 class Workload {
  public:
-  // kInvalidArgument for options without a meaning, such as more keys than `key_bytes` can tell
-  // apart.
+  // Returns kInvalidArgument for invalid options, such as more keys than fit in `key_bytes` digits.
   static Result<std::unique_ptr<Workload>> New(const WorkloadOptions& options);
 
   Op Next();
-  // The put of one key, to fill the store before it is read. Requires number < keys.
+  // Returns the put that preloads key `number`. Requires number < keys.
   Op Load(std::uint64_t number);
 
  private:
@@ -74,15 +76,15 @@ class Workload {
   std::uint64_t NextKey(OpKind kind);
   void SetKey(std::uint64_t number);
   std::string_view NextValue();
-  // A number in [0, 1).
+  // Returns a random number in [0, 1).
   double Fraction();
 
   const WorkloadOptions options_;
   SeededRandom random_;
-  std::unique_ptr<Zipf> zipf_;  // Unless uniform.
-  std::uint64_t newest_ = 0;    // kLatest: the key put last.
+  std::unique_ptr<Zipf> zipf_;  // Null for the uniform distribution.
+  std::uint64_t newest_ = 0;    // For kLatest: the most recently written key.
   std::string key_;
-  std::string noise_;  // What values are cut from.
+  std::string noise_;  // Random bytes. Each value is a substring of them.
 };
 
 }  // namespace rutile::bench

@@ -10,7 +10,7 @@ std::unique_ptr<Workload> Make(const WorkloadOptions& options) {
   return std::move(Workload::New(options).value());
 }
 
-TEST(Zipf, RanksAreAsFrequentAsTheLawSays) {
+TEST(Zipf, RankFrequenciesFollowTheDistribution) {
   constexpr std::uint64_t kCount = 1000;
   constexpr int kDraws = 400'000;
   const Zipf zipf(kCount, 0.99);
@@ -21,7 +21,7 @@ TEST(Zipf, RanksAreAsFrequentAsTheLawSays) {
   for (std::uint64_t r = 1; r <= kCount; ++r) zeta += std::pow(static_cast<double>(r), -0.99);
   EXPECT_NEAR(seen[0], 1 / zeta, 0.005);
   EXPECT_NEAR(seen[1], std::pow(2, -0.99) / zeta, 0.005);
-  // The method approximates single ranks past the second; whole stretches are right.
+  // Individual ranks after the second are approximate, but the cumulative frequencies are accurate.
   double expected = 0;
   double share = 0;
   for (std::size_t r = 0; r < kCount; ++r) {
@@ -59,7 +59,7 @@ TEST(Workload, SameSeedSameOperations) {
   }
 }
 
-TEST(Workload, SizesAndMixAreAsAsked) {
+TEST(Workload, SizesAndMixMatchTheOptions) {
   const auto workload =
       Make({.mixed = true, .read_ratio = 0.25, .keys = 50, .key_bytes = 20, .value_bytes = 99});
   int gets = 0;
@@ -75,7 +75,7 @@ TEST(Workload, SizesAndMixAreAsAsked) {
   EXPECT_EQ(keys.size(), 50u);
 }
 
-TEST(Workload, LoadingReachesEveryKeyThatIsRead) {
+TEST(Workload, PreloadCoversEveryKeyThatIsRead) {
   for (const Distribution distribution :
        {Distribution::kUniform, Distribution::kZipf, Distribution::kLatest}) {
     const auto workload =
@@ -91,23 +91,23 @@ TEST(Workload, LoadingReachesEveryKeyThatIsRead) {
   }
 }
 
-TEST(Workload, ZipfSpreadsItsFavouritesOverAllKeys) {
+TEST(Workload, ZipfIsSkewedAndCoversAllKeys) {
   const auto workload =
       Make({.kind = OpKind::kGet, .keys = 1000, .distribution = Distribution::kZipf});
   std::map<std::string, int> seen;
   for (int i = 0; i < 200'000; ++i) ++seen[std::string(workload->Next().key)];
   EXPECT_GT(seen.size(), 990u);  // No two ranks share a key.
-  int most = 0;
-  for (const auto& [key, count] : seen) most = std::max(most, count);
-  EXPECT_GT(most, 20'000);
+  int max_count = 0;
+  for (const auto& [key, count] : seen) max_count = std::max(max_count, count);
+  EXPECT_GT(max_count, 20'000);
 }
 
-TEST(Workload, LatestReadsWhatWasPutLast) {
+TEST(Workload, LatestFavorsTheMostRecentPut) {
   const auto workload =
       Make({.mixed = true, .keys = 1000, .distribution = Distribution::kLatest, .seed = 2});
   std::string last;
   int gets = 0;
-  int of_last = 0;
+  int latest_hits = 0;
   for (int i = 0; i < 20'000; ++i) {
     const Op op = workload->Next();
     if (op.kind == OpKind::kPut) {
@@ -115,25 +115,25 @@ TEST(Workload, LatestReadsWhatWasPutLast) {
       last = op.key;
     } else if (!last.empty()) {
       ++gets;
-      of_last += op.key == last ? 1 : 0;
+      latest_hits += op.key == last ? 1 : 0;
     }
   }
-  EXPECT_GT(of_last, gets / 10);
+  EXPECT_GT(latest_hits, gets / 10);
 }
 
-TEST(Workload, OptionsWithoutAMeaningAreRefused) {
-  const auto refused = [](const WorkloadOptions& options) {
+TEST(Workload, RejectsInvalidOptions) {
+  const auto rejected = [](const WorkloadOptions& options) {
     const auto made = Workload::New(options);
     return !made.ok() && made.status().code() == Code::kInvalidArgument;
   };
-  EXPECT_TRUE(refused({.keys = 0}));
-  EXPECT_TRUE(refused({.keys = 1001, .key_bytes = 3}));
-  EXPECT_FALSE(refused({.keys = 1000, .key_bytes = 3}));
-  EXPECT_TRUE(refused({.value_bytes = 0}));
-  EXPECT_TRUE(refused({.value_bytes = 1u << 30}));
-  EXPECT_TRUE(refused({.read_ratio = 1.5}));
-  EXPECT_TRUE(refused({.scan_limit = 0}));
-  EXPECT_TRUE(refused({.zipf_exponent = 1}));
+  EXPECT_TRUE(rejected({.keys = 0}));
+  EXPECT_TRUE(rejected({.keys = 1001, .key_bytes = 3}));
+  EXPECT_FALSE(rejected({.keys = 1000, .key_bytes = 3}));
+  EXPECT_TRUE(rejected({.value_bytes = 0}));
+  EXPECT_TRUE(rejected({.value_bytes = 1u << 30}));
+  EXPECT_TRUE(rejected({.read_ratio = 1.5}));
+  EXPECT_TRUE(rejected({.scan_limit = 0}));
+  EXPECT_TRUE(rejected({.zipf_exponent = 1}));
 }
 
 }  // namespace

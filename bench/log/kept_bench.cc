@@ -1,14 +1,14 @@
-// What it costs a log to keep many small entries of one region: the time to open it, and the time
-// for which its thread tidies up after that, when nothing can be written.
+// Measures a WAL that retains many small entries of one region: the time to open it, and the time
+// of each purge step afterwards, during which the WAL cannot write.
 //
 //   rutile_kept_log_bench DIRECTORY [--entries N] [--starts S]
 //
-// Each entry is written by itself, as those of a client are that waits for one after the other.
-// Then the log is opened again and again, as by a node that restarts: each time begins a segment,
-// so that the entries come to be in old ones and, when there are too many of these, are copied to
-// newer ones. That is done for N entries and for ten times as many. Prints markdown; where the last
-// column is far above 10, something grows with the square. Exit code 1 with a reason when something
-// fails.
+// Each entry is written in its own batch, as for a sequential client. The WAL is then reopened
+// repeatedly, as by a node that restarts. Every open starts a new segment, so the entries end up in
+// old segments, and purging rewrites them once there are too many of those.
+//
+// The benchmark runs with N and with 10 * N entries and prints a Markdown table. A ratio far above
+// 10 indicates quadratic behavior. On failure it prints the error and exits with code 1.
 
 #include <fmt/format.h>
 
@@ -38,10 +38,11 @@ double MillisSince(SteadyClock::time_point begin) {
   return std::chrono::duration<double, std::milli>(SteadyClock::now() - begin).count();
 }
 
+// Times in milliseconds, over all restarts.
 struct Costs {
   double longest_open = 0;
-  double longest_turn = 0;
-  double all = 0;
+  double longest_purge = 0;
+  double total = 0;
 };
 
 void Append(wal::Wal& wal, std::uint64_t index, const Bytes& payload) {
@@ -67,18 +68,18 @@ Costs Measure(const std::string& directory, std::uint64_t entries, int starts) {
     Check(opened.status());
     const double open = MillisSince(begin);
     costs.longest_open = std::max(costs.longest_open, open);
-    costs.all += open;
+    costs.total += open;
     const auto wal = std::move(opened.value().wal);
     Append(*wal, ++last, payload);
     Check(wal->Sync());
     do {
       begin = SteadyClock::now();
-      Check(wal->Collect());
-      const double turn = MillisSince(begin);
-      costs.longest_turn = std::max(costs.longest_turn, turn);
-      costs.all += turn;
+      Check(wal->Purge());
+      const double purge_ms = MillisSince(begin);
+      costs.longest_purge = std::max(costs.longest_purge, purge_ms);
+      costs.total += purge_ms;
       Check(wal->Prefill());
-    } while (wal->NeedsCollect());
+    } while (wal->NeedsPurge());
   }
   return costs;
 }
@@ -86,10 +87,10 @@ Costs Measure(const std::string& directory, std::uint64_t entries, int starts) {
 void Run(const std::string& directory, std::uint64_t entries, int starts) {
   std::vector<Costs> measured;
   for (const std::uint64_t count : {entries, 10 * entries}) {
-    const std::string below = directory + "/" + std::to_string(count);
-    std::filesystem::create_directories(below);
-    measured.push_back(Measure(below, count, starts));
-    std::filesystem::remove_all(below);
+    const std::string subdirectory = directory + "/" + std::to_string(count);
+    std::filesystem::create_directories(subdirectory);
+    measured.push_back(Measure(subdirectory, count, starts));
+    std::filesystem::remove_all(subdirectory);
   }
   fmt::print("| ms, {} starts | {} entries | {} entries | ratio |\n|---|---|---|---|\n", starts,
              entries, 10 * entries);
@@ -98,22 +99,22 @@ void Run(const std::string& directory, std::uint64_t entries, int starts) {
     fmt::print("| {} | {:.1f} | {:.1f} | **{:.1f}** |\n", what, few, many, many / few);
   };
   row("longest time to open", &Costs::longest_open);
-  row("longest time without a write", &Costs::longest_turn);
-  row("all of both", &Costs::all);
+  row("longest time without a write", &Costs::longest_purge);
+  row("total of both", &Costs::total);
 }
 
 }  // namespace
 }  // namespace rutile::bench
 
 int main(int argc, char** argv) {
-  CLI::App app("Measures a log that keeps many small entries of one region");
+  CLI::App app("Measure a WAL that retains many small entries of one region");
   std::string directory;
   std::uint64_t entries = 10'000;
   int starts = 20;
-  app.add_option("directory", directory, "Where to write, on the disk that is to be measured")
-      ->required();
-  app.add_option("--entries", entries, "The smaller number of them")->capture_default_str();
-  app.add_option("--starts", starts, "How often the log is opened")->capture_default_str();
+  app.add_option("directory", directory, "Directory on the disk to be measured")->required();
+  app.add_option("--entries", entries, "Number of entries in the smaller of the two runs")
+      ->capture_default_str();
+  app.add_option("--starts", starts, "Number of times the WAL is reopened")->capture_default_str();
   CLI11_PARSE(app, argc, argv);
   directory += "/rutile-kept-log-bench";
   int exit_code = 0;

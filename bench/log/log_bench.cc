@@ -1,11 +1,12 @@
-// The log engine beside the disk that it writes to and beside RocksDB's log: entries made durable a
-// second, and how long each batch took. Also how long a large log takes to recover.
+// Compares Rutile's WAL with a bare file and with RocksDB's WAL, in durable entries per second and
+// latency per batch. Optionally measures the recovery time of a large log.
 //
 //   rutile_log_bench DIRECTORY [--seconds S] [--rounds N] [--recover-mib M]
 //
-// One thread writes one batch after the other; a batch has one entry for each region. The three are
-// measured in turn, in short blocks, so that what drifts hits all. Prints markdown; each ratio is
-// the median of the rounds. Exit code 1 with a reason when something fails.
+// One thread writes batches sequentially, each with one entry per region. The three targets
+// alternate in short intervals, so that drift in the machine's speed affects them equally. The
+// output is a Markdown table in which each ratio is the median over the rounds. On failure it
+// prints the error and exits with code 1.
 
 #include <fmt/format.h>
 #include <rocksdb/db.h>
@@ -36,11 +37,13 @@ void CheckRocks(const rocksdb::Status& status) {
   if (!status.ok()) Fail(status.ToString());
 }
 
+// The shape of a batch: one entry of `bytes` bytes for each of `regions` regions.
 struct Shape {
   std::uint64_t regions = 0;
   std::size_t bytes = 0;
 };
 
+// Writes each batch to RocksDB as one synced WriteBatch.
 class RocksLog final : public Target {
  public:
   RocksLog(const std::string& directory, const Shape& shape)
@@ -70,12 +73,12 @@ class RocksLog final : public Target {
   std::uint64_t last_ = 0;
 };
 
-struct Measured {
-  std::vector<double> batches_a_second = {};
+struct Measurement {
+  std::vector<double> batches_per_second = {};
   Histogram latency = {};
 };
 
-void MeasureFor(Target& target, double seconds, Measured* measured) {
+void MeasureFor(Target& target, double seconds, Measurement* measured) {
   const auto begin = SteadyClock::now();
   std::uint64_t batches = 0;
   auto now = begin;
@@ -83,18 +86,18 @@ void MeasureFor(Target& target, double seconds, Measured* measured) {
     const auto before = now;
     target.Append();
     measured->latency.Record(SteadyClock::now() - before);
-    target.Tidy();
+    target.RunMaintenance();
     now = SteadyClock::now();
     ++batches;
   }
   const double elapsed = std::chrono::duration<double>(now - begin).count();
-  measured->batches_a_second.push_back(static_cast<double>(batches) / elapsed);
+  measured->batches_per_second.push_back(static_cast<double>(batches) / elapsed);
 }
 
-double MedianRatio(const Measured& a, const Measured& b) {
+double MedianRatio(const Measurement& a, const Measurement& b) {
   std::vector<double> ratios;
-  for (std::size_t i = 0; i < a.batches_a_second.size(); ++i) {
-    ratios.push_back(a.batches_a_second[i] / b.batches_a_second[i]);
+  for (std::size_t i = 0; i < a.batches_per_second.size(); ++i) {
+    ratios.push_back(a.batches_per_second[i] / b.batches_per_second[i]);
   }
   return Median(ratios);
 }
@@ -102,30 +105,32 @@ double MedianRatio(const Measured& a, const Measured& b) {
 void Compare(const std::string& directory, const Shape& shape, double seconds, int rounds) {
   const std::vector<Bytes> payloads(shape.regions, Bytes(std::string(shape.bytes, 'x')));
   BareFile bare(directory + "/bare", payloads);
-  // What is compared is how fast bytes get to the disk.
-  OurLog log(directory + "/log", payloads, {.compress_from_bytes = 0});
+  // Disable compression, because the comparison is about how fast bytes reach the disk.
+  RutileWal log(directory + "/log", payloads, {.compress_from_bytes = 0});
   RocksLog rocks(directory + "/rocks", shape);
-  Measured of_bare, of_log, of_rocks, unused;
+  Measurement bare_result, log_result, rocks_result, warm_up;
   for (Target* target : std::initializer_list<Target*>{&bare, &log, &rocks}) {
-    MeasureFor(*target, seconds, &unused);  // Files are made ready meanwhile.
+    MeasureFor(*target, seconds, &warm_up);  // Lets the target prepare its files.
   }
   const wal::Stats before = log.stats();
   for (int round = 0; round < rounds; ++round) {
-    MeasureFor(bare, seconds, &of_bare);
-    MeasureFor(log, seconds, &of_log);
-    MeasureFor(rocks, seconds, &of_rocks);
+    MeasureFor(bare, seconds, &bare_result);
+    MeasureFor(log, seconds, &log_result);
+    MeasureFor(rocks, seconds, &rocks_result);
   }
   const wal::Stats after = log.stats();
-  const auto micros = [](const Measured& measured) {
+  const auto micros = [](const Measurement& measured) {
     return static_cast<double>(measured.latency.Percentile(99).count()) / 1000;
   };
-  const double entries = static_cast<double>(shape.regions) * Median(of_log.batches_a_second);
+  const double entries = static_cast<double>(shape.regions) * Median(log_result.batches_per_second);
   fmt::print(
       "| {} | {} | {:.0f} | **{:.2f}** | **{:.2f}** | {:.0f} / {:.0f} / {:.0f} | {:.2f} | {:.3f} "
       "|\n",
-      shape.regions, shape.bytes, entries, MedianRatio(of_log, of_bare),
-      MedianRatio(of_log, of_rocks), micros(of_log), micros(of_bare), micros(of_rocks),
-      static_cast<double>(after.syncs - before.syncs) / static_cast<double>(of_log.latency.count()),
+      shape.regions, shape.bytes, entries, MedianRatio(log_result, bare_result),
+      MedianRatio(log_result, rocks_result), micros(log_result), micros(bare_result),
+      micros(rocks_result),
+      static_cast<double>(after.syncs - before.syncs) /
+          static_cast<double>(log_result.latency.count()),
       static_cast<double>(after.written_bytes - before.written_bytes) /
           static_cast<double>(after.payload_bytes - before.payload_bytes));
 }
@@ -158,25 +163,24 @@ void Recover(const std::string& directory, std::uint64_t mib) {
   const auto opened = wal::Wal::Open(files, options);
   Check(opened.status());
   const double seconds = std::chrono::duration<double>(SteadyClock::now() - begin).count();
-  if (opened.value().regions.size() != kRegions) Fail("regions are missing");
+  if (opened.value().regions.size() != kRegions) Fail("regions are missing after recovery");
   fmt::print(
-      "\nA log of {} MiB, {} regions with {} entries of {} B each, in the system's cache: "
-      "recovered in {:.2f} s, {:.0f} MB a second.\n",
+      "\nRecovery of {} MiB ({} regions with {} entries of {} B each) from the page cache: {:.2f} "
+      "s, {:.0f} MB/s.\n",
       mib, kRegions, last, kEntryBytes, seconds, static_cast<double>(mib << 20) / 1e6 / seconds);
 }
 
 void Run(const std::string& directory, double seconds, int rounds, std::uint64_t recover_mib) {
   fmt::print(
-      "| regions | entry, B | entries a second | / bare file | / RocksDB's log | p99 of a batch, "
-      "us: ours / "
-      "bare / RocksDB | syncs a batch | bytes written a byte "
+      "| regions | entry, B | entries/s | / bare file | / RocksDB WAL | batch p99, us: Rutile / "
+      "bare / RocksDB | syncs per batch | write amplification "
       "|\n|---|---|---|---|---|---|---|---|\n");
   for (const std::uint64_t regions : {std::uint64_t{1}, std::uint64_t{8}, std::uint64_t{64}}) {
     for (const std::size_t bytes : std::initializer_list<std::size_t>{256, 1024, 4096, 65536}) {
-      const std::string below = directory + fmt::format("/{}-{}", regions, bytes);
-      std::filesystem::create_directories(below);
-      Compare(below, {.regions = regions, .bytes = bytes}, seconds, rounds);
-      std::filesystem::remove_all(below);
+      const std::string subdirectory = directory + fmt::format("/{}-{}", regions, bytes);
+      std::filesystem::create_directories(subdirectory);
+      Compare(subdirectory, {.regions = regions, .bytes = bytes}, seconds, rounds);
+      std::filesystem::remove_all(subdirectory);
     }
   }
   if (recover_mib > 0) Recover(directory, recover_mib);
@@ -186,16 +190,15 @@ void Run(const std::string& directory, double seconds, int rounds, std::uint64_t
 }  // namespace rutile::bench
 
 int main(int argc, char** argv) {
-  CLI::App app("Compares the log engine with a bare file and with RocksDB's log");
+  CLI::App app("Compare Rutile's WAL with a bare file and with RocksDB's WAL");
   std::string directory;
   double seconds = 0.5;
   int rounds = 5;
   std::uint64_t recover_mib = 0;
-  app.add_option("directory", directory, "Where to write, on the disk that is to be measured")
-      ->required();
-  app.add_option("--seconds", seconds, "Of one block")->capture_default_str();
-  app.add_option("--rounds", rounds, "Blocks of each")->capture_default_str();
-  app.add_option("--recover-mib", recover_mib, "Also recover a log of this size");
+  app.add_option("directory", directory, "Directory on the disk to be measured")->required();
+  app.add_option("--seconds", seconds, "Length of one measurement interval")->capture_default_str();
+  app.add_option("--rounds", rounds, "Number of intervals per target")->capture_default_str();
+  app.add_option("--recover-mib", recover_mib, "Also measure the recovery of a log of this size");
   CLI11_PARSE(app, argc, argv);
   directory += "/rutile-log-bench";
   int exit_code = 0;

@@ -1,17 +1,18 @@
-// Makes entries durable with Rutile's log, in blocks, when told to: for bench/compare-logs, which
-// runs it in turn with bench/raft-engine.
+// Writes to Rutile's WAL under the control of bench/compare-logs, which alternates between this
+// driver and bench/raft-engine.
 //
 //   rutile_log_driver DIRECTORY --regions R --bytes N --mode batch|writers|bare
 //                     [--compress-from BYTES]
 //
-// batch: one thread writes one batch after the other, with one entry of N bytes for each region.
-// writers: each region has one entry of its own in flight, through the LogWriter. bare: the bytes
-// of a batch into a file that was written before.
+// The modes are:
+// - batch: one thread writes batches sequentially, each with one entry of N bytes per region.
+// - writers: each region keeps one entry in flight through the LogWriter.
+// - bare: the bytes of each batch go to a preallocated file.
 //
-// Prints "ready", then reads lines, each the seconds that a block shall take, and answers each with
-// a line of JSON: how many entries have become durable, the seconds it took, and percentiles of the
-// microseconds until a batch, or a writer's entry, was durable. At the end of its input it reads
-// back the last entries, prints "verified" and removes what it wrote.
+// The driver prints "ready" and then reads one duration in seconds per line. It writes for that
+// long and replies with a line of JSON: the number of durable entries, the elapsed seconds, and
+// latency percentiles in microseconds (per batch, or per entry in the writers mode). At the end of
+// its input it reads back the last entries, prints "verified" and removes its files.
 
 #include <fmt/format.h>
 
@@ -43,7 +44,8 @@ namespace {
 
 using SteadyClock = std::chrono::steady_clock;
 
-// Different for each region and nothing to compress. bench/raft-engine makes the same.
+// Returns a distinct, incompressible payload for each region. bench/raft-engine generates the same
+// bytes.
 std::vector<Bytes> RandomPayloads(std::uint64_t regions, std::size_t bytes) {
   SeededRandom random(bytes);
   std::vector<Bytes> payloads;
@@ -53,18 +55,20 @@ std::vector<Bytes> RandomPayloads(std::uint64_t regions, std::size_t bytes) {
   return payloads;
 }
 
-// One way of writing, in blocks.
+// Implements one value of --mode.
 class Driver {
  public:
   virtual ~Driver() = default;
-  // Writes for so long and returns how many entries have become durable. None is in flight after.
+  // Writes for `seconds` and returns the number of entries that became durable. No write is in
+  // flight afterwards.
   virtual std::uint64_t Run(double seconds, Histogram* latency) = 0;
   virtual void Verify() = 0;
 };
 
-class Batches final : public Driver {
+// Writes batches to a Target sequentially on the caller's thread.
+class BatchDriver final : public Driver {
  public:
-  Batches(std::unique_ptr<Target> target, std::uint64_t regions)
+  BatchDriver(std::unique_ptr<Target> target, std::uint64_t regions)
       : target_(std::move(target)), regions_(regions) {}
   std::uint64_t Run(double seconds, Histogram* latency) override {
     std::uint64_t batches = 0;
@@ -72,7 +76,7 @@ class Batches final : public Driver {
     for (auto now = begin; now - begin < std::chrono::duration<double>(seconds); ++batches) {
       target_->Append();
       latency->Record(SteadyClock::now() - now);
-      target_->Tidy();
+      target_->RunMaintenance();
       now = SteadyClock::now();
     }
     return batches * regions_;
@@ -84,21 +88,22 @@ class Batches final : public Driver {
   const std::uint64_t regions_;
 };
 
-// The clients live on one executor and the log on another, as replicas and the log of a node do.
-class Writers final : public Driver {
+// Keeps one entry per region in flight. The clients run on one executor and the WAL on another,
+// like the replicas and the WAL of a node.
+class WritersDriver final : public Driver {
  public:
-  Writers(const std::string& directory, std::vector<Bytes> payloads,
-          const wal::Options& log_options)
+  WritersDriver(const std::string& directory, std::vector<Bytes> payloads,
+                const wal::Options& log_options)
       : log_(directory, payloads, log_options),
         payloads_(std::move(payloads)),
         clients_(payloads_.size()) {
-    kept_ = kKeptBytes / (payloads_.size() * payloads_[0].size()) + 1;
+    retained_entries_ = kKeptBytes / (payloads_.size() * payloads_[0].size()) + 1;
     LogWriter::Options options;
-    options.collect_every = Milliseconds(100);
+    options.purge_interval = Milliseconds(100);
     writer_ = std::make_unique<LogWriter>(log_.wal(), log_executor_, clock_, options,
-                                          [](const Status& status) { Stop(status); });
+                                          [](const Status& status) { ExitWithError(status); });
   }
-  ~Writers() override {
+  ~WritersDriver() override {
     writer_.reset();
     log_executor_.Shutdown();
     client_executor_.Shutdown();
@@ -111,8 +116,8 @@ class Writers final : public Driver {
       finished_ = &finished;
       entries_ = 0;
       in_flight_ = clients_.size();
-      until_ = SteadyClock::now() + std::chrono::duration_cast<SteadyClock::duration>(
-                                        std::chrono::duration<double>(seconds));
+      deadline_ = SteadyClock::now() + std::chrono::duration_cast<SteadyClock::duration>(
+                                           std::chrono::duration<double>(seconds));
       for (std::size_t i = 0; i < clients_.size(); ++i) Submit(i);
     });
     return finished.get_future().get();
@@ -123,7 +128,7 @@ class Writers final : public Driver {
       const std::uint64_t last = clients_[i].last;
       const auto read = log_.wal().Read(RegionId(i + 1), Index(last - 1), Index(last), 1);
       Check(read.status());
-      if (read.value().entries.back().payload != payloads_[i]) Fail("another entry is read");
+      if (read.value().entries.back().payload != payloads_[i]) Fail("read back the wrong entry");
     }
   }
 
@@ -134,8 +139,8 @@ class Writers final : public Driver {
     SteadyClock::time_point submitted = {};
   };
 
-  // On the log's thread, where nobody can catch.
-  [[noreturn]] static void Stop(const Status& status) {
+  // Runs on the WAL thread, where nothing would catch an exception.
+  [[noreturn]] static void ExitWithError(const Status& status) {
     fmt::print(stderr, "error: {}\n", status.ToString());
     std::exit(1);
   }
@@ -146,36 +151,37 @@ class Writers final : public Driver {
     wal::RegionWrite write{.region = RegionId(i + 1), .peer = PeerId(i + 1), .term = Term(1)};
     write.slice.prev = IdAt(client.last);
     write.slice.entries.push_back({IdAt(++client.last), EntryType::kNormal, payloads_[i]});
-    if (client.last >= client.compacted + 2 * kept_) {
-      client.compacted = client.last - kept_;
+    if (client.last >= client.compacted + 2 * retained_entries_) {
+      client.compacted = client.last - retained_entries_;
       write.compact = IdAt(client.compacted);
     }
-    writer_->Submit(std::move(write), [this, i] { client_executor_.Post([this, i] { Done(i); }); });
+    writer_->Submit(std::move(write),
+                    [this, i] { client_executor_.Post([this, i] { OnDurable(i); }); });
   }
 
-  void Done(std::size_t i) {
+  void OnDurable(std::size_t i) {
     const auto now = SteadyClock::now();
     latency_->Record(now - clients_[i].submitted);
     ++entries_;
-    if (now < until_) return Submit(i);
+    if (now < deadline_) return Submit(i);
     if (--in_flight_ == 0) finished_->set_value(entries_);
   }
 
-  OurLog log_;
+  RutileWal log_;
   const std::vector<Bytes> payloads_;
-  std::uint64_t kept_ = 0;
+  std::uint64_t retained_entries_ = 0;
   const posix::PosixClock clock_;
   posix::ThreadExecutor log_executor_{"log"};
   posix::ThreadExecutor client_executor_{"clients"};
   std::unique_ptr<LogWriter> writer_;
 
-  // On the clients' executor.
+  // These fields are used on the client executor.
   std::vector<Client> clients_;
   Histogram* latency_ = nullptr;
   std::promise<std::uint64_t>* finished_ = nullptr;
   std::uint64_t entries_ = 0;
   std::size_t in_flight_ = 0;
-  SteadyClock::time_point until_ = {};
+  SteadyClock::time_point deadline_ = {};
 };
 
 struct Settings {
@@ -190,18 +196,18 @@ std::unique_ptr<Driver> MakeDriver(const Settings& settings) {
   const std::string directory = settings.directory + "/" + settings.mode;
   std::vector<Bytes> payloads = RandomPayloads(settings.regions, settings.bytes);
   if (settings.mode == "writers") {
-    return std::make_unique<Writers>(directory, std::move(payloads), settings.log);
+    return std::make_unique<WritersDriver>(directory, std::move(payloads), settings.log);
   }
   std::unique_ptr<Target> target;
   if (settings.mode == "bare") {
     target = std::make_unique<BareFile>(directory, payloads);
   } else {
-    target = std::make_unique<OurLog>(directory, std::move(payloads), settings.log);
+    target = std::make_unique<RutileWal>(directory, std::move(payloads), settings.log);
   }
-  return std::make_unique<Batches>(std::move(target), settings.regions);
+  return std::make_unique<BatchDriver>(std::move(target), settings.regions);
 }
 
-void Obey(Driver& driver) {
+void RunCommands(Driver& driver) {
   fmt::print("ready\n");
   std::fflush(stdout);
   for (double seconds = 0; std::cin >> seconds;) {
@@ -224,19 +230,21 @@ void Obey(Driver& driver) {
 }  // namespace rutile::bench
 
 int main(int argc, char** argv) {
-  CLI::App app("Makes entries durable with Rutile's log, in blocks, when told to");
+  CLI::App app("Write to Rutile's WAL for the durations that are read from stdin");
   rutile::bench::Settings settings;
-  app.add_option("directory", settings.directory, "Where to write; removed at the end")->required();
-  app.add_option("--regions", settings.regions, "How many")->check(CLI::Range(1, 1 << 16));
-  app.add_option("--bytes", settings.bytes, "Of an entry")->check(CLI::Range(1, 1 << 20));
-  app.add_option("--mode", settings.mode, "How to write")
+  app.add_option("directory", settings.directory, "Directory to write to; it is removed at the end")
+      ->required();
+  app.add_option("--regions", settings.regions, "Number of regions")->check(CLI::Range(1, 1 << 16));
+  app.add_option("--bytes", settings.bytes, "Size of an entry")->check(CLI::Range(1, 1 << 20));
+  app.add_option("--mode", settings.mode, "Write mode")
       ->check(CLI::IsMember({"batch", "writers", "bare"}));
-  app.add_option("--compress-from", settings.log.compress_from_bytes, "0: nothing is compressed");
+  app.add_option("--compress-from", settings.log.compress_from_bytes,
+                 "Compression threshold in bytes; 0 disables compression");
   CLI11_PARSE(app, argc, argv);
   int exit_code = 0;
   try {
     std::filesystem::create_directories(settings.directory);
-    rutile::bench::Obey(*rutile::bench::MakeDriver(settings));
+    rutile::bench::RunCommands(*rutile::bench::MakeDriver(settings));
   } catch (const std::exception& error) {
     fmt::print(stderr, "error: {}\n", error.what());
     exit_code = 1;

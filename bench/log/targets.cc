@@ -29,37 +29,37 @@ LogId IdAt(std::uint64_t index) {
 BareFile::BareFile(const std::string& path, const std::vector<Bytes>& payloads) {
   for (const Bytes& payload : payloads) data_ += payload.view();
   file_ = open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0644);
-  if (file_ < 0) Fail(path + " cannot be created");
+  if (file_ < 0) Fail("cannot create " + path);
   const std::string zeroes(1 << 20, '\0');
-  for (std::uint64_t at = 0; at < kFileBytes; at += zeroes.size()) Put(zeroes, at);
-  if (fsync(file_) != 0) Fail(path + " cannot be synced");
+  for (std::uint64_t offset = 0; offset < kFileBytes; offset += zeroes.size()) Put(zeroes, offset);
+  if (fsync(file_) != 0) Fail("cannot sync " + path);
 }
 
 BareFile::~BareFile() { close(file_); }
 
 void BareFile::Append() {
-  if (at_ + data_.size() > kFileBytes) at_ = 0;
-  Put(data_, at_);
-  at_ += data_.size();
+  if (offset_ + data_.size() > kFileBytes) offset_ = 0;
+  Put(data_, offset_);
+  offset_ += data_.size();
   if (fdatasync(file_) != 0) Fail("fdatasync failed");
 }
 
-void BareFile::Put(const std::string& data, std::uint64_t at) {
-  if (pwrite(file_, data.data(), data.size(), static_cast<off_t>(at)) !=
+void BareFile::Put(const std::string& data, std::uint64_t offset) {
+  if (pwrite(file_, data.data(), data.size(), static_cast<off_t>(offset)) !=
       static_cast<ssize_t>(data.size())) {
-    Fail("a write was cut short");
+    Fail("short write");
   }
 }
 
-OurLog::OurLog(const std::string& directory, std::vector<Bytes> payloads,
-               const wal::Options& options)
+RutileWal::RutileWal(const std::string& directory, std::vector<Bytes> payloads,
+                     const wal::Options& options)
     : files_(directory), payloads_(std::move(payloads)) {
   for (const Bytes& payload : payloads_) batch_bytes_ += payload.size();
   wal_ = std::move(wal::Wal::Open(files_, options).value().wal);
-  UseAllFiles();
+  WarmUpSegments();
 }
 
-void OurLog::Append() {
+void RutileWal::Append() {
   std::vector<wal::RegionWrite> batch;
   batch.reserve(payloads_.size());
   for (std::uint64_t region = 1; region <= payloads_.size(); ++region) {
@@ -73,7 +73,7 @@ void OurLog::Append() {
   ++last_;
 }
 
-void OurLog::Tidy() {
+void RutileWal::RunMaintenance() {
   Check(wal_->Prefill());
   const std::uint64_t kept = kKeptBytes / batch_bytes_ + 1;
   if (last_ < compacted_ + 2 * kept) return;
@@ -86,22 +86,23 @@ void OurLog::Tidy() {
                      .compact = IdAt(compacted_)});
   }
   Check(wal_->Write(batch));
-  Check(wal_->Collect());
+  Check(wal_->Purge());
 }
 
-void OurLog::Verify() {
+void RutileWal::Verify() {
   for (std::uint64_t region = 1; region <= payloads_.size(); ++region) {
     const auto read = wal_->Read(RegionId(region), Index(last_ - 1), Index(last_), 1);
     Check(read.status());
-    if (read.value().entries.back().payload != payloads_[region - 1]) Fail("another entry is read");
+    if (read.value().entries.back().payload != payloads_[region - 1])
+      Fail("read back the wrong entry");
   }
 }
 
-// A log that has run for a while writes into files that it has used before.
-void OurLog::UseAllFiles() {
+// Cycles through all segments once, because a WAL in its steady state writes to recycled files.
+void RutileWal::WarmUpSegments() {
   const RegionId region(1000);
   const PeerId peer(1);
-  // Compressed entries would not fill the files.
+  // The payload is random, because compressed entries would not fill the segments.
   SeededRandom random(1);
   const Bytes payload = RandomBytes(random, 1 << 20);
   for (std::uint64_t i = 0; i < 5 * kFileBytes / payload.size(); ++i) {
@@ -111,7 +112,7 @@ void OurLog::UseAllFiles() {
     if (i % 16 == 15) write.compact = IdAt(i);
     Check(wal_->Write({write}));
     Check(wal_->Sync());
-    Check(wal_->Collect());
+    Check(wal_->Purge());
     Check(wal_->Prefill());
   }
   Check(wal_->Write({{.region = region, .peer = peer, .clean = true}}));

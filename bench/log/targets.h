@@ -14,28 +14,30 @@
 
 namespace rutile::bench {
 
-// How much of all regions together is kept; what is older is compacted away.
+// The log bytes to retain across all regions. Older entries are compacted.
 constexpr std::uint64_t kKeptBytes = std::uint64_t{16} << 20;
 
-// A benchmark ends at the first thing that fails: throws, for main() to print.
+// Throws std::runtime_error. A benchmark stops at its first failure, and main() prints the message.
 [[noreturn]] void Fail(const std::string& what);
+// Calls Fail() if `status` is not OK.
 void Check(const Status& status);
 
-// The id of an entry of a log that has only ever seen term 1.
+// Returns the id of entry `index` in a log whose entries all have term 1.
 LogId IdAt(std::uint64_t index);
 
-// One way to make batches durable: a batch is one entry of each region, payload by payload.
+// A log implementation under test. A batch has one entry per region. Not thread-safe.
 class Target {
  public:
   virtual ~Target() = default;
+  // Writes one batch and syncs it.
   virtual void Append() = 0;
-  // What follows a batch once it was acknowledged.
-  virtual void Tidy() {}
-  // That the last batch can be read again.
+  // Does the background work that follows an acknowledged batch. It does not count toward latency.
+  virtual void RunMaintenance() {}
+  // Checks that the last batch can be read back.
   virtual void Verify() {}
 };
 
-// The same bytes into a file that was written before, each batch synced.
+// The baseline: writes each batch into a preallocated, zero-filled file and syncs it.
 class BareFile final : public Target {
  public:
   BareFile(const std::string& path, const std::vector<Bytes>& payloads);
@@ -45,25 +47,26 @@ class BareFile final : public Target {
   void Append() override;
 
  private:
-  void Put(const std::string& data, std::uint64_t at);
+  void Put(const std::string& data, std::uint64_t offset);
 
   std::string data_;
   int file_ = -1;
-  std::uint64_t at_ = 0;
+  std::uint64_t offset_ = 0;
 };
 
-// Our log, all of whose files have been used before. Region i + 1 writes payloads[i].
-class OurLog final : public Target {
+// Rutile's WAL in its steady state, where all segments are recycled. Region i + 1 writes
+// payloads[i].
+class RutileWal final : public Target {
  public:
-  OurLog(const std::string& directory, std::vector<Bytes> payloads, const wal::Options& options);
+  RutileWal(const std::string& directory, std::vector<Bytes> payloads, const wal::Options& options);
   void Append() override;
-  void Tidy() override;
+  void RunMaintenance() override;
   void Verify() override;
   wal::Stats stats() const { return wal_->stats(); }
   wal::Wal& wal() { return *wal_; }
 
  private:
-  void UseAllFiles();
+  void WarmUpSegments();
 
   posix::PosixFileSystem files_;
   const std::vector<Bytes> payloads_;

@@ -1,15 +1,15 @@
-// What many regions cost a store: the same writes over more and more regions, and how long a node
-// with many takes to start.
+// Measures the cost of many regions in a store: write throughput as the same load is spread over
+// more regions, and the startup time of a node with many regions.
 //
 //   rutile_regions_bench DIRECTORY [--regions 1,16,256,4096] [--seconds S] [--rounds N]
 //                        [--concurrency C] [--bytes B] [--log-streams N] [--awake]
 //   rutile_regions_bench DIRECTORY --start 10000
 //
-// Three stores in one process, without placement, clients or a network. Each of C writers has one
-// put of B bytes under way, to a region that is drawn anew each time. The groups are measured in
-// turn, in short blocks, so that what drifts hits all; ratios are medians of rounds. Only the one
-// that is measured is open: the clocks of thousands of regions cost something also while nobody
-// writes.
+// Three stores run in one process, without placement, clients or a network. Each of C writers keeps
+// one put of B bytes in flight, each time to a random region. The region counts alternate in short
+// intervals, so that drift in the machine's speed affects them equally, and ratios are medians over
+// the rounds. Only the stores being measured are open, because ticking thousands of regions costs
+// CPU even without writes.
 
 #include <fmt/format.h>
 
@@ -36,7 +36,8 @@
 namespace rutile::bench {
 namespace {
 
-// In all regions together: the engine has the same work however many they are.
+// The total number of keys. It is fixed so that the engine's work does not depend on the region
+// count.
 constexpr std::uint64_t kKeys = 100'000;
 
 using SteadyClock = std::chrono::steady_clock;
@@ -49,18 +50,19 @@ struct Flags {
   std::size_t concurrency = 256;
   std::size_t bytes = 256;
   std::size_t log_streams = 1;
-  bool quiet = true;
+  bool hibernate = true;
   std::uint64_t start = 0;
 };
 
-// What one group has done, block by block.
-struct Blocks {
-  std::vector<double> rates = {}, puts_a_sync = {};
+// The results for one region count. The vectors have one element per interval.
+struct Samples {
+  std::vector<double> rates = {}, puts_per_sync = {};
   Histogram latency = {};
-  std::uint64_t refused = 0;
+  std::uint64_t rejected = 0;
 };
 
-// Writers that go on until they are told to stop.
+// Closed-loop writers. Run() blocks for one interval while the writes complete on the stores'
+// threads.
 class Load {
  public:
   Load(StoreGroup& group, const Flags& flags) : group_(group), leaders_(group.regions()) {
@@ -71,21 +73,21 @@ class Load {
     }
   }
 
-  void Run(double seconds, Blocks* blocks) {
-    blocks_ = blocks;
+  void Run(double seconds, Samples* samples) {
+    samples_ = samples;
     running_ = true;
-    under_way_ = writers_.size();
+    in_flight_ = writers_.size();
     for (auto& writer : writers_) Next(*writer);
     const auto begin = SteadyClock::now();
     const std::uint64_t before = done_.load(), batches = group_.batches();
     std::this_thread::sleep_for(std::chrono::duration<double>(seconds));
     const std::uint64_t done = done_.load() - before;
     const double elapsed = std::chrono::duration<double>(SteadyClock::now() - begin).count();
-    blocks->rates.push_back(static_cast<double>(done) / elapsed);
-    blocks->puts_a_sync.push_back(static_cast<double>(done) /
-                                  static_cast<double>(group_.batches() - batches));
+    samples->rates.push_back(static_cast<double>(done) / elapsed);
+    samples->puts_per_sync.push_back(static_cast<double>(done) /
+                                     static_cast<double>(group_.batches() - batches));
     running_ = false;
-    while (under_way_.load() > 0) std::this_thread::sleep_for(std::chrono::milliseconds(1));
+    while (in_flight_.load() > 0) std::this_thread::sleep_for(std::chrono::milliseconds(1));
   }
 
  private:
@@ -93,12 +95,12 @@ class Load {
     explicit Writer(std::uint64_t seed) : random(seed) {}
     SeededRandom random;
     std::string value = {};
-    SteadyClock::time_point begun = {};
+    SteadyClock::time_point start_time = {};
   };
 
   void Next(Writer& writer) {
     if (!running_) {
-      --under_way_;
+      --in_flight_;
       return;
     }
     const std::uint64_t region = writer.random.Below(group_.regions());
@@ -113,7 +115,7 @@ class Load {
          .key = StoreGroup::KeyOf(region) +
                 std::to_string(writer.random.Below(kKeys / group_.regions() + 1)),
          .value = writer.value});
-    writer.begun = SteadyClock::now();
+    writer.start_time = SteadyClock::now();
     leader->Write({.region = StoreGroup::IdOf(region)}, std::move(command),
                   [this, &writer, region](const store::WriteOutcome& outcome) {
                     Finish(writer, region, std::holds_alternative<store::CommandResult>(outcome));
@@ -124,11 +126,11 @@ class Load {
     if (is_written) {
       ++done_;
       const std::lock_guard lock(mutex_);
-      blocks_->latency.Record(SteadyClock::now() - writer.begun);
+      samples_->latency.Record(SteadyClock::now() - writer.start_time);
     } else {
       {
         const std::lock_guard lock(mutex_);
-        ++blocks_->refused;
+        ++samples_->rejected;
       }
       leaders_[region].store(nullptr, std::memory_order_relaxed);
     }
@@ -139,38 +141,37 @@ class Load {
   std::vector<std::atomic<store::Store*>> leaders_;
   std::vector<std::unique_ptr<Writer>> writers_;
   std::atomic<bool> running_ = false;
-  std::atomic<std::size_t> under_way_ = 0;
+  std::atomic<std::size_t> in_flight_ = 0;
   std::atomic<std::uint64_t> done_ = 0;
   std::mutex mutex_;
-  Blocks* blocks_ = nullptr;  // Of the block that runs; what changes at each put under the mutex.
+  Samples* samples_ = nullptr;  // The current results. mutex_ guards `latency` and `rejected`.
 };
 
-std::string Spread(const std::vector<double>& values) {
-  const auto [least, most] = std::minmax_element(values.begin(), values.end());
-  return fmt::format("[{:.2f}, {:.2f}]", *least, *most);
+std::string FormatRange(const std::vector<double>& values) {
+  const auto [lowest, highest] = std::minmax_element(values.begin(), values.end());
+  return fmt::format("[{:.2f}, {:.2f}]", *lowest, *highest);
 }
 
-void MeasureBlock(const Flags& flags, std::uint64_t regions, Blocks* blocks) {
+void MeasureInterval(const Flags& flags, std::uint64_t regions, Samples* samples) {
   StoreGroup group({.directory = flags.directory + fmt::format("/{}", regions),
                     .regions = regions,
                     .log_streams = flags.log_streams,
-                    .quiet_groups = flags.quiet});
+                    .hibernate_regions = flags.hibernate});
   group.Start();
   group.AwaitLeaders();
   Load load(group, flags);
-  Blocks warm_up;  // Files are made ready, and caches filled.
+  Samples warm_up;  // Prepares files and fills caches.
   load.Run(flags.seconds, &warm_up);
-  load.Run(flags.seconds, blocks);
+  load.Run(flags.seconds, samples);
 }
 
 void MeasureLoad(const Flags& flags) {
-  std::vector<Blocks> all(flags.regions.size());
+  std::vector<Samples> all(flags.regions.size());
   for (int round = 0; round < flags.rounds; ++round) {
-    for (std::size_t i = 0; i < all.size(); ++i) MeasureBlock(flags, flags.regions[i], &all[i]);
+    for (std::size_t i = 0; i < all.size(); ++i) MeasureInterval(flags, flags.regions[i], &all[i]);
   }
   fmt::print(
-      "| regions | puts a second | of those over {} | p50, p99 of a put, ms | puts a sync | "
-      "refused "
+      "| regions | puts/s | relative to {} | put p50, p99, ms | puts per sync | rejected "
       "|\n|---|---|---|---|---|---|\n",
       flags.regions[0] == 1 ? "one region" : fmt::format("{} regions", flags.regions[0]));
   for (std::size_t i = 0; i < all.size(); ++i) {
@@ -182,18 +183,19 @@ void MeasureLoad(const Flags& flags) {
       return static_cast<double>(all[i].latency.Percentile(percentile).count()) / 1e6;
     };
     fmt::print("| {} | {:.0f} | **{:.2f}** {} | {:.1f}, {:.1f} | {:.1f} | {} |\n", flags.regions[i],
-               Median(all[i].rates), Median(ratios), Spread(ratios), millis(50), millis(99),
-               Median(all[i].puts_a_sync), all[i].refused);
+               Median(all[i].rates), Median(ratios), FormatRange(ratios), millis(50), millis(99),
+               Median(all[i].puts_per_sync), all[i].rejected);
   }
 }
 
-// A node alone with many regions, each of which has something in its log.
+// Measures the startup of a single node with many regions. At the second start, their logs contain
+// entries.
 void MeasureStart(const Flags& flags) {
   const StoreGroup::Options options{.directory = flags.directory + "/start",
                                     .stores = 1,
                                     .regions = flags.start,
                                     .log_streams = flags.log_streams,
-                                    .quiet_groups = flags.quiet};
+                                    .hibernate_regions = flags.hibernate};
   const auto since = [](SteadyClock::time_point begin) {
     return std::chrono::duration<double>(SteadyClock::now() - begin).count();
   };
@@ -206,15 +208,14 @@ void MeasureStart(const Flags& flags) {
     group.AwaitLeaders();
     const double led = since(begin);
     fmt::print(
-        "{} of a node with {} regions: opened after {:.2f} s, takes messages after {:.2f} s, leads "
-        "all after "
-        "{:.2f} s\n",
+        "{} of a node with {} regions: opened after {:.2f} s, accepts messages after {:.2f} s, "
+        "leads all regions after {:.2f} s\n",
         what, flags.start, opened, started, led);
-    Flags some = flags;
-    some.concurrency = 1000;
-    Load load(group, some);
-    Blocks nobody_looks_at;
-    load.Run(flags.seconds, &nobody_looks_at);
+    Flags load_flags = flags;
+    load_flags.concurrency = 1000;
+    Load load(group, load_flags);
+    Samples ignored;
+    load.Run(flags.seconds, &ignored);
   }
 }
 
@@ -222,20 +223,23 @@ void MeasureStart(const Flags& flags) {
 }  // namespace rutile::bench
 
 int main(int argc, char** argv) {
-  CLI::App app("Measures what many regions cost a store");
+  CLI::App app("Measure the cost of many regions in a store");
   rutile::bench::Flags flags;
-  app.add_option("directory", flags.directory, "Where to write")->required();
-  app.add_option("--regions", flags.regions, "How many, one group of stores for each")
+  app.add_option("directory", flags.directory, "Directory to write to")->required();
+  app.add_option("--regions", flags.regions, "Region counts to compare")
       ->delimiter(',')
       ->check(CLI::Range(1, 100'000));
-  app.add_option("--seconds", flags.seconds, "Of one block")->capture_default_str();
-  app.add_option("--rounds", flags.rounds, "Blocks of each")->check(CLI::PositiveNumber);
-  app.add_option("--concurrency", flags.concurrency, "Puts under way")->capture_default_str();
-  app.add_option("--bytes", flags.bytes, "Of a value")->capture_default_str();
-  app.add_option("--log-streams", flags.log_streams, "As of `rutile serve`")
+  app.add_option("--seconds", flags.seconds, "Length of one measurement interval")
+      ->capture_default_str();
+  app.add_option("--rounds", flags.rounds, "Number of intervals per region count")
+      ->check(CLI::PositiveNumber);
+  app.add_option("--concurrency", flags.concurrency, "Number of puts in flight")
+      ->capture_default_str();
+  app.add_option("--bytes", flags.bytes, "Size of a value")->capture_default_str();
+  app.add_option("--log-streams", flags.log_streams, "Number of WAL streams, as in `rutile serve`")
       ->check(CLI::Range(1, 16));
-  app.add_flag("--quiet,!--awake", flags.quiet, "Regions with nothing to do send nothing");
-  app.add_option("--start", flags.start, "Measure the start of a node with so many regions instead")
+  app.add_flag("--quiet,!--awake", flags.hibernate, "Hibernate idle regions");
+  app.add_option("--start", flags.start, "Measure node startup with this many regions instead")
       ->check(CLI::Range(1, 100'000));
   CLI11_PARSE(app, argc, argv);
   flags.directory += "/rutile-regions-bench";

@@ -13,7 +13,7 @@ namespace {
 
 constexpr std::chrono::milliseconds kPoll{1};
 
-class NoLog final : public LogSink {
+class NullLogSink final : public LogSink {
   void Write(LogLevel, std::string_view, int, std::string_view,
              std::initializer_list<LogField>) override {}
 };
@@ -35,23 +35,23 @@ class NetTransport final : public Transport {
 
 void LocalNet::Connect(StoreId store, Executor& executor, Transport::Receiver receiver) {
   const std::lock_guard lock(mutex_);
-  ends_[store] = {&executor, std::make_shared<Transport::Receiver>(std::move(receiver))};
+  endpoints_[store] = {&executor, std::make_shared<Transport::Receiver>(std::move(receiver))};
 }
 
 void LocalNet::Disconnect(StoreId store) {
   const std::lock_guard lock(mutex_);
-  ends_.erase(store);
+  endpoints_.erase(store);
 }
 
 void LocalNet::Send(StoreId from, StoreId to, std::string message) {
   const std::lock_guard lock(mutex_);
-  const auto found = ends_.find(to);
-  if (found == ends_.end()) return;
+  const auto found = endpoints_.find(to);
+  if (found == endpoints_.end()) return;
   found->second.executor->Post([receiver = found->second.receiver, from,
                                 message = std::move(message)] { (*receiver)(from, message); });
 }
 
-// One store with all that it stands on.
+// One store with its engine, WAL and threads.
 class StoreGroup::Process {
  public:
   Process(StoreGroup& group, StoreId id)
@@ -71,7 +71,7 @@ class StoreGroup::Process {
       logs_.push_back(std::make_unique<posix::ThreadExecutor>("log-" + std::to_string(i)));
       executors.log.push_back(logs_.back().get());
     }
-    // Only ever opened with one and the same number.
+    // The number of streams never changes here, so the callback has nothing to record.
     auto opened = wal::LogStreams::Open(files_, {}, {1, options.log_streams},
                                         [](std::size_t) { return Status(); });
     Check(opened.status());
@@ -85,8 +85,8 @@ class StoreGroup::Process {
     };
     auto store =
         store::Store::Open({.id = id,
-                            .replica = {.quiet_groups = options.quiet_groups},
-                            .machine_of =
+                            .replica = {.hibernate_regions = options.hibernate_regions},
+                            .make_state_machine =
                                 [](const store::Region& region) {
                                   return std::make_unique<kv::KvStateMachine>(region);
                                 }},
@@ -114,7 +114,7 @@ class StoreGroup::Process {
 
  private:
   StoreGroup& group_;
-  NoLog sink_;
+  NullLogSink sink_;
   Logger logger_{sink_, LogLevel::kError};
   posix::PosixFileSystem files_;
   SeededRandom random_;
@@ -137,22 +137,23 @@ void StoreGroup::Start() {
   for (const auto& process : processes_) process->store().Start();
 }
 
-std::uint64_t StoreGroup::CountLed() {
-  std::uint64_t led = 0;
+std::uint64_t StoreGroup::CountLeaders() {
+  std::uint64_t leaders = 0;
   for (const auto& process : processes_) {
-    for (const store::GateState& gate : process->store().Gates()) led += gate.is_leader ? 1 : 0;
+    for (const store::LeaseState& lease : process->store().ListLeaseStates())
+      leaders += lease.is_leader ? 1 : 0;
   }
-  return led;
+  return leaders;
 }
 
 void StoreGroup::AwaitLeaders() {
-  while (CountLed() < options_.regions) std::this_thread::sleep_for(kPoll);
+  while (CountLeaders() < options_.regions) std::this_thread::sleep_for(kPoll);
 }
 
 store::Store* StoreGroup::LeaderOf(std::uint64_t region) {
   for (const auto& process : processes_) {
-    const std::optional<store::GateState> gate = process->store().Gate(IdOf(region));
-    if (gate && gate->is_leader) return &process->store();
+    const std::optional<store::LeaseState> lease = process->store().GetLeaseState(IdOf(region));
+    if (lease && lease->is_leader) return &process->store();
   }
   return nullptr;
 }

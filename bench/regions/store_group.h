@@ -24,7 +24,8 @@
 
 namespace rutile::bench {
 
-// Carries messages between stores of one process, each on a thread of its receiver's.
+// Delivers messages between the stores of one process, each on the receiver's executor.
+// Thread-safe.
 class LocalNet {
  public:
   void Connect(StoreId store, Executor& executor, Transport::Receiver receiver);
@@ -32,18 +33,21 @@ class LocalNet {
   void Send(StoreId from, StoreId to, std::string message);
 
  private:
-  struct End {
+  struct Endpoint {
     Executor* executor = nullptr;
     std::shared_ptr<Transport::Receiver> receiver = {};
   };
   std::mutex mutex_;
-  std::map<StoreId, End> ends_;
+  std::map<StoreId, Endpoint> endpoints_;
 };
 
-// Stores as in a server, with RocksDB, a log and threads each, but without placement, clients or a
-// network: what many regions cost below those. Every region has a voter on every store.
+// A set of stores in one process, for measuring the cost of many regions in the store layer.
 //
-// What fails throws std::runtime_error, on the caller's thread; a disk that fails ends the process.
+// Each store has its own RocksDB, WAL and threads, as in a server, but there is no placement,
+// client or network. Every region has a voter on every store. Regions are numbered from 0 in this
+// interface.
+//
+// Errors throw std::runtime_error on the caller's thread. A disk failure ends the process.
 class StoreGroup {
  public:
   struct Options {
@@ -51,26 +55,27 @@ class StoreGroup {
     std::size_t stores = 3;
     std::uint64_t regions = 1;
     std::size_t log_streams = 1;
-    bool quiet_groups = false;
+    bool hibernate_regions = false;
   };
 
-  // Opens the stores on what is in the directory, or with new regions.
+  // Opens the stores in the directory, creating the regions if it is empty.
   explicit StoreGroup(const Options& options);
   ~StoreGroup();
   StoreGroup(const StoreGroup&) = delete;
   StoreGroup& operator=(const StoreGroup&) = delete;
 
   void Start();
-  // How many of the regions have a leader.
-  std::uint64_t CountLed();
+  // Returns the number of regions that have a leader.
+  std::uint64_t CountLeaders();
   void AwaitLeaders();
-  // The store that leads the region, as far as the stores know.
+  // Returns the store that considers itself the region's leader, or null if there is none.
   store::Store* LeaderOf(std::uint64_t region);
 
   std::uint64_t regions() const { return options_.regions; }
   static RegionId IdOf(std::uint64_t region);
+  // Returns the region's start key.
   static std::string KeyOf(std::uint64_t region);
-  // Syncs of all logs since the beginning.
+  // Returns the total number of WAL batches, and thus syncs, of all stores.
   std::uint64_t batches() const { return batches_.load(std::memory_order_relaxed); }
 
  private:

@@ -1,12 +1,12 @@
-// What a scan of a transaction costs in the process, beside a bare iterator of RocksDB over as many
-// keys and values.
+// Measures an in-process MVCC scan against a bare RocksDB iterator over the same number of keys and
+// values.
 //
 //   rutile_scan_bench DIRECTORY [--keys N] [--rounds R] [--page P]
 //
-// Keys come in an order of chance and are flushed and compacted as RocksDB does by itself. Then all
-// are read in order, P to a scanner, as requests of clients have it. Values are random bytes: of
-// 100, which stand in the records of writes, and of 256 and 1,024, which stand in a family of their
-// own beside those. The two in turn.
+// Keys are written in random order, and RocksDB flushes and compacts them on its own schedule. They
+// are then read in order with a new scanner for every P keys, as client requests would. Values are
+// random bytes. Those of 100 bytes are inlined in the write CF, and those of 256 and 1,024 bytes
+// are in the default CF. The scan and the iterator alternate.
 
 #include <fmt/format.h>
 
@@ -34,7 +34,7 @@
 namespace rutile::bench {
 namespace {
 
-using engine::Family;
+using engine::ColumnFamily;
 using SteadyClock = std::chrono::steady_clock;
 
 struct Flags {
@@ -51,14 +51,15 @@ void FillRecords(engine::KvEngine& engine, std::uint64_t keys, std::size_t value
   EngineFill fill(engine);
   for (std::uint64_t i = 0; i < keys; ++i) {
     const std::string lock_key = mvcc::LockKey(ScatteredKey(i));
-    mvcc::Write write{.start = kStart};
+    mvcc::Write write{.start_ts = kStart};
     std::string value(RandomBytes(random, value_bytes).view());
     if (value.size() <= mvcc::kShortValueMaxBytes) {
       write.short_value = std::move(value);
     } else {
-      fill.Put(Family::kDefault, mvcc::VersionOfLockKey(lock_key, kStart), std::move(value));
+      fill.Put(ColumnFamily::kDefault, mvcc::VersionOfLockKey(lock_key, kStart), std::move(value));
     }
-    fill.Put(Family::kWrite, mvcc::VersionOfLockKey(lock_key, kCommit), mvcc::EncodeWrite(write));
+    fill.Put(ColumnFamily::kWrite, mvcc::VersionOfLockKey(lock_key, kCommit),
+             mvcc::EncodeWrite(write));
   }
   fill.Finish();
 }
@@ -67,21 +68,21 @@ void FillBare(engine::KvEngine& engine, std::uint64_t keys, std::size_t value_by
   SeededRandom random(1);
   EngineFill fill(engine);
   for (std::uint64_t i = 0; i < keys; ++i) {
-    fill.Put(Family::kDefault, ScatteredKey(i),
+    fill.Put(ColumnFamily::kDefault, ScatteredKey(i),
              std::string(RandomBytes(random, value_bytes).view()));
   }
   fill.Finish();
 }
 
-struct Read {
+struct ReadTotals {
   std::uint64_t keys = 0;
   std::uint64_t bytes = 0;
 };
 
-Read ReadBare(const engine::KvEngine& engine) {
-  Read read;
+ReadTotals ReadBare(const engine::KvEngine& engine) {
+  ReadTotals read;
   const auto snapshot = engine.GetSnapshot();
-  const auto iterator = snapshot->NewIterator(Family::kDefault, {});
+  const auto iterator = snapshot->NewIterator(ColumnFamily::kDefault, {});
   for (iterator->Seek({}); iterator->Valid(); iterator->Next()) {
     ++read.keys;
     read.bytes += iterator->key().size() + iterator->value().size();
@@ -90,8 +91,8 @@ Read ReadBare(const engine::KvEngine& engine) {
   return read;
 }
 
-Read ReadRecords(const engine::KvEngine& engine, std::uint64_t page) {
-  Read read;
+ReadTotals ReadRecords(const engine::KvEngine& engine, std::uint64_t page) {
+  ReadTotals read;
   std::string from;
   while (true) {
     const auto snapshot = engine.GetSnapshot();
@@ -110,15 +111,15 @@ Read ReadRecords(const engine::KvEngine& engine, std::uint64_t page) {
   }
 }
 
-// Keys a second; `what` reads.
-template <class What>
-double Measure(const Flags& flags, std::size_t value_bytes, What what) {
+// Times `read_all` and returns the keys read per second.
+template <class ReadAll>
+double Measure(const Flags& flags, std::size_t value_bytes, ReadAll read_all) {
   const auto begin = SteadyClock::now();
-  const Read read = what();
+  const ReadTotals read = read_all();
   const std::chrono::duration<double> took = SteadyClock::now() - begin;
   RUTILE_CHECK(
       read.keys == flags.keys && read.bytes == flags.keys * (ScatteredKey(0).size() + value_bytes),
-      "not all that was written was read");
+      "the scan did not return everything that was written");
   return static_cast<double>(read.keys) / took.count();
 }
 
@@ -138,7 +139,7 @@ void MeasureValues(const Flags& flags, std::size_t value_bytes) {
       const double iterator = Measure(flags, value_bytes, [&] { return ReadBare(*bare.value()); });
       const double scan =
           Measure(flags, value_bytes, [&] { return ReadRecords(*records.value(), flags.page); });
-      if (round < 0) continue;  // Blocks come into the cache.
+      if (round < 0) continue;  // Round -1 warms up the block cache.
       iterators.push_back(iterator);
       scans.push_back(scan);
       ratios.push_back(scan / iterator);
@@ -150,7 +151,7 @@ void MeasureValues(const Flags& flags, std::size_t value_bytes) {
 }
 
 int Run(const Flags& flags) {
-  fmt::print("| values | iterator, keys a second | scan, keys a second | ratio |\n");
+  fmt::print("| values | iterator, keys/s | scan, keys/s | ratio |\n");
   fmt::print("|---|---|---|---|\n");
   for (const std::size_t value_bytes : {100U, 256U, 1024U}) MeasureValues(flags, value_bytes);
   return 0;
@@ -161,10 +162,11 @@ int Run(const Flags& flags) {
 
 int main(int argc, char** argv) {
   rutile::bench::Flags flags;
-  CLI::App app("A scan of a transaction beside a bare iterator");
-  app.add_option("directory", flags.directory, "Where the engines are made")->required();
+  CLI::App app("Compare an MVCC scan with a bare RocksDB iterator");
+  app.add_option("directory", flags.directory, "Directory in which to create the engines")
+      ->required();
   app.add_option("--keys", flags.keys)->check(CLI::PositiveNumber);
-  app.add_option("--page", flags.page, "Keys that one scanner reads")->check(CLI::PositiveNumber);
+  app.add_option("--page", flags.page, "Number of keys per scanner")->check(CLI::PositiveNumber);
   app.add_option("--rounds", flags.rounds)->check(CLI::PositiveNumber);
   CLI11_PARSE(app, argc, argv);
   return rutile::bench::Run(flags);

@@ -1,7 +1,8 @@
-// For how long nobody can write to a region while it is split. Writers go on without a pause on
-// both sides of the key where it is cut, one side each; the gap is the longest time without a
-// success on either. Beside it stands the longest in as much time without a split, which is the
-// machine's part.
+// Measures how long a split blocks writes to a region.
+//
+// Writers run continuously on both sides of the split key. The gap is the longest time in which no
+// write completes on one side. The baseline is the longest gap in an equally long period without a
+// split, which shows the machine's own noise.
 #include <CLI/CLI.hpp>
 #include <algorithm>
 #include <array>
@@ -24,11 +25,13 @@ namespace {
 struct Flags {
   std::vector<std::string> endpoints = {"127.0.0.1:20160"};
   int splits = 100;
-  int writers = 16;  // On each side.
+  int writers = 16;  // Per side of the split key.
 };
 
-constexpr Duration kBeside = Milliseconds(100);
+constexpr Duration kSettleTime = Milliseconds(100);
 
+// Runs `count` closed-loop writers on each side of a movable split key and tracks the gaps between
+// their completions. Thread-safe.
 class Writers {
  public:
   Writers(client::RawClient& raw, int count) : raw_(raw), running_(2 * count) {
@@ -41,8 +44,8 @@ class Writers {
     while (running_ > 0) std::this_thread::sleep_for(Milliseconds(1));
   }
 
-  void MoveTo(int place) { place_ = place; }
-  // The longest time without a success on either side, since the last call.
+  void MoveTo(int position) { position_ = position; }
+  // Returns the longest gap on either side since the previous call.
   Duration TakeGap() {
     const std::lock_guard lock(mutex_);
     Duration gap = {};
@@ -52,15 +55,15 @@ class Writers {
     }
     return gap;
   }
-  static std::string KeyAt(int place) {
+  static std::string KeyAt(int position) {
     std::array<char, 16> text = {};
-    std::snprintf(text.data(), text.size(), "k%08d", place);
+    std::snprintf(text.data(), text.size(), "k%08d", position);
     return text.data();
   }
 
  private:
   struct Side {
-    Instant last = {};
+    Instant last = {};  // When the latest write completed.
     Duration gap = {};
   };
 
@@ -69,18 +72,18 @@ class Writers {
       --running_;
       return;
     }
-    // Just before the key, or just behind it.
-    const int place = place_;
-    const std::string key = KeyAt(side == 0 ? place - 1 : place) + (side == 0 ? "~" : "!") +
+    // Write just before or just after the split key.
+    const int position = position_;
+    const std::string key = KeyAt(side == 0 ? position - 1 : position) + (side == 0 ? "~" : "!") +
                             std::to_string(next_++ % kKeys);
     raw_.Put(key, std::string(kValueBytes, 'v'), 0, [this, side](const Status& status) {
       if (!status.ok()) std::fprintf(stderr, "%s\n", status.ToString().c_str());
       {
         const std::lock_guard lock(mutex_);
         const Instant now = clock_.Now();
-        Side& of = sides_[side];
-        if (of.last != Instant()) of.gap = std::max(of.gap, now - of.last);
-        of.last = now;
+        Side& state = sides_[side];
+        if (state.last != Instant()) state.gap = std::max(state.gap, now - state.last);
+        state.last = now;
       }
       Write(side);
     });
@@ -90,7 +93,7 @@ class Writers {
   static constexpr std::size_t kValueBytes = 100;
   client::RawClient& raw_;
   const posix::PosixClock clock_;
-  std::atomic<int> place_ = 1;
+  std::atomic<int> position_ = 1;
   std::atomic<std::uint64_t> next_ = 0;
   std::atomic<bool> stopped_ = false;
   std::atomic<int> running_;
@@ -99,7 +102,7 @@ class Writers {
 };
 
 Status SplitAt(client::Client& client, const std::string& key) {
-  const auto answer = client::Await<Result<std::string>>([&](const auto& done) {
+  const auto reply = client::Await<Result<std::string>>([&](const auto& done) {
     client.CallPlacement({.method = "/pdpb.PD/SplitRegions",
                           .request =
                               [key](std::uint64_t cluster) {
@@ -110,16 +113,16 @@ Status SplitAt(client::Client& client, const std::string& key) {
                               }},
                          done);
   });
-  RUTILE_RETURN_IF_ERROR(answer.status());
+  RUTILE_RETURN_IF_ERROR(reply.status());
   pdpb::SplitRegionsResponse response;
-  const bool ok = response.ParseFromString(answer.value()) && response.regions_id_size() == 1;
+  const bool ok = response.ParseFromString(reply.value()) && response.regions_id_size() == 1;
   return ok ? Status() : Status(Code::kUnavailable, response.header().error().message());
 }
 
-std::string Shown(std::vector<Duration> gaps) {
+std::string FormatPercentiles(std::vector<Duration> gaps) {
   std::ranges::sort(gaps);
-  const auto at = [&gaps](double share) {
-    const auto index = static_cast<std::size_t>(share * static_cast<double>(gaps.size() - 1));
+  const auto at = [&gaps](double quantile) {
+    const auto index = static_cast<std::size_t>(quantile * static_cast<double>(gaps.size() - 1));
     return ToSeconds(gaps[index]) * 1000;
   };
   std::array<char, 64> text = {};
@@ -135,27 +138,29 @@ int Run(const Flags& flags) {
   }
   client::Client& client = *opened.value();
   const posix::PosixClock clock;
-  std::vector<Duration> split, beside;
+  std::vector<Duration> split, baseline;
   {
     Writers writers(client.raw(), flags.writers);
-    for (int place = 1; place <= flags.splits; ++place) {
-      writers.MoveTo(place);
-      std::this_thread::sleep_for(kBeside);
+    for (int position = 1; position <= flags.splits; ++position) {
+      writers.MoveTo(position);
+      std::this_thread::sleep_for(kSettleTime);
       writers.TakeGap();
       const Instant begin = clock.Now();
-      if (const Status status = SplitAt(client, Writers::KeyAt(place)); !status.ok()) {
-        std::fprintf(stderr, "error: split %d: %s\n", place, status.ToString().c_str());
+      if (const Status status = SplitAt(client, Writers::KeyAt(position)); !status.ok()) {
+        std::fprintf(stderr, "error: split %d: %s\n", position, status.ToString().c_str());
         return 1;
       }
-      std::this_thread::sleep_for(kBeside);
+      std::this_thread::sleep_for(kSettleTime);
       split.push_back(writers.TakeGap());
       std::this_thread::sleep_for(clock.Now() - begin);
-      beside.push_back(writers.TakeGap());
+      baseline.push_back(writers.TakeGap());
     }
   }
-  std::printf("| no write succeeds for, ms | median | p99 | longest |\n|---|---|---|---|\n");
-  std::printf("| around a split (%d) | %s |\n", flags.splits, Shown(std::move(split)).c_str());
-  std::printf("| in as much time without | %s |\n", Shown(std::move(beside)).c_str());
+  std::printf("| write gap, ms | median | p99 | max |\n|---|---|---|---|\n");
+  std::printf("| around a split (%d) | %s |\n", flags.splits,
+              FormatPercentiles(std::move(split)).c_str());
+  std::printf("| same duration without a split | %s |\n",
+              FormatPercentiles(std::move(baseline)).c_str());
   return 0;
 }
 
@@ -163,12 +168,12 @@ int Run(const Flags& flags) {
 }  // namespace rutile::bench
 
 int main(int argc, char** argv) {
-  CLI::App app("For how long a region takes no writes when it is split");
+  CLI::App app("Measure how long a split blocks writes to a region");
   rutile::bench::Flags flags;
   app.add_option("--endpoint", flags.endpoints, "Nodes of the cluster: host:port,...")
       ->delimiter(',');
-  app.add_option("--splits", flags.splits, "How many")->check(CLI::PositiveNumber);
-  app.add_option("--writers", flags.writers, "On each side of the border")
+  app.add_option("--splits", flags.splits, "Number of splits")->check(CLI::PositiveNumber);
+  app.add_option("--writers", flags.writers, "Number of writers on each side of the split key")
       ->check(CLI::PositiveNumber);
   CLI11_PARSE(app, argc, argv);
   return rutile::bench::Run(flags);

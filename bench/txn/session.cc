@@ -22,7 +22,7 @@ void TxnSession::Check(std::string_view path, const Status& status) {
 }
 
 void TxnSession::CheckParsed(std::string_view path, bool parsed) {
-  if (!parsed) Fail(path, "the answer cannot be read");
+  if (!parsed) Fail(path, "cannot parse the response");
 }
 
 void TxnSession::Await(const std::function<bool()>& is_done) {
@@ -37,7 +37,7 @@ Status TxnSession::Connect() {
     Await([&] { return result.has_value(); });
     if (result->ok() && routes_.Find("") != nullptr) break;
     if (client_.Now() > deadline) {
-      return result->ok() ? Status(Code::kUnavailable, "no region of keys") : *result;
+      return result->ok() ? Status(Code::kUnavailable, "the cluster has no data region") : *result;
     }
     bool waited = false;
     client_.RunAfter(Milliseconds(100), [&] { waited = true; });
@@ -48,8 +48,8 @@ Status TxnSession::Connect() {
 }
 
 void TxnSession::GetTimestamp(std::function<void(std::uint64_t)> done) {
-  gathered_.push_back(std::move(done));
-  if (gathered_.size() > 1) return;
+  unsent_.push_back(std::move(done));
+  if (unsent_.size() > 1) return;
   client_.RunAfter(Duration(0), [this] { SendTso(); });
 }
 
@@ -63,8 +63,8 @@ std::uint64_t TxnSession::AwaitTimestamp() {
 void TxnSession::SendTso() {
   pdpb::TsoRequest request;
   request.mutable_header()->set_cluster_id(routes_.cluster());
-  request.set_count(static_cast<std::uint32_t>(gathered_.size()));
-  asked_.push_back(std::exchange(gathered_, {}));
+  request.set_count(static_cast<std::uint32_t>(unsent_.size()));
+  in_flight_.push_back(std::exchange(unsent_, {}));
   tso_.Send(request.SerializeAsString());
 }
 
@@ -72,9 +72,9 @@ void TxnSession::OnMessage(std::string_view message) {
   pdpb::TsoResponse response;
   CheckParsed("Tso", response.ParseFromArray(message.data(), static_cast<int>(message.size())));
   if (response.count() == 0) Fail("Tso", response.header().error().message());
-  const auto waiting = std::move(asked_.front());
-  asked_.pop_front();
-  // The answer names the last of so many.
+  const auto waiting = std::move(in_flight_.front());
+  in_flight_.pop_front();
+  // The response carries the last timestamp of the batch.
   const auto last = (static_cast<std::uint64_t>(response.timestamp().physical()) << kLogicalBits) +
                     static_cast<std::uint64_t>(response.timestamp().logical());
   for (std::size_t i = 0; i < waiting.size(); ++i) waiting[i](last - (waiting.size() - 1 - i));
@@ -82,10 +82,11 @@ void TxnSession::OnMessage(std::string_view message) {
 
 void TxnSession::OnClosed(const Status& status) { Fail("Tso", status.ToString()); }
 
-H2Peer& TxnSession::Address(const std::string& key, kvrpcpb::Context* context) {
-  // Regions of keys are in comparable form; a bench has one region, or asks by the first byte.
+H2Peer& TxnSession::RouteToLeader(const std::string& key, kvrpcpb::Context* context) {
+  // Region boundaries are memcomparable-encoded. Looking up the raw key works because a benchmark
+  // has one region, or its keys differ in the first byte.
   Route* const route = routes_.Find(key);
-  if (route == nullptr) Fail("routes", "no region has the key");
+  if (route == nullptr) Fail("routes", "no region contains the key");
   const Route::Peer& peer = route->peers[route->target];
   H2Peer* const store = routes_.StoreAt(peer.store);
   if (store == nullptr) Fail("routes", "the leader's store is not known");

@@ -16,27 +16,29 @@
 
 namespace rutile::bench {
 
-// Transactional calls to a cluster at rest, from one thread: leaders stay where they are, and
-// whatever fails ends the measurement with a message.
+// A minimal transactional client for a stable cluster. It assumes that leaders do not move, never
+// retries, and exits with a message on any error.
+//
+// Not thread-safe: used on the thread that calls H2Client::Poll.
 class TxnSession final : private H2StreamEvents {
  public:
   TxnSession(H2Client& client, const std::string& endpoint)
       : client_(client), routes_(client, {endpoint}) {}
 
-  // Learns where everything is.
+  // Loads the routes and opens the TSO stream.
   Status Connect();
-  // A fresh timestamp; what is asked for within one turn shares a message.
+  // Requests a timestamp. Requests that are made between two polls share one TSO message.
   void GetTimestamp(std::function<void(std::uint64_t)> done);
   std::uint64_t AwaitTimestamp();
 
-  // Calls the leader of `key`. Fills in the context.
+  // Fills in the request's context and sends it to the leader of `key`.
   template <class Response, class Request, class Done>
   void Call(std::string_view path, const std::string& key, Request& request, Done done) {
-    H2Peer& leader = Address(key, request.mutable_context());
+    H2Peer& leader = RouteToLeader(key, request.mutable_context());
     leader.Call(path, request.SerializeAsString(),
                 [path, done = std::move(done)](const Status& status, std::string_view bytes) {
-                  // A scan's thousands of pairs would cost the caller as much as they cost the
-                  // node.
+                  // Parse into an arena. Otherwise the thousands of pairs of a scan would cost the
+                  // client as much as they cost the server.
                   google::protobuf::Arena arena;
                   Response& response = *google::protobuf::Arena::CreateMessage<Response>(&arena);
                   Check(path, status);
@@ -47,15 +49,15 @@ class TxnSession final : private H2StreamEvents {
                 });
   }
 
-  // Polls until `is_done`.
+  // Polls the client until `is_done` returns true.
   void Await(const std::function<bool()>& is_done);
-  // Ends the program.
+  // Prints the error and exits.
   [[noreturn]] static void Fail(std::string_view what, const std::string& why);
 
  private:
   void OnMessage(std::string_view message) override;
   void OnClosed(const Status& status) override;
-  H2Peer& Address(const std::string& key, kvrpcpb::Context* context);
+  H2Peer& RouteToLeader(const std::string& key, kvrpcpb::Context* context);
   static void Check(std::string_view path, const Status& status);
   static void CheckParsed(std::string_view path, bool parsed);
   void SendTso();
@@ -63,9 +65,9 @@ class TxnSession final : private H2StreamEvents {
   H2Client& client_;
   Routes routes_;
   H2Stream tso_;
-  std::vector<std::function<void(std::uint64_t)>> gathered_;
-  // One message after the other, as they were sent.
-  std::deque<std::vector<std::function<void(std::uint64_t)>>> asked_;
+  std::vector<std::function<void(std::uint64_t)>> unsent_;  // Await the next TSO message.
+  // The callbacks of each TSO message in flight, oldest first.
+  std::deque<std::vector<std::function<void(std::uint64_t)>>> in_flight_;
 };
 
 }  // namespace rutile::bench

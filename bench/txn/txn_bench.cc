@@ -1,6 +1,6 @@
-// What transactions cost beside raw requests to the same cluster: commits of every kind, point
-// reads, scans beside a bare iterator of RocksDB, and what a request that waits for a lock takes in
-// memory. bench/transactions starts the cluster and prints the tables.
+// Compares transactions with raw requests on the same cluster. It measures 1PC, async commit and
+// 2PC, point reads, scans against a bare RocksDB iterator, and the memory per lock waiter.
+// bench/transactions starts the cluster and formats the results.
 
 #include <unistd.h>
 
@@ -26,11 +26,11 @@ namespace {
 
 struct Settings {
   std::string endpoint = {};
-  std::vector<int> pids = {};  // Of the servers.
-  std::string directory = {};  // For RocksDB alone.
+  std::vector<int> pids = {};  // The server processes.
+  std::string directory = {};  // For the baseline RocksDB instance.
   double seconds = 2;
   int rounds = 3;
-  std::vector<std::string> only = {};  // Parts of it; none: all.
+  std::vector<std::string> only = {};  // The benchmarks to run. Empty means all.
 };
 
 constexpr std::uint64_t kKeys = 100'000;
@@ -58,17 +58,18 @@ const char* NameOf(Protocol protocol) {
   std::abort();
 }
 
-// What runs again and again: calls its argument when it has ended. The time that counts runs from
-// the begin that it names to there.
-using Ended = std::function<void(Instant begin)>;
-using Work = std::function<void(Ended)>;
+// A Work runs one operation and calls its argument on completion, passing the time from which
+// latency counts.
+using WorkDone = std::function<void(Instant begin)>;
+using Work = std::function<void(WorkDone)>;
 
-struct Measured {
+struct Measurement {
   double per_second = 0;
   double p50_us = 0;
   double p99_us = 0;
 };
 
+// Runs the selected benchmarks and prints one JSON line per result. Not thread-safe.
 class Bench {
  public:
   explicit Bench(Settings settings)
@@ -80,25 +81,25 @@ class Bench {
     if (const Status status = session_.Connect(); !status.ok()) {
       TxnSession::Fail("connect", status.ToString());
     }
-    // The first to ask for a timestamp of the store's own may not be given one: a new leader learns
-    // then how far those before it have read.
+    // The first async commit on a new leader may fall back to 2PC, because the leader must first
+    // sync its max_ts. Run one before measuring.
     bool has_begun = false;
     Commit(Protocol::kAsync, 1, 'b', [&has_begun](Instant) { has_begun = true; });
     session_.Await([&has_begun] { return has_begun; });
-    fell_back_ = 0;
-    const auto has = [this](std::string_view part) {
+    fallbacks_ = 0;
+    const auto is_selected = [this](std::string_view name) {
       const std::vector<std::string>& only = settings_.only;
-      return only.empty() || std::find(only.begin(), only.end(), part) != only.end();
+      return only.empty() || std::find(only.begin(), only.end(), name) != only.end();
     };
-    // First, while the servers hold next to nothing that they might give back.
-    if (has("waiters")) Waiters();
+    // Measure memory first, while the servers have almost nothing allocated that they could free.
+    if (is_selected("waiters")) MeasureWaiters();
     for (int round = 0; round < settings_.rounds; ++round) {
-      if (has("commits")) Commits(round);
-      if (has("reads")) Reads(round);
-      if (has("scans")) Scans(round);
+      if (is_selected("commits")) MeasureCommits(round);
+      if (is_selected("reads")) MeasureReads(round);
+      if (is_selected("scans")) MeasureScans(round);
     }
-    // Versions that are written over: bench/transactions has them collected.
-    if (has("garbage")) {
+    // Create obsolete versions. bench/transactions then runs GC on them.
+    if (is_selected("garbage")) {
       for (int i = 0; i <= kOverwrites; ++i) Preload('x', kOverwritten, kValueBytes);
     }
   }
@@ -106,41 +107,41 @@ class Bench {
  private:
   // --- Measuring.
 
-  Measured Measure(std::size_t concurrency, const Work& work) {
+  Measurement Measure(std::size_t concurrency, const Work& work) {
     Histogram latency;
     const Instant begin = client_.Now();
     const Instant warm = begin + Milliseconds(200);
     const Instant end = warm + Microseconds(static_cast<std::int64_t>(settings_.seconds * 1e6));
-    std::size_t under_way = 0;
+    std::size_t in_flight = 0;
     std::function<void()> next = [&] {
       if (client_.Now() >= end) return;
-      ++under_way;
+      ++in_flight;
       work([&](Instant since) {
-        --under_way;
+        --in_flight;
         const Instant now = client_.Now();
         if (now >= warm && now < end) latency.Record(now - since);
         next();
       });
     };
     for (std::size_t i = 0; i < concurrency; ++i) next();
-    session_.Await([&] { return under_way == 0 && client_.Now() >= end; });
+    session_.Await([&] { return in_flight == 0 && client_.Now() >= end; });
     const auto micros = [](Duration time) { return ToSeconds(time) * 1e6; };
     return {.per_second = static_cast<double>(latency.count()) / settings_.seconds,
             .p50_us = micros(latency.Percentile(50)),
             .p99_us = micros(latency.Percentile(99))};
   }
 
-  static void Tell(int round, const std::string& what, const Measured& seen) {
+  static void PrintResult(int round, const std::string& what, const Measurement& result) {
     std::printf(
         "{\"round\": %d, \"what\": \"%s\", \"per_second\": %.0f, \"p50_us\": %.1f, "
         "\"p99_us\": %.1f}\n",
-        round, what.c_str(), seen.per_second, seen.p50_us, seen.p99_us);
+        round, what.c_str(), result.per_second, result.p50_us, result.p99_us);
     std::fflush(stdout);
   }
 
   // --- Commits.
 
-  void RawPut(const Ended& ended) {
+  void RawPut(const WorkDone& ended) {
     kvrpcpb::RawPutRequest request;
     const std::string key = KeyOf('r', random_.Below(kKeys));
     request.set_key(key);
@@ -154,19 +155,19 @@ class Bench {
                                            });
   }
 
-  // A transaction that has read nothing and writes keys that no other one writes at this time. The
-  // time begins with the first request of its commit.
-  void Commit(Protocol protocol, std::size_t count, char prefix, const Ended& ended) {
+  // Commits a write-only transaction of `count` keys that conflicts with no other. Latency counts
+  // from the prewrite.
+  void Commit(Protocol protocol, std::size_t count, char prefix, const WorkDone& ended) {
     session_.GetTimestamp([this, protocol, count, prefix, ended](std::uint64_t start) {
       const Instant begin = client_.Now();
       std::vector<std::string> keys;
       for (std::size_t i = 0; i < count; ++i) keys.push_back(KeyOf(prefix, next_++ % kKeys));
       Prewrite(protocol, keys, start,
-               [this, protocol, keys, start, begin, ended](std::uint64_t decided) {
-                 if (decided != 0) {
+               [this, protocol, keys, start, begin, ended](std::uint64_t commit_ts) {
+                 if (commit_ts != 0) {
                    ended(begin);
-                   // The locks of an asynchronous commit go without anybody waiting for it.
-                   if (protocol == Protocol::kAsync) CommitKeys(keys, start, decided, [] {});
+                   // With async commit, the client does not wait for the locks to be committed.
+                   if (protocol == Protocol::kAsync) CommitKeys(keys, start, commit_ts, [] {});
                    return;
                  }
                  session_.GetTimestamp([this, keys, start, begin, ended](std::uint64_t commit) {
@@ -176,7 +177,7 @@ class Bench {
     });
   }
 
-  // `done` is given the timestamp of the commit, zero if that is yet to be chosen.
+  // Passes commit_ts to `done`, or zero if the caller still has to get one from the TSO.
   void Prewrite(Protocol protocol, const std::vector<std::string>& keys, std::uint64_t start,
                 std::function<void(std::uint64_t)> done) {
     kvrpcpb::PrewriteRequest request;
@@ -201,7 +202,7 @@ class Bench {
           if (protocol == Protocol::kTwoPhases) return done(0);
           const std::uint64_t commit = protocol == Protocol::kOnePhase ? response.one_pc_commit_ts()
                                                                        : response.min_commit_ts();
-          if (commit == 0) ++fell_back_;
+          if (commit == 0) ++fallbacks_;
           done(commit);
         });
   }
@@ -222,24 +223,24 @@ class Bench {
         });
   }
 
-  void Commits(int round) {
-    const Work raw = [this](const Ended& ended) { RawPut(ended); };
-    Tell(round, "raw put, 1", Measure(1, raw));
-    Tell(round, "raw put, 64", Measure(kConcurrency, raw));
+  void MeasureCommits(int round) {
+    const Work raw = [this](const WorkDone& ended) { RawPut(ended); };
+    PrintResult(round, "raw put, 1", Measure(1, raw));
+    PrintResult(round, "raw put, 64", Measure(kConcurrency, raw));
     for (const std::size_t keys : {std::size_t{1}, std::size_t{2}, std::size_t{10}}) {
       for (const Protocol protocol :
            {Protocol::kOnePhase, Protocol::kAsync, Protocol::kTwoPhases}) {
-        const Work work = [this, protocol, keys](const Ended& ended) {
+        const Work work = [this, protocol, keys](const WorkDone& ended) {
           Commit(protocol, keys, 't', ended);
         };
         const std::string name = std::string(NameOf(protocol)) + " " + std::to_string(keys);
-        Tell(round, name + ", 1", Measure(1, work));
-        Tell(round, name + ", 64", Measure(kConcurrency, work));
+        PrintResult(round, name + ", 1", Measure(1, work));
+        PrintResult(round, name + ", 64", Measure(kConcurrency, work));
       }
     }
-    if (fell_back_ > 0) {
-      std::fprintf(stderr, "%llu commits fell back to two phases\n",
-                   static_cast<unsigned long long>(std::exchange(fell_back_, 0)));
+    if (fallbacks_ > 0) {
+      std::fprintf(stderr, "%llu commits fell back to 2PC\n",
+                   static_cast<unsigned long long>(std::exchange(fallbacks_, 0)));
     }
   }
 
@@ -279,7 +280,7 @@ class Bench {
     session_.Await([&] { return ended == count; });
   }
 
-  void Reads(int round) {
+  void MeasureReads(int round) {
     if (round == 0) {
       Preload('g', kReadKeys, kValueBytes);
       for (std::uint64_t i = 0; i < kReadKeys; ++i) raw_keys_.push_back(KeyOf('q', i));
@@ -293,7 +294,7 @@ class Bench {
       }
       session_.Await([&] { return left == 0; });
     }
-    const Work raw = [this](const Ended& ended) {
+    const Work raw = [this](const WorkDone& ended) {
       kvrpcpb::RawGetRequest request;
       const std::string& key = raw_keys_[random_.Below(raw_keys_.size())];
       request.set_key(key);
@@ -305,7 +306,7 @@ class Bench {
           });
     };
     const std::uint64_t at = session_.AwaitTimestamp();
-    const Work get = [this, at](const Ended& ended) {
+    const Work get = [this, at](const WorkDone& ended) {
       kvrpcpb::GetRequest request;
       const std::string key = KeyOf('g', random_.Below(kReadKeys));
       request.set_key(key);
@@ -319,14 +320,14 @@ class Bench {
             ended(begin);
           });
     };
-    // In turn, so that what drifts meets both.
-    Tell(round, "raw get, 64", Measure(kConcurrency, raw));
-    Tell(round, "get, 64", Measure(kConcurrency, get));
+    // Alternate the two, so that drift in the machine's speed affects both.
+    PrintResult(round, "raw get, 64", Measure(kConcurrency, raw));
+    PrintResult(round, "get, 64", Measure(kConcurrency, get));
   }
 
   // --- Scans.
 
-  void Scans(int round) {
+  void MeasureScans(int round) {
     if (round == 0) {
       Preload('s', kScanKeys, kScanValueBytes);
       FillRocks();
@@ -352,19 +353,21 @@ class Bench {
     };
     page("s");
     session_.Await([&] { return done; });
-    Tell(round, "scan, MB", {.per_second = MegabytesIn(bytes, client_.Now() - begin)});
+    PrintResult(round, "scan, MB",
+                {.per_second = MegabytesPerSecond(bytes, client_.Now() - begin)});
 
     const Instant start = client_.Now();
     std::uint64_t passed = 0;
     const auto snapshot = rocks_->GetSnapshot();
-    const auto iterator = snapshot->NewIterator(engine::Family::kDefault, {});
+    const auto iterator = snapshot->NewIterator(engine::ColumnFamily::kDefault, {});
     for (iterator->Seek(""); iterator->Valid(); iterator->Next()) {
       passed += iterator->key().size() + iterator->value().size();
     }
-    Tell(round, "bare iterator, MB", {.per_second = MegabytesIn(passed, client_.Now() - start)});
+    PrintResult(round, "bare iterator, MB",
+                {.per_second = MegabytesPerSecond(passed, client_.Now() - start)});
   }
 
-  static double MegabytesIn(std::uint64_t bytes, Duration time) {
+  static double MegabytesPerSecond(std::uint64_t bytes, Duration time) {
     return static_cast<double>(bytes) / 1e6 / ToSeconds(time);
   }
 
@@ -376,7 +379,7 @@ class Bench {
     rocks_ = std::move(opened).value();
     engine::WriteBatch batch;
     for (std::uint64_t i = 0; i < kScanKeys; ++i) {
-      batch.Put(engine::Family::kDefault, KeyOf('s', i), std::string(kScanValueBytes, 'v'));
+      batch.Put(engine::ColumnFamily::kDefault, KeyOf('s', i), std::string(kScanValueBytes, 'v'));
       if (i % 100 != 99) continue;
       if (const Status status = rocks_->Write(batch); !status.ok()) {
         TxnSession::Fail("rocks", status.ToString());
@@ -387,8 +390,8 @@ class Bench {
 
   // --- Memory.
 
-  // Resident bytes of all servers.
-  double Memory() const {
+  // Returns the total resident memory of the servers.
+  double ResidentBytes() const {
     double pages = 0;
     for (const int pid : settings_.pids) {
       std::ifstream file("/proc/" + std::to_string(pid) + "/statm");
@@ -408,23 +411,24 @@ class Bench {
     request.set_primary_lock(key);
     request.set_start_version(start);
     request.set_for_update_ts(start);
-    request.set_lock_ttl(3000);  // Nobody gives them back; the collection of garbage resolves them.
+    request.set_lock_ttl(3000);  // They are never released. GC resolves them.
     request.set_wait_timeout(wait_ms);
     session_.Call<kvrpcpb::PessimisticLockResponse>(
         "/tikvpb.Tikv/KvPessimisticLock", key, request,
         [done = std::move(done)](const auto&) { done(); });
   }
 
-  // Requests for locks that others have: each key has one that holds it and many that wait.
-  void Waiters() {
+  // Measures the memory per waiting pessimistic lock request. Each key has one holder and many
+  // waiters.
+  void MeasureWaiters() {
     constexpr std::uint64_t kHeld = 100;
     std::uint64_t locked = 0, ended = 0;
     for (std::uint64_t i = 0; i < kHeld; ++i) {
       Lock(KeyOf('w', i), session_.AwaitTimestamp(), 0, [&] { ++locked; });
     }
     session_.Await([&] { return locked == kHeld; });
-    const double before = Memory();
-    // All at once: a store lets nobody wait for more than a second.
+    const double before = ResidentBytes();
+    // Send all requests together, because a store lets a request wait for at most one second.
     std::uint64_t sent = 0;
     for (std::uint64_t i = 0; i < kWaiters; ++i) {
       session_.GetTimestamp([this, i, &sent, &ended](std::uint64_t start) {
@@ -437,7 +441,8 @@ class Bench {
     session_.Await([&] { return client_.Now() > until; });
     if (ended > 0)
       std::fprintf(stderr, "%llu did not wait\n", static_cast<unsigned long long>(ended));
-    Tell(0, "bytes a waiter", {.per_second = (Memory() - before) / static_cast<double>(kWaiters)});
+    PrintResult(0, "bytes a waiter",
+                {.per_second = (ResidentBytes() - before) / static_cast<double>(kWaiters)});
     session_.Await([&] { return ended == kWaiters; });
   }
 
@@ -446,7 +451,7 @@ class Bench {
   TxnSession session_;
   SeededRandom random_{1};
   std::uint64_t next_ = 0;
-  std::uint64_t fell_back_ = 0;
+  std::uint64_t fallbacks_ = 0;  // Commits that fell back to 2PC.
   std::vector<std::string> raw_keys_;
   std::unique_ptr<engine::KvEngine> rocks_;
 };
@@ -456,13 +461,15 @@ class Bench {
 
 int main(int argc, char** argv) {
   rutile::bench::Settings settings;
-  CLI::App app("What transactions cost beside raw requests");
+  CLI::App app("Compare transactions with raw requests");
   app.add_option("endpoint", settings.endpoint, "host:port of a node")->required();
-  app.add_option("directory", settings.directory, "An empty one, for RocksDB alone")->required();
-  app.add_option("--pid", settings.pids, "Of each server");
-  app.add_option("--seconds", settings.seconds, "Of each measurement")->capture_default_str();
+  app.add_option("directory", settings.directory, "Empty directory for the baseline RocksDB")
+      ->required();
+  app.add_option("--pid", settings.pids, "Process id of each server");
+  app.add_option("--seconds", settings.seconds, "Length of each measurement")
+      ->capture_default_str();
   app.add_option("--rounds", settings.rounds)->capture_default_str();
-  app.add_option("--only", settings.only, "Parts of it")
+  app.add_option("--only", settings.only, "Benchmarks to run")
       ->delimiter(',')
       ->check(CLI::IsMember({"waiters", "commits", "reads", "scans", "garbage"}));
   CLI11_PARSE(app, argc, argv);

@@ -1,10 +1,10 @@
-// What the versions of a busy key cost its readers: those that stay for as long as versions live.
+// Measures how the versions of a hot key slow down reads until GC removes them.
 //
 //   rutile_busy_key_bench DIRECTORY [--versions N] [--reads R] [--rounds T]
 //
-// One key among 1,000 others has N versions, or one value below N records of transactions that only
-// locked it. It is read as it is now and as it was at first, and all keys are scanned. The engine
-// flushes and compacts as RocksDB does by itself.
+// One of 1,000 keys has either N versions, or one value followed by Lock records up to a total of
+// N. The benchmark reads that key at the latest and at the first timestamp, and scans all keys.
+// RocksDB flushes and compacts on its own schedule.
 
 #include <fmt/format.h>
 
@@ -30,7 +30,7 @@
 namespace rutile::bench {
 namespace {
 
-using engine::Family;
+using engine::ColumnFamily;
 using mvcc::Timestamp;
 using SteadyClock = std::chrono::steady_clock;
 
@@ -42,16 +42,16 @@ struct Flags {
 };
 
 constexpr std::uint64_t kKeys = 1000;
-constexpr std::uint64_t kFirst = 1000;  // When all keys were written.
+constexpr std::uint64_t kFirst = 1000;  // The commit_ts of every key's first version.
 
 std::string Key(std::uint64_t number) { return fmt::format("key-{:06}", number); }
 
 void Fill(engine::KvEngine& engine, std::uint64_t versions, mvcc::Write::Kind kind) {
   EngineFill fill(engine);
   const auto put = [&fill](std::uint64_t key, std::uint64_t commit, mvcc::Write write) {
-    write.start = Timestamp(commit - 1);
+    write.start_ts = Timestamp(commit - 1);
     if (write.kind == mvcc::Write::Kind::kPut) write.short_value = std::string(100, 'v');
-    fill.Put(Family::kWrite, mvcc::VersionKey(Key(key), Timestamp(commit)),
+    fill.Put(ColumnFamily::kWrite, mvcc::VersionKey(Key(key), Timestamp(commit)),
              mvcc::EncodeWrite(write));
   };
   for (std::uint64_t key = 0; key < kKeys; ++key) put(key, kFirst, {});
@@ -59,7 +59,7 @@ void Fill(engine::KvEngine& engine, std::uint64_t versions, mvcc::Write::Kind ki
   fill.Finish();
 }
 
-// Microseconds that each of `times` takes.
+// Runs `action` `times` times and returns the mean time in microseconds.
 template <class F>
 double Measure(std::uint64_t times, F action) {
   const auto begin = SteadyClock::now();
@@ -69,10 +69,10 @@ double Measure(std::uint64_t times, F action) {
 }
 
 void Read(const engine::Snapshot& snapshot, Timestamp at) {
-  const auto answer = mvcc::Reader(snapshot).Get(Key(kKeys / 2), {.at = at});
-  Must(answer.status());
-  const auto* found = std::get_if<std::optional<mvcc::Found>>(&answer.value());
-  RUTILE_CHECK(found != nullptr && found->has_value(), "the busy key is not there");
+  const auto result = mvcc::Reader(snapshot).Get(Key(kKeys / 2), {.at = at});
+  Must(result.status());
+  const auto* found = std::get_if<std::optional<mvcc::FoundValue>>(&result.value());
+  RUTILE_CHECK(found != nullptr && found->has_value(), "the hot key was not found");
 }
 
 void Scan(const engine::Snapshot& snapshot) {
@@ -84,11 +84,11 @@ void Scan(const engine::Snapshot& snapshot) {
     if (!item.value()) break;
     ++keys;
   }
-  RUTILE_CHECK(keys == kKeys, "a scan has left keys out");
+  RUTILE_CHECK(keys == kKeys, "the scan skipped keys");
 }
 
-void Show(const Flags& flags, const std::string& what, std::uint64_t versions,
-          mvcc::Write::Kind kind) {
+void MeasureCase(const Flags& flags, const std::string& what, std::uint64_t versions,
+                 mvcc::Write::Kind kind) {
   const std::string directory = flags.directory + "/busy-key";
   std::filesystem::remove_all(directory);
   {
@@ -110,13 +110,13 @@ void Show(const Flags& flags, const std::string& what, std::uint64_t versions,
 
 int Run(const Flags& flags) {
   using Kind = mvcc::Write::Kind;
-  fmt::print("| the busy key has | read now, us | as it was at first, us | scan of {} keys, us |\n",
+  fmt::print("| the hot key has | read latest, us | read oldest, us | scan of {} keys, us |\n",
              kKeys);
   fmt::print("|---|---|---|---|\n");
-  Show(flags, "one version", 1, Kind::kPut);
-  Show(flags, fmt::format("{} versions", flags.versions), flags.versions, Kind::kPut);
-  Show(flags, fmt::format("one version, and was locked {} times since", flags.versions - 1),
-       flags.versions, Kind::kLock);
+  MeasureCase(flags, "one version", 1, Kind::kPut);
+  MeasureCase(flags, fmt::format("{} versions", flags.versions), flags.versions, Kind::kPut);
+  MeasureCase(flags, fmt::format("one version, and was locked {} times since", flags.versions - 1),
+              flags.versions, Kind::kLock);
   return 0;
 }
 
@@ -125,10 +125,12 @@ int Run(const Flags& flags) {
 
 int main(int argc, char** argv) {
   rutile::bench::Flags flags;
-  CLI::App app("What many versions of a key cost its readers");
-  app.add_option("directory", flags.directory, "Where the engine is made")->required();
+  CLI::App app("Measure reads of a key with many versions");
+  app.add_option("directory", flags.directory, "Directory in which to create the engine")
+      ->required();
   app.add_option("--versions", flags.versions)->check(CLI::PositiveNumber);
-  app.add_option("--reads", flags.reads, "Of each measurement")->check(CLI::PositiveNumber);
+  app.add_option("--reads", flags.reads, "Number of reads per measurement")
+      ->check(CLI::PositiveNumber);
   app.add_option("--rounds", flags.rounds)->check(CLI::PositiveNumber);
   CLI11_PARSE(app, argc, argv);
   return rutile::bench::Run(flags);

@@ -1,5 +1,4 @@
-# Programs of their own: they need nothing of Rutile but the installed package, and a cluster that
-# runs.
+# Standalone examples. They need only Rutile's installed package and a running cluster.
 #
 #   cmake --install build/release --component client --prefix /tmp/rutile
 #   cmake -S examples/client -B /tmp/client -DCMAKE_PREFIX_PATH=/tmp/rutile

@@ -1,5 +1,6 @@
-// Moves money between accounts of a cluster, from several threads at the same time, and counts it
-// afterwards: none may be lost or made, and each transfer is done once, whatever the network does.
+// Transfers money between accounts from several threads concurrently, and then checks the total. No
+// money may be lost or created, and each transfer must happen exactly once, whatever the network
+// does.
 //
 //   bank HOST:PORT[,HOST:PORT...]
 
@@ -31,9 +32,9 @@ using rutile::client::TxnResult;
 constexpr int kAccounts = 10;
 constexpr int kTellers = 4;
 constexpr int kTransfersEach = 25;
-constexpr int kMoney = 100;  // Of each account at first.
+constexpr int kInitialBalance = 100;
 
-// What a run of the program calls its keys, so that runs do not meet.
+// Builds the keys of one run. Each run uses its own prefix, so that runs do not interfere.
 struct Bank {
   std::string name;
   std::string Account(int number) const { return name + "/account/" + std::to_string(number); }
@@ -45,8 +46,8 @@ TxnResult<std::shared_ptr<Transaction>> Begin(TxnClient& client) {
       [&](auto done) { client.Begin(std::move(done)); });
 }
 
-// One attempt, in one transaction. The receipt is a key of this transfer alone: it can be inserted
-// once.
+// Makes one attempt at a transfer, in one transaction. It also inserts a receipt key that is unique
+// to the transfer, so at most one attempt can commit.
 std::optional<TxnError> TryTransfer(TxnClient& client, const Bank& bank, const std::string& id,
                                     int from, int to, int amount) {
   auto begun = Begin(client);
@@ -58,42 +59,42 @@ std::optional<TxnError> TryTransfer(TxnClient& client, const Bank& bank, const s
   if (const auto* error = std::get_if<TxnError>(&read)) return *error;
   const Transaction::Pairs& balances = std::get<0>(read);
   transaction.Insert(bank.Receipt(id), std::to_string(amount));
-  const int has = std::stoi(balances.at(bank.Account(from)));
-  if (has >= amount) {
-    const int other = std::stoi(balances.at(bank.Account(to)));
-    transaction.Put(bank.Account(from), std::to_string(has - amount));
-    transaction.Put(bank.Account(to), std::to_string(other + amount));
+  const int from_balance = std::stoi(balances.at(bank.Account(from)));
+  if (from_balance >= amount) {
+    const int to_balance = std::stoi(balances.at(bank.Account(to)));
+    transaction.Put(bank.Account(from), std::to_string(from_balance - amount));
+    transaction.Put(bank.Account(to), std::to_string(to_balance + amount));
   }
   const auto committed = Await(transaction, &Transaction::Commit);
   if (const auto* error = std::get_if<TxnError>(&committed)) return *error;
   return std::nullopt;
 }
 
-// Tries until it is known to be done, once. Nothing: it is.
+// Retries a random transfer until it is known to have committed. Returns nullopt on success.
 std::optional<TxnError> Transfer(TxnClient& client, const Bank& bank, const std::string& id,
-                                 std::mt19937& chance) {
+                                 std::mt19937& random) {
   std::uniform_int_distribution<int> account(0, kAccounts - 1);
-  const int from = account(chance);
-  const int to = (from + 1 + account(chance) % (kAccounts - 1)) % kAccounts;
+  const int from = account(random);
+  const int to = (from + 1 + account(random) % (kAccounts - 1)) % kAccounts;
   constexpr int kAttempts = 100;
   std::optional<TxnError> error;
   for (int attempt = 0; attempt < kAttempts; ++attempt) {
-    error = TryTransfer(client, bank, id, from, to, 1 + account(chance));
+    error = TryTransfer(client, bank, id, from, to, 1 + account(random));
     if (!error) return std::nullopt;
     switch (error->code) {
       case TxnCode::kAlreadyExists:
-        return std::nullopt;  // The receipt of an attempt whose answer was lost.
+        return std::nullopt;  // An earlier attempt committed, but its response was lost.
       case TxnCode::kWriteConflict:
       case TxnCode::kRolledBack:
       case TxnCode::kLocked:
       case TxnCode::kUnavailable:
       case TxnCode::kUndetermined:
-        break;  // Anew. After the last of these the receipt tells whether it is needed.
+        break;  // Retry. After kUndetermined, the receipt prevents a second commit.
       default: return error;
     }
-    // Longer from one attempt to the next, and for each teller another time.
+    // Back off exponentially, with jitter.
     std::uniform_int_distribution<int> pause(1, 2 << std::min(attempt, 6));
-    std::this_thread::sleep_for(std::chrono::milliseconds(pause(chance)));
+    std::this_thread::sleep_for(std::chrono::milliseconds(pause(random)));
   }
   return error;
 }
@@ -102,13 +103,14 @@ std::optional<TxnError> OpenAccounts(TxnClient& client, const Bank& bank) {
   auto begun = Begin(client);
   if (auto* error = std::get_if<TxnError>(&begun)) return *error;
   Transaction& transaction = *std::get<0>(begun);
-  for (int i = 0; i < kAccounts; ++i) transaction.Insert(bank.Account(i), std::to_string(kMoney));
+  for (int i = 0; i < kAccounts; ++i)
+    transaction.Insert(bank.Account(i), std::to_string(kInitialBalance));
   const auto committed = Await(transaction, &Transaction::Commit);
   if (const auto* error = std::get_if<TxnError>(&committed)) return *error;
   return std::nullopt;
 }
 
-// All of it, as of one moment.
+// Sums the balances and counts the receipts, all in one snapshot.
 std::optional<TxnError> Count(TxnClient& client, const Bank& bank, int* money, int* receipts) {
   auto begun = Begin(client);
   if (auto* error = std::get_if<TxnError>(&begun)) return *error;
@@ -136,10 +138,10 @@ int Run(TxnClient& client) {
   std::vector<std::thread> tellers;
   for (int teller = 0; teller < kTellers; ++teller) {
     tellers.emplace_back(
-        [&client, &bank, &failed, teller, chance = std::mt19937(seed())]() mutable {
+        [&client, &bank, &failed, teller, random = std::mt19937(seed())]() mutable {
           for (int i = 0; i < kTransfersEach; ++i) {
             const std::string id = std::to_string(teller) + "-" + std::to_string(i);
-            if (const auto error = Transfer(client, bank, id, chance)) failed += Fail(*error);
+            if (const auto error = Transfer(client, bank, id, random)) failed += Fail(*error);
           }
         });
   }
@@ -150,8 +152,9 @@ int Run(TxnClient& client) {
   if (const auto error = Count(client, bank, &money, &receipts)) return Fail(*error);
   std::printf("after %d transfers the bank has %d, and %d receipts\n", kTellers * kTransfersEach,
               money, receipts);
-  const bool is_right = money == kAccounts * kMoney && receipts == kTellers * kTransfersEach;
-  return failed == 0 && is_right ? 0 : 1;
+  const bool is_correct =
+      money == kAccounts * kInitialBalance && receipts == kTellers * kTransfersEach;
+  return failed == 0 && is_correct ? 0 : 1;
 }
 
 }  // namespace

@@ -4,7 +4,7 @@
 #include <string>
 #include <vector>
 
-// "a:1,b:2" as a list.
+// Splits a comma-separated list of addresses, such as "a:1,b:2".
 inline std::vector<std::string> SplitEndpoints(const std::string& text) {
   std::vector<std::string> endpoints;
   std::istringstream in(text);

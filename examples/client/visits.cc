@@ -1,4 +1,5 @@
-// Counts its runs in a raw key of a cluster, and keeps the last of them beside it.
+// Uses the raw key-value API to count how often it has run, and records each run in a key with a
+// TTL.
 //
 //   visits HOST:PORT[,HOST:PORT...]
 
@@ -20,8 +21,8 @@ using rutile::client::Await;
 using rutile::client::Client;
 using rutile::client::RawClient;
 
-// Adds one to the number at `key`, whoever else does the same meanwhile. A swap whose answer is
-// lost may have been carried out, and is not repeated: the error says so.
+// Atomically increments the number at `key`. If the response to a compare-and-swap is lost, the
+// swap may have happened, so it is not retried and the error says that the outcome is unknown.
 Result<int> Increment(RawClient& client, const std::string& key) {
   Result<std::optional<std::string>> value = Await(client, &RawClient::Get, key);
   if (!value.ok()) return value.status();
@@ -32,14 +33,14 @@ Result<int> Increment(RawClient& client, const std::string& key) {
         Await(client, &RawClient::CompareAndSwap, key, known, std::to_string(next));
     if (!swap.ok()) return swap.status();
     if (swap.value().swapped) return next;
-    known = swap.value().previous;  // Somebody else was quicker.
+    known = swap.value().previous;  // Another client changed the value first.
   }
 }
 
 Status Visit(RawClient& client) {
   const Result<int> count = Increment(client, "visits");
   if (!count.ok()) return count.status();
-  // An hour later this one is gone by itself.
+  // This key expires after an hour.
   constexpr std::uint64_t kSecondsToLive = 3600;
   const Status put = Await(client, &RawClient::Put, "visit/" + std::to_string(count.value()),
                            "was here", kSecondsToLive);

@@ -1,4 +1,4 @@
-# A program of its own: it needs nothing of Rutile but the installed package.
+# A standalone example. It needs only Rutile's installed package.
 #
 #   cmake --install build/release --component raft --prefix /tmp/rutile
 #   cmake -S examples/counter -B /tmp/counter -DCMAKE_PREFIX_PATH=/tmp/rutile

@@ -1,4 +1,5 @@
-// Three nodes in one process agree on a number, while messages are lost and nodes crash.
+// Runs three Raft nodes in one process that replicate a counter, while messages are lost and nodes
+// crash.
 
 #include <cstdio>
 #include <cstdlib>
@@ -17,7 +18,7 @@ using counter::Node;
 using counter::Packet;
 using rutile::PeerId;
 
-// The nodes, their disks and the network between them, in a time that goes by as it is told.
+// Simulates the nodes, their disks, the network and the clock, all on one thread.
 class Cluster {
  public:
   Cluster() {
@@ -29,26 +30,27 @@ class Cluster {
   void Start(PeerId id, bool first_start = false) {
     nodes_[id] = std::make_unique<Node>(
         id, disks_[id], first_start, now_,
-        [this](PeerId to, Packet packet) { wire_.emplace_back(to, std::move(packet)); });
+        [this](PeerId to, Packet packet) { in_flight_.emplace_back(to, std::move(packet)); });
   }
 
-  // Lets a tenth of a second go by: one tick, and whatever messages it causes. One in ten is lost.
+  // Advances the clock by 100 ms, ticks every node and delivers the resulting messages. One message
+  // in ten is dropped.
   void Step() {
     now_ += rutile::Milliseconds(100);
     for (const auto& [id, node] : nodes_) node->Tick(now_);
-    for (std::vector<std::pair<PeerId, Packet>> packets; !wire_.empty();) {
-      packets = std::exchange(wire_, {});
+    for (std::vector<std::pair<PeerId, Packet>> packets; !in_flight_.empty();) {
+      packets = std::exchange(in_flight_, {});
       for (auto& [to, packet] : packets) {
-        if (chance_.OneIn(10) || !nodes_.contains(to)) continue;
+        if (random_.OneIn(10) || !nodes_.contains(to)) continue;
         nodes_.at(to)->Receive(now_, std::move(packet));
       }
     }
   }
   template <class Condition>
-  void Until(const char* what, Condition condition) {
+  void StepUntil(const char* what, Condition condition) {
     for (int steps = 0; !condition(); ++steps) {
       if (steps == 10'000) {
-        std::fprintf(stderr, "counter: waited too long until %s\n", what);
+        std::fprintf(stderr, "counter: timed out waiting until %s\n", what);
         std::exit(1);
       }
       Step();
@@ -57,7 +59,7 @@ class Cluster {
 
   PeerId Leader() {
     PeerId leader;
-    Until("there is a leader", [&] {
+    StepUntil("there is a leader", [&] {
       for (const auto& [id, node] : nodes_) {
         if (node->is_leader()) leader = id;
       }
@@ -65,8 +67,8 @@ class Cluster {
     });
     return leader;
   }
-  // Adds 1, once. Whether an attempt that got no answer was made is not known: it is repeated under
-  // its number, and the state machine sees to it that it counts once.
+  // Adds 1 exactly once. The outcome of an attempt without a response is unknown, so it is retried
+  // with the same request number, and the state machine ignores duplicates.
   void AddOne() {
     ++request_;
     for (const auto done = std::make_shared<bool>(false); !*done;) {
@@ -83,7 +85,7 @@ class Cluster {
         read = current != nullptr;
         if (read) value = *current;
       });
-      Until("a read is answered", [&] { return answered; });
+      StepUntil("a read is answered", [&] { return answered; });
       if (!read) Step();
     }
     return value;
@@ -107,11 +109,11 @@ class Cluster {
   static constexpr PeerId kIds[] = {PeerId(1), PeerId(2), PeerId(3)};
 
   rutile::Instant now_ = rutile::Instant() + rutile::Seconds(1);
-  rutile::SeededRandom chance_{42};
+  rutile::SeededRandom random_{42};
   std::uint64_t request_ = 0;
   std::map<PeerId, Disk> disks_;
   std::map<PeerId, std::unique_ptr<Node>> nodes_;
-  std::vector<std::pair<PeerId, Packet>> wire_;
+  std::vector<std::pair<PeerId, Packet>> in_flight_;
 };
 
 }  // namespace
@@ -123,11 +125,11 @@ int main() {
     for (int i = 0; i < 10; ++i, ++expected) cluster.AddOne();
     const PeerId leader = cluster.Leader();
     cluster.Crash(leader);
-    // The other two go on, and forget what the third has not seen: it will need a snapshot.
+    // The other two continue and compact their logs, so the crashed node will need a snapshot.
     for (int i = 0; i < 10; ++i, ++expected) cluster.AddOne();
     cluster.CompactAll();
     cluster.Restart();
-    cluster.Until("all have the same", [&] { return cluster.AllHave(expected); });
+    cluster.StepUntil("all nodes have the same value", [&] { return cluster.AllHave(expected); });
     std::printf("%lld, after a crash of node %llu\n", static_cast<long long>(expected),
                 static_cast<unsigned long long>(leader.value()));
   }

@@ -11,7 +11,7 @@ namespace counter {
 namespace {
 
 raft::Raft::Start Recover(const Disk& disk, bool first_start) {
-  // Which term which stretch of the log has.
+  // Collect the ranges of entries that have the same term.
   std::vector<raft::TermRun> runs;
   for (const rutile::Entry& entry : disk.log.entries) {
     if (runs.empty() || runs.back().term != entry.id.term) {
@@ -34,7 +34,7 @@ void Execute(std::string_view command, Counter* counter) {
   std::int64_t number = 0;
   const char* const space = std::from_chars(command.data(), end, request).ptr;
   std::from_chars(space + 1, end, number);
-  if (request <= counter->request) return;  // An earlier attempt did it.
+  if (request <= counter->request) return;  // This is a retry of an applied request.
   counter->request = request;
   counter->value += number;
 }
@@ -49,19 +49,19 @@ Node::Node(rutile::PeerId id, Disk& disk, bool first_start, rutile::Instant now,
 
 void Node::Tick(rutile::Instant now) {
   now_ = now;
-  CarryOut(raft_->Tick(now));
+  ProcessEffects(raft_->Tick(now));
 }
 
 void Node::Receive(rutile::Instant now, Packet packet) {
   now_ = now;
   if (auto* snapshot = std::get_if<Snapshot>(&packet)) {
-    // The data have to be safe before the core hears of them. It may not want them any more.
+    // The data must be durable before the core sees the message. The core may ignore the snapshot.
     received_[snapshot->counter.applied] = snapshot->counter;
-    CarryOut(raft_->Step(now, std::move(snapshot->message)));
+    ProcessEffects(raft_->Step(now, std::move(snapshot->message)));
     received_.clear();
     return;
   }
-  CarryOut(raft_->Step(now, std::get<raft::Message>(std::move(packet))));
+  ProcessEffects(raft_->Step(now, std::get<raft::Message>(std::move(packet))));
 }
 
 bool Node::Add(rutile::Instant now, std::uint64_t request, std::int64_t number,
@@ -70,17 +70,17 @@ bool Node::Add(rutile::Instant now, std::uint64_t request, std::int64_t number,
   const std::string command = std::to_string(request) + " " + std::to_string(number);
   auto [outcome, effects] = raft_->Propose(now, {rutile::Bytes(command)});
   const auto* proposed = std::get_if<raft::Proposed>(&outcome);
-  // Before the effects are carried out: a group of one has applied it at their end.
-  if (proposed != nullptr) adding_[proposed->id] = std::move(done);
-  CarryOut(std::move(effects));
+  // Register the callback first: in a group of one, processing the effects applies the entry.
+  if (proposed != nullptr) pending_adds_[proposed->id] = std::move(done);
+  ProcessEffects(std::move(effects));
   return proposed != nullptr;
 }
 
 void Node::Read(rutile::Instant now, std::function<void(const std::int64_t*)> done) {
   now_ = now;
   const raft::ReadId id(++last_read_);
-  asking_[id] = std::move(done);
-  CarryOut(raft_->ReadIndex(now, id));
+  reads_awaiting_index_[id] = std::move(done);
+  ProcessEffects(raft_->ReadIndex(now, id));
 }
 
 void Node::Compact() {
@@ -94,49 +94,49 @@ void Node::Compact() {
   disk_.configuration = raft_->configuration();
 }
 
-// Everything in one Effects may be done in any order, even at the same time, since a message that
-// has to wait for a write is held back by the core until it is told of the write. Here the disk is
-// fast, so all is done on the spot, and each completion brings the next effects.
-void Node::CarryOut(raft::Effects first) {
-  std::deque<raft::Effects> todo;
-  todo.push_back(std::move(first));
-  for (; !todo.empty(); todo.pop_front()) {
-    raft::Effects effects = std::move(todo.front());
+// The fields of an Effects may be processed in any order, even concurrently, because the core
+// withholds a message that depends on a write until that write is reported. This disk is in memory,
+// so everything completes immediately, and each completion returns further effects.
+void Node::ProcessEffects(raft::Effects first) {
+  std::deque<raft::Effects> queue;
+  queue.push_back(std::move(first));
+  for (; !queue.empty(); queue.pop_front()) {
+    raft::Effects effects = std::move(queue.front());
     for (raft::Message& message : effects.messages) {
       const rutile::PeerId to = message.to;
       send_(to, std::move(message));
     }
-    // Before anything is applied on top of it.
+    // A snapshot must be installed before the entries that follow it are applied.
     if (effects.install) {
       disk_.counter = received_.at(effects.install->id);
       disk_.configuration = effects.install->configuration;
-      todo.push_back(raft_->OnApplied(now_, effects.install->id.index));
+      queue.push_back(raft_->OnApplied(now_, effects.install->id.index));
     }
     if (effects.write) {
       Write(*effects.write);
-      todo.push_back(raft_->OnDurable(now_, effects.write->log.mark));
+      queue.push_back(raft_->OnDurable(now_, effects.write->log.mark));
     }
     if (!effects.committed.empty()) {
       Apply(effects.committed);
-      todo.push_back(raft_->OnApplied(now_, disk_.counter.applied.index));
+      queue.push_back(raft_->OnApplied(now_, disk_.counter.applied.index));
     }
     for (const raft::ReadReady& ready : effects.reads) {
-      auto asked = asking_.extract(ready.id);
+      auto asked = reads_awaiting_index_.extract(ready.id);
       if (ready.index.IsZero()) {
         asked.mapped()(nullptr);
       } else {
-        reading_.emplace(ready.index, std::move(asked.mapped()));
+        reads_awaiting_apply_.emplace(ready.index, std::move(asked.mapped()));
       }
     }
     for (const raft::SnapshotWanted& wanted : effects.snapshots) {
       SendSnapshot(wanted);
-      todo.push_back(raft_->OnSnapshotSent(now_, wanted.to_peer, disk_.counter.applied, true));
+      queue.push_back(raft_->OnSnapshotSent(now_, wanted.to_peer, disk_.counter.applied, true));
     }
-    AnswerReads();
+    ServeReads();
   }
 }
 
-// On disk the log becomes write.log.slice.prev followed by its entries.
+// Replaces everything after write.log.slice.prev on disk with the entries of the slice.
 void Node::Write(const raft::LogWrite& write) {
   if (write.hard_state) disk_.hard_state = *write.hard_state;
   if (write.log.reset) disk_.log = {.prev = write.log.slice.prev};
@@ -150,16 +150,17 @@ void Node::Write(const raft::LogWrite& write) {
 void Node::Apply(const rutile::LogSlice& committed) {
   for (const rutile::Entry& entry : committed.entries) {
     if (entry.type == rutile::EntryType::kNormal) Execute(entry.payload.view(), &disk_.counter);
-    // Together with the value, so that a restart applies nothing twice.
+    // The applied position is stored with the value, so that a restart applies nothing twice.
     disk_.counter.applied = entry.id;
-    // The index alone does not do: another leader's entry may have got it.
-    if (auto waiting = adding_.extract(entry.id)) waiting.mapped()();
+    // Match by term and index, because another leader's entry may have taken the same index.
+    if (auto waiting = pending_adds_.extract(entry.id)) waiting.mapped()();
   }
 }
 
-void Node::AnswerReads() {
-  while (!reading_.empty() && reading_.begin()->first <= disk_.counter.applied.index) {
-    auto ready = reading_.extract(reading_.begin());
+void Node::ServeReads() {
+  while (!reads_awaiting_apply_.empty() &&
+         reads_awaiting_apply_.begin()->first <= disk_.counter.applied.index) {
+    auto ready = reads_awaiting_apply_.extract(reads_awaiting_apply_.begin());
     ready.mapped()(&disk_.counter.value);
   }
 }

@@ -45,7 +45,7 @@ spec:
     metadata:
       labels: {app.kubernetes.io/name: rutile}
     spec:
-      terminationGracePeriodSeconds: 60  # Leaders are handed over, calls end, the engine is flushed.
+      terminationGracePeriodSeconds: 60  # Time to transfer leaders, finish requests and flush.
       enableServiceLinks: false
       automountServiceAccountToken: false
       securityContext:
@@ -88,7 +88,7 @@ spec:
             periodSeconds: 2
           resources:
             requests: {cpu: "2", memory: 8Gi}
-            limits: {memory: 8Gi}  # The node sizes its caches by it.
+            limits: {memory: 8Gi}  # The node sizes its caches from this limit.
           securityContext:
             readOnlyRootFilesystem: true
             allowPrivilegeEscalation: false

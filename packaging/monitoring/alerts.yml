@@ -36,109 +36,109 @@ groups:
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} is not ready; stop no other node"
+          summary: "{{ $labels.instance }} is not ready; do not stop another node"
           runbook: docs/operations/alerts.md#rutilenodenotready
       - alert: RutileNodeDown
         expr: up{job="rutile"} == 0
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} does not answer"
+          summary: "{{ $labels.instance }} is down"
           runbook: docs/operations/alerts.md#rutilenodedown
       - alert: RutileSeveralNodesDown
         expr: count(up{job="rutile"} == 0) > 1
         for: 30s
         labels: {severity: critical}
         annotations:
-          summary: "{{ $value }} nodes do not answer: regions may lack a majority"
+          summary: "{{ $value }} nodes are down; regions may have lost their quorum"
           runbook: docs/operations/alerts.md#rutileseveralnodesdown
       - alert: RutileNodeSilent
         expr: max by (member) (rutile_member_silent_seconds) > 20
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: "Other nodes do not hear {{ $labels.member }}"
+          summary: "Other nodes receive no heartbeats from {{ $labels.member }}"
           runbook: docs/operations/alerts.md#rutilenodesilent
       - alert: RutilePlacementHasNoLeader
         expr: sum(rutile_placement_is_leader) == 0
         for: 30s
         labels: {severity: critical}
         annotations:
-          summary: Nobody leads placement, so no transaction can begin
+          summary: Placement has no leader, so no transaction can begin
           runbook: docs/operations/alerts.md#rutileplacementhasnoleader
       - alert: RutileDiskFillsUp
         expr: predict_linear(rutile_disk_free_bytes[6h], 24 * 3600) < 0
         for: 1h
         labels: {severity: warning}
         annotations:
-          summary: "At this rate the disk of {{ $labels.instance }} is full within a day"
+          summary: "At this rate the disk of {{ $labels.instance }} will be full within a day"
           runbook: docs/operations/alerts.md#rutilediskfillsup
       - alert: RutileDiskFull
         expr: rutile_disk_refuses_growth == 1
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} refuses writes that need space"
+          summary: "{{ $labels.instance }} rejects writes because its disk is full"
           runbook: docs/operations/alerts.md#rutilediskfull
       - alert: RutileDiskSlow
         expr: histogram_quantile(0.99, rate(rutile_log_sync_seconds_bucket[5m])) > 0.25
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "Syncs of the log on {{ $labels.instance }} take {{ $value | humanizeDuration }}"
+          summary: "The p99 WAL sync latency on {{ $labels.instance }} is {{ $value | humanizeDuration }}"
           runbook: docs/operations/alerts.md#rutilediskslow
       - alert: RutileEngineStopsWrites
         expr: avg_over_time(rutile_engine{name="writes_stopped"}[5m]) > 0.2
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "The engine of {{ $labels.instance }} cannot keep up with writes"
+          summary: "RocksDB on {{ $labels.instance }} is stalling writes"
           runbook: docs/operations/alerts.md#rutileenginestopswrites
       - alert: RutileWritesRefused
         expr: rate(rutile_log_memory_refused_writes_total[2m]) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} refuses writes because the log's memory is full"
+          summary: "{{ $labels.instance }} rejects writes because the Raft log memory limit is reached"
           runbook: docs/operations/alerts.md#rutilewritesrefused
       - alert: RutileConnectionsRunOut
         expr: rutile_server_connections / (rutile_server_connections_limit > 0) > 0.9
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} has {{ $value | humanizePercentage }} of the connections that it can take"
+          summary: "{{ $labels.instance }} is at {{ $value | humanizePercentage }} of its connection limit"
           runbook: docs/operations/alerts.md#rutileconnectionsrunout
       - alert: RutileDataDamaged
         expr: rutile_damaged_files > 0
         for: 1h
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} has damaged data that no other replica has replaced"
+          summary: "{{ $labels.instance }} has damaged data that has not been repaired from another replica"
           runbook: docs/operations/alerts.md#rutiledatadamaged
       - alert: RutileReplicasDiffer
         expr: increase(rutile_replica_differences_total[1h]) > 0
         labels: {severity: critical}
         annotations:
-          summary: "Replicas of a region that {{ $labels.instance }} leads have different data"
+          summary: "The consistency check found differing replicas in a region that {{ $labels.instance }} leads"
           runbook: docs/operations/alerts.md#rutilereplicasdiffer
       - alert: RutileReplicaPoisoned
         expr: rutile_poisoned_replicas > 0
         labels: {severity: critical}
         annotations:
-          summary: "A replica on {{ $labels.instance }} has stopped for good"
+          summary: "A replica on {{ $labels.instance }} has stopped after an invariant violation"
           runbook: docs/operations/alerts.md#rutilereplicapoisoned
       - alert: RutileReplicaImpaired
         expr: rutile_impaired_replicas > 0
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "A replica on {{ $labels.instance }} waits for what its disk has lost"
+          summary: "A replica on {{ $labels.instance }} lost log entries and has not caught up yet"
           runbook: docs/operations/alerts.md#rutilereplicaimpaired
       - alert: RutileGarbageStays
         expr: sum(increase(rutile_gc_rounds_total{outcome="failed"}[30m])) > 0
         for: 1h
         labels: {severity: warning}
         annotations:
-          summary: Rounds of garbage collection keep failing
+          summary: GC rounds keep failing
           runbook: docs/operations/alerts.md#rutilegarbagestays
       - alert: RutileCertificateExpires
         expr: (rutile_certificate_expiry_timestamp_seconds > 0) - time() < 14 * 86400

@@ -6,20 +6,22 @@
 
 namespace rutile::sim {
 
-void NoticeJudge::Hear(const placement::State& state, Duration now) {
-  const std::uint64_t told = rpc::TxnSafePoint(state);
-  if (heard_.empty() || told > heard_.rbegin()->first) heard_.emplace(told, now);
+void GcNoticeChecker::RecordSafePoint(const placement::State& state, Duration now) {
+  const std::uint64_t announced = rpc::TxnSafePoint(state);
+  if (announced_at_.empty() || announced > announced_at_.rbegin()->first)
+    announced_at_.emplace(announced, now);
 }
 
-std::optional<std::string> NoticeJudge::Judge(mvcc::Timestamp safe_point, Duration now) const {
+std::optional<std::string> GcNoticeChecker::Check(mvcc::Timestamp safe_point, Duration now) const {
   if (notice_ == Duration() || safe_point.IsZero()) return std::nullopt;
-  const auto told = heard_.lower_bound(safe_point.value());
-  if (told != heard_.end() && now - told->second >= notice_ / 2) return std::nullopt;
+  const auto announced = announced_at_.lower_bound(safe_point.value());
+  if (announced != announced_at_.end() && now - announced->second >= notice_ / 2)
+    return std::nullopt;
   return "transactions below " + ToString(safe_point) +
-         " are refused, of which clients were told " +
-         (told == heard_.end()
-              ? "nothing"
-              : fmt::format("{} ms ago at most", ToMilliseconds(now - told->second)));
+         " are rejected, but this safe point was announced to clients " +
+         (announced == announced_at_.end()
+              ? "at no time"
+              : fmt::format("at most {} ms ago", ToMilliseconds(now - announced->second)));
 }
 
 }  // namespace rutile::sim

@@ -11,22 +11,25 @@
 
 namespace rutile::sim {
 
-// Whether stores refuse old transactions only when clients have had time to see that they will:
-// a region's safe point was the transactions' own for a while before (see GarbageCollector).
-class NoticeJudge {
+// Checks that stores reject old transactions only after clients have had time to learn that they
+// will. A region may adopt a safe point only when placement has announced it as the transaction
+// safe point for a while (see GcWorker). Not thread-safe.
+class GcNoticeChecker {
  public:
-  // `notice`: what nodes wait by their clocks, which may go wrong by less than half. Zero: they do
-  // not wait, and nothing is judged.
-  explicit NoticeJudge(Duration notice) : notice_(notice) {}
+  // `notice` is how long nodes wait before they adopt a safe point. They measure it on their own
+  // clocks, whose error is less than half of it. If it is zero, nodes do not wait and nothing is
+  // checked.
+  explicit GcNoticeChecker(Duration notice) : notice_(notice) {}
 
-  // What placement tells clients at a time, by any member. Times do not go back.
-  void Hear(const placement::State& state, Duration now);
-  // What is wrong with a region that has this safe point at that time, if anything is.
-  std::optional<std::string> Judge(mvcc::Timestamp safe_point, Duration now) const;
+  // Records the transaction safe point that a placement member announces to clients at `now`. `now`
+  // must not decrease between calls.
+  void RecordSafePoint(const placement::State& state, Duration now);
+  // Returns a description of the violation if no region may have `safe_point` at `now`.
+  std::optional<std::string> Check(mvcc::Timestamp safe_point, Duration now) const;
 
  private:
   const Duration notice_;
-  std::map<std::uint64_t, Duration> heard_;  // When each safe point was first told.
+  std::map<std::uint64_t, Duration> announced_at_;  // When each safe point was first announced.
 };
 
 }  // namespace rutile::sim

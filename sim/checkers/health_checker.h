@@ -21,22 +21,25 @@ namespace rutile::sim {
 // Compares the health that the nodes report with the true state of the cluster.
 //
 // It reads the true state directly from all machines and replicas, without routes or reports. No
-// node may call the cluster healthy once a defect has lasted for kMaxDelay. Clocks that are off are
-// left out of the comparison, because a run ends with them as they are.
-class HealthJudge {
+// node may report a healthy cluster once a defect has lasted for kMaxDelay. Clock skew is left out
+// of the comparison, because clocks are still skewed when a run ends.
+//
+// Not thread-safe: it runs in the events of the simulated world.
+class HealthChecker {
  public:
   static constexpr Duration kMaxDelay = Seconds(20);
 
   // Returns what a node reports. Tests replace it to show that wrong reports are noticed.
   using Report = std::function<node::Health(std::size_t node)>;
 
-  // The world and the cluster outlive the judge, and the judge outlives the world's events.
-  HealthJudge(World& world, Cluster& cluster, Report report = nullptr);
+  // The world and the cluster must outlive the checker, and the checker must outlive the world's
+  // events.
+  HealthChecker(World& world, Cluster& cluster, Report report = nullptr);
 
-  // Looks a few times a second from now on.
+  // Starts to check several times per second.
   void Start();
-  // Runs the world, in which all faults must be over, until every node reports the true state. A
-  // node that does not within `limit` is a problem.
+  // Runs the world until every node reports the true state, and records a problem if a node does
+  // not within `limit`. All faults must have ended.
   void AwaitAgreement(Duration limit);
 
   const std::vector<std::string>& problems() const { return problems_; }
@@ -49,22 +52,23 @@ class HealthJudge {
   };
   using Defects = std::set<std::string>;
   // The index that a voter has yet to apply, by region, peer and the leader's term.
-  using Goals = std::map<std::tuple<RegionId, PeerId, Term>, Index>;
+  using ApplyTargets = std::map<std::tuple<RegionId, PeerId, Term>, Index>;
 
-  void Look();
+  void Poll();
   bool IsMember(std::size_t node);
   Defects FindDefects();
-  std::vector<store::GateState> FindLeaders();
-  void CheckReplicas(const store::GateState& leader, std::uint64_t wanted, Goals* goals,
+  std::vector<store::LeaseState> FindLeaders();
+  void CheckReplicas(const store::LeaseState& leader, std::uint64_t wanted, ApplyTargets* targets,
                      Defects* defects);
-  // Returns a problem that the node reports, or nothing if it reports a healthy cluster.
-  std::optional<std::string> ComplaintOf(std::size_t node) const;
+  // Returns a problem that the node reports, or nullopt if it reports a healthy cluster.
+  std::optional<std::string> ReportedProblem(std::size_t node) const;
 
   World& world_;
   Cluster& cluster_;
   const Report report_;
+  // The current defects, by description.
   std::map<std::string, Onset> defects_;
-  Goals goals_;
+  ApplyTargets apply_targets_;
   std::vector<std::string> problems_;
 };
 

@@ -10,6 +10,7 @@ namespace {
 
 using CallKind = RegisterCall::Kind;
 
+// The invocation or the completion of a call.
 struct Event {
   Duration at = {};
   bool is_end = false;
@@ -18,25 +19,27 @@ struct Event {
   std::uint64_t process = 0;
 };
 
-// By time; an end before a beginning of the same moment, which cannot be its own.
+// Returns the events sorted by time. At equal times, completions come before invocations. This is
+// safe because no call completes at the time of its own invocation.
 std::vector<Event> EventsOf(const std::map<std::string, std::vector<RegisterCall>>& history) {
   std::vector<Event> calls;
   std::uint64_t clients = 0;
-  for (const auto& [key, of_key] : history) {
-    for (const RegisterCall& call : of_key) {
+  for (const auto& [key, key_calls] : history) {
+    for (const RegisterCall& call : key_calls) {
       calls.push_back({.at = call.invoked, .key = &key, .call = &call});
       clients = std::max(clients, call.client + 1);
     }
   }
   std::stable_sort(calls.begin(), calls.end(),
                    [](const Event& a, const Event& b) { return a.at < b.at; });
-  std::map<std::uint64_t, std::uint64_t> unanswered;  // By client, so far.
+  // The number of calls without a response so far, by client.
+  std::map<std::uint64_t, std::uint64_t> unanswered;
   std::vector<Event> events;
   Duration last = {};
   for (Event& event : calls) {
-    std::uint64_t& lives = unanswered[event.call->client];
-    event.process = event.call->client + lives * clients;
-    if (!event.call->returned) ++lives;
+    std::uint64_t& abandoned = unanswered[event.call->client];
+    event.process = event.call->client + abandoned * clients;
+    if (!event.call->returned) ++abandoned;
     last = std::max({last, event.at, event.call->returned.value_or(Duration(0))});
     events.push_back(event);
   }
@@ -51,7 +54,7 @@ std::vector<Event> EventsOf(const std::map<std::string, std::vector<RegisterCall
   return events;
 }
 
-// A string of either language; keys and values are printable.
+// Returns a string literal that is valid in both EDN and JSON. Keys and values are printable.
 std::string Quoted(const std::string& text) {
   std::string quoted = "\"";
   for (const char c : text) {
@@ -61,33 +64,34 @@ std::string Quoted(const std::string& text) {
   return quoted + "\"";
 }
 
-struct Words {
+// The tokens in which EDN and JSON differ.
+struct Syntax {
   const char* nil;
   const char* comma;
-  const char* keyword;  // Before a keyword,
-  const char* end;      // and after.
+  const char* keyword;  // Precedes a keyword.
+  const char* end;      // Follows a keyword.
   const char* separator;
 };
-constexpr Words kEdn{"nil", " ", ":", "", " "};
-constexpr Words kJson{"null", ", ", "\"", "\"", ": "};
+constexpr Syntax kEdn{"nil", " ", ":", "", " "};
+constexpr Syntax kJson{"null", ", ", "\"", "\"", ": "};
 
-std::string ValueOf(const Event& event, const Words& words) {
+std::string ValueOf(const Event& event, const Syntax& syntax) {
   const RegisterCall& call = *event.call;
   const auto text = [&](const std::optional<std::string>& value) {
-    return value ? Quoted(*value) : std::string(words.nil);
+    return value ? Quoted(*value) : std::string(syntax.nil);
   };
-  std::string value = words.nil;
+  std::string value = syntax.nil;
   switch (call.kind) {
     case CallKind::kGet:
       if (event.is_end && call.returned) value = text(call.seen);
       break;
     case CallKind::kPut: value = text(call.value); break;
-    case CallKind::kDelete: break;  // Writes nothing.
+    case CallKind::kDelete: break;  // A delete is a write of nil.
     case CallKind::kCompareAndSwap:
-      value = "[" + text(call.expected) + words.comma + text(call.value) + "]";
+      value = "[" + text(call.expected) + syntax.comma + text(call.value) + "]";
       break;
   }
-  return "[" + Quoted(*event.key) + words.comma + value + "]";
+  return "[" + Quoted(*event.key) + syntax.comma + value + "]";
 }
 
 std::string TypeOf(const Event& event) {
@@ -107,19 +111,19 @@ std::string FunctionOf(CallKind kind) {
   return "";
 }
 
-std::string Line(const Event& event, const Words& words, std::size_t index) {
-  const auto keyword = [&](const std::string& name) { return words.keyword + name + words.end; };
+std::string FormatEvent(const Event& event, const Syntax& syntax, std::size_t index) {
+  const auto keyword = [&](const std::string& name) { return syntax.keyword + name + syntax.end; };
   std::string line = "{";
   const auto add = [&](const std::string& name, const std::string& value) {
     if (line.size() > 1) line += ", ";
-    line += keyword(name) + words.separator + value;
+    line += keyword(name) + syntax.separator + value;
   };
   add("index", std::to_string(index));
   add("time", std::to_string(event.at.count()));
   add("type", keyword(TypeOf(event)));
   add("process", std::to_string(event.process));
   add("f", keyword(FunctionOf(event.call->kind)));
-  add("value", ValueOf(event, words));
+  add("value", ValueOf(event, syntax));
   return line + "}";
 }
 
@@ -128,7 +132,7 @@ std::string Line(const Event& event, const Words& words, std::size_t index) {
 std::string HistoryAsEdn(const std::map<std::string, std::vector<RegisterCall>>& history) {
   std::string text;
   std::size_t index = 0;
-  for (const Event& event : EventsOf(history)) text += Line(event, kEdn, index++) + "\n";
+  for (const Event& event : EventsOf(history)) text += FormatEvent(event, kEdn, index++) + "\n";
   return text;
 }
 
@@ -137,7 +141,7 @@ std::string HistoryAsJson(const std::map<std::string, std::vector<RegisterCall>>
   std::size_t index = 0;
   for (const Event& event : EventsOf(history)) {
     text += index == 0 ? "\n" : ",\n";
-    text += Line(event, kJson, index++);
+    text += FormatEvent(event, kJson, index++);
   }
   return text + "\n]\n";
 }

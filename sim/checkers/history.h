@@ -8,15 +8,15 @@
 
 namespace rutile::sim {
 
-// A history of register calls, by key, as texts that others' checkers read. Both list invocations
-// and completions by time (nanoseconds of the world); a call that was never answered is completed
-// as :info, and its caller goes on as another process, as Jepsen wants it. A compare-and-swap that
-// found another value is a :fail. Values are [key value]; of a compare-and-swap
-// [key [expected new]].
+// These functions export a history of register calls, by key, for external linearizability
+// checkers. Both formats list invocations and completions by simulated time, in nanoseconds. As
+// Jepsen requires, a call that never got a response completes as :info, and its client continues as
+// a new process. A compare-and-swap that found another value completes as :fail. Values are [key
+// value], or [key [expected new]] for a compare-and-swap.
 //
-// EDN: one map a line, as Jepsen's history.edn.
+// Returns EDN with one map per line, like Jepsen's history.edn.
 std::string HistoryAsEdn(const std::map<std::string, std::vector<RegisterCall>>& history);
-// The same as one JSON array of objects.
+// Returns the same events as one JSON array of objects.
 std::string HistoryAsJson(const std::map<std::string, std::vector<RegisterCall>>& history);
 
 }  // namespace rutile::sim

@@ -13,28 +13,32 @@ namespace rutile::sim {
 struct RegisterCall {
   enum class Kind : std::uint8_t { kGet, kPut, kDelete, kCompareAndSwap };
   Kind kind = Kind::kGet;
-  std::optional<std::string> value = {};     // kPut, kCompareAndSwap: what to write.
-  std::optional<std::string> expected = {};  // kCompareAndSwap; nothing: the key is to be absent.
-  // kGet: what was read. kCompareAndSwap: the value found before.
+  std::optional<std::string> value = {};  // The value that kPut or kCompareAndSwap writes.
+  // The value that kCompareAndSwap expects. Nullopt means that the key must be absent.
+  std::optional<std::string> expected = {};
+  // The value that kGet read, or the previous value that kCompareAndSwap found.
   std::optional<std::string> seen = {};
   bool swapped = false;
-  std::uint64_t client = 0;  // Who called; one call at a time.
-  std::uint64_t store = 0;   // Which one was asked last; for people.
+  std::uint64_t client = 0;  // The caller. A client makes one call at a time.
+  std::uint64_t store = 0;   // The store of the last attempt. Used only in messages.
   Duration invoked = {};
-  // Nothing: no answer came, so the call took effect at some time after `invoked`, or never.
+  // Nullopt if no response arrived. The call then took effect at some time after `invoked`, or
+  // never.
   std::optional<Duration> returned = {};
 };
 
 std::string ToString(const RegisterCall& call);
 
-// Whether there is an order of the calls in which each takes effect between its beginning and its
-// end and in which every answer is right; the key is absent to begin with. Nothing when there is,
-// else the calls around the first answer for which there is none.
+// Checks that the calls have a linearization: an order in which each call takes effect between its
+// invocation and its response, and every response is correct. The key is initially absent. Returns
+// nullopt if there is one, and otherwise describes the calls around the first response that no
+// order explains.
 //
-// The search of Wing and Gong ("Testing and Verifying Concurrent Objects", 1993) with Lowe's memory
-// of visited states ("Testing for Linearizability", 2017). Its time grows fast with the number of
-// calls that overlap; values that are written should differ. When what it remembers exceeds
-// `memory` numbers of eight bytes, it gives up, which is no answer and so said as a failure.
+// It uses the search of Wing and Gong ("Testing and Verifying Concurrent Objects", 1993) with
+// Lowe's memoization of visited states ("Testing for Linearizability", 2017). The running time
+// grows quickly with the number of overlapping calls, and written values should be unique. The
+// search gives up when its memo exceeds `memory` 8-byte words. That is inconclusive, so it is
+// reported as a failure.
 std::optional<std::string> FindNonLinearizable(const std::vector<RegisterCall>& calls,
                                                std::size_t memory = 30'000'000);
 

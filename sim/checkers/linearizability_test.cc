@@ -38,28 +38,28 @@ RegisterCall Swap(std::optional<std::string> expected, const std::string& value,
           .returned = Duration(to)};
 }
 
-bool Explained(const std::vector<RegisterCall>& calls) {
+bool IsLinearizable(const std::vector<RegisterCall>& calls) {
   return !FindNonLinearizable(calls).has_value();
 }
 
-TEST(Linearizability, OneAfterTheOther) {
-  EXPECT_TRUE(Explained({Get(std::nullopt, 0, 1), Put("a", 2, 3), Get("a", 4, 5), Delete(6, 7),
-                         Get(std::nullopt, 8, 9)}));
+TEST(Linearizability, SequentialCalls) {
+  EXPECT_TRUE(IsLinearizable({Get(std::nullopt, 0, 1), Put("a", 2, 3), Get("a", 4, 5), Delete(6, 7),
+                              Get(std::nullopt, 8, 9)}));
 }
 
 TEST(Linearizability, StaleReadsAreFound) {
-  EXPECT_FALSE(Explained({Put("a", 0, 1), Put("b", 2, 3), Get("a", 4, 5)}));
-  EXPECT_FALSE(Explained({Put("a", 0, 1), Get(std::nullopt, 2, 3)}));
+  EXPECT_FALSE(IsLinearizable({Put("a", 0, 1), Put("b", 2, 3), Get("a", 4, 5)}));
+  EXPECT_FALSE(IsLinearizable({Put("a", 0, 1), Get(std::nullopt, 2, 3)}));
 }
 
 TEST(Linearizability, OverlappingCallsMayComeInAnyOrder) {
-  EXPECT_TRUE(Explained({Put("a", 0, 10), Get(std::nullopt, 1, 2), Get("a", 3, 4)}));
-  EXPECT_TRUE(Explained({Put("a", 0, 10), Put("b", 0, 10), Get("a", 11, 12)}));
-  EXPECT_TRUE(Explained({Put("a", 0, 10), Put("b", 0, 10), Get("b", 11, 12)}));
+  EXPECT_TRUE(IsLinearizable({Put("a", 0, 10), Get(std::nullopt, 1, 2), Get("a", 3, 4)}));
+  EXPECT_TRUE(IsLinearizable({Put("a", 0, 10), Put("b", 0, 10), Get("a", 11, 12)}));
+  EXPECT_TRUE(IsLinearizable({Put("a", 0, 10), Put("b", 0, 10), Get("b", 11, 12)}));
 }
 
-// What is remembered must not grow with all that was answered while one call was under way.
-TEST(Linearizability, ACallThatLastsForLongCostsNoMore) {
+// The memo must not grow with the number of calls that complete while one call is in progress.
+TEST(Linearizability, ALongCallNeedsNoExtraMemory) {
   std::vector<RegisterCall> calls = {Get("v4999", 0, 100'000)};
   for (int i = 0; i < 5'000; ++i) calls.push_back(Put("v" + std::to_string(i), 2 * i, 2 * i + 1));
   EXPECT_FALSE(FindNonLinearizable(calls, 100'000));
@@ -67,7 +67,7 @@ TEST(Linearizability, ACallThatLastsForLongCostsNoMore) {
   EXPECT_TRUE(FindNonLinearizable(calls, 100'000));
 }
 
-// A delete that was lost can stand in for one that was answered, at each of many places.
+// At each of many points, a delete without a response can substitute for one that completed.
 TEST(Linearizability, HundredsOfLostDeletesDoNotMultiplyTheSearch) {
   std::vector<RegisterCall> calls;
   for (int i = 0; i < 100; ++i) {
@@ -83,7 +83,7 @@ TEST(Linearizability, HundredsOfLostDeletesDoNotMultiplyTheSearch) {
   EXPECT_NE(found->find("no order explains"), std::string::npos) << *found;
 }
 
-TEST(Linearizability, AnAnswerThatCannotBeFoundIsNone) {
+TEST(Linearizability, AnInconclusiveSearchIsAFailure) {
   std::vector<RegisterCall> calls;
   for (int i = 0; i < 16; ++i) calls.push_back(Put("v" + std::to_string(i), 0, 10));
   calls.push_back(Get("never", 11, 12));
@@ -93,23 +93,25 @@ TEST(Linearizability, AnAnswerThatCannotBeFoundIsNone) {
 }
 
 TEST(Linearizability, ReadsDoNotGoBack) {
-  EXPECT_FALSE(Explained({Put("a", 0, 10), Get("a", 1, 2), Get(std::nullopt, 3, 4)}));
-  EXPECT_FALSE(Explained({Put("a", 0, 10), Put("b", 0, 10), Get("a", 11, 12), Get("b", 13, 14)}));
+  EXPECT_FALSE(IsLinearizable({Put("a", 0, 10), Get("a", 1, 2), Get(std::nullopt, 3, 4)}));
+  EXPECT_FALSE(
+      IsLinearizable({Put("a", 0, 10), Put("b", 0, 10), Get("a", 11, 12), Get("b", 13, 14)}));
 }
 
 TEST(Linearizability, LostWritesAreFound) {
-  EXPECT_FALSE(Explained({Put("a", 0, 1), Put("b", 2, 3), Get("a", 4, 5), Get("a", 6, 7)}));
+  EXPECT_FALSE(IsLinearizable({Put("a", 0, 1), Put("b", 2, 3), Get("a", 4, 5), Get("a", 6, 7)}));
 }
 
 TEST(Linearizability, UnansweredWritesMayTakeEffectLateOrNever) {
-  EXPECT_TRUE(Explained({LostPut("a", 0), Get(std::nullopt, 1, 2)}));
-  EXPECT_TRUE(Explained({LostPut("a", 0), Get(std::nullopt, 1, 2), Get("a", 3, 4)}));
-  EXPECT_FALSE(Explained({LostPut("a", 5), Get("a", 1, 2)}));
-  EXPECT_FALSE(Explained({LostPut("a", 0), Get("a", 1, 2), Get(std::nullopt, 3, 4)}));
+  EXPECT_TRUE(IsLinearizable({LostPut("a", 0), Get(std::nullopt, 1, 2)}));
+  EXPECT_TRUE(IsLinearizable({LostPut("a", 0), Get(std::nullopt, 1, 2), Get("a", 3, 4)}));
+  EXPECT_FALSE(IsLinearizable({LostPut("a", 5), Get("a", 1, 2)}));
+  EXPECT_FALSE(IsLinearizable({LostPut("a", 0), Get("a", 1, 2), Get(std::nullopt, 3, 4)}));
 }
 
-// In what order deletes without an answer are tried does not matter; there are too many orders.
-TEST(Linearizability, UnansweredDeletesAreAlike) {
+// The search must not try all orders of the deletes without a response. They are equivalent, and
+// there are too many.
+TEST(Linearizability, UnansweredDeletesAreInterchangeable) {
   std::vector<RegisterCall> calls;
   for (int i = 0; i < 40; ++i) {
     const int at = 10 * i;
@@ -118,14 +120,14 @@ TEST(Linearizability, UnansweredDeletesAreAlike) {
     calls.push_back(Get(std::nullopt, at + 3, at + 4));
     calls.push_back(Put("b" + std::to_string(i), at + 5, at + 6));
   }
-  EXPECT_TRUE(Explained(calls));
+  EXPECT_TRUE(IsLinearizable(calls));
   calls.push_back(Get("a1", 500, 501));
-  EXPECT_FALSE(Explained(calls));
+  EXPECT_FALSE(IsLinearizable(calls));
 }
 
-// Each of many calls without an answer was seen; what is remembered of each step must not grow with
-// them.
-TEST(Linearizability, ManyUnansweredCallsThatWereSeen) {
+// Many calls got no response, and each was observed. The memo entry of a step must not grow with
+// their number.
+TEST(Linearizability, ManyUnansweredCallsThatWereObserved) {
   std::vector<RegisterCall> calls;
   int now = 0;
   for (int i = 0; i < 2000; ++i) {
@@ -142,12 +144,12 @@ TEST(Linearizability, ManyUnansweredCallsThatWereSeen) {
 }
 
 TEST(Linearizability, SwapsHappenOnce) {
-  EXPECT_TRUE(Explained({Swap(std::nullopt, "a", std::nullopt, true, 0, 1),
-                         Swap(std::nullopt, "b", "a", false, 2, 3), Get("a", 4, 5)}));
-  EXPECT_FALSE(Explained({Swap(std::nullopt, "a", std::nullopt, true, 0, 10),
-                          Swap(std::nullopt, "b", std::nullopt, true, 0, 10)}));
-  // Refused although it found what it expected.
-  EXPECT_FALSE(Explained({Swap(std::nullopt, "a", std::nullopt, false, 0, 1)}));
+  EXPECT_TRUE(IsLinearizable({Swap(std::nullopt, "a", std::nullopt, true, 0, 1),
+                              Swap(std::nullopt, "b", "a", false, 2, 3), Get("a", 4, 5)}));
+  EXPECT_FALSE(IsLinearizable({Swap(std::nullopt, "a", std::nullopt, true, 0, 10),
+                               Swap(std::nullopt, "b", std::nullopt, true, 0, 10)}));
+  // The swap failed although it found the expected value.
+  EXPECT_FALSE(IsLinearizable({Swap(std::nullopt, "a", std::nullopt, false, 0, 1)}));
 }
 
 TEST(Linearizability, TheExplanationShowsTheCall) {
@@ -156,8 +158,8 @@ TEST(Linearizability, TheExplanationShowsTheCall) {
   EXPECT_THAT(*found, ::testing::ContainsRegex("put first\n.*none of\n.*get: never"));
 }
 
-// Histories made by a register that is one must be explained; with one answer changed to another
-// value that was never there at the time, they must not be.
+// Histories of a correct register must be accepted. They must be rejected when one response is
+// changed to a value that was never written.
 TEST(Linearizability, RandomHistoriesOfARealRegister) {
   for (std::uint64_t seed = 0; seed < 200; ++seed) {
     SeededRandom random(seed);
@@ -165,7 +167,7 @@ TEST(Linearizability, RandomHistoriesOfARealRegister) {
     std::vector<RegisterCall> calls;
     std::vector<std::size_t> reads;
     for (int i = 0; i < 60; ++i) {
-      // Each takes effect at 10 * i, and lasts up to 25 to either side.
+      // Each call takes effect at 10 * i, and extends up to 25 to either side.
       const int begin = 10 * i - static_cast<int>(random.Below(25));
       const int end = 10 * i + static_cast<int>(random.Below(25));
       if (random.OneIn(3)) {
@@ -180,15 +182,15 @@ TEST(Linearizability, RandomHistoriesOfARealRegister) {
         calls.push_back(Get(value, begin, end));
       }
     }
-    ASSERT_TRUE(Explained(calls)) << seed;
+    ASSERT_TRUE(IsLinearizable(calls)) << seed;
     calls[reads[random.Below(reads.size())]].seen = "never written";
-    ASSERT_FALSE(Explained(calls)) << seed;
+    ASSERT_FALSE(IsLinearizable(calls)) << seed;
   }
 }
 
-// All orders of all subsets that may be: slow, and right by inspection.
-bool ExplainedByTrying(const std::vector<RegisterCall>& calls, std::vector<bool> taken,
-                       const std::optional<std::string>& state) {
+// Tries all possible orders of all possible subsets. It is slow, but obviously correct.
+bool IsLinearizableByBruteForce(const std::vector<RegisterCall>& calls, std::vector<bool> taken,
+                                const std::optional<std::string>& state) {
   Duration first_end = Duration::max();
   for (std::size_t i = 0; i < calls.size(); ++i) {
     if (!taken[i] && calls[i].returned) first_end = std::min(first_end, *calls[i].returned);
@@ -206,19 +208,19 @@ bool ExplainedByTrying(const std::vector<RegisterCall>& calls, std::vector<bool>
     if (call.kind == CallKind::kPut || swaps) next = call.value;
     if (call.kind == CallKind::kDelete) next.reset();
     taken[i] = true;
-    if (ExplainedByTrying(calls, taken, next)) return true;
+    if (IsLinearizableByBruteForce(calls, taken, next)) return true;
     taken[i] = false;
   }
   return false;
 }
 
-TEST(Linearizability, AgreesWithTryingEverything) {
-  int explained = 0;
+TEST(Linearizability, AgreesWithBruteForce) {
+  int linearizable = 0;
   constexpr int kHistories = 20'000;
   for (std::uint64_t seed = 0; seed < kHistories; ++seed) {
     SeededRandom random(seed);
     std::vector<RegisterCall> calls;
-    // What a client might see: one of the values, or none.
+    // Returns a random value that a client might see, or nullopt for an absent key.
     const auto draw = [&]() -> std::optional<std::string> {
       const std::uint64_t value = random.Below(4);
       return value == 0 ? std::nullopt : std::optional("v" + std::to_string(value));
@@ -238,13 +240,14 @@ TEST(Linearizability, AgreesWithTryingEverything) {
       }
       calls.push_back(call);
     }
-    const bool expected = ExplainedByTrying(calls, std::vector<bool>(calls.size()), std::nullopt);
-    ASSERT_EQ(Explained(calls), expected) << "seed " << seed;
-    explained += expected ? 1 : 0;
+    const bool expected =
+        IsLinearizableByBruteForce(calls, std::vector<bool>(calls.size()), std::nullopt);
+    ASSERT_EQ(IsLinearizable(calls), expected) << "seed " << seed;
+    linearizable += expected ? 1 : 0;
   }
-  // Both kinds are there in numbers.
-  EXPECT_GT(explained, kHistories / 10);
-  EXPECT_LT(explained, kHistories * 9 / 10);
+  // Both outcomes must be common.
+  EXPECT_GT(linearizable, kHistories / 10);
+  EXPECT_LT(linearizable, kHistories * 9 / 10);
 }
 
 }  // namespace

@@ -8,72 +8,78 @@
 
 namespace rutile::sim {
 
-MergeJudge::Verdict MergeJudge::OnWrite(StoreId store, const engine::WriteBatch& batch,
-                                        mvcc::Timestamp read_up_to) {
-  std::set<RegionId> taken;
-  std::vector<store::Region> buried;
+MergeChecker::Violation MergeChecker::OnWrite(StoreId store, const engine::WriteBatch& batch,
+                                              mvcc::Timestamp max_read_ts) {
+  std::set<RegionId> merged_sources;
+  std::vector<store::Region> tombstoned;
   for (const engine::WriteBatch::Change& change : batch.changes()) {
-    if (change.family != engine::Family::kMeta || change.kind != engine::WriteBatch::Kind::kPut)
+    if (change.family != engine::ColumnFamily::kMeta ||
+        change.kind != engine::WriteBatch::Kind::kPut)
       continue;
     if (!codec::RegionOfDescriptorKey(change.key).IsZero()) {
       const store::Region region = store::DecodeRegion(change.value).value();
-      taken.insert(region.absorbed);
-      if (Verdict wrong = OnDescriptor(store, region, read_up_to)) return wrong;
+      merged_sources.insert(region.last_merge_source);
+      if (Violation violation = OnDescriptor(store, region, max_read_ts)) return violation;
     } else if (!codec::RegionOfTombstoneKey(change.key).IsZero()) {
       store::Region last = store::DecodeTombstone(change.value).value().last;
-      if (last.IsAbsorbed()) buried.push_back(std::move(last));
+      if (last.IsMergedAway()) tombstoned.push_back(std::move(last));
     }
   }
-  for (const store::Region& source : buried) {
-    if (Verdict wrong = OnBurial(source, taken.contains(source.id))) return wrong;
+  for (const store::Region& source : tombstoned) {
+    if (Violation violation = OnSourceTombstone(source, merged_sources.contains(source.id)))
+      return violation;
   }
   return std::nullopt;
 }
 
-MergeJudge::Verdict MergeJudge::OnDescriptor(StoreId store, const store::Region& region,
-                                             mvcc::Timestamp read_up_to) {
+MergeChecker::Violation MergeChecker::OnDescriptor(StoreId store, const store::Region& region,
+                                                   mvcc::Timestamp max_read_ts) {
   const std::uint64_t conf_version = region.epoch.conf_version;
   Source& source = sources_[region.id];
-  if (region.frozen) {
-    const bool is_first = source.frozen_on[conf_version].insert(store).second;
-    if (is_first) source.read_up_to = std::max(source.read_up_to, read_up_to);
+  if (region.pending_merge) {
+    const bool is_first = source.prepared_on[conf_version].insert(store).second;
+    if (is_first) source.max_read_ts = std::max(source.max_read_ts, max_read_ts);
     return std::nullopt;
   }
-  source.serves_in = std::max(source.serves_in, conf_version);
-  if (!source.absorbed || conf_version < source.absorbed->epoch.conf_version) return std::nullopt;
-  return "merge 1: absorbed, and then thawed: " + ToString(region);
+  source.serving_conf_version = std::max(source.serving_conf_version, conf_version);
+  if (!source.merged || conf_version < source.merged->epoch.conf_version) return std::nullopt;
+  return "merge 1: the merge was committed and then rolled back: " + ToString(region);
 }
 
-MergeJudge::Verdict MergeJudge::OnBurial(store::Region source, bool with_target) {
+MergeChecker::Violation MergeChecker::OnSourceTombstone(store::Region source, bool with_target) {
   Source& known = sources_[source.id];
-  if (known.absorbed) return std::nullopt;
-  if (!with_target) return "merge 3: buried, and nobody has absorbed it: " + ToString(source);
-  const std::uint64_t frozen_in = --source.epoch.conf_version;
-  known.absorbed = source;
-  ++merges_;
-  if (known.serves_in > frozen_in) return "merge 1: thawed, and then absorbed: " + ToString(source);
-  for (const store::Peer& peer : source.peers) {
-    if (known.frozen_on[frozen_in].contains(peer.store)) continue;
-    return "merge 2: absorbed before store " + ToString(peer.store) + " has frozen " +
+  if (known.merged) return std::nullopt;
+  if (!with_target)
+    return "merge 3: the source has a tombstone, but no target has committed the merge: " +
            ToString(source);
+  const std::uint64_t prepared_in = --source.epoch.conf_version;
+  known.merged = source;
+  ++merges_;
+  if (known.serving_conf_version > prepared_in)
+    return "merge 1: the merge was rolled back and then committed: " + ToString(source);
+  for (const store::Peer& peer : source.peers) {
+    if (known.prepared_on[prepared_in].contains(peer.store)) continue;
+    return "merge 2: the merge was committed before store " + ToString(peer.store) +
+           " prepared it: " + ToString(source);
   }
   return std::nullopt;
 }
 
-MergeJudge::Verdict MergeJudge::OnHeld(StoreId store, const store::Region& region) const {
+MergeChecker::Violation MergeChecker::OnStoredRegion(StoreId store,
+                                                     const store::Region& region) const {
   const auto found = sources_.find(region.id);
   if (found == sources_.end()) return std::nullopt;
-  const std::optional<store::Region>& absorbed = found->second.absorbed;
-  if (!absorbed || absorbed->PeerOn(store) == nullptr || region.frozen) return std::nullopt;
+  const std::optional<store::Region>& merged = found->second.merged;
+  if (!merged || merged->PeerOn(store) == nullptr || region.pending_merge) return std::nullopt;
   return "merge 2: store " + ToString(store) +
-         " has lost the Freeze of what is absorbed: " + ToString(region);
+         " has lost the prepare of a committed merge: " + ToString(region);
 }
 
-MergeJudge::Verdict MergeJudge::OnChoosing(const store::Region& region,
-                                           mvcc::Timestamp max_ts) const {
-  const auto found = sources_.find(region.absorbed);
-  if (found == sources_.end() || max_ts >= found->second.read_up_to) return std::nullopt;
-  return "merge 5: it may commit below a read of the region that it has absorbed: " +
+MergeChecker::Violation MergeChecker::OnMaxTsSynced(const store::Region& region,
+                                                    mvcc::Timestamp max_ts) const {
+  const auto found = sources_.find(region.last_merge_source);
+  if (found == sources_.end() || max_ts >= found->second.max_read_ts) return std::nullopt;
+  return "merge 5: the target may commit below a read that its source has served: " +
          ToString(region);
 }
 

@@ -12,32 +12,39 @@
 
 namespace rutile::sim {
 
-// Holds what stores write and show against the invariants of docs/design/merge.md. Each function
-// returns what is wrong, if anything is.
-class MergeJudge {
+// Checks what stores write and expose against the invariants in docs/design/merge.md. It follows
+// the region descriptors and tombstones in every engine write. Each method returns the violation
+// that it finds, prefixed with the number of the invariant. Not thread-safe.
+class MergeChecker {
  public:
-  using Verdict = std::optional<std::string>;
+  using Violation = std::optional<std::string>;
 
-  // Of every write to an engine. `read_up_to`: the highest timestamp that the store has read at.
-  Verdict OnWrite(StoreId store, const engine::WriteBatch& batch, mvcc::Timestamp read_up_to);
-  // The store's engine has this descriptor now.
-  Verdict OnHeld(StoreId store, const store::Region& region) const;
-  // A leader of `region` is ready to choose commit timestamps, each above `max_ts`.
-  Verdict OnChoosing(const store::Region& region, mvcc::Timestamp max_ts) const;
+  // Checks a write to the engine of `store`. `max_read_ts` is the highest timestamp that the store
+  // has served a read at.
+  Violation OnWrite(StoreId store, const engine::WriteBatch& batch, mvcc::Timestamp max_read_ts);
+  // Checks a descriptor that the engine of `store` currently holds.
+  Violation OnStoredRegion(StoreId store, const store::Region& region) const;
+  // Checks a leader of `region` that is ready to choose commit timestamps above `max_ts`.
+  Violation OnMaxTsSynced(const store::Region& region, mvcc::Timestamp max_ts) const;
 
   std::size_t merges() const { return merges_; }
 
  private:
-  // Of a region that was frozen, once or more often.
+  // The history of a region as a merge source. It may have prepared a merge more than once.
   struct Source {
-    std::map<std::uint64_t, std::set<StoreId>> frozen_on = {};  // By conf_version.
-    std::uint64_t serves_in = 0;  // The latest conf_version in which it was not frozen.
-    mvcc::Timestamp read_up_to = {};
-    std::optional<store::Region> absorbed = {};  // As it was then.
+    // The stores that have applied the prepare, by conf_version.
+    std::map<std::uint64_t, std::set<StoreId>> prepared_on = {};
+    // The latest conf_version in which the region had no pending merge.
+    std::uint64_t serving_conf_version = 0;
+    // The highest timestamp that any store had read at when it applied a prepare.
+    mvcc::Timestamp max_read_ts = {};
+    // The descriptor at the time when the merge committed.
+    std::optional<store::Region> merged = {};
   };
 
-  Verdict OnDescriptor(StoreId store, const store::Region& region, mvcc::Timestamp read_up_to);
-  Verdict OnBurial(store::Region source, bool with_target);
+  Violation OnDescriptor(StoreId store, const store::Region& region, mvcc::Timestamp max_read_ts);
+  // `with_target` is true if the same batch writes the descriptor of the merged target.
+  Violation OnSourceTombstone(store::Region source, bool with_target);
 
   std::map<RegionId, Source> sources_;
   std::size_t merges_ = 0;

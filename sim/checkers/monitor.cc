@@ -20,13 +20,15 @@
 namespace rutile::sim {
 namespace {
 
+// The number of key-value pairs that may be hashed per applied index, on average.
 constexpr std::uint64_t kCheapPairs = 16;
 
-// Of all groups that have data there.
+// Returns the descriptors of all groups that have data in `snapshot`.
 std::vector<store::Region> RegionsOf(const engine::Snapshot& snapshot) {
   std::vector<store::Region> regions;
-  const auto iterator = snapshot.NewIterator(
-      engine::Family::kMeta, {.lower = codec::RegionKeysBegin(), .upper = codec::RegionKeysEnd()});
+  const auto iterator =
+      snapshot.NewIterator(engine::ColumnFamily::kMeta,
+                           {.lower = codec::RegionKeysBegin(), .upper = codec::RegionKeysEnd()});
   for (iterator->Seek(codec::RegionKeysBegin()); iterator->Valid(); iterator->Next()) {
     if (codec::RegionOfDescriptorKey(iterator->key()) == RegionId()) continue;
     auto region = store::DecodeRegion(iterator->value());
@@ -35,45 +37,47 @@ std::vector<store::Region> RegionsOf(const engine::Snapshot& snapshot) {
   return regions;
 }
 
-bool IsOfUsers(const store::Region& region) { return region.id >= store::kFirstUserRegion; }
+bool IsUserRegion(const store::Region& region) { return region.id >= store::kFirstUserRegion; }
 
-// Those of users' keys, by where they begin.
-std::vector<store::Region> InOrder(std::vector<store::Region> regions) {
-  std::erase_if(regions, [](const store::Region& region) { return !IsOfUsers(region); });
+// Returns the regions that hold user keys, sorted by start key.
+std::vector<store::Region> SortedUserRegions(std::vector<store::Region> regions) {
+  std::erase_if(regions, [](const store::Region& region) { return !IsUserRegion(region); });
   std::ranges::sort(regions, {}, &store::Region::start_key);
   return regions;
 }
 
-// Why these do not have each key once; empty: they do.
-std::string GapIn(std::vector<store::Region> regions) {
+// Describes a gap or overlap in `regions`. Returns an empty string if they cover each key once.
+std::string FindCoverageGap(std::vector<store::Region> regions) {
   std::string covered;
-  for (const store::Region& region : InOrder(std::move(regions))) {
+  for (const store::Region& region : SortedUserRegions(std::move(regions))) {
     if (region.start_key != covered) {
-      return "no region, or more than one, has what is before " + ToString(region);
+      return "there is a gap or an overlap before " + ToString(region);
     }
     covered = region.end_key;
   }
-  return covered.empty() ? "" : "no region has the last keys";
+  return covered.empty() ? "" : "no region covers the end of the key space";
 }
 
-// Of what a group has replicated; `*pairs`: how much that is. Nothing: the disk has damaged some.
+// Hashes a group's replicated data and adds the number of hashed pairs to `*pairs`. Returns nullopt
+// if some of the data is damaged on disk.
 std::optional<std::uint64_t> HashOf(const engine::Snapshot& snapshot, const store::Region& region,
                                     std::uint64_t* pairs) {
-  const bool is_placement = !IsOfUsers(region);
+  const bool is_placement = !IsUserRegion(region);
   const engine::Bounds data = store::BoundsOf(region);
   const std::string begin = is_placement ? codec::PlacementKeysBegin() : data.lower;
   const std::string end = is_placement ? codec::PlacementKeysEnd() : data.upper;
-  using engine::Family;
-  const std::vector<Family> families =
-      is_placement ? std::vector{Family::kMeta}
-                   : std::vector{Family::kDefault, Family::kLock, Family::kWrite};
+  using engine::ColumnFamily;
+  const std::vector<ColumnFamily> families =
+      is_placement ? std::vector{ColumnFamily::kMeta}
+                   : std::vector{ColumnFamily::kDefault, ColumnFamily::kLock, ColumnFamily::kWrite};
   std::uint64_t hash = 0;
   const auto safe_point = kv::SafePointOf({.snapshot = snapshot, .region = region});
   kv::SharedRecords records(safe_point.ok() ? safe_point.value() : mvcc::Timestamp());
-  for (const Family family : families) {
+  for (const ColumnFamily family : families) {
     const auto iterator = snapshot.NewIterator(family, {.lower = begin, .upper = end});
     for (iterator->Seek(begin); iterator->Valid(); iterator->Next()) {
-      if (family == Family::kWrite && !records.Has(iterator->key(), iterator->value())) continue;
+      if (family == ColumnFamily::kWrite && !records.Has(iterator->key(), iterator->value()))
+        continue;
       hash = codec::Crc64(iterator->key(), hash) * 31;
       hash = codec::Crc64(iterator->value(), hash) * 31;
       ++*pairs;
@@ -85,7 +89,7 @@ std::optional<std::uint64_t> HashOf(const engine::Snapshot& snapshot, const stor
 }
 
 std::optional<LogId> AppliedOf(const engine::Snapshot& snapshot, RegionId group) {
-  const auto stored = snapshot.Get(engine::Family::kMeta, codec::AppliedKey(group));
+  const auto stored = snapshot.Get(engine::ColumnFamily::kMeta, codec::AppliedKey(group));
   if (!stored.ok() || !stored.value()) return std::nullopt;
   const auto applied = store::DecodeApplied(*stored.value());
   return applied.ok() ? std::optional(applied.value()) : std::nullopt;
@@ -93,75 +97,79 @@ std::optional<LogId> AppliedOf(const engine::Snapshot& snapshot, RegionId group)
 
 }  // namespace
 
-Monitor::Monitor(World& world, Cluster& cluster, Duration every, Duration notice)
-    : world_(world), cluster_(cluster), every_(every), notice_(notice) {
+Monitor::Monitor(World& world, Cluster& cluster, Duration interval, Duration notice)
+    : world_(world), cluster_(cluster), interval_(interval), notice_(notice) {
   cluster_.AddWriteObserver([this](std::size_t node, const engine::WriteBatch& batch) {
-    const mvcc::Timestamp read_up_to = cluster_.is_up(node)
-                                           ? cluster_.node(node)->txn().concurrency().max_ts()
-                                           : mvcc::Timestamp();
-    if (const auto wrong = merge_.OnWrite(cluster_.store(node), batch, read_up_to)) Problem(*wrong);
+    const mvcc::Timestamp max_read_ts = cluster_.is_up(node)
+                                            ? cluster_.node(node)->txn().concurrency().max_ts()
+                                            : mvcc::Timestamp();
+    if (const auto violation = merge_.OnWrite(cluster_.store(node), batch, max_read_ts))
+      ReportProblem(*violation);
   });
 }
 
 void Monitor::Start() {
-  world_.After(every_, [this] {
-    Look();
+  world_.After(interval_, [this] {
+    Poll();
     Start();
   });
 }
 
-void Monitor::Lose(std::size_t node) {
+void Monitor::MarkLost(std::size_t node) {
   lost_.insert(node);
   leaders_.clear();
   states_.clear();
 }
 
-void Monitor::Look() {
-  ++looks_;
+void Monitor::Poll() {
+  ++polls_;
   for (std::size_t i = 0; i < cluster_.size(); ++i) {
-    if (cluster_.is_up(i)) notice_.Hear(*cluster_.node(i)->placement().View(), world_.Now());
+    if (cluster_.is_up(i))
+      notice_.RecordSafePoint(*cluster_.node(i)->placement().View(), world_.Now());
   }
   for (std::size_t i = 0; i < cluster_.size(); ++i) {
     if (!cluster_.is_up(i) || lost_.contains(i)) continue;
-    LookAtEngine(i);
-    if (cluster_.node(i)->comparison().totals().differences > 0) {
-      Problem(fmt::format("SM: node {} has found replicas to differ", i + 1));
+    CheckEngine(i);
+    if (cluster_.node(i)->consistency_checker().totals().differences > 0) {
+      ReportProblem(fmt::format(
+          "SM: the consistency check on node {} has found replicas that differ", i + 1));
     }
     cluster_.node(i)->store().CollectStatus(
-        [this, i, look = looks_,
+        [this, i, poll = polls_,
          boot = cluster_.machine(i).boots()](const std::vector<store::ReplicaStatus>& replicas) {
-          // The answer waits for every replica that was there, one that is being destroyed
-          // included.
-          std::uint64_t& newest = answered_[i];
-          if (look < newest) return;
-          newest = look;
+          // Responses can arrive out of order, because each waits for every replica that existed at
+          // the request, including one that is being destroyed.
+          std::uint64_t& newest = last_answered_poll_[i];
+          if (poll < newest) return;
+          newest = poll;
           for (const store::ReplicaStatus& status : replicas) OnStatus(i, boot, status);
         });
   }
 }
 
-void Monitor::LookAtState(std::size_t node, RegionId group) {
+void Monitor::CheckReplicaState(std::size_t node, RegionId group) {
   if (!cluster_.is_up(node)) return;
   const auto snapshot = cluster_.node(node)->engine().GetSnapshot();
-  const auto stored = snapshot->Get(engine::Family::kMeta, codec::RegionKey(group));
+  const auto stored = snapshot->Get(engine::ColumnFamily::kMeta, codec::RegionKey(group));
   if (!stored.ok() || !stored.value()) return;
   const auto region = store::DecodeRegion(*stored.value());
   if (!region.ok()) return;
-  Compare(node, region.value(), *snapshot);
-  LookAtMerge(node, region.value());
+  CompareState(node, region.value(), *snapshot);
+  CheckMerge(node, region.value());
 }
 
-void Monitor::LookAtMerge(std::size_t node, const store::Region& region) {
-  if (const auto wrong = merge_.OnHeld(cluster_.store(node), region)) Problem(*wrong);
+void Monitor::CheckMerge(std::size_t node, const store::Region& region) {
+  if (const auto violation = merge_.OnStoredRegion(cluster_.store(node), region))
+    ReportProblem(*violation);
   if (region.merges == 0) return;
   const kv::TxnKv& txn = cluster_.node(node)->txn();
-  const auto gate = cluster_.node(node)->store().Gate(region.id);
-  if (!gate || !gate->is_leader || !txn.max_timestamp_sync().IsCovered(*gate)) return;
-  if (const auto wrong = merge_.OnChoosing(*gate->region, txn.concurrency().max_ts()))
-    Problem(*wrong);
+  const auto lease = cluster_.node(node)->store().GetLeaseState(region.id);
+  if (!lease || !lease->is_leader || !txn.max_timestamp_sync().IsSynced(*lease)) return;
+  if (const auto violation = merge_.OnMaxTsSynced(*lease->region, txn.concurrency().max_ts()))
+    ReportProblem(*violation);
 }
 
-void Monitor::LookAtEngine(std::size_t node) {
+void Monitor::CheckEngine(std::size_t node) {
   const auto snapshot = cluster_.node(node)->engine().GetSnapshot();
   const std::vector<store::Region> regions = RegionsOf(*snapshot);
   std::erase_if(applied_, [&](const auto& one) {
@@ -169,42 +177,42 @@ void Monitor::LookAtEngine(std::size_t node) {
            std::ranges::find(regions, one.first.first, &store::Region::id) == regions.end();
   });
   for (const store::Region& region : regions) {
-    Compare(node, region, *snapshot);
-    if (!IsOfUsers(region)) continue;
-    LookAtMerge(node, region);
+    CompareState(node, region, *snapshot);
+    if (!IsUserRegion(region)) continue;
+    CheckMerge(node, region);
     const auto safe_point = kv::SafePointOf({.snapshot = *snapshot, .region = region});
-    if (!safe_point.ok()) continue;  // Damage is others' to notice.
-    if (const auto wrong = notice_.Judge(safe_point.value(), world_.Now())) {
-      Problem(fmt::format("node {}: {}", node + 1, *wrong));
+    if (!safe_point.ok()) continue;  // Other checks detect damage.
+    if (const auto violation = notice_.Check(safe_point.value(), world_.Now())) {
+      ReportProblem(fmt::format("node {}: {}", node + 1, *violation));
     }
   }
-  const std::vector<store::Region> in_order = InOrder(regions);
+  const std::vector<store::Region> in_order = SortedUserRegions(regions);
   for (std::size_t i = 1; i < in_order.size(); ++i) {
     const store::Region& before = in_order[i - 1];
     if (!before.end_key.empty() && before.end_key <= in_order[i].start_key) continue;
-    Problem(fmt::format("R1: node {} has keys that are both of {} and of {}", node + 1,
-                        ToString(before), ToString(in_order[i])));
+    ReportProblem(fmt::format("R1: node {} has overlapping regions {} and {}", node + 1,
+                              ToString(before), ToString(in_order[i])));
   }
 }
 
-void Monitor::Compare(std::size_t node, const store::Region& region,
-                      const engine::Snapshot& snapshot, bool always) {
+void Monitor::CompareState(std::size_t node, const store::Region& region,
+                           const engine::Snapshot& snapshot, bool always) {
   const RegionId group = region.id;
-  // Who was removed keeps what it had, and goes.
+  // A removed peer keeps its old state until it is destroyed.
   if (region.PeerOn(cluster_.store(node)) == nullptr) return;
-  // Nobody reads while a snapshot is installed: the engine holds parts of two states.
-  const auto gate = cluster_.node(node)->store().Gate(group);
-  if (gate && !gate->whole) return;
+  // While a snapshot is being installed, the engine holds parts of two states and serves no reads.
+  const auto lease = cluster_.node(node)->store().GetLeaseState(group);
+  if (lease && !lease->has_consistent_data) return;
   const std::optional<LogId> applied = AppliedOf(snapshot, group);
   if (!applied) {
-    applied_.erase({group, node});  // It has none, or none any more.
+    applied_.erase({group, node});  // The node has no replica of the group, or no longer has one.
     return;
   }
   LogId& before = applied_[{group, node}];
   if (before == *applied && !always) return;
   before = *applied;
-  // To hash all of a large state at each index would take most of a run's time. All nodes look at
-  // the same indexes.
+  // Hashing a large state at every index would take most of a run's time. The stride is shared, so
+  // all nodes are sampled at the same indexes.
   std::uint64_t& stride = strides_[group];
   if (!always && stride > 1 && applied->index.value() % stride != 0) return;
   std::uint64_t pairs = 0;
@@ -215,37 +223,38 @@ void Monitor::Compare(std::size_t node, const store::Region& region,
   const auto [seen, is_new] = states_.try_emplace({group, applied->index}, now);
   if (is_new) return;
   if (seen->second.term != now.term) {
-    Problem(fmt::format(
+    ReportProblem(fmt::format(
         "SM: group {}: at index {} entries of terms {} and {} were applied; node {} has the latter",
         ToString(group), ToString(applied->index), ToString(seen->second.term), ToString(now.term),
         node + 1));
   } else if (seen->second.hash != now.hash) {
-    Problem(
-        fmt::format("SM: group {}: after {} node {} holds another state than was seen elsewhere",
+    ReportProblem(
+        fmt::format("SM: group {}: after applying {}, the state of node {} differs from that of "
+                    "another replica",
                     ToString(group), ToString(*applied), node + 1));
   }
 }
 
 void Monitor::OnStatus(std::size_t node, std::uint64_t boot, const store::ReplicaStatus& status) {
   const RegionId group = status.region.id;
-  const std::string who = fmt::format("node {} group {}", node + 1, ToString(group));
-  if (!status.poisoned.empty()) Problem(who + " is poisoned: " + status.poisoned);
+  const std::string replica = fmt::format("node {} group {}", node + 1, ToString(group));
+  if (!status.poisoned.empty()) ReportProblem(replica + " is poisoned: " + status.poisoned);
   if (status.role == raft::Role::kLeader) {
     const auto [leader, is_new] = leaders_.try_emplace({group, status.term}, status.self);
     if (!is_new && leader->second != status.self) {
-      Problem(who + ": peers " + ToString(leader->second) + " and " + ToString(status.self) +
-              " both lead in term " + ToString(status.term));
+      ReportProblem(replica + ": peers " + ToString(leader->second) + " and " +
+                    ToString(status.self) + " both lead in term " + ToString(status.term));
     }
   }
   if (status.applied > status.committed || status.committed > status.last) {
-    Problem(who + ": applied " + ToString(status.applied) + ", committed " +
-            ToString(status.committed) + ", last " + ToString(status.last));
+    ReportProblem(replica + ": applied " + ToString(status.applied) + ", committed " +
+                  ToString(status.committed) + ", last " + ToString(status.last));
   }
   auto& [known_boot, committed] = committed_[{group, status.self}];
-  // Who starts over has nothing at first.
-  if (known_boot == boot && status.committed < committed && !status.region.IsWaiting()) {
-    Problem(who + ": committed went back from " + ToString(committed) + " to " +
-            ToString(status.committed));
+  // A replica that is being rebuilt starts out empty.
+  if (known_boot == boot && status.committed < committed && !status.region.IsUninitialized()) {
+    ReportProblem(replica + ": committed went back from " + ToString(committed) + " to " +
+                  ToString(status.committed));
   }
   known_boot = boot;
   committed = status.committed;
@@ -267,14 +276,15 @@ std::map<RegionId, store::Region> Monitor::NewestDescriptors() const {
 }
 
 bool Monitor::MembersAgree(const store::Region& region, const std::set<std::size_t>& lost,
-                           bool may_heal) {
+                           bool can_repair) {
   const RegionId group = region.id;
   const auto not_yet = [&](const std::string& why) {
-    why_not_ = "group " + ToString(group) + ": " + why;
+    divergence_ = "group " + ToString(group) + ": " + why;
     return false;
   };
-  if (region.frozen) return not_yet("neither absorbed nor thawed: " + ToString(region));
-  if (region.joint) return not_yet("between two configurations: " + ToString(region));
+  if (region.pending_merge)
+    return not_yet("the merge is neither committed nor rolled back: " + ToString(region));
+  if (region.joint) return not_yet("still in a joint configuration: " + ToString(region));
   std::optional<LogId> first;
   for (std::size_t i = 0; i < cluster_.size(); ++i) {
     const std::string name = fmt::format("node {}", i + 1);
@@ -283,19 +293,20 @@ bool Monitor::MembersAgree(const store::Region& region, const std::set<std::size
       return not_yet(name + " is down");
     }
     const auto applied = applied_.find({group, i});
-    const auto gate = cluster_.node(i)->store().Gate(group);
+    const auto lease = cluster_.node(i)->store().GetLeaseState(group);
     const store::Peer* peer = region.PeerOn(cluster_.store(i));
     if (peer == nullptr) {
-      if (applied == applied_.end() && !gate) continue;
+      if (applied == applied_.end() && !lease) continue;
       return not_yet(name + " still has a replica, which is not a member of " + ToString(region));
     }
-    if (!gate || gate->self != peer->id) {
+    if (!lease || lease->self != peer->id) {
       return not_yet(name + " lacks peer " + ToString(peer->id) + " of " + ToString(region));
     }
     if (applied == applied_.end()) return not_yet(name + " has applied nothing");
-    // Where others are missing it has to wait for them, and may be unable to apply anything.
-    const bool is_damaged = cluster_.damaged_records(i) > 0;
-    if (is_damaged && !may_heal) continue;
+    // Without enough other replicas, a damaged one has to wait for them and may be unable to apply
+    // anything.
+    const bool is_damaged = cluster_.unrepaired_damage(i) > 0;
+    if (is_damaged && !can_repair) continue;
     if (is_damaged) return not_yet(name + " has damaged data");
     if (!first) first = applied->second;
     if (applied->second != *first) {
@@ -306,67 +317,70 @@ bool Monitor::MembersAgree(const store::Region& region, const std::set<std::size
   return true;
 }
 
-void Monitor::CheckLeftovers(std::size_t node, const engine::Snapshot& snapshot) {
-  const std::vector<store::Region> regions = InOrder(RegionsOf(snapshot));
-  using engine::Family;
-  for (const Family family : {Family::kDefault, Family::kLock, Family::kWrite}) {
+void Monitor::CheckOrphanedData(std::size_t node, const engine::Snapshot& snapshot) {
+  const std::vector<store::Region> regions = SortedUserRegions(RegionsOf(snapshot));
+  using engine::ColumnFamily;
+  for (const ColumnFamily family :
+       {ColumnFamily::kDefault, ColumnFamily::kLock, ColumnFamily::kWrite}) {
     const auto iterator = snapshot.NewIterator(family, {});
     for (iterator->Seek(""); iterator->Valid(); iterator->Next()) {
       const std::string_view key = codec::UserKey(iterator->key());
       const auto after = std::ranges::upper_bound(regions, key, {}, &store::Region::start_key);
       if (after != regions.begin() && std::prev(after)->Contains(key)) continue;
-      return Problem(fmt::format("node {} has data, and no region that they are of", node + 1));
+      return ReportProblem(
+          fmt::format("node {} has data that belongs to none of its regions", node + 1));
     }
   }
 }
 
 bool Monitor::HasConverged(const std::set<std::size_t>& lost) {
-  Look();
+  Poll();
   const std::map<RegionId, store::Region> newest = NewestDescriptors();
-  const bool may_heal = lost.empty() && std::ranges::all_of(newest, [](const auto& one) {
-                          return std::ranges::count(one.second.peers, store::PeerRole::kVoter,
-                                                    &store::Peer::role) > 2;
-                        });
+  const bool can_repair = lost.empty() && std::ranges::all_of(newest, [](const auto& one) {
+                            return std::ranges::count(one.second.peers, store::PeerRole::kVoter,
+                                                      &store::Peer::role) > 2;
+                          });
   std::vector<store::Region> all;
   for (const auto& [id, region] : newest) {
-    if (!MembersAgree(region, lost, may_heal)) return false;
+    if (!MembersAgree(region, lost, can_repair)) return false;
     all.push_back(region);
   }
-  why_not_ = GapIn(std::move(all));
-  if (!why_not_.empty()) return false;
+  divergence_ = FindCoverageGap(std::move(all));
+  if (!divergence_.empty()) return false;
   for (std::size_t i = 0; i < cluster_.size(); ++i) {
     if (lost.contains(i) && !cluster_.is_up(i)) continue;
     const auto snapshot = cluster_.node(i)->engine().GetSnapshot();
     for (const store::Region& region : RegionsOf(*snapshot)) {
-      Compare(i, region, *snapshot, /*always=*/true);
+      CompareState(i, region, *snapshot, /*always=*/true);
     }
-    CheckLeftovers(i, *snapshot);
+    CheckOrphanedData(i, *snapshot);
   }
   return true;
 }
 
-std::string Monitor::Leaderless() const {
+std::string Monitor::DescribeLeaderless() const {
   std::string text;
   std::vector<store::Region> all;
   for (const auto& [id, region] : NewestDescriptors()) {
     all.push_back(region);
-    bool is_led = false;
+    bool has_leader = false;
     std::string held;
     for (std::size_t i = 0; i < cluster_.size(); ++i) {
-      const auto gate = cluster_.is_up(i) ? cluster_.node(i)->store().Gate(id) : std::nullopt;
-      if (!gate) continue;
-      is_led = is_led || gate->is_leader;
-      held += fmt::format(" {}/{}@{}{}", ToString(gate->self), i + 1, ToString(gate->term),
-                          gate->whole ? "" : " (not whole)");
+      const auto lease =
+          cluster_.is_up(i) ? cluster_.node(i)->store().GetLeaseState(id) : std::nullopt;
+      if (!lease) continue;
+      has_leader = has_leader || lease->is_leader;
+      held += fmt::format(" {}/{}@{}{}", ToString(lease->self), i + 1, ToString(lease->term),
+                          lease->has_consistent_data ? "" : " (inconsistent data)");
     }
-    if (!is_led) text += "; nobody leads " + ToString(region) + ", held by" + held;
+    if (!has_leader) text += "; no leader for " + ToString(region) + ", replicas:" + held;
   }
-  const std::string gap = GapIn(std::move(all));
+  const std::string gap = FindCoverageGap(std::move(all));
   return gap.empty() ? text : text + "; " + gap;
 }
 
 std::string Monitor::Describe() const {
-  std::string text = why_not_;
+  std::string text = divergence_;
   for (const auto& [where, applied] : applied_) {
     text += fmt::format("{}{} on node {} at {}{}", text.empty() ? "group " : ", group ",
                         ToString(where.first), where.second + 1, ToString(applied),
@@ -375,7 +389,7 @@ std::string Monitor::Describe() const {
   return text;
 }
 
-void Monitor::Problem(const std::string& what) {
+void Monitor::ReportProblem(const std::string& what) {
   if (problems_.size() < 20) {
     problems_.push_back("at " + std::to_string(ToSeconds(world_.Now())) + " s: " + what);
   }

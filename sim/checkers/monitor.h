@@ -18,39 +18,43 @@
 
 namespace rutile::sim {
 
-// Looks at all nodes again and again, from outside and all-knowing, for what Raft promises:
-//   - in one term of a group at most one leader;
-//   - replicas that have applied the same entry hold the same state, and at one index they have
-//     applied the same entry (state machine safety);
-//   - applied <= committed <= last, and committed does not go back in the life of a process;
-//   - no replica has found an invariant of its own broken;
-//   - no two regions on a node have a key in common, and in the end each key is in one.
-// And for what stores promise transactions: see NoticeJudge. For merges see MergeJudge.
+// Periodically inspects all nodes from outside and checks these invariants:
+// - A group has at most one leader per term.
+// - Replicas that have applied the same index have applied the same entry there and hold the same
+//   state (state machine safety).
+// - applied <= committed <= last, and committed never decreases while a process runs.
+// - No replica is poisoned, that is, has found one of its own invariants broken.
+// - No two regions on a node overlap, and at the end every key is in exactly one region.
+//
+// It also drives GcNoticeChecker and MergeChecker. Not thread-safe: it runs in the events of the
+// simulated world.
 class Monitor {
  public:
-  // Both outlive the monitor, which must not be destroyed before the world has stopped.
-  // `notice`: as of GarbageCollector::Options.
-  Monitor(World& world, Cluster& cluster, Duration every, Duration notice = {});
+  // `world` and `cluster` must outlive the monitor, which must not be destroyed before the world
+  // has stopped. `notice` is the safe point delay in GcWorker::Options.
+  Monitor(World& world, Cluster& cluster, Duration interval, Duration notice = {});
 
   void Start();
-  // The node is lost for good. It is not looked at again, and what was seen so far is forgotten,
-  // because a recovery may continue the groups with another history.
-  void Lose(std::size_t node);
-  // Looks once at the engines of all nodes that are up.
-  void Look();
-  // Looks at what one node holds of one group, if it is up.
-  void LookAtState(std::size_t node, RegionId group);
-  // Whether all nodes are up and all members of every group, by the newest descriptor that anybody
-  // has, have applied the same, and nobody else has anything of the group. Those in `lost` need not
-  // be up, but one that is may lead: the others agree when they have what it has.
+  // Marks the node as permanently lost, so that it is not checked again. Also forgets the leaders
+  // and states seen so far, because unsafe recovery may continue the groups with a different
+  // history.
+  void MarkLost(std::size_t node);
+  // Checks all nodes that are up once.
+  void Poll();
+  // Checks the state of one group on one node, if the node is up.
+  void CheckReplicaState(std::size_t node, RegionId group);
+  // Returns whether all nodes are up, all members of every group have applied the same entries, and
+  // no other node has anything left of the group. The newest descriptor on any node defines the
+  // members. Nodes in `lost` need not be up. One that is up may be the leader, so the others must
+  // match it.
   bool HasConverged(const std::set<std::size_t>& lost = {});
-  // For people: which regions nobody leads, and who has them.
-  std::string Leaderless() const;
-  // What each node was last seen to have applied.
+  // Describes the regions that have no leader, and where their replicas are.
+  std::string DescribeLeaderless() const;
+  // Describes why HasConverged() last failed, and the last applied entry seen on each node.
   std::string Describe() const;
 
   const std::vector<std::string>& problems() const { return problems_; }
-  // How many different states of a group were seen.
+  // Returns the number of distinct (group, applied index) states that were hashed.
   std::uint64_t states() const { return states_.size(); }
   std::size_t merges() const { return merge_.merges(); }
 
@@ -60,33 +64,40 @@ class Monitor {
     std::uint64_t hash = 0;
   };
 
-  void LookAtEngine(std::size_t node);
-  void LookAtMerge(std::size_t node, const store::Region& region);
-  void Compare(std::size_t node, const store::Region& region, const engine::Snapshot& snapshot,
-               bool always = false);
-  // `may_heal`: each region has others who could replace what is damaged.
-  bool MembersAgree(const store::Region& region, const std::set<std::size_t>& lost, bool may_heal);
-  // What a node has of users' keys belongs to a region that it has.
-  void CheckLeftovers(std::size_t node, const engine::Snapshot& snapshot);
-  // The newest descriptor of each group that a node holds which is up.
+  void CheckEngine(std::size_t node);
+  void CheckMerge(std::size_t node, const store::Region& region);
+  // Compares the replica's state with what other nodes had at the same applied index. Unless
+  // `always` is set, it skips unchanged states and samples large ones.
+  void CompareState(std::size_t node, const store::Region& region, const engine::Snapshot& snapshot,
+                    bool always = false);
+  // `can_repair` is true if every region has enough other replicas to repair damaged data.
+  bool MembersAgree(const store::Region& region, const std::set<std::size_t>& lost,
+                    bool can_repair);
+  // Checks that every user key on the node belongs to one of the node's regions.
+  void CheckOrphanedData(std::size_t node, const engine::Snapshot& snapshot);
+  // Returns the newest descriptor of each group among the nodes that are up.
   std::map<RegionId, store::Region> NewestDescriptors() const;
   void OnStatus(std::size_t node, std::uint64_t boot, const store::ReplicaStatus& status);
-  void Problem(const std::string& what);
+  void ReportProblem(const std::string& what);
 
   World& world_;
   Cluster& cluster_;
-  const Duration every_;
-  NoticeJudge notice_;
-  MergeJudge merge_;
+  const Duration interval_;
+  GcNoticeChecker notice_;
+  MergeChecker merge_;
   std::map<std::pair<RegionId, Term>, PeerId> leaders_;
   std::map<std::pair<RegionId, Index>, Applied> states_;
-  std::map<std::pair<RegionId, std::size_t>, LogId> applied_;  // By group and node: the last seen.
+  // The last applied entry seen, by group and node.
+  std::map<std::pair<RegionId, std::size_t>, LogId> applied_;
   std::set<std::size_t> lost_;
-  std::uint64_t looks_ = 0;
-  std::map<std::size_t, std::uint64_t> answered_;  // By node, the newest look that was.
+  std::uint64_t polls_ = 0;
+  // The newest poll for which each node has returned its replica status.
+  std::map<std::size_t, std::uint64_t> last_answered_poll_;
+  // The boot count of the machine and the commit index, as last seen for each replica.
   std::map<std::pair<RegionId, PeerId>, std::pair<std::uint64_t, Index>> committed_;
-  std::map<RegionId, std::uint64_t> strides_;  // Every how many indexes the state is compared.
-  std::string why_not_;                        // Of the last HasConverged().
+  // A group's state is compared only at indexes that are multiples of its stride.
+  std::map<RegionId, std::uint64_t> strides_;
+  std::string divergence_;  // Why HasConverged() last returned false.
   std::vector<std::string> problems_;
 };
 

@@ -27,15 +27,15 @@ void ObserverList::OnLetGo(const raft::CoreView& view) {
   for (raft::Observer* observer : observers_) observer->OnLetGo(view);
 }
 
-// Has the state of a node compared when its core hears that something was applied.
-class CoreOracle::StateWatch final : public raft::Observer {
+// Asks the monitor to check a replica's state whenever its core learns that entries were applied.
+class CoreOracle::StateObserver final : public raft::Observer {
  public:
-  StateWatch(Simulation& simulation, std::size_t node, RegionId group)
+  StateObserver(Simulation& simulation, std::size_t node, RegionId group)
       : simulation_(simulation), node_(node), group_(group) {}
 
   void OnInput(const raft::CoreView&, const raft::CoreInput& input) override {
     if (input.kind == raft::CoreInput::Kind::kApplied) {
-      simulation_.monitor().LookAtState(node_, group_);
+      simulation_.monitor().CheckReplicaState(node_, group_);
     }
   }
   void OnStart(const raft::CoreView&, const raft::HardState&) override {}
@@ -50,20 +50,20 @@ class CoreOracle::StateWatch final : public raft::Observer {
   const RegionId group_;
 };
 
-// Looks at all leases of a group when one of its cores commits as leader, and when one that leads
-// an older term works.
-class CoreOracle::LeaseWatch final : public raft::Observer {
+// Checks all leases of a group whenever one of its cores commits as leader, and whenever a leader
+// of an older term handles an input.
+class CoreOracle::LeaseObserver final : public raft::Observer {
  public:
-  LeaseWatch(Simulation& simulation, RegionId group) : simulation_(simulation), group_(group) {}
+  LeaseObserver(Simulation& simulation, RegionId group) : simulation_(simulation), group_(group) {}
 
   void OnChange(const raft::CoreView& view, raft::CoreChange change) override {
     if (change != raft::CoreChange::kCommitted) return;
-    newest_ = std::max(newest_, view.term);
-    Look();
+    newest_commit_term_ = std::max(newest_commit_term_, view.term);
+    CheckLeases();
   }
   void OnInput(const raft::CoreView& view, const raft::CoreInput&) override {
-    // A lease may also be taken, or prolonged, after another has committed.
-    if (view.role == raft::Role::kLeader && view.term < newest_) Look();
+    // An old leader might also acquire or extend a lease after a newer one has committed.
+    if (view.role == raft::Role::kLeader && view.term < newest_commit_term_) CheckLeases();
   }
   void OnStart(const raft::CoreView&, const raft::HardState&) override {}
   void OnProgress(const raft::CoreView&, PeerId, Index, Index) override {}
@@ -71,69 +71,70 @@ class CoreOracle::LeaseWatch final : public raft::Observer {
   void OnLetGo(const raft::CoreView&) override {}
 
  private:
-  // Whoever led the region that this group was a part of must not read its keys any more.
-  void LookAtParents() {
-    if (++looked_ > kLooksAtParents || group_ < store::kFirstUserRegion) return;
+  // Checks that the leader of the parent region that this group was split from can no longer serve
+  // reads of this group's keys.
+  void CheckParentLeases() {
+    if (++parent_checks_ > kMaxParentChecks || group_ < store::kFirstUserRegion) return;
     Cluster& cluster = simulation_.cluster();
     std::shared_ptr<const store::Region> own;
-    std::vector<std::pair<std::size_t, store::GateState>> leased;
+    std::vector<std::pair<std::size_t, store::LeaseState>> leased;
     for (std::size_t i = 0; i < cluster.size(); ++i) {
       if (!cluster.is_up(i)) continue;
-      for (store::GateState& gate : cluster.node(i)->store().Gates()) {
-        if (gate.region->id == group_ && !gate.region->IsWaiting()) own = gate.region;
-        if (gate.region->id < store::kFirstUserRegion || gate.region->id == group_) continue;
-        if (!gate.lease_until || cluster.machine(i).clock().Now() >= *gate.lease_until) continue;
-        leased.emplace_back(i, std::move(gate));
+      for (store::LeaseState& lease : cluster.node(i)->store().ListLeaseStates()) {
+        if (lease.region->id == group_ && !lease.region->IsUninitialized()) own = lease.region;
+        if (lease.region->id < store::kFirstUserRegion || lease.region->id == group_) continue;
+        if (!lease.lease_until || cluster.machine(i).clock().Now() >= *lease.lease_until) continue;
+        leased.emplace_back(i, std::move(lease));
       }
     }
-    for (const auto& [node, gate] : leased) {
-      const bool is_older = own != nullptr && gate.region->epoch.version < own->epoch.version;
-      if (!is_older || !gate.region->Contains(own->start_key)) continue;
-      simulation_.Violate("R4: at " + std::to_string(ToSeconds(simulation_.world().Now())) +
-                          " s: node " + std::to_string(node + 1) + " has a lease for " +
-                          ToString(*gate.region) + ", and " + ToString(*own) + " commits");
+    for (const auto& [node, lease] : leased) {
+      const bool is_older = own != nullptr && lease.region->epoch.version < own->epoch.version;
+      if (!is_older || !lease.region->Contains(own->start_key)) continue;
+      simulation_.ReportViolation("R4: at " + std::to_string(ToSeconds(simulation_.world().Now())) +
+                                  " s: node " + std::to_string(node + 1) + " has a lease for " +
+                                  ToString(*lease.region) + ", and " + ToString(*own) + " commits");
     }
   }
 
-  void Look() {
-    LookAtParents();
+  void CheckLeases() {
+    CheckParentLeases();
     std::vector<LeaseHolder> holders;
     Cluster& cluster = simulation_.cluster();
     for (std::size_t i = 0; i < cluster.size(); ++i) {
       if (!cluster.is_up(i)) continue;
-      const auto gate = cluster.node(i)->store().Gate(group_);
-      if (!gate || !gate->lease_until) continue;
-      if (cluster.machine(i).clock().Now() >= *gate->lease_until) continue;
-      holders.push_back({.node = i, .term = gate->term});
+      const auto lease = cluster.node(i)->store().GetLeaseState(group_);
+      if (!lease || !lease->lease_until) continue;
+      if (cluster.machine(i).clock().Now() >= *lease->lease_until) continue;
+      holders.push_back({.node = i, .term = lease->term});
     }
-    if (const auto broken = OverlappingLease(newest_, holders)) {
-      simulation_.Violate("at " + std::to_string(ToSeconds(simulation_.world().Now())) +
-                          " s: group " + ToString(group_) + ": " + *broken);
+    if (const auto broken = OverlappingLease(newest_commit_term_, holders)) {
+      simulation_.ReportViolation("at " + std::to_string(ToSeconds(simulation_.world().Now())) +
+                                  " s: group " + ToString(group_) + ": " + *broken);
     }
   }
 
   Simulation& simulation_;
   const RegionId group_;
-  Term newest_ = {};  // In which anybody has committed.
-  static constexpr int kLooksAtParents = 100;
-  int looked_ = 0;
+  Term newest_commit_term_ = {};  // The newest term in which a leader has committed.
+  static constexpr int kMaxParentChecks = 100;
+  int parent_checks_ = 0;
 };
 
 CoreOracle::CoreOracle() = default;
 CoreOracle::~CoreOracle() = default;
 
-void CoreOracle::Begin(Simulation& simulation, RegionId id, Group& group) {
+void CoreOracle::InitGroup(Simulation& simulation, RegionId id, Group& group) {
   const auto report = [&simulation](const std::string& problem) {
-    simulation.Violate("at " + std::to_string(ToSeconds(simulation.world().Now())) +
-                       " s: " + problem);
+    simulation.ReportViolation("at " + std::to_string(ToSeconds(simulation.world().Now())) +
+                               " s: " + problem);
   };
   group.oracle = std::make_unique<GroupOracle>("group " + ToString(id), report);
-  group.leases = std::make_unique<LeaseWatch>(simulation, id);
+  group.leases = std::make_unique<LeaseObserver>(simulation, id);
   group.recorder = std::make_unique<TraceRecorder>(
       id, [this, report, id, write = simulation.options().trace](const TraceEvent& event) {
         if (write) write(event);
-        if (const auto wrong = checker_.Take(event)) {
-          report("no run of Raft: group " + ToString(id) + " " + *wrong);
+        if (const auto violation = checker_.Check(event)) {
+          report("the trace violates the Raft protocol: group " + ToString(id) + " " + *violation);
         }
       });
 }
@@ -143,10 +144,11 @@ raft::Observer* CoreOracle::WatchCore(Simulation& simulation, std::size_t node, 
   std::unique_ptr<ObserverList>& list = lists_[{node, group}];
   if (list != nullptr) return list.get();
   Group& watched = groups_[group];
-  if (watched.oracle == nullptr) Begin(simulation, group, watched);
-  watches_.push_back(std::make_unique<StateWatch>(simulation, node, group));
-  list = std::make_unique<ObserverList>(std::vector<raft::Observer*>{
-      watched.oracle.get(), watched.recorder.get(), watched.leases.get(), watches_.back().get()});
+  if (watched.oracle == nullptr) InitGroup(simulation, group, watched);
+  state_observers_.push_back(std::make_unique<StateObserver>(simulation, node, group));
+  list = std::make_unique<ObserverList>(
+      std::vector<raft::Observer*>{watched.oracle.get(), watched.recorder.get(),
+                                   watched.leases.get(), state_observers_.back().get()});
   return list.get();
 }
 

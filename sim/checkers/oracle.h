@@ -15,7 +15,7 @@
 
 namespace rutile::sim {
 
-// Tells all of `observers` what it is told itself, in their order. They outlive it.
+// Forwards every call to all of `observers`, in order. They must outlive the list.
 class ObserverList final : public raft::Observer {
  public:
   explicit ObserverList(std::vector<raft::Observer*> observers)
@@ -32,9 +32,9 @@ class ObserverList final : public raft::Observer {
   const std::vector<raft::Observer*> observers_;
 };
 
-// Puts a GroupOracle on every group of a simulation, replays what its cores do by the rules of Raft
-// (TraceChecker), has the states of replicas compared each time that one has applied something, and
-// looks at all leases when a leader commits.
+// Attaches the Raft checkers to every group of a simulation. It gives each group a GroupOracle,
+// replays the events of its cores with TraceChecker, compares replica states after every apply, and
+// checks all leases whenever a leader commits. Not thread-safe: it runs on the simulation's thread.
 class CoreOracle final : public SimulationObserver {
  public:
   CoreOracle();
@@ -43,25 +43,25 @@ class CoreOracle final : public SimulationObserver {
   raft::Observer* WatchCore(Simulation& simulation, std::size_t node, RegionId group,
                             PeerId peer) override;
 
-  // How many single facts were compared.
+  // Returns the number of individual comparisons that the group oracles have made.
   std::uint64_t compared() const;
-  // How many events of cores were replayed.
+  // Returns the number of core events that the trace checker has accepted.
   std::uint64_t traced() const { return checker_.events(); }
 
  private:
-  class StateWatch;
-  class LeaseWatch;
+  class StateObserver;
+  class LeaseObserver;
   struct Group {
     std::unique_ptr<GroupOracle> oracle;
     std::unique_ptr<TraceRecorder> recorder;
     std::unique_ptr<raft::Observer> leases;
   };
 
-  void Begin(Simulation& simulation, RegionId id, Group& group);
+  void InitGroup(Simulation& simulation, RegionId id, Group& group);
 
   TraceChecker checker_;
   std::map<RegionId, Group> groups_;
-  std::vector<std::unique_ptr<raft::Observer>> watches_;
+  std::vector<std::unique_ptr<raft::Observer>> state_observers_;
   std::map<std::pair<std::size_t, RegionId>, std::unique_ptr<ObserverList>> lists_;
 };
 

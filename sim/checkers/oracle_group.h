@@ -15,37 +15,48 @@
 
 namespace rutile::sim {
 
-// Judges one Raft group at every step of every replica, from outside and all-knowing.
+// Checks one Raft group from outside at every step of every replica.
 //
-// It keeps a naive twin of each replica (its log in memory and on disk as plain lists, made only
-// from what the core asks its host to do and from the completions it is told) and remembers what
-// was ever elected, voted, written and committed. What a core says or does is compared with that;
-// the core is never asked what is right. Work is in proportion to what a step has changed.
+// It keeps a simple reference model of each replica: its log in memory and on disk as plain lists,
+// built only from the effects that the core returns and the completions that it receives. It also
+// remembers every election, vote, write and commit. Everything that a core reports or does is
+// compared with this model, and the core is never trusted. The work per step is proportional to
+// what the step changed.
 //
-// The codes that begin each problem:
-//   ES  at most one leader a term
-//   LM  the same (index, term) is the same entry after the same entry, wherever it is
-//   LC  what is committed is in the log of every later leader
-//   SM  all apply the same, each entry once in a process, in order
-//   CD  what is committed is durable on a quorum
-//   L1  what is read of a log is what was put there          L2  nothing committed is cut
-//   L3  the cursors are in order, and do not go back         L4  no promise before the disk
-//   L5  apply gets what was committed; only a leader hands out its own term's before its disk has
-//   it L6  the stored commit index does not go back, and what it covers is stored with it L7  the
-//   term of an index is right or unknown             L8  late completions change nothing L9  the
-//   log's start is dropped only if the state machine keeps it through a restart L10 what is not
-//   durable or not handed out stays in memory; the account of memory is right P1  a leader's match
-//   is on that follower's disk          P2  next is beyond match R1  a restart finds what was
-//   durable                     S1  a snapshot replaces what it must M1  the configuration in force
-//   is the log's newest       V1  one vote a term, durable first       V2  no vote of who has lost
-//   entries, before it has them back
+// Not thread-safe: all cores of the group must call it on one thread.
+//
+// Each problem starts with the code of the violated invariant:
+// - ES: A term has at most one leader.
+// - LM: An (index, term) identifies the same entry with the same predecessor in every log.
+// - LC: A committed entry is in the log of every later leader.
+// - SM: All replicas apply the same entries, in order, and each once per process.
+// - CD: A committed entry is durable on a quorum.
+// - L1: Reading the log returns what was written to it.
+// - L2: No committed entry is truncated.
+// - L3: The cursors are in order and do not move back.
+// - L4: No reply is sent before the state behind it is durable.
+// - L5: Apply receives the committed entries. Only a leader dispatches entries before they are
+//   durable locally, and only those of its own term.
+// - L6: The stored commit index never decreases, and the entries it covers are stored with it.
+// - L7: The term of an index is either correct or unknown.
+// - L8: Stale write completions change nothing.
+// - L9: The log is compacted only as far as the state machine survives a restart.
+// - L10: Entries that are not durable or not dispatched stay in memory, and the memory accounting
+//   is correct.
+// - P1: A leader's match index for a follower is on that follower's disk.
+// - P2: The next index is above the match index.
+// - R1: A restart recovers everything that was durable.
+// - S1: A snapshot replaces exactly what it must.
+// - M1: The configuration in effect is the newest one in the log.
+// - V1: A replica votes once per term, and only after the vote is durable.
+// - V2: A replica that has lost entries does not vote until it has them again.
 class GroupOracle final : public raft::Observer {
  public:
   using Report = std::function<void(const std::string& problem)>;
-  // `name` begins each problem.
+  // `name` identifies the group in each problem.
   GroupOracle(std::string name, Report report);
 
-  // Of all replicas of the group: `view.id` says of which.
+  // All replicas of the group share this observer. `view.id` identifies the caller.
   void OnStart(const raft::CoreView& view, const raft::HardState& hard_state) override;
   void OnInput(const raft::CoreView& view, const raft::CoreInput& input) override;
   void OnChange(const raft::CoreView& view, raft::CoreChange change) override;
@@ -54,49 +65,53 @@ class GroupOracle final : public raft::Observer {
   void OnLetGo(const raft::CoreView& view) override;
 
   Index highest_commit() const { return committed_end_; }
-  // How many single facts were compared.
+  // Returns the number of individual comparisons made.
   std::uint64_t compared() const { return compared_; }
 
  private:
-  // One write on its way to the disk.
-  struct Flight {
+  // A log write that was submitted and is not known to be durable yet.
+  struct PendingWrite {
     raft::WriteNumber write = {};
     bool reset = false;
     LogId after = {};
-    std::vector<TwinItem> items = {};
+    std::vector<ReferenceEntry> items = {};
     std::optional<raft::HardState> state = {};
   };
+  // The reference model of one replica.
   struct Replica {
-    bool known = false;
-    TwinLog memory = {};
-    TwinLog disk = {};
-    // Was on the disk, which has lost it since.
+    bool known = false;  // Whether the replica has started before.
+    ReferenceLog memory = {};
+    ReferenceLog disk = {};
+    // Entries that were durable and that the disk has lost since.
     std::set<LogId> lost = {};
-    Index lost_base = {};  // And all up to there.
+    Index lost_base = {};  // All entries up to this index were lost too.
     raft::HardState disk_state = {};
-    bool has_written = false;  // Something of it is durable, or may be.
+    bool has_written = false;  // Whether any of its state is, or may be, durable.
     raft::HardState submitted_state = {};
-    std::deque<Flight> flights = {};
+    std::deque<PendingWrite> pending_writes = {};
     std::vector<std::pair<LogId, raft::Configuration>> configurations = {};
-    // As last seen.
+    // The fields from `term` to `durable` hold the values last seen in the core.
     Term term = {};
     PeerId vote = {};
     raft::Role role = raft::Role::kFollower;
     Index committed = {};
-    Index counted = {};  // As a leader, in this call: it may step down in the same.
+    // The index that it committed as leader during the current input. It may step down within the
+    // same input.
+    Index counted = {};
     Index applying = {};
     Index applied = {};
     Index durable = {};
-    Index compacted = {};  // The highest base, of all processes.
-    std::uint64_t probe = 0;
+    Index compacted = {};     // The highest log base across all restarts.
+    std::uint64_t probe = 0;  // The offset of the entry that CompareLog() sampled last.
 
-    // Whether others may count on it.
-    bool Had(LogId id) const {
+    // Returns whether the entry is or once was durable here, so that a leader may count it.
+    bool HasPersisted(LogId id) const {
       return id.index < disk.base().index || id.index <= lost_base || disk.Contains(id) ||
              lost.contains(id);
     }
   };
-  struct Known {
+  // The predecessor and content hash of an entry that some replica has written.
+  struct KnownEntry {
     LogId before = {};
     std::uint64_t hash = 0;
   };
@@ -105,37 +120,38 @@ class GroupOracle final : public raft::Observer {
     std::uint64_t hash = 0;
   };
 
-  // --- oracle_start.cc
-  bool MayBeginAnew(const Replica& replica, const raft::CoreView& view,
-                    const raft::HardState& hard_state) const;
+  // Returns whether the replica restarts empty, was empty before, and has never been a voter.
+  bool MayRestartEmpty(const Replica& replica, const raft::CoreView& view,
+                       const raft::HardState& hard_state) const;
   static bool WasNeverWritten(const Replica& replica, const raft::CoreView& view,
                               const raft::HardState& hard_state);
-  void Adopt(Replica& replica, const raft::CoreView& view);
-  bool Recovers(const Replica& replica, const raft::CoreView& view,
-                const raft::HardState& hard_state) const;
-  bool RecoversInPart(Replica& replica, const raft::CoreView& view,
-                      const raft::HardState& hard_state) const;
+  void AdoptRecoveredState(Replica& replica, const raft::CoreView& view);
+  bool MatchesDisk(const Replica& replica, const raft::CoreView& view,
+                   const raft::HardState& hard_state) const;
+  bool MatchesDiskAfterLoss(Replica& replica, const raft::CoreView& view,
+                            const raft::HardState& hard_state) const;
   void CheckRestart(Replica& replica, const raft::CoreView& view,
                     const raft::HardState& hard_state);
 
   // --- oracle_log.cc
-  void Land(Replica& replica, const Flight& flight);
-  void TakeInstall(Replica& replica, const raft::CoreView& view, const raft::SnapshotMeta& meta);
-  void TakeWrite(Replica& replica, const raft::CoreView& view, const raft::LogWrite& write);
-  void TakeState(Replica& replica, const raft::CoreView& view, const raft::HardState& state);
-  void CheckCut(const Replica& replica, const raft::CoreView& view, Index last_kept);
-  void NoteConfiguration(Replica& replica, const Entry& entry);
-  void NoteVoters(const raft::Configuration& configuration);
+  void Persist(Replica& replica, const PendingWrite& pending);
+  void ApplySnapshotInstall(Replica& replica, const raft::CoreView& view,
+                            const raft::SnapshotMeta& meta);
+  void ApplyWrite(Replica& replica, const raft::CoreView& view, const raft::LogWrite& write);
+  void ApplyHardState(Replica& replica, const raft::CoreView& view, const raft::HardState& state);
+  void CheckTruncation(const Replica& replica, const raft::CoreView& view, Index last_kept);
+  void RecordConfiguration(Replica& replica, const Entry& entry);
+  void RecordVoters(const raft::Configuration& configuration);
   void CompareLog(Replica& replica, const raft::CoreView& view);
   void CompareTerm(const Replica& replica, const raft::CoreView& view, Index index);
-  void CompareSlice(const Replica& replica, PeerId who, const LogSlice& slice, const char* what);
-  Index TwinDurable(const Replica& replica) const;
+  void CompareSlice(const Replica& replica, PeerId peer, const LogSlice& slice, const char* what);
+  Index ReferenceDurableIndex(const Replica& replica) const;
 
   // --- oracle_group.cc
   void CheckSent(const Replica& replica, const raft::CoreView& view, const raft::Message& message);
   void CheckVoteSent(const Replica& replica, const raft::Message& message);
   void CheckAckSent(const Replica& replica, const raft::Message& message);
-  void CheckHandOut(Replica& replica, const raft::CoreView& view, const LogSlice& slice);
+  void CheckDispatch(Replica& replica, const raft::CoreView& view, const LogSlice& slice);
   void CheckCursors(Replica& replica, const raft::CoreView& view);
   void CheckCommit(Replica& replica, const raft::CoreView& view);
   void CommitOne(const Replica& replica, const raft::CoreView& view, Index index);
@@ -143,36 +159,37 @@ class GroupOracle final : public raft::Observer {
   void CheckNewLeader(const Replica& replica, const raft::CoreView& view);
   void CheckMembership(const Replica& replica, const raft::CoreView& view);
 
-  // The entry is known, and the same everywhere.
-  void Register(PeerId who, LogId before, const TwinItem& item);
+  // Records the entry, and checks that it has the same predecessor and content in every log.
+  void Register(PeerId peer, LogId before, const ReferenceEntry& item);
   const Committed* FindCommitted(Index index) const;
   bool IsCommitted(LogId id) const;
-  // `id` is unknown below where the group's history began, and then taken to be right.
+  // Like IsCommitted(), but also accepts entries from before the observed history, whose terms are
+  // unknown.
   bool MayBeCommitted(LogId id) const;
-  void Problem(const char* code, PeerId who, const std::string& what);
+  void ReportProblem(const char* code, PeerId peer, const std::string& what);
   Replica& At(PeerId id) { return replicas_[id]; }
 
   const std::string name_;
   const Report report_;
   std::map<PeerId, Replica> replicas_;
-  std::set<PeerId> voters_;  // Of all configurations that there ever were.
+  std::set<PeerId> voters_;  // The voters of all configurations ever seen.
   std::map<Term, PeerId> leaders_;
   std::map<std::pair<PeerId, Term>, PeerId> votes_;
-  std::map<LogId, Known> entries_;
-  // Of (history_begin_, committed_end_].
+  std::map<LogId, KnownEntry> entries_;
+  // The committed entries in (history_begin_, committed_end_].
   std::deque<Committed> committed_;
   Index history_begin_ = {};
   Index committed_end_ = {};
-  // The newest entry that leaders of each term have committed.
+  // The newest entry that the leader of each term has committed.
   std::map<Term, LogId> committed_by_;
-  std::uint64_t next_number_ = 1;
+  std::uint64_t next_number_ = 1;  // The `number` of the next ReferenceEntry.
   std::uint64_t compared_ = 0;
 };
 
-// Of what makes two entries the same besides their id.
+// Hashes an entry's type and payload.
 std::uint64_t HashOf(const Entry& entry);
-// With memory of its own: a store counts what is kept alive of its entries, and must not count what
-// looks on.
+// Returns a deep copy. A store accounts for the entry memory that is still referenced, and
+// references held by an observer must not count.
 Entry CopyOf(const Entry& entry);
 
 }  // namespace rutile::sim

@@ -9,16 +9,18 @@
 
 namespace rutile::sim {
 
-// A leader that would answer reads now without asking anybody.
+// A leader that would currently serve reads locally, without contacting its followers.
 struct LeaseHolder {
-  std::size_t node = 0;  // From 0.
-  Term term = {};        // In which it leads.
+  std::size_t node = 0;  // Counted from 0.
+  Term term = {};        // The term in which it leads.
 };
 
-// The law of leases (Raft 6.4.1): once a leader has committed, nobody holds a lease of an older
-// term. Such a holder does not know of the entry, and would answer reads without it, although the
-// writer may have been told. `holders`: all whose lease runs by their own clocks at a moment when a
-// leader of `term` has committed. Returns what breaks the law.
+// Checks the lease invariant (section 6.4.1 of the Raft thesis): once a leader has committed, no
+// replica holds a lease from an older term. Such a holder does not know the new entry and would
+// serve reads without it, although the write may have been acknowledged.
+//
+// `holders` are the replicas whose leases are valid by their own clocks at a time when a leader of
+// `term` has committed. Returns a description of the violation, if any.
 std::optional<std::string> OverlappingLease(Term term, const std::vector<LeaseHolder>& holders);
 
 }  // namespace rutile::sim

@@ -17,7 +17,7 @@ using raft::Role;
 using ::testing::HasSubstr;
 using ::testing::IsEmpty;
 
-// Three replicas played by hand: their logs are real tails, everything else is as the test says.
+// Drives three replicas by hand. Their logs are real LogTails, and the test sets all other state.
 class OracleTest : public ::testing::Test {
  protected:
   struct Node {
@@ -56,8 +56,8 @@ class OracleTest : public ::testing::Test {
 
   void Start(std::uint64_t id) { oracle_.OnStart(View(id), At(id).state); }
 
-  // What the core would ask for now, and `effects` besides.
-  Effects Take(std::uint64_t id, Effects effects = {}) {
+  // Returns `effects` plus the log write that the core would request now.
+  Effects TakeEffects(std::uint64_t id, Effects effects = {}) {
     Node& node = At(id);
     node.state.commit = node.tail.committed();
     if (node.tail.HasWrite() || node.state != node.written) {
@@ -69,15 +69,15 @@ class OracleTest : public ::testing::Test {
     return effects;
   }
   void Finish(std::uint64_t id, Effects effects = {}) {
-    effects = Take(id, std::move(effects));
+    effects = TakeEffects(id, std::move(effects));
     oracle_.OnFinish(View(id), effects);
   }
-  // All writes of `id` are on disk. Whether its core hears of it is up to `tell`.
-  void Land(std::uint64_t id, bool tell = true) {
+  // Makes all writes of `id` durable. Its log tail learns of that only if `notify_core` is set.
+  void Persist(std::uint64_t id, bool notify_core = true) {
     Node& node = At(id);
     for (const raft::Mark& mark : node.marks) {
       oracle_.OnInput(View(id), {.kind = raft::CoreInput::Kind::kDurable, .mark = &mark});
-      if (tell) node.tail.OnDurable(mark);
+      if (notify_core) node.tail.OnDurable(mark);
     }
     node.marks.clear();
   }
@@ -109,7 +109,7 @@ class OracleTest : public ::testing::Test {
     SetTerm(voter, term, candidate, Role::kFollower);
     Change(voter, CoreChange::kFollower);
     Finish(voter);
-    Land(voter);
+    Persist(voter);
     Message reply = Make(MessageType::kVoteReply, voter, candidate);
     reply.granted = true;
     Send(reply);
@@ -118,12 +118,12 @@ class OracleTest : public ::testing::Test {
     SetTerm(id, term, id, Role::kCandidate);
     Change(id, CoreChange::kCandidate);
     Finish(id);
-    Land(id);
+    Persist(id);
     Change(id, CoreChange::kOwnVote);
     Grant(voter, id, term);
-    Lead(id);
+    BecomeLeader(id);
   }
-  void Lead(std::uint64_t id) {
+  void BecomeLeader(std::uint64_t id) {
     At(id).role = Role::kLeader;
     Change(id, CoreChange::kLeader);
     At(id).tail.AppendOwn(At(id).state.term, EntryType::kEmpty, Bytes());
@@ -137,7 +137,7 @@ class OracleTest : public ::testing::Test {
     ASSERT_TRUE(At(id).tail.Append(std::move(slice)));
     Finish(id);
   }
-  // The disk of 2 has lost its log, and says up to where it was.
+  // Restarts replica 2 with an empty log, impaired until `until`.
   void LoseLog(LogId until) {
     Node& node = At(2);
     node.tail = raft::LogTail(LogId{});
@@ -147,36 +147,36 @@ class OracleTest : public ::testing::Test {
     node.written = node.state;
     Start(2);
   }
-  // `to` gets the log of `from`, on its disk.
+  // Copies the log of `from` to `to` and makes it durable there.
   void Replicate(std::uint64_t from, std::uint64_t to) {
     const raft::LogTail& tail = At(from).tail;
     Append(to, *tail.Read(tail.base().index, tail.last().index, SIZE_MAX));
-    Land(to);
+    Persist(to);
     Finish(to);
   }
   void Commit(std::uint64_t id, std::uint64_t index) {
     At(id).tail.CommitTo(Index(index));
     Finish(id);
   }
-  LogSlice HandOut(std::uint64_t id) {
+  LogSlice DispatchToApply(std::uint64_t id) {
     Node& node = At(id);
-    return node.tail.HandOut(
+    return node.tail.DispatchToApply(
         {.is_leader = node.role == Role::kLeader, .term = node.state.term, .max_bytes = SIZE_MAX});
   }
-  // 1 leads term 1, and 1@1, 2@1 are committed and on all disks.
-  void Begin() {
+  // Makes replica 1 the leader of term 1, with 1@1 and 2@1 committed and durable everywhere.
+  void CommitTwoEntries() {
     Elect(1, 1, 2);
     SetTerm(3, 1, 0, Role::kFollower);
     Finish(3);
     Propose(1, "x");
-    Land(1);
+    Persist(1);
     for (std::uint64_t id : {2u, 3u}) {
       Replicate(1, id);
       Acknowledge(id, 1, 2);
     }
     Commit(1, 2);
   }
-  // The first problem, and nothing else was one before it.
+  // Expects the first reported problem to have this code and to contain `what`.
   void ExpectFirst(const std::string& code, const std::string& what) {
     ASSERT_FALSE(problems_.empty()) << code;
     EXPECT_THAT(problems_.front(), HasSubstr(code + ": g peer ")) << problems_.front();
@@ -189,19 +189,19 @@ class OracleTest : public ::testing::Test {
   GroupOracle oracle_{"g", [this](const std::string& problem) { problems_.push_back(problem); }};
 };
 
-TEST_F(OracleTest, SilentWhenAllIsWell) {
-  Begin();
-  Finish(1, Effects{.committed = HandOut(1)});
+TEST_F(OracleTest, ReportsNothingForACorrectRun) {
+  CommitTwoEntries();
+  Finish(1, Effects{.committed = DispatchToApply(1)});
   At(1).tail.OnApplied(Index(2));
   Finish(1);
   Elect(2, 2, 3);
-  // A conflict: 1 had one more that nobody has seen.
+  // Create a conflict: replica 1 has an extra entry that no other replica has seen.
   Propose(1, "lost");
   SetTerm(1, 2, 0, Role::kFollower);
   Change(1, CoreChange::kFollower);
   Replicate(2, 1);
   Acknowledge(1, 2, 3);
-  Land(2);
+  Persist(2);
   Finish(2);
   Commit(2, 3);
   At(1).tail.CompactTo(Index(1));
@@ -212,139 +212,139 @@ TEST_F(OracleTest, SilentWhenAllIsWell) {
 }
 
 TEST_F(OracleTest, TwoLeadersInATerm) {
-  Begin();
+  CommitTwoEntries();
   SetTerm(2, 1, 2, Role::kLeader);
   Change(2, CoreChange::kLeader);
   ExpectFirst("ES", "leads term 1, as does peer 1");
 }
 
 TEST_F(OracleTest, SameIdOtherContent) {
-  Begin();
+  CommitTwoEntries();
   At(1).tail.AppendOwn(Term(1), EntryType::kNormal, Bytes(std::string("a")));
   Finish(1);
   Append(2, {.prev = {Term(1), Index(2)},
              .entries = {{.id = {Term(1), Index(3)},
                           .type = EntryType::kNormal,
                           .payload = Bytes(std::string("b"))}}});
-  ExpectFirst("LM", "3@1 has another content");
+  ExpectFirst("LM", "3@1 has different content");
 }
 
 TEST_F(OracleTest, SameIdAfterAnotherEntry) {
-  Begin();
+  CommitTwoEntries();
   Elect(2, 2, 3);
   Propose(2, "y");  // 4@2 after 3@2.
   SetTerm(1, 2, 0, Role::kFollower);
-  Propose(1, "z");  // 3 is of term 2 here too, by a bug, with another content.
+  Propose(1, "z");  // A bug gives index 3 term 2 here too, with different content.
   ExpectFirst("LM", "3@2");
 }
 
-TEST_F(OracleTest, ALeaderWithoutWhatIsCommitted) {
-  Begin();
-  // 3 takes nothing of what 1 commits further.
+TEST_F(OracleTest, ALeaderLacksACommittedEntry) {
+  CommitTwoEntries();
+  // Replica 3 receives none of the further entries that replica 1 commits.
   Propose(1, "w");
-  Land(1);
+  Persist(1);
   Append(2, *At(1).tail.Read(Index(2), Index(3), SIZE_MAX));
-  Land(2);
+  Persist(2);
   Commit(1, 3);
   Elect(3, 2, 2);
   ExpectFirst("LC", "leads term 2 and lacks 3@1");
 }
 
 TEST_F(OracleTest, ACommitThatALaterLeaderLacks) {
-  Begin();
+  CommitTwoEntries();
   Propose(1, "w");
-  Land(1);
+  Persist(1);
   Elect(3, 2, 2);
-  Append(2, *At(1).tail.Read(Index(2), Index(3), SIZE_MAX));  // Though it is in term 2 by now.
-  Land(2);
+  Append(2, *At(1).tail.Read(Index(2), Index(3), SIZE_MAX));  // Replica 2 is in term 2 by now.
+  Persist(2);
   Commit(1, 3);
   ExpectFirst("LC", "which the leader of term 2 lacks");
 }
 
 TEST_F(OracleTest, CommitsDiffer) {
-  Begin();
+  CommitTwoEntries();
   Elect(2, 2, 3);
-  Land(2);
+  Persist(2);
   Replicate(2, 3);
   Commit(2, 3);
   Propose(1, "other");
   At(1).tail.CommitTo(Index(3));
   Finish(1);
-  ExpectFirst("SM", "commits 3@1, committed was 3@2");
+  ExpectFirst("SM", "commits 3@1, but the committed entry is 3@2");
 }
 
-TEST_F(OracleTest, HandedOutTwice) {
-  Begin();
-  const LogSlice slice = HandOut(1);
+TEST_F(OracleTest, DispatchedTwice) {
+  CommitTwoEntries();
+  const LogSlice slice = DispatchToApply(1);
   Finish(1, Effects{.committed = slice});
   Finish(1, Effects{.committed = slice});
-  ExpectFirst("SM", "handed out after 0@0, the last was 2");
+  ExpectFirst("SM", "dispatched entries to apply after 0@0, but the last dispatched index was 2");
 }
 
-TEST_F(OracleTest, HandedOutOtherEntry) {
-  Begin();
-  LogSlice slice = HandOut(1);
+TEST_F(OracleTest, DispatchedADifferentEntry) {
+  CommitTwoEntries();
+  LogSlice slice = DispatchToApply(1);
   slice.entries[1].payload = Bytes(std::string("forged"));
   Finish(1, Effects{.committed = slice});
-  ExpectFirst("L1", "entries that are handed out hold 2@1");
+  ExpectFirst("L1", "dispatched entries contain 2@1");
 }
 
-TEST_F(OracleTest, HandedOutBeforeCommitted) {
-  Begin();
+TEST_F(OracleTest, DispatchedBeforeCommitted) {
+  CommitTwoEntries();
   Propose(1, "w");
-  LogSlice slice = HandOut(1);
+  LogSlice slice = DispatchToApply(1);
   slice.entries.push_back(At(1).tail.Read(Index(2), Index(3), SIZE_MAX)->entries[0]);
   Finish(1, Effects{.committed = slice});
-  ExpectFirst("SM", "handed out and not committed: 3@1");
+  ExpectFirst("SM", "dispatched an uncommitted entry to apply: 3@1");
 }
 
 TEST_F(OracleTest, CommittedWithoutQuorum) {
-  Begin();
+  CommitTwoEntries();
   Propose(1, "w");
-  Land(1);
+  Persist(1);
   Commit(1, 3);
   ExpectFirst("CD", "commits 3@1, durable on 1 of 3");
 }
 
 TEST_F(OracleTest, CommittedAnOlderTermByCounting) {
-  Begin();
+  CommitTwoEntries();
   Propose(1, "w");
-  Land(1);
+  Persist(1);
   Elect(1, 2, 2);
   Replicate(1, 2);
-  Land(1);
+  Persist(1);
   Commit(1, 3);
   ExpectFirst("CD", "3@1 of an older term by counting");
 }
 
 TEST_F(OracleTest, SentWhatIsNotInTheLog) {
-  Begin();
+  CommitTwoEntries();
   Message append = Make(MessageType::kAppend, 1, 2);
   append.slice = *At(1).tail.Read(Index(1), Index(2), SIZE_MAX);
   append.slice.entries[0].payload = Bytes(std::string("stale"));
   Send(append);
-  ExpectFirst("L1", "entries that are sent hold 2@1");
+  ExpectFirst("L1", "sent entries contain 2@1");
 }
 
-TEST_F(OracleTest, CommittedIsCut) {
-  Begin();
+TEST_F(OracleTest, ACommittedEntryIsTruncated) {
+  CommitTwoEntries();
   Elect(2, 2, 3);
   Effects effects;
   effects.write = raft::LogWrite{.log = {.cut = true, .slice = {.prev = {Term(1), Index(1)}}}};
   oracle_.OnFinish(View(1), effects);
-  ExpectFirst("L2", "the log is cut at 2, committed here up to 2");
+  ExpectFirst("L2", "the log is truncated at 2, but the local commit index is 2");
 }
 
-TEST_F(OracleTest, CommittedElsewhereIsCut) {
-  Begin();
+TEST_F(OracleTest, AnEntryCommittedElsewhereIsTruncated) {
+  CommitTwoEntries();
   Effects effects;
   effects.write = raft::LogWrite{.log = {.cut = true, .slice = {.prev = {Term(1), Index(1)}}}};
-  oracle_.OnFinish(View(3), effects);  // 3 has not heard yet that 2@1 is committed.
-  ExpectFirst("L2", "the log is cut at 2@1, which is committed");
+  oracle_.OnFinish(View(3), effects);  // Replica 3 does not know yet that 2@1 is committed.
+  ExpectFirst("L2", "the log is truncated at 2@1, which is committed");
 }
 
 TEST_F(OracleTest, CursorsOutOfOrder) {
-  Begin();
+  CommitTwoEntries();
   CoreView view = View(1);
   view.submitted = Index(1);
   oracle_.OnFinish(view, Effects());
@@ -352,24 +352,24 @@ TEST_F(OracleTest, CursorsOutOfOrder) {
 }
 
 TEST_F(OracleTest, CommittedGoesBack) {
-  Begin();
+  CommitTwoEntries();
   CoreView view = View(1);
   view.committed = Index(1);
   oracle_.OnFinish(view, Effects());
-  ExpectFirst("L3", "and some of them were further");
+  ExpectFirst("L3", "and a cursor has moved back");
 }
 
 TEST_F(OracleTest, AcknowledgedBeforeDurable) {
-  Begin();
+  CommitTwoEntries();
   Propose(1, "w");
   Append(2, *At(1).tail.Read(Index(2), Index(3), SIZE_MAX));
   Acknowledge(2, 1, 3);
-  ExpectFirst("L4", "its disk has this log up to 2");
+  ExpectFirst("L4", "its log is durable only up to 2");
 }
 
-// The acknowledgement is of an entry that was cut and came back: the disk has the old one.
-TEST_F(OracleTest, AcknowledgedWhatWasCutSince) {
-  Begin();
+// The acknowledged entry was truncated and appended again, and only the old copy is durable.
+TEST_F(OracleTest, AcknowledgedAnEntryThatWasTruncatedSince) {
+  CommitTwoEntries();
   Propose(1, "w");
   const LogSlice slice = *At(1).tail.Read(Index(2), Index(3), SIZE_MAX);
   Append(2, slice);
@@ -381,42 +381,43 @@ TEST_F(OracleTest, AcknowledgedWhatWasCutSince) {
   shorter.last = {Term(1), Index(2)};
   shorter.submitted = Index(2);
   oracle_.OnFinish(shorter, cut);
-  problems_.clear();  // Of the terms that the tail, which knows no cut, still tells.
-  Land(2);
+  // The real tail was not truncated, so it still reports terms that the oracle rejects.
+  problems_.clear();
+  Persist(2);
   Effects again;
   again.write = raft::LogWrite{.log = {.mark = {.write = raft::WriteNumber(91)}, .slice = slice}};
   Message reply = Make(MessageType::kAppendReply, 2, 1);
   reply.match = Index(3);
   again.messages.push_back(reply);
   oracle_.OnFinish(View(2), again);
-  ExpectFirst("L4", "its disk has this log up to 2");
+  ExpectFirst("L4", "its log is durable only up to 2");
 }
 
 TEST_F(OracleTest, HeartbeatsAnsweredBeforeTheTermIsDurable) {
-  Begin();
+  CommitTwoEntries();
   SetTerm(2, 5, 0, Role::kFollower);
   Send(Make(MessageType::kHeartbeatReply, 2, 1));
   ExpectFirst("L4", "its term is not durable");
 }
 
-TEST_F(OracleTest, AFollowerHandsOutBeforeItsDisk) {
-  Begin();
+TEST_F(OracleTest, AFollowerDispatchesBeforeDurable) {
+  CommitTwoEntries();
   Propose(1, "w");
-  Land(1);
+  Persist(1);
   Replicate(1, 3);
   Commit(1, 3);
-  At(2).role = Role::kLeader;  // What its core takes it for when it asks its tail.
+  At(2).role = Role::kLeader;  // Makes the tail dispatch as it would for a leader.
   Append(2, *At(1).tail.Read(Index(2), Index(3), SIZE_MAX));
   At(2).tail.CommitTo(Index(3));
-  const LogSlice slice = HandOut(2);
+  const LogSlice slice = DispatchToApply(2);
   At(2).role = Role::kFollower;
   Finish(2, Effects{.committed = slice});
-  ExpectFirst("L5", "handed out before its disk has it: 3@1");
+  ExpectFirst("L5", "before it is durable locally: 3@1");
 }
 
 TEST_F(OracleTest, StoredCommitGoesBack) {
-  Begin();
-  Effects effects = Take(1);
+  CommitTwoEntries();
+  Effects effects = TakeEffects(1);
   raft::HardState back = At(1).written;
   back.commit = Index(1);
   effects.write =
@@ -426,8 +427,8 @@ TEST_F(OracleTest, StoredCommitGoesBack) {
 }
 
 TEST_F(OracleTest, TermsAreGuessed) {
-  Begin();
-  // The tail that is asked is another than what was written: it takes 2 to be of term 3.
+  CommitTwoEntries();
+  // The oracle reads a tail that differs from what was written: its entry 2 has term 3.
   raft::LogTail other(LogId{});
   other.AppendOwn(Term(1), EntryType::kEmpty, Bytes());
   other.AppendOwn(Term(3), EntryType::kNormal, Bytes(std::string("x")));
@@ -438,25 +439,25 @@ TEST_F(OracleTest, TermsAreGuessed) {
 }
 
 TEST_F(OracleTest, DurableBeyondTheDisk) {
-  Begin();
+  CommitTwoEntries();
   Propose(1, "w");
   CoreView view = View(1);
   view.durable = Index(3);
   oracle_.OnFinish(view, Effects());
-  ExpectFirst("L8", "takes 3 to be durable");
+  ExpectFirst("L8", "considers 3 durable");
 }
 
-TEST_F(OracleTest, TheLogIsDroppedBeyondWhatIsApplied) {
-  Begin();
+TEST_F(OracleTest, TheLogIsCompactedBeyondTheAppliedIndex) {
+  CommitTwoEntries();
   CoreView view = View(1);
   view.base = {Term(1), Index(2)};
   oracle_.OnLetGo(view);
-  ExpectFirst("L9", "dropped up to 2@1, applied 0");
+  ExpectFirst("L9", "compacted up to 2@1, applied 0");
 }
 
 TEST_F(OracleTest, TheStateMachineIsBehindTheLogAfterARestart) {
-  Begin();
-  Finish(1, Effects{.committed = HandOut(1)});
+  CommitTwoEntries();
+  Finish(1, Effects{.committed = DispatchToApply(1)});
   At(1).tail.OnApplied(Index(2));
   Finish(1);
   const raft::LogTail before = At(1).tail;
@@ -465,42 +466,42 @@ TEST_F(OracleTest, TheStateMachineIsBehindTheLogAfterARestart) {
   CoreView view = View(1);
   view.applied = view.applying = Index(1);
   oracle_.OnStart(view, At(1).written);
-  ExpectFirst("L9", "dropped up to 2, the state machine is at 1");
+  ExpectFirst("L9", "compacted up to 2, the state machine is at 1");
 }
 
 TEST_F(OracleTest, EvictedBeforeDurable) {
-  Begin();
+  CommitTwoEntries();
   Propose(1, "w");
   CoreView view = View(1);
   view.first_resident = Index(4);
   view.resident_bytes = 0;
   oracle_.OnFinish(view, Effects());
-  ExpectFirst("L10", "in memory is what follows 3, durable is 2");
+  ExpectFirst("L10", "entries are evicted up to 3, durable is 2");
 }
 
-TEST_F(OracleTest, TheAccountOfMemoryIsWrong) {
-  Begin();
+TEST_F(OracleTest, TheMemoryAccountingIsWrong) {
+  CommitTwoEntries();
   CoreView view = View(1);
   view.resident_bytes += 1;
   oracle_.OnFinish(view, Effects());
-  ExpectFirst("L10", "bytes are said to be in memory");
+  ExpectFirst("L10", "resident bytes, but has");
 }
 
 TEST_F(OracleTest, MatchBeyondTheFollowersDisk) {
-  Begin();
+  CommitTwoEntries();
   Propose(1, "w");
   oracle_.OnProgress(View(1), PeerId(2), Index(3), Index(4));
   ExpectFirst("P1", "counts on 3@1 of peer 2, whose disk ends at 2@1");
 }
 
 TEST_F(OracleTest, NextIsNotBeyondMatch) {
-  Begin();
+  CommitTwoEntries();
   oracle_.OnProgress(View(1), PeerId(2), Index(2), Index(2));
   ExpectFirst("P2", "has match 2 and next 2");
 }
 
 TEST_F(OracleTest, ARestartThatHasLostEntries) {
-  Begin();
+  CommitTwoEntries();
   At(2).tail = raft::LogTail(LogId{});
   At(2).role = Role::kFollower;
   Start(2);
@@ -508,60 +509,60 @@ TEST_F(OracleTest, ARestartThatHasLostEntries) {
 }
 
 TEST_F(OracleTest, ARestartThatKnowsWhatIsLost) {
-  Begin();
+  CommitTwoEntries();
   LoseLog(At(2).tail.last());
   EXPECT_THAT(problems_, IsEmpty());
 }
 
-TEST_F(OracleTest, ARestartThatKnowsOfLessThanIsLost) {
-  Begin();
+TEST_F(OracleTest, ARestartThatUnderestimatesItsLoss) {
+  CommitTwoEntries();
   LoseLog({Term(1), Index(1)});
   ExpectFirst("R1", "impaired until 1@1; written: log 0@0 to 2@1");
 }
 
-TEST_F(OracleTest, AVoteOfWhoHasLostEntries) {
-  Begin();
+TEST_F(OracleTest, AnImpairedReplicaVotes) {
+  CommitTwoEntries();
   LoseLog(At(2).tail.last());
   Grant(2, 3, 5);
-  ExpectFirst("V2", "has lost entries and votes");
+  ExpectFirst("V2", "votes although it has lost entries");
 }
 
-TEST_F(OracleTest, WholeWithoutWhatWasLost) {
-  Begin();
+TEST_F(OracleTest, ImpairmentEndsBeforeTheLogHasCaughtUp) {
+  CommitTwoEntries();
   LoseLog(At(2).tail.last());
   At(2).state.impaired_until.reset();
   Finish(2);
-  ExpectFirst("V2", "its disk has this log up to 0@0 and had it up to 2@1");
+  ExpectFirst("V2", "its log is durable only up to 0@0 and had reached 2@1");
 }
 
 TEST_F(OracleTest, ARestartThatHasLostTheVote) {
-  Begin();
+  CommitTwoEntries();
   raft::HardState forgotten = At(2).state;
   forgotten.vote = PeerId();
   oracle_.OnStart(View(2), forgotten);
-  ExpectFirst("R1", "found after a restart");
+  ExpectFirst("R1", "recovered after a restart");
 }
 
-// A part that a split has brought begins behind an entry that nobody wrote. When a crash takes back
-// the split, it has nothing, which is as it should be unless it has promised something.
-TEST_F(OracleTest, APartIsGoneWithItsSplitUnlessItWasWritten) {
+// A region created by a split starts after an entry that no replica wrote. If a crash undoes the
+// split, the replica is empty. That is correct unless it has made a durable promise.
+TEST_F(OracleTest, AChildRegionMayVanishWithItsSplitUnlessItWasWritten) {
   for (const bool is_written : {false, true}) {
     const std::uint64_t id = is_written ? 5 : 4;
     At(id).tail = raft::LogTail(LogId{Term(1), Index(1)});
     Start(id);
     SetTerm(id, 2, 1, Role::kFollower);
     Finish(id);
-    if (is_written) Land(id);
+    if (is_written) Persist(id);
     At(id) = Node();
     EXPECT_TRUE(problems_.empty());
     Start(id);
   }
-  ExpectFirst("R1", "found after a restart");
+  ExpectFirst("R1", "recovered after a restart");
 }
 
-// What was not acknowledged may be there or not, from the front.
+// Any prefix of the unacknowledged writes may survive a restart.
 TEST_F(OracleTest, ARestartFindsSomeOfTheWritesInFlight) {
-  Begin();
+  CommitTwoEntries();
   const raft::HardState state = At(1).written;
   Propose(1, "kept");
   const raft::LogTail kept = At(1).tail;
@@ -579,7 +580,7 @@ TEST_F(OracleTest, ARestartFindsSomeOfTheWritesInFlight) {
 }
 
 TEST_F(OracleTest, SnapshotOfWhatIsNotCommitted) {
-  Begin();
+  CommitTwoEntries();
   At(3).tail.Reset({Term(1), Index(9)});
   Effects effects{.install = raft::SnapshotMeta{{Term(1), Index(9)}, configuration_}};
   Finish(3, std::move(effects));
@@ -587,23 +588,23 @@ TEST_F(OracleTest, SnapshotOfWhatIsNotCommitted) {
 }
 
 TEST_F(OracleTest, SnapshotBelowWhatIsCommittedHere) {
-  Begin();
+  CommitTwoEntries();
   Effects effects{.install = raft::SnapshotMeta{{Term(1), Index(1)}, configuration_}};
   Finish(1, std::move(effects));
-  ExpectFirst("S1", "below what is committed here");
+  ExpectFirst("S1", "below the local commit index");
 }
 
 TEST_F(OracleTest, AConfigurationThatIsNotInTheLog) {
-  Begin();
+  CommitTwoEntries();
   const raft::Configuration smaller{.voters = {PeerId(1)}};
   CoreView view = View(1);
   view.configuration = &smaller;
   oracle_.OnFinish(view, Effects());
-  ExpectFirst("M1", "acts by");
+  ExpectFirst("M1", "uses configuration");
 }
 
 TEST_F(OracleTest, TwoVotesInATerm) {
-  Begin();
+  CommitTwoEntries();
   Grant(3, 2, 2);
   At(3).state.vote = PeerId(1);
   Finish(3);
@@ -611,7 +612,7 @@ TEST_F(OracleTest, TwoVotesInATerm) {
 }
 
 TEST_F(OracleTest, AVoteThatIsNotDurable) {
-  Begin();
+  CommitTwoEntries();
   SetTerm(3, 2, 2, Role::kFollower);
   Message reply = Make(MessageType::kVoteReply, 3, 2);
   reply.granted = true;
@@ -620,7 +621,7 @@ TEST_F(OracleTest, AVoteThatIsNotDurable) {
 }
 
 TEST_F(OracleTest, TheTermGoesBack) {
-  Begin();
+  CommitTwoEntries();
   SetTerm(3, 2, 0, Role::kFollower);
   Change(3, CoreChange::kFollower);
   SetTerm(3, 1, 0, Role::kFollower);
@@ -628,15 +629,17 @@ TEST_F(OracleTest, TheTermGoesBack) {
   ExpectFirst("V1", "its term goes back from 2 to 1");
 }
 
-// Cores in the hands of chance: whatever a network, disks and power cuts do, the oracle is silent.
-TEST(OracleOnCores, SilentOnRandomRuns) {
+// Runs real cores under random network faults, disk delays and power failures. The oracle must
+// report nothing.
+TEST(OracleOnCores, ReportsNothingOnRandomRuns) {
   std::uint64_t compared = 0, committed = 0, changes = 0;
   for (std::uint64_t seed = 1; seed <= 60; ++seed) {
     SeededRandom random(seed);
     std::vector<std::string> problems;
     GroupOracle oracle("g", [&](const std::string& problem) { problems.push_back(problem); });
-    raft::testing::TestCluster::Setup setup{
-        .options = raft::testing::SmallOptions(), .seed = seed, .begins = {Term(1), Index(1)}};
+    raft::testing::TestCluster::Setup setup{.options = raft::testing::SmallOptions(),
+                                            .seed = seed,
+                                            .initial_base = {Term(1), Index(1)}};
     setup.options.observer = &oracle;
     setup.options.apply_before_durable = !random.OneIn(3);
     setup.options.max_append_bytes = 1 + random.Below(200);
@@ -650,14 +653,14 @@ TEST(OracleOnCores, SilentOnRandomRuns) {
         case 2:
           if (cluster.alive(id)) cluster.Propose(id, "p" + std::to_string(step));
           if (cluster.alive(id) && random.OneIn(6)) {
-            changes += cluster.ProposeSomeChange(id, random, 5) ? 1u : 0u;
+            changes += cluster.ProposeRandomChange(id, random, 5) ? 1u : 0u;
           }
           break;
         case 3:
           if (cluster.alive(id) && cluster.writes_in_flight(id) > 0) {
             cluster.CompleteWrite(id, !random.OneIn(4));
           } else if (cluster.alive(id) && !cluster.marks(id).empty()) {
-            cluster.TellDurable(id, cluster.marks(id)[random.Below(cluster.marks(id).size())]);
+            cluster.NotifyDurable(id, cluster.marks(id)[random.Below(cluster.marks(id).size())]);
           }
           break;
         case 4:
@@ -672,7 +675,7 @@ TEST(OracleOnCores, SilentOnRandomRuns) {
           }
           break;
         case 6:
-          if (cluster.alive(id)) cluster.AnswerColdRead(id, random.OneIn(5));
+          if (cluster.alive(id)) cluster.CompleteColdRead(id, random.OneIn(5));
           if (cluster.alive(id)) cluster.SendSnapshot(id, random.OneIn(5));
           if (cluster.alive(id) && random.OneIn(5)) cluster.Evict(id);
           if (cluster.alive(id) && random.OneIn(9)) cluster.Compact(id, random.Below(100));

@@ -11,23 +11,25 @@
 namespace rutile::sim {
 namespace {
 
-using Fate = TransactionRecord::Fate;
+using TxnOutcome = TransactionRecord::TxnOutcome;
 using WriteKind = TransactionRecord::Write::Kind;
 using Version = StoredTransactions::Version;
 
-std::string Short(const std::string& value) { return value.substr(0, 24); }
-std::string Text(const std::optional<std::string>& value) {
-  return value ? "'" + Short(*value) + "'" : "nothing";
+std::string Abbreviate(const std::string& value) { return value.substr(0, 24); }
+std::string QuoteValue(const std::optional<std::string>& value) {
+  return value ? "'" + Abbreviate(*value) + "'" : "nothing";
 }
 
-// Judges a history.
-class Judge {
+// Implements FindAnomalies(). It first determines which transactions committed and builds the
+// versions of each key from them, then checks the history and the stored data against that model.
+class SnapshotIsolationChecker {
  public:
-  Judge(const std::vector<TransactionRecord>& history, const StoredTransactions& stored)
+  SnapshotIsolationChecker(const std::vector<TransactionRecord>& history,
+                           const StoredTransactions& stored)
       : history_(history), stored_(stored) {}
 
   std::vector<std::string> Run() {
-    for (const TransactionRecord& transaction : history_) Decide(transaction);
+    for (const TransactionRecord& transaction : history_) ResolveOutcome(transaction);
     CheckTimestamps();
     CheckStored();
     CheckConflicts();
@@ -46,7 +48,7 @@ class Judge {
     std::optional<std::string> value = {};
   };
 
-  void Problem(std::string what) { problems_.push_back("transactions: " + std::move(what)); }
+  void ReportProblem(std::string what) { problems_.push_back("transactions: " + std::move(what)); }
 
   const Version* Find(const std::string& key, std::uint64_t start) const {
     const auto found = stored_.keys.find(key);
@@ -57,11 +59,13 @@ class Judge {
     return nullptr;
   }
 
-  // What says that a transaction is committed of which its client does not know.
-  const Version* FindDecision(const TransactionRecord& transaction) const {
+  // Returns the stored record that proves that a transaction with an unknown outcome committed, or
+  // null.
+  const Version* FindCommitRecord(const TransactionRecord& transaction) const {
     const Version* const primary = Find(transaction.primary_key(), transaction.start);
-    if (primary != nullptr || !transaction.is_early) return primary;
-    // Any key of it tells. If there are locks only, nobody has seen whose they are.
+    if (primary != nullptr || !transaction.may_skip_second_phase) return primary;
+    // With async commit, any committed key is proof. If only locks exist, no reader has seen the
+    // writes yet.
     for (const auto& [key, write] : transaction.writes) {
       const Version* const other = Find(key, transaction.start);
       if (other != nullptr) return other;
@@ -69,22 +73,24 @@ class Judge {
     return nullptr;
   }
 
-  // Whether it is committed, and when: by its client, or by its primary key.
-  void Decide(const TransactionRecord& transaction) {
-    if (transaction.writes.empty() || transaction.fate == Fate::kFailed) return;
+  // Determines whether and when the transaction committed, from its client's result or else from
+  // the stored records, and adds its writes to the model.
+  void ResolveOutcome(const TransactionRecord& transaction) {
+    if (transaction.writes.empty() || transaction.outcome == TxnOutcome::kFailed) return;
     std::uint64_t commit = transaction.commit;
-    if (transaction.fate == Fate::kUnknown) {
-      const Version* const decided = FindDecision(transaction);
+    if (transaction.outcome == TxnOutcome::kUnknown) {
+      const Version* const decided = FindCommitRecord(transaction);
       if (decided == nullptr) return;
       commit = decided->commit;
     }
-    if (commit <= transaction.start) Problem(ToString(transaction) + " commits before its start");
+    if (commit <= transaction.start)
+      ReportProblem(ToString(transaction) + " commits before its start");
     committed_[transaction.start] = {.transaction = &transaction, .commit = commit};
     for (const auto& [key, write] : transaction.writes) {
-      const auto [place, is_new] = writers_[key].try_emplace(commit, &transaction);
+      const auto [entry, is_new] = writers_[key].try_emplace(commit, &transaction);
       if (!is_new) {
-        Problem(fmt::format("{} and {} are both committed at {} and write {}",
-                            ToString(transaction), ToString(*place->second), commit, key));
+        ReportProblem(fmt::format("{} and {} are both committed at {} and write {}",
+                                  ToString(transaction), ToString(*entry->second), commit, key));
       }
       if (write.kind == WriteKind::kLock) continue;
       Change& change = changes_[key][commit];
@@ -97,12 +103,13 @@ class Judge {
     std::map<std::uint64_t, const TransactionRecord*> users;
     const auto use = [&](std::uint64_t timestamp, const TransactionRecord& transaction) {
       if (timestamp == 0 || users.try_emplace(timestamp, &transaction).second) return;
-      Problem(fmt::format("timestamp {} is used twice, by {} and {}", timestamp,
-                          ToString(transaction), ToString(*users[timestamp])));
+      ReportProblem(fmt::format("timestamp {} is used twice, by {} and {}", timestamp,
+                                ToString(transaction), ToString(*users[timestamp])));
     };
     for (const TransactionRecord& transaction : history_) use(transaction.start, transaction);
     for (const auto& [start, committed] : committed_) {
-      if (!committed.transaction->is_early) use(committed.commit, *committed.transaction);
+      if (!committed.transaction->may_skip_second_phase)
+        use(committed.commit, *committed.transaction);
     }
   }
 
@@ -119,13 +126,14 @@ class Judge {
         if (writer != committed_.end() && writer->second.transaction->writes.contains(key)) {
           continue;
         }
-        Problem(
-            fmt::format("key {} has a version of {} at {}, and no such transaction is committed{}",
-                        key, version.start, version.commit, Explain(version.start)));
+        ReportProblem(
+            fmt::format("key {} has a version with start_ts {} and commit_ts {}, but no such "
+                        "transaction is committed{}",
+                        key, version.start, version.commit, DescribeTransaction(version.start)));
       }
     }
   }
-  std::string Explain(std::uint64_t start) const {
+  std::string DescribeTransaction(std::uint64_t start) const {
     for (const TransactionRecord& transaction : history_) {
       if (transaction.start == start) return ": " + ToString(transaction);
     }
@@ -137,42 +145,42 @@ class Judge {
     const std::string what = fmt::format("{}, committed at {}", ToString(transaction), commit);
     const Version* const version = Find(key, transaction.start);
     if (version == nullptr) {
-      const bool decides = key == transaction.primary_key() && !transaction.is_early;
+      const bool decides = key == transaction.primary_key() && !transaction.may_skip_second_phase;
       const auto found = stored_.keys.find(key);
       const bool is_locked =
           found != stored_.keys.end() && found->second.locked_by.contains(transaction.start);
-      if (decides || !is_locked) Problem(what + ": key " + key + " has nothing of it");
+      if (decides || !is_locked) ReportProblem(what + ": key " + key + " has no record of it");
       return;
     }
     if (version->commit != commit) {
-      Problem(fmt::format("{}: key {} has it at {}", what, key, version->commit));
+      ReportProblem(fmt::format("{}: key {} has commit_ts {}", what, key, version->commit));
     }
     std::optional<std::string> value;
     if (write.kind == WriteKind::kPut || write.kind == WriteKind::kInsert) value = write.value;
     if (version->is_lock_only != (write.kind == WriteKind::kLock) || version->value != value) {
-      Problem(what + ": key " + key + " has " + Text(version->value) + " of it");
+      ReportProblem(what + ": key " + key + " has the wrong value " + QuoteValue(version->value));
     }
   }
 
-  // The first to commit wins.
+  // Checks the first-committer-wins rule.
   void CheckConflicts() {
     for (const auto& [key, by_commit] : writers_) {
-      std::uint64_t alone = 0, shared = 0;  // The last one who had the key so.
+      std::uint64_t exclusive = 0, shared = 0;  // The latest commit_ts in each lock mode.
       for (const auto& [commit, transaction] : by_commit) {
-        const bool shares = transaction->Shares(key);
-        const std::uint64_t before = shares ? alone : std::max(alone, shared);
-        if (transaction->SinceWhen(key) < before) {
-          Problem(fmt::format("{} and {} overlap, are committed at {} and {}, and write {}",
-                              ToString(*transaction), ToString(*by_commit.at(before)), commit,
-                              before, key));
+        const bool shares = transaction->HasSharedLock(key);
+        const std::uint64_t before = shares ? exclusive : std::max(exclusive, shared);
+        if (transaction->ConflictCheckTs(key) < before) {
+          ReportProblem(fmt::format("{} and {} overlap, are committed at {} and {}, and write {}",
+                                    ToString(*transaction), ToString(*by_commit.at(before)), commit,
+                                    before, key));
         }
-        (shares ? shared : alone) = commit;
+        (shares ? shared : exclusive) = commit;
       }
     }
   }
 
-  // What `key` has at a timestamp.
-  std::optional<std::string> At(const std::string& key, std::uint64_t timestamp) const {
+  // Returns the value of `key` at `timestamp`.
+  std::optional<std::string> ValueAt(const std::string& key, std::uint64_t timestamp) const {
     const auto changes = changes_.find(key);
     if (changes == changes_.end()) return std::nullopt;
     const auto next = changes->second.upper_bound(timestamp);
@@ -182,28 +190,29 @@ class Judge {
 
   void CheckLock(const TransactionRecord& transaction, const std::string& key,
                  const TransactionRecord::Lock& lock) {
-    const std::optional<std::string> expected = At(key, lock.at);
+    const std::optional<std::string> expected = ValueAt(key, lock.at);
     if (lock.seen == expected) return;
-    // Somebody may have taken the key from a transaction that seemed dead, while it still waited
-    // for others: that cannot be committed, but was true before.
+    // Another transaction may have removed this lock because its owner seemed dead while it waited
+    // for other locks. The owner then cannot commit, but the value that it saw was correct earlier.
     if (!committed_.contains(transaction.start)) {
-      if (lock.seen == At(key, transaction.start)) return;
+      if (lock.seen == ValueAt(key, transaction.start)) return;
       const std::map<std::uint64_t, Change>& changes = changes_[key];
       for (auto it = changes.upper_bound(transaction.start);
            it != changes.end() && it->first <= lock.at; ++it) {
         if (lock.seen == it->second.value) return;
       }
     }
-    Problem(fmt::format("{} locks {} under {} at {} instead of {}", ToString(transaction),
-                        Text(lock.seen), key, lock.at, Text(expected)));
+    ReportProblem(fmt::format("{} locks and reads {} for key {} at {} instead of {}",
+                              ToString(transaction), QuoteValue(lock.seen), key, lock.at,
+                              QuoteValue(expected)));
   }
 
   void CheckReads(const TransactionRecord& transaction) {
     const auto check = [&](const std::string& key, const std::optional<std::string>& seen) {
-      const std::optional<std::string> expected = At(key, transaction.start);
+      const std::optional<std::string> expected = ValueAt(key, transaction.start);
       if (seen == expected) return;
-      Problem(ToString(transaction) + " reads " + Text(seen) + " under " + key + " instead of " +
-              Text(expected));
+      ReportProblem(ToString(transaction) + " reads " + QuoteValue(seen) + " for key " + key +
+                    " instead of " + QuoteValue(expected));
     };
     for (const TransactionRecord::Read& read : transaction.reads) check(read.key, read.seen);
     for (const auto& [key, lock] : transaction.locks) CheckLock(transaction, key, lock);
@@ -222,58 +231,63 @@ class Judge {
     for (const auto& [key, write] : transaction.writes) {
       const bool is_inserted =
           write.kind == WriteKind::kInsert && committed_.contains(transaction.start);
-      if (is_inserted && At(key, transaction.SinceWhen(key))) {
-        Problem(ToString(transaction) + " inserts " + key + ", which exists");
+      if (is_inserted && ValueAt(key, transaction.ConflictCheckTs(key))) {
+        ReportProblem(ToString(transaction) + " inserts " + key + ", which exists");
       }
     }
     const std::string& existing = transaction.existing;
     const auto lock = transaction.locks.find(existing);
-    // What it was told with the lock is judged as that.
-    const bool was_told = lock != transaction.locks.end() && lock->second.seen;
-    if (!existing.empty() && !was_told && !At(existing, transaction.SinceWhen(existing))) {
-      Problem(ToString(transaction) + " fails because " + existing + " exists, which it does not");
+    // CheckLock() has already checked a value that came with a lock.
+    const bool seen_by_lock = lock != transaction.locks.end() && lock->second.seen;
+    if (!existing.empty() && !seen_by_lock &&
+        !ValueAt(existing, transaction.ConflictCheckTs(existing))) {
+      ReportProblem(ToString(transaction) + " fails because " + existing +
+                    " exists, which it does not");
     }
   }
 
-  // Who begins after a commit was answered has a later start, and who commits commits later.
+  // Checks that a transaction that starts or commits after another commit was acknowledged does not
+  // get a lower timestamp.
   void CheckRealTime() {
-    std::map<Duration, std::uint64_t> answered;  // The latest commit of those answered until then.
+    // The highest commit_ts acknowledged up to each time.
+    std::map<Duration, std::uint64_t> acknowledged;
     std::vector<const TransactionRecord*> by_return;
     for (const TransactionRecord& transaction : history_) {
-      if (transaction.fate == Fate::kCommitted) by_return.push_back(&transaction);
+      if (transaction.outcome == TxnOutcome::kCommitted) by_return.push_back(&transaction);
     }
     std::ranges::stable_sort(by_return, {}, [](const auto* one) { return *one->returned; });
     std::uint64_t latest = 0;
     for (const TransactionRecord* transaction : by_return) {
       latest = std::max({latest, transaction->commit, transaction->start});
-      answered[*transaction->returned] = latest;
+      acknowledged[*transaction->returned] = latest;
     }
-    // The latest that was answered by then.
+    // Returns the highest commit_ts that was acknowledged before `when`.
     const auto before = [&](Duration when) -> std::uint64_t {
-      const auto next = answered.lower_bound(when);
-      return next == answered.begin() ? 0 : std::prev(next)->second;
+      const auto next = acknowledged.lower_bound(when);
+      return next == acknowledged.begin() ? 0 : std::prev(next)->second;
     };
     const auto after = [&](const TransactionRecord& transaction, std::uint64_t commit) {
-      return fmt::format("{} begins after a commit at {} was answered", ToString(transaction),
+      return fmt::format("{} begins after a commit at {} was acknowledged", ToString(transaction),
                          commit);
     };
     for (const TransactionRecord& transaction : history_) {
       const std::uint64_t commit = before(transaction.invoked);
-      if (transaction.start != 0 && transaction.start < commit) Problem(after(transaction, commit));
+      if (transaction.start != 0 && transaction.start < commit)
+        ReportProblem(after(transaction, commit));
     }
     for (const auto& [start, committed] : committed_) {
       const std::uint64_t commit = before(committed.transaction->committing);
       if (committed.commit < commit) {
-        Problem(fmt::format("{}, and commits at {}", after(*committed.transaction, commit),
-                            committed.commit));
+        ReportProblem(fmt::format("{}, and commits at {}", after(*committed.transaction, commit),
+                                  committed.commit));
       }
     }
   }
 
   const std::vector<TransactionRecord>& history_;
   const StoredTransactions& stored_;
-  std::map<std::uint64_t, Committed> committed_;  // By start.
-  // By key and commit.
+  std::map<std::uint64_t, Committed> committed_;  // Keyed by start_ts.
+  // Both maps are keyed by user key and then by commit_ts.
   std::map<std::string, std::map<std::uint64_t, const TransactionRecord*>> writers_;
   std::map<std::string, std::map<std::uint64_t, Change>> changes_;
   std::vector<std::string> problems_;
@@ -284,17 +298,17 @@ class Judge {
 std::string ToString(const TransactionRecord& transaction) {
   std::string text =
       fmt::format("client {}'s transaction {}", transaction.client, transaction.start);
-  switch (transaction.fate) {
-    case Fate::kCommitted: break;
-    case Fate::kFailed: text += " (failed)"; break;
-    case Fate::kUnknown: text += " (fate unknown)"; break;
+  switch (transaction.outcome) {
+    case TxnOutcome::kCommitted: break;
+    case TxnOutcome::kFailed: text += " (failed)"; break;
+    case TxnOutcome::kUnknown: text += " (outcome unknown)"; break;
   }
   return text;
 }
 
 std::vector<std::string> FindAnomalies(const std::vector<TransactionRecord>& history,
                                        const StoredTransactions& stored) {
-  return Judge(history, stored).Run();
+  return SnapshotIsolationChecker(history, stored).Run();
 }
 
 }  // namespace rutile::sim

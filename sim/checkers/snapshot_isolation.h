@@ -11,12 +11,13 @@
 
 namespace rutile::sim {
 
-// A transaction as its client saw it. Timestamps are the oracle's; zero: it never had one.
+// A transaction as its client saw it. Timestamps come from the TSO, and zero means that the
+// transaction never got one.
 struct TransactionRecord {
-  enum class Fate : std::uint8_t {
+  enum class TxnOutcome : std::uint8_t {
     kCommitted,
     kFailed,   // Certainly not committed.
-    kUnknown,  // Undetermined, or its client died.
+    kUnknown,  // The result was undetermined, or the client died.
   };
   struct Read {
     std::string key = {};
@@ -30,28 +31,29 @@ struct TransactionRecord {
   struct Write {
     enum class Kind : std::uint8_t { kPut, kInsert, kDelete, kLock };
     Kind kind = Kind::kPut;
-    std::string value = {};  // kPut, kInsert.
+    std::string value = {};  // Set for kPut and kInsert.
   };
 
   std::uint64_t client = 0;
-  std::uint64_t start = 0;
-  std::uint64_t commit = 0;  // kCommitted.
-  Fate fate = Fate::kUnknown;
-  // All before the first write; of the state at the start.
+  std::uint64_t start = 0;   // The start_ts.
+  std::uint64_t commit = 0;  // The commit_ts. Set for kCommitted.
+  TxnOutcome outcome = TxnOutcome::kUnknown;
+  // All reads and scans precede the first write, and observe the snapshot at start_ts.
   std::vector<Read> reads = {};
   std::vector<Scan> scans = {};
   std::map<std::string, Write> writes = {};
-  std::string primary = {};  // Of the writes; empty: the first.
-  // Of a pessimistic one: what it was told when it locked keys, of the state at a timestamp.
+  std::string primary = {};  // The primary key. If empty, it is the first key in `writes`.
+  // A pessimistic lock, with the value that the lock request returned.
   struct Lock {
     std::optional<std::string> seen = {};
-    std::uint64_t at = 0;
-    bool is_shared = false;  // Others may have had it, too, and nobody wrote it.
+    std::uint64_t at = 0;    // The for_update_ts, at which `seen` was read.
+    bool is_shared = false;  // Other transactions may have held it too, and none wrote the key.
   };
   std::map<std::string, Lock> locks = {};
-  // Its stores may have chosen the timestamp of the commit, without a second phase.
-  bool is_early = false;
-  std::string existing = {};  // It failed because this key exists; empty: it did not.
+  // Whether async commit or 1PC was allowed, in which case the stores may have chosen commit_ts.
+  bool may_skip_second_phase = false;
+  // The key whose existence made the transaction fail, or empty.
+  std::string existing = {};
   Duration invoked = {};
   Duration committing = {};  // When the commit was invoked, if it was.
   std::optional<Duration> returned = {};
@@ -59,12 +61,13 @@ struct TransactionRecord {
   const std::string& primary_key() const {
     return primary.empty() ? writes.begin()->first : primary;
   }
-  // From when on nobody else may have written a key that it has.
-  std::uint64_t SinceWhen(const std::string& key) const {
+  // Returns the timestamp after which no other transaction may have committed a write to `key`: the
+  // for_update_ts if the key is locked, and otherwise start_ts.
+  std::uint64_t ConflictCheckTs(const std::string& key) const {
     const auto lock = locks.find(key);
     return lock == locks.end() ? start : lock->second.at;
   }
-  bool Shares(const std::string& key) const {
+  bool HasSharedLock(const std::string& key) const {
     const auto lock = locks.find(key);
     return lock != locks.end() && lock->second.is_shared;
   }
@@ -72,35 +75,36 @@ struct TransactionRecord {
 
 std::string ToString(const TransactionRecord& transaction);
 
-// What stores have held of transactions.
+// The MVCC versions that the stores have ever held, and the locks that remain.
 struct StoredTransactions {
   struct Version {
     std::uint64_t commit = 0;
     std::uint64_t start = 0;
     bool is_lock_only = false;
-    std::optional<std::string> value = {};  // Nothing: a deletion, if it is no lock.
+    std::optional<std::string> value = {};  // Nullopt for a delete or a lock-only record.
   };
   struct Key {
-    std::vector<Version> versions = {};      // The newest first.
-    std::set<std::uint64_t> locked_by = {};  // The starts of transactions.
+    std::vector<Version> versions = {};      // Newest first.
+    std::set<std::uint64_t> locked_by = {};  // The start_ts of each lock holder.
   };
   std::map<std::string, Key> keys = {};
 };
 
-// What is not as snapshot isolation has it, a line each. The state that a transaction may see is
-// known from what has been committed: the commits are replayed in the order of their timestamps.
+// Returns one line for each violation of snapshot isolation. It derives the state that each
+// transaction may see by replaying the commits in timestamp order, and checks these rules:
 //
-//   - Every read is that state at the timestamp of the start, whatever became of the reader; and
-//     what was told of locked keys is that state at the timestamp at which they were locked, or
-//     before if the transaction is not committed.
-//   - Of two that overlap and write (or lock) the same key one is not committed. One that has
-//     locked the key first overlaps from then on. Of those who have only shared it with each other
-//     all may be.
-//   - What was committed is stored, on every key at the one timestamp, or still locked, on others
-//     than the primary unless it is without a second phase; and nothing else is stored. That also
-//     tells the fate of those whose clients do not know it.
-//   - No timestamp is given twice, who begins after a commit was answered sees it, and who commits
-//     after it does so later. A timestamp that a store has chosen may also be somebody's start.
+// - Every read returns the state at start_ts, whatever the outcome of the reader. A pessimistic
+//   lock returns the state at its for_update_ts, or possibly an earlier state if the transaction
+//   did not commit.
+// - If two transactions overlap and write or lock the same key, at most one commits. For a
+//   pessimistically locked key, the overlap starts at for_update_ts. Transactions that only share a
+//   lock may all commit.
+// - Every key of a committed transaction is stored at its commit_ts or is still locked. The primary
+//   key may still be locked only with async commit or 1PC. Nothing else is stored. This also
+//   determines the outcome of transactions whose clients do not know it.
+// - No timestamp is used twice, except that a commit_ts chosen by a store may also be the start_ts
+//   of another transaction. A transaction that starts after a commit was acknowledged sees that
+//   commit, and one that commits afterward does not get a lower commit_ts.
 std::vector<std::string> FindAnomalies(const std::vector<TransactionRecord>& history,
                                        const StoredTransactions& stored);
 

@@ -16,11 +16,11 @@
 namespace rutile::sim {
 namespace {
 
-// What the caller waits for: the first that is said of a call counts.
-class Answer {
+// A call that a client is waiting for. The first result, a response or the timeout, completes it.
+class PendingCall {
  public:
-  explicit Answer(client::Channel::Callback done) : done_(std::move(done)) {}
-  void Say(Status status, std::string response) {
+  explicit PendingCall(client::Channel::Callback done) : done_(std::move(done)) {}
+  void Complete(Status status, std::string response) {
     if (done_ == nullptr) return;
     std::exchange(done_, nullptr)(std::move(status), std::move(response));
   }
@@ -31,34 +31,34 @@ class Answer {
 
 using Reply = std::function<void(Status, std::string)>;
 
-// What a server sends on a stream that a client has used for a single call: on the wire there is no
-// difference between the two.
-class OneAnswer final : public transport::StreamSender {
+// Runs a single request and response through a streaming method. On the wire, a stream with one
+// message in each direction is the same as a unary call.
+class UnaryOverStream final : public transport::StreamSender {
  public:
   static void Run(const rpc::Methods::Stream& method, const std::string& bytes, Reply send) {
     const std::unique_ptr<transport::Message> request(method.received->New());
     RUTILE_CHECK(request->ParseFromString(bytes), request->GetTypeName());
     const std::unique_ptr<transport::StreamHandler> handler =
-        method.open("a client", std::make_shared<OneAnswer>(std::move(send)));
+        method.open("a client", std::make_shared<UnaryOverStream>(std::move(send)));
     handler->OnMessage(*request);
     handler->OnHalfClosed();
   }
 
-  explicit OneAnswer(Reply send) : send_(std::move(send)) {}
+  explicit UnaryOverStream(Reply send) : send_(std::move(send)) {}
   std::size_t Send(const transport::Message& message) override {
-    answer_ = message.SerializeAsString();
+    response_bytes_ = message.SerializeAsString();
     return 0;
   }
   void Finish(Status status) override {
-    if (send_) std::exchange(send_, nullptr)(std::move(status), std::move(answer_));
+    if (send_) std::exchange(send_, nullptr)(std::move(status), std::move(response_bytes_));
   }
 
  private:
   Reply send_;
-  std::string answer_;
+  std::string response_bytes_;
 };
 
-// A call in a server: the duty to answer it keeps it alive.
+// A unary call on the server side. It deletes itself when the handler completes it.
 class ServerCall final : public rpc::Done::Call {
  public:
   static void Run(const rpc::Methods& methods, const std::string& name, const std::string& bytes,
@@ -66,7 +66,7 @@ class ServerCall final : public rpc::Done::Call {
     const rpc::Methods::Method* const method = methods.Find(name);
     RUTILE_CHECK(method != nullptr, name);
     if (const auto* stream = std::get_if<rpc::Methods::Stream>(method)) {
-      return OneAnswer::Run(*stream, bytes, std::move(send));
+      return UnaryOverStream::Run(*stream, bytes, std::move(send));
     }
     const auto* const unary = std::get_if<rpc::Methods::Unary>(method);
     auto* const call = new ServerCall(*unary, std::move(send));
@@ -93,20 +93,20 @@ class ServerCall final : public rpc::Done::Call {
 
 }  // namespace
 
-// What a message passes between clients and nodes, either way.
-struct ClientNetwork::Way {
+// Delays the messages between clients and nodes, in both directions.
+struct ClientNetwork::Link {
   World& world;
-  const Duration longest;
+  const Duration max_delay;
   SeededRandom random;
 
-  // `arrive` runs when the message has come.
-  void Pass(std::function<void()> arrive) {
-    const auto range = static_cast<std::uint64_t>(longest.count()) + 1;
-    world.After(Duration(static_cast<Duration::rep>(random.Below(range))), std::move(arrive));
+  // Runs `on_arrival` after a random delay of at most max_delay.
+  void Transmit(std::function<void()> on_arrival) {
+    const auto range = static_cast<std::uint64_t>(max_delay.count()) + 1;
+    world.After(Duration(static_cast<Duration::rep>(random.Below(range))), std::move(on_arrival));
   }
 };
 
-// What one client calls one node by.
+// The channel from one client to one node.
 class ClientNetwork::NodeChannel final : public client::Channel {
  public:
   NodeChannel(ClientNetwork& network, std::size_t node, std::function<void(StoreId)> on_call)
@@ -114,22 +114,23 @@ class ClientNetwork::NodeChannel final : public client::Channel {
 
   void Call(std::string method, std::string request, Duration timeout, Callback done) override {
     on_call_(network_.cluster_.store(node_));
-    auto answer = std::make_shared<Answer>(std::move(done));
-    const std::shared_ptr<Way> way = network_.way_;
-    way->world.After(timeout, [answer] {
-      answer->Say(Status(Code::kDeadlineExceeded, "no answer came in time"), {});
+    auto pending = std::make_shared<PendingCall>(std::move(done));
+    const std::shared_ptr<Link> link = network_.link_;
+    link->world.After(timeout, [pending] {
+      pending->Complete(Status(Code::kDeadlineExceeded, "the request timed out"), {});
     });
-    // The channel may be gone by then; the network is not. But a node that is taken down after the
-    // network still answers what it holds: of the network, that answer needs only the way.
-    way->Pass([&network = network_, node = node_, method = std::move(method),
-               request = std::move(request), answer, way]() mutable {
-      network.Arrive(node, std::move(method), std::move(request),
-                     [way, answer](Status status, std::string response) {
-                       way->Pass([answer, status = std::move(status),
-                                  response = std::move(response)]() mutable {
-                         answer->Say(std::move(status), std::move(response));
-                       });
-                     });
+    // The channel may be destroyed before the request arrives, but the network is not. However, a
+    // node that is destroyed after the network still responds to its pending calls, so the response
+    // path captures only the shared link.
+    link->Transmit([&network = network_, node = node_, method = std::move(method),
+                    request = std::move(request), pending, link]() mutable {
+      network.Deliver(node, std::move(method), std::move(request),
+                      [link, pending](Status status, std::string response) {
+                        link->Transmit([pending, status = std::move(status),
+                                        response = std::move(response)]() mutable {
+                          pending->Complete(std::move(status), std::move(response));
+                        });
+                      });
     });
   }
 
@@ -141,21 +142,21 @@ class ClientNetwork::NodeChannel final : public client::Channel {
 
 ClientNetwork::ClientNetwork(World& world, Cluster& cluster, Duration max_one_way)
     : cluster_(cluster),
-      way_(new Way{.world = world, .longest = max_one_way, .random = world.NewRandom()}),
+      link_(new Link{.world = world, .max_delay = max_one_way, .random = world.NewRandom()}),
       clock_(world),
       executor_(world, clock_, "clients") {}
 
-void ClientNetwork::Arrive(std::size_t node, std::string method, std::string request, Send send) {
+void ClientNetwork::Deliver(std::size_t node, std::string method, std::string request, Send send) {
   if (!cluster_.is_up(node)) {
-    return send(Status(Code::kIoError, "the connection is refused"), {});
+    return send(Status(Code::kIoError, "connection refused"), {});
   }
   cluster_.requests(node).Post([this, node, method = std::move(method),
                                 request = std::move(request), send = std::move(send)]() mutable {
     if (RUTILE_BUGGIFY("buggify sim: a client's connection breaks before its request is read")) {
-      return send(Status(Code::kUnavailable, "the connection broke"), {});
+      return send(Status(Code::kUnavailable, "connection reset"), {});
     }
     if (RUTILE_BUGGIFY("buggify sim: a client's connection breaks before the answer")) {
-      send(Status(Code::kUnavailable, "the connection broke"), {});
+      send(Status(Code::kUnavailable, "connection reset"), {});
     }
     ServerCall::Run(cluster_.services(node), method, request, std::move(send));
   });

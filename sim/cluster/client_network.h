@@ -15,36 +15,39 @@
 
 namespace rutile::sim {
 
-// The way from clients to the nodes of a cluster: what rpc does over gRPC, in the world. A call
-// goes to the services that real servers have, in the same bytes.
+// The simulated network between clients and nodes, which replaces gRPC. A call reaches the same
+// services as on a real server, with the same serialized bytes.
 //
-// Requests and answers take their time. A request to a node that is down is refused; one whose
-// process dies meanwhile breaks off, or is never answered. Clients have a machine of their own,
-// whose clock shows the time of the world.
+// Requests and responses are delayed at random. A request to a node that is down is refused. If the
+// process dies during a call, the call fails or is never answered. Clients run on their own
+// executor, with a clock that shows the world's time.
+//
+// Not thread-safe: used on the simulation thread.
 class ClientNetwork {
  public:
-  // Both outlive it, and no event of the world runs after it is gone.
+  // `world` and `cluster` must outlive it, and no event may run after it is destroyed.
   ClientNetwork(World& world, Cluster& cluster, Duration max_one_way);
   ClientNetwork(const ClientNetwork&) = delete;
   ClientNetwork& operator=(const ClientNetwork&) = delete;
 
-  // For one client. `on_call` hears which store is called.
+  // Returns a connection factory for one client. `on_call` receives the target store of each call.
   client::Connect Connector(std::function<void(StoreId)> on_call);
-  // Of all nodes, beginning with `first`.
+  // Returns the addresses of all nodes, starting with node `first`.
   std::vector<std::string> Endpoints(std::size_t first) const;
   const Clock& clock() const { return clock_; }
   Executor& executor() { return executor_; }
 
  private:
   class NodeChannel;
-  struct Way;
+  struct Link;
   using Send = std::function<void(Status, std::string)>;
 
-  // The request reaches the node; `send` takes what goes back, and counts once.
-  void Arrive(std::size_t node, std::string method, std::string request, Send send);
+  // Delivers a request to the node. `send` receives the response; only its first call has an
+  // effect.
+  void Deliver(std::size_t node, std::string method, std::string request, Send send);
 
   Cluster& cluster_;
-  const std::shared_ptr<Way> way_;
+  const std::shared_ptr<Link> link_;
   SimClock clock_;
   SimExecutor executor_;
 };

@@ -40,7 +40,7 @@ node::ClusterSpec SpecOf(std::size_t founders, std::size_t replicas) {
 
 }  // namespace
 
-// The calls that clients make, as a server registers them.
+// The RPC services that clients call, registered as on a real server.
 struct Cluster::Services {
   explicit Services(node::Node& node)
       : raw(node.raw(), {.cluster = node.cluster().id}),
@@ -103,7 +103,7 @@ void Cluster::Start(std::size_t node) {
   });
 }
 
-std::size_t Cluster::StreamsOf(std::size_t node) {
+std::size_t Cluster::LogStreamCount(std::size_t node) {
   if (!options_.log_streams_change) return options_.log_streams;
   return 1 + (node + machine(node).boots()) % options_.log_streams;
 }
@@ -134,7 +134,7 @@ store::Store::Executors Cluster::NewExecutors(std::size_t node) {
   store::Store::Executors executors;
   executors.regions = {&host.NewExecutor("region-1"), &host.NewExecutor("region-2")};
   executors.apply = {&host.NewExecutor("apply")};
-  for (std::size_t i = 0; i < StreamsOf(node); ++i) {
+  for (std::size_t i = 0; i < LogStreamCount(node); ++i) {
     executors.log.push_back(&host.NewExecutor(i == 0 ? "log" : fmt::format("log-{}", i)));
   }
   executors.background = &host.NewExecutor("background");
@@ -143,7 +143,7 @@ store::Store::Executors Cluster::NewExecutors(std::size_t node) {
   processes_[node].control = std::make_unique<ControlGuard>(
       host.NewExecutor("control"), world_, host.disk(), [this, node](const std::string& offense) {
         const std::string what = "the control executor of node " + NameOf(node) + " " + offense;
-        if (stopped_.insert(what).second) violations_.push_back(what);
+        if (reported_violations_.insert(what).second) violations_.push_back(what);
       });
   executors.control = processes_[node].control.get();
   return executors;
@@ -164,7 +164,7 @@ Status Cluster::Open(std::size_t index) {
            .identity = std::move(identity),
            .replica = options_.replica,
            .txn = {.scheduler = {.memory_locks = options_.memory_locks}},
-           .garbage = options_.garbage,
+           .gc = options_.gc,
            .split = options_.split,
            .balance = options_.balance,
            .wal = options_.wal},
@@ -178,18 +178,18 @@ Status Cluster::Open(std::size_t index) {
            .open_engine = [this, index] { return OpenEngine(index); },
            .on_failure = [this, index](const Status& failure) { OnFailure(index, failure); },
            .on_removed = [this, index] { OnRemoved(index); },
-           .core_observer = [this, index](RegionId region, PeerId peer) -> raft::Observer* {
+           .raft_observer_for = [this, index](RegionId region, PeerId peer) -> raft::Observer* {
              return core_observer_ ? core_observer_(index, region, peer) : nullptr;
            },
            .probe_files = options_.probes_disks ? &files : nullptr}));
   process.recovered = std::move(node);
-  // Recovery took time: until it is over nobody can reach the node.
+  // Recovery consumed simulated time. The node becomes reachable only after that time has passed.
   world_.After(Duration(0), [this, index, boot = machine.boots()] {
-    Process& begun = processes_[index];
-    if (!begun.machine->is_running() || begun.machine->boots() != boot) return;
-    begun.node = std::move(begun.recovered);
-    begun.services = std::make_shared<Services>(*begun.node);
-    begun.node->Start();
+    Process& started = processes_[index];
+    if (!started.machine->is_running() || started.machine->boots() != boot) return;
+    started.node = std::move(started.recovered);
+    started.services = std::make_shared<Services>(*started.node);
+    started.node->Start();
   });
   return {};
 }
@@ -197,22 +197,22 @@ Status Cluster::Open(std::size_t index) {
 void Cluster::OnFailure(std::size_t node, const Status& status) {
   Process& process = processes_[node];
   SimFileSystem& disk = machine(node).disk();
-  // Without any space or descriptor a node does not start, and its engine cannot flush; it says so,
-  // and all goes on once there is some. A disk that stands still may tell of it when there is. The
-  // log waits, and never stops with this code.
+  // Without free space or file descriptors, a node cannot start and its engine cannot flush. It
+  // reports an error, and works again once the resource is available. A stalled disk may report the
+  // error only after space has been freed. The log waits instead, and never fails with this code.
   const std::uint64_t exceeded = disk.exceeded_capacity_bytes();
-  const std::uint64_t least =
+  const std::uint64_t min_capacity =
       exceeded == 0 ? disk.capacity_bytes() : std::min(disk.capacity_bytes(), exceeded);
-  const bool is_short = least < capacity_bytes(node) || disk.has_lacked_descriptors();
-  const bool may_wait = is_short && status.code() == Code::kResourceExhausted;
-  if (disk.has_power() && !process.may_fail && !may_wait && !damaged_.contains(node)) {
+  const bool is_exhausted = min_capacity < capacity_bytes(node) || disk.has_lacked_descriptors();
+  const bool is_transient = is_exhausted && status.code() == Code::kResourceExhausted;
+  if (disk.has_power() && !process.may_fail && !is_transient && !damaged_.contains(node)) {
     const std::string what = "node " + NameOf(node) + " stopped: " + status.ToString();
-    if (stopped_.insert(what).second) {
+    if (reported_violations_.insert(what).second) {
       violations_.push_back("at " + std::to_string(ToSeconds(world_.Now())) + " s: " + what);
     }
   }
-  // The process stops, though not at this instant; what it does until then must be harmless. Its
-  // machine is rebooted: after a failed sync the cache shows what the disk does not have.
+  // The process stops after a short delay, and anything it does until then must be harmless. The
+  // machine is rebooted, because after a failed sync the page cache has data that the disk lacks.
   world_.After(world_.Between(Duration(0), Milliseconds(1)),
                [this, node, boot = machine(node).boots()] {
                  if (machine(node).boots() != boot) return;
@@ -220,7 +220,7 @@ void Cluster::OnFailure(std::size_t node, const Status& status) {
                });
 }
 
-void Cluster::Forget(std::size_t node) {
+void Cluster::ClearProcess(std::size_t node) {
   Process& process = processes_[node];
   process.services = nullptr;
   process.node = nullptr;
@@ -233,18 +233,19 @@ void Cluster::Forget(std::size_t node) {
 void Cluster::Kill(std::size_t node) {
   if (!machine(node).is_running()) return;
   machine(node).Kill();
-  Forget(node);
+  ClearProcess(node);
 }
 
 void Cluster::CutPower(std::size_t node, Loss loss) {
   if (!machine(node).is_running()) return;
   machine(node).CutPower(loss);
-  Forget(node);
+  ClearProcess(node);
 }
 
 void Cluster::CutPowerAfter(std::size_t node, std::uint64_t changes) {
   machine(node).disk().FailPowerAfter(changes, [this, node] {
-    // Whatever process runs by then: the one of now may be killed before, and another begin.
+    // Cut the power of the process that is running at that time. The current one may have been
+    // killed and restarted by then.
     world_.After(Duration(0), [this, node, boot = machine(node).boots()] {
       if (machine(node).boots() == boot) CutPower(node);
     });

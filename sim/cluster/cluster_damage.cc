@@ -1,4 +1,4 @@
-// Damaged SSTs on the disks of a simulated cluster.
+// The methods of Cluster that damage SSTs on the simulated disks.
 
 #include <string>
 #include <utility>
@@ -17,10 +17,11 @@ void Cluster::DamageSst(std::size_t node, engine::DamagedSst sst) {
 
 void Cluster::DamageRecord(std::size_t node, std::size_t choice) {
   if (!is_up(node)) return;
-  std::vector<std::pair<engine::Family, std::vector<std::string>>> families;
+  std::vector<std::pair<engine::ColumnFamily, std::vector<std::string>>> families;
   const auto snapshot = processes_[node].node->engine().GetSnapshot();
-  for (const engine::Family family :
-       {engine::Family::kDefault, engine::Family::kLock, engine::Family::kWrite}) {
+  for (const engine::ColumnFamily family :
+       {engine::ColumnFamily::kDefault, engine::ColumnFamily::kLock,
+        engine::ColumnFamily::kWrite}) {
     std::vector<std::string> keys;
     const auto iterator = snapshot->NewIterator(family, {});
     for (iterator->Seek(""); iterator->Valid(); iterator->Next())
@@ -43,7 +44,7 @@ void Cluster::DamageRecord(std::size_t node, std::size_t choice) {
                    .scrub_steps = static_cast<int>(random.Below(2))});
 }
 
-std::size_t Cluster::damaged_records(std::size_t node) const {
+std::size_t Cluster::unrepaired_damage(std::size_t node) const {
   const Process& process = processes_[node];
   return process.damage->size() +
          (process.node == nullptr ? 0 : process.node->engine().LostRanges().size());

@@ -1,4 +1,4 @@
-// Nodes that come and go.
+// The methods of Cluster that add nodes, remove them and change their state.
 
 #include <memory>
 #include <utility>
@@ -23,39 +23,40 @@ placement::Placement* Cluster::AnyPlacement() {
   return any;
 }
 
-void Cluster::Order(placement::Command command, std::function<void()> then) {
+void Cluster::ExecuteWithRetry(placement::Command command, std::function<void()> then) {
   const auto is_done = std::make_shared<bool>(false);
   if (placement::Placement* const placement = AnyPlacement()) {
     placement->version_raiser().ReachVersion(
         placement::cluster_version::kMoves,
         [this, placement, command, then, is_done](const Status& reached) {
           if (!reached.ok()) return;
-          placement->Execute(command, [this, then, is_done](const Result<std::string>& why) {
-            if (!why.ok() || !why.value().empty() || std::exchange(*is_done, true)) return;
+          placement->Execute(command, [this, then, is_done](const Result<std::string>& rejection) {
+            if (!rejection.ok() || !rejection.value().empty() || std::exchange(*is_done, true))
+              return;
             world_.After(Duration(0), then);
           });
         });
   }
   world_.After(kJoinRetryInterval,
                [this, command = std::move(command), then = std::move(then), is_done] {
-                 if (!*is_done) Order(command, then);
+                 if (!*is_done) ExecuteWithRetry(command, then);
                });
 }
 
 void Cluster::Join(std::size_t node) {
   const placement::Member& member = nodes_[node];
-  Order(placement::AddStore{{.id = store(node),
-                             .name = member.name,
-                             .address = member.address,
-                             .version = node::kReportedVersion}},
-        [this, node] {
-          processes_[node].has_joined = true;
-          if (!machine(node).is_running()) Start(node);
-        });
+  ExecuteWithRetry(placement::AddStore{{.id = store(node),
+                                        .name = member.name,
+                                        .address = member.address,
+                                        .version = node::kReportedVersion}},
+                   [this, node] {
+                     processes_[node].has_joined = true;
+                     if (!machine(node).is_running()) Start(node);
+                   });
 }
 
 void Cluster::SetState(std::size_t node, placement::StoreState state) {
-  Order(placement::SetStoreState{.store = store(node), .state = state}, [] {});
+  ExecuteWithRetry(placement::SetStoreState{.store = store(node), .state = state}, [] {});
 }
 
 void Cluster::OnRemoved(std::size_t node) {

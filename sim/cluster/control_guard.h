@@ -20,7 +20,7 @@ namespace rutile::sim {
 // that changes the disk, spends simulated time, or uses an engine that GuardedEngine wraps.
 class ControlGuard final : public Executor {
  public:
-  // `report` gets what the task did, as in "calls the engine's Flush".
+  // `report` receives a description of what the task did, such as "calls the engine's Flush".
   ControlGuard(Executor& executor, const World& world, const SimFileSystem& disk,
                std::function<void(const std::string&)> report)
       : executor_(executor), world_(world), disk_(disk), report_(std::move(report)) {}
@@ -53,7 +53,8 @@ class ControlGuard final : public Executor {
   bool is_in_task_ = false;
 };
 
-// Tells a ControlGuard about the calls in which RocksDB can wait for the disk or for its mutex.
+// Notifies a ControlGuard of the engine calls in which RocksDB can wait for the disk or for its
+// mutex.
 class GuardedEngine final : public engine::ForwardingEngine {
  public:
   GuardedEngine(std::unique_ptr<engine::KvEngine> engine, const ControlGuard& guard)
@@ -67,7 +68,7 @@ class GuardedEngine final : public engine::ForwardingEngine {
     guard_.OnEngineCall("GetSnapshot");
     return ForwardingEngine::GetSnapshot();
   }
-  Result<std::optional<std::string>> Get(engine::Family family,
+  Result<std::optional<std::string>> Get(engine::ColumnFamily family,
                                          std::string_view key) const override {
     guard_.OnEngineCall("Get");
     return ForwardingEngine::Get(family, key);
@@ -80,7 +81,7 @@ class GuardedEngine final : public engine::ForwardingEngine {
     guard_.OnEngineCall("StartFlush");
     ForwardingEngine::StartFlush();
   }
-  std::uint64_t ApproximateBytes(engine::Family family,
+  std::uint64_t ApproximateBytes(engine::ColumnFamily family,
                                  const engine::Bounds& bounds) const override {
     guard_.OnEngineCall("ApproximateBytes");
     return ForwardingEngine::ApproximateBytes(family, bounds);

@@ -8,7 +8,7 @@
 
 namespace rutile::sim {
 
-// An engine on whose writes somebody looks on, before they are made.
+// Wraps an engine and passes each write to a callback before performing it.
 class ObservedEngine final : public engine::ForwardingEngine {
  public:
   using OnWrite = std::function<void(const engine::WriteBatch&)>;
@@ -19,7 +19,8 @@ class ObservedEngine final : public engine::ForwardingEngine {
     on_write_(batch);
     return ForwardingEngine::Write(batch);
   }
-  Status Discard(engine::Family family, const std::string& begin, const std::string& end) override {
+  Status Discard(engine::ColumnFamily family, const std::string& begin,
+                 const std::string& end) override {
     engine::WriteBatch batch;
     batch.DeleteRange(family, begin, end);
     on_write_(batch);

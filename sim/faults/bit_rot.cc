@@ -11,10 +11,10 @@ namespace rutile::sim {
 namespace {
 
 constexpr std::string_view kSegmentSuffix = ".log";
-// Entries of older ones are in the engine by now.
+// The entries of older batches are already in the engine.
 constexpr std::uint64_t kNewestBatches = 16;
 
-// Nothing for a file that is no segment, or whose header is damaged already.
+// Returns the segment number, or zero if the file is not a segment or its header is damaged.
 std::uint64_t SegmentOf(const SimFileSystem& disk, const std::string& path) {
   if (!path.ends_with(kSegmentSuffix)) return 0;
   const auto header = wal::DecodeSegmentHeader(disk.ContentsOf(path));
@@ -27,15 +27,16 @@ std::uint64_t BytesThatMayRot(const SimFileSystem& disk, const std::string& path
   const std::uint64_t all = disk.SizeOf(path);
   const std::uint64_t segment = SegmentOf(disk, path);
   if (segment == 0) return all;
-  // Each stream of the log is a directory.
+  // Each log stream has its own directory.
   const std::string stream = path.substr(0, path.rfind('/') + 1);
   for (const std::string& other : disk.Paths()) {
     if (other.starts_with(stream) && SegmentOf(disk, other) > segment) return all;
   }
   const std::string_view image = disk.ContentsOf(path);
   const std::uint32_t signature = wal::SignatureOf(segment);
-  // By the newest batch, and by those that are durable themselves by its word.
-  std::uint64_t synced = 0, told = 0;
+  // `synced` is the highest sync offset that any batch records. `confirmed` is the highest one
+  // recorded by a batch that lies below `synced` and is therefore durable itself.
+  std::uint64_t synced = 0, confirmed = 0;
   for (int pass = 0; pass < 2; ++pass) {
     for (std::uint64_t at = wal::kFirstBatchOffset; at + wal::kBatchHeaderBytes <= image.size();
          at += wal::kBatchAlignment) {
@@ -44,13 +45,14 @@ std::uint64_t BytesThatMayRot(const SimFileSystem& disk, const std::string& path
           wal::DecodeBatchHeader(image.substr(at, wal::kBatchHeaderBytes), signature, at, &header);
       if (state != wal::HeaderState::kValid) continue;
       if (pass == 0) synced = std::max(synced, header.synced_to);
-      if (pass == 1 && at + header.TotalBytes() <= synced) told = std::max(told, header.synced_to);
+      if (pass == 1 && at + header.TotalBytes() <= synced)
+        confirmed = std::max(confirmed, header.synced_to);
     }
   }
-  return std::max(told, wal::kFirstBatchOffset);
+  return std::max(confirmed, wal::kFirstBatchOffset);
 }
 
-std::optional<BitOnDisk> BitOfAnEntry(const SimFileSystem& disk, std::uint64_t choice) {
+std::optional<BitOnDisk> ChooseEntryBit(const SimFileSystem& disk, std::uint64_t choice) {
   struct Payload {
     std::string path;
     std::uint64_t begin, bytes;

@@ -8,18 +8,19 @@
 
 namespace rutile::sim {
 
-// How many bytes of a file, from its beginning, may be damaged on a disk that is in use. All, but
-// of the newest segment of the log: what was synced last there looks like torn by a power cut when
-// it is damaged, until a batch that says so has been synced behind it (docs/design/wal-recovery.md,
-// "What cannot be detected").
+// Returns the length of the file's prefix in which a bit may be flipped while the disk is in use.
+// That is the whole file, except for the newest segment of a log stream. There, damage to the most
+// recently synced batches cannot be told from a torn write until a later batch, which records that
+// sync, is durable itself (docs/design/wal-recovery.md, "What cannot be detected").
 std::uint64_t BytesThatMayRot(const SimFileSystem& disk, const std::string& path);
 
 struct BitOnDisk {
   std::string path = {};
   std::uint64_t bit = 0;
 };
-// One of those that may rot, in what the entries of one of the newest batches of the log say: of
-// all bits they are few, and it is they that a node can do something about. `choice` says which.
-std::optional<BitOnDisk> BitOfAnEntry(const SimFileSystem& disk, std::uint64_t choice);
+// Chooses a bit in the entry payloads of one of the newest log batches, within BytesThatMayRot().
+// Few of a disk's bits are there, but this is the damage that a node can repair. `choice` selects
+// the bit. Returns nullopt if there is no such payload.
+std::optional<BitOnDisk> ChooseEntryBit(const SimFileSystem& disk, std::uint64_t choice);
 
 }  // namespace rutile::sim

@@ -14,7 +14,8 @@ namespace {
 
 class BitRotTest : public ::testing::Test {
  protected:
-  // A segment with empty batches, each of which says that all was synced before those of `synced`.
+  // Writes a segment with one empty batch per element of `synced`. Each batch records that this
+  // many batches were synced before it.
   void Write(const std::string& path, std::uint64_t segment,
              std::initializer_list<std::uint64_t> synced) {
     std::string image =
@@ -41,21 +42,22 @@ class BitRotTest : public ::testing::Test {
   SimFileSystem files_{world_};
 };
 
-TEST_F(BitRotTest, OfTheNewestSegmentOnlyWhatADurableBatchSaysIsDurable) {
+TEST_F(BitRotTest, NewestSegmentMayRotOnlyWhereADurableBatchConfirmsTheSync) {
   Write("1.log", 1, {});
   EXPECT_EQ(0u, BatchesThatMayRot("1.log"));
   Write("1.log", 1, {0, 1, 2, 3});
-  // The fourth says that three were synced, and the third, which is one of them, that two were.
+  // The fourth batch records that three were synced. The third, which is therefore durable, records
+  // that two were.
   EXPECT_EQ(2u, BatchesThatMayRot("1.log"));
   Write("1.log", 1, {0, 0, 0, 3});
-  EXPECT_EQ(0u, BatchesThatMayRot("1.log")) << "a power cut may take the fourth back";
+  EXPECT_EQ(0u, BatchesThatMayRot("1.log")) << "a power cut may lose the fourth batch";
 }
 
-TEST_F(BitRotTest, OfEntriesOnlyWhereThereAreAny) {
+TEST_F(BitRotTest, EntryBitsAreChosenOnlyFromPayloads) {
   Write("1.log", 1, {0, 1, 2, 3});
   Put("other", "12345");
-  EXPECT_FALSE(BitOfAnEntry(files_, 0));
-  // A batch with eight bytes of payload at its end, and those that make it durable.
+  EXPECT_FALSE(ChooseEntryBit(files_, 0));
+  // Write a batch that ends in eight bytes of payload, and two more that confirm it as durable.
   std::string image = wal::EncodeSegmentHeader({.segment = 1, .bytes = 3 * wal::kPageBytes});
   image.resize(wal::kFirstBatchOffset);
   for (std::uint64_t sequence = 1; sequence <= 3; ++sequence) {
@@ -66,14 +68,14 @@ TEST_F(BitRotTest, OfEntriesOnlyWhereThereAreAny) {
   }
   Put("1.log", image);
   for (std::uint64_t choice = 0; choice < 64; ++choice) {
-    const auto bit = BitOfAnEntry(files_, choice);
+    const auto bit = ChooseEntryBit(files_, choice);
     ASSERT_TRUE(bit);
     EXPECT_EQ(bit->path, "1.log");
     EXPECT_EQ(bit->bit, (wal::kFirstBatchOffset + wal::kBatchHeaderBytes) * 8 + choice);
   }
 }
 
-TEST_F(BitRotTest, AllOfSealedSegmentsAndOfOtherFiles) {
+TEST_F(BitRotTest, SealedSegmentsAndOtherFilesMayRotAnywhere) {
   Write("1.log", 1, {0, 0});
   Write("2.log", 2, {0, 0});
   EXPECT_EQ(files_.SizeOf("1.log"), BytesThatMayRot(files_, "1.log"));

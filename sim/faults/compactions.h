@@ -10,30 +10,31 @@
 
 namespace rutile::sim {
 
-// Rewrites what engines have on disk now and then, as RocksDB does by itself: some of the records
-// of transactions, on one node. So what compactions may leave out goes on one node and not yet on
-// another, bit by bit, and comes back when the disk had not taken it.
+// Triggers compactions at random times, as RocksDB does on its own. Each one covers a random range
+// of the write CF on one node. The GC compaction filter therefore drops versions gradually and at
+// different times on each node, and they reappear if the compaction's result was not persisted.
+// Runs on the simulation thread.
 class Compactions {
  public:
   struct Options {
-    Duration interval = {};  // Between two of them, on any node; zero: there are none.
+    Duration interval = {};  // The mean time between compactions; zero disables them.
   };
 
-  // World and cluster outlive it, and it outlives the world's events.
+  // `world` and `cluster` must outlive it, and no event may run after it is destroyed.
   Compactions(World& world, Cluster& cluster, const Options& options, std::uint64_t seed);
 
   void Start();
 
  private:
-  void Next();
+  void ScheduleNext();
   void Compact(std::size_t node);
-  // Anywhere among the records, in the middle of a key's too.
-  engine::Bounds AnyPart(const engine::Snapshot& snapshot);
+  // Returns a random range of the write CF. Its bounds may fall between two versions of a key.
+  engine::Bounds RandomRange(const engine::Snapshot& snapshot);
 
   World& world_;
   Cluster& cluster_;
   const Options options_;
-  SeededRandom random_;  // Its own: the run is the same without it.
+  SeededRandom random_;  // Separate from the world's, so other random choices are unaffected.
 };
 
 }  // namespace rutile::sim

@@ -19,19 +19,19 @@ std::int64_t Draw(Random& random, std::int64_t low, std::int64_t high) {
   return low + static_cast<std::int64_t>(random.Below(static_cast<std::uint64_t>(high - low + 1)));
 }
 
-Fault DrawKind(Random& random, const std::vector<FaultDraw::Weighted>& faults) {
+Fault DrawKind(Random& random, const std::vector<FaultScriptOptions::Weighted>& faults) {
   std::uint64_t sum = 0;
-  for (const FaultDraw::Weighted& one : faults) sum += one.weight;
+  for (const FaultScriptOptions::Weighted& one : faults) sum += one.weight;
   RUTILE_CHECK(sum > 0);
   std::uint64_t left = random.Below(sum);
-  for (const FaultDraw::Weighted& one : faults) {
+  for (const FaultScriptOptions::Weighted& one : faults) {
     if (left < one.weight) return one.fault;
     left -= one.weight;
   }
   RUTILE_UNREACHABLE();
 }
 
-void DrawEstrangement(Random& random, TimedFault* fault) {
+void DrawCutLinkAndRestart(Random& random, TimedFault* fault) {
   fault->node = TimedFault::kLeader;
   fault->first = Draw(random, 900, 2500);
   fault->second = Draw(random, 0, 300);
@@ -39,18 +39,20 @@ void DrawEstrangement(Random& random, TimedFault* fault) {
 }
 
 void DrawTransfer(Random& random, std::size_t nodes, TimedFault* fault) {
-  // About when the others answer the order.
+  // In half of the transfers the old leader stops receiving, at about the time when the other nodes
+  // respond to the transfer.
   fault->second = random.OneIn(2) ? 0 : Draw(random, 100, 3000);
   fault->first = Draw(random, 0, static_cast<std::int64_t>(nodes) - 1);
 }
 
-void DrawMembers(Random& random, TimedFault* fault) {
+void DrawMembershipChange(Random& random, TimedFault* fault) {
   fault->node = TimedFault::kLeader;
   fault->first = Draw(random, 0, 999);
 }
 
-// Sets what is particular to the kind.
-void DrawNumbers(Random& random, const FaultDraw& draw, std::size_t nodes, TimedFault* fault) {
+// Draws the parameters that are specific to the fault's kind.
+void DrawParameters(Random& random, const FaultScriptOptions& options, std::size_t nodes,
+                    TimedFault* fault) {
   const auto mask = [&] { return Draw(random, 1, (std::int64_t{1} << nodes) - 1); };
   const std::int64_t some_changes = random.OneIn(2) ? 0 : Draw(random, 1, 30);
   switch (fault->fault) {
@@ -60,20 +62,20 @@ void DrawNumbers(Random& random, const FaultDraw& draw, std::size_t nodes, Timed
       fault->second = Draw(random, 10'000, 1'000'000);
       return;
     case Fault::kDuplicate: fault->first = Draw(random, 10'000, 500'000); return;
-    case Fault::kEcho:
+    case Fault::kLateDuplicate:
       fault->first = random.OneIn(2) ? Draw(random, 1, 500) : Draw(random, 500, 9000);
       return;
     case Fault::kReorder: fault->first = Draw(random, 1000, 100'000); return;
-    case Fault::kHalves:
+    case Fault::kPartition:
     case Fault::kBridge:
     case Fault::kClog: fault->first = mask(); return;
     case Fault::kRestart:
       fault->first = mask();
       fault->second = Draw(random, 0, 400);
       return;
-    case Fault::kEstrange: return DrawEstrangement(random, fault);
+    case Fault::kCutLinkAndRestart: return DrawCutLinkAndRestart(random, fault);
     case Fault::kTransfer: return DrawTransfer(random, nodes, fault);
-    case Fault::kMembers: return DrawMembers(random, fault);
+    case Fault::kMembers: return DrawMembershipChange(random, fault);
     case Fault::kOneWay: fault->first = Draw(random, 0, 1); return;
     case Fault::kFlap: fault->first = Draw(random, 5000, 400'000); return;
     case Fault::kSlow:
@@ -89,10 +91,10 @@ void DrawNumbers(Random& random, const FaultDraw& draw, std::size_t nodes, Timed
     case Fault::kPowerCut: fault->first = some_changes; return;
     case Fault::kWallJump: fault->first = Draw(random, -10'000, 10'000); return;
     case Fault::kDrift:
-      fault->first = Draw(random, -draw.max_drift_ppm, draw.max_drift_ppm);
+      fault->first = Draw(random, -options.max_drift_ppm, options.max_drift_ppm);
       return;
-    case Fault::kFreeze: fault->first = draw.freeze_monotonic ? Draw(random, 0, 1) : 0; return;
-    case Fault::kLeap: fault->first = Draw(random, -5000, 5000); return;
+    case Fault::kFreeze: fault->first = options.freeze_monotonic ? Draw(random, 0, 1) : 0; return;
+    case Fault::kSuspend: fault->first = Draw(random, -5000, 5000); return;
     case Fault::kWriteError: fault->first = Draw(random, 1, 3); return;
     case Fault::kBitRot:
       fault->first = Draw(random, 0, 99);
@@ -117,7 +119,7 @@ void DrawNumbers(Random& random, const FaultDraw& draw, std::size_t nodes, Timed
   }
 }
 
-// Takes the next word off `*line`.
+// Removes the next word from `*line` and returns it.
 std::string_view TakeWord(std::string_view* line) {
   const auto begin = line->find_first_not_of(" \t");
   if (begin == std::string_view::npos) return *line = {};
@@ -133,21 +135,21 @@ Status Expected(std::string_view what, std::string_view found) {
 }
 
 template <class Number>
-std::optional<Number> ParseWhole(std::string_view text) {
+std::optional<Number> ParseInteger(std::string_view text) {
   Number number{};
   const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
   if (error != std::errc() || end != text.data() + text.size()) return std::nullopt;
   return number;
 }
 
-// Seconds with up to six decimals; exact, unlike a floating-point number.
+// Parses seconds with up to six decimals. The result is exact, unlike a floating-point number.
 Result<Duration> ParseSeconds(std::string_view text, std::string_view what) {
   const auto dot = text.find('.');
-  const auto whole = ParseWhole<std::uint32_t>(text.substr(0, dot));
+  const auto whole = ParseInteger<std::uint32_t>(text.substr(0, dot));
   std::string decimals(dot == std::string_view::npos ? "0" : text.substr(dot + 1));
   const bool fits = whole && !decimals.empty() && decimals.size() <= 6;
   decimals.resize(6, '0');
-  const auto micros = ParseWhole<std::uint32_t>(decimals);
+  const auto micros = ParseInteger<std::uint32_t>(decimals);
   if (!fits || !micros) return Expected(std::string(what) + " in seconds, as in 1.250000", text);
   return Seconds(*whole) + Microseconds(*micros);
 }
@@ -155,26 +157,27 @@ Result<Duration> ParseSeconds(std::string_view text, std::string_view what) {
 Result<std::size_t> ParseNode(std::string_view text, std::size_t nodes) {
   if (text == "leader") return TimedFault::kLeader;
   const auto number =
-      text.starts_with("n") ? ParseWhole<std::size_t>(text.substr(1)) : std::nullopt;
+      text.starts_with("n") ? ParseInteger<std::size_t>(text.substr(1)) : std::nullopt;
   if (number && *number >= 1 && *number <= nodes) return *number - 1;
   return Expected(fmt::format("a node (n1 to n{}, or leader)", nodes), text);
 }
 
-std::string SecondsText(Duration time) {
+std::string FormatSeconds(Duration time) {
   const std::string micros = std::to_string(ToMicroseconds(time) % 1'000'000);
   return fmt::format("{}.{}{}", ToMicroseconds(time) / 1'000'000,
                      std::string(6 - micros.size(), '0'), micros);
 }
 
-// All but when it comes and of what kind it is.
-void DrawRest(Random& random, const FaultDraw& draw, std::size_t nodes, TimedFault* fault) {
+// Draws the node, span and parameters of a fault whose time and kind are already set.
+void DrawDetails(Random& random, const FaultScriptOptions& options, std::size_t nodes,
+                 TimedFault* fault) {
   fault->node = random.OneIn(4) ? TimedFault::kLeader : random.Below(nodes);
-  // Most are short; one in eight lasts as long as it may.
+  // Most faults are shorter than max_span, but one in eight lasts that long.
   fault->span =
-      Milliseconds(1) + (random.OneIn(8) ? draw.max_span : DrawSpan(random, draw.max_span));
+      Milliseconds(1) + (random.OneIn(8) ? options.max_span : DrawSpan(random, options.max_span));
   // A disk may hang for a minute.
   if (fault->fault == Fault::kDiskStall && random.OneIn(10)) fault->span = Seconds(60);
-  DrawNumbers(random, draw, nodes, fault);
+  DrawParameters(random, options, nodes, fault);
 }
 
 void SortByTime(FaultScript* script) {
@@ -197,68 +200,69 @@ const FaultKind* FindFault(std::string_view name) {
   return nullptr;
 }
 
-FaultScript DrawFaults(Random& random, const FaultDraw& draw, std::size_t nodes, Duration time) {
+FaultScript DrawFaults(Random& random, const FaultScriptOptions& options, std::size_t nodes,
+                       Duration time) {
   FaultScript script;
-  if (draw.faults.empty()) return script;
-  Duration at = DrawSpan(random, 2 * draw.mean_pause);
-  for (; at < time; at += DrawSpan(random, 2 * draw.mean_pause) + Microseconds(1)) {
-    TimedFault fault{.at = at, .fault = DrawKind(random, draw.faults)};
-    DrawRest(random, draw, nodes, &fault);
-    if (KindOf(fault.fault).is_lasting) {
-      if (draw.expendable.empty()) continue;
-      fault.node = draw.expendable[random.Below(draw.expendable.size())];
+  if (options.faults.empty()) return script;
+  Duration at = DrawSpan(random, 2 * options.mean_interval);
+  for (; at < time; at += DrawSpan(random, 2 * options.mean_interval) + Microseconds(1)) {
+    TimedFault fault{.at = at, .fault = DrawKind(random, options.faults)};
+    DrawDetails(random, options, nodes, &fault);
+    if (KindOf(fault.fault).is_permanent) {
+      if (options.expendable.empty()) continue;
+      fault.node = options.expendable[random.Below(options.expendable.size())];
     }
     script.push_back(fault);
   }
   return script;
 }
 
-void AddMoves(Random& random, const FaultDraw& draw, std::size_t nodes, Duration time,
-              FaultScript* script) {
-  for (std::size_t i = 0; i < draw.moves; ++i) {
+void AddReconfigurations(Random& random, const FaultScriptOptions& options, std::size_t nodes,
+                         Duration time, FaultScript* script) {
+  for (std::size_t i = 0; i < options.reconfigurations; ++i) {
     const bool transfer = i == 1 || (i > 1 && random.OneIn(4));
     TimedFault fault{.at = DrawSpan(random, time),
                      .fault = transfer ? Fault::kTransfer : Fault::kMembers,
                      .node = TimedFault::kLeader};
-    fault.span = Milliseconds(1) + DrawSpan(random, draw.max_span);
-    transfer ? DrawTransfer(random, nodes, &fault) : DrawMembers(random, &fault);
+    fault.span = Milliseconds(1) + DrawSpan(random, options.max_span);
+    transfer ? DrawTransfer(random, nodes, &fault) : DrawMembershipChange(random, &fault);
     script->push_back(fault);
   }
   SortByTime(script);
 }
 
-void AddDiskFaults(Random& random, const FaultDraw& draw, std::size_t nodes, Duration time,
-                   FaultScript* script) {
+void AddDiskFaults(Random& random, const FaultScriptOptions& options, std::size_t nodes,
+                   Duration time, FaultScript* script) {
   std::vector<Fault> kinds;
   for (const FaultKind& kind : kFaultKinds) {
-    if (kind.fault >= Fault::kPowerCut && !kind.is_lasting) kinds.push_back(kind.fault);
+    if (kind.fault >= Fault::kPowerCut && !kind.is_permanent) kinds.push_back(kind.fault);
   }
-  for (std::size_t i = 0; i < draw.disk_faults; ++i) {
+  for (std::size_t i = 0; i < options.disk_faults; ++i) {
     TimedFault fault{.at = DrawSpan(random, time), .fault = kinds[random.Below(kinds.size())]};
-    DrawRest(random, draw, nodes, &fault);
+    DrawDetails(random, options, nodes, &fault);
     script->push_back(fault);
   }
   SortByTime(script);
 }
 
-void AddLacks(Random& random, const FaultDraw& draw, std::size_t nodes, Duration time,
-              FaultScript* script) {
-  for (std::size_t i = 0; i < draw.lacks; ++i) {
+void AddDescriptorFaults(Random& random, const FaultScriptOptions& options, std::size_t nodes,
+                         Duration time, FaultScript* script) {
+  for (std::size_t i = 0; i < options.descriptor_faults; ++i) {
     TimedFault fault{.at = DrawSpan(random, time), .fault = Fault::kNoDescriptors};
-    DrawRest(random, draw, nodes, &fault);
+    DrawDetails(random, options, nodes, &fault);
     script->push_back(fault);
   }
   SortByTime(script);
 }
 
-void AddBadBlocks(Random& random, const FaultDraw& draw, std::size_t nodes, Duration time,
-                  FaultScript* script) {
-  const std::size_t node = draw.expendable.empty()
+void AddBadBlocks(Random& random, const FaultScriptOptions& options, std::size_t nodes,
+                  Duration time, FaultScript* script) {
+  const std::size_t node = options.expendable.empty()
                                ? random.Below(nodes)
-                               : draw.expendable[random.Below(draw.expendable.size())];
-  for (std::size_t i = 0; i < draw.bad_blocks; ++i) {
+                               : options.expendable[random.Below(options.expendable.size())];
+  for (std::size_t i = 0; i < options.bad_blocks; ++i) {
     TimedFault fault{.at = DrawSpan(random, time), .fault = Fault::kBadBlock};
-    DrawRest(random, draw, nodes, &fault);
+    DrawDetails(random, options, nodes, &fault);
     fault.node = node;
     script->push_back(fault);
   }
@@ -269,7 +273,7 @@ void AddSecondBadBlock(Random& random, std::size_t nodes, FaultScript* script) {
   const auto first = std::ranges::find(*script, Fault::kBadBlock, &TimedFault::fault);
   if (first == script->end() || nodes < 3) return;
   const bool has_other_damage = std::ranges::any_of(*script, [&](const TimedFault& one) {
-    return KindOf(one.fault).is_lasting &&
+    return KindOf(one.fault).is_permanent &&
            (one.fault != Fault::kBadBlock || one.node != first->node);
   });
   if (has_other_damage) return;
@@ -282,9 +286,9 @@ void AddSecondBadBlock(Random& random, std::size_t nodes, FaultScript* script) {
 
 std::string ToString(const TimedFault& fault) {
   const FaultKind& kind = KindOf(fault.fault);
-  std::string text = SecondsText(fault.at) + " " + std::string(kind.name) + " ";
+  std::string text = FormatSeconds(fault.at) + " " + std::string(kind.name) + " ";
   text += fault.node == TimedFault::kLeader ? "leader" : fmt::format("n{}", fault.node + 1);
-  text += " for " + SecondsText(fault.span);
+  text += " for " + FormatSeconds(fault.span);
   const auto add = [&](std::string_view name, std::int64_t value) {
     if (!name.empty()) text += fmt::format(" {}={}", name, value);
   };
@@ -306,19 +310,19 @@ Result<TimedFault> ParseFault(std::string_view line, std::size_t nodes) {
   fault.fault = kind->fault;
   RUTILE_ASSIGN_OR_RETURN(fault.node, ParseNode(TakeWord(&line), nodes));
   if (const auto word = TakeWord(&line); word != "for") return Expected("'for'", word);
-  RUTILE_ASSIGN_OR_RETURN(fault.span, ParseSeconds(TakeWord(&line), "how long"));
-  const auto take = [&](std::string_view wanted, std::int64_t* value) -> Status {
+  RUTILE_ASSIGN_OR_RETURN(fault.span, ParseSeconds(TakeWord(&line), "a duration"));
+  const auto parse_parameter = [&](std::string_view wanted, std::int64_t* value) -> Status {
     if (wanted.empty()) return {};
     const std::string_view word = TakeWord(&line);
     const auto number = word.starts_with(wanted) && word.substr(wanted.size()).starts_with('=')
-                            ? ParseWhole<std::int64_t>(word.substr(wanted.size() + 1))
+                            ? ParseInteger<std::int64_t>(word.substr(wanted.size() + 1))
                             : std::nullopt;
     if (!number) return Expected(std::string(wanted) + "=NUMBER", word);
     *value = *number;
     return {};
   };
-  RUTILE_RETURN_IF_ERROR(take(kind->first, &fault.first));
-  RUTILE_RETURN_IF_ERROR(take(kind->second, &fault.second));
+  RUTILE_RETURN_IF_ERROR(parse_parameter(kind->first, &fault.first));
+  RUTILE_RETURN_IF_ERROR(parse_parameter(kind->second, &fault.second));
   if (const auto word = TakeWord(&line); !word.empty())
     return Expected("the end of the line", word);
   return fault;

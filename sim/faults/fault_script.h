@@ -14,39 +14,40 @@
 
 namespace rutile::sim {
 
-// What may befall a cluster. docs/simulation.md says of each what it is.
+// The kinds of faults that can be injected into a cluster. docs/simulation.md describes each under
+// its name in kFaultKinds. The enumerators must be in the same order as that table.
 enum class Fault : std::uint8_t {
-  // Of the network.
+  // Network faults.
   kLoss,
   kDelay,
   kDuplicate,
-  kEcho,
+  kLateDuplicate,  // Every message arrives a second time, much later.
   kReorder,
   kIsolate,
-  kHalves,
-  kOneWay,
-  kBridge,
-  kRing,
-  kFlap,
-  kClog,
-  kStale,
-  // Of processes and machines.
+  kPartition,
+  kOneWay,  // The node cannot receive, or cannot send.
+  kBridge,  // Two groups of nodes are connected only through one node.
+  kRing,    // Each node reaches only its neighbors.
+  kFlap,    // One link goes down and up repeatedly.
+  kClog,    // Messages to several nodes are held back and then delivered in a burst.
+  kStale,   // Messages to and from a process arrive after it was killed and restarted.
+  // Process and machine faults, and administrative operations.
   kKill,
-  kRestart,
-  kEstrange,
+  kRestart,            // Several processes are killed together and restart quickly.
+  kCutLinkAndRestart,  // The leader loses its link to a neighbor, then all other nodes restart.
   kPause,
-  kSlow,
-  kStop,
+  kSlow,  // One executor is slow.
+  kStop,  // One executor is paused.
   kCrashLoop,
-  kBlackout,
-  kTransfer,
-  kMembers,
-  // Of clocks.
+  kBlackout,  // All nodes lose power at the same time.
+  kTransfer,  // A leader transfer.
+  kMembers,   // A membership change.
+  // Clock faults.
   kWallJump,
   kDrift,
-  kFreeze,
-  kLeap,
-  // Of disks.
+  kFreeze,   // The clock stops.
+  kSuspend,  // The node is paused for longer than a lease while its wall clock jumps.
+  // Disk faults. They must come last: AddDiskFaults() selects them by position.
   kPowerCut,
   kWriteError,
   kSyncError,
@@ -60,24 +61,28 @@ enum class Fault : std::uint8_t {
   kBadBlock,
 };
 
+// Describes one kind of fault and its syntax in a script.
 struct FaultKind {
   Fault fault;
   std::string_view name;
-  std::string_view catalogue;  // Its numbers in the fault model of docs/simulation.md.
-  // What its numbers mean; empty: it has fewer.
+  std::string_view model_ids;  // Its ids in the fault model of docs/simulation.md.
+  // The names of the parameters TimedFault::first and TimedFault::second. An empty name means that
+  // the parameter is unused.
   std::string_view first = {};
   std::string_view second = {};
-  bool is_lasting = false;  // Nothing heals it: only nodes that may stay dead are hit.
+  // Whether the fault damages the disk permanently. Such faults are injected only into
+  // FaultScriptOptions::expendable nodes.
+  bool is_permanent = false;
 };
 
 inline constexpr std::array<FaultKind, 38> kFaultKinds = {{
     {Fault::kLoss, "loss", "F1", "per-million"},
     {Fault::kDelay, "delay", "F2", "per-million", "tail-us"},
     {Fault::kDuplicate, "duplicate", "F3", "per-million"},
-    {Fault::kEcho, "echo", "F3 F14", "late-ms"},
+    {Fault::kLateDuplicate, "echo", "F3 F14", "late-ms"},
     {Fault::kReorder, "reorder", "F4", "spread-us"},
     {Fault::kIsolate, "isolate", "F5"},
-    {Fault::kHalves, "halves", "F5", "mask"},
+    {Fault::kPartition, "halves", "F5", "mask"},
     {Fault::kOneWay, "one-way", "F6", "deaf"},
     {Fault::kBridge, "bridge", "F7", "mask"},
     {Fault::kRing, "ring", "F7"},
@@ -86,7 +91,7 @@ inline constexpr std::array<FaultKind, 38> kFaultKinds = {{
     {Fault::kStale, "stale", "F14"},
     {Fault::kKill, "kill", "F15"},
     {Fault::kRestart, "restart", "F15", "mask", "down-ms"},
-    {Fault::kEstrange, "estrange", "F7 F15", "after-ms", "down-ms"},
+    {Fault::kCutLinkAndRestart, "estrange", "F7 F15", "after-ms", "down-ms"},
     {Fault::kPause, "pause", "F16"},
     {Fault::kSlow, "slow", "F21", "executor", "task-us"},
     {Fault::kStop, "stop", "F21", "executor"},
@@ -97,7 +102,7 @@ inline constexpr std::array<FaultKind, 38> kFaultKinds = {{
     {Fault::kWallJump, "wall-jump", "F23", "ms"},
     {Fault::kDrift, "drift", "F24 F26", "ppm"},
     {Fault::kFreeze, "freeze", "F25", "monotonic"},
-    {Fault::kLeap, "leap", "F27", "ms"},
+    {Fault::kSuspend, "leap", "F27", "ms"},
     {Fault::kPowerCut, "power-cut", "F28 F29 F30 F42", "changes"},
     {Fault::kWriteError, "write-error", "F39", "count"},
     {Fault::kSyncError, "sync-error", "F31"},
@@ -113,74 +118,85 @@ inline constexpr std::array<FaultKind, 38> kFaultKinds = {{
 
 const FaultKind& KindOf(Fault fault);
 inline std::string_view ToString(Fault fault) { return KindOf(fault).name; }
+// Returns null if no fault has this name.
 const FaultKind* FindFault(std::string_view name);
 
-// One fault at its time. Each stands for itself: any others may be taken out of a script.
+// One fault and the time at which it is injected. Faults do not depend on each other, so any of
+// them can be removed from a script.
 struct TimedFault {
-  // The node that leads the user's data when the fault comes, instead of one known before.
+  // A value of `node` that stands for the leader of the first user region at the time of the fault.
   static constexpr std::size_t kLeader = SIZE_MAX;
 
-  Duration at = {};  // Since the world began; whole microseconds.
+  Duration at = {};  // Since the start of the simulation, in whole microseconds.
   Fault fault = Fault::kKill;
   std::size_t node = 0;
-  Duration span = {};  // How long it lasts, or the process stays dead; whole microseconds.
+  // How long the fault lasts or the process stays down, in whole microseconds.
+  Duration span = {};
+  // The parameters of the fault. Their meaning depends on its kind; see kFaultKinds.
   std::int64_t first = 0;
   std::int64_t second = 0;
 
   friend bool operator==(const TimedFault&, const TimedFault&) = default;
 };
 
-// All that befalls a cluster in one run, by time.
+// All faults of one run, sorted by time.
 using FaultScript = std::vector<TimedFault>;
 
-struct FaultDraw {
-  // Each with how much likelier it is than one of weight 1.
+// The parameters from which a random fault script is generated.
+struct FaultScriptOptions {
+  // A kind of fault and its relative probability.
   struct Weighted {
     Fault fault = {};
     std::uint32_t weight = 1;
   };
   std::vector<Weighted> faults = {};
-  Duration mean_pause = Milliseconds(800);  // Between two.
+  Duration mean_interval = Milliseconds(800);  // The mean time between two faults.
   Duration max_span = Seconds(3);
-  // Monotonic clocks of two nodes differ by less than twice this; leases rely on a bound.
+  // Bounds the drift of each monotonic clock, so the rates of two nodes differ by less than twice
+  // this value. Leases rely on such a bound.
   std::int64_t max_drift_ppm = 10'000;
-  bool freeze_monotonic = false;  // Clocks that stand still, which no lease survives.
-  // The nodes that lasting damage may hit: a minority.
+  // Whether monotonic clocks may stop too. Lease reads are unsafe if they do.
+  bool freeze_monotonic = false;
+  // The minority of nodes that permanent faults may hit.
   std::vector<std::size_t> expendable = {};
-  // How often, besides, the leader of the user's data is told to change its members, or to hand its
-  // leadership over; at least once each unless this is zero.
-  std::size_t moves = 0;
-  // How many faults of disks, besides, that pass: for runs of which each must have some.
+  // The number of additional membership changes and leader transfers in the user regions. The first
+  // is a membership change and the second a leader transfer.
+  std::size_t reconfigurations = 0;
+  // The number of additional transient disk faults, for runs that must contain some.
   std::size_t disk_faults = 0;
-  // How often, besides, a node has no descriptors left.
-  std::size_t lacks = 0;
-  // How often, besides, something in the engine of one and the same node cannot be read any more.
+  // The number of additional faults in which a node runs out of file descriptors.
+  std::size_t descriptor_faults = 0;
+  // The number of additional bad blocks. All of them are in the engine of the same node.
   std::size_t bad_blocks = 0;
 };
 
-// Faults for the first `time` of a cluster of `nodes`.
-FaultScript DrawFaults(Random& random, const FaultDraw& draw, std::size_t nodes, Duration time);
+// Generates random faults for the first `time` of a run on a cluster of `nodes` nodes.
+FaultScript DrawFaults(Random& random, const FaultScriptOptions& options, std::size_t nodes,
+                       Duration time);
 
-// Adds `draw.moves` to a script, from a generator of their own.
-void AddMoves(Random& random, const FaultDraw& draw, std::size_t nodes, Duration time,
-              FaultScript* script);
-// Likewise, `draw.disk_faults`.
-void AddDiskFaults(Random& random, const FaultDraw& draw, std::size_t nodes, Duration time,
-                   FaultScript* script);
-// Likewise, `draw.lacks`.
-void AddLacks(Random& random, const FaultDraw& draw, std::size_t nodes, Duration time,
-              FaultScript* script);
-// Likewise, `draw.bad_blocks`.
-void AddBadBlocks(Random& random, const FaultDraw& draw, std::size_t nodes, Duration time,
-                  FaultScript* script);
+// Adds `options.reconfigurations` membership changes and leader transfers to the script. The caller
+// gives each Add* function its own generator, so that it does not change the other faults.
+void AddReconfigurations(Random& random, const FaultScriptOptions& options, std::size_t nodes,
+                         Duration time, FaultScript* script);
+// Adds `options.disk_faults` transient disk faults to the script.
+void AddDiskFaults(Random& random, const FaultScriptOptions& options, std::size_t nodes,
+                   Duration time, FaultScript* script);
+// Adds `options.descriptor_faults` faults of kind kNoDescriptors to the script.
+void AddDescriptorFaults(Random& random, const FaultScriptOptions& options, std::size_t nodes,
+                         Duration time, FaultScript* script);
+// Adds `options.bad_blocks` faults of kind kBadBlock to the script.
+void AddBadBlocks(Random& random, const FaultScriptOptions& options, std::size_t nodes,
+                  Duration time, FaultScript* script);
 // Repeats the script's first bad block on a second node within two seconds, unless other faults
-// damage a disk for good. Each region of three voters then still has an intact replica.
+// damage a disk permanently. Each region of three voters then still has an intact replica.
 void AddSecondBadBlock(Random& random, std::size_t nodes, FaultScript* script);
 
-// As in "1.250000 kill n2 for 0.300000" or "3.000000 slow leader for 1.000000 executor=2
-// task-us=500"; times in seconds. What ParseFault takes.
+// Formats a fault as a line that ParseFault() accepts, with times in seconds. Examples:
+//   1.250000 kill n2 for 0.300000
+//   3.000000 slow leader for 1.000000 executor=2 task-us=500
 std::string ToString(const TimedFault& fault);
-// Of a cluster of `nodes`. kInvalidArgument says what was expected.
+// Parses one line of a script for a cluster of `nodes` nodes. On a syntax error, it returns
+// kInvalidArgument with a message that says what was expected.
 Result<TimedFault> ParseFault(std::string_view line, std::size_t nodes);
 
 }  // namespace rutile::sim

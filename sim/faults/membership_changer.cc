@@ -10,68 +10,70 @@ namespace {
 
 using StepKind = store::MemberStep::Kind;
 
-constexpr Duration kLookAgain = Milliseconds(100);
-constexpr Duration kChangePatience = Seconds(3);
+constexpr Duration kChangePollInterval = Milliseconds(100);
+constexpr Duration kChangeTimeout = Seconds(3);
 constexpr std::size_t kMaxVoters = 5;
 
 std::size_t NodeOf(StoreId store) { return static_cast<std::size_t>(store.value()) - 1; }
 
 }  // namespace
 
-void Operator::Later(Duration delay, Task task) {
-  world_.After(delay, [this, round = round_, task = std::move(task)]() mutable {
-    if (round == round_) task();
+void MembershipChanger::Schedule(Duration delay, Task task) {
+  world_.After(delay, [this, generation = generation_, task = std::move(task)]() mutable {
+    if (generation == generation_) task();
   });
 }
 
-std::vector<store::GateState> Operator::Leaders() const {
-  std::map<RegionId, store::GateState> found;
+std::vector<store::LeaseState> MembershipChanger::Leaders() const {
+  std::map<RegionId, store::LeaseState> found;
   for (std::size_t i = 0; i < cluster_.size(); ++i) {
     if (!cluster_.is_up(i)) continue;
-    for (store::GateState& gate : cluster_.node(i)->store().Gates()) {
-      if (!gate.is_leader || gate.region->id < store::kFirstUserRegion) continue;
-      store::GateState& known = found[gate.region->id];
-      if (known.region == nullptr || known.term < gate.term) known = std::move(gate);
+    for (store::LeaseState& state : cluster_.node(i)->store().ListLeaseStates()) {
+      if (!state.is_leader || state.region->id < store::kFirstUserRegion) continue;
+      store::LeaseState& known = found[state.region->id];
+      if (known.region == nullptr || known.term < state.term) known = std::move(state);
     }
   }
-  std::vector<store::GateState> leaders;
+  std::vector<store::LeaseState> leaders;
   leaders.reserve(found.size());
-  for (auto& [region, gate] : found) leaders.push_back(std::move(gate));
+  for (auto& [region, leader] : found) leaders.push_back(std::move(leader));
   return leaders;
 }
 
-std::optional<store::GateState> Operator::Leader(RegionId region) const {
-  for (store::GateState& gate : Leaders()) {
-    if (gate.region->id == region) return std::move(gate);
+std::optional<store::LeaseState> MembershipChanger::Leader(RegionId region) const {
+  for (store::LeaseState& leader : Leaders()) {
+    if (leader.region->id == region) return std::move(leader);
   }
   return std::nullopt;
 }
 
-std::uint64_t Operator::changes() const {
-  std::uint64_t most = 1;  // What a region begins with.
+std::uint64_t MembershipChanger::changes() const {
+  std::uint64_t max_version = 1;  // The initial conf_version of a region.
   for (std::size_t i = 0; i < cluster_.size(); ++i) {
     if (!cluster_.is_up(i)) continue;
-    const auto gate = cluster_.node(i)->store().Gate(store::kFirstUserRegion);
-    if (gate) most = std::max(most, gate->region->epoch.conf_version);
+    const auto state = cluster_.node(i)->store().GetLeaseState(store::kFirstUserRegion);
+    if (state) max_version = std::max(max_version, state->region->epoch.conf_version);
   }
-  return most - 1;
+  return max_version - 1;
 }
 
-// Nodes refuse others, as far as they know what is to become of them.
-bool Operator::MayTake(std::size_t node) const {
+// A node rejects a new replica on a store that, in its view of placement, is neither serving nor
+// draining.
+bool MembershipChanger::CanHostReplica(std::size_t node) const {
   if (!cluster_.has_joined(node) || cluster_.was_removed(node)) return false;
   for (std::size_t i = 0; i < cluster_.size(); ++i) {
     if (!cluster_.is_up(i)) continue;
     const auto state = cluster_.node(i)->placement().View()->StateOf(cluster_.store(node));
-    if (!Serves(state) && state != placement::StoreState::kDraining) return false;
+    if (!IsServing(state) && state != placement::StoreState::kDraining) return false;
   }
   return true;
 }
 
-// Whether, after these steps, the data can do without all fragile nodes at once, even if the
-// cluster makes voters of them all to have its replicas.
-bool Operator::MayVote(const store::Region& region, const Steps& steps) const {
-  std::size_t voters = 0, fragile = 0;
+// Returns whether, after these steps, the region has at most kMaxVoters voters and survives the
+// loss of all expendable nodes together, even if the balancer makes all of them voters to reach the
+// replica count.
+bool MembershipChanger::HasSafeVoters(const store::Region& region, const Steps& steps) const {
+  std::size_t voters = 0, expendable = 0;
   for (const store::Peer& peer : region.peers) {
     const auto step = std::find_if(steps.begin(), steps.end(),
                                    [&](const auto& one) { return one.peer.id == peer.id; });
@@ -79,15 +81,16 @@ bool Operator::MayVote(const store::Region& region, const Steps& steps) const {
                                            : step->kind == StepKind::kPromote;
     if (!votes) continue;
     ++voters;
-    if (fragile_.contains(NodeOf(peer.store))) ++fragile;
+    if (expendable_.contains(NodeOf(peer.store))) ++expendable;
   }
-  return voters <= kMaxVoters && voters - fragile > fragile_.size();
+  return voters <= kMaxVoters && voters - expendable > expendable_.size();
 }
 
-std::vector<std::vector<Operator::Steps>> Operator::Sensible(const store::Region& region) const {
+std::vector<std::vector<MembershipChanger::Steps>> MembershipChanger::ValidChanges(
+    const store::Region& region) const {
   Steps adds, promotes, demotes, removes_learner, removes_voter;
   for (std::size_t i = 0; i < cluster_.size(); ++i) {
-    if (!MayTake(i) || region.PeerOn(cluster_.store(i)) != nullptr) continue;
+    if (!CanHostReplica(i) || region.PeerOn(cluster_.store(i)) != nullptr) continue;
     adds.push_back({StepKind::kAddLearner, {.id = {}, .store = cluster_.store(i)}});
   }
   for (const store::Peer& peer : region.peers) {
@@ -98,191 +101,198 @@ std::vector<std::vector<Operator::Steps>> Operator::Sensible(const store::Region
   }
   std::vector<std::vector<Steps>> kinds;
   const auto kind = [&](const Steps& some, const Steps& others) {
-    std::vector<Steps> sensible;
+    std::vector<Steps> valid;
     for (const store::MemberStep& one : some) {
-      if (others.empty() && MayVote(region, {one})) sensible.push_back({one});
+      if (others.empty() && HasSafeVoters(region, {one})) valid.push_back({one});
       for (const store::MemberStep& other : others) {
-        if (MayVote(region, {one, other})) sensible.push_back({one, other});
+        if (HasSafeVoters(region, {one, other})) valid.push_back({one, other});
       }
     }
-    if (!sensible.empty()) kinds.push_back(std::move(sensible));
+    if (!valid.empty()) kinds.push_back(std::move(valid));
   };
   for (const Steps& single : {adds, promotes, demotes, removes_learner, removes_voter}) {
     kind(single, {});
   }
-  // Several at once are joint configurations. Without the first half they are none.
+  // Changes of two steps use joint consensus. A kind is skipped if it has no first step.
   kind(promotes, removes_voter);
   kind(promotes, demotes);
   kind(adds, demotes);
   return kinds;
 }
 
-Operator::Steps Operator::Choose(const store::Region& region, std::uint64_t number) const {
+MembershipChanger::Steps MembershipChanger::Choose(const store::Region& region,
+                                                   std::uint64_t number) const {
   if (region.joint) return {};
-  const std::vector<std::vector<Steps>> kinds = Sensible(region);
+  const std::vector<std::vector<Steps>> kinds = ValidChanges(region);
   if (kinds.empty()) return {};
   const std::vector<Steps>& kind = kinds[number % kinds.size()];
   return kind[number / 8 % kind.size()];
 }
 
-void Operator::ChangeMembers(std::uint64_t choice, Duration span) {
-  TryChange(choice, world_.Now() + std::max(span, kChangePatience));
+void MembershipChanger::ChangeMembers(std::uint64_t choice, Duration span) {
+  TryChange(choice, world_.Now() + std::max(span, kChangeTimeout));
 }
 
-void Operator::TryChange(std::uint64_t choice, Duration until) {
+void MembershipChanger::TryChange(std::uint64_t choice, Duration until) {
   if (world_.Now() > until) return;
-  const std::vector<store::GateState> leaders = Leaders();
-  const auto again = [this, choice, until] { TryChange(choice, until); };
-  if (leaders.empty()) return Later(kLookAgain, again);
-  const store::GateState& gate = leaders[choice / 64 % leaders.size()];
-  Steps steps = Choose(*gate.region, choice);
-  if (steps.empty()) return Later(kLookAgain, again);
-  // Every third one that adds a replica is a move from one node to another, as a whole.
+  const std::vector<store::LeaseState> leaders = Leaders();
+  const auto retry = [this, choice, until] { TryChange(choice, until); };
+  if (leaders.empty()) return Schedule(kChangePollInterval, retry);
+  const store::LeaseState& leader = leaders[choice / 64 % leaders.size()];
+  Steps steps = Choose(*leader.region, choice);
+  if (steps.empty()) return Schedule(kChangePollInterval, retry);
+  // One in three additions of a learner continues as a complete move of a replica.
   const bool adds = steps.size() == 1 && steps.front().kind == StepKind::kAddLearner;
   if (adds && choice % 3 == 0) {
-    Move(gate.region->id, choice, steps.front().peer.store, until + kChangePatience);
+    MoveReplica(leader.region->id, choice, steps.front().peer.store, until + kChangeTimeout);
   }
-  AwaitChange(choice, until, Propose(gate, std::move(steps)));
+  AwaitChange(choice, until, Propose(leader, std::move(steps)));
 }
 
-void Operator::AwaitChange(std::uint64_t choice, Duration until, const Answer& answer) {
-  Later(kLookAgain, [this, choice, until, answer] {
-    if (!*answer) {
-      if (world_.Now() <= until) AwaitChange(choice, until, answer);
-    } else if (!**answer) {
-      TryChange(choice + 11, until);  // Another of another kind.
+void MembershipChanger::AwaitChange(std::uint64_t choice, Duration until, const Outcome& result) {
+  Schedule(kChangePollInterval, [this, choice, until, result] {
+    if (!*result) {
+      if (world_.Now() <= until) AwaitChange(choice, until, result);
+    } else if (!**result) {
+      TryChange(choice + 11, until);  // Try a change of a different kind.
     }
   });
 }
 
-Operator::Answer Operator::Propose(const store::GateState& gate, Steps steps) {
-  // The answer may come late, even when this is gone.
-  auto answer = std::make_shared<std::optional<bool>>();
-  // At most one of them adds a peer.
+MembershipChanger::Outcome MembershipChanger::Propose(const store::LeaseState& leader,
+                                                      Steps steps) {
+  // The response may arrive late, even after this object is destroyed.
+  auto result = std::make_shared<std::optional<bool>>();
+  // At most one of the steps adds a peer.
   const auto adds = std::ranges::find(steps, StepKind::kAddLearner, &store::MemberStep::kind);
   placement::Placement* const placement = cluster_.AnyPlacement();
   if (adds == steps.end() || placement == nullptr) {
-    Send(gate, std::move(steps), answer);
-    return answer;
+    Send(leader, std::move(steps), result);
+    return result;
   }
-  const auto place = static_cast<std::size_t>(adds - steps.begin());
+  const auto position = static_cast<std::size_t>(adds - steps.begin());
   placement->NewIds(1, [=, this](const Result<std::uint64_t>& id) mutable {
     if (!id.ok()) {
-      *answer = false;
+      *result = false;
       return;
     }
-    steps[place].peer.id = PeerId(id.value());
-    Later(Duration(0), [=, this] { Send(gate, steps, answer); });
+    steps[position].peer.id = PeerId(id.value());
+    Schedule(Duration(0), [=, this] { Send(leader, steps, result); });
   });
-  return answer;
+  return result;
 }
 
-void Operator::Send(const store::GateState& gate, Steps steps, const Answer& answer) {
+void MembershipChanger::Send(const store::LeaseState& leader, Steps steps, const Outcome& result) {
   for (std::size_t i = 0; i < cluster_.size(); ++i) {
     if (!cluster_.is_up(i)) continue;
     store::Store& store = cluster_.node(i)->store();
-    const auto own = store.Gate(gate.region->id);
-    if (!own || own->self != gate.self) continue;
-    const store::RequestHeader header{.region = gate.region->id, .epoch = gate.region->epoch};
+    const auto own = store.GetLeaseState(leader.region->id);
+    if (!own || own->self != leader.self) continue;
+    const store::RequestHeader header{.region = leader.region->id, .epoch = leader.region->epoch};
     return store.ChangeMembers(header, std::move(steps),
-                               [answer](const store::ChangeOutcome& outcome) {
+                               [result](const store::ChangeOutcome& outcome) {
                                  const auto* status = std::get_if<Status>(&outcome);
-                                 *answer = status != nullptr && status->ok();
+                                 *result = status != nullptr && status->ok();
                                });
   }
-  *answer = false;
+  *result = false;
 }
 
-void Operator::Move(RegionId region, std::uint64_t choice, StoreId to, Duration until) {
+void MembershipChanger::MoveReplica(RegionId region, std::uint64_t choice, StoreId to,
+                                    Duration until) {
   if (world_.Now() > until) return;
-  Later(kLookAgain, [this, region, choice, to, until] {
-    const auto gate = Leader(region);
-    const store::Peer* peer = gate ? gate->region->PeerOn(to) : nullptr;
+  Schedule(kChangePollInterval, [this, region, choice, to, until] {
+    const auto leader = Leader(region);
+    const store::Peer* peer = leader ? leader->region->PeerOn(to) : nullptr;
     if (peer != nullptr && peer->role != store::PeerRole::kLearner) return;
-    if (peer != nullptr && !gate->region->joint) {
+    if (peer != nullptr && !leader->region->joint) {
       std::vector<Steps> exchanges;
-      for (const store::Peer& voter : gate->region->peers) {
+      for (const store::Peer& voter : leader->region->peers) {
         if (voter.role == store::PeerRole::kLearner) continue;
         Steps steps = {{StepKind::kPromote, {.id = peer->id}},
                        {StepKind::kRemove, {.id = voter.id}}};
-        if (MayVote(*gate->region, steps)) exchanges.push_back(std::move(steps));
+        if (HasSafeVoters(*leader->region, steps)) exchanges.push_back(std::move(steps));
       }
-      if (!exchanges.empty()) Propose(*gate, exchanges[choice / 8 % exchanges.size()]);
+      if (!exchanges.empty()) Propose(*leader, exchanges[choice / 8 % exchanges.size()]);
     }
-    Move(region, choice, to, until);
+    MoveReplica(region, choice, to, until);
   });
 }
 
-void Operator::Transfer(std::uint64_t wish) {
-  if (const auto gate = Leader()) HandOver(*gate, wish);
+void MembershipChanger::Transfer(std::uint64_t preferred_node) {
+  if (const auto leader = Leader()) StartTransfer(*leader, preferred_node);
 }
 
-void Operator::HandOver(const store::GateState& gate, std::uint64_t wish) {
+void MembershipChanger::StartTransfer(const store::LeaseState& leader,
+                                      std::uint64_t preferred_node) {
   std::vector<store::Peer> others;
-  for (const store::Peer& peer : gate.region->peers) {
-    if (peer.id != gate.self && peer.role == store::PeerRole::kVoter) others.push_back(peer);
+  for (const store::Peer& peer : leader.region->peers) {
+    if (peer.id != leader.self && peer.role == store::PeerRole::kVoter) others.push_back(peer);
   }
   if (others.empty()) return;
-  const auto wished = std::ranges::find_if(others, [&](const store::Peer& peer) {
-    return NodeOf(peer.store) == wish % cluster_.size();
+  const auto preferred = std::ranges::find_if(others, [&](const store::Peer& peer) {
+    return NodeOf(peer.store) == preferred_node % cluster_.size();
   });
-  const store::Peer& to = wished != others.end() ? *wished : others[wish % others.size()];
-  const store::Peer* self = gate.region->FindPeer(gate.self);
+  const store::Peer& to =
+      preferred != others.end() ? *preferred : others[preferred_node % others.size()];
+  const store::Peer* self = leader.region->FindPeer(leader.self);
   if (self == nullptr || !cluster_.is_up(NodeOf(self->store))) return;
-  cluster_.node(NodeOf(self->store))->TransferLeadership(gate.region->id, to.id);
-  AwaitTransfer(to.id, gate.term, world_.Now() + kChangePatience);
+  cluster_.node(NodeOf(self->store))->TransferLeadership(leader.region->id, to.id);
+  AwaitTransfer(to.id, leader.term, world_.Now() + kChangeTimeout);
 }
 
-void Operator::AwaitTransfer(PeerId to, Term after, Duration until) {
-  Later(kLookAgain / 5, [this, to, after, until] {
-    const auto gate = Leader();
-    if (!gate || gate->term <= after) {
+void MembershipChanger::AwaitTransfer(PeerId to, Term after, Duration until) {
+  Schedule(kChangePollInterval / 5, [this, to, after, until] {
+    const auto leader = Leader();
+    if (!leader || leader->term <= after) {
       if (world_.Now() <= until) AwaitTransfer(to, after, until);
-    } else if (gate->self == to) {
+    } else if (leader->self == to) {
       ++transfers_;
     }
   });
 }
 
-void Operator::DemandBoth(const std::set<std::size_t>& gone) {
+void MembershipChanger::ForceChangeAndTransfer(const std::set<std::size_t>& absent) {
   Stop();
-  gone_ = gone;
-  Demand(0, changes(), transfers());
+  absent_ = absent;
+  RetryChangeAndTransfer(0, changes(), transfers());
 }
 
-void Operator::Demand(std::uint64_t attempt, std::uint64_t changes, std::uint64_t transfers) {
+void MembershipChanger::RetryChangeAndTransfer(std::uint64_t attempt, std::uint64_t changes,
+                                               std::uint64_t transfers) {
   const bool changed = this->changes() > changes, transferred = this->transfers() > transfers;
   if (changed && transferred) return;
-  const auto gate = Leader();
-  if (gate && !gate->region->joint) {
-    Steps steps = changed ? Steps() : Choose(*gate->region, attempt);
+  const auto leader = Leader();
+  if (leader && !leader->region->joint) {
+    Steps steps = changed ? Steps() : Choose(*leader->region, attempt);
     if (changed) {
-      DemandTransfer(*gate, attempt);
+      ForceTransfer(*leader, attempt);
     } else if (!steps.empty()) {
-      Propose(*gate, std::move(steps));
+      Propose(*leader, std::move(steps));
     }
   }
-  Later(Milliseconds(500), [=, this] { Demand(attempt + 1, changes, transfers); });
+  Schedule(Milliseconds(500),
+           [=, this] { RetryChangeAndTransfer(attempt + 1, changes, transfers); });
 }
 
-void Operator::DemandTransfer(const store::GateState& gate, std::uint64_t attempt) {
+void MembershipChanger::ForceTransfer(const store::LeaseState& leader, std::uint64_t attempt) {
   std::vector<store::Peer> voters, learners;
   std::vector<std::size_t> free;
   for (std::size_t i = 0; i < cluster_.size(); ++i) {
-    const store::Peer* peer = gate.region->PeerOn(cluster_.store(i));
-    if (gone_.contains(i) || (peer != nullptr && peer->id == gate.self)) continue;
+    const store::Peer* peer = leader.region->PeerOn(cluster_.store(i));
+    if (absent_.contains(i) || (peer != nullptr && peer->id == leader.self)) continue;
     if (peer == nullptr) {
-      if (MayTake(i)) free.push_back(i);
+      if (CanHostReplica(i)) free.push_back(i);
     } else {
       (peer->role == store::PeerRole::kLearner ? learners : voters).push_back(*peer);
     }
   }
-  if (!voters.empty()) return HandOver(gate, NodeOf(voters[attempt % voters.size()].store));
+  if (!voters.empty()) return StartTransfer(leader, NodeOf(voters[attempt % voters.size()].store));
   if (!learners.empty()) {
-    Propose(gate, {{StepKind::kPromote, {.id = learners[attempt % learners.size()].id}}});
+    Propose(leader, {{StepKind::kPromote, {.id = learners[attempt % learners.size()].id}}});
   } else if (!free.empty()) {
     const StoreId store = cluster_.store(free[attempt % free.size()]);
-    Propose(gate, {{StepKind::kAddLearner, {.id = {}, .store = store}}});
+    Propose(leader, {{StepKind::kAddLearner, {.id = {}, .store = store}}});
   }
 }
 

@@ -14,70 +14,79 @@
 
 namespace rutile::sim {
 
-// Has the groups of the user's data change their members, and hand over their leadership, as people
-// who run a cluster might. A function of what it is asked and of what the cluster does: it draws
-// nothing.
+// Requests membership changes and leader transfers in the user regions, as an administrator might.
 //
-// What is asked is chosen, by a number, from all that makes sense at that moment; what is refused
-// is asked again, and something else instead.
-class Operator {
+// A number supplied by the caller selects one of the changes that are valid at that moment. If the
+// cluster rejects it, a different change is tried. The class uses no randomness: its behavior
+// depends only on its calls and on the cluster's state.
+//
+// Not thread-safe: used on the simulation thread.
+class MembershipChanger {
  public:
-  // Both outlive it. It must not be destroyed before the world has stopped.
-  Operator(World& world, Cluster& cluster) : world_(world), cluster_(cluster) {}
+  // `world` and `cluster` must outlive it, and no event may run after it is destroyed.
+  MembershipChanger(World& world, Cluster& cluster) : world_(world), cluster_(cluster) {}
 
-  // Nodes that may be lost, a minority of those with data: the data never come to depend on them.
-  void SetFragile(const std::set<std::size_t>& nodes) { fragile_ = nodes; }
+  // Sets the nodes that may be lost, a minority of those with replicas. No change will make a
+  // region's quorum depend on them.
+  void SetExpendable(const std::set<std::size_t>& nodes) { expendable_ = nodes; }
 
-  // One change of members, tried for `span` and at least some seconds.
+  // Starts one membership change, and retries it for `span`, but for at least three seconds.
   void ChangeMembers(std::uint64_t choice, Duration span);
-  // The leadership of the first region goes to a voter, of `wish` if it has one. Tried once.
-  void Transfer(std::uint64_t wish);
-  // Ends all that is being tried.
-  void Stop() { ++round_; }
-  // A change and a transfer, tried until each has taken effect once more. Whatever was asked before
-  // is ended. All nodes are up except those in `gone`.
-  void DemandBoth(const std::set<std::size_t>& gone);
+  // Makes one attempt to transfer the leadership of the first user region to another voter, on
+  // `preferred_node` if that node has one.
+  void Transfer(std::uint64_t preferred_node);
+  // Cancels all retries in progress.
+  void Stop() { ++generation_; }
+  // Cancels earlier requests, then retries until one more membership change and one more leader
+  // transfer have taken effect. All nodes except those in `absent` must be up.
+  void ForceChangeAndTransfer(const std::set<std::size_t>& absent);
 
-  // How often the configuration of the first region changed, the leaving of joint ones included, as
-  // far as any node that is up has applied it.
+  // Returns how many configuration changes of the first user region any node that is up has
+  // applied. Leaving a joint configuration counts as a change.
   std::uint64_t changes() const;
-  // How often its leadership went where it was told to go.
+  // Returns how many leader transfers of that region have reached their target.
   std::uint64_t transfers() const { return transfers_; }
 
  private:
   using Steps = std::vector<store::MemberStep>;
-  using Answer = std::shared_ptr<std::optional<bool>>;  // Whether what was asked is done.
+  // Whether a proposed change succeeded. It is empty until the response arrives.
+  using Outcome = std::shared_ptr<std::optional<bool>>;
 
-  // Of all regions of keys, by their ids.
-  std::vector<store::GateState> Leaders() const;
-  std::optional<store::GateState> Leader(RegionId region = store::kFirstUserRegion) const;
-  bool MayTake(std::size_t node) const;
-  bool MayVote(const store::Region& region, const Steps& steps) const;
-  // All that makes sense, kind by kind; no kind is empty.
-  std::vector<std::vector<Steps>> Sensible(const store::Region& region) const;
-  // One of these; nothing while there are none, or the last change is still under way.
+  // Returns the leader with the highest term of each user region, sorted by region id.
+  std::vector<store::LeaseState> Leaders() const;
+  std::optional<store::LeaseState> Leader(RegionId region = store::kFirstUserRegion) const;
+  bool CanHostReplica(std::size_t node) const;
+  bool HasSafeVoters(const store::Region& region, const Steps& steps) const;
+  // Returns all valid changes, grouped by kind. No group is empty.
+  std::vector<std::vector<Steps>> ValidChanges(const store::Region& region) const;
+  // Selects one of ValidChanges() by `number`. Returns no steps if there is none or if the region
+  // is still in a joint configuration.
   Steps Choose(const store::Region& region, std::uint64_t number) const;
   void TryChange(std::uint64_t choice, Duration until);
-  void AwaitChange(std::uint64_t choice, Duration until, const Answer& answer);
-  // Adds a replica and, when it has caught up, removes a voter in its favour.
-  void Move(RegionId region, std::uint64_t choice, StoreId to, Duration until);
-  // To whoever leads by `gate`, for the region as it is there. New peers get their ids.
-  Answer Propose(const store::GateState& gate, Steps steps);
-  void Send(const store::GateState& gate, Steps steps, const Answer& answer);
-  void HandOver(const store::GateState& gate, std::uint64_t wish);
+  void AwaitChange(std::uint64_t choice, Duration until, const Outcome& result);
+  // Completes a move to store `to`: when the new learner there has caught up, it promotes the
+  // learner and removes a voter in one joint change.
+  void MoveReplica(RegionId region, std::uint64_t choice, StoreId to, Duration until);
+  // Proposes the change on `leader`, with the region epoch in that state. It allocates an id for a
+  // new peer first.
+  Outcome Propose(const store::LeaseState& leader, Steps steps);
+  void Send(const store::LeaseState& leader, Steps steps, const Outcome& result);
+  void StartTransfer(const store::LeaseState& leader, std::uint64_t preferred_node);
   void AwaitTransfer(PeerId to, Term after, Duration until);
-  void Demand(std::uint64_t attempt, std::uint64_t changes, std::uint64_t transfers);
-  // What brings the leadership to somebody else, in the end.
-  void DemandTransfer(const store::GateState& gate, std::uint64_t attempt);
-  // Unless Stop() is called before.
-  void Later(Duration delay, Task task);
+  void RetryChangeAndTransfer(std::uint64_t attempt, std::uint64_t changes,
+                              std::uint64_t transfers);
+  // Takes the next step toward a leader transfer. If there is no other voter, it promotes or adds a
+  // learner first.
+  void ForceTransfer(const store::LeaseState& leader, std::uint64_t attempt);
+  // Runs `task` after `delay`, unless Stop() is called first.
+  void Schedule(Duration delay, Task task);
 
   World& world_;
   Cluster& cluster_;
-  std::set<std::size_t> fragile_;
-  std::set<std::size_t> gone_;
+  std::set<std::size_t> expendable_;
+  std::set<std::size_t> absent_;
   std::uint64_t transfers_ = 0;
-  std::uint64_t round_ = 0;
+  std::uint64_t generation_ = 0;  // Incremented by Stop() to cancel scheduled tasks.
 };
 
 }  // namespace rutile::sim

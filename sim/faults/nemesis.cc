@@ -12,14 +12,15 @@ namespace {
 
 using Operation = SimFileSystem::Operation;
 
-constexpr Duration kWatchEvery = Milliseconds(20);
-constexpr Duration kAskLeader = Milliseconds(5);
-// Nearly: a clock that does not run at all could not be asked how long a second is.
+constexpr Duration kRestartCheckInterval = Milliseconds(20);
+constexpr Duration kLeaderLookupDelay = Milliseconds(5);
+// A frozen clock still runs very slowly, because a duration on a stopped clock could not be
+// converted to the world's time.
 constexpr std::int64_t kFrozenPpm = -999'999;
 
-bool Has(std::int64_t mask, std::size_t node) { return ((mask >> node) & 1) != 0; }
+bool IsInMask(std::int64_t mask, std::size_t node) { return ((mask >> node) & 1) != 0; }
 
-// Which node leads the user's data, for a fault that is meant for it.
+// The leader of the first user region, for a fault that targets it.
 struct Leadership {
   Term term = {};
   std::size_t node = 0;
@@ -33,22 +34,22 @@ Nemesis::Nemesis(World& world, Cluster& cluster, const LinkOptions& network, Fau
       network_(network),
       script_(std::move(script)),
       nodes_(cluster.size()),
-      operator_(world, cluster) {}
+      changer_(world, cluster) {}
 
-void Nemesis::Later(Duration delay, Task task) {
+void Nemesis::Schedule(Duration delay, Task task) {
   world_.After(delay, [this, task = std::move(task)]() mutable {
     if (!stopped_) task();
   });
 }
 
 void Nemesis::Start() {
-  Watch();
+  RestartDownNodes();
   for (const TimedFault& fault : script_) {
-    Later(fault.at - world_.Now(), [this, &fault] { Meet(fault); });
+    Schedule(fault.at - world_.Now(), [this, &fault] { ResolveAndInject(fault); });
   }
 }
 
-void Nemesis::Watch() {
+void Nemesis::RestartDownNodes() {
   for (std::size_t i = 0; i < nodes_.size(); ++i) {
     Node& node = nodes_[i];
     if (cluster_.machine(i).is_running()) {
@@ -57,7 +58,7 @@ void Nemesis::Watch() {
     }
     if (dead_.contains(i) || !cluster_.has_joined(i) || cluster_.was_removed(i)) continue;
     if (!node.start_at) {
-      // One that cannot start for damage is tried now and then.
+      // A lost node may be unable to start because of its damage, so it is retried less often.
       const Duration wait = lost_.contains(i) ? Seconds(1) : node.down_for;
       node.start_at = world_.Now() + (stopped_ ? Duration(0) : wait);
       node.down_for = Milliseconds(100);
@@ -74,11 +75,11 @@ void Nemesis::Watch() {
       cluster_.CutPowerAfter(i, node.changes);
     }
   }
-  world_.After(kWatchEvery, [this] { Watch(); });
+  world_.After(kRestartCheckInterval, [this] { RestartDownNodes(); });
 }
 
-void Nemesis::Meet(const TimedFault& fault) {
-  if (fault.node != TimedFault::kLeader) return Bring(fault);
+void Nemesis::ResolveAndInject(const TimedFault& fault) {
+  if (fault.node != TimedFault::kLeader) return Inject(fault);
   const auto found = std::make_shared<Leadership>();
   for (std::size_t i = 0; i < cluster_.size(); ++i) {
     if (!cluster_.is_up(i)) continue;
@@ -92,84 +93,86 @@ void Nemesis::Meet(const TimedFault& fault) {
       }
     });
   }
-  Later(kAskLeader, [this, found, meant = fault]() mutable {
-    meant.node = found->node;
-    Bring(meant);
+  Schedule(kLeaderLookupDelay, [this, found, resolved = fault]() mutable {
+    resolved.node = found->node;
+    Inject(resolved);
   });
 }
 
-void Nemesis::Bring(const TimedFault& fault) {
+void Nemesis::Inject(const TimedFault& fault) {
   ++counts_[static_cast<std::size_t>(fault.fault)];
   if (observer_) observer_(&fault);
   switch (fault.fault) {
     case Fault::kLoss:
     case Fault::kDelay:
     case Fault::kDuplicate:
-    case Fault::kEcho:
+    case Fault::kLateDuplicate:
     case Fault::kReorder:
     case Fault::kIsolate:
-    case Fault::kHalves:
+    case Fault::kPartition:
     case Fault::kOneWay:
     case Fault::kBridge:
     case Fault::kRing:
     case Fault::kFlap:
     case Fault::kClog:
-    case Fault::kStale: return BringToNetwork(fault);
+    case Fault::kStale: return InjectNetworkFault(fault);
     case Fault::kKill:
     case Fault::kRestart:
-    case Fault::kEstrange:
+    case Fault::kCutLinkAndRestart:
     case Fault::kPause:
     case Fault::kSlow:
     case Fault::kStop:
     case Fault::kCrashLoop:
     case Fault::kBlackout:
     case Fault::kTransfer:
-    case Fault::kMembers: return BringToProcess(fault);
+    case Fault::kMembers: return InjectProcessFault(fault);
     case Fault::kWallJump:
     case Fault::kDrift:
     case Fault::kFreeze:
-    case Fault::kLeap: return BringToClock(fault);
+    case Fault::kSuspend: return InjectClockFault(fault);
     case Fault::kPowerCut:
     case Fault::kDiskFull:
     case Fault::kDiskSlow:
     case Fault::kDiskStall:
-    case Fault::kNoDescriptors: return BringToDisk(fault);
+    case Fault::kNoDescriptors: return InjectDiskFault(fault);
     case Fault::kWriteError:
     case Fault::kSyncError:
     case Fault::kReadError:
     case Fault::kBitRot:
     case Fault::kDiskLost:
-    case Fault::kBadBlock: return BreakDisk(fault);
+    case Fault::kBadBlock: return InjectDiskError(fault);
   }
 }
 
-void Nemesis::BringToNetwork(const TimedFault& fault) {
+void Nemesis::InjectNetworkFault(const TimedFault& fault) {
   if (fault.fault == Fault::kClog) return Clog(fault);
-  const std::uint64_t effect = Begin(fault);
-  Later(fault.span, [this, effect] { End(effect); });
+  const std::uint64_t effect = BeginEffect(fault);
+  Schedule(fault.span, [this, effect] { EndEffect(effect); });
   if (fault.fault == Fault::kFlap) Flap(effect);
   if (fault.fault == Fault::kStale) {
-    // What waits at the door was sent to, and by, the process that dies now.
-    Later(fault.span / 4, [this, fault] {
+    // The held messages were sent to and by the process that is killed here.
+    Schedule(fault.span / 4, [this, fault] {
       cluster_.Kill(fault.node);
-      Down(fault.node, fault.span / 4);
+      SetDowntime(fault.node, fault.span / 4);
     });
   }
 }
 
-// Nodes go deaf one after another and hear again in another order, each with a burst.
+// The nodes stop receiving one after another. They resume in a different order, each with a burst
+// of the messages that were held back.
 void Nemesis::Clog(const TimedFault& fault) {
   TimedFault one = fault;
   const auto count = static_cast<Duration::rep>(cluster_.size());
   for (std::size_t i = 0; i < cluster_.size(); ++i) {
-    if (!Has(fault.first, i)) continue;
+    if (!IsInMask(fault.first, i)) continue;
     one.node = i;
     const auto turn = static_cast<Duration::rep>(i);
-    Later(fault.span * turn / (4 * count), [this, one] {
-      const std::uint64_t effect = Begin(one);
+    Schedule(fault.span * turn / (4 * count), [this, one] {
+      const std::uint64_t effect = BeginEffect(one);
       const auto other = static_cast<Duration::rep>((one.node * 2 + 1) % cluster_.size());
       const auto nodes = static_cast<Duration::rep>(cluster_.size());
-      Later(one.span / 2 + one.span * other / (4 * nodes), [this, effect] { End(effect); });
+      Schedule(one.span / 2 + one.span * other / (4 * nodes),
+               [this, effect] { EndEffect(effect); });
     });
   }
 }
@@ -178,24 +181,24 @@ void Nemesis::Flap(std::uint64_t effect) {
   const auto found = effects_.find(effect);
   if (found == effects_.end()) return;
   const auto period = Microseconds(std::max<std::int64_t>(found->second.fault.first, 1000));
-  Later(period, [this, effect] {
+  Schedule(period, [this, effect] {
     const auto flapping = effects_.find(effect);
     if (flapping == effects_.end()) return;
     flapping->second.is_on = !flapping->second.is_on;
-    Rewire();
+    ApplyEffects();
     Flap(effect);
   });
 }
 
-std::uint64_t Nemesis::Begin(const TimedFault& fault) {
+std::uint64_t Nemesis::BeginEffect(const TimedFault& fault) {
   effects_.emplace(next_effect_, Effect{.fault = fault});
-  Rewire();
+  ApplyEffects();
   return next_effect_++;
 }
 
-void Nemesis::End(std::uint64_t effect) {
+void Nemesis::EndEffect(std::uint64_t effect) {
   effects_.erase(effect);
-  Rewire();
+  ApplyEffects();
 }
 
 void Nemesis::AddCuts(const TimedFault& fault, std::set<Path>* cuts) const {
@@ -205,14 +208,14 @@ void Nemesis::AddCuts(const TimedFault& fault, std::set<Path>* cuts) const {
   for (std::size_t a = 0; a < count; ++a) {
     for (std::size_t b = 0; b < count; ++b) {
       bool cut = false;
-      const bool sides = Has(fault.first, a) != Has(fault.first, b);
+      const bool sides = IsInMask(fault.first, a) != IsInMask(fault.first, b);
       switch (fault.fault) {
         case Fault::kIsolate: cut = a == node || b == node; break;
-        case Fault::kHalves: cut = sides; break;
+        case Fault::kPartition: cut = sides; break;
         case Fault::kOneWay: cut = fault.first != 0 ? b == node : a == node; break;
         case Fault::kBridge: cut = sides && a != node && b != node; break;
         case Fault::kRing:
-          // Each hears its neighbours only; of three, two lose each other.
+          // Each node reaches only its neighbors. With three nodes, one link is cut instead.
           cut = count > 3 ? (a + 1) % count != b && (b + 1) % count != a
                           : std::pair(std::min(a, b), std::max(a, b)) ==
                                 std::pair(std::min(node, next), std::max(node, next));
@@ -225,7 +228,7 @@ void Nemesis::AddCuts(const TimedFault& fault, std::set<Path>* cuts) const {
   }
 }
 
-void Nemesis::Impair(const TimedFault& fault, LinkOptions* link) {
+void Nemesis::DegradeLink(const TimedFault& fault, LinkOptions* link) {
   const auto number = [&] {
     return static_cast<std::uint32_t>(std::max<std::int64_t>(fault.first, 0));
   };
@@ -238,7 +241,9 @@ void Nemesis::Impair(const TimedFault& fault, LinkOptions* link) {
     case Fault::kDuplicate:
       link->duplicate_per_million = std::max(link->duplicate_per_million, number());
       return;
-    case Fault::kEcho: link->echo = Milliseconds(std::max<std::int64_t>(fault.first, 0)); return;
+    case Fault::kLateDuplicate:
+      link->echo = Milliseconds(std::max<std::int64_t>(fault.first, 0));
+      return;
     case Fault::kReorder:
       link->in_order = false;
       link->max_delay = std::max(link->max_delay, Microseconds(fault.first));
@@ -247,7 +252,7 @@ void Nemesis::Impair(const TimedFault& fault, LinkOptions* link) {
   }
 }
 
-void Nemesis::Rewire() {
+void Nemesis::ApplyEffects() {
   SimNetwork& network = cluster_.network();
   std::set<Path> cuts, holds;
   network.SetAllLinks(network_);
@@ -262,7 +267,7 @@ void Nemesis::Rewire() {
       if (fault.fault == Fault::kClog || fault.fault == Fault::kStale) holds.insert(to);
       if (fault.fault == Fault::kStale) holds.insert(from);
       for (const Path& path : {to, from}) {
-        Impair(fault, &impaired.try_emplace(path, network_).first->second);
+        DegradeLink(fault, &impaired.try_emplace(path, network_).first->second);
       }
     }
   }
@@ -285,35 +290,35 @@ void Nemesis::Rewire() {
   held_ = std::move(holds);
 }
 
-void Nemesis::BringToProcess(const TimedFault& fault) {
+void Nemesis::InjectProcessFault(const TimedFault& fault) {
   const std::size_t node = fault.node;
   switch (fault.fault) {
-    case Fault::kKill: Down(node, fault.span); return cluster_.Kill(node);
+    case Fault::kKill: SetDowntime(node, fault.span); return cluster_.Kill(node);
     case Fault::kRestart:
       for (std::size_t i = 0; i < cluster_.size(); ++i) {
-        if (i != node && !Has(fault.first, i)) continue;
-        Down(i, Milliseconds(std::max<std::int64_t>(fault.second, 0)));
+        if (i != node && !IsInMask(fault.first, i)) continue;
+        SetDowntime(i, Milliseconds(std::max<std::int64_t>(fault.second, 0)));
         cluster_.Kill(i);
       }
       return;
-    case Fault::kEstrange: return Estrange(fault);
+    case Fault::kCutLinkAndRestart: return CutLinkAndRestart(fault);
     case Fault::kTransfer: return Transfer(fault);
     case Fault::kMembers:
-      return operator_.ChangeMembers(
+      return changer_.ChangeMembers(
           static_cast<std::uint64_t>(std::max<std::int64_t>(fault.first, 0)), fault.span);
     case Fault::kPause:
       cluster_.machine(node).Pause();
-      return Later(fault.span, [this, node] { cluster_.machine(node).Resume(); });
+      return Schedule(fault.span, [this, node] { cluster_.machine(node).Resume(); });
     case Fault::kSlow: return SlowDown(fault, /*stop=*/false);
     case Fault::kStop: return SlowDown(fault, /*stop=*/true);
     case Fault::kCrashLoop:
       nodes_[node].crashes_left = fault.first;
       nodes_[node].changes = static_cast<std::uint64_t>(std::max<std::int64_t>(fault.second, 1));
-      Down(node, Duration(0));
+      SetDowntime(node, Duration(0));
       return cluster_.CutPower(node);
     case Fault::kBlackout:
       for (std::size_t i = 0; i < cluster_.size(); ++i) {
-        Down(i, fault.span);
+        SetDowntime(i, fault.span);
         if (fault.first <= 0) {
           cluster_.CutPower(i);
         } else {
@@ -325,43 +330,45 @@ void Nemesis::BringToProcess(const TimedFault& fault) {
   }
 }
 
-// The node and its neighbour do not hear each other, so that the neighbour would lead if anybody
-// else voted for it; and then all others lose their memory of what they promised the node.
-void Nemesis::Estrange(const TimedFault& fault) {
+// Cuts the link between the node and its neighbor, so that the neighbor would become leader if any
+// other node voted for it. Then it restarts all other nodes, which makes them forget their lease
+// promises to the node.
+void Nemesis::CutLinkAndRestart(const TimedFault& fault) {
   TimedFault cut = fault;
-  cut.fault = Fault::kFlap;  // The cut that it makes; it does not flap.
-  const std::uint64_t effect = Begin(cut);
-  Later(fault.span, [this, effect] { End(effect); });
-  const std::size_t neighbour = (fault.node + 1) % cluster_.size();
-  Later(Milliseconds(std::max<std::int64_t>(fault.first, 0)), [this, fault, neighbour] {
+  cut.fault = Fault::kFlap;  // Reuses the link cut of kFlap, without flapping.
+  const std::uint64_t effect = BeginEffect(cut);
+  Schedule(fault.span, [this, effect] { EndEffect(effect); });
+  const std::size_t neighbor = (fault.node + 1) % cluster_.size();
+  Schedule(Milliseconds(std::max<std::int64_t>(fault.first, 0)), [this, fault, neighbor] {
     for (std::size_t i = 0; i < cluster_.size(); ++i) {
-      if (i == fault.node || i == neighbour) continue;
-      Down(i, Milliseconds(std::max<std::int64_t>(fault.second, 0)));
+      if (i == fault.node || i == neighbor) continue;
+      SetDowntime(i, Milliseconds(std::max<std::int64_t>(fault.second, 0)));
       cluster_.Kill(i);
     }
   });
 }
 
-// What an operator may ask for at any time: of each group that the node leads.
+// Transfers the leadership of every group that the node leads, as an administrator may do at any
+// time.
 void Nemesis::Transfer(const TimedFault& fault) {
   if (!cluster_.is_up(fault.node)) return;
   const auto to = static_cast<std::size_t>(std::max<std::int64_t>(fault.first, 0));
   node::Node& node = *cluster_.node(fault.node);
-  for (const store::GateState& gate : node.store().Gates()) {
-    if (!gate.is_leader || gate.region->id == store::kFirstUserRegion) continue;
-    for (const store::Peer& peer : gate.region->peers) {
-      if (peer.store == cluster_.store(to)) node.TransferLeadership(gate.region->id, peer.id);
+  for (const store::LeaseState& lease : node.store().ListLeaseStates()) {
+    if (!lease.is_leader || lease.region->id == store::kFirstUserRegion) continue;
+    for (const store::Peer& peer : lease.region->peers) {
+      if (peer.store == cluster_.store(to)) node.TransferLeadership(lease.region->id, peer.id);
     }
   }
-  operator_.Transfer(to);
+  changer_.Transfer(to);
   if (fault.second <= 0) return;
-  // It does not hear how its order was carried out.
-  Later(Microseconds(fault.second), [this, fault] {
+  // The old leader stops receiving, so it does not learn the result of the transfer.
+  Schedule(Microseconds(fault.second), [this, fault] {
     TimedFault deaf = fault;
     deaf.fault = Fault::kOneWay;
     deaf.first = 1;
-    const std::uint64_t effect = Begin(deaf);
-    Later(fault.span, [this, effect] { End(effect); });
+    const std::uint64_t effect = BeginEffect(deaf);
+    Schedule(fault.span, [this, effect] { EndEffect(effect); });
   });
 }
 
@@ -371,54 +378,54 @@ void Nemesis::SlowDown(const TimedFault& fault, bool stop) {
   const auto wanted = static_cast<std::size_t>(std::max<std::int64_t>(fault.first, 0));
   SimExecutor& executor = *executors[wanted % executors.size()];
   stop ? executor.Pause()
-       : executor.SetSlowness(Microseconds(std::max<std::int64_t>(fault.second, 0)));
-  Later(fault.span,
-        [this, node = fault.node, stop, &executor, boot = cluster_.machine(fault.node).boots()] {
-          if (cluster_.machine(node).boots() != boot) return;
-          stop ? executor.Resume() : executor.SetSlowness(Duration(0));
-        });
+       : executor.SetTaskDelay(Microseconds(std::max<std::int64_t>(fault.second, 0)));
+  Schedule(fault.span,
+           [this, node = fault.node, stop, &executor, boot = cluster_.machine(fault.node).boots()] {
+             if (cluster_.machine(node).boots() != boot) return;
+             stop ? executor.Resume() : executor.SetTaskDelay(Duration(0));
+           });
 }
 
-void Nemesis::BringToClock(const TimedFault& fault) {
+void Nemesis::InjectClockFault(const TimedFault& fault) {
   Machine& machine = cluster_.machine(fault.node);
   SimClock& clock = machine.clock();
   switch (fault.fault) {
     case Fault::kWallJump: return clock.JumpWall(fault.first);
     case Fault::kDrift: return clock.SetDrift(std::max(fault.first, kFrozenPpm));
     case Fault::kFreeze: {
-      clock.FreezeWall();
+      clock.StopWallClock();
       if (fault.first != 0) clock.SetDrift(kFrozenPpm);
-      return Later(fault.span, [&clock, monotonic = fault.first != 0] {
-        clock.ThawWall();
+      return Schedule(fault.span, [&clock, monotonic = fault.first != 0] {
+        clock.ResumeWallClock();
         if (monotonic) clock.SetDrift(0);
       });
     }
-    case Fault::kLeap:
-      // Longer than any lease: who wakes up holding one must not trust it.
+    case Fault::kSuspend:
+      // The pause is longer than any lease, so a leader must not trust its lease when it resumes.
       machine.Pause();
       clock.JumpWall(fault.first);
-      return Later(std::max(fault.span, Milliseconds(1200)), [&machine] { machine.Resume(); });
+      return Schedule(std::max(fault.span, Milliseconds(1200)), [&machine] { machine.Resume(); });
     default: RUTILE_UNREACHABLE();
   }
 }
 
-void Nemesis::BringToDisk(const TimedFault& fault) {
+void Nemesis::InjectDiskFault(const TimedFault& fault) {
   const std::size_t node = fault.node;
   SimFileSystem& disk = cluster_.machine(node).disk();
   switch (fault.fault) {
     case Fault::kPowerCut:
-      Down(node, fault.span);
-      // At rest, or in the middle of something.
+      SetDowntime(node, fault.span);
+      // The power fails either immediately or in the middle of a later disk modification.
       if (fault.first <= 0) return cluster_.CutPower(node);
       return cluster_.CutPowerAfter(node, static_cast<std::uint64_t>(fault.first));
     case Fault::kDiskFull:
       disk.SetCapacity(disk.used_bytes() +
                        static_cast<std::uint64_t>(std::max<std::int64_t>(fault.first, 0)));
-      return Later(fault.span,
-                   [this, node, &disk] { disk.SetCapacity(cluster_.capacity_bytes(node)); });
+      return Schedule(fault.span,
+                      [this, node, &disk] { disk.SetCapacity(cluster_.capacity_bytes(node)); });
     case Fault::kDiskSlow: return SlowDisk(fault);
     case Fault::kDiskStall: return disk.StallFor(fault.span);
-    case Fault::kNoDescriptors: return disk.TakeDescriptorsFor(fault.span);
+    case Fault::kNoDescriptors: return disk.ExhaustDescriptorsFor(fault.span);
     default: RUTILE_UNREACHABLE();
   }
 }
@@ -427,19 +434,19 @@ void Nemesis::SlowDisk(const TimedFault& fault) {
   SimFileSystem& disk = cluster_.machine(fault.node).disk();
   const Operation all[] = {Operation::kRead, Operation::kWrite, Operation::kSync};
   for (std::size_t i = 0; i < std::size(all); ++i) {
-    // 0: all that it does; else one kind.
+    // Zero slows down all operations; 1 to 3 select one kind.
     if (fault.second != 0 && fault.second != static_cast<std::int64_t>(i) + 1) continue;
     disk.SlowFor(all[i], std::max<std::int64_t>(fault.first, 1), fault.span);
   }
 }
 
-void Nemesis::BreakDisk(const TimedFault& fault) {
+void Nemesis::InjectDiskError(const TimedFault& fault) {
   const std::size_t node = fault.node;
   SimFileSystem& disk = cluster_.machine(node).disk();
   const auto fail = [&](Operation operation, std::int64_t count) {
     if (!cluster_.is_up(node)) return;
     cluster_.ExpectFailure(node);
-    Down(node, fault.span);
+    SetDowntime(node, fault.span);
     disk.FailNext(operation, static_cast<std::uint64_t>(std::max<std::int64_t>(count, 1)));
   };
   switch (fault.fault) {
@@ -447,18 +454,19 @@ void Nemesis::BreakDisk(const TimedFault& fault) {
     case Fault::kSyncError: return fail(Operation::kSync, 1);
     case Fault::kReadError:
       if (ToMicroseconds(fault.span) % 2 == 0) return fail(Operation::kRead, 1);
-      // Half of them are for who looks which files there are.
+      // Half of the read errors hit the directory listing at the next start.
       nodes_[node].cannot_list = true;
-      Down(node, fault.span);
+      SetDowntime(node, fault.span);
       return cluster_.Kill(node);
     case Fault::kBitRot: {
       const auto choice = static_cast<std::uint64_t>(fault.second);
-      // Of an entry that the engine has not, if the process does not live to see to that.
-      const auto entry = choice % 2 == 0 ? BitOfAnEntry(disk, choice / 2) : std::nullopt;
+      // Half of the time, corrupt a recent log entry, and kill the process before it can flush that
+      // entry to the engine.
+      const auto entry = choice % 2 == 0 ? ChooseEntryBit(disk, choice / 2) : std::nullopt;
       if (entry) {
         lost_.insert(node);
         cluster_.ExpectDamage(node);
-        Down(node, fault.span);
+        SetDowntime(node, fault.span);
         cluster_.Kill(node);
         return disk.FlipBit(entry->path, entry->bit);
       }
@@ -484,23 +492,23 @@ void Nemesis::BreakDisk(const TimedFault& fault) {
 
 void Nemesis::Stop(const std::vector<std::size_t>& dead) {
   stopped_ = true;
-  operator_.Stop();
+  changer_.Stop();
   effects_.clear();
-  Rewire();
-  LinkOptions calm = network_;
-  calm.loss_per_million = 0;
-  calm.duplicate_per_million = 0;
-  cluster_.network().SetAllLinks(calm);
+  ApplyEffects();
+  LinkOptions reliable = network_;
+  reliable.loss_per_million = 0;
+  reliable.duplicate_per_million = 0;
+  cluster_.network().SetAllLinks(reliable);
   for (std::size_t i = 0; i < cluster_.size(); ++i) {
     Machine& machine = cluster_.machine(i);
     machine.Resume();
-    for (const auto& executor : machine.executors()) executor->SetSlowness(Duration(0));
-    machine.clock().ThawWall();
+    for (const auto& executor : machine.executors()) executor->SetTaskDelay(Duration(0));
+    machine.clock().ResumeWallClock();
     machine.clock().SetDrift(0);
     SimFileSystem& disk = machine.disk();
     disk.EndStall();
-    disk.EndSlowness();
-    disk.GiveDescriptorsBack();
+    disk.EndSlowdowns();
+    disk.RestoreDescriptors();
     disk.SetCapacity(cluster_.capacity_bytes(i));
     for (const Operation one :
          {Operation::kRead, Operation::kWrite, Operation::kSync, Operation::kList}) {

@@ -19,68 +19,79 @@
 
 namespace rutile::sim {
 
-// Plays a script of faults to a cluster, and starts again what died. A pure function of the script
-// and of what the cluster does: it draws nothing.
+// Injects the faults of a script into a cluster, and restarts the nodes that go down.
+//
+// Network faults may overlap: each is kept as an Effect while it lasts, and the state of all links
+// is recomputed whenever the set changes. The nemesis uses no randomness, so its behavior depends
+// only on the script and on the cluster's state.
+//
+// Not thread-safe: used on the simulation thread.
 class Nemesis {
  public:
-  // `network` is how links are without faults. All outlive the nemesis, which must not be destroyed
-  // before the world has stopped.
+  // `network` describes the links without faults. `world` and `cluster` must outlive the nemesis,
+  // and no event may run after it is destroyed.
   Nemesis(World& world, Cluster& cluster, const LinkOptions& network, FaultScript script);
 
-  // Is told each fault when it comes, with its node, and null when all are over.
+  // Sets a callback that receives each fault when it is injected, with kLeader resolved to a node.
+  // It receives null when all faults have ended.
   void SetObserver(std::function<void(const TimedFault*)> observer) {
     observer_ = std::move(observer);
   }
   void Start();
-  // Ends all faults, for good, and starts what is down. What is broken already (power that is about
-  // to fail) may still happen. The nodes in `dead` die and stay dead.
+  // Ends all faults permanently and restarts the nodes that are down. A fault that is already
+  // armed, such as a pending power cut, may still occur. The nodes in `dead` are killed and stay
+  // down.
   void Stop(const std::vector<std::size_t>& dead);
 
-  // How many came so far.
+  // Returns how many faults of this kind have been injected.
   std::uint64_t count(Fault fault) const { return counts_[static_cast<std::size_t>(fault)]; }
-  // Nodes that need not come back: dead for good, or with a damaged disk.
+  // Returns the nodes that need not come back, because they are permanently down or have a damaged
+  // disk.
   const std::set<std::size_t>& lost() const { return lost_; }
-  // Who carries out faults that are orders: to change members, and to hand over.
-  Operator& orders() { return operator_; }
+  // Returns the object that performs the membership changes and leader transfers of the script.
+  MembershipChanger& changer() { return changer_; }
 
  private:
-  struct Effect {  // Of a fault of the network, while it lasts.
+  // A network fault that is in progress.
+  struct Effect {
     TimedFault fault;
-    bool is_on = true;
+    bool is_on = true;  // False while a flapping link is up.
   };
-  using Path = std::pair<std::size_t, std::size_t>;  // From, to.
+  using Path = std::pair<std::size_t, std::size_t>;  // A directed link: sender and receiver.
   struct Node {
-    Duration down_for = Milliseconds(100);  // How long it stays down when it dies.
-    std::optional<Duration> start_at = {};  // While it is down.
-    std::int64_t crashes_left = 0;          // Of a crash loop, with how many changes between.
-    std::uint64_t changes = 0;
-    bool cannot_list = false;  // The next process fails to read the first directory that it lists.
+    Duration down_for = Milliseconds(100);  // The downtime after its next crash.
+    std::optional<Duration> start_at = {};  // The restart time, set while it is down.
+    std::int64_t crashes_left = 0;          // Power cuts left in the current crash loop.
+    std::uint64_t changes = 0;              // Disk modifications before each of those power cuts.
+    bool cannot_list = false;  // The first directory listing of the next process fails.
   };
 
-  void Meet(const TimedFault& fault);
-  void Bring(const TimedFault& fault);
-  void BringToNetwork(const TimedFault& fault);
-  void BringToProcess(const TimedFault& fault);
-  void BringToClock(const TimedFault& fault);
-  void BringToDisk(const TimedFault& fault);
-  void BreakDisk(const TimedFault& fault);
+  // Injects the fault, after finding the current leader if the fault targets it.
+  void ResolveAndInject(const TimedFault& fault);
+  void Inject(const TimedFault& fault);
+  void InjectNetworkFault(const TimedFault& fault);
+  void InjectProcessFault(const TimedFault& fault);
+  void InjectClockFault(const TimedFault& fault);
+  void InjectDiskFault(const TimedFault& fault);
+  void InjectDiskError(const TimedFault& fault);
   void Clog(const TimedFault& fault);
   void Flap(std::uint64_t effect);
   void Transfer(const TimedFault& fault);
-  void Estrange(const TimedFault& fault);
+  void CutLinkAndRestart(const TimedFault& fault);
   void SlowDown(const TimedFault& fault, bool stop);
   void SlowDisk(const TimedFault& fault);
-  std::uint64_t Begin(const TimedFault& fault);
-  void End(std::uint64_t effect);
-  // Makes the network what the effects say.
-  void Rewire();
+  // Activates a network fault and returns its id for EndEffect().
+  std::uint64_t BeginEffect(const TimedFault& fault);
+  void EndEffect(std::uint64_t effect);
+  // Reconfigures all links according to the active effects.
+  void ApplyEffects();
   void AddCuts(const TimedFault& fault, std::set<Path>* cuts) const;
-  static void Impair(const TimedFault& fault, LinkOptions* link);
-  // Starts nodes again that are down.
-  void Watch();
-  void Down(std::size_t node, Duration span) { nodes_[node].down_for = span; }
-  // Unless the faults are over by then.
-  void Later(Duration delay, Task task);
+  static void DegradeLink(const TimedFault& fault, LinkOptions* link);
+  // Restarts the nodes whose downtime has passed. Reschedules itself periodically.
+  void RestartDownNodes();
+  void SetDowntime(std::size_t node, Duration span) { nodes_[node].down_for = span; }
+  // Runs `task` after `delay`, unless Stop() is called first.
+  void Schedule(Duration delay, Task task);
 
   World& world_;
   Cluster& cluster_;
@@ -91,11 +102,11 @@ class Nemesis {
   std::vector<Node> nodes_;
   std::map<std::uint64_t, Effect> effects_;
   std::uint64_t next_effect_ = 1;
-  std::set<Path> cut_;
-  std::set<Path> held_;
+  std::set<Path> cut_;   // Links that currently drop all messages.
+  std::set<Path> held_;  // Links that currently hold back all messages.
   std::set<std::size_t> lost_;
-  std::set<std::size_t> dead_;
-  Operator operator_;
+  std::set<std::size_t> dead_;  // The subset of lost_ that is never restarted.
+  MembershipChanger changer_;
   bool stopped_ = false;
 };
 

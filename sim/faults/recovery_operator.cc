@@ -13,26 +13,27 @@ namespace rutile::sim {
 RecoveryOperator::RecoveryOperator(World& world, Cluster& cluster)
     : world_(world), network_(world, cluster, Milliseconds(5)) {}
 
-Status RecoveryOperator::Run(Order order) {
-  order_ = std::move(order);
+Status RecoveryOperator::Run(Request run_request) {
+  request_ = std::move(run_request);
   steps_ = 0;
   announced_ = {};
   recovery::Options options{.endpoints = network_.Endpoints(0),
-                            .is_confirmed = order_.is_confirmed,
+                            .is_confirmed = request_.is_confirmed,
                             .on_plan = [this](const recovery::Plan& plan) {
                               announced_ = plan;
-                              order_.on_plan();
+                              request_.on_plan();
                             }};
-  for (const std::size_t node : order_.nodes) {
+  for (const std::size_t node : request_.nodes) {
     options.lost_nodes.push_back(fmt::format("n{}", node + 1));
   }
   return recovery::Recover(*this, options);
 }
 
-RecoveryOperator::Fate RecoveryOperator::FateOf(std::string_view key) const {
+RecoveryOperator::KeyOutcome RecoveryOperator::OutcomeOf(std::string_view key) const {
   const auto has_key = [key](const auto& range) { return range.keys.Contains(key); };
-  if (std::ranges::any_of(announced_.lost, has_key)) return Fate::kLost;
-  return std::ranges::any_of(announced_.salvaged, has_key) ? Fate::kSalvaged : Fate::kIntact;
+  if (std::ranges::any_of(announced_.lost, has_key)) return KeyOutcome::kLost;
+  return std::ranges::any_of(announced_.recovered, has_key) ? KeyOutcome::kRecovered
+                                                            : KeyOutcome::kIntact;
 }
 
 std::string RecoveryOperator::TakeOutput() { return std::exchange(output_, {}); }
@@ -40,24 +41,24 @@ std::string RecoveryOperator::TakeOutput() { return std::exchange(output_, {}); 
 std::vector<Result<std::string>> RecoveryOperator::CallAll(
     const std::vector<std::string>& addresses, const std::string& method,
     const std::string& request, Duration timeout) {
-  std::vector<Result<std::string>> answers(addresses.size(),
-                                           Status(Code::kUnavailable, "the command was killed"));
-  if (was_interrupted()) return answers;
+  std::vector<Result<std::string>> responses(addresses.size(),
+                                             Status(Code::kUnavailable, "the command was killed"));
+  if (was_interrupted()) return responses;
   // Every call ends within its timeout, so no callback outlives these variables.
   std::size_t missing = addresses.size();
   const client::Connect connect = network_.Connector([](StoreId) {});
   for (std::size_t i = 0; i < addresses.size(); ++i) {
     connect(addresses[i])->Call(method, request, timeout, [&, i](Status status, std::string bytes) {
-      answers[i] = status.ok() ? Result<std::string>(std::move(bytes)) : std::move(status);
+      responses[i] = status.ok() ? Result<std::string>(std::move(bytes)) : std::move(status);
       --missing;
     });
   }
   RUTILE_CHECK(world_.RunUntil([&] { return missing == 0; }, 2 * timeout), method);
   if (method == recovery::kStepMethod) {
     ++steps_;
-    order_.on_step();
+    request_.on_step();
   }
-  return answers;
+  return responses;
 }
 
 Status RecoveryOperator::Sleep(Duration duration) {

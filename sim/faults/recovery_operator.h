@@ -15,27 +15,30 @@
 
 namespace rutile::sim {
 
-// Runs the production code of `rutile recover` against a simulated cluster. The world runs while
-// the recovery waits, so Run() must not be called from one of its events.
+// Runs the production code of `rutile recover` (unsafe recovery) against a simulated cluster. It
+// advances the world while the recovery waits, so Run() must not be called from an event.
 class RecoveryOperator final : private recovery::Environment {
  public:
-  struct Order {
-    std::set<std::size_t> nodes = {};  // The nodes that are named as lost, counted from 0.
+  // The arguments of one run of the command, and hooks for tests.
+  struct Request {
+    std::set<std::size_t> nodes = {};  // The nodes named as lost, counted from 0.
     bool is_confirmed = true;
-    // The command is killed when it has sent this many steps.
+    // If set, the command is killed after it has sent this many steps.
     std::optional<std::uint64_t> stop_after = {};
     std::function<void()> on_plan = [] {};
     std::function<void()> on_step = [] {};
   };
-  enum class Fate : std::uint8_t { kIntact, kSalvaged, kLost };
+  // The status of a key in the recovery plan: its region is unaffected, is recovered from a
+  // surviving replica and may miss writes, or has no surviving replica.
+  enum class KeyOutcome : std::uint8_t { kIntact, kRecovered, kLost };
 
-  // Both must outlive it, and no event of the world may run after it is destroyed.
+  // `world` and `cluster` must outlive it, and no event may run after it is destroyed.
   RecoveryOperator(World& world, Cluster& cluster);
 
-  Status Run(Order order);
-  bool was_interrupted() const { return order_.stop_after && steps_ >= *order_.stop_after; }
-  // Returns what the last run has announced for the key.
-  Fate FateOf(std::string_view key) const;
+  Status Run(Request run_request);
+  bool was_interrupted() const { return request_.stop_after && steps_ >= *request_.stop_after; }
+  // Returns what the plan of the last run announced for the key.
+  KeyOutcome OutcomeOf(std::string_view key) const;
   // Returns the lines that were printed since the last call.
   std::string TakeOutput();
 
@@ -49,7 +52,7 @@ class RecoveryOperator final : private recovery::Environment {
 
   World& world_;
   ClientNetwork network_;
-  Order order_;
+  Request request_;
   std::uint64_t steps_ = 0;
   recovery::Plan announced_;
   std::string output_;

@@ -13,32 +13,36 @@
 
 namespace rutile::sim {
 
-// Cuts regions into parts now and then, at keys that are there, as they would be when they had
-// grown: whatever else goes on just then.
+// Splits and merges user regions at random times, concurrently with the faults. It splits at
+// existing keys, as a size-based split would. Runs on the simulation thread.
 class Splits {
  public:
   struct Options {
-    Duration interval = {};           // Between two tries, on any node; zero: there are none.
-    std::size_t most_regions = 0;     // Of users' keys; with so many on a node it cuts none.
-    std::uint64_t merge_percent = 0;  // Of the tries: a region is merged into the next instead.
+    // The mean time between attempts, each on a random node. Zero disables splits and merges.
+    Duration interval = {};
+    // A node that has this many user regions splits no more.
+    std::size_t max_regions = 0;
+    // The percentage of attempts that merge regions instead of splitting one.
+    std::uint64_t merge_percent = 0;
   };
 
-  // World and cluster outlive it, and it outlives the world's events.
+  // `world` and `cluster` must outlive it, and no event may run after it is destroyed.
   Splits(World& world, Cluster& cluster, const Options& options, std::uint64_t seed);
 
   void Start();
   void Stop() { stopped_ = true; }
 
  private:
-  void Next();
+  void ScheduleNext();
   void Split(std::size_t node);
   void Merge(std::size_t node);
-  std::optional<std::string> AnyKey(const engine::Snapshot& snapshot, const store::Region& region);
+  std::optional<std::string> RandomSplitKey(const engine::Snapshot& snapshot,
+                                            const store::Region& region);
 
   World& world_;
   Cluster& cluster_;
   const Options options_;
-  SeededRandom random_;  // Its own: the run is the same without it.
+  SeededRandom random_;  // Separate from the world's, so other random choices are unaffected.
   bool stopped_ = false;
 };
 

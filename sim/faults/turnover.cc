@@ -11,7 +11,7 @@ namespace {
 
 using placement::StoreState;
 
-constexpr Duration kInsistEvery = Milliseconds(500);
+constexpr Duration kReconcileInterval = Milliseconds(500);
 
 }  // namespace
 
@@ -19,75 +19,76 @@ Turnover::Turnover(World& world, Cluster& cluster, const Options& options, std::
     : world_(world), cluster_(cluster), options_(options), random_(seed ^ 0x7042u) {}
 
 void Turnover::Start(Duration span) {
-  const auto some_time = [&](Duration from, Duration to) {
+  const auto random_time = [&](Duration from, Duration to) {
     return from + Duration(static_cast<Duration::rep>(
                       random_.Below(static_cast<std::uint64_t>((to - from).count()) + 1)));
   };
   const std::size_t founders = cluster_.founders();
-  drains_ = random_.Below(founders);
+  drained_node_ = random_.Below(founders);
   const std::size_t leaves =
-      (drains_ + 1 + random_.Below(std::max<std::size_t>(founders, 2) - 1)) % founders;
+      (drained_node_ + 1 + random_.Below(std::max<std::size_t>(founders, 2) - 1)) % founders;
   if (options_.joins) {
     for (std::size_t i = founders; i < cluster_.size(); ++i) {
-      world_.After(some_time(Duration(), span / 2), [this, i] { cluster_.Join(i); });
+      world_.After(random_time(Duration(), span / 2), [this, i] { cluster_.Join(i); });
     }
   }
   if (options_.drains) {
-    const Duration begin = some_time(Duration(), span);
-    world_.After(begin, [this] { wanted_[drains_] = StoreState::kDraining; });
-    world_.After(some_time(begin, span), [this] { wanted_[drains_] = StoreState::kServing; });
+    const Duration begin = random_time(Duration(), span);
+    world_.After(begin, [this] { wanted_[drained_node_] = StoreState::kDraining; });
+    world_.After(random_time(begin, span),
+                 [this] { wanted_[drained_node_] = StoreState::kServing; });
   }
   if (options_.leaves) {
-    world_.After(some_time(span / 4, span),
-                 [this, leaves] { wanted_[leaves] = StoreState::kLeaving; });
+    world_.After(random_time(span / 4, span),
+                 [this, leaves] { wanted_[leaves] = StoreState::kDecommissioning; });
   }
-  Insist();
+  Reconcile();
 }
 
 void Turnover::Stop() {
-  if (wanted_.contains(drains_)) wanted_[drains_] = StoreState::kServing;
+  if (wanted_.contains(drained_node_)) wanted_[drained_node_] = StoreState::kServing;
 }
 
-void Turnover::GiveUp(const std::set<std::size_t>& nodes) {
+void Turnover::Tombstone(const std::set<std::size_t>& nodes) {
   for (const std::size_t node : nodes) {
-    if (!cluster_.is_up(node)) wanted_[node] = StoreState::kGone;
+    if (!cluster_.is_up(node)) wanted_[node] = StoreState::kTombstone;
   }
 }
 
 StoreState Turnover::StateOf(std::size_t node) const {
-  if (cluster_.was_removed(node)) return StoreState::kGone;
+  if (cluster_.was_removed(node)) return StoreState::kTombstone;
   const placement::Placement* const placement = cluster_.AnyPlacement();
   return placement == nullptr ? StoreState::kServing
                               : placement->View()->StateOf(cluster_.store(node));
 }
 
-void Turnover::Insist() {
+void Turnover::Reconcile() {
   for (const auto& [node, wanted] : wanted_) {
     const StoreState state = StateOf(node);
-    if (state == wanted || state == StoreState::kGone) continue;
+    if (state == wanted || state == StoreState::kTombstone) continue;
     placement::Placement* const placement = cluster_.AnyPlacement();
     if (placement == nullptr) break;
     placement->Execute(placement::SetStoreState{.store = cluster_.store(node), .state = wanted},
                        [](const Result<std::string>&) {});
   }
-  world_.After(kInsistEvery, [this] { Insist(); });
+  world_.After(kReconcileInterval, [this] { Reconcile(); });
 }
 
-std::set<std::size_t> Turnover::Away() const {
+std::set<std::size_t> Turnover::NonMembers() const {
   std::set<std::size_t> away;
   for (std::size_t i = 0; i < cluster_.size(); ++i) {
-    if (!cluster_.has_joined(i) || StateOf(i) == StoreState::kGone) away.insert(i);
+    if (!cluster_.has_joined(i) || StateOf(i) == StoreState::kTombstone) away.insert(i);
   }
   return away;
 }
 
-std::string Turnover::Missing() const {
+std::string Turnover::DescribePending() const {
   for (std::size_t i = cluster_.founders(); options_.joins && i < cluster_.size(); ++i) {
     if (!cluster_.has_joined(i)) return fmt::format("node {} has not joined", i + 1);
   }
   for (const auto& [node, wanted] : wanted_) {
     const StoreState state = StateOf(node);
-    const StoreState end = wanted == StoreState::kLeaving ? StoreState::kGone : wanted;
+    const StoreState end = wanted == StoreState::kDecommissioning ? StoreState::kTombstone : wanted;
     if (state == end) continue;
     return fmt::format("node {} is in state {}, not {}", node + 1, static_cast<int>(state),
                        static_cast<int>(end));

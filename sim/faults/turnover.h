@@ -13,42 +13,43 @@
 
 namespace rutile::sim {
 
-// Has nodes come and go, whatever else goes on just then: one joins, one drains and serves on, one
-// is to leave for good. What becomes of their replicas is the balancer's business.
+// Changes the set of nodes concurrently with the faults: new nodes join, one node is drained for a
+// while, and one is decommissioned. It only sets store states in placement; the balancer moves the
+// replicas. Runs on the simulation thread.
 class Turnover {
  public:
   struct Options {
-    bool joins = false;   // The machines that are no founders.
-    bool drains = false;  // Any founder, for a while.
-    bool leaves = false;  // Another one.
+    bool joins = false;   // All nodes that are not founders join.
+    bool drains = false;  // A random founder is drained temporarily.
+    bool leaves = false;  // Another founder is decommissioned.
   };
 
-  // World and cluster outlive it, and it outlives the world's events.
+  // `world` and `cluster` must outlive it, and no event may run after it is destroyed.
   Turnover(World& world, Cluster& cluster, const Options& options, std::uint64_t seed);
 
-  // All of it begins within `span`.
+  // Schedules all changes to begin within `span`.
   void Start(Duration span);
-  // Who drains serves again.
+  // Returns the drained node to service. Reconciliation continues.
   void Stop();
-  // Those of them that are down will never be back.
-  void GiveUp(const std::set<std::size_t>& nodes);
-  // Nodes that are none of the cluster: not yet, or no more.
-  std::set<std::size_t> Away() const;
-  // Which node is not yet what it was told to be; empty: all are.
-  std::string Missing() const;
+  // Marks those of `nodes` that are down as tombstones, because they will never come back.
+  void Tombstone(const std::set<std::size_t>& nodes);
+  // Returns the nodes that have not joined yet or are tombstones.
+  std::set<std::size_t> NonMembers() const;
+  // Describes a node that has not reached its target state. Returns an empty string if all have.
+  std::string DescribePending() const;
 
  private:
-  void Later(Duration delay, Task task);
-  // Says again what nodes are to be until they are: an order may be lost, and an old one come late.
-  void Insist();
+  // Periodically requests the target state of each node that is not in it. A request may be lost,
+  // and an old one may arrive late.
+  void Reconcile();
   placement::StoreState StateOf(std::size_t node) const;
 
   World& world_;
   Cluster& cluster_;
   const Options options_;
-  SeededRandom random_;  // Its own: the run is the same without it.
-  std::map<std::size_t, placement::StoreState> wanted_;
-  std::size_t drains_ = 0;
+  SeededRandom random_;  // Separate from the world's, so other random choices are unaffected.
+  std::map<std::size_t, placement::StoreState> wanted_;  // The target state of each node.
+  std::size_t drained_node_ = 0;
 };
 
 }  // namespace rutile::sim

@@ -1,4 +1,4 @@
-// The picture of a stretch of the run: a lane a node, messages as arrows; and of all of it, small.
+// Draws part of the run as a diagram, with one lane per node and messages as arrows, and an overview of the whole run.
 
 const svgSpace = 'http://www.w3.org/2000/svg';
 function shape(name, attributes, text) {
@@ -53,7 +53,7 @@ class Lanes {
     return this.svg.appendChild(shape(name, attributes, text));
   }
 
-  // Where the event at a position of the order is.
+  // Returns the x coordinate of the event at `position` in view.order.
   x(position) {
     const room = this.width - nameWidth - 24;
     const {order, byTime} = this.view;
@@ -66,7 +66,7 @@ class Lanes {
     return nameWidth + 12 + room * (at - begin) / (end - begin);
   }
 
-  // Where a step is, or the first one shown after it.
+  // Returns the x coordinate of a step, or of the first visible step after it.
   xOfStep(number) {
     return this.x(positionOf(this.view.order, number));
   }
@@ -132,7 +132,7 @@ class Lanes {
       this.add('rect', {class: 'candidate', style, x, y: y - 4, width: Math.max(1, end - x), height: 8});
     }
     if (before !== null && before.term === state.term && state.role !== leads) return;
-    const words = (state.role === leads ? 'leads ' : '') + 'term ' + state.term;
+    const words = (state.role === leads ? 'leader, ' : '') + 'term ' + state.term;
     if (end - x > words.length * 6) this.add('text', {class: 'faint', x: x + 3, y: y + 18}, words);
   }
 
@@ -188,7 +188,7 @@ class Lanes {
     hit.addEventListener('click', (event) => this.pick(event));
   }
 
-  // The event that is nearest to where somebody clicked.
+  // Selects the event that is nearest to the click.
   pick(event) {
     const x = event.clientX - this.svg.getBoundingClientRect().left;
     let best = this.first;
@@ -199,7 +199,7 @@ class Lanes {
   }
 }
 
-// The position of the first event at or after the step.
+// Returns the position of the first event at or after the step.
 function positionOf(order, number) {
   let low = 0, high = order.length;
   while (low < high) {
@@ -209,7 +209,7 @@ function positionOf(order, number) {
   return low;
 }
 
-// All events in one strip: who leads, what is down, where faults are, and what the picture shows.
+// Draws the whole run as one strip: leaders, nodes that are down, faults, and the range that the diagram shows.
 function drawOverview(canvas, view, lanes) {
   const scale = window.devicePixelRatio || 1;
   const width = canvas.clientWidth, height = 56;

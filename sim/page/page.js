@@ -1,4 +1,4 @@
-// What stands around the picture: log tails, the list of events, keys.
+// Draws everything around the diagram (log tails, event list, legend) and handles the controls.
 
 const byId = (id) => document.getElementById(id);
 function node(name, attributes, ...children) {
@@ -12,12 +12,12 @@ function node(name, attributes, ...children) {
 
 const tailWidth = 18;
 
-// The name, its value, and whether the step moved it.
+// Returns each cursor's name and value, and whether the step moved it.
 function cursorsOf(state, before) {
   return cursorNames.map((name) => [name, state[name], before !== null && before[name] !== state[name]]);
 }
 
-// `isNamed`: not in the column of its index.
+// Returns the cell of one log entry. With `isNamed` it shows its index, because it is not in that column.
 function cellOf(state, index, isNamed) {
   const term = index > state.base && index <= state.last ? termAt(state, index) : 0;
   const cell = node('span', {class: 'cell'});
@@ -56,7 +56,7 @@ function drawTail(index, view, low, high) {
   }
   const vote = state.vote < 0 ? '' : ', vote ' + nameOf(state.vote);
   who.append(node('span', {class: 'role'}, `${roleNames[state.role]}, term ${state.term}${vote}`));
-  // One that is far behind shows its own end.
+  // A replica that lags beyond the visible indexes shows the end of its own log instead.
   const isElsewhere = state.last < low;
   if (isElsewhere) [low, high] = [Math.max(1, state.last - tailWidth + 1), state.last];
   for (let i = low; i <= high; ++i) {
@@ -81,7 +81,7 @@ function drawTails(view) {
   byId('tails').replaceChildren(table);
 }
 
-// --- What happens at the step, in words.
+// --- The description of the current step, and the event list.
 
 function drawNow(view) {
   const step = view.order[view.at];
@@ -89,14 +89,14 @@ function drawNow(view) {
   line.className = step.kind;
   line.replaceChildren(node('b', {}, nameOf(step.node)), step.text);
   for (const message of step.sent) {
-    const fate = message.received < 0 ? ' (does not arrive here)' : '';
-    line.append(node('span', {class: 'sent'}, `sends ${nameOf(message.to)}: ${message.text}${fate}`));
+    const suffix = message.received < 0 ? ' (not received in this recording)' : '';
+    line.append(node('span', {class: 'sent'}, `sends ${nameOf(message.to)}: ${message.text}${suffix}`));
   }
   byId('where').textContent = `event ${view.at + 1} of ${view.order.length}` +
     (run.clock ? ' at ' + showTime(step.at) : '');
 }
 
-const listed = 60;  // Events before and after the current one.
+const listed = 60;  // The number of events listed on each side of the current one.
 function drawEvents(view) {
   const items = [];
   const last = Math.min(view.order.length - 1, view.at + listed);
@@ -114,9 +114,9 @@ function drawEvents(view) {
   if (current) list.scrollTop = current.offsetTop - list.offsetTop - list.clientHeight / 2;
 }
 
-// --- Where we are, and how to get elsewhere.
+// --- The current position and navigation.
 
-// Regions that were split off have the higher numbers, and begin late.
+// The page opens on the first user region. Regions created by splits have higher ids and start later.
 const kFirstOfKeys = 2;
 const first = Math.max(groups.findIndex((group) => group.id === kFirstOfKeys), 0);
 const view = {group: groups[first], order: [], at: 0, span: 60, byTime: false, beats: false};
@@ -145,7 +145,7 @@ function goToMark(direction) {
   if (view.order[position]) go(position);
 }
 
-// Which events there are, as the controls say; stays as near to the current one as can be.
+// Filters the events according to the controls, and stays as close to the current event as possible.
 function choose() {
   const number = view.order.length > 0 ? view.order[view.at].number : -1;
   view.group = groups[byId('group').selectedIndex];
@@ -206,7 +206,7 @@ function listen() {
   matchMedia('(prefers-color-scheme: dark)').addEventListener('change', draw);
 }
 
-// --- What is said once.
+// --- Static content and startup.
 
 function drawLegend() {
   const arrow = (kind) => {
@@ -222,17 +222,17 @@ function drawLegend() {
   const item = (picture, text) => node('span', {}, picture, text);
   const key = (names, text) => node('span', {}, ...names.map((name) => node('kbd', {}, name)), text);
   byId('legend-items').append(
-    item(cell('entry', '@1'), 'an entry, coloured by its term'),
-    item(cell('entry volatile', '@1'), 'not on this disk yet'),
+    item(cell('entry', '@1'), 'an entry, colored by its term'),
+    item(cell('entry volatile', '@1'), 'not yet durable on this node'),
     item(cell('entry evicted', '@1'), 'on disk, no longer in memory'),
     item(node('span', {class: 'bar durable'}), 'durable'),
     item(node('span', {class: 'bar committed'}), 'committed'),
     item(node('span', {class: 'bar applied'}), 'applied'),
-    item(node('span', {class: 'bar handed'}), 'handed out to apply'),
-    item(arrow('append'), 'append'), item(arrow('append reply'), 'its reply'), item(arrow('vote'), 'vote'),
+    item(node('span', {class: 'bar handed'}), 'dispatched to apply'),
+    item(arrow('append'), 'append'), item(arrow('append reply'), 'append reply'), item(arrow('vote'), 'vote'),
     item(arrow('snapshot'), 'snapshot'), item(arrow('read'), 'read'), item(arrow('beat'), 'heartbeat'),
     key(['\u2190', '\u2192'], 'by event'), key(['\u2191', '\u2193', 'p', 'n'], 'by fault, start or election'),
-    key(['Home', 'End'], 'first and last'), key(['+', '-'], 'show less or more'), key(['g'], 'next group'),
+    key(['Home', 'End'], 'first and last'), key(['+', '-'], 'zoom in or out'), key(['g'], 'next group'),
     key(['h'], 'heartbeats'), key(['t'], 'by time'));
 }
 
@@ -241,7 +241,7 @@ function begin() {
   const failed = run.violations.length > 0;
   byId('verdict').textContent = failed ? 'FAILED' : 'passed';
   byId('verdict').className = failed ? 'failed' : 'passed';
-  const dropped = run.dropped > 0 ? ` ${run.dropped} earlier events of it were too many and are left out.` : '';
+  const dropped = run.dropped > 0 ? ` ${run.dropped} earlier events in this window exceed the limit and are omitted.` : '';
   byId('window').append(run.window + dropped + ' ', node('code', {}, run.repeat));
   for (const what of run.violations) byId('violations').append(node('li', {}, what));
   for (const group of run.groups) byId('group').append(node('option', {}, String(group)));

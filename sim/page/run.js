@@ -1,5 +1,5 @@
 'use strict';
-// What happened, as the program wrote it down (PageData in sim/report/page.cc), and what follows from it.
+// Decodes the recorded run (PageData in sim/report/page.cc) and derives the state of each group from it.
 
 const run = JSON.parse(document.getElementById('run').textContent);
 
@@ -9,7 +9,7 @@ const cursorNames = ['base', 'applied', 'applying', 'committed', 'durable', 'sub
 const roleNames = ['follower', 'pre-candidate', 'candidate', 'leader'];
 const leads = 3;
 
-// An array of states.js' order as an object; null for a replica that is not up.
+// Each state is an array in the order of replicaFields and becomes an object. A replica that is down is null.
 const states = run.states.map((array) => array.length === 0 ? null :
   Object.fromEntries(replicaFields.map((name, i) => [name, array[i]])));
 const steps = run.steps.map(([at, kind, node, group, text, state], number) =>
@@ -22,7 +22,7 @@ for (const message of messages) {
 }
 const bands = run.bands.map(([node, kind, text, begin, end]) => ({node, kind, text, begin, end}));
 
-// Of one group: who was how after each step.
+// The steps of one Raft group, and the state of each of its replicas after each step.
 class Group {
   constructor(id) {
     this.id = id;
@@ -30,7 +30,7 @@ class Group {
     for (const [group, node, state] of run.before) {
       if (group === id) this.before[node] = states[state];
     }
-    // By node: the steps after which it was another, and what it was then.
+    // For each node, the steps that changed its state, with the new state.
     this.changes = run.nodes.map(() => []);
     this.steps = steps.filter((step) => step.group === 0 || step.group === id);
     for (const step of this.steps) {
@@ -42,7 +42,7 @@ class Group {
     this.marks = new Set(this.steps.filter((step) => this.isMark(step)).map((step) => step.number));
   }
 
-  // How the node was after the step; null while it is down.
+  // Returns the node's state after the step, or null while it is down.
   stateAt(node, step) {
     const changes = this.changes[node];
     let low = 0, high = changes.length;
@@ -53,14 +53,14 @@ class Group {
     return low === 0 ? this.before[node] : changes[low - 1].state;
   }
 
-  // Worth stopping at: what the world did, and who came to lead or tried to.
+  // Returns whether navigation stops at the step: a fault, start, note, violation, or change of role or term.
   isMark(step) {
     if (step.kind !== 'input') return true;
     const was = this.stateAt(step.node, step.number - 1), is = states[step.state];
     return was !== null && is !== null && (is.role !== was.role || is.term !== was.term);
   }
 
-  // Nothing but heartbeats that came and went.
+  // Returns whether the step only sent or received heartbeats and changed nothing.
   isBeat(step) {
     if (step.kind !== 'input' || this.marks.has(step.number)) return false;
     const all = [...step.sent, ...step.received];
@@ -71,7 +71,7 @@ class Group {
 
 const groups = run.groups.map((id) => new Group(id));
 
-// The term of the entry at an index, as far as it is known; 0 if it is not.
+// Returns the term of the entry at `index`, or 0 if it is unknown.
 function termAt(state, index) {
   if (index === state.base) return state.baseTerm;
   let term = 0;
@@ -81,7 +81,7 @@ function termAt(state, index) {
   return term;
 }
 
-// Terms that follow each other look different.
+// Consecutive terms get clearly different hues.
 const hueOf = (term) => Math.round((term * 137.5 + 70) % 360);
 const showTime = (at) => (at / 1e6).toFixed(6) + ' s';
 const nameOf = (node) => node < 0 ? '' : run.nodes[node];

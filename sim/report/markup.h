@@ -5,7 +5,7 @@
 
 namespace rutile::sim {
 
-// Text as it stands between tags, and in attributes, of HTML and SVG.
+// Escapes `text` for use in HTML and SVG, both as element content and in attribute values.
 std::string EscapeMarkup(std::string_view text);
 
 }  // namespace rutile::sim

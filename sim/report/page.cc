@@ -17,8 +17,8 @@ using Json = nlohmann::ordered_json;
 
 Json NodeOrNone(std::size_t node) { return node == kNoNode ? Json(-1) : Json(node); }
 
-// Arrays instead of objects with names: a page holds tens of thousands. The order of members is the
-// one of `replicaFields` in page.js.
+// Encodes a replica as an array instead of an object, because a page holds tens of thousands. The
+// order of the elements must match `replicaFields` in run.js.
 Json ReplicaAsJson(const TimelineReplica& replica) {
   if (!replica.is_up) return Json::array();
   Json runs = Json::array();
@@ -35,10 +35,11 @@ Json ReplicaAsJson(const TimelineReplica& replica) {
           replica.first_resident.value(), std::move(runs)};
 }
 
-// Replicas are often as they were: each state is written once.
-class States {
+// Numbers the distinct replica states, so that the page stores each only once. Many steps leave a
+// replica unchanged.
+class StateTable {
  public:
-  int Number(const TimelineReplica& replica) {
+  int Intern(const TimelineReplica& replica) {
     Json json = ReplicaAsJson(replica);
     const auto [found, is_new] = numbers_.try_emplace(DumpJson(json), numbers_.size());
     if (is_new) all_.push_back(std::move(json));
@@ -63,11 +64,11 @@ std::string_view ToString(TimelineStep::Kind kind) {
   RUTILE_UNREACHABLE();
 }
 
-Json StepsAsJson(const Timeline& timeline, States* states) {
+Json StepsAsJson(const Timeline& timeline, StateTable* states) {
   Json steps = Json::array();
   for (const TimelineStep& step : timeline.steps) {
     steps.push_back({ToMicroseconds(step.at), ToString(step.kind), NodeOrNone(step.node),
-                     step.group.value(), step.text, step.after ? states->Number(*step.after) : -1});
+                     step.group.value(), step.text, step.after ? states->Intern(*step.after) : -1});
   }
   return steps;
 }
@@ -91,26 +92,26 @@ Json BandsAsJson(const Timeline& timeline) {
   return bands;
 }
 
-// Replaces the one place of `mark` in `page`.
-void Insert(std::string_view mark, std::string_view text, std::string* page) {
-  const std::size_t at = page->find(mark);
-  RUTILE_CHECK(at != std::string::npos, std::string(mark));
-  page->replace(at, mark.size(), text);
+// Replaces `placeholder`, which must occur once in `page`, with `text`.
+void ReplacePlaceholder(std::string_view placeholder, std::string_view text, std::string* page) {
+  const std::size_t at = page->find(placeholder);
+  RUTILE_CHECK(at != std::string::npos, std::string(placeholder));
+  page->replace(at, placeholder.size(), text);
 }
 
 }  // namespace
 
-std::string PageData(const Timeline& timeline, const PageWords& words) {
-  States states;
+std::string PageData(const Timeline& timeline, const PageInfo& info) {
+  StateTable states;
   Json groups = Json::array();
   for (const RegionId group : timeline.groups) groups.push_back(group.value());
   Json before = Json::array();
   for (const auto& [where, replica] : timeline.before) {
-    before.push_back({where.first.value(), where.second, states.Number(replica)});
+    before.push_back({where.first.value(), where.second, states.Intern(replica)});
   }
-  Json data = {{"title", words.title},       {"repeat", words.repeat},
-               {"window", words.window},     {"violations", words.violations},
-               {"clock", words.has_clock},   {"dropped", timeline.dropped},
+  Json data = {{"title", info.title},        {"repeat", info.repeat},
+               {"window", info.window},      {"violations", info.violations},
+               {"clock", info.has_clock},    {"dropped", timeline.dropped},
                {"nodes", timeline.nodes},    {"groups", std::move(groups)},
                {"before", std::move(before)}};
   data["steps"] = StepsAsJson(timeline, &states);
@@ -120,17 +121,17 @@ std::string PageData(const Timeline& timeline, const PageWords& words) {
   return DumpJson(data);
 }
 
-std::string RenderPage(const Timeline& timeline, const PageWords& words) {
-  std::string data = PageData(timeline, words);
-  // Nothing in it may end the element that it stands in.
+std::string RenderPage(const Timeline& timeline, const PageInfo& info) {
+  std::string data = PageData(timeline, info);
+  // Escape '<' so that the data cannot close its <script> element.
   for (std::size_t at = 0; (at = data.find('<', at)) != std::string::npos;) {
     data.replace(at, 1, "\\u003c");
   }
   std::string page = kPageHtml;
-  Insert("<!--title-->", EscapeMarkup("Rutile: " + words.title), &page);
-  Insert("/*style*/", kPageCss, &page);
-  Insert("/*script*/", std::string(kPageRunJs) + kPageLanesJs + kPageJs, &page);
-  Insert("/*data*/", data, &page);
+  ReplacePlaceholder("<!--title-->", EscapeMarkup("Rutile: " + info.title), &page);
+  ReplacePlaceholder("/*style*/", kPageCss, &page);
+  ReplacePlaceholder("/*script*/", std::string(kPageRunJs) + kPageLanesJs + kPageJs, &page);
+  ReplacePlaceholder("/*data*/", data, &page);
   return page;
 }
 

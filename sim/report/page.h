@@ -7,22 +7,22 @@
 
 namespace rutile::sim {
 
-// What a page says beside the timeline.
-struct PageWords {
-  std::string title = {};                    // "seed 17"
-  std::string repeat = {};                   // The command that gives the same run again.
-  std::string window = {};                   // Which part of the run is shown, and why.
-  std::vector<std::string> violations = {};  // Empty: all was well.
-  bool has_clock = true;                     // Else time says nothing, and only steps are shown.
+// The information that a page shows besides the timeline.
+struct PageInfo {
+  std::string title = {};                    // For example, "seed 17".
+  std::string repeat = {};                   // The command that reproduces the run.
+  std::string window = {};                   // Explains which part of the run is shown, and why.
+  std::vector<std::string> violations = {};  // Empty if the run passed.
+  bool has_clock = true;  // If false, times are meaningless and the page shows only steps.
 };
 
-// The data of the page: one JSON object, as sim/page/page.js reads it.
-std::string PageData(const Timeline& timeline, const PageWords& words);
+// Returns the page's data as one JSON object, in the format that sim/page/run.js reads.
+std::string PageData(const Timeline& timeline, const PageInfo& info);
 
-// A page of HTML that shows the timeline and needs nothing else: no network, no other file.
-std::string RenderPage(const Timeline& timeline, const PageWords& words);
+// Returns a self-contained HTML page that shows the timeline. It loads no other resources.
+std::string RenderPage(const Timeline& timeline, const PageInfo& info);
 
-// The parts of the page, from sim/page/, made a part of the program by the build.
+// The files in sim/page/, which the build embeds in the binary.
 extern const char* const kPageHtml;
 extern const char* const kPageCss;
 extern const char* const kPageRunJs;

@@ -9,7 +9,7 @@
 namespace rutile::sim {
 namespace {
 
-// "12.5 s"
+// Formats a duration like "12.5 s".
 std::string Show(Duration duration) {
   std::array<char, 32> text = {};
   std::snprintf(text.data(), text.size(), "%.3f", ToSeconds(duration));
@@ -19,14 +19,14 @@ std::string Show(Duration duration) {
   return number + " s";
 }
 
-// Faults that hit more than the node that they name.
-bool IsOfAll(Fault fault) {
-  constexpr std::array kAll = {Fault::kHalves, Fault::kBridge, Fault::kRing, Fault::kClog,
+// Returns whether the fault affects more than the node that it names.
+bool AffectsAllNodes(Fault fault) {
+  constexpr std::array kAll = {Fault::kPartition, Fault::kBridge, Fault::kRing, Fault::kClog,
                                Fault::kBlackout};
   return std::find(kAll.begin(), kAll.end(), fault) != kAll.end();
 }
 
-// "disk-stall for 1.5 s", with its numbers as in a script.
+// Formats a fault like "disk-stall for 1.5 s", followed by its parameters as in a fault script.
 std::string Show(const TimedFault& fault) {
   std::string text = std::string(ToString(fault.fault)) + " for " + Show(fault.span);
   const std::string script = ToString(fault);
@@ -37,9 +37,10 @@ std::string Show(const TimedFault& fault) {
 
 }  // namespace
 
-void SimulationPicture::OnBegin(Simulation& simulation) {
+void SimulationReporter::OnBegin(Simulation& simulation) {
   TimelineRecorder::Options options{
-      .now = [&simulation] { return simulation.world().Now() - simulation.world().taken(); },
+      .now =
+          [&simulation] { return simulation.world().Now() - simulation.world().consumed_time(); },
       .from = window_.from,
       .span = window_.span,
   };
@@ -50,12 +51,12 @@ void SimulationPicture::OnBegin(Simulation& simulation) {
   recorder_ = std::make_unique<TimelineRecorder>(std::move(options));
 }
 
-raft::Observer* SimulationPicture::WatchCore(Simulation&, std::size_t node, RegionId group,
-                                             PeerId peer) {
+raft::Observer* SimulationReporter::WatchCore(Simulation&, std::size_t node, RegionId group,
+                                              PeerId peer) {
   return recorder_->Watch(group, peer, node);
 }
 
-void SimulationPicture::OnEvent(Simulation& simulation) {
+void SimulationReporter::OnEvent(Simulation& simulation) {
   ended_ = simulation.world().Now();
   if (failed_at_) return;
   for (std::size_t i = 0; i < is_up_.size(); ++i) {
@@ -69,36 +70,35 @@ void SimulationPicture::OnEvent(Simulation& simulation) {
   recorder_->OnVerdict(simulation.violations().front());
 }
 
-void SimulationPicture::OnFault(Simulation& simulation, const TimedFault* fault) {
+void SimulationReporter::OnFault(Simulation& simulation, const TimedFault* fault) {
   if (fault == nullptr) {
     recorder_->OnFaultsEnd();
     faults_ended_ = simulation.world().Now();
     if (!window_.from) under_faults_ = recorder_->Take();
     return;
   }
-  const std::size_t node = IsOfAll(fault->fault) ? kNoNode : fault->node;
+  const std::size_t node = AffectsAllNodes(fault->fault) ? kNoNode : fault->node;
   recorder_->OnFault(node, Show(*fault), fault->at + fault->span);
 }
 
-std::string SimulationPicture::Page(std::uint64_t seed, const std::vector<std::string>& violations,
-                                    const std::string& repeat) const {
-  PageWords words{
-      .title = fmt::format("seed {}", seed), .repeat = repeat, .violations = violations};
+std::string SimulationReporter::Page(std::uint64_t seed, const std::vector<std::string>& violations,
+                                     const std::string& repeat) const {
+  PageInfo info{.title = fmt::format("seed {}", seed), .repeat = repeat, .violations = violations};
   if (window_.from) {
-    words.window =
+    info.window =
         "From " + Show(*window_.from) + " on, " + Show(window_.span) + " of " + Show(ended_) + ".";
-    return RenderPage(recorder_->Take(), words);
+    return RenderPage(recorder_->Take(), info);
   }
   const std::string last = "The last " + Show(window_.span) + " before ";
   if (violations.empty() && under_faults_) {
-    words.window =
-        last + "all faults were over, at " + Show(faults_ended_) + " of " + Show(ended_) + ".";
-    return RenderPage(*under_faults_, words);
+    info.window =
+        last + "all faults ended, at " + Show(faults_ended_) + " of " + Show(ended_) + ".";
+    return RenderPage(*under_faults_, info);
   }
-  words.window = failed_at_ ? last + "it failed, at " + Show(*failed_at_) + "."
-                            : last + "its end, at " + Show(ended_) + ".";
+  info.window = failed_at_ ? last + "the failure, at " + Show(*failed_at_) + "."
+                           : last + "the end of the run, at " + Show(ended_) + ".";
   if (!violations.empty()) recorder_->OnVerdict(violations.front());
-  return RenderPage(recorder_->Take(), words);
+  return RenderPage(recorder_->Take(), info);
 }
 
 }  // namespace rutile::sim

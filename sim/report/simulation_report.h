@@ -12,18 +12,19 @@
 
 namespace rutile::sim {
 
-// Which part of a run is worth a picture. Without `from`: the end of it. That is, of a run that
-// fails while it goes on the time before that, of one that fails when it is judged the time before
-// its end, and of one that passes the time before all faults are over.
-struct PictureWindow {
+// Selects the part of a run that the report shows: `span` of simulated time, starting at `from`.
+// Without `from`, the window ends at the failure if the run fails while in progress, at the end of
+// the run if the final checks fail, and at the end of the faults if the run passes.
+struct ReportWindow {
   std::optional<Duration> from = {};
   Duration span = Seconds(10);
 };
 
-// Writes down what happens in a simulation, for a page.
-class SimulationPicture final : public SimulationObserver {
+// Records a simulation with a TimelineRecorder and renders it as an HTML page. Not thread-safe: it
+// runs on the simulation's thread.
+class SimulationReporter final : public SimulationObserver {
  public:
-  explicit SimulationPicture(PictureWindow window) : window_(window) {}
+  explicit SimulationReporter(ReportWindow window) : window_(window) {}
 
   void OnBegin(Simulation& simulation) override;
   raft::Observer* WatchCore(Simulation& simulation, std::size_t node, RegionId group,
@@ -31,17 +32,17 @@ class SimulationPicture final : public SimulationObserver {
   void OnEvent(Simulation& simulation) override;
   void OnFault(Simulation& simulation, const TimedFault* fault) override;
 
-  // After the run, or in the middle of it if that is where it ends. `violations` is the whole
-  // verdict, `repeat` the command that gives the run again.
+  // Returns the page. Call it after the run, or during the run if it aborts. `violations` are all
+  // violations found, and `repeat` is the command that reproduces the run.
   std::string Page(std::uint64_t seed, const std::vector<std::string>& violations,
                    const std::string& repeat) const;
 
  private:
-  const PictureWindow window_;
+  const ReportWindow window_;
   std::unique_ptr<TimelineRecorder> recorder_;
   std::vector<bool> is_up_;
-  std::optional<Timeline> under_faults_;  // As it was when all faults were over.
-  std::optional<Duration> failed_at_;     // If that was seen while the run went on.
+  std::optional<Timeline> under_faults_;  // The timeline when all faults had ended.
+  std::optional<Duration> failed_at_;     // Set if a violation was found during the run.
   Duration faults_ended_ = {};
   Duration ended_ = {};
 };

@@ -10,7 +10,7 @@ TimelineRecorder::TimelineRecorder(Options options) : options_(std::move(options
 TimelineRecorder::~TimelineRecorder() = default;
 
 bool TimelineRecorder::IsRecording() const {
-  if (is_over_) return false;
+  if (is_finished_) return false;
   if (!options_.from) return true;
   const Duration now = options_.now();
   return now >= *options_.from && now < *options_.from + options_.span;
@@ -18,9 +18,9 @@ bool TimelineRecorder::IsRecording() const {
 
 raft::Observer* TimelineRecorder::Watch(RegionId group, PeerId peer, std::size_t node) {
   node_of_[{group, peer}] = node;
-  std::unique_ptr<GroupWatch>& watch = watches_[group];
-  if (watch == nullptr) watch = std::make_unique<GroupWatch>(*this, group);
-  return watch.get();
+  std::unique_ptr<TimelineGroupObserver>& observer = observers_[group];
+  if (observer == nullptr) observer = std::make_unique<TimelineGroupObserver>(*this, group);
+  return observer.get();
 }
 
 std::size_t TimelineRecorder::NodeOf(RegionId group, PeerId peer) const {
@@ -29,12 +29,13 @@ std::size_t TimelineRecorder::NodeOf(RegionId group, PeerId peer) const {
 }
 
 std::optional<std::uint64_t> TimelineRecorder::Add(TimelineStep step) {
-  // A recovery goes on in its time while others are still in theirs; steps come in one order.
+  // A recovering node runs ahead in simulated time while other nodes lag behind. Keep the times of
+  // the steps monotonic.
   step.at = last_at_ = std::max(last_at_, options_.now());
   EndBands([&](const Band& band) { return band.until && *band.until <= step.at; });
   if (!IsRecording()) {
-    const bool is_to_come = !is_over_ && options_.from && step.at < *options_.from;
-    if (is_to_come) Fold(step);
+    const bool is_before_window = !is_finished_ && options_.from && step.at < *options_.from;
+    if (is_before_window) FoldIntoInitialState(step);
     return std::nullopt;
   }
   steps_.push_back(std::move(step));
@@ -42,8 +43,8 @@ std::optional<std::uint64_t> TimelineRecorder::Add(TimelineStep step) {
   return next_step() - 1;
 }
 
-// What is before the first step knows what this one did.
-void TimelineRecorder::Fold(const TimelineStep& step) {
+// Applies a step that is not kept to the replica states that precede the first step.
+void TimelineRecorder::FoldIntoInitialState(const TimelineStep& step) {
   if (step.after) before_[{step.group, step.node}] = *step.after;
   if (step.kind != TimelineStep::Kind::kDown) return;
   for (auto& [where, replica] : before_) {
@@ -58,20 +59,21 @@ void TimelineRecorder::Prune() {
   };
   while (is_old(steps_.front()) || steps_.size() > options_.max_steps) {
     if (!is_old(steps_.front())) dropped_at_.push_back(steps_.front().at);
-    Fold(steps_.front());
+    FoldIntoInitialState(steps_.front());
     steps_.pop_front();
     ++first_step_;
   }
   while (!dropped_at_.empty() && !options_.from && dropped_at_.front() + options_.span < now) {
     dropped_at_.pop_front();
   }
-  ForgetMessages();
-  while (!copies_.empty() && *copies_.front().received < first_step_) copies_.pop_front();
+  PruneMessages();
+  while (!duplicates_.empty() && *duplicates_.front().received < first_step_)
+    duplicates_.pop_front();
   std::erase_if(bands_,
                 [&](const Band& band) { return band.band.end && *band.band.end <= first_step_; });
 }
 
-void TimelineRecorder::ForgetMessages() {
+void TimelineRecorder::PruneMessages() {
   while (!messages_.empty() && messages_.front().sent < first_step_) {
     const auto found = in_flight_.find(KeyOf(messages_.front()));
     if (found != in_flight_.end()) {
@@ -98,7 +100,7 @@ void TimelineRecorder::OnSent(std::uint64_t step, TimelineMessage message) {
 
 void TimelineRecorder::OnReceived(std::uint64_t step, const TimelineMessage& message) {
   const auto found = in_flight_.find(KeyOf(message));
-  if (found == in_flight_.end()) return;  // Sent before the first step.
+  if (found == in_flight_.end()) return;  // It was sent before the first step.
   InFlight& equal = found->second;
   if (!equal.open.empty()) {
     messages_[equal.open.back() - first_message_].received = step;
@@ -107,25 +109,25 @@ void TimelineRecorder::OnReceived(std::uint64_t step, const TimelineMessage& mes
   }
   TimelineMessage copy = messages_[equal.newest - first_message_];
   copy.received = step;
-  copies_.push_back(std::move(copy));
+  duplicates_.push_back(std::move(copy));
 }
 
-void TimelineRecorder::Begin(Band band) {
-  if (is_over_) return;
+void TimelineRecorder::BeginBand(Band band) {
+  if (is_finished_) return;
   band.band.begin = next_step();
   bands_.push_back(std::move(band));
 }
 
-void TimelineRecorder::EndBands(const std::function<bool(const Band&)>& whether) {
-  if (is_over_) return;
+void TimelineRecorder::EndBands(const std::function<bool(const Band&)>& should_end) {
+  if (is_finished_) return;
   for (Band& band : bands_) {
-    if (!band.band.end && whether(band)) band.band.end = next_step();
+    if (!band.band.end && should_end(band)) band.band.end = next_step();
   }
 }
 
 void TimelineRecorder::OnFault(std::size_t node, const std::string& text,
                                std::optional<Duration> until) {
-  Begin({.band = {.node = node, .text = text}, .until = until, .kind = Band::Kind::kFault});
+  BeginBand({.band = {.node = node, .text = text}, .until = until, .kind = Band::Kind::kFault});
   Add({.kind = TimelineStep::Kind::kFault, .node = node, .text = text});
 }
 
@@ -135,7 +137,7 @@ void TimelineRecorder::OnFaultsEnd() {
 }
 
 void TimelineRecorder::OnDown(std::size_t node) {
-  Begin({.band = {.node = node, .text = "down", .is_down = true}, .kind = Band::Kind::kDown});
+  BeginBand({.band = {.node = node, .text = "down", .is_down = true}, .kind = Band::Kind::kDown});
   Add({.kind = TimelineStep::Kind::kDown, .node = node, .text = "is down"});
 }
 
@@ -149,41 +151,41 @@ void TimelineRecorder::OnNote(const std::string& text) {
 }
 
 void TimelineRecorder::OnVerdict(const std::string& text) {
-  if (is_over_) return;
-  for (const auto& [group, watch] : watches_) watch->OnCutShort();
+  if (is_finished_) return;
+  for (const auto& [group, observer] : observers_) observer->OnRunAborted();
   Add({.kind = TimelineStep::Kind::kVerdict, .text = text});
-  is_over_ = true;
+  is_finished_ = true;
 }
 
 void TimelineRecorder::SetConditions(
     const std::vector<std::pair<std::size_t, std::string>>& conditions) {
-  const auto is_there = [&](const Band& band) {
+  const auto still_holds = [&](const Band& band) {
     return std::find(conditions.begin(), conditions.end(),
                      std::pair(band.band.node, band.band.text)) != conditions.end();
   };
   EndBands(
-      [&](const Band& band) { return band.kind == Band::Kind::kCondition && !is_there(band); });
+      [&](const Band& band) { return band.kind == Band::Kind::kCondition && !still_holds(band); });
   for (const auto& [node, text] : conditions) {
     const bool is_known = std::any_of(bands_.begin(), bands_.end(), [&](const Band& band) {
       return band.kind == Band::Kind::kCondition && !band.band.end && band.band.node == node &&
              band.band.text == text;
     });
     if (!is_known) {
-      Begin({.band = {.node = node, .text = text}, .kind = Band::Kind::kCondition});
+      BeginBand({.band = {.node = node, .text = text}, .kind = Band::Kind::kCondition});
     }
   }
 }
 
 void TimelineRecorder::Clear() {
-  for (; !steps_.empty(); steps_.pop_front(), ++first_step_) Fold(steps_.front());
+  for (; !steps_.empty(); steps_.pop_front(), ++first_step_) FoldIntoInitialState(steps_.front());
   dropped_at_.clear();
-  copies_.clear();
-  ForgetMessages();
+  duplicates_.clear();
+  PruneMessages();
 }
 
 Timeline TimelineRecorder::Take() const {
   Timeline out{.nodes = options_.nodes, .before = before_, .dropped = dropped_at_.size()};
-  for (const auto& [group, watch] : watches_) out.groups.push_back(group);
+  for (const auto& [group, observer] : observers_) out.groups.push_back(group);
   out.steps.assign(steps_.begin(), steps_.end());
   const auto add = [&](TimelineMessage message) {
     message.sent -= first_step_;
@@ -191,7 +193,7 @@ Timeline TimelineRecorder::Take() const {
     out.messages.push_back(std::move(message));
   };
   for (const TimelineMessage& message : messages_) add(message);
-  for (const TimelineMessage& message : copies_) {
+  for (const TimelineMessage& message : duplicates_) {
     if (message.sent >= first_step_) add(message);
   }
   for (const Band& band : bands_) {

@@ -18,14 +18,14 @@
 
 namespace rutile::sim {
 
-class GroupWatch;
+class TimelineGroupObserver;
 
-// In place of a node, which count from 0: all of them, or nobody.
+// Stands for all nodes or no node where a node index is expected. Node indexes start at 0.
 inline constexpr std::size_t kNoNode = SIZE_MAX;
 
-// What can be seen of one replica after a step.
+// The observable state of one replica after a step.
 struct TimelineReplica {
-  bool is_up = false;  // All else says something only while it is.
+  bool is_up = false;  // The other fields are valid only if this is true.
   raft::Role role = raft::Role::kFollower;
   Term term = {};
   std::size_t vote = kNoNode;
@@ -38,29 +38,30 @@ struct TimelineReplica {
   Index submitted = {};
   Index last = {};
   Index first_resident = {};
-  std::vector<raft::TermRun> runs = {};  // Of the end of the log: the newest few, oldest first.
+  std::vector<raft::TermRun> runs = {};  // The last few term runs of the log, oldest first.
 
   friend bool operator==(const TimelineReplica&, const TimelineReplica&) = default;
 };
 
+// One event of a timeline.
 struct TimelineStep {
   enum class Kind : std::uint8_t {
-    kInput,    // A core took something in.
-    kStart,    // A core was made.
-    kDown,     // A process ended: all cores of the node.
-    kFault,    // Brought by the world.
-    kNote,     // Words of whoever tells the story.
-    kVerdict,  // What is wrong.
+    kInput,    // A core handled an input.
+    kStart,    // A core was created.
+    kDown,     // A process exited, which stops all cores on the node.
+    kFault,    // A fault was injected, or all faults ended.
+    kNote,     // A comment from the caller, such as a line of a scenario.
+    kVerdict,  // The violation that ended the run.
   };
   Kind kind = Kind::kInput;
   Duration at = {};
   std::size_t node = kNoNode;
-  RegionId group = {};  // Zero: all.
+  RegionId group = {};  // Zero means all groups.
   std::string text = {};
-  std::optional<TimelineReplica> after = {};
+  std::optional<TimelineReplica> after = {};  // The replica's state after the step.
 };
 
-// From one step to another. Steps are numbered as those of the timeline.
+// A Raft message. `sent` and `received` are indexes into Timeline::steps.
 struct TimelineMessage {
   RegionId group = {};
   std::size_t from = kNoNode;
@@ -68,43 +69,44 @@ struct TimelineMessage {
   raft::MessageType type = raft::MessageType::kAppend;
   std::string text = {};  // "Append term 2 prev 10@1 +1 commit 11 [11@2]"
   std::uint64_t sent = 0;
-  std::optional<std::uint64_t> received = {};  // Nothing: not by the end.
+  std::optional<std::uint64_t> received = {};  // Nullopt if it had not arrived by the end.
 };
 
-// Something that lasts: a fault, or that a process is down.
+// A condition that lasts for a range of steps, such as a fault or a process being down.
 struct TimelineBand {
   std::size_t node = kNoNode;
   std::string text = {};
   bool is_down = false;
-  std::uint64_t begin = 0;                // Its first step,
-  std::optional<std::uint64_t> end = {};  // and the one after its last; nothing: to the end.
+  std::uint64_t begin = 0;                // The first step.
+  std::optional<std::uint64_t> end = {};  // One past the last step. Nullopt if it never ends.
 };
 
-// What happened in a cluster, step by step: enough to draw it.
+// The events in a cluster, step by step, with everything that is needed to draw them.
 struct Timeline {
   std::vector<std::string> nodes = {};
   std::vector<RegionId> groups = {};
-  // How replicas were before the first step, by group and node.
+  // The state of each replica before the first step, by group and node.
   std::map<std::pair<RegionId, std::size_t>, TimelineReplica> before = {};
   std::vector<TimelineStep> steps = {};
   std::vector<TimelineMessage> messages = {};
   std::vector<TimelineBand> bands = {};
-  std::uint64_t dropped = 0;  // Steps within the window that were too many to be kept.
+  std::uint64_t dropped = 0;  // Steps within the window that were dropped because of max_steps.
 };
 
-// Writes down what the cores of a cluster do, the last of it or one stretch: memory is bounded by
-// both a span of time and a number of steps. It changes nothing and draws nothing. Calls come from
-// one thread.
+// Records what the Raft cores of a cluster do, either in a fixed time window or in a sliding window
+// that ends at the present. Both the time span and the number of steps bound its memory. It does
+// not affect the run and draws no random numbers. Not thread-safe.
 //
-// What says nothing (a tick after which all is as before) is no step. A message that is received
-// belongs to the newest equal one that was sent and not received yet, which may be wrong while
-// equal ones are on their way together; if there is none it is a copy.
+// An input without any effect, such as an idle tick, is not a step. A received message is matched
+// with the newest identical message that was sent and not yet received. The match may be wrong
+// while identical messages are in flight together. If there is no such message, the received one
+// counts as a duplicate.
 class TimelineRecorder {
  public:
   struct Options {
     std::vector<std::string> nodes = {};
-    std::function<Duration()> now = {};  // Since the story began.
-    // From this moment on; without it always the last of what happened.
+    std::function<Duration()> now = {};  // Returns the time since the run began.
+    // The start of a fixed window. If unset, the most recent `span` is kept.
     std::optional<Duration> from = {};
     Duration span = Seconds(10);
     std::size_t max_steps = 20'000;
@@ -114,33 +116,34 @@ class TimelineRecorder {
   TimelineRecorder(const TimelineRecorder&) = delete;
   TimelineRecorder& operator=(const TimelineRecorder&) = delete;
 
-  // Who is to look on at the core that is `peer` of `group` on `node`. One for all of a group.
+  // Registers that `peer` of `group` runs on `node`, and returns the observer for its core. All
+  // peers of a group share one observer, which the recorder owns.
   raft::Observer* Watch(RegionId group, PeerId peer, std::size_t node);
-  // A fault that lasts until `until`, or without it until FaultsEnd().
+  // Records a fault that lasts until `until`, or until OnFaultsEnd() if that is unset.
   void OnFault(std::size_t node, const std::string& text, std::optional<Duration> until);
-  // All faults are over.
+  // Records that all faults have ended.
   void OnFaultsEnd();
   void OnDown(std::size_t node);
   void OnUp(std::size_t node);
   void OnNote(const std::string& text);
-  // What is wrong. Nothing is written down after it.
+  // Records the violation that ends the run. Nothing is recorded after it.
   void OnVerdict(const std::string& text);
-  // Bands (node, text) for what the caller sees to be so now: those that are new begin, and those
-  // of an earlier call that are not among them end.
+  // Sets the conditions that currently hold, as (node, text) pairs. Each new condition begins a
+  // band, and the band of each earlier condition that is no longer listed ends.
   void SetConditions(const std::vector<std::pair<std::size_t, std::string>>& conditions);
-  // Forgets all steps so far; what is and lasts, stays.
+  // Discards all steps so far. Replica states and open bands are kept.
   void Clear();
 
-  // What there is to see so far.
+  // Returns a copy of the timeline recorded so far.
   Timeline Take() const;
 
  private:
-  friend class GroupWatch;  // timeline_observer.h
+  friend class TimelineGroupObserver;  // Defined in timeline_observer.h.
 
-  // Group, sender, receiver, content: what tells messages apart.
+  // Identifies a message by group, sender, receiver and content.
   using MessageKey = std::tuple<RegionId, std::size_t, std::size_t, std::string>;
-  struct InFlight {  // Equal messages, by their numbers.
-    std::vector<std::uint64_t> open = {};
+  struct InFlight {                        // The sequence numbers of identical messages.
+    std::vector<std::uint64_t> open = {};  // Sent and not yet received.
     std::uint64_t newest = 0;
   };
   struct Band {
@@ -153,32 +156,32 @@ class TimelineRecorder {
   bool IsRecording() const;
   std::size_t NodeOf(RegionId group, PeerId peer) const;
   std::uint64_t next_step() const { return first_step_ + steps_.size(); }
-  // The number of the step; nothing if it is none of those that are written down.
+  // Returns the number of the step, or nullopt if it is outside the recorded window.
   std::optional<std::uint64_t> Add(TimelineStep step);
-  void Fold(const TimelineStep& step);
+  void FoldIntoInitialState(const TimelineStep& step);
   void Prune();
-  void ForgetMessages();
-  void Begin(Band band);
-  void EndBands(const std::function<bool(const Band&)>& whether);
+  void PruneMessages();
+  void BeginBand(Band band);
+  void EndBands(const std::function<bool(const Band&)>& should_end);
   static MessageKey KeyOf(const TimelineMessage& message);
-  // `message` without steps.
+  // The caller need not set `sent` and `received` in `message`.
   void OnSent(std::uint64_t step, TimelineMessage message);
   void OnReceived(std::uint64_t step, const TimelineMessage& message);
 
   const Options options_;
-  std::map<RegionId, std::unique_ptr<GroupWatch>> watches_;
+  std::map<RegionId, std::unique_ptr<TimelineGroupObserver>> observers_;
   std::map<std::pair<RegionId, PeerId>, std::size_t> node_of_;
   std::map<std::pair<RegionId, std::size_t>, TimelineReplica> before_;
   std::deque<TimelineStep> steps_;
   std::uint64_t first_step_ = 0;  // The number of the front of steps_.
   std::deque<TimelineMessage> messages_;
-  std::uint64_t first_message_ = 0;     // Likewise, of messages_.
-  std::deque<TimelineMessage> copies_;  // Received once more.
+  std::uint64_t first_message_ = 0;         // The sequence number of the front of messages_.
+  std::deque<TimelineMessage> duplicates_;  // Messages that were received a second time.
   std::map<MessageKey, InFlight> in_flight_;
   std::vector<Band> bands_;
-  std::deque<Duration> dropped_at_;  // When those steps were that were too many.
+  std::deque<Duration> dropped_at_;  // The times of the steps dropped because of max_steps.
   Duration last_at_ = {};
-  bool is_over_ = false;
+  bool is_finished_ = false;  // Set by OnVerdict().
 };
 
 }  // namespace rutile::sim

@@ -15,14 +15,14 @@
 namespace rutile::sim {
 namespace {
 
-// All in pixels.
+// All sizes are in pixels.
 constexpr int kMargin = 14;
-constexpr int kTop = 76;  // Of the first row.
+constexpr int kTop = 76;  // The y coordinate of the first row.
 constexpr int kCells = 4;
 constexpr int kCellWidth = 36;
 constexpr int kLaneWidth = 26 + kCells * kCellWidth + 14;
-constexpr int kWordsWidth = 460;
-constexpr std::size_t kLineLength = 66;  // Characters that fit in it.
+constexpr int kCaptionWidth = 460;
+constexpr std::size_t kLineLength = 66;  // The number of characters that fit in kCaptionWidth.
 constexpr int kLineHeight = 15;
 constexpr int kLegendHeight = 44;
 
@@ -38,13 +38,13 @@ constexpr std::string_view kStyle =
     ".handed{fill:#fbfaf7;stroke:#8a4bc9}.volatile{stroke:#e0862b;stroke-width:1.5;"
     "stroke-dasharray:4 3}";
 
-// The name of a color that tells terms apart, lighter for what is large.
+// Returns a CSS color that distinguishes `term` from adjacent terms. Large areas use `light`.
 std::string ColorOf(Term term, bool light) {
   const std::uint64_t hue = (term.value() * 1375 + 700) / 10 % 360;
   return fmt::format("hsl({},60%,{}", hue, light ? "84%)" : "52%)");
 }
 
-// Breaks at spaces. Longer words stay whole.
+// Wraps `text` at spaces. A word that is longer than a line is not broken.
 std::vector<std::string> Wrap(std::string_view text) {
   std::vector<std::string> lines(1);
   while (!text.empty()) {
@@ -68,16 +68,17 @@ Term TermAt(const TimelineReplica& replica, Index index) {
   return term;
 }
 
-class Drawing {
+// Lays out one row per visible step, then draws the diagram in layers, from back to front.
+class SvgRenderer {
  public:
-  Drawing(const Timeline& timeline, const std::string& title)
+  SvgRenderer(const Timeline& timeline, const std::string& title)
       : timeline_(timeline), title_(title), group_(timeline.groups.back()) {}
 
   std::string Draw() {
-    FindLastIndex();
+    ChooseShownIndexes();
     PlaceRows();
-    DrawHead();
-    DrawGround();
+    DrawHeader();
+    DrawBackground();
     DrawRails();
     DrawMessages();
     DrawRows();
@@ -96,32 +97,32 @@ class Drawing {
   struct Row {
     const TimelineStep* step = nullptr;
     std::vector<std::string> lines = {};
-    int y = 0;  // Of its top.
+    int y = 0;  // The top edge.
     int height = 0;
   };
 
-  int Words() const { return kMargin + static_cast<int>(timeline_.nodes.size()) * kLaneWidth; }
-  int Width() const { return Words() + kWordsWidth; }
-  static int RailOf(std::size_t node) { return kMargin + static_cast<int>(node) * kLaneWidth + 8; }
-  static int CellOf(std::size_t node, int place) { return RailOf(node) + 18 + place * kCellWidth; }
+  int CaptionX() const { return kMargin + static_cast<int>(timeline_.nodes.size()) * kLaneWidth; }
+  int Width() const { return CaptionX() + kCaptionWidth; }
+  static int RailX(std::size_t node) { return kMargin + static_cast<int>(node) * kLaneWidth + 8; }
+  static int CellX(std::size_t node, int column) { return RailX(node) + 18 + column * kCellWidth; }
 
-  bool IsOfGroup(const TimelineStep& step) const {
+  bool BelongsToGroup(const TimelineStep& step) const {
     return step.group.IsZero() || step.group == group_;
   }
 
-  // The same entries are shown at every step.
-  void FindLastIndex() {
+  // Chooses the log indexes to draw. They are the same at every step.
+  void ChooseShownIndexes() {
     Index last;
     for (const auto& [where, replica] : timeline_.before) {
       if (where.first == group_) last = std::max(last, replica.last);
     }
     for (const TimelineStep& step : timeline_.steps) {
-      if (IsOfGroup(step) && step.after) last = std::max(last, step.after->last);
+      if (BelongsToGroup(step) && step.after) last = std::max(last, step.after->last);
     }
     first_shown_ = last.value() > kCells ? Index(last.value() - kCells + 1) : Index(1);
   }
 
-  // A step has a row if it changed something that is drawn, or if a message begins or ends there.
+  // A step gets a row if it changes something that is drawn, or if it sends or receives a message.
   void PlaceRows() {
     std::set<std::uint64_t> busy;
     for (const TimelineMessage& message : timeline_.messages) {
@@ -133,7 +134,7 @@ class Drawing {
     int y = kTop;
     for (std::size_t i = 0; i < timeline_.steps.size(); ++i) {
       const TimelineStep& step = timeline_.steps[i];
-      if (!IsOfGroup(step)) continue;
+      if (!BelongsToGroup(step)) continue;
       bool is_shown = !step.after || busy.contains(i);
       if (step.after) {
         TimelineReplica& replica = now[{group_, step.node}];
@@ -141,7 +142,7 @@ class Drawing {
         replica = *step.after;
       }
       if (!is_shown) continue;
-      Row row{.step = &step, .lines = Wrap(WordsOf(step)), .y = y};
+      Row row{.step = &step, .lines = Wrap(CaptionOf(step)), .y = y};
       const int words = static_cast<int>(row.lines.size()) * kLineHeight + 8;
       row.height = std::max(words, step.after ? 44 : 26);
       y += row.height;
@@ -150,13 +151,13 @@ class Drawing {
     height_ = y + 8 + kLegendHeight;
   }
 
-  // Heartbeats are in every story and say little.
+  // Heartbeats are omitted, because they are frequent and add little.
   static bool IsDrawn(const TimelineMessage& message) {
     return message.type != raft::MessageType::kHeartbeat &&
            message.type != raft::MessageType::kHeartbeatReply;
   }
 
-  std::string WordsOf(const TimelineStep& step) const {
+  std::string CaptionOf(const TimelineStep& step) const {
     return (step.node == kNoNode ? "" : timeline_.nodes[step.node] + " ") + step.text;
   }
 
@@ -165,10 +166,10 @@ class Drawing {
                         EscapeMarkup(text));
   }
 
-  // `look` is a class or a fill, as attributes.
-  void Box(int x, int y, int width, int height, const std::string& look) {
+  // `style` holds the class or fill attributes.
+  void Box(int x, int y, int width, int height, const std::string& style) {
     out_ += fmt::format("<rect x=\"{}\" y=\"{}\" width=\"{}\" height=\"{}\" {}/>\n", x, y, width,
-                        height, look);
+                        height, style);
   }
 
   void Path(const std::string& kind, const std::string& d) {
@@ -178,23 +179,23 @@ class Drawing {
   static std::string Class(std::string_view name) { return "class=\"" + std::string(name) + "\""; }
   static std::string Fill(const std::string& color) { return "rx=\"2\" fill=\"" + color + "\""; }
 
-  void DrawHead() {
+  void DrawHeader() {
     out_ +=
         "<defs><marker id=\"tip\" viewBox=\"0 0 8 8\" refX=\"8\" refY=\"4\" markerWidth=\"8\" "
         "markerHeight=\"8\" orient=\"auto\"><path d=\"M0 0 L8 4 L0 8\" fill=\"none\" "
         "stroke=\"#2563c9\" stroke-width=\"1.4\"/></marker></defs>\n";
     Text(kMargin, 26, "title", title_);
     for (std::size_t node = 0; node < timeline_.nodes.size(); ++node) {
-      Text(RailOf(node) - 4, 52, "name", timeline_.nodes[node]);
-      for (int place = 0; place < kCells; ++place) {
-        const std::string index = ToString(first_shown_.Plus(static_cast<std::uint64_t>(place)));
-        Text(CellOf(node, place) + kCellWidth / 2 - 6, 66, "small", index);
+      Text(RailX(node) - 4, 52, "name", timeline_.nodes[node]);
+      for (int column = 0; column < kCells; ++column) {
+        const std::string index = ToString(first_shown_.Plus(static_cast<std::uint64_t>(column)));
+        Text(CellX(node, column) + kCellWidth / 2 - 6, 66, "small", index);
       }
     }
   }
 
-  // Behind all else: what the story says, and how it ends.
-  void DrawGround() {
+  // Highlights the rows of notes and of the violation.
+  void DrawBackground() {
     for (const auto& [number, row] : rows_) {
       const TimelineStep::Kind kind = row.step->kind;
       if (kind != TimelineStep::Kind::kVerdict && kind != TimelineStep::Kind::kNote) continue;
@@ -203,22 +204,22 @@ class Drawing {
     }
   }
 
-  // Who leads is seen along the whole of it.
+  // Draws a vertical line for each node, with a colored bar wherever the node is the leader.
   void DrawRails() {
     for (std::size_t node = 0; node < timeline_.nodes.size(); ++node) {
-      const int x = RailOf(node);
+      const int x = RailX(node);
       const int bottom = height_ - kLegendHeight - 4;
       Box(x - 1, kTop - 6, 2, bottom - kTop + 6, Fill("#d9d7d0"));
-      std::optional<Term> leads;
+      std::optional<Term> leader_term;
       int since = kTop - 6;
       const auto become = [&](const TimelineReplica& replica, int y) {
         const bool is_leader = replica.is_up && replica.role == raft::Role::kLeader;
-        if (leads && (!is_leader || replica.term != *leads)) {
-          Box(x - 4, since, 8, y - since, Fill(ColorOf(*leads, false)));
-          leads.reset();
+        if (leader_term && (!is_leader || replica.term != *leader_term)) {
+          Box(x - 4, since, 8, y - since, Fill(ColorOf(*leader_term, false)));
+          leader_term.reset();
         }
-        if (!is_leader || leads) return;
-        leads = replica.term;
+        if (!is_leader || leader_term) return;
+        leader_term = replica.term;
         since = y;
       };
       const auto before = timeline_.before.find({group_, node});
@@ -238,14 +239,14 @@ class Drawing {
       if (message.group != group_ || !IsDrawn(message) || from == rows_.end()) continue;
       if (message.from == kNoNode || message.to == kNoNode) continue;
       const int side = message.to > message.from ? 1 : -1;
-      const std::string begin = fmt::format("M{} {} L", RailOf(message.from), from->second.y + 12);
+      const std::string begin = fmt::format("M{} {} L", RailX(message.from), from->second.y + 12);
       const auto to = message.received ? rows_.find(*message.received) : rows_.end();
       if (to != rows_.end()) {
         Path("message\" marker-end=\"url(#tip)",
-             fmt::format("{}{} {}", begin, RailOf(message.to) - side * 6, to->second.y + 12));
+             fmt::format("{}{} {}", begin, RailX(message.to) - side * 6, to->second.y + 12));
         continue;
       }
-      const int x = RailOf(message.from) + side * 14, y = from->second.y + 30;
+      const int x = RailX(message.from) + side * 14, y = from->second.y + 30;
       Path("message", fmt::format("{}{} {}", begin, x, y));
       Path("lost", fmt::format("M{} {} l8 8 m0 -8 l-8 8", x - 4, y - 4));
     }
@@ -254,25 +255,25 @@ class Drawing {
   void DrawRows() {
     for (const auto& [number, row] : rows_) {
       const TimelineStep& step = *row.step;
-      const std::string_view look = step.kind == TimelineStep::Kind::kVerdict ? "bad"
-                                    : step.kind == TimelineStep::Kind::kNote  ? "note"
-                                                                              : "words";
+      const std::string_view style = step.kind == TimelineStep::Kind::kVerdict ? "bad"
+                                     : step.kind == TimelineStep::Kind::kNote  ? "note"
+                                                                               : "words";
       for (std::size_t i = 0; i < row.lines.size(); ++i) {
-        Text(Words(), row.y + 15 + static_cast<int>(i) * kLineHeight, look, row.lines[i]);
+        Text(CaptionX(), row.y + 15 + static_cast<int>(i) * kLineHeight, style, row.lines[i]);
       }
       if (!step.after) continue;
-      const int x = RailOf(step.node), y = row.y + 12;
+      const int x = RailX(step.node), y = row.y + 12;
       out_ += fmt::format("<circle cx=\"{}\" cy=\"{}\" r=\"4\" fill=\"#22252b\"/>\n", x, y);
       DrawTail(*step.after, step.node, row.y + 2);
     }
   }
 
   void DrawTail(const TimelineReplica& replica, std::size_t node, int y) {
-    for (int place = 0; place < kCells; ++place) {
-      const Index index = first_shown_.Plus(static_cast<std::uint64_t>(place));
+    for (int column = 0; column < kCells; ++column) {
+      const Index index = first_shown_.Plus(static_cast<std::uint64_t>(column));
       if (index > replica.last || index <= replica.base.index) continue;
       const Term term = TermAt(replica, index);
-      const int x = CellOf(node, place), width = kCellWidth - 2;
+      const int x = CellX(node, column), width = kCellWidth - 2;
       Box(x, y, width, 20,
           Fill(ColorOf(term, true)) + (index > replica.durable ? " " + Class("volatile") : ""));
       Text(x + width / 2, y + 14, "cell", "@" + ToString(term));
@@ -292,7 +293,7 @@ class Drawing {
     const std::array<std::pair<std::string_view, std::string_view>, 4> bars = {{
         {"durable", "durable"},
         {"committed", "committed"},
-        {"handed", "handed out to apply"},
+        {"handed", "dispatched to apply"},
         {"applied", "applied"},
     }};
     Box(x, y - 12, 30, 18, Fill(ColorOf(Term(1), true)));
@@ -315,7 +316,7 @@ class Drawing {
   const std::string& title_;
   const RegionId group_;
   Index first_shown_ = {};
-  std::map<std::uint64_t, Row> rows_;  // By the number of the step.
+  std::map<std::uint64_t, Row> rows_;  // Keyed by step number.
   int height_ = 0;
   std::string out_;
 };
@@ -323,7 +324,7 @@ class Drawing {
 }  // namespace
 
 std::string RenderTimelineSvg(const Timeline& timeline, const std::string& title) {
-  return Drawing(timeline, title).Draw();
+  return SvgRenderer(timeline, title).Draw();
 }
 
 }  // namespace rutile::sim

@@ -6,9 +6,9 @@
 
 namespace rutile::sim {
 
-// A picture of a short story for the documentation: time goes down, a column a node, and at each
-// step the end of the log of the node that took it, in words at the side. One group, the last. The
-// same timeline gives the same bytes.
+// Renders a short timeline as an SVG diagram for the documentation. Time runs downward, with one
+// column per node. Each step shows the log tail of the node that took it, with a description at the
+// side. Only the last group is drawn. The output is deterministic.
 std::string RenderTimelineSvg(const Timeline& timeline, const std::string& title);
 
 }  // namespace rutile::sim

@@ -23,11 +23,11 @@ using ::testing::SizeIs;
 
 constexpr RegionId kGroup{2};
 
-// Three real cores, and a recorder that looks on.
+// Runs three real Raft cores that a TimelineRecorder observes.
 class TimelineTest : public ::testing::Test {
  protected:
-  void Begin(Duration span = Seconds(3600), std::size_t max_steps = 20'000,
-             std::optional<Duration> from = {}) {
+  void StartCluster(Duration span = Seconds(3600), std::size_t max_steps = 20'000,
+                    std::optional<Duration> from = {}) {
     recorder_ =
         std::make_unique<TimelineRecorder>(TimelineRecorder::Options{.nodes = {"A", "B", "C"},
                                                                      .now = [this] { return now_; },
@@ -42,7 +42,7 @@ class TimelineTest : public ::testing::Test {
   }
 
   // Proposes one entry a second, `count` times, at the leader.
-  void Work(int count) {
+  void ProposeEntries(int count) {
     for (int i = 0; i < count; ++i) {
       now_ += Seconds(1);
       cluster_->Propose(1, "x");
@@ -50,33 +50,33 @@ class TimelineTest : public ::testing::Test {
     }
   }
 
-  // What is known of a replica after all steps.
-  static TimelineReplica Last(const Timeline& timeline, std::size_t node) {
-    TimelineReplica is;
+  // Returns the recorded state of a replica after the last step.
+  static TimelineReplica FinalState(const Timeline& timeline, std::size_t node) {
+    TimelineReplica state;
     const auto before = timeline.before.find({kGroup, node});
-    if (before != timeline.before.end()) is = before->second;
+    if (before != timeline.before.end()) state = before->second;
     for (const TimelineStep& step : timeline.steps) {
-      if (step.node == node && step.kind == TimelineStep::Kind::kDown) is = {};
-      if (step.node == node && step.after) is = *step.after;
+      if (step.node == node && step.kind == TimelineStep::Kind::kDown) state = {};
+      if (step.node == node && step.after) state = *step.after;
     }
-    return is;
+    return state;
   }
 
-  void ExpectAsCores(const Timeline& timeline) {
+  void ExpectMatchesCores(const Timeline& timeline) {
     for (std::size_t id = 1; id <= 3; ++id) {
       const raft::Raft& core = cluster_->raft(id);
-      const TimelineReplica is = Last(timeline, id - 1);
-      EXPECT_TRUE(is.is_up);
-      EXPECT_EQ(is.term, core.term());
-      EXPECT_EQ(is.role, core.role());
-      EXPECT_EQ(is.last, core.tail().last().index);
-      EXPECT_EQ(is.committed, core.tail().committed());
-      EXPECT_EQ(is.applied, core.tail().applied());
-      EXPECT_EQ(is.durable, core.tail().durable());
-      for (Index i = core.tail().first(); i <= is.last; i = i.Next()) {
-        const auto run = std::find_if(is.runs.rbegin(), is.runs.rend(),
+      const TimelineReplica state = FinalState(timeline, id - 1);
+      EXPECT_TRUE(state.is_up);
+      EXPECT_EQ(state.term, core.term());
+      EXPECT_EQ(state.role, core.role());
+      EXPECT_EQ(state.last, core.tail().last().index);
+      EXPECT_EQ(state.committed, core.tail().committed());
+      EXPECT_EQ(state.applied, core.tail().applied());
+      EXPECT_EQ(state.durable, core.tail().durable());
+      for (Index i = core.tail().first(); i <= state.last; i = i.Next()) {
+        const auto run = std::find_if(state.runs.rbegin(), state.runs.rend(),
                                       [&](const raft::TermRun& r) { return r.start <= i; });
-        ASSERT_NE(run, is.runs.rend());
+        ASSERT_NE(run, state.runs.rend());
         EXPECT_EQ(run->term, core.tail().TermAt(i));
       }
     }
@@ -87,10 +87,10 @@ class TimelineTest : public ::testing::Test {
   std::unique_ptr<TestCluster> cluster_;
 };
 
-TEST_F(TimelineTest, EndsWhereTheCoresAre) {
-  Begin();
+TEST_F(TimelineTest, FinalStateMatchesTheCores) {
+  StartCluster();
   cluster_->Elect(1);
-  Work(3);
+  ProposeEntries(3);
   cluster_->Isolate(1);
   cluster_->Propose(1, "lost");
   cluster_->Settle();
@@ -99,16 +99,16 @@ TEST_F(TimelineTest, EndsWhereTheCoresAre) {
   cluster_->Heal();
   cluster_->TickAll(10);
   const Timeline timeline = recorder_->Take();
-  ExpectAsCores(timeline);
-  EXPECT_THAT(Last(timeline, 0).runs, SizeIs(2)) << "entries of two terms";
-  EXPECT_EQ(Last(timeline, 0).leader, 1u);
+  ExpectMatchesCores(timeline);
+  EXPECT_THAT(FinalState(timeline, 0).runs, SizeIs(2)) << "entries of two terms";
+  EXPECT_EQ(FinalState(timeline, 0).leader, 1u);
 }
 
 TEST_F(TimelineTest, MessagesGoFromAStepOfTheSenderToALaterOneOfTheReceiver) {
-  Begin();
+  StartCluster();
   cluster_->Elect(1);
   cluster_->CutLink(1, 3);
-  Work(2);
+  ProposeEntries(2);
   const Timeline timeline = recorder_->Take();
   std::size_t lost = 0;
   for (const TimelineMessage& message : timeline.messages) {
@@ -127,8 +127,8 @@ TEST_F(TimelineTest, MessagesGoFromAStepOfTheSenderToALaterOneOfTheReceiver) {
   EXPECT_GT(timeline.messages.size(), lost);
 }
 
-TEST_F(TimelineTest, SecondDeliveryIsACopy) {
-  Begin();
+TEST_F(TimelineTest, SecondDeliveryIsADuplicate) {
+  StartCluster();
   cluster_->Elect(1);
   recorder_->Clear();
   cluster_->Propose(1, "x");
@@ -144,8 +144,8 @@ TEST_F(TimelineTest, SecondDeliveryIsACopy) {
   EXPECT_THAT(received, ElementsAre(1, 2));
 }
 
-TEST_F(TimelineTest, TicksThatDoNothingAreNoSteps) {
-  Begin();
+TEST_F(TimelineTest, IdleTicksAreNotSteps) {
+  StartCluster();
   cluster_->Elect(1);
   cluster_->TickAll(10);
   recorder_->Clear();
@@ -156,56 +156,56 @@ TEST_F(TimelineTest, TicksThatDoNothingAreNoSteps) {
   EXPECT_THAT(recorder_->Take().steps, SizeIs(1)) << "a heartbeat every second tick";
 }
 
-TEST_F(TimelineTest, KeepsTheLastSpanAndWhatWasBefore) {
-  Begin(Seconds(5));
+TEST_F(TimelineTest, KeepsTheLastSpanAndThePrecedingState) {
+  StartCluster(Seconds(5));
   cluster_->Elect(1);
-  Work(20);
+  ProposeEntries(20);
   const Timeline timeline = recorder_->Take();
   EXPECT_EQ(timeline.dropped, 0u);
   EXPECT_EQ(timeline.steps.front().at, Seconds(15));
   EXPECT_EQ(timeline.steps.back().at, Seconds(20));
   EXPECT_EQ(timeline.before.at({kGroup, 0}).last,
-            Index(15));  // The leader's own, and one a second.
-  ExpectAsCores(timeline);
+            Index(15));  // The leader's empty entry, plus one entry per second.
+  ExpectMatchesCores(timeline);
   for (const TimelineMessage& message : timeline.messages) {
     EXPECT_LT(message.sent, timeline.steps.size());
   }
 }
 
-TEST_F(TimelineTest, StepsHaveABoundAndSaysHowManyAreMissing) {
-  Begin(Seconds(5), 10);
+TEST_F(TimelineTest, LimitsStepsAndCountsTheDroppedOnes) {
+  StartCluster(Seconds(5), 10);
   cluster_->Elect(1);
-  Work(20);
+  ProposeEntries(20);
   const Timeline timeline = recorder_->Take();
   EXPECT_THAT(timeline.steps, SizeIs(10));
   EXPECT_GT(timeline.dropped, 30u);
-  ExpectAsCores(timeline);
+  ExpectMatchesCores(timeline);
 }
 
-TEST_F(TimelineTest, RecordsAStretch) {
-  Begin(Seconds(4), 20'000, Seconds(10));
+TEST_F(TimelineTest, RecordsAFixedWindow) {
+  StartCluster(Seconds(4), 20'000, Seconds(10));
   cluster_->Elect(1);
-  Work(9);
+  ProposeEntries(9);
   EXPECT_THAT(recorder_->Take().steps, IsEmpty());
   EXPECT_EQ(recorder_->Take().before.at({kGroup, 0}).last, Index(10));
-  Work(20);
+  ProposeEntries(20);
   const Timeline timeline = recorder_->Take();
   EXPECT_EQ(timeline.steps.front().at, Seconds(10));
   EXPECT_EQ(timeline.steps.back().at, Seconds(13));
 }
 
 TEST_F(TimelineTest, BandsBeginAndEnd) {
-  Begin();
+  StartCluster();
   cluster_->Elect(1);
   recorder_->Clear();
   recorder_->OnFault(1, "slow", Seconds(2));
   recorder_->OnFault(kNoNode, "halves", std::nullopt);
   recorder_->SetConditions({{0, "cut off"}});
-  Work(3);
+  ProposeEntries(3);
   cluster_->Crash(3);
   recorder_->OnDown(2);
   recorder_->SetConditions({});
-  Work(1);
+  ProposeEntries(1);
   recorder_->OnFaultsEnd();
   const Timeline timeline = recorder_->Take();
   ASSERT_THAT(timeline.bands, SizeIs(4));
@@ -216,14 +216,14 @@ TEST_F(TimelineTest, BandsBeginAndEnd) {
   EXPECT_EQ(at(*timeline.bands[2].end), Seconds(4));
   EXPECT_TRUE(timeline.bands[3].is_down);
   EXPECT_EQ(timeline.bands[3].end, std::nullopt);
-  EXPECT_FALSE(Last(timeline, 2).is_up);
+  EXPECT_FALSE(FinalState(timeline, 2).is_up);
 }
 
 TEST_F(TimelineTest, NothingComesAfterTheVerdict) {
-  Begin();
+  StartCluster();
   cluster_->Elect(1);
   recorder_->OnVerdict("broken");
-  Work(2);
+  ProposeEntries(2);
   recorder_->OnVerdict("broken again");
   const Timeline timeline = recorder_->Take();
   EXPECT_EQ(timeline.steps.back().text, "broken");
@@ -231,36 +231,36 @@ TEST_F(TimelineTest, NothingComesAfterTheVerdict) {
 }
 
 TEST_F(TimelineTest, PageIsOneFileWithTheDataInIt) {
-  Begin();
+  StartCluster();
   cluster_->Elect(1);
   recorder_->OnNote("</script><b>&");
   const Timeline timeline = recorder_->Take();
-  const PageWords words{.title = "a < b", .violations = {"\xff is no text"}};
-  const std::string page = RenderPage(timeline, words);
+  const PageInfo info{.title = "a < b", .violations = {"\xff is no text"}};
+  const std::string page = RenderPage(timeline, info);
   EXPECT_THAT(page,
               AllOf(HasSubstr("<title>Rutile: a &lt; b</title>"), Not(HasSubstr("</script><b>")),
                     HasSubstr("\\u003c/script>\\u003cb>&"), Not(HasSubstr("/*data*/"))));
-  const auto data = nlohmann::json::parse(PageData(timeline, words));
+  const auto data = nlohmann::json::parse(PageData(timeline, info));
   EXPECT_THAT(data["steps"], SizeIs(timeline.steps.size()));
   EXPECT_EQ(data["steps"].back()[4], "</script><b>&");
   for (const auto& step : data["steps"])
     EXPECT_LT(step[5], static_cast<int>(data["states"].size()));
 }
 
-// How often `part` is in `text`.
-std::size_t Count(const std::string& text, const std::string& part) {
+// Returns the number of occurrences of `needle` in `text`.
+std::size_t Count(const std::string& text, const std::string& needle) {
   std::size_t count = 0;
-  for (std::size_t at = 0; (at = text.find(part, at)) != std::string::npos; ++at) ++count;
+  for (std::size_t at = 0; (at = text.find(needle, at)) != std::string::npos; ++at) ++count;
   return count;
 }
 
-TEST_F(TimelineTest, PictureHasARowForEachStepAndALineForEachMessage) {
-  Begin();
+TEST_F(TimelineTest, SvgHasARowForEachStepAndALineForEachMessage) {
+  StartCluster();
   cluster_->Elect(1);
   recorder_->Clear();
   recorder_->OnNote("a < b");
   cluster_->CutLink(1, 3);
-  Work(1);
+  ProposeEntries(1);
   const Timeline timeline = recorder_->Take();
   const std::string svg = RenderTimelineSvg(timeline, "story");
   EXPECT_EQ(svg, RenderTimelineSvg(timeline, "story"));

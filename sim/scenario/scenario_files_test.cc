@@ -1,4 +1,4 @@
-// Plays every file of tests/scenarios, and holds each to the form that its readers rely on.
+// Runs every scenario file in tests/scenarios, and checks that it passes and is deterministic.
 
 #include <gtest/gtest.h>
 
@@ -38,16 +38,16 @@ std::string NameOf(const ::testing::TestParamInfo<std::filesystem::path>& info) 
 
 class ScenarioFiles : public ::testing::TestWithParam<std::filesystem::path> {};
 
-TEST_P(ScenarioFiles, EndsWell) {
+TEST_P(ScenarioFiles, Passes) {
   const std::string text = ReadFile(GetParam());
   const ScenarioOutcome outcome = RunScenario(GetParam().filename().string(), text);
-  EXPECT_TRUE(outcome.status.ok()) << outcome.story << outcome.status.ToString();
+  EXPECT_TRUE(outcome.status.ok()) << outcome.transcript << outcome.status.ToString();
 }
 
-// The same text gives the same story, so that what failed can be looked at.
-TEST_P(ScenarioFiles, IsTheSameEveryTime) {
+// The same text produces the same transcript, so that a failure can be reproduced.
+TEST_P(ScenarioFiles, IsDeterministic) {
   const std::string text = ReadFile(GetParam());
-  EXPECT_EQ(RunScenario("a", text).story, RunScenario("a", text).story);
+  EXPECT_EQ(RunScenario("a", text).transcript, RunScenario("a", text).transcript);
 }
 
 INSTANTIATE_TEST_SUITE_P(All, ScenarioFiles, ::testing::ValuesIn(AllFiles()), NameOf);

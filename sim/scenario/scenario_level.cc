@@ -7,15 +7,16 @@
 namespace rutile::sim {
 namespace {
 
-// "A", or "N1..50" for N1, N2 and so on. None if the word is something else.
+// Expands a word to node names: "A" is one node, and "N1..50" is N1 to N50. Returns no names for
+// any other word.
 std::vector<std::string> NodeNames(std::string_view word) {
   constexpr std::string_view kFromOne = "1..";
-  constexpr std::uint64_t kMostNodes = 100;
+  constexpr std::uint64_t kMaxNodes = 100;
   if (word.empty() || word[0] < 'A' || word[0] > 'Z') return {};
   if (word.size() == 1) return {std::string(word)};
   if (!word.substr(1).starts_with(kFromOne)) return {};
   const Result<std::uint64_t> last = ParseScenarioNumber(word.substr(1 + kFromOne.size()));
-  if (!last.ok() || last.value() > kMostNodes) return {};
+  if (!last.ok() || last.value() > kMaxNodes) return {};
   std::vector<std::string> names;
   for (std::uint64_t i = 1; i <= last.value(); ++i) names.push_back(word[0] + std::to_string(i));
   return names;
@@ -36,12 +37,13 @@ bool Holds(const ScenarioValue& left, std::string_view op, const ScenarioValue& 
   return op == ">" ? left > right : left >= right;
 }
 
-// Whether the word is NODE.FIELD, and its parts.
+// The components of a word of the form NODE.FIELD or NODE.FIELD(ARGUMENT).
 struct FieldName {
   std::string node;
   std::string field;
   std::string argument;
 };
+// Returns nullopt if the word does not have that form.
 std::optional<FieldName> SplitField(std::string_view word) {
   const std::size_t dot = word.find('.');
   if (dot == std::string_view::npos || dot == 0 || ParseScenarioNumber(word.substr(0, dot)).ok()) {
@@ -64,7 +66,7 @@ ScenarioLevel::ScenarioLevel() {
   AddVerb("expect", "CONDITION", "fails the scenario unless the condition holds now",
           [this](ScenarioWords& words) -> Result<ScenarioAction> {
             RUTILE_ASSIGN_OR_RETURN(ScenarioCondition condition, CompileAnyCondition(words));
-            return ScenarioDo([condition = std::move(condition)] {
+            return MakeAction([condition = std::move(condition)] {
               const std::string why = condition();
               return why.empty() ? Status() : Failure(why);
             });
@@ -72,9 +74,9 @@ ScenarioLevel::ScenarioLevel() {
 }
 
 void ScenarioLevel::AddVerb(const std::string& name, const std::string& usage,
-                            const std::string& what, ScenarioVerb::Compile compile) {
+                            const std::string& description, ScenarioVerb::Compile compile) {
   verbs_[name] = {.usage = name + (usage.empty() ? "" : " ") + usage,
-                  .what = what,
+                  .description = description,
                   .compile = std::move(compile)};
 }
 
@@ -103,8 +105,8 @@ Result<ScenarioAction> ScenarioLevel::Compile(const ScenarioLine& line) {
   });
 }
 
-Status ScenarioLevel::NameNodes(ScenarioWords& words) {
-  if (!nodes_.empty()) return {Code::kInvalidArgument, "there is a cluster already"};
+Status ScenarioLevel::ParseNodeNames(ScenarioWords& words) {
+  if (!nodes_.empty()) return {Code::kInvalidArgument, "the cluster is already defined"};
   for (auto names = NodeNames(words.Peek()); !names.empty(); names = NodeNames(words.Peek())) {
     for (const std::string& name : names) {
       if (std::find(nodes_.begin(), nodes_.end(), name) != nodes_.end()) {
@@ -112,7 +114,7 @@ Status ScenarioLevel::NameNodes(ScenarioWords& words) {
       }
       nodes_.push_back(name);
     }
-    words.Take(words.Peek());
+    words.Accept(words.Peek());
   }
   return nodes_.empty() ? words.Expected("nodes, each a capital letter") : Status();
 }
@@ -122,8 +124,8 @@ Result<ScenarioCondition> ScenarioLevel::CompileAnyCondition(ScenarioWords& word
 }
 
 Result<ScenarioField> ScenarioLevel::CompileOperand(ScenarioWords& words, std::string* name) {
-  if (words.PeekIsText()) {
-    RUTILE_ASSIGN_OR_RETURN(const std::string text, words.Text());
+  if (words.PeekIsString()) {
+    RUTILE_ASSIGN_OR_RETURN(const std::string text, words.QuotedString());
     return ScenarioField([text]() -> ScenarioValue { return text; });
   }
   *name = words.Peek();
@@ -132,11 +134,11 @@ Result<ScenarioField> ScenarioLevel::CompileOperand(ScenarioWords& words, std::s
     return ScenarioField([number]() -> ScenarioValue { return number; });
   }
   const std::optional<FieldName> field = SplitField(words.Peek());
-  if (!field) return words.Expected("a number, a text or NODE.FIELD");
+  if (!field) return words.Expected("a number, a quoted string or NODE.FIELD");
   RUTILE_ASSIGN_OR_RETURN(const std::size_t node, words.NodeNamed(field->node));
   RUTILE_ASSIGN_OR_RETURN(ScenarioField value,
                           CompileField(node, field->field, field->argument, words));
-  words.Take(*name);
+  words.Accept(*name);
   return value;
 }
 
@@ -148,13 +150,13 @@ Result<ScenarioCondition> ScenarioLevel::CompileComparison(ScenarioWords& words)
   if (std::find(kOperators.begin(), kOperators.end(), op) == kOperators.end()) {
     return words.Expected("= != < <= > or >=");
   }
-  words.Take(op);
+  words.Accept(op);
   RUTILE_ASSIGN_OR_RETURN(ScenarioField right, CompileOperand(words, &right_name));
   return ScenarioCondition([=]() -> std::string {
-    const ScenarioValue is = left();
-    const ScenarioValue due = right();
-    if (is.index() == due.index() && Holds(is, op, due)) return {};
-    return left_name + " is " + Show(is) + ", expected " + op + " " + Show(due);
+    const ScenarioValue actual = left();
+    const ScenarioValue expected = right();
+    if (actual.index() == expected.index() && Holds(actual, op, expected)) return {};
+    return left_name + " is " + Show(actual) + ", expected " + op + " " + Show(expected);
   });
 }
 

@@ -16,25 +16,26 @@
 
 namespace rutile::sim {
 
-// What a statement does when its turn comes. An error ends the scenario.
+// A compiled statement. An error ends the scenario.
 using ScenarioAction = std::function<Status()>;
-// Empty when it holds, else what is there instead.
+// A compiled condition. It returns an empty string if it holds, and otherwise describes the actual
+// state.
 using ScenarioCondition = std::function<std::string()>;
-// What can be asked of a node: a number, or a text.
+// The value of a node's field, such as A.term: a number or a string.
 using ScenarioValue = std::variant<std::uint64_t, std::string>;
 using ScenarioField = std::function<ScenarioValue()>;
 
-// One verb of a level. `compile` reads what follows it, before anything is run.
+// One verb of a level. `compile` parses the verb's arguments, before any statement runs.
 struct ScenarioVerb {
   using Compile = std::function<Result<ScenarioAction>(ScenarioWords&)>;
-  std::string usage;  // "elect NODE [in term NUMBER]"
-  std::string what;
+  std::string usage;  // For example "elect NODE [in term N]".
+  std::string description;
   Compile compile;
 };
 
-// An action from a function that returns a Status, or nothing.
+// Wraps a function that returns Status or void as a ScenarioAction.
 template <class F>
-Result<ScenarioAction> ScenarioDo(F f) {
+Result<ScenarioAction> MakeAction(F f) {
   if constexpr (std::is_void_v<std::invoke_result_t<F&>>) {
     return ScenarioAction([f = std::move(f)] {
       f();
@@ -45,9 +46,13 @@ Result<ScenarioAction> ScenarioDo(F f) {
   }
 }
 
-// Where a scenario is played: the cores of a Raft group in the hands of the script, or a whole
-// cluster in a simulated world. This class has what both share: the table of verbs, `expect`,
-// and comparisons of what can be asked of nodes.
+// The base class of the two environments in which a scenario can run: CoreLevel, where the script
+// drives the Raft cores of one group directly, and ClusterLevel, which simulates a whole cluster.
+//
+// It implements what both share: the verb table, the `expect` verb, and comparisons of node fields.
+// Every statement is first compiled to a ScenarioAction, and the actions are run afterwards.
+//
+// Not thread-safe.
 class ScenarioLevel {
  public:
   ScenarioLevel();
@@ -56,46 +61,51 @@ class ScenarioLevel {
   ScenarioLevel& operator=(const ScenarioLevel&) = delete;
 
   const std::map<std::string, ScenarioVerb>& verbs() const { return verbs_; }
-  // All conditions that `expect` and `run until` know, a line each.
+  // Returns a usage line for each condition that `expect` and `run until` accept.
   virtual std::vector<std::string> conditions() const = 0;
   const std::vector<std::string>& nodes() const { return nodes_; }
 
-  // Reads one statement. Nothing happens yet.
+  // Compiles one statement without running it.
   Result<ScenarioAction> Compile(const ScenarioLine& line);
-  // What an oracle has found since the scenario began; empty while all is well. Asked after each
-  // statement.
+  // Returns the first invariant violation since the scenario began, or an empty string. It is
+  // called after each statement.
   virtual std::string Violation() = 0;
-  // All faults end. Everybody must come to hold the same, within a limit.
+  // Ends all faults and checks that the replicas converge within a time limit.
   virtual Status Converge() = 0;
-  // What happened since the last call, a line each.
-  virtual std::string TakeStory() = 0;
+  // Returns the events since the last call, one per line.
+  virtual std::string TakeTranscript() = 0;
 
-  // --- For pictures.
-  // Has all that happens from now on written down. After the whole scenario was read, before
-  // anything is played; the recorder outlives the level.
-  virtual void Watch(TimelineRecorder& recorder) = 0;
-  // Since the cluster began.
+  // --- Timeline recording.
+  //
+  // Records all further events in `recorder`, which must outlive the level. Call it after the whole
+  // scenario is compiled and before any statement runs.
+  virtual void AttachRecorder(TimelineRecorder& recorder) = 0;
+  // Returns the simulated time since the cluster started.
   virtual Duration Now() = 0;
-  // What the script has done to nodes (from 0) and what still lasts.
-  virtual std::vector<std::pair<std::size_t, std::string>> Conditions() { return {}; }
+  // Returns the faults of the script that are still in effect, as pairs of a node (counted from 0)
+  // and a description.
+  virtual std::vector<std::pair<std::size_t, std::string>> ActiveFaults() { return {}; }
 
  protected:
-  // `usage` is what follows the verb.
-  void AddVerb(const std::string& name, const std::string& usage, const std::string& what,
+  // Registers a verb. `usage` describes its arguments.
+  void AddVerb(const std::string& name, const std::string& usage, const std::string& description,
                ScenarioVerb::Compile compile);
-  // Called before each statement that is not about how the cluster begins.
+  // Starts the cluster if necessary. It is called before each statement except `cluster` and
+  // `disk`, which define the initial state.
   virtual Status Open() = 0;
-  // A condition that begins with something else than NODE.FIELD.
+  // Compiles a condition that does not begin with NODE.FIELD.
   virtual Result<ScenarioCondition> CompileCondition(ScenarioWords& words) = 0;
-  // `argument` is what stands in parentheses: A.match(B).
+  // Compiles NODE.FIELD. `argument` is the text in parentheses, such as B in A.match(B).
   virtual Result<ScenarioField> CompileField(std::size_t node, const std::string& field,
                                              const std::string& argument,
                                              const ScenarioWords& words) = 0;
   Result<ScenarioCondition> CompileAnyCondition(ScenarioWords& words);
-  // The names of the nodes, from the verb `cluster`.
-  Status NameNodes(ScenarioWords& words);
+  // Parses the node names of the `cluster` verb.
+  Status ParseNodeNames(ScenarioWords& words);
   const std::string& NameOf(std::size_t node) const { return nodes_[node - 1]; }
-  static Status Failure(const std::string& what) { return {Code::kFailedPrecondition, what}; }
+  static Status Failure(const std::string& description) {
+    return {Code::kFailedPrecondition, description};
+  }
 
  private:
   Result<ScenarioField> CompileOperand(ScenarioWords& words, std::string* name);

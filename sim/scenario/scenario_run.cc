@@ -42,23 +42,26 @@ std::string Indent(const std::string& lines) {
   return text;
 }
 
-class Play {
+// Compiles all statements of one scenario, runs them in order, and checks for invariant violations
+// after each.
+class ScenarioRunner {
  public:
-  Play(const ScenarioText& scenario, ScenarioLevel& level) : scenario_(scenario), level_(level) {}
+  ScenarioRunner(const ScenarioText& scenario, ScenarioLevel& level)
+      : scenario_(scenario), level_(level) {}
 
   ScenarioOutcome Run(bool with_timeline) {
     outcome_.status = CompileAll();
     if (with_timeline && outcome_.status.ok()) BeginTimeline();
     for (const Step& step : steps_) {
       if (!outcome_.status.ok()) break;
-      Note(*step.line);
-      outcome_.story += fmt::format("{}  {}\n", step.line->number, Show(*step.line));
-      outcome_.status = Judge(step.action(), step.line->number);
+      RecordStatement(*step.line);
+      outcome_.transcript += fmt::format("{}  {}\n", step.line->number, Show(*step.line));
+      outcome_.status = CheckStatement(step.action(), step.line->number);
     }
     if (outcome_.status.ok() && scenario_.Header("end") != "as it is") {
-      outcome_.story += "end\n";
+      outcome_.transcript += "end\n";
       if (recorder_ != nullptr) recorder_->OnNote("end: all faults are over");
-      outcome_.status = Judge(level_.Converge(), scenario_.lines.back().number);
+      outcome_.status = CheckStatement(level_.Converge(), scenario_.lines.back().number);
     }
     if (recorder_ != nullptr) outcome_.timeline = recorder_->Take();
     return std::move(outcome_);
@@ -82,21 +85,22 @@ class Play {
   void BeginTimeline() {
     recorder_ = std::make_unique<TimelineRecorder>(TimelineRecorder::Options{
         .nodes = level_.nodes(), .now = [this] { return level_.Now(); }, .span = Seconds(3600)});
-    level_.Watch(*recorder_);
+    level_.AttachRecorder(*recorder_);
   }
 
-  // What is expected is nothing that happens.
-  void Note(const ScenarioLine& line) {
+  // Adds the statement to the timeline, unless it is an `expect`, which changes nothing.
+  void RecordStatement(const ScenarioLine& line) {
     if (recorder_ != nullptr && line.words.front().text != "expect") recorder_->OnNote(Show(line));
   }
 
-  // An oracle's verdict goes before what the statement itself says: it is the cause.
-  Status Judge(Status status, int line) {
-    outcome_.story += Indent(level_.TakeStory());
+  // Returns the result of the statement at `line`. An invariant violation takes precedence over the
+  // statement's own error, because it is the root cause.
+  Status CheckStatement(Status status, int line) {
+    outcome_.transcript += Indent(level_.TakeTranscript());
     const std::string violation = level_.Violation();
     if (!violation.empty()) status = {Code::kInternal, "broken: " + violation};
     if (status.ok()) {
-      if (recorder_ != nullptr) recorder_->SetConditions(level_.Conditions());
+      if (recorder_ != nullptr) recorder_->SetConditions(level_.ActiveFaults());
       return status;
     }
     if (recorder_ != nullptr) recorder_->OnVerdict(std::string(status.message()));
@@ -131,7 +135,7 @@ ScenarioOutcome RunScenario(std::string_view file, std::string_view text, bool w
   if (!scenario.ok()) return {.status = scenario.status()};
   const Result<std::unique_ptr<ScenarioLevel>> level = NewScenarioLevel(scenario.value());
   if (!level.ok()) return {.status = level.status()};
-  return Play(scenario.value(), *level.value()).Run(with_timeline);
+  return ScenarioRunner(scenario.value(), *level.value()).Run(with_timeline);
 }
 
 std::string DescribeScenarioLanguage() {
@@ -140,7 +144,7 @@ std::string DescribeScenarioLanguage() {
     const std::unique_ptr<ScenarioLevel> level = LevelNamed(name);
     text += "level: " + std::string(name) + "\n\n";
     for (const auto& [unused, verb] : level->verbs()) {
-      text += "  " + verb.usage + "\n      " + verb.what + "\n";
+      text += "  " + verb.usage + "\n      " + verb.description + "\n";
     }
     text += "\n  conditions:\n";
     for (const std::string& condition : level->conditions()) text += "      " + condition + "\n";

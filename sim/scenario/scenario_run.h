@@ -11,23 +11,24 @@
 namespace rutile::sim {
 
 struct ScenarioOutcome {
-  // "file:line: what is not as it must be", or what in the file cannot be understood.
+  // OK if the scenario passed. Otherwise it holds the failure or syntax error as "file:line:
+  // message".
   Status status = {};
-  // All that happened: each statement, and under it, indented, what it set in motion.
-  std::string story = {};
-  // The same for pictures, if it was asked for.
+  // Each statement that ran, followed by the events that it caused, indented.
+  std::string transcript = {};
+  // The same events as a timeline, if one was requested.
   std::optional<Timeline> timeline = {};
 };
 
-// The level that a scenario names. What is wrong with its name is an error.
+// Creates the level that the scenario's `level` header names. Fails if the name is unknown.
 Result<std::unique_ptr<ScenarioLevel>> NewScenarioLevel(const ScenarioText& scenario);
 
-// Reads and plays one scenario. A function of its arguments. Nothing is played unless the whole
-// file can be understood.
+// Parses and runs one scenario. The outcome depends only on the arguments. No statement runs unless
+// the whole file compiles.
 ScenarioOutcome RunScenario(std::string_view file, std::string_view text,
                             bool with_timeline = false);
 
-// All verbs and conditions of all levels, for people.
+// Returns the help text for the verbs and conditions of all levels.
 std::string DescribeScenarioLanguage();
 
 }  // namespace rutile::sim

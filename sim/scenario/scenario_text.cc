@@ -23,8 +23,8 @@ constexpr std::array kHeaders = {
 
 bool IsBlank(char c) { return c == ' ' || c == '\t' || c == '\r'; }
 
-// Splits one line, without its comment. An error says what is wrong with it.
-Result<std::vector<ScenarioWord>> Split(std::string_view line) {
+// Splits one line into words, ignoring its comment.
+Result<std::vector<ScenarioWord>> Tokenize(std::string_view line) {
   std::vector<ScenarioWord> words;
   for (std::size_t i = 0; i < line.size();) {
     if (IsBlank(line[i])) {
@@ -34,7 +34,7 @@ Result<std::vector<ScenarioWord>> Split(std::string_view line) {
     } else if (line[i] == '"') {
       const std::size_t end = line.find('"', i + 1);
       if (end == std::string_view::npos) {
-        return Status(Code::kInvalidArgument, "a text begins with \" and does not end");
+        return Status(Code::kInvalidArgument, "unterminated string: the closing \" is missing");
       }
       words.push_back({.text = std::string(line.substr(i + 1, end - i - 1)), .quoted = true});
       i = end + 1;
@@ -56,14 +56,15 @@ std::string ListOfHeaders() {
   return list;
 }
 
+// Parses a scenario file line by line.
 class Parser {
  public:
   explicit Parser(std::string_view file) { scenario_.file = file; }
 
-  Status Take(std::string_view line) {
+  Status ParseLine(std::string_view line) {
     ++number_;
-    if (scenario_.lines.empty() && TakeHeader(line)) return problem_;
-    Result<std::vector<ScenarioWord>> words = Split(line);
+    if (scenario_.lines.empty() && ParseHeader(line)) return header_status_;
+    Result<std::vector<ScenarioWord>> words = Tokenize(line);
     if (!words.ok()) return Error(words.status().message());
     if (words.value().empty()) return {};
     last_header_ = nullptr;
@@ -80,15 +81,17 @@ class Parser {
       }
     }
     if (scenario_.lines.empty()) {
-      return Status(Code::kInvalidArgument, scenario_.file + ": nothing happens; expected a verb");
+      return Status(Code::kInvalidArgument,
+                    scenario_.file + ": the scenario has no statements; expected a verb");
     }
     return std::move(scenario_);
   }
 
  private:
-  // Whether the line is (part of) a header; problem_ says what is wrong with it.
-  bool TakeHeader(std::string_view line) {
-    problem_ = {};
+  // Returns whether the line starts or continues a header. If so, header_status_ holds the result
+  // of parsing it.
+  bool ParseHeader(std::string_view line) {
+    header_status_ = {};
     const std::string_view text = Trim(line);
     if (text.empty() || text.front() == '#') return false;
     if (IsBlank(line.front()) && last_header_ != nullptr) {
@@ -101,9 +104,9 @@ class Parser {
     const bool known = std::any_of(kHeaders.begin(), kHeaders.end(),
                                    [&](const HeaderRule& rule) { return rule.name == name; });
     if (!known) {
-      problem_ = Error("unknown header '" + name + "'; expected one of " + ListOfHeaders());
+      header_status_ = Error("unknown header '" + name + "'; expected one of " + ListOfHeaders());
     } else if (scenario_.headers.contains(name)) {
-      problem_ = Error("the header '" + name + "' stands here twice");
+      header_status_ = Error("the header '" + name + "' appears twice");
     } else {
       last_header_ = &scenario_.headers[name];
       *last_header_ = Trim(text.substr(colon + 1));
@@ -116,9 +119,9 @@ class Parser {
   }
 
   ScenarioText scenario_;
-  std::string* last_header_ = nullptr;
-  Status problem_;
-  int number_ = 0;
+  std::string* last_header_ = nullptr;  // The value that an indented line continues.
+  Status header_status_;
+  int number_ = 0;  // The current line number.
 };
 
 }  // namespace
@@ -132,7 +135,7 @@ Result<ScenarioText> ParseScenario(std::string_view file, std::string_view text)
   Parser parser(file);
   while (!text.empty()) {
     const std::size_t end = std::min(text.find('\n'), text.size());
-    RUTILE_RETURN_IF_ERROR(parser.Take(text.substr(0, end)));
+    RUTILE_RETURN_IF_ERROR(parser.ParseLine(text.substr(0, end)));
     text.remove_prefix(std::min(end + 1, text.size()));
   }
   return parser.Finish();

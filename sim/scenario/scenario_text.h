@@ -9,31 +9,31 @@
 
 namespace rutile::sim {
 
-// One word of a scenario: what stands between blanks, or between quotation marks.
+// One token of a scenario: a word between blanks, or a string in quotation marks.
 struct ScenarioWord {
   std::string text;
   bool quoted = false;
 };
 
-// One statement: a verb and what belongs to it.
+// One statement: a verb and its arguments.
 struct ScenarioLine {
-  int number = 0;  // From 1, in its file.
+  int number = 0;  // The line number in the file, from 1.
   std::vector<ScenarioWord> words;
 };
 
-// A scenario as it stands in its file: headers (`name: text`, continued by indented lines), then
-// one statement a line. `#` begins a comment. Said in full in docs/scenarios.md.
+// A tokenized scenario file. The file begins with headers (`name: text`, continued by indented
+// lines), followed by one statement per line. `#` begins a comment. See docs/scenarios.md.
 struct ScenarioText {
   std::string file;
   std::map<std::string, std::string> headers;
   std::vector<ScenarioLine> lines;
 
-  // The text of a header, empty when it is not there.
+  // Returns the value of a header, or an empty string if it is absent.
   std::string Header(const std::string& name) const;
 };
 
-// Reads a scenario. What is wrong is said as "file:line: what was found, what was expected".
-// `file` is for messages only. Verbs are not looked at here: which there are depends on the level.
+// Splits a scenario into headers and statements. Errors have the form "file:line: message"; `file`
+// is used only for them. Verbs are not checked here, because they depend on the level.
 Result<ScenarioText> ParseScenario(std::string_view file, std::string_view text);
 
 }  // namespace rutile::sim

@@ -30,14 +30,14 @@ std::string_view ScenarioWords::Peek() const {
   return done() || line_.words[next_].quoted ? std::string_view() : line_.words[next_].text;
 }
 
-bool ScenarioWords::Take(std::string_view word) {
+bool ScenarioWords::Accept(std::string_view word) {
   if (Peek() != word || done()) return false;
   ++next_;
   return true;
 }
 
-Status ScenarioWords::Need(std::string_view word) {
-  return Take(word) ? Status() : Expected("'" + std::string(word) + "'");
+Status ScenarioWords::Require(std::string_view word) {
+  return Accept(word) ? Status() : Expected("'" + std::string(word) + "'");
 }
 
 Result<std::string> ScenarioWords::Word(std::string_view what) {
@@ -45,8 +45,8 @@ Result<std::string> ScenarioWords::Word(std::string_view what) {
   return line_.words[next_++].text;
 }
 
-Result<std::string> ScenarioWords::Text() {
-  if (!PeekIsText()) return Expected("a text in quotation marks");
+Result<std::string> ScenarioWords::QuotedString() {
+  if (!PeekIsString()) return Expected("a quoted string");
   return line_.words[next_++].text;
 }
 
@@ -65,7 +65,7 @@ Result<Duration> ScenarioWords::Span() {
   const Result<std::uint64_t> number = ParseScenarioNumber(word.substr(0, digits));
   const std::string_view unit = word.substr(digits);
   if (!number.ok() || number.value() > 1'000'000'000 || (unit != "ms" && unit != "s")) {
-    return Expected("a span of time, like 150ms or 2s");
+    return Expected("a duration, like 150ms or 2s");
   }
   ++next_;
   const auto count = static_cast<std::int64_t>(number.value());
@@ -183,10 +183,10 @@ Result<std::vector<LogId>> ParseScenarioLog(std::string_view text) {
     if (is_range) {
       RUTILE_ASSIGN_OR_RETURN(first, ParseScenarioNumber(word.substr(0, dots)));
     }
-    const std::uint64_t due = ids.empty() ? first : ids.back().index.value() + 1;
-    if (first != due || first > last.index.value() || last.index.value() - first > 100'000 ||
-        (!ids.empty() && last.term < ids.back().term)) {
-      return ScenarioWords::Mismatch("entries that follow each other, like 1..3@1 4@2", word);
+    const std::uint64_t expected_first = ids.empty() ? first : ids.back().index.value() + 1;
+    if (first != expected_first || first > last.index.value() ||
+        last.index.value() - first > 100'000 || (!ids.empty() && last.term < ids.back().term)) {
+      return ScenarioWords::Mismatch("consecutive entries, like 1..3@1 4@2", word);
     }
     for (std::uint64_t i = first; i <= last.index.value(); ++i)
       ids.push_back({last.term, Index(i)});

@@ -1,4 +1,5 @@
-// Replicas that placement moves by itself: from nodes that die, and to those that have less.
+// Tests that the balancer moves replicas automatically: away from nodes that are down, and onto
+// nodes that have fewer replicas.
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -41,24 +42,25 @@ class Balance : public ::testing::TestWithParam<std::uint64_t> {
     }
     options.wal.segment_bytes = 1 << 16;
     options.balance = {
-        .plan_every = Seconds(1), .dead_after = Seconds(5), .merge_after = kMergeAfter};
+        .plan_interval = Seconds(1), .max_down_time = Seconds(5), .merge_after = kMergeAfter};
     return options;
   }
 
-  std::vector<store::Region> Led() {
+  // Returns the descriptor of each user region as its leader sees it.
+  std::vector<store::Region> LeaderRegions() {
     std::vector<store::Region> regions;
     for (std::size_t i = 0; i < kNodes; ++i) {
       if (!cluster_.is_up(i)) continue;
-      for (const store::GateState& gate : cluster_.node(i)->store().Gates()) {
-        const bool counts = gate.is_leader && gate.region->id >= store::kFirstUserRegion;
-        if (counts) regions.push_back(*gate.region);
+      for (const store::LeaseState& lease : cluster_.node(i)->store().ListLeaseStates()) {
+        const bool counts = lease.is_leader && lease.region->id >= store::kFirstUserRegion;
+        if (counts) regions.push_back(*lease.region);
       }
     }
     return regions;
   }
-  // Every region has all voters that it should have, and none on the node.
-  bool IsWholeWithout(std::size_t node) {
-    const std::vector<store::Region> regions = Led();
+  // Returns whether every region has exactly kVoters peers, all voters and none on `node`.
+  bool IsFullyReplicatedWithout(std::size_t node) {
+    const std::vector<store::Region> regions = LeaderRegions();
     return !regions.empty() && std::ranges::all_of(regions, [&](const store::Region& region) {
       return !region.joint && region.peers.size() == kVoters &&
              region.PeerOn(cluster_.store(node)) == nullptr &&
@@ -67,7 +69,7 @@ class Balance : public ::testing::TestWithParam<std::uint64_t> {
              });
     });
   }
-  void ExpectWell() {
+  void ExpectConverged() {
     splits_.Stop();
     registers_.Stop();
     const Duration end = world_.Now() + Seconds(120);
@@ -85,48 +87,48 @@ class Balance : public ::testing::TestWithParam<std::uint64_t> {
   Cluster cluster_{world_, Options()};
   Monitor monitor_{world_, cluster_, Milliseconds(20)};
   RegisterWorkload registers_{world_, cluster_, {.timeout = Milliseconds(300)}};
-  Splits splits_{world_, cluster_, {.interval = Seconds(1), .most_regions = 6}, GetParam()};
+  Splits splits_{world_, cluster_, {.interval = Seconds(1), .max_regions = 6}, GetParam()};
 };
 
-TEST_P(Balance, WhatADeadNodeHadIsMadeAnewAndItReturnsWithNothing) {
+TEST_P(Balance, ReplicasOfADownNodeAreReplacedAndItReturnsEmpty) {
   world_.RunFor(Seconds(8));
-  const std::size_t victim = GetParam() % kVoters;  // The first ones have the data.
+  const std::size_t victim = GetParam() % kVoters;  // The first kVoters nodes hold the replicas.
   cluster_.CutPower(victim);
-  ASSERT_TRUE(world_.RunUntil([&] { return IsWholeWithout(victim); }, Seconds(120)));
+  ASSERT_TRUE(world_.RunUntil([&] { return IsFullyReplicatedWithout(victim); }, Seconds(120)));
   cluster_.Start(victim);
   world_.RunFor(Seconds(10));
-  ExpectWell();
+  ExpectConverged();
 }
 
-TEST_P(Balance, ManyPartsAreScatteredAndLaterComeTogetherAgain) {
+TEST_P(Balance, SplitRegionsAreScatteredAndLaterMerged) {
   splits_.Stop();
   world_.RunFor(Seconds(8));
   registers_.Stop();
-  std::vector<std::string> borders;
+  std::vector<std::string> split_keys;
   for (char last = 'a'; last <= 'x'; ++last)
-    borders.push_back(codec::EncodeMemcomparable({&last, 1}));
+    split_keys.push_back(codec::EncodeMemcomparable({&last, 1}));
   for (std::size_t i = 0; i < kNodes; ++i) {
-    for (const store::GateState& gate : cluster_.node(i)->store().LedGates()) {
-      cluster_.node(i)->splitter().Split({.region = gate.region->id, .epoch = gate.region->epoch},
-                                         borders, [](const store::SplitOutcome&) {});
+    for (const store::LeaseState& lease : cluster_.node(i)->store().ListLeaderLeaseStates()) {
+      cluster_.node(i)->splitter().Split({.region = lease.region->id, .epoch = lease.region->epoch},
+                                         split_keys, [](const store::SplitOutcome&) {});
     }
   }
   world_.RunFor(kMergeAfter - Seconds(10));
-  ASSERT_EQ(Led().size(), borders.size() + 1);
-  std::set<std::set<StoreId>> homes;
-  for (const store::Region& region : Led()) {
+  ASSERT_EQ(LeaderRegions().size(), split_keys.size() + 1);
+  std::set<std::set<StoreId>> store_sets;
+  for (const store::Region& region : LeaderRegions()) {
     std::set<StoreId> stores;
     for (const store::Peer& peer : region.peers) stores.insert(peer.store);
-    homes.insert(stores);
+    store_sets.insert(stores);
   }
-  EXPECT_GE(homes.size(), 10u);  // Of twenty.
+  EXPECT_GE(store_sets.size(), 10u);  // There are 20 possible sets.
   world_.RunFor(Seconds(120));
-  EXPECT_EQ(monitor_.merges(), borders.size());
-  ExpectWell();
+  EXPECT_EQ(monitor_.merges(), split_keys.size());
+  ExpectConverged();
 }
 
-// What was on its way there goes to another one instead.
-TEST_P(Balance, WhoGetsAReplicaDiesToo) {
+// The replica that was moving to the dead target must move to another node instead.
+TEST_P(Balance, TheTargetOfAMoveDiesToo) {
   world_.RunFor(Seconds(8));
   const std::size_t victim = GetParam() % kVoters;
   cluster_.CutPower(victim);
@@ -139,16 +141,17 @@ TEST_P(Balance, WhoGetsAReplicaDiesToo) {
   };
   ASSERT_TRUE(world_.RunUntil(moves, Seconds(60)));
   cluster_.CutPower(target);
-  ASSERT_TRUE(world_.RunUntil([&] { return IsWholeWithout(victim) && IsWholeWithout(target); },
-                              Seconds(120)));
+  ASSERT_TRUE(world_.RunUntil(
+      [&] { return IsFullyReplicatedWithout(victim) && IsFullyReplicatedWithout(target); },
+      Seconds(120)));
   cluster_.Start(victim);
   cluster_.Start(target);
   world_.RunFor(Seconds(10));
-  ExpectWell();
+  ExpectConverged();
 }
 
-// Its successor must find what was begun.
-TEST_P(Balance, PlacementsLeaderDiesWhileReplicasMove) {
+// The new placement leader must resume the moves in progress.
+TEST_P(Balance, ThePlacementLeaderDiesWhileReplicasMove) {
   world_.RunFor(Seconds(8));
   const std::size_t victim = GetParam() % kVoters;
   cluster_.CutPower(victim);
@@ -162,10 +165,10 @@ TEST_P(Balance, PlacementsLeaderDiesWhileReplicasMove) {
     world_.RunFor(Seconds(2));
     cluster_.Start(leader);
   }
-  ASSERT_TRUE(world_.RunUntil([&] { return IsWholeWithout(victim); }, Seconds(120)));
+  ASSERT_TRUE(world_.RunUntil([&] { return IsFullyReplicatedWithout(victim); }, Seconds(120)));
   cluster_.Start(victim);
   world_.RunFor(Seconds(10));
-  ExpectWell();
+  ExpectConverged();
 }
 
 INSTANTIATE_TEST_SUITE_P(Seeds, Balance, ::testing::Range(std::uint64_t{1}, std::uint64_t{9}));

@@ -1,4 +1,4 @@
-// What waits for an answer is bounded, and nothing of it is left behind.
+// Tests that the queues of pending requests are bounded and do not leak.
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -18,7 +18,7 @@ using ::testing::HasSubstr;
 using ::testing::IsEmpty;
 using ::testing::SizeIs;
 
-// What the calls of one kind have come to.
+// The results of the requests of one kind.
 struct Outcomes {
   std::size_t served = 0;
   std::size_t others = 0;  // Errors other than ServerIsBusy.
@@ -27,7 +27,7 @@ struct Outcomes {
 
 class BoundsTest : public ::testing::Test {
  protected:
-  void Begin(const store::ReplicaOptions& replica, std::size_t nodes = 3) {
+  void StartCluster(const store::ReplicaOptions& replica, std::size_t nodes = 3) {
     Cluster::Options options;
     options.machines.resize(nodes);
     options.wal.segment_bytes = 1 << 16;
@@ -38,7 +38,8 @@ class BoundsTest : public ::testing::Test {
         [this] {
           for (std::size_t i = 0; i < cluster_->size(); ++i) {
             if (!cluster_->is_up(i)) continue;
-            if (!cluster_->node(i)->store().Gate(store::kFirstUserRegion)->is_leader) continue;
+            if (!cluster_->node(i)->store().GetLeaseState(store::kFirstUserRegion)->is_leader)
+              continue;
             leader_ = i;
             return true;
           }
@@ -48,7 +49,7 @@ class BoundsTest : public ::testing::Test {
     world_.RunFor(Seconds(1));
   }
 
-  void CutOffTheLeader() {
+  void IsolateLeader() {
     for (std::size_t i = 0; i < cluster_->size(); ++i) {
       if (i != leader_)
         cluster_->network().Partition({cluster_->store(leader_)}, {cluster_->store(i)});
@@ -56,7 +57,7 @@ class BoundsTest : public ::testing::Test {
   }
 
   template <class T>
-  kv::RawDone<T> Into(Outcomes& outcomes) {
+  kv::RawDone<T> RecordInto(Outcomes& outcomes) {
     return [&outcomes](kv::RawReply<T> reply) {
       const auto* error = std::get_if<store::RegionError>(&reply);
       if (std::holds_alternative<T>(reply)) {
@@ -73,13 +74,13 @@ class BoundsTest : public ::testing::Test {
     cluster_->requests(leader_).Post([this, bytes, &outcomes] {
       cluster_->node(leader_)->raw().Put({.region = store::kFirstUserRegion},
                                          {{.key = "k", .value = std::string(bytes, 'v')}},
-                                         Into<kv::Done>(outcomes));
+                                         RecordInto<kv::Done>(outcomes));
     });
   }
   void Get(Outcomes& outcomes) {
     cluster_->requests(leader_).Post([this, &outcomes] {
       cluster_->node(leader_)->raw().Get({.region = store::kFirstUserRegion}, "k",
-                                         Into<std::optional<std::string>>(outcomes));
+                                         RecordInto<std::optional<std::string>>(outcomes));
     });
   }
   store::ReplicaStatus Status() {
@@ -101,11 +102,11 @@ class BoundsTest : public ::testing::Test {
   std::size_t leader_ = 0;
 };
 
-// Without a majority nothing is decided. Reads end when the leader steps down, writes when it hears
-// what became of them.
+// Without a quorum nothing commits. Pending reads fail when the leader steps down, and pending
+// writes when it learns their outcome.
 TEST_F(BoundsTest, UndecidedWritesAndReads) {
-  Begin({.lease_reads = false, .max_waiting_writes = 5, .max_waiting_reads = 4});
-  CutOffTheLeader();
+  StartCluster({.lease_reads = false, .max_waiting_writes = 5, .max_waiting_reads = 4});
+  IsolateLeader();
   Outcomes writes, reads;
   for (int i = 0; i < 8; ++i) Put(10, writes);
   for (int i = 0; i < 7; ++i) Get(reads);
@@ -127,46 +128,47 @@ TEST_F(BoundsTest, UndecidedWritesAndReads) {
   ExpectNothingWaits();
 }
 
-// Clients have others to ask.
-TEST_F(BoundsTest, NobodyWaitsForATimestampOfALostOffice) {
-  Begin({});
+// The request must fail, so that the client can retry on another node.
+TEST_F(BoundsTest, PendingTsoRequestsFailWhenTheLeaderStepsDown) {
+  StartCluster({});
   for (std::size_t i = 0; i < cluster_->size(); ++i) {
-    if (cluster_->node(i)->store().Gate(store::kPlacementRegion)->is_leader) leader_ = i;
+    if (cluster_->node(i)->store().GetLeaseState(store::kPlacementRegion)->is_leader) leader_ = i;
   }
-  world_.RunFor(Seconds(10));  // Until a timestamp needs a new bound, which needs a majority.
-  CutOffTheLeader();
-  std::string told = "waits";
+  // Wait until the next timestamp requires persisting a new TSO bound, which needs a quorum.
+  world_.RunFor(Seconds(10));
+  IsolateLeader();
+  std::string result = "waits";
   cluster_->node(leader_)->placement().tso().GetTimestamps(
       1, [&](const Result<placement::Timestamp>& timestamp) {
-        told = timestamp.ok() ? "granted" : timestamp.status().ToString();
+        result = timestamp.ok() ? "granted" : timestamp.status().ToString();
       });
   world_.RunFor(Milliseconds(100));
-  EXPECT_EQ(told, "waits");
+  EXPECT_EQ(result, "waits");
   world_.RunFor(Seconds(2));
-  EXPECT_THAT(told, HasSubstr("not leader of placement"));
+  EXPECT_THAT(result, HasSubstr("not leader of placement"));
 }
 
-TEST_F(BoundsTest, BytesOfOneRegion) {
-  Begin({.max_waiting_write_bytes = 1000});
-  CutOffTheLeader();
+TEST_F(BoundsTest, PendingWriteBytesAreLimitedPerRegion) {
+  StartCluster({.max_waiting_write_bytes = 1000});
+  IsolateLeader();
   Outcomes writes;
   for (int i = 0; i < 5; ++i) Put(400, writes);
   world_.RunFor(Milliseconds(20));
   EXPECT_THAT(writes.busy, AllOf(SizeIs(3), Each(HasSubstr("bytes wait in the region"))));
 }
 
-TEST_F(BoundsTest, BytesOfTheNode) {
-  Begin({.log_memory_bytes = 1300});  // Placement has a little of it.
-  CutOffTheLeader();
+TEST_F(BoundsTest, LogMemoryIsLimitedPerNode) {
+  StartCluster({.log_memory_bytes = 1300});  // The placement group uses a little of the quota.
+  IsolateLeader();
   Outcomes writes;
   for (int i = 0; i < 5; ++i) Put(400, writes);
   world_.RunFor(Milliseconds(20));
   EXPECT_THAT(writes.busy, AllOf(SizeIs(3), Each(HasSubstr("log's memory on this node is full"))));
 }
 
-// What is refused is served later, and what is served gives its place to the next.
-TEST_F(BoundsTest, ManyCallsPassThroughFewPlaces) {
-  Begin({.max_waiting_writes = 2, .max_waiting_write_bytes = 1000});
+// Each completed write frees its slot, so later writes succeed although some are rejected.
+TEST_F(BoundsTest, ManyRequestsPassThroughASmallQueue) {
+  StartCluster({.max_waiting_writes = 2, .max_waiting_write_bytes = 1000});
   Outcomes writes;
   for (int i = 0; i < 200; ++i) {
     for (int j = 0; j < 3; ++j) Put(100, writes);

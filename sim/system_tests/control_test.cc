@@ -1,5 +1,5 @@
-// The control plane of a node: it keeps running beside a blocked engine, and a deposed placement
-// leader cannot use it.
+// Tests a node's control plane: it keeps running while the engine is blocked, and a deposed
+// placement leader cannot use it.
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -16,7 +16,7 @@
 namespace rutile::sim {
 namespace {
 
-// There are four nodes, and the first three have the users' region.
+// The cluster has four nodes. The first three hold the user region.
 class ControlTest : public ::testing::Test {
  protected:
   ControlTest() {
@@ -29,49 +29,48 @@ class ControlTest : public ::testing::Test {
     Cluster::Options options;
     options.machines.resize(4);
     options.replicas = 3;
-    options.balance = {.plan_every = Seconds(1), .dead_after = Seconds(10)};
+    options.balance = {.plan_interval = Seconds(1), .max_down_time = Seconds(10)};
     options.probes_disks = true;
     return options;
   }
-  store::GateState Gate(std::size_t node, RegionId region = store::kFirstUserRegion) {
-    return cluster_.node(node)->store().Gate(region).value();
+  store::LeaseState LeaseStateOn(std::size_t node, RegionId region = store::kFirstUserRegion) {
+    return cluster_.node(node)->store().GetLeaseState(region).value();
   }
   std::size_t LeaderOf(RegionId region) {
-    const store::GateState gate = Gate(0, region);
-    return gate.region->FindPeer(gate.leader)->store.value() - 1;
+    const store::LeaseState lease = LeaseStateOn(0, region);
+    return lease.region->FindPeer(lease.leader)->store.value() - 1;
   }
   placement::Placement& PlacementOn(std::size_t node) { return cluster_.node(node)->placement(); }
-  // Returns the term that has ended.
+  // Transfers placement's leadership to another node, and returns the term that has ended.
   Term DeposePlacementLeader() {
     const std::size_t leader = LeaderOf(store::kPlacementRegion);
-    const Term term = Gate(leader, store::kPlacementRegion).term;
-    cluster_.node(leader)->TransferLeadership(store::kPlacementRegion,
-                                              Gate((leader + 1) % 4, store::kPlacementRegion).self);
+    const Term term = LeaseStateOn(leader, store::kPlacementRegion).term;
+    cluster_.node(leader)->TransferLeadership(
+        store::kPlacementRegion, LeaseStateOn((leader + 1) % 4, store::kPlacementRegion).self);
     world_.RunFor(Seconds(2));
     return term;
   }
   void AddLearner(PeerId peer, Term placement_term) {
     const std::size_t leader = LeaderOf(store::kFirstUserRegion);
-    const schedule::RegionOrder order{
-        .region = store::kFirstUserRegion,
-        .epoch = Gate(leader).region->epoch,
-        .steps = {{store::MemberStep::Kind::kAddLearner, {.id = peer, .store = cluster_.store(3)}}},
-        .placement_term = placement_term};
+    const schedule::OperatorStep step{.region = store::kFirstUserRegion,
+                                      .epoch = LeaseStateOn(leader).region->epoch,
+                                      .changes = {{store::MemberStep::Kind::kAddLearner,
+                                                   {.id = peer, .store = cluster_.store(3)}}},
+                                      .placement_term = placement_term};
     cluster_.node(3)->store().SendDatagram(
-        cluster_.store(leader),
-        {.channel = schedule::Balancer::kChannel, .payload = Encode(order)});
+        cluster_.store(leader), {.channel = schedule::Balancer::kChannel, .payload = Encode(step)});
   }
-  bool HasFourthPeer() { return Gate(0).region->peers.size() == 4; }
+  bool HasFourthPeer() { return LeaseStateOn(0).region->peers.size() == 4; }
 
   World world_{1};
   Cluster cluster_{world_, FourNodes()};
 };
 
-TEST_F(ControlTest, AStoreIgnoresAnOrderOfAnEarlierPlacementTerm) {
+TEST_F(ControlTest, AStoreIgnoresAnOperatorStepFromAnEarlierPlacementTerm) {
   AddLearner(PeerId(5000), DeposePlacementLeader());
   world_.RunFor(Seconds(2));
   EXPECT_FALSE(HasFourthPeer());
-  AddLearner(PeerId(5000), Gate(0, store::kPlacementRegion).term);
+  AddLearner(PeerId(5000), LeaseStateOn(0, store::kPlacementRegion).term);
   world_.RunFor(Seconds(60));
   EXPECT_TRUE(HasFourthPeer()) << "a learner that no move has created stays";
 }
@@ -88,7 +87,7 @@ TEST_F(ControlTest, ACommandOfAnEarlierTermIsNeitherForwardedNorProposed) {
   EXPECT_EQ(PlacementOn(0).View()->StateOf(drain.store), placement::StoreState::kServing);
 
   PlacementOn(LeaderOf(store::kPlacementRegion))
-      .ExecuteInTerm(Gate(0, store::kPlacementRegion).term, drain, count);
+      .ExecuteInTerm(LeaseStateOn(0, store::kPlacementRegion).term, drain, count);
   world_.RunFor(Seconds(2));
   EXPECT_EQ(PlacementOn(0).View()->StateOf(drain.store), placement::StoreState::kDraining);
 }
@@ -107,19 +106,19 @@ TEST_F(ControlTest, ALearnerWhoseMoveHasEndedIsRemoved) {
   ASSERT_TRUE(world_.RunUntil([&] { return HasFourthPeer(); }, Seconds(10)));
   PlacementOn(0).Execute(placement::EndMove{store::kFirstUserRegion}, ignore);
   EXPECT_TRUE(world_.RunUntil([&] { return !HasFourthPeer(); }, Seconds(10)));
-  EXPECT_EQ(Gate(0).region->PeerOn(cluster_.store(3)), nullptr);
+  EXPECT_EQ(LeaseStateOn(0).region->PeerOn(cluster_.store(3)), nullptr);
 }
 
-TEST_F(ControlTest, ANodeWithAStalledDiskSaysSoInItsHeartbeats) {
+TEST_F(ControlTest, ANodeReportsAStalledDiskInItsHeartbeats) {
   cluster_.machine(2).disk().StallFor(Seconds(60));
   world_.RunFor(Seconds(9));
   const placement::StoreStatus seen = PlacementOn(0).Stores()[2];
-  EXPECT_LT(seen.silent_for.value(), Seconds(2));
-  EXPECT_EQ(seen.news.disk, store::DiskCondition::kStalled);
+  EXPECT_LT(seen.heartbeat_age.value(), Seconds(2));
+  EXPECT_EQ(seen.heartbeat.disk, store::DiskCondition::kStalled);
   EXPECT_THAT(cluster_.node(2)->problems().All(),
               ::testing::Contains(::testing::Field(&Problem::kind, "disk_stalled")));
   world_.RunFor(Seconds(70));
-  EXPECT_EQ(PlacementOn(0).Stores()[2].news.disk, store::DiskCondition::kHealthy);
+  EXPECT_EQ(PlacementOn(0).Stores()[2].heartbeat.disk, store::DiskCondition::kHealthy);
 }
 
 TEST(ControlGuardTest, ReportsTasksThatUseTheEngineOrTheDisk) {

@@ -1,4 +1,4 @@
-// What nodes report about health and readiness while the cluster changes around them.
+// Tests the health and readiness that nodes report while the cluster changes.
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -28,35 +28,35 @@ class ReportedHealth : public ::testing::Test {
 
   ReportedHealth() {
     for (std::size_t i = 0; i < kFounders; ++i) cluster_.Start(i);
-    judge_.Start();
-    EXPECT_TRUE(AwaitHealthy(Seconds(10))) << Complaints();
+    checker_.Start();
+    EXPECT_TRUE(AwaitHealthy(Seconds(10))) << ReportedProblems();
   }
-  void TearDown() override { EXPECT_THAT(judge_.problems(), IsEmpty()); }
+  void TearDown() override { EXPECT_THAT(checker_.problems(), IsEmpty()); }
 
   static Cluster::Options Options() {
     Cluster::Options options;
     options.machines.resize(kFounders + 1);
     options.founders = kFounders;
     options.wal.segment_bytes = 1 << 16;
-    options.balance = {.plan_every = Seconds(1), .dead_after = Seconds(600)};
+    options.balance = {.plan_interval = Seconds(1), .max_down_time = Seconds(600)};
     return options;
   }
 
   bool IsReady(std::size_t node) {
     return cluster_.is_up(node) && cluster_.node(node)->health().NotReadyReason().empty();
   }
-  std::string ComplaintsOf(std::size_t node) {
+  std::string ProblemsOn(std::size_t node) {
     std::string text;
     for (const auto& [problem, name] : cluster_.node(node)->health().Evaluate().problems) {
       text += problem.kind + ": " + problem.what + "\n";
     }
     return text;
   }
-  // Returns the complaints of all nodes that are up.
-  std::string Complaints() {
+  // Returns the problems reported by all nodes that are up.
+  std::string ReportedProblems() {
     std::string text;
     for (std::size_t i = 0; i < cluster_.size(); ++i) {
-      if (cluster_.is_up(i)) text += ComplaintsOf(i);
+      if (cluster_.is_up(i)) text += ProblemsOn(i);
     }
     return text;
   }
@@ -69,28 +69,29 @@ class ReportedHealth : public ::testing::Test {
     return false;
   }
   bool AwaitHealthy(Duration limit) {
-    return Await([this] { return cluster_.is_up(0) && Complaints().empty(); }, limit);
+    return Await([this] { return cluster_.is_up(0) && ReportedProblems().empty(); }, limit);
   }
-  // Returns the index that a node has applied in the first region of keys.
+  // Returns a node's applied index in the first user region.
   Index Applied(std::size_t node) {
-    return cluster_.node(node)->store().Gate(store::kFirstUserRegion)->applied;
+    return cluster_.node(node)->store().GetLeaseState(store::kFirstUserRegion)->applied;
   }
 
   World world_{1};
   Cluster cluster_{world_, Options()};
-  HealthJudge judge_{world_, cluster_};
+  HealthChecker checker_{world_, cluster_};
   RegisterWorkload registers_{world_, cluster_, {}};
 };
 
 TEST_F(ReportedHealth, SurvivorsStayReadyWhileANodeIsDown) {
   cluster_.Kill(2);
   EXPECT_FALSE(Await([this] { return !IsReady(0) || !IsReady(1); }, Seconds(30)));
-  EXPECT_THAT(ComplaintsOf(0), HasSubstr("node n3 is silent"));
-  EXPECT_THAT(ComplaintsOf(1), HasSubstr("region 2 has only 2 of 3 replicas"));
+  EXPECT_THAT(ProblemsOn(0), HasSubstr("node n3 is disconnected"));
+  EXPECT_THAT(ProblemsOn(1), HasSubstr("region 2 has only 2 of 3 replicas"));
   // A survivor that restarts meanwhile must become reachable again.
   cluster_.Kill(1);
   cluster_.Start(1);
-  EXPECT_TRUE(Await([this] { return IsReady(0) && IsReady(1); }, Seconds(20))) << Complaints();
+  EXPECT_TRUE(Await([this] { return IsReady(0) && IsReady(1); }, Seconds(20)))
+      << ReportedProblems();
 }
 
 TEST_F(ReportedHealth, ARestartedNodeIsReadyOnlyWhenItHasCaughtUp) {
@@ -100,58 +101,58 @@ TEST_F(ReportedHealth, ARestartedNodeIsReadyOnlyWhenItHasCaughtUp) {
   const Index missed = Applied(0);
   cluster_.machine(2).disk().SlowFor(SimFileSystem::Operation::kSync, 200, Seconds(15));
   cluster_.Start(2);
-  ASSERT_TRUE(Await([this] { return IsReady(2) || Complaints().empty(); }, Seconds(90)))
-      << Complaints();
+  ASSERT_TRUE(Await([this] { return IsReady(2) || ReportedProblems().empty(); }, Seconds(90)))
+      << ReportedProblems();
   EXPECT_GE(Applied(2), missed);
-  EXPECT_TRUE(AwaitHealthy(Seconds(60))) << Complaints();
+  EXPECT_TRUE(AwaitHealthy(Seconds(60))) << ReportedProblems();
 }
 
 TEST_F(ReportedHealth, APartitionedNodeIsNeitherHealthyNorReady) {
   cluster_.network().Partition({StoreId(1), StoreId(2)}, {StoreId(3)});
   world_.RunFor(Seconds(8));
-  EXPECT_THAT(ComplaintsOf(2), HasSubstr("placement has lost its majority"));
+  EXPECT_THAT(ProblemsOn(2), HasSubstr("placement has lost its majority"));
   EXPECT_FALSE(IsReady(2));
   EXPECT_TRUE(IsReady(0));
   cluster_.network().HealAll();
-  EXPECT_TRUE(AwaitHealthy(Seconds(15))) << Complaints();
+  EXPECT_TRUE(AwaitHealthy(Seconds(15))) << ReportedProblems();
 }
 
 TEST_F(ReportedHealth, EveryNodeReportsALinkThatIsCutInOneDirection) {
   cluster_.network().Cut(StoreId(2), StoreId(3));
   world_.RunFor(Seconds(12));
-  EXPECT_THAT(ComplaintsOf(0), HasSubstr("node n3 receives nothing from n2"));
-  EXPECT_THAT(ComplaintsOf(1), HasSubstr("no current health report of node n3"));
-  EXPECT_THAT(ComplaintsOf(2), HasSubstr("node n2 is silent"));
+  EXPECT_THAT(ProblemsOn(0), HasSubstr("node n3 receives nothing from n2"));
+  EXPECT_THAT(ProblemsOn(1), HasSubstr("no current health report of node n3"));
+  EXPECT_THAT(ProblemsOn(2), HasSubstr("node n2 is disconnected"));
 }
 
 TEST_F(ReportedHealth, AReportedProblemReachesAllNodes) {
   cluster_.node(2)->problems().Set(
       "key", {.kind = "test", .severity = Problem::Severity::kNotReady, .what = "it is broken"});
   world_.RunFor(Seconds(3));
-  EXPECT_EQ(ComplaintsOf(0), "test: it is broken\n");
+  EXPECT_EQ(ProblemsOn(0), "test: it is broken\n");
   EXPECT_FALSE(IsReady(2));
   cluster_.node(2)->problems().Clear("key");
-  EXPECT_TRUE(AwaitHealthy(Seconds(5))) << Complaints();
+  EXPECT_TRUE(AwaitHealthy(Seconds(5))) << ReportedProblems();
 }
 
 TEST_F(ReportedHealth, DoesNotFlapOnSplitsMergesMovesAndTransfers) {
   cluster_.Join(3);
-  ASSERT_TRUE(Await([this] { return IsReady(3) && Complaints().empty(); }, Seconds(30)));
+  ASSERT_TRUE(Await([this] { return IsReady(3) && ReportedProblems().empty(); }, Seconds(30)));
   registers_.Start();
   Splits splits(world_, cluster_,
-                {.interval = Milliseconds(300), .most_regions = 8, .merge_percent = 40}, 1);
+                {.interval = Milliseconds(300), .max_regions = 8, .merge_percent = 40}, 1);
   splits.Start();
-  Operator orders(world_, cluster_);
-  cluster_.SetState(0, placement::StoreState::kLeaving);
+  MembershipChanger changer(world_, cluster_);
+  cluster_.SetState(0, placement::StoreState::kDecommissioning);
   for (std::uint64_t round = 0; round < 25 || !cluster_.was_removed(0); ++round) {
     ASSERT_LT(round, 200u);
     if (round == 25) splits.Stop();
-    orders.Transfer(round);
-    // The node that is removed says so in the moment before it stops.
-    const auto complains = [this] { return !(ComplaintsOf(1) + ComplaintsOf(3)).empty(); };
-    ASSERT_FALSE(Await(complains, Seconds(1))) << Complaints();
+    changer.Transfer(round);
+    // Skip the removed node, which reports its removal as a problem just before it stops.
+    const auto has_problems = [this] { return !(ProblemsOn(1) + ProblemsOn(3)).empty(); };
+    ASSERT_FALSE(Await(has_problems, Seconds(1))) << ReportedProblems();
   }
-  EXPECT_GT(orders.transfers(), 0u);
+  EXPECT_GT(changer.transfers(), 0u);
   EXPECT_GT(cluster_.node(3)->store().CountReplicas(), 1u);
 }
 
@@ -167,47 +168,48 @@ TEST_F(ReportedHealth, SurveysManyHibernatingRegionsWithoutWakingThem) {
   world_.RunFor(Seconds(30));
   ASSERT_EQ(cluster_.node(0)->store().CountReplicas(), kSplits + 1);
   const std::uint64_t sent = cluster_.network().counts().sent;
-  EXPECT_FALSE(Await([this] { return !Complaints().empty(); }, Seconds(10))) << Complaints();
+  EXPECT_FALSE(Await([this] { return !ReportedProblems().empty(); }, Seconds(10)))
+      << ReportedProblems();
   // Waking each region only once would take four messages.
   EXPECT_LT(cluster_.network().counts().sent - sent, 4 * kSplits);
 
   cluster_.Kill(2);
   world_.RunFor(Seconds(15));
-  EXPECT_THAT(ComplaintsOf(0), HasSubstr("301 regions (2, "));
+  EXPECT_THAT(ProblemsOn(0), HasSubstr("301 regions (2, "));
   cluster_.Start(2);
-  EXPECT_TRUE(AwaitHealthy(Seconds(30))) << Complaints();
+  EXPECT_TRUE(AwaitHealthy(Seconds(30))) << ReportedProblems();
 }
 
-TEST_F(ReportedHealth, TheJudgeNoticesAFalseClaimOfHealth) {
-  HealthJudge judge(world_, cluster_, [](std::size_t) { return node::Health(); });
-  judge.Start();
+TEST_F(ReportedHealth, TheCheckerDetectsAFalseClaimOfHealth) {
+  HealthChecker checker(world_, cluster_, [](std::size_t) { return node::Health(); });
+  checker.Start();
   cluster_.Kill(2);
-  world_.RunFor(HealthJudge::kMaxDelay - Seconds(1));
-  EXPECT_THAT(judge.problems(), IsEmpty());
+  world_.RunFor(HealthChecker::kMaxDelay - Seconds(1));
+  EXPECT_THAT(checker.problems(), IsEmpty());
   world_.RunFor(Seconds(2));
-  EXPECT_THAT(judge.problems(), Contains(HasSubstr("reports a healthy cluster")));
+  EXPECT_THAT(checker.problems(), Contains(HasSubstr("reports a healthy cluster")));
 }
 
-TEST_F(ReportedHealth, TheJudgeNoticesAReportThatIgnoresMissingReplicas) {
-  HealthJudge judge(world_, cluster_, [this](std::size_t node) {
+TEST_F(ReportedHealth, TheCheckerDetectsAReportThatIgnoresMissingReplicas) {
+  HealthChecker checker(world_, cluster_, [this](std::size_t node) {
     node::Health health = cluster_.node(node)->health().Evaluate();
     std::erase_if(health.problems, [](const node::HealthProblem& one) {
       return one.problem.kind == node::problem_kind::kUnderReplicated;
     });
     return health;
   });
-  judge.Start();
+  checker.Start();
   world_.RunFor(Seconds(3));
   cluster_.AnyPlacement()->Execute(placement::SetReplicas{5}, [](const Result<std::string>&) {});
-  world_.RunFor(HealthJudge::kMaxDelay + Seconds(2));
-  EXPECT_THAT(judge.problems(), Contains(HasSubstr("region 2 has too few working replicas")));
+  world_.RunFor(HealthChecker::kMaxDelay + Seconds(2));
+  EXPECT_THAT(checker.problems(), Contains(HasSubstr("region 2 has too few working replicas")));
 }
 
-TEST_F(ReportedHealth, TheJudgeNoticesAComplaintThatOutlastsAllFaults) {
+TEST_F(ReportedHealth, TheCheckerDetectsAProblemThatOutlastsAllFaults) {
   cluster_.node(1)->problems().Set("key", {.kind = "test", .what = "a false alarm"});
-  HealthJudge judge(world_, cluster_);
-  judge.AwaitAgreement(Seconds(5));
-  EXPECT_THAT(judge.problems(), Contains(HasSubstr("a false alarm")));
+  HealthChecker checker(world_, cluster_);
+  checker.AwaitAgreement(Seconds(5));
+  EXPECT_THAT(checker.problems(), Contains(HasSubstr("a false alarm")));
 }
 
 }  // namespace

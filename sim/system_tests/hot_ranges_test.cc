@@ -1,4 +1,5 @@
-// Regions that are split for their load, and do not merge again while it is remembered.
+// Tests load-based splitting. The resulting regions must not merge again while placement remembers
+// their load.
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -26,7 +27,7 @@ class HotRegion : public ::testing::Test {
     Cluster::Options options;
     options.machines.resize(kMachines);
     options.wal.segment_bytes = 1 << 16;
-    options.split.hot_from = 0.001;  // About a hundred requests a second.
+    options.split.hot_cpus = 0.001;  // About a hundred requests a second.
     options.balance = {.merge_after = Seconds(60)};
     return options;
   }
@@ -56,8 +57,8 @@ TEST_F(HotRegion, IsSplitAfterAMinuteAndStaysSoForHalfAnHour) {
   world_.RunFor(Seconds(50));
   EXPECT_EQ(CountRegions(), 1u);
   ASSERT_TRUE(world_.RunUntil([this] { return CountRegions() == 2; }, Seconds(60)));
-  // As a real load would be told: simulated clients are too few for that.
-  cluster_.node(0)->placement().heartbeats().TellLoads({{store::kFirstUserRegion, 5000}});
+  // Report a realistic load directly, because the simulated clients are too few to produce it.
+  cluster_.node(0)->placement().heartbeats().ReportLoads({{store::kFirstUserRegion, 5000}});
   clients_->Stop();
   world_.RunFor(Seconds(1750));
   EXPECT_EQ(CountRegions(), 2u);
@@ -67,7 +68,7 @@ TEST_F(HotRegion, IsSplitAfterAMinuteAndStaysSoForHalfAnHour) {
   EXPECT_THAT(monitor_.problems(), ::testing::IsEmpty());
 }
 
-TEST_F(HotRegion, WithOneHotKeyIsNamedAndLeftAlone) {
+TEST_F(HotRegion, WithOneHotKeyIsReportedButNotSplit) {
   StartClients(/*keys=*/1);
   world_.RunFor(Seconds(100));
   EXPECT_EQ(monitor_.merges(), 0u);

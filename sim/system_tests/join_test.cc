@@ -1,4 +1,5 @@
-// Nodes join a cluster that serves, and leave it, while others die and return.
+// Tests adding nodes to a running cluster and decommissioning them, while other nodes crash and
+// restart.
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -42,24 +43,24 @@ class Join : public ::testing::TestWithParam<std::uint64_t> {
       machine.disk.sync = {Microseconds(300), Milliseconds(2)};
     }
     options.wal.segment_bytes = 1 << 16;
-    options.balance = {.plan_every = Seconds(1), .dead_after = dead_after};
+    options.balance = {.plan_interval = Seconds(1), .max_down_time = dead_after};
     return options;
   }
 
-  // The leaders' descriptors, of placement's region too.
-  std::vector<store::Region> Led() {
+  // Returns the descriptor of each region, including placement's, as its leader sees it.
+  std::vector<store::Region> LeaderRegions() {
     std::vector<store::Region> regions;
     for (std::size_t i = 0; i < kMachines; ++i) {
       if (!cluster_.is_up(i)) continue;
-      for (const store::GateState& gate : cluster_.node(i)->store().Gates()) {
-        if (gate.is_leader) regions.push_back(*gate.region);
+      for (const store::LeaseState& lease : cluster_.node(i)->store().ListLeaseStates()) {
+        if (lease.is_leader) regions.push_back(*lease.region);
       }
     }
     return regions;
   }
-  // Of regions of keys that have a voter there.
-  std::size_t Voters(std::size_t node) {
-    const std::vector<store::Region> regions = Led();
+  // Returns the number of user regions that have a voter on the node.
+  std::size_t CountVoters(std::size_t node) {
+    const std::vector<store::Region> regions = LeaderRegions();
     return static_cast<std::size_t>(
         std::ranges::count_if(regions, [&](const store::Region& region) {
           const store::Peer* peer = region.PeerOn(cluster_.store(node));
@@ -72,33 +73,35 @@ class Join : public ::testing::TestWithParam<std::uint64_t> {
     cluster_.Join(node);
     const auto has_placement = [&] {
       if (!cluster_.is_up(node)) return false;
-      const auto gate = cluster_.node(node)->store().Gate(store::kPlacementRegion);
-      return gate && !gate->region->IsWaiting();
+      const auto lease = cluster_.node(node)->store().GetLeaseState(store::kPlacementRegion);
+      return lease && !lease->region->IsUninitialized();
     };
     ASSERT_TRUE(world_.RunUntil(has_placement, Seconds(60))) << monitor_.Describe();
   }
   void AwaitRemoved(std::size_t node) {
-    cluster_.SetState(node, StoreState::kLeaving);
+    cluster_.SetState(node, StoreState::kDecommissioning);
     ASSERT_TRUE(world_.RunUntil([&] { return cluster_.was_removed(node); }, Seconds(240)))
         << monitor_.Describe();
   }
-  // Placement's group has a learner on each other node beside.
-  bool IsWholeWithout(const std::set<std::size_t>& gone) {
-    return std::ranges::all_of(Led(), [&](const store::Region& region) {
-      const bool has_gone = std::ranges::any_of(
-          gone, [&](std::size_t node) { return region.PeerOn(cluster_.store(node)) != nullptr; });
+  // Counts only voters, because the placement group also has a learner on every other node.
+  bool IsFullyReplicatedWithout(const std::set<std::size_t>& removed) {
+    return std::ranges::all_of(LeaderRegions(), [&](const store::Region& region) {
+      const bool has_removed = std::ranges::any_of(removed, [&](std::size_t node) {
+        return region.PeerOn(cluster_.store(node)) != nullptr;
+      });
       const auto voters =
           std::ranges::count(region.peers, store::PeerRole::kVoter, &store::Peer::role);
-      return !has_gone && voters == static_cast<std::ptrdiff_t>(kReplicas);
+      return !has_removed && voters == static_cast<std::ptrdiff_t>(kReplicas);
     });
   }
-  void ExpectWell(const std::set<std::size_t>& gone) {
+  void ExpectConverged(const std::set<std::size_t>& removed) {
     splits_.Stop();
     registers_.Stop();
-    std::set<std::size_t> away = gone;
-    for (std::size_t i = kFounders + joined_; i < kMachines; ++i) away.insert(i);
+    std::set<std::size_t> non_members = removed;
+    for (std::size_t i = kFounders + joined_; i < kMachines; ++i) non_members.insert(i);
     const Duration end = world_.Now() + Seconds(120);
-    while (!registers_.is_idle() || !monitor_.HasConverged(away) || !IsWholeWithout(gone)) {
+    while (!registers_.is_idle() || !monitor_.HasConverged(non_members) ||
+           !IsFullyReplicatedWithout(removed)) {
       ASSERT_LT(world_.Now(), end) << monitor_.Describe();
       world_.RunFor(Milliseconds(50));
     }
@@ -108,31 +111,32 @@ class Join : public ::testing::TestWithParam<std::uint64_t> {
     EXPECT_GT(registers_.completed(), 300u);
   }
 
-  std::size_t joined_ = 0;  // The first ones that are no founders.
+  std::size_t joined_ = 0;  // How many nodes after the founders have joined.
   World world_{GetParam()};
   Cluster cluster_;
   Monitor monitor_{world_, cluster_, Milliseconds(20)};
   RegisterWorkload registers_{world_, cluster_, {.timeout = Milliseconds(300)}};
-  Splits splits_{world_, cluster_, {.interval = Seconds(1), .most_regions = 6}, GetParam()};
+  Splits splits_{world_, cluster_, {.interval = Seconds(1), .max_regions = 6}, GetParam()};
 };
 
-// Every machine is replaced by another: the founders leave, among them whoever leads placement.
+// Two founders are replaced by new machines. Depending on the seed, one of them is the placement
+// leader.
 TEST_P(Join, TheClusterMovesToOtherMachines) {
   AwaitJoined(3);
   AwaitRemoved(GetParam() % kFounders);
   AwaitJoined(4);
   AwaitRemoved((GetParam() + 1) % kFounders);
-  EXPECT_GT(Voters(3), 0u);
-  EXPECT_GT(Voters(4), 0u);
-  ExpectWell({GetParam() % kFounders, (GetParam() + 1) % kFounders});
+  EXPECT_GT(CountVoters(3), 0u);
+  EXPECT_GT(CountVoters(4), 0u);
+  ExpectConverged({GetParam() % kFounders, (GetParam() + 1) % kFounders});
 }
 
-// Power fails, of whichever node, while one fills and another is emptied.
-TEST_P(Join, NodesDieWhileOthersComeAndGo) {
+// Arbitrary nodes lose power while replicas move onto new nodes and off a decommissioning one.
+TEST_P(Join, NodesCrashDuringJoinsAndADecommission) {
   AwaitJoined(3);
   AwaitJoined(4);
-  const std::size_t leaves = GetParam() % kFounders;
-  cluster_.SetState(leaves, StoreState::kLeaving);
+  const std::size_t decommissioned = GetParam() % kFounders;
+  cluster_.SetState(decommissioned, StoreState::kDecommissioning);
   for (std::size_t i = 0; i < 4; ++i) {
     world_.RunFor(world_.Between(Milliseconds(100), Seconds(2)));
     const std::size_t victim = (GetParam() * 7 + i * 3) % kMachines;
@@ -141,39 +145,40 @@ TEST_P(Join, NodesDieWhileOthersComeAndGo) {
     world_.RunFor(world_.Between(Milliseconds(100), Seconds(3)));
     cluster_.Start(victim);
   }
-  ASSERT_TRUE(world_.RunUntil([&] { return cluster_.was_removed(leaves); }, Seconds(240)))
+  ASSERT_TRUE(world_.RunUntil([&] { return cluster_.was_removed(decommissioned); }, Seconds(240)))
       << monitor_.Describe();
-  ExpectWell({leaves});
+  ExpectConverged({decommissioned});
 }
 
-// What was begun is taken back: the node keeps what it still has, and gets its share again.
-TEST_P(Join, ANodeStaysAfterAll) {
+// After the decommission is canceled, the node keeps its remaining replicas and gets its share
+// again.
+TEST_P(Join, ADecommissionCanBeCanceled) {
   AwaitJoined(3);
-  const std::size_t leaves = GetParam() % kFounders;
-  cluster_.SetState(leaves, StoreState::kLeaving);
+  const std::size_t decommissioned = GetParam() % kFounders;
+  cluster_.SetState(decommissioned, StoreState::kDecommissioning);
   world_.RunFor(Milliseconds(static_cast<std::int64_t>(GetParam() * 377 % 3000)));
-  cluster_.SetState(leaves, StoreState::kServing);
+  cluster_.SetState(decommissioned, StoreState::kServing);
   world_.RunFor(Seconds(20));
-  if (!cluster_.was_removed(leaves)) return ExpectWell({});
-  ExpectWell({leaves});  // It had nothing left already.
+  if (!cluster_.was_removed(decommissioned)) return ExpectConverged({});
+  ExpectConverged({decommissioned});  // It was already empty before the cancellation.
 }
 
-// A node that drains leads nothing, and serves on as a follower.
-TEST_P(Join, ANodeThatDrainsLeadsNothing) {
-  const std::size_t drains = GetParam() % kFounders;
-  cluster_.SetState(drains, StoreState::kDraining);
+// A draining node has no leaders, but keeps serving as a follower.
+TEST_P(Join, ADrainingNodeHasNoLeaders) {
+  const std::size_t drained = GetParam() % kFounders;
+  cluster_.SetState(drained, StoreState::kDraining);
   const auto leads_nothing = [&] {
-    return std::ranges::none_of(cluster_.node(drains)->store().Gates(),
-                                &store::GateState::is_leader);
+    return std::ranges::none_of(cluster_.node(drained)->store().ListLeaseStates(),
+                                &store::LeaseState::is_leader);
   };
   ASSERT_TRUE(world_.RunUntil(leads_nothing, Seconds(20)));
   world_.RunFor(Seconds(10));
   EXPECT_TRUE(leads_nothing());
-  cluster_.SetState(drains, StoreState::kServing);
-  ExpectWell({});
+  cluster_.SetState(drained, StoreState::kServing);
+  ExpectConverged({});
 }
 
-TEST_P(Join, AllNodesKnowAtOnceWhatPlacementHasDecided) {
+TEST_P(Join, AllNodesLearnPlacementDecisionsImmediately) {
   splits_.Stop();
   world_.RunFor(Seconds(5));
   cluster_.SetState(0, StoreState::kDraining);
@@ -184,10 +189,10 @@ TEST_P(Join, AllNodesKnowAtOnceWhatPlacementHasDecided) {
   }
 }
 
-TEST_P(Join, NobodyKeepsCallingANodeThatWasRemoved) {
+TEST_P(Join, NoMessagesAreSentToARemovedNode) {
   AwaitJoined(3);
   AwaitRemoved(0);
-  ExpectWell({0});
+  ExpectConverged({0});
   world_.RunFor(Seconds(60));
   const std::uint64_t before = cluster_.network().counts().sent;
   world_.RunFor(Seconds(10));
@@ -195,24 +200,25 @@ TEST_P(Join, NobodyKeepsCallingANodeThatWasRemoved) {
   EXPECT_LE(cluster_.network().counts().sent - before, 660u);
 }
 
-// No node is taken for dead during these tests, so only the decommission can move its replicas.
+// No store is declared down during these tests, so only the decommission can move its replicas.
 class ReplacedDisk : public Join {
  protected:
   ReplacedDisk() : Join(Seconds(3600)) {}
 
-  bool IsGone(std::size_t node) {
-    return cluster_.AnyPlacement()->View()->StateOf(cluster_.store(node)) == StoreState::kGone;
+  bool IsTombstone(std::size_t node) {
+    return cluster_.AnyPlacement()->View()->StateOf(cluster_.store(node)) == StoreState::kTombstone;
   }
 
   const std::size_t old_ = GetParam() % kFounders;
 };
 
-TEST_P(ReplacedDisk, TheOldStoreIsRemovedLongBeforeItCountsAsDead) {
+TEST_P(ReplacedDisk, TheOldStoreIsRemovedLongBeforeItCountsAsDown) {
   cluster_.CutPower(old_);
   AwaitJoined(3);
-  cluster_.SetState(old_, StoreState::kLeaving);
-  ASSERT_TRUE(world_.RunUntil([&] { return IsGone(old_); }, Seconds(120))) << monitor_.Describe();
-  ExpectWell({old_});
+  cluster_.SetState(old_, StoreState::kDecommissioning);
+  ASSERT_TRUE(world_.RunUntil([&] { return IsTombstone(old_); }, Seconds(120)))
+      << monitor_.Describe();
+  ExpectConverged({old_});
 }
 
 // A second node fails during the replacement, and the old disk is needed for a majority after all.
@@ -220,7 +226,7 @@ TEST_P(ReplacedDisk, TheOldDiskCanComeBackWhileItIsDecommissioned) {
   const std::size_t second = (old_ + 1) % kFounders;
   cluster_.CutPower(old_);
   AwaitJoined(3);
-  cluster_.SetState(old_, StoreState::kLeaving);
+  cluster_.SetState(old_, StoreState::kDecommissioning);
   world_.RunFor(world_.Between(Milliseconds(100), Seconds(4)));
   cluster_.CutPower(second);
   world_.RunFor(Seconds(5));
@@ -232,7 +238,7 @@ TEST_P(ReplacedDisk, TheOldDiskCanComeBackWhileItIsDecommissioned) {
   cluster_.Start(second);
   ASSERT_TRUE(world_.RunUntil([&] { return cluster_.was_removed(old_); }, Seconds(240)))
       << monitor_.Describe();
-  ExpectWell({old_});
+  ExpectConverged({old_});
 }
 
 INSTANTIATE_TEST_SUITE_P(Seeds, ReplacedDisk, ::testing::Range(std::uint64_t{1}, std::uint64_t{4}));

@@ -1,5 +1,5 @@
-// Seeded runs in which nodes are lost for good while regions split, merge and move, and the
-// production code of `rutile recover` brings the cluster back.
+// Seeded tests of unsafe recovery. Nodes are lost permanently while regions split, merge and move,
+// and the production code of `rutile recover` restores the cluster.
 //
 // RUTILE_TEST_SCALE=10 runs ten times as many seeds, RUTILE_TEST_SEED sets the first seed, and
 // RUTILE_TEST_LOG=1 prints the logs of the nodes.
@@ -33,8 +33,8 @@ using ::testing::IsEmpty;
 
 constexpr std::uint64_t kSeeds = 24;
 constexpr std::size_t kFounders = 3;
-constexpr std::size_t kSpares = 2;  // They join after the recovery.
-constexpr Duration kDeadAfter = Seconds(6);
+constexpr std::size_t kSpares = 2;  // Nodes that join after the recovery.
+constexpr Duration kMaxDownTime = Seconds(6);
 
 std::uint64_t NumberFromEnvironment(const char* name) {
   const char* const text = std::getenv(name);
@@ -50,7 +50,8 @@ class MajorityLoss : public ::testing::TestWithParam<std::uint64_t> {
       machine.disk.sync = {Microseconds(300), Milliseconds(3)};
     }
     options.wal.segment_bytes = 1 << 16;
-    options.balance = {.plan_every = Seconds(1), .dead_after = kDeadAfter, .merge_after = {}};
+    options.balance = {
+        .plan_interval = Seconds(1), .max_down_time = kMaxDownTime, .merge_after = {}};
     options.log_level = LogLevel::kInfo;
     if (std::getenv("RUTILE_TEST_LOG") != nullptr) {
       options.log = [](const std::string& line) { std::puts(line.c_str()); };
@@ -62,8 +63,8 @@ class MajorityLoss : public ::testing::TestWithParam<std::uint64_t> {
 
   bool HasPlacement(std::size_t node) {
     if (!cluster_.is_up(node)) return false;
-    const auto gate = cluster_.node(node)->store().Gate(store::kPlacementRegion);
-    return gate && !gate->region->IsWaiting();
+    const auto lease = cluster_.node(node)->store().GetLeaseState(store::kPlacementRegion);
+    return lease && !lease->region->IsUninitialized();
   }
 
   void StartCluster() {
@@ -81,7 +82,7 @@ class MajorityLoss : public ::testing::TestWithParam<std::uint64_t> {
     RunForUpTo(Seconds(8));
   }
 
-  // Some survivors miss the last seconds before the loss.
+  // Kills at least two nodes permanently. Some survivors miss the last seconds before that.
   void LoseNodes() {
     const std::size_t count = 2 + random_.Below(nodes_ - 2);
     while (lost_.size() < count) lost_.insert(random_.Below(nodes_));
@@ -91,7 +92,7 @@ class MajorityLoss : public ::testing::TestWithParam<std::uint64_t> {
     // Moving replicas off a node leaves joint configurations and learners behind.
     if (nodes_ > 3 && random_.OneIn(2)) {
       const std::size_t node = *lost_.begin();
-      cluster_.SetState(node, placement::StoreState::kLeaving);
+      cluster_.SetState(node, placement::StoreState::kDecommissioning);
       RunForUpTo(Milliseconds(500));
     }
     for (const std::size_t node : survivors_) {
@@ -105,7 +106,7 @@ class MajorityLoss : public ::testing::TestWithParam<std::uint64_t> {
     }
     for (const std::size_t node : lost_) {
       cluster_.Kill(node);
-      monitor_.Lose(node);
+      monitor_.MarkLost(node);
     }
     splits_.Stop();
     for (const std::size_t node : survivors_) {
@@ -113,7 +114,7 @@ class MajorityLoss : public ::testing::TestWithParam<std::uint64_t> {
     }
     StartSurvivors();
     acknowledged_before_ = writes_.acknowledged();
-    if (random_.OneIn(2)) RunForUpTo(2 * kDeadAfter);
+    if (random_.OneIn(2)) RunForUpTo(2 * kMaxDownTime);
   }
 
   void StartSurvivors() {
@@ -124,34 +125,37 @@ class MajorityLoss : public ::testing::TestWithParam<std::uint64_t> {
   }
 
   // A key may be lost only if it was announced, and then only if no survivor has it.
-  void NoteWhatMustSurvive() {
+  void RecordKeysThatMayBeLost() {
     if (std::exchange(is_announced_, true)) return;
     for (const auto& [key, value] : acknowledged_before_) {
       const auto has_key = [&, &key = key](std::size_t node) {
         const auto snapshot = cluster_.node(node)->engine().GetSnapshot();
-        return snapshot->Get(engine::Family::kDefault, codec::DataKey(key)).value().has_value();
+        return snapshot->Get(engine::ColumnFamily::kDefault, codec::DataKey(key))
+            .value()
+            .has_value();
       };
-      const bool may_be_lost = operator_.FateOf(key) != RecoveryOperator::Fate::kIntact &&
+      const bool may_be_lost = operator_.OutcomeOf(key) != RecoveryOperator::KeyOutcome::kIntact &&
                                std::ranges::none_of(survivors_, has_key);
       if (may_be_lost) may_be_lost_.insert(key);
     }
   }
 
   void Recover() {
-    RecoveryOperator::Order order{.nodes = lost_, .on_plan = [this] { NoteWhatMustSurvive(); }};
+    RecoveryOperator::Request request{.nodes = lost_,
+                                      .on_plan = [this] { RecordKeysThatMayBeLost(); }};
     while (random_.OneIn(2)) {
-      order.stop_after = 1 + random_.Below(8);
-      const Status status = operator_.Run(order);
+      request.stop_after = 1 + random_.Below(8);
+      const Status status = operator_.Run(request);
       ASSERT_TRUE(status.ok() || operator_.was_interrupted())
           << status.ToString() << operator_.TakeOutput();
       RunForUpTo(Milliseconds(20));
       if (random_.OneIn(2)) cluster_.CutPower(survivors_[random_.Below(survivors_.size())]);
       StartSurvivors();
     }
-    order.stop_after.reset();
-    const Status status = operator_.Run(order);
+    request.stop_after.reset();
+    const Status status = operator_.Run(request);
     output_ = operator_.TakeOutput();
-    ASSERT_TRUE(status.ok()) << output_ << status.ToString() << monitor_.Leaderless();
+    ASSERT_TRUE(status.ok()) << output_ << status.ToString() << monitor_.DescribeLeaderless();
   }
 
   void CheckKeys() {
@@ -183,8 +187,8 @@ class MajorityLoss : public ::testing::TestWithParam<std::uint64_t> {
   bool IsFullyReplicated() {
     for (std::size_t i = 0; i < cluster_.size(); ++i) {
       if (!cluster_.is_up(i)) continue;
-      for (const store::GateState& gate : cluster_.node(i)->store().Gates()) {
-        const auto& peers = gate.region->peers;
+      for (const store::LeaseState& lease : cluster_.node(i)->store().ListLeaseStates()) {
+        const auto& peers = lease.region->peers;
         const auto is_lost = [&](const store::Peer& peer) {
           return lost_.contains(peer.store.value() - 1);
         };
@@ -218,7 +222,7 @@ class MajorityLoss : public ::testing::TestWithParam<std::uint64_t> {
   TimestampWorkload timestamps_{world_, cluster_, {.clients = 1, .max_think = Milliseconds(200)}};
   Splits splits_{world_,
                  cluster_,
-                 {.interval = Milliseconds(25), .most_regions = 12, .merge_percent = 10},
+                 {.interval = Milliseconds(25), .max_regions = 12, .merge_percent = 10},
                  GetParam()};
   RecoveryOperator operator_{world_, cluster_};
   ClientNetwork network_{world_, cluster_, Milliseconds(1)};
@@ -243,7 +247,7 @@ TEST_P(MajorityLoss, AllKeysAreServedAndOnlyWhatWasAnnouncedIsLost) {
   ASSERT_NO_FATAL_FAILURE(CheckKeys());
   ASSERT_NO_FATAL_FAILURE(CheckIds());
 
-  // The lost nodes return together, so they have a quorum for the history that was given up.
+  // The lost nodes return together, so they have a quorum for the abandoned history.
   for (const std::size_t node : lost_) cluster_.Start(node);
   for (const std::size_t node : lost_) {
     ASSERT_TRUE(Await([&] { return cluster_.was_removed(node); })) << node;

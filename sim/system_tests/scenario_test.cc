@@ -1,4 +1,4 @@
-// Stories of one cluster, told step by step. Each starts from a healthy one.
+// Step-by-step failure tests of a simulated cluster. Each starts from a healthy cluster.
 
 #include <gtest/gtest.h>
 
@@ -9,6 +9,7 @@
 namespace rutile::sim {
 namespace {
 
+// A cluster under client load. Its destructor checks that no invariant was violated.
 class Scenario {
  public:
   explicit Scenario(std::uint64_t seed, std::size_t nodes = 3,
@@ -22,7 +23,7 @@ class Scenario {
   }
   ~Scenario() { EXPECT_EQ(Problems(), std::vector<std::string>()); }
 
-  // Whether `calls` more calls are answered in time.
+  // Returns whether `calls` more requests complete within `limit`.
   bool Serves(std::uint64_t calls, Duration limit = Seconds(20)) {
     const std::uint64_t target = registers_.completed() + calls;
     return world_.RunUntil([&] { return registers_.completed() >= target; }, limit);
@@ -40,11 +41,12 @@ class Scenario {
 
   std::size_t Leader() {
     for (std::size_t i = 0; i < cluster_.size(); ++i) {
-      if (cluster_.is_up(i) && cluster_.node(i)->store().Gate(store::kFirstUserRegion)->is_leader) {
+      if (cluster_.is_up(i) &&
+          cluster_.node(i)->store().GetLeaseState(store::kFirstUserRegion)->is_leader) {
         return i;
       }
     }
-    ADD_FAILURE() << "nobody leads";
+    ADD_FAILURE() << "there is no leader";
     return 0;
   }
 
@@ -78,14 +80,14 @@ class Scenario {
   RegisterWorkload registers_{world_, cluster_, {.timeout = Milliseconds(300)}};
 };
 
-// What the defaults promise: writes resume within two seconds of a leader's death.
+// With the default settings, writes resume within two seconds after the leader dies.
 TEST(Scenario, CallsAreServedSoonAfterTheLeaderDies) {
   for (std::uint64_t seed = 1; seed <= 10; ++seed) {
     Scenario s(seed);
     const Duration died = s.world().Now();
     s.cluster().Kill(s.Leader());
     EXPECT_TRUE(s.Serves(1)) << seed;
-    // A call may have been answered by what was under way; several cannot.
+    // One response may already have been in flight, but ten cannot have been.
     EXPECT_TRUE(s.Serves(10)) << seed;
     EXPECT_LT(ToMilliseconds(s.world().Now() - died), 2000) << seed;
   }
@@ -97,7 +99,7 @@ TEST(Scenario, AMinorityServesNothingAndComesBack) {
   const std::size_t other = (leader + 1) % 3;
   s.cluster().Kill(leader);
   s.cluster().Kill(other);
-  s.world().RunFor(Seconds(3));  // What was under way may still be answered.
+  s.world().RunFor(Seconds(3));  // Requests in flight may still complete.
   EXPECT_FALSE(s.Serves(1, Seconds(5)));
   s.cluster().Start(other);
   EXPECT_TRUE(s.Serves(20));
@@ -105,7 +107,7 @@ TEST(Scenario, AMinorityServesNothingAndComesBack) {
   EXPECT_TRUE(s.Converges());
 }
 
-// Everything that was acknowledged is read back although no machine keeps its power.
+// Every acknowledged write survives although all machines lose power together.
 TEST(Scenario, AllMachinesLosePowerAtOnce) {
   for (std::uint64_t seed = 1; seed <= 5; ++seed) {
     Scenario s(seed);
@@ -118,8 +120,8 @@ TEST(Scenario, AllMachinesLosePowerAtOnce) {
   }
 }
 
-// The same on disks that promise what they do not keep must be noticed, by a node or by a client.
-TEST(Scenario, LyingDisksAreFoundOut) {
+// If the disk ignores syncs, a node or a client must detect the data loss after a power cut.
+TEST(Scenario, DisksThatIgnoreSyncsAreDetected) {
   World world(1);
   Cluster::Options options;
   options.machines.resize(1);
@@ -129,7 +131,7 @@ TEST(Scenario, LyingDisksAreFoundOut) {
   RegisterWorkload registers(world, cluster, {});
   registers.Start();
   ASSERT_TRUE(world.RunUntil([&] { return registers.completed() > 100; }, Seconds(20)));
-  cluster.machine(0).disk().LieAboutSyncs();
+  cluster.machine(0).disk().IgnoreSyncs();
   ASSERT_TRUE(world.RunUntil([&] { return registers.completed() > 200; }, Seconds(20)));
   cluster.CutPower(0, Loss::kAll);
   cluster.Start(0);
@@ -137,8 +139,9 @@ TEST(Scenario, LyingDisksAreFoundOut) {
   EXPECT_FALSE(cluster.violations().empty() && registers.Check().empty());
 }
 
-// Cuts off a leader whose clock is slow, the others' being fast; whether clients saw the past.
-bool SeesThePastOnWildClocks(std::uint64_t seed) {
+// Isolates a leader whose clock is slow while those of the others are fast. Returns whether clients
+// saw stale data.
+bool HasStaleReadsWithExtremeDrift(std::uint64_t seed) {
   World world(seed);
   Cluster::Options options;
   options.machines.resize(3);
@@ -151,23 +154,25 @@ bool SeesThePastOnWildClocks(std::uint64_t seed) {
   RegisterWorkload registers(world, cluster, {.clients = 8, .timeout = Milliseconds(100)});
   registers.Start();
   EXPECT_TRUE(world.RunUntil([&] { return registers.completed() > 100; }, Seconds(20)));
-  const auto gate = [&] { return *cluster.node(0)->store().Gate(store::kFirstUserRegion); };
+  const auto lease = [&] {
+    return *cluster.node(0)->store().GetLeaseState(store::kFirstUserRegion);
+  };
   for (std::size_t i = 1; i < 3; ++i) {
-    cluster.node(i)->store().TransferLeadership(store::kFirstUserRegion, gate().self);
+    cluster.node(i)->store().TransferLeadership(store::kFirstUserRegion, lease().self);
   }
-  EXPECT_TRUE(world.RunUntil([&] { return gate().lease_until.has_value(); }, Seconds(5)));
+  EXPECT_TRUE(world.RunUntil([&] { return lease().lease_until.has_value(); }, Seconds(5)));
   world.RunFor(Milliseconds(200));
   cluster.network().Partition({StoreId(1)}, {StoreId(2), StoreId(3)});
   world.RunFor(Seconds(3));
   return !registers.Check().empty();
 }
 
-// A lease relies on clocks that run at nearly one rate. Where they do not, a leader that was cut
-// off goes on answering from the past, and clients must be seen to notice.
-TEST(Scenario, LeasesOnWildClocksAreFoundOut) {
+// A lease relies on clocks that run at nearly the same rate. If they do not, an isolated leader
+// keeps serving stale reads, and the linearizability check must detect that.
+TEST(Scenario, StaleLeaseReadsUnderExtremeDriftAreDetected) {
   bool found = false;
   for (std::uint64_t seed = 1; seed <= 200 && !found; ++seed) {
-    found = SeesThePastOnWildClocks(seed);
+    found = HasStaleReadsWithExtremeDrift(seed);
   }
   EXPECT_TRUE(found);
 }
@@ -176,13 +181,13 @@ TEST(Scenario, ANodeThatMissedTheLogGetsASnapshot) {
   store::ReplicaOptions replica;
   replica.kept_log_entries = 10;
   replica.cached_log_bytes = 1024;
-  replica.log_collect_every = Milliseconds(100);
-  replica.snapshot_part_bytes = 64;
+  replica.log_compaction_interval = Milliseconds(100);
+  replica.snapshot_chunk_bytes = 64;
   Scenario s(1, 3, replica);
   const std::size_t behind = (s.Leader() + 1) % 3;
   s.cluster().Kill(behind);
   EXPECT_TRUE(s.Serves(500));
-  // The log can be forgotten only below what the engine has flushed.
+  // The log can be compacted only up to what the engine has flushed.
   for (std::size_t i = 0; i < 3; ++i) {
     if (i == behind) continue;
     EXPECT_TRUE(s.cluster().node(i)->Flush().ok());
@@ -201,7 +206,7 @@ TEST(Scenario, ANodeThatMissedTheLogGetsASnapshot) {
   EXPECT_TRUE(s.Converges());
 }
 
-TEST(Scenario, StatusTellsOfWhichTermsTheEndOfTheLogIs) {
+TEST(Scenario, StatusListsTheLastTermsOfTheLog) {
   Scenario s(1);
   for (int lead = 2; lead <= 12; ++lead) {
     const std::size_t leader = s.Leader();
@@ -226,7 +231,7 @@ TEST(Scenario, StatusTellsOfWhichTermsTheEndOfTheLogIs) {
   }
 }
 
-TEST(Scenario, ASlowDiskOfTheLeaderHoldsNobodyUp) {
+TEST(Scenario, ASlowLeaderDiskDoesNotDelayRequests) {
   Scenario s(1);
   s.cluster().machine(s.Leader()).disk().StallFor(Milliseconds(600));
   const std::uint64_t before = s.registers().completed();
@@ -235,7 +240,7 @@ TEST(Scenario, ASlowDiskOfTheLeaderHoldsNobodyUp) {
   EXPECT_GT(s.registers().completed(), before + 50);
 }
 
-TEST(Scenario, AClockThatJumpsChangesNothingForLeases) {
+TEST(Scenario, WallClockJumpsDoNotAffectLeases) {
   Scenario s(1);
   const std::size_t leader = s.Leader();
   for (const std::int64_t jump : {100'000'000, -200'000'000, 5'000}) {

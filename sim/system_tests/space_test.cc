@@ -1,4 +1,4 @@
-// Disks that run out of space.
+// Tests clusters whose disks run out of space.
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -38,7 +38,8 @@ class SpaceTest : public ::testing::Test {
 
   std::size_t Leader() {
     for (std::size_t i = 0; i < cluster_.size(); ++i) {
-      if (cluster_.is_up(i) && cluster_.node(i)->store().Gate(store::kFirstUserRegion)->is_leader) {
+      if (cluster_.is_up(i) &&
+          cluster_.node(i)->store().GetLeaseState(store::kFirstUserRegion)->is_leader) {
         return i;
       }
     }
@@ -57,7 +58,7 @@ class SpaceTest : public ::testing::Test {
     });
   }
 
-  // Runs `call(raw, header, done)` against the leader. Empty when it succeeds, else the error.
+  // Runs `call(raw, header, done)` on the leader. Returns the error, or an empty string on success.
   template <class T, class F>
   std::string Call(F call) {
     std::optional<kv::RawReply<T>> reply;
@@ -65,10 +66,10 @@ class SpaceTest : public ::testing::Test {
     if (!cluster_.is_up(leader)) return "down";
     cluster_.requests(leader).Post([&, leader] {
       call(cluster_.node(leader)->raw(), store::RequestHeader{.region = store::kFirstUserRegion},
-           [&reply](kv::RawReply<T> answer) { reply = std::move(answer); });
+           [&reply](kv::RawReply<T> response) { reply = std::move(response); });
     });
     world_.RunUntil([&] { return reply.has_value(); }, Seconds(10));
-    if (!reply) return "no answer";
+    if (!reply) return "no response";
     if (const auto* error = std::get_if<store::RegionError>(&*reply)) {
       return (std::holds_alternative<store::DiskFull>(*error) ? "DiskFull: " : "") +
              ToString(*error);
@@ -94,7 +95,7 @@ class SpaceTest : public ::testing::Test {
   Monitor monitor_{world_, cluster_, Milliseconds(20)};
 };
 
-TEST_F(SpaceTest, GrowthIsRefusedAtOnceWhileAllElseGoesOn) {
+TEST_F(SpaceTest, PutsAreRejectedImmediatelyWhileReadsAndDeletesContinue) {
   LeaveFreeEverywhere(kReserve - kReserve / 8);
   world_.RunFor(Seconds(5));
   const Duration asked = world_.Now();
@@ -117,7 +118,7 @@ TEST_F(SpaceTest, GrowthIsRefusedAtOnceWhileAllElseGoesOn) {
   world_.RunFor(Milliseconds(10));
   EXPECT_THAT(status, HasSubstr("refuses_growth"));
 
-  // Not yet: what is freed must be enough for more than a moment.
+  // Writes are still rejected: they resume only when free space is well above the reserve.
   LeaveFreeEverywhere(kReserve + kReserve / 8);
   world_.RunFor(Seconds(2));
   EXPECT_THAT(Put("k", "v"), HasSubstr("DiskFull"));
@@ -126,21 +127,21 @@ TEST_F(SpaceTest, GrowthIsRefusedAtOnceWhileAllElseGoesOn) {
   EXPECT_EQ(Put("k", "v"), "");
 }
 
-// Filled by its own writes, with nothing kept in reserve but the log's next segment.
-TEST_F(SpaceTest, ADiskThatIsFilledByWritesComesBack) {
+// The cluster's own writes use up the free space above the reserve.
+TEST_F(SpaceTest, ADiskFilledByWritesRecoversWhenSpaceIsFreed) {
   LeaveFreeEverywhere(kReserve + (1 << 18));
   std::string refused;
-  int taken = 0;
-  for (; taken < 5000 && refused.empty(); ++taken) {
-    refused = Put("key-" + std::to_string(taken), std::string(1000, 'v'));
+  int written = 0;
+  for (; written < 5000 && refused.empty(); ++written) {
+    refused = Put("key-" + std::to_string(written), std::string(1000, 'v'));
     if (refused.empty()) world_.RunFor(Milliseconds(10));
   }
-  EXPECT_GT(taken, 100);
+  EXPECT_GT(written, 100);
   EXPECT_THAT(refused, HasSubstr("DiskFull"));
   world_.RunFor(Seconds(5));
-  // What was acknowledged is there, and the leader leads.
+  // Acknowledged data is still readable, and the leader keeps its leadership.
   EXPECT_EQ(Call<std::optional<std::string>>([&](kv::RawKv& raw, const auto& header, auto done) {
-              raw.Get(header, "key-" + std::to_string(taken - 2), std::move(done));
+              raw.Get(header, "key-" + std::to_string(written - 2), std::move(done));
             }),
             "");
   LeaveFreeEverywhere(std::uint64_t{1} << 30);
@@ -175,7 +176,7 @@ TEST_F(SpaceTest, AHibernatingLeaderMovesToTheFirstNodeThatHasSpaceAgain) {
   EXPECT_TRUE(world_.RunUntil([&] { return Leader() == follower; }, Seconds(10)));
 }
 
-TEST_F(SpaceTest, AFullFollowerHoldsNobodyUp) {
+TEST_F(SpaceTest, AFullFollowerDoesNotBlockWrites) {
   SimFileSystem& disk = cluster_.machine((Leader() + 1) % 3).disk();
   disk.SetCapacity(disk.used_bytes());
   for (int i = 0; i < 200; ++i) {

@@ -12,22 +12,25 @@
 
 namespace rutile::sim {
 
-// Replays a trace by the rules of Raft (Ongaro, "Consensus: Bridging Theory and Practice", chapters
-// 3 and 4) and says at which event it is no run of that protocol. Shares no code with the core: it
-// keeps each node's term, vote, role, log and commit index, what was sent, and what was committed,
-// and asks of each event whether it may happen and whether it leaves the state that it shows.
+// Replays a trace against the rules of Raft (Ongaro, "Consensus: Bridging Theory and Practice",
+// chapters 3 and 4) and reports the first event that violates them. It shares no code with the
+// core. It tracks each node's term, vote, role, log and commit index, all sent messages and all
+// committed entries. For each event it checks that the event is allowed and that the state it shows
+// is the expected one.
 //
-// Messages may be lost, repeated and late. Requests for votes may be ignored, appends may not. What
-// a trace does not show (elections before the vote, orders to campaign) is not judged.
+// Messages may be lost, duplicated and delayed. A node may ignore a vote request, but not an
+// append. Pre-votes and requests to campaign do not appear in traces and are not checked.
+//
+// Not thread-safe.
 class TraceChecker {
  public:
   TraceChecker();
   ~TraceChecker();
 
-  // Nothing while the trace is a run of Raft, else why it is not. What follows a rejected event of
-  // a group is not looked at.
-  std::optional<std::string> Take(const TraceEvent& event);
-  // How many were accepted.
+  // Checks the next event, and returns the reason if it violates the protocol. After a rejected
+  // event, all further events of that group are ignored.
+  std::optional<std::string> Check(const TraceEvent& event);
+  // Returns the number of accepted events.
   std::uint64_t events() const { return events_; }
 
  private:
@@ -36,8 +39,8 @@ class TraceChecker {
   std::uint64_t events_ = 0;
 };
 
-// Reads and replays a whole trace; returns how many events it has. kInvalidArgument names `file`,
-// the line, and what was expected of it (a line that is no event) or which rule was broken.
+// Parses and replays a whole trace, and returns its number of events. On failure it returns
+// kInvalidArgument with `file`, the line number, and either the syntax error or the violated rule.
 Result<std::uint64_t> CheckTrace(std::string_view text, const std::string& file);
 
 }  // namespace rutile::sim

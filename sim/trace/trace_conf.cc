@@ -1,4 +1,5 @@
-// Who votes: Raft 4, with configurations in force from the moment they are appended.
+// The membership rules of TraceChecker. They follow chapter 4 of the Raft thesis: a configuration
+// takes effect as soon as it is appended.
 
 #include <algorithm>
 #include <iterator>
@@ -8,7 +9,7 @@
 namespace rutile::sim {
 namespace {
 
-std::string Text(const TraceConf& conf) {
+std::string FormatConf(const TraceConf& conf) {
   std::string text;
   for (const auto* voters : {&conf.voters, &conf.outgoing}) {
     if (voters->empty() && voters == &conf.outgoing) continue;
@@ -21,9 +22,9 @@ std::string Text(const TraceConf& conf) {
   return text;
 }
 
-// Whether any majority of the one and any of the other have somebody in common, by the rules that
-// Raft 4 gives for it: one voter more or less, or into a joint configuration, or out of it.
-bool MayFollow(const TraceConf& before, const TraceConf& after) {
+// Returns whether every majority of `before` intersects every majority of `after`. The thesis
+// allows adding or removing one voter, entering a joint configuration, and leaving it.
+bool IsSafeTransition(const TraceConf& before, const TraceConf& after) {
   if (after.voters.empty()) return false;
   if (!before.outgoing.empty()) return after.outgoing.empty() && after.voters == before.voters;
   if (!after.outgoing.empty()) return after.outgoing == before.voters;
@@ -45,12 +46,14 @@ const std::pair<const LogId, std::shared_ptr<const TraceConf>>* TraceChecker::Gr
   return newest;
 }
 
-// Where a log begins is committed: what is in force there, the group has decided.
+// Returns the configuration that the node must use. If its log has none, that is the newest
+// committed one up to the log's base, because everything up to the base is committed.
 std::shared_ptr<const TraceConf> TraceChecker::Group::ExpectedConf(const Node& node) const {
   if (const auto* newest = NewestConf(node.log)) return newest->second;
-  // Who is added later begins before all others, and knows nothing.
-  const bool knows = node.log.base.index >= begin_;
-  std::shared_ptr<const TraceConf> expected = knows ? first_conf_ : node.first_conf;
+  // A node that is added later starts with an empty log, and does not know the initial
+  // configuration.
+  const bool has_initial_conf = node.log.base.index >= begin_;
+  std::shared_ptr<const TraceConf> expected = has_initial_conf ? first_conf_ : node.first_conf;
   Index at;
   for (const auto& [id, conf] : confs_) {
     if (id.index > node.log.base.index || id.index < at || !IsCommitted(id)) continue;
@@ -64,12 +67,14 @@ std::optional<std::string> TraceChecker::Group::CheckConf(const Node& node) cons
   if (confs_.empty()) return std::nullopt;
   const std::shared_ptr<const TraceConf> expected = ExpectedConf(node);
   if (*expected == *node.conf) return std::nullopt;
-  return "goes by " + Text(*node.conf) + ", the newest of its log is " + Text(*expected);
+  return "uses configuration " + FormatConf(*node.conf) + ", but the newest in its log is " +
+         FormatConf(*expected);
 }
 
 std::optional<std::string> TraceChecker::Group::ChangeConf(Node& node, const TraceEvent& event) {
   if (event.new_conf == nullptr) return Replicate(node, event);
-  // Else two leaders could each add one to the same old one, and decide apart.
+  // Without this rule, two leaders could each change the same configuration and commit with
+  // disjoint quorums.
   if (node.log.TermAt(node.commit) != std::optional(node.term)) {
     return std::string("changes the configuration before an entry of its term is committed");
   }
@@ -78,17 +83,18 @@ std::optional<std::string> TraceChecker::Group::ChangeConf(Node& node, const Tra
     return "changes the configuration while the one of " + ToString(newest->first) +
            " is not committed";
   }
-  if (!MayFollow(*node.conf, *event.new_conf)) {
-    return "changes the configuration from " + Text(*node.conf) + " to " + Text(*event.new_conf);
+  if (!IsSafeTransition(*node.conf, *event.new_conf)) {
+    return "changes the configuration from " + FormatConf(*node.conf) + " to " +
+           FormatConf(*event.new_conf);
   }
-  if (auto wrong = Replicate(node, event)) return wrong;
+  if (auto violation = Replicate(node, event)) return violation;
   confs_[node.log.LastId()] = event.new_conf;
   return std::nullopt;
 }
 
 std::optional<std::string> TraceChecker::Group::ApplyConf(Node& node, const TraceEvent& event) {
   node.conf = event.new_conf;
-  if (auto wrong = Compare(node, event)) return wrong;
+  if (auto violation = CheckState(node, event)) return violation;
   return CheckConf(node);
 }
 

@@ -44,7 +44,7 @@ std::string OneOf(const Names& names) {
   return text;
 }
 
-// Takes members out of one line, and remembers the first that was not as it must be.
+// Reads typed members from the JSON of one line, and remembers the first error.
 class Reader {
  public:
   const std::string& error() const { return error_; }
@@ -79,7 +79,7 @@ class Reader {
     if (!member->is_boolean()) Fail(path + " is " + DumpJson(*member) + "; expected true or false");
     return member->is_boolean() && member->get<bool>();
   }
-  // Ids of nodes are numbers in quotes.
+  // Node ids are numbers in quotes.
   PeerId Id(const Json& object, const std::string& path) {
     const Json* member = Member(object, path, "the number of a node in quotes");
     return member == nullptr ? PeerId() : IdOf(*member, path);
@@ -194,7 +194,7 @@ TraceMessage ParseMessage(Reader& reader, const Json& event) {
   return message;
 }
 
-void ParseFound(Reader& reader, const Json& properties, TraceEvent& event) {
+void ParseRecoveredLog(Reader& reader, const Json& properties, TraceEvent& event) {
   const Json* log = reader.Object(properties, "event.prop.log");
   if (log == nullptr) return;
   event.found.emplace();
@@ -206,7 +206,7 @@ void ParseFound(Reader& reader, const Json& properties, TraceEvent& event) {
     if (!run.is_array() || run.size() != 2 || !run[0].is_number_unsigned() ||
         !run[1].is_number_unsigned()) {
       const Json wrong = {{"terms", run}};
-      reader.Number(wrong, "event.prop.log.terms");  // Reports it.
+      reader.Number(wrong, "event.prop.log.terms");  // Records the error.
       return;
     }
     event.found->runs.push_back(
@@ -214,11 +214,12 @@ void ParseFound(Reader& reader, const Json& properties, TraceEvent& event) {
   }
 }
 
-// Others' ChangeConf names the steps, and not where they lead.
-void ParseChange(Reader& reader, const Json& properties, bool must, TraceEvent& event) {
-  if (!must && !properties.contains("cc")) return;
+// In traces of other implementations, ChangeConf lists the changes but not the resulting
+// configuration.
+void ParseChange(Reader& reader, const Json& properties, bool is_required, TraceEvent& event) {
+  if (!is_required && !properties.contains("cc")) return;
   const Json* change = reader.Object(properties, "event.prop.cc");
-  if (change == nullptr || (!must && !change->contains("newconf"))) return;
+  if (change == nullptr || (!is_required && !change->contains("newconf"))) return;
   TraceConf conf;
   const Json* ids = reader.Member(*change, "event.prop.cc.newconf", "a list of nodes");
   if (ids == nullptr) return;
@@ -231,9 +232,9 @@ void ParseChange(Reader& reader, const Json& properties, bool must, TraceEvent& 
 
 void ParseProperties(Reader& reader, const Json& json, TraceEvent& event) {
   const auto properties = json.find("prop");
-  const bool must = event.name == TraceName::kApplyConfChange;
+  const bool is_required = event.name == TraceName::kApplyConfChange;
   if (properties == json.end()) {
-    if (must) reader.Object(json, "event.prop");
+    if (is_required) reader.Object(json, "event.prop");
     return;
   }
   if (properties->contains("durable")) {
@@ -250,14 +251,15 @@ void ParseProperties(Reader& reader, const Json& json, TraceEvent& event) {
                 Index(reader.Number(*impaired, "event.prop.durable.impaired.index"))};
     }
   }
-  if (properties->contains("log")) ParseFound(reader, *properties, event);
+  if (properties->contains("log")) ParseRecoveredLog(reader, *properties, event);
   if (properties->contains("snapshot")) {
     const Json* snapshot = reader.Object(*properties, "event.prop.snapshot");
     if (snapshot == nullptr) return;
     event.snapshot = LogId{Term(reader.Number(*snapshot, "event.prop.snapshot.term")),
                            Index(reader.Number(*snapshot, "event.prop.snapshot.index"))};
   }
-  if (must || event.name == TraceName::kChangeConf) ParseChange(reader, *properties, must, event);
+  if (is_required || event.name == TraceName::kChangeConf)
+    ParseChange(reader, *properties, is_required, event);
 }
 
 void ParseConf(Reader& reader, const Json& json, TraceEvent& event) {
@@ -274,7 +276,7 @@ void ParseConf(Reader& reader, const Json& json, TraceEvent& event) {
 
 }  // namespace
 
-bool Becomes(TraceName name) {
+bool IsRoleChange(TraceName name) {
   return name == TraceName::kBecomeFollower || name == TraceName::kBecomeCandidate ||
          name == TraceName::kBecomeLeader;
 }
@@ -294,7 +296,8 @@ std::string ToJson(const TraceEvent& event) {
                  {"commit", event.commit.value()}}},
                {"role", ToString(event.role)},
                {"log", event.log.value()},
-               // In braces alone, two pairs of nodes would be taken for the fields of an object.
+               // With plain braces, the library would turn two lists of two nodes into a JSON
+               // object.
                {"conf", Json::array({IdList(event.conf->voters), IdList(event.conf->outgoing)})}};
   if (event.message) json["msg"] = MessageJson(*event.message);
   Json properties = PropertiesJson(event);
@@ -306,7 +309,7 @@ std::string ToJson(const TraceEvent& event) {
 Result<std::optional<TraceEvent>> ParseTraceEvent(std::string_view line) {
   const Json json = ParseJson<Json>(line);
   if (!json.is_object()) {
-    return Status(Code::kInvalidArgument, "this is no JSON object; expected one event");
+    return Status(Code::kInvalidArgument, "the line is not a JSON object; expected one event");
   }
   const auto tag = json.find("tag");
   if (tag == json.end() || *tag != "trace") return std::optional<TraceEvent>();
@@ -325,9 +328,9 @@ Result<std::optional<TraceEvent>> ParseTraceEvent(std::string_view line) {
     event.role = reader.Named<TraceRole>(*body, "event.role", kRoles);
     event.log = Index(reader.Number(*body, "event.log"));
     ParseConf(reader, *body, event);
-    const bool carries =
+    const bool has_message =
         ToString(event.name).starts_with("Send") || ToString(event.name).starts_with("Receive");
-    if (carries && reader.error().empty()) event.message = ParseMessage(reader, *body);
+    if (has_message && reader.error().empty()) event.message = ParseMessage(reader, *body);
     if (reader.error().empty()) ParseProperties(reader, *body, event);
   }
   if (!reader.error().empty()) return Status(Code::kInvalidArgument, reader.error());

@@ -13,12 +13,12 @@
 
 namespace rutile::sim {
 
-// What happens to one Raft node, in the alphabet and the line format of the trace validation of
-// etcd's Raft library (its directory tla/): one JSON object a line,
+// The kinds of events at a Raft node. The names and the line format are those of the trace
+// validation in etcd's Raft library (its directory tla/), with one JSON object per line:
 //   {"tag":"trace","group":2,"event":{"name":..,"nid":..,"state":{..},"role":..,"log":..,
 //    "conf":[[..],[..]],"msg":{..},"prop":{..}}}
-// Other members of the outer object are ignored. `state`, `role`, `log` and `conf` are those after
-// the event; for what is received, and for Replicate, those before it.
+// Other members of the outer object are ignored. `state`, `role`, `log` and `conf` show the node
+// after the event, except that they show it before a Receive or Replicate event.
 enum class TraceName : std::uint8_t {
   kInitState,
   kBecomeCandidate,
@@ -41,8 +41,8 @@ enum class TraceName : std::uint8_t {
   kReceiveSnapshot,
 };
 std::string_view ToString(TraceName name);
-// An event by which a node changes its role.
-bool Becomes(TraceName name);
+// Returns whether `name` is BecomeFollower, BecomeCandidate or BecomeLeader.
+bool IsRoleChange(TraceName name);
 
 enum class TraceRole : std::uint8_t { kFollower, kCandidate, kLeader, kPreCandidate };
 std::string_view ToString(TraceRole role);
@@ -63,7 +63,7 @@ struct TraceMessage {
   Term term = {};
   PeerId from = {};
   PeerId to = {};
-  std::uint64_t entries = 0;  // How many; MsgSnap: the snapshot's index.
+  std::uint64_t entries = 0;  // The number of entries. For MsgSnap, the snapshot's index.
   Term log_term = {};
   Index index = {};
   Index commit = {};
@@ -73,7 +73,7 @@ struct TraceMessage {
   friend bool operator==(const TraceMessage&, const TraceMessage&) = default;
 };
 
-// Who votes: of both configurations while they are joint.
+// The voters of a configuration. `outgoing` is nonempty only in a joint configuration.
 struct TraceConf {
   raft::PeerIds voters = {};
   raft::PeerIds outgoing = {};
@@ -81,7 +81,7 @@ struct TraceConf {
   friend bool operator==(const TraceConf&, const TraceConf&) = default;
 };
 
-// From `start` up to the next run entries have `term`.
+// The entries from `start` up to the next run all have `term`.
 struct TraceRun {
   Index start = {};
   Term term = {};
@@ -89,19 +89,19 @@ struct TraceRun {
   friend bool operator==(const TraceRun&, const TraceRun&) = default;
 };
 
-// In prop.durable of Ready and InitState: what is on the node's disk. A trace without it says
-// nothing of disks, and is not judged by them.
+// The state on a node's disk, from prop.durable of Ready and InitState. Durability rules are not
+// checked for a trace without it.
 struct TraceDurable {
   Term term = {};
   PeerId vote = {};
   Index log = {};
-  // Until its log is as new as this the node does not vote: the disk has lost some of it.
+  // Set if the disk has lost entries. The node does not vote until its log has reached this id.
   Rare<LogId> impaired = {};
 
   friend bool operator==(const TraceDurable&, const TraceDurable&) = default;
 };
 
-// In prop.log of InitState: what the log is.
+// The log that a node recovered, from prop.log of InitState.
 struct TraceLog {
   LogId base = {};
   std::vector<TraceRun> runs = {};
@@ -109,6 +109,7 @@ struct TraceLog {
   friend bool operator==(const TraceLog&, const TraceLog&) = default;
 };
 
+// One line of a trace. docs/formats/raft-trace.md describes the format.
 struct TraceEvent {
   RegionId group = {};
   TraceName name = TraceName::kInitState;
@@ -119,19 +120,19 @@ struct TraceEvent {
   TraceRole role = TraceRole::kFollower;
   Index log = {};                              // The last index.
   std::shared_ptr<const TraceConf> conf = {};  // Never null.
-  std::optional<TraceMessage> message = {};    // Of Send... and Receive....
+  std::optional<TraceMessage> message = {};    // Set for Send and Receive events.
   std::optional<TraceDurable> durable = {};    // prop.durable.
   std::optional<TraceLog> found = {};          // prop.log.
   std::optional<LogId> snapshot = {};          // prop.snapshot of a received MsgSnap.
-  // prop.cc of ChangeConf (what the appended entry says; null if the trace does not tell) and of
-  // ApplyConfChange (what is in force now).
+  // prop.cc. For ChangeConf it is the content of the appended entry, or null if the trace omits it.
+  // For ApplyConfChange it is the configuration now in effect.
   std::shared_ptr<const TraceConf> new_conf = {};
 };
 
-// One line, without its end.
+// Returns the event as one line of JSON, without a newline.
 std::string ToJson(const TraceEvent& event);
-// Nothing for a line that is an object without "tag":"trace". kInvalidArgument says which member is
-// missing or wrong, and what was expected.
+// Parses one line. Returns nullopt for an object without "tag":"trace". A kInvalidArgument error
+// names the member that is missing or invalid, and what was expected.
 Result<std::optional<TraceEvent>> ParseTraceEvent(std::string_view line);
 
 }  // namespace rutile::sim

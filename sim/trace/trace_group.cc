@@ -1,4 +1,5 @@
-// Elections, restarts, and what every event must show.
+// The event dispatch of TraceChecker, its rules for elections and restarts, and the state check
+// that applies to every event.
 
 #include "sim/trace/trace_group.h"
 
@@ -10,7 +11,7 @@
 namespace rutile::sim {
 namespace {
 
-std::string Said(const TraceEvent& event) {
+std::string DescribeEvent(const TraceEvent& event) {
   return "node " + ToString(event.node) + " " + std::string(ToString(event.name));
 }
 
@@ -32,45 +33,46 @@ bool TraceChecker::Group::IsCommitted(LogId id) const {
   return id.index <= begin_ || (term != nullptr && *term == id.term);
 }
 
-std::optional<std::string> TraceChecker::Group::Take(const TraceEvent& event) {
+std::optional<std::string> TraceChecker::Group::Check(const TraceEvent& event) {
   if (rejected_) return std::nullopt;
-  Verdict verdict;
+  Violation violation;
   const auto found = nodes_.find(event.node);
   if (event.name == TraceName::kInitState) {
-    verdict = Init(event);
+    violation = Init(event);
   } else if (found == nodes_.end()) {
-    verdict = "the node has not begun: InitState was expected";
+    violation = "the node has not started: expected InitState";
   } else {
     Node& node = found->second;
-    // Asking first whether an election can be won is no event; a candidate that does has given up.
+    // Starting a pre-vote has no event. A candidate that starts one has abandoned its election.
     if (event.role == TraceRole::kPreCandidate && node.role == TraceRole::kCandidate) {
       node.role = TraceRole::kFollower;
     }
-    const bool becomes = Becomes(event.name);
-    verdict = becomes ? Become(node, event) : Settle(node, event);
-    if (!verdict && !becomes && event.name != TraceName::kApplyConfChange) {
-      verdict = CheckConf(node);
+    const bool changes_role = IsRoleChange(event.name);
+    violation = changes_role ? ChangeRole(node, event) : ApplyPendingMessage(node, event);
+    if (!violation && !changes_role && event.name != TraceName::kApplyConfChange) {
+      violation = CheckConf(node);
     }
-    if (!verdict && !becomes) {
+    if (!violation && !changes_role) {
       switch (event.name) {
-        case TraceName::kReplicate: verdict = Replicate(node, event); break;
-        case TraceName::kChangeConf: verdict = ChangeConf(node, event); break;
-        case TraceName::kCommit: verdict = Commit(node, event); break;
-        case TraceName::kReady: verdict = Ready(node, event); break;
-        case TraceName::kApplyConfChange: verdict = ApplyConf(node, event); break;
+        case TraceName::kReplicate: violation = Replicate(node, event); break;
+        case TraceName::kChangeConf: violation = ChangeConf(node, event); break;
+        case TraceName::kCommit: violation = Commit(node, event); break;
+        case TraceName::kReady: violation = Ready(node, event); break;
+        case TraceName::kApplyConfChange: violation = ApplyConf(node, event); break;
         default: {
           const bool sends = ToString(event.name).starts_with("Send");
-          verdict = sends ? Send(node, event) : Receive(node, event);
+          violation = sends ? Send(node, event) : Receive(node, event);
         }
       }
     }
   }
-  if (!verdict) return std::nullopt;
-  rejected_ = Said(event) + ": " + *verdict;
+  if (!violation) return std::nullopt;
+  rejected_ = DescribeEvent(event) + ": " + *violation;
   return rejected_;
 }
 
-std::optional<std::string> TraceChecker::Group::Compare(const Node& node, const TraceEvent& event) {
+std::optional<std::string> TraceChecker::Group::CheckState(const Node& node,
+                                                           const TraceEvent& event) {
   if (event.term < node.term) {
     return "the term goes back from " + ToString(node.term) + " to " + ToString(event.term);
   }
@@ -121,44 +123,46 @@ std::optional<std::string> TraceChecker::Group::Init(const TraceEvent& event) {
       log.terms.insert(log.terms.end(), end.DistanceFrom(runs[i].start), runs[i].term);
     }
   } else if (before != nullptr) {
-    log = before->log;  // Nothing is said of disks: all was durable.
+    log = before->log;  // The trace omits disk state, so assume that everything was durable.
   }
-  if (before != nullptr && MayBeginAnew(event, *before)) {
+  if (before != nullptr && MayRestartEmpty(event, *before)) {
     std::erase_if(votes_, [&](const auto& vote) { return vote.first.first == event.node; });
     before = nullptr;
   }
-  if (log.last() != event.log) return std::string("prop.log ends elsewhere than log says");
-  if (event.role != TraceRole::kFollower) return std::string("a node begins as a follower");
+  if (log.last() != event.log)
+    return std::string("prop.log does not end at the index in event.log");
+  if (event.role != TraceRole::kFollower) return std::string("a node must start as a follower");
   if (nodes_.empty()) {
     begin_ = log.base.index;
     first_conf_ = event.conf;
   }
-  if (auto wrong = CheckFound(event, before, log)) return wrong;
+  if (auto error = CheckRecoveredState(event, before, log)) return error;
   if (event.commit > log.last() || event.commit.value() > begin_.value() + committed_.size()) {
-    return "begins with commit index " + ToString(event.commit) + ", which was never reached";
+    return "starts with commit index " + ToString(event.commit) + ", which was never reached";
   }
   newest_term_ = std::max(newest_term_, before == nullptr ? event.term : newest_term_);
-  if (event.term > newest_term_) return std::string("begins with a term that never was");
+  if (event.term > newest_term_) return std::string("starts in a term that no node has reached");
   Node found{
       .term = event.term,
       .vote = event.vote,
       .commit = event.commit,
       .log = std::move(log),
       .conf = event.conf,
-      // Who has given up all that it had knows no more than who comes later.
+      // A node that has discarded all its state knows no more than a newly added one.
       .first_conf = before == nullptr || event.log.IsZero() ? event.conf : before->first_conf,
       .durable = event.durable};
-  if (auto wrong = CheckConf(found)) return wrong;
+  if (auto error = CheckConf(found)) return error;
   nodes_[event.node] = std::move(found);
   return std::nullopt;
 }
 
-// A node that was created for a member that there never was, and dropped again, had an empty log
-// all the time: it may have forgotten its votes, as long as nobody may count them.
-bool TraceChecker::Group::MayBeginAnew(const TraceEvent& event, const Node& before) const {
-  const bool has_nothing = before.log.last().IsZero() && event.log.IsZero() &&
-                           event.term.IsZero() && event.vote.IsZero();
-  if (!has_nothing || confs_.empty() || first_conf_ == nullptr) return false;
+// Returns whether the node may have forgotten its votes. That is allowed for a node that was
+// created for a peer that never became a member and was then destroyed: its log was always empty,
+// and no configuration counts its votes.
+bool TraceChecker::Group::MayRestartEmpty(const TraceEvent& event, const Node& before) const {
+  const bool is_empty = before.log.last().IsZero() && event.log.IsZero() && event.term.IsZero() &&
+                        event.vote.IsZero();
+  if (!is_empty || confs_.empty() || first_conf_ == nullptr) return false;
   const auto votes = [&](const TraceConf& conf) {
     return std::count(conf.voters.begin(), conf.voters.end(), event.node) +
                std::count(conf.outgoing.begin(), conf.outgoing.end(), event.node) >
@@ -169,38 +173,40 @@ bool TraceChecker::Group::MayBeginAnew(const TraceEvent& event, const Node& befo
   });
 }
 
-// What a disk has promised to keep must be there, and nothing that never was.
-std::optional<std::string> TraceChecker::Group::CheckFound(const TraceEvent& event,
-                                                           const Node* before,
-                                                           const Log& log) const {
+// Checks that a starting node has everything that was durable, and no entry that was never written.
+std::optional<std::string> TraceChecker::Group::CheckRecoveredState(const TraceEvent& event,
+                                                                    const Node* before,
+                                                                    const Log& log) const {
   LogId last = log.base;
   for (const Term term : log.terms) {
     const LogId id{term, last.index.Next()};
-    const auto entry = before_.find(id);
-    if (entry == before_.end() || entry->second != last) {
-      return "begins with entry " + ToString(id) + " after " + ToString(last) +
-             ", which nobody has written there";
+    const auto entry = predecessors_.find(id);
+    if (entry == predecessors_.end() || entry->second != last) {
+      return "starts with entry " + ToString(id) + " after " + ToString(last) +
+             ", which no leader has written there";
     }
     last = id;
   }
   if (before == nullptr) return std::nullopt;
   TraceDurable promised =
       before->durable.value_or(TraceDurable{before->term, before->vote, before->log.last()});
-  // Where a part of a split begins nobody has written anything yet. It may go with its split.
-  const bool was_begun = promised.term <= Term(1) && promised.vote.IsZero() &&
-                         promised.log <= Index(1) && before->log.terms.empty();
-  if (was_begun && event.term.IsZero() && log.last().IsZero()) return std::nullopt;
+  // A region created by a split has written nothing yet, so it may vanish if a crash undoes the
+  // split.
+  const bool was_never_written = promised.term <= Term(1) && promised.vote.IsZero() &&
+                                 promised.log <= Index(1) && before->log.terms.empty();
+  if (was_never_written && event.term.IsZero() && log.last().IsZero()) return std::nullopt;
   if (event.term < promised.term) {
-    return "begins in term " + ToString(event.term) + ", durable was " + ToString(promised.term);
+    return "starts in term " + ToString(event.term) + ", but its durable term was " +
+           ToString(promised.term);
   }
   if (event.term == promised.term && !promised.vote.IsZero() && event.vote != promised.vote) {
     return "has forgotten its vote for " + ToString(promised.vote);
   }
-  // A state machine that was ahead of the log stands for the log that it has applied.
+  // If the state machine was ahead of the log, it replaces the entries that it has applied.
   if (log.terms.empty() && !log.base.index.IsZero() && IsCommitted(log.base)) return std::nullopt;
   const Index from = std::max(log.base.index, before->log.base.index);
   if (event.durable && event.durable->impaired && log.last() < promised.log) {
-    // What there is of it is judged below; it knows what is missing.
+    // The node knows that it has lost entries. The loop below checks the remaining ones.
     const LogId until{before->log.TermAt(promised.log).value_or(Term()), promised.log};
     if (*event.durable->impaired < until) {
       return "is impaired until " + ToString(*event.durable->impaired) + " only, durable was " +
@@ -210,27 +216,28 @@ std::optional<std::string> TraceChecker::Group::CheckFound(const TraceEvent& eve
   }
   for (Index i = from.Next(); i <= promised.log; i = i.Next()) {
     if (log.TermAt(i) == before->log.TermAt(i)) continue;
-    // The last message before the crash may have replaced it and all that follows, and the disk
-    // may have been that far. What a leader of a later term has there may be older than it was.
+    // The last message before the crash may have replaced this entry and all later ones, and that
+    // write may have reached the disk. A later leader's entry at this index may have an older term
+    // than the one it replaced.
     if (log.TermAt(i).has_value() && before->log.TermAt(i) < event.term) return std::nullopt;
     return "entry " + ToString(i) + " was durable and is not there";
   }
   return std::nullopt;
 }
 
-std::optional<std::string> TraceChecker::Group::Become(Node& node, const TraceEvent& event) {
-  // Following another is often the first part of what a message does.
+std::optional<std::string> TraceChecker::Group::ChangeRole(Node& node, const TraceEvent& event) {
+  // Becoming a follower is often the first effect of a message, before its other effects.
   const bool first = event.name == TraceName::kBecomeFollower && event.log == node.log.last() &&
                      event.commit == node.commit &&
                      (event.vote == node.vote || event.term > node.term);
   if (!first) {
-    if (auto wrong = Settle(node, event)) return wrong;
+    if (auto error = ApplyPendingMessage(node, event)) return error;
   }
-  // What becomes of these is judged below.
+  // Exclude term, vote and role from this check. The methods called below check them.
   const Term term = std::exchange(node.term, event.term);
   const PeerId vote = std::exchange(node.vote, event.vote);
   const TraceRole role = std::exchange(node.role, event.role);
-  auto differs = Compare(node, event);
+  auto differs = CheckState(node, event);
   node.term = term;
   node.vote = vote;
   node.role = role;
@@ -249,10 +256,10 @@ std::optional<std::string> TraceChecker::Group::BecomeFollower(Node& node,
     return "the term goes back from " + ToString(node.term) + " to " + ToString(event.term);
   }
   if (event.term > newest_term_) {
-    return "nobody has campaigned in term " + ToString(event.term) + " yet";
+    return "no node has campaigned in term " + ToString(event.term) + " yet";
   }
   if (event.term > node.term && !event.vote.IsZero()) {
-    return std::string("has a vote in a term that it has just heard of");
+    return std::string("has a vote in a term that it has only just entered");
   }
   if (event.term == node.term && event.vote != node.vote) {
     return "the vote changes from " + ToString(node.vote) + " to " + ToString(event.vote) +
@@ -305,7 +312,7 @@ std::optional<std::string> TraceChecker::Group::BecomeLeader(Node& node, const T
     return "node " + ToString(leader->second) + " leads term " + ToString(node.term) + " already";
   }
   if (!IsQuorum(*node.conf, node.votes)) {
-    return fmt::format("has {} votes, which is no quorum", node.votes.size());
+    return fmt::format("has {} votes, which is not a quorum", node.votes.size());
   }
   LogId newest;
   for (const auto& [term, id] : committed_by_) {
@@ -322,10 +329,10 @@ std::optional<std::string> TraceChecker::Group::BecomeLeader(Node& node, const T
 TraceChecker::TraceChecker() = default;
 TraceChecker::~TraceChecker() = default;
 
-std::optional<std::string> TraceChecker::Take(const TraceEvent& event) {
+std::optional<std::string> TraceChecker::Check(const TraceEvent& event) {
   std::unique_ptr<Group>& group = groups_[event.group];
   if (group == nullptr) group = std::make_unique<Group>();
-  auto rejected = group->Take(event);
+  auto rejected = group->Check(event);
   if (!rejected) ++events_;
   return rejected;
 }
@@ -344,8 +351,8 @@ Result<std::uint64_t> CheckTrace(std::string_view text, const std::string& file)
     if (!event.ok())
       return Status(event.status().code(), where() + std::string(event.status().message()));
     if (!event.value()) continue;
-    if (const auto wrong = checker.Take(*event.value())) {
-      return Status(Code::kInvalidArgument, where() + *wrong);
+    if (const auto error = checker.Check(*event.value())) {
+      return Status(Code::kInvalidArgument, where() + *error);
     }
   }
   return checker.events();

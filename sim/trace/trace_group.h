@@ -15,13 +15,14 @@
 
 namespace rutile::sim {
 
-// The variables of one group, and the rules. Part of TraceChecker.
+// The model of one Raft group inside TraceChecker: the protocol variables of every node, and one
+// method per kind of event that checks the event and updates them. Not thread-safe.
 class TraceChecker::Group {
  public:
-  std::optional<std::string> Take(const TraceEvent& event);
+  std::optional<std::string> Check(const TraceEvent& event);
 
  private:
-  // A log as terms by index; `base` is the entry before the first.
+  // A log, reduced to the term at each index. `base` is the entry before the first.
   struct Log {
     LogId base = {};
     std::deque<Term> terms = {};
@@ -30,11 +31,11 @@ class TraceChecker::Group {
     std::optional<Term> TermAt(Index index) const;
     bool Contains(LogId id) const { return TermAt(id.index) == std::optional(id.term); }
     LogId LastId() const { return {*TermAt(last()), last()}; }
-    void CutAfter(Index kept) { terms.resize(kept.DistanceFrom(base.index)); }
+    void TruncateAfter(Index kept) { terms.resize(kept.DistanceFrom(base.index)); }
   };
   struct Sent {
     TraceMessage message = {};
-    std::vector<Term> terms = {};  // MsgApp: of its entries.
+    std::vector<Term> terms = {};  // For MsgApp, the terms of its entries.
   };
   struct Node {
     Term term = {};
@@ -42,70 +43,73 @@ class TraceChecker::Group {
     Index commit = {};
     TraceRole role = TraceRole::kFollower;
     Log log = {};
-    std::shared_ptr<const TraceConf> conf = {};        // In force.
-    std::shared_ptr<const TraceConf> first_conf = {};  // With which it began, first of all.
+    std::shared_ptr<const TraceConf> conf = {};        // The configuration in effect.
+    std::shared_ptr<const TraceConf> first_conf = {};  // The configuration at its first start.
     std::optional<TraceDurable> durable = {};
-    std::set<PeerId> votes = {};           // Granted to this candidate.
-    std::map<PeerId, Index> matches = {};  // Of this leader.
-    // What was received last, until the effect that it must have is seen.
+    std::set<PeerId> votes = {};           // The votes granted to this node as a candidate.
+    std::map<PeerId, Index> matches = {};  // The match indexes of this node as a leader.
+    // The last received message, until the node's next event shows its effect.
     std::optional<Sent> pending = {};
-    std::optional<LogId> snapshot = {};
+    std::optional<LogId> snapshot = {};  // Set while `pending` is a MsgSnap.
   };
 
-  // Each returns why the event may not be, or nothing.
-  using Verdict = std::optional<std::string>;
+  // The reason why an event is not allowed, or nullopt if it is allowed.
+  using Violation = std::optional<std::string>;
 
-  Verdict Init(const TraceEvent& event);
-  bool MayBeginAnew(const TraceEvent& event, const Node& before) const;
-  Verdict CheckFound(const TraceEvent& event, const Node* before, const Log& log) const;
-  Verdict Become(Node& node, const TraceEvent& event);
-  Verdict BecomeFollower(Node& node, const TraceEvent& event);
-  Verdict BecomeCandidate(Node& node, const TraceEvent& event);
-  Verdict BecomeLeader(Node& node, const TraceEvent& event);
-  Verdict Replicate(Node& node, const TraceEvent& event);
-  Verdict ChangeConf(Node& node, const TraceEvent& event);
-  Verdict ApplyConf(Node& node, const TraceEvent& event);
-  // Whether what is in force is the newest that the log says.
-  Verdict CheckConf(const Node& node) const;
-  // The newest configuration in the log; null if it has none.
+  Violation Init(const TraceEvent& event);
+  bool MayRestartEmpty(const TraceEvent& event, const Node& before) const;
+  Violation CheckRecoveredState(const TraceEvent& event, const Node* before, const Log& log) const;
+  Violation ChangeRole(Node& node, const TraceEvent& event);
+  Violation BecomeFollower(Node& node, const TraceEvent& event);
+  Violation BecomeCandidate(Node& node, const TraceEvent& event);
+  Violation BecomeLeader(Node& node, const TraceEvent& event);
+  Violation Replicate(Node& node, const TraceEvent& event);
+  Violation ChangeConf(Node& node, const TraceEvent& event);
+  Violation ApplyConf(Node& node, const TraceEvent& event);
+  // Checks that the configuration in effect is the newest one in the log.
+  Violation CheckConf(const Node& node) const;
+  // Returns the newest configuration entry in the log, or null if there is none.
   const std::pair<const LogId, std::shared_ptr<const TraceConf>>* NewestConf(const Log& log) const;
   std::shared_ptr<const TraceConf> ExpectedConf(const Node& node) const;
-  Verdict Commit(Node& node, const TraceEvent& event);
-  Verdict Ready(Node& node, const TraceEvent& event);
-  Verdict Send(Node& node, const TraceEvent& event);
-  Verdict SendAppend(Node& node, const TraceMessage& message);
-  Verdict SendHeartbeat(const Node& node, const TraceMessage& message) const;
-  Verdict SendAck(const Node& node, const TraceMessage& message) const;
-  Verdict SendVoteRequest(const Node& node, const TraceMessage& message) const;
-  Verdict SendVote(const Node& node, const TraceMessage& message);
-  Verdict Receive(Node& node, const TraceEvent& event);
-  // The effect of what was received last, now that the next event shows it.
-  Verdict Settle(Node& node, const TraceEvent& shown);
-  Verdict SettleAppend(Node& node, const Sent& received);
-  Verdict SettleSnapshot(Node& node, LogId snapshot);
-  Verdict SettleVote(Node& node, const TraceMessage& message, const TraceEvent& shown);
-  // Whether the event shows the state that the node must have.
-  static Verdict Compare(const Node& node, const TraceEvent& event);
-  Verdict FollowCommit(Node& node, Index commit);
+  Violation Commit(Node& node, const TraceEvent& event);
+  Violation Ready(Node& node, const TraceEvent& event);
+  Violation Send(Node& node, const TraceEvent& event);
+  Violation SendAppend(Node& node, const TraceMessage& message);
+  Violation SendHeartbeat(const Node& node, const TraceMessage& message) const;
+  Violation SendAck(const Node& node, const TraceMessage& message) const;
+  Violation SendVoteRequest(const Node& node, const TraceMessage& message) const;
+  Violation SendVote(const Node& node, const TraceMessage& message);
+  Violation Receive(Node& node, const TraceEvent& event);
+  // Applies the effect of the last received message, which must be visible in the event `shown`.
+  Violation ApplyPendingMessage(Node& node, const TraceEvent& shown);
+  Violation ApplyAppend(Node& node, const Sent& received);
+  Violation ApplySnapshot(Node& node, LogId snapshot);
+  Violation ApplyVoteRequest(Node& node, const TraceMessage& message, const TraceEvent& shown);
+  // Checks that the event shows the state that the node must have.
+  static Violation CheckState(const Node& node, const TraceEvent& event);
+  Violation FollowCommit(Node& node, Index commit);
   bool IsQuorum(const TraceConf& conf, const std::set<PeerId>& nodes) const;
   const Term* CommittedAt(Index index) const;
   bool IsCommitted(LogId id) const;
-  static Verdict IsDurable(const Node& node, Term term);
+  static Violation CheckTermDurable(const Node& node, Term term);
 
   std::map<PeerId, Node> nodes_;
   std::map<Term, PeerId> leaders_;
   std::map<std::pair<PeerId, Term>, PeerId> votes_;
-  std::map<LogId, LogId> before_;  // What each entry that ever was followed.
-  // Looked up only: by a hash of all that a message says.
+  std::map<LogId, LogId> predecessors_;  // The predecessor of every entry ever written.
+  // All sent messages, keyed by a hash of their fields. Looked up only, so its order does not
+  // matter.
   std::unordered_map<std::uint64_t, Sent> sent_;
-  std::deque<Term> committed_;  // Of (begin_, ...].
-  Index begin_ = {};
-  Term newest_term_ = {};               // That anybody has campaigned in, or was found with.
-  std::map<Term, LogId> committed_by_;  // The newest entry committed by leaders of each term.
-  // What each entry says that changes who votes. Empty for traces that do not tell.
+  std::deque<Term> committed_;  // The terms of the committed entries after begin_.
+  Index begin_ = {};            // The log base of the first node that started.
+  // The highest term in which any node has campaigned or first started.
+  Term newest_term_ = {};
+  // The newest entry that the leader of each term has committed.
+  std::map<Term, LogId> committed_by_;
+  // The content of each configuration entry. Empty if the trace does not include it.
   std::map<LogId, std::shared_ptr<const TraceConf>> confs_;
-  std::shared_ptr<const TraceConf> first_conf_ = {};  // Of the first node, at begin_.
-  std::optional<std::string> rejected_;
+  std::shared_ptr<const TraceConf> first_conf_ = {};  // The first node's configuration at begin_.
+  std::optional<std::string> rejected_;               // The first violation, if any.
 };
 
 }  // namespace rutile::sim

@@ -1,4 +1,4 @@
-// Messages, and what they do to logs.
+// The rules of TraceChecker for sending and receiving messages, and for their effects on logs.
 
 #include <fmt/core.h>
 
@@ -10,7 +10,7 @@
 namespace rutile::sim {
 namespace {
 
-// Of all that a message says: two that agree in it are the same to everybody.
+// Hashes all fields of a message. Messages with equal fields are interchangeable.
 std::uint64_t KeyOf(const TraceMessage& m) {
   std::uint64_t key = 0xCBF29CE484222325u;
   for (const std::uint64_t value :
@@ -26,11 +26,11 @@ std::uint64_t KeyOf(const TraceMessage& m) {
 }  // namespace
 
 std::optional<std::string> TraceChecker::Group::Replicate(Node& node, const TraceEvent& event) {
-  if (auto wrong = Compare(node, event)) return wrong;
-  if (node.role != TraceRole::kLeader) return std::string("only a leader appends of its own");
+  if (auto violation = CheckState(node, event)) return violation;
+  if (node.role != TraceRole::kLeader) return std::string("only a leader may append new entries");
   const LogId before = node.log.LastId();
   const LogId id{node.term, before.index.Next()};
-  const auto [known, is_new] = before_.try_emplace(id, before);
+  const auto [known, is_new] = predecessors_.try_emplace(id, before);
   if (!is_new) return "entry " + ToString(id) + " was written before";
   node.log.terms.push_back(node.term);
   return std::nullopt;
@@ -39,7 +39,7 @@ std::optional<std::string> TraceChecker::Group::Replicate(Node& node, const Trac
 std::optional<std::string> TraceChecker::Group::Commit(Node& node, const TraceEvent& event) {
   const Index before = node.commit;
   node.commit = std::max(before, event.commit);
-  auto differs = Compare(node, event);
+  auto differs = CheckState(node, event);
   node.commit = before;
   if (differs) return differs;
   if (node.role != TraceRole::kLeader) return std::string("only a leader commits by counting");
@@ -50,13 +50,13 @@ std::optional<std::string> TraceChecker::Group::Commit(Node& node, const TraceEv
     return "commits entry " + ToString(event.commit) + " of the older term " + ToString(*term) +
            " by counting";
   }
-  std::set<PeerId> have;
+  std::set<PeerId> acknowledged;
   for (const auto& [peer, match] : node.matches) {
-    if (match >= event.commit) have.insert(peer);
+    if (match >= event.commit) acknowledged.insert(peer);
   }
-  if (!IsQuorum(*node.conf, have)) {
+  if (!IsQuorum(*node.conf, acknowledged)) {
     return fmt::format("commits {}, which {} have acknowledged: no quorum", ToString(event.commit),
-                       have.size());
+                       acknowledged.size());
   }
   for (Index i = before.Next(); i <= event.commit; i = i.Next()) {
     const Term at = node.log.TermAt(i).value_or(Term());
@@ -64,7 +64,8 @@ std::optional<std::string> TraceChecker::Group::Commit(Node& node, const TraceEv
     if (known == nullptr && i > begin_) {
       committed_.push_back(at);
     } else if (known != nullptr && *known != at) {
-      return "commits " + ToString(LogId{at, i}) + ", committed was " + ToString(LogId{*known, i});
+      return "commits " + ToString(LogId{at, i}) + ", but the committed entry is " +
+             ToString(LogId{*known, i});
     }
   }
   LogId& newest = committed_by_[node.term];
@@ -74,14 +75,15 @@ std::optional<std::string> TraceChecker::Group::Commit(Node& node, const TraceEv
 }
 
 std::optional<std::string> TraceChecker::Group::Ready(Node& node, const TraceEvent& event) {
-  if (auto wrong = Compare(node, event)) return wrong;
+  if (auto violation = CheckState(node, event)) return violation;
   if (!event.durable) {
     if (node.durable) return std::string("prop.durable is missing: InitState had it");
     return std::nullopt;
   }
   const TraceDurable& now = *event.durable;
-  if (now.term > node.term) return std::string("a term is durable that the node is not in");
-  if (now.log > node.log.last()) return std::string("more is durable than is in the log");
+  if (now.term > node.term) return std::string("the durable term is above the node's term");
+  if (now.log > node.log.last())
+    return std::string("the durable index is beyond the end of the log");
   if (now.term == node.term && !now.vote.IsZero() && now.vote != node.vote) {
     return "a vote for " + ToString(now.vote) + " is durable, the node's is for " +
            ToString(node.vote);
@@ -97,30 +99,32 @@ std::optional<std::string> TraceChecker::Group::Ready(Node& node, const TraceEve
   return std::nullopt;
 }
 
-std::optional<std::string> TraceChecker::Group::IsDurable(const Node& node, Term term) {
+std::optional<std::string> TraceChecker::Group::CheckTermDurable(const Node& node, Term term) {
   if (!node.durable || node.durable->term >= term) return std::nullopt;
-  return "speaks in term " + ToString(term) + ", durable is " + ToString(node.durable->term);
+  return "sends in term " + ToString(term) + ", but its durable term is " +
+         ToString(node.durable->term);
 }
 
 std::optional<std::string> TraceChecker::Group::Send(Node& node, const TraceEvent& event) {
-  if (auto wrong = Compare(node, event)) return wrong;
+  if (auto violation = CheckState(node, event)) return violation;
   const TraceMessage& message = *event.message;
-  if (message.from != event.node) return std::string("sends in the name of another node");
+  if (message.from != event.node)
+    return std::string("sends a message with another node as its sender");
   if (message.term != node.term) {
-    return "sends in term " + ToString(message.term) + ", it is in " + ToString(node.term);
+    return "sends in term " + ToString(message.term) + ", but is in term " + ToString(node.term);
   }
-  if (auto wrong = IsDurable(node, message.term)) return wrong;
-  Verdict wrong;
+  if (auto violation = CheckTermDurable(node, message.term)) return violation;
+  Violation violation;
   switch (message.type) {
-    case TraceMessageType::kMsgApp: wrong = SendAppend(node, message); break;
-    case TraceMessageType::kMsgHeartbeat: wrong = SendHeartbeat(node, message); break;
-    case TraceMessageType::kMsgAppResp: wrong = SendAck(node, message); break;
-    case TraceMessageType::kMsgVote: wrong = SendVoteRequest(node, message); break;
-    case TraceMessageType::kMsgVoteResp: wrong = SendVote(node, message); break;
+    case TraceMessageType::kMsgApp: violation = SendAppend(node, message); break;
+    case TraceMessageType::kMsgHeartbeat: violation = SendHeartbeat(node, message); break;
+    case TraceMessageType::kMsgAppResp: violation = SendAck(node, message); break;
+    case TraceMessageType::kMsgVote: violation = SendVoteRequest(node, message); break;
+    case TraceMessageType::kMsgVoteResp: violation = SendVote(node, message); break;
     case TraceMessageType::kMsgHeartbeatResp:
-    case TraceMessageType::kMsgSnap: break;  // A snapshot is judged where it arrives.
+    case TraceMessageType::kMsgSnap: break;  // A snapshot is checked when it is received.
   }
-  if (wrong) return wrong;
+  if (violation) return violation;
   Sent& sent = sent_[KeyOf(message)];
   if (message.type == TraceMessageType::kMsgApp && sent.terms.empty()) {
     for (std::uint64_t i = 1; i <= message.entries; ++i) {
@@ -131,7 +135,8 @@ std::optional<std::string> TraceChecker::Group::Send(Node& node, const TraceEven
   return std::nullopt;
 }
 
-// Whoever has won the term: it may have stepped down in the very step in which it sent this.
+// The sender must have won the term, but need not be the leader any more. It may have stepped down
+// in the same step in which it sent the message.
 std::optional<std::string> TraceChecker::Group::SendAppend(Node& node,
                                                            const TraceMessage& message) {
   const auto leader = leaders_.find(message.term);
@@ -139,14 +144,14 @@ std::optional<std::string> TraceChecker::Group::SendAppend(Node& node,
     return "sends entries in term " + ToString(message.term) + ", which it does not lead";
   }
   if (!node.log.Contains({message.log_term, message.index})) {
-    return "sends what follows " + ToString(LogId{message.log_term, message.index}) +
+    return "sends entries after " + ToString(LogId{message.log_term, message.index}) +
            ", which is not in its log";
   }
   if (message.entries > node.log.last().DistanceFrom(message.index)) {
     return std::string("sends more entries than it has");
   }
   if (message.commit > node.commit) {
-    return "tells of commit index " + ToString(message.commit) + ", its own is " +
+    return "announces commit index " + ToString(message.commit) + ", its own is " +
            ToString(node.commit);
   }
   return std::nullopt;
@@ -159,16 +164,16 @@ std::optional<std::string> TraceChecker::Group::SendHeartbeat(const Node& node,
     return "sends a heartbeat in term " + ToString(message.term) + ", which it does not lead";
   }
   if (message.commit > node.commit) {
-    return "tells of commit index " + ToString(message.commit) + ", its own is " +
+    return "announces commit index " + ToString(message.commit) + ", its own is " +
            ToString(node.commit);
   }
-  if (node.role != TraceRole::kLeader) return std::nullopt;  // Its matches are forgotten.
+  if (node.role != TraceRole::kLeader) return std::nullopt;  // It has discarded its match indexes.
   const auto match = node.matches.find(message.to);
   const Index known = match == node.matches.end() ? Index() : match->second;
-  // Where logs begin is committed and everybody's.
+  // The entry at which all logs start is committed, and every node has it.
   if (message.commit > std::max(known, begin_)) {
-    return "tells node " + ToString(message.to) + " of commit index " + ToString(message.commit) +
-           ", which is known to have its log only up to " + ToString(known);
+    return "sends node " + ToString(message.to) + " commit index " + ToString(message.commit) +
+           ", but that node's match index is only " + ToString(known);
   }
   return std::nullopt;
 }
@@ -194,19 +199,20 @@ std::optional<std::string> TraceChecker::Group::SendAck(const Node& node,
     return std::nullopt;
   }
   if (log.TermAt(message.index) != node.log.TermAt(message.index)) {
-    return "acknowledges " + ToString(message.index) + ", where its log is not the leader's";
+    return "acknowledges " + ToString(message.index) + ", where its log differs from the leader's";
   }
   return std::nullopt;
 }
 
 std::optional<std::string> TraceChecker::Group::SendVoteRequest(const Node& node,
                                                                 const TraceMessage& message) const {
-  if (node.vote != message.from) return std::string("asks for votes and has another candidate");
-  if (node.durable && node.durable->impaired) return std::string("asks for votes while impaired");
+  if (node.vote != message.from) return std::string("requests votes, but has not voted for itself");
+  if (node.durable && node.durable->impaired) return std::string("requests votes while impaired");
   if (node.durable && (node.durable->term != message.term || node.durable->vote != message.from)) {
-    return std::string("asks for votes before its own is durable");
+    return std::string("requests votes before its own vote is durable");
   }
-  if (node.role != TraceRole::kCandidate) return std::nullopt;  // Asked before, leaves late.
+  // A request that was queued while the node was a candidate may leave later.
+  if (node.role != TraceRole::kCandidate) return std::nullopt;
   if (LogId{message.log_term, message.index} != node.log.LastId()) {
     return "says that its log ends at " + ToString(LogId{message.log_term, message.index}) +
            ", it ends at " + ToString(node.log.LastId());
@@ -233,7 +239,7 @@ std::optional<std::string> TraceChecker::Group::SendVote(const Node& node,
 }
 
 std::optional<std::string> TraceChecker::Group::Receive(Node& node, const TraceEvent& event) {
-  if (auto wrong = Compare(node, event)) return wrong;
+  if (auto violation = CheckState(node, event)) return violation;
   const TraceMessage& message = *event.message;
   if (message.to != event.node) return std::string("receives what was sent to another node");
   if (message.type == TraceMessageType::kMsgSnap) {
@@ -241,7 +247,7 @@ std::optional<std::string> TraceChecker::Group::Receive(Node& node, const TraceE
     if (!IsCommitted(*event.snapshot)) {
       return "a snapshot of " + ToString(*event.snapshot) + ", which is not committed";
     }
-    // Of an entry that is later than its message: not looked at.
+    // A snapshot whose term is above the term of its message is ignored.
     if (event.snapshot->term > message.term) return std::nullopt;
     node.pending = Sent{.message = message};
     node.snapshot = event.snapshot;
@@ -269,30 +275,31 @@ std::optional<std::string> TraceChecker::Group::Receive(Node& node, const TraceE
   }
 }
 
-std::optional<std::string> TraceChecker::Group::Settle(Node& node, const TraceEvent& shown) {
+std::optional<std::string> TraceChecker::Group::ApplyPendingMessage(Node& node,
+                                                                    const TraceEvent& shown) {
   if (!node.pending) return std::nullopt;
   const Sent received = *std::exchange(node.pending, std::nullopt);
   const TraceMessage& message = received.message;
   if (message.type == TraceMessageType::kMsgSnap) {
-    return SettleSnapshot(node, *std::exchange(node.snapshot, std::nullopt));
+    return ApplySnapshot(node, *std::exchange(node.snapshot, std::nullopt));
   }
-  if (message.type == TraceMessageType::kMsgVote) return SettleVote(node, message, shown);
+  if (message.type == TraceMessageType::kMsgVote) return ApplyVoteRequest(node, message, shown);
   if (message.term < node.term) return std::nullopt;
   if (message.term > node.term) {
     return "has received a " + std::string(ToString(message.type)) + " of term " +
            ToString(message.term) + " and is still in " + ToString(node.term);
   }
-  if (message.type == TraceMessageType::kMsgApp) return SettleAppend(node, received);
+  if (message.type == TraceMessageType::kMsgApp) return ApplyAppend(node, received);
   return FollowCommit(node, std::min(message.commit, node.log.last()));
 }
 
-std::optional<std::string> TraceChecker::Group::SettleAppend(Node& node, const Sent& received) {
+std::optional<std::string> TraceChecker::Group::ApplyAppend(Node& node, const Sent& received) {
   const TraceMessage& message = received.message;
   if (node.role == TraceRole::kLeader) return std::string("two nodes lead the same term");
   Log& log = node.log;
-  // What a log begins with is committed, and so everybody's.
+  // Everything up to the base of a log is committed, and therefore matches the leader's log.
   if (message.index >= log.base.index && !log.Contains({message.log_term, message.index})) {
-    return std::nullopt;  // Rejected: nothing changes.
+    return std::nullopt;  // The append is rejected, and nothing changes.
   }
   LogId before{message.log_term, message.index};
   for (const Term term : received.terms) {
@@ -300,10 +307,10 @@ std::optional<std::string> TraceChecker::Group::SettleAppend(Node& node, const S
     before = id;
     if (id.index <= log.base.index || log.Contains(id)) continue;
     if (id.index <= node.commit) {
-      return "entry " + ToString(id) + " replaces what is committed";
+      return "entry " + ToString(id) + " replaces a committed entry";
     }
     if (id.index <= log.last()) {
-      log.CutAfter(id.index.Prev());
+      log.TruncateAfter(id.index.Prev());
       if (node.durable) node.durable->log = std::min(node.durable->log, log.last());
     }
     log.terms.push_back(term);
@@ -311,7 +318,7 @@ std::optional<std::string> TraceChecker::Group::SettleAppend(Node& node, const S
   return FollowCommit(node, std::min(message.commit, before.index));
 }
 
-std::optional<std::string> TraceChecker::Group::SettleSnapshot(Node& node, LogId snapshot) {
+std::optional<std::string> TraceChecker::Group::ApplySnapshot(Node& node, LogId snapshot) {
   if (node.role == TraceRole::kLeader || node.role == TraceRole::kCandidate ||
       snapshot.index <= node.commit) {
     return std::nullopt;
@@ -319,18 +326,19 @@ std::optional<std::string> TraceChecker::Group::SettleSnapshot(Node& node, LogId
   if (!node.log.Contains(snapshot)) {
     node.log.base = snapshot;
     node.log.terms.clear();
-    // That it begins there is not on the disk yet.
+    // The log reset is not durable yet.
     if (node.durable) node.durable->log = std::min(node.durable->log, snapshot.index);
   }
   node.commit = snapshot.index;
   return std::nullopt;
 }
 
-std::optional<std::string> TraceChecker::Group::SettleVote(Node& node, const TraceMessage& message,
-                                                           const TraceEvent& shown) {
+std::optional<std::string> TraceChecker::Group::ApplyVoteRequest(Node& node,
+                                                                 const TraceMessage& message,
+                                                                 const TraceEvent& shown) {
   const bool granted = message.term == node.term && shown.term == node.term && node.vote.IsZero() &&
                        shown.vote == message.from;
-  if (!granted) return std::nullopt;  // Refused, or ignored for the sake of a leader.
+  if (!granted) return std::nullopt;  // Rejected, or ignored because the node has a leader.
   if (LogId{message.log_term, message.index} < node.log.LastId()) {
     return "votes for a candidate whose log ends at " +
            ToString(LogId{message.log_term, message.index}) + ", its own at " +
@@ -345,10 +353,10 @@ std::optional<std::string> TraceChecker::Group::FollowCommit(Node& node, Index c
     const std::optional<Term> term = node.log.TermAt(i);
     const Term* known = CommittedAt(i);
     if (known == nullptr && i > begin_) {
-      return "follows to commit index " + ToString(i) + ", which no leader has committed";
+      return "advances its commit index to " + ToString(i) + ", which no leader has committed";
     }
     if (known != nullptr && term && *known != *term) {
-      return "takes " + ToString(LogId{*term, i}) + " to be committed, committed was " +
+      return "considers " + ToString(LogId{*term, i}) + " committed, but the committed entry is " +
              ToString(LogId{*known, i});
     }
   }

@@ -18,7 +18,7 @@ TraceRole RoleOf(raft::Role role) {
   return TraceRole::kFollower;
 }
 
-// Nothing for what traces have no word for.
+// Returns nullopt for message types that the trace format lacks.
 std::optional<TraceMessage> MessageOf(const raft::Message& message) {
   TraceMessage out{.term = message.term, .from = message.from, .to = message.to};
   switch (message.type) {
@@ -59,7 +59,7 @@ std::optional<TraceMessage> MessageOf(const raft::Message& message) {
   }
 }
 
-TraceName Sending(TraceMessageType type) {
+TraceName SendEventName(TraceMessageType type) {
   switch (type) {
     case TraceMessageType::kMsgApp:
     case TraceMessageType::kMsgSnap:
@@ -72,8 +72,8 @@ TraceName Sending(TraceMessageType type) {
   return TraceName::kSendAppendEntriesRequest;
 }
 
-TraceName Receiving(TraceMessageType type) {
-  switch (Sending(type)) {
+TraceName ReceiveEventName(TraceMessageType type) {
+  switch (SendEventName(type)) {
     case TraceName::kSendAppendEntriesResponse: return TraceName::kReceiveAppendEntriesResponse;
     case TraceName::kSendRequestVoteRequest: return TraceName::kReceiveRequestVoteRequest;
     case TraceName::kSendRequestVoteResponse: return TraceName::kReceiveRequestVoteResponse;
@@ -90,7 +90,7 @@ TraceLog LogOf(const raft::CoreView& view) {
   return log;
 }
 
-// Who votes by the newest entry, if it is one that says so.
+// Returns the configuration in the last log entry, or null if that is not a configuration entry.
 std::shared_ptr<const TraceConf> ConfOfLast(const raft::CoreView& view) {
   const Index last = view.last.index;
   const auto slice = view.tail->Read(last.Prev(), last, SIZE_MAX);
@@ -102,22 +102,22 @@ std::shared_ptr<const TraceConf> ConfOfLast(const raft::CoreView& view) {
 
 }  // namespace
 
-// What has changed since the last event is an event of its own.
-void TraceRecorder::NoteConf(const raft::CoreView& view, TraceName next) {
+void TraceRecorder::EmitConfChange(const raft::CoreView& view, TraceName next) {
   Replica& replica = replicas_[view.id];
   std::shared_ptr<const TraceConf>& known = replica.conf;
   const raft::Configuration& now = *view.configuration;
-  const bool begins = known == nullptr;
-  if (!begins && known->voters == now.voters && known->outgoing == now.outgoing) return;
+  const bool is_first = known == nullptr;
+  if (!is_first && known->voters == now.voters && known->outgoing == now.outgoing) return;
   known = std::make_shared<const TraceConf>(TraceConf{now.voters, now.outgoing});
-  if (begins) return;
+  if (is_first) return;
   const Term term = replica.term;
   const PeerId vote = replica.vote;
   const TraceRole role = replica.role;
-  TraceEvent event = Make(view, TraceName::kApplyConfChange);
+  TraceEvent event = MakeEvent(view, TraceName::kApplyConfChange);
   event.new_conf = event.conf;
-  // Who is the only voter by it may win an election in the same step: it was in force before that.
-  if (Becomes(next)) {
+  // A node that becomes the only voter may win an election in the same step. The configuration took
+  // effect before that, so this event shows the earlier term, vote and role.
+  if (IsRoleChange(next)) {
     event.term = term;
     event.vote = vote;
     event.role = role;
@@ -125,8 +125,8 @@ void TraceRecorder::NoteConf(const raft::CoreView& view, TraceName next) {
   Emit(event);
 }
 
-TraceEvent TraceRecorder::Make(const raft::CoreView& view, TraceName name) {
-  NoteConf(view, name);
+TraceEvent TraceRecorder::MakeEvent(const raft::CoreView& view, TraceName name) {
+  EmitConfChange(view, name);
   Replica& replica = replicas_[view.id];
   replica.term = view.term;
   replica.vote = view.vote;
@@ -144,7 +144,7 @@ TraceEvent TraceRecorder::Make(const raft::CoreView& view, TraceName name) {
 
 void TraceRecorder::OnStart(const raft::CoreView& view, const raft::HardState& hard_state) {
   replicas_[view.id] = {.durable = hard_state};
-  TraceEvent event = Make(view, TraceName::kInitState);
+  TraceEvent event = MakeEvent(view, TraceName::kInitState);
   event.durable = {hard_state.term, hard_state.vote, view.durable, hard_state.impaired_until};
   event.found = LogOf(view);
   Emit(event);
@@ -153,18 +153,19 @@ void TraceRecorder::OnStart(const raft::CoreView& view, const raft::HardState& h
 void TraceRecorder::OnInput(const raft::CoreView& view, const raft::CoreInput& input) {
   Replica& replica = replicas_[view.id];
   if (input.kind == raft::CoreInput::Kind::kDurable) {
-    while (!replica.flights.empty() && replica.flights.front().first <= input.mark->write) {
-      replica.durable = replica.flights.front().second;
-      replica.flights.pop_front();
+    while (!replica.pending_states.empty() &&
+           replica.pending_states.front().first <= input.mark->write) {
+      replica.durable = replica.pending_states.front().second;
+      replica.pending_states.pop_front();
     }
     replica.ready = true;
   }
   if (input.message == nullptr) return;
-  // What the core passes over without a look.
+  // Skip the messages that the core drops without handling them.
   const raft::Message& message = *input.message;
   if (message.to != view.id || message.from == view.id || message.from.IsZero()) return;
   if (auto received = MessageOf(message)) {
-    TraceEvent event = Make(view, Receiving(received->type));
+    TraceEvent event = MakeEvent(view, ReceiveEventName(received->type));
     event.message = *received;
     if (message.snapshot) event.snapshot = message.snapshot->id;
     Emit(event);
@@ -175,26 +176,26 @@ void TraceRecorder::EmitReady(const raft::CoreView& view) {
   Replica& replica = replicas_[view.id];
   if (!replica.ready) return;
   replica.ready = false;
-  TraceEvent event = Make(view, TraceName::kReady);
+  TraceEvent event = MakeEvent(view, TraceName::kReady);
   event.durable = {replica.durable.term, replica.durable.vote, view.durable,
                    replica.durable.impaired_until};
   Emit(event);
 }
 
 void TraceRecorder::EmitToSelf(const raft::CoreView& view, TraceMessageType type, Index index) {
-  TraceEvent event = Make(view, Sending(type));
+  TraceEvent event = MakeEvent(view, SendEventName(type));
   event.message = {.type = type, .term = view.term, .from = view.id, .to = view.id, .index = index};
   Emit(event);
-  event.name = Receiving(type);
+  event.name = ReceiveEventName(type);
   Emit(event);
 }
 
 void TraceRecorder::OnChange(const raft::CoreView& view, raft::CoreChange change) {
   switch (change) {
-    case raft::CoreChange::kFollower: return Emit(Make(view, TraceName::kBecomeFollower));
-    case raft::CoreChange::kPreCandidate: return;  // Changes nothing that the specification knows.
-    case raft::CoreChange::kCandidate: return Emit(Make(view, TraceName::kBecomeCandidate));
-    case raft::CoreChange::kLeader: return Emit(Make(view, TraceName::kBecomeLeader));
+    case raft::CoreChange::kFollower: return Emit(MakeEvent(view, TraceName::kBecomeFollower));
+    case raft::CoreChange::kPreCandidate: return;  // The specification has no pre-votes.
+    case raft::CoreChange::kCandidate: return Emit(MakeEvent(view, TraceName::kBecomeCandidate));
+    case raft::CoreChange::kLeader: return Emit(MakeEvent(view, TraceName::kBecomeLeader));
     case raft::CoreChange::kOwnVote:
       EmitReady(view);
       return EmitToSelf(view, TraceMessageType::kMsgVoteResp, Index());
@@ -202,14 +203,15 @@ void TraceRecorder::OnChange(const raft::CoreView& view, raft::CoreChange change
       EmitReady(view);
       return EmitToSelf(view, TraceMessageType::kMsgAppResp, view.durable);
     case raft::CoreChange::kOwnEntry: {
-      TraceEvent event = Make(view, TraceName::kReplicate);
+      TraceEvent event = MakeEvent(view, TraceName::kReplicate);
       event.log = event.log.Prev();
       event.new_conf = ConfOfLast(view);
       if (event.new_conf != nullptr) event.name = TraceName::kChangeConf;
       return Emit(event);
     }
-    case raft::CoreChange::kOwnConfiguration: return NoteConf(view, TraceName::kApplyConfChange);
-    case raft::CoreChange::kCommitted: return Emit(Make(view, TraceName::kCommit));
+    case raft::CoreChange::kOwnConfiguration:
+      return EmitConfChange(view, TraceName::kApplyConfChange);
+    case raft::CoreChange::kCommitted: return Emit(MakeEvent(view, TraceName::kCommit));
   }
 }
 
@@ -217,11 +219,11 @@ void TraceRecorder::OnFinish(const raft::CoreView& view, const raft::Effects& ef
   Replica& replica = replicas_[view.id];
   EmitReady(view);
   if (effects.write && effects.write->hard_state) {
-    replica.flights.emplace_back(effects.write->log.mark.write, *effects.write->hard_state);
+    replica.pending_states.emplace_back(effects.write->log.mark.write, *effects.write->hard_state);
   }
   for (const raft::Message& message : effects.messages) {
     if (auto sent = MessageOf(message)) {
-      TraceEvent event = Make(view, Sending(sent->type));
+      TraceEvent event = MakeEvent(view, SendEventName(sent->type));
       event.message = *sent;
       Emit(event);
     }

@@ -12,11 +12,14 @@
 
 namespace rutile::sim {
 
-// Tells what the cores of one group do in the alphabet of traces. Messages that this alphabet has
-// no word for (pre-votes, reads, orders to campaign) are left out.
+// Translates what the Raft cores of one group do into TraceEvents and passes them to a sink.
+// Messages that the trace format lacks (pre-votes, reads, requests to campaign) are omitted.
 //
-// A leader's count of itself and a candidate's vote for itself are messages to itself, as in the
-// specification. Ready says that a write has become durable, and prop.durable what is on disk now.
+// As in etcd's specification, a leader's acknowledgment of its own log and a candidate's vote for
+// itself are messages to itself. Ready means that a write has become durable, and its prop.durable
+// is the state on disk.
+//
+// Not thread-safe: all cores of the group must call it on one thread.
 class TraceRecorder final : public raft::Observer {
  public:
   using Sink = std::function<void(const TraceEvent& event)>;
@@ -31,19 +34,21 @@ class TraceRecorder final : public raft::Observer {
 
  private:
   struct Replica {
-    std::deque<std::pair<raft::WriteNumber, raft::HardState>> flights = {};
+    // The hard states that were submitted and are not durable yet, oldest first.
+    std::deque<std::pair<raft::WriteNumber, raft::HardState>> pending_states = {};
     raft::HardState durable = {};
-    bool ready = false;  // A write became durable in this input, and it was not told yet.
+    bool ready = false;  // A write became durable in this input, and Ready is not emitted yet.
     std::shared_ptr<const TraceConf> conf = {};
-    // As the last event told.
+    // The term, vote and role in the last event.
     Term term = {};
     PeerId vote = {};
     TraceRole role = {};
   };
 
-  // `next`: the event before which this is told.
-  void NoteConf(const raft::CoreView& view, TraceName next);
-  TraceEvent Make(const raft::CoreView& view, TraceName name);
+  // Emits ApplyConfChange if the configuration has changed since the last event. `next` is the
+  // event that will follow.
+  void EmitConfChange(const raft::CoreView& view, TraceName next);
+  TraceEvent MakeEvent(const raft::CoreView& view, TraceName name);
   void Emit(const TraceEvent& event) { sink_(event); }
   void EmitReady(const raft::CoreView& view);
   void EmitToSelf(const raft::CoreView& view, TraceMessageType type, Index index);

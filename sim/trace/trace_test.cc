@@ -15,20 +15,20 @@ namespace {
 using ::testing::HasSubstr;
 using ::testing::IsEmpty;
 
-std::string Text(const std::vector<TraceEvent>& events) {
+std::string Serialize(const std::vector<TraceEvent>& events) {
   std::string text;
   for (const TraceEvent& event : events) text += ToJson(event) + "\n";
   return text;
 }
 
-// Empty when the trace is accepted.
-std::string Verdict(const std::vector<TraceEvent>& events) {
-  const auto checked = CheckTrace(Text(events), "t");
+// Returns the checker's error, or an empty string if it accepts the trace.
+std::string FindViolation(const std::vector<TraceEvent>& events) {
+  const auto checked = CheckTrace(Serialize(events), "t");
   return checked.ok() ? "" : std::string(checked.status().message());
 }
 
-// Three real cores: 1 is elected, commits two entries; 2 is elected after it, over an entry of 1
-// that nobody else has; 3 has restarted in between.
+// Records three real cores. Node 1 is elected and commits two entries, and node 3 restarts. Then
+// node 2 is elected and overwrites an entry that only node 1 has.
 std::vector<TraceEvent> GoodTrace() {
   std::vector<TraceEvent> events;
   TraceRecorder recorder(RegionId(2), [&](const TraceEvent& event) { events.push_back(event); });
@@ -53,6 +53,7 @@ std::vector<TraceEvent> GoodTrace() {
   return events;
 }
 
+// Corrupts a valid trace in one place and expects the checker to reject it there.
 class TraceMutation : public ::testing::Test {
  protected:
   using Matches = std::function<bool(const TraceEvent&)>;
@@ -67,7 +68,7 @@ class TraceMutation : public ::testing::Test {
              (from == 0 || event.message->from == PeerId(from));
     };
   }
-  // The position of the n-th event that matches, from 0.
+  // Returns the position of the n-th matching event, counted from 0.
   std::size_t Find(const Matches& matches, int n = 0) {
     for (std::size_t i = 0; i < events_.size(); ++i) {
       if (matches(events_[i]) && n-- == 0) return i;
@@ -87,11 +88,11 @@ class TraceMutation : public ::testing::Test {
   void Insert(std::size_t at, TraceEvent event) {
     events_.insert(events_.begin() + static_cast<std::ptrdiff_t>(at), std::move(event));
   }
-  // Rejected at the line of the event `at`, for this reason.
+  // Expects the trace to be rejected at the event `at`, with a message that contains `why`.
   void ExpectRejected(std::size_t at, const std::string& why) {
-    const std::string verdict = Verdict(events_);
-    EXPECT_THAT(verdict, HasSubstr("t:" + std::to_string(at + 1) + ": ")) << ToJson(events_[at]);
-    EXPECT_THAT(verdict, HasSubstr(why));
+    const std::string violation = FindViolation(events_);
+    EXPECT_THAT(violation, HasSubstr("t:" + std::to_string(at + 1) + ": ")) << ToJson(events_[at]);
+    EXPECT_THAT(violation, HasSubstr(why));
   }
 
   std::vector<TraceEvent> events_ = GoodTrace();
@@ -99,11 +100,11 @@ class TraceMutation : public ::testing::Test {
 
 TEST(Trace, OfRealCoresIsAccepted) {
   const std::vector<TraceEvent> events = GoodTrace();
-  EXPECT_THAT(Verdict(events), IsEmpty());
+  EXPECT_THAT(FindViolation(events), IsEmpty());
   EXPECT_GT(events.size(), 100u);
 }
 
-TEST(Trace, LinesSayAllOfAnEvent) {
+TEST(Trace, EventsRoundTripThroughJson) {
   for (const TraceEvent& event : GoodTrace()) {
     const auto parsed = ParseTraceEvent(ToJson(event));
     ASSERT_TRUE(parsed.ok()) << parsed.status().ToString();
@@ -151,7 +152,7 @@ TEST(Trace, IsInTheFormatOfEtcdsTraceSpecification) {
             R"("rejectHint":0}}})");
 }
 
-TEST(Trace, WrongLinesAreNamed) {
+TEST(Trace, ErrorsNameTheInvalidLine) {
   const std::string good = ToJson(GoodTrace().front());
   const auto error = [&](std::string line) {
     const auto checked = CheckTrace(good + "\n\n" + line, "dir/file");
@@ -164,7 +165,7 @@ TEST(Trace, WrongLinesAreNamed) {
     return error(line.replace(at, from.size(), to));
   };
   EXPECT_EQ(error("{\"tag\":\"other\"}"), "");
-  EXPECT_EQ(error("nonsense"), "dir/file:3: this is no JSON object; expected one event");
+  EXPECT_EQ(error("nonsense"), "dir/file:3: the line is not a JSON object; expected one event");
   EXPECT_EQ(error("{\"tag\":\"trace\"}"), "dir/file:3: event is missing; expected an object");
   EXPECT_EQ(without("\"nid\":\"1\",", ""),
             "dir/file:3: event.nid is missing; expected the number of a node in quotes");
@@ -180,17 +181,17 @@ TEST(Trace, WrongLinesAreNamed) {
   EXPECT_THAT(without("[[\"1\",\"2\",\"3\"],[]]", "[]"), HasSubstr("event.conf is"));
 }
 
-TEST(Trace, MessageMembersAreNeeded) {
+TEST(Trace, MessageMembersAreRequired) {
   std::vector<TraceEvent> events = GoodTrace();
-  const auto carries = [](const TraceEvent& event) { return event.message.has_value(); };
-  std::string line = ToJson(*std::find_if(events.begin(), events.end(), carries));
+  const auto has_message = [](const TraceEvent& event) { return event.message.has_value(); };
+  std::string line = ToJson(*std::find_if(events.begin(), events.end(), has_message));
   line.replace(line.find("\"reject\":"), 9, "\"denied\":");
   const auto checked = CheckTrace(line, "f");
   EXPECT_EQ(checked.status().message(), "f:1: event.msg.reject is missing; expected true or false");
 }
 
 TEST_F(TraceMutation, TwoVotesInATerm) {
-  // 3 has voted for 1 in the first election, and does it once more for 2.
+  // Node 3 has voted for node 1 in the first election, and now also votes for node 2.
   const std::size_t at =
       Find(Message(TraceName::kSendRequestVoteResponse, TraceMessageType::kMsgVoteResp, 3));
   TraceEvent again = events_[at];
@@ -212,11 +213,11 @@ TEST_F(TraceMutation, AVoteBeforeItIsDurable) {
   const std::size_t ready = Find(Named(TraceName::kReady, 3));
   ASSERT_LT(ready, at);
   Erase(ready);
-  ExpectRejected(at - 1, "speaks in term 1, durable is 0");
+  ExpectRejected(at - 1, "sends in term 1, but its durable term is 0");
 }
 
 TEST_F(TraceMutation, ACandidateThatHidesItsLog) {
-  // 2 asks 3 in the second election, and names an entry before its last.
+  // In the second election, node 2 requests the vote of node 3 and names an entry before its last.
   const std::size_t sent = FindLast([](const TraceEvent& event) {
     return event.name == TraceName::kSendRequestVoteRequest && event.message->from == PeerId(2) &&
            event.message->to == PeerId(3);
@@ -238,9 +239,9 @@ TEST_F(TraceMutation, AVoteForAShorterLog) {
   cluster.Heal();
   cluster.Isolate(1);
   cluster.Elapse(Seconds(100));
-  cluster.Campaign(3);  // Its log is shorter than that of 2, which refuses.
+  cluster.Campaign(3);  // Its log is shorter than that of node 2, which rejects it.
   cluster.Settle();
-  ASSERT_THAT(Verdict(events_), IsEmpty());
+  ASSERT_THAT(FindViolation(events_), IsEmpty());
   const std::size_t at = FindLast([](const TraceEvent& event) {
     return event.name == TraceName::kSendRequestVoteResponse && event.node == PeerId(2);
   });
@@ -287,13 +288,13 @@ TEST_F(TraceMutation, CommitOfAnOlderTermByCounting) {
   setup.options.observer = &recorder;
   raft::testing::TestCluster cluster(setup);
   cluster.Elect(1);
-  // All have 2@1, and 1 never hears of it.
+  // All nodes have 2@1, but node 1 never gets the acknowledgments.
   for (std::size_t id : {2u, 3u}) cluster.CutLink(id, 1);
   cluster.Propose(1, "a");
   cluster.Settle();
   cluster.Isolate(1);
   cluster.Elect(2);
-  ASSERT_THAT(Verdict(events_), IsEmpty());
+  ASSERT_THAT(FindViolation(events_), IsEmpty());
   const std::size_t at = FindLast(Named(TraceName::kBecomeLeader, 2));
   TraceEvent commit = events_[at];
   commit.name = TraceName::kCommit;
@@ -315,12 +316,12 @@ TEST_F(TraceMutation, TheTermGoesBack) {
   ExpectRejected(at, "the term goes back from 2 to 1");
 }
 
-TEST_F(TraceMutation, ATermOfNoElection) {
+TEST_F(TraceMutation, ATermWithoutAnElection) {
   const std::size_t at = Find(Named(TraceName::kBecomeFollower, 3));
   for (std::size_t i = at; i < events_.size(); ++i) {
     if (events_[i].node == PeerId(3)) events_[i].term = Term(events_[i].term.value() + 7);
   }
-  ExpectRejected(at, "nobody has campaigned in term 8 yet");
+  ExpectRejected(at, "no node has campaigned in term 8 yet");
 }
 
 TEST_F(TraceMutation, ACandidateThatSkipsATerm) {
@@ -346,10 +347,10 @@ TEST_F(TraceMutation, ALeaderWithoutQuorum) {
     }
   }
   ASSERT_GT(erased, 0u);
-  ExpectRejected(at - erased, "has 1 votes, which is no quorum");
+  ExpectRejected(at - erased, "has 1 votes, which is not a quorum");
 }
 
-TEST_F(TraceMutation, ALeaderThatWasNoCandidate) {
+TEST_F(TraceMutation, ALeaderThatWasNeverACandidate) {
   const std::size_t at = Find(Named(TraceName::kReady, 3));
   events_[at].name = TraceName::kBecomeLeader;
   events_[at].role = TraceRole::kLeader;
@@ -358,7 +359,7 @@ TEST_F(TraceMutation, ALeaderThatWasNoCandidate) {
 
 TEST_F(TraceMutation, TwoLeadersInATerm) {
   const std::size_t at = Find(Named(TraceName::kBecomeLeader, 1));
-  // 3, without whose vote 1 was elected, campaigns in the same term.
+  // Node 1 was elected without the vote of node 3, which now campaigns in the same term.
   TraceEvent candidate = events_[Find(Named(TraceName::kInitState, 3))];
   candidate.name = TraceName::kBecomeCandidate;
   candidate.role = TraceRole::kCandidate;
@@ -391,7 +392,7 @@ TEST_F(TraceMutation, AnAppendThatDoesNotMatchTheSendersLog) {
   ExpectRejected(at, "which is not in its log");
 }
 
-TEST_F(TraceMutation, MoreEntriesThanThereAre) {
+TEST_F(TraceMutation, AnAppendWithMoreEntriesThanTheLog) {
   const std::size_t at =
       Find(Message(TraceName::kSendAppendEntriesRequest, TraceMessageType::kMsgApp));
   events_[at].message->entries += 3;
@@ -432,15 +433,15 @@ TEST_F(TraceMutation, AnAcknowledgementBeyondTheLog) {
 }
 
 TEST_F(TraceMutation, AHeartbeatThatCommitsTooMuch) {
-  // To 3 after its restart the old leader knows a match; a new leader knows none.
+  // The heartbeat announces a commit index above the leader's own.
   const std::size_t at =
       Find(Message(TraceName::kSendAppendEntriesRequest, TraceMessageType::kMsgHeartbeat, 1));
   events_[at].message->commit = Index(events_[at].commit.value() + 1);
-  ExpectRejected(at, "tells of commit index");
+  ExpectRejected(at, "announces commit index");
 }
 
-TEST_F(TraceMutation, AnAppendThatIsNotTakenIn) {
-  // 2 shows a log without what it has received.
+TEST_F(TraceMutation, AnAppendThatIsIgnored) {
+  // The follower's next event shows a log without the entries that it has received.
   const std::size_t at =
       Find(Message(TraceName::kReceiveAppendEntriesRequest, TraceMessageType::kMsgApp));
   const PeerId node = events_[at].node;
@@ -450,7 +451,7 @@ TEST_F(TraceMutation, AnAppendThatIsNotTakenIn) {
   ExpectRejected(next, "the log ends at 0 and must end at 1");
 }
 
-TEST_F(TraceMutation, AFollowerThatCommitsWhatIsNot) {
+TEST_F(TraceMutation, AFollowerThatCommitsAnUncommittedEntry) {
   const std::size_t at = FindLast(Named(TraceName::kReady, 3));
   events_[at].commit = Index(events_[at].commit.value() + 1);
   ExpectRejected(at, "the commit index is");
@@ -465,7 +466,7 @@ TEST_F(TraceMutation, ARestartThatHasForgottenItsVote) {
 TEST_F(TraceMutation, ARestartThatHasForgottenItsTerm) {
   const std::size_t at = FindLast(Named(TraceName::kInitState, 3));
   events_[at].term = Term(0);
-  ExpectRejected(at, "begins in term 0, durable was 1");
+  ExpectRejected(at, "starts in term 0, but its durable term was 1");
 }
 
 TEST_F(TraceMutation, ARestartThatHasLostEntries) {
@@ -474,17 +475,17 @@ TEST_F(TraceMutation, ARestartThatHasLostEntries) {
   ExpectRejected(at, "entry 2 was durable and is not there");
 }
 
-TEST_F(TraceMutation, ARestartThatKnowsOfLessThanIsLost) {
+TEST_F(TraceMutation, ARestartThatUnderestimatesItsLoss) {
   const std::size_t at = FindLast(Named(TraceName::kInitState, 3));
   events_[at].log = Index(1);
   events_[at].durable->impaired = LogId{Term(1), Index(1)};
   ExpectRejected(at, "is impaired until 1@1 only, durable was");
 }
 
-TEST_F(TraceMutation, ARestartWithEntriesThatNeverWere) {
+TEST_F(TraceMutation, ARestartWithEntriesThatWereNeverWritten) {
   const std::size_t at = FindLast(Named(TraceName::kInitState, 3));
   events_[at].found->runs.back().term = Term(4);
-  ExpectRejected(at, "which nobody has written there");
+  ExpectRejected(at, "which no leader has written there");
 }
 
 TEST_F(TraceMutation, AConfigurationThatChangesByItself) {
@@ -493,29 +494,29 @@ TEST_F(TraceMutation, AConfigurationThatChangesByItself) {
   ExpectRejected(at, "the configuration has changed without ApplyConfChange");
 }
 
-TEST_F(TraceMutation, ANodeThatHasNotBegun) {
+TEST_F(TraceMutation, ANodeThatHasNotStarted) {
   const std::size_t first = Find(Named(TraceName::kInitState, 3));
   Erase(first);
   std::size_t at = first;
   while (events_[at].node != PeerId(3)) ++at;
-  ExpectRejected(at, "the node has not begun: InitState was expected");
+  ExpectRejected(at, "the node has not started: expected InitState");
 }
 
 TEST_F(TraceMutation, AReplicateByAFollower) {
   const std::size_t at = Find(Named(TraceName::kReady, 3));
   events_[at].name = TraceName::kReplicate;
   events_[at].durable.reset();
-  ExpectRejected(at, "only a leader appends of its own");
+  ExpectRejected(at, "only a leader may append new entries");
 }
 
-// A voter is added, then two are replaced by way of a joint configuration. What 1 has alone of a
-// third change is cut away by 2.
+// Records a trace that adds a voter and then replaces one with another through a joint
+// configuration. Only node 1 has a third change, which is truncated when node 2 becomes the leader.
 std::vector<TraceEvent> ChangingTrace() {
   using Kind = raft::ChangeStep::Kind;
   std::vector<TraceEvent> events;
   TraceRecorder recorder(RegionId(2), [&](const TraceEvent& event) { events.push_back(event); });
   raft::testing::TestCluster::Setup setup{.options = raft::testing::SmallOptions(),
-                                          .begins = {Term(1), Index(1)}};
+                                          .initial_base = {Term(1), Index(1)}};
   setup.options.observer = &recorder;
   raft::testing::TestCluster cluster(setup);
   const auto change = [&](std::size_t leader, std::vector<raft::ChangeStep> steps) {
@@ -550,7 +551,7 @@ class TraceOfChanges : public TraceMutation {
 };
 
 TEST_F(TraceOfChanges, IsAcceptedAndRoundTrips) {
-  EXPECT_THAT(Verdict(events_), IsEmpty());
+  EXPECT_THAT(FindViolation(events_), IsEmpty());
   int changes = 0;
   int joint = 0;
   for (const TraceEvent& event : events_) {
@@ -600,7 +601,7 @@ TEST_F(TraceOfChanges, OutOfAJointConfigurationToAnother) {
   ExpectRejected(at, "changes the configuration from (1 2 4 5)&&(1 2 3 4) to (1 2 3 4)");
 }
 
-TEST_F(TraceOfChanges, AFollowerThatDoesNotTakeItUp) {
+TEST_F(TraceOfChanges, AFollowerThatIgnoresAChange) {
   const std::size_t at = Find(Named(TraceName::kApplyConfChange, 2));
   const auto before = Conf({1, 2, 3});
   Erase(at);
@@ -609,41 +610,43 @@ TEST_F(TraceOfChanges, AFollowerThatDoesNotTakeItUp) {
   }
   std::size_t next = at;
   while (events_[next].node != PeerId(2)) ++next;
-  ExpectRejected(next, "goes by (1 2 3), the newest of its log is (1 2 3 4)");
+  ExpectRejected(next, "uses configuration (1 2 3), but the newest in its log is (1 2 3 4)");
 }
 
-TEST_F(TraceOfChanges, OneThatIsNotRevertedWithACut) {
-  // 1 had removed 5, and 2 has cut that away.
+TEST_F(TraceOfChanges, AChangeThatSurvivesItsTruncation) {
+  // Node 1 had removed node 5, and that entry was truncated when node 2 became the leader.
   const std::size_t at = FindLast(Named(TraceName::kApplyConfChange, 1));
   EXPECT_EQ(*Conf({1, 2, 4, 5}), *events_[at].new_conf);
   events_[at].new_conf = events_[at].conf = Conf({1, 2, 4});
-  ExpectRejected(at, "goes by (1 2 4), the newest of its log is (1 2 4 5)");
+  ExpectRejected(at, "uses configuration (1 2 4), but the newest in its log is (1 2 4 5)");
 }
 
-TEST_F(TraceOfChanges, ForgottenOverARestart) {
+TEST_F(TraceOfChanges, AChangeThatIsLostInARestart) {
   const std::size_t at = FindLast(Named(TraceName::kInitState, 5));
   events_[at].conf = Conf({1, 2, 3});
-  ExpectRejected(at, "goes by (1 2 3), the newest of its log is (1 2 4 5)");
+  ExpectRejected(at, "uses configuration (1 2 3), but the newest in its log is (1 2 4 5)");
 }
 
-// Whatever a network, disks and power cuts do: what the core does is a run of Raft.
+// Under random network faults, disk delays and power failures, the core must follow the Raft
+// protocol.
 TEST(Trace, OfRandomRunsIsAccepted) {
   std::uint64_t accepted = 0;
   int changes = 0;
   for (std::uint64_t seed = 1; seed <= 60; ++seed) {
     SeededRandom random(seed);
-    std::string wrong;
+    std::string failure;
     TraceChecker checker;
     TraceRecorder recorder(RegionId(2), [&](const TraceEvent& event) {
-      const auto verdict = checker.Take(event);
-      if (verdict && wrong.empty()) wrong = *verdict + "\n" + ToJson(event);
+      const auto violation = checker.Check(event);
+      if (violation && failure.empty()) failure = *violation + "\n" + ToJson(event);
     });
-    raft::testing::TestCluster::Setup setup{
-        .options = raft::testing::SmallOptions(), .seed = seed, .begins = {Term(1), Index(1)}};
+    raft::testing::TestCluster::Setup setup{.options = raft::testing::SmallOptions(),
+                                            .seed = seed,
+                                            .initial_base = {Term(1), Index(1)}};
     setup.options.observer = &recorder;
     setup.options.max_append_bytes = 1 + random.Below(200);
     raft::testing::TestCluster cluster(setup);
-    for (int step = 0; step < 8000 && wrong.empty(); ++step) {
+    for (int step = 0; step < 8000 && failure.empty(); ++step) {
       const std::size_t id = 1 + random.Below(cluster.size());
       auto& network = cluster.network();
       const std::uint64_t dice = random.Below(7);
@@ -662,15 +665,15 @@ TEST(Trace, OfRandomRunsIsAccepted) {
         if (!network.empty()) cluster.Deliver(random.Below(network.size()), random.OneIn(5));
       } else if (cluster.alive(id)) {
         if (dice == 3) cluster.Propose(id, "p" + std::to_string(step));
-        if (random.OneIn(30)) changes += cluster.ProposeSomeChange(id, random, 5) ? 1 : 0;
+        if (random.OneIn(30)) changes += cluster.ProposeRandomChange(id, random, 5) ? 1 : 0;
         if (dice == 4 && cluster.writes_in_flight(id) > 0) cluster.CompleteWrite(id);
         if (dice == 5) cluster.ApplyOne(id);
         if (random.OneIn(30)) cluster.Compact(id, random.Below(100));
         if (random.OneIn(9)) cluster.SendSnapshot(id, random.OneIn(5));
-        if (random.OneIn(9)) cluster.AnswerColdRead(id);
+        if (random.OneIn(9)) cluster.CompleteColdRead(id);
       }
     }
-    ASSERT_THAT(wrong, IsEmpty()) << "seed " << seed;
+    ASSERT_THAT(failure, IsEmpty()) << "seed " << seed;
     accepted += checker.events();
   }
   EXPECT_GT(accepted, 50'000u);

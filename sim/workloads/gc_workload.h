@@ -12,32 +12,34 @@
 
 namespace rutile::sim {
 
-// Who raises the safe point while a run goes on: the client that makes rounds for a server, on a
-// machine of its own.
-class GarbageWorkload {
+// Advances the GC safe point during a run. It runs the client::GcCoordinator that a server would
+// run, but on a simulated machine of its own. Not thread-safe: it runs in the events of the
+// simulated world.
+class GcWorkload {
  public:
   struct Options {
-    Duration interval = {};         // Between rounds; zero: there are none.
-    Duration life = Seconds(2);     // How long versions can be read after they were overwritten.
-    std::size_t batch_locks = 256;  // That are looked for at once.
-    Duration max_one_way = Milliseconds(1);
-    Duration timeout = Seconds(2);  // Of one attempt; a step of a round may have five.
+    Duration interval = {};      // The time between GC rounds. Zero disables GC.
+    Duration life = Seconds(2);  // The GC life time: how long overwritten versions stay readable.
+    std::size_t batch_locks = 256;           // The maximum number of locks per scan request.
+    Duration max_one_way = Milliseconds(1);  // The maximum network delay.
+    Duration timeout = Seconds(2);  // Per attempt. A step of a round may take five times as long.
   };
 
-  // Both outlive the workload, which must not be destroyed before the world has stopped.
-  GarbageWorkload(World& world, Cluster& cluster, const Options& options);
+  // `world` and `cluster` must outlive the workload, which must not be destroyed before the world
+  // has stopped.
+  GcWorkload(World& world, Cluster& cluster, const Options& options);
 
   void Start();
-  // The safe point stays where it is, but for a round that is just about to raise it.
+  // Stops advancing the safe point. A round that is just about to advance it may still do so.
   void Stop();
-  // Rounds that raised the safe point.
+  // Returns the number of rounds that advanced the safe point.
   std::uint64_t raised() const { return raised_; }
 
  private:
   SeededRandom random_;
   ClientNetwork network_;
   std::uint64_t raised_ = 0;
-  std::unique_ptr<client::GarbageKeeper> keeper_;  // Null without rounds.
+  std::unique_ptr<client::GcCoordinator> coordinator_;  // Null if GC is disabled.
 };
 
 }  // namespace rutile::sim

@@ -12,11 +12,11 @@ using CallKind = RegisterCall::Kind;
 struct RegisterWorkload::Client {
   std::size_t index = 0;
   std::unique_ptr<client::RawClient> raw = {};
-  bool is_calm = false;
+  bool is_relaxed = false;
   bool is_calling = false;
   std::string key = {};
   RegisterCall call = {};
-  std::optional<std::string> last_seen = {};  // Of this client: what swaps expect.
+  std::optional<std::string> last_seen = {};  // The expected value of this client's next swap.
 };
 
 RegisterWorkload::RegisterWorkload(World& world, Cluster& cluster, const Options& options)
@@ -28,12 +28,13 @@ RegisterWorkload::RegisterWorkload(World& world, Cluster& cluster, const Options
     clients_.push_back(std::make_unique<Client>());
     Client& client = *clients_.back();
     client.index = i;
-    client.raw = NewLibrary(client, options_.timeout);
+    client.raw = NewRawClient(client, options_.timeout);
   }
 }
 
-std::unique_ptr<client::RawClient> RegisterWorkload::NewLibrary(Client& client, Duration timeout) {
-  // What a repeated write does is not what a history of registers says of it.
+std::unique_ptr<client::RawClient> RegisterWorkload::NewRawClient(Client& client,
+                                                                  Duration timeout) {
+  // Writes must not be retried: a write that takes effect twice is not a single register operation.
   return std::make_unique<client::RawClient>(
       client::RawClientOptions{.endpoints = network_.Endpoints(client.index),
                                .timeout = 4 * timeout,
@@ -46,32 +47,32 @@ std::unique_ptr<client::RawClient> RegisterWorkload::NewLibrary(Client& client, 
 
 RegisterWorkload::~RegisterWorkload() = default;
 
-Duration RegisterWorkload::Draw(Duration max) {
+Duration RegisterWorkload::RandomDelay(Duration max) {
   return Duration(
       static_cast<Duration::rep>(random_.Below(static_cast<std::uint64_t>(max.count()) + 1)));
 }
 
 void RegisterWorkload::Start() {
   stopped_ = false;
-  for (const auto& client : clients_) Idle(*client);
+  for (const auto& client : clients_) ScheduleNextCall(*client);
 }
 
-void RegisterWorkload::ResetLongest() {
-  longest_ = {};
-  longest_since_ = world_.Now();
+void RegisterWorkload::ResetMaxLatency() {
+  max_latency_ = {};
+  measured_since_ = world_.Now();
 }
 
-Duration RegisterWorkload::oldest() const {
+Duration RegisterWorkload::oldest_call_age() const {
   Duration oldest = {};
   for (const auto& client : clients_) {
-    if (!client->is_calling || client->call.invoked < longest_since_) continue;
+    if (!client->is_calling || client->call.invoked < measured_since_) continue;
     oldest = std::max(oldest, world_.Now() - client->call.invoked);
   }
   return oldest;
 }
 
-void RegisterWorkload::Idle(Client& client) {
-  world_.After(Draw(options_.max_think), [this, &client] {
+void RegisterWorkload::ScheduleNextCall(Client& client) {
+  world_.After(RandomDelay(options_.max_think), [this, &client] {
     if (!stopped_) Begin(client);
   });
 }
@@ -91,10 +92,11 @@ void RegisterWorkload::BeginFresh(Client& client) {
 }
 
 void RegisterWorkload::Begin(Client& client) {
-  if (is_calm_ && !std::exchange(client.is_calm, true) && options_.timeout < kCalmTimeout) {
-    client.raw = NewLibrary(client, kCalmTimeout);
+  if (is_relaxed_ && !std::exchange(client.is_relaxed, true) &&
+      options_.timeout < kRelaxedTimeout) {
+    client.raw = NewRawClient(client, kRelaxedTimeout);
   }
-  ++under_way_;
+  ++in_flight_;
   client.is_calling = true;
   if (random_.Below(100) < options_.fresh_percent) return BeginFresh(client);
   client.key = "key-" + std::to_string(first_key_ + random_.Below(options_.keys));
@@ -114,7 +116,7 @@ void RegisterWorkload::Begin(Client& client) {
 }
 
 void RegisterWorkload::Attempt(Client& client) {
-  // Whatever comes of it, the client waits: one call at a time.
+  // The client waits for the result in every case, because it makes one call at a time.
   client::RawClient& raw = *client.raw;
   const RegisterCall& call = client.call;
   switch (call.kind) {
@@ -153,23 +155,23 @@ void RegisterWorkload::OnFailed(Client& client, const Status& status) {
   if (!unknown && status.code() != Code::kUnavailable) {
     problems_.push_back(ToString(client.call) + " failed: " + status.ToString());
   } else if (!unknown || client.call.kind == CallKind::kGet) {
-    return Retry(client);  // It has had no effect that could come late.
+    return Retry(client);  // The failed attempt cannot take effect later.
   }
   Finish(client, /*answered=*/false);
 }
 
 void RegisterWorkload::Retry(Client& client) {
   if (stopped_) {
-    // Certainly without effect, or a read: nothing to remember.
-    --under_way_;
+    // The call is a read or certainly had no effect, so it is left out of the history.
+    --in_flight_;
     client.is_calling = false;
     return;
   }
-  world_.After(Draw(Milliseconds(50)), [this, &client] { Attempt(client); });
+  world_.After(RandomDelay(Milliseconds(50)), [this, &client] { Attempt(client); });
 }
 
 void RegisterWorkload::Finish(Client& client, bool answered) {
-  --under_way_;
+  --in_flight_;
   client.is_calling = false;
   if (answered) {
     client.call.returned = world_.Now();
@@ -177,12 +179,12 @@ void RegisterWorkload::Finish(Client& client, bool answered) {
     if (client.call.kind == CallKind::kPut && client.key.starts_with("set-")) {
       acknowledged_[client.key] = *client.call.value;
     }
-    if (client.call.invoked >= longest_since_) {
-      longest_ = std::max(longest_, world_.Now() - client.call.invoked);
+    if (client.call.invoked >= measured_since_) {
+      max_latency_ = std::max(max_latency_, world_.Now() - client.call.invoked);
     }
   }
   history_[client.key].push_back(client.call);
-  Idle(client);
+  ScheduleNextCall(client);
 }
 
 std::vector<std::string> RegisterWorkload::Check() const {

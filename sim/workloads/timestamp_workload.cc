@@ -14,69 +14,71 @@ TimestampWorkload::TimestampWorkload(World& world, Cluster& cluster, const Optio
       random_(world.NewRandom()),
       clients_(options.clients) {}
 
-Duration TimestampWorkload::Draw(Duration max) {
+Duration TimestampWorkload::RandomDelay(Duration max) {
   return Duration(
       static_cast<Duration::rep>(random_.Below(static_cast<std::uint64_t>(max.count()) + 1)));
 }
 
 void TimestampWorkload::Start() {
   stopped_ = false;
-  for (std::size_t i = 0; i < clients_.size(); ++i) Ask(i);
+  for (std::size_t i = 0; i < clients_.size(); ++i) SendRequest(i);
 }
 
-void TimestampWorkload::Ask(std::size_t index) {
+void TimestampWorkload::SendRequest(std::size_t index) {
   const std::uint64_t attempt = ++clients_[index].attempt;
-  world_.After(Draw(options_.max_think), [this, index, attempt] {
+  world_.After(RandomDelay(options_.max_think), [this, index, attempt] {
     Client& client = clients_[index];
     if (stopped_ || client.attempt != attempt) return;
     client.floor = highest_;
     const auto count = static_cast<std::uint32_t>(1 + random_.Below(50));
-    world_.After(Draw(options_.max_one_way), [this, index, attempt, count, target = client.target] {
-      if (!cluster_.is_up(target)) return;
-      cluster_.requests(target).Post([this, index, attempt, count, target] {
-        cluster_.node(target)->placement().tso().GetTimestamps(
-            count, [this, index, attempt, count](Result<placement::Timestamp> answer) {
-              world_.After(Draw(options_.max_one_way),
-                           [this, index, attempt, count, answer = std::move(answer)] {
-                             OnAnswer(index, attempt, count, answer);
-                           });
-            });
-      });
-    });
+    world_.After(
+        RandomDelay(options_.max_one_way), [this, index, attempt, count, target = client.target] {
+          if (!cluster_.is_up(target)) return;
+          cluster_.requests(target).Post([this, index, attempt, count, target] {
+            cluster_.node(target)->placement().tso().GetTimestamps(
+                count, [this, index, attempt, count](Result<placement::Timestamp> response) {
+                  world_.After(RandomDelay(options_.max_one_way),
+                               [this, index, attempt, count, response = std::move(response)] {
+                                 OnResponse(index, attempt, count, response);
+                               });
+                });
+          });
+        });
     world_.After(options_.timeout, [this, index, attempt] {
       Client& waiting = clients_[index];
       if (waiting.attempt != attempt) return;
       waiting.target = random_.Below(cluster_.size());
-      Ask(index);
+      SendRequest(index);
     });
   });
 }
 
-void TimestampWorkload::OnAnswer(std::size_t index, std::uint64_t attempt, std::uint32_t count,
-                                 const Result<placement::Timestamp>& answer) {
+void TimestampWorkload::OnResponse(std::size_t index, std::uint64_t attempt, std::uint32_t count,
+                                   const Result<placement::Timestamp>& response) {
   Client& client = clients_[index];
-  if (answer.ok()) {
-    // Even when its asker has given up, nobody else may get the same.
-    const std::uint64_t last = answer.value().Compose();
+  if (response.ok()) {
+    // The range must be unique even if its client has given up on the request.
+    const std::uint64_t last = response.value().Compose();
     const std::uint64_t first = last - count + 1;
     const auto next = granted_.lower_bound(first);
     if (next != granted_.end() && next->second <= last) {
-      problems_.push_back(fmt::format("timestamps {}..{} were given twice", first, last));
+      problems_.push_back(fmt::format("timestamps {}..{} were allocated twice", first, last));
     }
     granted_[last] = first;
     highest_ = std::max(highest_, last);
     if (client.attempt == attempt && first <= client.floor) {
-      problems_.push_back(fmt::format("timestamp {} is not above {}, which somebody had before",
-                                      first, client.floor));
+      problems_.push_back(
+          fmt::format("timestamp {} is not above {}, which a client had received earlier", first,
+                      client.floor));
     }
   }
   if (client.attempt != attempt) return;
-  if (answer.ok()) {
+  if (response.ok()) {
     ++completed_;
   } else {
     client.target = random_.Below(cluster_.size());
   }
-  Ask(index);
+  SendRequest(index);
 }
 
 std::vector<std::string> TimestampWorkload::Check() const { return problems_; }

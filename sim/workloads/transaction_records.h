@@ -13,41 +13,43 @@
 
 namespace rutile::sim {
 
-// What the keys of transactions in a run begin with.
+// The prefix of all keys that the transaction workload uses.
 inline constexpr std::string_view kTransactionPrefix = "txn-";
 
-// All records that transactions ever had on any member, whatever became of them: garbage is
-// collected while a run goes on, and its judge needs the whole history.
+// Collects every MVCC record that transactions have ever written on any node. GC removes old
+// versions during a run, but the snapshot isolation checker needs the whole history.
 //
-// Applied entries are never taken back, and all members apply the same: what one of them has
-// written is so.
+// Applied entries are never undone and all replicas apply the same entries, so a write on any one
+// node is final. Not thread-safe.
 class TransactionRecords {
  public:
-  // What a member has of them: the keys of the engine between `within`.
-  struct Part {
-    const engine::Snapshot* member = nullptr;
-    engine::Bounds within = {};
+  // A range of engine keys, and a snapshot of an engine that holds it.
+  struct RangeSnapshot {
+    const engine::Snapshot* snapshot = nullptr;
+    engine::Bounds bounds = {};
   };
 
-  // What an engine of a member writes.
+  // Records a batch that any node writes to its engine.
   void OnWrite(const engine::WriteBatch& batch);
 
-  // Of `members`, which together are all keys, each of a member that has applied all: who still has
-  // locks. kCorruption for records that cannot be read.
-  Result<StoredTransactions> Read(const std::vector<Part>& members) const;
+  // Returns all recorded versions, plus the locks that remain in `ranges`. Together the ranges must
+  // cover all keys, and each must come from a replica that has applied everything. Returns
+  // kCorruption if a record cannot be decoded.
+  Result<StoredTransactions> Read(const std::vector<RangeSnapshot>& ranges) const;
 
  private:
   Result<StoredTransactions::Version> VersionOf(const std::string& key, std::uint64_t commit,
                                                 const mvcc::Write& write) const;
 
-  std::map<std::string, std::string> writes_;  // By the engine's keys.
-  std::map<std::string, std::string> values_;  // Those that write records do not hold themselves.
+  std::map<std::string, std::string> writes_;  // The write CF records, by engine key.
+  std::map<std::string, std::string> values_;  // The default CF values, by engine key.
 };
 
-// What should be in `part` of all that was ever stored, and is not: every version above the safe
-// point, and the newest below it. A line each.
+// Returns one line for each version in `stored` that GC must keep but that is missing from `range`.
+// GC must keep every version above the safe point, and the newest one at or below it unless that is
+// a delete.
 Result<std::vector<std::string>> FindMissing(const StoredTransactions& stored,
-                                             const TransactionRecords::Part& part,
+                                             const TransactionRecords::RangeSnapshot& range,
                                              std::uint64_t safe_point);
 
 }  // namespace rutile::sim

@@ -19,77 +19,79 @@ namespace {
 using client::TxnCode;
 using client::TxnError;
 using client::TxnResult;
-using Fate = TransactionRecord::Fate;
+using TxnOutcome = TransactionRecord::TxnOutcome;
 using WriteKind = TransactionRecord::Write::Kind;
 using Pairs = client::Transaction::Pairs;
 
-constexpr std::int64_t kFirstBalance = 100;
-constexpr Duration kCalmTimeout = Seconds(5);
-constexpr Duration kCalmTtl = Seconds(10);
-constexpr std::size_t kLongBytes = 300;  // Not kept in the write record.
+constexpr std::int64_t kInitialBalance = 100;
+constexpr Duration kRelaxedTxnTimeout = Seconds(5);
+constexpr Duration kRelaxedLockTtl = Seconds(10);
+constexpr std::size_t kLongValueBytes = 300;  // Too long to be inlined in the write record.
 const std::string kAccountPrefix = std::string(kTransactionPrefix) + "account-";
 const std::string kListPrefix = std::string(kTransactionPrefix) + "list-";
 const std::string kKeyPrefix = std::string(kTransactionPrefix) + "key-";
 
-// An account's value is its balance and what makes it unique.
+// An account's value is its balance followed by a suffix that makes the value unique.
 std::int64_t BalanceOf(const Pairs& pairs, const std::string& key) {
   const auto found = pairs.find(key);
-  if (found == pairs.end()) return kFirstBalance;
+  if (found == pairs.end()) return kInitialBalance;
   std::int64_t balance = 0;
   std::from_chars(found->second.data(), found->second.data() + found->second.size(), balance);
   return balance;
 }
 
-// The exclusive end of all keys that begin so.
-std::string EndOf(std::string prefix) {
+// Returns the exclusive end of the range of keys that start with `prefix`.
+std::string PrefixEnd(std::string prefix) {
   ++prefix.back();
   return prefix;
 }
 
 }  // namespace
 
-// One incarnation of a client, from its beginning to its death.
-struct TransactionWorkload::Life {
-  std::function<void()> die = {};
-  // How many calls it will yet make; nothing: it does not die.
+// One incarnation of a client, from its start to its crash.
+struct TransactionWorkload::Incarnation {
+  std::function<void()> on_crash = {};
+  // The number of RPCs before the crash, or nullopt if no crash is scheduled.
   std::optional<std::uint64_t> calls_left = {};
-  bool last_call_leaves = false;
+  bool sends_last_call = false;  // Whether the RPC that triggers the crash is still sent.
   bool is_dead = false;
 };
 
-// The calls of one client. After its death none leaves, and none is answered.
-class TransactionWorkload::MortalChannel final : public client::Channel {
+// A channel that counts a client's RPCs and triggers its crash. After the crash it sends no
+// requests and delivers no responses.
+class TransactionWorkload::CrashingChannel final : public client::Channel {
  public:
-  MortalChannel(std::unique_ptr<Channel> channel, std::shared_ptr<Life> life)
-      : channel_(std::move(channel)), life_(std::move(life)) {}
+  CrashingChannel(std::unique_ptr<Channel> channel, std::shared_ptr<Incarnation> incarnation)
+      : channel_(std::move(channel)), incarnation_(std::move(incarnation)) {}
 
   void Call(std::string method, std::string request, Duration timeout, Callback done) override {
-    if (life_->is_dead) return;
-    if (life_->calls_left && (*life_->calls_left)-- == 0) {
-      life_->is_dead = true;
-      life_->die();
-      if (!life_->last_call_leaves) return;
+    if (incarnation_->is_dead) return;
+    if (incarnation_->calls_left && (*incarnation_->calls_left)-- == 0) {
+      incarnation_->is_dead = true;
+      incarnation_->on_crash();
+      if (!incarnation_->sends_last_call) return;
     }
-    channel_->Call(std::move(method), std::move(request), timeout,
-                   [life = life_, done = std::move(done)](Status status, std::string response) {
-                     if (!life->is_dead) done(std::move(status), std::move(response));
-                   });
+    channel_->Call(
+        std::move(method), std::move(request), timeout,
+        [incarnation = incarnation_, done = std::move(done)](Status status, std::string response) {
+          if (!incarnation->is_dead) done(std::move(status), std::move(response));
+        });
   }
 
  private:
   const std::unique_ptr<Channel> channel_;
-  const std::shared_ptr<Life> life_;
+  const std::shared_ptr<Incarnation> incarnation_;
 };
 
 struct TransactionWorkload::Client {
   std::size_t index = 0;
-  SeededRandom random;  // Of the library.
-  std::shared_ptr<Life> life = {};
-  std::unique_ptr<client::TxnClient> library = {};
-  bool is_calm = false;
-  bool is_busy = false;  // With a transaction, which is this:
+  SeededRandom random;  // Used by the client library.
+  std::shared_ptr<Incarnation> incarnation = {};
+  std::unique_ptr<client::TxnClient> txn_client = {};
+  bool is_relaxed = false;
+  bool is_busy = false;  // True while a transaction is running.
   bool is_committing = false;
-  TransactionRecord record = {};
+  TransactionRecord record = {};  // The running transaction.
 };
 
 TransactionWorkload::TransactionWorkload(World& world, Cluster& cluster, const Options& options)
@@ -100,139 +102,140 @@ TransactionWorkload::TransactionWorkload(World& world, Cluster& cluster, const O
   for (std::size_t i = 0; i < options_.clients; ++i) {
     clients_.push_back(
         std::make_unique<Client>(Client{.index = i, .random = SeededRandom(random_.Next())}));
-    BringToLife(*clients_.back());
+    RestartClient(*clients_.back());
   }
 }
 
 TransactionWorkload::~TransactionWorkload() = default;
 
-Duration TransactionWorkload::Draw(Duration max) {
+Duration TransactionWorkload::RandomDelay(Duration max) {
   return Duration(
       static_cast<Duration::rep>(random_.Below(static_cast<std::uint64_t>(max.count()) + 1)));
 }
 
 template <class F>
-auto TransactionWorkload::Alive(Client& client, F f) {
-  return [life = client.life, f = std::move(f)](auto result) {
-    if (!life->is_dead) f(std::move(result));
+auto TransactionWorkload::IfAlive(Client& client, F f) {
+  return [incarnation = client.incarnation, f = std::move(f)](auto result) {
+    if (!incarnation->is_dead) f(std::move(result));
   };
 }
 
-// --- Life and death.
+// --- Crashes and restarts.
 
-void TransactionWorkload::BringToLife(Client& client) {
-  // What the one before has still to do in the background is no matter of life and death any more.
-  if (client.life != nullptr) client.life->calls_left.reset();
-  client.life = std::make_shared<Life>();
-  // Not from within the call by which it dies.
-  client.life->die = [this, &client] {
-    world_.After(Duration(0), [this, &client] { OnDeath(client); });
+void TransactionWorkload::RestartClient(Client& client) {
+  // The previous incarnation may still have background work, which must not trigger a crash.
+  if (client.incarnation != nullptr) client.incarnation->calls_left.reset();
+  client.incarnation = std::make_shared<Incarnation>();
+  // Defer the restart, so that it does not run inside the RPC that triggers the crash.
+  client.incarnation->on_crash = [this, &client] {
+    world_.After(Duration(0), [this, &client] { OnClientCrash(client); });
   };
-  client.is_calm = is_calm_;
-  const Duration timeout = is_calm_ ? kCalmTimeout : options_.timeout;
+  client.is_relaxed = is_relaxed_;
+  const Duration timeout = is_relaxed_ ? kRelaxedTxnTimeout : options_.timeout;
   const client::Connect connect = network_.Connector([](StoreId) {});
-  client.library = std::make_unique<client::TxnClient>(
+  client.txn_client = std::make_unique<client::TxnClient>(
       client::TxnClientOptions{.endpoints = network_.Endpoints(client.index),
                                .timeout = 5 * timeout,
                                .attempt_timeout = timeout,
-                               .lock_ttl = is_calm_ ? kCalmTtl : options_.lock_ttl,
+                               .lock_ttl = is_relaxed_ ? kRelaxedLockTtl : options_.lock_ttl,
                                .batch_keys = options_.batch_keys,
                                .async_keys = options_.async_keys,
                                .commit_window = options_.commit_window,
                                .readers_pass = options_.readers_pass,
                                .follower_reads = options_.follower_reads},
-      [connect, life = client.life](const std::string& address) {
-        return std::make_unique<MortalChannel>(connect(address), life);
+      [connect, incarnation = client.incarnation](const std::string& address) {
+        return std::make_unique<CrashingChannel>(connect(address), incarnation);
       },
       network_.clock(), client.random, network_.executor());
 }
 
-void TransactionWorkload::OnDeath(Client& client) {
+void TransactionWorkload::OnClientCrash(Client& client) {
   ++counts_.died;
   RUTILE_SOMETIMES(client.is_committing, "sim: a client dies while it commits");
   RUTILE_SOMETIMES(!client.is_busy, "sim: a client dies after it has committed");
   RUTILE_SOMETIMES(!client.is_committing && !client.record.locks.empty(),
                    "sim: a client dies while it has locked keys");
   if (client.is_busy) {
-    // Before its commit nothing of it was sent.
+    // No write is sent before the commit starts.
     if (!client.is_committing) client.record.writes.clear();
-    client.record.fate = client.is_committing ? Fate::kUnknown : Fate::kFailed;
+    client.record.outcome = client.is_committing ? TxnOutcome::kUnknown : TxnOutcome::kFailed;
     history_.push_back(std::exchange(client.record, {}));
-    --under_way_;
+    --in_flight_;
   }
   client.is_busy = client.is_committing = false;
-  BringToLife(client);
-  Idle(client);
+  RestartClient(client);
+  ScheduleNextTransaction(client);
 }
 
 void TransactionWorkload::Start() {
   stopped_ = false;
-  for (const auto& client : clients_) Idle(*client);
+  for (const auto& client : clients_) ScheduleNextTransaction(*client);
 }
 
-void TransactionWorkload::Idle(Client& client) {
-  world_.After(Draw(options_.max_think), [this, &client, life = client.life] {
-    if (!stopped_ && !life->is_dead) Begin(client);
+void TransactionWorkload::ScheduleNextTransaction(Client& client) {
+  world_.After(RandomDelay(options_.max_think), [this, &client, incarnation = client.incarnation] {
+    if (!stopped_ && !incarnation->is_dead) Begin(client);
   });
 }
 
-void TransactionWorkload::Finish(Client& client, Fate fate) {
-  client.record.fate = fate;
+void TransactionWorkload::Finish(Client& client, TxnOutcome outcome) {
+  client.record.outcome = outcome;
   client.record.returned = world_.Now();
   history_.push_back(std::exchange(client.record, {}));
   client.is_busy = client.is_committing = false;
-  --under_way_;
-  switch (fate) {
-    case Fate::kCommitted: ++counts_.committed; break;
-    case Fate::kFailed: ++counts_.failed; break;
-    case Fate::kUnknown: ++counts_.undetermined; break;
+  --in_flight_;
+  switch (outcome) {
+    case TxnOutcome::kCommitted: ++counts_.committed; break;
+    case TxnOutcome::kFailed: ++counts_.failed; break;
+    case TxnOutcome::kUnknown: ++counts_.undetermined; break;
   }
-  Idle(client);
+  ScheduleNextTransaction(client);
 }
 
 void TransactionWorkload::OnError(Client& client, const TxnError& error) {
   const bool is_expected = error.code != TxnCode::kRefused && error.code != TxnCode::kInternal;
-  // A leader refuses what it cannot read until it has handed over (see Cluster::DamageSst).
-  const bool met_damage = client::ToString(error).find("damaged SST") != std::string::npos;
-  if (!is_expected && !met_damage) {
+  // A leader fails reads of damaged data until it has transferred leadership (see
+  // Cluster::DamageSst).
+  const bool hit_damaged_sst = client::ToString(error).find("damaged SST") != std::string::npos;
+  if (!is_expected && !hit_damaged_sst) {
     problems_.push_back(ToString(client.record) + " failed: " + client::ToString(error));
   }
   if (error.code == TxnCode::kAlreadyExists) client.record.existing = error.key;
-  Finish(client, error.code == TxnCode::kUndetermined ? Fate::kUnknown : Fate::kFailed);
+  Finish(client, error.code == TxnCode::kUndetermined ? TxnOutcome::kUnknown : TxnOutcome::kFailed);
 }
 
 // --- Transactions.
 
 void TransactionWorkload::Begin(Client& client) {
-  if (is_calm_ && !client.is_calm) BringToLife(client);
-  ++under_way_;
+  if (is_relaxed_ && !client.is_relaxed) RestartClient(client);
+  ++in_flight_;
   client.is_busy = true;
-  const client::TransactionOptions protocol = DrawProtocol();
+  const client::TransactionOptions protocol = RandomProtocol();
   client.record = {.client = client.index,
-                   .is_early = protocol.use_async_commit || protocol.try_one_phase,
+                   .may_skip_second_phase = protocol.use_async_commit || protocol.try_one_phase,
                    .invoked = world_.Now()};
-  client.library->Begin(protocol, Alive(client, [this, &client](TxnResult<Transaction> begun) {
-                          if (const auto* error = std::get_if<TxnError>(&begun))
-                            return OnError(client, *error);
-                          const Transaction& transaction = std::get<Transaction>(begun);
-                          client.record.start = transaction->start().value();
-                          if (transaction->is_pessimistic()) DrawDeath(client, 12);
-                          Run(client, transaction);
-                        }));
+  client.txn_client->Begin(protocol, IfAlive(client, [this, &client](TxnResult<Transaction> begun) {
+                             if (const auto* error = std::get_if<TxnError>(&begun))
+                               return OnError(client, *error);
+                             const Transaction& transaction = std::get<Transaction>(begun);
+                             client.record.start = transaction->start().value();
+                             if (transaction->is_pessimistic()) MaybeScheduleCrash(client, 12);
+                             Run(client, transaction);
+                           }));
 }
 
-client::TransactionOptions TransactionWorkload::DrawProtocol() {
+client::TransactionOptions TransactionWorkload::RandomProtocol() {
   return {.is_pessimistic = random_.Below(100) < options_.pessimistic_percent,
           .use_async_commit = random_.Below(100) < options_.async_percent,
           .try_one_phase = random_.Below(100) < options_.one_phase_percent};
 }
 
-// Whether the client dies within so many calls from now on.
-void TransactionWorkload::DrawDeath(Client& client, std::uint64_t calls) {
-  const bool is_mortal = !is_calm_ && !client.life->calls_left;
-  if (!is_mortal || random_.Below(100) >= options_.death_percent) return;
-  client.life->calls_left = random_.Below(calls);
-  client.life->last_call_leaves = random_.OneIn(2);
+// Randomly decides whether the client crashes within the next `calls` RPCs.
+void TransactionWorkload::MaybeScheduleCrash(Client& client, std::uint64_t calls) {
+  const bool may_crash = !is_relaxed_ && !client.incarnation->calls_left;
+  if (!may_crash || random_.Below(100) >= options_.death_percent) return;
+  client.incarnation->calls_left = random_.Below(calls);
+  client.incarnation->sends_last_call = random_.OneIn(2);
 }
 
 void TransactionWorkload::Run(Client& client, const Transaction& transaction) {
@@ -249,7 +252,7 @@ template <class Then>
 void TransactionWorkload::Read(Client& client, const Transaction& transaction,
                                const std::vector<std::string>& keys, Then then) {
   transaction->BatchGet(
-      keys, Alive(client, [this, &client, keys, then](TxnResult<Pairs> result) {
+      keys, IfAlive(client, [this, &client, keys, then](TxnResult<Pairs> result) {
         if (const auto* error = std::get_if<TxnError>(&result)) return OnError(client, *error);
         const Pairs& pairs = std::get<Pairs>(result);
         for (const std::string& key : keys) {
@@ -267,7 +270,7 @@ void TransactionWorkload::Scan(Client& client, const Transaction& transaction,
                                const std::string& prefix, Then then) {
   using Found = std::vector<client::Transaction::Pair>;
   const bool is_reverse = random_.OneIn(2);
-  auto done = Alive(client, [this, &client, prefix, is_reverse, then](TxnResult<Found> result) {
+  auto done = IfAlive(client, [this, &client, prefix, is_reverse, then](TxnResult<Found> result) {
     if (const auto* error = std::get_if<TxnError>(&result)) return OnError(client, *error);
     Found& found = std::get<Found>(result);
     if (is_reverse) std::ranges::reverse(found);
@@ -276,24 +279,24 @@ void TransactionWorkload::Scan(Client& client, const Transaction& transaction,
     if (std::ranges::adjacent_find(found, is_wrong) != found.end()) {
       problems_.push_back(ToString(client.record) + " scans keys that are not in order");
     }
-    client.record.scans.push_back({.from = prefix, .to = EndOf(prefix), .seen = pairs});
+    client.record.scans.push_back({.from = prefix, .to = PrefixEnd(prefix), .seen = pairs});
     then(pairs);
   });
   constexpr std::size_t kLimit = 1000;
-  if (is_reverse) return transaction->ReverseScan(prefix, EndOf(prefix), kLimit, std::move(done));
-  transaction->Scan(prefix, EndOf(prefix), kLimit, std::move(done));
+  if (is_reverse)
+    return transaction->ReverseScan(prefix, PrefixEnd(prefix), kLimit, std::move(done));
+  transaction->Scan(prefix, PrefixEnd(prefix), kLimit, std::move(done));
 }
 
 template <class Then>
 void TransactionWorkload::ReadForUpdate(Client& client, const Transaction& transaction,
                                         std::vector<std::string> keys, Then then) {
   if (!transaction->is_pessimistic()) return Read(client, transaction, keys, then);
-  // In any order: who takes them in another one closes a circle.
+  // Vary the lock order, so that transactions can deadlock.
   if (random_.OneIn(2)) std::ranges::reverse(keys);
   Lock(client, transaction, std::move(keys), /*may_share=*/false, {}, then);
 }
 
-// `found` is what was locked before.
 template <class Then>
 void TransactionWorkload::Lock(Client& client, const Transaction& transaction,
                                std::vector<std::string> keys, bool may_share, Pairs found,
@@ -308,9 +311,9 @@ void TransactionWorkload::Lock(Client& client, const Transaction& transaction,
   if (random_.OneIn(8)) options.wait = Duration();
   options.is_shared = may_share && random_.OneIn(2);
   transaction->Lock(now, options,
-                    Alive(client, [this, &client, transaction, now, keys = std::move(keys),
-                                   may_share, is_shared = options.is_shared,
-                                   found = std::move(found), then](TxnResult<Pairs> result) {
+                    IfAlive(client, [this, &client, transaction, now, keys = std::move(keys),
+                                     may_share, is_shared = options.is_shared,
+                                     found = std::move(found), then](TxnResult<Pairs> result) {
                       if (const auto* error = std::get_if<TxnError>(&result))
                         return OnError(client, *error);
                       Pairs& pairs = std::get<Pairs>(result);
@@ -340,15 +343,15 @@ std::string TransactionWorkload::RandomKey() {
   return kKeyPrefix + std::to_string(random_.Below(options_.keys));
 }
 
-std::set<std::string> TransactionWorkload::RandomKeys(std::uint64_t most) {
+std::set<std::string> TransactionWorkload::RandomKeys(std::uint64_t max_count) {
   std::set<std::string> keys;
-  for (std::uint64_t i = random_.Below(most + 1); i > 0; --i) keys.insert(RandomKey());
+  for (std::uint64_t i = random_.Below(max_count + 1); i > 0; --i) keys.insert(RandomKey());
   return keys;
 }
 
 std::string TransactionWorkload::NewValue(const std::string& what) {
   std::string value = what + "/" + std::to_string(next_value_++);
-  if (random_.Below(100) < options_.long_value_percent) value.resize(kLongBytes, '.');
+  if (random_.Below(100) < options_.long_value_percent) value.resize(kLongValueBytes, '.');
   return value;
 }
 
@@ -369,10 +372,10 @@ void TransactionWorkload::Transfer(Client& client, const Transaction& transactio
                 });
 }
 
-// The same element to one list or several, after all of them were read. Who misses an element
-// overwrites it.
+// Reads all lists, then appends the same element to one or more of them. A transaction that misses
+// an element overwrites it, which shows up as a lost update.
 void TransactionWorkload::Append(Client& client, const Transaction& transaction) {
-  constexpr std::size_t kLongest = 200;
+  constexpr std::size_t kMaxListBytes = 200;
   std::vector<std::string> lists;
   for (std::size_t i = 0; i < options_.lists; ++i) lists.push_back(kListPrefix + std::to_string(i));
   ReadForUpdate(client, transaction, lists,
@@ -382,15 +385,15 @@ void TransactionWorkload::Append(Client& client, const Transaction& transaction)
                   for (std::size_t i = first; i < lists.size(); ++i) {
                     const auto list = pairs.find(lists[i]);
                     std::string value = list == pairs.end() ? "" : list->second + ",";
-                    if (value.size() > kLongest) value.clear();
+                    if (value.size() > kMaxListBytes) value.clear();
                     Put(client, transaction, lists[i], value + element);
                   }
                   Commit(client, transaction);
                 });
 }
 
-// Two that do this may both be committed (write skew), and readers must agree on who came first
-// (or it were a long fork).
+// Reads two keys and may write one. Two such transactions may both commit (write skew), but all
+// readers must agree on their order. Otherwise there is a long fork.
 void TransactionWorkload::WriteOneOfTwo(Client& client, const Transaction& transaction) {
   const std::vector<std::string> both = {RandomKey(), RandomKey()};
   Read(client, transaction, {both.begin(), both[0] == both[1] ? both.begin() + 1 : both.end()},
@@ -415,10 +418,10 @@ void TransactionWorkload::Sum(Client& client, const Transaction& transaction, bo
 void TransactionWorkload::CheckSum(const TransactionRecord& record, const Pairs& pairs) {
   std::int64_t sum = 0;
   for (const std::string& account : Accounts()) sum += BalanceOf(pairs, account);
-  const auto expected = kFirstBalance * static_cast<std::int64_t>(options_.accounts);
+  const auto expected = kInitialBalance * static_cast<std::int64_t>(options_.accounts);
   if (sum == expected) return;
-  problems_.push_back(fmt::format("{} sees {} in all accounts together instead of {}",
-                                  ToString(record), sum, expected));
+  problems_.push_back(
+      fmt::format("{} sees a total balance of {} instead of {}", ToString(record), sum, expected));
 }
 
 void TransactionWorkload::ReadAndWrite(Client& client, const Transaction& transaction) {
@@ -428,7 +431,7 @@ void TransactionWorkload::ReadAndWrite(Client& client, const Transaction& transa
   Read(client, transaction, {keys.begin(), keys.end()}, write);
 }
 
-// Locks some keys and writes some, which need not be the same.
+// Locks some keys and writes some keys, not necessarily the same ones.
 void TransactionWorkload::LockAndWrite(Client& client, const Transaction& transaction) {
   const std::set<std::string> keys = RandomKeys(3);
   const auto write = [this, &client, transaction](const Pairs&) {
@@ -449,7 +452,7 @@ void TransactionWorkload::Put(Client& client, const Transaction& transaction,
 void TransactionWorkload::Write(Client& client, const Transaction& transaction) {
   for (std::uint64_t i = 1 + random_.Below(4); i > 0; --i) {
     const std::string key = RandomKey();
-    if (client.record.writes.contains(key) || client.record.Shares(key)) continue;
+    if (client.record.writes.contains(key) || client.record.HasSharedLock(key)) continue;
     TransactionRecord::Write write;
     const std::uint64_t what = random_.Below(10);
     if (what < 6) {
@@ -477,12 +480,12 @@ void TransactionWorkload::ReadOwnWrite(Client& client, const Transaction& transa
   if (write.kind == WriteKind::kLock) return Commit(client, transaction);
   std::optional<std::string> own;
   if (write.kind != WriteKind::kDelete) own = write.value;
-  transaction->Get(key, Alive(client, [this, &client, transaction,
-                                       own](const TxnResult<std::optional<std::string>>& result) {
+  transaction->Get(key, IfAlive(client, [this, &client, transaction,
+                                         own](const TxnResult<std::optional<std::string>>& result) {
                      if (const auto* error = std::get_if<TxnError>(&result))
                        return OnError(client, *error);
                      if (std::get<std::optional<std::string>>(result) != own) {
-                       problems_.push_back(ToString(client.record) + " does not see what it wrote");
+                       problems_.push_back(ToString(client.record) + " does not see its own write");
                      }
                      Commit(client, transaction);
                    }));
@@ -491,16 +494,16 @@ void TransactionWorkload::ReadOwnWrite(Client& client, const Transaction& transa
 void TransactionWorkload::Commit(Client& client, const Transaction& transaction) {
   client.is_committing = true;
   client.record.committing = world_.Now();
-  // What is locked and not written is committed as a lock.
+  // A key that is locked but not written is committed as a lock record.
   for (const auto& [key, lock] : client.record.locks) {
     client.record.writes.try_emplace(key, TransactionRecord::Write{.kind = WriteKind::kLock});
   }
-  // During this commit or soon after it.
-  DrawDeath(client, 2 * client.record.writes.size() + 4);
-  transaction->Commit(Alive(client, [this, &client](const TxnResult<client::Timestamp>& result) {
+  // The crash happens during this commit or soon after it.
+  MaybeScheduleCrash(client, 2 * client.record.writes.size() + 4);
+  transaction->Commit(IfAlive(client, [this, &client](const TxnResult<client::Timestamp>& result) {
     if (const auto* error = std::get_if<TxnError>(&result)) return OnError(client, *error);
     client.record.commit = std::get<client::Timestamp>(result).value();
-    Finish(client, Fate::kCommitted);
+    Finish(client, TxnOutcome::kCommitted);
   }));
 }
 

@@ -17,34 +17,37 @@
 
 namespace rutile::sim {
 
-// Clients of transactions, by way of the client library, each of which is optimistic or pessimistic
-// and is committed in two phases or less: transfers between accounts, sums of all of them, appends
-// to lists, and reads and writes of a few keys of which each value is written once. They remember
-// what they saw. Some die between any two of the calls that they make, and leave behind what is
-// locked; another takes their place.
+// Simulated clients that run transactions through the client library. Each transaction is
+// optimistic or pessimistic, and commits with 2PC, async commit or 1PC. The transactions are
+// transfers between accounts, sums over all accounts, appends to lists, and reads and writes of a
+// few keys with unique values. The workload records what each transaction saw, for FindAnomalies().
+// A client may crash between any two RPCs and leave its locks behind. A new client then replaces
+// it.
 //
-// Their keys begin with kTransactionPrefix, and stand in the engine in a form that no raw key has.
+// All keys start with kTransactionPrefix, and their encoding in the engine differs from that of any
+// raw key. Not thread-safe: it runs in the events of the simulated world.
 class TransactionWorkload {
  public:
   struct Options {
     std::size_t clients = 0;
     std::size_t accounts = 4;
     std::size_t keys = 4;
-    Duration max_think = Milliseconds(100);
-    Duration max_one_way = Milliseconds(1);  // Between client and node.
-    Duration timeout = Seconds(2);           // Of one attempt; an operation may have five.
+    Duration max_think = Milliseconds(100);  // The maximum pause between transactions.
+    Duration max_one_way = Milliseconds(1);  // The maximum client-to-node delay.
+    Duration timeout = Seconds(2);  // Per attempt. An operation may take five times as long.
     Duration lock_ttl = Seconds(1);
-    std::size_t batch_keys = 256;           // Of one request.
-    std::uint64_t long_value_percent = 10;  // More than what a write record holds itself.
-    std::uint64_t death_percent = 0;        // Of the commits: their client dies soon after.
-    bool readers_pass = true;
+    std::size_t batch_keys = 256;           // The maximum number of keys per request.
+    std::uint64_t long_value_percent = 10;  // Values too long to be inlined in the write record.
+    // The percentage of commits during or soon after which the client crashes.
+    std::uint64_t death_percent = 0;
+    bool readers_pass = true;  // Readers push min_commit_ts instead of waiting for locks.
     bool follower_reads = false;
     std::size_t lists = 2;
-    // Of the transactions.
+    // The percentages of transactions that use each protocol.
     std::uint64_t pessimistic_percent = 0;
     std::uint64_t async_percent = 0;
     std::uint64_t one_phase_percent = 0;
-    // What makes one take two phases after all.
+    // The limits beyond which a commit falls back to 2PC. See client::TxnClientOptions.
     std::size_t async_keys = 256;
     Duration commit_window = Seconds(2);
   };
@@ -55,38 +58,39 @@ class TransactionWorkload {
     std::uint64_t died = 0;
   };
 
-  // Both outlive the workload, which must not be destroyed before the world has stopped.
+  // `world` and `cluster` must outlive the workload, which must not be destroyed before the world
+  // has stopped.
   TransactionWorkload(World& world, Cluster& cluster, const Options& options);
   ~TransactionWorkload();
   TransactionWorkload(const TransactionWorkload&) = delete;
   TransactionWorkload& operator=(const TransactionWorkload&) = delete;
 
   void Start();
-  // From now on clients live, and have the patience that any cluster must do with whose nodes are
-  // up. Where each write waits for those of all others, on a slow disk, they would come to nothing
-  // for ever if their locks died before they can commit.
-  void CalmDown() { is_calm_ = true; }
-  // Transactions under way go on to their end; none begins.
+  // Stops client crashes, and switches to timeouts and a lock TTL that suffice for any cluster
+  // whose nodes are up. On a slow disk, where each write waits for all others, transactions would
+  // otherwise never commit because their locks expire first.
+  void RelaxTimeouts() { is_relaxed_ = true; }
+  // Starts no more transactions. Those in flight run to their end.
   void Stop() { stopped_ = true; }
-  bool is_idle() const { return under_way_ == 0; }
+  bool is_idle() const { return in_flight_ == 0; }
   const Counts& counts() const { return counts_; }
   const std::vector<TransactionRecord>& history() const { return history_; }
-  // What should not have been, as far as clients could see that at once.
+  // Returns the violations that clients detected immediately, without the full history.
   const std::vector<std::string>& problems() const { return problems_; }
 
  private:
-  class MortalChannel;
-  struct Life;
+  class CrashingChannel;
+  struct Incarnation;
   struct Client;
   using Transaction = std::shared_ptr<client::Transaction>;
   using Pairs = client::Transaction::Pairs;
 
-  void BringToLife(Client& client);
-  void OnDeath(Client& client);
-  void Idle(Client& client);
+  void RestartClient(Client& client);
+  void OnClientCrash(Client& client);
+  void ScheduleNextTransaction(Client& client);
   void Begin(Client& client);
-  client::TransactionOptions DrawProtocol();
-  void DrawDeath(Client& client, std::uint64_t calls);
+  client::TransactionOptions RandomProtocol();
+  void MaybeScheduleCrash(Client& client, std::uint64_t calls);
   void Run(Client& client, const Transaction& transaction);
   void Transfer(Client& client, const Transaction& transaction);
   void Append(Client& client, const Transaction& transaction);
@@ -101,30 +105,31 @@ class TransactionWorkload {
            std::string value);
   void Commit(Client& client, const Transaction& transaction);
   void OnError(Client& client, const client::TxnError& error);
-  void Finish(Client& client, TransactionRecord::Fate fate);
-  // Reads `keys`, remembers it and goes on; fails the transaction if that fails.
+  void Finish(Client& client, TransactionRecord::TxnOutcome outcome);
+  // Reads `keys`, records the result and calls `then`. Fails the transaction if the read fails.
   template <class Then>
   void Read(Client& client, const Transaction& transaction, const std::vector<std::string>& keys,
             Then then);
-  // Reads `keys` in order to write them: one that is pessimistic locks them, in any order, all at
-  // once or one after the other.
+  // Reads `keys` in order to write them. A pessimistic transaction locks them in random order,
+  // either in one request or one by one.
   template <class Then>
   void ReadForUpdate(Client& client, const Transaction& transaction, std::vector<std::string> keys,
                      Then then);
-  // With `may_share` some are locked together with others, and not written.
+  // Locks `keys` and calls `then` with their values plus `found`, the values of the keys locked
+  // earlier. With `may_share`, some locks are shared, and those keys are not written.
   template <class Then>
   void Lock(Client& client, const Transaction& transaction, std::vector<std::string> keys,
             bool may_share, Pairs found, Then then);
   template <class Then>
   void Scan(Client& client, const Transaction& transaction, const std::string& prefix, Then then);
-  // A callback that nobody hears any more when the client is dead.
+  // Wraps the callback `f` so that it is dropped if the client has crashed in the meantime.
   template <class F>
-  auto Alive(Client& client, F f);
+  auto IfAlive(Client& client, F f);
 
   std::string RandomKey();
-  std::set<std::string> RandomKeys(std::uint64_t most);
+  std::set<std::string> RandomKeys(std::uint64_t max_count);
   std::string NewValue(const std::string& what);
-  Duration Draw(Duration max);
+  Duration RandomDelay(Duration max);
   std::vector<std::string> Accounts() const;
 
   World& world_;
@@ -136,8 +141,8 @@ class TransactionWorkload {
   std::vector<std::string> problems_;
   Counts counts_;
   std::uint64_t next_value_ = 1;
-  std::size_t under_way_ = 0;
-  bool is_calm_ = false;
+  std::size_t in_flight_ = 0;
+  bool is_relaxed_ = false;
   bool stopped_ = false;
 };
 

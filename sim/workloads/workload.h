@@ -18,66 +18,68 @@
 
 namespace rutile::sim {
 
-// Clients that read and write a few keys by way of the client library, each one call at a time, and
-// remember what they saw.
+// Simulated clients that read and write a few raw keys through the client library. Each client
+// makes one call at a time. The workload records the history of every key, and Check() tests it for
+// linearizability. Not thread-safe: it runs in the events of the simulated world.
 class RegisterWorkload {
  public:
   struct Options {
     std::size_t clients = 4;
     std::size_t keys = 3;
-    Duration max_think = Milliseconds(20);
-    Duration max_one_way = Milliseconds(1);  // Between client and node.
-    Duration timeout = Seconds(2);           // Of one attempt; its outcome is then unknown.
+    Duration max_think = Milliseconds(20);   // The maximum pause between calls.
+    Duration max_one_way = Milliseconds(1);  // The maximum client-to-node delay.
+    Duration timeout = Seconds(2);  // Per attempt. After a timeout, the outcome is unknown.
     std::uint64_t read_percent = 50;
-    std::size_t value_bytes = 16;  // At least; larger ones make snapshots of many parts.
+    std::size_t value_bytes = 16;  // A minimum. Larger values produce snapshots with many chunks.
     bool follower_reads = false;   // Followers serve reads too.
-    // Of the calls: so many write a key that nobody has written before, or read one of those. They
-    // form a set, of which nothing acknowledged may be missing at the end.
+    // The percentage of calls that write a new key or read one of those keys. These keys form a
+    // set, in which every acknowledged write must be present at the end.
     std::uint64_t fresh_percent = 20;
   };
 
-  // Of an attempt by a client that is calm.
-  static constexpr Duration kCalmTimeout = Seconds(2);
+  // The minimum attempt timeout after RelaxTimeouts().
+  static constexpr Duration kRelaxedTimeout = Seconds(2);
 
-  // Both outlive the workload, which must not be destroyed before the world has stopped.
+  // `world` and `cluster` must outlive the workload, which must not be destroyed before the world
+  // has stopped.
   RegisterWorkload(World& world, Cluster& cluster, const Options& options);
   ~RegisterWorkload();
   RegisterWorkload(const RegisterWorkload&) = delete;
   RegisterWorkload& operator=(const RegisterWorkload&) = delete;
 
   void Start();
-  // From now on clients wait for their turn: where a cluster is slow by nature, those that ask
-  // again before it has come outrun it for ever.
-  void CalmDown() { is_calm_ = true; }
-  // From now on the keys are "key-FIRST" and those with the next numbers.
+  // Raises the attempt timeout to at least kRelaxedTimeout. In a cluster that is configured to be
+  // slow, clients that retry before their request is served would overload it forever.
+  void RelaxTimeouts() { is_relaxed_ = true; }
+  // Switches to the keys that start at "key-<first>" and are numbered consecutively.
   void MoveTo(std::uint64_t first) { first_key_ = first; }
-  // Calls under way are finished or time out; none begins.
+  // Starts no more calls. Calls in flight finish or time out.
   void Stop() { stopped_ = true; }
-  bool is_idle() const { return under_way_ == 0; }
-  // Why a call failed last; empty: none has.
+  bool is_idle() const { return in_flight_ == 0; }
+  // Returns the most recent error of any call, or an empty string.
   const std::string& last_failure() const { return last_failure_; }
-  // Calls that were answered.
+  // Returns the number of calls that got a response.
   std::uint64_t completed() const { return completed_; }
-  // The longest time that a call took until its answer, retries included, among those that began
-  // after ResetLongest().
-  Duration longest() const { return longest_; }
-  void ResetLongest();
-  // How long the oldest of the calls under way has been so, among those.
-  Duration oldest() const;
+  // Returns the highest latency, including retries, among the completed calls that began after
+  // ResetMaxLatency().
+  Duration max_latency() const { return max_latency_; }
+  void ResetMaxLatency();
+  // Returns the age of the oldest call in flight that began after ResetMaxLatency().
+  Duration oldest_call_age() const;
 
-  // Calls by key, in the order in which they ended.
+  // Returns the calls by key, in the order in which they ended.
   const std::map<std::string, std::vector<RegisterCall>>& history() const { return history_; }
   std::size_t clients() const { return options_.clients; }
-  // The elements of the set: key and value of each that was acknowledged.
+  // Returns the key and value of every acknowledged write to the set.
   const std::map<std::string, std::string>& acknowledged() const { return acknowledged_; }
 
-  // What should not have been: answers without an explanation, errors that make no sense.
+  // Returns all violations: histories that are not linearizable, and unexpected errors.
   std::vector<std::string> Check() const;
 
  private:
   struct Client;
 
-  std::unique_ptr<client::RawClient> NewLibrary(Client& client, Duration timeout);
+  std::unique_ptr<client::RawClient> NewRawClient(Client& client, Duration timeout);
   void Begin(Client& client);
   void BeginFresh(Client& client);
   void Attempt(Client& client);
@@ -85,8 +87,8 @@ class RegisterWorkload {
   void OnFailed(Client& client, const Status& status);
   void Finish(Client& client, bool answered);
   void Retry(Client& client);
-  void Idle(Client& client);
-  Duration Draw(Duration max);
+  void ScheduleNextCall(Client& client);
+  Duration RandomDelay(Duration max);
 
   World& world_;
   const Options options_;
@@ -94,21 +96,22 @@ class RegisterWorkload {
   ClientNetwork network_;
   std::vector<std::unique_ptr<Client>> clients_;
   std::map<std::string, std::vector<RegisterCall>> history_;  // By key.
-  std::vector<std::string> fresh_;  // Keys that were written once, or at least begun.
+  std::vector<std::string> fresh_;  // The keys of the set whose write has at least begun.
   std::map<std::string, std::string> acknowledged_;
   std::vector<std::string> problems_;
   std::string last_failure_;
   std::uint64_t first_key_ = 0;
   std::uint64_t next_value_ = 1;
   std::uint64_t completed_ = 0;
-  std::size_t under_way_ = 0;
-  bool is_calm_ = false;
+  std::size_t in_flight_ = 0;
+  bool is_relaxed_ = false;
   bool stopped_ = false;
-  Duration longest_ = {};
-  Duration longest_since_ = {};
+  Duration max_latency_ = {};
+  Duration measured_since_ = {};
 };
 
-// Clients that ask for timestamps, which never repeat and never go back.
+// Simulated clients that request timestamps from the TSO and check that timestamps never repeat and
+// never go back. Not thread-safe: it runs in the events of the simulated world.
 class TimestampWorkload {
  public:
   struct Options {
@@ -126,22 +129,23 @@ class TimestampWorkload {
 
  private:
   struct Client {
-    std::size_t target = 0;
-    std::uint64_t attempt = 0;
-    std::uint64_t floor = 0;  // The highest timestamp that anybody had when the question was asked.
+    std::size_t target = 0;     // The node that gets the next request.
+    std::uint64_t attempt = 0;  // Identifies the current request, to recognize late responses.
+    // The highest timestamp that any client had when the request was sent.
+    std::uint64_t floor = 0;
   };
 
-  void Ask(std::size_t index);
-  void OnAnswer(std::size_t index, std::uint64_t attempt, std::uint32_t count,
-                const Result<placement::Timestamp>& answer);
-  Duration Draw(Duration max);
+  void SendRequest(std::size_t index);
+  void OnResponse(std::size_t index, std::uint64_t attempt, std::uint32_t count,
+                  const Result<placement::Timestamp>& response);
+  Duration RandomDelay(Duration max);
 
   World& world_;
   Cluster& cluster_;
   const Options options_;
   SeededRandom random_;
   std::vector<Client> clients_;
-  std::map<std::uint64_t, std::uint64_t> granted_;  // Last to first of each answer.
+  std::map<std::uint64_t, std::uint64_t> granted_;  // Maps each granted range's last to its first.
   std::uint64_t highest_ = 0;
   std::vector<std::string> problems_;
   std::uint64_t completed_ = 0;

@@ -8,12 +8,14 @@
 namespace rutile::access {
 namespace {
 
+// Adds `grant` to `user`. A grant in a keyspace becomes two, one for its raw keys and one for its
+// transactional keys. A grant without a keyspace applies to the prefix as it is.
 void AddGrant(const AccessGrant& grant, User* user) {
-  // A right that a later version has added gives nothing here.
+  // A right that only a newer version knows grants nothing.
   if (!AccessGrant::Right_IsValid(grant.right())) return;
-  const auto add = [&](const std::string& front) {
+  const auto add = [&](const std::string& keyspace_prefix) {
     user->grants.push_back({.right = static_cast<Right>(grant.right()),
-                            .keys = KeyRange::WithPrefix(front + grant.prefix())});
+                            .keys = KeyRange::WithPrefix(keyspace_prefix + grant.prefix())});
   };
   if (!grant.has_keyspace()) return add({});
   if (grant.keyspace() > codec::kMaxKeyspaceId) return;
@@ -32,13 +34,13 @@ std::string_view ToString(Right right) {
   RUTILE_UNREACHABLE();
 }
 
-bool User::May(Right right, const KeyRange& keys) const {
+bool User::HasRight(Right right, const KeyRange& keys) const {
   return std::ranges::any_of(grants, [&](const Grant& grant) {
     return grant.right >= right && grant.keys.Contains(keys);
   });
 }
 
-bool User::May(Right right, std::string_view key) const {
+bool User::HasRight(Right right, std::string_view key) const {
   return std::ranges::any_of(
       grants, [&](const Grant& grant) { return grant.right >= right && grant.keys.Contains(key); });
 }
@@ -46,17 +48,18 @@ bool User::May(Right right, std::string_view key) const {
 Result<Policy> Policy::Decode(std::string_view bytes) {
   AccessPolicy stored;
   if (!stored.ParseFromArray(bytes.data(), static_cast<int>(bytes.size()))) {
-    return Status(Code::kCorruption, "the users and roles of the cluster cannot be read");
+    return Status(Code::kCorruption,
+                  "the cluster's access policy (users and roles) cannot be decoded");
   }
   Policy policy;
   for (const auto& [name, user] : stored.users()) {
-    Known& known = policy.users_[name];
-    known = {.user = {.name = name}, .has_token = !user.token_sha256().empty()};
-    if (known.has_token) policy.names_by_token_[user.token_sha256()] = name;
+    Entry& entry = policy.users_[name];
+    entry = {.user = {.name = name}, .has_token = !user.token_sha256().empty()};
+    if (entry.has_token) policy.names_by_token_[user.token_sha256()] = name;
     for (const std::string& role : user.roles()) {
       const auto found = stored.roles().find(role);
       if (found == stored.roles().end()) continue;
-      for (const AccessGrant& grant : found->second.grants()) AddGrant(grant, &known.user);
+      for (const AccessGrant& grant : found->second.grants()) AddGrant(grant, &entry.user);
     }
   }
   return policy;

@@ -7,16 +7,18 @@
 namespace rutile::access {
 namespace {
 
-// The policy is one value in placement, which every node holds.
-constexpr std::size_t kMostPolicyBytes = std::size_t{1} << 20;
+// The policy is a single value in placement, and every node keeps a copy of it.
+constexpr std::size_t kMaxPolicyBytes = std::size_t{1} << 20;
 
-// Names go into headers of HTTP and into logs.
+// Names are restricted because they appear in HTTP headers and in logs.
 Status CheckName(const char* what, const std::string& name) {
   const auto is_printable = [](char c) { return c >= ' ' && c <= '~'; };
   const bool is_trimmed = !name.empty() && name.front() != ' ' && name.back() != ' ';
   if (is_trimmed && name.size() <= 64 && std::ranges::all_of(name, is_printable)) return {};
-  return Status(Code::kInvalidArgument, std::string("the name of a ") + what +
-                                            " has 1 to 64 characters of printable ASCII");
+  return Status(
+      Code::kInvalidArgument,
+      std::string("the name of a ") + what +
+          " must be 1 to 64 printable ASCII characters, with no leading or trailing space");
 }
 
 Status Missing(const char* what, const std::string& name) {
@@ -25,19 +27,19 @@ Status Missing(const char* what, const std::string& name) {
 }
 
 Status CheckGrant(const AccessGrant& grant, codec::ApiVersion api) {
-  const auto refuse = [](const char* why) { return Status(Code::kInvalidArgument, why); };
-  if (!AccessGrant::Right_IsValid(grant.right())) return refuse("there is no such right");
-  if (grant.keyspace() > codec::kMaxKeyspaceId) return refuse("there is no such keyspace");
+  const auto invalid = [](const char* why) { return Status(Code::kInvalidArgument, why); };
+  if (!AccessGrant::Right_IsValid(grant.right())) return invalid("there is no such right");
+  if (grant.keyspace() > codec::kMaxKeyspaceId) return invalid("there is no such keyspace");
   if (api == codec::ApiVersion::kV1 && grant.has_keyspace()) {
-    return refuse("a cluster of API version v1 has no keyspaces; leave --keyspace out");
+    return invalid("a cluster with API version v1 has no keyspaces; omit --keyspace");
   }
   if (api == codec::ApiVersion::kV2 && !grant.has_keyspace() && !grant.prefix().empty()) {
-    return refuse("a prefix lies in a keyspace; name it with --keyspace");
+    return invalid("with API version v2 a prefix needs a keyspace; specify --keyspace");
   }
   return {};
 }
 
-// Whether there was one.
+// Erases the first matching element, and returns whether there was one.
 template <class Repeated, class Matches>
 bool EraseFrom(Repeated* repeated, const Matches& matches) {
   const auto found = std::find_if(repeated->begin(), repeated->end(), matches);
@@ -46,14 +48,14 @@ bool EraseFrom(Repeated* repeated, const Matches& matches) {
   return true;
 }
 
-bool TakeGrant(const AccessGrant& grant, AccessRole* role) {
+bool RemoveGrant(const AccessGrant& grant, AccessRole* role) {
   return EraseFrom(role->mutable_grants(), [&](const AccessGrant& other) {
     return other.has_keyspace() == grant.has_keyspace() && other.keyspace() == grant.keyspace() &&
            other.prefix() == grant.prefix();
   });
 }
 
-bool TakeRole(const std::string& role, AccessUser* user) {
+bool RemoveRole(const std::string& role, AccessUser* user) {
   return EraseFrom(user->mutable_roles(), [&](const std::string& other) { return other == role; });
 }
 
@@ -70,40 +72,43 @@ Status ApplyChange(const ChangeAccessRequest& change, codec::ApiVersion api, Acc
       return users.erase(user) > 0 ? Status() : Missing("user", user);
     case ChangeAccessRequest::GRANT:
       RUTILE_RETURN_IF_ERROR(CheckGrant(change.grant(), api));
-      TakeGrant(change.grant(), &roles[role]);
+      RemoveGrant(change.grant(), &roles[role]);
       *roles[role].add_grants() = change.grant();
       return CheckName("role", role);
     case ChangeAccessRequest::REVOKE:
       if (!roles.contains(role)) return Missing("role", role);
-      return TakeGrant(change.grant(), &roles[role]) ? Status()
-                                                     : Missing("such grant in role", role);
+      return RemoveGrant(change.grant(), &roles[role]) ? Status()
+                                                       : Missing("such grant in role", role);
     case ChangeAccessRequest::ASSIGN:
       if (!users.contains(user)) return Missing("user", user);
       if (!roles.contains(role)) return Missing("role", role);
-      TakeRole(role, &users[user]);
+      RemoveRole(role, &users[user]);
       users[user].add_roles(role);
       return {};
     case ChangeAccessRequest::UNASSIGN:
       if (!users.contains(user)) return Missing("user", user);
-      return TakeRole(role, &users[user]) ? Status() : Missing("such role of user", user);
+      return RemoveRole(role, &users[user]) ? Status() : Missing("such role of user", user);
     case ChangeAccessRequest::REMOVE_ROLE:
-      for (auto& [name, one] : users) TakeRole(role, &one);
+      for (auto& [name, one] : users) RemoveRole(role, &one);
       return roles.erase(role) > 0 ? Status() : Missing("role", role);
-    default: return Status(Code::kUnimplemented, "this node does not know such a change");
+    default:
+      return Status(Code::kUnimplemented, "this node does not support this kind of access change");
   }
 }
 
 }  // namespace
 
-Result<std::string> Changed(const std::string& policy, const ChangeAccessRequest& change,
-                            codec::ApiVersion api) {
+Result<std::string> ApplyPolicyChange(const std::string& policy, const ChangeAccessRequest& change,
+                                      codec::ApiVersion api) {
   AccessPolicy next;
   if (!next.ParseFromString(policy)) {
-    return Status(Code::kCorruption, "the users and roles of the cluster cannot be read");
+    return Status(Code::kCorruption,
+                  "the cluster's access policy (users and roles) cannot be decoded");
   }
   RUTILE_RETURN_IF_ERROR(ApplyChange(change, api, &next));
-  if (next.ByteSizeLong() > kMostPolicyBytes) {
-    return Status(Code::kInvalidArgument, "users and roles would take more than 1 MiB together");
+  if (next.ByteSizeLong() > kMaxPolicyBytes) {
+    return Status(Code::kInvalidArgument,
+                  "the access policy (users and roles) would exceed its limit of 1 MiB");
   }
   return next.SerializeAsString();
 }

@@ -11,9 +11,10 @@ class ChangeAccessRequest;
 
 namespace rutile::access {
 
-// The encoded policy after a change. kNotFound: the user, role or grant is not there;
-// kInvalidArgument: the change makes no sense in a cluster of this version.
-Result<std::string> Changed(const std::string& policy, const ChangeAccessRequest& change,
-                            codec::ApiVersion api);
+// Applies `change` to the serialized `policy` and returns the new serialized policy. Returns
+// kNotFound if the user, role or grant does not exist, and kInvalidArgument if the change is
+// malformed, does not fit the API version, or makes the policy too large.
+Result<std::string> ApplyPolicyChange(const std::string& policy, const ChangeAccessRequest& change,
+                                      codec::ApiVersion api);
 
 }  // namespace rutile::access

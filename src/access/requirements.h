@@ -13,27 +13,30 @@ class Message;
 
 namespace rutile::access {
 
-// What it takes to make a call.
-struct Need {
+// The authorization that a caller needs for one RPC. The default is the strictest: the admin right
+// on all keys.
+struct Requirement {
   enum class Kind : std::uint8_t {
-    kNothing,
-    kUser,     // To be any user.
-    kAnyKeys,  // The right to some keys, no matter which.
-    kKeys,     // The right to the keys that the request names; as kAnyKeys if it names none.
-    kAllKeys,  // The right to all there are.
-    kNode,     // The secret of the cluster.
+    kNothing,  // No authentication is needed.
+    kUser,     // Any authenticated user.
+    kAnyKeys,  // `right` on at least one key range, whichever it is.
+    kKeys,     // `right` on every key in the request, or kAnyKeys if the request has no keys.
+    kAllKeys,  // `right` on the whole key space.
+    kNode,     // The cluster secret, which only nodes have.
   };
   Kind kind = Kind::kAllKeys;
   Right right = Right::kAdmin;
-  bool is_administration = true;  // The audit log has it also when it is allowed.
+  // If true, the audit log records the call even when it is allowed. Denials are always recorded.
+  bool always_audited = true;
 };
 
-// `method`: "/package.Service/Call". `request` is null when a stream is opened. What is not listed
-// is administration of the whole cluster.
-Need NeedOf(std::string_view method, const google::protobuf::Message* request);
+// Returns the requirement for `method`, which has the form "/package.Service/Call". `request` is
+// null when a stream is opened. An unknown method requires the admin right on all keys.
+Requirement RequirementFor(std::string_view method, const google::protobuf::Message* request);
 
-// The right that `user` lacks for it, in words; nothing: none. Not for Kind::kNode.
-std::optional<std::string> Lack(const User& user, const Need& need,
-                                const google::protobuf::Message* request);
+// Returns a description of the right that `user` lacks for the request, or nullopt if the user
+// meets `requirement`. REQUIRES: the kind is not kNode, which the caller checks itself.
+std::optional<std::string> FindMissingRight(const User& user, const Requirement& requirement,
+                                            const google::protobuf::Message* request);
 
 }  // namespace rutile::access

@@ -19,8 +19,8 @@ namespace {
 using google::protobuf::FieldDescriptor;
 using google::protobuf::Message;
 
-// Reads what begins with "a", and writes what begins with "ab".
-User Clerk() {
+// Returns a user that may read the prefix "a" and write the prefix "ab".
+User LimitedUser() {
   return {.grants = {{Right::kRead, KeyRange::WithPrefix("a")},
                      {Right::kWrite, KeyRange::WithPrefix("ab")}}};
 }
@@ -30,10 +30,11 @@ std::string Verdict(const std::string& call, const std::string& text) {
   Request request;
   EXPECT_TRUE(google::protobuf::TextFormat::ParseFromString(text, &request));
   const std::string method = call.starts_with('/') ? call : "/tikvpb.Tikv/" + call;
-  return Lack(Clerk(), NeedOf(method, &request), &request).value_or("allowed");
+  return FindMissingRight(LimitedUser(), RequirementFor(method, &request), &request)
+      .value_or("allowed");
 }
 
-TEST(Needs, AWriteNeedsTheRightToEachOfItsKeys) {
+TEST(Requirements, AWriteNeedsTheRightToEachOfItsKeys) {
   using Request = kvrpcpb::PrewriteRequest;
   const std::string own = R"(primary_lock: "ab1" mutations {key: "ab1"} )";
   EXPECT_EQ("allowed", Verdict<Request>("KvPrewrite", own));
@@ -43,7 +44,7 @@ TEST(Needs, AWriteNeedsTheRightToEachOfItsKeys) {
   EXPECT_EQ("allowed", Verdict<kvrpcpb::CommitRequest>("KvCommit", R"(keys: "ab")"));
 }
 
-TEST(Needs, AScanStaysWithinAGrantAtBothEnds) {
+TEST(Requirements, AScanStaysWithinAGrantAtBothEnds) {
   const auto scan = [](const std::string& text) {
     return Verdict<kvrpcpb::RawScanRequest>("RawScan", text);
   };
@@ -57,48 +58,51 @@ TEST(Needs, AScanStaysWithinAGrantAtBothEnds) {
                 "RawBatchScan", R"(ranges {start_key: "az" end_key: "0"} reverse: true)"));
 }
 
-TEST(Needs, ARequestWithoutKeysNeedsSomeGrant) {
-  const User nobody, reader{.grants = {{Right::kRead, KeyRange::WithPrefix("a")}}};
+TEST(Requirements, ARequestWithoutKeysNeedsSomeGrant) {
+  const User no_grants, reader{.grants = {{Right::kRead, KeyRange::WithPrefix("a")}}};
   const auto verdict = [](const User& user, const std::string& call, const Message& request) {
-    return Lack(user, NeedOf("/tikvpb.Tikv/" + call, &request), &request).value_or("allowed");
+    return FindMissingRight(user, RequirementFor("/tikvpb.Tikv/" + call, &request), &request)
+        .value_or("allowed");
   };
   const std::string no_read = "the right 'read' to any key";
   const std::string no_write = "the right 'write' to any key";
-  EXPECT_EQ(no_read, verdict(nobody, "KvBatchGet", kvrpcpb::BatchGetRequest()));
-  EXPECT_EQ(no_read, verdict(nobody, "CheckTxnStatus", kvrpcpb::CheckTxnStatusRequest()));
-  EXPECT_EQ(no_read, verdict(nobody, "KvResolveLock", kvrpcpb::ResolveLockRequest()));
+  EXPECT_EQ(no_read, verdict(no_grants, "KvBatchGet", kvrpcpb::BatchGetRequest()));
+  EXPECT_EQ(no_read, verdict(no_grants, "CheckTxnStatus", kvrpcpb::CheckTxnStatusRequest()));
+  EXPECT_EQ(no_read, verdict(no_grants, "KvResolveLock", kvrpcpb::ResolveLockRequest()));
   EXPECT_EQ("allowed", verdict(reader, "KvResolveLock", kvrpcpb::ResolveLockRequest()));
-  EXPECT_EQ(no_read, verdict(nobody, "GetStoreSafeTS", kvrpcpb::StoreSafeTSRequest()));
+  EXPECT_EQ(no_read, verdict(no_grants, "GetStoreSafeTS", kvrpcpb::StoreSafeTSRequest()));
   EXPECT_EQ("allowed", verdict(reader, "GetStoreSafeTS", kvrpcpb::StoreSafeTSRequest()));
   EXPECT_EQ(no_write, verdict(reader, "KvCommit", kvrpcpb::CommitRequest()));
   const kvrpcpb::BroadcastTxnStatusRequest broadcast;
   EXPECT_EQ(no_write, verdict(reader, "BroadcastTxnStatus", broadcast));
-  EXPECT_EQ("allowed", verdict(Clerk(), "BroadcastTxnStatus", broadcast));
+  EXPECT_EQ("allowed", verdict(LimitedUser(), "BroadcastTxnStatus", broadcast));
   EXPECT_EQ("the right 'admin' to any key",
-            verdict(Clerk(), "SplitRegion", kvrpcpb::SplitRegionRequest()));
+            verdict(LimitedUser(), "SplitRegion", kvrpcpb::SplitRegionRequest()));
 }
 
-TEST(Needs, WhatIsNotListedIsForAdministrators) {
+TEST(Requirements, AnUnknownMethodRequiresAdmin) {
   EXPECT_EQ("the right 'admin' to all keys", Verdict<kvrpcpb::GetRequest>("Novel", R"(key: "ab")"));
-  EXPECT_TRUE(NeedOf("/rutile.Node/SetNode", nullptr).is_administration);
+  EXPECT_TRUE(RequirementFor("/rutile.Node/SetNode", nullptr).always_audited);
 }
 
-TEST(Needs, AMemberQueryIsForNodesAndIsNotAudited) {
+TEST(Requirements, AMemberQueryIsForNodesAndIsNotAudited) {
   JoinRequest request;
-  EXPECT_TRUE(NeedOf("/rutile.Node/Join", &request).is_administration);
+  EXPECT_TRUE(RequirementFor("/rutile.Node/Join", &request).always_audited);
   request.set_is_query(true);
-  const Need need = NeedOf("/rutile.Node/Join", &request);
-  EXPECT_EQ(Need::Kind::kNode, need.kind);
-  EXPECT_FALSE(need.is_administration);
+  const Requirement requirement = RequirementFor("/rutile.Node/Join", &request);
+  EXPECT_EQ(Requirement::Kind::kNode, requirement.kind);
+  EXPECT_FALSE(requirement.always_audited);
 }
 
-TEST(Needs, DuplicateDetectionNeedsTheRightToReadAllKeys) {
-  const Need need = NeedOf("/import_sstpb.ImportSST/DuplicateDetect", nullptr);
-  EXPECT_EQ("the right 'read' to all keys", Lack(Clerk(), need, nullptr));
-  EXPECT_EQ(std::nullopt, Lack(User{.grants = {{Right::kRead, KeyRange()}}}, need, nullptr));
+TEST(Requirements, DuplicateDetectionNeedsTheRightToReadAllKeys) {
+  const Requirement requirement =
+      RequirementFor("/import_sstpb.ImportSST/DuplicateDetect", nullptr);
+  EXPECT_EQ("the right 'read' to all keys", FindMissingRight(LimitedUser(), requirement, nullptr));
+  EXPECT_EQ(std::nullopt,
+            FindMissingRight(User{.grants = {{Right::kRead, KeyRange()}}}, requirement, nullptr));
 }
 
-TEST(Needs, OfEtcdEveryUserReadsTheSafePointAlone) {
+TEST(Requirements, AnyUserMayReadOnlyTheSafePointKeyFromEtcd) {
   const std::string key = R"(key: "/tidb/store/gcworker/saved_safe_point")";
   const auto range = [](const std::string& text) {
     return Verdict<etcdserverpb::RangeRequest>("/etcdserverpb.KV/Range", text);
@@ -107,7 +111,8 @@ TEST(Needs, OfEtcdEveryUserReadsTheSafePointAlone) {
   EXPECT_NE("allowed", range(key + R"( range_end: "z")"));
 }
 
-// Gives each field of bytes in turn a key of somebody else, and all others one of the clerk's.
+// Fills every bytes field of `message` with a permitted key, except `foreign`, which gets a
+// forbidden one. Appends the fields to `all`.
 void Fill(Message* message, const FieldDescriptor* foreign,
           std::vector<const FieldDescriptor*>* all) {
   const google::protobuf::Reflection& values = *message->GetReflection();
@@ -128,25 +133,28 @@ void Fill(Message* message, const FieldDescriptor* foreign,
   }
 }
 
-TEST(Needs, NoFieldOfBytesEscapesTheCheck) {
+TEST(Requirements, NoBytesFieldEscapesTheCheck) {
   const std::set<std::string> not_keys = {"value", "previous_value", "data"};
   const User user{.grants = {{Right::kAdmin, KeyRange::WithPrefix("ab")}}};
   const auto& service = *tikvpb::BatchCommandsRequest::descriptor()->file()->service(0);
   int checked = 0;
   for (int i = 0; i < service.method_count(); ++i) {
-    const Need need = NeedOf("/tikvpb.Tikv/" + service.method(i)->name(), nullptr);
-    if (need.kind != Need::Kind::kKeys) continue;
+    const Requirement requirement =
+        RequirementFor("/tikvpb.Tikv/" + service.method(i)->name(), nullptr);
+    if (requirement.kind != Requirement::Kind::kKeys) continue;
     const Message& prototype = *google::protobuf::MessageFactory::generated_factory()->GetPrototype(
         service.method(i)->input_type());
     std::vector<const FieldDescriptor*> fields, unused;
     std::unique_ptr<Message> request(prototype.New());
     Fill(request.get(), nullptr, &fields);
-    EXPECT_EQ(std::nullopt, Lack(user, need, request.get())) << prototype.GetTypeName();
+    EXPECT_EQ(std::nullopt, FindMissingRight(user, requirement, request.get()))
+        << prototype.GetTypeName();
     for (const FieldDescriptor* field : fields) {
       if (not_keys.contains(field->name())) continue;
       request->Clear();
       Fill(request.get(), field, &unused);
-      EXPECT_NE(std::nullopt, Lack(user, need, request.get())) << field->full_name();
+      EXPECT_NE(std::nullopt, FindMissingRight(user, requirement, request.get()))
+          << field->full_name();
       ++checked;
     }
   }

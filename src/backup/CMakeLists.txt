@@ -41,7 +41,7 @@ rutile_library(backup
   DEPS base codec env crypto pairs client client_grpc proto
   LIBS CURL::libcurl nlohmann_json::nlohmann_json OpenSSL::Crypto pugixml::pugixml ${ZSTD})
 
-# What needs no cluster. Backups as people make them: tests/cluster/test_backup.py.
+# These tests need no cluster. End-to-end backups are tested in tests/cluster/test_backup.py.
 rutile_test(backup
   SOURCES
     ranges_test.cc

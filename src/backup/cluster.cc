@@ -23,14 +23,14 @@ void CallNode(client::Channel& channel, const char* method, const std::string& r
               Duration timeout, std::function<void(Result<Response>)> done) {
   channel.Call(method, request, timeout,
                [done = std::move(done)](Status status, const std::string& bytes) {
-                 // It is not the disk that has failed.
+                 // A connection error must not be mistaken for a failure of the backup's disk.
                  if (status.code() == Code::kIoError) {
                    return done(Status(Code::kUnavailable, status.message()));
                  }
                  if (!status.ok()) return done(std::move(status));
                  Response response;
                  if (response.ParseFromString(bytes)) return done(std::move(response));
-                 done(Status(Code::kInternal, "a node's answer cannot be read"));
+                 done(Status(Code::kInternal, "cannot parse the response of a node"));
                });
 }
 
@@ -40,7 +40,7 @@ Cluster::Cluster(std::unique_ptr<client::Client> client, const client::ClientOpt
     : client_(std::move(client)), options_(options.txn), connections_(client_->connect()) {
   options_.endpoints = options.endpoints;
   options_.attempt_timeout = options_.timeout / 2;
-  options_.batch_keys = SIZE_MAX;  // Who restores makes batches of the right size.
+  options_.batch_keys = SIZE_MAX;  // Restore sizes its own batches.
   options_.batch_bytes = std::size_t{4} << 20;
   options_.await_all_keys = true;
 }
@@ -48,10 +48,11 @@ Cluster::Cluster(std::unique_ptr<client::Client> client, const client::ClientOpt
 Result<std::unique_ptr<Cluster>> Cluster::Open(const client::ClientOptions& options) {
   RUTILE_ASSIGN_OR_RETURN(std::unique_ptr<client::Client> client, client::Client::Open(options));
   std::unique_ptr<Cluster> cluster(new Cluster(std::move(client), options));
-  const Result<CutResponse> first = cluster->Ask<CutResponse>(kCutCall, CutRequest());
+  const Result<CutResponse> first =
+      cluster->CallPlacementLeader<CutResponse>(kCutCall, CutRequest());
   if (first.status().code() == Code::kUnimplemented) {
     return Status(Code::kFailedPrecondition,
-                  "the cluster's program is too old for backups; upgrade its nodes first");
+                  "the cluster's version does not support backups; upgrade its nodes first");
   }
   RUTILE_RETURN_IF_ERROR(first.status());
   cluster->id_ = first.value().cluster_id();
@@ -64,7 +65,7 @@ Cluster::~Cluster() { CloseCore(); }
 
 Status Cluster::Reconnect(const client::ClientOptions& options) {
   RUTILE_ASSIGN_OR_RETURN(std::unique_ptr<client::Client> client, client::Client::Open(options));
-  RUTILE_RETURN_IF_ERROR(PingThrough(*client));
+  RUTILE_RETURN_IF_ERROR(PingWith(*client));
   // The old channels run on the old client's threads, so they are closed first.
   CloseCore();
   connections_.emplace(client->connect());
@@ -73,7 +74,7 @@ Status Cluster::Reconnect(const client::ClientOptions& options) {
   return {};
 }
 
-Status Cluster::PingThrough(client::Client& client) const {
+Status Cluster::PingWith(client::Client& client) const {
   const client::PlacementCall call{
       .method = kCutCall,
       .request = [](std::uint64_t) { return CutRequest().SerializeAsString(); },
@@ -96,39 +97,43 @@ void Cluster::OpenCore() {
 void Cluster::CloseCore() {
   if (core_ == nullptr) return;
   client::Await<bool>([this](const auto& done) {
-    core_->SetOnEnd([done] { done(true); });
+    core_->SetOnDestroyed([done] { done(true); });
     core_ = nullptr;
   });
 }
 
-std::string Cluster::PlaceOf(bool is_raw, const std::string& key) const {
+std::string Cluster::ToRegionKey(bool is_raw, const std::string& key) const {
   return is_raw && api() == codec::ApiVersion::kV1 ? key : codec::EncodeMemcomparable(key);
 }
 
-std::string Cluster::KeyAt(bool is_raw, const std::string& border) const {
-  return is_raw && api() == codec::ApiVersion::kV1 ? border : codec::FirstMemcomparableFrom(border);
+std::string Cluster::KeyAtBoundary(bool is_raw, const std::string& boundary) const {
+  return is_raw && api() == codec::ApiVersion::kV1 ? boundary
+                                                   : codec::MemcomparableLowerBound(boundary);
 }
 
-Result<std::uint64_t> Cluster::Now() {
+Result<std::uint64_t> Cluster::GetTimestamp() {
   RUTILE_ASSIGN_OR_RETURN(
       const client::Timestamp now,
       client::Await(*core_, &client::TxnCore::GetTimestamp, core_->NewDeadline()));
   return now.value();
 }
 
-Status Cluster::KeepVersions(const std::string& service, std::uint64_t timestamp, Duration time) {
+Status Cluster::SetGcBarrier(const std::string& service, std::uint64_t timestamp, Duration ttl) {
   pdpb::UpdateServiceGCSafePointRequest request;
   request.set_service_id(service);
   request.set_safe_point(timestamp);
-  request.set_ttl(ToMilliseconds(time) / 1000);
-  RUTILE_ASSIGN_OR_RETURN(const auto lowest, Ask<pdpb::UpdateServiceGCSafePointResponse>(
-                                                 "/pdpb.PD/UpdateServiceGCSafePoint", request));
-  if (time == Duration() || lowest.min_safe_point() <= timestamp) return {};
-  return Status(Code::kOutOfRange, "the cluster no longer keeps the versions of that time");
+  request.set_ttl(ToMilliseconds(ttl) / 1000);
+  RUTILE_ASSIGN_OR_RETURN(const auto lowest,
+                          CallPlacementLeader<pdpb::UpdateServiceGCSafePointResponse>(
+                              "/pdpb.PD/UpdateServiceGCSafePoint", request));
+  if (ttl == Duration() || lowest.min_safe_point() <= timestamp) return {};
+  return Status(
+      Code::kOutOfRange,
+      "the GC safe point has passed that timestamp, so the cluster no longer keeps its versions");
 }
 
-Result<std::map<std::string, std::uint64_t>> Cluster::KeepingServices() {
-  RUTILE_ASSIGN_OR_RETURN(const auto state, Ask<pdpb::GetGCStateResponse>(
+Result<std::map<std::string, std::uint64_t>> Cluster::ListGcBarriers() {
+  RUTILE_ASSIGN_OR_RETURN(const auto state, CallPlacementLeader<pdpb::GetGCStateResponse>(
                                                 "/pdpb.PD/GetGCState", pdpb::GetGCStateRequest()));
   std::map<std::string, std::uint64_t> services;
   for (const pdpb::GCBarrierInfo& barrier : state.gc_state().gc_barriers()) {
@@ -137,11 +142,11 @@ Result<std::map<std::string, std::uint64_t>> Cluster::KeepingServices() {
   return services;
 }
 
-Result<std::vector<std::string>> Cluster::Addresses() {
+Result<std::vector<std::string>> Cluster::StoreAddresses() {
   pdpb::GetAllStoresRequest request;
   request.set_exclude_tombstone_stores(true);
-  RUTILE_ASSIGN_OR_RETURN(const auto all,
-                          Ask<pdpb::GetAllStoresResponse>("/pdpb.PD/GetAllStores", request));
+  RUTILE_ASSIGN_OR_RETURN(const auto all, CallPlacementLeader<pdpb::GetAllStoresResponse>(
+                                              "/pdpb.PD/GetAllStores", request));
   std::vector<std::string> addresses;
   for (const metapb::Store& store : all.stores()) addresses.push_back(store.address());
   return addresses;
@@ -150,7 +155,7 @@ Result<std::vector<std::string>> Cluster::Addresses() {
 Result<std::vector<BackupKeyspace>> Cluster::Keyspaces() {
   std::vector<BackupKeyspace> keyspaces;
   if (api() == codec::ApiVersion::kV1) return keyspaces;
-  RUTILE_ASSIGN_OR_RETURN(const auto all, Ask<keyspacepb::GetAllKeyspacesResponse>(
+  RUTILE_ASSIGN_OR_RETURN(const auto all, CallPlacementLeader<keyspacepb::GetAllKeyspacesResponse>(
                                               "/keyspacepb.Keyspace/GetAllKeyspaces",
                                               keyspacepb::GetAllKeyspacesRequest()));
   for (const keyspacepb::KeyspaceMeta& one : all.keyspaces()) {
@@ -163,39 +168,41 @@ Result<std::vector<BackupKeyspace>> Cluster::Keyspaces() {
   return keyspaces;
 }
 
-Result<std::vector<std::string>> Cluster::Borders() {
-  constexpr std::size_t kMost = 1024;
+Result<std::vector<std::string>> Cluster::SampleRegionBoundaries() {
+  constexpr std::size_t kMaxBoundaries = 1024;
   std::vector<std::string> all;
   pdpb::ScanRegionsRequest request;
-  request.set_limit(kMost);
+  request.set_limit(kMaxBoundaries);
   do {
-    RUTILE_ASSIGN_OR_RETURN(const auto page,
-                            Ask<pdpb::ScanRegionsResponse>("/pdpb.PD/ScanRegions", request));
+    RUTILE_ASSIGN_OR_RETURN(const auto page, CallPlacementLeader<pdpb::ScanRegionsResponse>(
+                                                 "/pdpb.PD/ScanRegions", request));
     request.clear_start_key();
     for (const pdpb::Region& one : page.regions()) {
       request.set_start_key(one.region().end_key());
       if (!request.start_key().empty()) all.push_back(request.start_key());
     }
   } while (!request.start_key().empty());
-  std::vector<std::string> some;
-  for (std::size_t i = 0; i < all.size(); i += all.size() / kMost + 1) some.push_back(all[i]);
-  return some;
+  std::vector<std::string> sample;
+  for (std::size_t i = 0; i < all.size(); i += all.size() / kMaxBoundaries + 1)
+    sample.push_back(all[i]);
+  return sample;
 }
 
-std::vector<Result<CutResponse>> Cluster::Cut(const std::vector<std::string>& addresses,
-                                              const CutRequest& request, Duration timeout) {
-  std::vector<std::future<Result<CutResponse>>> coming;
+std::vector<Result<CutResponse>> Cluster::BroadcastCut(const std::vector<std::string>& addresses,
+                                                       const CutRequest& request,
+                                                       Duration timeout) {
+  std::vector<std::future<Result<CutResponse>>> futures;
   for (const std::string& address : addresses) {
-    const auto answer = std::make_shared<std::promise<Result<CutResponse>>>();
-    coming.push_back(answer->get_future());
+    const auto pending = std::make_shared<std::promise<Result<CutResponse>>>();
+    futures.push_back(pending->get_future());
     CallNode<CutResponse>(
         connections_->To(address), kCutCall, request.SerializeAsString(), timeout,
-        [answer](Result<CutResponse> reply) { answer->set_value(std::move(reply)); });
+        [pending](Result<CutResponse> reply) { pending->set_value(std::move(reply)); });
   }
-  std::vector<Result<CutResponse>> answers;
-  answers.reserve(coming.size());
-  for (auto& answer : coming) answers.push_back(answer.get());
-  return answers;
+  std::vector<Result<CutResponse>> responses;
+  responses.reserve(futures.size());
+  for (auto& pending : futures) responses.push_back(pending.get());
+  return responses;
 }
 
 Result<ExportResponse> Cluster::ExportRaw(const std::string& address,
@@ -208,35 +215,36 @@ Result<ExportResponse> Cluster::ExportRaw(const std::string& address,
 
 Result<ExportResponse> Cluster::ExportTransactional(ExportRequest* request) {
   request->mutable_context()->set_priority(kvrpcpb::Low);
-  const client::Where where{.method = kExportCall, .key = PlaceOf(false, request->range().lower())};
+  const client::RequestSpec where{.method = kExportCall,
+                                  .key = ToRegionKey(false, request->range().lower())};
   RUTILE_ASSIGN_OR_RETURN(
       ExportResponse page,
-      Send<ExportResponse>(where, *request, [](const client::Route&, ExportRequest*) {}));
+      SendToRegion<ExportResponse>(where, *request, [](const client::Route&, ExportRequest*) {}));
   const Instant deadline = core_->NewDeadline();
   while (page.has_lock()) {
-    RUTILE_ASSIGN_OR_RETURN(const bool is_clear, Resolve(page.lock(), request));
-    if (is_clear) break;
+    RUTILE_ASSIGN_OR_RETURN(const bool is_resolved, ResolveLock(page.lock(), request));
+    if (is_resolved) break;
     if (clock_.Now() >= deadline) {
-      return Status(
-          Code::kUnavailable,
-          fmt::format("transaction {} lives and keeps key {} locked; give a longer --timeout-ms",
-                      page.lock().lock_version(), client::ShownKey(page.lock().key())));
+      return Status(Code::kUnavailable,
+                    fmt::format("transaction {} is still running and holds a lock on key {}; give "
+                                "a longer --timeout-ms",
+                                page.lock().lock_version(), client::DisplayKey(page.lock().key())));
     }
     std::this_thread::sleep_for(options_.backoff_min);
   }
   return page;
 }
 
-Result<bool> Cluster::Resolve(const kvrpcpb::LockInfo& lock, ExportRequest* request) {
-  RUTILE_ASSIGN_OR_RETURN(const client::LocksResolved resolved,
-                          client::Await<Result<client::LocksResolved>>([&](const auto& done) {
+Result<bool> Cluster::ResolveLock(const kvrpcpb::LockInfo& lock, ExportRequest* request) {
+  RUTILE_ASSIGN_OR_RETURN(const client::ResolveLocksResult resolved,
+                          client::Await<Result<client::ResolveLocksResult>>([&](const auto& done) {
                             executor_.Post([&, done] {
-                              client::ResolveLocks(core_, {client::ToMetLock(lock)},
+                              client::ResolveLocks(core_, {client::ToEncounteredLock(lock)},
                                                    client::Timestamp(request->timestamp()),
                                                    core_->NewDeadline(), done);
                             });
                           }));
-  for (const client::Timestamp start : resolved.passed) {
+  for (const client::Timestamp start : resolved.bypassed) {
     request->mutable_context()->add_resolved_locks(start.value());
   }
   return !resolved.is_blocked();

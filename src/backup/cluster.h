@@ -18,68 +18,78 @@
 
 namespace rutile::backup {
 
-// The cluster that is backed up, or restored into. Blocking, and safe from any thread.
+// The connection to the cluster that is backed up or restored into. It wraps the asynchronous
+// client library, which runs on its own executor, in blocking calls. Thread-safe, except for
+// Reconnect().
 class Cluster {
  public:
-  // `options.txn.timeout` is what each call may take with its retries.
+  // Connects and reads the cluster's id and API version. `options.txn.timeout` limits each later
+  // call, including its retries.
   static Result<std::unique_ptr<Cluster>> Open(const client::ClientOptions& options);
   ~Cluster();
   Cluster(const Cluster&) = delete;
   Cluster& operator=(const Cluster&) = delete;
 
-  // Checks, within a few seconds, that placement answers and that it is still the same cluster.
-  Status Ping() { return PingThrough(*client_); }
-  // Replaces all connections, to use other certificates or another token. Keeps the old ones if
-  // the cluster does not answer on the new ones. No other call may run meanwhile.
+  // Checks, within a few seconds, that placement responds and that the cluster id is unchanged.
+  Status Ping() { return PingWith(*client_); }
+  // Replaces all connections, to use other certificates or another token. Keeps the old ones if the
+  // cluster does not respond on the new ones. No other call may run concurrently.
   Status Reconnect(const client::ClientOptions& options);
 
   std::uint64_t id() const { return id_; }
   codec::ApiVersion api() const { return options_.api; }
-  // Where regions have a key, and the first key at or behind a border of theirs.
-  std::string PlaceOf(bool is_raw, const std::string& key) const;
-  std::string KeyAt(bool is_raw, const std::string& border) const;
+  // Encodes a client's key in the format of region boundaries.
+  std::string ToRegionKey(bool is_raw, const std::string& key) const;
+  // Returns the first client key whose region key is at or after `boundary`.
+  std::string KeyAtBoundary(bool is_raw, const std::string& boundary) const;
 
-  // A new timestamp.
-  Result<std::uint64_t> Now();
-  // Keeps what readers at `timestamp` see from being collected for so long; zero: no more.
-  // kOutOfRange: it is too late.
-  Status KeepVersions(const std::string& service, std::uint64_t timestamp, Duration time);
-  // Returns the services for which the cluster currently keeps versions, with their timestamps.
-  Result<std::map<std::string, std::uint64_t>> KeepingServices();
-  Result<std::vector<std::string>> Addresses();
-  // None in API version V1.
+  // Returns a new timestamp from the TSO.
+  Result<std::uint64_t> GetTimestamp();
+  // Sets the GC barrier (service safe point) of `service`, so that GC keeps the versions visible at
+  // `timestamp` for `ttl`. A zero `ttl` removes the barrier. Returns kOutOfRange if the safe point
+  // has already passed `timestamp`.
+  Status SetGcBarrier(const std::string& service, std::uint64_t timestamp, Duration ttl);
+  // Returns the timestamp of each GC barrier, by service.
+  Result<std::map<std::string, std::uint64_t>> ListGcBarriers();
+  // Returns the addresses of all stores that are not tombstones.
+  Result<std::vector<std::string>> StoreAddresses();
+  // Returns all keyspaces. API version V1 has none.
   Result<std::vector<BackupKeyspace>> Keyspaces();
-  // Some of the borders of its regions, in order: places at which work is divided.
-  Result<std::vector<std::string>> Borders();
+  // Returns up to 1,024 evenly spaced region boundaries, in order, for dividing work into jobs.
+  Result<std::vector<std::string>> SampleRegionBoundaries();
 
-  // Asks these nodes at the same time.
-  std::vector<Result<CutResponse>> Cut(const std::vector<std::string>& addresses,
-                                       const CutRequest& request, Duration timeout);
-  // A page of raw keys from that node.
+  // Sends one step of the raw snapshot protocol (see snapshot.h) to all `addresses` concurrently.
+  // Returns the responses in the same order.
+  std::vector<Result<CutResponse>> BroadcastCut(const std::vector<std::string>& addresses,
+                                                const CutRequest& request, Duration timeout);
+  // Reads one page of raw keys from the snapshot that the node at `address` holds.
   Result<ExportResponse> ExportRaw(const std::string& address, const ExportRequest& request);
-  // A page of transactional keys from whoever leads them. A lock that ends it is out of the way
-  // afterwards, as far as the time allows; `request` remembers those that need not be waited for.
+  // Reads one page of transactional keys from their region's leader. If a lock ends the page,
+  // resolves it before returning, and returns kUnavailable if it still blocks at the timeout. Adds
+  // the transactions whose locks can be ignored to the resolved locks of `request`.
   Result<ExportResponse> ExportTransactional(ExportRequest* request);
 
-  // Of whoever leads placement: `method` is "/package.Service/Call".
+  // Calls `method`, which has the form "/package.Service/Call", on the placement leader.
   template <class Response, class Request>
-  Result<Response> Ask(const std::string& method, Request request);
-  // Of whoever leads the region at `where`; see client::Operations::Run().
+  Result<Response> CallPlacementLeader(const std::string& method, Request request);
+  // Sends `request` to the leader of the region at `where`; see client::RegionRequestSender::Run().
   template <class Response, class Request, class Fill>
-  Result<Response> Send(client::Where where, Request request, Fill fill);
-  // Closes when the last one lets go of it, which is before the cluster goes.
+  Result<Response> SendToRegion(client::RequestSpec where, Request request, Fill fill);
+  // Returns a client that closes when its last reference is dropped. It must not outlive this
+  // object.
   std::shared_ptr<client::TxnClient> NewTxnClient(std::uint32_t keyspace);
 
  private:
   Cluster(std::unique_ptr<client::Client> client, const client::ClientOptions& options);
-  // Whether they are gone or of no concern any more.
-  Result<bool> Resolve(const kvrpcpb::LockInfo& lock, ExportRequest* request);
-  Status PingThrough(client::Client& client) const;
+  // Tries once to resolve `lock`. Returns true if the lock is gone or no longer blocks the export.
+  Result<bool> ResolveLock(const kvrpcpb::LockInfo& lock, ExportRequest* request);
+  Status PingWith(client::Client& client) const;
   void OpenCore();
   void CloseCore();
 
   std::unique_ptr<client::Client> client_;
-  client::TxnClientOptions options_;  // Constant once it is open, as the next.
+  // `options_` and `id_` are constant after Open().
+  client::TxnClientOptions options_;
   std::uint64_t id_ = 0;
   const posix::BootClock clock_;
   SeededRandom random_{posix::RandomSeed()};
@@ -89,7 +99,7 @@ class Cluster {
 };
 
 template <class Response, class Request>
-Result<Response> Cluster::Ask(const std::string& method, Request request) {
+Result<Response> Cluster::CallPlacementLeader(const std::string& method, Request request) {
   const auto encode = [&request](std::uint64_t cluster) {
     if constexpr (requires { request.mutable_header(); }) {
       request.mutable_header()->set_cluster_id(cluster);
@@ -101,7 +111,8 @@ Result<Response> Cluster::Ask(const std::string& method, Request request) {
   RUTILE_ASSIGN_OR_RETURN(const std::string bytes,
                           client::Await(*client_, &client::Client::CallPlacement, call));
   Response response;
-  if (!response.ParseFromString(bytes)) return Status(Code::kInternal, method + ": no answer");
+  if (!response.ParseFromString(bytes))
+    return Status(Code::kInternal, method + ": cannot parse the response");
   if constexpr (requires { response.header(); }) {
     if (response.header().has_error()) {
       return Status(Code::kFailedPrecondition, response.header().error().message());
@@ -111,7 +122,7 @@ Result<Response> Cluster::Ask(const std::string& method, Request request) {
 }
 
 template <class Response, class Request, class Fill>
-Result<Response> Cluster::Send(client::Where where, Request request, Fill fill) {
+Result<Response> Cluster::SendToRegion(client::RequestSpec where, Request request, Fill fill) {
   return client::Await<Result<Response>>([&](const auto& done) {
     core_->Run<Response>(
         std::move(where), std::move(request), std::move(fill),

@@ -11,25 +11,29 @@
 namespace rutile::backup {
 
 struct CreateOptions {
-  std::vector<BackupRange> scope = {};  // In the order of spans.
-  bool is_full = false;                 // It shares no file with earlier backups.
-  bool allows_empty = true;             // Otherwise a backup without keys fails with kNotFound.
-  CheckDepth check = CheckDepth::kChecksum;  // Applies to the files that it builds on.
-  std::uint64_t span_bytes = std::uint64_t{8} << 20;
-  Duration patience = Seconds(60);  // For all keys to have leaders.
+  std::vector<BackupRange> scope = {};  // The ranges to back up, sorted like spans.
+  bool is_full = false;                 // If true, shares no file with earlier backups.
+  bool allows_empty = true;             // If false, a backup without keys fails with kNotFound.
+  CheckDepth check = CheckDepth::kChecksum;           // How to check the files that it reuses.
+  std::uint64_t span_bytes = std::uint64_t{8} << 20;  // The target size of a span.
+  Duration leader_timeout = Seconds(60);  // How long to wait for all keys to have a leader.
   WorkOptions work = {};
 };
 
-// Makes a backup while the cluster serves, and returns its manifest. Only pairs that the newest
-// backup lacks leave the nodes. It goes on with one that was cut off: from the same moment if the
-// cluster still keeps that, else from a new one, for which what was copied is not copied again.
-// It checks the files that it builds on, and copies the keys of missing or damaged ones again.
+// Creates a backup while the cluster serves traffic, and returns its manifest. The backup is
+// incremental: nodes send only the pairs that the newest backup lacks. The files that it reuses are
+// checked, and the keys of missing or damaged ones are copied again.
 //
-// kFailedPrecondition: the location is locked, or has backups of another cluster or scope.
+// An interrupted backup is resumed: from the same snapshot if the cluster still has it, and
+// otherwise from a new snapshot, incrementally on top of what was already copied.
+//
+// Returns kFailedPrecondition if the location is locked, or has backups of another cluster or
+// scope.
 Result<BackupManifest> Create(Cluster& cluster, Repository& repository,
                               const CreateOptions& options);
 
-// What all manifests of the cluster begin with, as of now.
+// Returns a manifest with the fields that backups and log segments share: the format, the cluster's
+// id and API version, the scope, and the keyspaces that currently exist in it.
 Result<BackupManifest> NewManifest(Cluster& cluster, const std::vector<BackupRange>& scope);
 
 }  // namespace rutile::backup

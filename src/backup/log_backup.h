@@ -13,51 +13,59 @@
 
 namespace rutile::backup {
 
-// Copies the commits of transactions, a segment at a time, so that a restore can end at any
-// timestamp. Raw keys have no versions, and are in backups only. One thread at a time.
-class Archive {
+// The log backup, which enables point-in-time recovery (PITR). Each call of AddSegment() copies the
+// transactional commits since the previous segment, and a GC barrier keeps the versions that the
+// next segment needs. Raw keys have no versions, so only snapshot backups contain them.
+//
+// Not thread-safe: one thread uses it at a time.
+class LogBackup {
  public:
   struct Options {
-    // For so long after a segment the cluster keeps what the next one needs.
+    // The TTL of the GC barrier: how long after a segment the cluster keeps the commits for the
+    // next one.
     Duration keep = Seconds(std::int64_t{6} * 3600);
     std::uint64_t span_bytes = std::uint64_t{8} << 20;
     WorkOptions work = {};
   };
 
-  // The references outlive it.
-  Archive(Cluster& cluster, Repository& repository, Options options)
+  // `cluster` and `repository` must outlive this object.
+  LogBackup(Cluster& cluster, Repository& repository, Options options)
       : cluster_(cluster), repository_(repository), options_(std::move(options)) {}
 
-  // Finds where to go on: behind the last segment, else behind the newest backup, else now,
-  // whichever the cluster still has the commits for. Returns that timestamp.
+  // Chooses and returns the timestamp at which the next segment starts, and sets the GC barrier
+  // there. It is the first of these that GC has not passed: the end of the last segment, the
+  // timestamp of the newest backup, and the current time.
   Result<std::uint64_t> Begin();
-  // Adds all commits up to now. After an error it may be called again; after kOutOfRange and
-  // kNotFound, Begin() comes first.
+  // Writes a segment with all commits up to the current timestamp. It may be retried after an
+  // error, but after kOutOfRange or kNotFound, Begin() must be called first.
   Result<BackupManifest> AddSegment();
-  // The cluster need not keep anything for it any more. Returns kNotFound if it keeps nothing for
-  // this location.
+  // Removes the GC barrier. Returns kNotFound if the cluster has none for this location.
   Status End();
   // Makes the cluster keep the commits for the next segment for another `Options::keep`. It does
   // not use the storage. Before Begin(), it renews the barrier of an earlier run, if there is one.
   Status RenewBarrier();
 
  private:
-  using Marks = std::map<std::string, std::string>;  // By the range that was asked for.
+  // Maps the serialized range of an export request to the token (ExportResponse::mark) that the
+  // node returned for it. A node skips the scan if the token shows that the region is unchanged.
+  using ChangeTokens = std::map<std::string, std::string>;
 
-  std::string Service() const;
+  // Returns the name of the GC barrier, which is derived from the location.
+  std::string BarrierService() const;
   // Removes what a failed attempt has written, as far as the storage allows. Prune does the rest.
   void Discard(const BackupManifest& segment);
-  Status CopyCommits(const BackupRange& range, Work& work, BackupManifest* segment, Marks* marks);
+  Status CopyCommits(const BackupRange& range, WorkRunner& work, BackupManifest* segment,
+                     ChangeTokens* change_tokens);
 
   Cluster& cluster_;
   Repository& repository_;
   const Options options_;
   BackupRange scope_;
-  std::uint64_t since_ = 0;
+  std::uint64_t since_ = 0;  // The next segment has the commits after this timestamp.
   // Set while the next segment does not continue an earlier one; see BackupManifest.
   std::optional<std::uint64_t> previous_end_;
-  Marks marks_;       // As of `since_`.
-  std::mutex mutex_;  // For what the jobs of a segment fill.
+  ChangeTokens change_tokens_;  // The tokens from the segment that ended at `since_`.
+  std::mutex mutex_;            // Guards the manifest and the tokens that a segment's jobs fill.
 };
 
 }  // namespace rutile::backup

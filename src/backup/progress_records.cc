@@ -18,15 +18,17 @@ Status PutRecord(Cluster& cluster, std::string_view prefix, const std::string& l
   meta_storagepb::PutRequest request;
   request.set_key(std::string(prefix) + location);
   request.set_value(std::to_string(client::PhysicalMillis(client::Timestamp(timestamp)) / 1000));
-  return cluster.Ask<meta_storagepb::PutResponse>("/meta_storagepb.MetaStorage/Put", request)
+  return cluster
+      .CallPlacementLeader<meta_storagepb::PutResponse>("/meta_storagepb.MetaStorage/Put", request)
       .status();
 }
 
 Result<bool> DeleteRecord(Cluster& cluster, const std::string& key) {
   meta_storagepb::DeleteRequest request;
   request.set_key(key);
-  RUTILE_ASSIGN_OR_RETURN(const auto response, cluster.Ask<meta_storagepb::DeleteResponse>(
-                                                   "/meta_storagepb.MetaStorage/Delete", request));
+  RUTILE_ASSIGN_OR_RETURN(const auto response,
+                          cluster.CallPlacementLeader<meta_storagepb::DeleteResponse>(
+                              "/meta_storagepb.MetaStorage/Delete", request));
   return response.deleted() > 0;
 }
 
@@ -39,8 +41,9 @@ Status RecordBackup(Cluster& cluster, const std::string& location, std::uint64_t
   meta_storagepb::GetRequest request;
   request.set_key(keys.lower);
   request.set_range_end(keys.upper);
-  RUTILE_ASSIGN_OR_RETURN(const auto records, cluster.Ask<meta_storagepb::GetResponse>(
-                                                  "/meta_storagepb.MetaStorage/Get", request));
+  RUTILE_ASSIGN_OR_RETURN(const auto records,
+                          cluster.CallPlacementLeader<meta_storagepb::GetResponse>(
+                              "/meta_storagepb.MetaStorage/Get", request));
   std::multimap<std::int64_t, std::string> by_revision;
   for (const meta_storagepb::KeyValue& record : records.kvs()) {
     by_revision.emplace(record.mod_revision(), record.key());

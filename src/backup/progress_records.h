@@ -6,8 +6,8 @@
 #include "backup/cluster.h"
 #include "base/status.h"
 
-// Records in the cluster how far backups have come, for the nodes' metrics. The keys are described
-// in codec/backup_progress.h.
+// Records the progress of backups in the cluster, for the nodes' metrics. The keys are described in
+// codec/backup_progress.h.
 namespace rutile::backup {
 
 // Records a complete backup. Only the 16 most recently used locations are kept.

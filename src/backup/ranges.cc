@@ -31,11 +31,12 @@ std::vector<BackupRange> Gaps(const BackupRange& range, const Spans& spans) {
   KeyRange rest = KeysOf(range);
   for (auto span = std::partition_point(spans.begin(), spans.end(), ends_before);
        span != spans.end() && span->range().is_raw() == range.is_raw(); ++span) {
-    const KeyRange had = rest.Within(KeysOf(span->range()));
-    if (had.empty()) break;
-    if (had.lower > rest.lower) gaps.push_back(RangeOf(range.is_raw(), {rest.lower, had.lower}));
-    if (had.upper == rest.upper) return gaps;
-    rest.lower = had.upper;
+    const KeyRange covered = rest.Intersect(KeysOf(span->range()));
+    if (covered.empty()) break;
+    if (covered.lower > rest.lower)
+      gaps.push_back(RangeOf(range.is_raw(), {rest.lower, covered.lower}));
+    if (covered.upper == rest.upper) return gaps;
+    rest.lower = covered.upper;
   }
   gaps.push_back(RangeOf(range.is_raw(), rest));
   return gaps;
@@ -48,24 +49,25 @@ Spans Overlay(const Spans& newer, const Spans& older) {
   }
   for (const BackupSpan& span : older) {
     const std::vector<BackupRange> gaps = Gaps(span.range(), newer);
-    const bool is_free = gaps.size() == 1 && KeysOf(gaps.front()) == KeysOf(span.range());
-    if (is_free && span.pairs() > 0) *all.Add() = span;
+    const bool is_disjoint = gaps.size() == 1 && KeysOf(gaps.front()) == KeysOf(span.range());
+    if (is_disjoint && span.pairs() > 0) *all.Add() = span;
   }
   Sort(&all);
   return all;
 }
 
-std::vector<BackupRange> CutAt(const BackupRange& range, const std::vector<std::string>& keys) {
-  std::vector<BackupRange> parts;
+std::vector<BackupRange> SplitRangeAt(const BackupRange& range,
+                                      const std::vector<std::string>& keys) {
+  std::vector<BackupRange> subranges;
   KeyRange rest = KeysOf(range);
   for (auto key = std::ranges::upper_bound(keys, rest.lower);
        key != keys.end() && rest.Contains(*key); ++key) {
     if (*key == rest.lower) continue;
-    parts.push_back(RangeOf(range.is_raw(), {rest.lower, *key}));
+    subranges.push_back(RangeOf(range.is_raw(), {rest.lower, *key}));
     rest.lower = *key;
   }
-  parts.push_back(RangeOf(range.is_raw(), rest));
-  return parts;
+  subranges.push_back(RangeOf(range.is_raw(), rest));
+  return subranges;
 }
 
 }  // namespace rutile::backup

@@ -6,7 +6,8 @@
 #include "base/key_range.h"
 #include "proto/rutile/backup.pb.h"
 
-// Sums and differences of the ranges of a backup. Raw and transactional ones never overlap.
+// Set operations on the key ranges of a backup. A span is a key range together with the files that
+// hold its pairs. Raw and transactional ranges never overlap each other.
 namespace rutile::backup {
 
 using Spans = google::protobuf::RepeatedPtrField<BackupSpan>;
@@ -14,13 +15,15 @@ using Spans = google::protobuf::RepeatedPtrField<BackupSpan>;
 KeyRange KeysOf(const BackupRange& range);
 BackupRange RangeOf(bool is_raw, const KeyRange& keys);
 
-// Raw ones first, then by key.
+// Sorts raw spans before transactional ones, and each group by key.
 void Sort(Spans* spans);
-// What no span has of `range`, in order. Requires sorted spans, as the next.
+// Returns the subranges of `range` that no span covers, in order. REQUIRES: `spans` is sorted.
 std::vector<BackupRange> Gaps(const BackupRange& range, const Spans& spans);
-// `newer`, and those of `older` that overlap none of them; sorted, and without the empty ones.
+// Returns the spans of `newer`, plus those of `older` that overlap none of them. The result is
+// sorted and omits spans without pairs. REQUIRES: `newer` is sorted.
 Spans Overlay(const Spans& newer, const Spans& older);
-// Cut at those of `keys`, which are in order, that lie in it.
-std::vector<BackupRange> CutAt(const BackupRange& range, const std::vector<std::string>& keys);
+// Splits `range` at each of `keys` that lies inside it. REQUIRES: `keys` is sorted.
+std::vector<BackupRange> SplitRangeAt(const BackupRange& range,
+                                      const std::vector<std::string>& keys);
 
 }  // namespace rutile::backup

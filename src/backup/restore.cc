@@ -14,27 +14,29 @@
 namespace rutile::backup {
 namespace {
 
+// The backup to restore, the log segments to replay after it, and the timestamp at which to stop.
 struct RestorePlan {
   BackupManifest backup = {};
   std::vector<BackupManifest> segments = {};
   std::uint64_t at = 0;
 };
 
-// Returns the timestamp to restore, given that backup `id` and the log reach `reach` without a gap.
+// Returns the timestamp to restore, given that backup `id` and the log backup cover everything up
+// to `log_end` without a gap.
 Result<std::uint64_t> ChooseTimestamp(const std::string& location, const Catalog& catalog,
-                                      std::uint64_t id, std::uint64_t reach,
+                                      std::uint64_t id, std::uint64_t log_end,
                                       const RestoreOptions& options) {
-  const bool has_gap = catalog.LogEnd() > reach;
-  const std::string closest = fmt::format("; the closest is --at {}", reach);
-  const std::string gap = "the log backup in " + location + " has a gap after " + TimeOf(reach) +
-                          ", so the commits from then to " + TimeOf(catalog.LogEnd()) +
-                          " cannot be restored";
+  const bool has_gap = catalog.LogEnd() > log_end;
+  const std::string closest = fmt::format("; the closest is --at {}", log_end);
+  const std::string gap = "the log backup in " + location + " has a gap after " +
+                          FormatTimestamp(log_end) + ", so the commits from then to " +
+                          FormatTimestamp(catalog.LogEnd()) + " cannot be restored";
   if (!options.at) {
     if (has_gap) {
       options.work.on_note("warning: " + gap);
-    } else if (reach > id) {
-      options.work.on_note("the archive goes on to " + TimeOf(reach) +
-                           ": --at latest restores that");
+    } else if (log_end > id) {
+      options.work.on_note("the log backup continues to " + FormatTimestamp(log_end) +
+                           "; give --at latest to restore up to there");
     }
     return id;
   }
@@ -44,15 +46,15 @@ Result<std::uint64_t> ChooseTimestamp(const std::string& location, const Catalog
       options.work.on_note("warning: the end of the log backup cannot be confirmed: " +
                            std::string(catalog.checkpoint_damage.message()));
     }
-    return reach;
+    return log_end;
   }
-  if (*options.at == RestorePoint::Before(options.at->latest) && options.at->latest > reach &&
+  if (*options.at == RestorePoint::Before(options.at->latest) && options.at->latest > log_end &&
       has_gap) {
     return Status(Code::kOutOfRange, gap + closest);
   }
-  if (options.at->earliest <= reach) return std::min(options.at->latest, reach);
-  return Status(Code::kOutOfRange, location + " has nothing between " + TimeOf(reach) + " and " +
-                                       TimeOf(options.at->latest) + closest);
+  if (options.at->earliest <= log_end) return std::min(options.at->latest, log_end);
+  return Status(Code::kOutOfRange, location + " has nothing between " + FormatTimestamp(log_end) +
+                                       " and " + FormatTimestamp(options.at->latest) + closest);
 }
 
 Result<RestorePlan> PlanRestore(Repository& repository, const RestoreOptions& options) {
@@ -60,26 +62,27 @@ Result<RestorePlan> PlanRestore(Repository& repository, const RestoreOptions& op
   RUTILE_ASSIGN_OR_RETURN(const Catalog catalog, Catalog::Load(repository));
   const std::vector<std::uint64_t>& ids = catalog.backups;
   if (ids.empty()) return Status(Code::kNotFound, location + " has no finished backup");
-  const auto behind = std::ranges::upper_bound(ids, options.at ? options.at->latest : ids.back());
-  if (behind == ids.begin()) {
+  const auto after = std::ranges::upper_bound(ids, options.at ? options.at->latest : ids.back());
+  if (after == ids.begin()) {
     return Status(Code::kOutOfRange,
-                  "the oldest backup in " + location + " is of " + TimeOf(ids[0]));
+                  "the oldest backup in " + location + " was taken at " + FormatTimestamp(ids[0]));
   }
-  const std::uint64_t id = *std::prev(behind);
+  const std::uint64_t id = *std::prev(after);
   RestorePlan plan;
   RUTILE_ASSIGN_OR_RETURN(plan.backup, repository.LoadBackup(id));
-  const std::vector<Segment> chain = SegmentsFrom(id, catalog.segments);
-  const std::uint64_t reach = chain.empty() ? id : chain.back().until;
-  RUTILE_ASSIGN_OR_RETURN(plan.at, ChooseTimestamp(location, catalog, id, reach, options));
+  const std::vector<Segment> chain = ContiguousSegmentsFrom(id, catalog.segments);
+  const std::uint64_t log_end = chain.empty() ? id : chain.back().until;
+  RUTILE_ASSIGN_OR_RETURN(plan.at, ChooseTimestamp(location, catalog, id, log_end, options));
   for (std::size_t i = 0; i < chain.size() && std::max(id, chain[i].since) < plan.at; ++i) {
     RUTILE_ASSIGN_OR_RETURN(BackupManifest segment, repository.LoadSegment(chain[i]));
     if (segment.cluster_id() != plan.backup.cluster_id()) {
       return Status(Code::kFailedPrecondition,
-                    fmt::format("the log backup in {} is of another cluster than backup {}; --at "
-                                "{} restores the backup alone",
+                    fmt::format("the log backup in {} belongs to another cluster than backup {}; "
+                                "--at {} restores the backup alone",
                                 location, id, id));
     }
-    for (const BackupKeyspace& keyspace : segment.keyspaces()) {  // It may have been made since.
+    // Add the keyspaces that were created after the backup.
+    for (const BackupKeyspace& keyspace : segment.keyspaces()) {
       const auto& known = plan.backup.keyspaces();
       if (std::ranges::find(known, keyspace.id(), &BackupKeyspace::id) != known.end()) continue;
       *plan.backup.add_keyspaces() = keyspace;
@@ -90,12 +93,12 @@ Result<RestorePlan> PlanRestore(Repository& repository, const RestoreOptions& op
   return plan;
 }
 
-bool Concerns(const Rule& rule, const BackupSpan& span) {
+bool AppliesTo(const RewriteRule& rule, const BackupSpan& span) {
   return span.pairs() > 0 && rule.is_raw == span.range().is_raw() &&
-         !rule.keys.Within(KeysOf(span.range())).empty();
+         !rule.keys.Intersect(KeysOf(span.range())).empty();
 }
 
-// Tells the operator how to go on after a restore has failed halfway.
+// Tells the operator how to proceed after a restore has failed halfway.
 std::string AdviceAfter(const Status& failure) {
   switch (failure.code()) {
     case Code::kUnavailable:
@@ -109,6 +112,9 @@ std::string AdviceAfter(const Status& failure) {
   }
 }
 
+// Executes a RestorePlan. It checks that all files exist and that the target is empty, pre-splits
+// regions, and then writes the spans in rounds: the backup's transactional keys, each log segment,
+// and the backup's raw keys. Worker threads restore the spans of one round concurrently.
 class Restorer {
  public:
   Restorer(Cluster& cluster, Repository& repository, const RestoreOptions& options,
@@ -119,11 +125,12 @@ class Restorer {
         plan_(std::move(plan)),
         target_(cluster) {}
 
-  Result<Restored> Run() {
-    RUTILE_ASSIGN_OR_RETURN(rules_, RulesFor(plan_.backup, options_.choice, cluster_.api(),
-                                             [this](const BackupKeyspace& keyspace) {
-                                               return target_.IdOf(keyspace);
-                                             }));
+  Result<RestoreResult> Run() {
+    RUTILE_ASSIGN_OR_RETURN(rules_,
+                            BuildRewriteRules(plan_.backup, options_.selection, cluster_.api(),
+                                              [this](const BackupKeyspace& keyspace) {
+                                                return target_.GetOrCreateKeyspace(keyspace);
+                                              }));
     std::uint64_t total = 0;
     SpanList needed;
     for (const Round& round : PlanRounds()) {
@@ -132,61 +139,65 @@ class Restorer {
     }
     RUTILE_RETURN_IF_ERROR(RequireFiles(repository_, needed, CheckDepth::kPresence, options_.work)
                                .WithContext("no key was restored"));
-    if (!options_.overwrites) RUTILE_RETURN_IF_ERROR(CheckIsFree());
-    SplitAhead();
-    Work work(options_.work, total);
+    if (!options_.overwrites) RUTILE_RETURN_IF_ERROR(CheckTargetIsEmpty());
+    PreSplitRegions();
+    WorkRunner work(options_.work, total);
     for (const Round& round : PlanRounds()) {
       const Status status = work.Run(round.spans.size(), [&](std::size_t i) {
-        return RestoreSpan(*round.spans[i], round.is_of_commits, work);
+        return RestoreSpan(*round.spans[i], round.is_log_segment, work);
       });
       if (status.ok()) continue;
       return Status(status.code(), std::string(status.message()) +
                                        "; some keys may be restored: " + AdviceAfter(status));
     }
-    if (homeless_ > 0) {
-      return Status(Code::kFailedPrecondition,
-                    std::to_string(homeless_) +
-                        " keys were left out: they lie in keyspaces that were never created, whose "
-                        "ids others have in this cluster; restore into a new cluster");
+    if (unmapped_ > 0) {
+      return Status(
+          Code::kFailedPrecondition,
+          std::to_string(unmapped_) +
+              " keys were left out: they are in keyspaces that were never created, and this "
+              "cluster uses those ids for other keyspaces; restore into a new cluster");
     }
     if (pairs_ == 0 && expired_ == 0) {
       return Status(Code::kNotFound,
                     "nothing was restored: " + repository_.storage().location() +
-                        " has no matching key as of " + TimeOf(plan_.at) +
+                        " has no matching key as of " + FormatTimestamp(plan_.at) +
                         "; check --at, --prefix, --start, --end, --keys and --keyspace");
     }
-    return Restored{.backup = plan_.backup.timestamp(),
-                    .at = plan_.at,
-                    .pairs = pairs_,
-                    .bytes = bytes_,
-                    .expired = expired_};
+    return RestoreResult{.backup = plan_.backup.timestamp(),
+                         .at = plan_.at,
+                         .pairs = pairs_,
+                         .bytes = bytes_,
+                         .expired = expired_};
   }
 
  private:
-  // Spans that may be restored side by side.
+  // Spans that may be restored concurrently.
   struct Round {
     std::vector<const BackupSpan*> spans = {};
-    bool is_of_commits = false;
+    bool is_log_segment = false;
   };
 
-  // Whether every pair of that kind is meant, so that one without a rule would be lost unnoticed.
-  bool WantsAll(bool is_raw) const {
-    return std::ranges::any_of(rules_, [&](const Rule& rule) {
+  // Returns whether all raw or all transactional keys are selected. A key that matches no rule must
+  // then be reported, or it would be lost unnoticed.
+  bool RestoresAllKeys(bool is_raw) const {
+    return std::ranges::any_of(rules_, [&](const RewriteRule& rule) {
       return plan_.backup.api_version() != 1 && rule.is_raw == is_raw && rule.prefix.empty();
     });
   }
 
-  // Transactional keys come first: regions that split know by them which borders clients can read.
+  // Transactional keys come first: a region that splits checks for them to choose a boundary that
+  // transactional clients can decode.
   std::vector<Round> PlanRounds() const {
     std::vector<Round> rounds;
     const auto add = [&](const BackupManifest& manifest, bool is_raw) {
-      Round round{.is_of_commits = manifest.since() != 0};
+      Round round{.is_log_segment = manifest.since() != 0};
       for (const BackupSpan& span : manifest.spans()) {
         if (span.range().is_raw() != is_raw || span.pairs() == 0) continue;
-        const auto concerns = [&](const Rule& rule) { return Concerns(rule, span); };
-        if (WantsAll(is_raw) || std::ranges::any_of(rules_, concerns)) round.spans.push_back(&span);
+        const auto applies = [&](const RewriteRule& rule) { return AppliesTo(rule, span); };
+        if (RestoresAllKeys(is_raw) || std::ranges::any_of(rules_, applies))
+          round.spans.push_back(&span);
       }
-      // Neighbors are in one region, and one leader would get all the work.
+      // Shuffle the spans. Adjacent ones share a region, so one leader would get all the work.
       SeededRandom random(manifest.timestamp());
       for (std::size_t i = round.spans.size(); i > 1; --i) {
         std::swap(round.spans[i - 1], round.spans[random.Below(i)]);
@@ -199,34 +210,34 @@ class Restorer {
     return rounds;
   }
 
-  Status CheckIsFree() {
+  Status CheckTargetIsEmpty() {
     const std::vector<Round> rounds = PlanRounds();
-    for (const Rule& rule : rules_) {
+    for (const RewriteRule& rule : rules_) {
       const bool is_used = std::ranges::any_of(rounds, [&](const Round& round) {
         return std::ranges::any_of(round.spans,
-                                   [&](const BackupSpan* span) { return Concerns(rule, *span); });
+                                   [&](const BackupSpan* span) { return AppliesTo(rule, *span); });
       });
       if (!is_used) continue;
       RUTILE_ASSIGN_OR_RETURN(const std::optional<std::string> key,
-                              target_.FirstKeyIn(RangeOf(rule.is_raw, rule.Target())));
+                              target_.FirstKeyIn(RangeOf(rule.is_raw, rule.TargetRange())));
       if (!key) continue;
       return Status(Code::kAlreadyExists,
-                    "the cluster has keys where these would go, such as \"" +
-                        client::ShownKey(*key) +
+                    "the cluster already has keys in the target range, such as \"" +
+                        client::DisplayKey(*key) +
                         "\"; nothing was written. Restore under another prefix or into another "
                         "keyspace, or give --overwrite");
     }
     return {};
   }
 
-  void SplitAhead() {
+  void PreSplitRegions() {
     std::vector<std::string> keys;
-    for (const Rule& rule : rules_) {
+    for (const RewriteRule& rule : rules_) {
       std::uint64_t bytes = 0;
       for (const BackupSpan& span : plan_.backup.spans()) {
-        if (!Concerns(rule, span)) continue;
+        if (!AppliesTo(rule, span)) continue;
         if (bytes >= options_.region_bytes) {
-          keys.push_back(rule.Renamed(span.range().lower()));
+          keys.push_back(rule.Rewrite(span.range().lower()));
           bytes = 0;
         }
         bytes += span.bytes();
@@ -235,7 +246,8 @@ class Restorer {
     target_.SplitAt(keys);
   }
 
-  // Of each key the last commit up to the timestamp, if that is later than the backup.
+  // Keeps only each key's last commit up to the restore timestamp, and only if it is later than the
+  // backup. The input has each key's newest commit first.
   void KeepLastCommits(std::vector<pairs::Pair>* commits) const {
     std::erase_if(*commits, [&](const pairs::Pair& commit) {
       return commit.time > plan_.at || commit.time <= plan_.backup.timestamp();
@@ -243,31 +255,32 @@ class Restorer {
     commits->erase(std::ranges::unique(*commits, {}, &pairs::Pair::key).begin(), commits->end());
   }
 
-  Status RestoreSpan(const BackupSpan& span, bool is_of_commits, Work& work) {
+  Status RestoreSpan(const BackupSpan& span, bool is_log_segment, WorkRunner& work) {
     RUTILE_ASSIGN_OR_RETURN(LoadedPairs loaded,
-                            is_of_commits ? LoadCommits(repository_, span)
-                                          : LoadPairs(repository_, span, plan_.backup.seed()));
-    if (is_of_commits) KeepLastCommits(&loaded.pairs);
-    std::size_t taken = 0;
+                            is_log_segment ? LoadCommits(repository_, span)
+                                           : LoadPairs(repository_, span, plan_.backup.seed()));
+    if (is_log_segment) KeepLastCommits(&loaded.pairs);
+    std::size_t matched = 0;
     std::uint64_t counted = 0;
-    for (const Rule& rule : rules_) {
-      if (!Concerns(rule, span)) continue;
+    for (const RewriteRule& rule : rules_) {
+      if (!AppliesTo(rule, span)) continue;
       const auto first =
           std::ranges::lower_bound(loaded.pairs, rule.keys.lower, {}, &pairs::Pair::key);
       const auto end = std::partition_point(
           first, loaded.pairs.end(),
           [&](const pairs::Pair& pair) { return rule.keys.Contains(pair.key); });
-      taken += static_cast<std::size_t>(end - first);
+      matched += static_cast<std::size_t>(end - first);
       RUTILE_ASSIGN_OR_RETURN(const std::uint64_t written, Write(rule, {first, end}, work));
       counted += written;
     }
-    if (WantsAll(span.range().is_raw())) homeless_ += loaded.pairs.size() - taken;
-    return work.Step(span.bytes() - std::min(counted, span.bytes()), 0);
+    if (RestoresAllKeys(span.range().is_raw())) unmapped_ += loaded.pairs.size() - matched;
+    return work.ReportProgress(span.bytes() - std::min(counted, span.bytes()), 0);
   }
 
-  // Returns the bytes.
-  Result<std::uint64_t> Write(const Rule& rule, std::span<const pairs::Pair> pairs, Work& work) {
-    RUTILE_ASSIGN_OR_RETURN(const std::uint64_t timestamp, cluster_.Now());
+  // Writes `pairs` under their rewritten keys, skipping expired ones. Returns the bytes written.
+  Result<std::uint64_t> Write(const RewriteRule& rule, std::span<const pairs::Pair> pairs,
+                              WorkRunner& work) {
+    RUTILE_ASSIGN_OR_RETURN(const std::uint64_t timestamp, cluster_.GetTimestamp());
     const std::uint64_t now = client::PhysicalMillis(client::Timestamp(timestamp)) / 1000;
     std::vector<Row> rows;
     rows.reserve(pairs.size());
@@ -277,9 +290,9 @@ class Restorer {
         ++expired_;
         continue;
       }
-      // A node counts a time to live from the start of the current second.
+      // A node counts a TTL from the start of the current second.
       const std::uint64_t ttl = expires ? pair.time - now : 0;
-      rows.push_back({.key = rule.Renamed(pair.key),
+      rows.push_back({.key = rule.Rewrite(pair.key),
                       .value = pair.value,
                       .ttl_seconds = ttl,
                       .is_deleted = pair.is_deleted});
@@ -294,7 +307,7 @@ class Restorer {
       pairs_ += count;
       bytes_ += bytes;
       all += bytes;
-      RUTILE_RETURN_IF_ERROR(work.Step(bytes, bytes));
+      RUTILE_RETURN_IF_ERROR(work.ReportProgress(bytes, bytes));
     }
     return all;
   }
@@ -303,14 +316,16 @@ class Restorer {
   Repository& repository_;
   const RestoreOptions& options_;
   const RestorePlan plan_;
-  Target target_;
-  std::vector<Rule> rules_;
-  std::atomic<std::uint64_t> pairs_ = 0, bytes_ = 0, expired_ = 0, homeless_ = 0;
+  RestoreTarget target_;
+  std::vector<RewriteRule> rules_;
+  // `unmapped_` counts the selected keys that match no rule.
+  std::atomic<std::uint64_t> pairs_ = 0, bytes_ = 0, expired_ = 0, unmapped_ = 0;
 };
 
 }  // namespace
 
-Result<Restored> Restore(Cluster& cluster, Repository& repository, const RestoreOptions& options) {
+Result<RestoreResult> Restore(Cluster& cluster, Repository& repository,
+                              const RestoreOptions& options) {
   RUTILE_ASSIGN_OR_RETURN(RestorePlan plan, PlanRestore(repository, options));
   return Restorer(cluster, repository, options, std::move(plan)).Run();
 }

@@ -10,7 +10,8 @@
 
 namespace rutile::backup {
 
-// The state to restore: the newest one that the location has from `earliest` to `latest`.
+// The point in time to restore: the newest state that the location has between `earliest` and
+// `latest`, inclusive.
 struct RestorePoint {
   static RestorePoint At(std::uint64_t timestamp) { return {timestamp, timestamp}; }
   // Stands for the newest state that is not later than `timestamp`.
@@ -20,33 +21,37 @@ struct RestorePoint {
 
   bool operator==(const RestorePoint&) const = default;
 
-  // They differ for a time of day, which stands for all timestamps of its millisecond.
+  // The two differ for a wall-clock time, which stands for all timestamps of its millisecond.
   std::uint64_t earliest = 0;
   std::uint64_t latest = 0;
 };
 
 struct RestoreOptions {
-  std::optional<RestorePoint> at = {};  // Nothing: the newest backup.
-  Choice choice = {};
-  // Keys that are there are written over or stay. Else none may be where keys are restored to.
+  std::optional<RestorePoint> at = {};  // If unset, restores the newest backup.
+  RestoreSelection selection = {};
+  // If true, existing keys are overwritten or left in place. Otherwise the target ranges must be
+  // empty.
   bool overwrites = false;
-  std::uint64_t region_bytes = std::uint64_t{128} << 20;  // Regions are made for so much each.
+  std::uint64_t region_bytes = std::uint64_t{128} << 20;  // Regions are pre-split to this size.
   WorkOptions work = {};
 };
 
-struct Restored {
-  std::uint64_t backup = 0;  // Raw keys are as of then,
-  std::uint64_t at = 0;      // transactional ones as of then.
-  std::uint64_t pairs = 0;   // Written, commits of the archive included.
+struct RestoreResult {
+  std::uint64_t backup = 0;  // The timestamp of the backup, to which raw keys are restored.
+  std::uint64_t at = 0;      // The timestamp to which transactional keys are restored.
+  std::uint64_t pairs = 0;   // The pairs written, including commits from the log backup.
   std::uint64_t bytes = 0;
-  std::uint64_t expired = 0;
+  std::uint64_t expired = 0;  // The raw pairs that were skipped because their TTL had expired.
 };
 
-// Writes the newest backup up to a timestamp into a cluster, and then the archive's commits up to
-// there. Keys get new timestamps. Until it ends, readers see some of the keys and not others.
+// Restores the newest backup that is not later than the requested timestamp, and then replays the
+// log backup up to that timestamp. Keys get new commit timestamps. The restore is not atomic: until
+// it ends, readers see only some of the keys.
 //
-// kOutOfRange: backups and archive do not have that timestamp. kAlreadyExists: see `overwrites`.
-// kNotFound: no key matches. A missing file is reported as kCorruption before any key is written.
-Result<Restored> Restore(Cluster& cluster, Repository& repository, const RestoreOptions& options);
+// Returns kOutOfRange if the backups and the log backup do not cover the timestamp, kAlreadyExists
+// if the target has keys and `overwrites` is false, and kNotFound if no key matches. A missing file
+// is reported as kCorruption before any key is written.
+Result<RestoreResult> Restore(Cluster& cluster, Repository& repository,
+                              const RestoreOptions& options);
 
 }  // namespace rutile::backup

@@ -14,36 +14,44 @@
 
 namespace rutile::backup {
 
-// What a user wants of a backup, and where. Keys are without their keyspace.
-struct Choice {
+// Selects which keys of a backup to restore, and where. Keys here have no keyspace prefix.
+struct RestoreSelection {
   bool has_raw = true;
   bool has_transactional = true;
-  std::string keyspace = {};       // Empty: all.
-  std::string into_keyspace = {};  // Empty: one of the same name.
+  std::string keyspace = {};       // Empty selects all keyspaces.
+  std::string into_keyspace = {};  // Empty keeps the name of each keyspace.
   KeyRange range = {};
-  std::string prefix = {};                    // Only keys that have it.
-  std::optional<std::string> to_prefix = {};  // Takes its place.
+  std::string prefix = {};                    // Selects only keys with this prefix.
+  std::optional<std::string> to_prefix = {};  // If set, it replaces `prefix` in restored keys.
 };
 
-// Keys of a backup, and what they are called when they are restored.
-struct Rule {
+// Restores the backup's keys in `keys`, replacing `prefix` with `to_prefix`, like a rewrite rule in
+// BR. Keys and prefixes here include the keyspace prefix.
+struct RewriteRule {
   bool is_raw = false;
-  KeyRange keys = {};  // All have `prefix`.
+  KeyRange keys = {};  // Invariant: every key in the range starts with `prefix`.
   std::string prefix = {};
   std::string to_prefix = {};
 
-  std::string Renamed(std::string_view key) const {
+  std::string Rewrite(std::string_view key) const {
     return to_prefix + std::string(key.substr(prefix.size()));
   }
-  KeyRange Target() const;
+  // Returns the range that `keys` is rewritten to.
+  KeyRange TargetRange() const;
 };
 
-// The id that a keyspace has in the cluster; one of that name is made if there is none.
-using KeyspaceInTarget = std::function<Result<std::uint32_t>(const BackupKeyspace&)>;
+// Returns the id of the keyspace with the same name in the target cluster, creating it if
+// necessary.
+using KeyspaceIdResolver = std::function<Result<std::uint32_t>(const BackupKeyspace&)>;
 
-// They overlap neither before nor after. Stores take keys of keyspaces that were never made: where
-// all keyspaces are restored these keep their ids, unless a keyspace of the backup gets that id.
-Result<std::vector<Rule>> RulesFor(const BackupManifest& backup, const Choice& choice,
-                                   codec::ApiVersion target, const KeyspaceInTarget& id_of);
+// Returns the rules that restore `selection` into a cluster of API version `target`. Neither their
+// source ranges nor their target ranges overlap.
+//
+// Stores accept keys in keyspaces that were never created. When everything is restored, such keys
+// keep their keyspace id, unless a named keyspace of the backup is mapped to that id.
+Result<std::vector<RewriteRule>> BuildRewriteRules(const BackupManifest& backup,
+                                                   const RestoreSelection& selection,
+                                                   codec::ApiVersion target,
+                                                   const KeyspaceIdResolver& resolve_id);
 
 }  // namespace rutile::backup

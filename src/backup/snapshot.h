@@ -5,27 +5,33 @@
 
 #include "backup/cluster.h"
 
-// The moment of a backup: a timestamp for transactional keys, and for raw keys a snapshot on each
-// node (kv::RawCuts). The timestamp is taken while raw writes wait, so both are the same moment.
+// Takes and holds the consistent snapshot that a backup copies. For transactional keys, it is a
+// timestamp protected by a GC barrier. Raw keys have no versions, so each node pins an engine
+// snapshot of the regions that it leads (kv::RawSnapshots). The timestamp is taken while raw writes
+// are paused, so both show the same point in time.
+//
+// The protocol calls the set of raw snapshots a "cut", and a pinned region with the address of its
+// node a CutPart.
 namespace rutile::backup {
 
-// The cluster keeps a cut for so long after it was last told to.
-inline constexpr Duration kCutLife = Seconds(600);
+// The cluster keeps a backup's snapshot for this long after its last renewal.
+inline constexpr Duration kSnapshotTtl = Seconds(600);
 
-// Sets the manifest's timestamp, cut and parts, for its scope. kUnavailable: some keys have had no
-// leader for all of `patience`.
-Status TakeCut(Cluster& cluster, Duration patience, BackupManifest* manifest);
-// For another kCutLife. An error: it is lost.
-Status KeepVersionsOf(Cluster& cluster, const BackupManifest& manifest);
-Status KeepRawKeysOf(Cluster& cluster, const BackupManifest& manifest);
-// What fails here ends by itself.
-void ReleaseVersionsOf(Cluster& cluster, const BackupManifest& manifest);
-void ReleaseRawKeysOf(Cluster& cluster, const BackupManifest& manifest);
+// Takes a snapshot of the manifest's scope, and stores it in the fields `timestamp`, `cut` and
+// `parts`. Returns kUnavailable if some raw keys had no leader for all of `leader_timeout`.
+Status TakeBackupSnapshot(Cluster& cluster, Duration leader_timeout, BackupManifest* manifest);
+// These two functions keep the transactional and the raw part of the snapshot for another
+// kSnapshotTtl. After an error, that part must be considered lost.
+Status RenewGcBarrier(Cluster& cluster, const BackupManifest& manifest);
+Status RenewRawSnapshots(Cluster& cluster, const BackupManifest& manifest);
+// These two functions ignore errors, because whatever they fail to release expires on its own.
+void RemoveGcBarrier(Cluster& cluster, const BackupManifest& manifest);
+void ReleaseRawSnapshots(Cluster& cluster, const BackupManifest& manifest);
 
-// The part that has a raw key; null: none.
-const CutPart* PartOf(const Cluster& cluster, const BackupManifest& manifest,
-                      const std::string& key);
-// About how much of the nodes' disks the ranges of `request` take, in one replica.
-Result<std::uint64_t> Measure(Cluster& cluster, const CutRequest& request);
+// Returns the pinned region that contains the raw key `key`, or null if there is none.
+const CutPart* FindPinnedRegion(const Cluster& cluster, const BackupManifest& manifest,
+                                const std::string& key);
+// Estimates the disk space that one replica of the ranges in `request` occupies.
+Result<std::uint64_t> EstimateDiskBytes(Cluster& cluster, const CutRequest& request);
 
 }  // namespace rutile::backup

@@ -14,36 +14,39 @@
 
 namespace rutile::backup {
 
-// A key as it is restored.
+// A pair to write, with its key already rewritten.
 struct Row {
   std::string key = {};
   std::string_view value = {};
-  std::uint64_t ttl_seconds = 0;  // Of a raw key.
-  bool is_deleted = false;        // Of a transactional one.
+  std::uint64_t ttl_seconds = 0;  // For raw keys only. Zero means no expiry.
+  bool is_deleted = false;        // For transactional keys only.
 };
 
-// Writes into a cluster as any client does, so its rights, locks and limits hold. Blocking, and
-// safe from any thread.
-class Target {
+// Writes restored pairs into a cluster through the ordinary client APIs, so access control, locks
+// and size limits apply as for any client. Blocking and thread-safe.
+class RestoreTarget {
  public:
-  explicit Target(Cluster& cluster) : cluster_(cluster) {}
+  explicit RestoreTarget(Cluster& cluster) : cluster_(cluster) {}
 
-  // Makes it if there is none of that name.
-  Result<std::uint32_t> IdOf(const BackupKeyspace& keyspace);
-  // The first key of the range.
+  // Returns the id of the keyspace with this name. If there is none, creates it with the same
+  // configuration and state.
+  Result<std::uint32_t> GetOrCreateKeyspace(const BackupKeyspace& keyspace);
+  // Returns the first key that exists in `range`, if there is one.
   Result<std::optional<std::string>> FirstKeyIn(const BackupRange& range);
-  // Has regions begin at these keys, as far as that goes; the cluster spreads them.
+  // Splits regions at `keys` and scatters them, on a best-effort basis.
   void SplitAt(const std::vector<std::string>& keys);
-  // Writes some of the first rows, which are in order. Returns how many.
+  // These two functions write one batch from the start of `rows`, as raw pairs or in one
+  // transaction, and return the number of rows written. REQUIRES: `rows` is sorted and not empty.
   Result<std::size_t> PutRaw(std::span<const Row> rows);
   Result<std::size_t> Commit(std::span<const Row> rows);
 
  private:
-  std::shared_ptr<client::TxnClient> ClientOf(std::uint32_t keyspace);
+  std::shared_ptr<client::TxnClient> GetTxnClient(std::uint32_t keyspace);
 
   Cluster& cluster_;
   std::mutex mutex_;
-  std::map<std::uint32_t, std::shared_ptr<client::TxnClient>> clients_;  // Guarded by mutex_.
+  // By keyspace id. Guarded by mutex_.
+  std::map<std::uint32_t, std::shared_ptr<client::TxnClient>> clients_;
 };
 
 }  // namespace rutile::backup

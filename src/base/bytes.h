@@ -9,10 +9,10 @@
 
 namespace rutile {
 
-// Immutable, reference-counted bytes. Copying and slicing share the buffer, so the payload of a log
-// entry goes from the network through the log, several followers and apply without being copied.
+// An immutable, reference-counted byte string. Copies and slices share the buffer, so the payload
+// of a log entry travels from the network to the log, the followers and apply without being copied.
 //
-// Any thread may read; the last owner frees.
+// Any thread may read it. The last owner frees the buffer.
 class Bytes {
  public:
   Bytes() = default;
@@ -23,11 +23,11 @@ class Bytes {
     const char* const at = owned->data();
     data_ = std::shared_ptr<const char>(std::move(owned), at);
   }
-  // A view into `owner`, which is kept alive. `view` must lie in memory that `owner` owns.
+  // Wraps `view` without copying, and keeps `owner` alive. `owner` must own the memory of `view`.
   Bytes(std::shared_ptr<const void> owner, std::string_view view)
       : data_(std::move(owner), view.data()), size_(view.size()) {}
 
-  // In one allocation, the count of owners included.
+  // Copies `data`, using a single allocation for the bytes and the reference count.
   static Bytes Copy(std::string_view data) {
     if (data.empty()) return Bytes();
     auto owned = std::make_shared_for_overwrite<char[]>(data.size());
@@ -40,7 +40,8 @@ class Bytes {
   std::size_t size() const { return size_; }
   bool empty() const { return size_ == 0; }
 
-  // The part [offset, offset + length) of the same buffer. Requires it to lie within.
+  // Returns the bytes in [offset, offset + length), which must be in bounds. They share this
+  // buffer.
   Bytes Slice(std::size_t offset, std::size_t length) const {
     return Bytes(data_, view().substr(offset, length));
   }
@@ -48,7 +49,7 @@ class Bytes {
   friend bool operator==(const Bytes& a, const Bytes& b) { return a.view() == b.view(); }
 
  private:
-  // Points to the bytes and counts the owners of the whole buffer that they lie in.
+  // Points to the first byte, and shares ownership of the whole underlying buffer.
   std::shared_ptr<const char> data_ = {};
   std::size_t size_ = 0;
 };

@@ -24,18 +24,18 @@ TEST(Bytes, SliceOutlivesTheWhole) {
     const Bytes whole(text += "tail");
     tail = whole.Slice(1000, 4);
   }
-  EXPECT_EQ(tail.view(), "tail");  // Under the address sanitizer: no use after free.
+  EXPECT_EQ(tail.view(), "tail");  // AddressSanitizer would report a use after free.
 }
 
-TEST(Bytes, ShortStringsDoNotMoveAway) {
-  Bytes a(std::string("ab"));  // Lies inside a std::string, which copying would move.
+TEST(Bytes, ShortStringOutlivesItsFirstOwner) {
+  Bytes a(std::string("ab"));  // A short string is stored inside the std::string object.
   const Bytes b = a;
   a = Bytes();
   EXPECT_EQ(b.view(), "ab");
   EXPECT_TRUE(a.empty());
 }
 
-TEST(Bytes, EqualityIsOfContents) {
+TEST(Bytes, EqualityComparesContents) {
   EXPECT_EQ(Bytes::Copy("abc"), Bytes::Copy("abc"));
   EXPECT_NE(Bytes::Copy("abc"), Bytes::Copy("abd"));
   EXPECT_EQ(Bytes(), Bytes(std::string()));
@@ -51,7 +51,7 @@ TEST(LogSlice, ConsecutiveIndexesAndGrowingTermsAreValid) {
   EXPECT_EQ(slice.last(), (LogId{Term(3), Index(6)}));
 }
 
-TEST(LogSlice, GapsAndFallingTermsAreNot) {
+TEST(LogSlice, GapsAndDecreasingTermsAreInvalid) {
   const LogId prev{Term(2), Index(4)};
   EXPECT_FALSE((LogSlice{.prev = prev, .entries = {At(2, 6)}}).Validate());
   EXPECT_FALSE((LogSlice{.prev = prev, .entries = {At(2, 4)}}).Validate());
@@ -59,7 +59,7 @@ TEST(LogSlice, GapsAndFallingTermsAreNot) {
   EXPECT_FALSE((LogSlice{.prev = prev, .entries = {At(3, 5), At(2, 6)}}).Validate());
 }
 
-TEST(LogSlice, EmptyOneEndsAtItsPredecessor) {
+TEST(LogSlice, EmptySliceEndsAtPrev) {
   const LogSlice slice{.prev = {Term(2), Index(4)}};
   EXPECT_TRUE(slice.Validate());
   EXPECT_EQ(slice.last(), slice.prev);
@@ -70,7 +70,7 @@ TEST(LogId, OrderIsTermFirst) {
   EXPECT_LT((LogId{Term(2), Index(1)}), (LogId{Term(2), Index(2)}));
 }
 
-// The numbers are part of what a seed means: another generator would void every recorded seed.
+// Recorded seeds depend on these exact numbers. Another generator would invalidate all of them.
 TEST(SeededRandom, IsSplitMix64) {
   SeededRandom random(1234567);
   EXPECT_EQ(random.Next(), 6457827717110365317u);
@@ -78,7 +78,7 @@ TEST(SeededRandom, IsSplitMix64) {
   EXPECT_EQ(random.Next(), 9817491932198370423u);
 }
 
-TEST(SeededRandom, BelowStaysBelow) {
+TEST(SeededRandom, BelowCoversExactlyItsRange) {
   SeededRandom random(7);
   std::uint64_t seen = 0;
   for (int i = 0; i < 1000; ++i) {

@@ -10,8 +10,8 @@
 #include "base/status.h"
 
 // Our code never throws, but the libraries that it calls do (std::bad_alloc, std::length_error,
-// protobuf's FatalException). This file decides what such an exception ends: one request, inside
-// CatchExceptions, or the process, inside AbortOnException and everywhere else.
+// protobuf's FatalException). Inside CatchExceptions, such an exception fails only one request.
+// Inside AbortOnException and everywhere else, it terminates the process.
 namespace rutile {
 
 namespace exceptions_internal {
@@ -53,13 +53,14 @@ class AbortOnException {
 
  private:
   const char* const activity_;
+  // The exceptions already in flight at construction.
   const int pending_ = std::uncaught_exceptions();
 };
 
 // Returns how many exceptions CatchExceptions has caught in this process. Thread-safe.
 std::uint64_t CaughtExceptionCount();
-// Returns the description of the last caught exception, once. The owner of the log polls this, so
-// a flood of exceptions cannot flood the log. Thread-safe.
+// Returns and clears the description of the last caught exception. The server polls this and logs
+// the result, so a flood of exceptions cannot flood the log. Thread-safe.
 std::optional<std::string> TakeLastCaughtException();
 
 }  // namespace rutile

@@ -8,14 +8,15 @@
 
 namespace rutile {
 
-// "host:port", taken apart: where somebody listens, or is dialled.
+// A parsed "host:port" address.
 struct HostPort {
-  std::string host = {};  // A name, or an IP address; one of IPv6 without its brackets.
+  std::string host = {};  // A host name or an IP address. An IPv6 address has no brackets.
   std::uint16_t port = 0;
 };
 
-// kInvalidArgument says why others could not read it, and what to write instead: addresses are
-// handed on to clients in all languages, which agree on less than one system's library takes.
+// Parses and validates `address`. On failure, returns kInvalidArgument with the reason and the
+// expected form. It is stricter than the system's resolver, because addresses are passed on to
+// clients in many languages, which must all be able to parse them.
 Result<HostPort> ParseHostPort(std::string_view address);
 
 // The two halves of an address exactly as they were written. Both point into the address.

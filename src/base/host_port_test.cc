@@ -10,23 +10,23 @@ namespace {
 
 using testing::HasSubstr;
 
-std::string Parts(std::string_view address) {
-  const Result<HostPort> parts = ParseHostPort(address);
-  if (!parts.ok()) return std::string(parts.status().message());
-  return parts.value().host + " " + std::to_string(parts.value().port);
+std::string ParseToString(std::string_view address) {
+  const Result<HostPort> parsed = ParseHostPort(address);
+  if (!parsed.ok()) return std::string(parsed.status().message());
+  return parsed.value().host + " " + std::to_string(parsed.value().port);
 }
 
-TEST(HostPort, WhatAnAddressCanBe) {
-  EXPECT_EQ(Parts("store-0.stores.example:20160"), "store-0.stores.example 20160");
-  EXPECT_EQ(Parts("localhost:0"), "localhost 0");
-  EXPECT_EQ(Parts("10.0.0.255:65535"), "10.0.0.255 65535");
-  EXPECT_EQ(Parts("[fd00::11]:20160"), "fd00::11 20160");
-  EXPECT_EQ(Parts("[::]:1"), ":: 1");
-  EXPECT_EQ(Parts("[fe80::1%eth0]:1"), "fe80::1%eth0 1");
-  EXPECT_EQ(Parts("[::ffff:10.0.0.1]:1"), "::ffff:10.0.0.1 1");
+TEST(HostPort, ParsesValidAddresses) {
+  EXPECT_EQ(ParseToString("store-0.stores.example:20160"), "store-0.stores.example 20160");
+  EXPECT_EQ(ParseToString("localhost:0"), "localhost 0");
+  EXPECT_EQ(ParseToString("10.0.0.255:65535"), "10.0.0.255 65535");
+  EXPECT_EQ(ParseToString("[fd00::11]:20160"), "fd00::11 20160");
+  EXPECT_EQ(ParseToString("[::]:1"), ":: 1");
+  EXPECT_EQ(ParseToString("[fe80::1%eth0]:1"), "fe80::1%eth0 1");
+  EXPECT_EQ(ParseToString("[::ffff:10.0.0.1]:1"), "::ffff:10.0.0.1 1");
 }
 
-TEST(HostPort, WhyOthersCannotReadIt) {
+TEST(HostPort, ExplainsWhyAnAddressIsInvalid) {
   for (const auto& [address, why] : {
            std::pair("fd00::11:20160", "brackets, as in [fd00::11]:20160"),
            std::pair("fd00::11", "IPv6"),
@@ -48,8 +48,8 @@ TEST(HostPort, WhyOthersCannotReadIt) {
            std::pair("10.0.0:1", "four numbers"),
            std::pair("10.0.0.1.2:1", "four numbers"),
        }) {
-    EXPECT_THAT(Parts(address), HasSubstr(why)) << address;
-    EXPECT_THAT(Parts(address), HasSubstr("want host:port")) << address;
+    EXPECT_THAT(ParseToString(address), HasSubstr(why)) << address;
+    EXPECT_THAT(ParseToString(address), HasSubstr("want host:port")) << address;
   }
 }
 

@@ -8,15 +8,15 @@
 namespace rutile {
 
 using ClusterId = StrongId<struct ClusterIdTag>;
-using StoreId = StrongId<struct StoreIdTag>;    // One data directory of one node.
-using RegionId = StrongId<struct RegionIdTag>;  // One Raft group.
-using PeerId = StrongId<struct PeerIdTag>;      // One member of one Raft group; never reused.
+using StoreId = StrongId<struct StoreIdTag>;    // Identifies the data directory of one node.
+using RegionId = StrongId<struct RegionIdTag>;  // Identifies a Raft group.
+using PeerId = StrongId<struct PeerIdTag>;      // Identifies a group member; never reused.
 
 using Term = StrongId<struct TermTag>;
 using Index = StrongId<struct IndexTag>;
 
-// Names one entry of a log. Two entries with the same LogId are the same entry (Raft 5.3). The
-// order is (term, index), which is the election restriction (Raft 5.4.1).
+// Identifies a log entry. Two entries with the same LogId are the same entry (Raft 5.3). Ids are
+// ordered by (term, index), which is how elections compare logs (Raft 5.4.1).
 struct LogId {
   Term term = {};
   Index index = {};

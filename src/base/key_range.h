@@ -6,11 +6,12 @@
 
 namespace rutile {
 
-// The keys from `lower` up to below `upper`.
+// The half-open range of keys [lower, upper).
 struct KeyRange {
   std::string lower = {};
-  std::string upper = {};  // Empty: the end of all keys.
+  std::string upper = {};  // An empty string means that there is no upper bound.
 
+  // Returns the range of all keys that start with `prefix`.
   static KeyRange WithPrefix(std::string_view prefix) {
     KeyRange range{.lower = std::string(prefix), .upper = std::string(prefix)};
     while (range.upper.ends_with('\xff')) range.upper.pop_back();
@@ -28,8 +29,8 @@ struct KeyRange {
     return other.lower >= lower &&
            (upper.empty() || (!other.upper.empty() && other.upper <= upper));
   }
-  // What both have.
-  KeyRange Within(const KeyRange& other) const {
+  // Returns the intersection of the two ranges, which is empty() if they do not overlap.
+  KeyRange Intersect(const KeyRange& other) const {
     const bool ends_first = other.upper.empty() || (!upper.empty() && upper < other.upper);
     return {.lower = std::max(lower, other.lower), .upper = ends_first ? upper : other.upper};
   }

@@ -4,7 +4,8 @@
 
 namespace rutile {
 
-// A setting that may change while other threads read it. It orders nothing else.
+// A setting that can be changed at run time while other threads read it. Accesses are relaxed
+// atomics, so they do not order any other memory access.
 template <class T>
 class Live {
  public:
@@ -16,7 +17,7 @@ class Live {
   }
 
   T get() const { return value_.load(std::memory_order_relaxed); }
-  operator T() const { return get(); }  // NOLINT: implicit, likewise
+  operator T() const { return get(); }  // NOLINT: implicit, so that it reads like a T
 
  private:
   std::atomic<T> value_;

@@ -10,42 +10,46 @@
 namespace rutile {
 
 enum class EntryType : std::uint8_t {
-  kEmpty = 0,   // What a leader appends first in its term. No payload.
-  kNormal = 1,  // A command of the state machine.
-  kConfig = 2,  // An encoded raft::Configuration, in force from the moment it is appended.
-  // What a witness has in place of a kNormal entry of the same id: that it was there. No payload.
-  // Only in the logs of witnesses and in appends to them; see raft/state/witness.h.
+  kEmpty = 0,   // The first entry that a leader appends in its term. It has no payload.
+  kNormal = 1,  // A command for the state machine.
+  kConfig = 2,  // An encoded raft::Configuration, which takes effect when it is appended.
+  // A kNormal entry without its payload. It occurs only in the log of a witness and in appends to
+  // one; see raft/state/witness.h.
   kStripped = 3,
 };
 
-// One entry of the log. Immutable once it is in a LogTail: it is copied by reference to its
-// payload.
+// A Raft log entry. It is immutable once it is in a LogTail, and its copies share the payload.
 struct Entry {
   LogId id = {};
   EntryType type = EntryType::kEmpty;
   Bytes payload = {};
 
-  // What the entry costs in memory, in messages and in quotas.
+  // Returns the size that the entry counts for in memory limits, message limits and quotas.
   std::size_t size_bytes() const { return kOverheadBytes + payload.size(); }
   static constexpr std::size_t kOverheadBytes = 32;
 
   friend bool operator==(const Entry&, const Entry&) = default;
 };
 
-// One entry needs no memory beside its payload: most writes and messages of a group that is not
-// under load have one.
+// A list of entries with inline storage for one, because most writes and messages of a lightly
+// loaded group carry a single entry.
 using Entries = SmallVector<Entry, 1>;
 
-// Entries in order, together with the id of the entry before them.
-//   (1) entries[i].id.index == prev.index + 1 + i
-//   (2) terms never decrease, starting from prev.term
-// Code that takes a slice from outside calls Validate(); code that is given one may rely on it.
+// Consecutive log entries, together with the id of the entry that precedes them. Invariants:
+//
+//   - entries[i].id.index == prev.index + 1 + i
+//   - Terms never decrease, starting from prev.term.
+//
+// Code that receives a slice from the network or the disk must call Validate(). All other code may
+// rely on the invariants.
 struct LogSlice {
   LogId prev = {};
   Entries entries = {};
 
   bool empty() const { return entries.empty(); }
+  // Returns the id of the last entry, or `prev` if there are no entries.
   LogId last() const { return entries.empty() ? prev : entries.back().id; }
+  // Returns whether the invariants hold.
   bool Validate() const;
 };
 

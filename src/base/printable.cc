@@ -32,7 +32,7 @@ std::string Printable(std::string_view text, std::size_t max_bytes) {
   constexpr std::string_view kHexDigits = "0123456789abcdef";
   constexpr std::string_view kEllipsis = "...";
   std::string out;
-  std::size_t truncated_size = 0;  // The last boundary that leaves room for the ellipsis.
+  std::size_t truncated_size = 0;  // The last boundary after which the ellipsis still fits.
   while (!text.empty()) {
     if (const std::size_t length = PrintableCharacterBytes(text); length > 0) {
       out.append(text.substr(0, length));

@@ -8,9 +8,9 @@
 
 namespace rutile {
 
-// The longest node name, zone or label, in bytes. It leaves room for any DNS name.
+// The maximum length of a node name, zone or label, in bytes. Any DNS name fits.
 inline constexpr std::size_t kMaxLabelBytes = 255;
-// The longest address: a host name, a colon and a port.
+// The maximum length of an address: a host name, a colon and a port.
 inline constexpr std::size_t kMaxAddressBytes = kMaxLabelBytes + 6;
 
 // Returns `text` in a form that is safe in logs, JSON, protobuf strings and terminals. Valid UTF-8

@@ -9,8 +9,11 @@
 
 namespace rutile {
 
-// Bounds the bytes that something may hold: what is acquired is released to the byte. Safe from any
-// thread; never blocks, so that the caller decides what "full" means (refuse, slow down, wait).
+// Limits the memory that a component may hold. Every acquired byte must be released before the
+// quota is destroyed.
+//
+// Thread-safe. It never blocks, so the caller decides whether a full quota means rejecting,
+// throttling or waiting.
 class MemoryQuota {
  public:
   explicit MemoryQuota(std::size_t limit_bytes) : limit_bytes_(limit_bytes) {}
@@ -18,10 +21,10 @@ class MemoryQuota {
   MemoryQuota(const MemoryQuota&) = delete;
   MemoryQuota& operator=(const MemoryQuota&) = delete;
 
-  // Takes all of `bytes` or nothing. An empty quota grants one request of any size, or what is
-  // larger than the limit could never be served.
+  // Acquires all of `bytes`, or returns false and acquires nothing. An unused quota grants one
+  // request of any size, because a request larger than the limit could otherwise never be served.
   bool TryAcquire(std::size_t bytes) { return TryAcquire(bytes, limit_bytes()); }
-  // For one to whom another limit applies.
+  // Acquires all of `bytes` or nothing, checking against `limit` instead of the quota's own limit.
   bool TryAcquire(std::size_t bytes, std::size_t limit) {
     std::size_t used = used_bytes_.load(std::memory_order_relaxed);
     do {
@@ -29,9 +32,9 @@ class MemoryQuota {
     } while (!used_bytes_.compare_exchange_weak(used, used + bytes, std::memory_order_relaxed));
     return true;
   }
-  // Takes `bytes` even beyond the limit: for what exists already and can only be counted.
+  // Acquires `bytes` even if that exceeds the limit. Use it for memory that is already allocated.
   void Acquire(std::size_t bytes) { used_bytes_.fetch_add(bytes, std::memory_order_relaxed); }
-  // Requires that much to be held.
+  // Requires that at least `bytes` are acquired.
   void Release(std::size_t bytes) {
     const std::size_t before = used_bytes_.fetch_sub(bytes, std::memory_order_relaxed);
     RUTILE_CHECK(before >= bytes, "more was released than acquired");
@@ -39,7 +42,7 @@ class MemoryQuota {
 
   std::size_t used_bytes() const { return used_bytes_.load(std::memory_order_relaxed); }
   std::size_t limit_bytes() const { return limit_bytes_.load(std::memory_order_relaxed); }
-  // Applies to what is acquired from now on.
+  // The new limit applies only to later acquisitions.
   void set_limit_bytes(std::size_t limit) { limit_bytes_.store(limit, std::memory_order_relaxed); }
 
  private:
@@ -47,12 +50,12 @@ class MemoryQuota {
   std::atomic<std::size_t> used_bytes_ = 0;
 };
 
-// Bytes of a quota, given back on destruction. Move-only; the quota outlives it. Holding nothing
-// is a value like others.
+// Owns bytes of a MemoryQuota and releases them on destruction. The quota must outlive it. A
+// default-constructed or moved-from charge is valid and holds nothing. Not thread-safe.
 class QuotaCharge {
  public:
   QuotaCharge() = default;
-  // Nothing when the quota is full.
+  // Returns nullopt if the quota is full. See MemoryQuota::TryAcquire().
   static std::optional<QuotaCharge> Try(MemoryQuota& quota, std::size_t bytes) {
     return Try(quota, bytes, quota.limit_bytes());
   }
@@ -60,7 +63,7 @@ class QuotaCharge {
     if (!quota.TryAcquire(bytes, limit)) return std::nullopt;
     return QuotaCharge(&quota, bytes);
   }
-  // Even beyond the limit.
+  // Charges `bytes` even if that exceeds the limit.
   static QuotaCharge Force(MemoryQuota& quota, std::size_t bytes) {
     quota.Acquire(bytes);
     return QuotaCharge(&quota, bytes);
@@ -77,17 +80,17 @@ class QuotaCharge {
   ~QuotaCharge() { Reset(); }
 
   std::size_t bytes() const { return bytes_; }
-  // Takes so many more of the quota, which is the one that it has bytes of, if any. False: the
-  // quota is full, and nothing has changed.
+  // Adds `bytes` to the charge. If it already holds bytes, they must be of the same `quota`.
+  // Returns false, and changes nothing, if the quota is full.
   bool TryGrow(MemoryQuota& quota, std::size_t bytes) {
-    RUTILE_CHECK(quota_ == nullptr || quota_ == &quota, "a charge is of one quota");
+    RUTILE_CHECK(quota_ == nullptr || quota_ == &quota, "a charge cannot span two quotas");
     if (bytes == 0) return true;
     if (!quota.TryAcquire(bytes)) return false;
     quota_ = &quota;
     bytes_ += bytes;
     return true;
   }
-  // Gives the bytes back now.
+  // Releases the bytes now.
   void Reset() {
     if (quota_ != nullptr) quota_->Release(bytes_);
     quota_ = nullptr;

@@ -17,7 +17,7 @@ TEST(MemoryQuota, GrantsUpToTheLimit) {
   EXPECT_EQ(quota.used_bytes(), 0u);
 }
 
-TEST(MemoryQuota, EmptyOneGrantsOneLargeRequest) {
+TEST(MemoryQuota, UnusedQuotaGrantsOneOversizedRequest) {
   MemoryQuota quota(100);
   EXPECT_TRUE(quota.TryAcquire(1000));
   EXPECT_FALSE(quota.TryAcquire(1));
@@ -34,7 +34,7 @@ TEST(MemoryQuota, HugeRequestsDoNotOverflow) {
   quota.Release(50);
 }
 
-TEST(MemoryQuota, LoweredLimitHoldsBackUntilEnoughIsReleased) {
+TEST(MemoryQuota, LoweredLimitRejectsUntilEnoughIsReleased) {
   MemoryQuota quota(100);
   ASSERT_TRUE(quota.TryAcquire(80));
   quota.set_limit_bytes(50);
@@ -77,7 +77,7 @@ TEST(QuotaCharge, ReleasesOnce) {
   EXPECT_EQ(quota.used_bytes(), 0u);
 }
 
-TEST(MemoryQuotaDeathTest, WrongAccountsStopTheProcess) {
+TEST(MemoryQuotaDeathTest, UnbalancedAccountingAborts) {
   EXPECT_DEATH(MemoryQuota(10).Release(1), "more was released");
   EXPECT_DEATH(MemoryQuota(10).Acquire(1), "never released");
 }

@@ -4,20 +4,21 @@
 
 namespace rutile {
 
-// A source of pseudo-random 64-bit numbers. The simulator's is a function of the run's seed.
+// A source of pseudo-random 64-bit numbers. In the simulator, the run's seed determines them.
 class Random {
  public:
   virtual ~Random() = default;
   virtual std::uint64_t Next() = 0;
 
-  // Uniform in [0, bound). Requires bound > 0. Bias is below bound / 2^64.
+  // Returns a uniform number in [0, bound), with a bias below bound / 2^64. Requires bound > 0.
   std::uint64_t Below(std::uint64_t bound) { return Next() % bound; }
+  // Returns true with probability 1/n.
   bool OneIn(std::uint64_t n) { return Below(n) == 0; }
 };
 
-// SplitMix64 (Steele, Lea, Flood: "Fast splittable pseudorandom number generators", 2014). The same
-// seed gives the same numbers on every machine and library, unlike <random>'s distributions.
-// Not for secrets. One instance belongs to one executor.
+// SplitMix64 (Steele, Lea, Flood: "Fast splittable pseudorandom number generators", 2014). Unlike
+// the distributions of <random>, it yields the same numbers for a seed on every platform. It is not
+// cryptographically secure, and not thread-safe.
 class SeededRandom final : public Random {
  public:
   explicit SeededRandom(std::uint64_t seed) : state_(seed) {}

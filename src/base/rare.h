@@ -5,13 +5,13 @@
 
 namespace rutile {
 
-// A std::optional that costs a pointer while it is empty, and an allocation when it is not: for a
-// large part of a value that nearly never has it. Copies are deep.
+// An optional value that is stored on the heap, so that it takes only one pointer while it is
+// empty. Use it instead of std::optional for a large field that is rarely set. Copies are deep.
 template <class T>
 class Rare {
  public:
   Rare() = default;
-  Rare(T value)  // NOLINT(google-explicit-constructor): as std::optional.
+  Rare(T value)  // NOLINT(google-explicit-constructor): like std::optional.
       : value_(std::make_unique<T>(std::move(value))) {}
   Rare(const Rare& other) : value_(other ? std::make_unique<T>(*other) : nullptr) {}
   Rare(Rare&&) noexcept = default;
@@ -24,7 +24,7 @@ class Rare {
 
   bool has_value() const { return value_ != nullptr; }
   explicit operator bool() const { return has_value(); }
-  // Require a value.
+  // These require has_value().
   T& operator*() { return *value_; }
   const T& operator*() const { return *value_; }
   T* operator->() { return value_.get(); }

@@ -17,7 +17,7 @@ TEST(Rare, IsEmptyOrHasAValue) {
   EXPECT_FALSE(rare);
 }
 
-TEST(Rare, ACopyIsItsOwn) {
+TEST(Rare, CopiesAreDeep) {
   Rare<std::string> rare = std::string("value");
   Rare<std::string> copy = rare;
   EXPECT_EQ(copy, rare);
@@ -30,7 +30,7 @@ TEST(Rare, ACopyIsItsOwn) {
   EXPECT_FALSE(copy == rare);
 }
 
-TEST(Rare, MovingLeavesNothing) {
+TEST(Rare, MovedFromIsEmpty) {
   Rare<std::string> rare = std::string("value");
   const Rare<std::string> moved = std::move(rare);
   EXPECT_EQ(*moved, "value");

@@ -15,29 +15,29 @@
 namespace rutile {
 namespace internal {
 
-// Where a SmallVector has its values, and how many. Constructs and destroys none of them.
+// The storage and the size of a SmallVector. It neither constructs nor destroys values.
 template <class T, std::size_t Inline>
 class SmallVectorMemory {
  public:
-  // The memory of values is left as it is until there are some.
+  // The constructor leaves the inline storage uninitialized.
   // NOLINTNEXTLINE(cppcoreguidelines-pro-type-member-init,modernize-use-equals-default)
   SmallVectorMemory() {}
   std::size_t size() const { return size_; }
   std::size_t capacity() const { return capacity_; }
-  bool IsInline() const { return capacity_ == Inline; }  // Memory of its own is always larger.
+  bool IsInline() const { return capacity_ == Inline; }  // A heap buffer is always larger.
   T* data() { return IsInline() ? std::launder(reinterpret_cast<T*>(inline_)) : heap_; }
   void set_size(std::size_t size) { size_ = static_cast<std::uint32_t>(size); }
 
-  // Memory for more than Inline values, which is nobody's yet.
+  // Allocates a heap buffer for more than Inline values. The caller must pass it to Replace().
   static T* Allocate(std::size_t capacity) { return std::allocator<T>().allocate(capacity); }
-  // Takes over what Allocate(capacity) has given, in place of what it had.
+  // Frees the current heap buffer, if any, and takes ownership of the result of Allocate(capacity).
   void Replace(T* memory, std::size_t capacity) {
     if (!IsInline()) std::allocator<T>().deallocate(heap_, capacity_);
     heap_ = memory;
     capacity_ = static_cast<std::uint32_t>(capacity);
   }
-  // Requires this to have no memory of its own, and `other` to have some.
-  void TakeFrom(SmallVectorMemory& other) {
+  // Takes the heap buffer of `other`. Requires that `other` has one and this object has none.
+  void MoveFrom(SmallVectorMemory& other) {
     heap_ = other.heap_;
     size_ = std::exchange(other.size_, 0);
     capacity_ = std::exchange(other.capacity_, std::uint32_t{Inline});
@@ -57,55 +57,56 @@ class SmallVectorMemory {
   };
 };
 
-// Of none in itself: one pointer, to the counts and the values behind them.
+// The specialization without inline storage. It is a single pointer to a heap block, which holds
+// the size and the capacity followed by the values.
 template <class T>
 class SmallVectorMemory<T, 0> {
  public:
-  std::size_t size() const { return counts_ == nullptr ? 0 : counts_->size; }
-  std::size_t capacity() const { return counts_ == nullptr ? 0 : counts_->capacity; }
-  bool IsInline() const { return counts_ == nullptr; }
-  T* data() { return counts_ == nullptr ? nullptr : ValuesOf(counts_); }
+  std::size_t size() const { return header_ == nullptr ? 0 : header_->size; }
+  std::size_t capacity() const { return header_ == nullptr ? 0 : header_->capacity; }
+  bool IsInline() const { return header_ == nullptr; }
+  T* data() { return header_ == nullptr ? nullptr : ValuesOf(header_); }
   void set_size(std::size_t size) {
-    if (counts_ != nullptr) counts_->size = static_cast<std::uint32_t>(size);
+    if (header_ != nullptr) header_->size = static_cast<std::uint32_t>(size);
   }
 
   static T* Allocate(std::size_t capacity) {
     void* const block = ::operator new(kOffset + capacity * sizeof(T));
-    return ValuesOf(::new (block) Counts{.capacity = static_cast<std::uint32_t>(capacity)});
+    return ValuesOf(::new (block) Header{.capacity = static_cast<std::uint32_t>(capacity)});
   }
   void Replace(T* memory, std::size_t /*capacity*/) {
-    Counts* const counts =
-        reinterpret_cast<Counts*>(reinterpret_cast<std::byte*>(memory) - kOffset);
-    counts->size = static_cast<std::uint32_t>(size());
+    Header* const header =
+        reinterpret_cast<Header*>(reinterpret_cast<std::byte*>(memory) - kOffset);
+    header->size = static_cast<std::uint32_t>(size());
     Free();
-    counts_ = counts;
+    header_ = header;
   }
-  void TakeFrom(SmallVectorMemory& other) { counts_ = std::exchange(other.counts_, nullptr); }
-  void Free() { ::operator delete(std::exchange(counts_, nullptr)); }
+  void MoveFrom(SmallVectorMemory& other) { header_ = std::exchange(other.header_, nullptr); }
+  void Free() { ::operator delete(std::exchange(header_, nullptr)); }
 
  private:
-  struct Counts {
+  struct Header {
     std::uint32_t size = 0;
     std::uint32_t capacity = 0;
   };
   static_assert(alignof(T) <= alignof(std::max_align_t));
-  static constexpr std::size_t kOffset = std::max(sizeof(Counts), alignof(T));
+  static constexpr std::size_t kOffset = std::max(sizeof(Header), alignof(T));
 
-  static T* ValuesOf(Counts* counts) {
-    return std::launder(reinterpret_cast<T*>(reinterpret_cast<std::byte*>(counts) + kOffset));
+  static T* ValuesOf(Header* header) {
+    return std::launder(reinterpret_cast<T*>(reinterpret_cast<std::byte*>(header) + kOffset));
   }
 
-  Counts* counts_ = nullptr;
+  Header* header_ = nullptr;
 };
 
 }  // namespace internal
 
-// A std::vector that keeps up to `Inline` values in itself and allocates for more: for lists that
-// nearly always have one or two values and are made and moved a million times a second. With none
-// in itself it is one pointer: for lists that are nearly always empty, of things that are many.
+// A vector that stores up to `Inline` values in the object itself and allocates for more. It suits
+// lists that usually have one or two values and are created and moved on hot paths. With Inline ==
+// 0 it is a single pointer, which suits lists that are usually empty in objects that are numerous.
 //
-// Unlike with std::vector, moving one moves the values that it keeps in itself, so references to
-// them and iterators do not outlive a move. Bounds are checked in every build. Not thread-safe.
+// Unlike with std::vector, a move also moves the inline values, so it invalidates references and
+// iterators. Bounds are checked in every build. Not thread-safe.
 //
 // absl::InlinedVector cannot replace it: this header is installed with the Raft library, whose
 // users must not need Abseil, and InlinedVector has no one-pointer form without inline values.
@@ -120,7 +121,7 @@ class SmallVector {
   using iterator = T*;
   using const_iterator = const T*;
 
-  // The memory of values is left as it is until there are some.
+  // The constructors leave the inline storage uninitialized.
   // NOLINTBEGIN(cppcoreguidelines-pro-type-member-init,modernize-use-equals-default)
   SmallVector() {}
   SmallVector(std::initializer_list<T> values) : SmallVector(values.begin(), values.end()) {}
@@ -129,7 +130,7 @@ class SmallVector {
     insert(end(), first, last);
   }
   SmallVector(const SmallVector& other) : SmallVector(other.begin(), other.end()) {}
-  SmallVector(SmallVector&& other) noexcept { TakeFrom(other); }
+  SmallVector(SmallVector&& other) noexcept { MoveFrom(other); }
   // NOLINTEND(cppcoreguidelines-pro-type-member-init,modernize-use-equals-default)
   SmallVector& operator=(const SmallVector& other) {
     if (this != &other) *this = SmallVector(other);
@@ -137,11 +138,11 @@ class SmallVector {
   }
   SmallVector& operator=(SmallVector&& other) noexcept {
     if (this == &other) return *this;
-    LetGo();
-    TakeFrom(other);
+    Destroy();
+    MoveFrom(other);
     return *this;
   }
-  ~SmallVector() { LetGo(); }
+  ~SmallVector() { Destroy(); }
 
   bool empty() const { return size() == 0; }
   std::size_t size() const { return memory_.size(); }
@@ -165,49 +166,49 @@ class SmallVector {
   T& back() { return (*this)[size() - 1]; }
   const T& back() const { return (*this)[size() - 1]; }
 
-  void reserve(std::size_t wanted) {
-    if (wanted > capacity()) Grow(wanted);
+  void reserve(std::size_t new_size) {
+    if (new_size > capacity()) Grow(new_size);
   }
   void push_back(const T& value) { emplace_back(value); }
   void push_back(T&& value) { emplace_back(std::move(value)); }
-  // Aggregates too: from the values of their fields.
+  // Uses brace initialization, so it also works for aggregates.
   template <class... Arguments>
   T& emplace_back(Arguments&&... arguments) {
-    const std::size_t before = size();
-    if (before == capacity()) return EmplaceBeyond(std::forward<Arguments>(arguments)...);
-    void* const place = data() + before;
-    memory_.set_size(before + 1);
-    // Without the clearing of all its memory first that `T{}` would be.
-    if constexpr (sizeof...(arguments) == 0) return *::new (place) T;
-    return *::new (place) T{std::forward<Arguments>(arguments)...};
+    const std::size_t old_size = size();
+    if (old_size == capacity()) return GrowAndEmplace(std::forward<Arguments>(arguments)...);
+    void* const position = data() + old_size;
+    memory_.set_size(old_size + 1);
+    // Default initialization avoids the zeroing that `T{}` would do first.
+    if constexpr (sizeof...(arguments) == 0) return *::new (position) T;
+    return *::new (position) T{std::forward<Arguments>(arguments)...};
   }
   void pop_back() {
     RUTILE_CHECK(!empty());
     memory_.set_size(size() - 1);
     std::destroy_at(data() + size());
   }
-  // Keeps the memory.
+  // Destroys the values and keeps the capacity.
   void clear() {
     std::destroy_n(data(), size());
     memory_.set_size(0);
   }
-  void resize(std::size_t wanted) {
-    while (size() > wanted) pop_back();
-    reserve(wanted);
-    while (size() < wanted) emplace_back();
+  void resize(std::size_t new_size) {
+    while (size() > new_size) pop_back();
+    reserve(new_size);
+    while (size() < new_size) emplace_back();
   }
 
-  // Requires [first, last) to be no part of this.
+  // Requires that [first, last) does not point into this vector.
   template <std::input_iterator Iterator>
   iterator insert(const_iterator at, Iterator first, Iterator last) {
-    const auto place = at - begin();
+    const auto position = at - begin();
     const auto count = static_cast<std::size_t>(std::distance(first, last));
-    const std::size_t before = size();
-    reserve(before + count);
+    const std::size_t old_size = size();
+    reserve(old_size + count);
     std::uninitialized_copy(first, last, end());
-    memory_.set_size(before + count);
-    std::rotate(begin() + place, begin() + before, end());
-    return begin() + place;
+    memory_.set_size(old_size + count);
+    std::rotate(begin() + position, begin() + old_size, end());
+    return begin() + position;
   }
   iterator insert(const_iterator at, T value) {
     return insert(at, std::make_move_iterator(&value), std::make_move_iterator(&value + 1));
@@ -221,12 +222,12 @@ class SmallVector {
   }
   iterator erase(const_iterator at) { return erase(at, at + 1); }
 
-  // Returns how many went.
+  // Returns the number of values removed.
   template <class Predicate>
-  friend std::size_t erase_if(SmallVector& values, Predicate goes) {
-    const std::size_t before = values.size();
-    values.erase(std::remove_if(values.begin(), values.end(), goes), values.end());
-    return before - values.size();
+  friend std::size_t erase_if(SmallVector& values, Predicate predicate) {
+    const std::size_t old_size = values.size();
+    values.erase(std::remove_if(values.begin(), values.end(), predicate), values.end());
+    return old_size - values.size();
   }
   friend bool operator==(const SmallVector& a, const SmallVector& b) {
     return std::equal(a.begin(), a.end(), b.begin(), b.end());
@@ -235,27 +236,29 @@ class SmallVector {
  private:
   static_assert(std::is_nothrow_move_constructible_v<T>);
 
-  // With growing first. The arguments may be in what is moved by it.
+  // The slow path of emplace_back(). It constructs the value before growing, because the arguments
+  // may refer to elements that growing moves.
   template <class... Arguments>
-  [[gnu::noinline]] T& EmplaceBeyond(Arguments&&... arguments) {
+  [[gnu::noinline]] T& GrowAndEmplace(Arguments&&... arguments) {
     T value{std::forward<Arguments>(arguments)...};
-    const std::size_t before = size();
-    Grow(before + 1);
-    memory_.set_size(before + 1);
-    return *::new (static_cast<void*>(data() + before)) T(std::move(value));
+    const std::size_t old_size = size();
+    Grow(old_size + 1);
+    memory_.set_size(old_size + 1);
+    return *::new (static_cast<void*>(data() + old_size)) T(std::move(value));
   }
-  // To at least `wanted` values, and by half at least.
-  void Grow(std::size_t wanted) {
-    const std::size_t larger = std::max(wanted, capacity() + capacity() / 2 + 1);
-    RUTILE_CHECK(larger <= UINT32_MAX);
-    T* const memory = memory_.Allocate(larger);
+  // Grows the capacity by at least 50 %, and to at least `new_size`.
+  void Grow(std::size_t new_size) {
+    const std::size_t new_capacity = std::max(new_size, capacity() + capacity() / 2 + 1);
+    RUTILE_CHECK(new_capacity <= UINT32_MAX);
+    T* const memory = memory_.Allocate(new_capacity);
     std::uninitialized_move_n(data(), size(), memory);
     std::destroy_n(data(), size());
-    memory_.Replace(memory, larger);
+    memory_.Replace(memory, new_capacity);
   }
-  // Requires this to own nothing. `other` does not either, afterwards.
-  void TakeFrom(SmallVector& other) noexcept {
-    if (!other.memory_.IsInline()) return memory_.TakeFrom(other.memory_);
+  // Takes the contents of `other` and leaves it empty. Requires this vector to be empty and to have
+  // no heap buffer.
+  void MoveFrom(SmallVector& other) noexcept {
+    if (!other.memory_.IsInline()) return memory_.MoveFrom(other.memory_);
     T* const from = other.data();
     for (std::size_t i = 0; i < other.size(); ++i) {
       ::new (static_cast<void*>(data() + i)) T(std::move(from[i]));
@@ -264,7 +267,7 @@ class SmallVector {
     memory_.set_size(other.size());
     other.memory_.set_size(0);
   }
-  void LetGo() noexcept {
+  void Destroy() noexcept {
     clear();
     memory_.Free();
   }

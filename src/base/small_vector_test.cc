@@ -14,11 +14,13 @@ namespace {
 
 using Strings = SmallVector<std::string, 2>;
 
-// Long enough to be owned elsewhere, so that a mistake in who owns it is seen by the sanitizers.
-std::string Text(std::uint64_t number) { return "a value that is long: " + std::to_string(number); }
+// Returns a string that is long enough to be on the heap, so that sanitizers catch ownership bugs.
+std::string LongString(std::uint64_t number) {
+  return "a value that is long: " + std::to_string(number);
+}
 
 template <std::size_t Inline>
-std::vector<std::string> Copied(const SmallVector<std::string, Inline>& strings) {
+std::vector<std::string> ToVector(const SmallVector<std::string, Inline>& strings) {
   return {strings.begin(), strings.end()};
 }
 
@@ -26,24 +28,24 @@ template <std::size_t Inline>
 void CompareWithAVector() {
   SeededRandom random(7);
   SmallVector<std::string, Inline> small;
-  std::vector<std::string> twin;
+  std::vector<std::string> model;
   for (int step = 0; step < 20'000; ++step) {
     const std::uint64_t choice = random.Below(100);
-    const std::size_t place = random.Below(twin.size() + 1);
-    const auto offset = static_cast<std::ptrdiff_t>(place);
+    const std::size_t position = random.Below(model.size() + 1);
+    const auto offset = static_cast<std::ptrdiff_t>(position);
     if (choice < 40) {
-      small.push_back(Text(choice));
-      twin.push_back(Text(choice));
-    } else if (choice < 70 && !twin.empty()) {
+      small.push_back(LongString(choice));
+      model.push_back(LongString(choice));
+    } else if (choice < 70 && !model.empty()) {
       small.pop_back();
-      twin.pop_back();
+      model.pop_back();
     } else if (choice < 80) {
-      const std::vector<std::string> some = {Text(choice), Text(choice + 1)};
+      const std::vector<std::string> some = {LongString(choice), LongString(choice + 1)};
       small.insert(small.begin() + offset, some.begin(), some.end());
-      twin.insert(twin.begin() + offset, some.begin(), some.end());
+      model.insert(model.begin() + offset, some.begin(), some.end());
     } else if (choice < 90) {
       small.erase(small.begin() + offset, small.end());
-      twin.erase(twin.begin() + offset, twin.end());
+      model.erase(model.begin() + offset, model.end());
     } else if (choice < 94) {
       SmallVector<std::string, Inline> moved = std::move(small);
       EXPECT_TRUE(small.empty());  // NOLINT(bugprone-use-after-move)
@@ -54,19 +56,19 @@ void CompareWithAVector() {
       small = copy;
     } else if (choice == 97) {
       small.clear();
-      twin.clear();
+      model.clear();
     } else {
-      small.resize(place + 1);
-      twin.resize(place + 1);
+      small.resize(position + 1);
+      model.resize(position + 1);
     }
-    ASSERT_EQ(Copied(small), twin);
+    ASSERT_EQ(ToVector(small), model);
   }
 }
 
-TEST(SmallVector, HoldsWhatAVectorHoldsAfterAnyCalls) { CompareWithAVector<2>(); }
-TEST(SmallVector, HoldsTheSameWithNoneInItself) { CompareWithAVector<0>(); }
+TEST(SmallVector, MatchesStdVectorUnderRandomOperations) { CompareWithAVector<2>(); }
+TEST(SmallVector, MatchesStdVectorWithoutInlineStorage) { CompareWithAVector<0>(); }
 
-TEST(SmallVector, WithNoneInItselfItIsOnePointer) {
+TEST(SmallVector, IsOnePointerWithoutInlineStorage) {
   SmallVector<std::string, 0> none;
   EXPECT_EQ(sizeof(none), sizeof(void*));
   EXPECT_EQ(none.capacity(), 0U);
@@ -75,7 +77,7 @@ TEST(SmallVector, WithNoneInItselfItIsOnePointer) {
   EXPECT_EQ(copy.capacity(), 0U);
 }
 
-TEST(SmallVector, OwnsNoMemoryForFewValuesAndForAsManyAsWereReserved) {
+TEST(SmallVector, CapacityIsInlineUntilMoreIsReserved) {
   SmallVector<int, 2> few = {1, 2};
   EXPECT_EQ(few.capacity(), 2U);
   few.reserve(7);
@@ -84,13 +86,13 @@ TEST(SmallVector, OwnsNoMemoryForFewValuesAndForAsManyAsWereReserved) {
   EXPECT_EQ(few.capacity(), 7U);
 }
 
-TEST(SmallVector, TakesInAValueOfItsOwnWhileItGrows) {
-  Strings strings = {Text(1), Text(2)};
+TEST(SmallVector, CanAppendItsOwnElementWhileGrowing) {
+  Strings strings = {LongString(1), LongString(2)};
   strings.push_back(strings.front());
-  EXPECT_EQ(strings.back(), Text(1));
+  EXPECT_EQ(strings.back(), LongString(1));
 }
 
-TEST(SmallVector, LetsGoOfWhatIsTakenOut) {
+TEST(SmallVector, DestroysRemovedValues) {
   const auto value = std::make_shared<int>(1);
   SmallVector<std::shared_ptr<int>, 2> values;
   for (int i = 0; i < 5; ++i) values.push_back(value);

@@ -11,27 +11,28 @@
 
 namespace rutile {
 
-// What a caller can do about a failure; not what went wrong in detail. Keep it short: a code that
-// no caller branches on is a message, not a code.
+// Classifies a failure by what the caller can do about it. Keep the list short: a distinction that
+// no caller branches on belongs in the message.
 enum class Code : std::uint8_t {
   kOk,
   kInvalidArgument,  // The request can never succeed. Do not retry.
   kNotFound,
-  kUnavailable,         // Not now, or not here. Retry, perhaps elsewhere.
+  kUnavailable,         // The request cannot be served now or here. Retry, perhaps elsewhere.
   kIoError,             // The disk or the network failed. The caller's state is unchanged.
-  kCorruption,          // Stored bytes do not verify. Do not retry; repair from another replica.
-  kAlreadyExists,       // What was to be created is there: a file, a lock, a listening port.
-  kFailedPrecondition,  // The system is in a state that forbids it; an operator must act.
+  kCorruption,          // Stored data is corrupt. Do not retry; repair from another replica.
+  kAlreadyExists,       // The file, lock or listening port to be created already exists.
+  kFailedPrecondition,  // The system's state forbids the request. An operator must act.
   kResourceExhausted,   // A quota, the disk or a queue is full. Retry later.
-  kUnimplemented,       // This build does not serve the call.
-  kDeadlineExceeded,    // No answer in time: the outcome is unknown.
-  kOutOfRange,          // What was asked for is not there any more, or not yet. Ask anew.
-  kInternal,            // An invariant is broken. A bug; report it.
+  kUnimplemented,       // This build does not support the call.
+  kDeadlineExceeded,    // The request timed out, and its outcome is unknown.
+  kOutOfRange,          // The requested data is no longer or not yet available. Ask again.
+  kInternal,            // An invariant is broken. This is a bug; report it.
 };
 
 std::string_view ToString(Code code);
 
-// The outcome of an operation without a value. One pointer wide; OK never allocates.
+// The outcome of an operation that returns no value. It is one pointer wide, and OK never
+// allocates.
 //
 // Copyable and movable. A moved-from Status is OK.
 class [[nodiscard]] Status {
@@ -49,10 +50,10 @@ class [[nodiscard]] Status {
   Code code() const noexcept { return rep_ ? rep_->code : Code::kOk; }
   std::string_view message() const noexcept { return rep_ ? rep_->message : std::string_view(); }
 
-  // "IoError: pread 000042.log: Input/output error", or "OK".
+  // Returns "OK", or a string such as "IoError: pread 000042.log: Input/output error".
   std::string ToString() const;
 
-  // The same failure, with `context` put before the message. A no-op on OK.
+  // Returns the same failure with `context` prepended to the message. OK is returned unchanged.
   Status WithContext(std::string_view context) &&;
 
  private:
@@ -64,18 +65,19 @@ class [[nodiscard]] Status {
   std::unique_ptr<Rep> rep_;  // Null means OK.
 };
 
-// A T, or the Status that says why there is none.
+// Holds either a T or the error that explains why there is none, like absl::StatusOr.
 template <class T>
 class [[nodiscard]] Result {
  public:
   Result(T value) : state_(std::move(value)) {}  // NOLINT: implicit, so that `return value;` works
-  Result(Status error) : state_(std::move(error)) {  // NOLINT: implicit, likewise
+  Result(Status error) : state_(std::move(error)) {  // NOLINT: implicit, for `return status;`
     RUTILE_CHECK(!std::get<Status>(state_).ok(), "a Result without a value needs an error");
   }
 
   bool ok() const noexcept { return std::holds_alternative<T>(state_); }
   Status status() const { return ok() ? Status() : std::get<Status>(state_); }
 
+  // These abort unless ok().
   const T& value() const& { return *Get(this); }
   T& value() & { return *Get(this); }
   T&& value() && { return std::move(*Get(this)); }
@@ -101,7 +103,9 @@ class [[nodiscard]] Result {
       return rutile_status;                                                              \
   } while (false)
 
-// RUTILE_ASSIGN_OR_RETURN(Bytes block, file->Read(offset, size));
+// Evaluates an expression of type Result<T>, and returns its error or assigns its value:
+//
+//   RUTILE_ASSIGN_OR_RETURN(Bytes block, file->Read(offset, size));
 #define RUTILE_ASSIGN_OR_RETURN(declaration, expression) \
   RUTILE_ASSIGN_OR_RETURN_INNER(RUTILE_CONCAT(rutile_result_, __LINE__), declaration, expression)
 #define RUTILE_ASSIGN_OR_RETURN_INNER(result, declaration, expression) \

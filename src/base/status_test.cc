@@ -7,7 +7,7 @@ namespace {
 
 TEST(Status, IsOnePointer) { static_assert(sizeof(Status) == sizeof(void*)); }
 
-TEST(Status, OkSaysSo) {
+TEST(Status, DefaultIsOk) {
   const Status ok;
   EXPECT_TRUE(ok.ok());
   EXPECT_EQ(ok.code(), Code::kOk);
@@ -29,7 +29,7 @@ TEST(Status, MovedFromIsOk) {
   EXPECT_TRUE(status.ok());  // NOLINT: promised by the class
 }
 
-TEST(Status, ContextGoesInFront) {
+TEST(Status, ContextIsPrepended) {
   EXPECT_EQ(Status(Code::kCorruption, "bad crc").WithContext("000001.log").ToString(),
             "Corruption: 000001.log: bad crc");
   EXPECT_TRUE(Status().WithContext("ignored").ok());
@@ -56,25 +56,25 @@ Status CheckQuarter(int value) {
   return Status(Code::kAlreadyExists, "reached the end");
 }
 
-TEST(Result, MacrosPassErrorsOn) {
+TEST(Result, MacrosPropagateErrors) {
   EXPECT_EQ(Quarter(12).value(), 3);
   EXPECT_EQ(Quarter(6).status().ToString(), "InvalidArgument: odd");
   EXPECT_EQ(CheckQuarter(6).code(), Code::kInvalidArgument);
   EXPECT_EQ(CheckQuarter(8).code(), Code::kAlreadyExists);
 }
 
-TEST(Result, HoldsWhatCannotBeCopied) {
+TEST(Result, HoldsAMoveOnlyValue) {
   Result<std::unique_ptr<int>> result(std::make_unique<int>(5));
   const std::unique_ptr<int> value = std::move(result).value();
   EXPECT_EQ(*value, 5);
 }
 
-TEST(ResultDeathTest, ValueOfAnErrorSaysWhatTheErrorWas) {
+TEST(ResultDeathTest, ValueOfAnErrorAbortsWithTheError) {
   const Result<int> error = Half(3);
   EXPECT_DEATH(error.value(), "InvalidArgument: odd");
 }
 
-TEST(Code, EveryOneHasANameOfItsOwn) {
+TEST(Code, NamesAreUnique) {
   std::vector<std::string> names;
   for (int i = 0; i <= static_cast<int>(Code::kInternal); ++i) {
     names.emplace_back(ToString(static_cast<Code>(i)));

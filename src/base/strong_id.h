@@ -8,8 +8,8 @@
 
 namespace rutile {
 
-// An integer that cannot be confused with another integer: a Term is never passed where an Index
-// is wanted. No arithmetic but what the domain has: Next(), Prev(), Plus() and distance.
+// A 64-bit integer with a type of its own, so that a Term cannot be passed where an Index is
+// expected. Its only arithmetic is Next(), Prev(), Plus() and DistanceFrom().
 template <class Tag>
 class StrongId {
  public:
@@ -22,7 +22,7 @@ class StrongId {
   // Requires a value above zero.
   constexpr StrongId Prev() const { return StrongId(value_ - 1); }
   constexpr StrongId Plus(std::uint64_t distance) const { return StrongId(value_ + distance); }
-  // How far `from` is behind this id. Requires from <= *this.
+  // Returns this id minus `from`. Requires from <= *this.
   constexpr std::uint64_t DistanceFrom(StrongId from) const { return value_ - from.value_; }
 
   friend constexpr auto operator<=>(StrongId, StrongId) = default;

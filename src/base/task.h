@@ -8,8 +8,8 @@
 
 namespace rutile {
 
-// A callable that may own what cannot be copied: std::function that is move-only. Called at most
-// as often as the wrapped callable allows.
+// A move-only std::function, which can hold a callable that cannot be copied. It may be called as
+// often as the wrapped callable allows.
 //
 // absl::AnyInvocable cannot replace it: this type is part of the installed client's API, whose
 // users must not need Abseil. std::move_only_function requires C++23.
@@ -20,7 +20,7 @@ template <class R, class... Args>
 class UniqueFunction<R(Args...)> {
  public:
   UniqueFunction() = default;
-  UniqueFunction(std::nullptr_t) {}  // NOLINT: implicit, as std::function has it
+  UniqueFunction(std::nullptr_t) {}  // NOLINT: implicit, like std::function
   template <class F>
     requires(!std::is_same_v<std::decay_t<F>, UniqueFunction> &&
              std::is_invocable_r_v<R, std::decay_t<F>&, Args...>)

@@ -5,7 +5,7 @@
 namespace rutile {
 namespace {
 
-TEST(UniqueFunction, OwnsWhatCannotBeCopied) {
+TEST(UniqueFunction, HoldsAMoveOnlyCallable) {
   auto value = std::make_unique<int>(41);
   UniqueFunction<int(int)> add = [value = std::move(value)](int more) { return *value + more; };
   UniqueFunction<int(int)> moved = std::move(add);
@@ -19,7 +19,7 @@ TEST(UniqueFunction, KeepsStateBetweenCalls) {
   EXPECT_EQ(count(), 2);
 }
 
-TEST(UniqueFunction, DestroysWhatItHoldsWhenCleared) {
+TEST(UniqueFunction, DestroysTheCallableWhenCleared) {
   auto held = std::make_shared<int>(1);
   const std::weak_ptr<int> watch = held;
   Task task = [held = std::move(held)] {};
@@ -28,7 +28,7 @@ TEST(UniqueFunction, DestroysWhatItHoldsWhenCleared) {
   EXPECT_TRUE(watch.expired());
 }
 
-TEST(UniqueFunction, PassesArgumentsOn) {
+TEST(UniqueFunction, ForwardsArguments) {
   UniqueFunction<std::size_t(std::unique_ptr<int>, const std::string&)> call =
       [](std::unique_ptr<int> number, const std::string& text) {
         return static_cast<std::size_t>(*number) + text.size();
@@ -36,7 +36,7 @@ TEST(UniqueFunction, PassesArgumentsOn) {
   EXPECT_EQ(call(std::make_unique<int>(2), "abc"), 5u);
 }
 
-TEST(UniqueFunctionDeathTest, EmptyOneCannotBeCalled) {
+TEST(UniqueFunctionDeathTest, CallingAnEmptyFunctionAborts) {
   Task empty;
   EXPECT_FALSE(empty);
   EXPECT_DEATH(empty(), "empty function");

@@ -8,8 +8,8 @@ namespace rutile {
 // A span of time, in nanoseconds.
 using Duration = std::chrono::nanoseconds;
 
-// The tag of the monotonic clock. It has no now(): only env's Clock tells the time, so that nothing
-// can read a clock behind the simulator's back.
+// The tag of the monotonic clock. It has no now(): all code must get the time from the Clock
+// interface in env/, so that the simulator controls it.
 struct MonotonicClock {
   using rep = Duration::rep;
   using period = Duration::period;
@@ -17,8 +17,8 @@ struct MonotonicClock {
   static constexpr bool is_steady = true;
 };
 
-// A point on the monotonic clock of this process. Meaningful only as a difference to another
-// Instant of the same process; never sent, never stored.
+// A point on the monotonic clock of this process. It is meaningful only relative to another Instant
+// of the same process, so it must never be sent or stored.
 using Instant = std::chrono::time_point<MonotonicClock, Duration>;
 
 constexpr Duration Milliseconds(std::int64_t count) { return std::chrono::milliseconds(count); }

@@ -5,7 +5,7 @@
 
 namespace rutile {
 
-// `text` without the spaces, tabs and line ends around it.
+// Returns `text` without leading and trailing spaces, tabs and line breaks.
 inline std::string_view Trim(std::string_view text) {
   constexpr std::string_view kSpace = " \t\r\n";
   const std::size_t first = std::min(text.find_first_not_of(kSpace), text.size());

@@ -23,11 +23,11 @@ rutile_library(client
     write_buffer.cc
   DEPS base codec env proto transport)
 
-# The two clients with all that they need, on this machine and over gRPC: what programs link.
+# The raw and transactional clients with a real clock and a gRPC transport. Applications link this.
 rutile_library(client_grpc
   SOURCES client.cc
   DEPS base client env transport_h2)
-# What a program of others sees: docs/client.md. The algorithms alone are no use to it.
+# The public API is described in docs/client.md. Applications cannot use the core library on its own.
 rutile_install(client IN client NAME client_core
   CLIENT await.h channel.h client.h raw_client.h tls_files.h txn_client.h txn_error.h write_buffer.h)
 rutile_install(client_grpc IN client NAME client)

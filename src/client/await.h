@@ -12,40 +12,42 @@ namespace rutile::client {
 
 namespace internal {
 
-// The type of what a callback is called with.
+// Extracts the argument type of a callback.
 template <class Callback>
-struct AnswerOf;
-template <class Answer>
-struct AnswerOf<std::function<void(Answer)>> {
-  using Type = std::decay_t<Answer>;
+struct CallbackArg;
+template <class Value>
+struct CallbackArg<std::function<void(Value)>> {
+  using Type = std::decay_t<Value>;
 };
 
 }  // namespace internal
 
-// Starts something and waits for its answer: `start(done)` hands `done`, which is called once with
-// an Answer, on to whoever will call it. Blocks for as long as that takes, so never on a thread
-// that callbacks run on: not from within one.
+// Starts an asynchronous operation and blocks until its result arrives. `start(done)` must arrange
+// for `done` to be called exactly once with a Value. Never call this from a callback or on a thread
+// that runs callbacks.
 //
 //   auto begun = Await<TxnResult<std::shared_ptr<Transaction>>>(
 //       [&](auto done) { client.Begin(std::move(done)); });
-template <class Answer, class Start>
-Answer Await(const Start& start) {
+template <class Value, class Start>
+Value Await(const Start& start) {
   struct State {
-    std::atomic<bool> is_here = false;
-    std::optional<Answer> answer = {};
+    std::atomic<bool> is_ready = false;
+    std::optional<Value> value = {};
   };
-  // Shared, because who brings the answer wakes the one who waits when that may be gone already.
+  // The state is shared because the waiter may already have returned when the callback calls
+  // notify_one().
   const auto state = std::make_shared<State>();
-  start(std::function<void(Answer)>([state](Answer answer) {
-    state->answer.emplace(std::move(answer));
-    state->is_here.store(true);
-    state->is_here.notify_one();
+  start(std::function<void(Value)>([state](Value value) {
+    state->value.emplace(std::move(value));
+    state->is_ready.store(true);
+    state->is_ready.notify_one();
   }));
-  state->is_here.wait(false);
-  return std::move(*state->answer);
+  state->is_ready.wait(false);
+  return std::move(*state->value);
 }
 
-// The same for a method whose last parameter is the callback, with the arguments before that one:
+// Calls a method whose last parameter is a callback, and blocks until its result arrives.
+// `arguments` are the parameters before the callback:
 //
 //   Result<std::optional<std::string>> value = Await(client, &RawClient::Get, "key");
 template <class Object, class... Parameters, class... Arguments>
@@ -53,13 +55,14 @@ auto Await(Object& object, void (Object::*method)(Parameters...), Arguments&&...
   static_assert(sizeof...(Parameters) == sizeof...(Arguments) + 1);
   using Callback =
       std::decay_t<std::tuple_element_t<sizeof...(Parameters) - 1, std::tuple<Parameters...>>>;
-  using Answer = typename internal::AnswerOf<Callback>::Type;
-  return Await<Answer>([&](std::function<void(Answer)> done) {
+  using Value = typename internal::CallbackArg<Callback>::Type;
+  return Await<Value>([&](std::function<void(Value)> done) {
     (object.*method)(std::forward<Arguments>(arguments)..., std::move(done));
   });
 }
 
-// Waits until a client, whose last call this is, has nothing under way any more.
+// Closes a client and blocks until all its operations have finished. This must be the last call on
+// the client.
 template <class Object>
 void AwaitClosed(Object& object) {
   struct Closed {};

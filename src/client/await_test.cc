@@ -13,10 +13,10 @@
 namespace rutile::client {
 namespace {
 
-// Answers on a thread of its own.
-class Answerer {
+// Double() completes on another thread, and Fail() completes inline.
+class AsyncService {
  public:
-  ~Answerer() {
+  ~AsyncService() {
     if (thread_.joinable()) thread_.join();
   }
   void Double(int number, std::function<void(Result<int>)> done) {
@@ -29,24 +29,24 @@ class Answerer {
   std::thread thread_;
 };
 
-TEST(Await, HandsOnWhatAnotherThreadAnswers) {
-  Answerer answerer;
+TEST(Await, ReturnsAResultFromAnotherThread) {
+  AsyncService service;
   for (int i = 0; i < 100; ++i) {
-    const Result<int> answer = Await(answerer, &Answerer::Double, i);
-    ASSERT_TRUE(answer.ok());
-    EXPECT_EQ(answer.value(), i * 2);
+    const Result<int> result = Await(service, &AsyncService::Double, i);
+    ASSERT_TRUE(result.ok());
+    EXPECT_EQ(result.value(), i * 2);
   }
 }
 
-TEST(Await, HandsOnWhatIsAnsweredBeforeTheCallReturns) {
-  Answerer answerer;
-  EXPECT_EQ(Await(answerer, &Answerer::Fail).code(), Code::kNotFound);
+TEST(Await, ReturnsAResultThatIsDeliveredInline) {
+  AsyncService service;
+  EXPECT_EQ(Await(service, &AsyncService::Fail).code(), Code::kNotFound);
 }
 
-TEST(Await, TakesAnswersThatCannotBeCopied) {
-  const auto answer =
+TEST(Await, SupportsMoveOnlyResults) {
+  const auto result =
       Await<std::unique_ptr<int>>([](const auto& done) { done(std::make_unique<int>(7)); });
-  EXPECT_EQ(*answer, 7);
+  EXPECT_EQ(*result, 7);
 }
 
 }  // namespace

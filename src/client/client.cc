@@ -13,21 +13,22 @@
 
 namespace rutile::client {
 
-// The threads go last, and that of the connections first: what it destroys may post to the other.
-struct Client::Parts {
-  Parts(const ClientOptions& options, std::shared_ptr<const transport::TlsContext> tls_context)
+// The order of the members matters. The threads are destroyed after the clients, and the event loop
+// before the executor, because objects that the loop destroys may post to the executor.
+struct Client::Impl {
+  Impl(const ClientOptions& options, std::shared_ptr<const transport::TlsContext> tls_context)
       : tls(std::move(tls_context)),
         token(options.token),
         raw(options.raw, NewConnect(), clock, executor),
         txn(options.txn, NewConnect(), clock, random, executor),
-        placement(std::make_shared<PlacementCalls>(
+        placement(std::make_shared<PlacementClient>(
             PlacementOptions{.endpoints = options.endpoints,
-                             .patience = std::min(options.raw.timeout, Seconds(5)) / 10},
+                             .hedge_delay = std::min(options.raw.timeout, Seconds(5)) / 10},
             NewConnect(), clock, executor)) {}
 
   Connect NewConnect() {
     return [this](const std::string& address) {
-      // More often servers of others take for an attack.
+      // Other gRPC servers treat more frequent pings as an attack.
       return transport::NewH2Channel(
           address, loop, {.keepalive_interval = Seconds(10), .tls = tls, .token = token});
     };
@@ -41,19 +42,19 @@ struct Client::Parts {
   posix::EventLoop loop{"connections"};
   RawClient raw;
   TxnClient txn;
-  std::shared_ptr<PlacementCalls> placement;
+  std::shared_ptr<PlacementClient> placement;
 };
 
 Result<std::unique_ptr<Client>> Client::Open(ClientOptions options) {
   if (options.endpoints.empty()) {
     return Status(Code::kInvalidArgument,
-                  "no endpoint is given: name nodes of the cluster, as host:port");
+                  "no endpoint is given: list nodes of the cluster as host:port");
   }
   for (const std::string& endpoint : options.endpoints) {
     RUTILE_RETURN_IF_ERROR(transport::CheckListenAddress(endpoint).WithContext("endpoint"));
   }
   if (!std::ranges::all_of(options.token, [](char c) { return c > ' ' && c <= '~'; })) {
-    return Status(Code::kInvalidArgument, "a token is one word of printable ASCII");
+    return Status(Code::kInvalidArgument, "the token must be printable ASCII without spaces");
   }
   std::shared_ptr<const transport::TlsContext> tls;
   if (!options.tls.empty()) {
@@ -62,32 +63,32 @@ Result<std::unique_ptr<Client>> Client::Open(ClientOptions options) {
   }
   options.raw.endpoints = options.endpoints;
   options.txn.endpoints = options.endpoints;
-  return std::unique_ptr<Client>(new Client(std::make_unique<Parts>(options, std::move(tls))));
+  return std::unique_ptr<Client>(new Client(std::make_unique<Impl>(options, std::move(tls))));
 }
 
-Client::Client(std::unique_ptr<Parts> parts) : parts_(std::move(parts)) {}
+Client::Client(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}
 
 Client::~Client() {
   struct Closed {};
   Await<Closed>([this](const auto& done) {
-    parts_->placement->SetOnEnd([done] { done({}); });
-    parts_->placement = nullptr;
+    impl_->placement->SetOnDestroyed([done] { done({}); });
+    impl_->placement = nullptr;
   });
-  AwaitClosed(parts_->txn);
-  AwaitClosed(parts_->raw);
+  AwaitClosed(impl_->txn);
+  AwaitClosed(impl_->raw);
 }
 
-RawClient& Client::raw() { return parts_->raw; }
-TxnClient& Client::txn() { return parts_->txn; }
+RawClient& Client::raw() { return impl_->raw; }
+TxnClient& Client::txn() { return impl_->txn; }
 
 void Client::CallPlacement(PlacementCall call, std::function<void(Result<std::string>)> done) {
-  parts_->placement->Ask(
+  impl_->placement->Submit(
       {.method = call.method,
-       .what = "an answer to " + call.method,
-       .deadline = parts_->clock.Now() + call.timeout,
+       .what = "a response to " + call.method,
+       .deadline = impl_->clock.Now() + call.timeout,
        .is_once = call.is_once,
        .encode = std::move(call.request),
-       .take =
+       .on_response =
            [done](const std::string& bytes) {
              done(bytes);
              return Status();
@@ -95,6 +96,6 @@ void Client::CallPlacement(PlacementCall call, std::function<void(Result<std::st
        .fail = [done = std::move(done)](Status status) { done(std::move(status)); }});
 }
 
-Connect Client::connect() { return parts_->NewConnect(); }
+Connect Client::connect() { return impl_->NewConnect(); }
 
 }  // namespace rutile::client

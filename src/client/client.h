@@ -16,61 +16,62 @@
 
 namespace rutile::client {
 
-// Which cluster, and how long to try.
+// Selects the cluster and configures the raw and transactional clients.
 struct ClientOptions {
-  // Any nodes of the cluster, "host:port"; more than one, so that it does not matter which is down.
+  // Any nodes of the cluster, as "host:port". List several, so that one of them may be down.
   std::vector<std::string> endpoints = {};
-  // If any is named, connections are encrypted, and the cluster's certificates verified.
+  // If any file is set, connections are encrypted and the cluster's certificates are verified.
   TlsFiles tls = {};
-  // How the two clients work; their endpoints are those above.
+  // Options of the raw and transactional clients. Their endpoints are replaced by those above.
   RawClientOptions raw = {};
   TxnClientOptions txn = {};
-  // Says who calls, to a cluster with access control; empty: the certificate does, if there is one.
+  // Authenticates the caller to a cluster with access control. If it is empty, the client
+  // certificate does, if there is one.
   std::string token = {};
 };
 
-// A call to whoever leads placement that neither of the two clients has.
+// An RPC to the placement leader, for methods that RawClient and TxnClient do not cover.
 struct PlacementCall {
-  std::string method = {};  // "/package.Service/Call".
-  // Makes the encoded request, whose header names the cluster. Not after the call is answered.
+  std::string method = {};  // The form is "/package.Service/Call".
+  // Serializes the request, whose header must carry the given cluster ID. It is called for each
+  // attempt, and never after the call has completed.
   std::function<std::string(std::uint64_t cluster)> request = {};
   Duration timeout = Seconds(10);
-  // Twice is not as good as once: it ends with kDeadlineExceeded when it may have been carried out,
-  // rather than go on.
+  // Set this if the call is not idempotent. If an attempt may have been executed, the call then
+  // fails with kDeadlineExceeded and is not retried.
   bool is_once = false;
 };
 
-// A client of a cluster with all that it needs: a thread for connections, which are shared by
-// nobody, and one for waiting and callbacks.
+// The entry point of the client library. It owns a RawClient, a TxnClient and two threads: one for
+// its connections, which no other Client shares, and one for timers and callbacks.
 //
-// A cluster of API version V1 is for raw keys or for transactions: nothing keeps the keys of the
-// two apart. In a keyspace of one of V2 neither sees the other's.
+// Use an API V1 cluster for raw keys or for transactions, not for both, because nothing separates
+// their keys. With API V2, raw and transactional keys of a keyspace are isolated from each other.
 //
-// Safe from any thread.
+// Thread-safe.
 class Client {
  public:
-  // Connects to nobody yet: the first call does. kInvalidArgument if there is no endpoint, one
-  // that is no address, or a file for TLS that is of no use.
+  // Creates a client, which connects on its first call. Returns kInvalidArgument if there is no
+  // endpoint, or if an endpoint, the token or a TLS file is invalid.
   static Result<std::unique_ptr<Client>> Open(ClientOptions options);
-  // Waits until all that was started has been answered, which takes no longer than the options
-  // allow it to, and its callbacks have run. All transactions are destroyed before. Not from a
-  // callback.
+  // Waits until all operations have finished and their callbacks have run, which the configured
+  // timeouts bound. All transactions must have been destroyed. Must not run in a callback.
   ~Client();
   Client(const Client&) = delete;
   Client& operator=(const Client&) = delete;
 
   RawClient& raw();
   TxnClient& txn();
-  // Hands on the encoded answer.
+  // Sends `call` to the placement leader and passes the serialized response to `done`.
   void CallPlacement(PlacementCall call, std::function<void(Result<std::string>)> done);
-  // Makes channels for calls that neither of them has. They do not outlive this, nor do their
-  // calls.
+  // Returns a channel factory for RPCs that RawClient and TxnClient do not cover. The channels and
+  // their calls must not outlive this client.
   Connect connect();
 
  private:
-  struct Parts;
-  explicit Client(std::unique_ptr<Parts> parts);
-  const std::unique_ptr<Parts> parts_;
+  struct Impl;
+  explicit Client(std::unique_ptr<Impl> impl);
+  const std::unique_ptr<Impl> impl_;
 };
 
 }  // namespace rutile::client

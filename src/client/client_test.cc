@@ -18,7 +18,7 @@
 namespace rutile::client {
 namespace {
 
-// A server that is all of a cluster, as far as these tests go: one region, on itself.
+// One server that acts as a whole cluster: it is placement and the store of the only region.
 class Cluster {
  public:
   Cluster() {
@@ -47,7 +47,7 @@ class Cluster {
           *response->add_members() = response->leader();
           done();
         });
-    // As PD has it: a stream, and for nobody who does not name the cluster.
+    // As in PD, Tso is a stream and rejects requests without the cluster ID.
     methods.HandleStream<pdpb::TsoRequest>(
         "/pdpb.PD/Tso", [](const std::string&, std::shared_ptr<transport::StreamSender> sender) {
           return rpc::NewTsoStream(
@@ -104,25 +104,25 @@ TEST(Client, WritesAndReads) {
   EXPECT_EQ(PhysicalMillis((*transaction)->start()), 4711u);
 }
 
-TEST(Client, AllThatWasStartedIsAnsweredWhenItIsGone) {
+TEST(Client, DestructorWaitsForAllCallbacks) {
   Cluster cluster;
-  std::atomic<int> answered = 0;
+  std::atomic<int> completed = 0;
   for (int round = 1; round <= 20; ++round) {
     auto client = ClientOf(cluster.address());
     for (int i = 0; i < 10; ++i) {
-      client->raw().Get("k", [&answered](const Result<std::optional<std::string>>& value) {
-        answered += value.ok() ? 1 : 0;
+      client->raw().Get("k", [&completed](const Result<std::optional<std::string>>& value) {
+        completed += value.ok() ? 1 : 0;
       });
-      client->txn().Begin([&answered](const TxnResult<std::shared_ptr<Transaction>>& begun) {
-        answered += begun.index() == 0 ? 1 : 0;
+      client->txn().Begin([&completed](const TxnResult<std::shared_ptr<Transaction>>& begun) {
+        completed += begun.index() == 0 ? 1 : 0;
       });
     }
     client = nullptr;
-    EXPECT_EQ(answered, round * 20);
+    EXPECT_EQ(completed, round * 20);
   }
 }
 
-TEST(Client, CallsOfTheProgramsOwnGoByItsConnections) {
+TEST(Client, CustomCallsCanUseItsChannels) {
   Cluster cluster;
   const auto client = ClientOf(cluster.address());
   const auto channel = client->connect()(cluster.address());
@@ -133,7 +133,7 @@ TEST(Client, CallsOfTheProgramsOwnGoByItsConnections) {
   EXPECT_TRUE(status.ok()) << status.ToString();
 }
 
-TEST(Client, SaysWhyNobodyAnswers) {
+TEST(Client, ErrorNamesTheUnreachableEndpoint) {
   std::string address;
   {
     const Cluster gone;
@@ -145,7 +145,7 @@ TEST(Client, SaysWhyNobodyAnswers) {
   EXPECT_NE(status.message().find(address), std::string::npos) << status.ToString();
 }
 
-TEST(Client, IsNotMadeWithoutAnAddress) {
+TEST(Client, OpenRejectsMissingOrInvalidEndpoints) {
   EXPECT_EQ(Client::Open({}).status().code(), Code::kInvalidArgument);
   const Status status = Client::Open({.endpoints = {"127.0.0.1:1", "nonsense"}}).status();
   EXPECT_EQ(status.code(), Code::kInvalidArgument);

@@ -11,15 +11,15 @@
 namespace rutile::client {
 RawCore::RawCore(const RawClientOptions& options, Connect connect, const Clock& clock,
                  Executor& executor)
-    : Operations(options, std::move(connect), clock, executor),
-      form_(options.api, codec::KeyMode::kRaw, options.keyspace) {}
+    : RegionRequestSender(options, std::move(connect), clock, executor),
+      key_codec_(options.api, codec::KeyMode::kRaw, options.keyspace) {}
 
-Result<std::string> RawCore::NextOf(const Route& route, const std::string& end,
-                                    bool reverse) const {
-  RUTILE_ASSIGN_OR_RETURN(std::string border,
-                          form_.FromBorder(reverse ? route.start_key : route.end_key));
-  const bool is_past_end = !end.empty() && (reverse ? border <= end : border >= end);
-  return is_past_end ? std::string() : border;
+Result<std::string> RawCore::NextRangeStart(const Route& route, const std::string& end,
+                                            bool reverse) const {
+  RUTILE_ASSIGN_OR_RETURN(std::string boundary,
+                          key_codec_.DecodeRegionKey(reverse ? route.start_key : route.end_key));
+  const bool is_past_end = !end.empty() && (reverse ? boundary <= end : boundary >= end);
+  return is_past_end ? std::string() : boundary;
 }
 
 RawClient::RawClient(const RawClientOptions& options, Connect connect, const Clock& clock,
@@ -29,36 +29,37 @@ RawClient::RawClient(const RawClientOptions& options, Connect connect, const Clo
 RawClient::~RawClient() = default;
 
 void RawClient::Close(std::function<void()> done) {
-  core_->SetOnEnd(std::move(done));
+  core_->SetOnDestroyed(std::move(done));
   core_ = nullptr;
 }
 
 void RawClient::Get(std::string key, Done<std::optional<std::string>> done) {
-  key = core_->form().ToSent(key);
+  key = core_->key_codec().EncodeKey(key);
   kvrpcpb::RawGetRequest request;
   request.set_key(key);
   core_->Run<kvrpcpb::RawGetResponse>(
-      {.method = "/tikvpb.Tikv/RawGet", .key = core_->form().ToPlace(key)}, std::move(request),
+      {.method = "/tikvpb.Tikv/RawGet", .key = core_->key_codec().EncodeRegionKey(key)},
+      std::move(request),
       [done = std::move(done)](Result<kvrpcpb::RawGetResponse> reply, const Route&) {
         if (!reply.ok()) return done(reply.status());
         kvrpcpb::RawGetResponse& response = reply.value();
-        if (!response.error().empty()) return done(Refusal(response.error()));
+        if (!response.error().empty()) return done(StoreError(response.error()));
         if (response.not_found()) return done(std::optional<std::string>());
         done(std::optional(std::move(*response.mutable_value())));
       });
 }
 
 void RawClient::GetTimeToLive(std::string key, Done<std::optional<std::uint64_t>> done) {
-  key = core_->form().ToSent(key);
+  key = core_->key_codec().EncodeKey(key);
   kvrpcpb::RawGetKeyTTLRequest request;
   request.set_key(key);
   core_->Run<kvrpcpb::RawGetKeyTTLResponse>(
-      {.method = "/tikvpb.Tikv/RawGetKeyTTL", .key = core_->form().ToPlace(key)},
+      {.method = "/tikvpb.Tikv/RawGetKeyTTL", .key = core_->key_codec().EncodeRegionKey(key)},
       std::move(request),
       [done = std::move(done)](const Result<kvrpcpb::RawGetKeyTTLResponse>& reply, const Route&) {
         if (!reply.ok()) return done(reply.status());
         const kvrpcpb::RawGetKeyTTLResponse& response = reply.value();
-        if (!response.error().empty()) return done(Refusal(response.error()));
+        if (!response.error().empty()) return done(StoreError(response.error()));
         if (response.not_found()) return done(std::optional<std::uint64_t>());
         done(std::optional<std::uint64_t>(response.ttl()));
       });
@@ -66,7 +67,7 @@ void RawClient::GetTimeToLive(std::string key, Done<std::optional<std::uint64_t>
 
 void RawClient::Put(std::string key, std::string value, std::uint64_t ttl_seconds,
                     StatusDone done) {
-  key = core_->form().ToSent(key);
+  key = core_->key_codec().EncodeKey(key);
   kvrpcpb::RawPutRequest request;
   request.set_key(key);
   request.set_value(std::move(value));
@@ -74,59 +75,59 @@ void RawClient::Put(std::string key, std::string value, std::uint64_t ttl_second
   request.set_for_cas(true);
   core_->Run<kvrpcpb::RawPutResponse>(
       {.method = "/tikvpb.Tikv/RawPut",
-       .key = core_->form().ToPlace(key),
-       .effect = Where::Effect::kWrite},
+       .key = core_->key_codec().EncodeRegionKey(key),
+       .effect = RequestSpec::Effect::kWrite},
       std::move(request),
       [done = std::move(done)](const Result<kvrpcpb::RawPutResponse>& reply, const Route&) {
         if (!reply.ok()) return done(reply.status());
-        done(reply.value().error().empty() ? Status() : Refusal(reply.value().error()));
+        done(reply.value().error().empty() ? Status() : StoreError(reply.value().error()));
       });
 }
 
 void RawClient::BatchPut(std::vector<Pair> pairs, StatusDone done) {
-  for (Pair& pair : pairs) pair.first = core_->form().ToSent(pair.first);
-  // Of pairs with the same key the last one counts.
+  for (Pair& pair : pairs) pair.first = core_->key_codec().EncodeKey(pair.first);
+  // Reversing first makes the last pair of each key the one that std::unique keeps.
   std::reverse(pairs.begin(), pairs.end());
-  const auto is_below = [](const Pair& a, const Pair& b) { return a.first < b.first; };
-  std::stable_sort(pairs.begin(), pairs.end(), is_below);
+  const auto is_less = [](const Pair& a, const Pair& b) { return a.first < b.first; };
+  std::stable_sort(pairs.begin(), pairs.end(), is_less);
   const auto is_same = [](const Pair& a, const Pair& b) { return a.first == b.first; };
   pairs.erase(std::unique(pairs.begin(), pairs.end(), is_same), pairs.end());
   WriteBatch(core_, std::move(pairs), std::move(done));
 }
 
 void RawClient::BatchDelete(const std::vector<std::string>& keys, StatusDone done) {
-  DeleteBatch(core_, Sorted(keys), std::move(done));
+  DeleteBatch(core_, EncodeAndSort(keys), std::move(done));
 }
 
 void RawClient::BatchGet(const std::vector<std::string>& keys, Done<std::vector<Pair>> done) {
-  ReadBatch(core_, Sorted(keys), std::move(done));
+  ReadBatch(core_, EncodeAndSort(keys), std::move(done));
 }
 
-std::vector<std::string> RawClient::Sorted(const std::vector<std::string>& keys) const {
-  std::set<std::string> sent;
-  for (const std::string& key : keys) sent.insert(core_->form().ToSent(key));
-  return {sent.begin(), sent.end()};
+std::vector<std::string> RawClient::EncodeAndSort(const std::vector<std::string>& keys) const {
+  std::set<std::string> encoded;
+  for (const std::string& key : keys) encoded.insert(core_->key_codec().EncodeKey(key));
+  return {encoded.begin(), encoded.end()};
 }
 
 void RawClient::Delete(std::string key, StatusDone done) {
-  key = core_->form().ToSent(key);
+  key = core_->key_codec().EncodeKey(key);
   kvrpcpb::RawDeleteRequest request;
   request.set_key(key);
   request.set_for_cas(true);
   core_->Run<kvrpcpb::RawDeleteResponse>(
       {.method = "/tikvpb.Tikv/RawDelete",
-       .key = core_->form().ToPlace(key),
-       .effect = Where::Effect::kWrite},
+       .key = core_->key_codec().EncodeRegionKey(key),
+       .effect = RequestSpec::Effect::kWrite},
       std::move(request),
       [done = std::move(done)](const Result<kvrpcpb::RawDeleteResponse>& reply, const Route&) {
         if (!reply.ok()) return done(reply.status());
-        done(reply.value().error().empty() ? Status() : Refusal(reply.value().error()));
+        done(reply.value().error().empty() ? Status() : StoreError(reply.value().error()));
       });
 }
 
 namespace {
 
-// Deletes a range region by region.
+// Deletes a range with one request per region, sequentially in key order.
 class RangeDeletion : public std::enable_shared_from_this<RangeDeletion> {
  public:
   RangeDeletion(std::shared_ptr<RawCore> core, std::string from, std::string end,
@@ -139,55 +140,55 @@ class RangeDeletion : public std::enable_shared_from_this<RangeDeletion> {
   void Run() {
     core_->Run<kvrpcpb::RawDeleteRangeResponse>(
         {.method = "/tikvpb.Tikv/RawDeleteRange",
-         .key = core_->form().ToPlace(from_),
-         .effect = Where::Effect::kWrite},
+         .key = core_->key_codec().EncodeRegionKey(from_),
+         .effect = RequestSpec::Effect::kWrite},
         kvrpcpb::RawDeleteRangeRequest(),
         [self = shared_from_this()](const Route& route, kvrpcpb::RawDeleteRangeRequest* request) {
           request->set_start_key(self->from_);
-          // A border that makes no sense is met again below.
+          // An invalid boundary is reported by OnResponse(), which decodes it again.
           const Result<std::string> next =
-              self->core_->NextOf(route, self->end_, /*reverse=*/false);
+              self->core_->NextRangeStart(route, self->end_, /*reverse=*/false);
           request->set_end_key(next.ok() && !next.value().empty() ? next.value() : self->end_);
         },
         [self = shared_from_this()](const Result<kvrpcpb::RawDeleteRangeResponse>& reply,
-                                    const Route& route) { self->OnAnswer(reply, route); });
+                                    const Route& route) { self->OnResponse(reply, route); });
   }
 
  private:
-  void OnAnswer(const Result<kvrpcpb::RawDeleteRangeResponse>& reply, const Route& route) {
+  void OnResponse(const Result<kvrpcpb::RawDeleteRangeResponse>& reply, const Route& route) {
     if (!reply.ok()) return Fail(reply.status());
-    if (!reply.value().error().empty()) return Fail(Refusal(reply.value().error()));
-    Result<std::string> next = core_->NextOf(route, end_, /*reverse=*/false);
+    if (!reply.value().error().empty()) return Fail(StoreError(reply.value().error()));
+    Result<std::string> next = core_->NextRangeStart(route, end_, /*reverse=*/false);
     if (!next.ok()) return Fail(next.status());
     if (next.value().empty()) return done_(Status());
     from_ = std::move(next).value();
-    is_begun_ = true;
+    has_deleted_some_ = true;
     Run();
   }
   void Fail(const Status& why) {
-    if (!is_begun_) return done_(why);
+    if (!has_deleted_some_) return done_(why);
     done_(Status(why.code(), std::string(why.message()) + "; the keys below " +
-                                 ShownKey(core_->form().ToUser(from_)) + " are deleted"));
+                                 DisplayKey(core_->key_codec().DecodeKey(from_)) + " are deleted"));
   }
 
   const std::shared_ptr<RawCore> core_;
   const std::string end_;
   const RawClient::StatusDone done_;
-  std::string from_;  // Of what is left, in the form that is sent.
-  bool is_begun_ = false;
+  std::string from_;  // The encoded start key of the remaining range.
+  bool has_deleted_some_ = false;
 };
 
 }  // namespace
 
 void RawClient::DeleteRange(const std::string& start, const std::string& end, StatusDone done) {
-  std::make_shared<RangeDeletion>(core_, core_->form().ToSent(start), core_->form().ToSentEnd(end),
-                                  std::move(done))
+  std::make_shared<RangeDeletion>(core_, core_->key_codec().EncodeKey(start),
+                                  core_->key_codec().EncodeEndKey(end), std::move(done))
       ->Run();
 }
 
 void RawClient::CompareAndSwap(std::string key, std::optional<std::string> expected,
                                std::string value, Done<Swapped> done) {
-  key = core_->form().ToSent(key);
+  key = core_->key_codec().EncodeKey(key);
   kvrpcpb::RawCASRequest request;
   request.set_key(key);
   request.set_value(std::move(value));
@@ -195,13 +196,13 @@ void RawClient::CompareAndSwap(std::string key, std::optional<std::string> expec
   if (expected) request.set_previous_value(std::move(*expected));
   core_->Run<kvrpcpb::RawCASResponse>(
       {.method = "/tikvpb.Tikv/RawCompareAndSwap",
-       .key = core_->form().ToPlace(key),
-       .effect = Where::Effect::kAtMostOnce},
+       .key = core_->key_codec().EncodeRegionKey(key),
+       .effect = RequestSpec::Effect::kAtMostOnce},
       std::move(request),
       [done = std::move(done)](Result<kvrpcpb::RawCASResponse> reply, const Route&) {
         if (!reply.ok()) return done(reply.status());
         kvrpcpb::RawCASResponse& response = reply.value();
-        if (!response.error().empty()) return done(Refusal(response.error()));
+        if (!response.error().empty()) return done(StoreError(response.error()));
         Swapped swapped{.swapped = response.succeed()};
         if (!response.previous_not_exist()) {
           swapped.previous = std::move(*response.mutable_previous_value());

@@ -18,54 +18,57 @@
 
 namespace rutile::client {
 
-// Which cluster, and how long to try.
+// Selects the cluster, and sets the timeouts and size limits of a RawClient.
 struct RawClientOptions {
-  std::vector<std::string> endpoints = {};  // Of placement, "host:port".
-  // How long an operation may take with all its retries. One that takes several requests, such as
-  // a large batch or a long scan, has it for each of them.
+  std::vector<std::string> endpoints = {};  // Placement addresses, as "host:port".
+  // The time limit of an operation, including retries. If an operation needs several requests, as a
+  // large batch or a long scan does, the limit applies to each request.
   Duration timeout = Seconds(10);
-  // How long one request may take, and the pauses between them, which grow.
+  // The time limit of one attempt, and the bounds of the exponential backoff between attempts.
   Duration attempt_timeout = Seconds(5);
   Duration backoff_min = Milliseconds(10);
   Duration backoff_max = Milliseconds(500);
-  // Whether a put or a delete is sent again when an attempt was not answered. It may then be
-  // carried out twice, and undo what another client wrote in between.
+  // Whether a put or delete is retried after an attempt got no response. It may then execute twice
+  // and overwrite what another client wrote in between.
   bool repeat_writes = true;
-  // Reads are served by all peers of a region in turn. They miss no write that was answered before.
+  // Spreads reads round-robin over all peers of a region. They still see every write that was
+  // acknowledged before they began.
   bool follower_reads = false;
-  // What the cluster was started with.
+  // The API version that the cluster was started with.
   codec::ApiVersion api = codec::ApiVersion::kV1;
-  std::uint32_t keyspace = 0;  // Of V2: the one whose keys this client reads and writes.
-  // What a request of a batch has at most, but for a pair that is larger alone. A request is one
-  // entry of its region's log, which has 8 MiB by default in Rutile and in TiKV.
+  std::uint32_t keyspace = 0;  // The keyspace that this client uses. API V2 only.
+  // The limits of one request of a batch. A single larger pair is sent alone. A request becomes one
+  // Raft log entry, which is limited to 8 MiB by default in both Rutile and TiKV.
   std::size_t batch_pairs = 65'536;
   std::size_t batch_bytes = std::size_t{7} << 20;
-  // About how much is read at a time by scans and batches, in one request or from a RawScan. How
-  // much it is when values are much larger than those before depends on them.
+  // The approximate size of one page of a scan or batch read. The number of pairs per page is
+  // estimated from earlier pages, so a page is larger if its values are much larger than theirs.
   std::size_t page_bytes = std::size_t{1} << 20;
 };
 
-// What of a range is read.
+// Controls which pairs of a range a scan returns.
 struct ScanOptions {
   static constexpr std::uint32_t kNoLimit = 0xffffffff;
 
-  std::uint32_t limit = 100;  // Of pairs.
-  bool reverse = false;       // From the last one down.
-  bool key_only = false;      // Values stay empty.
+  std::uint32_t limit = 100;  // The maximum number of pairs.
+  bool reverse = false;       // Scans in descending key order.
+  bool key_only = false;      // Returns empty values.
 };
 
 class RawCore;
 
-// A range that is read piece by piece, in order, each piece as it is when it is asked for: however
-// much there is, no more than a page is in memory. One call at a time. Made by
-// RawClient::OpenScan().
+// Reads a key range page by page, in order, and holds at most one page in memory. Each page shows
+// the data at the time it is read, so a scan is not a snapshot. Created by RawClient::OpenScan().
+//
+// Only one call may be in progress at a time.
 class RawScan {
  public:
   using Pair = std::pair<std::string, std::string>;
   using Done = std::function<void(Result<std::vector<Pair>>)>;
 
   ~RawScan();
-  // The next pairs; none: there are no more. After an error the next call asks for the same again.
+  // Reads the next page. An empty page marks the end of the scan. After an error, the next call
+  // reads the same page again.
   void Next(Done done);
 
  private:
@@ -73,22 +76,22 @@ class RawScan {
   class State;
   explicit RawScan(std::shared_ptr<State> state);
 
-  const std::shared_ptr<State> state_;  // Shared with the call under way.
+  const std::shared_ptr<State> state_;  // Shared with the call in progress.
 };
 
-// A client of raw keys: finds the region of each key, sends the request to its leader, and tries
-// again where that makes sense.
+// A client for raw keys. It locates the region of each key, sends the request to the region's
+// leader, and retries where that is safe.
 //
-// A write that failed with kDeadlineExceeded may have been carried out; one that failed with
-// anything else was not, a batch or a DeleteRange in none but the first of its requests: the error
-// of a batch says for which keys. Puts and deletes are repeated by the client itself (see
-// repeat_writes); a CompareAndSwap is not.
+// A write that fails with kDeadlineExceeded may have been executed. After any other error it was
+// not, except that the earlier requests of a batch or DeleteRange may have succeeded; the error of
+// a batch says for which keys. The client retries puts and deletes (see repeat_writes), but not a
+// CompareAndSwap that may have been executed.
 //
-// Each operation on a single key takes effect at one moment between its beginning and its end, also
-// beside a CompareAndSwap: TiKV is asked for that order, which costs it some speed.
+// Operations on a single key are linearizable, also when mixed with CompareAndSwap. For that,
+// writes ask TiKV for its atomic mode (`for_cas`), which is somewhat slower.
 //
-// Safe from any thread; `done` runs on a thread of a channel or of the executor, and must not
-// block. Goes on with what is under way when the client is gone: see Close().
+// Thread-safe. `done` runs on a thread of a channel or of the executor, and must not block.
+// Operations in progress continue after the client is destroyed; see Close().
 class RawClient {
  public:
   using Pair = std::pair<std::string, std::string>;
@@ -96,53 +99,58 @@ class RawClient {
   using Done = std::function<void(Result<T>)>;
   using StatusDone = std::function<void(Status)>;
 
-  // `clock` and `executor`, which serves to wait between attempts, outlive the client and all that
-  // is under way.
+  // `executor` runs the backoff timers. It and `clock` must outlive the client and all its
+  // operations.
   RawClient(const RawClientOptions& options, Connect connect, const Clock& clock,
             Executor& executor);
   ~RawClient();
 
-  // Nothing: the key is absent.
+  // Reads the value of `key`. The result is nullopt if the key does not exist.
   void Get(std::string key, Done<std::optional<std::string>> done);
-  // How many seconds are left to the key; zero: it stays for good. Nothing: it is absent.
+  // Reads the remaining TTL of `key`, in seconds. The result is zero if the key never expires, and
+  // nullopt if it does not exist.
   void GetTimeToLive(std::string key, Done<std::optional<std::uint64_t>> done);
-  // `ttl_seconds`: after that it is absent again. Zero: never.
+  // Writes a pair that expires after `ttl_seconds`. Zero means that it never expires.
   void Put(std::string key, std::string value, std::uint64_t ttl_seconds, StatusDone done);
-  // In the order of keys; of pairs with the same key the last one counts. Pairs of one region that
-  // fit into one request (see batch_bytes) are written atomically, others one after the other.
+  // Writes the pairs in key order. If a key occurs more than once, its last value wins. Pairs of
+  // one region that fit into one request (see batch_bytes) are written atomically, and the requests
+  // are sent sequentially.
   void BatchPut(std::vector<Pair> pairs, StatusDone done);
-  // Only those that exist, in the order of keys.
+  // Reads the keys and returns the pairs that exist, in key order.
   void BatchGet(const std::vector<std::string>& keys, Done<std::vector<Pair>> done);
   void Delete(std::string key, StatusDone done);
-  // As BatchPut().
+  // Deletes the keys, with the same order and atomicity as BatchPut().
   void BatchDelete(const std::vector<std::string>& keys, StatusDone done);
-  // From `start` on to below `end` (empty: to the last key).
+  // Deletes the keys in [start, end), region by region. An empty `end` is unbounded.
   void DeleteRange(const std::string& start, const std::string& end, StatusDone done);
-  // From `start` on (reverse: from below it down) to `end`; empty borders are open.
+  // Reads [start, end) in ascending order or, with `options.reverse`, [end, start) in descending
+  // order. An empty bound is unbounded.
   void Scan(const std::string& start, const std::string& end, ScanOptions options,
             Done<std::vector<Pair>> done);
-  // The same piece by piece, for ranges that are too large to have all of them in memory.
+  // Like Scan(), but reads page by page, for ranges that do not fit into memory.
   std::unique_ptr<RawScan> OpenScan(const std::string& start, const std::string& end,
                                     const ScanOptions& options);
 
-  // What a CompareAndSwap has found: the value before it, if there was one.
+  // The result of a CompareAndSwap: whether it wrote, and the previous value if the key existed.
   struct Swapped {
     bool swapped = false;
     std::optional<std::string> previous = {};
   };
-  // Puts `value` if the key's value is `expected` (nothing: if it is absent).
+  // Writes `value` if the current value equals `expected`. An `expected` of nullopt requires that
+  // the key does not exist.
   void CompareAndSwap(std::string key, std::optional<std::string> expected, std::string value,
                       Done<Swapped> done);
 
-  // The last call. `done` runs, on any thread, when all scans are destroyed and nothing is under
-  // way any more, which takes no longer than an operation may.
+  // Closes the client, and must be the last call. `done` runs, on any thread, once all scans are
+  // destroyed and all operations have finished, which the operation timeout bounds.
   void Close(std::function<void()> done);
 
  private:
-  // As requests have them, each once.
-  std::vector<std::string> Sorted(const std::vector<std::string>& keys) const;
+  // Returns the keys encoded for requests, sorted and without duplicates.
+  std::vector<std::string> EncodeAndSort(const std::vector<std::string>& keys) const;
 
-  std::shared_ptr<RawCore> core_;  // Shared with the attempts under way. Constant until Close().
+  // Shared with the requests in progress. It does not change until Close().
+  std::shared_ptr<RawCore> core_;
 };
 
 }  // namespace rutile::client

@@ -21,43 +21,47 @@
 namespace rutile::client {
 namespace {
 
-// One region with a peer on each of three stores, "s1" to "s3", which answer as a test says.
+// A fake cluster with one region that has a peer on each of three stores, "s1" to "s3". The stores
+// return scripted replies.
 class Stores {
  public:
-  struct Asked {
+  struct ReceivedCall {
     std::string address = {};
     std::string method = {};
     bool replica_read = false;
     Duration timeout = {};
   };
-  // What comes back from a store: nothing is wrong, an error of the region, or no answer.
-  using Answer = std::variant<std::monostate, errorpb::Error, Status>;
+  // A scripted reply: success, a region error or a transport error.
+  using Reply = std::variant<std::monostate, errorpb::Error, Status>;
 
-  // The first answers; when none is left nothing is wrong.
-  std::deque<Answer> answers = {};
-  std::vector<Asked> asked = {};  // Of stores, not of placement.
-  std::uint64_t leader = 1;       // As placement says.
-  std::string end_key = {};       // Likewise, of the region.
-  std::string moved = "s";        // What addresses begin with.
+  // The next replies, in order. When none is left, requests succeed.
+  std::deque<Reply> replies = {};
+  std::vector<ReceivedCall> received = {};  // The calls to stores, not those to placement.
+  std::uint64_t leader = 1;                 // The leader's store, as placement reports it.
+  std::string end_key = {};                 // The region's end key, as placement reports it.
+  std::string address_prefix = "s";         // Changing it moves all stores.
   StrictPlacement placement = {};
 
   Connect Connector() {
-    return [this](const std::string& address) { return std::make_unique<Line>(*this, address); };
+    return [this](const std::string& address) {
+      return std::make_unique<FakeChannel>(*this, address);
+    };
   }
-  std::vector<std::string> AddressesAsked() const {
+  std::vector<std::string> CalledAddresses() const {
     std::vector<std::string> addresses;
-    for (const Asked& one : asked) addresses.push_back(one.address);
+    for (const ReceivedCall& one : received) addresses.push_back(one.address);
     return addresses;
   }
 
  private:
-  class Line final : public Channel {
+  class FakeChannel final : public Channel {
    public:
-    Line(Stores& stores, std::string address) : stores_(stores), address_(std::move(address)) {}
+    FakeChannel(Stores& stores, std::string address)
+        : stores_(stores), address_(std::move(address)) {}
     void Call(std::string method, std::string request, Duration timeout, Callback done) override {
       stores_.timeout_ = timeout;
       if (method.starts_with("/pdpb.PD/") &&
-          stores_.placement.Ends(address_, method, request, done)) {
+          stores_.placement.Intercept(address_, method, request, done)) {
         return;
       }
       if (method == "/pdpb.PD/GetRegion") return done({}, stores_.Region().SerializeAsString());
@@ -72,13 +76,13 @@ class Stores {
     const std::string address_;
   };
 
-  Duration timeout_ = {};  // Of the present call.
+  Duration timeout_ = {};  // The timeout of the current call.
 
   pdpb::GetStoreResponse StoreOf(const std::string& bytes) const {
     pdpb::GetStoreRequest request;
     EXPECT_TRUE(request.ParseFromString(bytes));
     pdpb::GetStoreResponse response;
-    response.mutable_store()->set_address(moved + std::to_string(request.store_id()));
+    response.mutable_store()->set_address(address_prefix + std::to_string(request.store_id()));
     return response;
   }
 
@@ -100,18 +104,18 @@ class Stores {
              const Channel::Callback& done) {
     Request request;
     ASSERT_TRUE(request.ParseFromString(bytes));
-    asked.push_back({.address = address,
-                     .method = method,
-                     .replica_read = request.context().replica_read(),
-                     .timeout = timeout_});
-    Answer answer;
-    if (!answers.empty()) {
-      answer = std::move(answers.front());
-      answers.pop_front();
+    received.push_back({.address = address,
+                        .method = method,
+                        .replica_read = request.context().replica_read(),
+                        .timeout = timeout_});
+    Reply scripted;
+    if (!replies.empty()) {
+      scripted = std::move(replies.front());
+      replies.pop_front();
     }
-    if (const auto* status = std::get_if<Status>(&answer)) return done(*status, {});
+    if (const auto* status = std::get_if<Status>(&scripted)) return done(*status, {});
     Response response;
-    if (const auto* error = std::get_if<errorpb::Error>(&answer)) {
+    if (const auto* error = std::get_if<errorpb::Error>(&scripted)) {
       *response.mutable_region_error() = *error;
     }
     done({}, response.SerializeAsString());
@@ -150,7 +154,7 @@ errorpb::Error Undetermined() {
   return error;
 }
 
-Status Lost() { return Status(Code::kUnavailable, "the connection broke"); }
+Status ConnectionLost() { return Status(Code::kUnavailable, "the connection broke"); }
 
 class RawClientTest : public ::testing::Test {
  protected:
@@ -195,13 +199,13 @@ using Addresses = std::vector<std::string>;
 TEST_F(RawClientTest, GoesToTheLeaderAndFollowsIt) {
   RawClient& client = Client();
   stores_.leader = 2;
-  stores_.answers = {NotLeader(3)};
+  stores_.replies = {NotLeader(3)};
   EXPECT_TRUE(Put(client).ok());
   EXPECT_TRUE(Put(client).ok());
-  EXPECT_EQ(stores_.AddressesAsked(), (Addresses{"s2", "s3", "s3"}));
+  EXPECT_EQ(stores_.CalledAddresses(), (Addresses{"s2", "s3", "s3"}));
 }
 
-TEST_F(RawClientTest, WhoHasOtherKeysNowCannotSayWhereTheseAre) {
+TEST_F(RawClientTest, ReloadsTheRouteIfEpochNotMatchDoesNotCoverTheKey) {
   RawClient& client = Client();
   stores_.end_key = "m";
   EXPECT_TRUE(Put(client).ok());
@@ -212,144 +216,144 @@ TEST_F(RawClientTest, WhoHasOtherKeysNowCannotSayWhereTheseAre) {
   region->set_start_key("m");
   region->mutable_region_epoch()->set_version(2);
   region->add_peers()->set_store_id(1);
-  stores_.answers = {error};
+  stores_.replies = {error};
   EXPECT_TRUE(Put(client).ok());
-  EXPECT_EQ(stores_.AddressesAsked(), (Addresses{"s1", "s1", "s2"}));
+  EXPECT_EQ(stores_.CalledAddresses(), (Addresses{"s1", "s1", "s2"}));
 }
 
-TEST_F(RawClientTest, TriesOthersWhenNobodyIsKnownToLead) {
+TEST_F(RawClientTest, TriesOtherPeersWhenTheLeaderIsUnknown) {
   RawClient& client = Client();
-  stores_.answers = {NotLeader(0), NotLeader(0)};
+  stores_.replies = {NotLeader(0), NotLeader(0)};
   EXPECT_TRUE(Put(client).ok());
-  EXPECT_EQ(stores_.AddressesAsked(), (Addresses{"s1", "s2", "s3"}));
+  EXPECT_EQ(stores_.CalledAddresses(), (Addresses{"s1", "s2", "s3"}));
 }
 
-TEST_F(RawClientTest, APutWithoutAnAnswerIsRepeatedElsewhere) {
+TEST_F(RawClientTest, APutWithoutAResponseIsRetriedOnAnotherPeer) {
   RawClient& client = Client();
-  stores_.answers = {Lost()};
+  stores_.replies = {ConnectionLost()};
   EXPECT_TRUE(Put(client).ok());
-  EXPECT_EQ(stores_.AddressesAsked(), (Addresses{"s1", "s2"}));
+  EXPECT_EQ(stores_.CalledAddresses(), (Addresses{"s1", "s2"}));
 }
 
 TEST_F(RawClientTest, APutThatMustNotBeRepeatedIsUnknownAfterOneAttempt) {
   RawClient& client = Client({.repeat_writes = false});
-  stores_.answers = {Lost()};
+  stores_.replies = {ConnectionLost()};
   EXPECT_EQ(Put(client).code(), Code::kDeadlineExceeded);
-  EXPECT_EQ(stores_.asked.size(), 1u);
-  stores_.answers = {Undetermined()};
+  EXPECT_EQ(stores_.received.size(), 1u);
+  stores_.replies = {Undetermined()};
   EXPECT_EQ(Put(client).code(), Code::kDeadlineExceeded);
-  EXPECT_EQ(stores_.asked.size(), 2u);
+  EXPECT_EQ(stores_.received.size(), 2u);
 }
 
-TEST_F(RawClientTest, AfterASwapWithoutAnAnswerTheNextOneGoesElsewhere) {
+TEST_F(RawClientTest, AfterACasWithoutAResponseTheNextGoesToAnotherPeer) {
   RawClient& client = Client();
-  stores_.answers = {Lost()};
+  stores_.replies = {ConnectionLost()};
   EXPECT_EQ(Swap(client).code(), Code::kDeadlineExceeded);
   EXPECT_TRUE(Swap(client).ok());
-  EXPECT_EQ(stores_.AddressesAsked(), (Addresses{"s1", "s2"}));
+  EXPECT_EQ(stores_.CalledAddresses(), (Addresses{"s1", "s2"}));
 }
 
-// Also what must not be carried out twice.
-TEST_F(RawClientTest, WhatNobodyHasTakenUpIsSentAgain) {
+// This holds even for requests that must not be executed twice.
+TEST_F(RawClientTest, AnUndeliveredRequestIsRetried) {
   RawClient& client = Client({.repeat_writes = false});
   const Status unreached(Code::kIoError, "the connection is refused");
-  stores_.answers = {unreached, unreached};
+  stores_.replies = {unreached, unreached};
   EXPECT_TRUE(Swap(client).ok());
-  EXPECT_EQ(stores_.AddressesAsked(), (Addresses{"s1", "s2", "s3"}));
-  stores_.answers = {unreached};
+  EXPECT_EQ(stores_.CalledAddresses(), (Addresses{"s1", "s2", "s3"}));
+  stores_.replies = {unreached};
   EXPECT_TRUE(Put(client).ok());
 }
 
-TEST_F(RawClientTest, WhatNobodyHasTakenUpInTimeWasNotDone) {
+TEST_F(RawClientTest, ARequestThatIsNeverDeliveredIsUnavailable) {
   RawClient& client = Client({.timeout = Seconds(1)});
-  stores_.answers = std::deque<Stores::Answer>(100, Status(Code::kIoError, "refused"));
+  stores_.replies = std::deque<Stores::Reply>(100, Status(Code::kIoError, "refused"));
   EXPECT_EQ(Swap(client).code(), Code::kUnavailable);
 }
 
-// The log has decided: it is not executed, and can be sent again, whatever it is.
+// A stale command was replaced in the Raft log and never executed, so any request can be retried.
 TEST_F(RawClientTest, AStaleCommandIsSentAgain) {
   RawClient& client = Client({.repeat_writes = false});
   errorpb::Error stale;
   stale.mutable_stale_command();
-  stores_.answers = {stale, stale};
+  stores_.replies = {stale, stale};
   EXPECT_TRUE(Swap(client).ok());
-  EXPECT_EQ(stores_.asked.size(), 3u);
+  EXPECT_EQ(stores_.received.size(), 3u);
 }
 
-TEST_F(RawClientTest, OneStoreThatHasStoppedDoesNotEatTheTimeOfTheOthers) {
+TEST_F(RawClientTest, AHungStoreLeavesTimeForTheOthers) {
   RawClient& client = Client({.timeout = Seconds(4)});
-  stores_.answers = {Status(Code::kDeadlineExceeded, "no answer")};
+  stores_.replies = {Status(Code::kDeadlineExceeded, "no answer")};
   EXPECT_TRUE(Get(client).ok());
-  EXPECT_EQ(stores_.AddressesAsked(), (Addresses{"s1", "s2"}));
-  EXPECT_LE(stores_.asked[0].timeout, Seconds(2));
+  EXPECT_EQ(stores_.CalledAddresses(), (Addresses{"s1", "s2"}));
+  EXPECT_LE(stores_.received[0].timeout, Seconds(2));
 }
 
 TEST_F(RawClientTest, AStoreThatHasMovedIsLookedUpAgain) {
   RawClient& client = Client();
   EXPECT_TRUE(Get(client).ok());
-  stores_.moved = "new-s";
+  stores_.address_prefix = "new-s";
   errorpb::Error another;
   another.mutable_store_not_match();
-  stores_.answers = {another};
+  stores_.replies = {another};
   EXPECT_TRUE(Get(client).ok());
-  EXPECT_EQ(stores_.AddressesAsked(), (Addresses{"s1", "s1", "new-s1"}));
+  EXPECT_EQ(stores_.CalledAddresses(), (Addresses{"s1", "s1", "new-s1"}));
 }
 
-TEST_F(RawClientTest, WhatWasCertainlyNotDoneIsSaidToBeUnavailable) {
+TEST_F(RawClientTest, AWriteThatWasCertainlyNotExecutedIsUnavailable) {
   RawClient& client = Client({.timeout = Seconds(1)});
-  stores_.answers = std::deque<Stores::Answer>(100, Busy());
+  stores_.replies = std::deque<Stores::Reply>(100, Busy());
   EXPECT_EQ(Put(client).code(), Code::kUnavailable);
 }
 
-TEST_F(RawClientTest, WhatMayHaveBeenDoneOnceIsUnknownHoweverItEnds) {
+TEST_F(RawClientTest, OneLostResponseMakesTheOutcomeOfAWriteUnknown) {
   RawClient& client = Client({.timeout = Seconds(1)});
-  stores_.answers = std::deque<Stores::Answer>(100, Busy());
-  stores_.answers[1] = Lost();
+  stores_.replies = std::deque<Stores::Reply>(100, Busy());
+  stores_.replies[1] = ConnectionLost();
   const Status status = Put(client);
   EXPECT_EQ(status.code(), Code::kDeadlineExceeded);
-  EXPECT_NE(status.message().find("may have been carried out"), std::string::npos);
-  // A read has done nothing.
-  stores_.answers[1] = Lost();
+  EXPECT_NE(status.message().find("may have been executed"), std::string::npos);
+  // A read has no effect, so its outcome is never unknown.
+  stores_.replies[1] = ConnectionLost();
   EXPECT_EQ(Get(client).code(), Code::kUnavailable);
 }
 
-TEST_F(RawClientTest, WhatMayHaveBeenDoneOnceIsUnknownEvenIfTheNextServerDoesNotServeTheCall) {
+TEST_F(RawClientTest, TheOutcomeStaysUnknownIfTheRetryIsUnimplemented) {
   RawClient& client = Client();
   const Status unserved(Code::kUnimplemented, "nobody serves this here");
-  stores_.answers = {Lost(), unserved};
+  stores_.replies = {ConnectionLost(), unserved};
   EXPECT_EQ(Put(client).code(), Code::kDeadlineExceeded);
-  stores_.answers = {unserved};
+  stores_.replies = {unserved};
   EXPECT_EQ(Put(client).code(), Code::kUnimplemented);
-  stores_.answers = {Lost(), unserved};
+  stores_.replies = {ConnectionLost(), unserved};
   EXPECT_EQ(Get(client).code(), Code::kUnimplemented);
 }
 
-// The last attempt had no time for an answer, and those before it say why.
-TEST_F(RawClientTest, WhatAStoreHasSaidIsToldWhenNoAnswerComesInTheEnd) {
+// The last attempt ran out of time, and an earlier region error explains why.
+TEST_F(RawClientTest, ATimeoutIncludesTheLastRegionError) {
   RawClient& client = Client({.timeout = Seconds(1)});
   errorpb::Error busy = Busy();
   busy.set_message("the disk is almost full");
-  stores_.answers = {busy};
-  stores_.answers.insert(stores_.answers.end(), 100, Lost());
+  stores_.replies = {busy};
+  stores_.replies.insert(stores_.replies.end(), 100, ConnectionLost());
   const std::string text(Put(client).message());
-  EXPECT_NE(text.find("the connection broke; before that: the disk is almost full"),
+  EXPECT_NE(text.find("the connection broke; last region error: the disk is almost full"),
             std::string::npos)
       << text;
 }
 
-TEST_F(RawClientTest, IsClosedWhenItsLastOperationHasBeenAnswered) {
+TEST_F(RawClientTest, CloseWaitsForTheLastOperation) {
   RawClient& client = Client({.timeout = Seconds(1)});
-  stores_.answers.assign(100, Lost());
-  bool is_answered = false;
+  stores_.replies.assign(100, ConnectionLost());
+  bool is_completed = false;
   bool is_closed = false;
   client.Get("k", [&](const Result<std::optional<std::string>>&) {
-    is_answered = true;
+    is_completed = true;
     EXPECT_FALSE(is_closed);
   });
   client.Close([&] { is_closed = true; });
   EXPECT_FALSE(is_closed);
   world_.RunFor(Seconds(60));
-  EXPECT_TRUE(is_answered);
+  EXPECT_TRUE(is_completed);
   EXPECT_TRUE(is_closed);
 }
 
@@ -357,16 +361,16 @@ TEST_F(RawClientTest, FollowerReadsGoToAllPeersInTurnAndWritesDoNot) {
   RawClient& client = Client({.follower_reads = true});
   for (int i = 0; i < 3; ++i) EXPECT_TRUE(Get(client).ok());
   EXPECT_TRUE(Put(client).ok());
-  EXPECT_EQ(stores_.AddressesAsked(), (Addresses{"s1", "s2", "s3", "s1"}));
-  EXPECT_TRUE(stores_.asked[1].replica_read);
-  EXPECT_FALSE(stores_.asked[3].replica_read);
+  EXPECT_EQ(stores_.CalledAddresses(), (Addresses{"s1", "s2", "s3", "s1"}));
+  EXPECT_TRUE(stores_.received[1].replica_read);
+  EXPECT_FALSE(stores_.received[3].replica_read);
 }
 
-TEST_F(RawClientTest, WithoutThemReadsGoToTheLeader) {
+TEST_F(RawClientTest, ReadsGoToTheLeaderByDefault) {
   RawClient& client = Client();
   for (int i = 0; i < 3; ++i) EXPECT_TRUE(Get(client).ok());
-  EXPECT_EQ(stores_.AddressesAsked(), (Addresses{"s1", "s1", "s1"}));
-  EXPECT_FALSE(stores_.asked[0].replica_read);
+  EXPECT_EQ(stores_.CalledAddresses(), (Addresses{"s1", "s1", "s1"}));
+  EXPECT_FALSE(stores_.received[0].replica_read);
 }
 
 }  // namespace

@@ -11,66 +11,70 @@
 namespace rutile::client {
 namespace {
 
-TxnError Over() { return {.code = TxnCode::kRefused, .message = "the transaction is over"}; }
+TxnError TxnFinishedError() {
+  return {.code = TxnCode::kRefused,
+          .message = "the transaction is already committed or rolled back"};
+}
 
 using Pairs = Transaction::Pairs;
 using PairList = std::vector<Transaction::Pair>;
 
-// Keys as users have them; false: some are not of this client's keyspace.
-bool MakeUsers(const KeyForm& form, Pairs* pairs) {
-  Pairs made;
+// Strips the keyspace prefix from all keys. Returns false if a key belongs to another keyspace.
+bool DecodeKeys(const KeyCodec& key_codec, Pairs* pairs) {
+  Pairs decoded;
   for (auto& [key, value] : *pairs) {
-    if (!form.IsOurs(key)) return false;
-    made.emplace_hint(made.end(), form.ToUser(key), std::move(value));
+    if (!key_codec.IsInKeyspace(key)) return false;
+    decoded.emplace_hint(decoded.end(), key_codec.DecodeKey(key), std::move(value));
   }
-  *pairs = std::move(made);
+  *pairs = std::move(decoded);
   return true;
 }
-bool MakeUsers(const KeyForm& form, PairList* pairs) {
+bool DecodeKeys(const KeyCodec& key_codec, PairList* pairs) {
   for (auto& [key, value] : *pairs) {
-    if (!form.IsOurs(key)) return false;
-    key = form.ToUser(key);
+    if (!key_codec.IsInKeyspace(key)) return false;
+    key = key_codec.DecodeKey(key);
   }
   return true;
 }
-bool MakeUsers(const KeyForm& /*form*/, Timestamp* /*commit*/) { return true; }
+bool DecodeKeys(const KeyCodec& /*key_codec*/, Timestamp* /*commit_ts*/) { return true; }
 
-// `done` with keys as its user has them.
+// Wraps `done` so that the keys in its result or error are decoded to user keys first.
 template <class T>
-TxnDone<T> ForUser(const KeyForm& form, TxnDone<T> done) {
-  if (form.is_plain()) return done;
-  return [form, done = std::move(done)](TxnResult<T> result) {
+TxnDone<T> WithDecodedKeys(const KeyCodec& key_codec, TxnDone<T> done) {
+  if (key_codec.is_identity()) return done;
+  return [key_codec, done = std::move(done)](TxnResult<T> result) {
     if (auto* error = std::get_if<TxnError>(&result)) {
-      if (form.IsOurs(error->key)) error->key = form.ToUser(error->key);
-    } else if (!MakeUsers(form, &std::get<T>(result))) {
+      if (key_codec.IsInKeyspace(error->key)) error->key = key_codec.DecodeKey(error->key);
+    } else if (!DecodeKeys(key_codec, &std::get<T>(result))) {
       return done(TxnError{.code = TxnCode::kInternal,
-                           .message = "a store answered with a key of another keyspace"});
+                           .message = "a store returned a key from another keyspace"});
     }
     done(std::move(result));
   };
 }
 
-std::vector<std::string> Sent(const KeyForm& form, std::vector<std::string> keys) {
-  for (std::string& key : keys) key = form.ToSent(key);
+std::vector<std::string> EncodeKeys(const KeyCodec& key_codec, std::vector<std::string> keys) {
+  for (std::string& key : keys) key = key_codec.EncodeKey(key);
   return keys;
 }
 
-// A scan that goes on from page to page until it has enough.
-struct Scanning {
+// The state of a scan that reads page after page until it reaches its limit or the end of its
+// range.
+struct ScanState {
   std::shared_ptr<TxnCore> core;
-  Timestamp at;
-  std::string from;  // What is left of the range.
+  Timestamp read_ts;
+  std::string from;  // [from, to) is the remaining range.
   std::string to;
   bool is_reverse = false;
   std::size_t limit = 0;
   std::shared_ptr<PageSize> page;
-  WriteBuffer own;  // As it was when the scan began.
+  WriteBuffer own;  // The transaction's writes when the scan began.
   std::vector<Transaction::Pair> found = {};
   TxnDone<std::vector<Transaction::Pair>> done;
 };
 
-// The pairs of a page, in the order of the scan, with own writes.
-std::vector<Transaction::Pair> MergeOwn(const Scanning& scan, Page page) {
+// Returns the pairs of a page merged with the transaction's own writes, in scan order.
+std::vector<Transaction::Pair> MergeBufferedWrites(const ScanState& scan, Page page) {
   if (!scan.is_reverse) {
     return scan.own.Merge(std::move(page.pairs), scan.from, page.next.value_or(scan.to));
   }
@@ -80,23 +84,24 @@ std::vector<Transaction::Pair> MergeOwn(const Scanning& scan, Page page) {
   return merged;
 }
 
-void ScanOn(const std::shared_ptr<Scanning>& scan) {
-  // Own writes may hide what is found, so that more is read than was asked for; never less.
+void ScanNextPage(const std::shared_ptr<ScanState>& scan) {
+  // Buffered deletes may hide pairs that are read, so the scan may need more than `left` pairs, but
+  // never fewer.
   const std::size_t left = scan->limit - scan->found.size();
-  const std::size_t most =
-      std::max(left, left + 1);  // Whoever wants all of them names the greatest.
+  // The addition overflows if the caller passed SIZE_MAX to read everything.
+  const std::size_t max_pairs = std::max(left, left + 1);
   const Range range = {.from = scan->from, .to = scan->to, .is_reverse = scan->is_reverse};
-  ReadPage(scan->core, scan->at, range, most, scan->page, [scan](TxnResult<Page> result) {
+  ReadPage(scan->core, scan->read_ts, range, max_pairs, scan->page, [scan](TxnResult<Page> result) {
     if (auto* error = std::get_if<TxnError>(&result)) return scan->done(std::move(*error));
     Page& read = std::get<Page>(result);
     const std::optional<std::string> next = read.next;
-    for (auto& pair : MergeOwn(*scan, std::move(read))) {
+    for (auto& pair : MergeBufferedWrites(*scan, std::move(read))) {
       if (scan->found.size() == scan->limit) break;
       scan->found.push_back(std::move(pair));
     }
     if (!next || scan->found.size() == scan->limit) return scan->done(std::move(scan->found));
     (scan->is_reverse ? scan->to : scan->from) = *next;
-    ScanOn(scan);
+    ScanNextPage(scan);
   });
 }
 
@@ -119,7 +124,7 @@ void TxnClient::Begin(const TransactionOptions& options,
 }
 
 void TxnClient::Close(std::function<void()> done) {
-  core_->SetOnEnd(std::move(done));
+  core_->SetOnDestroyed(std::move(done));
   core_ = nullptr;
 }
 
@@ -133,7 +138,7 @@ Transaction::Transaction(std::shared_ptr<TxnCore> core, const TransactionOptions
 
 Transaction::~Transaction() { Rollback(); }
 
-Timestamp Transaction::for_update() const { return held_->for_update(); }
+Timestamp Transaction::for_update() const { return held_->for_update_ts(); }
 
 void Transaction::Get(const std::string& key, TxnDone<std::optional<std::string>> done) {
   BatchGet({key}, [key, done = std::move(done)](TxnResult<Pairs> result) {
@@ -146,13 +151,13 @@ void Transaction::Get(const std::string& key, TxnDone<std::optional<std::string>
 }
 
 void Transaction::BatchGet(std::vector<std::string> keys, TxnDone<Pairs> done) {
-  if (is_over_) {
-    return core_->executor().Post([done = std::move(done)] { done(Over()); });
+  if (is_finished_) {
+    return core_->executor().Post([done = std::move(done)] { done(TxnFinishedError()); });
   }
-  done = ForUser(core_->form(), std::move(done));
+  done = WithDecodedKeys(core_->key_codec(), std::move(done));
   Pairs own;
   std::set<std::string> stored;
-  for (std::string& key : Sent(core_->form(), std::move(keys))) {
+  for (std::string& key : EncodeKeys(core_->key_codec(), std::move(keys))) {
     WriteBuffer::Own value = writes_.Find(key);
     if (!value) {
       stored.insert(std::move(key));
@@ -182,82 +187,87 @@ void Transaction::ReverseScan(const std::string& start, const std::string& end, 
 
 void Transaction::StartScan(const std::string& start, const std::string& end, std::size_t limit,
                             bool is_reverse, TxnDone<std::vector<Pair>> done) {
-  if (is_over_) {
-    return core_->executor().Post([done = std::move(done)] { done(Over()); });
+  if (is_finished_) {
+    return core_->executor().Post([done = std::move(done)] { done(TxnFinishedError()); });
   }
   if (limit == 0 || (!end.empty() && end <= start)) {
     return core_->executor().Post([done = std::move(done)] { done(std::vector<Pair>()); });
   }
-  auto scan = std::make_shared<Scanning>();
+  auto scan = std::make_shared<ScanState>();
   scan->core = core_;
-  scan->at = start_;
-  scan->from = core_->form().ToSent(start);
-  scan->to = is_reverse ? core_->form().ToSentTop(end) : core_->form().ToSentEnd(end);
+  scan->read_ts = start_;
+  scan->from = core_->key_codec().EncodeKey(start);
+  scan->to = is_reverse ? core_->key_codec().EncodeReverseStartKey(end)
+                        : core_->key_codec().EncodeEndKey(end);
   scan->is_reverse = is_reverse;
   scan->limit = limit;
-  scan->page = std::make_shared<PageSize>(core_->txn_options().batch_bytes, /*are_small=*/false);
+  scan->page = std::make_shared<PageSize>(core_->txn_options().batch_bytes, /*keys_only=*/false);
   scan->own = writes_;
-  scan->done = ForUser(core_->form(), std::move(done));
-  ScanOn(scan);
+  scan->done = WithDecodedKeys(core_->key_codec(), std::move(done));
+  ScanNextPage(scan);
 }
 
 void Transaction::Put(const std::string& key, std::string value) {
-  writes_.Put(core_->form().ToSent(key), std::move(value));
+  writes_.Put(core_->key_codec().EncodeKey(key), std::move(value));
 }
 
 void Transaction::Insert(const std::string& key, std::string value) {
-  writes_.Insert(core_->form().ToSent(key), std::move(value));
+  writes_.Insert(core_->key_codec().EncodeKey(key), std::move(value));
 }
 
-void Transaction::Delete(const std::string& key) { writes_.Delete(core_->form().ToSent(key)); }
+void Transaction::Delete(const std::string& key) {
+  writes_.Delete(core_->key_codec().EncodeKey(key));
+}
 
 void Transaction::LockKeys(const std::vector<std::string>& keys) {
-  for (const std::string& key : Sent(core_->form(), keys)) writes_.Lock(key);
+  for (const std::string& key : EncodeKeys(core_->key_codec(), keys)) writes_.Lock(key);
 }
 
 void Transaction::Lock(const std::vector<std::string>& keys, const LockOptions& options,
                        TxnDone<Pairs> done) {
   std::optional<TxnError> refused;
-  if (is_over_) refused = Over();
+  if (is_finished_) refused = TxnFinishedError();
   if (!is_pessimistic()) {
-    refused = {.code = TxnCode::kRefused, .message = "only a pessimistic transaction locks keys"};
+    refused = {.code = TxnCode::kRefused,
+               .message = "only a pessimistic transaction can lock keys"};
   }
-  const std::vector<std::string> sent = Sent(core_->form(), keys);
+  const std::vector<std::string> sent = EncodeKeys(core_->key_codec(), keys);
   core_->executor().Post([held = held_, keys = std::set<std::string>(sent.begin(), sent.end()),
-                          options, refused, done = ForUser(core_->form(), std::move(done))] {
+                          options, refused,
+                          done = WithDecodedKeys(core_->key_codec(), std::move(done))] {
     if (refused) return done(*refused);
     held->Lock(keys, options, done);
   });
 }
 
 void Transaction::Commit(TxnDone<Timestamp> done) {
-  if (is_over_) {
-    return core_->executor().Post([done = std::move(done)] { done(Over()); });
+  if (is_finished_) {
+    return core_->executor().Post([done = std::move(done)] { done(TxnFinishedError()); });
   }
-  is_over_ = true;
+  is_finished_ = true;
   core_->executor().Post([core = core_, held = held_,
-                          done = ForUser(core_->form(), std::move(done)),
-                          commitment = Commitment{.start = start_,
-                                                  .began = began_,
-                                                  .options = options_,
-                                                  .writes = writes_.writes(),
-                                                  .held = held_}]() mutable {
+                          done = WithDecodedKeys(core_->key_codec(), std::move(done)),
+                          args = CommitArgs{.start_ts = start_,
+                                            .began = began_,
+                                            .options = options_,
+                                            .writes = writes_.writes(),
+                                            .held = held_}]() mutable {
     if (held != nullptr) {
-      auto writes = PrepareWrites(std::move(commitment.writes), *held);
+      auto writes = PrepareWrites(std::move(args.writes), *held);
       if (auto* error = std::get_if<TxnError>(&writes)) {
         held->RollBack();
         return done(std::move(*error));
       }
-      commitment.writes = std::get<0>(std::move(writes));
+      args.writes = std::get<0>(std::move(writes));
     }
-    if (commitment.writes.empty()) return done(commitment.start);
-    CommitTransaction(core, std::move(commitment), std::move(done));
+    if (args.writes.empty()) return done(args.start_ts);
+    CommitTransaction(core, std::move(args), std::move(done));
   });
   writes_.Clear();
 }
 
 void Transaction::Rollback() {
-  if (std::exchange(is_over_, true)) return;
+  if (std::exchange(is_finished_, true)) return;
   writes_.Clear();
   if (held_ != nullptr) core_->executor().Post([held = held_] { held->RollBack(); });
 }

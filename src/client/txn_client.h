@@ -23,89 +23,96 @@ namespace rutile::client {
 class HeldLocks;
 class TxnCore;
 
-// How a transaction works.
+// Selects the locking mode and the commit protocols of one transaction.
 struct TransactionOptions {
-  // It may lock keys before it knows what it will write: see Transaction::Lock().
+  // Allows the transaction to lock keys before it commits; see Transaction::Lock().
   bool is_pessimistic = false;
-  // The stores choose the timestamp of the commit, which is done when all keys are locked. For
-  // small transactions: see TxnClientOptions. Others, and those for which a store declines, take
-  // two phases.
+  // Enables async commit: the stores calculate commit_ts, and the transaction is committed as soon
+  // as all keys are prewritten. It applies only to small transactions (see TxnClientOptions).
+  // Larger ones, and those that a store declines, fall back to two-phase commit.
   bool use_async_commit = true;
-  // Likewise, and done in one step, if one request holds all keys.
+  // Enables one-phase commit (1PC): if all keys fit into one request, the store calculates
+  // commit_ts and commits them in that request.
   bool try_one_phase = true;
 };
 
-// A lock that keeps an operation waiting: its transaction lives.
-struct LockInTheWay {
+// A lock of a live transaction that blocks an operation.
+struct BlockingLock {
   std::string key = {};
-  Timestamp start = {};  // Of the transaction that has it.
-  Duration age = {};     // Of that transaction.
-  Duration left = {};    // Of the lock, if its client gives no further sign of life.
+  Timestamp start = {};  // The start_ts of the transaction that holds the lock.
+  Duration age = {};     // The age of that transaction.
+  Duration left = {};    // The remaining TTL of the lock, unless a heartbeat extends it.
 };
+// Former name of BlockingLock, kept for compatibility.
+using LockInTheWay = BlockingLock;
 
-// Which cluster, how long to try, and how commits are made.
+// Selects the cluster, and sets the timeouts, size limits and commit behavior of a TxnClient.
 struct TxnClientOptions {
-  std::vector<std::string> endpoints = {};  // Of placement, "host:port".
-  // How long an operation may take with all its retries, waiting for others' locks included. A
-  // commit has it twice: until all keys are locked, and for the commit itself.
+  std::vector<std::string> endpoints = {};  // Placement addresses, as "host:port".
+  // The time limit of an operation, including retries and lock waits. For a commit, it applies
+  // separately to the prewrite phase and to the commit phase.
   Duration timeout = Seconds(20);
+  // The time limit of one attempt, and the bounds of the exponential backoff between attempts.
   Duration attempt_timeout = Seconds(5);
   Duration backoff_min = Milliseconds(10);
   Duration backoff_max = Milliseconds(500);
-  // How long a lock protects its transaction without a sign of life, and how much longer for each
-  // MiB that it writes, up to the largest. A commit that takes longer gives signs of life, and so
-  // does a transaction that has locked keys.
+  // The TTL of a lock is `lock_ttl`, plus `lock_ttl_per_mib` for each MiB that the transaction
+  // writes, up to `lock_ttl_max`. Heartbeats extend it during a long commit and while a transaction
+  // holds pessimistic locks.
   Duration lock_ttl = Seconds(3);
   Duration lock_ttl_per_mib = Seconds(1);
   Duration lock_ttl_max = Seconds(20);
-  // A transaction gives signs of life for no longer: its locks keep garbage from being collected.
+  // Heartbeats stop when a transaction reaches this age, because its locks hold back GC.
   Duration max_life = Seconds(3600);
-  // What is sent to one region at a time, and about what is read from it.
+  // The limits of one request to a region. `batch_bytes` is also the approximate size of a read
+  // response.
   std::size_t batch_keys = 256;
   std::size_t batch_bytes = std::size_t{1} << 20;
-  // An asynchronous commit has no more keys than this, nor more bytes of them: the lock of its
-  // primary key names all.
+  // Async commit is used only up to this number and total size of keys, because the primary lock
+  // lists all of them.
   std::size_t async_keys = 256;
   std::size_t async_key_bytes = 4096;
-  // How far above the present a store may choose a commit's timestamp. It does where somebody reads
-  // at timestamps that do not exist yet: the commit then takes two phases.
+  // How far ahead of the current timestamp a store may place commit_ts (this sets max_commit_ts).
+  // Reads at future timestamps can push it further, and the transaction then falls back to
+  // two-phase commit.
   Duration commit_window = Seconds(2);
-  // Readers at an earlier timestamp need not wait for this client's locks: they have its commit
-  // made later instead.
+  // Lets readers bypass this client's locks by pushing their min_commit_ts, instead of waiting for
+  // them.
   bool readers_pass = true;
-  // Reads are served by all peers of a region in turn. They see the same; a follower asks the
-  // leader first, unless it knows that it has all that there is at the timestamp.
+  // Spreads reads round-robin over all peers of a region, with the same results. A follower asks
+  // the leader first, unless it knows that it has all data up to the read timestamp.
   bool follower_reads = false;
-  // A commit is answered when all keys are committed, rather than when the transaction is.
+  // Makes Commit() wait until the secondary keys are committed too. Otherwise it completes as soon
+  // as the transaction is committed.
   bool await_all_keys = false;
-  // What the cluster was started with.
+  // The API version that the cluster was started with.
   codec::ApiVersion api = codec::ApiVersion::kV1;
-  std::uint32_t keyspace = 0;  // Of V2: the one whose keys transactions read and write.
-  // Hears of locks in the way, again and again while they are. On the executor; must not block.
-  std::function<void(const LockInTheWay&)> on_wait = {};
+  std::uint32_t keyspace = 0;  // The keyspace that transactions use. API V2 only.
+  // Called repeatedly while a lock blocks an operation. It runs on the executor and must not block.
+  std::function<void(const BlockingLock&)> on_wait = {};
 };
 
-// How keys are locked.
+// Options of Transaction::Lock().
 struct LockOptions {
-  // How long to wait for others' locks; zero: not at all. Nothing: as long as an operation may
-  // take.
+  // How long to wait for the locks of other transactions. Zero means not to wait, and nullopt means
+  // to wait until the operation times out.
   std::optional<Duration> wait = {};
-  // Others who lock the keys so may have them at the same time. For keys that have to stay as they
-  // are: this transaction cannot write them either, nor lock them for itself later. The first key
-  // that it locks it has for itself whatever is said here.
+  // Takes shared locks, which several transactions may hold at once. Use them for keys that must
+  // only stay unchanged: this transaction can neither write them nor upgrade the locks later. Its
+  // first locked key, the primary, is always locked exclusively.
   bool is_shared = false;
 };
 
-// Reads at a timestamp and gathers writes, which nobody sees until Commit(). Snapshot isolation: it
-// sees the state at its start with its own writes, and of two transactions that overlap and write
-// the same key one fails.
+// A transaction with snapshot isolation. It reads the data as of start_ts together with its own
+// writes, which it buffers until Commit(). If two concurrent transactions write the same key, one
+// of them fails.
 //
-// An optimistic one locks nothing before Commit(). A pessimistic one may take keys as it goes, with
-// Lock(), and then knows that nobody else writes them until it is over.
+// An optimistic transaction takes no locks before Commit(). A pessimistic transaction may lock keys
+// earlier with Lock(), and no other transaction can then write them until it ends.
 //
-// Used by one thread at a time, one operation after the other; `done` runs on the client's executor
-// and must not block. Everything fails with kRefused after Commit() or Rollback(). Ends like
-// Rollback() when the last reference to it is gone.
+// Not thread-safe: run one operation at a time, from one thread at a time. `done` runs on the
+// client's executor and must not block. After Commit() or Rollback(), all operations fail with
+// kRefused. Destroying the transaction rolls it back.
 class Transaction {
  public:
   using Pair = std::pair<std::string, std::string>;
@@ -117,52 +124,56 @@ class Transaction {
 
   Timestamp start() const { return start_; }
   bool is_pessimistic() const { return held_ != nullptr; }
-  // As of when the last Lock() has told the values of its keys. Pessimistic only.
+  // Returns for_update_ts, the timestamp at which the last Lock() read its values. Requires a
+  // pessimistic transaction.
   Timestamp for_update() const;
 
-  // --- Reads, of the state at the start, whatever is locked. Errors: kLocked, kUnavailable,
-  // kRolledBack (too old), kRefused, kInternal. The first two may be tried again.
+  // --- Reads. They see the data as of start_ts, even for keys that this transaction has locked.
+  // Errors: kLocked and kUnavailable, which may be retried; kRolledBack (the transaction is too
+  // old), kRefused and kInternal.
 
   void Get(const std::string& key, TxnDone<std::optional<std::string>> done);
-  // Only the keys that exist.
+  // Returns only the keys that exist.
   void BatchGet(std::vector<std::string> keys, TxnDone<Pairs> done);
-  // From `start` on to below `end` (empty: no end), at most `limit`.
+  // Reads at most `limit` pairs of [start, end) in ascending order. An empty `end` is unbounded.
   void Scan(const std::string& start, const std::string& end, std::size_t limit,
             TxnDone<std::vector<Pair>> done);
-  // From below `end` (empty: from the last key) down to `start`, at most `limit`.
+  // Reads at most `limit` pairs of [start, end) in descending order. An empty `end` is unbounded.
   void ReverseScan(const std::string& start, const std::string& end, std::size_t limit,
                    TxnDone<std::vector<Pair>> done);
 
   // --- Writes.
 
   void Put(const std::string& key, std::string value);
-  // A put that makes the commit fail with kAlreadyExists if the key exists.
+  // Like Put(), but the commit fails with kAlreadyExists if the key exists.
   void Insert(const std::string& key, std::string value);
   void Delete(const std::string& key);
-  // Conflicts with others' writes of these keys as if it wrote them, and does not.
+  // Makes the commit conflict with other transactions' writes to these keys, without writing them.
   void LockKeys(const std::vector<std::string>& keys);
 
-  // Pessimistic only: waits until nobody else has the keys, takes them, and hands on the values of
-  // those that exist, without own writes: the newest there are, also where they were committed
-  // after the start. They stay true until this transaction is over; if its client is silent for so
-  // long that others take a key from it, the commit fails with kRolledBack. What is locked is
-  // committed as LockKeys() has it, unless it is written too. A key that it has already costs
-  // nothing.
+  // Acquires pessimistic locks on the keys, waiting for other holders, and returns the values of
+  // those that exist. Requires a pessimistic transaction.
   //
-  // Errors: kLocked (the wait is over), kDeadlock (it would never have been), kRolledBack,
-  // kUnavailable, kRefused, kInternal. After one, keys that it had before are still locked and none
-  // of the others is. It may be tried again; after kDeadlock only when something was given up: the
-  // other one waits for a key that this transaction has.
+  // The values are the latest committed ones, even if they were committed after start_ts, and do
+  // not include this transaction's own writes. They stay current until the transaction ends. If its
+  // heartbeats stop for so long that another transaction removes one of the locks, the commit fails
+  // with kRolledBack. A key that is locked but not written is committed as with LockKeys(). Keys
+  // that are already locked need no request.
+  //
+  // Errors: kLocked (the wait timed out), kDeadlock, kRolledBack, kUnavailable, kRefused and
+  // kInternal. After an error, the keys that were locked before the call stay locked, and no others
+  // are. The call may be retried, but after kDeadlock that helps only once a lock has been
+  // released, because the other transaction waits for a key that this one holds.
   void Lock(const std::vector<std::string>& keys, const LockOptions& options, TxnDone<Pairs> done);
 
-  // --- The end.
+  // --- Commit and rollback.
 
-  // Makes the writes visible, all at one timestamp, which it hands on; without writes, that of the
-  // start. After any error but kUndetermined none of them ever will be. A pessimistic transaction
-  // conflicts with nobody on the keys that it has locked; on others it writes like an optimistic
-  // one.
+  // Makes all writes visible atomically and returns commit_ts, or start_ts if there are no writes.
+  // After any error except kUndetermined, none of the writes will ever be visible. A pessimistic
+  // transaction cannot conflict on the keys that it has locked; it writes other keys as an
+  // optimistic transaction does.
   void Commit(TxnDone<Timestamp> done);
-  // Forgets the writes, and gives up what is locked, in the background.
+  // Discards the writes and releases the locks in the background.
   void Rollback();
 
  private:
@@ -175,38 +186,39 @@ class Transaction {
   const std::shared_ptr<TxnCore> core_;
   const TransactionOptions options_;
   const Timestamp start_;
-  const Instant began_;                    // Not after the start by the oracle.
-  const std::shared_ptr<HeldLocks> held_;  // Null: optimistic.
-  WriteBuffer writes_;                     // By keys as they are sent.
-  bool is_over_ = false;
+  const Instant began_;                    // The local time just before start_ts was requested.
+  const std::shared_ptr<HeldLocks> held_;  // Null for an optimistic transaction.
+  WriteBuffer writes_;                     // Its keys are encoded for requests.
+  bool is_finished_ = false;
 };
 
-// A client of transactions: finds regions, takes timestamps from placement, and carries out
-// Percolator's commits (Peng and Dabek, 2010; docs/transactions.md), in two phases or less. Locks
-// of others that it meets it brings to their end when their transaction is over or its client
-// silent.
+// A client for transactions. It locates regions, gets timestamps from placement's TSO, and runs the
+// Percolator commit protocol (Peng and Dabek, 2010; docs/transactions.md) as two-phase commit,
+// async commit or 1PC. It resolves the locks of other transactions that have finished or whose TTL
+// has expired.
 //
-// Safe from any thread. What is left to do when a commit has been answered (locks of a transaction
-// that is decided) goes on in the background, also when the client is gone; if it does not come to
-// its end, others do it when they come across it.
+// Thread-safe. After a commit has returned, its remaining locks are committed or rolled back in the
+// background, even if the client is destroyed. If that fails, other clients resolve the locks when
+// they encounter them.
 class TxnClient {
  public:
-  // `clock`, `random` and `executor` outlive the client and all that is under way: see Close().
-  // `random` is used on `executor` only.
+  // `clock`, `random` and `executor` must outlive the client and all its operations; see Close().
+  // `random` is used only on `executor`.
   TxnClient(const TxnClientOptions& options, Connect connect, const Clock& clock, Random& random,
             Executor& executor);
   ~TxnClient();
 
-  // Takes a timestamp: kUnavailable if there is none in time.
+  // Begins a transaction by getting its start_ts. Fails with kUnavailable if that times out.
   void Begin(const TransactionOptions& options, TxnDone<std::shared_ptr<Transaction>> done);
-  // Optimistic.
+  // Begins an optimistic transaction.
   void Begin(TxnDone<std::shared_ptr<Transaction>> done) { Begin({}, std::move(done)); }
-  // The last call. `done` runs, on any thread, when all transactions are destroyed and nothing is
-  // under way any more, which takes no longer than a commit may.
+  // Closes the client, and must be the last call. `done` runs, on any thread, once all transactions
+  // are destroyed and all operations have finished, which the timeouts of a commit bound.
   void Close(std::function<void()> done);
 
  private:
-  std::shared_ptr<TxnCore> core_;  // Shared with what is under way. Constant until Close().
+  // Shared with the operations in progress. It does not change until Close().
+  std::shared_ptr<TxnCore> core_;
 };
 
 }  // namespace rutile::client

@@ -30,7 +30,7 @@ TEST_F(TxnClientTest, LocksAllKeysAndDecidesAtThePrimary) {
   EXPECT_EQ("committed", Commit(*transaction));
   EXPECT_GT(commit_, transaction->start());
   Settle();
-  // The regions are not known yet when the keys are grouped.
+  // The regions are not cached yet when the keys are grouped.
   EXPECT_THAT(stores_.calls, ElementsAre("KvPrewrite a b", "KvPrewrite z", "ts", "KvCommit a",
                                          "KvCommit b", "KvCommit z"));
   const auto prewrite = Last<kvrpcpb::PrewriteRequest>("KvPrewrite");
@@ -40,7 +40,7 @@ TEST_F(TxnClientTest, LocksAllKeysAndDecidesAtThePrimary) {
   EXPECT_EQ(commit_.value(), Last<kvrpcpb::CommitRequest>("KvCommit").commit_version());
 }
 
-TEST_F(TxnClientTest, KnownRegionsAreAskedAtTheSameTimeInBatches) {
+TEST_F(TxnClientTest, CachedRegionsArePrewrittenConcurrentlyInBatches) {
   Connect({.batch_keys = 2});
   EXPECT_EQ("committed", Commit(*BeginWriting({"a", "z"})));
   Settle();
@@ -49,7 +49,7 @@ TEST_F(TxnClientTest, KnownRegionsAreAskedAtTheSameTimeInBatches) {
               ElementsAre("KvPrewrite a b", "KvPrewrite c", "KvPrewrite y z"));
 }
 
-TEST_F(TxnClientTest, ABatchHasNoMoreBytesThanItMay) {
+TEST_F(TxnClientTest, ABatchRespectsTheByteLimit) {
   Connect({.batch_bytes = 10});
   EXPECT_EQ("committed", Commit(*BeginWriting({"a"})));
   auto transaction = Begin();
@@ -60,14 +60,14 @@ TEST_F(TxnClientTest, ABatchHasNoMoreBytesThanItMay) {
   EXPECT_THAT(stores_.calls, Contains("KvPrewrite c"));
 }
 
-TEST_F(TxnClientTest, KeysOfARegionThatWasSplitMeanwhileAreSentToBothParts) {
+TEST_F(TxnClientTest, KeysAreRegroupedAfterASplit) {
   stores_.one_region = true;
   EXPECT_EQ("committed", Commit(*BeginWriting({"a"})));
   stores_.one_region = false;
   errorpb::Error split;
   *split.mutable_epoch_not_match()->add_current_regions() = stores_.Region(1);
   *split.mutable_epoch_not_match()->add_current_regions() = stores_.Region(2);
-  stores_.answers["KvPrewrite"] = {split};
+  stores_.replies["KvPrewrite"] = {split};
   EXPECT_EQ("committed", Commit(*BeginWriting({"a", "z"})));
   EXPECT_THAT(Strings(stores_.calls.begin(), stores_.calls.begin() + 3),
               ElementsAre("KvPrewrite a z", "KvPrewrite a", "KvPrewrite z"));
@@ -92,7 +92,7 @@ TEST_F(TxnClientTest, ReadsItsOwnWritesOverWhatIsStored) {
   EXPECT_EQ(transaction->start().value(), Last<kvrpcpb::BatchGetRequest>("KvBatchGet").version());
 }
 
-TEST_F(TxnClientTest, AScanGoesOverRegionsAndMergesItsOwnWrites) {
+TEST_F(TxnClientTest, AScanCrossesRegionsAndMergesItsOwnWrites) {
   stores_.data = {{"a", "old"}, {"b", "old"}, {"n", "old"}, {"o", "old"}, {"p", "old"}};
   auto transaction = BeginWriting({"b", "c", "q"});
   transaction->Delete("n");
@@ -106,7 +106,7 @@ TEST_F(TxnClientTest, AScanGoesOverRegionsAndMergesItsOwnWrites) {
   EXPECT_EQ("", scan("d", "c", 3));
 }
 
-TEST_F(TxnClientTest, InAKeyspaceKeysAreSentBehindItsPrefixAndReadWithoutIt) {
+TEST_F(TxnClientTest, TheKeyspacePrefixIsAddedAndStripped) {
   Connect({.api = codec::ApiVersion::kV2, .keyspace = 0x616263});
   stores_.data = {{"xabba", "other"}, {"xabca", "old"}, {"xabcb", "old"}, {"xabda", "other"}};
   auto transaction = BeginWriting({"b", "c"});
@@ -126,13 +126,13 @@ TEST_F(TxnClientTest, InAKeyspaceAnErrorNamesTheUsersKey) {
   Connect({.api = codec::ApiVersion::kV2, .keyspace = 0x616263});
   kvrpcpb::KeyError exists;
   exists.mutable_already_exist()->set_key("xabca");
-  stores_.answers["KvPrewrite"] = {PrewriteError(exists)};
+  stores_.replies["KvPrewrite"] = {PrewriteError(exists)};
   auto transaction = BeginWriting({"a"});
   const auto result = Await<Timestamp>([&](auto done) { transaction->Commit(std::move(done)); });
   EXPECT_EQ("a", std::get<TxnError>(result).key);
 }
 
-TEST_F(TxnClientTest, AReverseScanGoesDownOverRegionsAndMergesItsOwnWrites) {
+TEST_F(TxnClientTest, AReverseScanCrossesRegionsAndMergesItsOwnWrites) {
   stores_.data = {{"a", "old"}, {"b", "old"}, {"n", "old"}, {"o", "old"}, {"p", "old"}};
   auto transaction = BeginWriting({"b", "c", "q"});
   transaction->Delete("n");
@@ -142,12 +142,12 @@ TEST_F(TxnClientTest, AReverseScanGoesDownOverRegionsAndMergesItsOwnWrites) {
   EXPECT_EQ("q=1 p=old o=old c=1 b=1 a=old ", scan("", "", 100));
   EXPECT_EQ("o=old c=1 b=1 ", scan("b", "p", 3));
   EXPECT_EQ("c=1 b=1 ", scan("b", "o", 3));
-  EXPECT_EQ("c=1 b=1 a=old ", scan("", "m", 100));  // The border of two regions.
+  EXPECT_EQ("c=1 b=1 a=old ", scan("", "m", 100));  // "m" is the region boundary.
   EXPECT_EQ("", scan("d", "m", 3));
   EXPECT_EQ("", scan("d", "c", 3));
 }
 
-TEST_F(TxnClientTest, ReadsOfLargeValuesComeInParts) {
+TEST_F(TxnClientTest, ReadsOfLargeValuesAreSplit) {
   std::string expected;
   Strings keys;
   for (char c = 'a'; c <= 'z'; ++c) {
@@ -155,9 +155,9 @@ TEST_F(TxnClientTest, ReadsOfLargeValuesComeInParts) {
     stores_.data[keys.back()] = std::string(100'000, c);
     expected += keys.back() + "=" + stores_.data[keys.back()] + " ";
   }
-  stores_.max_answer_bytes = 300'000;
+  stores_.max_response_bytes = 300'000;
   auto transaction = Begin();
-  // Whoever wants all names the greatest limit there is.
+  // A caller that wants everything passes the largest possible limit.
   EXPECT_EQ(expected, Scanned(*transaction, &Transaction::Scan, "", "", std::string::npos));
   const auto found = Await<Transaction::Pairs>(
       [&](TxnDone<Transaction::Pairs> done) { transaction->BatchGet(keys, std::move(done)); });
@@ -165,17 +165,17 @@ TEST_F(TxnClientTest, ReadsOfLargeValuesComeInParts) {
   EXPECT_EQ(std::get<0>(found), stores_.data);
 }
 
-TEST_F(TxnClientTest, AScanAsksForNoMorePairsThanAStoreLists) {
+TEST_F(TxnClientTest, AScanAdaptsToTheScanLimitOfAStore) {
   stores_.data = {{"a", "1"}, {"b", "2"}};
   kvrpcpb::ScanResponse refused;
   refused.mutable_error()->set_abort("a scan of too many keys");
   *refused.add_pairs()->mutable_error() = refused.error();
-  stores_.answers["KvScan"] = {refused.SerializeAsString()};
+  stores_.replies["KvScan"] = {refused.SerializeAsString()};
   auto transaction = Begin();
   EXPECT_EQ("a=1 b=2 ", Scanned(*transaction, &Transaction::Scan, "", "", 100));
 }
 
-TEST_F(TxnClientTest, APrewriteThatIsTooLargeIsParted) {
+TEST_F(TxnClientTest, APrewriteThatIsTooLargeIsSplit) {
   stores_.max_request_bytes = 330;
   auto transaction = BeginWriting({});
   for (const char* key : {"a", "b", "c", "d"}) transaction->Put(key, std::string(100, 'x'));
@@ -183,19 +183,19 @@ TEST_F(TxnClientTest, APrewriteThatIsTooLargeIsParted) {
   Settle();
   EXPECT_THAT(stores_.calls, ElementsAre("KvPrewrite a b c d", "KvPrewrite a b", "KvPrewrite c d",
                                          "ts", "KvCommit a", "KvCommit b c d"));
-  // What is too large alone can never be written.
+  // A single pair that is too large can never be written.
   transaction = BeginWriting({"a"});
   transaction->Put("b", std::string(300, 'x'));
   EXPECT_EQ("refused", Commit(*transaction));
 }
 
-TEST_F(TxnClientTest, AConflictIsSaidAndAllKeysAreRolledBack) {
+TEST_F(TxnClientTest, AConflictIsReportedAndAllKeysAreRolledBack) {
   auto transaction = BeginWriting({"a", "z"});
   kvrpcpb::KeyError error;
   error.mutable_conflict()->set_key("a");
   error.mutable_conflict()->set_conflict_ts(7);
   error.mutable_conflict()->set_conflict_commit_ts(8);
-  stores_.answers["KvPrewrite"] = {PrewriteError(error)};
+  stores_.replies["KvPrewrite"] = {PrewriteError(error)};
   EXPECT_EQ("write-conflict", Commit(*transaction));
   EXPECT_EQ("a", error_.key);
   EXPECT_EQ(Timestamp(7), error_.conflict_start);
@@ -206,12 +206,12 @@ TEST_F(TxnClientTest, AConflictIsSaidAndAllKeysAreRolledBack) {
   EXPECT_THAT(stores_.calls, Not(Contains(HasSubstr("KvCommit"))));
 }
 
-TEST_F(TxnClientTest, WhatElseAPrewriteFailsOfHasItsOwnCode) {
+TEST_F(TxnClientTest, OtherPrewriteErrorsHaveTheirOwnCodes) {
   kvrpcpb::KeyError exists, rolled_back, refused;
   exists.mutable_already_exist()->set_key("a");
   rolled_back.mutable_conflict()->set_reason(kvrpcpb::WriteConflict::SelfRolledBack);
   refused.set_abort("the value is too long");
-  stores_.answers["KvPrewrite"] = {PrewriteError(exists), PrewriteError(rolled_back),
+  stores_.replies["KvPrewrite"] = {PrewriteError(exists), PrewriteError(rolled_back),
                                    PrewriteError(refused)};
   auto transaction = BeginWriting({});
   transaction->Insert("a", "1");
@@ -222,8 +222,8 @@ TEST_F(TxnClientTest, WhatElseAPrewriteFailsOfHasItsOwnCode) {
   EXPECT_EQ("refused", Commit(*BeginWriting({"a"})));
 }
 
-// A check leaves no lock, so that it can be no primary and has nothing to be committed.
-TEST_F(TxnClientTest, WhatIsOnlyCheckedIsNotCommitted) {
+// A check-only mutation leaves no lock, so it cannot be the primary and needs no commit.
+TEST_F(TxnClientTest, ACheckOnlyKeyIsNotCommitted) {
   auto transaction = BeginWriting({"b"});
   transaction->Insert("a", "1");
   transaction->Delete("a");
@@ -233,12 +233,12 @@ TEST_F(TxnClientTest, WhatIsOnlyCheckedIsNotCommitted) {
   EXPECT_THAT(stores_.calls, ElementsAre("KvPrewrite a b", "ts", "KvCommit b"));
 }
 
-TEST_F(TxnClientTest, AReaderBringsTheLocksOfACommittedTransactionToTheirEnd) {
+TEST_F(TxnClientTest, AReaderResolvesTheLocksOfACommittedTransaction) {
   auto transaction = Begin();
   stores_.calls.clear();
   stores_.data = {{"a", "new"}};
-  stores_.answers["KvBatchGet"] = {ReadLocked(LockOf("a", 5, 3000))};
-  stores_.answers["KvCheckTxnStatus"] = {CommittedAt(9)};
+  stores_.replies["KvBatchGet"] = {ReadLocked(LockOf("a", 5, 3000))};
+  stores_.replies["KvCheckTxnStatus"] = {CommittedAt(9)};
   EXPECT_EQ("new", Get(*transaction, "a"));
   EXPECT_THAT(stores_.calls, ElementsAre("KvBatchGet a", "ts", "KvCheckTxnStatus p",
                                          "KvResolveLock a", "KvBatchGet a"));
@@ -247,47 +247,47 @@ TEST_F(TxnClientTest, AReaderBringsTheLocksOfACommittedTransactionToTheirEnd) {
   EXPECT_EQ(9u, resolve.commit_version());
 }
 
-// The prewrite of the primary may still be on its way while the lock is young.
-TEST_F(TxnClientTest, OnlyAnOldLockMayBeRolledBackWithoutItsPrimary) {
+// Until the lock expires, the prewrite of its primary may still be in flight.
+TEST_F(TxnClientTest, OnlyAnExpiredLockMayBeRolledBackWithoutItsPrimary) {
   auto transaction = Begin();
   kvrpcpb::CheckTxnStatusResponse nothing;
   nothing.mutable_error()->mutable_txn_not_found()->set_start_ts(5);
   const kvrpcpb::LockInfo lock = LockOf("a", stores_.Now(), 3000);
-  stores_.answers["KvBatchGet"] = {ReadLocked(lock)};
-  stores_.answers["KvCheckTxnStatus"] = {nothing.SerializeAsString()};
+  stores_.replies["KvBatchGet"] = {ReadLocked(lock)};
+  stores_.replies["KvCheckTxnStatus"] = {nothing.SerializeAsString()};
   EXPECT_EQ("absent", Get(*transaction, "a"));
   EXPECT_FALSE(Last<kvrpcpb::CheckTxnStatusRequest>("KvCheckTxnStatus").rollback_if_not_exist());
   EXPECT_THAT(stores_.calls, Not(Contains(HasSubstr("KvResolveLock"))));
 
   stores_.clock_ms += 3001;
-  stores_.answers["KvBatchGet"] = {ReadLocked(lock)};
+  stores_.replies["KvBatchGet"] = {ReadLocked(lock)};
   EXPECT_EQ("absent", Get(*transaction, "a"));
   EXPECT_TRUE(Last<kvrpcpb::CheckTxnStatusRequest>("KvCheckTxnStatus").rollback_if_not_exist());
   EXPECT_EQ(0u, Last<kvrpcpb::ResolveLockRequest>("KvResolveLock").commit_version());
 }
 
-TEST_F(TxnClientTest, AReaderWaitsForALockThatLivesAndGivesUpInTheEnd) {
+TEST_F(TxnClientTest, AReaderWaitsForALiveLockUntilItTimesOut) {
   Connect({.timeout = Seconds(2)});
   auto transaction = Begin();
-  stores_.answers["KvBatchGet"] =
-      std::deque<FakeStores::Answer>(1000, ReadLocked(LockOf("a", 5, 1)));
-  stores_.answers["KvCheckTxnStatus"] = std::deque<FakeStores::Answer>(1000, Lives());
+  stores_.replies["KvBatchGet"] =
+      std::deque<FakeStores::Reply>(1000, ReadLocked(LockOf("a", 5, 1)));
+  stores_.replies["KvCheckTxnStatus"] = std::deque<FakeStores::Reply>(1000, TxnAlive());
   const Duration began = world_.Now();
   EXPECT_THAT(Get(*transaction, "a"), HasSubstr("locked"));
   EXPECT_LT(world_.Now() - began, Seconds(2));
   EXPECT_GT(world_.Now() - began, Seconds(1));
 }
 
-// A rollback record would keep a transaction that lives from taking the key again, which may have
-// been given up as its primary.
-TEST_F(TxnClientTest, PessimisticLocksOfTheSilentAreTakenAwayWithoutARecord) {
+// The transaction may be alive and may only have abandoned this key as its primary. A rollback
+// record would keep it from locking the key again.
+TEST_F(TxnClientTest, AbandonedPessimisticLocksAreRemovedWithoutARecord) {
   kvrpcpb::LockInfo lock = LockOf("a", 5, 1);
   lock.set_lock_type(kvrpcpb::PessimisticLock);
   lock.set_lock_for_update_ts(9);
   kvrpcpb::CheckTxnStatusResponse absent;
   absent.set_action(kvrpcpb::LockNotExistDoNothing);
-  stores_.answers["KvPrewrite"] = {PrewriteLocked(lock)};
-  stores_.answers["KvCheckTxnStatus"] = {absent.SerializeAsString()};
+  stores_.replies["KvPrewrite"] = {PrewriteLocked(lock)};
+  stores_.replies["KvCheckTxnStatus"] = {absent.SerializeAsString()};
   EXPECT_EQ("committed", Commit(*BeginWriting({"a"})));
   EXPECT_TRUE(
       Last<kvrpcpb::CheckTxnStatusRequest>("KvCheckTxnStatus").resolving_pessimistic_lock());
@@ -298,20 +298,21 @@ TEST_F(TxnClientTest, PessimisticLocksOfTheSilentAreTakenAwayWithoutARecord) {
   EXPECT_THAT(stores_.calls, Not(Contains(HasSubstr("KvResolveLock"))));
 }
 
-// Of another client: ours commit in two phases.
+// Tests the resolution of another client's async commit locks. This client uses two-phase commit.
 class AsyncLocks : public TxnClientTest {
  protected:
-  // A reader meets the lock on "a"; the primary "p" has a lock too, and names "a" and "z".
+  // Reads "a" and encounters its lock. The primary "p" is locked too, and lists "a" and "z" as
+  // secondaries.
   std::string Get() {
     auto transaction = Begin();
     stores_.calls.clear();
-    stores_.answers["KvBatchGet"] = {ReadLocked(LockOf("a", 5, 3000))};
+    stores_.replies["KvBatchGet"] = {ReadLocked(LockOf("a", 5, 3000))};
     kvrpcpb::CheckTxnStatusResponse status;
     status.set_lock_ttl(100);
     *status.mutable_lock_info() = AsyncLock("p", 11);
     status.mutable_lock_info()->add_secondaries("a");
     status.mutable_lock_info()->add_secondaries("z");
-    stores_.answers["KvCheckTxnStatus"].push_front(status.SerializeAsString());
+    stores_.replies["KvCheckTxnStatus"].push_front(status.SerializeAsString());
     return TxnClientTest::Get(*transaction, "a");
   }
   static kvrpcpb::LockInfo AsyncLock(const std::string& key, std::uint64_t min_commit) {
@@ -331,8 +332,8 @@ class AsyncLocks : public TxnClientTest {
   }
 };
 
-TEST_F(AsyncLocks, OfAllKeysAreACommit) {
-  stores_.answers["KvCheckSecondaryLocks"] = {Locks({AsyncLock("a", 13)}, 0),
+TEST_F(AsyncLocks, AreCommittedIfAllKeysAreLocked) {
+  stores_.replies["KvCheckSecondaryLocks"] = {Locks({AsyncLock("a", 13)}, 0),
                                               Locks({AsyncLock("z", 12)}, 0)};
   EXPECT_EQ("absent", Get());
   EXPECT_EQ(13u, ResolvedAt());
@@ -340,29 +341,29 @@ TEST_F(AsyncLocks, OfAllKeysAreACommit) {
   EXPECT_THAT(stores_.calls, Contains("KvResolveLock p z"));
 }
 
-TEST_F(AsyncLocks, OfWhichOneIsMissingSayWhatBecameOfIt) {
-  stores_.answers["KvCheckSecondaryLocks"] = {Locks({AsyncLock("a", 13)}, 0), Locks({}, 0)};
+TEST_F(AsyncLocks, AreDecidedByAKeyWithoutALock) {
+  stores_.replies["KvCheckSecondaryLocks"] = {Locks({AsyncLock("a", 13)}, 0), Locks({}, 0)};
   EXPECT_EQ("absent", Get());
   EXPECT_EQ(0u, ResolvedAt());
-  stores_.answers["KvCheckSecondaryLocks"] = {Locks({}, 17), Locks({AsyncLock("z", 12)}, 0)};
+  stores_.replies["KvCheckSecondaryLocks"] = {Locks({}, 17), Locks({AsyncLock("z", 12)}, 0)};
   EXPECT_EQ("absent", Get());
   EXPECT_EQ(17u, ResolvedAt());
 }
 
-TEST_F(AsyncLocks, BesideOneOfTwoPhasesAreJudgedByThePrimary) {
+TEST_F(AsyncLocks, AreDecidedByThePrimaryIfOneIsTwoPhase) {
   kvrpcpb::LockInfo plain = AsyncLock("z", 0);
   plain.set_use_async_commit(false);
-  stores_.answers["KvCheckSecondaryLocks"] = {Locks({AsyncLock("a", 13)}, 0), Locks({plain}, 0)};
+  stores_.replies["KvCheckSecondaryLocks"] = {Locks({AsyncLock("a", 13)}, 0), Locks({plain}, 0)};
   EXPECT_EQ("absent", Get());
   EXPECT_TRUE(Last<kvrpcpb::CheckTxnStatusRequest>("KvCheckTxnStatus").force_sync_commit());
   EXPECT_EQ(0u, ResolvedAt());
 }
 
-TEST_F(TxnClientTest, AReaderPassesALockWhoseCommitWasMadeLater) {
+TEST_F(TxnClientTest, AReaderBypassesALockWhoseMinCommitTsWasPushed) {
   auto transaction = Begin();
   stores_.data = {{"a", "old"}};
-  stores_.answers["KvBatchGet"] = {ReadLocked(LockOf("a", 5, 3000))};
-  stores_.answers["KvCheckTxnStatus"] = {Lives(kvrpcpb::MinCommitTSPushed)};
+  stores_.replies["KvBatchGet"] = {ReadLocked(LockOf("a", 5, 3000))};
+  stores_.replies["KvCheckTxnStatus"] = {TxnAlive(kvrpcpb::MinCommitTSPushed)};
   EXPECT_EQ("old", Get(*transaction, "a"));
   const auto again = Last<kvrpcpb::BatchGetRequest>("KvBatchGet");
   EXPECT_THAT(again.context().resolved_locks(), ElementsAre(5u));
@@ -377,8 +378,8 @@ TEST_F(TxnClientTest, AReadWaitsOnlyForTheKeysThatAreLocked) {
   half.add_pairs()->set_key("a");
   half.mutable_pairs(0)->set_value("1");
   *half.add_pairs()->mutable_error()->mutable_locked() = LockOf("b", 5, 3000);
-  stores_.answers["KvBatchGet"] = {half.SerializeAsString()};
-  stores_.answers["KvCheckTxnStatus"] = {CommittedAt(9)};
+  stores_.replies["KvBatchGet"] = {half.SerializeAsString()};
+  stores_.replies["KvCheckTxnStatus"] = {CommittedAt(9)};
   const auto found = Await<Transaction::Pairs>([&](TxnDone<Transaction::Pairs> done) {
     transaction->BatchGet({"b", "a", "c"}, std::move(done));
   });
@@ -387,15 +388,15 @@ TEST_F(TxnClientTest, AReadWaitsOnlyForTheKeysThatAreLocked) {
   EXPECT_EQ("KvBatchGet b", stores_.calls.back());
 }
 
-// As TiKV tells of a lock that is in its memory only.
-TEST_F(TxnClientTest, ARequestThatALockHasFailedAsAWholeIsReadAgainAsAWhole) {
+// This is how TiKV reports an in-memory lock.
+TEST_F(TxnClientTest, ARequestLevelLockErrorRereadsAllKeys) {
   auto transaction = Begin();
   stores_.data = {{"a", "1"}, {"b", "2"}};
   kvrpcpb::BatchGetResponse none;
   *none.mutable_error()->mutable_locked() = LockOf("b", 5, 3000);
   *none.add_pairs()->mutable_error() = none.error();
-  stores_.answers["KvBatchGet"] = {none.SerializeAsString()};
-  stores_.answers["KvCheckTxnStatus"] = {CommittedAt(9)};
+  stores_.replies["KvBatchGet"] = {none.SerializeAsString()};
+  stores_.replies["KvCheckTxnStatus"] = {CommittedAt(9)};
   const auto found = Await<Transaction::Pairs>([&](TxnDone<Transaction::Pairs> done) {
     transaction->BatchGet({"a", "b"}, std::move(done));
   });
@@ -405,34 +406,35 @@ TEST_F(TxnClientTest, ARequestThatALockHasFailedAsAWholeIsReadAgainAsAWhole) {
 
 TEST_F(TxnClientTest, AWriterWaitsForAnEarlierTransaction) {
   auto transaction = BeginWriting({"a"});
-  stores_.answers["KvPrewrite"] = {PrewriteLocked(LockOf("a", 5, 3000)),
+  stores_.replies["KvPrewrite"] = {PrewriteLocked(LockOf("a", 5, 3000)),
                                    PrewriteLocked(LockOf("a", 5, 3000))};
-  stores_.answers["KvCheckTxnStatus"] = {Lives()};
+  stores_.replies["KvCheckTxnStatus"] = {TxnAlive()};
   EXPECT_EQ("committed", Commit(*transaction));
   EXPECT_THAT(stores_.calls, ElementsAre("KvPrewrite a", "ts", "KvCheckTxnStatus p", "KvPrewrite a",
                                          "ts", "KvCheckTxnStatus p", "KvResolveLock a",
                                          "KvPrewrite a", "ts", "KvCommit a"));
 }
 
-// Two that lock each other's keys would wait in a circle; and who is later commits later.
+// Two transactions that wait for each other's keys would deadlock, and the later one commits later
+// anyway.
 TEST_F(TxnClientTest, AWriterDoesNotWaitForALaterTransaction) {
   auto transaction = BeginWriting({"a"});
-  stores_.answers["KvPrewrite"] = {PrewriteLocked(LockOf("a", stores_.Now(), 3000))};
+  stores_.replies["KvPrewrite"] = {PrewriteLocked(LockOf("a", stores_.Now(), 3000))};
   EXPECT_EQ("write-conflict", Commit(*transaction));
   EXPECT_THAT(stores_.calls, Not(Contains(HasSubstr("KvCheckTxnStatus"))));
 }
 
-TEST_F(TxnClientTest, ACommitThatTakesLongGivesSignsOfLife) {
-  EXPECT_EQ("committed", Commit(*BeginWriting({"a", "z"})));  // The regions are known now.
+TEST_F(TxnClientTest, ASlowCommitSendsHeartbeats) {
+  EXPECT_EQ("committed", Commit(*BeginWriting({"a", "z"})));  // This fills the region cache.
   Settle();
   auto transaction = BeginWriting({"a", "z"});
-  stores_.answers["KvPrewrite"] =
-      std::deque<FakeStores::Answer>(20, PrewriteLocked(LockOf("z", 5, 3000)));
-  stores_.answers["KvPrewrite"].push_front(kvrpcpb::PrewriteResponse().SerializeAsString());
-  stores_.answers["KvCheckTxnStatus"] = std::deque<FakeStores::Answer>(20, Lives());
+  stores_.replies["KvPrewrite"] =
+      std::deque<FakeStores::Reply>(20, PrewriteLocked(LockOf("z", 5, 3000)));
+  stores_.replies["KvPrewrite"].push_front(kvrpcpb::PrewriteResponse().SerializeAsString());
+  stores_.replies["KvCheckTxnStatus"] = std::deque<FakeStores::Reply>(20, TxnAlive());
   EXPECT_EQ("committed", Commit(*transaction));
   EXPECT_THAT(stores_.calls, Contains("KvTxnHeartBeat a"));
-  // The time of a lock counts from the start.
+  // A lock's TTL counts from start_ts.
   EXPECT_GT(Last<kvrpcpb::TxnHeartBeatRequest>("KvTxnHeartBeat").advise_lock_ttl(), 4000u);
   Settle();
   stores_.calls.clear();
@@ -440,7 +442,7 @@ TEST_F(TxnClientTest, ACommitThatTakesLongGivesSignsOfLife) {
   EXPECT_THAT(stores_.calls, IsEmpty());
 }
 
-TEST_F(TxnClientTest, LocksOfALargeTransactionLiveLonger) {
+TEST_F(TxnClientTest, LocksOfALargeTransactionHaveALongerTtl) {
   auto transaction = Begin();
   transaction->Put("a", std::string(5 << 20, 'x'));
   EXPECT_EQ("committed", Commit(*transaction));
@@ -450,42 +452,42 @@ TEST_F(TxnClientTest, LocksOfALargeTransactionLiveLonger) {
 }
 
 TEST_F(TxnClientTest, ALostCommitIsRepeated) {
-  stores_.answers["KvCommit"] = {Lost(), Lost()};
+  stores_.replies["KvCommit"] = {ConnectionLost(), ConnectionLost()};
   EXPECT_EQ("committed", Commit(*BeginWriting({"a"})));
 }
 
-TEST_F(TxnClientTest, ACommitWithoutAnAnswerIsUndeterminedAndLeftAlone) {
+TEST_F(TxnClientTest, ACommitWithoutAResponseIsUndeterminedAndNotRolledBack) {
   Connect({.timeout = Seconds(2)});
-  stores_.answers["KvCommit"] = std::deque<FakeStores::Answer>(1000, Lost());
+  stores_.replies["KvCommit"] = std::deque<FakeStores::Reply>(1000, ConnectionLost());
   EXPECT_EQ("undetermined", Commit(*BeginWriting({"a", "z"})));
   Settle();
   EXPECT_THAT(stores_.calls, Not(Contains(HasSubstr("KvBatchRollback"))));
 }
 
-// The first attempt may yet be carried out.
-TEST_F(TxnClientTest, ACommitThatIsRefusedAfterALostAnswerIsUndeterminedToo) {
+// The first attempt may still be executed.
+TEST_F(TxnClientTest, ACommitThatIsRejectedAfterALostResponseIsUndetermined) {
   Connect({.timeout = Seconds(2)});
-  stores_.answers["KvCommit"] = std::deque<FakeStores::Answer>(1000, Busy());
-  stores_.answers["KvCommit"].push_front(Lost());
+  stores_.replies["KvCommit"] = std::deque<FakeStores::Reply>(1000, Busy());
+  stores_.replies["KvCommit"].push_front(ConnectionLost());
   EXPECT_EQ("undetermined", Commit(*BeginWriting({"a"})));
   kvrpcpb::KeyError strange;
   strange.set_abort("what is this?");
-  stores_.answers["KvCommit"] = {Lost(), CommitError(strange)};
+  stores_.replies["KvCommit"] = {ConnectionLost(), CommitError(strange)};
   EXPECT_EQ("undetermined", Commit(*BeginWriting({"a"})));
 }
 
-TEST_F(TxnClientTest, ACommitThatNobodyTookIsRolledBack) {
+TEST_F(TxnClientTest, ACommitThatIsAlwaysRejectedIsRolledBack) {
   Connect({.timeout = Seconds(2)});
-  stores_.answers["KvCommit"] = std::deque<FakeStores::Answer>(1000, Busy());
+  stores_.replies["KvCommit"] = std::deque<FakeStores::Reply>(1000, Busy());
   EXPECT_EQ("unavailable", Commit(*BeginWriting({"a"})));
   Settle();
   EXPECT_THAT(stores_.calls, Contains("KvBatchRollback a"));
 }
 
-TEST_F(TxnClientTest, ACommitThatReadersMadeLaterTakesALaterTimestamp) {
+TEST_F(TxnClientTest, AnExpiredCommitTsIsReplacedByANewOne) {
   kvrpcpb::KeyError expired;
   expired.mutable_commit_ts_expired()->set_key("a");
-  stores_.answers["KvCommit"] = {CommitError(expired)};
+  stores_.replies["KvCommit"] = {CommitError(expired)};
   EXPECT_EQ("committed", Commit(*BeginWriting({"a"})));
   EXPECT_THAT(stores_.calls, ElementsAre("KvPrewrite a", "ts", "KvCommit a", "ts", "KvCommit a"));
 }
@@ -493,33 +495,34 @@ TEST_F(TxnClientTest, ACommitThatReadersMadeLaterTakesALaterTimestamp) {
 TEST_F(TxnClientTest, ACommitWithoutItsLockWasRolledBack) {
   kvrpcpb::KeyError gone;
   gone.mutable_txn_lock_not_found()->set_key("a");
-  stores_.answers["KvCommit"] = {Lost(), CommitError(gone)};
+  stores_.replies["KvCommit"] = {ConnectionLost(), CommitError(gone)};
   EXPECT_EQ("rolled-back", Commit(*BeginWriting({"a"})));
-  stores_.answers["KvCommit"] = {CommitError(gone)};
+  stores_.replies["KvCommit"] = {CommitError(gone)};
   EXPECT_EQ("rolled-back", Commit(*BeginWriting({"a"})));
 }
 
-// Or it was committed by an attempt without an answer, overwritten and collected.
-TEST_F(TxnClientTest, ACommitWithoutItsLockOfWhichNothingNeedBeKeptIsUndetermined) {
+// An attempt without a response may have committed it, and GC may have removed the overwritten
+// record.
+TEST_F(TxnClientTest, ACommitWithoutItsLockIsUndeterminedBelowTheSafePoint) {
   kvrpcpb::KeyError gone;
   gone.mutable_txn_lock_not_found()->set_key("a");
-  stores_.answers["KvCommit"] = {Lost(), CommitError(gone)};
+  stores_.replies["KvCommit"] = {ConnectionLost(), CommitError(gone)};
   auto transaction = BeginWriting({"a"});
   stores_.safe_point = transaction->start().value() + 1;
   EXPECT_EQ("undetermined", Commit(*transaction));
 }
 
-TEST_F(TxnClientTest, AnswersWhenAllKeysAreCommittedIfItIsTold) {
+TEST_F(TxnClientTest, AwaitAllKeysWaitsForTheSecondaries) {
   Connect({.await_all_keys = true});
-  stores_.answers["KvCommit"] = {kvrpcpb::CommitResponse().SerializeAsString(), Busy()};
+  stores_.replies["KvCommit"] = {kvrpcpb::CommitResponse().SerializeAsString(), Busy()};
   EXPECT_EQ("committed", Commit(*BeginWriting({"a", "b"})));
   EXPECT_THAT(stores_.calls,
               ElementsAre("KvPrewrite a b", "ts", "KvCommit a", "KvCommit b", "KvCommit b"));
 }
 
-TEST_F(TxnClientTest, IsClosedWhenNothingIsUnderWay) {
+TEST_F(TxnClientTest, CloseWaitsForBackgroundCommits) {
   bool is_closed = false;
-  stores_.answers["KvCommit"] = {kvrpcpb::CommitResponse().SerializeAsString(), Busy()};
+  stores_.replies["KvCommit"] = {kvrpcpb::CommitResponse().SerializeAsString(), Busy()};
   EXPECT_EQ("committed", Commit(*BeginWriting({"a", "b"})));
   client_->Close([&] { is_closed = true; });
   EXPECT_FALSE(is_closed);
@@ -528,7 +531,7 @@ TEST_F(TxnClientTest, IsClosedWhenNothingIsUnderWay) {
   EXPECT_EQ("KvCommit b", stores_.calls.back());
 }
 
-TEST_F(TxnClientTest, WhatIsOverIsOver) {
+TEST_F(TxnClientTest, AFinishedTransactionRefusesOperations) {
   auto committed = BeginWriting({"a"});
   EXPECT_EQ("committed", Commit(*committed));
   EXPECT_EQ("refused", Commit(*committed));

@@ -31,34 +31,35 @@ std::string ToString(const TxnError& error) {
 
 namespace {
 
-TxnError OfConflict(const kvrpcpb::WriteConflict& conflict) {
+TxnError ConflictError(const kvrpcpb::WriteConflict& conflict) {
   using Conflict = kvrpcpb::WriteConflict;
   switch (conflict.reason()) {
     case Conflict::SelfRolledBack:
-      return {.code = TxnCode::kRolledBack,
-              .message = "somebody who met its locks has ended the transaction",
-              .key = conflict.key()};
+      return {
+          .code = TxnCode::kRolledBack,
+          .message = "the transaction was rolled back by another client that encountered its locks",
+          .key = conflict.key()};
     case Conflict::NotLockedKeyConflict:
       return {.code = TxnCode::kRolledBack,
-              .message = "somebody has taken a key that the transaction had locked",
+              .message = "a lock of the transaction was removed by another client",
               .key = conflict.key()};
     default: break;
   }
   return {.code = TxnCode::kWriteConflict,
-          .message = "another transaction has committed after this one's start",
+          .message = "another transaction committed after this one started",
           .key = conflict.key(),
           .conflict_start = Timestamp(conflict.conflict_ts()),
           .conflict_commit = Timestamp(conflict.conflict_commit_ts())};
 }
 
-TxnError OfDeadlock(const kvrpcpb::Deadlock& deadlock) {
-  std::string circle;
+TxnError DeadlockError(const kvrpcpb::Deadlock& deadlock) {
+  std::string cycle;
   for (const auto& wait : deadlock.wait_chain()) {
-    circle += (circle.empty() ? "" : "; ") + std::to_string(wait.txn()) + " waits for " +
-              std::to_string(wait.wait_for_txn()) + " on " + wait.key();
+    cycle += (cycle.empty() ? "" : "; ") + std::to_string(wait.txn()) + " waits for " +
+             std::to_string(wait.wait_for_txn()) + " on " + wait.key();
   }
   return {.code = TxnCode::kDeadlock,
-          .message = "it would wait for itself: " + circle,
+          .message = "the lock waits form a cycle: " + cycle,
           .key = deadlock.lock_key(),
           .conflict_start = Timestamp(deadlock.lock_ts())};
 }
@@ -66,29 +67,30 @@ TxnError OfDeadlock(const kvrpcpb::Deadlock& deadlock) {
 }  // namespace
 
 TxnError ErrorOf(const kvrpcpb::KeyError& error) {
-  if (error.has_conflict()) return OfConflict(error.conflict());
-  if (error.has_deadlock()) return OfDeadlock(error.deadlock());
+  if (error.has_conflict()) return ConflictError(error.conflict());
+  if (error.has_deadlock()) return DeadlockError(error.deadlock());
   if (error.has_lock_upgrade_conflict()) {
     return {.code = TxnCode::kDeadlock,
-            .message = "another one that shares the key waits to have it alone",
+            .message = "another holder of the shared lock is waiting to upgrade it",
             .key = error.lock_upgrade_conflict().key(),
             .conflict_start = Timestamp(error.lock_upgrade_conflict().owner_start_ts())};
   }
   if (error.has_shared_lock_lost()) {
     return {.code = TxnCode::kRolledBack,
-            .message = "somebody has taken a key that the transaction had locked",
+            .message = "a lock of the transaction was removed by another client",
             .key = error.shared_lock_lost().key()};
   }
   if (error.has_already_exist()) return KeyExists(error.already_exist().key());
   if (error.has_txn_lock_not_found() || error.has_txn_not_found()) {
-    return {.code = TxnCode::kRolledBack,
-            .message = "somebody who met its locks has ended the transaction",
-            .key = error.txn_lock_not_found().key()};
+    return {
+        .code = TxnCode::kRolledBack,
+        .message = "the transaction was rolled back by another client that encountered its locks",
+        .key = error.txn_lock_not_found().key()};
   }
   if (!error.retryable().empty()) {
     return {.code = TxnCode::kWriteConflict, .message = error.retryable()};
   }
-  // Of what else ends a transaction for good there is only this text.
+  // The protocol reports the remaining fatal errors only as a string.
   if (error.abort().find("PessimisticLockNotFound") != std::string::npos ||
       error.abort().find("PessimisticLockRolledBack") != std::string::npos) {
     return {.code = TxnCode::kRolledBack, .message = error.abort()};
@@ -104,14 +106,14 @@ TxnError KeyExists(std::string key) {
 TxnError SharedWithOthers(std::string key) {
   return {.code = TxnCode::kRefused,
           .message =
-              "the key is locked together with other transactions, and can only be left as it "
-              "is; lock it for this one alone to write it",
+              "the transaction holds a shared lock on the key and cannot write or upgrade it; lock "
+              "the key exclusively to write it",
           .key = std::move(key)};
 }
 
 TxnError HeldForTooLong(std::string key) {
   return {.code = TxnCode::kLocked,
-          .message = "a transaction that lives holds its lock for too long",
+          .message = "timed out waiting for the lock of a live transaction",
           .key = std::move(key)};
 }
 

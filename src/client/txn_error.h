@@ -15,58 +15,71 @@ class KeyError;
 
 namespace rutile::client {
 
-// A point in the cluster's order of transactions, from the oracle: milliseconds since the Unix
-// epoch, its physical part, above the bits of a count.
+// A timestamp from the TSO. The high bits are the physical part, in milliseconds since the Unix
+// epoch. The low kTimestampCountBits are the logical part, a counter.
 using Timestamp = StrongId<struct TxnTimestampTag>;
 inline constexpr unsigned kTimestampCountBits = 18;
 constexpr std::uint64_t PhysicalMillis(Timestamp timestamp) {
   return timestamp.value() >> kTimestampCountBits;
 }
 
-// Why an operation of a transaction failed: what its caller can do. Numbers and names are stable.
+// Says why a transactional operation failed, and so what the caller can do. The numbers and names
+// are stable.
 enum class TxnCode : std::uint8_t {
-  kWriteConflict = 1,  // Another committed one of the keys after this one's start. Start anew.
-  kAlreadyExists = 2,  // A key that was to be inserted is there. Nothing is committed.
-  kRolledBack =
-      3,        // Somebody has ended this transaction: it, or its locks, were too old. Start anew.
-  kLocked = 4,  // A lock of a transaction that lives was in the way for too long.
-  kUnavailable = 5,  // No answer in time. Nothing is committed.
-  kUndetermined =
-      6,          // The answer to the commit was lost: it may have been carried out, or may yet.
-  kRefused = 7,   // The request can never succeed.
-  kInternal = 8,  // Records or answers that make no sense. Nothing is committed.
-  // The transactions that have the key wait, one for another, for one that this one has. Roll back.
+  // Another transaction committed one of the keys after start_ts. Begin a new transaction.
+  kWriteConflict = 1,
+  // An inserted key already exists. Nothing was committed.
+  kAlreadyExists = 2,
+  // The transaction was too old, or its locks expired and another client rolled it back. Begin a
+  // new transaction.
+  kRolledBack = 3,
+  // Waiting for the lock of a live transaction timed out.
+  kLocked = 4,
+  // A request timed out. Nothing was committed.
+  kUnavailable = 5,
+  // The response to the commit was lost. The commit may have happened, or may still happen.
+  kUndetermined = 6,
+  // The request can never succeed.
+  kRefused = 7,
+  // A record or response is inconsistent. Nothing was committed.
+  kInternal = 8,
+  // The holder of the key waits, directly or indirectly, for this transaction. Roll back.
   kDeadlock = 9,
 };
-// "write-conflict", "undetermined" ...
+// Returns the name of the code, such as "write-conflict" or "undetermined".
 std::string_view ToString(TxnCode code);
 
-// Why an operation failed: for programs, and for people.
+// The error of a transactional operation. Programs act on `code`; `message` is for people.
 struct TxnError {
   TxnCode code = TxnCode::kInternal;
   std::string message = {};
-  std::string key = {};            // The key that it is about, if it is about one.
-  Timestamp conflict_start = {};   // kWriteConflict, kDeadlock: of the other transaction.
-  Timestamp conflict_commit = {};  // kWriteConflict; zero: it was not committed yet.
+  std::string key = {};  // The key that caused the error, if any.
+  // The start_ts of the other transaction, for kWriteConflict and kDeadlock.
+  Timestamp conflict_start = {};
+  // The commit_ts of the other transaction, for kWriteConflict. It is zero if that transaction had
+  // not committed yet.
+  Timestamp conflict_commit = {};
 };
-// "write-conflict: ..., key k".
+// Formats the error as in "write-conflict: ..., key k".
 std::string ToString(const TxnError& error);
 
-// A T, or why there is none.
+// Holds either a value or an error.
 template <class T>
 using TxnResult = std::variant<T, TxnError>;
 template <class T>
 using TxnDone = std::function<void(TxnResult<T>)>;
 
-// A key that was to be inserted is there.
+// Returns the kAlreadyExists error for an insert of `key`.
 TxnError KeyExists(std::string key);
-// A key that its transaction shares with others is to be written, or locked for itself.
+// Returns the kRefused error for an attempt to write `key`, or to lock it exclusively, while the
+// transaction holds a shared lock on it.
 TxnError SharedWithOthers(std::string key);
-// A lock on `key` was in the way until the time was up, and its transaction lives.
+// Returns the kLocked error for a lock wait on `key` that has timed out.
 TxnError HeldForTooLong(std::string key);
-// Of a request that may be repeated, or was certainly not carried out.
+// Converts the status of a request that is safe to retry or was certainly not executed.
 TxnError ErrorOf(const Status& status);
-// What a store's answer about a key says of the whole transaction. Not for locks.
+// Converts a store's key error into the error of the whole transaction. It must not be a `locked`
+// error.
 TxnError ErrorOf(const kvrpcpb::KeyError& error);
 
 }  // namespace rutile::client

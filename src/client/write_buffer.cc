@@ -13,8 +13,8 @@ bool ChecksAbsence(const BufferedWrite& write) {
   return write.kind == WriteKind::kInsert || write.kind == WriteKind::kCheckNotExists;
 }
 
-// What the transaction itself reads of a key that it has written.
-WriteBuffer::Own OwnOf(const BufferedWrite& write) {
+// Returns what the transaction reads for a key that has this buffered write.
+WriteBuffer::Own VisibleValue(const BufferedWrite& write) {
   switch (write.kind) {
     case WriteKind::kPut:
     case WriteKind::kInsert: return std::optional(write.value);
@@ -34,11 +34,11 @@ void WriteBuffer::Put(std::string key, std::string value) {
 }
 
 void WriteBuffer::Insert(std::string key, std::string value) {
-  const auto [place, is_new] = writes_.try_emplace(std::move(key));
-  // After a delete of its own the key is absent whatever was there before.
-  const bool is_known = !is_new && place->second.kind == WriteKind::kDelete;
-  place->second = {.kind = is_known ? WriteKind::kPut : WriteKind::kInsert,
-                   .value = std::move(value)};
+  const auto [it, is_new] = writes_.try_emplace(std::move(key));
+  // After the transaction's own delete, the key is absent regardless of what is stored.
+  const bool is_deleted = !is_new && it->second.kind == WriteKind::kDelete;
+  it->second = {.kind = is_deleted ? WriteKind::kPut : WriteKind::kInsert,
+                .value = std::move(value)};
 }
 
 void WriteBuffer::Delete(std::string key) {
@@ -52,7 +52,7 @@ void WriteBuffer::Lock(std::string key) {
 
 WriteBuffer::Own WriteBuffer::Find(const std::string& key) const {
   const auto found = writes_.find(key);
-  return found == writes_.end() ? std::nullopt : OwnOf(found->second);
+  return found == writes_.end() ? std::nullopt : VisibleValue(found->second);
 }
 
 std::vector<WriteBuffer::Pair> WriteBuffer::Merge(std::vector<Pair> stored, const std::string& from,
@@ -61,13 +61,14 @@ std::vector<WriteBuffer::Pair> WriteBuffer::Merge(std::vector<Pair> stored, cons
   auto own = writes_.lower_bound(from);
   const auto end = to.empty() ? writes_.end() : writes_.lower_bound(to);
   const auto add_own = [&] {
-    const Own value = OwnOf(own->second);
+    const Own value = VisibleValue(own->second);
     if (value && *value) merged.emplace_back(own->first, **value);
     ++own;
   };
   for (Pair& pair : stored) {
     while (own != end && own->first < pair.first) add_own();
-    const bool is_hidden = own != end && own->first == pair.first && OwnOf(own->second).has_value();
+    const bool is_hidden =
+        own != end && own->first == pair.first && VisibleValue(own->second).has_value();
     if (!is_hidden) merged.push_back(std::move(pair));
   }
   while (own != end) add_own();

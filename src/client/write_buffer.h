@@ -11,26 +11,29 @@
 
 namespace rutile::client {
 
-// What a transaction does to a key when it commits.
+// The mutation that a transaction applies to one key when it commits.
 struct BufferedWrite {
   enum class Kind : std::uint8_t {
     kPut,
-    kInsert,  // A put of a key that must not exist.
+    kInsert,  // A put that requires that the key does not exist.
     kDelete,
-    kLock,            // Writes nothing, but conflicts.
-    kCheckNotExists,  // An insert that was deleted again.
+    kLock,            // Writes nothing, but conflicts like a write.
+    kCheckNotExists,  // An insert that was later deleted. It only checks that the key is absent.
   };
   Kind kind = Kind::kPut;
   std::string value = {};
 
+  // Returns whether prewriting this mutation creates a lock.
   bool leaves_lock() const { return kind != Kind::kCheckNotExists; }
 };
 
-// The writes of a transaction, and what it reads of them itself. Not thread-safe.
+// Buffers the writes of a transaction until it commits, one mutation per key, and lets the
+// transaction read its own writes. Not thread-safe.
 class WriteBuffer {
  public:
   using Pair = std::pair<std::string, std::string>;
-  // Nothing: what is stored shows. Otherwise a value, or that the key is deleted.
+  // The effect of the transaction's own writes on a key. If the outer optional is empty, the stored
+  // value is visible. If the inner one is empty, the key is deleted.
   using Own = std::optional<std::optional<std::string>>;
 
   void Put(std::string key, std::string value);
@@ -40,8 +43,8 @@ class WriteBuffer {
   void Clear() { writes_.clear(); }
 
   Own Find(const std::string& key) const;
-  // `stored` are the pairs of [from, to) (empty `to`: no end) in order; those of the transaction
-  // come in addition or instead.
+  // Overlays the buffered writes in [from, to) on `stored`, which holds the stored pairs of that
+  // range in key order. An empty `to` is unbounded.
   std::vector<Pair> Merge(std::vector<Pair> stored, const std::string& from,
                           const std::string& to) const;
 

@@ -27,7 +27,7 @@ TEST(WriteBuffer, ShowsItsOwnWritesOnly) {
   EXPECT_EQ(WriteBuffer::Own(), buffer.Find("other"));
 }
 
-// What an insert promises of the key is checked whatever follows it.
+// The existence check of an insert is kept, whatever is written to the key later.
 TEST(WriteBuffer, AnInsertIsRemembered) {
   WriteBuffer buffer;
   buffer.Insert("k", "1");

@@ -64,7 +64,7 @@ target_link_libraries(rutile PRIVATE
 target_precompile_headers(rutile PRIVATE <CLI/CLI.hpp>)
 rutile_allocator(rutile)
 
-# What needs no cluster. Commands as people use them: tests/cluster.
+# These tests need no cluster. The commands are tested end to end in tests/cluster.
 rutile_test(cmd
   SOURCES
     kv/pair_lines.cc

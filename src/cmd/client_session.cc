@@ -30,13 +30,13 @@ Status CheckEndpointsAgree(const ClientFlags& flags) {
   ClientFlags unchecked = flags;
   unchecked.allows_mixed_clusters = true;
   RUTILE_ASSIGN_OR_RETURN(const auto session, ClientSession::Open(unchecked));
-  const std::vector<Result<std::string>> answers =
+  const std::vector<Result<std::string>> responses =
       session->CallAll(endpoints, "/pdpb.PD/GetMembers", {},
                        std::min(kEndpointTimeout, Milliseconds(flags.timeout_ms)));
   std::map<std::uint64_t, std::string> by_cluster;
-  for (std::size_t i = 0; i < answers.size(); ++i) {
+  for (std::size_t i = 0; i < responses.size(); ++i) {
     pdpb::GetMembersResponse members;
-    if (!answers[i].ok() || !members.ParseFromString(answers[i].value())) continue;
+    if (!responses[i].ok() || !members.ParseFromString(responses[i].value())) continue;
     std::string& list = by_cluster[members.header().cluster_id()];
     list += (list.empty() ? "" : ",") + endpoints[i];
   }
@@ -46,10 +46,11 @@ Status CheckEndpointsAgree(const ClientFlags& flags) {
   for (const auto& [cluster, list] : by_cluster) {
     groups += fmt::format("{}{} to cluster {}", groups.empty() ? "" : ", ", list, cluster);
   }
-  return Status(Code::kFailedPrecondition,
-                "the endpoints belong to different clusters (" + groups +
-                    "); give only those of one. If they should be one cluster, `rutile status` "
-                    "with the endpoints of one says how to resolve the conflict");
+  return Status(
+      Code::kFailedPrecondition,
+      "the endpoints belong to different clusters (" + groups +
+          "); pass only the endpoints of one cluster. If they should form one cluster, run `rutile "
+          "status` with the endpoints of either for the steps to resolve the conflict");
 }
 
 Result<std::unique_ptr<client::Client>> OpenClient(const ClientFlags& flags,
@@ -65,20 +66,24 @@ Result<std::unique_ptr<client::Client>> OpenClient(const ClientFlags& flags,
 }
 
 void ClientFlags::AddTo(CLI::App& command) {
-  command.add_option("--endpoint,--endpoints", endpoints, "Nodes to ask first: host:port,...")
+  command
+      .add_option("--endpoint,--endpoints", endpoints,
+                  "Comma-separated host:port addresses of any nodes of the cluster")
       ->envname("RUTILE_ENDPOINTS")
       ->capture_default_str();
-  command.add_option("--timeout-ms", timeout_ms, "Give up after this time")
+  command
+      .add_option(
+          "--timeout-ms", timeout_ms,
+          "Timeout for the command, or for each request of a long-running one, in milliseconds")
       ->check(CLI::PositiveNumber)
       ->capture_default_str();
   command
-      .add_option("--tls-ca", tls.ca,
-                  "Encrypt connections, and trust nodes whose certificates these sign (PEM)")
+      .add_option("--tls-ca", tls.ca, "CA certificates (PEM) for verifying the nodes; enables TLS")
       ->envname("RUTILE_TLS_CA");
-  command
-      .add_option("--tls-cert", tls.cert, "Show this certificate to nodes that ask for one (PEM)")
+  command.add_option("--tls-cert", tls.cert, "Client certificate (PEM) for mutual TLS")
       ->envname("RUTILE_TLS_CERT");
-  command.add_option("--tls-key", tls.key, "The key to it (PEM)")->envname("RUTILE_TLS_KEY");
+  command.add_option("--tls-key", tls.key, "Private key (PEM) of the client certificate")
+      ->envname("RUTILE_TLS_KEY");
   const auto read_token = [this](const std::string& path) {
     const Result<std::vector<std::string>> tokens = server::ReadSecrets(path);
     if (!tokens.ok())
@@ -87,14 +92,13 @@ void ClientFlags::AddTo(CLI::App& command) {
     token_file = path;
   };
   command
-      .add_option_function<std::string>("--token-file", read_token,
-                                        "Has a user's token, or the secret of the cluster")
+      .add_option_function<std::string>(
+          "--token-file", read_token, "File containing a user's access token or the cluster secret")
       ->envname("RUTILE_TOKEN_FILE");
 }
 
 void ClientFlags::AddKeyspaceTo(CLI::App& command) {
-  command.add_option("--keyspace", keyspace,
-                     "Name of the keyspace whose keys are meant, in a cluster of API version v2");
+  command.add_option("--keyspace", keyspace, "Keyspace to use (API version v2 only)");
 }
 
 std::vector<std::string> ClientFlags::EndpointList() const {
@@ -102,7 +106,7 @@ std::vector<std::string> ClientFlags::EndpointList() const {
   std::size_t begin = 0;
   while (begin <= endpoints.size()) {
     const std::size_t end = std::min(endpoints.find(',', begin), endpoints.size());
-    // People put a space behind a comma.
+    // Allow spaces after the commas.
     const std::string_view endpoint = Trim(std::string_view(endpoints).substr(begin, end - begin));
     if (!endpoint.empty()) list.emplace_back(endpoint);
     begin = end + 1;
@@ -124,8 +128,8 @@ Result<std::unique_ptr<ClientSession>> ClientSession::Open(const ClientFlags& fl
   return std::unique_ptr<ClientSession>(new ClientSession(flags, std::move(client).value()));
 }
 
-void ClientSession::Use(std::unique_ptr<client::Client> client) {
-  // Its channels are the client's.
+void ClientSession::SetClient(std::unique_ptr<client::Client> client) {
+  // The connections use the client's channels, so they must be destroyed first.
   connections_.reset();
   client_ = std::move(client);
   connections_.emplace(client_->connect());
@@ -133,16 +137,16 @@ void ClientSession::Use(std::unique_ptr<client::Client> client) {
 
 Result<std::optional<std::uint32_t>> ClientSession::FindKeyspace() {
   if (flags_.keyspace.empty()) return std::optional<std::uint32_t>();
-  RUTILE_ASSIGN_OR_RETURN(const std::uint32_t id, IdOfKeyspace(flags_.keyspace));
+  RUTILE_ASSIGN_OR_RETURN(const std::uint32_t id, LookUpKeyspaceId(flags_.keyspace));
   return std::optional<std::uint32_t>(id);
 }
 
-Result<std::uint32_t> ClientSession::IdOfKeyspace(const std::string& name) {
+Result<std::uint32_t> ClientSession::LookUpKeyspaceId(const std::string& name) {
   keyspacepb::LoadKeyspaceRequest request;
   request.set_name(name);
   RUTILE_ASSIGN_OR_RETURN(const auto response,
-                          Ask<keyspacepb::LoadKeyspaceResponse>("/keyspacepb.Keyspace/LoadKeyspace",
-                                                                std::move(request)));
+                          CallPlacement<keyspacepb::LoadKeyspaceResponse>(
+                              "/keyspacepb.Keyspace/LoadKeyspace", std::move(request)));
   if (response.header().has_error()) {
     return Status(Code::kNotFound, response.header().error().message());
   }
@@ -155,11 +159,11 @@ Status ClientSession::UseKeyspace() {
   client::ClientOptions options = flags_.ToOptions();
   SetKeyspace(*keyspace, &options);
   RUTILE_ASSIGN_OR_RETURN(auto client, client::Client::Open(std::move(options)));
-  Use(std::move(client));
+  SetClient(std::move(client));
   return {};
 }
 
-Result<std::string> ClientSession::AskPlacement(client::PlacementCall call) {
+Result<std::string> ClientSession::CallPlacementEncoded(client::PlacementCall call) {
   call.timeout = Milliseconds(flags_.timeout_ms);
   return client::Await(*client_, &client::Client::CallPlacement, std::move(call));
 }
@@ -173,37 +177,38 @@ std::vector<Result<std::string>> ClientSession::CallAll(const std::vector<std::s
                                                         const std::string& method,
                                                         const std::string& request,
                                                         Duration timeout) {
-  // Shared with the calls that are under way.
-  struct Answers {
+  // This state is shared with the callbacks of the calls in progress.
+  struct Responses {
     Mutex mutex;
     std::vector<Result<std::string>> all GUARDED_BY(mutex);
-    std::size_t left GUARDED_BY(mutex) = 0;
+    std::size_t pending GUARDED_BY(mutex) = 0;
   };
   if (addresses.empty()) return {};
-  const auto answers = std::make_shared<Answers>();
+  const auto responses = std::make_shared<Responses>();
   {
-    MutexLock lock(answers->mutex);
-    answers->all.assign(addresses.size(), Result<std::string>(std::string()));
-    answers->left = addresses.size();
+    MutexLock lock(responses->mutex);
+    responses->all.assign(addresses.size(), Result<std::string>(std::string()));
+    responses->pending = addresses.size();
   }
   return client::Await<std::vector<Result<std::string>>>([&](const auto& done) {
     for (std::size_t i = 0; i < addresses.size(); ++i) {
       connections_->To(addresses[i])
-          .Call(method, request, timeout, [answers, i, done](Status status, std::string response) {
-            // To who calls it is all the same: nobody answers.
-            if (status.code() == Code::kIoError) {
-              status = Status(Code::kUnavailable, status.message());
-            }
-            std::vector<Result<std::string>> all;
-            {
-              MutexLock lock(answers->mutex);
-              answers->all[i] = status.ok() ? Result<std::string>(std::move(response))
-                                            : Result<std::string>(std::move(status));
-              if (--answers->left > 0) return;
-              all.swap(answers->all);
-            }
-            done(std::move(all));
-          });
+          .Call(method, request, timeout,
+                [responses, i, done](Status status, std::string response) {
+                  // To the caller, an I/O error just means that the server is unreachable.
+                  if (status.code() == Code::kIoError) {
+                    status = Status(Code::kUnavailable, status.message());
+                  }
+                  std::vector<Result<std::string>> all;
+                  {
+                    MutexLock lock(responses->mutex);
+                    responses->all[i] = status.ok() ? Result<std::string>(std::move(response))
+                                                    : Result<std::string>(std::move(status));
+                    if (--responses->pending > 0) return;
+                    all.swap(responses->all);
+                  }
+                  done(std::move(all));
+                });
     }
   });
 }

@@ -17,50 +17,58 @@ class App;
 
 namespace rutile::cmd {
 
-// How a command reaches the cluster.
+// The flags that tell a command how to reach the cluster.
 struct ClientFlags {
-  std::string endpoints = "127.0.0.1:20160";  // Comma-separated; env RUTILE_ENDPOINTS.
+  // A comma-separated list, from --endpoint or RUTILE_ENDPOINTS.
+  std::string endpoints = "127.0.0.1:20160";
   std::int64_t timeout_ms = 10'000;
-  client::TlsFiles tls = {};  // Env RUTILE_TLS_CA, RUTILE_TLS_CERT, RUTILE_TLS_KEY.
-  std::string token = {};     // From the file of env RUTILE_TOKEN_FILE.
+  // The defaults come from RUTILE_TLS_CA, RUTILE_TLS_CERT and RUTILE_TLS_KEY.
+  client::TlsFiles tls = {};
+  std::string token = {};  // The first token in `token_file`.
   std::string token_file = {};
-  std::string keyspace = {};  // Its name; empty: the cluster is one of API version V1.
-  // The command reports by itself that the endpoints belong to different clusters.
+  std::string keyspace = {};  // The keyspace name. It is empty for API version V1.
+  // Skips CheckEndpointsAgree(), for commands that report mixed clusters themselves.
   bool allows_mixed_clusters = false;
 
+  // Registers the connection flags on `command`. This object must outlive the parsing.
   void AddTo(CLI::App& command);
+  // Registers --keyspace on `command`.
   void AddKeyspaceTo(CLI::App& command);
   std::vector<std::string> EndpointList() const;
   client::ClientOptions ToOptions() const;
 };
 
-// Fails with kFailedPrecondition if endpoints answer for different clusters, so that a command
-// never picks one by chance. Endpoints that do not answer within a moment are ignored.
+// Fails with kFailedPrecondition if the endpoints belong to different clusters, so that a command
+// never picks one at random. Endpoints that do not respond within 500 ms are ignored.
 Status CheckEndpointsAgree(const ClientFlags& flags);
 
-// A client for one command, whose calls are waited for (client::Await), and calls to single nodes.
+// A command's connection to the cluster. It wraps a client::Client and offers blocking RPCs to the
+// placement leader and to individual nodes.
+//
+// Not thread-safe: used by the command's main thread.
 class ClientSession {
  public:
-  // kInvalidArgument if the flags make no sense. Also fails as CheckEndpointsAgree does.
+  // Returns kInvalidArgument if the flags are invalid, or the error of CheckEndpointsAgree().
   static Result<std::unique_ptr<ClientSession>> Open(const ClientFlags& flags);
 
   client::RawClient& client() { return client_->raw(); }
-  // kNotFound: there is none of that name.
-  Result<std::uint32_t> IdOfKeyspace(const std::string& name);
-  // The id of the flags' keyspace, if they name one.
+  // Returns the id of the keyspace called `name`, or kNotFound.
+  Result<std::uint32_t> LookUpKeyspaceId(const std::string& name);
+  // Returns the id of the keyspace given by --keyspace, or nullopt if the flag is not set.
   Result<std::optional<std::uint32_t>> FindKeyspace();
-  // From then on the client's keys are those of that keyspace. Before the first operation.
+  // Switches client() to the keyspace given by --keyspace, if any. Call it before the first
+  // operation, because it replaces the client.
   Status UseKeyspace();
-  // Asks whoever leads placement, which any node of the cluster names: `method` is
-  // "/package.Service/Call". Of a call that must not be repeated the outcome may be unknown:
-  // kDeadlineExceeded.
+  // Calls `method` ("/package.Service/Call") on the placement leader, which it discovers through
+  // the endpoints. If `is_once` is set, the call is not retried, and kDeadlineExceeded means that
+  // its outcome is unknown.
   template <class Response, class Request>
-  Result<Response> Ask(const std::string& method, Request request, bool is_once = false);
-  // Calls `method` of the server at `address` and waits for the encoded answer.
+  Result<Response> CallPlacement(const std::string& method, Request request, bool is_once = false);
+  // Calls `method` on the server at `address` and returns the serialized response.
   Result<std::string> Call(const std::string& address, const std::string& method,
                            const std::string& request, Duration timeout);
-  // The same of several at once, so that one that is silent costs the others no time. In their
-  // order.
+  // Like Call(), but calls all `addresses` concurrently, so that an unresponsive server does not
+  // delay the others. The results are in the order of `addresses`.
   std::vector<Result<std::string>> CallAll(const std::vector<std::string>& addresses,
                                            const std::string& method, const std::string& request,
                                            Duration timeout);
@@ -68,11 +76,11 @@ class ClientSession {
  private:
   ClientSession(ClientFlags flags, std::unique_ptr<client::Client> client)
       : flags_(std::move(flags)) {
-    Use(std::move(client));
+    SetClient(std::move(client));
   }
 
-  void Use(std::unique_ptr<client::Client> client);
-  Result<std::string> AskPlacement(client::PlacementCall call);
+  void SetClient(std::unique_ptr<client::Client> client);
+  Result<std::string> CallPlacementEncoded(client::PlacementCall call);
 
   const ClientFlags flags_;
   std::unique_ptr<client::Client> client_;
@@ -80,21 +88,23 @@ class ClientSession {
 };
 
 template <class Response, class Request>
-Result<Response> ClientSession::Ask(const std::string& method, Request request, bool is_once) {
+Result<Response> ClientSession::CallPlacement(const std::string& method, Request request,
+                                              bool is_once) {
   const auto encode = [&request](std::uint64_t cluster) {
     if constexpr (requires { request.mutable_header(); }) {
       request.mutable_header()->set_cluster_id(cluster);
     }
     return request.SerializeAsString();
   };
-  RUTILE_ASSIGN_OR_RETURN(const std::string bytes,
-                          AskPlacement({.method = method, .request = encode, .is_once = is_once}));
+  RUTILE_ASSIGN_OR_RETURN(
+      const std::string bytes,
+      CallPlacementEncoded({.method = method, .request = encode, .is_once = is_once}));
   Response response;
   if (response.ParseFromString(bytes)) return response;
-  return Status(Code::kInternal, method + ": the answer cannot be read");
+  return Status(Code::kInternal, method + ": cannot parse the response");
 }
 
-// A client of the flags' keyspace, if they name one, which is looked up then.
+// Opens a client. If the flags name a keyspace, this looks it up and scopes the client to it.
 Result<std::unique_ptr<client::Client>> OpenClient(const ClientFlags& flags,
                                                    client::ClientOptions options);
 

@@ -12,16 +12,17 @@ class Error;
 
 namespace rutile::cmd {
 
-// What the process returns; docs/operations/running.md.
+// Process exit codes. They are documented in docs/operations/running.md.
 inline constexpr int kExitOk = 0;
 inline constexpr int kExitFailed = 1;       // The operation failed.
-inline constexpr int kExitUsage = 2;        // Wrong flags or configuration.
-inline constexpr int kExitUnreachable = 3;  // No server answered.
-inline constexpr int kExitUnhealthy = 4;    // `status`: it answered, but all is not well.
-inline constexpr int kExitDataFailed = 70;  // The disk failed or the data do not verify: a restart
-                                            // alone does not help.
+inline constexpr int kExitUsage = 2;        // The flags or the configuration are invalid.
+inline constexpr int kExitUnreachable = 3;  // No server responded.
+inline constexpr int kExitUnhealthy = 4;    // The cluster responded but is unhealthy.
+// The disk failed or the data is corrupt. A restart alone does not help.
+inline constexpr int kExitDataFailed = 70;
 
-// Each adds its subcommands to `app`; one that runs sets `*exit_code`.
+// Each of these functions registers its subcommands on `app`. The subcommand that runs sets
+// `*exit_code`.
 void AddServe(CLI::App& app, int* exit_code);
 void AddBackup(CLI::App& app, int* exit_code);
 void AddAccess(CLI::App& app, int* exit_code);
@@ -42,29 +43,28 @@ void AddWal(CLI::App& app, int* exit_code);
 void AddBench(CLI::App& app, int* exit_code);
 void AddSim(CLI::App& app, int* exit_code);
 
-// Prints "error: <message>" to stderr, whatever bytes are in it.
+// Prints "error: <message>" to stderr. The message may contain any bytes.
 void PrintError(std::string_view message);
-// The same of a status; returns the code that fits it.
+// Prints the message of `status` as an error and returns the matching exit code.
 int Fail(const Status& status);
 
-// Makes those of the standard streams which are closed ones that nothing comes from and nothing
-// goes to. Otherwise a file or connection would be opened under their numbers, and get what is
-// printed. Before anything else is opened.
+// Opens /dev/null in place of each closed standard stream. Otherwise a file or socket could get
+// that descriptor and receive the command's output. Call it before opening anything else.
 void ReserveStandardStreams();
-// Whether somebody reads standard output on a terminal.
+// Returns true if stdout is a terminal.
 bool IsOutputTerminal();
-// Prints a line, whatever bytes are in it.
+// Prints a line to stdout. The line may contain any bytes.
 void PrintLine(std::string_view line);
-// Why what was printed could not be written, if so: a full disk, a reader who has gone. Each
-// failure is told once; what was printed until then is given up.
+// Returns an error if a write to stdout has failed, for example on a full disk or a closed pipe.
+// Each failure is reported once, and the buffered output is discarded.
 Status CheckOutput();
-// The same of all that was printed, to its end.
+// Flushes stdout and then calls CheckOutput().
 Status FlushOutput();
 
-// Lets no option of `app` and its commands be an empty text where that would mean something else
-// than the user meant: it is mostly a variable that was not set. After all are added.
-void RefuseEmptyOptions(CLI::App& app);
-// What is wrong with an option, in a few words.
+// Makes the options of `app` and its subcommands reject an empty value, which usually comes from an
+// unset shell variable. Call it after all options are registered.
+void RejectEmptyOptions(CLI::App& app);
+// Returns the message of a CLI11 parse error, with its unreadable range errors reworded.
 std::string MessageOf(const CLI::Error& error);
 
 }  // namespace rutile::cmd

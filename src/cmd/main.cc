@@ -13,33 +13,34 @@
 
 namespace {
 
-// What nobody could take is not done.
-int EndOutput(int exit_code) {
+// Flushes stdout. A command whose output could not be written has failed.
+int FinishOutput(int exit_code) {
   const rutile::Status status = rutile::cmd::FlushOutput();
   if (status.ok()) return exit_code;
   const int code = rutile::cmd::Fail(status);
   return exit_code == rutile::cmd::kExitOk ? code : exit_code;
 }
 
-// CLI11 reads the variables of commands that were not asked for, too. Siblings share their flags,
-// so a variable would win over the command line.
-void ReadVariablesOnlyIfChosen(CLI::App& command) {
+// Makes each command read its environment variables only if it is selected. CLI11 also reads those
+// of the other commands, and since sibling commands share their flags, a variable would override
+// the command line.
+void ReadEnvOnlyIfSelected(CLI::App& command) {
   std::vector<std::pair<CLI::Option*, std::string>> variables;
   for (CLI::Option* option : command.get_options()) {
     variables.emplace_back(option, option->get_envname());
     option->envname("");
   }
-  command.preparse_callback([variables = std::move(variables)](std::size_t /*words*/) {
+  command.preparse_callback([variables = std::move(variables)](std::size_t /*remaining_args*/) {
     for (const auto& [option, name] : variables) option->envname(name);
   });
-  for (CLI::App* below : command.get_subcommands([](CLI::App*) { return true; })) {
-    ReadVariablesOnlyIfChosen(*below);
+  for (CLI::App* subcommand : command.get_subcommands([](CLI::App*) { return true; })) {
+    ReadEnvOnlyIfSelected(*subcommand);
   }
 }
 
 }  // namespace
 
-// The one program: `rutile <command>`. Exit codes: docs/operations/running.md.
+// The entry point of the `rutile` binary. Exit codes are listed in docs/operations/running.md.
 int main(int argc, char** argv) {
   rutile::cmd::ReserveStandardStreams();
   // Data directories, backups, audit logs and debug bundles hold users' data. The umask also covers
@@ -71,15 +72,15 @@ int main(int argc, char** argv) {
   rutile::cmd::AddWal(app, &exit_code);
   rutile::cmd::AddBench(app, &exit_code);
   rutile::cmd::AddSim(app, &exit_code);
-  rutile::cmd::RefuseEmptyOptions(app);
-  ReadVariablesOnlyIfChosen(app);
-  // `rutile help get` is `rutile get --help`.
-  std::vector<const char*> words(argv, argv + argc);
-  if (words.size() > 1 && std::string_view(words[1]) == "help") {
-    words.erase(words.begin() + 1);
-    words.push_back("--help");
+  rutile::cmd::RejectEmptyOptions(app);
+  ReadEnvOnlyIfSelected(app);
+  // Treat `rutile help get` as `rutile get --help`.
+  std::vector<const char*> args(argv, argv + argc);
+  if (args.size() > 1 && std::string_view(args[1]) == "help") {
+    args.erase(args.begin() + 1);
+    args.push_back("--help");
   }
-  const std::string first = words.size() > 1 ? words[1] : "";
+  const std::string first = args.size() > 1 ? args[1] : "";
   const auto commands = app.get_subcommands([](const CLI::App*) { return true; });
   const bool known = first.empty() || first.front() == '-' ||
                      std::any_of(commands.begin(), commands.end(), [&](const CLI::App* command) {
@@ -90,13 +91,13 @@ int main(int argc, char** argv) {
     return rutile::cmd::kExitUsage;
   }
   try {
-    app.parse(static_cast<int>(words.size()), words.data());
+    app.parse(static_cast<int>(args.size()), args.data());
   } catch (const CLI::ParseError& error) {
-    // CLI11 prints help and version to stdout with code 0, and mistakes to stderr.
+    // CLI11 prints the help and the version to stdout with code 0, and usage errors to stderr.
     if (app.exit(error) != 0) return rutile::cmd::kExitUsage;
-    return EndOutput(rutile::cmd::kExitOk);
+    return FinishOutput(rutile::cmd::kExitOk);
   }
-  // A server's work is not what it prints.
+  // A server's exit code does not depend on whether its output could be written.
   const bool is_server = first == "serve" || first == "playground";
-  return is_server ? exit_code : EndOutput(exit_code);
+  return is_server ? exit_code : FinishOutput(exit_code);
 }

@@ -14,8 +14,8 @@ namespace rutile::cmd {
 void ReserveStandardStreams() {
   for (const int stream : {STDIN_FILENO, STDOUT_FILENO, STDERR_FILENO}) {
     if (::fcntl(stream, F_GETFD) >= 0) continue;
-    // The lowest number that is free is this one. What is used the wrong way fails as one that is
-    // closed.
+    // open() returns the lowest free descriptor, which is `stream`. It is opened in the opposite
+    // direction, so that using it fails with EBADF, as on a closed descriptor.
     ::open("/dev/null", stream == STDIN_FILENO ? O_WRONLY : O_RDONLY);
   }
 }

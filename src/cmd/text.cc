@@ -9,22 +9,23 @@ namespace {
 
 constexpr char kDigits[] = "0123456789abcdef";
 
-std::optional<int> Digit(char c) {
+std::optional<int> HexDigit(char c) {
   if (c >= '0' && c <= '9') return c - '0';
   if (c >= 'a' && c <= 'f') return c - 'a' + 10;
   if (c >= 'A' && c <= 'F') return c - 'A' + 10;
   return std::nullopt;
 }
 
-std::optional<char> HexByte(std::string_view two) {
-  if (two.size() < 2) return std::nullopt;
-  const std::optional<int> high = Digit(two[0]);
-  const std::optional<int> low = Digit(two[1]);
+std::optional<char> HexByte(std::string_view digits) {
+  if (digits.size() < 2) return std::nullopt;
+  const std::optional<int> high = HexDigit(digits[0]);
+  const std::optional<int> low = HexDigit(digits[1]);
   if (!high || !low) return std::nullopt;
   return static_cast<char>(*high * 16 + *low);
 }
 
-Status Bad(std::string_view text, std::size_t at, const char* why) {
+// Returns an error that quotes the part of `text` around offset `at`.
+Status SyntaxError(std::string_view text, std::size_t at, const char* why) {
   constexpr std::size_t kShown = 60;
   const std::size_t first = at < kShown / 2 || text.size() <= kShown ? 0 : at - kShown / 2;
   const std::string_view shown = text.substr(first, kShown);
@@ -37,7 +38,7 @@ Result<std::string> ParseHex(std::string_view text) {
   std::string out;
   for (std::size_t i = 0; i < text.size(); i += 2) {
     const std::optional<char> byte = HexByte(text.substr(i, 2));
-    if (!byte) return Bad(text, i, "expected two hexadecimal digits");
+    if (!byte) return SyntaxError(text, i, "expected two hexadecimal digits");
     out.push_back(*byte);
   }
   return out;
@@ -56,11 +57,11 @@ Result<std::string> ParseEscaped(std::string_view text) {
       ++i;
     } else if (next == 'x') {
       const std::optional<char> byte = HexByte(text.substr(i + 2, 2));
-      if (!byte) return Bad(text, i, "expected \\x and two hexadecimal digits");
+      if (!byte) return SyntaxError(text, i, "expected \\x and two hexadecimal digits");
       out.push_back(*byte);
       i += 3;
     } else {
-      return Bad(text, i, "expected \\\\ or \\xNN");
+      return SyntaxError(text, i, "expected \\\\ or \\xNN");
     }
   }
   return out;
@@ -72,8 +73,8 @@ Result<TextFormat> ParseTextFormat(std::string_view name) {
   if (name == "text") return TextFormat::kText;
   if (name == "hex") return TextFormat::kHex;
   if (name == "escaped") return TextFormat::kEscaped;
-  return Status(Code::kInvalidArgument,
-                "unknown format '" + std::string(name) + "'; there are text, hex and escaped");
+  return Status(Code::kInvalidArgument, "unknown format '" + std::string(name) +
+                                            "'; the formats are text, hex and escaped");
 }
 
 Result<std::string> ParseBytes(TextFormat format, std::string_view text) {

@@ -7,14 +7,16 @@
 
 namespace rutile::cmd {
 
-// How keys and values are written on the command line.
+// The encoding of keys and values on the command line and in a command's output.
 enum class TextFormat {
-  kText,     // As they are.
-  kHex,      // Two digits a byte.
-  kEscaped,  // Printable ASCII as it is, \\ for a backslash, \xNN for any other byte.
+  kText,     // The bytes are used unchanged.
+  kHex,      // Each byte is two hexadecimal digits.
+  kEscaped,  // Printable ASCII is unchanged, a backslash is \\ and any other byte is \xNN.
 };
 
+// Parses the value of --format: "text", "hex" or "escaped".
 Result<TextFormat> ParseTextFormat(std::string_view name);
+// Decodes `text`. On malformed input, returns kInvalidArgument with the position of the error.
 Result<std::string> ParseBytes(TextFormat format, std::string_view text);
 std::string FormatBytes(TextFormat format, std::string_view bytes);
 

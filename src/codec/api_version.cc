@@ -11,26 +11,27 @@ bool HasMode(KeyMode mode, std::string_view key) {
   return !key.empty() && key.front() == ByteOf(mode);
 }
 
-// Enough of it for a person to tell whose it is; a key may be long, and hold anything.
-std::string Shown(std::string_view key) {
+// Formats the start of a key in hexadecimal, which is enough to show its mode and keyspace. Keys
+// may be long and contain any bytes.
+std::string FormatKey(std::string_view key) {
   constexpr char kDigits[] = "0123456789abcdef";
-  constexpr std::size_t kShownBytes = 16;
+  constexpr std::size_t kMaxPrintedBytes = 16;
   if (key.empty()) return "(empty)";
   std::string text = "0x";
-  for (const char c : key.substr(0, kShownBytes)) {
+  for (const char c : key.substr(0, kMaxPrintedBytes)) {
     const auto byte = static_cast<unsigned char>(c);
     text += {kDigits[byte >> 4], kDigits[byte & 15]};
   }
-  return key.size() > kShownBytes ? text + "..." : text;
+  return key.size() > kMaxPrintedBytes ? text + "..." : text;
 }
 
-std::string Wanted(KeyMode mode) {
+std::string DescribeKeyFormat(KeyMode mode) {
   const bool is_raw = mode == KeyMode::kRaw;
   return std::string(is_raw ? "raw" : "transactional") + " keys of API version V2 begin with '" +
-         ByteOf(mode) + "' and three bytes of a keyspace's id";
+         ByteOf(mode) + "' and a three-byte keyspace id";
 }
 
-std::string Prefix(std::uint32_t mode_and_keyspace) {
+std::string EncodePrefix(std::uint32_t mode_and_keyspace) {
   std::string prefix;
   for (int shift = 24; shift >= 0; shift -= 8) {
     prefix.push_back(static_cast<char>(mode_and_keyspace >> shift));
@@ -38,7 +39,8 @@ std::string Prefix(std::uint32_t mode_and_keyspace) {
   return prefix;
 }
 
-std::uint32_t Number(KeyMode mode, std::uint32_t keyspace) {
+// Returns the four prefix bytes as a big-endian integer.
+std::uint32_t PackPrefix(KeyMode mode, std::uint32_t keyspace) {
   RUTILE_CHECK(keyspace <= kMaxKeyspaceId);
   return static_cast<std::uint32_t>(static_cast<unsigned char>(ByteOf(mode))) << 24 | keyspace;
 }
@@ -51,17 +53,18 @@ Result<ApiVersion> ParseApiVersion(std::string_view text) {
   for (const ApiVersion version : {ApiVersion::kV1, ApiVersion::kV2}) {
     if (text == ToString(version)) return version;
   }
-  return Status(Code::kInvalidArgument,
-                "there is no API version '" + std::string(text) + "'; v1 and v2 are served");
+  return Status(Code::kInvalidArgument, "unknown API version '" + std::string(text) +
+                                            "'; the supported versions are v1 and v2");
 }
 
 std::string KeyspacePrefix(KeyMode mode, std::uint32_t keyspace) {
-  return Prefix(Number(mode, keyspace));
+  return EncodePrefix(PackPrefix(mode, keyspace));
 }
 
-// Behind the last keyspace the mode's own byte is over: 's' and 'y', which no key begins with.
+// For the last keyspace, the increment carries into the mode byte and gives 's' or 'y'. No valid
+// key begins with those.
 std::string KeyspaceEnd(KeyMode mode, std::uint32_t keyspace) {
-  return Prefix(Number(mode, keyspace) + 1);
+  return EncodePrefix(PackPrefix(mode, keyspace) + 1);
 }
 
 std::string ModeBegin(KeyMode mode) { return std::string(1, ByteOf(mode)); }
@@ -70,17 +73,18 @@ std::string ModeEnd(KeyMode mode) { return std::string(1, static_cast<char>(Byte
 Status CheckKeyMode(KeyMode mode, std::string_view key) {
   if (HasMode(mode, key) && key.size() >= kKeyspacePrefixBytes) return {};
   return Status(Code::kInvalidArgument,
-                "InvalidKeyMode: key " + Shown(key) + ": " + Wanted(mode) +
-                    "; use a client that was told API version V2 and the kind of keys");
+                "InvalidKeyMode: key " + FormatKey(key) + ": " + DescribeKeyFormat(mode) +
+                    "; configure the client for API version V2 and the matching key mode");
 }
 
 Status CheckRangeMode(KeyMode mode, std::string_view lower, std::string_view upper) {
   const bool ends_within =
       HasMode(mode, upper) || upper == ModeEnd(mode) || upper == KeyspaceEnd(mode, kMaxKeyspaceId);
   if (HasMode(mode, lower) && ends_within) return {};
-  return Status(Code::kInvalidArgument, "InvalidKeyRangeMode: keys from " + Shown(lower) +
-                                            " up to " + Shown(upper) + ": " + Wanted(mode) +
-                                            ", and both borders of a range have to say so");
+  return Status(Code::kInvalidArgument, "InvalidKeyRangeMode: keys from " + FormatKey(lower) +
+                                            " up to " + FormatKey(upper) + ": " +
+                                            DescribeKeyFormat(mode) +
+                                            ", and both bounds of a range must have this prefix");
 }
 
 }  // namespace rutile::codec

@@ -9,35 +9,39 @@
 
 namespace rutile::codec {
 
-// Whose keys a cluster holds. Chosen when it begins and never changed, so that no key can be taken
-// for another's; docs/decisions/0006-one-api-version-a-cluster.md.
+// The key format of a cluster. It is fixed when the cluster is created, so that a key is never
+// interpreted in the wrong format. See docs/decisions/0006-one-api-version-a-cluster.md.
 enum class ApiVersion : std::uint8_t {
-  kV1 = 1,  // Any bytes. Raw keys stand in the engine as they are, transactional ones encoded.
-  kV2 = 2,  // A mode, three bytes of a keyspace's id, then any bytes. All are encoded.
+  // Keys are arbitrary bytes. The engine stores raw keys unchanged and transactional keys in
+  // memcomparable encoding.
+  kV1 = 1,
+  // Keys consist of a mode byte, a three-byte keyspace id and arbitrary bytes. All keys are stored
+  // in memcomparable encoding.
+  kV2 = 2,
 };
 
-// The first byte of a key of V2. It says of a key which calls may see it.
+// The first byte of a V2 key. It determines which API, raw or transactional, may access the key.
 enum class KeyMode : char { kRaw = 'r', kTransactional = 'x' };
 
-// What every key of V2 has: a mode and a keyspace's id, which goes from 0 to this.
+// The length of the mode and keyspace id that start every V2 key, and the largest keyspace id.
 inline constexpr std::size_t kKeyspacePrefixBytes = 4;
 inline constexpr std::uint32_t kMaxKeyspaceId = 0xFF'FFFF;
 
-std::string_view ToString(ApiVersion version);  // "v1", "v2".
-// kInvalidArgument for anything else; the message says what there is.
+std::string_view ToString(ApiVersion version);  // Returns "v1" or "v2".
+// Parses "v1" or "v2". Otherwise returns kInvalidArgument with a list of the supported versions.
 Result<ApiVersion> ParseApiVersion(std::string_view text);
 
-// What the keys of a keyspace begin with, and the first key behind all of them. Require an id up to
-// kMaxKeyspaceId.
+// Return the prefix of all keys in a keyspace, and the exclusive upper bound of those keys. Both
+// require keyspace <= kMaxKeyspaceId.
 std::string KeyspacePrefix(KeyMode mode, std::uint32_t keyspace);
 std::string KeyspaceEnd(KeyMode mode, std::uint32_t keyspace);
-// All keys of a mode: [begin, end).
+// Return the bounds [begin, end) of all keys of a mode.
 std::string ModeBegin(KeyMode mode);
 std::string ModeEnd(KeyMode mode);
 
-// Whether a call of `mode` may be about `key`, respectively about the keys of [lower, upper).
-// kInvalidArgument says why not, for a person. A range has both borders, for without one it would
-// reach into the other mode; that it is reversed is none of their business.
+// Check that a request in `mode` may access `key` or the range [lower, upper). They return
+// kInvalidArgument with a readable reason if not. A range must have both bounds, because an
+// unbounded range would reach into the other mode. The order of the bounds is not checked.
 Status CheckKeyMode(KeyMode mode, std::string_view key);
 Status CheckRangeMode(KeyMode mode, std::string_view lower, std::string_view upper);
 

@@ -21,7 +21,7 @@ TEST(ApiVersion, PrefixesAreTheModeAndTheIdInBigEndianOrder) {
   EXPECT_EQ(KeyspaceEnd(kRaw, kMaxKeyspaceId), "s\0\0\0"s);
 }
 
-TEST(ApiVersion, AKeyIsServedWithItsOwnModeOnly) {
+TEST(ApiVersion, AKeyIsAcceptedOnlyInItsOwnMode) {
   EXPECT_TRUE(CheckKeyMode(kRaw, "r\0\0\0a"s).ok());
   EXPECT_TRUE(CheckKeyMode(kTxn, "x\0\0\1"s).ok());
   EXPECT_FALSE(CheckKeyMode(kRaw, "x\0\0\0a"s).ok());
@@ -30,12 +30,12 @@ TEST(ApiVersion, AKeyIsServedWithItsOwnModeOnly) {
   EXPECT_FALSE(CheckKeyMode(kRaw, "").ok());
 }
 
-TEST(ApiVersion, AKeyWithoutAWholeKeyspaceIdIsNone) {
+TEST(ApiVersion, AKeyWithATruncatedKeyspaceIdIsRejected) {
   EXPECT_FALSE(CheckKeyMode(kRaw, "r\0\0"s).ok());
   EXPECT_FALSE(CheckKeyMode(kTxn, "x").ok());
 }
 
-TEST(ApiVersion, ARangeLiesInItsModeWithBothBorders) {
+TEST(ApiVersion, BothBoundsOfARangeMustBeInItsMode) {
   EXPECT_TRUE(CheckRangeMode(kRaw, "r\0\0\0a"s, "r\0\0\0b"s).ok());
   EXPECT_TRUE(CheckRangeMode(kTxn, ModeBegin(kTxn), ModeEnd(kTxn)).ok());
   EXPECT_FALSE(CheckRangeMode(kTxn, "", "x\0\0\0b"s).ok());
@@ -45,7 +45,7 @@ TEST(ApiVersion, ARangeLiesInItsModeWithBothBorders) {
   EXPECT_FALSE(CheckRangeMode(kRaw, "r\0\0\0a"s, "sz").ok());
 }
 
-TEST(ApiVersion, TheLastKeyspaceEndsWhereClientsSayThatItDoes) {
+TEST(ApiVersion, TheRangeOfTheLastKeyspaceIsAccepted) {
   for (const KeyMode mode : {kRaw, kTxn}) {
     EXPECT_TRUE(CheckRangeMode(mode, KeyspacePrefix(mode, kMaxKeyspaceId),
                                KeyspaceEnd(mode, kMaxKeyspaceId))
@@ -53,7 +53,7 @@ TEST(ApiVersion, TheLastKeyspaceEndsWhereClientsSayThatItDoes) {
   }
 }
 
-TEST(ApiVersion, ARefusalNamesTheErrorTheKeyAndWhatIsExpected) {
+TEST(ApiVersion, ARejectionNamesTheErrorTheKeyAndTheExpectedPrefix) {
   const std::string key(CheckKeyMode(kTxn, "r\0\0\1k"s).message());
   EXPECT_NE(key.find("InvalidKeyMode"), std::string::npos) << key;
   EXPECT_NE(key.find("0x720000016b"), std::string::npos) << key;
@@ -62,7 +62,7 @@ TEST(ApiVersion, ARefusalNamesTheErrorTheKeyAndWhatIsExpected) {
   EXPECT_NE(range.find("InvalidKeyRangeMode"), std::string::npos) << range;
 }
 
-TEST(ApiVersion, EncodedKeysOfAKeyspaceLieBetweenItsEncodedBorders) {
+TEST(ApiVersion, EncodedKeysOfAKeyspaceLieBetweenItsEncodedBounds) {
   const std::string begin = EncodeMemcomparable(KeyspacePrefix(kRaw, 7));
   const std::string end = EncodeMemcomparable(KeyspaceEnd(kRaw, 7));
   for (const std::string& suffix : {""s, "\0"s, "a"s, std::string(20, '\xff')}) {
@@ -73,7 +73,7 @@ TEST(ApiVersion, EncodedKeysOfAKeyspaceLieBetweenItsEncodedBorders) {
   EXPECT_LT(EncodeMemcomparable(KeyspacePrefix(kRaw, 6) + "\xff\xff"), begin);
 }
 
-TEST(ApiVersion, NamesAreReadAsTheyAreWritten) {
+TEST(ApiVersion, NamesRoundTrip) {
   for (const ApiVersion version : {ApiVersion::kV1, ApiVersion::kV2}) {
     EXPECT_EQ(ParseApiVersion(ToString(version)).value(), version);
   }

@@ -7,7 +7,7 @@
 // value is a time, in decimal seconds since the Unix epoch.
 namespace rutile::codec {
 
-// The time of the snapshot in the newest complete backup.
+// The snapshot timestamp of the newest complete backup.
 inline constexpr std::string_view kLastBackupPrefix = "/rutile/backup/last_success/";
 // The time up to which the log backup has all commits.
 inline constexpr std::string_view kLogCheckpointPrefix = "/rutile/backup/log_checkpoint/";

@@ -10,12 +10,13 @@ namespace rutile::codec {
 namespace {
 
 constexpr std::uint64_t kEcma182Reflected = 0xC96C5795D7870F42u;
-constexpr std::size_t kStep = 8;  // Bytes taken at once.
+constexpr std::size_t kStep = 8;  // Bytes processed per iteration.
 
 using Table = std::array<std::uint64_t, 256>;
 
-// tables[n][b] is what byte b does to the checksum n bytes later (Kounavis and Berry, "A systematic
-// approach to building high performance software-based CRC generators", 2005).
+// Builds the slicing-by-8 tables. tables[n][b] is the contribution of byte b to the checksum after
+// n more bytes (Kounavis and Berry, "A systematic approach to building high performance
+// software-based CRC generators", 2005).
 constexpr std::array<Table, kStep> MakeTables() {
   std::array<Table, kStep> tables{};
   for (std::uint64_t i = 0; i < 256; ++i) {

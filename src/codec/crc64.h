@@ -5,8 +5,9 @@
 
 namespace rutile::codec {
 
-// CRC-64/XZ (ECMA-182 polynomial, reflected, all ones in and out): what clients compare raw
-// checksums with. Crc64("123456789") is 0x995DC9BBDF1939FA. `crc` continues an earlier call.
+// Returns the CRC-64/XZ of `bytes` (ECMA-182 polynomial, reflected, with all ones as initial value
+// and final XOR), which clients use for raw checksums. Crc64("123456789") is 0x995DC9BBDF1939FA. To
+// checksum data in pieces, pass the result for the earlier pieces as `crc`. Thread-safe.
 std::uint64_t Crc64(std::string_view bytes, std::uint64_t crc = 0);
 
 }  // namespace rutile::codec

@@ -13,7 +13,7 @@ std::string RandomBytes(Random& random, std::size_t size) {
   return bytes;
 }
 
-// RFC 3720, B.4, and the check value of the catalogue of CRC algorithms.
+// The vectors come from RFC 3720, B.4, and from the catalog of CRC algorithms.
 TEST(Crc32c, KnownVectors) {
   EXPECT_EQ(Crc32c(""), 0u);
   EXPECT_EQ(Crc32c("123456789"), 0xE3069283u);
@@ -46,13 +46,13 @@ TEST(Crc32c, MatchesTheDefinitionAtEveryLengthAndAlignment) {
 TEST(Crc32c, ContinuesAtAnyPoint) {
   SeededRandom random(2);
   const std::string bytes = RandomBytes(random, 77);
-  for (std::size_t cut = 0; cut <= bytes.size(); ++cut) {
+  for (std::size_t split = 0; split <= bytes.size(); ++split) {
     const std::string_view view = bytes;
-    ASSERT_EQ(Crc32c(view.substr(cut), Crc32c(view.substr(0, cut))), Crc32c(bytes)) << cut;
+    ASSERT_EQ(Crc32c(view.substr(split), Crc32c(view.substr(0, split))), Crc32c(bytes)) << split;
   }
 }
 
-TEST(Crc32c, SeesEveryFlippedBit) {
+TEST(Crc32c, DetectsEveryFlippedBit) {
   SeededRandom random(3);
   std::string bytes = RandomBytes(random, 64);
   const std::uint32_t crc = Crc32c(bytes);
@@ -69,8 +69,8 @@ TEST(Crc64, KnownVectors) {
   EXPECT_EQ(Crc64("123456789"), 0x995DC9BBDF1939FAu);
 }
 
-// Whole steps of several bytes give what single bytes do, wherever they begin.
-TEST(Crc64, ByteByByteAndAtOnce) {
+// The eight-byte path must agree with the single-byte path at every alignment.
+TEST(Crc64, BulkMatchesByteByByte) {
   std::string bytes;
   for (int i = 0; i < 100; ++i) bytes += static_cast<char>(i * 73 + 11);
   for (std::size_t begin = 0; begin < 9; ++begin) {
@@ -85,8 +85,8 @@ TEST(Crc64, ByteByByteAndAtOnce) {
 
 TEST(Crc64, ContinuesAtAnyPoint) {
   const std::string_view view = "the quick brown fox";
-  for (std::size_t cut = 0; cut <= view.size(); ++cut) {
-    ASSERT_EQ(Crc64(view.substr(cut), Crc64(view.substr(0, cut))), Crc64(view)) << cut;
+  for (std::size_t split = 0; split <= view.size(); ++split) {
+    ASSERT_EQ(Crc64(view.substr(split), Crc64(view.substr(0, split))), Crc64(view)) << split;
   }
 }
 

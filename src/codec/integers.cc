@@ -52,7 +52,7 @@ std::uint64_t DecodeBigEndian64(const char* bytes) {
   return __builtin_bswap64(DecodeNative<std::uint64_t>(bytes));
 }
 
-bool Reader::Need(std::size_t n) {
+bool Reader::EnsureAvailable(std::size_t n) {
   if (ok_ && rest_.size() >= n) return true;
   ok_ = false;
   rest_ = {};
@@ -60,28 +60,28 @@ bool Reader::Need(std::size_t n) {
 }
 
 std::uint8_t Reader::Fixed8() {
-  if (!Need(1)) return 0;
+  if (!EnsureAvailable(1)) return 0;
   const auto value = static_cast<std::uint8_t>(rest_.front());
   rest_.remove_prefix(1);
   return value;
 }
 
 std::uint32_t Reader::Fixed32() {
-  if (!Need(4)) return 0;
+  if (!EnsureAvailable(4)) return 0;
   const std::uint32_t value = DecodeFixed32(rest_.data());
   rest_.remove_prefix(4);
   return value;
 }
 
 std::uint64_t Reader::Fixed64() {
-  if (!Need(8)) return 0;
+  if (!EnsureAvailable(8)) return 0;
   const std::uint64_t value = DecodeFixed64(rest_.data());
   rest_.remove_prefix(8);
   return value;
 }
 
 std::uint64_t Reader::BigEndian64() {
-  if (!Need(8)) return 0;
+  if (!EnsureAvailable(8)) return 0;
   const std::uint64_t value = DecodeBigEndian64(rest_.data());
   rest_.remove_prefix(8);
   return value;
@@ -90,10 +90,10 @@ std::uint64_t Reader::BigEndian64() {
 std::uint64_t Reader::Varint() {
   std::uint64_t value = 0;
   for (unsigned shift = 0; shift < 64; shift += 7) {
-    if (!Need(1)) return 0;
+    if (!EnsureAvailable(1)) return 0;
     const auto byte = static_cast<std::uint8_t>(rest_.front());
     rest_.remove_prefix(1);
-    // The tenth byte holds one bit; more would be lost.
+    // The tenth byte may contribute only one bit. More would overflow 64 bits.
     if (shift == 63 && byte > 1) break;
     value |= static_cast<std::uint64_t>(byte & 0x7F) << shift;
     if ((byte & 0x80) == 0) return value;
@@ -106,7 +106,7 @@ std::uint64_t Reader::Varint() {
 std::string_view Reader::Bytes() { return Raw(Varint()); }
 
 std::string_view Reader::Raw(std::size_t n) {
-  if (!Need(n)) return {};
+  if (!EnsureAvailable(n)) return {};
   const std::string_view bytes = rest_.substr(0, n);
   rest_.remove_prefix(n);
   return bytes;

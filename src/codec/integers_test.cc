@@ -52,7 +52,7 @@ TEST(Integers, VarintsAtTheEdges) {
   }
 }
 
-TEST(Integers, OverlongVarintsAreRefused) {
+TEST(Integers, OverlongVarintsAreRejected) {
   for (const std::string& bytes : {std::string(10, '\xFF'), std::string(9, '\xFF') + "\x02"s,
                                    std::string(11, '\x80') + "\x00"s}) {
     Reader reader(bytes);
@@ -61,7 +61,7 @@ TEST(Integers, OverlongVarintsAreRefused) {
   }
 }
 
-TEST(Integers, BigEndianSortsAsTheNumber) {
+TEST(Integers, BigEndianSortsInNumericOrder) {
   SeededRandom random(1);
   for (int i = 0; i < 1000; ++i) {
     const std::uint64_t a = random.Next() >> random.Below(64);
@@ -73,8 +73,8 @@ TEST(Integers, BigEndianSortsAsTheNumber) {
   }
 }
 
-// Every prefix of a message must be refused, and none may be read beyond its end.
-TEST(Reader, EveryTruncationIsNoticed) {
+// Every proper prefix of a message must be rejected without reading past its end.
+TEST(Reader, EveryTruncationIsDetected) {
   std::string whole;
   PutVarint(&whole, 1u << 20);
   PutBytes(&whole, "some bytes");
@@ -82,7 +82,7 @@ TEST(Reader, EveryTruncationIsNoticed) {
   PutFixed32(&whole, 8);
   PutFixed8(&whole, 9);
   for (std::size_t size = 0; size <= whole.size(); ++size) {
-    // A buffer of its own, so that the address sanitizer sees a read beyond it.
+    // Copy into a separate buffer so that the address sanitizer detects a read past its end.
     const std::string part(whole.data(), size);
     Reader reader(part);
     reader.Varint();
@@ -94,7 +94,7 @@ TEST(Reader, EveryTruncationIsNoticed) {
   }
 }
 
-TEST(Reader, LengthsBeyondTheEndAreRefused) {
+TEST(Reader, LengthsBeyondTheEndAreRejected) {
   std::string bytes;
   PutVarint(&bytes, ~0ull);
   bytes += "abc";
@@ -111,7 +111,7 @@ TEST(Reader, StaysFailed) {
   EXPECT_FALSE(reader.Done());
 }
 
-TEST(Reader, LeftoversAreNotDone) {
+TEST(Reader, IsNotDoneWhileBytesRemain) {
   Reader reader("\x01\x02"sv);
   EXPECT_EQ(reader.Fixed8(), 1);
   EXPECT_TRUE(reader.ok());

@@ -16,8 +16,8 @@ constexpr char kDescriptor = 'd';
 constexpr char kSafePoint = 's';
 constexpr char kTombstone = 't';
 
-// The first key after all that begin with `prefix`.
-std::string After(char prefix) { return std::string(1, static_cast<char>(prefix + 1)); }
+// Returns the exclusive upper bound of all keys that begin with `prefix`.
+std::string PrefixEnd(char prefix) { return std::string(1, static_cast<char>(prefix + 1)); }
 
 std::string KeyOfRegion(RegionId region, char suffix) {
   std::string key(1, kRegion);
@@ -42,7 +42,7 @@ std::string DataKey(std::string_view user_key) {
 }
 
 std::string DataEndKey(std::string_view user_key) {
-  return user_key.empty() ? After(kData) : DataKey(user_key);
+  return user_key.empty() ? PrefixEnd(kData) : DataKey(user_key);
 }
 
 std::string_view UserKey(std::string_view data_key) {
@@ -55,7 +55,7 @@ std::string AppliedKey(RegionId region) { return KeyOfRegion(region, kApplied); 
 std::string SafePointKey(RegionId region) { return KeyOfRegion(region, kSafePoint); }
 std::string TombstoneKey(RegionId region) { return KeyOfRegion(region, kTombstone); }
 std::string RegionKeysBegin() { return std::string(1, kRegion); }
-std::string RegionKeysEnd() { return After(kRegion); }
+std::string RegionKeysEnd() { return PrefixEnd(kRegion); }
 
 RegionId RegionOfDescriptorKey(std::string_view key) { return RegionOf(key, kDescriptor); }
 RegionId RegionOfTombstoneKey(std::string_view key) { return RegionOf(key, kTombstone); }
@@ -66,13 +66,13 @@ std::string PlacementKey(std::string_view name) {
   return key;
 }
 std::string PlacementKeysBegin() { return std::string(1, kPlacement); }
-std::string PlacementKeysEnd() { return After(kPlacement); }
+std::string PlacementKeysEnd() { return PrefixEnd(kPlacement); }
 
 std::string LostRangeKey(std::uint8_t family, std::string_view start) {
   return std::string{kLostRange, static_cast<char>(family)}.append(start);
 }
 std::string LostRangeKeysBegin() { return std::string(1, kLostRange); }
-std::string LostRangeKeysEnd() { return After(kLostRange); }
+std::string LostRangeKeysEnd() { return PrefixEnd(kLostRange); }
 
 std::string StoreFenceKey() { return {kNode, 'f'}; }
 

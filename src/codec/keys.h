@@ -8,46 +8,53 @@
 
 namespace rutile::codec {
 
-// The layout of the key-value engine's keys; docs/formats/keys.md.
+// Builds and parses the keys of the storage engine. See docs/formats/keys.md.
 //
-//   families default, lock, write:  'z' + user's key
-//   family meta:
+//   Column families default, lock and write:  'z' + user key
+//   Column family meta:
 //     'L' u8(family) start     a key range that was lost with a damaged SST
 //     'P' ...                  placement's state
-//     'R' u64be(region) 'a'    applied position of a region
-//     'R' u64be(region) 'd'    descriptor of a region
-//     'R' u64be(region) 's'    up to where garbage of a region may have been collected
-//     'R' u64be(region) 't'    the last peer of a region that was destroyed here
+//     'R' u64be(region) 'a'    the region's applied position
+//     'R' u64be(region) 'd'    the region's descriptor
+//     'R' u64be(region) 's'    the region's GC safe point
+//     'R' u64be(region) 't'    the region's tombstone: its last peer destroyed on this store
 //     'S' 'f'                  stores that `rutile recover` has fenced
 //     'S' 'i'                  reserved, never written
 
-// Of a user's key. Keys of users sort as they do without the prefix.
+// Returns the engine key for a user key. The mapping preserves order.
 std::string DataKey(std::string_view user_key);
-// The exclusive end of a range that ends before `user_key`; an empty one means the end of all keys.
+// Returns the engine key for the exclusive upper bound `user_key`. An empty bound means the end of
+// all user keys.
 std::string DataEndKey(std::string_view user_key);
-// The user's key in what DataKey built. Requires such a key.
+// Returns the user key inside `data_key`, which must have been built by DataKey.
 std::string_view UserKey(std::string_view data_key);
 
+// These return the keys of a region's descriptor, applied position, safe point and tombstone.
 std::string RegionKey(RegionId region);
 std::string AppliedKey(RegionId region);
 std::string SafePointKey(RegionId region);
 std::string TombstoneKey(RegionId region);
-// [begin, end) of all descriptors, applied positions, safe points and tombstones.
+// These return the bounds [begin, end) of those keys for all regions.
 std::string RegionKeysBegin();
 std::string RegionKeysEnd();
-// The region of a key between those, if it is that of a descriptor; zero otherwise.
+// Returns the region id if `key` is a descriptor key, and zero otherwise.
 RegionId RegionOfDescriptorKey(std::string_view key);
-// The same for that of a tombstone.
+// Returns the region id if `key` is a tombstone key, and zero otherwise.
 RegionId RegionOfTombstoneKey(std::string_view key);
 
+// These return the key of placement's record `name`, and the bounds [begin, end) of all such keys.
 std::string PlacementKey(std::string_view name);
 std::string PlacementKeysBegin();
 std::string PlacementKeysEnd();
 
+// These return the key that records the lost range that begins at `start` in column family `family`
+// (see engine/lost_ranges.h), and the bounds [begin, end) of all such keys.
 std::string LostRangeKey(std::uint8_t family, std::string_view start);
 std::string LostRangeKeysBegin();
 std::string LostRangeKeysEnd();
 
+// Returns the key of the list of fenced stores. An operator has declared those stores lost, so
+// their messages are dropped (see store::StoreFence).
 std::string StoreFenceKey();
 
 }  // namespace rutile::codec

@@ -9,7 +9,7 @@ namespace {
 
 using namespace std::string_literals;
 
-// What lies on disks. A change here is a change of format: docs/formats/keys.md.
+// These bytes are stored on disk. Changing them changes the format in docs/formats/keys.md.
 TEST(Keys, GoldenBytes) {
   EXPECT_EQ(DataKey("abc"), "zabc");
   EXPECT_EQ(DataKey(""), "z");

@@ -7,19 +7,22 @@
 
 namespace rutile::codec {
 
-// Byte strings in a form that sorts as they do and of which none is a prefix of another, so that
-// something can follow: groups of eight bytes, the last one filled up with zeros, each followed by
-// 0xff less the number of bytes filled up. A string whose length is a multiple of eight ends with a
-// group that is all filling. TiKV's clients expect region borders in this form.
+// Returns the memcomparable encoding of `bytes`. The encoding preserves order, and no encoded
+// string is a prefix of another, so more data can follow it. TiKV clients expect region boundaries
+// in this form.
+//
+// The input is split into groups of eight bytes, and the last group is padded with zeros. Each
+// group is followed by a marker byte: 0xff minus the number of padding bytes. If the length is a
+// multiple of eight, the last group consists only of padding.
 std::string EncodeMemcomparable(std::string_view bytes);
 
-// Takes one encoded string from the front of `input`; nothing, and `input` as it was, when there is
-// none.
-std::optional<std::string> TakeMemcomparable(std::string_view* input);
-// Likewise, into a buffer that is used again. False: there is none.
-bool TakeMemcomparable(std::string_view* input, std::string* out);
+// Decodes one string from the front of `input` and advances `input` past it. If `input` does not
+// begin with a valid encoding, returns nullopt and leaves it unchanged.
+std::optional<std::string> DecodeMemcomparable(std::string_view* input);
+// Decodes into a reusable buffer instead. Returns false if the encoding is invalid.
+bool DecodeMemcomparable(std::string_view* input, std::string* out);
 
-// The first string whose encoded form is not below `place`, which may be anything.
-std::string FirstMemcomparableFrom(std::string_view place);
+// Returns the smallest string whose encoding is >= `bound`. `bound` need not be a valid encoding.
+std::string MemcomparableLowerBound(std::string_view bound);
 
 }  // namespace rutile::codec

@@ -19,7 +19,7 @@ TEST(Memcomparable, GoldenBytes) {
   EXPECT_EQ(Encode("123456789"), "12345678\xFF\x39\0\0\0\0\0\0\0\xF8"s);
 }
 
-// All strings of up to `length` bytes over an alphabet that has the extremes.
+// Returns all strings of up to `length` bytes over an alphabet that includes 0x00 and 0xFF.
 std::vector<std::string> AllStrings(std::size_t length) {
   std::vector<std::string> all = {""};
   for (std::size_t begin = 0; begin < all.size(); ++begin) {
@@ -29,15 +29,15 @@ std::vector<std::string> AllStrings(std::size_t length) {
   return all;
 }
 
-TEST(Memcomparable, SortsAsThePartsDo) {
-  // Behind a common prefix, so that the strings end before, at and after the end of a group.
+TEST(Memcomparable, PreservesOrder) {
+  // Add a common prefix so that the strings end before, at and after a group boundary.
   for (const std::size_t prefix : {0u, 6u, 7u, 8u, 14u}) {
     std::vector<std::string> strings = AllStrings(3);
     for (std::string& s : strings) s.insert(0, prefix, 'p');
     for (const std::string& a : strings) {
       for (const std::string& b : strings) {
         if (a == b) continue;
-        // Whatever stands behind, the strings decide.
+        // Bytes that follow the encoding must not affect the order.
         ASSERT_EQ(a < b, Encode(a) + "\xFF" < Encode(b) + '\0');
         ASSERT_EQ(a < b, Encode(a) + '\0' < Encode(b) + "\xFF");
       }
@@ -45,7 +45,7 @@ TEST(Memcomparable, SortsAsThePartsDo) {
   }
 }
 
-TEST(Memcomparable, ComesBack) {
+TEST(Memcomparable, RoundTrips) {
   SeededRandom random(1);
   for (std::size_t size = 0; size < 100; ++size) {
     std::string bytes(size, '\0');
@@ -53,12 +53,12 @@ TEST(Memcomparable, ComesBack) {
     const std::string encoded = Encode(bytes) + "rest";
     EXPECT_EQ(encoded.size(), (size / 8 + 1) * 9 + 4);
     std::string_view input = encoded;
-    EXPECT_EQ(TakeMemcomparable(&input), bytes);
+    EXPECT_EQ(DecodeMemcomparable(&input), bytes);
     EXPECT_EQ(input, "rest");
   }
 }
 
-TEST(Memcomparable, TheFirstStringFromAnyPlaceOn) {
+TEST(Memcomparable, LowerBoundIsTheSmallestStringNotBelowTheBound) {
   SeededRandom random(2);
   const auto draw = [&random] {
     std::string bytes(random.Below(20), '\0');
@@ -66,31 +66,31 @@ TEST(Memcomparable, TheFirstStringFromAnyPlaceOn) {
     return bytes;
   };
   for (int i = 0; i < 20'000; ++i) {
-    std::string place = draw();
-    if (random.OneIn(2)) place = Encode(place) + draw().substr(0, 2);
-    const std::string first = FirstMemcomparableFrom(place);
-    ASSERT_GE(Encode(first), place);
+    std::string bound = draw();
+    if (random.OneIn(2)) bound = Encode(bound) + draw().substr(0, 2);
+    const std::string first = MemcomparableLowerBound(bound);
+    ASSERT_GE(Encode(first), bound);
     for (const std::string& other : {draw(), first.substr(0, first.size() - !first.empty())}) {
       if (other >= first) continue;
-      ASSERT_LT(Encode(other), place);
+      ASSERT_LT(Encode(other), bound);
     }
   }
 }
 
-TEST(Memcomparable, BadInputIsRefusedAndStaysAsItWas) {
+TEST(Memcomparable, InvalidInputIsRejectedAndNotConsumed) {
   const std::vector<std::string> bad = {
       "",
       "12345678",      // No marker.
-      "12345678\xFF",  // Promises another group.
+      "12345678\xFF",  // The marker announces a group that is missing.
       "12345678\xFF"
-      "1234567",                // Which is cut off.
+      "1234567",                // The second group is truncated.
       "1234567\x01\xFE",        // Padding that is not zero.
       "\0\0\0\0\0\0\0\0\xF6"s,  // More padding than a group has.
       "\0\0\0\0\0\0\0\0\0"s,
   };
   for (const std::string& encoded : bad) {
     std::string_view input = encoded;
-    EXPECT_EQ(TakeMemcomparable(&input), std::nullopt);
+    EXPECT_EQ(DecodeMemcomparable(&input), std::nullopt);
     EXPECT_EQ(input, encoded);
   }
 }

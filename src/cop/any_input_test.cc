@@ -1,4 +1,5 @@
-// No plan and no pair may crash a node. These find most under the sanitizers.
+// Checks with random input that no plan and no key-value pair can crash a node. These tests are
+// most effective under the sanitizers.
 #include <gtest/gtest.h>
 
 #include <bit>
@@ -29,7 +30,7 @@ class AnyInput : public ::testing::Test {
                                 static_cast<std::int64_t>(random_.Next() >> random_.Below(64))});
   }
 
-  std::string AnyText() {
+  std::string AnyString() {
     std::string text;
     for (std::uint64_t left = random_.Below(14); left > 0; --left) {
       text += OneOf({"",  "0", "12", "2026", "9999", "59", "-", "-",  ":",        ".",
@@ -38,7 +39,7 @@ class AnyInput : public ::testing::Test {
     return text;
   }
 
-  tipb::FieldType AnyType(Kind kind) {
+  tipb::FieldType AnyType(EvalType eval_type) {
     using enum SqlType;
     const std::array sql = {OneOf({kBigInt, kBigInt, kYear, kEnum, kSet, kBit}),
                             OneOf({kFloat, kDouble}),
@@ -46,7 +47,7 @@ class AnyInput : public ::testing::Test {
                             OneOf({kVarString, kChar}),
                             OneOf({kDate, kDateTime, kTimestamp}),
                             kDuration};
-    tipb::FieldType type = TypeOf(sql[static_cast<std::size_t>(kind)],
+    tipb::FieldType type = TypeOf(sql[static_cast<std::size_t>(eval_type)],
                                   OneOf({-7, -1, 0, 3, 65, 300}), OneOf({-1, 0, 2, 6, 30, 200}));
     type.set_flag(OneOf({0U, 32U}));
     type.set_collate(OneOf({-63, kBinCollation, kGeneralCollation}));
@@ -55,35 +56,35 @@ class AnyInput : public ::testing::Test {
     return type;
   }
 
-  tipb::Expr AnyConstant(Kind kind) {
-    const tipb::FieldType type = AnyType(kind);
+  tipb::Expr AnyConstant(EvalType eval_type) {
+    const tipb::FieldType type = AnyType(eval_type);
     if (random_.OneIn(10)) return Node(tipb::Null, type);
     const auto real = OneOf({0.0, 0.5, 1e308, 5e-324, 20261231235959.9, std::nan(""), HUGE_VAL,
                              std::bit_cast<double>(random_.Next())});
     const std::string digits =
         std::string(random_.Below(50), '9') + "." + std::string(random_.Below(31), '5');
-    switch (kind) {
-      case Kind::kInt: return IntConstant(AnyNumber(), type);
-      case Kind::kReal:
+    switch (eval_type) {
+      case EvalType::kInt: return IntConstant(AnyNumber(), type);
+      case EvalType::kReal:
         return Node(tipb::Float64, type,
-                    SortedInt(OneOf({0, -1}) ^ std::bit_cast<std::int64_t>(real)));
-      case Kind::kDecimal: return DecimalConstant(OneOf({"0", "-0"}) + digits);
-      case Kind::kString: return Node(tipb::String, type, AnyText());
-      case Kind::kTime: return Node(tipb::MysqlTime, type, SortedInt(AnyNumber()));
-      case Kind::kDuration: return Node(tipb::MysqlDuration, type, SortedInt(AnyNumber()));
+                    ComparableInt(OneOf({0, -1}) ^ std::bit_cast<std::int64_t>(real)));
+      case EvalType::kDecimal: return DecimalConstant(OneOf({"0", "-0"}) + digits);
+      case EvalType::kString: return Node(tipb::String, type, AnyString());
+      case EvalType::kDateTime: return Node(tipb::MysqlTime, type, ComparableInt(AnyNumber()));
+      case EvalType::kDuration: return Node(tipb::MysqlDuration, type, ComparableInt(AnyNumber()));
     }
     return {};
   }
 
-  tipb::Expr AnyExpression(Kind kind, int depth) {
-    if (depth == 0) return AnyConstant(kind);
-    const std::map<int, Signature>& all = Signatures::Served().all();
+  tipb::Expr AnyExpression(EvalType eval_type, int depth) {
+    if (depth == 0) return AnyConstant(eval_type);
+    const std::map<int, Signature>& all = Signatures::Supported().all();
     while (true) {
       const auto& [id, signature] =
           *std::next(all.begin(), static_cast<std::ptrdiff_t>(random_.Below(all.size())));
       const std::size_t count = 1 + random_.Below(3);
-      if (signature.result != kind || !signature.argument(0, count)) continue;
-      tipb::Expr call = Apply(id, {}, AnyType(kind));
+      if (signature.result != eval_type || !signature.argument(0, count)) continue;
+      tipb::Expr call = Apply(id, {}, AnyType(eval_type));
       for (std::size_t i = 0; i < count; ++i) {
         *call.add_children() = AnyExpression(*signature.argument(i, count), depth - 1);
       }
@@ -103,25 +104,25 @@ class AnyInput : public ::testing::Test {
   SeededRandom random_{1};
 };
 
-TEST_F(AnyInput, ExpressionsOfAnyValuesAndTypesHaveAnAnswer) {
+TEST_F(AnyInput, ExpressionsOfAnyValuesAndTypesProduceAResponse) {
   for (int i = 0; i < Rounds(4000); ++i) {
     tipb::DAGRequest plan = ScanOfRows(1);
     plan.set_encode_type(OneOf({tipb::TypeDefault, tipb::TypeChunk}));
     plan.set_time_zone_name(OneOf({"UTC", "America/New_York"}));
     plan.set_div_precision_increment(OneOf({0U, 4U, 99U}));
-    *AddStep(&plan, tipb::TypeProjection)->mutable_projection()->add_exprs() =
-        AnyExpression(static_cast<Kind>(random_.Below(6)), 1 + i % 3);
-    const Result<std::string> answer = AnswerTo(plan, {{RowKey(1), RowOf(1, "")}});
-    ASSERT_TRUE(answer.ok()) << answer.status().ToString() << plan.DebugString();
+    *AddExecutor(&plan, tipb::TypeProjection)->mutable_projection()->add_exprs() =
+        AnyExpression(static_cast<EvalType>(random_.Below(6)), 1 + i % 3);
+    const Result<std::string> response = RunDag(plan, {{RowKey(1), RowOf(1, "")}});
+    ASSERT_TRUE(response.ok()) << response.status().ToString() << plan.DebugString();
   }
 }
 
-TEST_F(AnyInput, DamagedPairsAreReadOrNamed) {
-  const std::string index_key =
-      "t" + SortedInt(7) + "_i" + SortedInt(1) + "\2\2k\3" + SortedInt(1) + "\6\3\1\x81\2";
+TEST_F(AnyInput, DamagedPairsAreDecodedOrReportedAsCorruption) {
+  const std::string index_key = "t" + ComparableInt(7) + "_i" + ComparableInt(1) + "\2\2k\3" +
+                                ComparableInt(1) + "\6\3\1\x81\2";
   const Pairs pairs = {{RowKey(1), RowOf(1, "text")},
                        {RowKey(1), "\x08\2\x08\4\x08\4\x0a\3\1\1\1\1\x09\1\1\1"},
-                       {index_key, std::string("\0\x7d\1\x7f\0\3\2\2k\x7e", 10) + SortedInt(9) +
+                       {index_key, std::string("\0\x7d\1\x7f\0\3\2\2k\x7e", 10) + ComparableInt(9) +
                                        RowOf(2, "restored")}};
   int read = 0;
   for (int i = 0; i < Rounds(4000); ++i) {
@@ -129,7 +130,7 @@ TEST_F(AnyInput, DamagedPairsAreReadOrNamed) {
     tipb::Executor* scan = plan.mutable_executors(0);
     if (random_.OneIn(2))
       scan->mutable_tbl_scan()->mutable_columns(1 + i % 2)->set_tp(
-          AnyType(static_cast<Kind>(random_.Below(6))).tp());
+          AnyType(static_cast<EvalType>(random_.Below(6))).tp());
     const auto& [key, value] = pairs[random_.Below(pairs.size())];
     if (key == index_key) {
       scan->set_tp(tipb::TypeIndexScan);
@@ -137,31 +138,32 @@ TEST_F(AnyInput, DamagedPairsAreReadOrNamed) {
                                                        scan->tbl_scan().columns().rend());
       if (random_.OneIn(2)) scan->mutable_idx_scan()->add_primary_column_ids(1);
     }
-    const Result<std::string> answer =
-        AnswerTo(plan, {{random_.OneIn(3) ? Damaged(key) : key, Damaged(value)}});
-    read += answer.ok() ? 1 : 0;
-    ASSERT_TRUE(answer.ok() || answer.status().code() == Code::kCorruption)
-        << answer.status().ToString();
+    const Result<std::string> response =
+        RunDag(plan, {{random_.OneIn(3) ? Damaged(key) : key, Damaged(value)}});
+    read += response.ok() ? 1 : 0;
+    ASSERT_TRUE(response.ok() || response.status().code() == Code::kCorruption)
+        << response.status().ToString();
   }
   EXPECT_GT(read, Rounds(100));
 }
 
-TEST_F(AnyInput, DamagedPlansAreRunOrRefused) {
+TEST_F(AnyInput, DamagedPlansAreRunOrRejected) {
   int run = 0;
   for (int i = 0; i < Rounds(4000); ++i) {
     tipb::DAGRequest plan = ScanOfRows(1);
-    tipb::Executor* step = AddStep(&plan, OneOf({tipb::TypeSelection, tipb::TypeTopN,
-                                                 tipb::TypeAggregation, tipb::TypeStreamAgg}));
-    const tipb::Expr any = AnyExpression(static_cast<Kind>(random_.Below(6)), i % 2);
-    *step->mutable_selection()->add_conditions() = any;
-    *step->mutable_topn()->add_order_by()->mutable_expr() = any;
-    step->mutable_topn()->set_limit(random_.Below(3));
-    *step->mutable_aggregation()->add_group_by() = random_.OneIn(2) ? any : ColumnAt(0);
-    *step->mutable_aggregation()->add_agg_func() =
+    tipb::Executor* executor = AddExecutor(
+        &plan,
+        OneOf({tipb::TypeSelection, tipb::TypeTopN, tipb::TypeAggregation, tipb::TypeStreamAgg}));
+    const tipb::Expr any = AnyExpression(static_cast<EvalType>(random_.Below(6)), i % 2);
+    *executor->mutable_selection()->add_conditions() = any;
+    *executor->mutable_topn()->add_order_by()->mutable_expr() = any;
+    executor->mutable_topn()->set_limit(random_.Below(3));
+    *executor->mutable_aggregation()->add_group_by() = random_.OneIn(2) ? any : ColumnAt(0);
+    *executor->mutable_aggregation()->add_agg_func() =
         Node(static_cast<tipb::ExprType>(tipb::Count + static_cast<int>(random_.Below(10))),
-             AnyType(static_cast<Kind>(random_.Below(6))), "", {any});
-    run += Feed(MakeSelectJob(Damaged(plan.SerializeAsString()), AmpleResources()),
-                {{RowKey(1), RowOf(1, "")}, {RowKey(2), RowOf(1, "a")}})
+             AnyType(static_cast<EvalType>(random_.Below(6))), "", {any});
+    run += RunHandler(MakeDagHandler(Damaged(plan.SerializeAsString()), AmpleResources()),
+                      {{RowKey(1), RowOf(1, "")}, {RowKey(2), RowOf(1, "a")}})
                    .ok()
                ? 1
                : 0;

@@ -7,29 +7,32 @@
 namespace rutile::cop {
 namespace {
 
-constexpr std::uint64_t kIgnoresLoss = 1U << 0;
-constexpr std::uint64_t kWarnsOfLoss = 1U << 1;
-constexpr std::uint64_t kWarnsOfDivisionByZero = 1U << 8;
-constexpr int kWrongValue = 1292;
+// These are bits of Session::flags, as TiDB defines them.
+constexpr std::uint64_t kIgnoreTruncate = 1U << 0;
+constexpr std::uint64_t kTruncateAsWarning = 1U << 1;
+constexpr std::uint64_t kDividedByZeroAsWarning = 1U << 8;
+constexpr int kErTruncatedWrongValue = 1292;
 
 std::string InQuotes(std::string_view value) {
-  constexpr std::size_t kShown = 128;
-  return std::string("'").append(value.substr(0, kShown)).append("'");
+  constexpr std::size_t kMaxShownBytes = 128;
+  return std::string("'").append(value.substr(0, kMaxShownBytes)).append("'");
 }
 
 }  // namespace
 
-SqlError SqlError::OutOfRange(std::string_view type, std::string_view of) {
-  return {.code = 1690, .message = std::string(type) + " value is out of range in " + InQuotes(of)};
+SqlError SqlError::OutOfRange(std::string_view type, std::string_view expression) {
+  return {.code = 1690,
+          .message = std::string(type) + " value is out of range in " + InQuotes(expression)};
 }
 
 SqlError SqlError::Truncated(std::string_view type, std::string_view value) {
-  return {.code = kWrongValue,
+  return {.code = kErTruncatedWrongValue,
           .message = "Truncated incorrect " + std::string(type) + " value: " + InQuotes(value)};
 }
 
 SqlError SqlError::WrongTime(std::string_view value) {
-  return {.code = kWrongValue, .message = "Incorrect datetime value: " + InQuotes(value)};
+  return {.code = kErTruncatedWrongValue,
+          .message = "Incorrect datetime value: " + InQuotes(value)};
 }
 
 bool Context::CheckTime() {
@@ -48,20 +51,20 @@ std::nullopt_t Context::Fail(SqlError error) {
   return std::nullopt;
 }
 
-std::nullopt_t Context::NoteLoss(SqlError error) {
-  if ((session_.flags & (kIgnoresLoss | kWarnsOfLoss)) == 0) return Fail(std::move(error));
-  if ((session_.flags & kIgnoresLoss) == 0) Warn(std::move(error));
+std::nullopt_t Context::HandleTruncation(SqlError error) {
+  if ((session_.flags & (kIgnoreTruncate | kTruncateAsWarning)) == 0) return Fail(std::move(error));
+  if ((session_.flags & kIgnoreTruncate) == 0) Warn(std::move(error));
   return std::nullopt;
 }
 
-void Context::NoteOverflow(std::string_view type, std::string_view value) {
-  const bool warns = (session_.flags & kWarnsOfLoss) != 0;
-  NoteLoss(warns ? SqlError::Truncated(type, value) : SqlError::OutOfRange(type, value));
+void Context::HandleOverflow(std::string_view type, std::string_view value) {
+  const bool warns = (session_.flags & kTruncateAsWarning) != 0;
+  HandleTruncation(warns ? SqlError::Truncated(type, value) : SqlError::OutOfRange(type, value));
 }
 
-std::nullopt_t Context::NoteDivisionByZero() {
+std::nullopt_t Context::HandleDivisionByZero() {
   SqlError error{.code = 1365, .message = "Division by 0"};
-  if ((session_.flags & kWarnsOfDivisionByZero) == 0) return Fail(std::move(error));
+  if ((session_.flags & kDividedByZeroAsWarning) == 0) return Fail(std::move(error));
   Warn(std::move(error));
   return std::nullopt;
 }

@@ -15,31 +15,32 @@
 
 namespace rutile::cop {
 
-// An error or a warning as MySQL's clients get it.
+// A MySQL error or warning, as the SQL client receives it.
 struct SqlError {
   int code = 0;
   std::string message = {};
 
-  static SqlError OutOfRange(std::string_view type, std::string_view of);
+  static SqlError OutOfRange(std::string_view type, std::string_view expression);
   static SqlError Truncated(std::string_view type, std::string_view value);
   static SqlError WrongTime(std::string_view value);
 };
 
-// What the statement's session has set.
+// The SQL session settings that TiDB sends with a DAG request.
 struct Session {
   TimeZone zone = {};
-  std::uint64_t flags = 0;
+  std::uint64_t flags = 0;  // The statement's flags, from tipb::DAGRequest.
   std::uint64_t sql_mode = 0;
-  int division_digits = 4;  // That a quotient has more than its dividend.
+  // The number of fractional digits that a quotient has in addition to those of its dividend.
+  int div_precision_increment = 4;
   std::size_t max_warnings = 64;
 
   bool is_insert() const { return (flags & 1U << 3) != 0; }
   bool allows_zero_in_date() const { return (flags & 1U << 7) != 0; }
   bool forbids_zero_date() const { return (sql_mode & 1U << 24) != 0; }
-  bool subtracts_signed() const { return (sql_mode & 1U << 6) != 0; }
+  bool no_unsigned_subtraction() const { return (sql_mode & 1U << 6) != 0; }
 };
 
-// What a query may use. The references outlive it.
+// The memory and time that a query may use. `memory` and `clock` must outlive the query.
 struct Resources {
   MemoryBudget& memory;
   const Clock& clock;
@@ -48,47 +49,57 @@ struct Resources {
   Duration max_step_time = Seconds(20);
 };
 
-// The state of one request that all its parts share. A failure is noted here and the batch is
-// finished with any values, so that loops over rows have no way out; the first failure counts.
+// The evaluation state that all executors and expressions of one request share, like TiKV's
+// EvalContext: the session settings, the string arena, the warnings and the first error.
+//
+// An error is recorded here instead of being returned. The current batch is then finished with
+// arbitrary values, so loops over rows need no error path. Only the first error is kept.
+//
+// Not thread-safe: one thread runs a query at a time.
 class Context {
  public:
   Context(Session session, const Resources& resources)
       : session_(std::move(session)),
         resources_(resources),
-        texts_(resources.memory),
+        arena_(resources.memory),
         reserved_(resources.memory) {}
 
   const Session& session() const { return session_; }
-  // For the texts of the current batch.
-  Arena& texts() { return texts_; }
-  // Keeps a string that a function has made, until the batch ends.
-  Text Keep(std::string_view text) { return texts_.Keep(text); }
+  // Returns the arena for the strings of the current batch.
+  Arena& arena() { return arena_; }
+  // Copies a string that a function has computed. The copy is valid until the batch ends.
+  StringRef CopyString(std::string_view text) { return arena_.CopyString(text); }
 
-  // A refusal by the budget fails the request.
+  // A reservation that the budget rejects fails the request.
   MemoryBudget& memory() const { return resources_.memory; }
-  // Reserves memory for as long as the context lives. Returns false if the budget refuses.
+  // Reserves memory for as long as the context lives. Returns false if the budget rejects it.
   bool Reserve(std::size_t bytes) { return reserved_.Grow(bytes); }
 
-  // Starts the time of a step.
+  // Starts the time limit of a step.
   void BeginStep() { deadline_ = resources_.clock.Now() + resources_.max_step_time; }
   // Fails the request if the step has taken too long. Returns whether it may continue.
   bool CheckTime();
-  // Does the same in a loop: it reads the clock only when enough `bytes` have been processed.
+  // Like CheckTime(), for use in loops: it reads the clock only after enough `bytes` have been
+  // processed.
   bool CheckTimeAfter(std::size_t bytes) {
     constexpr std::size_t kBytesBetweenChecks = std::size_t{1} << 20;
     unchecked_bytes_ += bytes;
     return unchecked_bytes_ < kBytesBetweenChecks ? !has_failed() : CheckTime();
   }
 
-  // Of the statement. These return nothing, for `return context.Fail(...)` in place of a value.
+  // Fails the statement with a SQL error. This and similar methods return nullopt, so that a
+  // function can write `return context.Fail(...)` in place of a value.
   std::nullopt_t Fail(SqlError error);
-  // An error, a warning or nothing, as the statement wants it for values that do not fit.
-  std::nullopt_t NoteLoss(SqlError error);
-  // Likewise, of a value that is too large for `type`: an error and a warning have other words.
-  void NoteOverflow(std::string_view type, std::string_view value);
-  std::nullopt_t NoteDivisionByZero();
+  // Reports a truncated value as an error, as a warning or not at all, depending on the statement's
+  // flags.
+  std::nullopt_t HandleTruncation(SqlError error);
+  // Like HandleTruncation(), for a value that is too large for `type`. As in TiDB, the error and
+  // the warning have different codes.
+  void HandleOverflow(std::string_view type, std::string_view value);
+  // Reports a division by zero as an error or a warning, depending on the statement's flags.
+  std::nullopt_t HandleDivisionByZero();
   void Warn(SqlError warning);
-  // Of the request itself: data that cannot be read, or a limit.
+  // Fails the request for a reason that is not a SQL error, such as corrupt data or a limit.
   void Abort(Status status);
 
   bool has_failed() const { return error_ || !status_.ok() || memory().has_failed(); }
@@ -100,14 +111,14 @@ class Context {
  private:
   const Session session_;
   const Resources resources_;
-  Arena texts_;
+  Arena arena_;
   Reservation reserved_;
   Instant deadline_ = {};
-  std::size_t unchecked_bytes_ = 0;
+  std::size_t unchecked_bytes_ = 0;  // The bytes processed since the clock was last read.
   std::optional<SqlError> error_;
   Status status_;
-  std::vector<SqlError> warnings_;
-  std::int64_t warning_count_ = 0;
+  std::vector<SqlError> warnings_;  // Holds at most `max_warnings`.
+  std::int64_t warning_count_ = 0;  // Also counts the warnings that were dropped.
 };
 
 }  // namespace rutile::cop

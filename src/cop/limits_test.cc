@@ -1,4 +1,5 @@
-// A request that needs too much memory or time fails, and one that can do with less gets less.
+// Checks that a request that needs too much memory or time fails, and that one that can run in
+// smaller batches does so.
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 #include <openssl/evp.h>
@@ -15,7 +16,7 @@ using ::testing::HasSubstr;
 constexpr std::size_t kMiB = std::size_t{1} << 20;
 constexpr const char* kTooLarge = "MiB of coprocessor memory";
 
-TEST(MemoryBudgets, TellATooLargeQueryFromABusyNode) {
+TEST(MemoryBudgets, DistinguishATooLargeQueryFromABusyNode) {
   const auto node = std::make_shared<MemoryQuota>(4 * kMiB);
   const auto request = std::make_shared<MemoryQuota>(8 * kMiB);
   MemoryBudget first(3 * kMiB, {node});
@@ -25,14 +26,14 @@ TEST(MemoryBudgets, TellATooLargeQueryFromABusyNode) {
   EXPECT_TRUE(second.IsTight());
   EXPECT_FALSE(Reservation(second).Grow(2 * kMiB));
   EXPECT_TRUE(second.is_busy());
-  EXPECT_EQ(request->used_bytes(), 0U) << "a refusal takes nothing from any quota";
+  EXPECT_EQ(request->used_bytes(), 0U) << "a rejected reservation takes nothing from any quota";
   EXPECT_FALSE(held.Grow(1));
   EXPECT_FALSE(first.is_busy());
   EXPECT_THAT(first.status().ToString(), HasSubstr(kTooLarge));
   held.Shrink(2 * kMiB);
   first.Trim();
   EXPECT_EQ(node->used_bytes(), kMiB);
-  EXPECT_FALSE(held.Grow(1)) << "a refusal is final";
+  EXPECT_FALSE(held.Grow(1)) << "a rejection is final";
 }
 
 TEST(RequestParsers, ReserveAtLeastWhatTheMessageTakes) {
@@ -77,13 +78,13 @@ class QueryLimits : public ::testing::Test {
   static tipb::Expr StringColumn() { return ColumnAt(2, SqlType::kVarString); }
   static tipb::DAGRequest CountWhere(const tipb::Expr& condition) {
     tipb::DAGRequest plan = ScanOfRows(1);
-    *AddStep(&plan, tipb::TypeSelection)->mutable_selection()->add_conditions() = condition;
-    *AddStep(&plan, tipb::TypeStreamAgg)->mutable_aggregation()->add_agg_func() =
+    *AddExecutor(&plan, tipb::TypeSelection)->mutable_selection()->add_conditions() = condition;
+    *AddExecutor(&plan, tipb::TypeStreamAgg)->mutable_aggregation()->add_agg_func() =
         Node(tipb::Count, TypeOf(SqlType::kBigInt), "", {ColumnAt(0)});
     return plan;
   }
   static tipb::Expr Copies(int count) {
-    tipb::Expr joined = Apply(tipb::ConcatWS, {TextConstant(",")}, TypeOf(SqlType::kVarString));
+    tipb::Expr joined = Apply(tipb::ConcatWS, {StringConstant(",")}, TypeOf(SqlType::kVarString));
     for (int i = 0; i < count; ++i) *joined.add_children() = StringColumn();
     return Apply(tipb::CRC32, {joined});
   }
@@ -93,26 +94,27 @@ class QueryLimits : public ::testing::Test {
     return Apply(tipb::CRC32, {Apply(tipb::CastStringAsString, {StringColumn()}, type)});
   }
 
-  // Runs a job with a budget of 8 MiB, and checks that it releases all of it.
+  // Runs a handler with a budget of 8 MiB, and checks that it releases all of it.
   template <class Make>
   static Result<std::string> RunLimited(const Make& make, const Pairs& pairs) {
     MemoryBudget budget(8 * kMiB);
-    const StillClock clock;
-    Result<std::string> answer = Feed(make(Resources{.memory = budget, .clock = clock}), pairs);
+    const FrozenClock clock;
+    Result<std::string> response =
+        RunHandler(make(Resources{.memory = budget, .clock = clock}), pairs);
     EXPECT_EQ(budget.used_bytes(), 0U);
-    return answer;
+    return response;
   }
   static std::string Limited(const tipb::DAGRequest& plan, const Pairs& pairs) {
-    return ShowAnswer(RunLimited(
+    return FormatResponse(RunLimited(
         [&](const Resources& resources) {
-          return MakeSelectJob(plan.SerializeAsString(), resources);
+          return MakeDagHandler(plan.SerializeAsString(), resources);
         },
         pairs));
   }
   static std::string Limited(const tipb::AnalyzeReq& request, const Pairs& pairs) {
     return RunLimited(
                [&](const Resources& resources) {
-                 return MakeAnalyzeJob(request.SerializeAsString(), 1, resources);
+                 return MakeAnalyzeHandler(request.SerializeAsString(), 1, resources);
                },
                pairs)
         .status()
@@ -125,10 +127,10 @@ class QueryLimits : public ::testing::Test {
 TEST_F(QueryLimits, CoverProjectionsKeysAndAggregates) {
   tipb::DAGRequest projection = ScanOfRows(0), top = ScanOfRows(1), groups = ScanOfRows(1),
                    states = ScanOfRows(1);
-  AddStep(&projection, tipb::TypeProjection);
-  AddStep(&top, tipb::TypeTopN)->mutable_topn()->set_limit(10);
-  AddStep(&groups, tipb::TypeAggregation);
-  AddStep(&states, tipb::TypeStreamAgg);
+  AddExecutor(&projection, tipb::TypeProjection);
+  AddExecutor(&top, tipb::TypeTopN)->mutable_topn()->set_limit(10);
+  AddExecutor(&groups, tipb::TypeAggregation);
+  AddExecutor(&states, tipb::TypeStreamAgg);
   for (std::uint32_t i = 0; i < 200; ++i) {
     *projection.mutable_executors(1)->mutable_projection()->add_exprs() = StringColumn();
     projection.add_output_offsets(i);
@@ -151,10 +153,10 @@ TEST_F(QueryLimits, CoverScansAndPlans) {
   }
   EXPECT_THAT(Limited(repeated, large_rows_), HasSubstr(kTooLarge));
   tipb::DAGRequest tall = ScanOfRows(1);
-  tipb::Projection* wide = AddStep(&tall, tipb::TypeProjection)->mutable_projection();
+  tipb::Projection* wide = AddExecutor(&tall, tipb::TypeProjection)->mutable_projection();
   for (int i = 0; i < 1000; ++i) *wide->add_exprs() = ColumnAt(0);
   EXPECT_EQ(Limited(tall, RowsOf(1, 1)), "0 ");
-  for (int i = 0; i < 60; ++i) AddStep(&tall, tipb::TypeSelection);
+  for (int i = 0; i < 60; ++i) AddExecutor(&tall, tipb::TypeSelection);
   EXPECT_THAT(Limited(tall, {}), HasSubstr(kTooLarge));
 }
 
@@ -194,7 +196,7 @@ TEST_F(QueryLimits, CoverSamplesSketchesAndBuckets) {
   Pairs entries;
   for (int i = 0; i < 1000; ++i) {
     entries.emplace_back(
-        std::string(19, 't') + "\2\x80\x40" + SortedInt(i) + std::string(4088, 'k'), "0");
+        std::string(19, 't') + "\2\x80\x40" + ComparableInt(i) + std::string(4088, 'k'), "0");
   }
   tipb::AnalyzeReq index;
   index.mutable_idx_req()->set_version(2);
@@ -208,12 +210,13 @@ TEST_F(QueryLimits, CoverSamplesSketchesAndBuckets) {
 TEST_F(QueryLimits, EndAStepThatTakesTooLong) {
   const RacingClock clock;
   const auto run = [&](const tipb::Expr& condition) {
-    return ShowAnswer(Feed(MakeSelectJob(CountWhere(condition).SerializeAsString(),
-                                         {.memory = AmpleResources().memory, .clock = clock}),
-                           RowsOf(1, 50'000)));
+    return FormatResponse(
+        RunHandler(MakeDagHandler(CountWhere(condition).SerializeAsString(),
+                                  {.memory = AmpleResources().memory, .clock = clock}),
+                   RowsOf(1, 50'000)));
   };
   const auto like = [](const std::string& pattern) {
-    return Apply(tipb::LikeSig, {StringColumn(), TextConstant(pattern), IntConstant('\\')});
+    return Apply(tipb::LikeSig, {StringColumn(), StringConstant(pattern), IntConstant('\\')});
   };
   EXPECT_EQ(run(like("%a")), "1 ");
   EXPECT_THAT(run(like(std::string("%").append(20'000, 'a').append("b"))),
@@ -237,8 +240,8 @@ TEST_F(QueryLimits, AllowDeepExpressionsUpToALimit) {
 
 TEST(Md5, FailsWhereOpenSslDoesNotOfferIt) {
   tipb::DAGRequest plan = ScanOfRows(1);
-  *AddStep(&plan, tipb::TypeProjection)->mutable_projection()->add_exprs() =
-      Apply(tipb::MD5, {TextConstant("abc")}, TypeOf(SqlType::kVarString));
+  *AddExecutor(&plan, tipb::TypeProjection)->mutable_projection()->add_exprs() =
+      Apply(tipb::MD5, {StringConstant("abc")}, TypeOf(SqlType::kVarString));
   const Pairs row = {{RowKey(1), RowOf(0, "")}};
   ASSERT_EQ(::EVP_set_default_properties(nullptr, "fips=yes"), 1);
   EXPECT_THAT(Select(plan, row), HasSubstr("cannot compute MD5"));

@@ -10,7 +10,7 @@ namespace rutile::cop {
 bool MemoryBudget::Acquire(std::size_t bytes) {
   constexpr std::size_t kMinStepBytes = std::size_t{32} << 10;
   if (bytes > max_bytes_ - used_bytes_) {
-    refusal_ = Refusal::kTooLarge;
+    rejection_ = Rejection::kTooLarge;
     return false;
   }
   const std::size_t missing = used_bytes_ + bytes - acquired_bytes_;
@@ -18,7 +18,7 @@ bool MemoryBudget::Acquire(std::size_t bytes) {
   for (std::size_t i = 0; i < quotas_.size(); ++i) {
     if (quotas_[i]->TryAcquire(step)) continue;
     while (i > 0) quotas_[--i]->Release(step);
-    refusal_ = Refusal::kBusy;
+    rejection_ = Rejection::kBusy;
     return false;
   }
   acquired_bytes_ += step;

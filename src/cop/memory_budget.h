@@ -11,10 +11,11 @@
 
 namespace rutile::cop {
 
-// Limits the memory of one query. Every part of a query reserves memory here before it allocates.
+// Limits the memory of one query. Every component of a query reserves memory here before it
+// allocates.
 //
-// The budget takes its bytes from quotas that it shares with other queries, in steps, so most
-// reservations only compare two numbers. The first refusal is final: all later reservations fail
+// The budget takes its bytes, in increments, from quotas that it shares with other queries, so most
+// reservations only compare two numbers. The first rejection is final: all later reservations fail
 // too, and status() says why.
 //
 // Not thread-safe: one thread uses it at a time.
@@ -35,18 +36,18 @@ class MemoryBudget {
   // Returns the bytes that no reservation holds to the quotas.
   void Trim();
   // Returns whether the query or one of its quotas has used more than half of its limit. A query
-  // that can hand over results early should then do so.
+  // that can emit results early should then do so.
   bool IsTight() const;
 
-  bool has_failed() const { return refusal_ != Refusal::kNone; }
-  // Returns whether the refusal was due to other queries, so that a retry may succeed.
-  bool is_busy() const { return refusal_ == Refusal::kBusy; }
-  // Returns kResourceExhausted after a refusal.
+  bool has_failed() const { return rejection_ != Rejection::kNone; }
+  // Returns whether the rejection was due to other queries, so that a retry may succeed.
+  bool is_busy() const { return rejection_ == Rejection::kBusy; }
+  // Returns kResourceExhausted after a rejection.
   Status status() const;
 
  private:
   friend class Reservation;
-  enum class Refusal : std::uint8_t { kNone, kTooLarge, kBusy };
+  enum class Rejection : std::uint8_t { kNone, kTooLarge, kBusy };
 
   bool Reserve(std::size_t bytes) {
     if (has_failed() || (bytes > acquired_bytes_ - used_bytes_ && !Acquire(bytes))) return false;
@@ -61,11 +62,11 @@ class MemoryBudget {
   // Invariant: used_bytes_ <= acquired_bytes_ <= max_bytes_.
   std::size_t used_bytes_ = 0;
   std::size_t acquired_bytes_ = 0;
-  Refusal refusal_ = Refusal::kNone;
+  Rejection rejection_ = Rejection::kNone;
 };
 
-// Holds bytes of a budget until it is destroyed. The budget outlives it. A method that returns
-// false was refused and has changed nothing; its caller must not allocate.
+// Holds bytes of a budget until it is destroyed. The budget must outlive it. A method that returns
+// false was rejected and has changed nothing; its caller must not allocate.
 class Reservation {
  public:
   explicit Reservation(MemoryBudget& budget) : budget_(&budget) {}

@@ -11,31 +11,33 @@
 namespace rutile::cop {
 namespace {
 
-// A page ends early where its rows are large, or where what they are made of takes so much.
+// A page ends early once the response and the executors' buffers reach this size.
 constexpr std::size_t kPageBytes = std::size_t{16} << 20;
-// It ends earlier still when memory is tight.
+// This smaller limit applies when memory is tight.
 constexpr std::size_t kSmallPageBytes = std::size_t{1} << 20;
 
-// Of one row with an integer handle, as an index look-up names thousands.
-bool IsOneRow(const KeyRange& range) {
+// Returns whether `range` covers exactly one row with an integer handle. An index lookup sends
+// thousands of such ranges.
+bool IsPointRange(const KeyRange& range) {
   return range.lower.size() == kIntRowKeyBytes && IsTableKey(range.lower, "_r") &&
          range.upper.size() == kIntRowKeyBytes && range.lower.back() != '\xff' &&
          range.upper == KeyRange::WithPrefix(range.lower).upper;
 }
 
-mvcc::RangesReader::Options ReadingOf(const Request& request, const Job& job,
-                                      const Source& source) {
+mvcc::RangesReader::Options MakeReaderOptions(const Request& request, const RequestHandler& handler,
+                                              const Source& source) {
   mvcc::RangesReader::Options options{.view = source.view,
-                                      .is_descending = job.is_descending(),
-                                      .key_only = !job.needs_values(),
+                                      .is_descending = handler.is_descending(),
+                                      .key_only = !handler.needs_values(),
                                       .within = source.within};
-  // The lock is reported instead of read, and the client resolves it and retries.
-  if (job.needs_commit_ts()) options.view.committed.clear();
+  // Do not read through the locks of committed transactions. Such a lock is reported instead, and
+  // the client resolves it and retries.
+  if (handler.needs_commit_ts()) options.view.committed.clear();
   options.within.is_bulk = !request.fills_cache;
   for (const KeyRange& range : request.ranges) {
     if (!range.empty())
       options.ranges.push_back(
-          {.keys = range, .is_point = job.has_int_handles() && IsOneRow(range)});
+          {.keys = range, .is_point = handler.has_int_handles() && IsPointRange(range)});
   }
   return options;
 }
@@ -51,23 +53,26 @@ std::optional<mvcc::KeyIsLocked> FirstLockIn(const std::vector<KeyRange>& ranges
   return std::nullopt;
 }
 
-Result<JobPtr> MakeJob(const Request& request, const Source& source) {
-  if (request.type == Request::kSelect) return MakeSelectJob(*request.data, source.resources);
-  if (request.type == Request::kChecksum) return MakeChecksumJob(*request.data, source.resources);
+Result<RequestHandlerPtr> MakeHandler(const Request& request, const Source& source) {
+  if (request.type == Request::kDag) return MakeDagHandler(*request.data, source.resources);
+  if (request.type == Request::kChecksum)
+    return MakeChecksumHandler(*request.data, source.resources);
+  // The request is an ANALYZE. Its random seed is derived from the read timestamp and the first
+  // key.
   const std::string& first = request.ranges.front().lower;
-  return MakeAnalyzeJob(*request.data,
-                        source.view.at.value() ^ util::Fingerprint64(first.data(), first.size()),
-                        source.resources);
+  return MakeAnalyzeHandler(
+      *request.data, source.view.at.value() ^ util::Fingerprint64(first.data(), first.size()),
+      source.resources);
 }
 
 }  // namespace
 
 Status Query::CheckType(std::int64_t type) {
-  if (type >= Request::kSelect && type <= Request::kChecksum) return {};
-  return Status(
-      Code::kUnimplemented,
-      fmt::format("coprocessor requests of type {} are not supported; there are 103, 104 and 105",
-                  type));
+  if (type >= Request::kDag && type <= Request::kChecksum) return {};
+  return Status(Code::kUnimplemented,
+                fmt::format("coprocessor requests of type {} are not supported; the supported "
+                            "types are 103, 104 and 105",
+                            type));
 }
 
 Result<std::unique_ptr<Query>> Query::Prepare(const Request& request, const Source& source) {
@@ -75,49 +80,50 @@ Result<std::unique_ptr<Query>> Query::Prepare(const Request& request, const Sour
   if (request.ranges.empty()) {
     return Status(Code::kInvalidArgument, "a request needs a range of keys");
   }
-  RUTILE_ASSIGN_OR_RETURN(JobPtr job, MakeJob(request, source));
-  return std::unique_ptr<Query>(new Query(request, std::move(job), source));
+  RUTILE_ASSIGN_OR_RETURN(RequestHandlerPtr handler, MakeHandler(request, source));
+  return std::unique_ptr<Query>(new Query(request, std::move(handler), source));
 }
 
-Query::Query(const Request& request, JobPtr job, const Source& source)
-    : job_(std::move(job)),
+Query::Query(const Request& request, RequestHandlerPtr handler, const Source& source)
+    : handler_(std::move(handler)),
       page_rows_(request.page_rows),
-      span_{.lower = request.ranges.front().lower, .upper = request.ranges.back().upper},
+      total_range_{.lower = request.ranges.front().lower, .upper = request.ranges.back().upper},
       lock_in_memory_(FirstLockIn(request.ranges, source.locks)),
-      reader_(source.snapshot, ReadingOf(request, *job_, source)),
+      reader_(source.snapshot, MakeReaderOptions(request, *handler_, source)),
       reader_memory_(source.resources.memory) {}
 
 bool Query::IsPageFull() const {
-  const std::uint64_t rows = job_->answered_rows();
+  const std::uint64_t rows = handler_->response_rows();
   if (page_rows_ == 0 || rows == 0) return false;
   const MemoryBudget& budget = reader_memory_.budget();
   const std::size_t page_bytes =
       budget.IsTight() ? kSmallPageBytes : std::min(kPageBytes, budget.max_bytes() / 8);
-  return rows >= page_rows_ || job_->kept_bytes() >= page_bytes;
+  return rows >= page_rows_ || handler_->buffered_bytes() >= page_bytes;
 }
 
 Result<Query::Progress> Query::Step() {
   if (lock_in_memory_) return Progress{.is_done = true};
-  RUTILE_RETURN_IF_ERROR(reader_.Read(job_->wanted(), *job_, job_->wanted_bytes()));
+  RUTILE_RETURN_IF_ERROR(
+      reader_.Read(handler_->wanted_rows(), *handler_, handler_->wanted_bytes()));
   if (!reader_memory_.GrowTo(reader_.largest_pair_bytes())) return reader_memory_.budget().status();
-  RUTILE_RETURN_IF_ERROR(job_->EndBatch());
-  return Progress{.is_done = reader_.is_over() || job_->wanted() == 0 || IsPageFull(),
-                  .read_bytes = reader_.part_bytes()};
+  RUTILE_RETURN_IF_ERROR(handler_->EndBatch());
+  return Progress{.is_done = reader_.is_done() || handler_->wanted_rows() == 0 || IsPageFull(),
+                  .read_bytes = reader_.batch_bytes()};
 }
 
-Result<Answer> Query::Finish() {
-  if (lock_in_memory_) return Answer{.lock = lock_in_memory_};
-  // A lock behind the rows that were wanted hides none of them.
-  const bool wants_more = job_->wanted() > 0;
-  if (reader_.lock() && wants_more) return Answer{.lock = reader_.lock()};
-  Answer answer{.processed_keys = reader_.pairs()};
-  if (wants_more && !reader_.is_over()) {
-    answer.page = job_->is_descending()
-                      ? KeyRange{.lower = reader_.last_key(), .upper = span_.upper}
-                      : KeyRange{.lower = span_.lower, .upper = reader_.last_key() + '\0'};
+Result<Response> Query::Finish() {
+  if (lock_in_memory_) return Response{.lock = lock_in_memory_};
+  // A lock beyond the last needed row does not affect the result.
+  const bool wants_more = handler_->wanted_rows() > 0;
+  if (reader_.lock() && wants_more) return Response{.lock = reader_.lock()};
+  Response response{.processed_keys = reader_.pairs()};
+  if (wants_more && !reader_.is_done()) {
+    response.page = handler_->is_descending()
+                        ? KeyRange{.lower = reader_.last_key(), .upper = total_range_.upper}
+                        : KeyRange{.lower = total_range_.lower, .upper = reader_.last_key() + '\0'};
   }
-  RUTILE_ASSIGN_OR_RETURN(answer.data, job_->Finish());
-  return answer;
+  RUTILE_ASSIGN_OR_RETURN(response.data, handler_->Finish());
+  return response;
 }
 
 }  // namespace rutile::cop

@@ -16,15 +16,16 @@ constexpr std::size_t kSealSaltBytes = 32;
 
 using GcmContext = std::unique_ptr<EVP_CIPHER_CTX, void (*)(EVP_CIPHER_CTX*)>;
 
-// Each derived key encrypts a single message, so the nonce can be constant.
+// Calls RunGcm() with the key HMAC-SHA256(key, salt + context). Each derived key encrypts a single
+// message, so the nonce can be constant.
 bool RunGcmWithDerivedKey(std::string_view key, std::string_view salt, std::string_view context,
                           bool encrypts, std::string* bytes, std::string* tag) {
   const std::string input = std::string(salt).append(context);
   std::string derived(32, '\0');
   const unsigned char* const made =
-      ::HMAC(::EVP_sha256(), key.data(), static_cast<int>(key.size()), Unsigned(input),
-             input.size(), Writable(derived.data()), nullptr);
-  RUTILE_CHECK(made != nullptr, "OpenSSL has no HMAC");
+      ::HMAC(::EVP_sha256(), key.data(), static_cast<int>(key.size()), AsUnsigned(input),
+             input.size(), AsMutableUnsigned(derived.data()), nullptr);
+  RUTILE_CHECK(made != nullptr, "OpenSSL failed to compute an HMAC");
   return RunGcm(derived, std::string(kNonceBytes, '\0'), encrypts, bytes, tag);
 }
 
@@ -35,11 +36,11 @@ bool RunGcm(std::string_view key, std::string_view nonce, bool encrypts, std::st
   constexpr std::size_t kMaxChunkBytes = std::size_t{1} << 30;  // OpenSSL takes sizes as int.
   const GcmContext owner(::EVP_CIPHER_CTX_new(), ::EVP_CIPHER_CTX_free);
   EVP_CIPHER_CTX* const context = owner.get();
-  unsigned char* const data = Writable(bytes->data());
+  unsigned char* const data = AsMutableUnsigned(bytes->data());
   const auto exchange_tag = [&](int how) {
     return ::EVP_CIPHER_CTX_ctrl(context, how, kTagBytes, tag->data()) == 1;
   };
-  if (::EVP_CipherInit_ex2(context, ::EVP_aes_256_gcm(), Unsigned(key), Unsigned(nonce),
+  if (::EVP_CipherInit_ex2(context, ::EVP_aes_256_gcm(), AsUnsigned(key), AsUnsigned(nonce),
                            encrypts ? 1 : 0, nullptr) != 1) {
     return false;
   }
@@ -53,11 +54,12 @@ bool RunGcm(std::string_view key, std::string_view nonce, bool encrypts, std::st
          (!encrypts || exchange_tag(EVP_CTRL_GCM_GET_TAG));
 }
 
+// The result is the salt, the tag and the ciphertext, in that order.
 std::string Seal(std::string_view key, std::string_view context, std::string_view plaintext) {
-  const std::string salt = SecretBytes(kSealSaltBytes);
+  const std::string salt = SecureRandomBytes(kSealSaltBytes);
   std::string bytes(plaintext), tag(kTagBytes, '\0');
   const bool is_sealed = RunGcmWithDerivedKey(key, salt, context, true, &bytes, &tag);
-  RUTILE_CHECK(is_sealed, "OpenSSL does not encrypt");
+  RUTILE_CHECK(is_sealed, "OpenSSL failed to encrypt");
   return salt + tag + bytes;
 }
 

@@ -16,10 +16,10 @@ inline constexpr std::size_t kTagBytes = 16;
 bool RunGcm(std::string_view key, std::string_view nonce, bool encrypts, std::string* bytes,
             std::string* tag);
 
-// Encrypts one message with a key of its own, derived from `key`, a random salt and `context`.
-// The context is not stored: it binds the message to its purpose, such as a file name.
+// Encrypts one message with its own key, derived from `key`, a random salt and `context`. The
+// context is not stored: it binds the message to its purpose, such as a file name.
 std::string Seal(std::string_view key, std::string_view context, std::string_view plaintext);
-// Returns nothing unless `sealed` is the unchanged result of Seal() with this key and context.
+// Returns nullopt unless `sealed` is the unchanged result of Seal() with this key and context.
 std::optional<std::string> Unseal(std::string_view key, std::string_view context,
                                   std::string_view sealed);
 

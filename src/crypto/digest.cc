@@ -13,15 +13,15 @@ namespace rutile::crypto {
 
 std::string Sha256(std::string_view bytes) {
   std::string digest(SHA256_DIGEST_LENGTH, '\0');
-  ::SHA256(Unsigned(bytes), bytes.size(), Writable(digest.data()));
+  ::SHA256(AsUnsigned(bytes), bytes.size(), AsMutableUnsigned(digest.data()));
   return ToHex(digest);
 }
 
 Result<std::string> Md5(std::string_view bytes) {
   std::string digest(MD5_DIGEST_LENGTH, '\0');
-  if (::EVP_Digest(bytes.data(), bytes.size(), Writable(digest.data()), nullptr, ::EVP_md5(),
-                   nullptr) != 1) {
-    // A later TLS call on this thread would take the queued error for its own.
+  if (::EVP_Digest(bytes.data(), bytes.size(), AsMutableUnsigned(digest.data()), nullptr,
+                   ::EVP_md5(), nullptr) != 1) {
+    // Otherwise a later TLS call on this thread would mistake the queued error for its own.
     ::ERR_clear_error();
     return Status(
         Code::kUnimplemented,
@@ -31,10 +31,10 @@ Result<std::string> Md5(std::string_view bytes) {
   return ToHex(digest);
 }
 
-std::string SecretBytes(std::size_t count) {
+std::string SecureRandomBytes(std::size_t count) {
   std::string bytes(count, '\0');
-  const int result = ::RAND_bytes(Writable(bytes.data()), static_cast<int>(count));
-  RUTILE_CHECK(result == 1, "the system gives no random bytes");
+  const int result = ::RAND_bytes(AsMutableUnsigned(bytes.data()), static_cast<int>(count));
+  RUTILE_CHECK(result == 1, "OpenSSL failed to generate random bytes");
   return bytes;
 }
 
@@ -52,8 +52,8 @@ std::optional<std::string> FromHex(std::string_view digits) {
   if (digits.size() % 2 != 0) return std::nullopt;
   std::string bytes;
   for (std::size_t i = 0; i < digits.size(); i += 2) {
-    const int high = ::OPENSSL_hexchar2int(Unsigned(digits)[i]);
-    const int low = ::OPENSSL_hexchar2int(Unsigned(digits)[i + 1]);
+    const int high = ::OPENSSL_hexchar2int(AsUnsigned(digits)[i]);
+    const int low = ::OPENSSL_hexchar2int(AsUnsigned(digits)[i + 1]);
     if (high < 0 || low < 0) return std::nullopt;
     bytes += static_cast<char>(high << 4 | low);
   }

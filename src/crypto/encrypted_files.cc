@@ -13,11 +13,15 @@ constexpr std::uint64_t kSector = FileCipher::kSectorBytes;
 std::uint64_t SectorDown(std::uint64_t offset) { return offset / kSector * kSector; }
 std::uint64_t SectorUp(std::uint64_t offset) { return SectorDown(offset + kSector - 1); }
 
+// The common base of encrypted files. It shifts all offsets past the encryption header.
 class EncryptedFile : public File {
  public:
-  // `unwritten`: a header that goes to the file with its first bytes; empty: it has one.
-  EncryptedFile(std::unique_ptr<File> file, FileCipher cipher, std::string unwritten)
-      : file_(std::move(file)), cipher_(std::move(cipher)), unwritten_(std::move(unwritten)) {}
+  // `pending_header` is written together with the file's first data. It is empty if the file
+  // already has its header.
+  EncryptedFile(std::unique_ptr<File> file, FileCipher cipher, std::string pending_header)
+      : file_(std::move(file)),
+        cipher_(std::move(cipher)),
+        pending_header_(std::move(pending_header)) {}
 
   Result<std::uint64_t> Size() const final {
     RUTILE_ASSIGN_OR_RETURN(const std::uint64_t size, file_->Size());
@@ -30,8 +34,8 @@ class EncryptedFile : public File {
  protected:
   const FileCipher& cipher() const { return cipher_; }
   Status WriteEncrypted(std::uint64_t offset, std::string_view bytes) {
-    if (!unwritten_.empty()) RUTILE_RETURN_IF_ERROR(file_->WriteAt(0, unwritten_));
-    unwritten_.clear();
+    if (!pending_header_.empty()) RUTILE_RETURN_IF_ERROR(file_->WriteAt(0, pending_header_));
+    pending_header_.clear();
     return file_->WriteAt(kHeader + offset, bytes);
   }
   Status ReadEncrypted(std::uint64_t offset, std::size_t size, std::string* out) const {
@@ -41,9 +45,10 @@ class EncryptedFile : public File {
  private:
   const std::unique_ptr<File> file_;
   const FileCipher cipher_;
-  std::string unwritten_;
+  std::string pending_header_;
 };
 
+// A write-once file, encrypted with AES-CTR.
 class StreamFile final : public EncryptedFile {
  public:
   using EncryptedFile::EncryptedFile;
@@ -60,34 +65,36 @@ class StreamFile final : public EncryptedFile {
   }
 };
 
-// A write of part of a sector writes all of it. Disks do that whole or not at all, so a crash does
-// not harm the bytes beside the write.
+// A file that may be overwritten, encrypted sector by sector with AES-XTS. A partial write rewrites
+// the whole sector. Disks write a sector atomically, so a crash does not damage the neighboring
+// bytes. Reads may run concurrently with one thread that appends.
 class SectorFile final : public EncryptedFile {
  public:
   using EncryptedFile::EncryptedFile;
 
   Status WriteAt(std::uint64_t offset, std::string_view data) override {
     const std::uint64_t begin = SectorDown(offset), end = offset + data.size();
-    std::string bytes, behind;
+    std::string bytes, suffix;
     if (begin < offset) RUTILE_RETURN_IF_ERROR(ReadInto(begin, offset - begin, &bytes));
-    if (end < SectorUp(end)) RUTILE_RETURN_IF_ERROR(ReadInto(end, SectorUp(end) - end, &behind));
+    if (end < SectorUp(end)) RUTILE_RETURN_IF_ERROR(ReadInto(end, SectorUp(end) - end, &suffix));
     bytes.resize(offset - begin);
-    bytes.append(data).append(behind).resize(SectorUp(end) - begin);
+    bytes.append(data).append(suffix).resize(SectorUp(end) - begin);
     cipher().EncryptSectors(begin, bytes);
-    ++writes_;
+    ++write_sequence_;
     Status status = WriteEncrypted(begin, bytes);
-    ++writes_;
+    ++write_sequence_;
     return status;
   }
 
   Status ReadInto(std::uint64_t offset, std::size_t size, std::string* out) const override {
     const std::uint64_t begin = SectorDown(offset);
-    std::uint64_t writes = writes_;
+    std::uint64_t sequence = write_sequence_;
     RUTILE_RETURN_IF_ERROR(ReadEncrypted(begin, SectorUp(offset + size) - begin, out));
     out->resize(SectorDown(out->size()));
-    // Who appends writes the last sector again, and half of that does not decrypt.
-    while (!out->empty() && (writes % 2 == 1 || writes != writes_)) {
-      writes = writes_;
+    // A concurrent append rewrites the last sector, and a half-written sector does not decrypt.
+    // Read it again until no write overlaps the read.
+    while (!out->empty() && (sequence % 2 == 1 || sequence != write_sequence_)) {
+      sequence = write_sequence_;
       std::string last;
       RUTILE_RETURN_IF_ERROR(ReadEncrypted(begin + out->size() - kSector, kSector, &last));
       out->replace(out->size() - kSector, last.size(), last);
@@ -99,9 +106,10 @@ class SectorFile final : public EncryptedFile {
   }
 
  private:
-  std::atomic<std::uint64_t> writes_ = 0;  // Odd during one.
+  std::atomic<std::uint64_t> write_sequence_ = 0;  // A seqlock counter: odd during a write.
 };
 
+// Wraps the files that it opens or creates, and forwards all other calls to the base file system.
 class EncryptedFiles final : public FileSystem {
  public:
   EncryptedFiles(FileSystem& base, const Keyring& keyring,
@@ -150,17 +158,17 @@ class EncryptedFiles final : public FileSystem {
     Result<std::optional<FileCipher>> found = keyring_.CipherOf(header);
     if (!found.ok()) return found.status().WithContext(path);
     std::optional<FileCipher> cipher = std::move(found).value();
-    std::string unwritten;
+    std::string pending_header;
     if (!cipher || (use == FileUse::kRecycled && !keyring_.IsCurrent(header))) {
-      unwritten = keyring_.NewHeader();
-      cipher = keyring_.CipherOf(unwritten).value();
+      pending_header = keyring_.NewHeader();
+      cipher = keyring_.CipherOf(pending_header).value();
     }
     if (use == FileUse::kWrittenOnce) {
       return std::unique_ptr<File>(
-          new StreamFile(std::move(file), *std::move(cipher), std::move(unwritten)));
+          new StreamFile(std::move(file), *std::move(cipher), std::move(pending_header)));
     }
     return std::unique_ptr<File>(
-        new SectorFile(std::move(file), *std::move(cipher), std::move(unwritten)));
+        new SectorFile(std::move(file), *std::move(cipher), std::move(pending_header)));
   }
 
   FileSystem& base_;

@@ -10,16 +10,20 @@
 
 namespace rutile::crypto {
 
-// How a file is used, which decides how it is encrypted.
+// The write pattern of a file, which determines its cipher mode.
 enum class FileUse : std::uint8_t {
-  kPlain,        // Not at all.
-  kWrittenOnce,  // No place of it gets other bytes than it had.
-  kOverwritten,  // Its size is a multiple of FileCipher::kSectorBytes.
-  kRecycled,     // Likewise, and what it holds means nothing: it gets the newest key when opened.
+  kPlain,        // Not encrypted.
+  kWrittenOnce,  // AES-CTR. No offset is ever rewritten with different bytes.
+  kOverwritten,  // AES-XTS. The size is a multiple of FileCipher::kSectorBytes.
+  // Like kOverwritten, but the existing contents do not matter, so the file switches to the newest
+  // data key when it is opened.
+  kRecycled,
 };
 
-// The files of `base`, encrypted. Callers do not see the headers. A file without a valid header
-// reads as noise, which the checksums of its owner find. `base` and `keyring` outlive the result.
+// Returns a file system that transparently encrypts the files of `base`. `use_of` maps a path to
+// its write pattern. Offsets and sizes exclude the encryption header. A file without a valid header
+// reads as random bytes, which the checksums of the file's own format detect. `base` and `keyring`
+// must outlive the result.
 std::unique_ptr<FileSystem> NewEncryptedFiles(FileSystem& base, const Keyring& keyring,
                                               std::function<FileUse(const std::string&)> use_of);
 

@@ -56,7 +56,7 @@ TEST(FileCipher, HasGoldenBytes) {
   EXPECT_EQ("fe1f8cea5752322ee7ef6f68414e133518cdd7cad643deaa456cb596da8f9e49", Sha256(sector));
 }
 
-// KEYS and kv/CURRENT, as the first program that encrypted has left them.
+// The bytes are KEYS and kv/CURRENT as the first version with encryption wrote them.
 TEST_F(Encryption, FilesOfTheFirstFormatOpen) {
   const auto put = [&](const std::string& path, const std::string& bytes) {
     ASSERT_TRUE(WriteFileAtomically(base_, ".", path, bytes).ok());
@@ -75,7 +75,7 @@ TEST_F(Encryption, FilesOfTheFirstFormatOpen) {
             NewEncryptedFiles(base_, *keyring, UseByName)->ReadAll("once").value());
 }
 
-TEST_F(Encryption, OverwrittenFilesHoldWhatAPlainOneWould) {
+TEST_F(Encryption, OverwrittenFilesBehaveLikePlainFiles) {
   constexpr std::uint64_t kSeed = 7, kSize = 8192;
   SeededRandom random(kSeed);
   const std::unique_ptr<File> file = files_->Create("log").value();
@@ -96,23 +96,23 @@ TEST_F(Encryption, OverwrittenFilesHoldWhatAPlainOneWould) {
 
 TEST_F(Encryption, OnlyAStrayHeaderIsTruncated) {
   const std::string header = keyring_->NewHeader();
-  const std::string table = header + std::string(5000, 't');
+  const std::string sst = header + std::string(5000, 't');
   ASSERT_TRUE(base_.CreateDirectories("kv/subdirectory").ok());
   const std::map<std::string, std::string> intact = {
-      {"kv/empty", ""}, {"kv/header", header}, {"kv/table", table}};
+      {"kv/empty", ""}, {"kv/header", header}, {"kv/table", sst}};
   for (const auto& [path, bytes] : intact) {
     ASSERT_TRUE(base_.Create(path).value()->WriteAt(0, bytes).ok());
   }
-  ASSERT_TRUE(base_.Create("kv/ingested").value()->WriteAt(0, table + keyring_->NewHeader()).ok());
+  ASSERT_TRUE(base_.Create("kv/ingested").value()->WriteAt(0, sst + keyring_->NewHeader()).ok());
 
   EXPECT_EQ(TruncateStrayHeaders(base_, "kv").value(), 1u);
-  EXPECT_EQ(base_.ReadAll("kv/ingested").value(), table);
+  EXPECT_EQ(base_.ReadAll("kv/ingested").value(), sst);
   for (const auto& [path, bytes] : intact) EXPECT_EQ(base_.ReadAll(path).value(), bytes) << path;
   EXPECT_EQ(TruncateStrayHeaders(base_, "kv").value(), 0u);
   EXPECT_EQ(TruncateStrayHeaders(base_, "missing").value(), 0u);
 }
 
-TEST_F(Encryption, TheDiskHasNothingReadable) {
+TEST_F(Encryption, NoPlaintextReachesTheDisk) {
   std::string text(1000, 'x');
   text.append("a secret").append(16, 'y');
   for (const char* path : {"once", "log"}) {
@@ -124,19 +124,19 @@ TEST_F(Encryption, TheDiskHasNothingReadable) {
   EXPECT_EQ(text, base_.ReadAll("other").value());
 }
 
-TEST_F(Encryption, AReaderBesideAnAppendSeesWhatWasWritten) {
+TEST_F(Encryption, AReadConcurrentWithAnAppendSeesEarlierData) {
   const std::unique_ptr<File> file = files_->Create("log").value();
   ASSERT_TRUE(file->WriteAt(0, "12345678").ok());
-  std::atomic<bool> is_over = false;
+  std::atomic<bool> is_done = false;
   std::thread writer([&] {
     for (int i = 0; i < 5000; ++i) EXPECT_TRUE(file->WriteAt(8, std::to_string(i)).ok());
-    is_over = true;
+    is_done = true;
   });
-  while (!is_over) EXPECT_EQ("12345678", file->ReadAt(0, 8).value());
+  while (!is_done) EXPECT_EQ("12345678", file->ReadAt(0, 8).value());
   writer.join();
 }
 
-TEST_F(Encryption, AfterARotationTheOldMasterKeyIsNeitherNeededNorOfUse) {
+TEST_F(Encryption, AfterRotationOnlyTheNewMasterKeyWorks) {
   Write("once", "old");
   EXPECT_FALSE(keyring_->Rotate(base_, {Master('a'), Master('b')}).value());
   EXPECT_TRUE(keyring_->Rotate(base_, {Master('b'), Master('a')}).value());
@@ -146,8 +146,8 @@ TEST_F(Encryption, AfterARotationTheOldMasterKeyIsNeitherNeededNorOfUse) {
   EXPECT_FALSE(again->IsCurrent(HeaderOf("once")));
 }
 
-TEST_F(Encryption, KeysThatLackTheOneInUseDoNotRotateIt) {
-  EXPECT_FALSE(keyring_->OpensWith({Master('b'), Master('c')}));
+TEST_F(Encryption, RotationRequiresTheCurrentMasterKey) {
+  EXPECT_FALSE(keyring_->ContainsCurrentMasterKey({Master('b'), Master('c')}));
   EXPECT_EQ(Code::kFailedPrecondition,
             keyring_->Rotate(base_, {Master('b'), Master('c')}).status().code());
   EXPECT_TRUE(Keyring::Open(base_, {Master('a')}).ok());
@@ -167,7 +167,7 @@ TEST_F(Encryption, AFileThatACrashLeftWithoutAHeaderOpens) {
   EXPECT_EQ("", files_->ReadAll("log").value());
 }
 
-TEST_F(Encryption, DamagedAndOutdatedKeysAreNamed) {
+TEST_F(Encryption, ACorruptOrOutdatedKeyringIsReported) {
   const std::string first = base_.ReadAll("KEYS").value();
   ASSERT_TRUE(keyring_->Rotate(base_, {Master('b'), Master('a')}).value());
   Write("once", "new");

@@ -20,11 +20,11 @@ constexpr std::size_t kKeyBytes = 32, kSaltBytes = 32;
 
 Status SaveKeys(FileSystem& files, const std::string& master,
                 const std::vector<std::string>& keys) {
-  const std::string nonce = SecretBytes(kNonceBytes);
+  const std::string nonce = SecureRandomBytes(kNonceBytes);
   std::string sealed, tag(kTagBytes, '\0');
   for (const std::string& key : keys) sealed += key;
   const bool is_sealed = RunGcm(master, nonce, true, &sealed, &tag);
-  RUTILE_CHECK(is_sealed, "OpenSSL does not encrypt");
+  RUTILE_CHECK(is_sealed, "OpenSSL failed to encrypt");
   const std::string body = nonce + tag + sealed;
   std::string bytes(kKeysMagic);
   codec::PutFixed32(&bytes, codec::Crc32c(body));
@@ -78,10 +78,10 @@ Result<std::unique_ptr<Keyring>> Keyring::Open(FileSystem& files, const MasterKe
   codec::Reader reader(bytes);
   const bool has_magic = reader.Raw(kKeysMagic.size()) == kKeysMagic;
   const std::uint32_t checksum = reader.Fixed32();
-  const bool verifies = codec::Crc32c(reader.rest()) == checksum;
+  const bool checksum_matches = codec::Crc32c(reader.rest()) == checksum;
   const std::string_view nonce = reader.Raw(kNonceBytes);
   std::string tag(reader.Raw(kTagBytes));
-  if (!has_magic || !verifies || !reader.ok() || reader.rest().empty()) {
+  if (!has_magic || !checksum_matches || !reader.ok() || reader.rest().empty()) {
     return Status(Code::kCorruption, std::string(kFileName) +
                                          " does not verify, and the data cannot be read without "
                                          "it; restore the file, or replace the node");
@@ -104,7 +104,7 @@ Result<std::unique_ptr<Keyring>> Keyring::Open(FileSystem& files, const MasterKe
 
 Result<bool> Keyring::Rotate(FileSystem& files, const MasterKeys& masters) {
   if (masters.front() == master_) return false;
-  if (!master_.empty() && !OpensWith(masters)) {
+  if (!master_.empty() && !ContainsCurrentMasterKey(masters)) {
     return Status(Code::kFailedPrecondition, "the key in use is not among the given keys");
   }
   std::vector<std::string> keys;
@@ -112,8 +112,8 @@ Result<bool> Keyring::Rotate(FileSystem& files, const MasterKeys& masters) {
     MutexLock lock(mutex_);
     keys = keys_;
   }
-  keys.push_back(SecretBytes(kKeyBytes));
-  // No file names the key before it is on disk.
+  keys.push_back(SecureRandomBytes(kKeyBytes));
+  // Save the key before publishing it, so that no file can refer to a key that is not on disk.
   RUTILE_RETURN_IF_ERROR(SaveKeys(files, masters.front(), keys));
   master_ = masters.front();
   MutexLock lock(mutex_);
@@ -121,7 +121,7 @@ Result<bool> Keyring::Rotate(FileSystem& files, const MasterKeys& masters) {
   return true;
 }
 
-bool Keyring::OpensWith(const MasterKeys& masters) const {
+bool Keyring::ContainsCurrentMasterKey(const MasterKeys& masters) const {
   return std::ranges::find(masters, master_) != masters.end();
 }
 
@@ -140,7 +140,7 @@ std::string Keyring::NewHeader() const {
     MutexLock lock(mutex_);
     codec::PutFixed32(&header, static_cast<std::uint32_t>(keys_.size() - 1));
   }
-  header += SecretBytes(kSaltBytes);
+  header += SecureRandomBytes(kSaltBytes);
   codec::PutFixed32(&header, codec::Crc32c(header));
   header.resize(kHeaderBytes);
   return header;

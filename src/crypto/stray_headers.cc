@@ -9,7 +9,7 @@
 namespace rutile::crypto {
 namespace {
 
-// Returns whether the file had a stray header. An unreadable file has none: the scrubber reports
+// Returns whether the file had a stray header. An unreadable file is skipped: the scrubber reports
 // it, and it must not keep the node from starting.
 Result<bool> TruncateStrayHeader(FileSystem& disk, const std::string& path) {
   const Result<std::unique_ptr<File>> opened = disk.Open(path);

@@ -1,6 +1,6 @@
-# Any RocksDB that CMake finds will do: set CMAKE_PREFIX_PATH for another one than the system's.
+# Any RocksDB that CMake finds works. Set CMAKE_PREFIX_PATH to override the one on the system.
 find_package(RocksDB REQUIRED CONFIG)
-# The archive is faster: in the shared library each comparison of keys looks up thread-local counters.
+# The static library is faster: in the shared one, each key comparison looks up thread-local counters.
 if(TARGET RocksDB::rocksdb-shared AND (RUTILE_SANITIZE OR NOT TARGET RocksDB::rocksdb))
   set(rocksdb RocksDB::rocksdb-shared)
 else()
@@ -40,7 +40,7 @@ rutile_library(engine
   DEPS base codec env crypto
   LIBS ${rocksdb})
 
-# Engines in directories of their own, for the tests of this room and of those above it.
+# Engines in temporary directories, for the tests of this module and of those that depend on it.
 rutile_library(engine_testing
   SOURCES testing/engines.cc testing/model.cc
   DEPS base crypto engine env)

@@ -8,25 +8,28 @@
 
 namespace rutile::engine {
 
-// Says which records an engine may leave out when it rewrites them anyway (RocksDB: a compaction).
-// What goes so goes without a write: nothing is logged, no replica does the same at the same time,
-// and nothing says when, or whether at all. So it must be what nobody misses.
+// Decides which records an engine may drop during a compaction.
 //
-// Any thread of the engine, several at a time.
-class RecordFilter {
+// A record is dropped without a write: nothing goes through the Raft log, replicas drop it at
+// different times, and it may never be dropped at all. A filter may therefore drop only records
+// that no reader needs.
+//
+// The engine calls it concurrently from any of its threads.
+class CompactionFilter {
  public:
-  // Over some of the durable records of a family, in the order of keys: what stands between two of
-  // them may be left out, being in another file or in memory. One thread.
-  class Walk {
+  // The state of the filter for one compaction. It sees a subset of the durable records of one
+  // column family, in key order. Records between two of them may be missing because they are in
+  // another SST or in a memtable. It is used by one thread.
+  class Pass {
    public:
-    virtual ~Walk() = default;
-    virtual bool Drops(std::string_view key, std::string_view value) = 0;
+    virtual ~Pass() = default;
+    virtual bool ShouldDrop(std::string_view key, std::string_view value) = 0;
   };
 
-  virtual ~RecordFilter() = default;
-  // What was written up to the sequence `seen` is durable, and seen by every snapshot that is open
-  // and by all that come. Null: all stay.
-  virtual std::unique_ptr<Walk> Begin(Family family, std::uint64_t seen) = 0;
+  virtual ~CompactionFilter() = default;
+  // Starts filtering one compaction, or returns null to keep all its records. All writes up to
+  // `stable_sequence` are durable, and visible to every open and future snapshot.
+  virtual std::unique_ptr<Pass> BeginPass(ColumnFamily family, std::uint64_t stable_sequence) = 0;
 };
 
 }  // namespace rutile::engine

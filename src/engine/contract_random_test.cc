@@ -1,5 +1,5 @@
-// Every engine beside a plain map: random changes, reads, snapshots, walks, flushes and crashes;
-// and readers beside a writer.
+// Compares every engine with a reference model under random writes, reads, snapshots, scans,
+// flushes and crashes. Also tests readers that run concurrently with a writer.
 
 #include <gtest/gtest.h>
 
@@ -15,7 +15,7 @@
 namespace rutile::engine {
 namespace {
 
-using testing::CompareWalk;
+using testing::CompareIteration;
 using testing::Dump;
 using testing::EngineKind;
 using testing::EngineUnderTest;
@@ -31,11 +31,12 @@ INSTANTIATE_TEST_SUITE_P(Engines, EngineRandom,
                                            EngineKind::kRocksWithTinyBuffers),
                          [](const auto& kind) { return ToString(kind.param); });
 
-// An engine, what it must contain, and what it contained at some moments before.
-class Beside {
+// Applies random operations to an engine and to a model, and compares them. It keeps the model's
+// earlier states, to which a crash may revert the engine.
+class ModelChecker {
  public:
-  Beside(EngineKind kind, std::uint64_t seed) : engine_(kind), random_(seed) {
-    history_.emplace_back(engine_->WrittenSequence(), now_);
+  ModelChecker(EngineKind kind, std::uint64_t seed) : engine_(kind), random_(seed) {
+    history_.emplace_back(engine_->WrittenSequence(), model_);
   }
 
   void Step() {
@@ -53,36 +54,36 @@ class Beside {
       case 6: ReadKey(); break;
       case 7:
       case 8:
-      case 9: ASSERT_EQ("", CompareWalk(random_, *engine_->GetSnapshot(), now_)); break;
+      case 9: ASSERT_EQ("", CompareIteration(random_, *engine_->GetSnapshot(), model_)); break;
       default: Write(); break;
     }
   }
 
-  void CompareAll() { ASSERT_EQ(Dump(*engine_), now_); }
+  void CompareAll() { ASSERT_EQ(Dump(*engine_), model_); }
 
  private:
   void Write() {
     const std::uint64_t before = engine_->WrittenSequence();
     const WriteBatch batch = RandomBatch(random_, 12);
     engine_.Write(batch);
-    now_.Apply(batch);
-    if (engine_->WrittenSequence() == before) return;  // Only empty ranges in it.
+    model_.Apply(batch);
+    if (engine_->WrittenSequence() == before) return;  // The batch contained only empty ranges.
     ASSERT_GT(engine_->WrittenSequence(), before);
-    history_.emplace_back(engine_->WrittenSequence(), now_);
+    history_.emplace_back(engine_->WrittenSequence(), model_);
   }
 
   void ReadKey() {
-    const Family family = kAllFamilies[random_.Below(kAllFamilies.size())];
+    const ColumnFamily family = kAllColumnFamilies[random_.Below(kAllColumnFamilies.size())];
     const std::string key = RandomKey(random_);
-    const auto found = now_.of(family).find(key);
+    const auto found = model_.of(family).find(key);
     const Result<std::optional<std::string>> value = engine_->Get(family, key);
     ASSERT_TRUE(value.ok());
     ASSERT_EQ(value.value(),
-              found == now_.of(family).end() ? std::nullopt : std::optional(found->second));
+              found == model_.of(family).end() ? std::nullopt : std::optional(found->second));
   }
 
   void TakeSnapshot() {
-    if (snapshots_.size() < 4) snapshots_.push_back({engine_->GetSnapshot(), now_});
+    if (snapshots_.size() < 4) snapshots_.push_back({engine_->GetSnapshot(), model_});
   }
 
   void DropSnapshot() {
@@ -95,7 +96,7 @@ class Beside {
   void ReadSnapshot() {
     if (snapshots_.empty()) return;
     const auto& [snapshot, model] = snapshots_[random_.Below(snapshots_.size())];
-    ASSERT_EQ("", CompareWalk(random_, *snapshot, model));
+    ASSERT_EQ("", CompareIteration(random_, *snapshot, model));
     if (random_.OneIn(8)) {
       ASSERT_EQ(Dump(*snapshot), model);
     }
@@ -105,29 +106,30 @@ class Beside {
     const Status flushed = engine_->Flush();
     ASSERT_TRUE(flushed.ok()) << flushed.ToString();
     ASSERT_EQ(engine_->DurableSequence(), engine_->WrittenSequence());
-    Forget();
+    PruneHistory();
   }
 
-  // Older states can no longer come back.
-  void Forget() {
+  // Drops the states before the durable one, because a crash cannot revert to them.
+  void PruneHistory() {
     while (history_.size() > 1 && history_[1].first <= engine_->DurableSequence()) {
       history_.pop_front();
     }
   }
 
-  // What is found afterwards is the state after some whole batch, and not before the one that was
-  // last said to be durable.
+  // After a crash, the engine must be in the state after some complete batch, no earlier than the
+  // last one that it reported as durable.
   void Crash() {
-    Forget();
+    PruneHistory();
     snapshots_.clear();
     engine_.Reopen();
     ASSERT_EQ(engine_->DurableSequence(), engine_->WrittenSequence());
-    now_ = Dump(*engine_);
+    model_ = Dump(*engine_);
     bool known = false;
-    for (const auto& [sequence, model] : history_) known = known || model == now_;
-    ASSERT_TRUE(known) << "the engine went back to a state it never had, or too far";
+    for (const auto& [sequence, model] : history_) known = known || model == model_;
+    ASSERT_TRUE(known) << "the engine reverted to a state that it never had, or to one before the "
+                          "durable sequence";
     history_.clear();
-    history_.emplace_back(engine_->WrittenSequence(), now_);
+    history_.emplace_back(engine_->WrittenSequence(), model_);
   }
 
   struct Pinned {
@@ -137,42 +139,43 @@ class Beside {
 
   EngineUnderTest engine_;
   SeededRandom random_;
-  Model now_;
-  std::deque<std::pair<std::uint64_t, Model>> history_;  // By sequence, from the durable one on.
+  Model model_;
+  // The states from the durable one on, with their sequence numbers.
+  std::deque<std::pair<std::uint64_t, Model>> history_;
   std::vector<Pinned> snapshots_;
 };
 
-TEST_P(EngineRandom, EveryReadIsThatOfThePlainMap) {
+TEST_P(EngineRandom, EveryReadMatchesTheModel) {
   const std::uint64_t first = FromEnvironment("RUTILE_SEED", 1);
   const std::uint64_t seeds = 2 * FromEnvironment("RUTILE_TEST_SCALE", 1);
   for (std::uint64_t seed = first; seed < first + seeds; ++seed) {
     SCOPED_TRACE("RUTILE_SEED=" + std::to_string(seed));
-    Beside beside(GetParam(), seed);
+    ModelChecker checker(GetParam(), seed);
     for (int i = 0; i < 1500; ++i) {
-      beside.Step();
+      checker.Step();
       if (HasFatalFailure()) return;
     }
-    beside.CompareAll();
+    checker.CompareAll();
   }
 }
 
-// Versions of some keys, where one is the beginning of another, as a cursor and as a plain map has
-// them, while they come and go in batches and ranges and wander to the disk.
-TEST_P(EngineRandom, AVersionCursorShowsWhatThePlainMapHas) {
+// Compares a version cursor with a map while versions are written, deleted, flushed and compacted.
+// Some of the keys are prefixes of others.
+TEST_P(EngineRandom, AVersionCursorMatchesTheModel) {
   SeededRandom random(FromEnvironment("RUTILE_SEED", 1));
   EngineUnderTest engine(GetParam());
   std::map<std::string, std::string> all;
-  const auto draw = [&random] {
+  const auto random_version = [&random] {
     return std::string(random.Below(4), static_cast<char>('a' + random.Below(2))) +
            std::to_string(10'000'000 + random.Below(12));
   };
   const auto write = [&](int number) {
     WriteBatch batch;
-    const std::string key = draw();
+    const std::string key = random_version();
     switch (random.Below(8)) {
-      case 0: batch.Delete(Family::kWrite, key); break;
-      case 1: batch.DeleteRange(Family::kWrite, key, std::max(key, draw())); break;
-      default: batch.Put(Family::kWrite, key, std::to_string(number)); break;
+      case 0: batch.Delete(ColumnFamily::kWrite, key); break;
+      case 1: batch.DeleteRange(ColumnFamily::kWrite, key, std::max(key, random_version())); break;
+      default: batch.Put(ColumnFamily::kWrite, key, std::to_string(number)); break;
     }
     const WriteBatch::Change& change = batch.changes().front();
     engine.Write(batch);
@@ -191,12 +194,12 @@ TEST_P(EngineRandom, AVersionCursorShowsWhatThePlainMapHas) {
       ASSERT_TRUE(engine->Flush().ok());
     }
     if (random.OneIn(100)) {
-      ASSERT_TRUE(engine->Compact(Family::kWrite, {}).ok());
+      ASSERT_TRUE(engine->Compact(ColumnFamily::kWrite, {}).ok());
     }
     const auto snapshot = engine->GetSnapshot();
     const auto cursor = snapshot->NewVersionCursor();
     for (int i = 0; i < 3; ++i) {
-      const std::string from = draw();
+      const std::string from = random_version();
       const std::string key = from.substr(0, from.size() - kVersionBytes);
       auto expected = all.lower_bound(from);
       cursor->Seek(from);
@@ -213,11 +216,10 @@ TEST_P(EngineRandom, AVersionCursorShowsWhatThePlainMapHas) {
   }
 }
 
-// A writer that changes two families in one batch, and two readers that must never see one without
-// the other, nor go back.
-// What an iterator points at is memory that RocksDB has written, ordered by atomics that the thread
-// sanitizer does not see; and sometimes it has forgotten by whose hand it was written.
-bool CanLookInside([[maybe_unused]] EngineKind kind) {
+// An iterator points into memory that RocksDB wrote and ordered with atomics that ThreadSanitizer
+// cannot see. The suppression does not always match, because the sanitizer sometimes loses the
+// writer's stack.
+bool CanReadIteratorValue([[maybe_unused]] EngineKind kind) {
 #if defined(__SANITIZE_THREAD__)
   return kind == EngineKind::kMemory;
 #else
@@ -225,38 +227,41 @@ bool CanLookInside([[maybe_unused]] EngineKind kind) {
 #endif
 }
 
-TEST_P(EngineRandom, ReadersBesideAWriterSeeWholeBatches) {
+// A writer changes several column families in each batch. Two readers must never see part of a
+// batch, or an older state than before.
+TEST_P(EngineRandom, ConcurrentReadersSeeWholeBatches) {
   EngineUnderTest engine(GetParam());
   std::atomic<bool> done = false;
   const auto read = [&] {
     std::uint64_t last = 0;
     while (!done) {
       const auto snapshot = engine->GetSnapshot();
-      const auto value = snapshot->Get(Family::kDefault, "n");
-      const auto other = snapshot->Get(Family::kMeta, "n");
+      const auto value = snapshot->Get(ColumnFamily::kDefault, "n");
+      const auto other = snapshot->Get(ColumnFamily::kMeta, "n");
       ASSERT_TRUE(value.ok() && other.ok());
       ASSERT_EQ(value.value(), other.value());
       if (!value.value()) continue;
       const std::uint64_t n = std::stoull(*value.value());
       ASSERT_GE(n, last);
       last = n;
-      const auto iterator = snapshot->NewIterator(Family::kWrite, {});
+      const auto iterator = snapshot->NewIterator(ColumnFamily::kWrite, {});
       iterator->SeekBefore("");
       ASSERT_TRUE(iterator->Valid());
-      if (CanLookInside(GetParam())) {
+      if (CanReadIteratorValue(GetParam())) {
         ASSERT_EQ(iterator->value(), std::to_string(n));
       }
       const std::uint64_t durable = engine->DurableSequence();
-      ASSERT_LE(durable, engine->WrittenSequence());  // Read in this order: both grow.
+      // Both only grow, so the order of reads matters.
+      ASSERT_LE(durable, engine->WrittenSequence());
     }
   };
   std::thread first(read);
   std::thread second(read);
   for (std::uint64_t n = 1; n <= 1000; ++n) {
     WriteBatch batch;
-    batch.Put(Family::kDefault, "n", std::to_string(n));
-    batch.Put(Family::kWrite, "key" + std::to_string(10000 + n), std::to_string(n));
-    batch.Put(Family::kMeta, "n", std::to_string(n));
+    batch.Put(ColumnFamily::kDefault, "n", std::to_string(n));
+    batch.Put(ColumnFamily::kWrite, "key" + std::to_string(10000 + n), std::to_string(n));
+    batch.Put(ColumnFamily::kMeta, "n", std::to_string(n));
     engine.Write(batch);
     if (n % 250 == 0) {
       EXPECT_TRUE(engine->Flush().ok());

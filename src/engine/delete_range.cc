@@ -10,10 +10,10 @@ namespace {
 
 constexpr std::size_t kStepBytes = std::size_t{1} << 20;
 
-// Appends the deletion of keys from `*begin` on, and moves it behind the last of them. False: there
-// are no more.
-Result<bool> DeleteSome(const KvEngine& engine, Family family, const std::string& end,
-                        std::string* begin, WriteBatch* batch) {
+// Appends deletions of the keys from `*begin` on to `batch`, until the batch reaches kStepBytes. If
+// keys remain, advances `*begin` to the first of them and returns true.
+Result<bool> AppendNextDeletions(const KvEngine& engine, ColumnFamily family,
+                                 const std::string& end, std::string* begin, WriteBatch* batch) {
   const std::unique_ptr<const Snapshot> snapshot = engine.GetSnapshot();
   const std::unique_ptr<Iterator> iterator =
       snapshot->NewIterator(family, {.lower = *begin, .upper = end, .is_bulk = true});
@@ -31,13 +31,14 @@ Result<bool> DeleteSome(const KvEngine& engine, Family family, const std::string
 
 }  // namespace
 
-Status DeleteRange(KvEngine& engine, Family family, const std::string& begin,
-                   const std::string& end, WriteBatch* last) {
-  last->DeleteRange(family, begin, end);
+Status DeleteRange(KvEngine& engine, ColumnFamily family, const std::string& begin,
+                   const std::string& end, WriteBatch* final_batch) {
+  final_batch->DeleteRange(family, begin, end);
   std::string from = begin;
   while (true) {
     WriteBatch batch;
-    RUTILE_ASSIGN_OR_RETURN(const bool more, DeleteSome(engine, family, end, &from, &batch));
+    RUTILE_ASSIGN_OR_RETURN(const bool more,
+                            AppendNextDeletions(engine, family, end, &from, &batch));
     if (!more) return {};
     RUTILE_RETURN_IF_ERROR(engine.Write(batch));
   }

@@ -7,12 +7,14 @@
 
 namespace rutile::engine {
 
-// Deletes [begin, end) with `last`, which the caller writes. A WriteBatch::DeleteRange takes memory
-// for each key in it, so all but the last of many keys go before, in writes of their own.
+// Deletes [begin, end) in batches of bounded size. WriteBatch::DeleteRange needs memory for every
+// key in the range, so this deletes most of a large range right away, in separate writes. It adds
+// the deletion of the remaining keys to `final_batch`, which the caller must write.
 //
-// Readers see such a range empty bit by bit, and a crash may leave it half empty. So the caller
-// must do the whole deletion again after a crash, as whoever applies a log does.
-Status DeleteRange(KvEngine& engine, Family family, const std::string& begin,
-                   const std::string& end, WriteBatch* last);
+// The deletion is not atomic: readers see the range shrink gradually, and a crash may leave it
+// partly deleted. The caller must repeat the whole deletion after a crash, as replaying the Raft
+// log does.
+Status DeleteRange(KvEngine& engine, ColumnFamily family, const std::string& begin,
+                   const std::string& end, WriteBatch* final_batch);
 
 }  // namespace rutile::engine

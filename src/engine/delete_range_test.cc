@@ -18,28 +18,30 @@ class DeleteRangeTest : public ::testing::TestWithParam<EngineKind> {
  protected:
   void Put(int keys) {
     WriteBatch batch;
-    for (int i = 0; i < keys; ++i) batch.Put(Family::kDefault, LongKey(i), "v");
+    for (int i = 0; i < keys; ++i) batch.Put(ColumnFamily::kDefault, LongKey(i), "v");
     engine_.Write(batch);
   }
-  std::size_t KeysLeft() { return Dump(*engine_).of(Family::kDefault).size(); }
+  std::size_t KeysLeft() { return Dump(*engine_).of(ColumnFamily::kDefault).size(); }
 
   EngineUnderTest engine_{GetParam()};
 };
 
-TEST_P(DeleteRangeTest, LeavesOfManyKeysWhatOneBatchCanDelete) {
+TEST_P(DeleteRangeTest, LeavesOnlyABoundedRemainderToTheFinalBatch) {
   Put(20'000);
-  WriteBatch last;
-  ASSERT_TRUE(DeleteRange(*engine_, Family::kDefault, LongKey(1), LongKey(19'999), &last).ok());
+  WriteBatch final_batch;
+  ASSERT_TRUE(
+      DeleteRange(*engine_, ColumnFamily::kDefault, LongKey(1), LongKey(19'999), &final_batch)
+          .ok());
   EXPECT_LT(KeysLeft(), 6'000u);
-  engine_.Write(last);
+  engine_.Write(final_batch);
   EXPECT_EQ(KeysLeft(), 2u);
 }
 
-TEST_P(DeleteRangeTest, LeavesFewKeysToTheBatch) {
+TEST_P(DeleteRangeTest, LeavesASmallRangeEntirelyToTheFinalBatch) {
   Put(100);
   const std::uint64_t written = engine_->WrittenSequence();
-  WriteBatch last;
-  ASSERT_TRUE(DeleteRange(*engine_, Family::kDefault, "", "", &last).ok());
+  WriteBatch final_batch;
+  ASSERT_TRUE(DeleteRange(*engine_, ColumnFamily::kDefault, "", "", &final_batch).ok());
   EXPECT_EQ(engine_->WrittenSequence(), written);
 }
 

@@ -12,48 +12,48 @@
 
 namespace rutile::engine {
 
-// Passes everything on to an engine that it owns. For those who look on at some of it: they derive,
-// and override what concerns them.
+// A base class for engine decorators. It forwards every call to an engine that it owns, so a
+// subclass overrides only the calls that it intercepts. It is as thread-safe as that engine.
 class ForwardingEngine : public KvEngine {
  public:
   explicit ForwardingEngine(std::unique_ptr<KvEngine> engine) : engine_(std::move(engine)) {}
 
   Status Write(const WriteBatch& batch) override { return engine_->Write(batch); }
   std::unique_ptr<const Snapshot> GetSnapshot() const override { return engine_->GetSnapshot(); }
-  Result<std::optional<std::string>> Get(Family family, std::string_view key) const override {
+  Result<std::optional<std::string>> Get(ColumnFamily family, std::string_view key) const override {
     return engine_->Get(family, key);
   }
   Status Flush() override { return engine_->Flush(); }
   void StartFlush() override { engine_->StartFlush(); }
   std::uint64_t WrittenSequence() const override { return engine_->WrittenSequence(); }
   std::uint64_t DurableSequence() const override { return engine_->DurableSequence(); }
-  Result<std::unique_ptr<TableWriter>> NewTable(const Table& table) override {
-    return engine_->NewTable(table);
+  Result<std::unique_ptr<SstWriter>> NewSstWriter(const SstFile& sst) override {
+    return engine_->NewSstWriter(sst);
   }
-  Status Ingest(const std::vector<Table>& tables) override { return engine_->Ingest(tables); }
-  void SetFilter(std::shared_ptr<RecordFilter> filter) override {
-    engine_->SetFilter(std::move(filter));
+  Status Ingest(const std::vector<SstFile>& ssts) override { return engine_->Ingest(ssts); }
+  void SetCompactionFilter(std::shared_ptr<CompactionFilter> filter) override {
+    engine_->SetCompactionFilter(std::move(filter));
   }
-  void SetBorders(std::shared_ptr<const Borders> borders) override {
-    engine_->SetBorders(std::move(borders));
+  void SetBoundaries(std::shared_ptr<const KeyBoundaries> boundaries) override {
+    engine_->SetBoundaries(std::move(boundaries));
   }
-  Status Compact(Family family, const Bounds& bounds) override {
+  Status Compact(ColumnFamily family, const Bounds& bounds) override {
     return engine_->Compact(family, bounds);
   }
   std::vector<Damage> FindDamage() override { return engine_->FindDamage(); }
   Status DropDamaged(const Damage& sst) override { return engine_->DropDamaged(sst); }
   std::vector<UnreadableRange> LostRanges() const override { return engine_->LostRanges(); }
   Status MarkLost(const UnreadableRange& range) override { return engine_->MarkLost(range); }
-  Status Discard(Family family, const std::string& begin, const std::string& end) override {
+  Status Discard(ColumnFamily family, const std::string& begin, const std::string& end) override {
     return engine_->Discard(family, begin, end);
   }
-  Status DropFiles(Family family, const std::string& begin, const std::string& end) override {
+  Status DropFiles(ColumnFamily family, const std::string& begin, const std::string& end) override {
     return engine_->DropFiles(family, begin, end);
   }
   bool HasSnapshotBefore(std::uint64_t sequence) const override {
     return engine_->HasSnapshotBefore(sequence);
   }
-  std::uint64_t ApproximateBytes(Family family, const Bounds& bounds) const override {
+  std::uint64_t ApproximateBytes(ColumnFamily family, const Bounds& bounds) const override {
     return engine_->ApproximateBytes(family, bounds);
   }
   std::vector<std::pair<std::string, std::uint64_t>> Statistics() const override {

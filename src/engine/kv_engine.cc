@@ -7,27 +7,27 @@
 
 namespace rutile::engine {
 
-std::string_view ToString(Family family) {
+std::string_view ToString(ColumnFamily family) {
   switch (family) {
-    case Family::kDefault: return "default";
-    case Family::kLock: return "lock";
-    case Family::kWrite: return "write";
-    case Family::kMeta: return "meta";
+    case ColumnFamily::kDefault: return "default";
+    case ColumnFamily::kLock: return "lock";
+    case ColumnFamily::kWrite: return "write";
+    case ColumnFamily::kMeta: return "meta";
   }
   RUTILE_UNREACHABLE();
 }
 
-void WriteBatch::Put(Family family, std::string key, std::string value) {
+void WriteBatch::Put(ColumnFamily family, std::string key, std::string value) {
   size_bytes_ += key.size() + value.size();
   changes_.push_back({Kind::kPut, family, std::move(key), std::move(value)});
 }
 
-void WriteBatch::Delete(Family family, std::string key) {
+void WriteBatch::Delete(ColumnFamily family, std::string key) {
   size_bytes_ += key.size();
   changes_.push_back({Kind::kDelete, family, std::move(key), {}});
 }
 
-void WriteBatch::DeleteRange(Family family, std::string begin, std::string end) {
+void WriteBatch::DeleteRange(ColumnFamily family, std::string begin, std::string end) {
   size_bytes_ += begin.size() + end.size();
   changes_.push_back({Kind::kDeleteRange, family, std::move(begin), std::move(end)});
 }
@@ -50,10 +50,10 @@ Status KvEngine::MarkLost(const UnreadableRange& range) {
   return Status(Code::kUnimplemented, "this engine does not track lost ranges: " + range.what);
 }
 
-Status KvEngine::Discard(Family family, const std::string& begin, const std::string& end) {
+Status KvEngine::Discard(ColumnFamily family, const std::string& begin, const std::string& end) {
   WriteBatch batch;
   if (end == begin + '\0') {
-    batch.Delete(family, begin);  // One key, which need not be read.
+    batch.Delete(family, begin);  // A single key needs no scan.
   } else {
     RUTILE_RETURN_IF_ERROR(DeleteRange(*this, family, begin, end, &batch));
   }

@@ -14,39 +14,41 @@
 
 namespace rutile::engine {
 
-// The families of keys. Each is ordered by bytes on its own.
-enum class Family : std::uint8_t {
-  kDefault = 0,  // Raw values; long values of transactions.
-  kLock = 1,
-  kWrite = 2,
-  kMeta = 3,  // Applied positions, region descriptors, the node's identity, placement's state.
+// The engine's column families (CFs). Each is a separate key space in bytewise order.
+enum class ColumnFamily : std::uint8_t {
+  kDefault = 0,  // Raw values, and transactional values too long to inline.
+  kLock = 1,     // Transaction locks.
+  kWrite = 2,    // Commit and rollback records, one for each version of a key.
+  kMeta = 3,     // Applied positions, region descriptors, the node's identity, placement's state.
 };
-inline constexpr std::array kAllFamilies = {Family::kDefault, Family::kLock, Family::kWrite,
-                                            Family::kMeta};
-std::string_view ToString(Family family);
+inline constexpr std::array kAllColumnFamilies = {ColumnFamily::kDefault, ColumnFamily::kLock,
+                                                  ColumnFamily::kWrite, ColumnFamily::kMeta};
+std::string_view ToString(ColumnFamily family);
 
-// The end of a key in kWrite that tells the versions of one key apart; of a timestamp.
+// The length of the timestamp suffix that distinguishes the versions of one key in kWrite.
 inline constexpr std::size_t kVersionBytes = 8;
 
-// Changes that become visible, and durable, together. In order: a later one wins.
+// A list of changes that become visible and durable atomically. They take effect in order, so a
+// later change overrides an earlier one. Not thread-safe.
 class WriteBatch {
  public:
   enum class Kind : std::uint8_t { kPut, kDelete, kDeleteRange };
   struct Change {
     Kind kind = Kind::kPut;
-    Family family = Family::kDefault;
+    ColumnFamily family = ColumnFamily::kDefault;
     std::string key = {};
-    std::string value = {};  // kDeleteRange: the exclusive end.
+    std::string value = {};  // For kDeleteRange, this is the exclusive end key.
   };
 
-  void Put(Family family, std::string key, std::string value);
-  void Delete(Family family, std::string key);
-  // Deletes [begin, end). An empty `end` means the end of the family.
-  void DeleteRange(Family family, std::string begin, std::string end);
+  void Put(ColumnFamily family, std::string key, std::string value);
+  void Delete(ColumnFamily family, std::string key);
+  // Deletes [begin, end). An empty `end` means the end of the column family.
+  void DeleteRange(ColumnFamily family, std::string begin, std::string end);
   void Append(WriteBatch later);
 
   const std::vector<Change>& changes() const { return changes_; }
   bool empty() const { return changes_.empty(); }
+  // Returns the total size of all keys and values.
   std::size_t size_bytes() const { return size_bytes_; }
   void Clear();
 
@@ -55,87 +57,92 @@ class WriteBatch {
   std::size_t size_bytes_ = 0;
 };
 
-// Walks forward over keys of one snapshot. Key and value views are valid until the next move.
-// Not thread-safe; must not outlive its snapshot.
+// A forward-only iterator over the keys of one snapshot. The views that key() and value() return
+// are valid until the next move. It is not thread-safe and must not outlive its snapshot.
 class Cursor {
  public:
   virtual ~Cursor() = default;
   virtual bool Valid() const = 0;
-  // To the first key >= `key`.
+  // Moves to the first key >= `key`.
   virtual void Seek(std::string_view key) = 0;
   virtual void Next() = 0;
   virtual std::string_view key() const = 0;
   virtual std::string_view value() const = 0;
-  // Why Valid() is false: OK at the end, an error when reading failed.
+  // When Valid() is false, returns OK if the cursor reached the end, or the error if a read failed.
   virtual Status status() const = 0;
 };
 
-// Walks over one family of one snapshot, either way.
+// A bidirectional iterator over one column family of one snapshot.
 class Iterator : public Cursor {
  public:
-  // To the last key < `key`; with an empty `key` to the last of all.
+  // Moves to the last key < `key`. With an empty `key`, moves to the last key within the bounds.
   virtual void SeekBefore(std::string_view key) = 0;
   virtual void Prev() = 0;
 };
 
-// What an iterator may see: [lower, upper); an empty upper is no bound.
+// The key range [lower, upper) that an iterator sees, and its read options. An empty `upper` means
+// no upper bound.
 struct Bounds {
   std::string lower = {};
   std::string upper = {};
-  // About how many deleted keys one move may lead over; 0: any number. One that would lead over
-  // more ends the walk with kDeadlineExceeded, for who cannot stay so long. Engines that do not
-  // keep what is deleted need not heed it.
+  // The approximate number of tombstones that one move may skip, or 0 for no limit. A move that
+  // would skip more fails with kDeadlineExceeded, which bounds the time that the caller blocks.
+  // Engines that keep no tombstones may ignore it.
   std::uint64_t max_skipped = 0;
-  // Much is read that nobody reads again soon: it does not take the place of what others need in
-  // memory.
+  // Marks a large scan whose data will not be read again soon. Such a scan does not fill the block
+  // cache.
   bool is_bulk = false;
 };
 
-// The engine at one moment. Any thread may read; must not outlive the engine.
+// A consistent point-in-time view of the engine. It is thread-safe and must not outlive the engine.
 class Snapshot {
  public:
   virtual ~Snapshot() = default;
-  // Nothing when the key is absent.
-  virtual Result<std::optional<std::string>> Get(Family family, std::string_view key) const = 0;
-  virtual std::unique_ptr<Iterator> NewIterator(Family family, Bounds bounds) const = 0;
-  // Over the versions in kWrite of one key at a time: after Seek() it is valid on keys that differ
-  // from what was sought in the last kVersionBytes only, and at its end at the first other one.
-  // What is sought has no fewer bytes. An iterator would look for what is nearest in all that the
-  // engine consists of; this passes by what has nothing of the key.
+  // Returns nullopt if the key does not exist.
+  virtual Result<std::optional<std::string>> Get(ColumnFamily family,
+                                                 std::string_view key) const = 0;
+  virtual std::unique_ptr<Iterator> NewIterator(ColumnFamily family, Bounds bounds) const = 0;
+  // Returns a cursor over the versions of one key at a time in kWrite. After Seek(target), it
+  // visits only keys that differ from `target` in the last kVersionBytes, and becomes invalid at
+  // the first other key. `target` must have at least kVersionBytes bytes.
+  //
+  // This is a prefix seek. Unlike an iterator, which must look for the nearest key in every SST, it
+  // skips the SSTs that have no version of the key.
   virtual std::unique_ptr<Cursor> NewVersionCursor() const = 0;
 };
 
-class RecordFilter;
+class CompactionFilter;
 
-// A file with records of one family, from which an engine takes all of them at once.
-struct Table {
-  Family family = Family::kDefault;
-  std::string path = {};  // As env's FileSystem has it.
+// An external SST with records of one column family, which an engine can ingest.
+struct SstFile {
+  ColumnFamily family = ColumnFamily::kDefault;
+  std::string path = {};  // The path is relative to the root of the node's FileSystem.
 };
 
-// Writes a table. Used by one thread at a time. Without Finish() the file is of no use to anybody;
-// who knows its path removes it.
-class TableWriter {
+// Writes an external SST. The file is unusable until Finish() succeeds, and the caller must remove
+// an unfinished file. Only one thread at a time may use a writer.
+class SstWriter {
  public:
-  virtual ~TableWriter() = default;
-  // Each key is greater than the one before.
+  virtual ~SstWriter() = default;
+  // Adds a record. Keys must be strictly increasing.
   virtual Status Put(std::string_view key, std::string_view value) = 0;
-  // After at least one record. Makes the file durable, though not its name.
+  // Completes the file and syncs it, but not its directory. Requires at least one record.
   virtual Status Finish() = 0;
 };
 
-// How the owner of an engine has divided the keys of each family but kMeta. Asked on any thread,
-// and must not call the engine.
-class Borders {
+// Tells the engine where its owner has divided the key space, that is, where regions begin and end.
+// The boundaries apply to all column families except kMeta. Implementations must be thread-safe and
+// must not call the engine.
+class KeyBoundaries {
  public:
-  virtual ~Borders() = default;
-  // Keys greater than `first` and up to `last` at which a part begins or ends, in order.
+  virtual ~KeyBoundaries() = default;
+  // Returns the boundaries in (first, last], in ascending order.
   virtual std::vector<std::string> Between(std::string_view first, std::string_view last) const = 0;
 };
 
 // A damaged SST. Some of the keys from `first` to `last`, both included, cannot be read.
 struct Damage {
-  Family family = Family::kDefault;
+  ColumnFamily family = ColumnFamily::kDefault;
   std::string first = {};
   std::string last = {};
   std::string what = {};   // Names the file and the error.
@@ -144,59 +151,67 @@ struct Damage {
 
 // The keys [begin, end) of a column family, whose reads fail with `what`. `end` is not empty.
 struct UnreadableRange {
-  Family family = Family::kDefault;
+  ColumnFamily family = ColumnFamily::kDefault;
   std::string begin = {};
   std::string end = {};
   std::string what = {};
 };
 
-// An ordered key-value engine without a log of its own: what was written since the last flush is
-// lost in a crash, all families together back to one moment (never one family further than another,
-// never half a batch). The Raft log is the redo log. Writes come from one thread at a time for each
-// region; reads from any thread.
+// An ordered key-value engine without a WAL of its own: the Raft log is its redo log. A crash loses
+// the writes since the last flush. All column families then go back to the same point, which is
+// never inside a batch.
 //
-// After a failed write every further write fails: the caller must stop the node.
+// Any thread may read. For each region, only one thread at a time may write. After a failed write,
+// every later write fails too, and the caller must stop the node.
 class KvEngine {
  public:
   virtual ~KvEngine() = default;
 
+  // Applies `batch` atomically. It becomes durable with the next flush.
   virtual Status Write(const WriteBatch& batch) = 0;
   virtual std::unique_ptr<const Snapshot> GetSnapshot() const = 0;
-  // Get on a snapshot of this moment, without the cost of one.
-  virtual Result<std::optional<std::string>> Get(Family family, std::string_view key) const = 0;
+  // Reads the latest value, without the cost of creating a snapshot.
+  virtual Result<std::optional<std::string>> Get(ColumnFamily family,
+                                                 std::string_view key) const = 0;
 
-  // Makes all that was written before the call durable. Blocking and expensive.
+  // Makes all writes before the call durable. Blocking and expensive.
   virtual Status Flush() = 0;
-  // Begins that and does not wait for it. For who lacks space: what deletions free, they free once
-  // they are durable. Engines that rewrite everything in a flush have nothing to gain.
+  // Starts a flush without waiting for it. This helps when the disk is nearly full, because
+  // deletions free space only after they are flushed. Engines that rewrite all data in a flush gain
+  // nothing and ignore the call.
   virtual void StartFlush() {}
-  // Every write carries a growing sequence; this is the last one given and the last one durable.
-  // The log may be forgotten only for what was applied at or below the durable one.
+  // Every write gets an increasing sequence number. These return the latest one and the latest
+  // durable one. A Raft log entry may be compacted only if it was applied at or below the durable
+  // sequence.
   virtual std::uint64_t WrittenSequence() const = 0;
   virtual std::uint64_t DurableSequence() const = 0;
 
-  // A new file, for Ingest() of this engine or of one that is opened later in its place.
-  virtual Result<std::unique_ptr<TableWriter>> NewTable(const Table& table) = 0;
-  // Adds all records of the tables in one step, for many that would take the place of others in
-  // memory and be written more than once. The engine has no key between the first and the last of a
-  // table, and nobody writes there meanwhile. The files stay as they are. Blocking.
+  // Creates an external SST. This engine can ingest it, and so can one that is opened later in the
+  // same directory.
+  virtual Result<std::unique_ptr<SstWriter>> NewSstWriter(const SstFile& sst) = 0;
+  // Adds all records of `ssts` atomically. They bypass the memtables, where bulk data would
+  // displace other writes and be written to disk more than once. The engine must have no key within
+  // the key range of an SST, and nothing may write there during the call. The files remain
+  // unchanged. Blocking.
   //
-  // This is durable at once, whatever is lost of the writes before it. Who minds flushes first.
-  virtual Status Ingest(const std::vector<Table>& tables) = 0;
+  // The records are durable immediately, even if a crash loses earlier writes. Flush first if that
+  // order matters.
+  virtual Status Ingest(const std::vector<SstFile>& ssts) = 0;
 
-  // Asks `filter` from now on about records that are rewritten; null: nobody. Walks that have begun
-  // go on, at most until the engine is closed.
-  virtual void SetFilter(std::shared_ptr<RecordFilter> filter) = 0;
-  // From now on what is rewritten is kept apart at borders, as far as that makes no small files: so
-  // a part that comes or goes as a whole leaves its neighbours alone.
-  virtual void SetBorders(std::shared_ptr<const Borders> borders) = 0;
-  // Rewrites what is durable between the keys. The filter is asked about all but what a walk of the
-  // engine's own may be at since before SetFilter(); they come bit by bit. Blocking and expensive.
-  virtual Status Compact(Family family, const Bounds& bounds) = 0;
+  // Sets the filter that later compactions consult; null removes it. Passes that have already begun
+  // continue, at the latest until the engine is closed.
+  virtual void SetCompactionFilter(std::shared_ptr<CompactionFilter> filter) = 0;
+  // Makes later compactions split their output at `boundaries`, unless that would create small
+  // SSTs. A whole region can then be ingested or deleted without rewriting its neighbors.
+  virtual void SetBoundaries(std::shared_ptr<const KeyBoundaries> boundaries) = 0;
+  // Compacts the durable data within `bounds`. The compaction filter sees all of it, possibly in
+  // several passes, except data in a background compaction that began before SetCompactionFilter().
+  // Blocking and expensive.
+  virtual Status Compact(ColumnFamily family, const Bounds& bounds) = 0;
 
-  // Looks whether some more of what is on disk can be read: first where a read has failed, then the
-  // next few megabytes. Returns all known damage that is still there. Blocking; one thread at a
-  // time.
+  // Runs one step of the scrubber, which verifies the SSTs on which a read has failed and the next
+  // few megabytes of the others. Returns all known damage that still exists. Blocking; only one
+  // thread at a time may call it.
   virtual std::vector<Damage> FindDamage() { return {}; }
   // Removes an SST that FindDamage() has returned, without reading it. Its whole key range becomes
   // a lost range. Returns kUnavailable if the SST is in use. Blocking.
@@ -207,24 +222,25 @@ class KvEngine {
   // Makes `range` a lost range. This is durable with the next flush. Like DropDamaged() and
   // Discard(), it may be called only by the thread that calls FindDamage().
   virtual Status MarkLost(const UnreadableRange& range);
-  // Deletes [begin, end), which is then no longer lost; an empty `end` means the end of the family.
-  // Fails with kCorruption if a damaged SST has to be dropped first. It is not atomic: a crash or a
-  // concurrent reader may find the range partly deleted. Older snapshots must not read the range
-  // any more: see HasSnapshotBefore(). Blocking.
-  virtual Status Discard(Family family, const std::string& begin, const std::string& end);
-  // Only the part of that which takes no reading and writing, for who deletes the rest: older
-  // versions of it may come to light.
-  virtual Status DropFiles(Family /*family*/, const std::string& /*begin*/,
+  // Deletes [begin, end), which is then no longer lost; an empty `end` means the end of the column
+  // family. Fails with kCorruption if a damaged SST has to be dropped first. It is not atomic: a
+  // crash or a concurrent reader may find the range partly deleted. Older snapshots must not read
+  // the range any more: see HasSnapshotBefore(). Blocking.
+  virtual Status Discard(ColumnFamily family, const std::string& begin, const std::string& end);
+  // Deletes the SSTs that lie entirely within [begin, end) without reading them, like RocksDB's
+  // DeleteFilesInRange. Older values in the range may reappear, so the caller must delete the
+  // remaining keys.
+  virtual Status DropFiles(ColumnFamily /*family*/, const std::string& /*begin*/,
                            const std::string& /*end*/) {
     return {};
   }
 
-  // Whether there is a snapshot without the write of that sequence.
+  // Returns whether an open snapshot is older than the write with this sequence number.
   virtual bool HasSnapshotBefore(std::uint64_t /*sequence*/) const { return false; }
 
-  // Bytes on disk or in memory between the keys, roughly.
-  virtual std::uint64_t ApproximateBytes(Family family, const Bounds& bounds) const = 0;
-  // Numbers for the metrics and status pages, by name.
+  // Estimates the size of the data within `bounds`, on disk and in memory.
+  virtual std::uint64_t ApproximateBytes(ColumnFamily family, const Bounds& bounds) const = 0;
+  // Returns named values for the metrics and the status pages.
   virtual std::vector<std::pair<std::string, std::uint64_t>> Statistics() const = 0;
 };
 

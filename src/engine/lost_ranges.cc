@@ -15,16 +15,18 @@
 namespace rutile::engine {
 namespace {
 
-// The ranges of one column family never overlap, so family and start identify a range.
+// The ranges of one column family never overlap, so the CF and the start key identify a range.
 std::string LostRangeKeyOf(const UnreadableRange& range) {
   return codec::LostRangeKey(static_cast<std::uint8_t>(range.family), range.begin);
 }
 
+// Adds `range` to `ranges` and its record to `batch`. The record's value is the varint length of
+// the end key, the end key, and the description.
 void PutLostRange(UnreadableRange range, RangeGuard::Ranges* ranges, WriteBatch* batch) {
   std::string value;
   codec::PutVarint(&value, range.end.size());
   value.append(range.end).append(range.what);
-  batch->Put(Family::kMeta, LostRangeKeyOf(range), std::move(value));
+  batch->Put(ColumnFamily::kMeta, LostRangeKeyOf(range), std::move(value));
   ranges->push_back(std::move(range));
 }
 
@@ -32,35 +34,39 @@ Result<UnreadableRange> DecodeLostRange(std::string_view key, std::string_view v
   key.remove_prefix(codec::LostRangeKeysBegin().size());
   codec::Reader reader(value);
   const std::uint64_t end_bytes = reader.Varint();
-  if (key.empty() || static_cast<std::uint8_t>(key.front()) >= kAllFamilies.size() ||
+  if (key.empty() || static_cast<std::uint8_t>(key.front()) >= kAllColumnFamilies.size() ||
       !reader.ok() || end_bytes > reader.rest().size()) {
     return Status(Code::kCorruption, "the record of a lost range is malformed");
   }
-  return UnreadableRange{.family = static_cast<Family>(key.front()),
+  return UnreadableRange{.family = static_cast<ColumnFamily>(key.front()),
                          .begin = std::string(key.substr(1)),
                          .end = std::string(reader.rest().substr(0, end_bytes)),
                          .what = std::string(reader.rest().substr(end_bytes))};
 }
 
 // Returns `ranges` without [begin, end), and adds the changed records to `batch`.
-RangeGuard::Ranges SubtractLostRange(const RangeGuard::Ranges& ranges, Family family,
+RangeGuard::Ranges SubtractLostRange(const RangeGuard::Ranges& ranges, ColumnFamily family,
                                      const std::string& begin, const std::string& end,
                                      WriteBatch* batch) {
-  RangeGuard::Ranges left;
+  RangeGuard::Ranges remaining;
   for (const UnreadableRange& range : ranges) {
     if (!Overlaps(range, family, begin, end)) {
-      left.push_back(range);
+      remaining.push_back(range);
       continue;
     }
-    batch->Delete(Family::kMeta, LostRangeKeyOf(range));
-    if (range.begin < begin) PutLostRange({family, range.begin, begin, range.what}, &left, batch);
+    batch->Delete(ColumnFamily::kMeta, LostRangeKeyOf(range));
+    if (range.begin < begin)
+      PutLostRange({family, range.begin, begin, range.what}, &remaining, batch);
     if (!end.empty() && end < range.end) {
-      PutLostRange({family, end, range.end, range.what}, &left, batch);
+      PutLostRange({family, end, range.end, range.what}, &remaining, batch);
     }
   }
-  return left;
+  return remaining;
 }
 
+// Implements TrackLostRanges(). Reads are thread-safe. Only one thread changes the lost ranges (see
+// KvEngine::MarkLost()).
+//
 // Readers consult the lost ranges after they have read or have created their iterator. A range is
 // published before its SST is dropped, so a reader that missed the SST sees the range.
 class LostRangeEngine final : public ForwardingEngine {
@@ -73,8 +79,8 @@ class LostRangeEngine final : public ForwardingEngine {
   std::unique_ptr<const Snapshot> GetSnapshot() const override {
     return std::make_unique<GuardedSnapshot>(ForwardingEngine::GetSnapshot(), *this);
   }
-  Result<std::optional<std::string>> Get(Family family, std::string_view key) const override {
-    return Checked(ForwardingEngine::Get(family, key), family, key);
+  Result<std::optional<std::string>> Get(ColumnFamily family, std::string_view key) const override {
+    return FailIfLost(ForwardingEngine::Get(family, key), family, key);
   }
 
   std::vector<UnreadableRange> LostRanges() const override { return *ranges(); }
@@ -94,8 +100,9 @@ class LostRangeEngine final : public ForwardingEngine {
     return ForwardingEngine::DropDamaged(sst);
   }
 
-  // The record changes after the deletions, so no crash leaves the data without it.
-  Status Discard(Family family, const std::string& begin, const std::string& end) override {
+  // The data are deleted before the lost range's record is updated, so that a crash cannot leave
+  // stale data readable.
+  Status Discard(ColumnFamily family, const std::string& begin, const std::string& end) override {
     RUTILE_RETURN_IF_ERROR(ForwardingEngine::Discard(family, begin, end));
     WriteBatch batch;
     RangeGuard::Ranges next = SubtractLostRange(*ranges(), family, begin, end, &batch);
@@ -106,15 +113,17 @@ class LostRangeEngine final : public ForwardingEngine {
   }
 
  private:
+  // A snapshot whose reads fail in the engine's lost ranges. The engine must outlive it.
   class GuardedSnapshot final : public Snapshot {
    public:
     GuardedSnapshot(std::unique_ptr<const Snapshot> base, const LostRangeEngine& engine)
         : base_(std::move(base)), engine_(engine) {}
 
-    Result<std::optional<std::string>> Get(Family family, std::string_view key) const override {
-      return engine_.Checked(base_->Get(family, key), family, key);
+    Result<std::optional<std::string>> Get(ColumnFamily family,
+                                           std::string_view key) const override {
+      return engine_.FailIfLost(base_->Get(family, key), family, key);
     }
-    std::unique_ptr<Iterator> NewIterator(Family family, Bounds bounds) const override {
+    std::unique_ptr<Iterator> NewIterator(ColumnFamily family, Bounds bounds) const override {
       std::unique_ptr<Iterator> iterator = base_->NewIterator(family, bounds);
       if (!engine_.has_ranges_) return iterator;
       return RangeGuard(engine_.ranges()).Guard(std::move(iterator), family, std::move(bounds));
@@ -130,8 +139,8 @@ class LostRangeEngine final : public ForwardingEngine {
     const LostRangeEngine& engine_;
   };
 
-  Result<std::optional<std::string>> Checked(Result<std::optional<std::string>> found,
-                                             Family family, std::string_view key) const {
+  Result<std::optional<std::string>> FailIfLost(Result<std::optional<std::string>> found,
+                                                ColumnFamily family, std::string_view key) const {
     if (has_ranges_) RUTILE_RETURN_IF_ERROR(RangeGuard(ranges()).CheckKey(family, key));
     return found;
   }
@@ -149,15 +158,15 @@ class LostRangeEngine final : public ForwardingEngine {
 
   mutable Mutex mutex_;
   std::shared_ptr<const RangeGuard::Ranges> ranges_ GUARDED_BY(mutex_);
-  // Spares readers the lock while nothing is lost.
+  // Lets readers skip the mutex while no range is lost.
   std::atomic<bool> has_ranges_ = false;
 };
 
 Result<RangeGuard::Ranges> LoadLostRanges(const KvEngine& engine) {
   const std::string begin = codec::LostRangeKeysBegin();
   const std::unique_ptr<const Snapshot> snapshot = engine.GetSnapshot();
-  const std::unique_ptr<Iterator> iterator =
-      snapshot->NewIterator(Family::kMeta, {.lower = begin, .upper = codec::LostRangeKeysEnd()});
+  const std::unique_ptr<Iterator> iterator = snapshot->NewIterator(
+      ColumnFamily::kMeta, {.lower = begin, .upper = codec::LostRangeKeysEnd()});
   RangeGuard::Ranges ranges;
   for (iterator->Seek(begin); iterator->Valid(); iterator->Next()) {
     RUTILE_ASSIGN_OR_RETURN(UnreadableRange range,

@@ -11,8 +11,9 @@ namespace rutile::engine {
 //
 // Dropping a damaged SST removes its values and its deletions, so the engine would return stale or
 // incomplete data anywhere in the SST's key range. The wrapper therefore records that range in the
-// meta column family before the SST goes, and fails every read that reaches it. Discard() ends that
-// for the keys that it deletes. This lets the regions that shared an SST be rebuilt one at a time.
+// meta column family before the SST is dropped, and fails every read that reaches it. Discard()
+// makes the keys that it deletes readable again. This lets the regions that shared an SST be
+// rebuilt one at a time.
 //
 // Fails if the ranges that were recorded earlier cannot be read.
 Result<std::unique_ptr<KvEngine>> TrackLostRanges(std::unique_ptr<KvEngine> engine);

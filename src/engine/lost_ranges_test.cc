@@ -16,9 +16,9 @@ class LostRangesTest : public ::testing::Test {
   void SetUp() override {
     Reopen();
     WriteBatch batch;
-    for (const char* key : {"a", "b", "e", "h"}) batch.Put(Family::kDefault, key, "value");
+    for (const char* key : {"a", "b", "e", "h"}) batch.Put(ColumnFamily::kDefault, key, "value");
     ASSERT_TRUE(engine_->Write(batch).ok());
-    ASSERT_TRUE(engine_->MarkLost({Family::kDefault, "c", "g", "an SST"}).ok());
+    ASSERT_TRUE(engine_->MarkLost({ColumnFamily::kDefault, "c", "g", "an SST"}).ok());
   }
   void Reopen() {
     if (engine_ != nullptr) {
@@ -30,7 +30,7 @@ class LostRangesTest : public ::testing::Test {
   // Returns the keys that a scan sees, followed by "!" if it fails.
   std::string Scan(const Bounds& bounds, bool is_forward = true) const {
     const auto snapshot = engine_->GetSnapshot();
-    const auto iterator = snapshot->NewIterator(Family::kDefault, bounds);
+    const auto iterator = snapshot->NewIterator(ColumnFamily::kDefault, bounds);
     std::string seen;
     for (is_forward ? iterator->Seek("") : iterator->SeekBefore(""); iterator->Valid();
          is_forward ? iterator->Next() : iterator->Prev()) {
@@ -51,10 +51,10 @@ class LostRangesTest : public ::testing::Test {
 };
 
 TEST_F(LostRangesTest, ReadsFailInsideAndWorkOutside) {
-  EXPECT_EQ(engine_->Get(Family::kDefault, "c").status().code(), Code::kCorruption);
-  EXPECT_EQ(engine_->GetSnapshot()->Get(Family::kDefault, "e").status().message(), "an SST");
-  EXPECT_TRUE(engine_->Get(Family::kDefault, "g").ok());
-  EXPECT_TRUE(engine_->Get(Family::kLock, "e").ok());
+  EXPECT_EQ(engine_->Get(ColumnFamily::kDefault, "c").status().code(), Code::kCorruption);
+  EXPECT_EQ(engine_->GetSnapshot()->Get(ColumnFamily::kDefault, "e").status().message(), "an SST");
+  EXPECT_TRUE(engine_->Get(ColumnFamily::kDefault, "g").ok());
+  EXPECT_TRUE(engine_->Get(ColumnFamily::kLock, "e").ok());
   EXPECT_EQ(Scan({}), "ab!");
   EXPECT_EQ(Scan({}, /*is_forward=*/false), "h!");
   EXPECT_EQ(Scan({.upper = "c"}), "ab");
@@ -63,7 +63,7 @@ TEST_F(LostRangesTest, ReadsFailInsideAndWorkOutside) {
 }
 
 TEST_F(LostRangesTest, VersionsInsideCannotBeRead) {
-  ASSERT_TRUE(engine_->MarkLost({Family::kWrite, "k55555555", "l", "an SST"}).ok());
+  ASSERT_TRUE(engine_->MarkLost({ColumnFamily::kWrite, "k55555555", "l", "an SST"}).ok());
   const auto snapshot = engine_->GetSnapshot();
   const auto cursor = snapshot->NewVersionCursor();
   cursor->Seek("k00000000");
@@ -72,22 +72,22 @@ TEST_F(LostRangesTest, VersionsInsideCannotBeRead) {
   EXPECT_TRUE(cursor->status().ok());
 }
 
-TEST_F(LostRangesTest, EndPieceByPieceAndSurviveRestarts) {
-  ASSERT_TRUE(engine_->Discard(Family::kDefault, "d", "f").ok());
+TEST_F(LostRangesTest, ShrinkWithEachDiscardAndSurviveRestarts) {
+  ASSERT_TRUE(engine_->Discard(ColumnFamily::kDefault, "d", "f").ok());
   Reopen();
   EXPECT_EQ(Lost(), "[c,d)[f,g)");
   EXPECT_EQ(Scan({.lower = "d", .upper = "f"}), "");
-  ASSERT_TRUE(engine_->MarkLost({Family::kDefault, "c", "e", "another SST"}).ok());
-  ASSERT_TRUE(engine_->Discard(Family::kDefault, "f", "").ok());
+  ASSERT_TRUE(engine_->MarkLost({ColumnFamily::kDefault, "c", "e", "another SST"}).ok());
+  ASSERT_TRUE(engine_->Discard(ColumnFamily::kDefault, "f", "").ok());
   Reopen();
   EXPECT_EQ(Lost(), "[c,e)");
-  ASSERT_TRUE(engine_->Discard(Family::kDefault, "c", "e").ok());
+  ASSERT_TRUE(engine_->Discard(ColumnFamily::kDefault, "c", "e").ok());
   Reopen();
   EXPECT_EQ(Scan({}), "ab");
 }
 
 TEST_F(LostRangesTest, HaveAFixedFormat) {
-  EXPECT_EQ(engine_->Get(Family::kMeta, std::string("L\0c", 3)).value(), "\x01gan SST");
+  EXPECT_EQ(engine_->Get(ColumnFamily::kMeta, std::string("L\0c", 3)).value(), "\x01gan SST");
 }
 
 }  // namespace

@@ -9,7 +9,8 @@ namespace {
 
 std::string KeyAfter(std::string_view key) { return std::string(key) + '\0'; }
 
-// `Base` is Cursor or Iterator.
+// The common part of the guarded cursors. After each move, a subclass reports the keys that the
+// move passed, and the cursor fails if they overlap a guarded range. `Base` is Cursor or Iterator.
 template <class Base>
 class RangeGuardedCursor : public Base {
  public:
@@ -24,7 +25,7 @@ class RangeGuardedCursor : public Base {
  protected:
   Base& base() { return *base_; }
   // Records that the last move has covered [begin, end).
-  void Cover(Family family, std::string_view begin, std::string_view end) {
+  void Cover(ColumnFamily family, std::string_view begin, std::string_view end) {
     failure_ = guard_.Check(family, begin, end);
   }
 
@@ -36,7 +37,7 @@ class RangeGuardedCursor : public Base {
 
 class RangeGuardedIterator final : public RangeGuardedCursor<Iterator> {
  public:
-  RangeGuardedIterator(std::unique_ptr<Iterator> base, RangeGuard guard, Family family,
+  RangeGuardedIterator(std::unique_ptr<Iterator> base, RangeGuard guard, ColumnFamily family,
                        Bounds bounds)
       : RangeGuardedCursor(std::move(base), std::move(guard)),
         family_(family),
@@ -72,7 +73,7 @@ class RangeGuardedIterator final : public RangeGuardedCursor<Iterator> {
     Cover(family_, base().Valid() ? key() : std::string_view(bounds_.lower), from);
   }
 
-  const Family family_;
+  const ColumnFamily family_;
   const Bounds bounds_;
 };
 
@@ -86,14 +87,14 @@ class RangeGuardedVersions final : public RangeGuardedCursor<Cursor> {
     std::string end = from.substr(0, from.size() - std::min(from.size(), kVersionBytes));
     end.append(kVersionBytes + 1, '\xff');
     base().Seek(from);
-    Cover(Family::kWrite, from, end);
+    Cover(ColumnFamily::kWrite, from, end);
   }
   void Next() override { base().Next(); }
 };
 
 }  // namespace
 
-bool Overlaps(const UnreadableRange& range, Family family, std::string_view begin,
+bool Overlaps(const UnreadableRange& range, ColumnFamily family, std::string_view begin,
               std::string_view end) {
   if (range.family != family || range.end <= begin) return false;
   return end.empty() || (begin < end && range.begin < end);
@@ -102,7 +103,7 @@ bool Overlaps(const UnreadableRange& range, Family family, std::string_view begi
 RangeGuard::RangeGuard(std::shared_ptr<const Ranges> ranges, OnHit on_hit)
     : ranges_(std::move(ranges)), on_hit_(std::move(on_hit)) {}
 
-Status RangeGuard::Check(Family family, std::string_view begin, std::string_view end) const {
+Status RangeGuard::Check(ColumnFamily family, std::string_view begin, std::string_view end) const {
   for (const UnreadableRange& range : *ranges_) {
     if (!Overlaps(range, family, begin, end)) continue;
     if (on_hit_) on_hit_(range);
@@ -111,11 +112,11 @@ Status RangeGuard::Check(Family family, std::string_view begin, std::string_view
   return {};
 }
 
-Status RangeGuard::CheckKey(Family family, std::string_view key) const {
+Status RangeGuard::CheckKey(ColumnFamily family, std::string_view key) const {
   return Check(family, key, KeyAfter(key));
 }
 
-std::unique_ptr<Iterator> RangeGuard::Guard(std::unique_ptr<Iterator> base, Family family,
+std::unique_ptr<Iterator> RangeGuard::Guard(std::unique_ptr<Iterator> base, ColumnFamily family,
                                             Bounds bounds) const {
   auto within = std::make_shared<Ranges>();
   for (const UnreadableRange& range : *ranges_) {

@@ -23,11 +23,11 @@ class RangeGuard {
   explicit RangeGuard(std::shared_ptr<const Ranges> ranges, OnHit on_hit = {});
 
   // Fails if [begin, end) overlaps a range. An empty `end` means the end of the column family.
-  Status Check(Family family, std::string_view begin, std::string_view end) const;
-  Status CheckKey(Family family, std::string_view key) const;
+  Status Check(ColumnFamily family, std::string_view begin, std::string_view end) const;
+  Status CheckKey(ColumnFamily family, std::string_view key) const;
 
   // `bounds` are those with which `base` was created.
-  std::unique_ptr<Iterator> Guard(std::unique_ptr<Iterator> base, Family family,
+  std::unique_ptr<Iterator> Guard(std::unique_ptr<Iterator> base, ColumnFamily family,
                                   Bounds bounds) const;
   // `base` comes from Snapshot::NewVersionCursor().
   std::unique_ptr<Cursor> GuardVersions(std::unique_ptr<Cursor> base) const;
@@ -37,8 +37,8 @@ class RangeGuard {
   OnHit on_hit_;
 };
 
-// Whether `range` has a key of [begin, end) in `family`. An empty `end` means no upper bound.
-bool Overlaps(const UnreadableRange& range, Family family, std::string_view begin,
+// Returns whether `range` overlaps [begin, end) in `family`. An empty `end` means no upper bound.
+bool Overlaps(const UnreadableRange& range, ColumnFamily family, std::string_view begin,
               std::string_view end);
 
 }  // namespace rutile::engine

@@ -1,4 +1,4 @@
-// What every executor owes its users, whatever it is made of.
+// Tests the Executor contract on every implementation.
 
 #include <gtest/gtest.h>
 
@@ -16,6 +16,7 @@ namespace {
 
 using testing::Latch;
 
+// An executor under test, with its clock and a way to wait for it.
 class Subject {
  public:
   virtual ~Subject() = default;
@@ -54,12 +55,12 @@ class SimSubject final : public Subject {
   void Shutdown() override { executor_.Shutdown(); }
   void Await(Latch& latch) override {
     const bool done = world_.RunUntil([&] { return latch.IsZero(); }, Seconds(3600));
-    RUTILE_CHECK(done, "nothing is left to happen");
+    RUTILE_CHECK(done, "the latch was not released within an hour of virtual time");
   }
 
  private:
   sim::World world_{1};
-  // A clock that is slow: timers must not be early by it.
+  // The clock runs slow, to check that timers are not early by its measure.
   sim::SimClock clock_{world_, {.drift_ppm = -123'457}};
   sim::SimExecutor executor_{world_, clock_, "subject"};
 };
@@ -76,8 +77,8 @@ class ExecutorContract : public ::testing::TestWithParam<Factory> {
   Executor& executor_ = subject_->executor();
 };
 
-// Says when it is destroyed.
-std::shared_ptr<void> Tell(bool* destroyed) {
+// Returns an object that sets `*destroyed` when it is destroyed.
+std::shared_ptr<void> SetOnDestruction(bool* destroyed) {
   return {destroyed, [](bool* flag) { *flag = true; }};
 }
 
@@ -127,7 +128,7 @@ TEST_P(ExecutorContract, TimersRunByDueTimeThenByPosting) {
       done.CountDown();
     });
   };
-  executor_.Post([&] {  // All at nearly one moment.
+  executor_.Post([&] {  // Set all timers at almost the same time.
     for (const int ms : {12, 3, 9, 6, 0}) add(ms);
   });
   subject_->Await(done);
@@ -150,7 +151,7 @@ TEST_P(ExecutorContract, TimersAreNeverEarly) {
   EXPECT_TRUE(early.empty()) << early.size() << " by up to " << early.front().count() << " ns";
 }
 
-TEST_P(ExecutorContract, TasksGoBeforeATimerThatIsNotDue) {
+TEST_P(ExecutorContract, TasksRunBeforeATimerThatIsNotDue) {
   Latch done(1);
   std::vector<int> ran;
   executor_.PostAfter(Milliseconds(5), [&] {
@@ -166,7 +167,7 @@ TEST_P(ExecutorContract, ATaskIsDestroyedOnceItHasRun) {
   Latch done(1);
   bool destroyed = false;
   bool destroyed_before_next = false;
-  executor_.Post([held = Tell(&destroyed)] {});
+  executor_.Post([held = SetOnDestruction(&destroyed)] {});
   executor_.Post([&] {
     destroyed_before_next = destroyed;
     done.CountDown();
@@ -175,10 +176,10 @@ TEST_P(ExecutorContract, ATaskIsDestroyedOnceItHasRun) {
   EXPECT_TRUE(destroyed_before_next);
 }
 
-TEST_P(ExecutorContract, ShutdownDestroysWhatHasNotRun) {
+TEST_P(ExecutorContract, ShutdownDestroysPendingTasks) {
   bool destroyed = false;
   bool ran = false;
-  executor_.PostAfter(Seconds(3600), [&, held = Tell(&destroyed)] { ran = true; });
+  executor_.PostAfter(Seconds(3600), [&, held = SetOnDestruction(&destroyed)] { ran = true; });
   EXPECT_FALSE(destroyed);
   subject_->Shutdown();
   EXPECT_TRUE(destroyed);
@@ -190,15 +191,15 @@ TEST_P(ExecutorContract, PostsAfterShutdownAreDestroyedUnrun) {
   subject_->Shutdown();
   bool ran = false;
   bool destroyed = false;
-  executor_.Post([&, held = Tell(&destroyed)] { ran = true; });
+  executor_.Post([&, held = SetOnDestruction(&destroyed)] { ran = true; });
   EXPECT_TRUE(destroyed);
   destroyed = false;
-  executor_.PostAfter(Duration(0), [&, held = Tell(&destroyed)] { ran = true; });
+  executor_.PostAfter(Duration(0), [&, held = SetOnDestruction(&destroyed)] { ran = true; });
   EXPECT_TRUE(destroyed);
   EXPECT_FALSE(ran);
 }
 
-// Destructors of what tasks hold complete requests, and those completions post.
+// The destructors of a task's captured values complete requests, and those completions post tasks.
 TEST_P(ExecutorContract, DestroyedTasksMayPost) {
   struct Poster {
     explicit Poster(Executor& e) : executor(e) {}

@@ -1,4 +1,5 @@
-// What every file system owes its users, and that the simulated one answers as the machine's does.
+// Tests the FileSystem contract on every implementation, and that the simulated file system behaves
+// like the real one.
 
 #include <gtest/gtest.h>
 
@@ -53,7 +54,7 @@ class FileContract : public ::testing::TestWithParam<FilesFactory> {
   FileSystem& files_ = subject_->files();
 };
 
-TEST_P(FileContract, WhatIsWrittenIsRead) {
+TEST_P(FileContract, WrittenDataIsReadBack) {
   const std::unique_ptr<File> file = CreateFile("f", "hello world");
   EXPECT_EQ(file->ReadAt(6, 5).value(), "world");
   EXPECT_EQ(file->Size().value(), 11u);
@@ -71,7 +72,7 @@ TEST_P(FileContract, ReadsEndWithTheFile) {
   EXPECT_EQ(file->ReadAt(1000, 1).value(), "");
 }
 
-TEST_P(FileContract, ReadIntoReplacesWhatWasThere) {
+TEST_P(FileContract, ReadIntoReplacesTheBuffer) {
   const std::unique_ptr<File> file = CreateFile("f", "abcdef");
   std::string out = "something longer";
   ASSERT_TRUE(file->ReadInto(1, 3, &out).ok());
@@ -86,7 +87,7 @@ TEST_P(FileContract, GapsReadAsZeroes) {
   const std::unique_ptr<File> file = CreateFile("f", "a");
   EXPECT_TRUE(file->WriteAt(4, "b").ok());
   EXPECT_EQ(file->ReadAt(0, 10).value(), std::string("a\0\0\0b", 5));
-  EXPECT_TRUE(file->WriteAt(100, "").ok());  // Nothing is written, nowhere.
+  EXPECT_TRUE(file->WriteAt(100, "").ok());  // An empty write does not extend the file.
   EXPECT_EQ(file->Size().value(), 5u);
 }
 
@@ -106,7 +107,7 @@ TEST_P(FileContract, OpenNeedsAFile) {
   EXPECT_EQ(files_.Create("d").status().code(), Code::kIoError);
 }
 
-TEST_P(FileContract, CreateEmptiesWhatIsThere) {
+TEST_P(FileContract, CreateTruncatesAnExistingFile) {
   CreateFile("f", "old");
   EXPECT_EQ(files_.Create("f").value()->Size().value(), 0u);
 }
@@ -159,12 +160,12 @@ TEST_P(FileContract, RemovedFilesStayReadableWhileOpen) {
   EXPECT_EQ(file->ReadAt(0, 5).value(), "Still");
 }
 
-TEST_P(FileContract, SyncDirectoryNeedsOne) {
+TEST_P(FileContract, SyncDirectoryNeedsTheDirectory) {
   EXPECT_TRUE(files_.SyncDirectory(".").ok());
   EXPECT_EQ(files_.SyncDirectory("none").code(), Code::kNotFound);
 }
 
-TEST_P(FileContract, LocksKeepOthersOut) {
+TEST_P(FileContract, LocksAreExclusive) {
   {
     const auto lock = files_.Lock("LOCK");
     ASSERT_TRUE(lock.ok());
@@ -185,14 +186,14 @@ TEST_P(FileContract, WriteFileAtomicallyReplaces) {
   EXPECT_EQ(WriteFileAtomically(files_, "none", "f", "x").code(), Code::kNotFound);
 }
 
-TEST_P(FileContract, FreeBytesIsSomething) {
+TEST_P(FileContract, FreeBytesIsPositive) {
   EXPECT_GT(files_.FreeBytes().value(), 0u);
   ASSERT_TRUE(files_.CreateDirectories("d").ok());
   EXPECT_GT(files_.FreeBytesIn("d").value(), 0u);
   EXPECT_EQ(files_.FreeBytesIn("none").status().code(), Code::kNotFound);
 }
 
-TEST_P(FileContract, WhatIsReservedIsNotSeen) {
+TEST_P(FileContract, ReserveChangesNeitherSizeNorContents) {
   const std::unique_ptr<File> file = CreateFile("f", "abc");
   EXPECT_TRUE(file->Reserve(10'000).ok());
   EXPECT_EQ(file->Size().value(), 3u);
@@ -203,9 +204,9 @@ TEST_P(FileContract, WhatIsReservedIsNotSeen) {
 INSTANTIATE_TEST_SUITE_P(Posix, FileContract, ::testing::Values(&MakeFiles<PosixFiles>));
 INSTANTIATE_TEST_SUITE_P(Sim, FileContract, ::testing::Values(&MakeFiles<SimFiles>));
 
-// Does one random thing, and tells what came of it.
-std::string DoSomething(Random& random, FileSystem& files,
-                        std::map<std::uint64_t, std::unique_ptr<File>>& open) {
+// Performs one random operation and returns a description of its result.
+std::string DoRandomOperation(Random& random, FileSystem& files,
+                              std::map<std::uint64_t, std::unique_ptr<File>>& open) {
   const std::string path = std::vector<std::string>{"a", "b", "d/a", "d/b", "e/a"}[random.Below(5)];
   const std::string other = std::vector<std::string>{"a", "c", "d/a", "d/c"}[random.Below(4)];
   const std::uint64_t slot = random.Below(3);
@@ -239,17 +240,17 @@ std::string DoSomething(Random& random, FileSystem& files,
   }
 }
 
-TEST(FileTwins, TheSimulatedDiskAnswersAsTheMachinesDoes) {
+TEST(FileSystemEquivalence, TheSimulatedDiskBehavesLikeTheRealOne) {
   for (std::uint64_t seed = 0; seed < 40; ++seed) {
-    PosixFiles machine;
+    PosixFiles real;
     SimFiles simulated;
-    std::map<std::uint64_t, std::unique_ptr<File>> of_machine, of_simulated;
+    std::map<std::uint64_t, std::unique_ptr<File>> real_files, simulated_files;
     SeededRandom a(seed), b(seed);
-    ASSERT_TRUE(machine.files().CreateDirectories("d").ok());
+    ASSERT_TRUE(real.files().CreateDirectories("d").ok());
     ASSERT_TRUE(simulated.files().CreateDirectories("d").ok());
     for (int step = 0; step < 200; ++step) {
-      ASSERT_EQ(DoSomething(a, machine.files(), of_machine),
-                DoSomething(b, simulated.files(), of_simulated))
+      ASSERT_EQ(DoRandomOperation(a, real.files(), real_files),
+                DoRandomOperation(b, simulated.files(), simulated_files))
           << "seed " << seed << " step " << step;
     }
   }

@@ -1,4 +1,4 @@
-# Whose hash of a key TiKV's clients compare with their own.
+# TiKV clients compare the key hashes in deadlock errors with their own FarmHash fingerprints.
 find_library(FARMHASH farmhash REQUIRED)
 
 rutile_library(kv
@@ -79,4 +79,4 @@ rutile_test(kv
     txn/txn_scan_test.cc
     txn/txn_validator_test.cc
   DEPS kv engine_testing)
-set_tests_properties(kv PROPERTIES COST 100)  # It takes longest, so it begins first.
+set_tests_properties(kv PROPERTIES COST 100)  # It is the slowest suite, so it starts first.

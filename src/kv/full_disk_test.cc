@@ -1,4 +1,4 @@
-// What transactions may still do on a store whose disk runs full.
+// Tests which transactional commands a store accepts when its disk is nearly full.
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -22,7 +22,7 @@ class FullDiskTest : public testing::TxnStores {
   FullDiskTest() { options_.disk_reserve_bytes = kReserve; }
 
   void LeaveFree(std::uint64_t bytes) {
-    // The followers have even less space, or the leader would hand over to one of them.
+    // The followers get even less free space, or the leader would transfer leadership to one.
     for (std::size_t i = 0; i < kStores; ++i) {
       auto& other = processes_[i].machine->disk();
       if (i != leader_) other.SetCapacity(other.used_bytes() + kReserve / 4);
@@ -33,80 +33,83 @@ class FullDiskTest : public testing::TxnStores {
     world_.RunFor(Seconds(2));
   }
   template <class T>
-  static std::string Told(const TxnReply<T>& reply) {
+  static std::string Describe(const TxnReply<T>& reply) {
     if (const auto* status = std::get_if<Status>(&reply)) return status->ToString();
     const auto* error = std::get_if<store::RegionError>(&reply);
     if (error == nullptr) return "done";
     return std::holds_alternative<store::DiskFull>(*error) ? "disk full" : ToString(*error);
   }
-  // A transaction whose client has left its locks.
-  Timestamp Leave(const std::string& suffix) {
+  // Prewrites a key and leaves it locked, like a client that has died.
+  Timestamp LeaveLock(const std::string& suffix) {
     const Timestamp start = Now();
-    EXPECT_EQ("done", Told(Await(&TxnKv::Prewrite, Puts({Key(suffix)}, "x", start))));
+    EXPECT_EQ("done", Describe(Await(&TxnKv::Prewrite, Puts({Key(suffix)}, "x", start))));
     return start;
   }
   std::string PrewriteDeletion(const std::string& suffix, bool uses_reserve) {
-    txn::PrewriteRequest request{.primary = Key(suffix), .start = Now(), .ttl_ms = 3000};
+    txn::PrewriteRequest request{.primary = Key(suffix), .start_ts = Now(), .ttl_ms = 3000};
     request.mutations.push_back({.kind = txn::Mutation::Kind::kDelete, .key = Key(suffix)});
-    return Told(Await(&TxnKv::Prewrite, std::move(request),
-                      {.region = kRegion, .uses_reserve = uses_reserve}));
+    return Describe(Await(&TxnKv::Prewrite, std::move(request),
+                          {.region = kRegion, .uses_reserve = uses_reserve}));
   }
-  // What each call is told that ends a transaction, or keeps it alive, or finds out about it.
-  std::vector<std::string> End(const std::vector<Timestamp>& starts) {
-    std::vector<std::string> told;
-    told.push_back(
-        Told(Await(&TxnKv::Commit,
-                   txn::CommitRequest{.keys = {Key("0")}, .start = starts[0], .commit = Now()})));
-    told.push_back(Told(
-        Await(&TxnKv::Rollback, txn::RollbackRequest{.keys = {Key("1")}, .start = starts[1]})));
-    told.push_back(
-        Told(Await(&TxnKv::Resolve, txn::ResolveRequest{.keys = {Key("2")}, .start = starts[2]})));
-    told.push_back(Told(
-        Await(&TxnKv::Heartbeat,
-              txn::HeartbeatRequest{.primary = Key("3"), .start = starts[3], .ttl_ms = 60'000})));
-    told.push_back(Told(Await(
-        &TxnKv::CheckStatus,
-        txn::StatusRequest{.primary = Key("4"), .start = starts[4], .now = mvcc::kMaxTimestamp})));
-    told.push_back(Told(Await(&TxnKv::CheckSecondaryLocks,
-                              txn::SecondaryLocksRequest{.keys = {Key("5")}, .start = Now()})));
-    return told;
+  // Returns the result of each command that finishes a transaction, keeps it alive or checks its
+  // status.
+  std::vector<std::string> FinishTransactions(const std::vector<Timestamp>& starts) {
+    std::vector<std::string> results;
+    results.push_back(Describe(
+        Await(&TxnKv::Commit,
+              txn::CommitRequest{.keys = {Key("0")}, .start_ts = starts[0], .commit_ts = Now()})));
+    results.push_back(Describe(
+        Await(&TxnKv::Rollback, txn::RollbackRequest{.keys = {Key("1")}, .start_ts = starts[1]})));
+    results.push_back(Describe(
+        Await(&TxnKv::Resolve, txn::ResolveRequest{.keys = {Key("2")}, .start_ts = starts[2]})));
+    results.push_back(Describe(Await(
+        &TxnKv::Heartbeat,
+        txn::HeartbeatRequest{.primary = Key("3"), .start_ts = starts[3], .ttl_ms = 60'000})));
+    results.push_back(Describe(
+        Await(&TxnKv::CheckStatus,
+              txn::StatusRequest{
+                  .primary = Key("4"), .start_ts = starts[4], .current_ts = mvcc::kMaxTimestamp})));
+    results.push_back(
+        Describe(Await(&TxnKv::CheckSecondaryLocks,
+                       txn::SecondaryLocksRequest{.keys = {Key("5")}, .start_ts = Now()})));
+    return results;
   }
 };
 
-TEST_F(FullDiskTest, WhatEndsATransactionHasRoomOnADiskThatIsAlmostFull) {
+TEST_F(FullDiskTest, FinishingATransactionMayUseTheDiskReserve) {
   std::vector<Timestamp> starts;
-  for (const char* suffix : {"0", "1", "2", "3", "4"}) starts.push_back(Leave(suffix));
+  for (const char* suffix : {"0", "1", "2", "3", "4"}) starts.push_back(LeaveLock(suffix));
   LeaveFree(kReserve * 3 / 4);
-  EXPECT_EQ("disk full", Told(Await(&TxnKv::Prewrite, Puts({Key("new")}, "x", Now()))));
+  EXPECT_EQ("disk full", Describe(Await(&TxnKv::Prewrite, Puts({Key("new")}, "x", Now()))));
   EXPECT_EQ("disk full", PrewriteDeletion("old", false));
   EXPECT_EQ("done", PrewriteDeletion("old", true)) << "the client allows it";
 
-  EXPECT_EQ(std::vector<std::string>(6, "done"), End(starts));
-  // Nobody meets a lock of the dead any more.
+  EXPECT_EQ(std::vector<std::string>(6, "done"), FinishTransactions(starts));
+  // The locks of the finished transactions no longer block reads.
   EXPECT_EQ("x", Read(Key("0"), Now()));
   for (const char* suffix : {"1", "2", "4"}) EXPECT_EQ("absent", Read(Key(suffix), Now()));
-  EXPECT_THAT(Read(Key("3"), Now()), StartsWith("locked")) << "its client lives";
+  EXPECT_THAT(Read(Key("3"), Now()), StartsWith("locked")) << "its client is alive";
 }
 
-TEST_F(FullDiskTest, NothingGrowsWhereItCouldStopTheNode) {
+TEST_F(FullDiskTest, OnlyDeletionsAreAcceptedWhenTheReserveIsNearlyUsedUp) {
   std::vector<Timestamp> starts;
-  for (const char* suffix : {"0", "1", "2", "3", "4"}) starts.push_back(Leave(suffix));
+  for (const char* suffix : {"0", "1", "2", "3", "4"}) starts.push_back(LeaveLock(suffix));
   LeaveFree(kReserve / 4);
-  EXPECT_EQ(std::vector<std::string>(6, "disk full"), End(starts));
+  EXPECT_EQ(std::vector<std::string>(6, "disk full"), FinishTransactions(starts));
   EXPECT_EQ("disk full", PrewriteDeletion("old", true));
-  std::string told = "not answered";
+  std::string result = "not answered";
   store::Command command;
-  command.mutations.push_back({.kind = store::Mutation::Kind::kDelete, .key = BorderOf(0)});
+  command.mutations.push_back({.kind = store::Mutation::Kind::kDelete, .key = StartKeyOf(0)});
   store(leader_).Write(Header(), std::move(command), [&](const store::WriteOutcome& outcome) {
     const auto* error = std::get_if<store::RegionError>(&outcome);
-    told = error == nullptr ? "done" : ToString(*error);
+    result = error == nullptr ? "done" : ToString(*error);
   });
   world_.RunFor(Seconds(1));
-  EXPECT_EQ("done", told) << "a raw deletion makes space";
+  EXPECT_EQ("done", result) << "a raw deletion frees space";
   EXPECT_EQ("absent", Read(Key("new"), Now()));
 
   LeaveFree(2 * kReserve + (std::uint64_t{32} << 20));
-  EXPECT_EQ(std::vector<std::string>(6, "done"), End(starts));
+  EXPECT_EQ(std::vector<std::string>(6, "done"), FinishTransactions(starts));
 }
 
 }  // namespace

@@ -11,12 +11,13 @@ namespace rutile::kv {
 Result<store::WriteOutcome> KvStateMachine::Apply(LogId /*id*/, std::string_view bytes,
                                                   store::ApplyBatch& batch) {
   RUTILE_ASSIGN_OR_RETURN(const store::Command command, store::DecodeCommand(bytes));
-  // The region may have changed between proposal and apply; every replica sees the same order.
+  // The region may have split or merged between proposal and apply. Every replica applies entries
+  // in the same order, so all of them reject the same commands.
   if (command.epoch.version != region_.epoch.version) {
     return store::WriteOutcome(store::RegionError(store::EpochNotMatch{{region_}}));
   }
-  RUTILE_ASSIGN_OR_RETURN(std::optional<store::RegionError> refusal, Refusal(command));
-  if (refusal) return store::WriteOutcome(*std::move(refusal));
+  RUTILE_ASSIGN_OR_RETURN(std::optional<store::RegionError> error, FlashbackErrorFor(command));
+  if (error) return store::WriteOutcome(*std::move(error));
   store::CommandResult result;
   for (const store::Mutation& mutation : command.mutations) {
     switch (mutation.kind) {
@@ -42,7 +43,7 @@ Result<store::WriteOutcome> KvStateMachine::Apply(LogId /*id*/, std::string_view
         RUTILE_RETURN_IF_ERROR(SetFlashback(mutation, batch));
         break;
       }
-      case store::Mutation::Kind::kOfFlashback: break;
+      case store::Mutation::Kind::kFlashbackWrite: break;
     }
   }
   return store::WriteOutcome(std::move(result));
@@ -68,34 +69,36 @@ Result<store::CommandResult> KvStateMachine::ApplyCompareAndSwap(const store::Co
   return result;
 }
 
-Result<RegionMarks> KvStateMachine::Marks(store::ApplyBatch& batch) const {
+Result<RegionMetadata> KvStateMachine::LoadMetadata(store::ApplyBatch& batch) const {
   RUTILE_ASSIGN_OR_RETURN(const std::optional<std::string> stored,
-                          batch.Get(engine::Family::kMeta, codec::SafePointKey(region_.id)));
-  if (!stored) return RegionMarks();
-  return DecodeMarks(*stored);
+                          batch.Get(engine::ColumnFamily::kMeta, codec::SafePointKey(region_.id)));
+  if (!stored) return RegionMetadata();
+  return DecodeRegionMetadata(*stored);
 }
 
 Status KvStateMachine::RaiseSafePoint(const store::Mutation& mutation,
                                       store::ApplyBatch& batch) const {
-  RUTILE_ASSIGN_OR_RETURN(const mvcc::Timestamp raised, DecodeMark(mutation.value));
-  RUTILE_ASSIGN_OR_RETURN(RegionMarks marks, Marks(batch));
-  if (marks.safe_point >= raised) return {};
-  marks.safe_point = raised;
-  batch.NoteMarks();
-  batch.changes().Put(engine::Family::kMeta, codec::SafePointKey(region_.id), EncodeMarks(marks));
+  RUTILE_ASSIGN_OR_RETURN(const mvcc::Timestamp raised, DecodeCommandTimestamp(mutation.value));
+  RUTILE_ASSIGN_OR_RETURN(RegionMetadata metadata, LoadMetadata(batch));
+  if (metadata.safe_point >= raised) return {};
+  metadata.safe_point = raised;
+  batch.RecordMetadataChange();
+  batch.changes().Put(engine::ColumnFamily::kMeta, codec::SafePointKey(region_.id),
+                      EncodeRegionMetadata(metadata));
   return {};
 }
 
 Status KvStateMachine::SetFlashback(const store::Mutation& mutation, store::ApplyBatch& batch) {
-  RUTILE_ASSIGN_OR_RETURN(RegionMarks marks, Marks(batch));
-  RUTILE_ASSIGN_OR_RETURN(marks.flashback, DecodeFlashback(mutation.value));
-  flashback_ = marks.flashback;
-  batch.NoteMarks();
-  batch.changes().Put(engine::Family::kMeta, codec::SafePointKey(region_.id), EncodeMarks(marks));
+  RUTILE_ASSIGN_OR_RETURN(RegionMetadata metadata, LoadMetadata(batch));
+  RUTILE_ASSIGN_OR_RETURN(metadata.flashback, DecodeFlashback(mutation.value));
+  flashback_ = metadata.flashback;
+  batch.RecordMetadataChange();
+  batch.changes().Put(engine::ColumnFamily::kMeta, codec::SafePointKey(region_.id),
+                      EncodeRegionMetadata(metadata));
   return {};
 }
 
-Result<std::optional<store::RegionError>> KvStateMachine::Refusal(
+Result<std::optional<store::RegionError>> KvStateMachine::FlashbackErrorFor(
     const store::Command& command) const {
   mvcc::Timestamp flashback;
   if (!command.mutations.empty()) {
@@ -103,63 +106,67 @@ Result<std::optional<store::RegionError>> KvStateMachine::Refusal(
     if (first.kind == store::Mutation::Kind::kSetFlashback) {
       RUTILE_ASSIGN_OR_RETURN(const FlashbackState state, DecodeFlashback(first.value));
       if (state.stage == FlashbackState::Stage::kBegun) return std::optional<store::RegionError>();
-      flashback = state.start;
+      flashback = state.start_ts;
     }
-    if (first.kind == store::Mutation::Kind::kOfFlashback) {
-      RUTILE_ASSIGN_OR_RETURN(flashback, DecodeMark(first.value));
+    if (first.kind == store::Mutation::Kind::kFlashbackWrite) {
+      RUTILE_ASSIGN_OR_RETURN(flashback, DecodeCommandTimestamp(first.value));
     }
   }
-  return RefusedBy(flashback_, region_.id, flashback);
+  return CheckFlashback(flashback_, region_.id, flashback);
 }
 
 std::vector<store::DataRange> KvStateMachine::Ranges(const store::Region& region) const {
   std::vector<store::DataRange> ranges;
-  for (const engine::Family family :
-       {engine::Family::kDefault, engine::Family::kLock, engine::Family::kWrite}) {
+  for (const engine::ColumnFamily family :
+       {engine::ColumnFamily::kDefault, engine::ColumnFamily::kLock,
+        engine::ColumnFamily::kWrite}) {
     ranges.push_back({family, codec::DataKey(region.start_key), codec::DataEndKey(region.end_key)});
   }
   const std::string safe_point = codec::SafePointKey(region.id);
-  ranges.push_back({engine::Family::kMeta, safe_point, safe_point + '\0'});
+  ranges.push_back({engine::ColumnFamily::kMeta, safe_point, safe_point + '\0'});
   return ranges;
 }
 
-// A flashback goes through a region as a whole. That one has is known of each part, since who did
-// not hear of it asks again.
+// A region cannot split during a flashback. Every child inherits the metadata, including the record
+// of a finished flashback, because a client that lost the response retries on the children.
 Result<std::optional<store::RegionError>> KvStateMachine::Split(
-    const std::vector<store::Region>& parts, store::ApplyBatch& batch) {
-  if (auto refusal = RefusedBy(flashback_, region_.id, {})) return refusal;
-  RUTILE_ASSIGN_OR_RETURN(const RegionMarks marks, Marks(batch));
-  for (const store::Region& part : parts) {
-    if (part.id == region_.id) continue;
-    batch.changes().Put(engine::Family::kMeta, codec::SafePointKey(part.id), EncodeMarks(marks));
+    const std::vector<store::Region>& children, store::ApplyBatch& batch) {
+  if (auto error = CheckFlashback(flashback_, region_.id, {})) return error;
+  RUTILE_ASSIGN_OR_RETURN(const RegionMetadata metadata, LoadMetadata(batch));
+  for (const store::Region& child : children) {
+    if (child.id == region_.id) continue;
+    batch.changes().Put(engine::ColumnFamily::kMeta, codec::SafePointKey(child.id),
+                        EncodeRegionMetadata(metadata));
   }
   return std::optional<store::RegionError>();
 }
 
-std::optional<store::RegionError> KvStateMachine::ObstacleToMerge() const {
-  return RefusedBy(flashback_, region_.id, {});
+std::optional<store::RegionError> KvStateMachine::CheckMergeAllowed() const {
+  return CheckFlashback(flashback_, region_.id, {});
 }
 
-// Below either's safe point versions may be missing.
-Status KvStateMachine::Absorb(const store::Region& source, store::ApplyBatch& batch) {
-  RUTILE_ASSIGN_OR_RETURN(const RegionMarks taken, KvStateMachine(source).Marks(batch));
-  RUTILE_RETURN_IF_ERROR(RaiseSafePoint({.value = EncodeMark(taken.safe_point)}, batch));
-  batch.changes().Delete(engine::Family::kMeta, codec::SafePointKey(source.id));
+// The merged region takes the higher safe point, because versions may be missing below either one.
+Status KvStateMachine::CommitMerge(const store::Region& source, store::ApplyBatch& batch) {
+  RUTILE_ASSIGN_OR_RETURN(const RegionMetadata source_metadata,
+                          KvStateMachine(source).LoadMetadata(batch));
+  RUTILE_RETURN_IF_ERROR(
+      RaiseSafePoint({.value = EncodeCommandTimestamp(source_metadata.safe_point)}, batch));
+  batch.changes().Delete(engine::ColumnFamily::kMeta, codec::SafePointKey(source.id));
   return {};
 }
 
 Status KvStateMachine::Load(engine::KvEngine& engine) {
   RUTILE_ASSIGN_OR_RETURN(const std::optional<std::string> stored,
-                          engine.Get(engine::Family::kMeta, codec::RegionKey(region_.id)));
+                          engine.Get(engine::ColumnFamily::kMeta, codec::RegionKey(region_.id)));
   if (stored) {
     RUTILE_ASSIGN_OR_RETURN(region_, store::DecodeRegion(*stored));
   }
-  RUTILE_ASSIGN_OR_RETURN(const std::optional<std::string> marks,
-                          engine.Get(engine::Family::kMeta, codec::SafePointKey(region_.id)));
+  RUTILE_ASSIGN_OR_RETURN(const std::optional<std::string> metadata,
+                          engine.Get(engine::ColumnFamily::kMeta, codec::SafePointKey(region_.id)));
   flashback_ = {};
-  if (marks) {
-    RUTILE_ASSIGN_OR_RETURN(const RegionMarks known, DecodeMarks(*marks));
-    flashback_ = known.flashback;
+  if (metadata) {
+    RUTILE_ASSIGN_OR_RETURN(const RegionMetadata decoded, DecodeRegionMetadata(*metadata));
+    flashback_ = decoded.flashback;
   }
   return {};
 }

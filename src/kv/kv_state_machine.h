@@ -10,7 +10,11 @@
 
 namespace rutile::kv {
 
-// The state machine of a region of users' keys: applies Commands to the engine.
+// The state machine of a data region. It decodes each committed store::Command and adds its
+// mutations to the apply batch. It also maintains the region's metadata (safe point and flashback
+// state) through commands, splits and merges.
+//
+// Not thread-safe: only the replica's apply executor calls it.
 class KvStateMachine final : public store::StateMachine {
  public:
   explicit KvStateMachine(store::Region region) : region_(std::move(region)) {}
@@ -18,10 +22,10 @@ class KvStateMachine final : public store::StateMachine {
   Result<store::WriteOutcome> Apply(LogId id, std::string_view command,
                                     store::ApplyBatch& batch) override;
   std::vector<store::DataRange> Ranges(const store::Region& region) const override;
-  std::optional<store::RegionError> ObstacleToMerge() const override;
-  Status Absorb(const store::Region& source, store::ApplyBatch& batch) override;
+  std::optional<store::RegionError> CheckMergeAllowed() const override;
+  Status CommitMerge(const store::Region& source, store::ApplyBatch& batch) override;
   Status Load(engine::KvEngine& engine) override;
-  Result<std::optional<store::RegionError>> Split(const std::vector<store::Region>& parts,
+  Result<std::optional<store::RegionError>> Split(const std::vector<store::Region>& children,
                                                   store::ApplyBatch& batch) override;
 
  private:
@@ -29,14 +33,14 @@ class KvStateMachine final : public store::StateMachine {
                                                    const store::Mutation& mutation,
                                                    store::ApplyBatch& batch) const;
 
-  Result<RegionMarks> Marks(store::ApplyBatch& batch) const;
+  Result<RegionMetadata> LoadMetadata(store::ApplyBatch& batch) const;
   Status RaiseSafePoint(const store::Mutation& mutation, store::ApplyBatch& batch) const;
   Status SetFlashback(const store::Mutation& mutation, store::ApplyBatch& batch);
-  // Why the command changes nothing: a flashback keeps others out.
-  Result<std::optional<store::RegionError>> Refusal(const store::Command& command) const;
+  // Returns the error that rejects `command` in the current flashback state, if any.
+  Result<std::optional<store::RegionError>> FlashbackErrorFor(const store::Command& command) const;
 
   store::Region region_;
-  FlashbackState flashback_;  // As of the last entry applied.
+  FlashbackState flashback_;  // As of the last applied entry.
 };
 
 }  // namespace rutile::kv

@@ -12,23 +12,23 @@ constexpr std::size_t kFlashbackBytes = kTimestampBytes + 1 + sizeof(std::uint64
 
 }  // namespace
 
-std::string EncodeMark(mvcc::Timestamp mark) {
+std::string EncodeCommandTimestamp(mvcc::Timestamp timestamp) {
   std::string bytes;
-  codec::PutBigEndian64(&bytes, mark.value());
+  codec::PutBigEndian64(&bytes, timestamp.value());
   return bytes;
 }
 
-Result<mvcc::Timestamp> DecodeMark(std::string_view bytes) {
+Result<mvcc::Timestamp> DecodeCommandTimestamp(std::string_view bytes) {
   if (bytes.size() != kTimestampBytes) {
-    return Status(Code::kCorruption, "the bytes are no timestamp");
+    return Status(Code::kCorruption, "malformed timestamp in a command: expected 8 bytes");
   }
   return mvcc::Timestamp(codec::DecodeBigEndian64(bytes.data()));
 }
 
 std::string EncodeFlashback(const FlashbackState& state) {
-  std::string bytes = EncodeMark(state.start);
+  std::string bytes = EncodeCommandTimestamp(state.start_ts);
   codec::PutFixed8(&bytes, static_cast<std::uint8_t>(state.stage));
-  codec::PutBigEndian64(&bytes, state.request);
+  codec::PutBigEndian64(&bytes, state.request_digest);
   return bytes;
 }
 
@@ -37,40 +37,41 @@ Result<FlashbackState> DecodeFlashback(std::string_view bytes) {
     const auto stage = static_cast<FlashbackState::Stage>(bytes[kTimestampBytes]);
     if (stage <= FlashbackState::Stage::kFinished) {
       return FlashbackState{
-          .start = mvcc::Timestamp(codec::DecodeBigEndian64(bytes.data())),
+          .start_ts = mvcc::Timestamp(codec::DecodeBigEndian64(bytes.data())),
           .stage = stage,
-          .request = codec::DecodeBigEndian64(bytes.data() + kTimestampBytes + 1)};
+          .request_digest = codec::DecodeBigEndian64(bytes.data() + kTimestampBytes + 1)};
     }
   }
-  return Status(Code::kCorruption, "the bytes are no state of a flashback");
+  return Status(Code::kCorruption, "malformed flashback state");
 }
 
-std::optional<store::RegionError> RefusedBy(const FlashbackState& state, RegionId region,
-                                            mvcc::Timestamp flashback) {
+std::optional<store::RegionError> CheckFlashback(const FlashbackState& state, RegionId region,
+                                                 mvcc::Timestamp flashback) {
   if (flashback.IsZero()) {
     if (!state.in_progress()) return std::nullopt;
-    return store::FlashbackInProgress{.region = region, .start = state.start.value()};
+    return store::FlashbackInProgress{.region = region, .start = state.start_ts.value()};
   }
-  if (state.in_progress() && state.start == flashback) return std::nullopt;
+  if (state.in_progress() && state.start_ts == flashback) return std::nullopt;
   return store::FlashbackNotPrepared{.region = region};
 }
 
-std::string EncodeMarks(const RegionMarks& marks) {
-  std::string bytes = EncodeMark(marks.safe_point);
-  if (marks.flashback != FlashbackState()) bytes += EncodeFlashback(marks.flashback);
+std::string EncodeRegionMetadata(const RegionMetadata& metadata) {
+  std::string bytes = EncodeCommandTimestamp(metadata.safe_point);
+  if (metadata.flashback != FlashbackState()) bytes += EncodeFlashback(metadata.flashback);
   return bytes;
 }
 
-Result<RegionMarks> DecodeMarks(std::string_view bytes) {
+Result<RegionMetadata> DecodeRegionMetadata(std::string_view bytes) {
   if (bytes.size() < kTimestampBytes) {
-    return Status(Code::kCorruption,
-                  fmt::format("the safe point of a region has {} bytes", bytes.size()));
+    return Status(
+        Code::kCorruption,
+        fmt::format("malformed region metadata: the safe point has only {} bytes", bytes.size()));
   }
-  RegionMarks marks{.safe_point = mvcc::Timestamp(codec::DecodeBigEndian64(bytes.data()))};
+  RegionMetadata metadata{.safe_point = mvcc::Timestamp(codec::DecodeBigEndian64(bytes.data()))};
   bytes.remove_prefix(kTimestampBytes);
-  if (bytes.empty()) return marks;
-  RUTILE_ASSIGN_OR_RETURN(marks.flashback, DecodeFlashback(bytes));
-  return marks;
+  if (bytes.empty()) return metadata;
+  RUTILE_ASSIGN_OR_RETURN(metadata.flashback, DecodeFlashback(bytes));
+  return metadata;
 }
 
 }  // namespace rutile::kv

@@ -11,47 +11,50 @@
 
 namespace rutile::kv {
 
-// How far a region is with being brought back to what it was.
+// The progress of a region's flashback. See RegionFlashback.
 struct FlashbackState {
   enum class Stage : std::uint8_t {
     kNone = 0,
-    kBegun = 1,     // Nobody else reads or writes any more; there may be locks.
-    kPrepared = 2,  // There are none.
-    kFinished = 3,  // All is as ever.
+    kBegun = 1,     // Other reads and writes are rejected. Locks may remain.
+    kPrepared = 2,  // All locks in the range are rolled back.
+    kFinished = 3,  // The region serves requests again.
   };
-  mvcc::Timestamp start = {};  // Of the flashback.
+  mvcc::Timestamp start_ts = {};
   Stage stage = Stage::kNone;
-  // kFinished: the digest of the request by which it was. Who did not hear of it asks again.
-  std::uint64_t request = 0;
+  // In kFinished, the digest of the request that finished the flashback. It identifies the retry of
+  // a client that lost the response.
+  std::uint64_t request_digest = 0;
 
   bool in_progress() const { return stage == Stage::kBegun || stage == Stage::kPrepared; }
-  // Whether a read at `at` shows what it would show without the flashback.
-  bool admits_read(mvcc::Timestamp at) const { return !in_progress() || at < start; }
+  // Returns whether a read at `at` is allowed, because the flashback cannot change its result.
+  bool admits_read(mvcc::Timestamp at) const { return !in_progress() || at < start_ts; }
 
   friend bool operator==(const FlashbackState&, const FlashbackState&) = default;
 };
 
-// A timestamp as a command holds it: a safe point, or the start of a flashback. kCorruption for
-// what is none.
-std::string EncodeMark(mvcc::Timestamp mark);
-Result<mvcc::Timestamp> DecodeMark(std::string_view bytes);
+// These encode a timestamp in the value of a mutation: a safe point, or the start_ts of a
+// flashback. Decoding returns kCorruption for malformed input.
+std::string EncodeCommandTimestamp(mvcc::Timestamp timestamp);
+Result<mvcc::Timestamp> DecodeCommandTimestamp(std::string_view bytes);
 
-// Likewise.
+// These encode the value of a mutation that sets the flashback state. Decoding returns kCorruption
+// for malformed input.
 std::string EncodeFlashback(const FlashbackState& state);
 Result<FlashbackState> DecodeFlashback(std::string_view bytes);
 
-// Why a command, or a request for one, is refused: of the flashback that started at `flashback`, or
-// of anybody else where that is zero.
-std::optional<store::RegionError> RefusedBy(const FlashbackState& state, RegionId region,
-                                            mvcc::Timestamp flashback);
+// Returns the error that a command or request gets in the given flashback state, if any.
+// `flashback` is the start_ts of the flashback that the command belongs to, or zero for an ordinary
+// command.
+std::optional<store::RegionError> CheckFlashback(const FlashbackState& state, RegionId region,
+                                                 mvcc::Timestamp flashback);
 
-// What is replicated with a region's data and stands beside them, in one record: see safe_point.h,
-// and above.
-struct RegionMarks {
+// The state that is replicated with a region's data, in one record of the meta CF: its GC safe
+// point (see gc/safe_point.h) and its flashback state.
+struct RegionMetadata {
   mvcc::Timestamp safe_point = {};
   FlashbackState flashback = {};
 };
-std::string EncodeMarks(const RegionMarks& marks);
-Result<RegionMarks> DecodeMarks(std::string_view bytes);
+std::string EncodeRegionMetadata(const RegionMetadata& metadata);
+Result<RegionMetadata> DecodeRegionMetadata(std::string_view bytes);
 
 }  // namespace rutile::kv

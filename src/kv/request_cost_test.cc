@@ -1,4 +1,4 @@
-// Small requests that would cost much, and requests that throw, on simulated stores.
+// Tests small requests that would be expensive, and requests that throw, on simulated stores.
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -18,7 +18,7 @@ namespace {
 class RequestCost : public testing::TxnStores {
  protected:
   void SetUp() override {
-    long_reads_.max_answer_bytes = std::size_t{4} << 20;
+    long_reads_.max_response_bytes = std::size_t{4} << 20;
     TxnStores::SetUp();
   }
   // Leaves a lock that lists 400 KB of secondary keys.
@@ -26,7 +26,7 @@ class RequestCost : public testing::TxnStores {
     txn::PrewriteRequest request = Async({key}, "v");
     request.secondaries.assign(100, Key(std::string(4000, 's')));
     world_.RunFor(Seconds(1));  // The leader learns the oracle's time.
-    ASSERT_FALSE(Must(Await(&TxnKv::Prewrite, std::move(request))).min_commit.IsZero());
+    ASSERT_FALSE(Must(Await(&TxnKv::Prewrite, std::move(request))).min_commit_ts.IsZero());
   }
 };
 
@@ -38,7 +38,7 @@ TEST_F(RequestCost, LocksCountTowardTheSizeOfABatchGet) {
   ASSERT_TRUE(world_.RunUntil([&] { return reply.has_value(); }, Seconds(10)));
   const auto* error = std::get_if<store::RegionError>(&*reply);
   ASSERT_NE(error, nullptr);
-  EXPECT_TRUE(std::holds_alternative<store::AnswerTooLarge>(*error)) << ToString(*error);
+  EXPECT_TRUE(std::holds_alternative<store::ResponseTooLarge>(*error)) << ToString(*error);
 }
 
 TEST_F(RequestCost, LargeLocksAreScannedInPartsAndCount) {
@@ -51,32 +51,35 @@ TEST_F(RequestCost, LargeLocksAreScannedInPartsAndCount) {
 
 TEST_F(RequestCost, AMeteredSnapshotCountsValuesAndLocksSeparately) {
   engine::WriteBatch batch;
-  batch.Put(engine::Family::kDefault, "k", "12345");
-  batch.Put(engine::Family::kLock, "k", "12345");
+  batch.Put(engine::ColumnFamily::kDefault, "k", "12345");
+  batch.Put(engine::ColumnFamily::kLock, "k", "12345");
   engine::KvEngine& engine = *processes_[leader_].engine;
   ASSERT_TRUE(engine.Write(batch).ok());
   const auto snapshot = engine.GetSnapshot();
   const MeteredSnapshot metered(*snapshot, {.value_bytes = 10, .lock_bytes = 5});
-  EXPECT_TRUE(metered.Get(engine::Family::kLock, "k").ok());
-  EXPECT_TRUE(metered.Get(engine::Family::kDefault, "k").ok());
-  EXPECT_TRUE(metered.Get(engine::Family::kDefault, "k").ok());
-  EXPECT_EQ(metered.Get(engine::Family::kDefault, "k").status().code(), Code::kInvalidArgument);
-  EXPECT_EQ(metered.Get(engine::Family::kLock, "k").status().code(), Code::kInvalidArgument);
+  EXPECT_TRUE(metered.Get(engine::ColumnFamily::kLock, "k").ok());
+  EXPECT_TRUE(metered.Get(engine::ColumnFamily::kDefault, "k").ok());
+  EXPECT_TRUE(metered.Get(engine::ColumnFamily::kDefault, "k").ok());
+  EXPECT_EQ(metered.Get(engine::ColumnFamily::kDefault, "k").status().code(),
+            Code::kInvalidArgument);
+  EXPECT_EQ(metered.Get(engine::ColumnFamily::kLock, "k").status().code(), Code::kInvalidArgument);
 }
 
 TEST_F(RequestCost, ACommandThatThrowsFailsAndReleasesItsLatches) {
   TxnScheduler scheduler(store(leader_), processes_[leader_].machine->NewExecutor("test"), {});
-  std::vector<TxnScheduler::Ending> endings;
-  const auto done = [&](TxnScheduler::Ending ending) { endings.push_back(std::move(ending)); };
+  std::vector<TxnScheduler::Completion> completions;
+  const auto done = [&](TxnScheduler::Completion completion) {
+    completions.push_back(std::move(completion));
+  };
   scheduler.Run(
       Header(), {Key("a")},
       [](mvcc::Reader&) -> Result<TxnScheduler::Plan> { throw std::bad_alloc(); }, done);
   scheduler.Run(
       Header(), {Key("a")},
       [](mvcc::Reader&) -> Result<TxnScheduler::Plan> { return TxnScheduler::Plan(); }, done);
-  ASSERT_TRUE(world_.RunUntil([&] { return endings.size() == 2; }, Seconds(10)));
-  EXPECT_EQ(std::get<Status>(endings[0]).code(), Code::kInternal);
-  EXPECT_TRUE(std::holds_alternative<TxnScheduler::Finished>(endings[1]));
+  ASSERT_TRUE(world_.RunUntil([&] { return completions.size() == 2; }, Seconds(10)));
+  EXPECT_EQ(std::get<Status>(completions[0]).code(), Code::kInternal);
+  EXPECT_TRUE(std::holds_alternative<TxnScheduler::Finished>(completions[1]));
 }
 
 TEST_F(RequestCost, ALongReadThatThrowsIsDestroyedAndTheOthersContinue) {
@@ -85,13 +88,13 @@ TEST_F(RequestCost, ALongReadThatThrowsIsDestroyedAndTheOthersContinue) {
   store(leader_).Read(
       Header(), [token = std::move(token)](const store::ReadView* view, const store::RegionError*) {
         ASSERT_NE(view, nullptr);
-        if (view->turn->is_first()) return view->turn->GoOn();
+        if (view->time_slice->is_first()) return view->time_slice->Yield();
         throw std::bad_alloc();
       });
   int turns = 0;
   store(leader_).Read(Header(), [&](const store::ReadView* view, const store::RegionError*) {
     ASSERT_NE(view, nullptr);
-    if (++turns < 5) view->turn->GoOn();
+    if (++turns < 5) view->time_slice->Yield();
   });
   EXPECT_TRUE(world_.RunUntil([&] { return turns == 5; }, Seconds(10)));
   EXPECT_TRUE(failing_reader.expired());

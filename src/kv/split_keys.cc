@@ -13,26 +13,27 @@
 namespace rutile::kv {
 namespace {
 
-// Locks are few, and go with their keys.
-constexpr std::array kSized = {engine::Family::kDefault, engine::Family::kWrite};
-// Each halves what is left between two keys.
-constexpr int kQuestions = 40;
-// By so many bytes behind what two keys have in common the place between them is told.
-constexpr std::size_t kDigits = 8;
+// The column families that count toward a region's size. The lock CF is small, so it is ignored.
+constexpr std::array kSizedColumnFamilies = {engine::ColumnFamily::kDefault,
+                                             engine::ColumnFamily::kWrite};
+// The maximum number of binary search steps for one split key.
+constexpr int kMaxBisections = 40;
+// The number of bytes after the common prefix of two keys with which their midpoint is computed.
+constexpr std::size_t kPrecisionBytes = 8;
 
 std::uint64_t BytesBetween(const engine::KvEngine& engine, const std::string& lower,
                            const std::string& upper) {
   std::uint64_t bytes = 0;
-  for (const engine::Family family : kSized) {
+  for (const engine::ColumnFamily family : kSizedColumnFamilies) {
     bytes += engine.ApproximateBytes(family, {.lower = lower, .upper = upper});
   }
   return bytes;
 }
 
-// In the middle of two keys, as if they were fractions.
-std::string Between(std::string_view low, std::string_view high) {
+// Returns the key halfway between two keys, treating them as base-256 fractions.
+std::string Midpoint(std::string_view low, std::string_view high) {
   const auto differ = std::ranges::mismatch(low, high);
-  const std::size_t size = static_cast<std::size_t>(differ.in1 - low.begin()) + kDigits;
+  const std::size_t size = static_cast<std::size_t>(differ.in1 - low.begin()) + kPrecisionBytes;
   const auto digit = [](std::string_view key, std::size_t i) -> unsigned {
     return i < key.size() ? static_cast<unsigned char>(key[i]) : 0;
   };
@@ -51,28 +52,29 @@ std::string Between(std::string_view low, std::string_view high) {
   return middle;
 }
 
-// Which keys there are, in any of the families.
+// Finds keys of a region in one snapshot, across the column families that count toward its size.
 class RegionKeys {
  public:
   RegionKeys(const engine::KvEngine& engine, const engine::Bounds& bounds)
       : snapshot_(engine.GetSnapshot()) {
-    for (const engine::Family family : kSized) {
+    for (const engine::ColumnFamily family : kSizedColumnFamilies) {
       iterators_.push_back(snapshot_->NewIterator(family, bounds));
     }
   }
   const engine::Snapshot& snapshot() const { return *snapshot_; }
-  // The least from there on; nothing: there is none.
-  Result<std::optional<std::string>> From(const std::string& from) {
-    std::optional<std::string> least;
+  // Returns the first key at or after `from`, or nullopt if there is none.
+  Result<std::optional<std::string>> FirstAtOrAfter(const std::string& from) {
+    std::optional<std::string> lowest;
     for (const auto& iterator : iterators_) {
       iterator->Seek(from);
       RUTILE_RETURN_IF_ERROR(iterator->status());
-      if (iterator->Valid() && (!least || iterator->key() < *least)) least = iterator->key();
+      if (iterator->Valid() && (!lowest || iterator->key() < *lowest)) lowest = iterator->key();
     }
-    return least;
+    return lowest;
   }
-  // The greatest below `key`, or of all where that is empty; empty if there is none.
-  Result<std::string> Before(const std::string& key) {
+  // Returns the last key before `key`, or the last key of all if `key` is empty. Returns an empty
+  // string if there is none.
+  Result<std::string> LastBefore(const std::string& key) {
     std::string greatest;
     for (const auto& iterator : iterators_) {
       iterator->SeekBefore(key);
@@ -89,73 +91,76 @@ class RegionKeys {
 
 }  // namespace
 
-bool NeedsEncodedBorders(const engine::Snapshot& snapshot) {
-  return std::ranges::any_of(std::array{engine::Family::kWrite, engine::Family::kLock},
-                             [&](engine::Family family) {
+bool NeedsEncodedSplitKeys(const engine::Snapshot& snapshot) {
+  return std::ranges::any_of(std::array{engine::ColumnFamily::kWrite, engine::ColumnFamily::kLock},
+                             [&](engine::ColumnFamily family) {
                                const auto iterator = snapshot.NewIterator(family, {});
                                iterator->Seek("");
                                return iterator->Valid() || !iterator->status().ok();
                              });
 }
 
-std::string AlignedBorder(std::string_view key, bool is_encoded) {
+std::string AlignSplitKey(std::string_view key, bool is_encoded) {
   if (!is_encoded) return std::string(key);
   std::string_view rest = key;
-  if (!codec::TakeMemcomparable(&rest)) return codec::EncodeMemcomparable(key);
+  if (!codec::DecodeMemcomparable(&rest)) return codec::EncodeMemcomparable(key);
   return std::string(key.substr(0, key.size() - rest.size()));
 }
 
-std::uint64_t BytesOf(const engine::KvEngine& engine, const store::Region& region) {
+std::uint64_t ApproximateRegionSize(const engine::KvEngine& engine, const store::Region& region) {
   const engine::Bounds bounds = store::BoundsOf(region);
   return BytesBetween(engine, bounds.lower, bounds.upper);
 }
 
-Result<std::vector<std::string>> KeysToSplitAt(const engine::KvEngine& engine,
+Result<std::vector<std::string>> FindSplitKeys(const engine::KvEngine& engine,
                                                const store::Region& region,
-                                               std::uint64_t part_bytes, std::size_t most) {
-  std::vector<std::string> borders;
+                                               std::uint64_t child_bytes,
+                                               std::size_t max_children) {
+  std::vector<std::string> split_keys;
   const engine::Bounds bounds = store::BoundsOf(region);
   RegionKeys keys(engine, bounds);
-  RUTILE_ASSIGN_OR_RETURN(const std::optional<std::string> first, keys.From(bounds.lower));
-  if (!first) return borders;
-  RUTILE_ASSIGN_OR_RETURN(const std::string last, keys.Before(""));
-  std::uint64_t left = BytesBetween(engine, bounds.lower, bounds.upper);
-  const bool is_encoded = NeedsEncodedBorders(keys.snapshot());
+  RUTILE_ASSIGN_OR_RETURN(const std::optional<std::string> first,
+                          keys.FirstAtOrAfter(bounds.lower));
+  if (!first) return split_keys;
+  RUTILE_ASSIGN_OR_RETURN(const std::string last, keys.LastBefore(""));
+  std::uint64_t remaining_bytes = BytesBetween(engine, bounds.lower, bounds.upper);
+  const bool is_encoded = NeedsEncodedSplitKeys(keys.snapshot());
   std::string begin = *first;
-  while (borders.size() + 1 < most && left >= part_bytes + part_bytes / 2) {
+  while (split_keys.size() + 1 < max_children && remaining_bytes >= child_bytes + child_bytes / 2) {
     std::string low = begin, high = last;
-    for (int i = 0; i < kQuestions && low < high; ++i) {
-      const std::string middle = Between(low, high);
+    for (int i = 0; i < kMaxBisections && low < high; ++i) {
+      const std::string middle = Midpoint(low, high);
       if (middle <= low || middle >= high) break;
-      // To the next key that there is: so as not to ask about what lies between two of them.
-      if (BytesBetween(engine, begin, middle) < part_bytes) {
-        RUTILE_ASSIGN_OR_RETURN(const std::optional<std::string> next, keys.From(middle));
+      // Move the bound to the nearest existing key, so that no step is spent on a gap between keys.
+      if (BytesBetween(engine, begin, middle) < child_bytes) {
+        RUTILE_ASSIGN_OR_RETURN(const std::optional<std::string> next, keys.FirstAtOrAfter(middle));
         low = next.value_or(high);
       } else {
-        RUTILE_ASSIGN_OR_RETURN(high, keys.Before(middle));
+        RUTILE_ASSIGN_OR_RETURN(high, keys.LastBefore(middle));
         high.push_back('\0');
       }
     }
     high = std::max(low, high);
-    RUTILE_ASSIGN_OR_RETURN(const std::optional<std::string> found, keys.From(high));
+    RUTILE_ASSIGN_OR_RETURN(const std::optional<std::string> found, keys.FirstAtOrAfter(high));
     if (!found) break;
-    std::string border = AlignedBorder(codec::UserKey(*found), is_encoded);
-    if (is_encoded && codec::DataKey(border) <= begin) {
-      // All so far is of one key.
-      const std::string end = mvcc::EndOfVersions(codec::DataKey(border));
-      RUTILE_ASSIGN_OR_RETURN(const std::optional<std::string> next, keys.From(end));
+    std::string split_key = AlignSplitKey(codec::UserKey(*found), is_encoded);
+    if (is_encoded && codec::DataKey(split_key) <= begin) {
+      // All data so far belongs to one user key, so split at the next one.
+      const std::string end = mvcc::EndOfVersions(codec::DataKey(split_key));
+      RUTILE_ASSIGN_OR_RETURN(const std::optional<std::string> next, keys.FirstAtOrAfter(end));
       if (!next) break;
-      border = AlignedBorder(codec::UserKey(*next), is_encoded);
+      split_key = AlignSplitKey(codec::UserKey(*next), is_encoded);
     }
     // There must be keys on both sides.
-    const std::string place = codec::DataKey(border);
-    RUTILE_ASSIGN_OR_RETURN(const std::optional<std::string> behind, keys.From(place));
-    if (place <= begin || border <= region.start_key || !behind) break;
-    begin = place;
-    left = BytesBetween(engine, begin, bounds.upper);
-    borders.push_back(std::move(border));
+    const std::string data_key = codec::DataKey(split_key);
+    RUTILE_ASSIGN_OR_RETURN(const std::optional<std::string> right_key,
+                            keys.FirstAtOrAfter(data_key));
+    if (data_key <= begin || split_key <= region.start_key || !right_key) break;
+    begin = data_key;
+    remaining_bytes = BytesBetween(engine, begin, bounds.upper);
+    split_keys.push_back(std::move(split_key));
   }
-  return borders;
+  return split_keys;
 }
 
 }  // namespace rutile::kv

@@ -12,24 +12,26 @@
 
 namespace rutile::kv {
 
-// Where a region is cut when it has grown too large. The engine is asked for sizes, and for single
-// keys: no data are read.
+// These functions choose the split keys of a region that has grown too large. They use the engine's
+// size estimates and seeks to single keys, and never scan the data.
 
-// What the region has in the engine, roughly.
-std::uint64_t BytesOf(const engine::KvEngine& engine, const store::Region& region);
+// Returns the engine's estimate of the region's size in bytes.
+std::uint64_t ApproximateRegionSize(const engine::KvEngine& engine, const store::Region& region);
 
-// Borders that make parts of about `part_bytes`, at most `most` of them, in their order. The last
-// part is not much smaller than the others, and each has keys. None where that cannot be.
-Result<std::vector<std::string>> KeysToSplitAt(const engine::KvEngine& engine,
+// Returns ascending split keys that divide the region into at most `max_children` regions of about
+// `child_bytes` each. The last child is not much smaller than the others, and every child has at
+// least one key. The result is empty if there is no such split.
+Result<std::vector<std::string>> FindSplitKeys(const engine::KvEngine& engine,
                                                const store::Region& region,
-                                               std::uint64_t part_bytes, std::size_t most);
+                                               std::uint64_t child_bytes, std::size_t max_children);
 
-// Clients of transactions cannot read every border: it must be one of their keys, in its encoded
-// form. Between raw keys of API version V1 that begin with the same eight bytes there is none. So
-// where the engine has nothing of transactions raw keys are borders as they are.
-bool NeedsEncodedBorders(const engine::Snapshot& snapshot);
+// Returns whether split keys must be memcomparable-encoded, which is so if the engine has
+// transactional data. Transactional clients can decode only such boundaries. But no encoded key
+// lies between two API V1 raw keys that share their first eight bytes, so an engine without
+// transactional data uses raw keys as they are.
+bool NeedsEncodedSplitKeys(const engine::Snapshot& snapshot);
 
-// A border at or little behind `key`, with all records of a key of transactions on one side.
-std::string AlignedBorder(std::string_view key, bool is_encoded);
+// Returns a split key at or near `key` that keeps all records of a transactional key on one side.
+std::string AlignSplitKey(std::string_view key, bool is_encoded);
 
 }  // namespace rutile::kv

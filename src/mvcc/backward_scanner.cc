@@ -21,15 +21,15 @@ Result<std::optional<Version>> BackwardScanner::FindVersion(std::string_view loc
   std::optional<Version> newest;
   Timestamp seen;
   for (int steps = 0;; ++steps) {
-    const std::optional<Timestamp> commit = RecordOf(lock_key);
-    if (!commit || *commit > view().at) break;
+    const std::optional<Timestamp> commit_ts = CurrentCommitTs(lock_key);
+    if (!commit_ts || *commit_ts > view().at) break;
     if (steps == kStepsBeforeSeek) return FindFromNewest(lock_key, seen, std::move(newest));
     RUTILE_ASSIGN_OR_RETURN(Write write, DecodeWrite(writes().value()));
-    if (IsVersion(write)) newest = Version{.commit = *commit, .write = std::move(write)};
-    seen = *commit;
+    if (IsVersion(write)) newest = Version{.commit_ts = *commit_ts, .write = std::move(write)};
+    seen = *commit_ts;
     writes().Prev();
   }
-  // A failed step may have hidden a newer one.
+  // If the iterator failed, a newer version may have been missed.
   if (!writes().Valid()) RUTILE_RETURN_IF_ERROR(writes().status());
   return newest;
 }
@@ -38,21 +38,21 @@ Result<std::optional<Version>> BackwardScanner::FindFromNewest(std::string_view 
                                                                Timestamp seen,
                                                                std::optional<Version> newest_seen) {
   writes().Seek(VersionOfLockKey(lock_key, view().at));
-  while (const std::optional<Timestamp> commit = RecordOf(lock_key)) {
-    if (*commit <= seen) return newest_seen;
+  while (const std::optional<Timestamp> commit_ts = CurrentCommitTs(lock_key)) {
+    if (*commit_ts <= seen) return newest_seen;
     RUTILE_ASSIGN_OR_RETURN(Write write, DecodeWrite(writes().value()));
     if (IsVersion(write)) {
-      return std::optional(Version{.commit = *commit, .write = std::move(write)});
+      return std::optional(Version{.commit_ts = *commit_ts, .write = std::move(write)});
     }
     writes().Next();
   }
-  // The record at `seen` ends the walk, unless reading fails.
+  // The loop returns at the record at `seen`, so it gets here only if reading failed.
   RUTILE_RETURN_IF_ERROR(writes().status());
-  return Status(Code::kCorruption, "a write record is gone that was there in the same snapshot");
+  return Status(Code::kCorruption, "a write record disappeared within one snapshot");
 }
 
 void BackwardScanner::SkipVersions(std::string_view lock_key) {
-  for (int steps = 0; RecordOf(lock_key); ++steps) {
+  for (int steps = 0; CurrentCommitTs(lock_key); ++steps) {
     if (steps == kStepsBeforeSeek) {
       writes().SeekBefore(lock_key);
       return;

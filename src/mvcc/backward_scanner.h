@@ -11,8 +11,9 @@
 
 namespace rutile::mvcc {
 
-// From below the upper bound down: what a ForwardScanner shows, the last one first. It meets the
-// oldest record of a key first, and so decodes records that are older than the one in view.
+// Scans from the upper bound down, returning the items of a ForwardScanner in reverse order. It
+// reaches the oldest record of each key first, so it also decodes records that are older than the
+// visible version.
 class BackwardScanner final : public Scanner {
  public:
   BackwardScanner(const engine::Snapshot& snapshot, Options options);
@@ -20,8 +21,9 @@ class BackwardScanner final : public Scanner {
  private:
   Result<std::optional<Version>> FindVersion(std::string_view lock_key) override;
   void SkipVersions(std::string_view lock_key) override;
-  // The same as FindVersion, from the newest record in view on, for a key with many. What stands at
-  // `seen` and below is known: of these `newest_seen` is the newest put or deletion.
+  // The slow path of FindVersion() for a key with many records: seeks to the newest visible record
+  // and steps toward older ones. Records at or below `seen` have already been examined, and
+  // `newest_seen` is the newest put or delete among them.
   Result<std::optional<Version>> FindFromNewest(std::string_view lock_key, Timestamp seen,
                                                 std::optional<Version> newest_seen);
 };

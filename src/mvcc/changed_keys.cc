@@ -11,14 +11,14 @@
 namespace rutile::mvcc {
 namespace {
 
-// When the key that the iterator stands on was last changed; zero: never. Leaves the iterator on
-// the key, or behind it.
+// Returns the commit_ts of the newest put or delete of the key under the iterator, or zero if there
+// is none. Leaves the iterator on one of the key's records or just past them.
 Result<Timestamp> LastChange(engine::Iterator& iterator, const std::string& lock_key,
-                             std::size_t* looked_at) {
+                             std::size_t* scanned_records) {
   for (; iterator.Valid(); iterator.Next()) {
     const std::optional<VersionKeyParts> parts = SplitVersionKey(iterator.key());
     if (!parts || parts->lock_key != lock_key) break;
-    ++*looked_at;
+    ++*scanned_records;
     RUTILE_ASSIGN_OR_RETURN(const Write write, DecodeWrite(iterator.value()));
     if (write.kind == Write::Kind::kPut || write.kind == Write::Kind::kDelete) {
       return parts->timestamp;
@@ -29,26 +29,27 @@ Result<Timestamp> LastChange(engine::Iterator& iterator, const std::string& lock
 
 }  // namespace
 
-Result<ChangesFound> FindChanges(const engine::Snapshot& snapshot, const ChangeScan& scan,
-                                 engine::Bounds within) {
+Result<ChangeScanResult> FindChanges(const engine::Snapshot& snapshot, const ChangeScan& scan,
+                                     engine::Bounds within) {
   if (!scan.lower.empty()) within.lower = std::max(within.lower, LockKey(scan.lower));
   if (!scan.upper.empty()) within.upper = std::min(within.upper, LockKey(scan.upper));
-  ChangesFound found;
+  ChangeScanResult found;
   if (within.lower >= within.upper) return found;
   const std::unique_ptr<engine::Iterator> iterator =
-      snapshot.NewIterator(engine::Family::kWrite, std::move(within));
-  std::size_t looked_at = 0;
+      snapshot.NewIterator(engine::ColumnFamily::kWrite, std::move(within));
+  std::size_t scanned_records = 0;
   iterator->Seek("");
   while (iterator->Valid()) {
     const std::optional<VersionKeyParts> first = SplitVersionKey(iterator->key());
     if (!first) return Status(Code::kCorruption, "a write record's key has no timestamp");
     const std::string lock_key(first->lock_key);
     RUTILE_ASSIGN_OR_RETURN(std::string key, UserKeyOf(lock_key));
-    if (looked_at >= scan.max_records || found.keys.size() == scan.max_keys) {
+    if (scanned_records >= scan.max_records || found.keys.size() == scan.max_keys) {
       found.next = std::move(key);
       break;
     }
-    RUTILE_ASSIGN_OR_RETURN(const Timestamp changed, LastChange(*iterator, lock_key, &looked_at));
+    RUTILE_ASSIGN_OR_RETURN(const Timestamp changed,
+                            LastChange(*iterator, lock_key, &scanned_records));
     if (changed > scan.until) {
       return Status(Code::kFailedPrecondition, "a transaction has committed at " +
                                                    ToString(changed) + ", above " +

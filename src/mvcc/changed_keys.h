@@ -10,25 +10,26 @@
 
 namespace rutile::mvcc {
 
-// Where to look for keys that were changed, and how far at once.
+// The key range, time range and limits of one FindChanges() call.
 struct ChangeScan {
-  std::string lower = {};  // User keys.
-  std::string upper = {};  // Exclusive; empty: no bound.
-  Timestamp after = {};    // Changed later than this.
-  Timestamp until = {};    // Whoever has a change at this one is passed over.
+  std::string lower = {};  // Inclusive user key.
+  std::string upper = {};  // Exclusive user key. Empty means unbounded.
+  Timestamp after = {};    // Only changes committed after this timestamp count.
+  Timestamp until = {};    // Keys whose newest change is exactly here are skipped.
   std::size_t max_keys = 0;
-  std::size_t max_records = 0;  // Looked at, or a little more.
+  std::size_t max_records = 0;  // A soft limit on the write records examined.
 };
 
-struct ChangesFound {
-  std::vector<std::string> keys = {};  // In order.
-  std::string next = {};               // Where to go on; empty: the range is done.
+struct ChangeScanResult {
+  std::vector<std::string> keys = {};  // In key order.
+  std::string next = {};               // The key to resume at. Empty if the range is done.
 };
 
-// The keys of a range whose newest put or deletion was committed later than `after`. Locks do not
-// count. `within` are bounds of the engine. kFailedPrecondition for a change above `until`,
-// kCorruption for a record that is none.
-Result<ChangesFound> FindChanges(const engine::Snapshot& snapshot, const ChangeScan& scan,
-                                 engine::Bounds within);
+// Returns the keys in a range whose newest put or delete was committed after `scan.after`.
+// Flashback uses it to find the keys to rewrite. Locks are ignored. `within` further limits the
+// scan, in engine keys. Returns kFailedPrecondition for a change above `scan.until`, and
+// kCorruption for a malformed record.
+Result<ChangeScanResult> FindChanges(const engine::Snapshot& snapshot, const ChangeScan& scan,
+                                     engine::Bounds within);
 
 }  // namespace rutile::mvcc

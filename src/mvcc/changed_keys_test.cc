@@ -11,7 +11,7 @@
 namespace rutile::mvcc {
 namespace {
 
-using engine::Family;
+using engine::ColumnFamily;
 using engine::testing::EngineKind;
 using engine::testing::EngineUnderTest;
 using ::testing::ElementsAre;
@@ -19,14 +19,15 @@ using ::testing::IsEmpty;
 
 class ChangedKeys : public ::testing::Test {
  protected:
-  void Put(const std::string& key, std::uint64_t commit, Write::Kind kind = Write::Kind::kPut) {
+  void Put(const std::string& key, std::uint64_t commit_ts, Write::Kind kind = Write::Kind::kPut) {
     engine::WriteBatch batch;
-    batch.Put(Family::kWrite, VersionKey(key, Timestamp(commit)),
-              EncodeWrite({.kind = kind, .start = Timestamp(commit - 1), .short_value = "v"}));
+    batch.Put(
+        ColumnFamily::kWrite, VersionKey(key, Timestamp(commit_ts)),
+        EncodeWrite({.kind = kind, .start_ts = Timestamp(commit_ts - 1), .short_value = "v"}));
     engine_.Write(batch);
   }
-  // From 20 on, before 100.
-  Result<ChangesFound> Find(ChangeScan scan) {
+  // Finds the changes after timestamp 20 and before 100.
+  Result<ChangeScanResult> Find(ChangeScan scan) {
     scan.after = Timestamp(20);
     scan.until = Timestamp(100);
     if (scan.max_keys == 0) scan.max_keys = 100;
@@ -47,7 +48,7 @@ TEST_F(ChangedKeys, AreThoseWhoseNewestChangeIsLater) {
   Put("gone", 40, Write::Kind::kDelete);
   Put("done", 30);
   Put("done", 100);
-  // What is no version does not count, wherever it stands.
+  // Lock and rollback records do not count, whatever their timestamps.
   Put("locked", 10);
   Put("locked", 200, Write::Kind::kLock);
   Put("rolled back", 10);
@@ -59,11 +60,11 @@ TEST_F(ChangedKeys, AreThoseWhoseNewestChangeIsLater) {
   EXPECT_THAT(Find({.lower = "x", .upper = "c"}).value().keys, IsEmpty());
 }
 
-TEST_F(ChangedKeys, AreFoundInSteps) {
+TEST_F(ChangedKeys, AreFoundInPages) {
   for (const char* key : {"a", "b", "c"}) Put(key, 30);
   Put("b", 40);
   Put("b", 50);
-  ChangesFound found = Find({.max_keys = 2}).value();
+  ChangeScanResult found = Find({.max_keys = 2}).value();
   EXPECT_THAT(found.keys, ElementsAre("a", "b"));
   EXPECT_EQ(found.next, "c");
   found = Find({.lower = found.next, .max_keys = 2}).value();
@@ -74,7 +75,7 @@ TEST_F(ChangedKeys, AreFoundInSteps) {
   EXPECT_EQ(found.next, "b");
 }
 
-TEST_F(ChangedKeys, OneOfTheFutureIsAnError) {
+TEST_F(ChangedKeys, AChangeAboveTheUpperTimestampIsAnError) {
   Put("a", 101);
   EXPECT_EQ(Find({}).status().code(), Code::kFailedPrecondition);
 }

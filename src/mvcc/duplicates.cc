@@ -15,21 +15,22 @@ Result<std::optional<Duplicate>> DuplicateFinder::Step(const engine::Snapshot& s
     lock_key_ = parts->lock_key;
     state_ = State::kNoVersion;
   }
-  const Timestamp commit = parts->timestamp;
-  if (state_ == State::kNoVersion && commit <= min_commit_) state_ = State::kDone;
+  const Timestamp commit_ts = parts->timestamp;
+  if (state_ == State::kNoVersion && commit_ts <= min_commit_ts_) state_ = State::kDone;
   if (state_ != State::kDone) {
     RUTILE_ASSIGN_OR_RETURN(Write write, DecodeWrite(writes.value()));
     if (write.kind == Write::Kind::kDelete) {
       state_ = State::kDone;
     } else if (write.kind == Write::Kind::kPut) {
-      Version version{.commit = commit, .write = std::move(write)};
+      Version version{.commit_ts = commit_ts, .write = std::move(write)};
       if (state_ == State::kOnePut) {
-        // The cursor stays, so the next step reports the put under it.
+        // Report the newest put first. The cursor does not advance, so the next step reports the
+        // current record.
         state_ = State::kReporting;
         return Report(snapshot, newest_);
       }
       if (state_ == State::kReporting) {
-        if (commit <= min_commit_) state_ = State::kDone;
+        if (commit_ts <= min_commit_ts_) state_ = State::kDone;
         writes.Next();
         return Report(snapshot, version);
       }
@@ -43,7 +44,7 @@ Result<std::optional<Duplicate>> DuplicateFinder::Step(const engine::Snapshot& s
 
 Result<std::optional<Duplicate>> DuplicateFinder::Report(const engine::Snapshot& snapshot,
                                                          const Version& version) const {
-  Duplicate duplicate{.commit = version.commit};
+  Duplicate duplicate{.commit_ts = version.commit_ts};
   RUTILE_ASSIGN_OR_RETURN(duplicate.key, UserKeyOf(lock_key_));
   if (!key_only_) {
     RUTILE_ASSIGN_OR_RETURN(duplicate.value,

@@ -20,29 +20,30 @@ class Duplicates : public ::testing::Test {
   // 10, 20, and so on. The value of a put is "v" and its timestamp.
   void WriteHistory(const std::string& key, const std::string& kinds) {
     engine::WriteBatch batch;
-    std::uint64_t commit = 0;
+    std::uint64_t commit_ts = 0;
     for (const char kind : kinds) {
-      commit += 10;
-      Write write{.kind = static_cast<Write::Kind>(kind), .start = Timestamp(commit - 1)};
-      if (write.kind == Write::Kind::kPut) write.short_value = "v" + std::to_string(commit);
-      batch.Put(engine::Family::kWrite, VersionKey(key, Timestamp(commit)), EncodeWrite(write));
+      commit_ts += 10;
+      Write write{.kind = static_cast<Write::Kind>(kind), .start_ts = Timestamp(commit_ts - 1)};
+      if (write.kind == Write::Kind::kPut) write.short_value = "v" + std::to_string(commit_ts);
+      batch.Put(engine::ColumnFamily::kWrite, VersionKey(key, Timestamp(commit_ts)),
+                EncodeWrite(write));
     }
     engine_.Write(batch);
   }
 
   // Returns "key@commit=value" for each duplicate. Every step gets a new iterator.
-  std::string Find(std::uint64_t min_commit, bool key_only = false) {
-    DuplicateFinder finder(Timestamp(min_commit), key_only);
+  std::string Find(std::uint64_t min_commit_ts, bool key_only = false) {
+    DuplicateFinder finder(Timestamp(min_commit_ts), key_only);
     const auto snapshot = engine_->GetSnapshot();
     std::string shown;
     for (std::string position = codec::DataKey("");;) {
-      const auto writes = snapshot->NewIterator(engine::Family::kWrite, {});
+      const auto writes = snapshot->NewIterator(engine::ColumnFamily::kWrite, {});
       writes->Seek(position);
       if (!writes->Valid()) return shown;
       const Result<std::optional<Duplicate>> found = finder.Step(*snapshot, *writes);
       if (!found.ok()) return found.status().ToString();
       if (const std::optional<Duplicate>& one = found.value()) {
-        shown += one->key + "@" + std::to_string(one->commit.value()) + "=" + one->value + " ";
+        shown += one->key + "@" + std::to_string(one->commit_ts.value()) + "=" + one->value + " ";
       }
       if (!writes->Valid()) return shown;
       position = writes->key();
@@ -86,10 +87,10 @@ TEST_F(Duplicates, IgnoreLockAndRollbackRecords) {
 
 TEST_F(Duplicates, AMalformedRecordIsAnError) {
   engine::WriteBatch batch;
-  batch.Put(engine::Family::kWrite, VersionKey("k", Timestamp(10)), "");
+  batch.Put(engine::ColumnFamily::kWrite, VersionKey("k", Timestamp(10)), "");
   engine_.Write(batch);
   const auto snapshot = engine_->GetSnapshot();
-  const auto writes = snapshot->NewIterator(engine::Family::kWrite, {});
+  const auto writes = snapshot->NewIterator(engine::ColumnFamily::kWrite, {});
   writes->Seek("");
   EXPECT_EQ(DuplicateFinder({}, false).Step(*snapshot, *writes).status().code(), Code::kCorruption);
 }

@@ -10,19 +10,20 @@
 
 namespace rutile::mvcc {
 
-// A record that nobody needs any more.
+// A write record that GC can remove.
 struct GarbageRecord {
-  Timestamp commit = {};  // Where it stands among the key's records.
-  Timestamp start = {};
-  bool has_long_value = false;  // In the default family, at `start`.
-  // A deletion, without which all that is older would be seen again.
-  bool hides_others = false;
+  Timestamp commit_ts = {};  // The timestamp in the record's key.
+  Timestamp start_ts = {};
+  bool has_long_value = false;  // The value is in the default CF, at `start_ts`.
+  // True for a delete that is the newest version at the safe point. Removing it alone would make
+  // older versions visible again.
+  bool is_latest_delete = false;
 
   friend bool operator==(const GarbageRecord&, const GarbageRecord&) = default;
 };
 
-// Of one user key, the newest first. To be removed all at once or from the oldest on: without the
-// newest, a deletion, those that it hides would come back.
+// The removable records of one user key, newest first. Remove them atomically or oldest first: if
+// the newest is a delete, removing it first would bring back the older versions.
 struct KeyGarbage {
   std::string key = {};
   std::vector<GarbageRecord> records = {};
@@ -30,32 +31,38 @@ struct KeyGarbage {
   friend bool operator==(const KeyGarbage&, const KeyGarbage&) = default;
 };
 
-// Where to look for garbage, and how far at once.
-struct GarbageScan {
-  std::string lower = {};       // User key.
-  Timestamp safe_point = {};    // All who come started there or later.
-  std::size_t max_records = 0;  // Looked at, or a little more: a key is not left in its middle.
+// The parameters of one FindGarbage() call.
+struct GcScan {
+  // The user key to start at.
+  std::string lower = {};
+  // Transactions that start from now on have a start_ts at or above this.
+  Timestamp safe_point = {};
+  // A soft limit on the write records examined. The scan stops only between keys.
+  std::size_t max_records = 0;
 };
 
-struct GarbageFound {
-  std::vector<KeyGarbage> keys = {};  // Only those that have some, in order.
-  std::size_t looked_at = 0;          // Records,
-  std::size_t above = 0;              // and of those what is at the safe point or above.
-  std::string next = {};              // Where to go on; empty: the range is done.
+struct GcScanResult {
+  std::vector<KeyGarbage> keys = {};  // The keys that have garbage, in key order.
+  std::size_t scanned_records = 0;    // The number of write records examined.
+  std::size_t recent_records = 0;     // How many of them are at or above the safe point.
+  std::string next = {};              // The key to resume at. Empty if the range is done.
 };
 
-// What transactions that start at the safe point or later never see of the records of a range: all
-// versions but the newest at or below it, that one too if it is a deletion, and below it records of
-// locks and rollbacks: transactions that started so early are over. Keys on which one that is not
-// still has a lock are passed over.
+// Finds the write records in a range that no transaction starting at or after the safe point needs.
+// Below the safe point, these are:
+// - all versions except the newest one at or below the safe point;
+// - that newest version too, if it is a delete;
+// - lock and rollback records, because transactions that started so early have finished.
 //
-// `within` are bounds of the engine. kCorruption for a record that is none.
-Result<GarbageFound> FindGarbage(const engine::Snapshot& snapshot, const GarbageScan& scan,
+// Skips keys that are still locked by a transaction that started below the safe point. `within`
+// limits the scan, in engine keys. Returns kCorruption for a malformed record.
+Result<GcScanResult> FindGarbage(const engine::Snapshot& snapshot, const GcScan& scan,
                                  engine::Bounds within);
 
-// Removes the records and their values. With a deletion that hides others, all that is older on
-// whatever replica this is applied: some may have left out what this one lacks (GarbageFilter in
-// store), and others not.
+// Adds the removal of the records and their long values to `changes`. A record with
+// `is_latest_delete` is removed by a range deletion that covers all older records. That is needed
+// because each replica runs its own GC compaction filter, so another replica may still have records
+// that this one has already dropped.
 void RemoveGarbage(const KeyGarbage& garbage, engine::WriteBatch* changes);
 
 }  // namespace rutile::mvcc

@@ -6,34 +6,36 @@
 
 namespace rutile::mvcc {
 
-// Tells what is garbage among the records of one key: what no transaction sees, or has to know,
-// that starts at the safe point or later. See FindGarbage.
+// Classifies the write records of one key for GC. A record is garbage if no transaction that starts
+// at or after the safe point can read it or depends on it. See FindGarbage().
 //
-// Also right, though it finds less, where some of the key's records are missing.
-class GarbageSieve {
+// The result stays correct if some of the key's records are left out, as in a compaction; it then
+// finds less garbage. Use a new instance for each key. Not thread-safe.
+class GcClassifier {
  public:
   enum class Verdict : std::uint8_t {
     kNeeded,
     kGarbage,
-    // The newest version, and a deletion: garbage too, but what it hides must go with it or before.
-    kLastDeletion,
+    // The newest version at the safe point is a delete. It is garbage too, but all older versions
+    // must be removed before it or together with it.
+    kLatestDelete,
   };
 
-  explicit GarbageSieve(Timestamp safe_point) : safe_point_(safe_point) {}
+  explicit GcClassifier(Timestamp safe_point) : safe_point_(safe_point) {}
 
-  // The newest record first.
-  Verdict Judge(Timestamp commit, const Write& write);
+  // REQUIRES: the records are passed newest first.
+  Verdict Classify(Timestamp commit_ts, const Write& write);
 
  private:
   Timestamp safe_point_;
-  bool has_newest_ = false;  // Of the versions at or below the safe point.
+  bool has_newest_ = false;  // A version at or below the safe point has been seen.
 };
 
-// Whether it stands beside the record, in the default family at its start.
+// Returns whether the record's value is stored separately, in the default CF at its start_ts.
 bool HasLongValue(const Write& write);
 
-// Whether a transaction that has the lock, alone or with others, began below the safe point. It is
-// not over, and until it is the key's records stay as they are.
-bool IsOfOldTransaction(const Lock& lock, Timestamp safe_point);
+// Returns whether any holder of the lock started below the safe point. That transaction has not
+// finished, and GC must leave the key's records alone until it has.
+bool StartedBeforeSafePoint(const Lock& lock, Timestamp safe_point);
 
 }  // namespace rutile::mvcc

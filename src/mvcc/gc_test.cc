@@ -1,4 +1,4 @@
-// What is garbage: cases by hand, and random records, of which no reader may miss any.
+// Tests of MVCC GC: handwritten cases, and random histories in which GC must not change any read.
 
 #include "mvcc/gc.h"
 
@@ -23,35 +23,37 @@
 namespace rutile::mvcc {
 namespace {
 
-using engine::Family;
+using engine::ColumnFamily;
 using ::testing::ElementsAre;
 using ::testing::IsEmpty;
 using Kind = Write::Kind;
 
 constexpr std::size_t kAll = 1000;
 
-class Garbage : public ::testing::Test {
+class MvccGc : public ::testing::Test {
  protected:
-  void Put(const std::string& key, std::uint64_t commit, Write write) {
+  void Put(const std::string& key, std::uint64_t commit_ts, Write write) {
     if (write.kind == Kind::kPut && !write.short_value) {
       Apply([&](engine::WriteBatch* batch) {
-        batch->Put(Family::kDefault, VersionKey(key, write.start), "long " + ToString(write.start));
+        batch->Put(ColumnFamily::kDefault, VersionKey(key, write.start_ts),
+                   "long " + ToString(write.start_ts));
       });
     }
     Apply([&](engine::WriteBatch* batch) {
-      batch->Put(Family::kWrite, VersionKey(key, Timestamp(commit)), EncodeWrite(write));
+      batch->Put(ColumnFamily::kWrite, VersionKey(key, Timestamp(commit_ts)), EncodeWrite(write));
     });
   }
-  // Of a transaction that began right before it.
-  void Put(const std::string& key, std::uint64_t commit, Kind kind,
+  // Writes the record of a transaction that started immediately before `commit_ts`.
+  void Put(const std::string& key, std::uint64_t commit_ts, Kind kind,
            std::optional<std::string> value = {}) {
-    const std::uint64_t start = kind == Kind::kRollback ? commit : commit - 1;
-    Put(key, commit, {.kind = kind, .start = Timestamp(start), .short_value = std::move(value)});
+    const std::uint64_t start_ts = kind == Kind::kRollback ? commit_ts : commit_ts - 1;
+    Put(key, commit_ts,
+        {.kind = kind, .start_ts = Timestamp(start_ts), .short_value = std::move(value)});
   }
-  void Lock(const std::string& key, std::uint64_t start) {
+  void Lock(const std::string& key, std::uint64_t start_ts) {
     Apply([&](engine::WriteBatch* batch) {
-      batch->Put(Family::kLock, LockKey(key),
-                 EncodeLock({.primary = key, .start = Timestamp(start)}));
+      batch->Put(ColumnFamily::kLock, LockKey(key),
+                 EncodeLock({.primary = key, .start_ts = Timestamp(start_ts)}));
     });
   }
   template <class F>
@@ -61,7 +63,7 @@ class Garbage : public ::testing::Test {
     engine_.Write(batch);
   }
 
-  GarbageFound Find(std::uint64_t safe_point, std::size_t max_records = kAll,
+  GcScanResult Find(std::uint64_t safe_point, std::size_t max_records = kAll,
                     const std::string& lower = {}) {
     return FindGarbage(
                *engine_->GetSnapshot(),
@@ -69,13 +71,13 @@ class Garbage : public ::testing::Test {
                {})
         .value();
   }
-  // As "key: commit commit".
+  // Returns the garbage as "key: commit_ts commit_ts". A "+" marks a long value.
   std::vector<std::string> Show(std::uint64_t safe_point) {
     std::vector<std::string> shown;
     for (const KeyGarbage& key : Find(safe_point).keys) {
       std::string line = key.key + ":";
       for (const GarbageRecord& record : key.records) {
-        line += " " + ToString(record.commit) + (record.has_long_value ? "+" : "");
+        line += " " + ToString(record.commit_ts) + (record.has_long_value ? "+" : "");
       }
       shown.push_back(std::move(line));
     }
@@ -86,7 +88,7 @@ class Garbage : public ::testing::Test {
       Apply([&](engine::WriteBatch* batch) { RemoveGarbage(key, batch); });
     }
   }
-  std::size_t CountOf(Family family) {
+  std::size_t CountOf(ColumnFamily family) {
     std::size_t count = 0;
     const auto snapshot = engine_->GetSnapshot();
     const auto iterator = snapshot->NewIterator(family, {});
@@ -97,7 +99,7 @@ class Garbage : public ::testing::Test {
   engine::testing::EngineUnderTest engine_{engine::testing::EngineKind::kMemory};
 };
 
-TEST_F(Garbage, IsWhatANewerVersionHides) {
+TEST_F(MvccGc, RemovesSupersededVersions) {
   Put("a", 10, Kind::kPut, "1");
   Put("a", 20, Kind::kPut);
   Put("a", 30, Kind::kPut, "3");
@@ -109,7 +111,7 @@ TEST_F(Garbage, IsWhatANewerVersionHides) {
   EXPECT_THAT(Show(99), ElementsAre("a: 30 20+ 10"));
 }
 
-TEST_F(Garbage, IsADeletionWithAllThatItHides) {
+TEST_F(MvccGc, RemovesADeleteWithAllOlderVersions) {
   Put("a", 10, Kind::kPut, "1");
   Put("a", 20, Kind::kDelete);
   Put("b", 10, Kind::kDelete);
@@ -118,7 +120,7 @@ TEST_F(Garbage, IsADeletionWithAllThatItHides) {
   EXPECT_THAT(Show(21), ElementsAre("a: 20 10", "b: 10"));
 }
 
-TEST_F(Garbage, IsWhatIsNoVersion) {
+TEST_F(MvccGc, RemovesLockAndRollbackRecords) {
   Put("a", 10, Kind::kPut, "1");
   Put("a", 20, Kind::kLock);
   Put("a", 30, Kind::kRollback);
@@ -127,13 +129,13 @@ TEST_F(Garbage, IsWhatIsNoVersion) {
   EXPECT_THAT(Show(41), ElementsAre("a: 40 30 20"));
 }
 
-TEST_F(Garbage, IsNotWhatTellsOfARollbackAtTheSafePoint) {
+TEST_F(MvccGc, KeepsAnOverlappedRollbackAtTheSafePoint) {
   Put("a", 10, Kind::kPut, "1");
-  Put("a", 20, {.kind = Kind::kDelete, .start = Timestamp(15), .has_overlapped_rollback = true});
+  Put("a", 20, {.kind = Kind::kDelete, .start_ts = Timestamp(15), .has_overlapped_rollback = true});
   EXPECT_THAT(Show(20), ElementsAre("a: 10"));
 }
 
-TEST_F(Garbage, IsNotLookedForWhereAnOldTransactionIsNotOver) {
+TEST_F(MvccGc, SkipsKeysLockedFromBelowTheSafePoint) {
   for (const char* key : {"a", "b"}) {
     Put(key, 10, Kind::kPut, "1");
     Put(key, 20, Kind::kPut, "2");
@@ -143,100 +145,100 @@ TEST_F(Garbage, IsNotLookedForWhereAnOldTransactionIsNotOver) {
   EXPECT_THAT(Show(26), ElementsAre("b: 10"));
 }
 
-// Many keys are shared all the time, by one after the other: each leaves a record.
-TEST_F(Garbage, IsLookedForWhereOnlyNewTransactionsShareAKey) {
+// Some keys are always under a shared lock, with changing holders that each leave a record.
+TEST_F(MvccGc, CollectsASharedKeyIfAllHoldersAreRecent) {
   Put("a", 10, Kind::kPut, "1");
   Put("a", 20, Kind::kLock);
   Put("a", 21, Kind::kLock);
   mvcc::Lock shared{.kind = mvcc::Lock::Kind::kShared};
-  for (const std::uint64_t start : {25u, 30u}) {
+  for (const std::uint64_t start_ts : {25u, 30u}) {
     shared.holders.push_back({.kind = mvcc::Lock::Kind::kPessimistic,
-                              .primary = ToString(Timestamp(start)),
-                              .start = Timestamp(start)});
+                              .primary = ToString(Timestamp(start_ts)),
+                              .start_ts = Timestamp(start_ts)});
   }
   Apply([&](engine::WriteBatch* batch) {
-    batch->Put(Family::kLock, LockKey("a"), EncodeLock(shared));
+    batch->Put(ColumnFamily::kLock, LockKey("a"), EncodeLock(shared));
   });
   EXPECT_THAT(Show(25), ElementsAre("a: 21 20"));
-  EXPECT_THAT(Show(26), IsEmpty()) << "one of them is not over";
+  EXPECT_THAT(Show(26), IsEmpty()) << "one holder started below the safe point";
 }
 
-TEST_F(Garbage, IsLookedForInSteps) {
+TEST_F(MvccGc, ScansInPages) {
   for (const char* key : {"a", "b", "c"}) {
     Put(key, 10, Kind::kPut, "1");
     Put(key, 20, Kind::kPut, "2");
   }
-  const GarbageFound first = Find(30, 3);
-  EXPECT_EQ(2u, first.keys.size()) << "a key is not left in its middle";
-  EXPECT_EQ(4u, first.looked_at);
+  const GcScanResult first = Find(30, 3);
+  EXPECT_EQ(2u, first.keys.size()) << "the scan stops only between keys";
+  EXPECT_EQ(4u, first.scanned_records);
   EXPECT_EQ("c", first.next);
-  const GarbageFound last = Find(30, 3, first.next);
+  const GcScanResult last = Find(30, 3, first.next);
   EXPECT_EQ(1u, last.keys.size());
   EXPECT_EQ("", last.next);
 }
 
-TEST_F(Garbage, HasValuesThatGoWithIt) {
+TEST_F(MvccGc, RemovesLongValuesWithTheirRecords) {
   Put("a", 10, Kind::kPut);
   Put("a", 20, Kind::kPut);
   Remove(20);
-  EXPECT_EQ(1u, CountOf(Family::kWrite));
-  EXPECT_EQ(1u, CountOf(Family::kDefault));
+  EXPECT_EQ(1u, CountOf(ColumnFamily::kWrite));
+  EXPECT_EQ(1u, CountOf(ColumnFamily::kDefault));
   EXPECT_THAT(Show(99), IsEmpty());
 }
 
-// What every reader sees, and what is known of every transaction that may still come.
-class RandomGarbage : public Garbage, public ::testing::WithParamInterface<std::uint64_t> {
+// Compares reads and transaction statuses at and above the safe point, before and after GC.
+class MvccGcRandom : public MvccGc, public ::testing::WithParamInterface<std::uint64_t> {
  protected:
   using Seen = std::map<std::string, std::string>;
 
-  Seen Look(std::uint64_t from, std::uint64_t to) {
+  Seen ReadAll(std::uint64_t from, std::uint64_t to) {
     Seen seen;
     const auto snapshot = engine_->GetSnapshot();
     Reader reader(*snapshot);
     for (std::uint64_t at = from; at <= to; ++at) {
       for (const std::string& key : kKeys) {
-        const auto answer = reader.Get(key, {.at = Timestamp(at)}).value();
-        const auto& found = std::get<std::optional<Found>>(answer);
-        const auto fate = reader.FateOf(key, Timestamp(at)).value();
+        const auto result = reader.Get(key, {.at = Timestamp(at)}).value();
+        const auto& found = std::get<std::optional<FoundValue>>(result);
+        const auto txn_record = reader.GetTxnCommitRecord(key, Timestamp(at)).value();
         seen[key + "@" + std::to_string(at)] =
-            (found ? found->value + " of " + ToString(found->commit) : "absent") + ", " +
-            std::to_string(fate.index());
+            (found ? found->value + " of " + ToString(found->commit_ts) : "absent") + ", " +
+            std::to_string(txn_record.index());
       }
     }
     return seen;
   }
 
-  void PutAny(Random& random) {
+  void PutRandomRecords(Random& random) {
     for (const std::string& key : kKeys) {
-      std::uint64_t start = 1;
+      std::uint64_t start_ts = 1;
       for (std::uint64_t at = 2; at < kEnd; at += 1 + random.Below(4)) {
         const Kind kind = std::vector{Kind::kPut, Kind::kPut, Kind::kDelete, Kind::kLock,
                                       Kind::kRollback}[random.Below(5)];
-        Write write{.kind = kind, .start = Timestamp(kind == Kind::kRollback ? at : start)};
+        Write write{.kind = kind, .start_ts = Timestamp(kind == Kind::kRollback ? at : start_ts)};
         if (kind == Kind::kPut && random.OneIn(2))
           write.short_value = "short " + std::to_string(at);
         if (kind != Kind::kRollback) write.has_overlapped_rollback = random.OneIn(4);
         Put(key, at, write);
-        start = at;
+        start_ts = at;
       }
     }
   }
-  // As a compaction does that does not come by all records.
-  void LeaveOutSome(Random& random, Timestamp safe_point) {
+  // Drops garbage like a compaction filter that sees only some of each key's records.
+  void CompactPartially(Random& random, Timestamp safe_point) {
     engine::WriteBatch batch;
-    std::string of;
-    GarbageSieve sieve(safe_point);
+    std::string current_key;
+    GcClassifier classifier(safe_point);
     const auto snapshot = engine_->GetSnapshot();
-    const auto iterator = snapshot->NewIterator(Family::kWrite, {});
+    const auto iterator = snapshot->NewIterator(ColumnFamily::kWrite, {});
     for (iterator->Seek(""); iterator->Valid(); iterator->Next()) {
       if (random.OneIn(3)) continue;
       const VersionKeyParts parts = SplitVersionKey(iterator->key()).value();
-      if (parts.lock_key != of) sieve = GarbageSieve(safe_point);
-      of = parts.lock_key;
+      if (parts.lock_key != current_key) classifier = GcClassifier(safe_point);
+      current_key = parts.lock_key;
       const Write write = DecodeWrite(iterator->value()).value();
-      if (sieve.Judge(parts.timestamp, write) == GarbageSieve::Verdict::kGarbage &&
+      if (classifier.Classify(parts.timestamp, write) == GcClassifier::Verdict::kGarbage &&
           !HasLongValue(write)) {
-        batch.Delete(Family::kWrite, std::string(iterator->key()));
+        batch.Delete(ColumnFamily::kWrite, std::string(iterator->key()));
       }
     }
     engine_.Write(batch);
@@ -246,34 +248,34 @@ class RandomGarbage : public Garbage, public ::testing::WithParamInterface<std::
   const std::vector<std::string> kKeys = {"a", "b", "c"};
 };
 
-TEST_P(RandomGarbage, IsMissedByNobody) {
+TEST_P(MvccGcRandom, PreservesReadsAtAndAboveTheSafePoint) {
   SeededRandom random(GetParam());
-  PutAny(random);
+  PutRandomRecords(random);
   for (std::uint64_t safe_point = 1; safe_point <= kEnd; safe_point += 1 + random.Below(9)) {
-    const Seen before = Look(safe_point, kEnd);
+    const Seen before = ReadAll(safe_point, kEnd);
     Remove(safe_point);
-    EXPECT_EQ(before, Look(safe_point, kEnd)) << "safe point " << safe_point;
+    EXPECT_EQ(before, ReadAll(safe_point, kEnd)) << "safe point " << safe_point;
     EXPECT_THAT(Show(safe_point), IsEmpty());
   }
   Remove(kEnd + 1);
-  EXPECT_LE(CountOf(Family::kWrite), kKeys.size());
-  EXPECT_LE(CountOf(Family::kDefault), CountOf(Family::kWrite));
+  EXPECT_LE(CountOf(ColumnFamily::kWrite), kKeys.size());
+  EXPECT_LE(CountOf(ColumnFamily::kDefault), CountOf(ColumnFamily::kWrite));
 }
 
-// Who comes by some of a key's records only leaves more, but nothing that is missed.
-TEST_P(RandomGarbage, IsMissedByNobodyWhoeverLeavesOutSome) {
+// A compaction that sees only some of a key's records drops less, but never a needed record.
+TEST_P(MvccGcRandom, PreservesReadsAfterPartialCompactions) {
   SeededRandom random(GetParam());
-  PutAny(random);
+  PutRandomRecords(random);
   for (std::uint64_t safe_point = 1; safe_point <= kEnd; safe_point += 1 + random.Below(9)) {
-    const Seen before = Look(safe_point, kEnd);
-    LeaveOutSome(random, Timestamp(safe_point));
-    EXPECT_EQ(before, Look(safe_point, kEnd)) << "safe point " << safe_point;
+    const Seen before = ReadAll(safe_point, kEnd);
+    CompactPartially(random, Timestamp(safe_point));
+    EXPECT_EQ(before, ReadAll(safe_point, kEnd)) << "safe point " << safe_point;
     if (random.OneIn(2)) Remove(safe_point);
-    EXPECT_EQ(before, Look(safe_point, kEnd)) << "safe point " << safe_point;
+    EXPECT_EQ(before, ReadAll(safe_point, kEnd)) << "safe point " << safe_point;
   }
 }
 
-INSTANTIATE_TEST_SUITE_P(Seeds, RandomGarbage, ::testing::Range<std::uint64_t>(1, 101));
+INSTANTIATE_TEST_SUITE_P(Seeds, MvccGcRandom, ::testing::Range<std::uint64_t>(1, 101));
 
 }  // namespace
 }  // namespace rutile::mvcc

@@ -13,39 +13,41 @@
 
 namespace rutile::mvcc {
 
-// For whoever looks into the records: what is there, whatever it means to readers.
+// Debugging access to raw MVCC records regardless of visibility, for MvccGetByKey and
+// MvccGetByStartTs.
 
-// A value that stands in family default.
+// A long value in the default CF.
 struct StoredValue {
-  Timestamp start = {};
+  Timestamp start_ts = {};
   std::string value = {};
 
   friend bool operator==(const StoredValue&, const StoredValue&) = default;
 };
 
-// All records of one key, the newest first.
+// All records of one key, newest first.
 struct KeyRecords {
   std::optional<Lock> lock = {};
   std::vector<Version> writes = {};
-  std::vector<StoredValue> values = {};  // Those that are not in their lock or write record.
+  std::vector<StoredValue> values = {};  // Only values that are not inlined in a record.
 
   bool empty() const { return !lock && writes.empty() && values.empty(); }
 };
 
-// How much is looked at. What goes beyond is kResourceExhausted.
+// Limits on one inspection. Exceeding one fails it with kResourceExhausted.
 struct InspectLimits {
   std::size_t records = 0;
-  std::size_t bytes = 0;  // Of the records that are kept.
+  std::size_t bytes = 0;  // Counts only the records that are returned.
 };
 
-// What the snapshot has of a user key. kCorruption for a record that is none.
-Result<KeyRecords> RecordsOf(const engine::Snapshot& snapshot, std::string_view key,
-                             const InspectLimits& limits);
+// Returns all records of a user key. Returns kCorruption for a malformed record.
+Result<KeyRecords> LoadKeyRecords(const engine::Snapshot& snapshot, std::string_view key,
+                                  const InspectLimits& limits);
 
-// The first user key within bounds of the engine that has a lock or a write record of the
-// transaction that started at `start`; nothing where there is none. Walks over locks and writes,
-// `limits.records` of them at most, and keeps none.
-Result<std::optional<std::string>> FirstKeyOf(const engine::Snapshot& snapshot, Timestamp start,
-                                              engine::Bounds within, const InspectLimits& limits);
+// Returns the first user key that has a lock or a write record of the transaction `start_ts`, or
+// nullopt if there is none. `within` limits the scan, in engine keys. It examines at most
+// `limits.records` locks and write records in total.
+Result<std::optional<std::string>> FindKeyByStartTs(const engine::Snapshot& snapshot,
+                                                    Timestamp start_ts, engine::Bounds within,
+                                                    const InspectLimits& limits);
 
 }  // namespace rutile::mvcc

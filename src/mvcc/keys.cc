@@ -24,7 +24,7 @@ std::string VersionOfLockKey(std::string_view lock_key, Timestamp timestamp) {
   std::string key;
   key.reserve(lock_key.size() + kTimestampBytes);
   key.append(lock_key);
-  // Inverted: a later one sorts first.
+  // The timestamp is inverted so that newer versions sort first.
   codec::PutBigEndian64(&key, ~timestamp.value());
   return key;
 }
@@ -45,9 +45,9 @@ std::optional<VersionKeyParts> SplitVersionKey(std::string_view version_key) {
 
 Result<std::string> UserKeyOf(std::string_view lock_key) {
   std::string_view encoded = codec::UserKey(lock_key);
-  std::optional<std::string> user_key = codec::TakeMemcomparable(&encoded);
+  std::optional<std::string> user_key = codec::DecodeMemcomparable(&encoded);
   if (!user_key || !encoded.empty()) {
-    return Status(Code::kCorruption, "a record's key is not that of a transaction");
+    return Status(Code::kCorruption, "an MVCC record's key is not a valid encoded key");
   }
   return *std::move(user_key);
 }

@@ -9,26 +9,26 @@
 
 namespace rutile::mvcc {
 
-// Engine keys of a user key's records; docs/formats/mvcc.md. All records of one user key lie side
-// by side, the newest version first.
+// Builds and parses the engine keys of MVCC records. See docs/formats/mvcc.md. Within a column
+// family, the records of one user key are adjacent and sorted newest first.
 
-// Family lock; and what every VersionKey of the user key begins with.
+// Returns the key in the lock CF. It is also the prefix of every VersionKey() of `user_key`.
 std::string LockKey(std::string_view user_key);
-// Families write (the timestamp of the commit) and default (of the start).
+// Returns the key in the write CF (given a commit_ts) or in the default CF (given a start_ts).
 std::string VersionKey(std::string_view user_key, Timestamp timestamp);
-// The same from what LockKey gave.
+// Like VersionKey(), but takes the result of LockKey().
 std::string VersionOfLockKey(std::string_view lock_key, Timestamp timestamp);
-// The exclusive end of all versions of a user key, from what LockKey gave.
+// Returns the exclusive upper bound of all versions of a key, given the result of LockKey().
 std::string EndOfVersions(std::string_view lock_key);
 
-// A VersionKey taken apart. `lock_key` is a view into it.
+// A parsed VersionKey(). `lock_key` points into the original key.
 struct VersionKeyParts {
   std::string_view lock_key = {};
   Timestamp timestamp = {};
 };
-// Nothing when it is too short to be one.
+// Returns nullopt if the key is too short to hold a timestamp.
 std::optional<VersionKeyParts> SplitVersionKey(std::string_view version_key);
-// The user's key in what LockKey built; kCorruption when there is none.
+// The inverse of LockKey(). Returns kCorruption if `lock_key` is malformed.
 Result<std::string> UserKeyOf(std::string_view lock_key);
 
 }  // namespace rutile::mvcc

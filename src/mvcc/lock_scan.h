@@ -11,28 +11,31 @@
 
 namespace rutile::mvcc {
 
-// Which locks are looked for.
+// Selects the locks that a lock scan returns.
 struct LockScan {
-  std::string lower = {};            // User keys.
-  std::string upper = {};            // Exclusive; empty: no bound.
-  Timestamp latest = kMaxTimestamp;  // Of transactions that started no later.
-  std::set<Timestamp> starts = {};   // Of these only; empty: of all.
-  std::size_t limit = 0;             // No further keys once there are so many; zero: all.
+  std::string lower = {};            // Inclusive user key.
+  std::string upper = {};            // Exclusive user key. Empty means unbounded.
+  Timestamp latest = kMaxTimestamp;  // The highest start_ts to return.
+  std::set<Timestamp> starts = {};   // If not empty, only these start_ts values match.
+  // The scan stops after the key with which it reaches this many locks. Zero means unlimited.
+  std::size_t limit = 0;
 };
 
+// Returns whether the lock's start_ts passes the scan's filters. It does not check the key.
 bool Matches(const LockScan& scan, const Lock& lock);
 
-// The locks of a range, as far as it lies within bounds of the engine, in order of their keys. Of
-// one that several transactions have, each one's own. kCorruption for a record that is none.
+// Returns the matching locks in key order. A shared lock yields one item per matching holder.
+// `within` further limits the scan, in engine keys. Returns kCorruption for a malformed record.
 Result<std::vector<KeyIsLocked>> ScanLocks(const engine::Snapshot& snapshot, const LockScan& scan,
                                            engine::Bounds within);
 
-struct LocksFound {
+struct LockScanResult {
   std::vector<KeyIsLocked> locks = {};
-  std::string next = {};  // Where to go on; empty: this is all.
+  std::string next = {};  // The key to resume at. Empty if the scan is done.
 };
-// Likewise, but looks at so many locks at most, those that do not match included.
-Result<LocksFound> ScanSomeLocks(const engine::Snapshot& snapshot, const LockScan& scan,
-                                 engine::Bounds within, std::size_t max_looked_at);
+// Like ScanLocks(), but examines at most `max_scanned` lock records, including those that do not
+// match, and about 1 MiB.
+Result<LockScanResult> ScanLocksPage(const engine::Snapshot& snapshot, const LockScan& scan,
+                                     engine::Bounds within, std::size_t max_scanned);
 
 }  // namespace rutile::mvcc

@@ -1,4 +1,4 @@
-// Readers over records: scripts in testdata, and random records beside the rule said plainly.
+// Tests of the MVCC readers: scripts in testdata, and random records against a reference model.
 
 #include <fmt/core.h>
 #include <gmock/gmock.h>
@@ -27,7 +27,7 @@
 namespace rutile::mvcc {
 namespace {
 
-using engine::Family;
+using engine::ColumnFamily;
 using engine::testing::EngineKind;
 using engine::testing::EngineUnderTest;
 using engine::testing::FromEnvironment;
@@ -38,6 +38,7 @@ std::unique_ptr<Scanner> NewScanner(const engine::Snapshot& snapshot, Scanner::O
   return std::make_unique<ForwardScanner>(snapshot, std::move(options));
 }
 
+// Runs the commands of a script in testdata against an in-memory engine.
 class Script {
  public:
   std::string Run(const rutile::testing::Directive& directive) {
@@ -46,20 +47,20 @@ class Script {
     if (directive.command == "lock") return PutLock(key);
     if (directive.command == "write") return PutWrite(key);
     if (directive.command == "get") return Get(key);
-    if (directive.command == "fate") return FateOf(key);
+    if (directive.command == "fate") return GetTxnCommitRecord(key);
     if (directive.command == "scan") return Scan();
     return "unknown command " + directive.command;
   }
 
  private:
-  std::string Text(const char* name) const {
+  std::string Arg(const char* name) const {
     const auto found = args_.find(name);
     return found == args_.end() ? "" : found->second;
   }
   bool Has(const char* name) const { return args_.contains(name); }
   Timestamp Time(const char* name) const {
-    if (Text(name) == "max") return kMaxTimestamp;
-    return Timestamp(std::strtoull(Text(name).c_str(), nullptr, 10));
+    if (Arg(name) == "max") return kMaxTimestamp;
+    return Timestamp(std::strtoull(Arg(name).c_str(), nullptr, 10));
   }
   View ViewOf() const {
     View view = {.at = Time("at")};
@@ -69,22 +70,22 @@ class Script {
     return view;
   }
 
-  // A value is short unless it is said to be long.
+  // A script gives a short value as value=, and a long one as long=.
   std::optional<std::string> ShortValue() const {
-    return Has("value") ? std::optional(Text("value")) : std::nullopt;
+    return Has("value") ? std::optional(Arg("value")) : std::nullopt;
   }
   void PutLongValue(const std::string& key, engine::WriteBatch* batch) const {
     if (!Has("long")) return;
-    batch->Put(Family::kDefault, VersionKey(key, Time("start")), Text("long"));
+    batch->Put(ColumnFamily::kDefault, VersionKey(key, Time("start")), Arg("long"));
   }
 
   std::string PutLock(const std::string& key) {
     engine::WriteBatch batch;
-    batch.Put(Family::kLock, LockKey(key),
-              EncodeLock({.kind = static_cast<Lock::Kind>(Text("kind").at(0)),
-                          .primary = Text("primary"),
-                          .start = Time("start"),
-                          .min_commit = Time("min-commit"),
+    batch.Put(ColumnFamily::kLock, LockKey(key),
+              EncodeLock({.kind = static_cast<Lock::Kind>(Arg("kind").at(0)),
+                          .primary = Arg("primary"),
+                          .start_ts = Time("start"),
+                          .min_commit_ts = Time("min-commit"),
                           .is_async_commit = Has("async"),
                           .short_value = ShortValue()}));
     PutLongValue(key, &batch);
@@ -94,9 +95,9 @@ class Script {
 
   std::string PutWrite(const std::string& key) {
     engine::WriteBatch batch;
-    batch.Put(Family::kWrite, VersionKey(key, Time("at")),
-              EncodeWrite({.kind = static_cast<Write::Kind>(Text("kind").at(0)),
-                           .start = Time("start"),
+    batch.Put(ColumnFamily::kWrite, VersionKey(key, Time("at")),
+              EncodeWrite({.kind = static_cast<Write::Kind>(Arg("kind").at(0)),
+                           .start_ts = Time("start"),
                            .has_overlapped_rollback = Has("overlapped"),
                            .short_value = ShortValue()}));
     PutLongValue(key, &batch);
@@ -105,43 +106,44 @@ class Script {
   }
 
   static std::string Show(const KeyIsLocked& locked) {
-    return fmt::format("{} is locked by {}, primary {}", locked.key, locked.lock.start.value(),
+    return fmt::format("{} is locked by {}, primary {}", locked.key, locked.lock.start_ts.value(),
                        locked.lock.primary);
   }
 
-  // When it was committed only if that is asked for.
-  std::string Show(const std::string& value, Timestamp commit) const {
-    return Has("commits") ? fmt::format("{} at {}", value, commit.value()) : value;
+  // Includes the commit_ts only if the script asks for it with commits=.
+  std::string Show(const std::string& value, Timestamp commit_ts) const {
+    return Has("commits") ? fmt::format("{} at {}", value, commit_ts.value()) : value;
   }
 
   std::string Get(const std::string& key) {
     const auto snapshot = engine_->GetSnapshot();
-    const Result<ReadAnswer> answer = Reader(*snapshot).Get(key, ViewOf());
-    if (!answer.ok()) return answer.status().ToString();
-    if (const auto* locked = std::get_if<KeyIsLocked>(&answer.value())) return Show(*locked);
-    const auto& found = std::get<std::optional<Found>>(answer.value());
-    return found ? Show(found->value, found->commit) : "absent";
+    const Result<ReadResult> result = Reader(*snapshot).Get(key, ViewOf());
+    if (!result.ok()) return result.status().ToString();
+    if (const auto* locked = std::get_if<KeyIsLocked>(&result.value())) return Show(*locked);
+    const auto& found = std::get<std::optional<FoundValue>>(result.value());
+    return found ? Show(found->value, found->commit_ts) : "absent";
   }
 
-  std::string FateOf(const std::string& key) {
+  std::string GetTxnCommitRecord(const std::string& key) {
     const auto snapshot = engine_->GetSnapshot();
-    const Result<Fate> fate = Reader(*snapshot).FateOf(key, Time("start"));
-    if (!fate.ok()) return fate.status().ToString();
-    if (const auto* committed = std::get_if<Committed>(&fate.value())) {
-      return "committed at " + ToString(committed->commit);
+    const Result<TxnCommitRecord> txn_record =
+        Reader(*snapshot).GetTxnCommitRecord(key, Time("start"));
+    if (!txn_record.ok()) return txn_record.status().ToString();
+    if (const auto* committed = std::get_if<Committed>(&txn_record.value())) {
+      return "committed at " + ToString(committed->commit_ts);
     }
-    return std::holds_alternative<RolledBack>(fate.value()) ? "rolled back" : "unknown";
+    return std::holds_alternative<RolledBack>(txn_record.value()) ? "rolled back" : "unknown";
   }
 
   std::string Scan() {
     const auto snapshot = engine_->GetSnapshot();
-    Scanner::Options options = {.lower = Text("lower"),
-                                .upper = Text("upper"),
+    Scanner::Options options = {.lower = Arg("lower"),
+                                .upper = Arg("upper"),
                                 .view = ViewOf(),
                                 .key_only = Has("key-only"),
                                 .sample_step = static_cast<std::uint32_t>(Time("step").value()),
-                                .within = {.lower = Has("above") ? LockKey(Text("above")) : "",
-                                           .upper = Has("below") ? LockKey(Text("below")) : ""}};
+                                .within = {.lower = Has("above") ? LockKey(Arg("above")) : "",
+                                           .upper = Has("below") ? LockKey(Arg("below")) : ""}};
     const auto scanner = NewScanner(*snapshot, std::move(options), Has("reverse"));
     std::string out;
     while (true) {
@@ -152,7 +154,7 @@ class Script {
         out += Show(*locked) + "\n";
       } else {
         const auto& pair = std::get<Scanner::Pair>(*item.value());
-        out += fmt::format("{}={}\n", pair.key, Show(pair.value, pair.commit));
+        out += fmt::format("{}={}\n", pair.key, Show(pair.value, pair.commit_ts));
       }
     }
   }
@@ -170,28 +172,28 @@ TEST(Mvcc, Scripts) {
   }
 }
 
-// One user key's records, as they were put in.
-struct PlainKey {
+// The reference model of one user key's records.
+struct ModelKey {
   std::string key = {};
   std::optional<Lock> lock = {};
   std::map<Timestamp, Write> writes = {};
 
-  // What a transaction reads, by the rule alone: "value at commit", "absent" or "locked".
+  // Returns the expected result of a read: "<value> at <commit_ts>", "absent" or "locked".
   std::string ReadAt(const View& view) const {
     const bool passes =
         lock && view.at == kMaxTimestamp && lock->primary == key && !lock->is_async_commit;
     if (lock && !passes && !view.ignores_locks && lock->kind != Lock::Kind::kLock &&
-        lock->kind != Lock::Kind::kPessimistic && lock->start <= view.at &&
-        lock->min_commit <= view.at && !view.bypassed.contains(lock->start)) {
-      if (!view.committed.contains(lock->start)) return "locked";
+        lock->kind != Lock::Kind::kPessimistic && lock->start_ts <= view.at &&
+        lock->min_commit_ts <= view.at && !view.bypassed.contains(lock->start_ts)) {
+      if (!view.committed.contains(lock->start_ts)) return "locked";
       if (lock->kind == Lock::Kind::kDelete) return "absent";
-      return fmt::format("{} at 0", lock->start.value());
+      return fmt::format("{} at 0", lock->start_ts.value());
     }
     std::string value = "absent";
-    for (const auto& [commit, write] : writes) {
-      if (commit > view.at) break;
+    for (const auto& [commit_ts, write] : writes) {
+      if (commit_ts > view.at) break;
       if (write.kind == Write::Kind::kPut) {
-        value = fmt::format("{} at {}", write.start.value(), commit.value());
+        value = fmt::format("{} at {}", write.start_ts.value(), commit_ts.value());
       }
       if (write.kind == Write::Kind::kDelete) value = "absent";
     }
@@ -199,28 +201,28 @@ struct PlainKey {
   }
 };
 
-// Fills an engine with random records whose values tell the transaction that wrote them.
-std::map<std::string, PlainKey> Fill(Random& random, EngineUnderTest& engine) {
-  std::map<std::string, PlainKey> plain;
+// Fills an engine with random records. Each value is the start_ts of its writer.
+std::map<std::string, ModelKey> Fill(Random& random, EngineUnderTest& engine) {
+  std::map<std::string, ModelKey> model;
   engine::WriteBatch batch;
   for (int i = 0; i < 12; ++i) {
     const std::string key(random.Below(11), static_cast<char>('a' + random.Below(3)));
-    PlainKey& records = plain[key];
+    ModelKey& records = model[key];
     records.key = key;
-    // Few or very many.
+    // A key has either a few records or very many.
     const std::uint64_t gap = random.OneIn(3) ? 2 : 20;
     for (std::uint64_t at = 2; at < 60; at += 1 + random.Below(gap)) {
       static constexpr Write::Kind kKinds[] = {Write::Kind::kPut, Write::Kind::kPut,
                                                Write::Kind::kDelete, Write::Kind::kLock,
                                                Write::Kind::kRollback};
-      Write write = {.kind = kKinds[random.Below(5)], .start = Timestamp(at - 1)};
+      Write write = {.kind = kKinds[random.Below(5)], .start_ts = Timestamp(at - 1)};
       const std::string value = std::to_string(at - 1);
       if (write.kind == Write::Kind::kPut && random.OneIn(2)) {
         write.short_value = value;
       } else if (write.kind == Write::Kind::kPut) {
-        batch.Put(Family::kDefault, VersionKey(key, write.start), value);
+        batch.Put(ColumnFamily::kDefault, VersionKey(key, write.start_ts), value);
       }
-      batch.Put(Family::kWrite, VersionKey(key, Timestamp(at)), EncodeWrite(write));
+      batch.Put(ColumnFamily::kWrite, VersionKey(key, Timestamp(at)), EncodeWrite(write));
       records.writes[Timestamp(at)] = write;
     }
     if (random.OneIn(3)) {
@@ -228,29 +230,30 @@ std::map<std::string, PlainKey> Fill(Random& random, EngineUnderTest& engine) {
                                               Lock::Kind::kLock, Lock::Kind::kPessimistic};
       records.lock = Lock{.kind = kKinds[random.Below(4)],
                           .primary = random.OneIn(2) ? key : "another",
-                          .start = Timestamp(random.Below(60)),
-                          .min_commit = Timestamp(random.Below(60)),
+                          .start_ts = Timestamp(random.Below(60)),
+                          .min_commit_ts = Timestamp(random.Below(60)),
                           .is_async_commit = random.OneIn(4)};
-      const std::string value = ToString(records.lock->start);
+      const std::string value = ToString(records.lock->start_ts);
       if (records.lock->kind == Lock::Kind::kPut && random.OneIn(2)) {
         records.lock->short_value = value;
       } else if (records.lock->kind == Lock::Kind::kPut) {
-        batch.Put(Family::kDefault, VersionKey(key, records.lock->start), value);
+        batch.Put(ColumnFamily::kDefault, VersionKey(key, records.lock->start_ts), value);
       }
-      batch.Put(Family::kLock, LockKey(key), EncodeLock(*records.lock));
+      batch.Put(ColumnFamily::kLock, LockKey(key), EncodeLock(*records.lock));
     }
   }
   engine.Write(batch);
-  return plain;
+  return model;
 }
 
-std::string Show(const ReadAnswer& answer) {
-  if (std::holds_alternative<KeyIsLocked>(answer)) return "locked";
-  const auto& found = std::get<std::optional<Found>>(answer);
-  return found ? fmt::format("{} at {}", found->value, found->commit.value()) : "absent";
+std::string Show(const ReadResult& result) {
+  if (std::holds_alternative<KeyIsLocked>(result)) return "locked";
+  const auto& found = std::get<std::optional<FoundValue>>(result);
+  return found ? fmt::format("{} at {}", found->value, found->commit_ts.value()) : "absent";
 }
 
-// "key=value at commit" or "key=locked" of each item; an error ends it.
+// Returns "<key>=<value> at <commit_ts>" or "<key>=locked" for each item. An error is the last
+// item.
 std::vector<std::string> ShowAll(Scanner& scanner) {
   std::vector<std::string> items;
   while (true) {
@@ -258,14 +261,14 @@ std::vector<std::string> ShowAll(Scanner& scanner) {
     if (!item.ok()) items.push_back(item.status().ToString());
     if (!item.ok() || !item.value()) return items;
     if (const auto* pair = std::get_if<Scanner::Pair>(&*item.value())) {
-      items.push_back(fmt::format("{}={} at {}", pair->key, pair->value, pair->commit.value()));
+      items.push_back(fmt::format("{}={} at {}", pair->key, pair->value, pair->commit_ts.value()));
     } else {
       items.push_back(std::get<KeyIsLocked>(*item.value()).key + "=locked");
     }
   }
 }
 
-// The items that a sample of every so manieth pair leaves.
+// Returns the items that remain when only every `step`-th pair is kept.
 std::vector<std::string> Sample(const std::vector<std::string>& items, std::uint32_t step) {
   std::vector<std::string> sample;
   std::uint32_t pairs = 0;
@@ -277,7 +280,7 @@ std::vector<std::string> Sample(const std::vector<std::string>& items, std::uint
 
 class MvccRandom : public ::testing::TestWithParam<EngineKind> {};
 
-TEST_P(MvccRandom, ReaderAndScannersAnswerByTheRule) {
+TEST_P(MvccRandom, ReaderAndScannersMatchTheReferenceModel) {
   const std::uint64_t first = FromEnvironment("RUTILE_SEED", 1);
   const std::uint64_t seeds =
       (GetParam() == EngineKind::kMemory ? 200 : 5) * FromEnvironment("RUTILE_TEST_SCALE", 1);
@@ -285,7 +288,7 @@ TEST_P(MvccRandom, ReaderAndScannersAnswerByTheRule) {
     SCOPED_TRACE("RUTILE_SEED=" + std::to_string(seed));
     SeededRandom random(seed);
     EngineUnderTest engine(GetParam());
-    const std::map<std::string, PlainKey> plain = Fill(random, engine);
+    const std::map<std::string, ModelKey> model = Fill(random, engine);
     const auto snapshot = engine->GetSnapshot();
     Reader reader(*snapshot);
     for (int i = 0; i < 5; ++i) {
@@ -295,16 +298,16 @@ TEST_P(MvccRandom, ReaderAndScannersAnswerByTheRule) {
       View view = {.at = random.OneIn(8) ? kMaxTimestamp : Timestamp(random.Below(62)),
                    .bypassed = {Timestamp(random.Below(60))},
                    .ignores_locks = random.OneIn(8)};
-      for (const auto& [key, records] : plain) {
-        if (records.lock && random.OneIn(3)) view.committed.insert(records.lock->start);
+      for (const auto& [key, records] : model) {
+        if (records.lock && random.OneIn(3)) view.committed.insert(records.lock->start_ts);
       }
       Scanner::Options options = {.lower = some_key(), .upper = some_key(), .view = view};
       std::vector<std::string> expected;
-      for (const auto& [key, records] : plain) {
+      for (const auto& [key, records] : model) {
         const std::string value = records.ReadAt(view);
-        const Result<ReadAnswer> answer = reader.Get(key, view);
-        ASSERT_TRUE(answer.ok()) << answer.status().ToString();
-        ASSERT_EQ(Show(answer.value()), value) << key;
+        const Result<ReadResult> result = reader.Get(key, view);
+        ASSERT_TRUE(result.ok()) << result.status().ToString();
+        ASSERT_EQ(Show(result.value()), value) << key;
         if (value == "absent" || key < options.lower) continue;
         if (!options.upper.empty() && key >= options.upper) continue;
         expected.push_back(fmt::format("{}={}", key, value));
@@ -323,16 +326,16 @@ INSTANTIATE_TEST_SUITE_P(Engines, MvccRandom,
                          ::testing::Values(EngineKind::kMemory, EngineKind::kRocks),
                          [](const auto& param) { return ToString(param.param); });
 
-// Counts how often its iterators are moved; after so many moves they fail.
+// A snapshot that counts the moves of its iterators, and fails them after `fail_after` moves.
 class CountingSnapshot final : public engine::Snapshot {
  public:
   explicit CountingSnapshot(const engine::Snapshot& snapshot, int fail_after = INT_MAX)
       : snapshot_(snapshot), moves_{.fail_after = fail_after} {}
 
-  Result<std::optional<std::string>> Get(Family family, std::string_view key) const override {
+  Result<std::optional<std::string>> Get(ColumnFamily family, std::string_view key) const override {
     return snapshot_.Get(family, key);
   }
-  std::unique_ptr<engine::Iterator> NewIterator(Family family,
+  std::unique_ptr<engine::Iterator> NewIterator(ColumnFamily family,
                                                 engine::Bounds bounds) const override {
     return std::make_unique<CountingIterator>(snapshot_.NewIterator(family, std::move(bounds)),
                                               &moves_);
@@ -350,18 +353,18 @@ class CountingSnapshot final : public engine::Snapshot {
   template <class Base>
   class Counting : public Base {
    public:
-    Counting(std::unique_ptr<Base> walk, Moves* moves) : walk_(std::move(walk)), moves_(moves) {}
-    bool Valid() const override { return !has_failed_ && walk_->Valid(); }
+    Counting(std::unique_ptr<Base> inner, Moves* moves) : inner_(std::move(inner)), moves_(moves) {}
+    bool Valid() const override { return !has_failed_ && inner_->Valid(); }
     void Seek(std::string_view key) override {
-      if (Move()) walk_->Seek(key);
+      if (Move()) inner_->Seek(key);
     }
     void Next() override {
-      if (Move()) walk_->Next();
+      if (Move()) inner_->Next();
     }
-    std::string_view key() const override { return walk_->key(); }
-    std::string_view value() const override { return walk_->value(); }
+    std::string_view key() const override { return inner_->key(); }
+    std::string_view value() const override { return inner_->value(); }
     Status status() const override {
-      return has_failed_ ? Status(Code::kUnavailable, "the disk is gone") : walk_->status();
+      return has_failed_ ? Status(Code::kUnavailable, "the disk is gone") : inner_->status();
     }
 
    protected:
@@ -370,10 +373,10 @@ class CountingSnapshot final : public engine::Snapshot {
       if (!has_failed_) ++moves_->made;
       return !has_failed_;
     }
-    Base& walk() { return *walk_; }
+    Base& inner() { return *inner_; }
 
    private:
-    const std::unique_ptr<Base> walk_;
+    const std::unique_ptr<Base> inner_;
     Moves* const moves_;
     bool has_failed_ = false;
   };
@@ -381,10 +384,10 @@ class CountingSnapshot final : public engine::Snapshot {
    public:
     using Counting::Counting;
     void SeekBefore(std::string_view key) override {
-      if (Move()) walk().SeekBefore(key);
+      if (Move()) inner().SeekBefore(key);
     }
     void Prev() override {
-      if (Move()) walk().Prev();
+      if (Move()) inner().Prev();
     }
   };
 
@@ -392,32 +395,33 @@ class CountingSnapshot final : public engine::Snapshot {
   mutable Moves moves_;
 };
 
-TEST(Mvcc, VersionsThatAreNotReadAreNotWalkedOver) {
+TEST(Mvcc, UnreadVersionsAreSkippedWithSeeks) {
   EngineUnderTest engine(EngineKind::kMemory);
   engine::WriteBatch batch;
   for (const char* key : {"a", "b", "c"}) {
     for (std::uint64_t at = 10; at < 2010; ++at) {
-      batch.Put(Family::kWrite, VersionKey(key, Timestamp(at)),
-                EncodeWrite({.start = Timestamp(at), .short_value = "x"}));
+      batch.Put(ColumnFamily::kWrite, VersionKey(key, Timestamp(at)),
+                EncodeWrite({.start_ts = Timestamp(at), .short_value = "x"}));
     }
   }
   engine.Write(batch);
   const auto snapshot = engine->GetSnapshot();
-  // None in view, the oldest, one in the middle, the newest.
+  // These timestamps see no version, the oldest, one in the middle, and the newest.
   for (const std::uint64_t at : {9u, 10u, 1000u, 5000u}) {
     for (const bool reverse : {false, true}) {
       SCOPED_TRACE(fmt::format("at {}, reverse {}", at, reverse));
       const CountingSnapshot counting(*snapshot);
       const auto scanner = NewScanner(counting, {.view = {.at = Timestamp(at)}}, reverse);
       EXPECT_EQ(at < 10 ? 0u : 3u, ShowAll(*scanner).size());
-      // Up to eight steps and a seek, to the version and behind it.
+      // Each key takes up to eight steps and a seek to reach the version, and again to leave the
+      // key.
       EXPECT_LE(counting.moves(), 3 * 2 * 9 + 2);
     }
   }
 }
 
-// It does not pass for the end, nor an older version for the newest.
-TEST(Mvcc, WhereReadingFailsTheScanFails) {
+// An error must not look like the end of the range, or make an older version look like the newest.
+TEST(Mvcc, AnIteratorErrorFailsTheScan) {
   for (std::uint64_t seed = 1; seed <= 5; ++seed) {
     SeededRandom random(seed);
     EngineUnderTest engine(EngineKind::kMemory);
@@ -446,8 +450,8 @@ TEST(Mvcc, AFewVersionsAreSteppedOverBackwards) {
   engine::WriteBatch batch;
   for (int key = 0; key < 100; ++key) {
     for (std::uint64_t at = 10; at < 13; ++at) {
-      batch.Put(Family::kWrite, VersionKey(fmt::format("{:02}", key), Timestamp(at)),
-                EncodeWrite({.start = Timestamp(at), .short_value = "x"}));
+      batch.Put(ColumnFamily::kWrite, VersionKey(fmt::format("{:02}", key), Timestamp(at)),
+                EncodeWrite({.start_ts = Timestamp(at), .short_value = "x"}));
     }
   }
   engine.Write(batch);
@@ -455,7 +459,8 @@ TEST(Mvcc, AFewVersionsAreSteppedOverBackwards) {
   const CountingSnapshot counting(*snapshot);
   BackwardScanner scanner(counting, {.view = {.at = Timestamp(20)}});
   EXPECT_EQ(100u, ShowAll(scanner).size());
-  EXPECT_EQ(300 + 2, counting.moves());  // Each record once, and to the end of both families.
+  // One move per record, and one initial seek in each of the two column families.
+  EXPECT_EQ(300 + 2, counting.moves());
 }
 
 }  // namespace

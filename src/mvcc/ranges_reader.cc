@@ -9,45 +9,45 @@
 namespace rutile::mvcc {
 
 RangesReader::RangesReader(const engine::Snapshot& snapshot, Options options)
-    : snapshot_(snapshot), options_(std::move(options)), points_(snapshot) {}
+    : snapshot_(snapshot), options_(std::move(options)), point_reader_(snapshot) {}
 
 const RangesReader::Range& RangesReader::range() const {
   const std::size_t last = options_.ranges.size() - 1;
   return options_.ranges[options_.is_descending ? last - finished_ranges_ : finished_ranges_];
 }
 
-Status RangesReader::Read(std::size_t most, PairTaker& taker, std::size_t max_bytes) {
-  part_bytes_ = 0;
-  while (most > 0 && !is_over() && part_bytes_ < max_bytes) {
+Status RangesReader::Read(std::size_t max_pairs, PairSink& sink, std::size_t max_bytes) {
+  batch_bytes_ = 0;
+  while (max_pairs > 0 && !is_done() && batch_bytes_ < max_bytes) {
     RUTILE_ASSIGN_OR_RETURN(const std::size_t used,
-                            range().is_point ? ReadPoint(taker) : Scan(most, taker));
-    most -= used;
+                            range().is_point ? ReadPoint(sink) : Scan(max_pairs, sink));
+    max_pairs -= used;
   }
   return {};
 }
 
-void RangesReader::Show(const std::string& key, const std::string& value, Timestamp commit,
-                        PairTaker& taker) {
+void RangesReader::Emit(const std::string& key, const std::string& value, Timestamp commit_ts,
+                        PairSink& sink) {
   ++pairs_;
-  part_bytes_ += key.size() + value.size();
+  batch_bytes_ += key.size() + value.size();
   largest_pair_bytes_ = std::max(largest_pair_bytes_, key.size() + value.size());
   last_key_ = key;
-  taker.Take(key, value, commit);
+  sink.Consume(key, value, commit_ts);
 }
 
-Result<std::size_t> RangesReader::ReadPoint(PairTaker& taker) {
+Result<std::size_t> RangesReader::ReadPoint(PairSink& sink) {
   const std::string& key = range().keys.lower;
-  RUTILE_ASSIGN_OR_RETURN(ReadAnswer answer, points_.Get(key, options_.view));
+  RUTILE_ASSIGN_OR_RETURN(ReadResult result, point_reader_.Get(key, options_.view));
   ++finished_ranges_;
-  if (auto* locked = std::get_if<KeyIsLocked>(&answer)) {
+  if (auto* locked = std::get_if<KeyIsLocked>(&result)) {
     lock_ = std::move(*locked);
-  } else if (const auto& found = std::get<std::optional<Found>>(answer)) {
-    Show(key, found->value, found->commit, taker);
+  } else if (const auto& found = std::get<std::optional<FoundValue>>(result)) {
+    Emit(key, found->value, found->commit_ts, sink);
   }
   return std::size_t{1};
 }
 
-Result<std::size_t> RangesReader::Scan(std::size_t most, PairTaker& taker) {
+Result<std::size_t> RangesReader::Scan(std::size_t max_pairs, PairSink& sink) {
   if (scanner_ == nullptr) {
     Scanner::Options options = {.lower = range().keys.lower,
                                 .upper = range().keys.upper,
@@ -60,12 +60,12 @@ Result<std::size_t> RangesReader::Scan(std::size_t most, PairTaker& taker) {
       scanner_ = std::make_unique<ForwardScanner>(snapshot_, std::move(options));
     }
   }
-  const Scanner::Shown plain = scanner_->ShowPlainPairs(most, taker);
+  const Scanner::PlainScanResult plain = scanner_->ScanPlainPairs(max_pairs, sink);
   pairs_ += plain.pairs;
-  part_bytes_ += plain.bytes;
+  batch_bytes_ += plain.bytes;
   if (plain.pairs > 0) last_key_ = plain.last_key;
-  if (plain.pairs == most) return most;
-  scanner_->Allow(1);
+  if (plain.pairs == max_pairs) return max_pairs;
+  scanner_->SetKeyBudget(1);
   RUTILE_ASSIGN_OR_RETURN(std::optional<Scanner::Item> item, scanner_->Next());
   if (!item) {
     if (!scanner_->has_paused()) {
@@ -76,7 +76,7 @@ Result<std::size_t> RangesReader::Scan(std::size_t most, PairTaker& taker) {
     lock_ = std::move(*locked);
   } else {
     const auto& pair = std::get<Scanner::Pair>(*item);
-    Show(pair.key, pair.value, pair.commit, taker);
+    Emit(pair.key, pair.value, pair.commit_ts, sink);
   }
   return plain.pairs + 1;
 }

@@ -12,47 +12,47 @@
 namespace rutile::mvcc {
 namespace {
 
-class ShownPairs final : public PairTaker {
+class CollectedPairs final : public PairSink {
  public:
-  void Take(std::string_view key, std::string_view value, Timestamp commit) override {
+  void Consume(std::string_view key, std::string_view value, Timestamp commit_ts) override {
     all.push_back(std::string(key).append("=").append(value).append("@").append(
-        std::to_string(commit.value())));
+        std::to_string(commit_ts.value())));
   }
   std::vector<std::string> all;
 };
 
 constexpr std::uint64_t kRangedKeys = 60;
 
-// Of different lengths, and in the order of their numbers.
+// Returns keys of varying length that sort in the order of their numbers.
 std::string RangedKey(std::uint64_t number) {
   return std::to_string(100 + number).append(number % 14, '.');
 }
 
-// Records of all kinds at the timestamps 10, 20 and so on, and a few locks.
-engine::WriteBatch AnyHistory(Random& random) {
+// Returns records of all kinds at the timestamps 10, 20 and so on, and a few locks.
+engine::WriteBatch RandomHistory(Random& random) {
   engine::WriteBatch batch;
   for (std::uint64_t number = 0; number < kRangedKeys; ++number) {
     const std::string key = RangedKey(number);
     for (std::uint64_t at = 10 * random.Below(random.OneIn(8) ? 30 : 4); at > 0; at -= 10) {
       constexpr std::array kOthers = {Write::Kind::kDelete, Write::Kind::kLock,
                                       Write::Kind::kRollback};
-      Write write{.start = Timestamp(at - 1), .has_overlapped_rollback = random.OneIn(9)};
+      Write write{.start_ts = Timestamp(at - 1), .has_overlapped_rollback = random.OneIn(9)};
       if (random.OneIn(4)) {
         write.kind = kOthers[random.Below(kOthers.size())];
       } else if (random.OneIn(5)) {
-        batch.Put(engine::Family::kDefault, VersionKey(key, write.start),
+        batch.Put(engine::ColumnFamily::kDefault, VersionKey(key, write.start_ts),
                   "long" + std::to_string(at));
       } else {
         write.short_value = std::to_string(at);
       }
-      batch.Put(engine::Family::kWrite, VersionKey(key, Timestamp(at)), EncodeWrite(write));
+      batch.Put(engine::ColumnFamily::kWrite, VersionKey(key, Timestamp(at)), EncodeWrite(write));
     }
     if (random.OneIn(25)) {
       const Lock lock{.kind = random.OneIn(2) ? Lock::Kind::kPut : Lock::Kind::kPessimistic,
                       .primary = key,
-                      .start = Timestamp(random.OneIn(2) ? 15 : 500),
+                      .start_ts = Timestamp(random.OneIn(2) ? 15 : 500),
                       .short_value = "locked"};
-      batch.Put(engine::Family::kLock, LockKey(key), EncodeLock(lock));
+      batch.Put(engine::ColumnFamily::kLock, LockKey(key), EncodeLock(lock));
     }
   }
   return batch;
@@ -60,29 +60,29 @@ engine::WriteBatch AnyHistory(Random& random) {
 
 std::vector<std::string> ReadOneByOne(const engine::Snapshot& snapshot,
                                       const RangesReader::Options& options) {
-  ShownPairs shown;
+  CollectedPairs collected;
   for (std::uint64_t i = 0; i < kRangedKeys; ++i) {
     const std::string key = RangedKey(options.is_descending ? kRangedKeys - 1 - i : i);
     if (std::ranges::none_of(options.ranges,
                              [&](const auto& range) { return range.keys.Contains(key); }))
       continue;
-    const ReadAnswer answer = Reader(snapshot).Get(key, options.view).value();
-    if (std::holds_alternative<KeyIsLocked>(answer)) {
-      shown.Take(key, "a lock", {});
+    const ReadResult result = Reader(snapshot).Get(key, options.view).value();
+    if (std::holds_alternative<KeyIsLocked>(result)) {
+      collected.Consume(key, "a lock", {});
       break;
     }
-    if (const auto& found = std::get<std::optional<Found>>(answer)) {
-      shown.Take(key, found->value, found->commit);
+    if (const auto& found = std::get<std::optional<FoundValue>>(result)) {
+      collected.Consume(key, found->value, found->commit_ts);
     }
   }
-  return shown.all;
+  return collected.all;
 }
 
-TEST(RangesReaders, ShowWhatReadingEachKeyShows) {
+TEST(RangesReaders, MatchPointGetsOfEachKey) {
   for (std::uint64_t seed = 1; seed <= 300; ++seed) {
     SeededRandom random(seed);
     engine::testing::EngineUnderTest engine(engine::testing::EngineKind::kMemory);
-    engine.Write(AnyHistory(random));
+    engine.Write(RandomHistory(random));
     RangesReader::Options options{.view = {.at = Timestamp(5 + random.Below(50))},
                                   .is_descending = random.OneIn(3)};
     if (random.OneIn(3)) options.view.committed = {Timestamp(15)};
@@ -95,15 +95,16 @@ TEST(RangesReaders, ShowWhatReadingEachKeyShows) {
     }
     const auto snapshot = engine->GetSnapshot();
     RangesReader reader(*snapshot, options);
-    ShownPairs shown;
-    while (!reader.is_over()) {
-      const std::size_t before = shown.all.size(), most = 1 + random.Below(9);
-      ASSERT_TRUE(reader.Read(most, shown).ok());
-      ASSERT_LE(shown.all.size() - before, most);
-      ASSERT_TRUE(shown.all.empty() || shown.all.back().starts_with(reader.last_key() + "="));
+    CollectedPairs collected;
+    while (!reader.is_done()) {
+      const std::size_t before = collected.all.size(), max_pairs = 1 + random.Below(9);
+      ASSERT_TRUE(reader.Read(max_pairs, collected).ok());
+      ASSERT_LE(collected.all.size() - before, max_pairs);
+      ASSERT_TRUE(collected.all.empty() ||
+                  collected.all.back().starts_with(reader.last_key() + "="));
     }
-    if (reader.lock()) shown.Take(reader.lock()->key, "a lock", {});
-    ASSERT_EQ(shown.all, ReadOneByOne(*snapshot, options)) << "seed " << seed;
+    if (reader.lock()) collected.Consume(reader.lock()->key, "a lock", {});
+    ASSERT_EQ(collected.all, ReadOneByOne(*snapshot, options)) << "seed " << seed;
   }
 }
 

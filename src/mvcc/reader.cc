@@ -8,43 +8,44 @@
 
 namespace rutile::mvcc {
 
-using engine::Family;
+using engine::ColumnFamily;
 
 bool Blocks(const Lock& lock, const View& view) {
   const bool hides = lock.kind == Lock::Kind::kPut || lock.kind == Lock::Kind::kDelete;
-  return hides && !view.ignores_locks && lock.start <= view.at && lock.min_commit <= view.at &&
-         !view.bypassed.contains(lock.start);
+  return hides && !view.ignores_locks && lock.start_ts <= view.at &&
+         lock.min_commit_ts <= view.at && !view.bypassed.contains(lock.start_ts);
 }
 
-bool IsPassedByNewest(const Lock& lock, std::string_view lock_key, const View& view) {
+bool LatestReadBypassesLock(const Lock& lock, std::string_view lock_key, const View& view) {
   return view.at == kMaxTimestamp && !lock.is_async_commit && LockKey(lock.primary) == lock_key;
 }
 
-Status CheckNotCollected(Timestamp at, Timestamp safe_point) {
+Status CheckSafePoint(Timestamp at, Timestamp safe_point) {
   if (at >= safe_point) return {};
   return Status(Code::kNotFound,
-                // The first words are those by which people know it from TiDB and client-go.
+                // Users know the first words of this message from TiDB and client-go.
                 "GC life time is shorter than transaction duration: timestamp " + ToString(at) +
                     " is older than the safe point " + ToString(safe_point) +
                     ", below which versions are not kept; start a new transaction");
 }
 
-Result<ReadAnswer> Reader::Get(std::string_view key, const View& view) {
+Result<ReadResult> Reader::Get(std::string_view key, const View& view) {
   RUTILE_ASSIGN_OR_RETURN(std::optional<Lock> lock, LoadLock(key));
-  if (lock && Blocks(*lock, view) && !IsPassedByNewest(*lock, LockKey(key), view)) {
-    if (!view.committed.contains(lock->start)) {
-      return ReadAnswer(KeyIsLocked{.key = std::string(key), .lock = *std::move(lock)});
+  if (lock && Blocks(*lock, view) && !LatestReadBypassesLock(*lock, LockKey(key), view)) {
+    if (!view.committed.contains(lock->start_ts)) {
+      return ReadResult(KeyIsLocked{.key = std::string(key), .lock = *std::move(lock)});
     }
     RUTILE_ASSIGN_OR_RETURN(std::optional<std::string> value, LoadValue(key, *lock));
-    if (!value) return ReadAnswer(std::optional<Found>());
-    return ReadAnswer(std::optional(Found{.value = *std::move(value)}));
+    if (!value) return ReadResult(std::optional<FoundValue>());
+    return ReadResult(std::optional(FoundValue{.value = *std::move(value)}));
   }
   RUTILE_ASSIGN_OR_RETURN(const std::optional<Version> version, NewestVersion(key, view.at));
   if (!version || version->write.kind == Write::Kind::kDelete) {
-    return ReadAnswer(std::optional<Found>());
+    return ReadResult(std::optional<FoundValue>());
   }
   RUTILE_ASSIGN_OR_RETURN(std::string value, LoadValue(key, version->write));
-  return ReadAnswer(std::optional(Found{.value = std::move(value), .commit = version->commit}));
+  return ReadResult(
+      std::optional(FoundValue{.value = std::move(value), .commit_ts = version->commit_ts}));
 }
 
 Result<std::optional<Lock>> Reader::LoadLock(std::string_view key) {
@@ -53,9 +54,9 @@ Result<std::optional<Lock>> Reader::LoadLock(std::string_view key) {
     if (found != in_memory_.end()) return std::optional(found->second);
   }
   RUTILE_ASSIGN_OR_RETURN(const std::optional<std::string> bytes,
-                          snapshot_.Get(Family::kLock, LockKey(key)));
+                          snapshot_.Get(ColumnFamily::kLock, LockKey(key)));
   if (!bytes) return std::optional<Lock>();
-  has_met_stored_lock_ = true;
+  found_stored_lock_ = true;
   RUTILE_ASSIGN_OR_RETURN(Lock lock, DecodeLock(*bytes));
   return std::optional(std::move(lock));
 }
@@ -64,10 +65,10 @@ Result<std::optional<Version>> Reader::NewestRecord(std::string_view key, Timest
   if (!writes_) writes_ = snapshot_.NewVersionCursor();
   const std::string lock_key = LockKey(key);
   writes_->Seek(VersionOfLockKey(lock_key, at));
-  return RecordHere(lock_key);
+  return CurrentRecord(lock_key);
 }
 
-Result<std::optional<Version>> Reader::RecordHere(std::string_view lock_key) const {
+Result<std::optional<Version>> Reader::CurrentRecord(std::string_view lock_key) const {
   if (!writes_->Valid()) {
     RUTILE_RETURN_IF_ERROR(writes_->status());
     return std::optional<Version>();
@@ -75,11 +76,11 @@ Result<std::optional<Version>> Reader::RecordHere(std::string_view lock_key) con
   const std::optional<VersionKeyParts> parts = SplitVersionKey(writes_->key());
   if (!parts || parts->lock_key != lock_key) return std::optional<Version>();
   RUTILE_ASSIGN_OR_RETURN(Write write, DecodeWrite(writes_->value()));
-  return std::optional(Version{.commit = parts->timestamp, .write = std::move(write)});
+  return std::optional(Version{.commit_ts = parts->timestamp, .write = std::move(write)});
 }
 
-// A key that many have locked and nobody has written has a long row of records that change nothing.
-// They are stepped over, for which nothing is looked up.
+// A key that is often locked but not written has a long run of lock and rollback records. The
+// cursor steps over them instead of seeking to each.
 Result<std::optional<Version>> Reader::NewestVersion(std::string_view key, Timestamp at) {
   RUTILE_ASSIGN_OR_RETURN(std::optional<Version> record, NewestRecord(key, at));
   std::string lock_key;
@@ -87,53 +88,54 @@ Result<std::optional<Version>> Reader::NewestVersion(std::string_view key, Times
          record->write.kind != Write::Kind::kDelete) {
     if (lock_key.empty()) lock_key = LockKey(key);
     writes_->Next();
-    RUTILE_ASSIGN_OR_RETURN(record, RecordHere(lock_key));
+    RUTILE_ASSIGN_OR_RETURN(record, CurrentRecord(lock_key));
   }
   return record;
 }
 
 Result<std::optional<Write>> Reader::RecordAt(std::string_view key, Timestamp at) {
   RUTILE_ASSIGN_OR_RETURN(const std::optional<std::string> bytes,
-                          snapshot_.Get(Family::kWrite, VersionKey(key, at)));
+                          snapshot_.Get(ColumnFamily::kWrite, VersionKey(key, at)));
   if (!bytes) return std::optional<Write>();
   RUTILE_ASSIGN_OR_RETURN(Write write, DecodeWrite(*bytes));
   return std::optional(std::move(write));
 }
 
-Result<Fate> Reader::FateOf(std::string_view key, Timestamp start) {
-  // A commit stands above the start, a rollback at it.
+Result<TxnCommitRecord> Reader::GetTxnCommitRecord(std::string_view key, Timestamp start_ts) {
+  // A commit record is above start_ts, and a rollback record is exactly at it.
   const std::string lock_key = LockKey(key);
   RUTILE_ASSIGN_OR_RETURN(std::optional<Version> record, NewestRecord(key, kMaxTimestamp));
-  while (record && record->commit >= start) {
+  while (record && record->commit_ts >= start_ts) {
     if (record->write.kind == Write::Kind::kRollback) {
-      if (record->commit == start) return Fate(RolledBack());
-    } else if (record->write.start == start) {
-      return Fate(Committed{.commit = record->commit, .write = std::move(record->write)});
-    } else if (record->commit == start && record->write.has_overlapped_rollback) {
-      return Fate(RolledBack());
+      if (record->commit_ts == start_ts) return TxnCommitRecord(RolledBack());
+    } else if (record->write.start_ts == start_ts) {
+      return TxnCommitRecord(
+          Committed{.commit_ts = record->commit_ts, .write = std::move(record->write)});
+    } else if (record->commit_ts == start_ts && record->write.has_overlapped_rollback) {
+      return TxnCommitRecord(RolledBack());
     }
     writes_->Next();
-    RUTILE_ASSIGN_OR_RETURN(record, RecordHere(lock_key));
+    RUTILE_ASSIGN_OR_RETURN(record, CurrentRecord(lock_key));
   }
-  return Fate(Unknown());
+  return TxnCommitRecord(Unknown());
 }
 
 Result<std::string> Reader::LoadValue(std::string_view key, const Write& write) {
   if (write.short_value) return *write.short_value;
-  return LoadLongValue(key, write.start);
+  return LoadLongValue(key, write.start_ts);
 }
 
 Result<std::optional<std::string>> Reader::LoadValue(std::string_view key, const Lock& lock) {
   if (lock.kind != Lock::Kind::kPut) return std::optional<std::string>();
   if (lock.short_value) return std::optional(*lock.short_value);
-  RUTILE_ASSIGN_OR_RETURN(std::string value, LoadLongValue(key, lock.start));
+  RUTILE_ASSIGN_OR_RETURN(std::string value, LoadLongValue(key, lock.start_ts));
   return std::optional(std::move(value));
 }
 
-Result<std::string> Reader::LoadLongValue(std::string_view key, Timestamp start) {
+Result<std::string> Reader::LoadLongValue(std::string_view key, Timestamp start_ts) {
   RUTILE_ASSIGN_OR_RETURN(std::optional<std::string> value,
-                          snapshot_.Get(Family::kDefault, VersionKey(key, start)));
-  if (!value) return MissingValue(start);
+                          snapshot_.Get(ColumnFamily::kDefault, VersionKey(key, start_ts)));
+  if (!value) return MissingValue(start_ts);
   return *std::move(value);
 }
 

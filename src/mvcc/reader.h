@@ -16,103 +16,103 @@
 
 namespace rutile::mvcc {
 
-// How a transaction looks at the data.
+// The read timestamp of a snapshot read, and what the reader knows about other transactions.
 struct View {
   Timestamp at = {};
-  // Transactions that the reader knows to be rolled back, or to commit after `at`: their locks
-  // hide nothing.
+  // The start_ts of transactions known to be rolled back or to commit after `at`. Their locks are
+  // ignored (TiKV's bypass_locks).
   std::set<Timestamp> bypassed = {};
-  // Transactions that the reader knows to be committed at or below `at`: it reads what their locks
-  // are about to write.
+  // The start_ts of transactions known to be committed at or below `at`. The value is read from
+  // their locks (TiKV's access_locks).
   std::set<Timestamp> committed = {};
-  // What is committed, and no questions asked: no lock hides anything.
+  // Ignores all locks and reads the committed data (isolation level RC).
   bool ignores_locks = false;
 };
 
-// Whether a reader cannot go by what is committed to the key, since the lock's transaction may yet
-// commit at or below `view.at`. He must wait for it, unless it is one of `view.committed`.
+// Returns whether the lock's transaction may still commit a change at or below `view.at`. The
+// reader must then wait for the lock or resolve it, unless it is in `view.committed`.
 bool Blocks(const Lock& lock, const View& view);
-// Of a lock that blocks, and stands in the snapshot that is read: whether who reads whatever is
-// newest (the maximum) goes by what is committed all the same. While the primary key is locked its
-// transaction is not committed, unless asynchronously.
-bool IsPassedByNewest(const Lock& lock, std::string_view lock_key, const View& view);
+// Returns whether a read of the latest version (at kMaxTimestamp) may ignore a blocking lock. It
+// may if the lock is on its transaction's primary key, which proves that the transaction has not
+// committed, unless it uses async commit. REQUIRES: the lock is from the snapshot being read.
+bool LatestReadBypassesLock(const Lock& lock, std::string_view lock_key, const View& view);
 
-// A write record and where it stands.
+// A write record and the timestamp in its key.
 struct Version {
-  Timestamp commit = {};
+  Timestamp commit_ts = {};
   Write write = {};
 };
 
-// What became of a transaction on one key.
-struct Unknown {};  // Nothing is recorded.
+// The status of a transaction according to the write records of one key.
+struct Unknown {};  // The key has neither a commit nor a rollback record of it.
 struct RolledBack {};
 struct Committed {
-  Timestamp commit = {};
+  Timestamp commit_ts = {};
   Write write = {};
 };
-using Fate = std::variant<Unknown, RolledBack, Committed>;
+using TxnCommitRecord = std::variant<Unknown, RolledBack, Committed>;
 
-// What a transaction reads of a key that is present.
-struct Found {
+// The result of reading a key that exists.
+struct FoundValue {
   std::string value = {};
-  // Of the transaction that wrote it; zero when it was read from the lock of one that is committed.
-  Timestamp commit = {};
+  // Zero if the value was read from the lock of a committed transaction.
+  Timestamp commit_ts = {};
 
-  friend bool operator==(const Found&, const Found&) = default;
+  friend bool operator==(const FoundValue&, const FoundValue&) = default;
 };
-// Nothing: absent.
-using ReadAnswer = std::variant<std::optional<Found>, KeyIsLocked>;
+// Holds the value, nullopt if the key does not exist, or the lock that blocks the read.
+using ReadResult = std::variant<std::optional<FoundValue>, KeyIsLocked>;
 
-// OK for a timestamp at which data can be read of which all that only matters below `safe_point`
-// may have been removed; else kNotFound.
-Status CheckNotCollected(Timestamp at, Timestamp safe_point);
+// Returns kNotFound if `at` is below `safe_point`, where GC may have removed versions.
+Status CheckSafePoint(Timestamp at, Timestamp safe_point);
 
-// Locks that stand in memory, by their keys.
+// In-memory locks, by user key.
 using LockMap = std::map<std::string, Lock, std::less<>>;
 
-// Reads single keys of one snapshot. Any number of keys costs one iterator. Keys are users'.
-// Errors: those of the engine, and kCorruption for records that contradict each other.
+// Reads the MVCC records of individual user keys from one snapshot. All keys share one cursor over
+// the write CF. Methods return engine errors, and kCorruption for inconsistent records.
 //
-// Not thread-safe; must not outlive the snapshot.
+// Not thread-safe. It must not outlive the snapshot.
 class Reader {
  public:
-  // `safe_point`: up to there garbage may have been collected in the snapshot (see FindGarbage).
-  // Who calls sees to it that nobody reads below. `in_memory`: locks beside those of the snapshot.
+  // `safe_point` is the snapshot's GC safe point (see FindGarbage()). The caller must reject reads
+  // below it. `in_memory` holds locks that are not in the snapshot, and takes precedence.
   explicit Reader(const engine::Snapshot& snapshot, Timestamp safe_point = {},
                   LockMap in_memory = {})
       : snapshot_(snapshot), safe_point_(safe_point), in_memory_(std::move(in_memory)) {}
 
   Timestamp safe_point() const { return safe_point_; }
   const LockMap& in_memory() const { return in_memory_; }
-  // Whether LoadLock() has found one in the snapshot.
-  bool has_met_stored_lock() const { return has_met_stored_lock_; }
+  // Returns whether any call of LoadLock() has found a lock in the snapshot, as opposed to memory.
+  bool found_stored_lock() const { return found_stored_lock_; }
 
-  // The value that a transaction reads, and since when it is there.
-  Result<ReadAnswer> Get(std::string_view key, const View& view);
+  // Reads the value that is visible in `view`, with its commit_ts.
+  Result<ReadResult> Get(std::string_view key, const View& view);
 
   Result<std::optional<Lock>> LoadLock(std::string_view key);
-  // The newest record at or below `at`, of any kind.
+  // Returns the newest write record of any kind at or below `at`.
   Result<std::optional<Version>> NewestRecord(std::string_view key, Timestamp at);
-  // The newest put or deletion at or below `at`.
+  // Returns the newest put or delete at or below `at`.
   Result<std::optional<Version>> NewestVersion(std::string_view key, Timestamp at);
-  // The record at exactly `at`.
+  // Returns the write record at exactly `at`.
   Result<std::optional<Write>> RecordAt(std::string_view key, Timestamp at);
-  Result<Fate> FateOf(std::string_view key, Timestamp start);
-  // The value of a put.
+  // Looks for the commit or rollback record of the transaction `start_ts`. It ignores locks.
+  Result<TxnCommitRecord> GetTxnCommitRecord(std::string_view key, Timestamp start_ts);
+  // Returns the value of a put.
   Result<std::string> LoadValue(std::string_view key, const Write& write);
-  // What the lock's transaction will have written when it is committed; nothing: no value.
+  // Returns the value that the lock's transaction will commit, or nullopt unless it is a put.
   Result<std::optional<std::string>> LoadValue(std::string_view key, const Lock& lock);
 
  private:
-  // Where the iterator stands; nothing: not on a record of the key.
-  Result<std::optional<Version>> RecordHere(std::string_view lock_key) const;
-  Result<std::string> LoadLongValue(std::string_view key, Timestamp start);
+  // Returns the record under the cursor, or nullopt if the cursor is not on this key.
+  Result<std::optional<Version>> CurrentRecord(std::string_view lock_key) const;
+  Result<std::string> LoadLongValue(std::string_view key, Timestamp start_ts);
 
   const engine::Snapshot& snapshot_;
   const Timestamp safe_point_;
   const LockMap in_memory_;
-  bool has_met_stored_lock_ = false;
-  std::unique_ptr<engine::Cursor> writes_;  // Made when first needed.
+  bool found_stored_lock_ = false;
+  std::unique_ptr<engine::Cursor> writes_;  // Created on first use.
 };
 
 }  // namespace rutile::mvcc

@@ -9,7 +9,7 @@
 namespace rutile::mvcc {
 namespace {
 
-// Optional fields come last, each with its letter in front.
+// Optional fields come last, each preceded by a one-letter tag.
 constexpr char kShortValue = 'v';
 constexpr char kAsyncCommit = 'a';
 constexpr char kOverlappedRollback = 'r';
@@ -19,14 +19,14 @@ constexpr char kHolders = 'h';
 constexpr char kClosed = 'c';
 constexpr char kUpgrader = 'u';
 
-Status NotARecord(std::string_view what) {
-  return Status(Code::kCorruption, std::string(what) + ": the bytes are not a record");
+Status MalformedRecord(std::string_view what) {
+  return Status(Code::kCorruption, std::string(what) + " record is malformed");
 }
 
 Status UnknownField(std::string_view what, char field) {
   return Status(Code::kFailedPrecondition,
-                fmt::format("{}: field {} is known to a newer build only", what,
-                            static_cast<unsigned char>(field)));
+                fmt::format("{} record has unknown field {}; it was written by a newer version",
+                            what, static_cast<unsigned char>(field)));
 }
 
 void PutAsyncCommit(std::string* out, const Lock& lock) {
@@ -38,7 +38,7 @@ void PutAsyncCommit(std::string* out, const Lock& lock) {
 
 void ReadAsyncCommit(codec::Reader* reader, Lock* lock) {
   lock->is_async_commit = true;
-  // The count is not trusted: it reserves nothing, and the bytes may end before it is reached.
+  // The count is untrusted, so nothing is reserved for it, and the loop ends with the input.
   for (std::uint64_t left = reader->Varint(); left > 0 && reader->ok(); --left) {
     lock->secondaries.emplace_back(reader->Bytes());
   }
@@ -58,11 +58,11 @@ void PutHolders(std::string* out, const Lock& lock) {
 Status ReadHolders(codec::Reader* reader, Lock* lock) {
   for (std::uint64_t left = reader->Varint(); left > 0 && reader->ok(); --left) {
     const std::string_view bytes = reader->Bytes();
-    // Before it is looked into: a lock of locks could have any depth.
+    // Check the kind before decoding, or nested shared locks could recurse without bound.
     const char kind = bytes.empty() ? '\0' : bytes.front();
     if (kind != static_cast<char>(Lock::Kind::kLock) &&
         kind != static_cast<char>(Lock::Kind::kPessimistic)) {
-      return NotARecord("lock");
+      return MalformedRecord("lock");
     }
     RUTILE_ASSIGN_OR_RETURN(Lock holder, DecodeLock(bytes));
     lock->holders.push_back(std::move(holder));
@@ -81,15 +81,15 @@ void PutShortValue(std::string* out, const std::optional<std::string>& value) {
 std::string EncodeLock(const Lock& lock) {
   std::string out(1, static_cast<char>(lock.kind));
   codec::PutBytes(&out, lock.primary);
-  codec::PutVarint(&out, lock.start.value());
+  codec::PutVarint(&out, lock.start_ts.value());
   codec::PutVarint(&out, lock.ttl_ms);
-  codec::PutVarint(&out, lock.transaction_keys);
-  codec::PutVarint(&out, lock.min_commit.value());
+  codec::PutVarint(&out, lock.txn_size);
+  codec::PutVarint(&out, lock.min_commit_ts.value());
   PutAsyncCommit(&out, lock);
   PutShortValue(&out, lock.short_value);
-  if (!lock.for_update.IsZero()) {
+  if (!lock.for_update_ts.IsZero()) {
     out.push_back(kForUpdate);
-    codec::PutVarint(&out, lock.for_update.value());
+    codec::PutVarint(&out, lock.for_update_ts.value());
   }
   if (lock.generation != 0) {
     out.push_back(kGeneration);
@@ -104,10 +104,10 @@ Result<Lock> DecodeLock(std::string_view bytes) {
   Lock lock;
   lock.kind = static_cast<Lock::Kind>(reader.Fixed8());
   lock.primary = reader.Bytes();
-  lock.start = Timestamp(reader.Varint());
+  lock.start_ts = Timestamp(reader.Varint());
   lock.ttl_ms = reader.Varint();
-  lock.transaction_keys = reader.Varint();
-  lock.min_commit = Timestamp(reader.Varint());
+  lock.txn_size = reader.Varint();
+  lock.min_commit_ts = Timestamp(reader.Varint());
   while (reader.ok() && !reader.Done()) {
     const char field = static_cast<char>(reader.Fixed8());
     if (field == kShortValue) {
@@ -115,7 +115,7 @@ Result<Lock> DecodeLock(std::string_view bytes) {
     } else if (field == kAsyncCommit) {
       ReadAsyncCommit(&reader, &lock);
     } else if (field == kForUpdate) {
-      lock.for_update = Timestamp(reader.Varint());
+      lock.for_update_ts = Timestamp(reader.Varint());
     } else if (field == kGeneration) {
       lock.generation = reader.Varint();
     } else if (field == kHolders) {
@@ -139,12 +139,12 @@ Result<Lock> DecodeLock(std::string_view bytes) {
       if (reader.Done() && !lock.holders.empty()) return lock;
       break;
   }
-  return NotARecord("lock");
+  return MalformedRecord("lock");
 }
 
 std::string EncodeWrite(const Write& write) {
   std::string out(1, static_cast<char>(write.kind));
-  codec::PutVarint(&out, write.start.value());
+  codec::PutVarint(&out, write.start_ts.value());
   if (write.has_overlapped_rollback) out.push_back(kOverlappedRollback);
   PutShortValue(&out, write.short_value);
   return out;
@@ -153,9 +153,10 @@ std::string EncodeWrite(const Write& write) {
 std::optional<std::string_view> ShortValueOf(std::string_view write) {
   if (!write.starts_with(static_cast<char>(Write::Kind::kPut))) return std::nullopt;
   std::size_t at = 1;
-  while (at < write.size() && (write[at] & 0x80) != 0) ++at;  // Over the start timestamp.
+  while (at < write.size() && (write[at] & 0x80) != 0) ++at;  // Skip the start_ts varint.
   if (at + 2 >= write.size() || write[at + 1] != kShortValue) return std::nullopt;
   const std::string_view rest = write.substr(at + 2);
+  // This is the fast path for a value whose length fits in one varint byte.
   if (rest.size() <= 0x80 && rest.front() == static_cast<char>(rest.size() - 1))
     return rest.substr(1);
   codec::Reader reader(rest);
@@ -168,7 +169,7 @@ Result<Write> DecodeWrite(std::string_view bytes) {
   codec::Reader reader(bytes);
   Write write;
   write.kind = static_cast<Write::Kind>(reader.Fixed8());
-  write.start = Timestamp(reader.Varint());
+  write.start_ts = Timestamp(reader.Varint());
   while (reader.ok() && !reader.Done()) {
     const char field = static_cast<char>(reader.Fixed8());
     if (field == kShortValue) {
@@ -186,7 +187,7 @@ Result<Write> DecodeWrite(std::string_view bytes) {
     case Write::Kind::kRollback:
       if (reader.Done()) return write;
   }
-  return NotARecord("write");
+  return MalformedRecord("write");
 }
 
 }  // namespace rutile::mvcc

@@ -9,14 +9,15 @@
 
 namespace rutile::mvcc {
 
-// The stored forms; docs/formats/mvcc.md. Decoding answers kCorruption when the bytes are not a
-// record, kFailedPrecondition when they have a field that only a newer build knows.
+// These encode and decode the stored records. See docs/formats/mvcc.md. Decoding returns
+// kCorruption for malformed bytes, and kFailedPrecondition for a field that only a newer version
+// knows.
 std::string EncodeLock(const Lock& lock);
 Result<Lock> DecodeLock(std::string_view bytes);
 std::string EncodeWrite(const Write& write);
 Result<Write> DecodeWrite(std::string_view bytes);
-// The value of the usual record, a put that has a short one and nothing else, without a copy.
-// Nothing: it takes DecodeWrite().
+// A fast path that returns the value of a plain put with a short value, without copying. Returns
+// nullopt for any other record, which needs DecodeWrite().
 std::optional<std::string_view> ShortValueOf(std::string_view write);
 
 }  // namespace rutile::mvcc

@@ -12,10 +12,10 @@ using namespace std::string_literals;
 Lock FullLock() {
   return {.kind = Lock::Kind::kPut,
           .primary = "pk",
-          .start = Timestamp(300),
+          .start_ts = Timestamp(300),
           .ttl_ms = 3000,
-          .transaction_keys = 2,
-          .min_commit = Timestamp(301),
+          .txn_size = 2,
+          .min_commit_ts = Timestamp(301),
           .short_value = "v"};
 }
 
@@ -26,24 +26,24 @@ Lock AsyncLock() {
   return lock;
 }
 
-// Of two transactions, of which one has prewritten the key and the other waits for it.
+// Returns a lock with two holders. One has prewritten the key, and the other is waiting to upgrade.
 Lock SharedLock() {
   return {.kind = Lock::Kind::kShared,
           .holders = {{.kind = Lock::Kind::kLock,
                        .primary = "p1",
-                       .start = Timestamp(300),
-                       .for_update = Timestamp(301)},
+                       .start_ts = Timestamp(300),
+                       .for_update_ts = Timestamp(301)},
                       {.kind = Lock::Kind::kPessimistic,
                        .primary = "p2",
-                       .start = Timestamp(302),
-                       .for_update = Timestamp(303)}},
+                       .start_ts = Timestamp(302),
+                       .for_update_ts = Timestamp(303)}},
           .is_closed = true,
           .upgrader = Timestamp(302)};
 }
 
 Write FullWrite() {
   return {.kind = Write::Kind::kPut,
-          .start = Timestamp(300),
+          .start_ts = Timestamp(300),
           .has_overlapped_rollback = true,
           .short_value = ""};
 }
@@ -60,7 +60,7 @@ TEST(MvccKeys, NewerVersionsComeFirstAndKeysStayTogether) {
   EXPECT_LT(LockKey("k"), VersionKey("k", kMaxTimestamp));
 }
 
-TEST(MvccKeys, AreTakenApart) {
+TEST(MvccKeys, AreParsed) {
   const std::string key = VersionKey("some longer key", Timestamp(7));
   const std::optional<VersionKeyParts> parts = SplitVersionKey(key);
   ASSERT_TRUE(parts);
@@ -78,12 +78,12 @@ TEST(MvccRecords, GoldenBytes) {
             "a\x02\x02s1\x00v\x01v"s);
   EXPECT_EQ(EncodeLock({.kind = Lock::Kind::kPessimistic,
                         .primary = "pk",
-                        .start = Timestamp(300),
-                        .for_update = Timestamp(301)}),
+                        .start_ts = Timestamp(300),
+                        .for_update_ts = Timestamp(301)}),
             "S\x02pk\xac\x02\x00\x00\x00\x66\xad\x02"s);
   EXPECT_EQ(EncodeLock({.kind = Lock::Kind::kDelete,
                         .primary = "pk",
-                        .start = Timestamp(300),
+                        .start_ts = Timestamp(300),
                         .generation = 130}),
             "D\x02pk\xac\x02\x00\x00\x00g\x82\x01"s);
   EXPECT_EQ(EncodeLock(SharedLock()),
@@ -93,16 +93,16 @@ TEST(MvccRecords, GoldenBytes) {
             "f\xaf\x02"
             "cu\xae\x02"s);
   EXPECT_EQ(EncodeWrite(FullWrite()), "P\xac\x02rv\x00"s);
-  EXPECT_EQ(EncodeWrite({.kind = Write::Kind::kRollback, .start = Timestamp(5)}), "R\x05"s);
+  EXPECT_EQ(EncodeWrite({.kind = Write::Kind::kRollback, .start_ts = Timestamp(5)}), "R\x05"s);
 }
 
-TEST(MvccRecords, ComeBack) {
+TEST(MvccRecords, RoundTrip) {
   for (const Lock::Kind kind :
        {Lock::Kind::kPut, Lock::Kind::kDelete, Lock::Kind::kLock, Lock::Kind::kPessimistic}) {
     Lock lock = FullLock();
     lock.kind = kind;
     EXPECT_EQ(DecodeLock(EncodeLock(lock)).value(), lock);
-    lock.for_update = Timestamp(302);
+    lock.for_update_ts = Timestamp(302);
     EXPECT_EQ(DecodeLock(EncodeLock(lock)).value(), lock);
     lock.generation = 1;
     EXPECT_EQ(DecodeLock(EncodeLock(lock)).value(), lock);
@@ -125,16 +125,17 @@ TEST(MvccRecords, ComeBack) {
   }
 }
 
-TEST(MvccRecords, ALockOfSeveralComesBackAndHasOnlyTheirs) {
+TEST(MvccRecords, ASharedLockRoundTripsAndValidatesItsHolders) {
   Lock lock = SharedLock();
   EXPECT_EQ(DecodeLock(EncodeLock(lock)).value(), lock);
-  EXPECT_EQ(lock.Of(Timestamp(302)), &lock.holders[1]);
-  EXPECT_EQ(lock.Of(Timestamp(301)), nullptr);
-  EXPECT_EQ(lock.Of(Timestamp()), nullptr) << "it is nobody's alone";
+  EXPECT_EQ(lock.FindByStartTs(Timestamp(302)), &lock.holders[1]);
+  EXPECT_EQ(lock.FindByStartTs(Timestamp(301)), nullptr);
+  EXPECT_EQ(lock.FindByStartTs(Timestamp()), nullptr) << "a shared lock has no start_ts of its own";
   lock.is_closed = false;
   lock.upgrader = {};
   EXPECT_EQ(DecodeLock(EncodeLock(lock)).value(), lock);
-  // Neither without holders, nor with others than such, nor with locks of several among them.
+  // A shared lock must have holders, each of kind kLock or kPessimistic. No other lock may have
+  // any.
   lock.holders.pop_back();
   lock.holders.front().kind = Lock::Kind::kPut;
   EXPECT_EQ(DecodeLock(EncodeLock(lock)).status().code(), Code::kCorruption);
@@ -147,9 +148,9 @@ TEST(MvccRecords, ALockOfSeveralComesBackAndHasOnlyTheirs) {
   EXPECT_EQ(DecodeLock(EncodeLock(lock)).status().code(), Code::kCorruption);
 }
 
-TEST(MvccRecords, CutOffOnesAreNotTaken) {
+TEST(MvccRecords, TruncatedRecordsAreRejected) {
   const std::string lock = EncodeLock(FullLock());
-  // The last field is optional as a whole: without it there is another, shorter lock.
+  // The last field is optional, so the record without it is a valid, shorter lock.
   const std::size_t without_value = lock.size() - 3;
   for (std::size_t size = 0; size < lock.size(); ++size) {
     EXPECT_EQ(DecodeLock(lock.substr(0, size)).ok(), size == without_value) << size;
@@ -158,7 +159,7 @@ TEST(MvccRecords, CutOffOnesAreNotTaken) {
   for (std::size_t size = without_value + 1; size < async.size(); ++size) {
     EXPECT_EQ(DecodeLock(async.substr(0, size)).ok(), size == async.size() - 3) << size;
   }
-  // A count of keys that no record can hold.
+  // This record claims more secondaries than any record can hold.
   EXPECT_EQ(DecodeLock("P\x02pk\x01\x01\x01\x01"
                        "a\xff\xff\xff\xff\xff\xff\xff\xff\x01"s)
                 .status()
@@ -169,7 +170,7 @@ TEST(MvccRecords, CutOffOnesAreNotTaken) {
   EXPECT_EQ(DecodeWrite("P\x05v\x02x").status().code(), Code::kCorruption);
 }
 
-TEST(MvccRecords, UnknownKindIsDamageAndUnknownFieldIsANewerBuilds) {
+TEST(MvccRecords, AnUnknownKindIsCorruptionAndAnUnknownFieldIsANewerFormat) {
   std::string lock = EncodeLock(FullLock());
   lock[0] = 'x';
   EXPECT_EQ(DecodeLock(lock).status().code(), Code::kCorruption);

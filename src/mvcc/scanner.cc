@@ -11,7 +11,7 @@
 namespace rutile::mvcc {
 namespace {
 
-using engine::Family;
+using engine::ColumnFamily;
 
 engine::Bounds BoundsOf(const Scanner::Options& options) {
   std::string lower = LockKey(options.lower);
@@ -29,8 +29,8 @@ Scanner::Scanner(const engine::Snapshot& snapshot, Options options, Direction di
     : options_(std::move(options)),
       direction_(direction),
       values_(snapshot, BoundsOf(options_), direction),
-      locks_(snapshot.NewIterator(Family::kLock, BoundsOf(options_))),
-      writes_(snapshot.NewIterator(Family::kWrite, BoundsOf(options_))) {
+      locks_(snapshot.NewIterator(ColumnFamily::kLock, BoundsOf(options_))),
+      writes_(snapshot.NewIterator(ColumnFamily::kWrite, BoundsOf(options_))) {
   for (engine::Iterator* iterator : {locks_.get(), writes_.get()}) {
     direction_ == Direction::kForward ? iterator->Seek({}) : iterator->SeekBefore({});
   }
@@ -38,19 +38,21 @@ Scanner::Scanner(const engine::Snapshot& snapshot, Options options, Direction di
 
 Result<std::optional<Scanner::Item>> Scanner::Next() {
   while (true) {
-    if (allowed_keys_ == 0) {
+    if (key_budget_ == 0) {
       has_paused_ = true;
       return std::optional<Item>();
     }
-    --allowed_keys_;
-    RUTILE_RETURN_IF_ERROR(TakeLockKey());
+    --key_budget_;
+    RUTILE_RETURN_IF_ERROR(LoadNextKey());
     const std::string_view lock_key = lock_key_;
     if (lock_key.empty()) return std::optional<Item>();
-    RUTILE_ASSIGN_OR_RETURN(std::optional<Lock> lock, TakeLock(lock_key));
-    if (lock && Blocks(*lock, options_.view) && !IsPassedByNewest(*lock, lock_key, options_.view)) {
+    RUTILE_ASSIGN_OR_RETURN(std::optional<Lock> lock, ConsumeLock(lock_key));
+    if (lock && Blocks(*lock, options_.view) &&
+        !LatestReadBypassesLock(*lock, lock_key, options_.view)) {
       SkipVersions(lock_key);
-      if (options_.view.committed.contains(lock->start)) {
-        RUTILE_ASSIGN_OR_RETURN(std::optional<Item> pair, ReadLock(lock_key, *std::move(lock)));
+      if (options_.view.committed.contains(lock->start_ts)) {
+        RUTILE_ASSIGN_OR_RETURN(std::optional<Item> pair,
+                                ReadPairFromLock(lock_key, *std::move(lock)));
         if (!pair) continue;
         return pair;
       }
@@ -60,21 +62,21 @@ Result<std::optional<Scanner::Item>> Scanner::Next() {
     RUTILE_ASSIGN_OR_RETURN(std::optional<Version> version, FindVersion(lock_key));
     SkipVersions(lock_key);
     if (!version || version->write.kind == Write::Kind::kDelete || !IsSampled()) continue;
-    Pair pair = {.commit = version->commit};
+    Pair pair = {.commit_ts = version->commit_ts};
     RUTILE_ASSIGN_OR_RETURN(pair.key, UserKeyOf(lock_key));
     if (!options_.key_only) {
       RUTILE_ASSIGN_OR_RETURN(pair.value, ValueOf(lock_key, std::move(version->write.short_value),
-                                                  version->write.start));
+                                                  version->write.start_ts));
     }
     return std::optional<Item>(std::move(pair));
   }
 }
 
-Scanner::Shown Scanner::ShowPlainPairs(std::size_t most, PairTaker& taker) {
+Scanner::PlainScanResult Scanner::ScanPlainPairs(std::size_t max_pairs, PairSink& sink) {
   if (direction_ != Direction::kForward || (!locks_->Valid() && !locks_->status().ok())) return {};
   const std::optional<std::string_view> locked =
       locks_->Valid() ? std::optional(locks_->key()) : std::nullopt;
-  Shown shown;
+  PlainScanResult scanned;
   lock_key_.clear();
   while (writes_->Valid()) {
     const std::optional<VersionKeyParts> parts = SplitVersionKey(writes_->key());
@@ -83,29 +85,29 @@ Scanner::Shown Scanner::ShowPlainPairs(std::size_t most, PairTaker& taker) {
       SkipVersions(lock_key_);
       continue;
     }
-    if (shown.pairs == most || parts->timestamp > options_.view.at) break;
+    if (scanned.pairs == max_pairs || parts->timestamp > options_.view.at) break;
     if (locked && *locked <= parts->lock_key) break;
     const std::optional<std::string_view> value = ShortValueOf(writes_->value());
     std::string_view encoded = codec::UserKey(parts->lock_key);
-    if (!value || !codec::TakeMemcomparable(&encoded, &user_key_) || !encoded.empty()) break;
-    taker.Take(user_key_, options_.key_only ? std::string_view() : *value, parts->timestamp);
-    ++shown.pairs;
-    shown.bytes += user_key_.size() + value->size();
+    if (!value || !codec::DecodeMemcomparable(&encoded, &user_key_) || !encoded.empty()) break;
+    sink.Consume(user_key_, options_.key_only ? std::string_view() : *value, parts->timestamp);
+    ++scanned.pairs;
+    scanned.bytes += user_key_.size() + value->size();
     lock_key_ = parts->lock_key;
     writes_->Next();
   }
-  shown.last_key = user_key_;
-  return shown;
+  scanned.last_key = user_key_;
+  return scanned;
 }
 
-std::optional<Timestamp> Scanner::RecordOf(std::string_view lock_key) const {
+std::optional<Timestamp> Scanner::CurrentCommitTs(std::string_view lock_key) const {
   if (!writes_->Valid()) return std::nullopt;
   const std::optional<VersionKeyParts> parts = SplitVersionKey(writes_->key());
   if (!parts || parts->lock_key != lock_key) return std::nullopt;
   return parts->timestamp;
 }
 
-Status Scanner::TakeLockKey() {
+Status Scanner::LoadNextKey() {
   if (!locks_->Valid()) RUTILE_RETURN_IF_ERROR(locks_->status());
   if (!writes_->Valid()) RUTILE_RETURN_IF_ERROR(writes_->status());
   std::string_view next;
@@ -123,47 +125,49 @@ Status Scanner::TakeLockKey() {
   return {};
 }
 
-Result<std::optional<Lock>> Scanner::TakeLock(std::string_view lock_key) {
+Result<std::optional<Lock>> Scanner::ConsumeLock(std::string_view lock_key) {
   if (!locks_->Valid() || locks_->key() != lock_key) return std::optional<Lock>();
   RUTILE_ASSIGN_OR_RETURN(Lock lock, DecodeLock(locks_->value()));
   direction_ == Direction::kForward ? locks_->Next() : locks_->Prev();
   return std::optional(std::move(lock));
 }
 
-Result<std::optional<Scanner::Item>> Scanner::ReadLock(std::string_view lock_key, Lock lock) {
+Result<std::optional<Scanner::Item>> Scanner::ReadPairFromLock(std::string_view lock_key,
+                                                               Lock lock) {
   if (lock.kind != Lock::Kind::kPut || !IsSampled()) return std::optional<Item>();
   Pair pair;
   RUTILE_ASSIGN_OR_RETURN(pair.key, UserKeyOf(lock_key));
   if (!options_.key_only) {
-    RUTILE_ASSIGN_OR_RETURN(pair.value, ValueOf(lock_key, std::move(lock.short_value), lock.start));
+    RUTILE_ASSIGN_OR_RETURN(pair.value,
+                            ValueOf(lock_key, std::move(lock.short_value), lock.start_ts));
   }
   return std::optional<Item>(std::move(pair));
 }
 
 Result<std::string> Scanner::ValueOf(std::string_view lock_key,
-                                     std::optional<std::string> short_value, Timestamp start) {
+                                     std::optional<std::string> short_value, Timestamp start_ts) {
   if (short_value) return *std::move(short_value);
-  return values_.Load(lock_key, start);
+  return values_.Load(lock_key, start_ts);
 }
 
 bool Scanner::IsSampled() {
-  if (has_shown_ && ++skipped_ < options_.sample_step) return false;
-  has_shown_ = true;
+  if (has_sampled_ && ++skipped_ < options_.sample_step) return false;
+  has_sampled_ = true;
   skipped_ = 0;
   return true;
 }
 
-// --- Up.
+// --- ForwardScanner.
 
 ForwardScanner::ForwardScanner(const engine::Snapshot& snapshot, Options options)
     : Scanner(snapshot, std::move(options), Direction::kForward) {}
 
 Result<std::optional<Version>> ForwardScanner::FindVersion(std::string_view lock_key) {
   AdvanceIntoView(lock_key);
-  while (const std::optional<Timestamp> commit = RecordOf(lock_key)) {
+  while (const std::optional<Timestamp> commit_ts = CurrentCommitTs(lock_key)) {
     RUTILE_ASSIGN_OR_RETURN(Write write, DecodeWrite(writes().value()));
     if (write.kind == Write::Kind::kPut || write.kind == Write::Kind::kDelete) {
-      return std::optional(Version{.commit = *commit, .write = std::move(write)});
+      return std::optional(Version{.commit_ts = *commit_ts, .write = std::move(write)});
     }
     writes().Next();
   }
@@ -171,7 +175,7 @@ Result<std::optional<Version>> ForwardScanner::FindVersion(std::string_view lock
 }
 
 void ForwardScanner::SkipVersions(std::string_view lock_key) {
-  for (int steps = 0; RecordOf(lock_key); ++steps) {
+  for (int steps = 0; CurrentCommitTs(lock_key); ++steps) {
     if (steps == kStepsBeforeSeek) return writes().Seek(EndOfVersions(lock_key));
     writes().Next();
   }
@@ -179,8 +183,8 @@ void ForwardScanner::SkipVersions(std::string_view lock_key) {
 
 void ForwardScanner::AdvanceIntoView(std::string_view lock_key) {
   for (int steps = 0;; ++steps) {
-    const std::optional<Timestamp> commit = RecordOf(lock_key);
-    if (!commit || *commit <= view().at) return;
+    const std::optional<Timestamp> commit_ts = CurrentCommitTs(lock_key);
+    if (!commit_ts || *commit_ts <= view().at) return;
     if (steps == kStepsBeforeSeek) return writes().Seek(VersionOfLockKey(lock_key, view().at));
     writes().Next();
   }

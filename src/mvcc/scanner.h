@@ -16,35 +16,35 @@
 
 namespace rutile::mvcc {
 
-// Who is shown pairs without getting a copy of them. The views are valid during the call.
-class PairTaker {
+// Receives key-value pairs without copying them. The views are valid only during the call.
+class PairSink {
  public:
-  virtual ~PairTaker() = default;
-  // `commit` is the commit timestamp of the version, or zero if it was read from a lock.
-  virtual void Take(std::string_view key, std::string_view value, Timestamp commit) = 0;
+  virtual ~PairSink() = default;
+  // `commit_ts` is the commit timestamp of the version, or zero if it was read from a lock.
+  virtual void Consume(std::string_view key, std::string_view value, Timestamp commit_ts) = 0;
 };
 
-// What a transaction reads in a range: the pairs in order of their keys, up or down, and in between
-// the locks that keep it from knowing a key. Two iterators, over locks and over writes, walk side
-// by side, and one over long values behind them.
+// Scans a key range at one timestamp, forward or backward. It returns the visible pairs in key
+// order, and a KeyIsLocked item in place of each key that a lock blocks. It merges an iterator over
+// the lock CF with one over the write CF, and a ValueCursor follows them to load long values.
 //
-// Not thread-safe; must not outlive the snapshot.
+// Not thread-safe. It must not outlive the snapshot.
 class Scanner {
  public:
   struct Options {
-    std::string lower = {};  // User keys.
-    std::string upper = {};  // Exclusive; empty: no bound.
+    std::string lower = {};  // Inclusive user key.
+    std::string upper = {};  // Exclusive user key. Empty means unbounded.
     View view = {};
     bool key_only = false;  // Values are left empty, and long ones are not read.
-    // Of the pairs the first and then every so manieth, counted without locks, of which all are
-    // shown; zero and one: every pair.
+    // Returns only the first pair and every `sample_step`-th after it. Locks are always returned
+    // and do not count. Zero and one both mean every pair.
     std::uint32_t sample_step = 0;
-    engine::Bounds within = {};  // Engine keys: what lies outside is not looked at either.
+    engine::Bounds within = {};  // Further limits the scan, in engine keys.
   };
   struct Pair {
     std::string key = {};
     std::string value = {};
-    Timestamp commit = {};  // As in Found.
+    Timestamp commit_ts = {};  // See FoundValue::commit_ts.
   };
   using Item = std::variant<Pair, KeyIsLocked>;
 
@@ -52,21 +52,23 @@ class Scanner {
   Scanner(const Scanner&) = delete;
   Scanner& operator=(const Scanner&) = delete;
 
-  // The next pair or lock; nothing at the end. After an error it must not be called again.
+  // Returns the next pair or lock, or nullopt at the end. It must not be called again after an
+  // error.
   Result<std::optional<Item>> Next();
-  // A faster way over the usual keys of a scan upwards, which have no lock and whose newest record
-  // is a put in view with a short value. Stops before any other key, which is left to Next(), and
-  // after `most`. They do not count for Allow(), or as samples.
-  struct Shown {
+  // The result of one call of ScanPlainPairs().
+  struct PlainScanResult {
     std::size_t pairs = 0;
     std::size_t bytes = 0;
     std::string_view last_key = {};  // Valid until the next call.
   };
-  Shown ShowPlainPairs(std::size_t most, PairTaker& taker);
-  // Next() looks at so many keys from now on, and then returns nothing though there may be more:
-  // has_paused() tells. It goes on from there when more are allowed. Without this: any number.
-  void Allow(std::size_t keys) {
-    allowed_keys_ = keys;
+  // The fast path of a forward scan. It passes up to `max_pairs` plain pairs to `sink`: unlocked
+  // keys whose newest record is a visible put with a short value. It stops before any other key,
+  // which is left to Next(). It ignores the key budget and `sample_step`.
+  PlainScanResult ScanPlainPairs(std::size_t max_pairs, PairSink& sink);
+  // Limits how many more keys Next() examines. When the budget is used up, Next() returns nullopt
+  // and has_paused() is true. The scan resumes when a new budget is set. The default is unlimited.
+  void SetKeyBudget(std::size_t keys) {
+    key_budget_ = keys;
     has_paused_ = false;
   }
   bool has_paused() const { return has_paused_; }
@@ -78,44 +80,43 @@ class Scanner {
 
   const View& view() const { return options_.view; }
   engine::Iterator& writes() { return *writes_; }
-  // The timestamp of the record that the writes' iterator stands on, if it is one of the key's.
-  std::optional<Timestamp> RecordOf(std::string_view lock_key) const;
+  // Returns the timestamp of the record under writes(), or nullopt if it is not on this key.
+  std::optional<Timestamp> CurrentCommitTs(std::string_view lock_key) const;
 
  private:
-  // The newest put or deletion of the key in view. The writes' iterator stands on the record of the
-  // key that comes first in the scan's direction, or on none of it.
+  // Returns the key's newest visible put or delete. REQUIRES: writes() is on the key's first record
+  // in scan direction, or the key has no write records.
   virtual Result<std::optional<Version>> FindVersion(std::string_view lock_key) = 0;
-  // Moves the writes' iterator from a record of the key, if it stands on one, to the next key's
-  // first.
+  // Moves writes() past the key's remaining records, to the next key in scan direction.
   virtual void SkipVersions(std::string_view lock_key) = 0;
 
-  // Takes the next user key that has any record into lock_key_; empty at the end.
-  Status TakeLockKey();
+  // Sets lock_key_ to the next key that has a lock or a write record, or clears it at the end.
+  Status LoadNextKey();
   // If the key has a lock, moves past it and returns it.
-  Result<std::optional<Lock>> TakeLock(std::string_view lock_key);
-  // The pair that a lock leads to, of a transaction that the reader knows to be committed; nothing
-  // if it leaves none, or one that is not shown.
-  Result<std::optional<Item>> ReadLock(std::string_view lock_key, Lock lock);
-  // Of a put, whose record may have it.
+  Result<std::optional<Lock>> ConsumeLock(std::string_view lock_key);
+  // Returns the pair that the lock of a committed transaction writes. Returns nullopt if the lock
+  // is not a put or sampling skips the pair.
+  Result<std::optional<Item>> ReadPairFromLock(std::string_view lock_key, Lock lock);
+  // Returns the value of a put: `short_value` if it is set, or else the long value.
   Result<std::string> ValueOf(std::string_view lock_key, std::optional<std::string> short_value,
-                              Timestamp start);
-  // Whether the next pair is one of those to be shown.
+                              Timestamp start_ts);
+  // Counts one pair, and returns whether sampling includes it.
   bool IsSampled();
 
   const Options options_;
   const Direction direction_;
-  ValueCursor values_;  // Long ones.
+  ValueCursor values_;  // Loads long values.
   const std::unique_ptr<engine::Iterator> locks_;
   const std::unique_ptr<engine::Iterator> writes_;
-  std::string lock_key_ = {};  // Of the key that is being read.
-  std::string user_key_ = {};  // Likewise, in ShowPlainPairs().
-  std::uint32_t skipped_ = 0;  // Pairs since the last one shown.
-  bool has_shown_ = false;
-  std::size_t allowed_keys_ = SIZE_MAX;
+  std::string lock_key_ = {};  // The current key, as LockKey() encodes it.
+  std::string user_key_ = {};  // The current key, decoded by ScanPlainPairs().
+  std::uint32_t skipped_ = 0;  // Pairs skipped since the last sampled one.
+  bool has_sampled_ = false;
+  std::size_t key_budget_ = SIZE_MAX;
   bool has_paused_ = false;
 };
 
-// From the lower bound up.
+// Scans from the lower bound up.
 class ForwardScanner final : public Scanner {
  public:
   ForwardScanner(const engine::Snapshot& snapshot, Options options);
@@ -123,8 +124,8 @@ class ForwardScanner final : public Scanner {
  private:
   Result<std::optional<Version>> FindVersion(std::string_view lock_key) override;
   void SkipVersions(std::string_view lock_key) override;
-  // Moves the writes' iterator to the first record of the key that is in view, or behind its last
-  // one.
+  // Moves writes() to the key's first record at or below the read timestamp, or past its last
+  // record if there is none.
   void AdvanceIntoView(std::string_view lock_key);
 };
 

@@ -9,9 +9,9 @@
 
 namespace rutile::mvcc {
 
-// What the timestamp oracle gives out: milliseconds since the Unix epoch shifted left by 18, plus a
-// count. Here it is only compared, and tells the age of locks. A transaction is named by the one it
-// started with.
+// A TSO timestamp: milliseconds since the Unix epoch, shifted left by 18 bits, plus a logical
+// counter. This module only compares timestamps and computes the age of locks from them. A
+// transaction is identified by its start_ts.
 using Timestamp = StrongId<struct TimestampTag>;
 inline constexpr Timestamp kMaxTimestamp{UINT64_MAX};
 inline constexpr int kLogicalBits = 18;
@@ -19,84 +19,93 @@ constexpr std::uint64_t PhysicalMillis(Timestamp timestamp) {
   return timestamp.value() >> kLogicalBits;
 }
 
-// Values up to this size are kept in the lock and write records, and cost no read of their own.
+// Values up to this size are inlined in lock and write records, which saves a read.
 inline constexpr std::size_t kShortValueMaxBytes = 255;
 
-// What a transaction is about to do to a key, seen by those who come across it.
+// A record in the lock CF: an unfinished transaction's intent to change or lock a key.
 struct Lock {
   enum class Kind : char {
     kPut = 'P',
     kDelete = 'D',
-    kLock = 'L',  // Keeps others from writing; changes nothing and hides nothing from readers.
-    // Likewise, and before the transaction knows what it will write: its prewrite replaces it.
+    kLock = 'L',  // Blocks writers, but changes nothing and does not block readers.
+    // Like kLock, but acquired before the transaction knows what it will write. The prewrite
+    // replaces it.
     kPessimistic = 'S',
-    // Of several transactions, of which each keeps others from writing: see `holders`. Nobody's
-    // start, and nobody's primary.
+    // A lock that several transactions hold together: see `holders`. It blocks writers, and has no
+    // start_ts or primary of its own.
     kShared = 'H',
   };
   Kind kind = Kind::kPut;
-  std::string primary = {};  // User key whose records decide the fate of the whole transaction.
-  Timestamp start = {};
-  std::uint64_t ttl_ms = 0;  // After `start`'s physical part; then others may roll it back.
-  std::uint64_t transaction_keys = 0;  // How many the transaction has, roughly; zero: not told.
-  Timestamp min_commit = {};  // It will not commit below this. Readers below need not wait.
-  // Of an asynchronous commit: once all keys have such a lock the transaction is committed, at the
-  // highest `min_commit` of them. No lock says so alone: who meets one asks at all the keys.
+  std::string primary = {};  // The user key whose records decide the transaction's status.
+  Timestamp start_ts = {};
+  // Counted from the physical part of `start_ts`. After it, others may roll the transaction back.
+  std::uint64_t ttl_ms = 0;
+  // The approximate number of keys in the transaction, or zero if unknown.
+  std::uint64_t txn_size = 0;
+  // The transaction will not commit below this timestamp, so readers below it need not wait.
+  Timestamp min_commit_ts = {};
+  // With async commit, the transaction is committed once all its keys are locked, at the highest
+  // `min_commit_ts` of the locks. No single lock proves that, so a resolver checks all the keys.
   bool is_async_commit = false;
-  std::vector<std::string> secondaries = {};  // is_async_commit, on the primary: all other keys.
-  // Of a pessimistic transaction, else zero: as of when it knows the key. Nobody has committed
-  // between then and the lock.
-  Timestamp for_update = {};
-  // Of a pipelined transaction, else zero: which of its flushes has left the lock. A later one may
-  // write the key again.
+  std::vector<std::string> secondaries = {};  // With async commit, on the primary: all other keys.
+  // Zero unless the transaction is pessimistic. No other transaction has committed to the key
+  // between this timestamp and the acquisition of the lock.
+  Timestamp for_update_ts = {};
+  // The number of the flush that wrote the lock, or zero unless the transaction is pipelined. A
+  // later flush may overwrite the key.
   std::uint64_t generation = 0;
-  std::optional<std::string> short_value = {};  // kPut only; without it the value is in default.
+  // Only for kPut. If it is unset, the value is in the default CF.
+  std::optional<std::string> short_value = {};
 
-  // kShared only, which has nothing else: each holder's own lock, pessimistic or kLock, by starts.
+  // The remaining fields are only for kShared, which uses no others. `holders` has each holder's
+  // own lock (kPessimistic or kLock), sorted by start_ts.
   std::vector<Lock> holders = {};
-  bool is_closed = false;   // Nobody joins any more: somebody waits until all of them have gone.
-  Timestamp upgrader = {};  // The holder that waits for the others to go; zero: none does.
+  // If true, no new holder may join, because a request is waiting for an exclusive lock.
+  bool is_closed = false;
+  // The start_ts of the holder that is waiting to upgrade to an exclusive lock, or zero.
+  Timestamp upgrader = {};
 
-  // The lock that the transaction has here, alone or beside others; null: none.
-  const Lock* Of(Timestamp transaction) const {
-    if (kind != Kind::kShared) return start == transaction ? this : nullptr;
+  // Returns the lock that the transaction holds here, exclusive or shared, or null if it has none.
+  const Lock* FindByStartTs(Timestamp txn_start_ts) const {
+    if (kind != Kind::kShared) return start_ts == txn_start_ts ? this : nullptr;
     for (const Lock& holder : holders) {
-      if (holder.start == transaction) return &holder;
+      if (holder.start_ts == txn_start_ts) return &holder;
     }
     return nullptr;
   }
 
-  // Whether its client has been silent for so long that others may end the transaction.
+  // Returns whether the TTL has elapsed, which allows others to roll the transaction back.
   bool IsExpired(Timestamp now) const {
-    const std::uint64_t began = PhysicalMillis(start), is = PhysicalMillis(now);
-    return is > began && is - began > ttl_ms;
+    const std::uint64_t start_ms = PhysicalMillis(start_ts), now_ms = PhysicalMillis(now);
+    return now_ms > start_ms && now_ms - start_ms > ttl_ms;
   }
 
   friend bool operator==(const Lock&, const Lock&) = default;
 };
 
-// What a transaction did to a key. Stored at the timestamp of the commit, or, for a rollback, of
-// the start.
+// A record in the write CF: what a transaction did to a key. It is stored at the commit_ts, or at
+// the start_ts for a rollback.
 struct Write {
   enum class Kind : char {
     kPut = 'P',
     kDelete = 'D',
-    kLock = 'L',      // Of a Lock::kLock: makes others conflict, is no version.
-    kRollback = 'R',  // Keeps a prewrite that comes late from succeeding.
+    kLock = 'L',      // A committed Lock::kLock. It causes write conflicts but is not a version.
+    kRollback = 'R',  // Makes a late prewrite fail.
   };
   Kind kind = Kind::kPut;
-  Timestamp start = {};
-  // A transaction that started at this record's very timestamp was rolled back on this key: the
-  // two records fall on one place.
+  Timestamp start_ts = {};
+  // If true, this record also stands for the rollback of the transaction whose start_ts equals this
+  // record's commit_ts. The two records would otherwise have the same key.
   bool has_overlapped_rollback = false;
-  std::optional<std::string> short_value = {};  // kPut only; without it the value is in default.
+  // Only for kPut. If it is unset, the value is in the default CF.
+  std::optional<std::string> short_value = {};
 
   friend bool operator==(const Write&, const Write&) = default;
 };
 
-// An answer, not a failure: the reader or writer has to wait for `lock` or resolve it.
+// A normal result rather than a failure: the reader or writer must wait for `lock` or resolve it.
 struct KeyIsLocked {
-  std::string key = {};  // The user's.
+  std::string key = {};  // The user key.
   Lock lock = {};
 
   friend bool operator==(const KeyIsLocked&, const KeyIsLocked&) = default;

@@ -7,37 +7,37 @@
 
 namespace rutile::mvcc {
 
-using engine::Family;
+using engine::ColumnFamily;
 
-Status MissingValue(Timestamp start) {
+Status MissingValue(Timestamp start_ts) {
   return Status(Code::kCorruption,
-                "the value of a put that started at " + ToString(start) + " is missing");
+                "the value of a put that started at " + ToString(start_ts) + " is missing");
 }
 
-Result<std::string> ValueCursor::Load(std::string_view lock_key, Timestamp start) {
-  target_ = VersionOfLockKey(lock_key, start);
+Result<std::string> ValueCursor::Load(std::string_view lock_key, Timestamp start_ts) {
+  target_ = VersionOfLockKey(lock_key, start_ts);
   if (!std::exchange(has_loaded_, true)) {
     RUTILE_ASSIGN_OR_RETURN(std::optional<std::string> value,
-                            snapshot_.Get(Family::kDefault, target_));
-    if (!value) return MissingValue(start);
+                            snapshot_.Get(ColumnFamily::kDefault, target_));
+    if (!value) return MissingValue(start_ts);
     return *std::move(value);
   }
   MoveToTarget();
   if (!values_->Valid()) RUTILE_RETURN_IF_ERROR(values_->status());
-  if (!values_->Valid() || values_->key() != target_) return MissingValue(start);
+  if (!values_->Valid() || values_->key() != target_) return MissingValue(start_ts);
   return std::string(values_->value());
 }
 
 void ValueCursor::MoveToTarget() {
   if (values_ == nullptr) {
-    values_ = snapshot_.NewIterator(Family::kDefault, std::move(bounds_));
+    values_ = snapshot_.NewIterator(ColumnFamily::kDefault, std::move(bounds_));
     return values_->Seek(target_);
   }
   for (int steps = 0; values_->Valid() && steps < kStepsBeforeSeek; ++steps) {
     const bool is_forward = direction_ == Direction::kForward;
     const int order = values_->key().compare(target_);
     if (order == 0) return;
-    // Behind it already: others' values lie in between, or there is none.
+    // The iterator is already past the target, so stepping cannot reach it.
     if (is_forward ? order > 0 : order < 0) break;
     is_forward ? values_->Next() : values_->Prev();
   }

@@ -12,25 +12,25 @@
 
 namespace rutile::mvcc {
 
-// So many records are passed by steps before one is sought: a step costs a small part of a seek.
+// How many times an iterator steps before it falls back to a seek. A step is much cheaper.
 inline constexpr int kStepsBeforeSeek = 8;
 
-// Reads long values of keys in their order, up or down, of one snapshot: they stand in that order,
-// so the next one is mostly a step away. The first is looked up by itself; who reads only one needs
-// no iterator.
+// Loads long values from the default CF of one snapshot during a forward or backward scan. The
+// values are stored in key order, so the next one is usually one iterator step away. The first is
+// read with a point get, so that a scan that needs only one value creates no iterator.
 //
-// Not thread-safe; must not outlive the snapshot.
+// Not thread-safe. It must not outlive the snapshot.
 class ValueCursor {
  public:
   enum class Direction : std::uint8_t { kForward, kBackward };
 
-  // `bounds`: engine keys, which hold all that is asked for.
+  // `bounds` are engine keys, and must contain every key that will be loaded.
   ValueCursor(const engine::Snapshot& snapshot, engine::Bounds bounds, Direction direction)
       : snapshot_(snapshot), bounds_(std::move(bounds)), direction_(direction) {}
 
-  // The value that a put wrote which started at `start`. kCorruption: there is none. Keys from
-  // LockKey(), each behind the one before in the direction.
-  Result<std::string> Load(std::string_view lock_key, Timestamp start);
+  // Returns the value that the transaction `start_ts` put, or kCorruption if it is missing.
+  // `lock_key` is from LockKey(). REQUIRES: it follows the previous key in scan direction.
+  Result<std::string> Load(std::string_view lock_key, Timestamp start_ts);
 
  private:
   // Moves the iterator to target_, or to where it would be.
@@ -41,10 +41,10 @@ class ValueCursor {
   const Direction direction_;
   bool has_loaded_ = false;
   std::string target_ = {};
-  std::unique_ptr<engine::Iterator> values_;  // From the second value on.
+  std::unique_ptr<engine::Iterator> values_;  // Created when the second value is loaded.
 };
 
-// Of a put whose value should be in the family of values.
-Status MissingValue(Timestamp start);
+// Returns the error for a put whose long value is missing from the default CF.
+Status MissingValue(Timestamp start_ts);
 
 }  // namespace rutile::mvcc

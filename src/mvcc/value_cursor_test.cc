@@ -14,32 +14,33 @@
 namespace rutile::mvcc {
 namespace {
 
-using engine::Family;
+using engine::ColumnFamily;
 using engine::testing::EngineKind;
 using engine::testing::EngineUnderTest;
 using Direction = ValueCursor::Direction;
 
 std::string KeyNumber(int number) { return "k" + std::to_string(1000 + number); }
-std::string ValueAt(const std::string& key, std::uint64_t start) {
-  return key + "@" + std::to_string(start);
+std::string ValueAt(const std::string& key, std::uint64_t start_ts) {
+  return key + "@" + std::to_string(start_ts);
 }
 
-// Keys with one version or with many, so that the next value is near or far, and some without.
+// Writes keys with zero, one or many versions, so that the next value may be near or far.
 void Fill(Random& random, EngineUnderTest& engine,
           std::vector<std::pair<std::string, std::uint64_t>>* keys) {
   engine::WriteBatch batch;
   for (int number = 0; number < 60; ++number) {
     const std::string key = KeyNumber(number);
     const std::uint64_t versions = random.OneIn(4) ? 30 : random.OneIn(3) ? 0 : 1;
-    for (std::uint64_t start = 1; start <= versions; ++start) {
-      batch.Put(Family::kDefault, VersionKey(key, Timestamp(start)), ValueAt(key, start));
+    for (std::uint64_t start_ts = 1; start_ts <= versions; ++start_ts) {
+      batch.Put(ColumnFamily::kDefault, VersionKey(key, Timestamp(start_ts)),
+                ValueAt(key, start_ts));
     }
     if (versions > 0) keys->emplace_back(key, versions);
   }
   engine.Write(batch);
 }
 
-TEST(ValueCursor, HasTheValueOfEachKeyUpAndDown) {
+TEST(ValueCursor, LoadsEachValueForwardAndBackward) {
   for (std::uint64_t seed = 1; seed <= 20; ++seed) {
     for (const Direction direction : {Direction::kForward, Direction::kBackward}) {
       SCOPED_TRACE(seed);
@@ -52,21 +53,21 @@ TEST(ValueCursor, HasTheValueOfEachKeyUpAndDown) {
       ValueCursor cursor(*snapshot, {}, direction);
       for (const auto& [key, versions] : keys) {
         if (random.OneIn(5)) continue;
-        const std::uint64_t start = 1 + random.Below(versions);
-        const Result<std::string> value = cursor.Load(LockKey(key), Timestamp(start));
+        const std::uint64_t start_ts = 1 + random.Below(versions);
+        const Result<std::string> value = cursor.Load(LockKey(key), Timestamp(start_ts));
         ASSERT_TRUE(value.ok()) << value.status().ToString();
-        EXPECT_EQ(ValueAt(key, start), value.value());
+        EXPECT_EQ(ValueAt(key, start_ts), value.value());
       }
     }
   }
 }
 
-TEST(ValueCursor, OneThatIsMissingIsSaidToBeAndTheNextIsFound) {
+TEST(ValueCursor, ReportsAMissingValueAndFindsTheNext) {
   for (const Direction direction : {Direction::kForward, Direction::kBackward}) {
     EngineUnderTest engine(EngineKind::kMemory);
     engine::WriteBatch batch;
     for (const char* key : {"a", "c", "e"}) {
-      batch.Put(Family::kDefault, VersionKey(key, Timestamp(5)), ValueAt(key, 5));
+      batch.Put(ColumnFamily::kDefault, VersionKey(key, Timestamp(5)), ValueAt(key, 5));
     }
     engine.Write(batch);
     const auto snapshot = engine->GetSnapshot();

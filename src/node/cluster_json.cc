@@ -18,163 +18,168 @@ namespace {
 
 using Json = nlohmann::ordered_json;
 using placement::StoreState;
-using schedule::Order;
-using schedule::Picture;
+using schedule::ClusterView;
+using schedule::Operator;
 
 constexpr std::uint64_t kMib = std::uint64_t{1} << 20;
-// People read no longer lists, and numbers say how many there are.
-constexpr std::size_t kMostListed = 100;
+// Lists are capped at this length. Separate fields give the full counts.
+constexpr std::size_t kMaxListed = 100;
 
 std::string_view Name(StoreState state) {
   switch (state) {
     case StoreState::kServing: return "serving";
     case StoreState::kDraining: return "draining";
-    case StoreState::kLeaving: return "leaving";
-    case StoreState::kGone: return "gone";
-    case StoreState::kFilling: return "filling";
+    case StoreState::kDecommissioning: return "leaving";
+    case StoreState::kTombstone: return "gone";
+    case StoreState::kPreparing: return "filling";
   }
   return "";
 }
 
 double MicrosToSeconds(std::uint64_t us) { return static_cast<double>(us) / 1e6; }
 
-// Regions of one node that should go, and cannot.
-struct Stuck {
+// The regions whose replica or leader should move off one node but cannot.
+struct StuckRegions {
   std::uint64_t regions = 0;
   Json why = Json::array();
 };
 
-class Description {
+// Builds the JSON object for one cluster view. It is used once, on one thread.
+class ClusterJsonBuilder {
  public:
-  Description(const placement::Placement& placement, const schedule::DrawnCluster& drawn,
-              Duration dead_after)
+  ClusterJsonBuilder(const placement::Placement& placement, const schedule::ClusterInfo& cluster,
+                     Duration max_down_time)
       : placement_(placement),
-        drawn_(drawn),
-        dead_after_(dead_after),
-        stuck_(drawn.stores.size()) {}
+        cluster_(cluster),
+        max_down_time_(max_down_time),
+        stuck_(cluster.stores.size()) {}
 
   Json Build() {
-    for (std::size_t i = 0; i < drawn_.regions.size(); ++i) Count(static_cast<std::uint32_t>(i));
+    for (std::size_t i = 0; i < cluster_.regions.size(); ++i)
+      RecordIfStuck(static_cast<std::uint32_t>(i));
     const std::optional<placement::Member> leader = placement_.Leader();
     Json json = {{"cluster_id", placement_.cluster().value()},
                  {"placement_leader", leader ? Json(leader->name) : Json(nullptr)},
-                 {"replicas", drawn_.picture.voters},
-                 {"regions", drawn_.regions.size()},
+                 {"replicas", cluster_.view.voters},
+                 {"regions", cluster_.regions.size()},
                  {"nodes", Json::array()},
                  {"moves", Json::array()},
-                 {"moves_under_way", drawn_.under_way.size()}};
-    for (std::size_t i = 0; i < drawn_.stores.size(); ++i) json["nodes"].push_back(NodeJson(i));
-    for (const Order& order : drawn_.under_way) {
-      if (json["moves"].size() == kMostListed) break;
-      json["moves"].push_back(MoveJson(order));
+                 {"moves_under_way", cluster_.in_progress.size()}};
+    for (std::size_t i = 0; i < cluster_.stores.size(); ++i) json["nodes"].push_back(NodeJson(i));
+    for (const Operator& op : cluster_.in_progress) {
+      if (json["moves"].size() == kMaxListed) break;
+      json["moves"].push_back(MoveJson(op));
     }
     return json;
   }
 
  private:
-  using State = Picture::Store::State;
+  using State = ClusterView::Store::State;
 
-  const std::string& NameOf(Picture::StoreIndex store) const {
-    return drawn_.stores[store].info.name;
+  const std::string& NameOf(ClusterView::StoreIndex store) const {
+    return cluster_.stores[store].info.name;
   }
 
-  void Count(std::uint32_t place) {
-    const Picture::Region& region = drawn_.picture.regions[place];
-    const std::uint64_t id = drawn_.regions[place].region.id.value();
-    for (const Picture::StoreIndex store : region.replicas()) {
-      const State state = drawn_.picture.stores[store].state;
-      const bool is_to_go = drawn_.stores[store].state == StoreState::kLeaving;
-      const bool is_drained = drawn_.stores[store].state == StoreState::kDraining &&
-                              store == region.leading() && drawn_.regions[place].leader;
+  // Records the region at `index` as stuck on each store that it should leave but cannot.
+  void RecordIfStuck(std::uint32_t index) {
+    const ClusterView::Region& region = cluster_.view.regions[index];
+    const std::uint64_t id = cluster_.regions[index].region.id.value();
+    for (const ClusterView::StoreIndex store : region.replicas()) {
+      const State state = cluster_.view.stores[store].state;
+      const bool is_decommissioning = cluster_.stores[store].state == StoreState::kDecommissioning;
+      const bool is_draining_leader = cluster_.stores[store].state == StoreState::kDraining &&
+                                      store == region.leader_store() &&
+                                      cluster_.regions[index].leader;
       std::string why;
-      if (is_to_go || state == State::kDead) {
-        why = operations_.WhyReplicaStays(place);
-      } else if (is_drained) {
-        why = operations_.WhyLeaderStays(place);
+      if (is_decommissioning || state == State::kDown) {
+        why = operations_.WhyReplicaStays(index);
+      } else if (is_draining_leader) {
+        why = operations_.WhyLeaderStays(index);
       }
       if (why.empty()) continue;
-      Stuck& stuck = stuck_[store];
+      StuckRegions& stuck = stuck_[store];
       ++stuck.regions;
-      if (stuck.why.size() < kMostListed) stuck.why.push_back({{"region", id}, {"why", why}});
+      if (stuck.why.size() < kMaxListed) stuck.why.push_back({{"region", id}, {"why", why}});
     }
   }
 
   Json NodeJson(std::size_t i) const {
-    const placement::StoreStatus& store = drawn_.stores[i];
-    const Picture::Store& drawn = drawn_.picture.stores[i];
-    const schedule::DrawnCluster::Share& share = drawn_.shares[i];
-    const bool is_silent = drawn.is_silent || store.silent_for > kNodeDownAfter;
+    const placement::StoreStatus& store = cluster_.stores[i];
+    const ClusterView::Store& view = cluster_.view.stores[i];
+    const schedule::ClusterInfo::StoreTotals& totals = cluster_.totals[i];
+    const bool is_disconnected = view.is_disconnected || store.heartbeat_age > kNodeDownAfter;
     Json json = {{"store_id", store.info.id.value()},
                  {"name", store.info.name},
                  {"address", store.info.address},
-                 {"status_address", store.news.status_address},
+                 {"status_address", store.heartbeat.status_address},
                  {"version", store.info.version},
-                 {"zone", store.news.zone},
+                 {"zone", store.heartbeat.zone},
                  {"state", Name(store.state)},
-                 {"health", drawn.state == State::kDead ? "dead"
-                            : is_silent                 ? "silent"
-                                                        : "up"}};
-    json["silent_seconds"] = store.silent_for ? Json(ToSeconds(*store.silent_for)) : Json(nullptr);
+                 {"health", view.state == State::kDown ? "dead"
+                            : is_disconnected          ? "silent"
+                                                       : "up"}};
+    json["silent_seconds"] =
+        store.heartbeat_age ? Json(ToSeconds(*store.heartbeat_age)) : Json(nullptr);
     json["is_placement_member"] = std::ranges::any_of(
         members_, [&](const placement::Member& member) { return member.store == store.info.id; });
-    json["regions"] = share.regions;
-    json["leaders"] = share.leaders;
-    json["bytes"] = share.bytes;
-    json["free_bytes"] = store.news.free_mib * kMib;
-    json["requests_per_second"] = store.news.load.requests_per_second;
-    json["write_p99_seconds"] = MicrosToSeconds(store.news.load.write_p99_us);
-    json["read_p99_seconds"] = MicrosToSeconds(store.news.load.read_p99_us);
+    json["regions"] = totals.regions;
+    json["leaders"] = totals.leaders;
+    json["bytes"] = totals.bytes;
+    json["free_bytes"] = store.heartbeat.free_mib * kMib;
+    json["requests_per_second"] = store.heartbeat.load.requests_per_second;
+    json["write_p99_seconds"] = MicrosToSeconds(store.heartbeat.load.write_p99_us);
+    json["read_p99_seconds"] = MicrosToSeconds(store.heartbeat.load.read_p99_us);
     json["stuck_regions"] = stuck_[i].regions;
     json["stuck"] = stuck_[i].why;
-    json["disk"] = ToString(store.news.disk);
-    if (store.state == StoreState::kLeaving && share.regions == 0) {
+    json["disk"] = ToString(store.heartbeat.disk);
+    if (store.state == StoreState::kDecommissioning && totals.regions == 0) {
       json["removal_waits"] = operations_.WhyEmptyNodeStays(
-          static_cast<Picture::StoreIndex>(i), json["is_placement_member"].get<bool>());
+          static_cast<ClusterView::StoreIndex>(i), json["is_placement_member"].get<bool>());
     }
     return json;
   }
 
-  Json MoveJson(const Order& order) const {
-    const bool has_from = order.from != Picture::kNoStore;
+  Json MoveJson(const Operator& op) const {
+    const bool has_from = op.from != ClusterView::kNoStore;
     std::string why = "spreads the data";
     if (!has_from) {
       why = "the region has too few replicas";
-    } else if (drawn_.picture.stores[order.from].state == State::kDead) {
-      why = NameOf(order.from) + " is dead";
-    } else if (drawn_.stores[order.from].state == StoreState::kLeaving) {
-      why = NameOf(order.from) + " leaves";
-    } else if (schedule::HasFailedDisk(drawn_.stores[order.from], dead_after_)) {
-      why = "the disk of " + NameOf(order.from) + " has been blocked for too long";
-    } else if (order.kind == Order::Kind::kRemove) {
+    } else if (cluster_.view.stores[op.from].state == State::kDown) {
+      why = NameOf(op.from) + " is dead";
+    } else if (cluster_.stores[op.from].state == StoreState::kDecommissioning) {
+      why = NameOf(op.from) + " leaves";
+    } else if (schedule::HasFailedDisk(cluster_.stores[op.from], max_down_time_)) {
+      why = "the disk of " + NameOf(op.from) + " has been blocked for too long";
+    } else if (op.kind == Operator::Kind::kRemove) {
       why = "the region has too many replicas";
     }
-    const auto name = [&](Picture::StoreIndex store) {
-      return store == Picture::kNoStore ? Json(nullptr) : Json(NameOf(store));
+    const auto name = [&](ClusterView::StoreIndex store) {
+      return store == ClusterView::kNoStore ? Json(nullptr) : Json(NameOf(store));
     };
-    return {{"region", drawn_.regions[order.region].region.id.value()},
-            {"bytes", placement_.regions().BytesOf(drawn_.regions[order.region].region.id)},
-            {"from", name(order.from)},
-            {"to", name(order.to)},
+    return {{"region", cluster_.regions[op.region].region.id.value()},
+            {"bytes", placement_.regions().BytesOf(cluster_.regions[op.region].region.id)},
+            {"from", name(op.from)},
+            {"to", name(op.to)},
             {"why", why},
-            {"stuck", operations_.WhyMoveIsStuck(order)}};
+            {"stuck", operations_.WhyMoveIsStuck(op)}};
   }
 
   const placement::Placement& placement_;
-  const schedule::DrawnCluster& drawn_;
-  const Duration dead_after_;
-  const schedule::StuckOperations operations_{drawn_};
+  const schedule::ClusterInfo& cluster_;
+  const Duration max_down_time_;
+  const schedule::StuckOperations operations_{cluster_};
   const std::vector<placement::Member> members_ = placement_.members();
-  std::vector<Stuck> stuck_;  // In the order of stores.
+  std::vector<StuckRegions> stuck_;  // Indexed like `cluster_.stores`.
 };
 
 }  // namespace
 
-std::string ClusterJson(const placement::Placement& placement, const schedule::DrawnCluster& drawn,
-                        Duration dead_after, const Health& health,
+std::string ClusterJson(const placement::Placement& placement, const schedule::ClusterInfo& cluster,
+                        Duration max_down_time, const Health& health,
                         const std::vector<placement::NodeLoad>& history) {
-  Json json = Description(placement, drawn, dead_after).Build();
+  Json json = ClusterJsonBuilder(placement, cluster, max_down_time).Build();
   json.update(ParseJson<Json>(HealthJson(health)));
-  json["history"] = {{"seconds_apart", ToSeconds(schedule::LoadWatch::kEvery)},
+  json["history"] = {{"seconds_apart", ToSeconds(schedule::LoadMonitor::kInterval)},
                      {"requests_per_second", Json::array()},
                      {"write_p99_seconds", Json::array()},
                      {"read_p99_seconds", Json::array()}};

@@ -10,11 +10,13 @@
 
 namespace rutile::node {
 
-// The whole cluster for people and tools: nodes with what they have, what is being moved and why,
-// and its health; docs/operations/nodes.md. A node that was silent for `dead_after` is dead.
-// `history` is that of the load, by LoadWatch.
-std::string ClusterJson(const placement::Placement& placement, const schedule::DrawnCluster& drawn,
-                        Duration dead_after, const Health& health,
+// Describes the whole cluster as JSON: the nodes with their regions and load, the replica moves in
+// progress with their reasons, and the cluster's health.
+//
+// A node that has sent no heartbeat for `max_down_time` counts as down. `history` is the recent
+// load, from LoadMonitor.
+std::string ClusterJson(const placement::Placement& placement, const schedule::ClusterInfo& cluster,
+                        Duration max_down_time, const Health& health,
                         const std::vector<placement::NodeLoad>& history);
 
 }  // namespace rutile::node

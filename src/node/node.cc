@@ -16,10 +16,11 @@ namespace rutile::node {
 
 namespace {
 
-// What a replica of placement's group does to a state that stays when it goes.
-class LentMachine final : public store::StateMachine {
+// Forwards the calls of placement's replica to a state machine that the node owns, so that the
+// state outlives the replica.
+class SharedStateMachine final : public store::StateMachine {
  public:
-  explicit LentMachine(std::shared_ptr<placement::StateMachine> machine)
+  explicit SharedStateMachine(std::shared_ptr<placement::StateMachine> machine)
       : machine_(std::move(machine)) {}
   Result<store::WriteOutcome> Apply(LogId id, std::string_view command,
                                     store::ApplyBatch& batch) override {
@@ -61,7 +62,7 @@ Node::Node(Options options, const Environment& environment)
       process_status_(environment.process_status) {}
 
 Node::~Node() {
-  if (engine_ != nullptr) engine_->SetFilter(nullptr);
+  if (engine_ != nullptr) engine_->SetCompactionFilter(nullptr);
 }
 
 Result<wal::LogStreams::Opened> Node::OpenLogs(Options* options, const Environment& environment) {
@@ -75,11 +76,11 @@ Result<wal::LogStreams::Opened> Node::OpenLogs(Options* options, const Environme
         return SaveIdentity(environment.files, identity);
       }));
   if (count.recorded != count.wanted) {
-    RUTILE_LOG(environment.logger, kInfo, "the log has another number of streams",
+    RUTILE_LOG(environment.logger, kInfo, "the number of WAL streams has changed",
                {"before", std::to_string(count.recorded)}, {"now", std::to_string(count.wanted)});
   }
   if (opened.dropped_tail_bytes > 0) {
-    RUTILE_LOG(environment.logger, kInfo, "an unacknowledged end of the log was dropped",
+    RUTILE_LOG(environment.logger, kInfo, "dropped an unacknowledged tail of the WAL",
                {"bytes", std::to_string(opened.dropped_tail_bytes)});
   }
   for (const auto& [region, log] : opened.regions) {
@@ -88,7 +89,7 @@ Result<wal::LogStreams::Opened> Node::OpenLogs(Options* options, const Environme
   return opened;
 }
 
-store::Store::Observer Node::ObserverOf(const Environment& environment) {
+store::Store::Observer Node::MakeStoreObserver(const Environment& environment) {
   store::Store::Observer observer;
   observer.on_failure = [on_failure = environment.on_failure](const Status& status) {
     on_failure(status);
@@ -100,12 +101,14 @@ store::Store::Observer Node::ObserverOf(const Environment& environment) {
     if (datagram.channel == HealthMonitor::kChannel) {
       health_->OnReport(from, datagram.payload);
     } else if (datagram.channel == schedule::Balancer::kChannel) {
-      scheduler_->balancer().OnOrder(datagram.payload);
+      scheduler_->balancer().OnOperatorStep(datagram.payload);
     } else {
       placement_->OnDatagram(from, datagram);
     }
   };
-  observer.on_fenced_message = [this](StoreId from) { placement_->heartbeats().TellRemoved(from); };
+  observer.on_fenced_message = [this](StoreId from) {
+    placement_->heartbeats().NotifyRemoved(from);
+  };
   observer.known_stores = [this] {
     std::vector<StoreId> stores;
     for (const placement::StoreStatus& one : placement_->Stores()) {
@@ -114,7 +117,7 @@ store::Store::Observer Node::ObserverOf(const Environment& environment) {
     return stores;
   };
   observer.on_log_batch = environment.on_log_batch;
-  observer.of_core = environment.core_observer;
+  observer.raft_observer_for = environment.raft_observer_for;
   return observer;
 }
 
@@ -128,34 +131,36 @@ Result<std::unique_ptr<Node>> Node::Open(Options options, Environment environmen
   std::unique_ptr<Node> node(new Node(std::move(options), environment));
   const Options& own = node->options_;
   node->engine_ = std::move(engine.engine);
-  node->garbage_filter_ = std::make_shared<kv::GarbageFilter>(*node->engine_);
-  node->engine_->SetFilter(node->garbage_filter_);
+  node->gc_filter_ = std::make_shared<kv::GcCompactionFilter>(*node->engine_);
+  node->engine_->SetCompactionFilter(node->gc_filter_);
 
   const std::vector<store::Region> initial = own.cluster.InitialRegions();
   RUTILE_ASSIGN_OR_RETURN(
       node->store_,
-      store::Store::Open(
-          {.id = own.identity.store,
-           .replica = own.replica,
-           .machine_of =
-               [self = node.get()](const store::Region& region) { return self->MachineOf(region); },
-           .has_node_leases =
-               [state = node->placement_state_] {
-                 return state->View()->cluster_version >= placement::cluster_version::kManyRegions;
-               },
-           .check_quorum_space =
-               std::bind_front(&schedule::PeerDisks::CheckQuorumSpace, &node->peer_disks_),
-           .engine_history = engine.history},
-          {.clock = environment.clock,
-           .random = environment.random,
-           .files = environment.files,
-           .transport = environment.transport,
-           .engine = *node->engine_,
-           .executors = environment.executors,
-           .logger = environment.logger,
-           .data_watcher = node->garbage_filter_.get(),
-           .probe_files = environment.probe_files},
-          std::move(opened), initial, node->ObserverOf(environment)));
+      store::Store::Open({.id = own.identity.store,
+                          .replica = own.replica,
+                          .make_state_machine =
+                              [self = node.get()](const store::Region& region) {
+                                return self->NewStateMachine(region);
+                              },
+                          .has_node_leases =
+                              [state = node->placement_state_] {
+                                return state->View()->cluster_version >=
+                                       placement::cluster_version::kManyRegions;
+                              },
+                          .check_quorum_space = std::bind_front(
+                              &schedule::PeerDisks::CheckQuorumSpace, &node->peer_disks_),
+                          .engine_history = engine.history},
+                         {.clock = environment.clock,
+                          .random = environment.random,
+                          .files = environment.files,
+                          .transport = environment.transport,
+                          .engine = *node->engine_,
+                          .executors = environment.executors,
+                          .logger = environment.logger,
+                          .data_watcher = node->gc_filter_.get(),
+                          .probe_files = environment.probe_files},
+                         std::move(opened), initial, node->MakeStoreObserver(environment)));
   node->raw_ =
       std::make_unique<kv::RawKv>(*node->store_, node->cluster_clock_, own.raw, own.identity.api);
 
@@ -177,7 +182,7 @@ Result<std::unique_ptr<Node>> Node::Open(Options options, Environment environmen
       placement::Placement::Executors{.control = ControlExecutor(environment),
                                       .requests = environment.requests});
   node->OpenServices(environment);
-  node->OpenUpkeep(environment);
+  node->OpenBackgroundWorkers(environment);
   if (engine.history == store::EngineHistory::kRebuilding) {
     FinishEngineResetLater(*node->store_, environment.files, *environment.executors.background,
                            environment.logger);
@@ -185,20 +190,20 @@ Result<std::unique_ptr<Node>> Node::Open(Options options, Environment environmen
   return node;
 }
 
-std::unique_ptr<store::StateMachine> Node::MachineOf(const store::Region& region) {
+std::unique_ptr<store::StateMachine> Node::NewStateMachine(const store::Region& region) {
   if (region.id != store::kPlacementRegion) return std::make_unique<kv::KvStateMachine>(region);
-  return std::make_unique<LentMachine>(placement_state_);
+  return std::make_unique<SharedStateMachine>(placement_state_);
 }
 
 void Node::OpenServices(const Environment& environment) {
   Executor* const reads = environment.executors.reads;
-  cuts_ = std::make_unique<kv::RawCuts>(
-      kv::RawCuts::Options{.is_encoded = options_.identity.api == codec::ApiVersion::kV2},
-      kv::RawCuts::Parts{.store = *store_,
-                         .engine = *engine_,
-                         .writes = raw_->hold(),
-                         .executor = reads != nullptr ? *reads : background_,
-                         .clock = cluster_clock_});
+  raw_snapshots_ = std::make_unique<kv::RawSnapshots>(
+      kv::RawSnapshots::Options{.is_encoded = options_.identity.api == codec::ApiVersion::kV2},
+      kv::RawSnapshots::Deps{.store = *store_,
+                             .engine = *engine_,
+                             .writes = raw_->hold(),
+                             .executor = reads != nullptr ? *reads : background_,
+                             .clock = cluster_clock_});
   txn_ = std::make_unique<kv::TxnKv>(
       *store_, environment.requests, options_.txn, [this](kv::TimestampDone done) {
         placement_->timestamp_relay().Get(
@@ -209,7 +214,7 @@ void Node::OpenServices(const Environment& environment) {
       });
 }
 
-void Node::OpenUpkeep(const Environment& environment) {
+void Node::OpenBackgroundWorkers(const Environment& environment) {
   scheduler_ = std::make_unique<schedule::Scheduler>(
       options_.split, options_.balance,
       schedule::Scheduler::Deps{.store = *store_,
@@ -225,34 +230,34 @@ void Node::OpenUpkeep(const Environment& environment) {
                                 .logger = environment.logger,
                                 .problems = problems_,
                                 .requests_so_far = environment.requests_so_far});
-  garbage_ = std::make_unique<kv::GarbageCollector>(
-      kv::GarbageCollector::Parts{
-          .store = *store_,
-          .scheduler = txn_->scheduler(),
-          .executor = background_,
-          .clock = environment.clock,
-          .logger = environment.logger,
-          .safe_point =
-              [this] {
-                return mvcc::Timestamp(placement::EffectiveGcSafePoint(*placement_state_->View()));
-              }},
-      options_.garbage);
-  comparison_ = std::make_shared<kv::ReplicaComparison>(
-      kv::ReplicaComparison::Parts{.store = *store_,
+  gc_ = std::make_unique<kv::GcWorker>(
+      kv::GcWorker::Deps{.store = *store_,
+                         .scheduler = txn_->scheduler(),
+                         .executor = background_,
+                         .clock = environment.clock,
+                         .logger = environment.logger,
+                         .safe_point =
+                             [this] {
+                               return mvcc::Timestamp(
+                                   placement::EffectiveGcSafePoint(*placement_state_->View()));
+                             }},
+      options_.gc);
+  consistency_checker_ = std::make_shared<kv::ConsistencyChecker>(
+      kv::ConsistencyChecker::Deps{.store = *store_,
                                    .executor = background_,
                                    .clock = environment.clock,
                                    .logger = environment.logger},
-      options_.comparison);
+      options_.consistency_checker);
   health_ = std::make_unique<HealthMonitor>(
-      HealthMonitor::Parts{.store = *store_,
-                           .placement = *placement_,
-                           .problems = problems_,
-                           .executor = ControlExecutor(environment),
-                           .clock = clock_,
-                           .logger = environment.logger,
-                           .process = environment.random.Next(),
-                           .is_replicas_chosen = options_.cluster.replicas != 0});
-  problems_.AddSource([this] { return comparison_->Problems(); });
+      HealthMonitor::Deps{.store = *store_,
+                          .placement = *placement_,
+                          .problems = problems_,
+                          .executor = ControlExecutor(environment),
+                          .clock = clock_,
+                          .logger = environment.logger,
+                          .process = environment.random.Next(),
+                          .is_replicas_chosen = options_.cluster.replicas != 0});
+  problems_.AddSource([this] { return consistency_checker_->Problems(); });
 }
 
 void Node::Start() {
@@ -260,8 +265,8 @@ void Node::Start() {
   scheduler_->ResumeMerges();
   store_->Start();
   health_->Start();
-  garbage_->Start();
-  comparison_->Start();
+  gc_->Start();
+  consistency_checker_->Start();
   scheduler_->Start();
   problems_.AddSource(
       [this] { return DiskStallProblems(store_->disk_monitor(), identity().name); });
@@ -271,21 +276,23 @@ void Node::Reconfigure(const Options& options) {
   raw_->SetLimits(options.raw);
   txn_->SetLimits(options.txn);
   scheduler_->Reconfigure(options.split.region_bytes, options.balance);
-  background_.Post([this, notice = options.garbage.notice] { garbage_->SetNotice(notice); });
+  background_.Post([this, delay = options.gc.safe_point_delay] { gc_->SetSafePointDelay(delay); });
 }
 
 void Node::Drain() {
-  placement_->heartbeats().SayStopping();
-  scheduler_->balancer().HandOver();
+  placement_->heartbeats().AnnounceShutdown();
+  scheduler_->balancer().StartEvictingLeaders();
 }
 
-bool Node::CanHandOver() const { return scheduler_->CanHandOver(); }
+bool Node::CanEvictLeader() const { return scheduler_->CanEvictLeader(); }
 
-schedule::DrawnCluster Node::Draw() const { return scheduler_->Draw(clock_.Now() - started_); }
+schedule::ClusterInfo Node::GetClusterInfo() const {
+  return scheduler_->GetClusterInfo(clock_.Now() - started_);
+}
 
 std::string Node::DescribeCluster() const {
-  return ClusterJson(*placement_, Draw(), scheduler_->dead_after(), health_->Evaluate(),
-                     scheduler_->load().History());
+  return ClusterJson(*placement_, GetClusterInfo(), scheduler_->max_down_time(),
+                     health_->Evaluate(), scheduler_->load().History());
 }
 
 void Node::TransferLeadership(RegionId region, PeerId to) {
@@ -296,7 +303,7 @@ void Node::Stop() { store_->Stop(); }
 
 Status Node::Flush() { return engine_->Flush(); }
 
-Status Node::Compact(engine::Family family, const engine::Bounds& bounds) {
+Status Node::Compact(engine::ColumnFamily family, const engine::Bounds& bounds) {
   return engine_->Compact(family, bounds);
 }
 
@@ -311,9 +318,9 @@ void Node::CollectStatus(UniqueFunction<void(std::string json)> done, StatusScop
                          .replicas = std::move(replicas),
                          .uptime = clock_.Now() - started_,
                          .engine = engine_->Statistics(),
-                         .garbage = garbage_->totals(),
-                         .filtered = garbage_filter_->dropped(),
-                         .hot = scheduler_->load().Hot(),
+                         .gc = gc_->totals(),
+                         .filtered = gc_filter_->dropped(),
+                         .hot = scheduler_->load().HotRegions(),
                          .scope = scope,
                          .process = process_status_(),
                          .health_json = std::move(health)}));

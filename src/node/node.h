@@ -30,17 +30,17 @@
 
 namespace rutile::node {
 
-// The version that stores report. Clients allow features by it.
+// The TiKV version that stores report. Clients enable features based on it.
 inline constexpr const char* kReportedVersion = "8.5.0";
 
 class HealthMonitor;
 
-// One node: a store with its regions, and placement's replica, put together from options and an
-// environment. It knows no flags, no gRPC and no signals, and has no globals, so that several fit
-// into one process.
+// One node: a store with its regions and a replica of placement, assembled from options and an
+// environment. It knows nothing about flags, gRPC or signals and has no global state, so several
+// nodes can run in one process.
 //
-// Calls are safe from any thread unless they say otherwise. Stop() before the environment's
-// executors are shut down; destroy after that.
+// Methods are thread-safe unless they say otherwise. Call Stop() before the environment's executors
+// are shut down, and destroy the node after that.
 class Node {
  public:
   struct Options {
@@ -49,105 +49,110 @@ class Node {
     store::ReplicaOptions replica = {};
     kv::RawLimits raw = {};
     kv::TxnLimits txn = {};
-    kv::GarbageCollector::Options garbage = {};
-    kv::ReplicaComparison::Options comparison = {};
+    kv::GcWorker::Options gc = {};
+    kv::ConsistencyChecker::Options consistency_checker = {};
     schedule::RegionSplitter::Options split = {};
     schedule::Balancer::Options balance = {};
-    // See placement::Heartbeats::Options.
+    // The highest cluster version that this node agrees to; see placement::Heartbeats::Options.
     std::uint64_t cluster_version = placement::cluster_version::kNewest;
     std::string zone = {};
     bool is_encrypted = false;
     wal::Options wal = {};
   };
+  // The dependencies of a node. Everything that is referenced must outlive the node.
   struct Environment {
-    const Clock& clock;  // Goes on while the machine sleeps.
+    const Clock& clock;  // It keeps running while the machine is suspended.
     Random& random;
     FileSystem& files;
     Transport& transport;
     store::Store::Executors executors;
-    Executor& requests;  // Where requests go on that had to wait for others.
+    Executor& requests;  // Requests resume here after waiting for other requests.
     Logger& logger;
     // Opens the key-value engine in the node's directory.
     std::function<Result<std::unique_ptr<engine::KvEngine>>()> open_engine;
-    // The disk has failed: stop the process. Any thread.
+    // Called on any thread when the disk has failed. It must stop the process.
     std::function<void(const Status&)> on_failure;
-    // As store::Store::Observer's.
+    // See store::Store::Observer::on_log_batch.
     std::function<void(const wal::LogWriter::BatchReport&)> on_log_batch = {};
-    // How many requests of clients have come in so far. Any thread.
+    // Returns the number of client requests received so far. Called on any thread.
     std::function<std::uint64_t()> requests_so_far = [] { return std::uint64_t{0}; };
     // See placement::Membership::Options. Both run on the control executor and must not block.
     std::function<void(const std::vector<placement::Member>&)> on_nodes = [](const auto&) {};
     std::function<void()> on_removed = [] {};
-    // See store::Store::Observer::of_core.
-    std::function<raft::Observer*(RegionId region, PeerId peer)> core_observer = {};
+    // See store::Store::Observer::raft_observer_for.
+    std::function<raft::Observer*(RegionId region, PeerId peer)> raft_observer_for = {};
     // Supplies the process's part of the status. Called on any thread.
     std::function<ProcessStatus()> process_status = [] { return ProcessStatus(); };
-    FileSystem* probe_files = nullptr;  // See store::StoreParts.
+    FileSystem* probe_files = nullptr;  // See store::StoreDeps.
   };
 
-  // Recovers what the directory holds. The log gets as many streams as it has executors. Blocking;
-  // on the caller's thread.
+  // Recovers the node from its data directory. The WAL gets one stream for each log executor.
+  // Blocks the calling thread.
   static Result<std::unique_ptr<Node>> Open(Options options, Environment environment);
   ~Node();
   Node(const Node&) = delete;
   Node& operator=(const Node&) = delete;
 
   void Start();
-  // Takes over what can change while it runs: the limits of keys, values and scans, the size of
-  // regions, the balancer's times, and the notice for garbage.
+  // Applies the options that can change at run time: the key, value and scan limits, the region
+  // size, the balancer's delays, and the GC safe point delay.
   void Reconfigure(const Options& options);
-  // Asks `to` to lead a region that is led here, with the locks of transactions that stand in
-  // memory; see store::Store::TransferLeadership.
+  // Transfers the leadership of a region that this node leads to peer `to`, together with the
+  // region's in-memory pessimistic locks; see store::Store::TransferLeadership.
   void TransferLeadership(RegionId region, PeerId to);
   schedule::RegionSplitter& splitter() { return scheduler_->splitter(); }
-  // From now on the node hands leadership of its regions to others, as far as they can take it.
-  // Returns at once.
+  // Starts moving all leaders to other nodes that can take them, and keeps doing so. Returns
+  // immediately.
   void Drain();
-  // Whether it leads anything that others can lead.
-  bool CanHandOver() const;
-  // Answers no further requests.
+  // Returns whether this node leads a region that another node could lead.
+  bool CanEvictLeader() const;
+  // Stops serving requests.
   void Stop();
-  // Makes the engine's data durable so that the next start has less to redo. Blocking; after the
+  // Flushes the engine, so that the next start has less Raft log to replay. Blocks. REQUIRES: the
   // executors have stopped.
   Status Flush();
-  // Likewise of the engine: rewrites what is durable, and leaves out what nobody needs.
-  Status Compact(engine::Family family, const engine::Bounds& bounds);
+  // Manually compacts the flushed data of `family` within `bounds`, which drops obsolete records.
+  // Blocks.
+  Status Compact(engine::ColumnFamily family, const engine::Bounds& bounds);
 
   const Identity& identity() const { return options_.identity; }
   const ClusterSpec& cluster() const { return options_.cluster; }
   store::Store& store() { return *store_; }
   kv::RawKv& raw() { return *raw_; }
-  kv::RawCuts& cuts() { return *cuts_; }
+  kv::RawSnapshots& raw_snapshots() { return *raw_snapshots_; }
   kv::TxnKv& txn() { return *txn_; }
-  const kv::GarbageCollector& garbage() const { return *garbage_; }
-  const kv::GarbageFilter& garbage_filter() const { return *garbage_filter_; }
-  const kv::ReplicaComparison& comparison() const { return *comparison_; }
+  const kv::GcWorker& gc() const { return *gc_; }
+  const kv::GcCompactionFilter& gc_filter() const { return *gc_filter_; }
+  const kv::ConsistencyChecker& consistency_checker() const { return *consistency_checker_; }
   placement::Placement& placement() { return *placement_; }
-  // The cluster's time, by which what is served here lasts or expires.
+  // Returns the cluster-wide clock, which decides when TTLs and leases served by this node expire.
   const Clock& cluster_clock() const { return cluster_clock_; }
   const engine::KvEngine& engine() const { return *engine_; }
   // Where components report problems, which become part of the cluster's health.
   ProblemRegistry& problems() { return problems_; }
   const HealthMonitor& health() const { return *health_; }
 
-  // The state of this node as JSON: identity, members, and each replica with its cursors;
-  // docs/operations/status.md. `done` runs on an executor of the node.
+  // Collects the status of this node as JSON: its identity, the cluster's members, and each replica
+  // with its log cursors (docs/operations/status.md). `done` runs on one of the node's executors.
   void CollectStatus(UniqueFunction<void(std::string json)> done, StatusScope scope = {});
-  // The whole cluster as this node knows it, and the same as JSON; see ClusterJson. Any thread.
-  schedule::DrawnCluster Draw() const;
+  // Returns this node's current view of the whole cluster.
+  schedule::ClusterInfo GetClusterInfo() const;
   schedule::RegionMerger& merger() { return scheduler_->merger(); }
+  // Returns that view as JSON; see ClusterJson().
   std::string DescribeCluster() const;
 
  private:
   Node(Options options, const Environment& environment);
 
+  // Opens the WAL. If the number of streams changes, this updates and saves `options->identity`.
   static Result<wal::LogStreams::Opened> OpenLogs(Options* options, const Environment& environment);
-  store::Store::Observer ObserverOf(const Environment& environment);
-  // Of a region, when the store opens its replica.
-  std::unique_ptr<store::StateMachine> MachineOf(const store::Region& region);
-  // What uses the store and placement.
+  store::Store::Observer MakeStoreObserver(const Environment& environment);
+  // Creates the state machine for `region`. The store calls this when it opens a replica.
+  std::unique_ptr<store::StateMachine> NewStateMachine(const store::Region& region);
+  // Creates the request handlers that depend on the store and on placement.
   void OpenServices(const Environment& environment);
-  void OpenUpkeep(const Environment& environment);  // Of regions, in the background.
+  // Creates the scheduler, the GC worker, the consistency checker and the health monitor.
+  void OpenBackgroundWorkers(const Environment& environment);
 
   const Options options_;
   const Clock& clock_;
@@ -158,19 +163,20 @@ class Node {
   ProblemRegistry problems_;
   schedule::PeerDisks peer_disks_;
   std::unique_ptr<engine::KvEngine> engine_;
-  std::shared_ptr<kv::GarbageFilter> garbage_filter_;
-  // Also while no replica of placement's is here: on a node that joins it comes later.
+  std::shared_ptr<kv::GcCompactionFilter> gc_filter_;
+  // Placement's state exists even while this node has no replica of the placement group. A joining
+  // node gets that replica later.
   const std::shared_ptr<placement::StateMachine> placement_state_ =
       std::make_shared<placement::StateMachine>();
   std::unique_ptr<store::Store> store_;
   std::unique_ptr<kv::RawKv> raw_;
-  std::unique_ptr<kv::RawCuts> cuts_;
+  std::unique_ptr<kv::RawSnapshots> raw_snapshots_;
   std::unique_ptr<placement::Placement> placement_;
   std::unique_ptr<kv::TxnKv> txn_;
   std::unique_ptr<schedule::Scheduler> scheduler_;
   std::unique_ptr<HealthMonitor> health_;
-  std::unique_ptr<kv::GarbageCollector> garbage_;
-  std::shared_ptr<kv::ReplicaComparison> comparison_;
+  std::unique_ptr<kv::GcWorker> gc_;
+  std::shared_ptr<kv::ConsistencyChecker> consistency_checker_;
 };
 
 }  // namespace rutile::node

@@ -9,8 +9,9 @@ namespace {
 
 using Json = nlohmann::ordered_json;
 
-// Printable ASCII as it is, everything else as \xNN: JSON strings hold text, keys hold bytes.
-std::string Escaped(const std::string& bytes) {
+// Keeps printable ASCII and writes every other byte as \xNN, because keys are arbitrary bytes and
+// JSON strings must be Unicode.
+std::string EscapeKey(const std::string& bytes) {
   static constexpr char kDigits[] = "0123456789abcdef";
   std::string out;
   for (const char c : bytes) {
@@ -25,11 +26,15 @@ std::string Escaped(const std::string& bytes) {
 }
 
 Json PeerJson(const store::Region& region, const raft::PeerStatus& peer, Index last) {
-  const store::Peer* where = region.FindPeer(peer.id);
-  return {{"peer", peer.id.value()},   {"store", where == nullptr ? 0 : where->store.value()},
-          {"state", peer.state},       {"match", peer.match.value()},
-          {"next", peer.next.value()}, {"lag", last.value() - peer.match.value()},
-          {"active", peer.active},     {"inflight", peer.inflight}};
+  const store::Peer* region_peer = region.FindPeer(peer.id);
+  return {{"peer", peer.id.value()},
+          {"store", region_peer == nullptr ? 0 : region_peer->store.value()},
+          {"state", peer.state},
+          {"match", peer.match.value()},
+          {"next", peer.next.value()},
+          {"lag", last.value() - peer.match.value()},
+          {"active", peer.active},
+          {"inflight", peer.inflight}};
 }
 
 std::string_view RoleName(store::PeerRole role) {
@@ -43,20 +48,20 @@ std::string_view RoleName(store::PeerRole role) {
   return "";
 }
 
-Json HotJson(const StatusParts& parts) {
+Json HotJson(const StatusInput& input) {
   Json all = Json::array();
-  for (const schedule::HotRange& range : parts.hot) {
-    const std::optional<placement::Route> route = parts.placement.regions().FindRoute(range.region);
+  for (const schedule::HotRange& range : input.hot) {
+    const std::optional<placement::Route> route = input.placement.regions().FindRoute(range.region);
     if (!route) continue;
     all.push_back({{"region", range.region.value()},
-                   {"start_key", Escaped(route->region.start_key)},
-                   {"end_key", Escaped(route->region.end_key)},
+                   {"start_key", EscapeKey(route->region.start_key)},
+                   {"end_key", EscapeKey(route->region.end_key)},
                    {"reads_per_second", range.reads},
                    {"writes_per_second", range.writes},
                    {"bytes_per_second", range.bytes},
-                   {"processors", range.processors}});
+                   {"processors", range.cpus}});
     if (!range.key) continue;
-    all.back()["key"] = Escaped(*range.key);
+    all.back()["key"] = EscapeKey(*range.key);
     all.back()["key_requests_per_second"] = range.key_requests;
   }
   return all;
@@ -66,13 +71,13 @@ Json ReplicaJson(const store::ReplicaStatus& replica) {
   const store::Region& region = replica.region;
   Json json = {{"region", region.id.value()},
                {"kind", region.id == store::kPlacementRegion ? "placement" : "keys"},
-               {"start_key", Escaped(region.start_key)},
-               {"end_key", Escaped(region.end_key)},
+               {"start_key", EscapeKey(region.start_key)},
+               {"end_key", EscapeKey(region.end_key)},
                {"conf_version", region.epoch.conf_version},
                {"version", region.epoch.version},
                {"peer", replica.self.value()},
                {"role", raft::ToString(replica.role)},
-               {"quiet", replica.quiet},
+               {"quiet", replica.hibernated},
                {"leader", replica.leader.value()},
                {"term", replica.term.value()},
                {"base", replica.base.value()},
@@ -103,96 +108,99 @@ Json ReplicaJson(const store::ReplicaStatus& replica) {
   }
   if (replica.impaired_until) json["impaired_until"] = replica.impaired_until->value();
   if (!replica.poisoned.empty()) json["poisoned"] = replica.poisoned;
-  if (region.frozen) json["frozen_for"] = region.frozen->target.value();
+  if (region.pending_merge) json["frozen_for"] = region.pending_merge->target.value();
   return json;
 }
 
-bool IsBehindOrWaits(const store::ReplicaStatus& replica) {
-  constexpr std::uint64_t kFar = 1000;
-  const auto is_far = [&](Index index) { return index.value() + kFar < replica.last.value(); };
-  return replica.region.frozen || is_far(replica.applied) ||
+bool IsLaggingOrMerging(const store::ReplicaStatus& replica) {
+  constexpr std::uint64_t kMaxLag = 1000;
+  const auto is_lagging = [&](Index index) {
+    return index.value() + kMaxLag < replica.last.value();
+  };
+  return replica.region.pending_merge || is_lagging(replica.applied) ||
          std::ranges::any_of(replica.peers, [&](const raft::PeerStatus& peer) {
-           return !peer.active || is_far(peer.match);
+           return !peer.active || is_lagging(peer.match);
          });
 }
 
-void AddReplicas(const StatusParts& parts, Json& json) {
+void AddReplicas(const StatusInput& input, Json& json) {
   constexpr std::size_t kMaxListedReplicas = 1000;
-  const bool lists_all = !parts.scope.is_brief || parts.replicas.size() <= kMaxListedReplicas;
-  // Each kind has a limit of its own, so that none hides another.
+  const bool lists_all = !input.scope.is_brief || input.replicas.size() <= kMaxListedReplicas;
+  // Each category has its own limit, so that one cannot crowd out another.
   std::size_t broken = 0, leaderless = 0, behind = 0;
-  std::size_t unlisted = 0, leads = 0, quiet = 0, bytes = 0;
+  std::size_t unlisted = 0, leads = 0, hibernated_count = 0, bytes = 0;
   Json listed = Json::array();
-  for (const store::ReplicaStatus& replica : parts.replicas) {
+  for (const store::ReplicaStatus& replica : input.replicas) {
     const RegionId id = replica.region.id;
-    if (lists_all || id == parts.scope.region || id == store::kPlacementRegion ||
+    if (lists_all || id == input.scope.region || id == store::kPlacementRegion ||
         ((replica.impaired_until || !replica.poisoned.empty()) && ++broken <= kMaxListedReplicas) ||
         (replica.leader.IsZero() && ++leaderless <= kMaxListedReplicas) ||
-        (IsBehindOrWaits(replica) && ++behind <= kMaxListedReplicas)) {
+        (IsLaggingOrMerging(replica) && ++behind <= kMaxListedReplicas)) {
       listed.push_back(ReplicaJson(replica));
       continue;
     }
     ++unlisted;
     if (replica.role == raft::Role::kLeader) ++leads;
-    if (replica.quiet) ++quiet;
+    if (replica.hibernated) ++hibernated_count;
     bytes += replica.resident_bytes;
   }
   json["replicas"] = std::move(listed);
   if (unlisted == 0) return;
-  json["unlisted"] = {
-      {"replicas", unlisted}, {"leads", leads}, {"quiet", quiet}, {"log_bytes_in_memory", bytes}};
+  json["unlisted"] = {{"replicas", unlisted},
+                      {"leads", leads},
+                      {"quiet", hibernated_count},
+                      {"log_bytes_in_memory", bytes}};
 }
 
 }  // namespace
 
-std::string StatusJson(const StatusParts& parts) {
-  Json json = {{"cluster_id", parts.identity.cluster.value()},
-               {"store_id", parts.identity.store.value()},
-               {"name", parts.identity.name},
-               {"api_version", ToString(parts.identity.api)},
-               {"uptime_seconds", ToSeconds(parts.uptime)}};
-  const std::optional<placement::Member> leader = parts.placement.Leader();
+std::string StatusJson(const StatusInput& input) {
+  Json json = {{"cluster_id", input.identity.cluster.value()},
+               {"store_id", input.identity.store.value()},
+               {"name", input.identity.name},
+               {"api_version", ToString(input.identity.api)},
+               {"uptime_seconds", ToSeconds(input.uptime)}};
+  const std::optional<placement::Member> leader = input.placement.Leader();
   json["placement_leader"] = leader ? Json(leader->name) : Json(nullptr);
-  const std::uint64_t version = parts.placement.View()->cluster_version;
+  const std::uint64_t version = input.placement.View()->cluster_version;
   const bool is_newest = version >= placement::cluster_version::kNewest;
-  json["health"] = ParseJson<Json>(parts.health_json);
+  json["health"] = ParseJson<Json>(input.health_json);
   json["cluster_version"] = version;
   json["cluster_version_held_by"] =
-      is_newest ? "" : parts.placement.store_tracker().AgreedVersion().held_by;
+      is_newest ? "" : input.placement.store_tracker().AgreedVersion().held_by;
   json["members"] = Json::array();
-  for (const placement::StoreStatus& store : parts.placement.Stores()) {
+  for (const placement::StoreStatus& store : input.placement.Stores()) {
     Json member = {{"store_id", store.info.id.value()},
                    {"name", store.info.name},
                    {"address", store.info.address},
                    {"version", store.info.version}};
-    member["status_address"] = store.news.status_address;
+    member["status_address"] = store.heartbeat.status_address;
     member["clock_off_by_seconds"] =
-        store.clock_off_by ? Json(ToSeconds(*store.clock_off_by)) : Json(nullptr);
+        store.clock_skew ? Json(ToSeconds(*store.clock_skew)) : Json(nullptr);
     member["silent_seconds"] =
-        store.silent_for ? Json(ToSeconds(*store.silent_for)) : Json(nullptr);
+        store.heartbeat_age ? Json(ToSeconds(*store.heartbeat_age)) : Json(nullptr);
     json["members"].push_back(std::move(member));
   }
-  AddReplicas(parts, json);
-  json["hot"] = HotJson(parts);
-  json["disk"] = {{"free_bytes", parts.disk.free_bytes()}};
-  if (const std::string reason = parts.disk.reason(); !reason.empty()) {
+  AddReplicas(input, json);
+  json["hot"] = HotJson(input);
+  json["disk"] = {{"free_bytes", input.disk.free_bytes()}};
+  if (const std::string reason = input.disk.reason(); !reason.empty()) {
     json["disk"]["refuses_growth"] = reason;
   }
-  if (!parts.damage.empty()) json["disk"]["damage"] = parts.damage;
-  const kv::GarbageCollector::Totals& garbage = parts.garbage;
-  json["garbage"] = {
-      {"safe_point", garbage.safe_point.value()}, {"waiting_regions", garbage.waiting},
-      {"records_removed", garbage.records},       {"records_looked_at", garbage.looked_at},
-      {"records_filtered", parts.filtered},       {"regions_done", garbage.regions},
-      {"regions_spared", garbage.spared},         {"regions_given_up", garbage.failures}};
-  json["warnings"] = parts.process.warnings;
+  if (!input.damage.empty()) json["disk"]["damage"] = input.damage;
+  const kv::GcWorker::Totals& gc = input.gc;
+  json["garbage"] = {{"safe_point", gc.safe_point.value()}, {"waiting_regions", gc.waiting},
+                     {"records_removed", gc.records},       {"records_looked_at", gc.scanned},
+                     {"records_filtered", input.filtered},  {"regions_done", gc.regions},
+                     {"regions_spared", gc.skipped},        {"regions_given_up", gc.failures}};
+  json["warnings"] = input.process.warnings;
   json["unsupported_calls"] = Json::array();
-  for (const ProcessStatus::UnsupportedCall& call : parts.process.unsupported_calls) {
+  for (const ProcessStatus::UnsupportedCall& call : input.process.unsupported_calls) {
     json["unsupported_calls"].push_back(
         {{"protocol", call.protocol}, {"call", call.name}, {"count", call.count}});
   }
   json["engine"] = Json::object();
-  for (const auto& [name, value] : parts.engine) json["engine"][name] = value;
+  for (const auto& [name, value] : input.engine) json["engine"][name] = value;
   return DumpJson(json);
 }
 

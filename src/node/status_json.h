@@ -15,10 +15,11 @@
 
 namespace rutile::node {
 
-// Which replicas a status lists. All of a hundred thousand take seconds, and 70 MB.
+// Selects the replicas that a status lists. Listing 100,000 replicas takes seconds and 70 MB.
 struct StatusScope {
-  bool is_brief = false;  // Of many, only those that need attention,
-  RegionId region = {};   // and this one.
+  // If set, a node with many replicas lists only those that need attention.
+  bool is_brief = false;
+  RegionId region = {};  // This region is always listed.
 };
 
 // The part of the status that comes from the process around the node. None of it makes the node
@@ -33,24 +34,26 @@ struct ProcessStatus {
   std::vector<std::string> warnings = {};  // Each says what is wrong and what to do.
 };
 
-// What the status of a node is made of.
-struct StatusParts {
+// The data from which StatusJson() builds the status of a node.
+struct StatusInput {
   const Identity& identity;
   const placement::Placement& placement;
   const store::DiskGuard& disk;
   std::vector<std::string> damage = {};  // See store::Store::damage().
   std::vector<store::ReplicaStatus> replicas = {};
   Duration uptime = {};
+  // The engine's statistics, by name.
   std::vector<std::pair<std::string, std::uint64_t>> engine = {};
-  kv::GarbageCollector::Totals garbage = {};
-  std::uint64_t filtered = 0;  // Records of transactions that compactions have left out.
+  kv::GcWorker::Totals gc = {};
+  std::uint64_t filtered = 0;  // The number of MVCC records that the compaction filter dropped.
   std::vector<schedule::HotRange> hot = {};
   StatusScope scope = {};
   ProcessStatus process = {};
   std::string health_json = "{}";  // See HealthJson().
 };
 
-// One JSON object; docs/operations/status.md lists its fields. Keys in escaped form.
-std::string StatusJson(const StatusParts& parts);
+// Returns the status as one JSON object, with keys in escaped form. docs/operations/status.md lists
+// the fields.
+std::string StatusJson(const StatusInput& input);
 
 }  // namespace rutile::node

@@ -21,7 +21,8 @@ Result<std::vector<Pair>> DecodeList(std::string_view list) {
     const std::string_view from = reader.rest();
     Pair pair{.key = reader.Bytes(), .value = reader.Bytes(), .time = reader.Varint()};
     const std::uint8_t flags = reader.Fixed8();
-    if (!reader.ok() || flags > 1) return Status(Code::kCorruption, "this is no list of pairs");
+    if (!reader.ok() || flags > 1)
+      return Status(Code::kCorruption, "malformed list of key-value pairs");
     pair.is_deleted = flags == 1;
     pair.record = from.substr(0, from.size() - reader.rest().size());
     pairs.push_back(pair);
@@ -46,7 +47,7 @@ std::string Encode(const Fingerprints& fingerprints) {
 
 Result<Fingerprints> DecodeFingerprints(std::string_view bytes) {
   if (bytes.size() % Fingerprint::kBytes != 0) {
-    return Status(Code::kCorruption, "this is no list of fingerprints");
+    return Status(Code::kCorruption, "malformed list of fingerprints");
   }
   Fingerprints fingerprints(bytes.size() / Fingerprint::kBytes);
   codec::Reader reader(bytes);

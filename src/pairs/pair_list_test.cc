@@ -22,13 +22,13 @@ TEST(PairList, HasGoldenBytes) {
   EXPECT_TRUE(pairs[1].is_deleted);
 }
 
-TEST(PairList, OneThatEndsWithinARecordIsNone) {
+TEST(PairList, ATruncatedRecordIsRejected) {
   for (std::size_t size = 1; size < TwoPairs().size(); ++size) {
     EXPECT_EQ(size == 8, DecodeList(TwoPairs().substr(0, size)).ok()) << size;
   }
 }
 
-// As Python's `xxhash` computes it.
+// The expected hash was computed with Python's `xxhash`.
 TEST(Fingerprint, HasGoldenBytes) {
   const Fingerprints one = {Fingerprint::Of("record", 42)};
   EXPECT_EQ((Fingerprint{.high = 0x4fc60306fd33239f, .low = 0xad79f68e194ebf1b}), one[0]);

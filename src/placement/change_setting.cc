@@ -6,25 +6,27 @@
 namespace rutile::placement {
 namespace {
 
-struct SettingErrand {
+// The state of one ChangeSetting() call, shared by its attempts.
+struct SettingUpdate {
   Placement& placement;
   std::string name;
   SettingChange change;
   UniqueFunction<void(Status)> done;
 };
 
-// An attempt fails only because another one succeeds.
-void AttemptChange(const std::shared_ptr<SettingErrand>& errand) {
-  errand->placement.CurrentView([errand](const Result<std::shared_ptr<const State>>& view) {
-    if (!view.ok()) return errand->done(view.status());
-    const Settings& now = *view.value()->settings;
-    Result<std::optional<std::string>> value = errand->change(now);
-    if (!value.ok()) return errand->done(value.status());
-    errand->placement.Execute(
-        PutSetting{.revision = now.revision, .name = errand->name, .value = value.value()},
-        [errand](const Result<std::string>& result) {
-          if (result.ok() && result.value() != "1") return AttemptChange(errand);
-          errand->done(result.status());
+// Retries without a limit, because an attempt conflicts only if another change has succeeded.
+void AttemptChange(const std::shared_ptr<SettingUpdate>& update) {
+  update->placement.CurrentView([update](const Result<std::shared_ptr<const State>>& view) {
+    if (!view.ok()) return update->done(view.status());
+    const Settings& current = *view.value()->settings;
+    Result<std::optional<std::string>> value = update->change(current);
+    if (!value.ok()) return update->done(value.status());
+    update->placement.Execute(
+        PutSetting{.revision = current.revision, .name = update->name, .value = value.value()},
+        [update](const Result<std::string>& result) {
+          // PutSetting returns "1" if the revision matched. Otherwise another change came first.
+          if (result.ok() && result.value() != "1") return AttemptChange(update);
+          update->done(result.status());
         });
   });
 }
@@ -33,12 +35,12 @@ void AttemptChange(const std::shared_ptr<SettingErrand>& errand) {
 
 void ChangeSetting(Placement& placement, std::string name, SettingChange change,
                    UniqueFunction<void(Status)> done) {
-  const std::shared_ptr<SettingErrand> errand(
-      new SettingErrand{placement, std::move(name), std::move(change), std::move(done)});
+  const std::shared_ptr<SettingUpdate> update(
+      new SettingUpdate{placement, std::move(name), std::move(change), std::move(done)});
   placement.version_raiser().ReachVersion(cluster_version::kSettings,
-                                          [errand](const Status& reached) {
-                                            if (!reached.ok()) return errand->done(reached);
-                                            AttemptChange(errand);
+                                          [update](const Status& reached) {
+                                            if (!reached.ok()) return update->done(reached);
+                                            AttemptChange(update);
                                           });
 }
 

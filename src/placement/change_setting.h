@@ -10,11 +10,12 @@
 
 namespace rutile::placement {
 
-// What a setting is to become, from what all are now; nothing: it goes. May run more than once.
-using SettingChange = std::function<Result<std::optional<std::string>>(const Settings& now)>;
+// Computes the new value of a setting from the current settings. Returning nullopt deletes the
+// setting. It may be called more than once.
+using SettingChange = std::function<Result<std::optional<std::string>>(const Settings& current)>;
 
-// Changes one setting, so that no change of somebody else is lost. Errors are those of `change`,
-// and as for VersionRaiser::ReachVersion() and Placement::Execute().
+// Changes one setting with a compare-and-swap loop, so that concurrent changes are not lost. It
+// fails with the error of `change`, VersionRaiser::ReachVersion() or Placement::Execute().
 void ChangeSetting(Placement& placement, std::string name, SettingChange change,
                    UniqueFunction<void(Status)> done);
 

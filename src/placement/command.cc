@@ -27,7 +27,7 @@ enum class CommandKind : std::uint8_t {
   kSetStoreState = 14,
   kSetReplicas = 15,
   kPutSetting = 16,
-  kValues = 32,
+  kEtcd = 32,
 };
 
 void PutOptional(std::string* out, const std::optional<std::string>& value) {
@@ -117,9 +117,9 @@ struct Encoder {
     codec::PutBytes(&out, c.name);
     PutOptional(&out, c.value);
   }
-  void operator()(const ValueCommand& c) {
-    Begin(CommandKind::kValues);
-    AppendValueCommand(c, &out);
+  void operator()(const EtcdCommand& c) {
+    Begin(CommandKind::kEtcd);
+    AppendEtcdCommand(c, &out);
   }
 };
 
@@ -195,16 +195,16 @@ Result<Command> DecodeCommand(std::string_view bytes) {
     case CommandKind::kSetStoreState: {
       const StoreId store(reader.Varint());
       const std::uint8_t state = reader.Fixed8();
-      if (state > static_cast<std::uint8_t>(StoreState::kFilling)) {
-        return Status(Code::kCorruption, "placement command: a store in an unknown state");
+      if (state > static_cast<std::uint8_t>(StoreState::kPreparing)) {
+        return Status(Code::kCorruption, "placement command: unknown store state");
       }
       command = SetStoreState{.store = store, .state = static_cast<StoreState>(state)};
       break;
     }
     case CommandKind::kSetReplicas: command = SetReplicas{reader.Varint()}; break;
     case CommandKind::kPutSetting: command = GetPutSetting(reader); break;
-    case CommandKind::kValues: {
-      RUTILE_ASSIGN_OR_RETURN(command, DecodeValueCommand(reader.rest()));
+    case CommandKind::kEtcd: {
+      RUTILE_ASSIGN_OR_RETURN(command, DecodeEtcdCommand(reader.rest()));
       return command;
     }
     default:
@@ -224,7 +224,7 @@ std::uint64_t ClusterVersionFor(std::string_view bytes) {
     case CommandKind::kSetStoreState:
     case CommandKind::kSetReplicas: return cluster_version::kMoves;
     case CommandKind::kPutSetting: return cluster_version::kSettings;
-    case CommandKind::kValues: return cluster_version::kSplits;
+    case CommandKind::kEtcd: return cluster_version::kSplits;
     default: return cluster_version::kFirst;
   }
 }

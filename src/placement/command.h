@@ -45,13 +45,15 @@ struct SetServiceSafePoint {
   std::uint64_t now_seconds = 0;
 };
 
-// Writes one etcd key outside of a transaction. Unlike ValueCommand, every cluster version has it.
+// Writes one etcd key outside of a transaction. Unlike EtcdCommand, it is available at every
+// cluster version.
 struct PutValue {
   std::string key = {};
   std::optional<std::string> value = {};  // If it is absent, the key is deleted.
 };
 
-// Acts like PutValue if the key has the expected value. The result is "1" if it had, otherwise "0".
+// Acts like PutValue if the key has the expected value. The result is "1" on a match, otherwise
+// "0".
 struct CompareAndPutValue {
   std::string key = {};
   std::optional<std::string> expected = {};  // If it is absent, the key must not exist.
@@ -105,7 +107,7 @@ struct SetReplicas {
   std::uint64_t count = 0;
 };
 
-// Changes a setting if the settings are still at `revision`. The result is "1" if they were,
+// Changes a setting if the settings are still at `revision`. The result is "1" on a match,
 // otherwise "0".
 struct PutSetting {
   std::uint64_t revision = 0;
@@ -113,11 +115,11 @@ struct PutSetting {
   std::optional<std::string> value = {};  // If it is absent, the setting is deleted.
 };
 
-// ValueCommand is a request of the etcd API. Its result is encoded with EncodeValueOutcome().
+// EtcdCommand is a request of the etcd API. Its result is encoded with EncodeEtcdOutcome().
 using Command = std::variant<PutStore, AllocateIds, RaiseTimestampBound, RaiseGcSafePoint,
                              SetServiceSafePoint, PutValue, CompareAndPutValue, CreateKeyspace,
                              SetKeyspaceState, RaiseClusterVersion, BeginMove, EndMove, AddStore,
-                             SetStoreState, SetReplicas, PutSetting, ValueCommand>;
+                             SetStoreState, SetReplicas, PutSetting, EtcdCommand>;
 
 std::string EncodeCommand(const Command& command);
 Result<Command> DecodeCommand(std::string_view bytes);

@@ -14,25 +14,25 @@
 namespace rutile::placement {
 namespace {
 
-// This is about what an entry of a std::map takes beside its bytes.
+// The approximate memory overhead of an entry of a std::map.
 constexpr std::size_t kMapEntryBytes = 128;
 
 struct TxnShape {
-  std::size_t operations = 0;  // In all branches.
-  std::size_t scans = 0;       // On the path through the branches that has the most.
+  std::size_t operations = 0;  // The total over all branches.
+  std::size_t scans = 0;       // The maximum over all paths through the branches.
 };
 
-TxnShape ShapeOf(const ValueTxn& txn);
+TxnShape ShapeOf(const EtcdTxn& txn);
 
-TxnShape ShapeOf(const std::vector<ValueOperation>& branch) {
+TxnShape ShapeOf(const std::vector<EtcdOp>& branch) {
   TxnShape shape{.operations = branch.size()};
-  for (const ValueOperation& operation : branch) {
-    if (const auto* read = std::get_if<ReadValues>(&operation)) {
+  for (const EtcdOp& operation : branch) {
+    if (const auto* read = std::get_if<EtcdRangeOp>(&operation)) {
       if (!read->keys.end.empty()) ++shape.scans;
-    } else if (const auto* erase = std::get_if<DeleteValues>(&operation)) {
+    } else if (const auto* erase = std::get_if<EtcdDeleteOp>(&operation)) {
       if (!erase->keys.end.empty()) ++shape.scans;
-    } else if (const auto* nested = std::get_if<std::vector<ValueTxn>>(&operation)) {
-      for (const ValueTxn& txn : *nested) {
+    } else if (const auto* nested = std::get_if<std::vector<EtcdTxn>>(&operation)) {
+      for (const EtcdTxn& txn : *nested) {
         const TxnShape inner = ShapeOf(txn);
         shape.operations += inner.operations;
         shape.scans += inner.scans;
@@ -42,11 +42,11 @@ TxnShape ShapeOf(const std::vector<ValueOperation>& branch) {
   return shape;
 }
 
-TxnShape ShapeOf(const ValueTxn& txn) {
+TxnShape ShapeOf(const EtcdTxn& txn) {
   const TxnShape success = ShapeOf(txn.success), failure = ShapeOf(txn.failure);
   TxnShape shape{.operations = txn.compare.size() + success.operations + failure.operations,
                  .scans = std::max(success.scans, failure.scans)};
-  for (const CompareValues& compare : txn.compare) {
+  for (const EtcdCompare& compare : txn.compare) {
     if (!compare.keys.end.empty()) ++shape.scans;
   }
   return shape;
@@ -74,12 +74,12 @@ std::size_t BytesOfMap(const Map& map) {
 struct ProposalChecker {
   const State& state;
 
-  Status operator()(const ValueCommand& command) const {
-    const auto* txn = std::get_if<ValueTxn>(&command);
+  Status operator()(const EtcdCommand& command) const {
+    const auto* txn = std::get_if<EtcdTxn>(&command);
     if (txn == nullptr) return {};
     RUTILE_RETURN_IF_ERROR(CheckTxnShape(*txn));
-    ValueBudget budget(ValueBudget::kProposal);
-    EstimateTxn(state.values, *txn, budget);
+    EtcdBudget budget(EtcdBudget::kProposal);
+    EstimateTxn(state.etcd, *txn, budget);
     return budget.status();
   }
 
@@ -152,10 +152,10 @@ struct ProposalChecker {
 
 }  // namespace
 
-Status CheckTxnShape(const ValueTxn& txn) {
+Status CheckTxnShape(const EtcdTxn& txn) {
   const TxnShape shape = ShapeOf(txn);
   if (shape.operations <= command_limits::kMaxTxnOperations &&
-      shape.scans <= ValueBudget::kProposal.scans) {
+      shape.scans <= EtcdBudget::kProposal.scans) {
     return {};
   }
   // Clients compare this text with etcd's.

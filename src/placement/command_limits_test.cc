@@ -14,22 +14,22 @@
 namespace rutile::placement {
 namespace {
 
-ValueKeys AllKeys() { return {.key = "a", .end = "z"}; }
+EtcdKeyRange AllKeys() { return {.key = "a", .end = "z"}; }
 
-ValueTxn Repeated(const ValueOperation& operation, std::size_t times) {
-  return {.success = std::vector<ValueOperation>(times, operation)};
+EtcdTxn Repeated(const EtcdOp& operation, std::size_t times) {
+  return {.success = std::vector<EtcdOp>(times, operation)};
 }
 
-ValueOperation AsNestedTxn(ValueTxn txn) { return std::vector<ValueTxn>{std::move(txn)}; }
+EtcdOp AsNestedTxn(EtcdTxn txn) { return std::vector<EtcdTxn>{std::move(txn)}; }
 
 class CommandLimits : public ::testing::Test {
  protected:
   void PutMebibytes(int count) {
     engine::WriteBatch changes;
     for (int i = 0; i < count; ++i) {
-      state_.values.Put("k" + std::to_string(i), std::string(1u << 20, 'v'), 0, changes);
+      state_.etcd.Put("k" + std::to_string(i), std::string(1u << 20, 'v'), 0, changes);
     }
-    state_.values.EndRevision(changes);
+    state_.etcd.EndRevision(changes);
   }
   Code CodeOf(const Command& command) const {
     return CheckProposal(state_, EncodeCommand(command)).code();
@@ -39,72 +39,71 @@ class CommandLimits : public ::testing::Test {
 };
 
 TEST_F(CommandLimits, EveryTransactionWithoutNestingHasAnAllowedShape) {
-  ValueTxn txn = Repeated(DeleteValues{.keys = AllKeys()}, 128);
+  EtcdTxn txn = Repeated(EtcdDeleteOp{.keys = AllKeys()}, 128);
   txn.failure = txn.success;
   txn.compare.assign(128, {.keys = AllKeys()});
-  EXPECT_EQ(CodeOf(ValueCommand(txn)), Code::kOk);
-  txn.success.push_back(AsNestedTxn(Repeated(ReadValues{.keys = AllKeys()}, 1)));
-  EXPECT_EQ(CodeOf(ValueCommand(txn)), Code::kInvalidArgument);
+  EXPECT_EQ(CodeOf(EtcdCommand(txn)), Code::kOk);
+  txn.success.push_back(AsNestedTxn(Repeated(EtcdRangeOp{.keys = AllKeys()}, 1)));
+  EXPECT_EQ(CodeOf(EtcdCommand(txn)), Code::kInvalidArgument);
 }
 
 TEST_F(CommandLimits, NestingDoesNotMultiplyTheOperations) {
-  const ValueOperation reads = AsNestedTxn(Repeated(ReadValues{.keys = {.key = "k"}}, 63));
+  const EtcdOp reads = AsNestedTxn(Repeated(EtcdRangeOp{.keys = {.key = "k"}}, 63));
   EXPECT_TRUE(CheckTxnShape(Repeated(reads, 64)).ok());
   EXPECT_FALSE(CheckTxnShape(Repeated(reads, 65)).ok());
 }
 
-TEST_F(CommandLimits, ALargeResultIsRefusedBeforeItIsProposed) {
+TEST_F(CommandLimits, LargeResultIsRejectedBeforeItIsProposed) {
   PutMebibytes(16);
-  const auto code_of = [this](const ValueOperation& operation, std::size_t times) {
-    return CodeOf(ValueCommand(Repeated(operation, times)));
+  const auto code_of = [this](const EtcdOp& operation, std::size_t times) {
+    return CodeOf(EtcdCommand(Repeated(operation, times)));
   };
-  EXPECT_EQ(code_of(ReadValues{.keys = AllKeys(), .limit = 1}, 14), Code::kOk);
-  EXPECT_EQ(code_of(ReadValues{.keys = AllKeys(), .limit = 1}, 15), Code::kInvalidArgument);
-  EXPECT_EQ(code_of(ReadValues{.keys = AllKeys(), .count_only = true}, 128), Code::kOk);
-  EXPECT_EQ(code_of(DeleteValues{.keys = AllKeys()}, 1), Code::kOk);
-  EXPECT_EQ(code_of(DeleteValues{.keys = AllKeys(), .wants_previous = true}, 1),
-            Code::kInvalidArgument);
-  ValueTxn previous, kept;
+  EXPECT_EQ(code_of(EtcdRangeOp{.keys = AllKeys(), .limit = 1}, 14), Code::kOk);
+  EXPECT_EQ(code_of(EtcdRangeOp{.keys = AllKeys(), .limit = 1}, 15), Code::kInvalidArgument);
+  EXPECT_EQ(code_of(EtcdRangeOp{.keys = AllKeys(), .count_only = true}, 128), Code::kOk);
+  EXPECT_EQ(code_of(EtcdDeleteOp{.keys = AllKeys()}, 1), Code::kOk);
+  EXPECT_EQ(code_of(EtcdDeleteOp{.keys = AllKeys(), .prev_kv = true}, 1), Code::kInvalidArgument);
+  EtcdTxn previous, kept;
   for (int i = 0; i < 16; ++i) {
     const std::string key = "k" + std::to_string(i);
-    previous.success.emplace_back(WriteValue{.key = key, .wants_previous = true});
-    kept.success.emplace_back(WriteValue{.key = key, .keeps_value = true});
+    previous.success.emplace_back(EtcdPutOp{.key = key, .prev_kv = true});
+    kept.success.emplace_back(EtcdPutOp{.key = key, .ignore_value = true});
   }
-  EXPECT_EQ(CodeOf(ValueCommand(previous)), Code::kInvalidArgument);
-  EXPECT_EQ(CodeOf(ValueCommand(kept)), Code::kInvalidArgument);
+  EXPECT_EQ(CodeOf(EtcdCommand(previous)), Code::kInvalidArgument);
+  EXPECT_EQ(CodeOf(EtcdCommand(kept)), Code::kInvalidArgument);
 }
 
 TEST_F(CommandLimits, ReadsOfTheTransactionsOwnWriteCount) {
-  ValueTxn txn = Repeated(ReadValues{.keys = {.key = "new"}}, 20);
-  txn.success.emplace_back(WriteValue{.key = "new", .value = std::string(1u << 20, 'v')});
-  EXPECT_EQ(CodeOf(ValueCommand(txn)), Code::kOk);
+  EtcdTxn txn = Repeated(EtcdRangeOp{.keys = {.key = "new"}}, 20);
+  txn.success.emplace_back(EtcdPutOp{.key = "new", .value = std::string(1u << 20, 'v')});
+  EXPECT_EQ(CodeOf(EtcdCommand(txn)), Code::kOk);
   std::swap(txn.success.front(), txn.success.back());
-  EXPECT_EQ(CodeOf(ValueCommand(txn)), Code::kInvalidArgument);
+  EXPECT_EQ(CodeOf(EtcdCommand(txn)), Code::kInvalidArgument);
 }
 
 TEST_F(CommandLimits, ComparisonsAndSortingCostSteps) {
   PutMebibytes(2);
-  const auto exceeds = [this](const ValueTxn& txn) {
-    ValueBudget budget({.scans = 100, .steps = 100, .bytes = SIZE_MAX});
-    EstimateTxn(state_.values, txn, budget);
+  const auto exceeds = [this](const EtcdTxn& txn) {
+    EtcdBudget budget({.scans = 100, .steps = 100, .bytes = SIZE_MAX});
+    EstimateTxn(state_.etcd, txn, budget);
     return budget.exceeded();
   };
-  const CompareValues exists{.keys = AllKeys(), .result = CompareValues::Result::kGreater};
-  EXPECT_FALSE(exceeds({.compare = std::vector<CompareValues>(50, exists)}));
-  EXPECT_TRUE(exceeds({.compare = std::vector<CompareValues>(51, exists)}));
-  EXPECT_FALSE(exceeds(Repeated(ReadValues{.keys = AllKeys()}, 1)));
+  const EtcdCompare exists{.keys = AllKeys(), .result = EtcdCompare::Result::kGreater};
+  EXPECT_FALSE(exceeds({.compare = std::vector<EtcdCompare>(50, exists)}));
+  EXPECT_TRUE(exceeds({.compare = std::vector<EtcdCompare>(51, exists)}));
+  EXPECT_FALSE(exceeds(Repeated(EtcdRangeOp{.keys = AllKeys()}, 1)));
   EXPECT_TRUE(
-      exceeds(Repeated(ReadValues{.keys = AllKeys(), .sort_by = ReadValues::SortBy::kValue}, 1)));
+      exceeds(Repeated(EtcdRangeOp{.keys = AllKeys(), .sort_by = EtcdRangeOp::SortBy::kValue}, 1)));
 }
 
 TEST_F(CommandLimits, AReadOnlyTransactionHasALimitToo) {
   PutMebibytes(2);
-  EXPECT_TRUE(ReadTxn(state_.values, Repeated(ReadValues{.keys = AllKeys()}, 64)).ok());
-  EXPECT_EQ(ReadTxn(state_.values, Repeated(ReadValues{.keys = AllKeys()}, 128)).status().code(),
+  EXPECT_TRUE(ReadTxn(state_.etcd, Repeated(EtcdRangeOp{.keys = AllKeys()}, 64)).ok());
+  EXPECT_EQ(ReadTxn(state_.etcd, Repeated(EtcdRangeOp{.keys = AllKeys()}, 128)).status().code(),
             Code::kInvalidArgument);
 }
 
-TEST_F(CommandLimits, MalformedCommandsAreRefused) {
+TEST_F(CommandLimits, MalformedCommandsAreRejected) {
   EXPECT_EQ(CheckProposal(state_, "\x63").code(), Code::kInvalidArgument);
   // Each repetition opens a transaction whose only operation is another one.
   std::string deep("\x20\x00", 2);
@@ -114,7 +113,7 @@ TEST_F(CommandLimits, MalformedCommandsAreRefused) {
             Code::kInvalidArgument);
 }
 
-TEST_F(CommandLimits, AFullStateStillTakesRenewalsAndRemovals) {
+TEST_F(CommandLimits, FullStateStillAcceptsRenewalsAndRemovals) {
   const auto set = [this](const std::string& service, std::uint64_t expires_at) {
     return CodeOf(SetServiceSafePoint{
         .service = service, .point = {.expires_at = expires_at}, .now_seconds = 5});
@@ -143,17 +142,17 @@ TEST_F(CommandLimits, KeyspacesAndStoresAreBounded) {
   EXPECT_EQ(CodeOf(AddStore{{.id = StoreId(9), .name = large}}), Code::kInvalidArgument);
 }
 
-ValueTxn RandomTxn(Random& random, int depth) {
+EtcdTxn RandomTxn(Random& random, int depth) {
   const auto key = [&] { return std::string(1, static_cast<char>('a' + random.Below(8))); };
-  const auto keys = [&] { return ValueKeys{.key = key(), .end = random.OneIn(2) ? key() : ""}; };
-  ValueTxn txn;
-  txn.compare.push_back({.keys = keys(), .result = CompareValues::Result::kGreater});
+  const auto keys = [&] { return EtcdKeyRange{.key = key(), .end = random.OneIn(2) ? key() : ""}; };
+  EtcdTxn txn;
+  txn.compare.push_back({.keys = keys(), .result = EtcdCompare::Result::kGreater});
   for (std::uint64_t left = random.Below(6); left > 0; --left) {
-    std::vector<ValueOperation>& branch = random.OneIn(2) ? txn.success : txn.failure;
+    std::vector<EtcdOp>& branch = random.OneIn(2) ? txn.success : txn.failure;
     switch (random.Below(depth == 0 ? 3 : 4)) {
-      case 0: branch.emplace_back(ReadValues{.keys = keys()}); break;
-      case 1: branch.emplace_back(WriteValue{.key = key(), .wants_previous = true}); break;
-      case 2: branch.emplace_back(DeleteValues{.keys = keys(), .wants_previous = true}); break;
+      case 0: branch.emplace_back(EtcdRangeOp{.keys = keys()}); break;
+      case 1: branch.emplace_back(EtcdPutOp{.key = key(), .prev_kv = true}); break;
+      case 2: branch.emplace_back(EtcdDeleteOp{.keys = keys(), .prev_kv = true}); break;
       default: branch.push_back(AsNestedTxn(RandomTxn(random, depth - 1)));
     }
   }
@@ -164,17 +163,17 @@ ValueTxn RandomTxn(Random& random, int depth) {
 TEST_F(CommandLimits, DroppingAResultNeverChangesWhatIsWritten) {
   constexpr std::uint64_t kSeed = 11;
   SeededRandom random(kSeed);
-  ValueReplica unlimited, limited;
+  EtcdReplica unlimited, limited;
   int dropped = 0;
   for (int i = 0; i < 300; ++i) {
-    const ValueTxn txn = RandomTxn(random, 2);
-    const ValueOutcome whole =
-        unlimited.Do(txn, {.scans = SIZE_MAX, .steps = SIZE_MAX, .bytes = SIZE_MAX});
-    const ValueOutcome cut = limited.Do(
+    const EtcdTxn txn = RandomTxn(random, 2);
+    const EtcdOutcome full_outcome =
+        unlimited.Apply(txn, {.scans = SIZE_MAX, .steps = SIZE_MAX, .bytes = SIZE_MAX});
+    const EtcdOutcome limited_outcome = limited.Apply(
         txn, {.scans = random.Below(2), .steps = random.Below(3), .bytes = random.Below(200)});
-    ASSERT_EQ(cut.error, whole.error) << "transaction " << i;
+    ASSERT_EQ(limited_outcome.error, full_outcome.error) << "transaction " << i;
     ASSERT_EQ(limited.stored(), unlimited.stored()) << "transaction " << i;
-    if (cut.result.results.size() != whole.result.results.size()) ++dropped;
+    if (limited_outcome.result.results.size() != full_outcome.result.results.size()) ++dropped;
   }
   EXPECT_GT(dropped, 10);
 }
@@ -182,7 +181,7 @@ TEST_F(CommandLimits, DroppingAResultNeverChangesWhatIsWritten) {
 class ChangesOnly final : public store::ApplyBatch {
  public:
   engine::WriteBatch& changes() override { return changes_; }
-  Result<std::optional<std::string>> Get(engine::Family, std::string_view) override {
+  Result<std::optional<std::string>> Get(engine::ColumnFamily, std::string_view) override {
     return Status(Code::kInternal, "placement reads from memory");
   }
 
@@ -191,15 +190,15 @@ class ChangesOnly final : public store::ApplyBatch {
 };
 
 TEST_F(CommandLimits, AnEntryOfAnEarlierReleaseIsAppliedAndNotReportedAsFailed) {
-  ValueTxn txn = Repeated(AsNestedTxn(Repeated(ReadValues{.keys = AllKeys()}, 64)), 62);
+  EtcdTxn txn = Repeated(AsNestedTxn(Repeated(EtcdRangeOp{.keys = AllKeys()}, 64)), 62);
   txn.success.insert(txn.success.begin(),
-                     WriteValue{.key = "b", .value = std::string(1u << 20, 'v')});
-  txn.success.emplace_back(WriteValue{.key = "last"});
+                     EtcdPutOp{.key = "b", .value = std::string(1u << 20, 'v')});
+  txn.success.emplace_back(EtcdPutOp{.key = "last"});
   StateMachine machine;
   ChangesOnly batch;
   const store::WriteOutcome outcome =
-      machine.Apply({}, EncodeCommand(ValueCommand(txn)), batch).value();
-  EXPECT_NE(machine.View()->values.Find("last"), nullptr);
+      machine.Apply({}, EncodeCommand(EtcdCommand(txn)), batch).value();
+  EXPECT_NE(machine.View()->etcd.Find("last"), nullptr);
   const auto* error = std::get_if<store::RegionError>(&outcome);
   ASSERT_NE(error, nullptr);
   EXPECT_TRUE(std::holds_alternative<store::Undetermined>(*error));

@@ -31,7 +31,9 @@ class Placement::StoreAdapter final : public RaftGroup,
 
   // RaftGroup.
   std::shared_ptr<const State> View() const override { return machine_.View(); }
-  std::optional<store::GateState> Gate() const override { return Gate(store::kPlacementRegion); }
+  std::optional<store::LeaseState> GetLeaseState() const override {
+    return GetLeaseState(store::kPlacementRegion);
+  }
   void CatchUp(CatchUpDone done) override {
     store_.CatchUp(store::kPlacementRegion, std::move(done));
   }
@@ -41,15 +43,17 @@ class Placement::StoreAdapter final : public RaftGroup,
   }
 
   // Heartbeats::LocalStore.
-  std::optional<store::GateState> Gate(RegionId region) const override {
-    return store_.Gate(region);
+  std::optional<store::LeaseState> GetLeaseState(RegionId region) const override {
+    return store_.GetLeaseState(region);
   }
-  std::vector<store::GateState> Gates(RegionId after, std::size_t limit) const override {
-    return store_.Gates(after, limit);
+  std::vector<store::LeaseState> ListLeaseStates(RegionId after, std::size_t limit) const override {
+    return store_.ListLeaseStates(after, limit);
   }
-  std::vector<store::GateState> LedGates() const override { return store_.LedGates(); }
+  std::vector<store::LeaseState> ListLeaderLeaseStates() const override {
+    return store_.ListLeaderLeaseStates();
+  }
   std::size_t CountReplicas() const override { return store_.CountReplicas(); }
-  void DescribeDisk(NodeNews* heartbeat) const override {
+  void DescribeDisk(StoreHeartbeat* heartbeat) const override {
     heartbeat->free_mib = store_.disk().free_bytes() >> 20;
     heartbeat->is_slow = store_.LongestLogWait() > kSlowLogWait;
     heartbeat->disk = store_.disk_monitor().condition();
@@ -103,15 +107,15 @@ Placement::Placement(Options options, store::Store& store, StateMachine& machine
       lessor_(group_, leadership_, relay_, clock),
       watchers_(executors.requests) {
   clock_sync_.OnRestart(View()->timestamp_bound_ms);
-  machine.WatchValues([this] { watchers_.Wake(); });
+  machine.SetEtcdListener([this] { watchers_.Wake(); });
   store.Watch(adapter_);
 }
 
-LeaderRelay::Parts Placement::LeaderRelayDeps(store::Store& store) {
+LeaderRelay::Deps Placement::LeaderRelayDeps(store::Store& store) {
   return {.self = self(),
           .leader = [this] { return LeaderStore(); },
-          .answer = [this](const LeaderQuestion& question,
-                           LeaderRelay::Done done) { Serve(question, std::move(done)); },
+          .serve = [this](const LeaderRequest& request,
+                          LeaderRelay::Done done) { Serve(request, std::move(done)); },
           .send =
               [&store](StoreId to, std::string payload) {
                 store.SendDatagram(
@@ -122,7 +126,7 @@ LeaderRelay::Parts Placement::LeaderRelayDeps(store::Store& store) {
           .first_id = FirstRequestId(clock_.WallMillis())};
 }
 
-TimestampRelay::Parts Placement::TimestampRelayDeps(store::Store& store) {
+TimestampRelay::Deps Placement::TimestampRelayDeps(store::Store& store) {
   return {.self = self(),
           .leader = [this] { return LeaderStore(); },
           .grant = [this](TimestampDone done) { tso_.GetTimestamps(1, std::move(done)); },
@@ -166,13 +170,14 @@ void Placement::CurrentView(ViewDone done) {
   });
 }
 
-void Placement::Serve(const LeaderQuestion& question, LeaderRelay::Done done) {
-  switch (question.kind) {
-    case LeaderQuestion::Kind::kExecute: return proposer_.Serve(question.payload, std::move(done));
-    case LeaderQuestion::Kind::kRenewLease:
-    case LeaderQuestion::Kind::kLeaseTime: return lessor_.Serve(question, std::move(done));
+void Placement::Serve(const LeaderRequest& request, LeaderRelay::Done done) {
+  switch (request.kind) {
+    case LeaderRequest::Kind::kExecute: return proposer_.Serve(request.payload, std::move(done));
+    case LeaderRequest::Kind::kRenewLease:
+    case LeaderRequest::Kind::kLeaseTime: return lessor_.Serve(request, std::move(done));
   }
-  done({.fate = LeaderAnswer::Fate::kRefused, .text = "a question of a newer version"});
+  done({.outcome = LeaderResponse::Outcome::kRejected,
+        .body = "unknown request kind; the sender may run a newer version"});
 }
 
 void Placement::OnHeartbeatTimer() {

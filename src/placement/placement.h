@@ -68,14 +68,14 @@ class Placement {
   Tso& tso() { return tso_; }
   TimestampRelay& timestamp_relay() { return timestamp_relay_; }
   Lessor& lessor() { return lessor_; }
-  ValueWatchers& watchers() { return watchers_; }
+  EtcdWatchers& watchers() { return watchers_; }
   Membership& membership() { return membership_; }
   Heartbeats& heartbeats() { return heartbeats_; }
   VersionRaiser& version_raiser() { return version_raiser_; }
   const StoreTracker& store_tracker() const { return store_tracker_; }
   const RegionDirectory& regions() const { return regions_; }
 
-  // --- The cluster and its nodes. Membership, StoreTracker and Leadership have the contracts.
+  // --- The cluster and its nodes. See Membership, StoreTracker and Leadership for the contracts.
 
   ClusterId cluster() const { return cluster_; }
   StoreId self() const { return membership_.self().id; }
@@ -83,8 +83,8 @@ class Placement {
   std::vector<Member> nodes() const { return membership_.nodes(); }
   std::optional<Member> FindNode(StoreId store) const { return membership_.FindNode(store); }
   std::uint64_t replicas() const { return membership_.replicas(); }
-  std::vector<StoreStatus> Stores(bool with_gone = false) const {
-    return store_tracker_.Stores(with_gone);
+  std::vector<StoreStatus> Stores(bool with_tombstones = false) const {
+    return store_tracker_.Stores(with_tombstones);
   }
   std::optional<Member> Leader() const { return leadership_.Leader(); }
   bool IsLeader() const { return group_.IsLeader(); }
@@ -98,7 +98,7 @@ class Placement {
   using ViewDone = UniqueFunction<void(Result<std::shared_ptr<const State>>)>;
   void CurrentView(ViewDone done);
 
-  // Proposer has the contracts of these.
+  // See Proposer for the contracts of these three.
   void Execute(const Command& command, Proposer::Done done) {
     proposer_.Execute(command, std::move(done));
   }
@@ -112,11 +112,11 @@ class Placement {
  private:
   class StoreAdapter;
 
-  LeaderRelay::Parts LeaderRelayDeps(store::Store& store);
-  TimestampRelay::Parts TimestampRelayDeps(store::Store& store);
+  LeaderRelay::Deps LeaderRelayDeps(store::Store& store);
+  TimestampRelay::Deps TimestampRelayDeps(store::Store& store);
   std::optional<StoreId> LeaderStore() const;
   // Passes a request that a member has relayed to the component that serves it.
-  void Serve(const LeaderQuestion& question, LeaderRelay::Done done);
+  void Serve(const LeaderRequest& request, LeaderRelay::Done done);
 
   void OnHeartbeatTimer();
   void OnMaintenanceTimer();
@@ -143,7 +143,7 @@ class Placement {
   Tso tso_;
   TimestampRelay timestamp_relay_;
   Lessor lessor_;
-  ValueWatchers watchers_;
+  EtcdWatchers watchers_;
 };
 
 }  // namespace rutile::placement

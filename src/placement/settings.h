@@ -11,9 +11,10 @@
 
 namespace rutile::placement {
 
-// What operators have set for the whole cluster. It means nothing to placement.
+// The cluster-wide settings that administrators have made. Placement stores them without
+// interpreting them.
 struct Settings {
-  std::uint64_t revision = 0;  // Counts the changes.
+  std::uint64_t revision = 0;  // Increases by one with each change.
   std::map<std::string, std::string, std::less<>> values = {};
 
   std::optional<std::string> Find(std::string_view name) const {
@@ -23,7 +24,7 @@ struct Settings {
   friend bool operator==(const Settings&, const Settings&) = default;
 };
 
-// docs/formats/placement.md.
+// docs/formats/placement.md gives the encoding.
 std::string EncodeSettings(const Settings& settings);
 Result<Settings> DecodeSettings(std::string_view bytes);
 

@@ -4,17 +4,17 @@
 
 namespace rutile::placement {
 
-std::string WhyNotJoin(const State& state, const StoreInfo& joins) {
-  if (state.StateOf(joins.id) == StoreState::kGone) return "it was removed from the cluster";
+std::string ExplainJoinRejection(const State& state, const StoreInfo& joining) {
+  if (state.StateOf(joining.id) == StoreState::kTombstone) return "it was removed from the cluster";
   for (const auto& [id, info] : state.stores) {
-    if (id == joins.id || state.StateOf(id) == StoreState::kGone) continue;
-    if (info.name == joins.name) {
+    if (id == joining.id || state.StateOf(id) == StoreState::kTombstone) continue;
+    if (info.name == joining.name) {
       return "the cluster has a node " + info.name + ", at " + info.address +
              "; choose another --name";
     }
-    if (info.address == joins.address) {
+    if (info.address == joining.address) {
       return "node " + info.name + " has the address " + info.address +
-             "; choose another --listen, or remove that node first if it is gone";
+             "; choose another --listen, or remove that node first if it no longer exists";
     }
   }
   return {};
@@ -34,7 +34,7 @@ LowestSafePoint FindLowestSafePoint(const State& state, std::uint64_t now_second
       lowest = {.service = service, .point = point};
     }
   }
-  // What is collected is gone, whoever wanted it.
+  // Versions below the GC safe point may be deleted already, even if a service has asked for them.
   lowest.point.safe_point = std::max(lowest.point.safe_point, state.gc_safe_point);
   return lowest;
 }

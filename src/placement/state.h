@@ -17,53 +17,55 @@
 
 namespace rutile::placement {
 
-// A node of the cluster as placement knows it.
+// The registration record of a node, like PD's metapb::Store.
 struct StoreInfo {
   StoreId id = {};
   std::string name = {};
-  std::string address = {};  // Where clients dial: host:port.
+  std::string address = {};  // The host:port that clients connect to.
   std::string version = {};
 
   friend bool operator==(const StoreInfo&, const StoreInfo&) = default;
 };
 
-// What is wanted of a store, and what has become of it.
+// The lifecycle state of a store. The values are stored on disk.
 enum class StoreState : std::uint8_t {
   kServing = 0,
-  kDraining = 1,  // It is to lead nothing.
-  kLeaving = 2,   // It is to have nothing.
-  kGone = 3,      // It has nothing, and never will again.
-  kFilling = 4,   // It serves, and does not have its share yet.
+  kDraining = 1,         // Its leaders are moved to other stores.
+  kDecommissioning = 2,  // Its replicas are moved to other stores (PD's Offline).
+  kTombstone = 3,        // It was removed from the cluster. This state is final.
+  kPreparing = 4,        // It is new and serves, but does not have its share of the data yet.
 };
-inline bool Serves(StoreState state) {
-  return state == StoreState::kServing || state == StoreState::kFilling;
+// Returns whether a store in this state may receive leaders and replicas.
+inline bool IsServing(StoreState state) {
+  return state == StoreState::kServing || state == StoreState::kPreparing;
 }
 
-// A service that needs old versions: collection of garbage stops at `safe_point` until
-// `expires_at`.
+// A service's claim on old MVCC versions: GC does not pass `safe_point` until `expires_at`.
 struct ServiceSafePoint {
   std::uint64_t safe_point = 0;
-  std::uint64_t expires_at = 0;  // Seconds since 1970; kNever: it does not.
+  std::uint64_t expires_at = 0;  // Seconds since the Unix epoch, or kNever.
 
   static constexpr std::uint64_t kNever = ~std::uint64_t{0};
   friend bool operator==(const ServiceSafePoint&, const ServiceSafePoint&) = default;
 };
 
-// What placement replicates. Small and rarely written; routes are not in it, they are reported by
-// the regions' leaders again and again.
+// The replicated state of placement. It is small and rarely written. Routes are not part of it,
+// because the regions' leaders report them in their heartbeats.
+//
+// StateMachine publishes it as an immutable snapshot, which any thread may read.
 struct State {
   std::map<StoreId, StoreInfo> stores = {};
   std::uint64_t next_id = kFirstFreeId;
-  std::uint64_t timestamp_bound_ms = 0;
+  std::uint64_t timestamp_bound_ms = 0;  // All granted timestamps have a lower physical part.
   std::uint64_t gc_safe_point = 0;
   std::map<std::string, ServiceSafePoint> service_safe_points = {};
-  // Small values that clients keep with placement (the etcd corner of the protocol).
-  Values values = {};
+  // The keys that clients store through the etcd API and PD's MetaStorage.
+  EtcdStore etcd = {};
   Keyspaces keyspaces = NewKeyspaces();
   std::uint64_t cluster_version = cluster_version::kFirst;
-  std::map<RegionId, Move> moves = {};
-  std::map<StoreId, StoreState> store_states = {};  // Without those that just serve.
-  std::uint64_t replicas = 0;  // That a region should have; zero: nobody has said it yet.
+  std::map<RegionId, Move> moves = {};              // The replica moves in progress.
+  std::map<StoreId, StoreState> store_states = {};  // Stores in kServing have no entry.
+  std::uint64_t replicas = 0;  // The replication factor, or zero if it has not been set yet.
   std::shared_ptr<const Settings> settings = std::make_shared<const Settings>();
 
   StoreState StateOf(StoreId store) const {
@@ -71,15 +73,17 @@ struct State {
     return found == store_states.end() ? StoreState::kServing : found->second;
   }
 
-  // Ids below are given to the members, groups and peers of a cluster that begins.
+  // Lower ids are reserved for the stores, groups and peers that a new cluster is bootstrapped
+  // with.
   static constexpr std::uint64_t kFirstFreeId = 1000;
 };
 
-// Why such a store cannot join; empty: it can.
-std::string WhyNotJoin(const State& state, const StoreInfo& joins);
+// Returns the reason why the store cannot join the cluster, or an empty string if it can.
+std::string ExplainJoinRejection(const State& state, const StoreInfo& joining);
 
-// The service that holds the collection of garbage back most. Where none does, it is the collector
-// itself, kGcWorker, which never expires, at the point up to which it has collected.
+// The service with the lowest unexpired safe point. If no service holds GC back, it is the GC
+// worker itself (kGcWorker). Unless the GC worker has set a safe point of its own, it is at the GC
+// safe point and never expires.
 struct LowestSafePoint {
   std::string service = {};
   ServiceSafePoint point = {};

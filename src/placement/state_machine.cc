@@ -11,26 +11,26 @@
 namespace rutile::placement {
 namespace {
 
-using engine::Family;
+using engine::ColumnFamily;
 
 // The names of the records in the engine, below codec::PlacementKey().
-constexpr std::string_view kNextId = "id";
-constexpr std::string_view kTimestampBound = "tso";
-constexpr std::string_view kGcSafePoint = "gc";
-constexpr std::string_view kClusterVersion = "cluster-version";
-constexpr std::string_view kReplicas = "replicas";
-constexpr std::string_view kSettingsName = "settings";
+constexpr std::string_view kNextIdKey = "id";
+constexpr std::string_view kTimestampBoundKey = "tso";
+constexpr std::string_view kGcSafePointKey = "gc";
+constexpr std::string_view kClusterVersionKey = "cluster-version";
+constexpr std::string_view kReplicasKey = "replicas";
+constexpr std::string_view kSettingsKey = "settings";
 constexpr std::string_view kStorePrefix = "store/";
 constexpr std::string_view kStoreStatePrefix = "store-state/";
 constexpr std::string_view kServicePrefix = "service/";
 constexpr std::string_view kKeyspacePrefix = "keyspace/";
 constexpr std::string_view kMovePrefix = "move/";
 
-std::string Named(std::string_view prefix, std::string_view name) {
+std::string PrefixedKey(std::string_view prefix, std::string_view name) {
   return codec::PlacementKey(std::string(prefix) + std::string(name));
 }
 
-std::string Number(std::uint64_t value) {
+std::string EncodeVarintValue(std::uint64_t value) {
   std::string out;
   codec::PutVarint(&out, value);
   return out;
@@ -40,103 +40,106 @@ std::string Number(std::uint64_t value) {
 struct Applier {
   State& state;
   engine::WriteBatch& changes;
-  Index at = {};
+  Index log_index = {};
   std::string result = {};
-  bool is_result_dropped = false;
+  bool is_result_dropped = false;  // True if the result has exceeded EtcdBudget::kApply.
 
   void PutNumber(std::string_view name, std::uint64_t value) {
-    changes.Put(Family::kMeta, codec::PlacementKey(name), Number(value));
+    changes.Put(ColumnFamily::kMeta, codec::PlacementKey(name), EncodeVarintValue(value));
   }
   void operator()(const PutStore& c) {
-    if (state.StateOf(c.store.id) == StoreState::kGone) return;
+    if (state.StateOf(c.store.id) == StoreState::kTombstone) return;
     state.stores[c.store.id] = c.store;
-    changes.Put(Family::kMeta, Named(kStorePrefix, ToString(c.store.id)), EncodeStore(c.store));
+    changes.Put(ColumnFamily::kMeta, PrefixedKey(kStorePrefix, ToString(c.store.id)),
+                EncodeStore(c.store));
   }
   void operator()(const AllocateIds& c) {
     result = std::to_string(state.next_id);
     state.next_id += c.count;
-    PutNumber(kNextId, state.next_id);
+    PutNumber(kNextIdKey, state.next_id);
   }
   void operator()(const RaiseTimestampBound& c) {
     state.timestamp_bound_ms = std::max(state.timestamp_bound_ms, c.bound_ms);
-    PutNumber(kTimestampBound, state.timestamp_bound_ms);
+    PutNumber(kTimestampBoundKey, state.timestamp_bound_ms);
   }
   void operator()(const RaiseGcSafePoint& c) {
     state.gc_safe_point = std::max(state.gc_safe_point, c.safe_point);
     result = std::to_string(state.gc_safe_point);
-    PutNumber(kGcSafePoint, state.gc_safe_point);
+    PutNumber(kGcSafePointKey, state.gc_safe_point);
   }
   void operator()(const SetServiceSafePoint& c) {
     if (c.point.expires_at <= c.now_seconds) {
       state.service_safe_points.erase(c.service);
-      changes.Delete(Family::kMeta, Named(kServicePrefix, c.service));
+      changes.Delete(ColumnFamily::kMeta, PrefixedKey(kServicePrefix, c.service));
     } else if (c.point.safe_point >= FindLowestSafePoint(state, c.now_seconds).point.safe_point) {
       state.service_safe_points[c.service] = c.point;
-      changes.Put(Family::kMeta, Named(kServicePrefix, c.service), EncodeServicePoint(c.point));
+      changes.Put(ColumnFamily::kMeta, PrefixedKey(kServicePrefix, c.service),
+                  EncodeServicePoint(c.point));
     }
     result = EncodeLowestSafePoint(FindLowestSafePoint(state, c.now_seconds));
   }
   void operator()(const PutValue& c) {
-    if (!state.values.has_revisions()) return state.values.PutPlain(c.key, c.value, changes);
+    if (!state.etcd.has_revisions()) return state.etcd.PutUnversioned(c.key, c.value, changes);
     if (c.value) {
-      state.values.Put(c.key, *c.value, /*lease=*/0, changes);
+      state.etcd.Put(c.key, *c.value, /*lease=*/0, changes);
     } else {
-      state.values.Delete(c.key, changes);
+      state.etcd.Delete(c.key, changes);
     }
-    state.values.EndRevision(changes);
+    state.etcd.EndRevision(changes);
   }
   void operator()(const CompareAndPutValue& c) {
-    const ValuePtr found = state.values.Find(c.key);
-    const bool holds = found == nullptr ? !c.expected : c.expected == found->value;
-    if (holds) (*this)(PutValue{.key = c.key, .value = c.value});
-    result = holds ? "1" : "0";
+    const EtcdKeyValuePtr found = state.etcd.Find(c.key);
+    const bool matches = found == nullptr ? !c.expected : c.expected == found->value;
+    if (matches) (*this)(PutValue{.key = c.key, .value = c.value});
+    result = matches ? "1" : "0";
   }
-  void operator()(const ValueCommand& c) {
-    ValueBudget results(ValueBudget::kApply);
-    result = EncodeValueOutcome(ApplyTo(state.values, c, at, changes, results));
+  void operator()(const EtcdCommand& c) {
+    EtcdBudget results(EtcdBudget::kApply);
+    result = EncodeEtcdOutcome(ApplyEtcdCommand(state.etcd, c, log_index, changes, results));
     is_result_dropped = results.exceeded();
   }
   void operator()(const CreateKeyspace& c) {
-    Take(CreateIn(&state.keyspaces, c.name, c.config, c.now_seconds));
+    PersistKeyspaceOutcome(ApplyCreateKeyspace(&state.keyspaces, c.name, c.config, c.now_seconds));
   }
   void operator()(const SetKeyspaceState& c) {
-    Take(ChangeIn(&state.keyspaces, c.id, c.state, c.now_seconds));
+    PersistKeyspaceOutcome(ApplyKeyspaceState(&state.keyspaces, c.id, c.state, c.now_seconds));
   }
   void operator()(const RaiseClusterVersion& c) {
     state.cluster_version = std::max(state.cluster_version, c.version);
-    PutNumber(kClusterVersion, state.cluster_version);
+    PutNumber(kClusterVersionKey, state.cluster_version);
   }
   void operator()(const BeginMove& c) {
     if (state.moves.contains(c.region)) return;
     Move& move = state.moves[c.region] = c.move;
     move.peer = PeerId(state.next_id++);
-    PutNumber(kNextId, state.next_id);
-    changes.Put(Family::kMeta, Named(kMovePrefix, ToString(c.region)), EncodeMove(move));
+    PutNumber(kNextIdKey, state.next_id);
+    changes.Put(ColumnFamily::kMeta, PrefixedKey(kMovePrefix, ToString(c.region)),
+                EncodeMove(move));
   }
   void operator()(const EndMove& c) {
     if (state.moves.erase(c.region) == 0) return;
-    changes.Delete(Family::kMeta, Named(kMovePrefix, ToString(c.region)));
+    changes.Delete(ColumnFamily::kMeta, PrefixedKey(kMovePrefix, ToString(c.region)));
   }
   void operator()(const AddStore& c) {
-    result = WhyNotJoin(state, c.store);
+    result = ExplainJoinRejection(state, c.store);
     if (!result.empty()) return;
     const bool is_new = !state.stores.contains(c.store.id);
     (*this)(PutStore{c.store});
-    if (is_new) (*this)(SetStoreState{.store = c.store.id, .state = StoreState::kFilling});
+    if (is_new) (*this)(SetStoreState{.store = c.store.id, .state = StoreState::kPreparing});
   }
   void operator()(const SetStoreState& c) {
-    if (state.StateOf(c.store) == StoreState::kGone) return;
-    const std::string key = Named(kStoreStatePrefix, ToString(c.store));
+    if (state.StateOf(c.store) == StoreState::kTombstone) return;
+    const std::string key = PrefixedKey(kStoreStatePrefix, ToString(c.store));
     if (c.state == StoreState::kServing) {
       state.store_states.erase(c.store);
-      return changes.Delete(Family::kMeta, key);
+      return changes.Delete(ColumnFamily::kMeta, key);
     }
     state.store_states[c.store] = c.state;
-    changes.Put(Family::kMeta, key, Number(static_cast<std::uint64_t>(c.state)));
+    changes.Put(ColumnFamily::kMeta, key, EncodeVarintValue(static_cast<std::uint64_t>(c.state)));
   }
   void operator()(const SetReplicas& c) {
     state.replicas = c.count;
-    PutNumber(kReplicas, c.count);
+    PutNumber(kReplicasKey, c.count);
   }
   void operator()(const PutSetting& c) {
     result = c.revision == state.settings->revision ? "1" : "0";
@@ -145,21 +148,22 @@ struct Applier {
     ++next.revision;
     next.values.erase(c.name);
     if (c.value) next.values.emplace(c.name, *c.value);
-    changes.Put(Family::kMeta, codec::PlacementKey(kSettingsName), EncodeSettings(next));
+    changes.Put(ColumnFamily::kMeta, codec::PlacementKey(kSettingsKey), EncodeSettings(next));
     state.settings = std::make_shared<const Settings>(std::move(next));
   }
-  void Take(const KeyspaceOutcome& outcome) {
+  void PersistKeyspaceOutcome(const KeyspaceOutcome& outcome) {
     if (outcome.kind == KeyspaceOutcome::Kind::kDone) {
       std::string value;
       PutKeyspace(&value, outcome.keyspace);
-      changes.Put(Family::kMeta, Named(kKeyspacePrefix, std::to_string(outcome.keyspace.id)),
+      changes.Put(ColumnFamily::kMeta,
+                  PrefixedKey(kKeyspacePrefix, std::to_string(outcome.keyspace.id)),
                   std::move(value));
     }
     result = EncodeKeyspaceOutcome(outcome);
   }
 };
 
-std::uint64_t IdIn(std::string_view name, std::string_view prefix) {
+std::uint64_t ParseIdSuffix(std::string_view name, std::string_view prefix) {
   std::uint64_t id = 0;
   name.remove_prefix(prefix.size());
   std::from_chars(name.data(), name.data() + name.size(), id);
@@ -167,26 +171,26 @@ std::uint64_t IdIn(std::string_view name, std::string_view prefix) {
 }
 
 // Loads one record into `state`. Returns false if its name is unknown or its value is malformed.
-bool LoadPair(std::string_view name, std::string_view value, State* state) {
-  if (const std::optional<bool> taken = state->values.Load(name, value)) return *taken;
-  if (name == kSettingsName) {
+bool LoadRecord(std::string_view name, std::string_view value, State* state) {
+  if (const std::optional<bool> loaded = state->etcd.Load(name, value)) return *loaded;
+  if (name == kSettingsKey) {
     const Result<Settings> settings = DecodeSettings(value);
     if (settings.ok()) state->settings = std::make_shared<const Settings>(settings.value());
     return settings.ok();
   }
   codec::Reader reader(value);
-  if (name == kNextId) {
+  if (name == kNextIdKey) {
     state->next_id = reader.Varint();
-  } else if (name == kTimestampBound) {
+  } else if (name == kTimestampBoundKey) {
     state->timestamp_bound_ms = reader.Varint();
-  } else if (name == kGcSafePoint) {
+  } else if (name == kGcSafePointKey) {
     state->gc_safe_point = reader.Varint();
-  } else if (name == kClusterVersion) {
+  } else if (name == kClusterVersionKey) {
     state->cluster_version = reader.Varint();
-  } else if (name == kReplicas) {
+  } else if (name == kReplicasKey) {
     state->replicas = reader.Varint();
   } else if (name.starts_with(kStoreStatePrefix)) {
-    state->store_states[StoreId(IdIn(name, kStoreStatePrefix))] =
+    state->store_states[StoreId(ParseIdSuffix(name, kStoreStatePrefix))] =
         static_cast<StoreState>(reader.Varint());
   } else if (name.starts_with(kStorePrefix)) {
     StoreInfo store = GetStore(reader);
@@ -197,7 +201,7 @@ bool LoadPair(std::string_view name, std::string_view value, State* state) {
     point.expires_at = reader.Varint();
     state->service_safe_points[std::string(name.substr(kServicePrefix.size()))] = point;
   } else if (name.starts_with(kMovePrefix)) {
-    state->moves[RegionId(IdIn(name, kMovePrefix))] = GetMove(reader);
+    state->moves[RegionId(ParseIdSuffix(name, kMovePrefix))] = GetMove(reader);
   } else if (name.starts_with(kKeyspacePrefix)) {
     Keyspace keyspace = GetKeyspace(reader);
     state->keyspaces[keyspace.id] = std::move(keyspace);
@@ -213,7 +217,7 @@ Result<store::WriteOutcome> StateMachine::Apply(LogId id, std::string_view bytes
                                                 store::ApplyBatch& batch) {
   RUTILE_ASSIGN_OR_RETURN(const Command command, DecodeCommand(bytes));
   auto next = std::make_shared<State>(*View());
-  Applier applier{.state = *next, .changes = batch.changes(), .at = id.index};
+  Applier applier{.state = *next, .changes = batch.changes(), .log_index = id.index};
   std::visit(applier, command);
   Publish(std::move(next));
   if (applier.is_result_dropped) {
@@ -225,19 +229,19 @@ Result<store::WriteOutcome> StateMachine::Apply(LogId id, std::string_view bytes
 }
 
 std::vector<store::DataRange> StateMachine::Ranges(const store::Region& /*region*/) const {
-  return {{Family::kMeta, codec::PlacementKeysBegin(), codec::PlacementKeysEnd()}};
+  return {{ColumnFamily::kMeta, codec::PlacementKeysBegin(), codec::PlacementKeysEnd()}};
 }
 
 Status StateMachine::Load(engine::KvEngine& engine) {
   auto state = std::make_shared<State>();
   const auto snapshot = engine.GetSnapshot();
   const std::string begin = codec::PlacementKeysBegin();
-  const auto iterator =
-      snapshot->NewIterator(Family::kMeta, {.lower = begin, .upper = codec::PlacementKeysEnd()});
+  const auto iterator = snapshot->NewIterator(ColumnFamily::kMeta,
+                                              {.lower = begin, .upper = codec::PlacementKeysEnd()});
   for (iterator->Seek(begin); iterator->Valid(); iterator->Next()) {
     const std::string_view name = iterator->key().substr(begin.size());
-    if (!LoadPair(name, iterator->value(), state.get())) {
-      return Status(Code::kCorruption, "placement state: broken or unknown key " +
+    if (!LoadRecord(name, iterator->value(), state.get())) {
+      return Status(Code::kCorruption, "placement state: malformed or unknown key " +
                                            std::string(name) +
                                            "; was it written by a newer version?");
     }
@@ -253,13 +257,13 @@ std::shared_ptr<const State> StateMachine::View() const {
 }
 
 void StateMachine::Publish(std::shared_ptr<const State> state) {
-  bool values_changed = false;
+  bool has_new_revision = false;
   {
     MutexLock lock(mutex_);
-    values_changed = state->values.revision() != state_->values.revision();
+    has_new_revision = state->etcd.revision() != state_->etcd.revision();
     state_ = std::move(state);
   }
-  if (values_changed) on_values_();
+  if (has_new_revision) etcd_listener_();
 }
 
 }  // namespace rutile::placement

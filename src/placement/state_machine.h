@@ -29,14 +29,14 @@ class StateMachine final : public store::StateMachine {
 
   // Calls `listener` whenever View() starts to show a new etcd revision. It must not block.
   // REQUIRES: this is called once, before the first command is applied.
-  void WatchValues(std::function<void()> listener) { on_values_ = std::move(listener); }
+  void SetEtcdListener(std::function<void()> listener) { etcd_listener_ = std::move(listener); }
   // Returns an immutable snapshot of the state after the last applied command.
   std::shared_ptr<const State> View() const;
 
  private:
   void Publish(std::shared_ptr<const State> state);
 
-  std::function<void()> on_values_ = [] {};
+  std::function<void()> etcd_listener_ = [] {};
   mutable Mutex mutex_;
   std::shared_ptr<const State> state_ GUARDED_BY(mutex_) = std::make_shared<const State>();
 };

@@ -7,11 +7,11 @@
 namespace rutile::placement {
 namespace {
 
-// Collects changes; placement's commands read nothing.
+// Only collects changes, because placement's commands do not read the engine.
 class Batch final : public store::ApplyBatch {
  public:
   engine::WriteBatch& changes() override { return changes_; }
-  Result<std::optional<std::string>> Get(engine::Family, std::string_view) override {
+  Result<std::optional<std::string>> Get(engine::ColumnFamily, std::string_view) override {
     return Status(Code::kInternal, "placement reads from memory");
   }
 
@@ -36,13 +36,13 @@ TEST(PlacementState, CommandsSurviveEncoding) {
            CompareAndPutValue{"k", "v", std::nullopt}, CreateKeyspace{"ks", {{"a", "b"}}, 9},
            SetKeyspaceState{3, Keyspace::State::kArchived, 9}, RaiseClusterVersion{2},
            BeginMove{RegionId(7), {.to = StoreId(3)}}, EndMove{RegionId(7)}, AddStore{info},
-           SetStoreState{StoreId(3), StoreState::kGone}, SetReplicas{3},
-           ValueCommand(GrantLease{.id = 4, .ttl_seconds = 5})}) {
+           SetStoreState{StoreId(3), StoreState::kTombstone}, SetReplicas{3},
+           EtcdCommand(GrantLease{.id = 4, .ttl_seconds = 5})}) {
     Result<Command> decoded = DecodeCommand(EncodeCommand(command));
     ASSERT_TRUE(decoded.ok());
     EXPECT_EQ(decoded.value().index(), command.index());
     EXPECT_EQ(EncodeCommand(decoded.value()), EncodeCommand(command));
-    const bool is_later = std::holds_alternative<ValueCommand>(command) ||
+    const bool is_later = std::holds_alternative<EtcdCommand>(command) ||
                           std::holds_alternative<RaiseClusterVersion>(command);
     const bool moves = command.index() >= Command(BeginMove()).index() && !is_later;
     const std::uint64_t version = is_later ? cluster_version::kSplits : cluster_version::kFirst;
@@ -53,7 +53,7 @@ TEST(PlacementState, CommandsSurviveEncoding) {
   EXPECT_FALSE(DecodeCommand(EncodeCommand(AllocateIds{7}) + "x").ok());
 }
 
-TEST(PlacementState, ASettingChangesOnlyForWhoHasSeenTheLastChange) {
+TEST(PlacementState, PutSettingRequiresTheCurrentRevision) {
   const PutSetting first{.revision = 0, .name = "a", .value = "b"};
   EXPECT_EQ(std::string("\x10\x00\x01"
                         "a\x01\x01"
@@ -81,7 +81,7 @@ TEST(PlacementState, ASettingChangesOnlyForWhoHasSeenTheLastChange) {
   EXPECT_EQ((Settings{.revision = 2}), *machine.View()->settings);
 }
 
-TEST(PlacementState, IdsAreGivenOnce) {
+TEST(PlacementState, IdsAreNeverReused) {
   StateMachine machine;
   EXPECT_EQ(Apply(machine, AllocateIds{10}), "1000");
   EXPECT_EQ(Apply(machine, AllocateIds{1}), "1010");
@@ -101,7 +101,7 @@ TEST(PlacementState, BoundsAndSafePointsOnlyRise) {
   EXPECT_EQ(machine.View()->cluster_version, 3);
 }
 
-TEST(PlacementState, AMoveGetsAPeerAndIsThereUntilItEnds) {
+TEST(PlacementState, MoveGetsAPeerIdAndStaysUntilItEnds) {
   StateMachine machine;
   const std::uint64_t next = machine.View()->next_id;
   Apply(machine, BeginMove{RegionId(7), {.from = StoreId(1), .to = StoreId(4)}});
@@ -113,7 +113,7 @@ TEST(PlacementState, AMoveGetsAPeerAndIsThereUntilItEnds) {
   EXPECT_TRUE(machine.View()->moves.empty());
 }
 
-TEST(PlacementState, AStoreJoinsUnderANameAndAnAddressOfItsOwn) {
+TEST(PlacementState, JoiningStoreNeedsAUniqueNameAndAddress) {
   StateMachine machine;
   const auto why_not = [&machine](const StoreInfo& info) {
     Batch batch;
@@ -121,30 +121,30 @@ TEST(PlacementState, AStoreJoinsUnderANameAndAnAddressOfItsOwn) {
     return std::get<store::CommandResult>(outcome.value()).payload;
   };
   EXPECT_EQ(why_not({StoreId(1), "n1", "a:1", ""}), "");
-  EXPECT_EQ(why_not({StoreId(1), "n1", "a:1", ""}), "");  // It has asked twice.
+  EXPECT_EQ(why_not({StoreId(1), "n1", "a:1", ""}), "");  // A repeated request succeeds.
   EXPECT_THAT(why_not({StoreId(2), "n1", "b:1", ""}), testing::HasSubstr("--name"));
   EXPECT_THAT(why_not({StoreId(2), "n2", "a:1", ""}), testing::HasSubstr("--listen"));
   EXPECT_EQ(machine.View()->stores.size(), 1u);
-  // Whoever has gone leaves both to others, and does not come back.
-  Apply(machine, SetStoreState{StoreId(1), StoreState::kGone});
+  // A tombstone frees its name and address, and cannot join again.
+  Apply(machine, SetStoreState{StoreId(1), StoreState::kTombstone});
   EXPECT_EQ(why_not({StoreId(2), "n1", "a:1", ""}), "");
   EXPECT_THAT(why_not({StoreId(1), "n3", "c:1", ""}), testing::HasSubstr("removed"));
 }
 
-TEST(PlacementState, AStoreThatHasGoneStaysSo) {
+TEST(PlacementState, TombstoneStateIsFinal) {
   StateMachine machine;
-  Apply(machine, SetStoreState{StoreId(1), StoreState::kLeaving});
-  EXPECT_EQ(machine.View()->StateOf(StoreId(1)), StoreState::kLeaving);
+  Apply(machine, SetStoreState{StoreId(1), StoreState::kDecommissioning});
+  EXPECT_EQ(machine.View()->StateOf(StoreId(1)), StoreState::kDecommissioning);
   Apply(machine, SetStoreState{StoreId(1), StoreState::kServing});
   EXPECT_EQ(machine.View()->StateOf(StoreId(1)), StoreState::kServing);
-  Apply(machine, SetStoreState{StoreId(1), StoreState::kGone});
+  Apply(machine, SetStoreState{StoreId(1), StoreState::kTombstone});
   Batch batch;
   const SetStoreState back{StoreId(1), StoreState::kServing};
   EXPECT_TRUE(machine.Apply({}, EncodeCommand(back), batch).ok());
-  EXPECT_EQ(machine.View()->StateOf(StoreId(1)), StoreState::kGone);
+  EXPECT_EQ(machine.View()->StateOf(StoreId(1)), StoreState::kTombstone);
 }
 
-TEST(PlacementState, AServiceSafePointEndsWithItsTime) {
+TEST(PlacementState, ExpiredServiceSafePointIsRemoved) {
   StateMachine machine;
   Apply(machine, SetServiceSafePoint{"backup", {42, 100}, 50});
   EXPECT_EQ(machine.View()->service_safe_points.at("backup").safe_point, 42u);
@@ -152,7 +152,7 @@ TEST(PlacementState, AServiceSafePointEndsWithItsTime) {
   EXPECT_TRUE(machine.View()->service_safe_points.empty());
 }
 
-TEST(PlacementState, AServiceCannotHaveWhatMayBeCollectedAlready) {
+TEST(PlacementState, ServiceSafePointBelowTheLowestIsRejected) {
   StateMachine machine;
   const auto set = [&machine](const std::string& service, std::uint64_t point) {
     Batch batch;
@@ -162,21 +162,21 @@ TEST(PlacementState, AServiceCannotHaveWhatMayBeCollectedAlready) {
     return DecodeLowestSafePoint(result.payload).value();
   };
   Apply(machine, RaiseGcSafePoint{10});
-  // The collector is at 10 and nobody asks for less.
+  // The GC safe point is 10, and no service has a lower one.
   EXPECT_EQ(set("backup", 9), (LowestSafePoint{"gc_worker", {10, ServiceSafePoint::kNever}}));
   EXPECT_TRUE(machine.View()->service_safe_points.empty());
   EXPECT_EQ(set("backup", 20).service, "gc_worker");
   EXPECT_EQ(set("gc_worker", 30), (LowestSafePoint{"backup", {20, 100}}));
   EXPECT_EQ(set("late", 15), (LowestSafePoint{"backup", {20, 100}}));
   EXPECT_FALSE(machine.View()->service_safe_points.contains("late"));
-  // Nobody is left but the collector, which has expired too.
+  // All services have expired, including the GC worker's own safe point.
   EXPECT_EQ(FindLowestSafePoint(*machine.View(), 100),
             (LowestSafePoint{"gc_worker", {10, ServiceSafePoint::kNever}}));
   Apply(machine, RaiseGcSafePoint{25});
   EXPECT_EQ(FindLowestSafePoint(*machine.View(), 50), (LowestSafePoint{"backup", {25, 100}}));
 }
 
-TEST(PlacementState, AValueIsReplacedOnlyIfItIsAsExpected) {
+TEST(PlacementState, CompareAndPutWritesOnlyOnAMatch) {
   StateMachine machine;
   const auto put = [&machine](std::optional<std::string> expected,
                               std::optional<std::string> value) {
@@ -191,12 +191,12 @@ TEST(PlacementState, AValueIsReplacedOnlyIfItIsAsExpected) {
   EXPECT_TRUE(put(std::nullopt, "a"));
   EXPECT_FALSE(put(std::nullopt, "b"));
   EXPECT_FALSE(put("b", std::nullopt));
-  EXPECT_EQ(machine.View()->values.Find("k")->value, "a");
+  EXPECT_EQ(machine.View()->etcd.Find("k")->value, "a");
   EXPECT_TRUE(put("a", std::nullopt));
-  EXPECT_EQ(machine.View()->values.Find("k"), nullptr);
+  EXPECT_EQ(machine.View()->etcd.Find("k"), nullptr);
 }
 
-TEST(PlacementState, AKeyspaceIsKeptAsItIsNow) {
+TEST(PlacementState, KeyspaceCommandsUpdateTheState) {
   StateMachine machine;
   const auto created = DecodeKeyspaceOutcome(Apply(machine, CreateKeyspace{"ks", {{"a", "b"}}, 9}));
   EXPECT_EQ(created.value().keyspace.id, 1u);
@@ -204,7 +204,7 @@ TEST(PlacementState, AKeyspaceIsKeptAsItIsNow) {
   const auto disabled =
       DecodeKeyspaceOutcome(Apply(machine, SetKeyspaceState{1, Keyspace::State::kDisabled, 10}));
   EXPECT_EQ(machine.View()->keyspaces.at(1), disabled.value().keyspace);
-  // What is refused leaves nothing for the engine.
+  // A rejected command writes nothing to the engine.
   Batch batch;
   ASSERT_TRUE(machine.Apply({}, EncodeCommand(CreateKeyspace{"ks", {}, 11}), batch).ok());
   EXPECT_TRUE(batch.changes().empty());
@@ -214,8 +214,8 @@ TEST(PlacementState, AViewNeverChanges) {
   StateMachine machine;
   const auto before = machine.View();
   Apply(machine, PutValue{"k", "v"});
-  EXPECT_EQ(before->values.Find("k"), nullptr);
-  EXPECT_EQ(machine.View()->values.Find("k")->value, "v");
+  EXPECT_EQ(before->etcd.Find("k"), nullptr);
+  EXPECT_EQ(machine.View()->etcd.Find("k")->value, "v");
 }
 
 }  // namespace

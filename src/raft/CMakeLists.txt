@@ -26,11 +26,11 @@ rutile_library(raft
     state/witness.cc
     types.cc
   DEPS base)
-# What a host of the core needs: docs/raft-library.md.
+# The public API for hosts of the Raft core is described in docs/raft-library.md.
 rutile_install(raft IN raft
   RAFT conf_change.h log_tail.h observer.h peer_status.h options.h raft.h ring_queue.h types.h)
 
-# A group of cores in memory, and what judges it: for the tests here and for the simulated world.
+# An in-memory Raft group and its invariant checkers, used by this module's tests and by the simulator.
 rutile_library(raft_testing
   SOURCES testing/cluster_checker.cc testing/test_cluster.cc
   DEPS base raft)

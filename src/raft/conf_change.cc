@@ -23,11 +23,11 @@ void Remove(Ids& ids, PeerId id) {
   if (at != ids.end() && *at == id) ids.erase(at);
 }
 
-Status Refused(std::string_view why) { return Status(Code::kFailedPrecondition, why); }
+Status Reject(std::string_view why) { return Status(Code::kFailedPrecondition, why); }
 
-// In a joint configuration only the incoming side changes; who votes on the outgoing side stays a
-// member, whatever is said of it.
-void Take(Configuration& to, const ChangeStep& step) {
+// Applies one step to `to`. In a joint configuration only the incoming set changes, so an outgoing
+// voter remains a member whatever the step says.
+void ApplyStep(Configuration& to, const ChangeStep& step) {
   const PeerId id = step.peer;
   if (id.IsZero()) return;
   switch (step.kind) {
@@ -48,30 +48,31 @@ void Take(Configuration& to, const ChangeStep& step) {
   RUTILE_UNREACHABLE();
 }
 
-// Who has data and who has not is for life: a stripped log must never be taken for a whole one.
-Status CheckKind(const Configuration& from, const ChangeStep& step) {
+// Rejects a step that would turn a witness into a full peer or the reverse. A log without payloads
+// must never be mistaken for a complete one.
+Status CheckWitnessUnchanged(const Configuration& from, const ChangeStep& step) {
   const bool is_witness = from.IsWitness(step.peer);
   switch (step.kind) {
     case ChangeStep::Kind::kAddVoter:
     case ChangeStep::Kind::kAddLearner:
       if (!is_witness) return {};
-      return Refused("peer " + ToString(step.peer) +
-                     " is a witness and has no data: add another id, and remove this one");
+      return Reject("peer " + ToString(step.peer) +
+                    " is a witness and has no data: add a peer with a new id and remove this one");
     case ChangeStep::Kind::kAddWitness:
       if (is_witness || !from.IsMember(step.peer)) return {};
-      return Refused("peer " + ToString(step.peer) +
-                     " is a member with data: a witness takes an id of its own");
+      return Reject("peer " + ToString(step.peer) +
+                    " is a member with data: a witness needs a new peer id");
     case ChangeStep::Kind::kRemove:
     case ChangeStep::Kind::kUpdate: return {};
   }
   RUTILE_UNREACHABLE();
 }
 
-// `to` begins as what the steps are applied to; `from` is in force.
-Result<Configuration> TakeAll(const Configuration& from, Configuration to,
-                              const std::vector<ChangeStep>& steps) {
+// Applies `steps` to `to` and validates the result. `from` is the configuration in effect.
+Result<Configuration> ApplySteps(const Configuration& from, Configuration to,
+                                 const std::vector<ChangeStep>& steps) {
   for (std::size_t i = 0; i < steps.size(); ++i) {
-    RUTILE_RETURN_IF_ERROR(CheckKind(from, steps[i]));
+    RUTILE_RETURN_IF_ERROR(CheckWitnessUnchanged(from, steps[i]));
     const bool witness = steps[i].kind == ChangeStep::Kind::kAddWitness;
     for (std::size_t j = 0; j < i; ++j) {
       const bool adds = steps[j].kind == ChangeStep::Kind::kAddVoter ||
@@ -81,18 +82,19 @@ Result<Configuration> TakeAll(const Configuration& from, Configuration to,
                              steps[i].kind == ChangeStep::Kind::kAddLearner;
       if (steps[j].peer != steps[i].peer || steps[i].peer.IsZero()) continue;
       if ((witness && adds) || (added_witness && adds_here)) {
-        return Refused("peer " + ToString(steps[i].peer) + " is to be two kinds of member");
+        return Reject("peer " + ToString(steps[i].peer) +
+                      " cannot be added both as a witness and as a peer with data");
       }
     }
-    Take(to, steps[i]);
+    ApplyStep(to, steps[i]);
   }
   erase_if(to.witnesses, [&to](PeerId id) { return !to.IsVoter(id); });
-  if (to.voters.empty()) return Refused("no voter would be left");
+  if (to.voters.empty()) return Reject("no voter would be left");
   for (const Ids* voters : {&to.voters, &to.outgoing}) {
     const auto witnesses = std::count_if(voters->begin(), voters->end(),
                                          [&to](PeerId id) { return to.IsWitness(id); });
     if (static_cast<std::size_t>(witnesses) <= voters->size() / 2) continue;
-    return Refused("a quorum could consist of witnesses, of whom nobody has the data");
+    return Reject("a quorum could consist of witnesses only, which store no data");
   }
   RUTILE_CHECK(to.IsValid(), ToString(to));
   return to;
@@ -100,32 +102,33 @@ Result<Configuration> TakeAll(const Configuration& from, Configuration to,
 
 }  // namespace
 
-Result<Configuration> ChangeAtOnce(const Configuration& from,
-                                   const std::vector<ChangeStep>& steps) {
-  if (from.IsJoint()) return Refused("a joint configuration must be left first");
-  RUTILE_ASSIGN_OR_RETURN(Configuration to, TakeAll(from, from, steps));
-  // Majorities of sets that differ in one member overlap (Raft 4.1); those of others need not.
+Result<Configuration> ApplySimpleChange(const Configuration& from,
+                                        const std::vector<ChangeStep>& steps) {
+  if (from.IsJoint()) return Reject("a joint configuration must be left first");
+  RUTILE_ASSIGN_OR_RETURN(Configuration to, ApplySteps(from, from, steps));
+  // Majorities of two sets are only guaranteed to overlap if the sets differ in at most one member
+  // (Raft 4.1).
   Ids changed;
   std::set_symmetric_difference(from.voters.begin(), from.voters.end(), to.voters.begin(),
                                 to.voters.end(), std::back_inserter(changed));
   if (changed.size() > 1) {
-    return Refused("more than one voter changes, which takes a joint configuration");
+    return Reject("more than one voter changes, which takes a joint configuration");
   }
   return to;
 }
 
 Result<Configuration> EnterJoint(const Configuration& from, const std::vector<ChangeStep>& steps,
                                  bool auto_leave) {
-  if (from.IsJoint()) return Refused("the configuration is joint already");
-  if (from.voters.empty()) return Refused("there are no voters to decide with");
+  if (from.IsJoint()) return Reject("the configuration is joint already");
+  if (from.voters.empty()) return Reject("there are no voters to decide with");
   Configuration joint = from;
   joint.outgoing = joint.voters;
   joint.auto_leave = auto_leave;
-  return TakeAll(from, std::move(joint), steps);
+  return ApplySteps(from, std::move(joint), steps);
 }
 
 Result<Configuration> LeaveJoint(const Configuration& from) {
-  if (!from.IsJoint()) return Refused("the configuration is not joint");
+  if (!from.IsJoint()) return Reject("the configuration is not joint");
   Configuration to{.voters = from.voters, .learners = from.learners};
   for (PeerId id : from.learners_next) Add(to.learners, id);
   for (PeerId id : from.witnesses) {
@@ -139,7 +142,7 @@ Result<Configuration> Apply(const Configuration& from, const ConfigurationChange
   if (change.steps.empty()) return LeaveJoint(from);
   switch (change.transition) {
     case Transition::kAuto:
-      if (change.steps.size() == 1) return ChangeAtOnce(from, change.steps);
+      if (change.steps.size() == 1) return ApplySimpleChange(from, change.steps);
       return EnterJoint(from, change.steps, true);
     case Transition::kImplicit: return EnterJoint(from, change.steps, true);
     case Transition::kExplicit: return EnterJoint(from, change.steps, false);

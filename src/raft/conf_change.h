@@ -10,53 +10,69 @@
 
 namespace rutile::raft {
 
-// Changes of a configuration, as functions from one to the next. They know nothing of logs, roles
-// or time; Raft::ProposeChange() says when a change may be made. Rules of Raft 4, and the order and
-// effect of steps as in etcd's Raft library, so that its tests judge ours.
+// Membership changes, as pure functions from one configuration to the next. They know nothing about
+// logs, roles or time; Raft::ProposeChange() decides when a change is allowed. They follow Raft 4.
+// Steps have the same order and effect as in etcd's confchange package, so its test suites apply.
 
-// What becomes of one peer.
+// A change to the membership of one peer, like etcd's ConfChangeSingle.
 struct ChangeStep {
   enum class Kind : std::uint8_t {
-    kAddVoter,    // Or promotes a learner. No effect on a voter.
-    kAddLearner,  // Or demotes a voter; at the end of a joint configuration if it votes there.
-    kRemove,      // No effect on who is not there.
-    kUpdate,      // No effect: only the context, which the host's state machine reads.
-    // A voter that keeps no data. A peer is one or not for life: nobody who is a member becomes a
-    // witness or ceases to be one but by being removed, and who comes instead has an id of its own.
+    // Adds a voter or promotes a learner. Has no effect on a voter.
+    kAddVoter,
+    // Adds a learner or demotes a voter. An outgoing voter of a joint configuration becomes a
+    // learner only when that configuration is left.
+    kAddLearner,
+    kRemove,  // Has no effect if the peer is not a member.
+    kUpdate,  // Changes nothing. The entry only carries a context to the state machine.
+    // Adds a witness, which is a voter that stores no data. A member can never become a witness or
+    // stop being one. It must be removed and replaced by a peer with a new id.
     kAddWitness,
   };
   Kind kind = Kind::kAddVoter;
-  PeerId peer = {};  // Steps of peer zero are passed over.
+  PeerId peer = {};  // A step with a zero id is ignored.
 
   friend bool operator==(const ChangeStep&, const ChangeStep&) = default;
 };
 
-// How a change is carried out.
+// Selects whether a change uses joint consensus, and how the joint configuration is left.
 enum class Transition : std::uint8_t {
-  kAuto,      // At once if it is a single step, else as kImplicit.
-  kImplicit,  // By a joint configuration, which whoever leads then leaves by itself.
-  kExplicit,  // By a joint configuration, which lasts until it is left by a change without steps.
+  kAuto,      // A single step is applied directly. Several steps are treated as kImplicit.
+  kImplicit,  // Enters a joint configuration, which the leader leaves automatically.
+  kExplicit,  // Enters a joint configuration, which a later change without steps leaves.
 };
 
-// What an operator wants of a group, as one change: all of its steps, or none.
+// An atomic membership change, like etcd's ConfChangeV2.
 struct ConfigurationChange {
   Transition transition = Transition::kAuto;
-  std::vector<ChangeStep> steps = {};  // In this order. None: leaves the joint configuration.
-  std::string context = {};            // Carried in the entry; the core does not look at it.
+  // The steps are applied in order. An empty list leaves the joint configuration.
+  std::vector<ChangeStep> steps = {};
+  std::string context = {};  // Stored in the entry, and opaque to the core.
 };
 
-// Each refuses, with kFailedPrecondition and what stands in the way, what Raft 4 does not allow. A
-// result is valid, and each of its quorums has a peer in common with each quorum of `from`.
+// The functions below return kFailedPrecondition, with the reason, for a change that Raft 4 does
+// not allow. A returned configuration is valid, and each of its quorums intersects each quorum of
+// `from`.
 
-// At most one voter changes, learners freely. Not in a joint configuration.
-Result<Configuration> ChangeAtOnce(const Configuration& from, const std::vector<ChangeStep>& steps);
-// The voters of `from` become the outgoing ones of a joint configuration.
+// Applies `steps` without joint consensus. At most one voter may change, and any number of
+// learners. Fails if `from` is joint.
+Result<Configuration> ApplySimpleChange(const Configuration& from,
+                                        const std::vector<ChangeStep>& steps);
+// Returns a joint configuration. The voters of `from` become its outgoing set, and `steps` produce
+// its incoming set.
 Result<Configuration> EnterJoint(const Configuration& from, const std::vector<ChangeStep>& steps,
                                  bool auto_leave);
+// Drops the outgoing set of the joint configuration `from`, and turns learners_next into learners.
 Result<Configuration> LeaveJoint(const Configuration& from);
-// One of these three, as `change` asks for.
+// Calls whichever of the three functions above `change` asks for.
 Result<Configuration> Apply(const Configuration& from, const ConfigurationChange& change);
 
-std::string ToString(const ChangeStep& step);  // "voter 3", "learner 3", "witness 3" ...
+// Returns a string such as "voter 3", "learner 3" or "witness 3".
+std::string ToString(const ChangeStep& step);
+
+// Former name of ApplySimpleChange(), kept for compatibility.
+inline Result<Configuration> ChangeAtOnce(const Configuration& from,
+                                          const std::vector<ChangeStep>& steps) {
+  return ApplySimpleChange(from, steps);
+}
 
 }  // namespace rutile::raft

@@ -32,9 +32,9 @@ bool IsQuorum(const Configuration& all, unsigned mask) {
          }) == VoteResult::kWon;
 }
 
-// Whether some quorum of one and some quorum of the other have nobody in common: whatever is not in
-// the one may be in the other, so only complements matter.
-bool CanDecideApart(const Configuration& a, const Configuration& b, unsigned peers) {
+// Returns whether a quorum of `a` and a quorum of `b` can be disjoint. It is enough to test every
+// set of peers against its complement.
+bool HaveDisjointQuorums(const Configuration& a, const Configuration& b, unsigned peers) {
   const unsigned all = (1u << peers) - 1;
   for (unsigned mask = 0; mask <= all; ++mask) {
     if (IsQuorum(a, mask) && IsQuorum(b, all & ~mask)) return true;
@@ -42,7 +42,7 @@ bool CanDecideApart(const Configuration& a, const Configuration& b, unsigned pee
   return false;
 }
 
-TEST(ConfChange, SafeFromEveryConfigurationOfFivePeersToEveryNext) {
+TEST(ConfChange, QuorumsIntersectForEveryChangeAmongFivePeers) {
   int checked = 0;
   for (unsigned from_mask = 1; from_mask < 32; ++from_mask) {
     const Configuration from{.voters = Subset(from_mask)};
@@ -53,24 +53,24 @@ TEST(ConfChange, SafeFromEveryConfigurationOfFivePeersToEveryNext) {
         const bool will = (to_mask >> (id - 1)) & 1u;
         if (was != will) steps.push_back({will ? Kind::kAddVoter : Kind::kRemove, PeerId(id)});
       }
-      const auto at_once = ChangeAtOnce(from, steps);
-      EXPECT_EQ(steps.size() <= 1, at_once.ok());
-      ASSERT_FALSE(at_once.ok() && CanDecideApart(from, at_once.value(), 5));
+      const auto simple = ApplySimpleChange(from, steps);
+      EXPECT_EQ(steps.size() <= 1, simple.ok());
+      ASSERT_FALSE(simple.ok() && HaveDisjointQuorums(from, simple.value(), 5));
       const auto joint = EnterJoint(from, steps, true);
       ASSERT_TRUE(joint.ok());
-      ASSERT_FALSE(CanDecideApart(from, joint.value(), 5)) << ToString(joint.value());
+      ASSERT_FALSE(HaveDisjointQuorums(from, joint.value(), 5)) << ToString(joint.value());
       const auto left = LeaveJoint(joint.value());
       ASSERT_TRUE(left.ok());
       EXPECT_EQ(Subset(to_mask), left.value().voters);
-      ASSERT_FALSE(CanDecideApart(joint.value(), left.value(), 5)) << ToString(joint.value());
+      ASSERT_FALSE(HaveDisjointQuorums(joint.value(), left.value(), 5)) << ToString(joint.value());
       ++checked;
     }
   }
   EXPECT_EQ(31 * 31, checked);
 }
 
-// In a joint configuration the way of the steps does not matter, only where they end.
-TEST(ConfChange, AJointChangeEndsWhereItsStepsWouldOneByOne) {
+// The result of a joint change depends only on the net effect of its steps.
+TEST(ConfChange, JointChangeHasTheSameResultAsItsStepsOneByOne) {
   SeededRandom random(7);
   int compared = 0;
   for (int run = 0; run < 2000; ++run) {
@@ -81,7 +81,7 @@ TEST(ConfChange, AJointChangeEndsWhereItsStepsWouldOneByOne) {
     }
     std::optional<Configuration> one_by_one = from;
     for (const ChangeStep& step : steps) {
-      const auto next = ChangeAtOnce(*one_by_one, {step});
+      const auto next = ApplySimpleChange(*one_by_one, {step});
       if (!next.ok()) {
         one_by_one.reset();
         break;
@@ -125,13 +125,13 @@ TEST(ConfChange, ApplyChoosesTheTransition) {
   EXPECT_EQ("voters (2)", ToString(Apply(joint, {}).value()));
 }
 
-TEST(ConfChange, RefusalsSayWhy) {
+TEST(ConfChange, RejectionsStateTheReason) {
   const Configuration one{.voters = Ids({1})};
   const auto why = [](const Result<Configuration>& result) {
     EXPECT_EQ(Code::kFailedPrecondition, result.status().code());
     return std::string(result.status().message());
   };
-  EXPECT_EQ("no voter would be left", why(ChangeAtOnce(one, {{Kind::kRemove, PeerId(1)}})));
+  EXPECT_EQ("no voter would be left", why(ApplySimpleChange(one, {{Kind::kRemove, PeerId(1)}})));
   EXPECT_EQ("no voter would be left", why(EnterJoint(one, {{Kind::kRemove, PeerId(1)}}, true)));
   EXPECT_EQ("there are no voters to decide with",
             why(EnterJoint({}, {{Kind::kAddVoter, PeerId(1)}}, true)));
@@ -140,9 +140,10 @@ TEST(ConfChange, RefusalsSayWhy) {
   EXPECT_EQ("the configuration is joint already",
             why(EnterJoint(joint, {{Kind::kAddVoter, PeerId(3)}}, true)));
   EXPECT_EQ("a joint configuration must be left first",
-            why(ChangeAtOnce(joint, {{Kind::kAddVoter, PeerId(3)}})));
-  EXPECT_EQ("more than one voter changes, which takes a joint configuration",
-            why(ChangeAtOnce(one, {{Kind::kAddVoter, PeerId(2)}, {Kind::kAddVoter, PeerId(3)}})));
+            why(ApplySimpleChange(joint, {{Kind::kAddVoter, PeerId(3)}})));
+  EXPECT_EQ(
+      "more than one voter changes, which takes a joint configuration",
+      why(ApplySimpleChange(one, {{Kind::kAddVoter, PeerId(2)}, {Kind::kAddVoter, PeerId(3)}})));
 }
 
 TEST(ConfChange, StepsHaveNames) {

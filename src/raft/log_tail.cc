@@ -25,7 +25,8 @@ LogTail LogTail::Recover(Recovered recovered) {
   RUTILE_CHECK(resident.prev.index >= base.index);
 
   LogTail tail(base);
-  // Terms of what is on disk only, then what is in memory, which says the same where they overlap.
+  // Take the terms of the non-resident entries from the runs. PushEntry() then adds the terms of
+  // the resident ones.
   for (const TermRun& run : recovered.runs) {
     if (run.start > resident.prev.index) break;
     tail.runs_.push_back({std::max(run.start, base.index.Next()), run.term});
@@ -36,9 +37,9 @@ LogTail LogTail::Recover(Recovered recovered) {
                "runs and resident entries disagree: " + tail.DebugString());
   for (Entry& entry : recovered.resident.entries) tail.PushEntry(std::move(entry));
 
-  // The entry that was applied may be missing, or stand behind a cut that the disk had not learnt
-  // of: a leader applies entries of its own before its disk has them. Either way nothing on this
-  // disk follows what was applied, and the log starts anew there.
+  // A leader applies its own entries before its disk has them. The last applied entry may therefore
+  // be missing, or the disk may still hold the entry that it replaced. In both cases no entry on
+  // disk can follow it, so the log restarts there.
   if (!tail.Contains(applied)) {
     tail = LogTail(applied);
     tail.reset_pending_ = true;
@@ -48,13 +49,13 @@ LogTail LogTail::Recover(Recovered recovered) {
   RUTILE_CHECK(resident.prev.index <= applied.index, "entries to be applied are not resident");
   tail.durable_ = tail.submitted_ = tail.last_.index;
   tail.applied_ = tail.applying_ = applied.index;
-  // The stored commit index is a lower bound, written together with what it covers.
+  // The stored commit index is a lower bound. It was written together with the entries it covers.
   tail.committed_ = std::max(applied.index, std::min(recovered.committed, tail.last_.index));
   tail.CheckInvariants();
   return tail;
 }
 
-std::optional<Term> LogTail::TermBefore(Index index) const {
+std::optional<Term> LogTail::TermInOlderRun(Index index) const {
   if (index == base_.index) return base_.term;
   if (index < base_.index || index > last_.index) return std::nullopt;
   return std::prev(RunAfter(index))->term;
@@ -98,8 +99,9 @@ bool LogTail::ReadInto(LogSlice& out, Index prev, Index to, std::size_t max_byte
   for (std::size_t i = begin; i < end; ++i) {
     index = index.Next();
     if (run != runs_.end() && run->start == index) ++run;
-    const Resident& from = resident_[i];
-    Entry& entry = out.entries.emplace_back();  // Filled in field by field: nothing is made twice.
+    const ResidentEntry& from = resident_[i];
+    // Filling the entry in place avoids constructing a temporary.
+    Entry& entry = out.entries.emplace_back();
     entry.id.term = std::prev(run)->term;
     entry.id.index = index;
     entry.type = from.type;
@@ -109,7 +111,7 @@ bool LogTail::ReadInto(LogSlice& out, Index prev, Index to, std::size_t max_byte
 }
 
 LogTail::Runs::const_iterator LogTail::RunAfter(Index index) const {
-  // Nearly always asked of the newest.
+  // Nearly all lookups fall into the newest run.
   if (index >= runs_.back().start) return runs_.end();
   return std::upper_bound(runs_.begin(), runs_.end(), index,
                           [](Index i, const TermRun& run) { return i < run.start; });
@@ -127,7 +129,8 @@ std::size_t LogTail::BytesBetween(Index from, Index to) const {
 bool LogTail::Append(LogSlice&& slice) {
   RUTILE_DCHECK(slice.Validate());
   RUTILE_CHECK(slice.prev.index < base_.index || Contains(slice.prev), DebugString());
-  // Raft 5.3: what is here already stays, the first conflict and all that follows it goes.
+  // Skip the entries that the log already has. The first conflicting entry and all that follow it
+  // are replaced (Raft 5.3).
   std::size_t skip = 0;
   while (skip < slice.entries.size()) {
     const LogId id = slice.entries[skip].id;
@@ -137,7 +140,7 @@ bool LogTail::Append(LogSlice&& slice) {
   if (skip == slice.entries.size()) return true;
   const Index first_new = slice.entries[skip].id.index;
   if (first_new <= committed_) return false;
-  if (first_new <= last_.index) CutFrom(first_new);
+  if (first_new <= last_.index) TruncateFrom(first_new);
   for (; skip < slice.entries.size(); ++skip) PushEntry(std::move(slice.entries[skip]));
   CheckInvariants();
   return true;
@@ -160,9 +163,9 @@ void LogTail::Reset(LogId id) {
   runs_.clear();
   base_ = last_ = id;
   applied_ = applying_ = committed_ = durable_ = submitted_ = id.index;
-  RecordCut(Index(1));
+  RecordTruncation(Index(1));
   reset_pending_ = true;
-  cut_pending_ = false;
+  truncation_pending_ = false;
   CheckInvariants();
 }
 
@@ -171,19 +174,20 @@ void LogTail::TakeWrite(Term term, Write& write) {
   issued_write_ = issued_write_.Next();
   write.mark = {.term = term, .epoch = epoch_, .index = last_.index, .write = issued_write_};
   write.reset = std::exchange(reset_pending_, false);
-  write.cut = std::exchange(cut_pending_, false);
+  write.cut = std::exchange(truncation_pending_, false);
   RUTILE_CHECK(ReadInto(write.slice, submitted_, last_.index, SIZE_MAX),
-               "what was not submitted is not resident: " + DebugString());
+               "unsubmitted entries are not resident: " + DebugString());
   submitted_ = last_.index;
 }
 
 bool LogTail::OnDurable(const Mark& mark) {
   if (mark.write <= durable_write_ || mark.write > issued_write_) return false;
   durable_write_ = mark.write;
-  const Index reached = ClampToCuts(mark.epoch, mark.index);
-  // Writes that are still in flight were issued after this one and know at least of its cuts.
+  const Index reached = ClampToTruncations(mark.epoch, mark.index);
+  // The writes still in flight were issued after this one, so the truncations up to its epoch
+  // cannot affect them.
   durable_epoch_ = mark.epoch;
-  erase_if(cuts_, [&](const Cut& cut) { return cut.epoch <= mark.epoch; });
+  erase_if(truncations_, [&](const Truncation& past) { return past.epoch <= mark.epoch; });
   if (reached <= durable_) return false;
   durable_ = reached;
   CheckInvariants();
@@ -192,24 +196,24 @@ bool LogTail::OnDurable(const Mark& mark) {
 
 bool LogTail::IsCurrent(const Mark& mark) const {
   return mark.write <= durable_write_ && mark.epoch >= durable_epoch_ && mark.index <= durable_ &&
-         ClampToCuts(mark.epoch, mark.index) == mark.index;
+         ClampToTruncations(mark.epoch, mark.index) == mark.index;
 }
 
-Index LogTail::HandOutLimit(const HandOutRule& rule) const {
+Index LogTail::DispatchLimit(const DispatchRule& rule) const {
   const Index on_disk = std::min(committed_, durable_);
   if (on_disk == committed_ || !rule.is_leader || !rule.before_durable) return on_disk;
-  // Terms never decrease: if the first entry that the disk lacks is the leader's own, all are.
+  // Terms never decrease, so if the first non-durable entry is of the leader's term, all are.
   return TermAt(on_disk.Next()) == std::optional(rule.term) ? committed_ : on_disk;
 }
 
-void LogTail::HandOut(const HandOutRule& rule, LogSlice& slice) {
-  const Index limit = HandOutLimit(rule);
+void LogTail::DispatchToApply(const DispatchRule& rule, LogSlice& slice) {
+  const Index limit = DispatchLimit(rule);
   if (limit <= applying_) {
     slice.prev = {*TermAt(applying_), applying_};
     return;
   }
   RUTILE_CHECK(ReadInto(slice, applying_, limit, rule.max_bytes),
-               "what was not handed out is not resident: " + DebugString());
+               "undispatched entries are not resident: " + DebugString());
   applying_ = slice.last().index;
 }
 
@@ -223,7 +227,8 @@ void LogTail::CompactTo(Index index) {
   RUTILE_CHECK(index <= std::min(applied_, durable_), DebugString());
   base_ = {*TermAt(index), index};
   while (!resident_.empty() && first_resident() <= index) PopFront();
-  if (resident_.empty()) resident_.clear();  // An idle group shall own nothing for it.
+  // Release the buffer, so that an idle group holds no memory for entries.
+  if (resident_.empty()) resident_.clear();
   runs_.erase(runs_.begin(), std::prev(RunAfter(index.Next())));
   if (index == last_.index) {
     runs_.clear();
@@ -243,7 +248,7 @@ std::size_t LogTail::Evict(std::size_t keep_bytes) {
   return before - resident_bytes_;
 }
 
-void LogTail::CutFrom(Index index) {
+void LogTail::TruncateFrom(Index index) {
   RUTILE_CHECK(committed_ < index && index <= last_.index, DebugString());
   for (Index end = last_.index; !resident_.empty() && end >= index; end = end.Prev()) {
     resident_bytes_ -= resident_.back().size_bytes();
@@ -251,19 +256,19 @@ void LogTail::CutFrom(Index index) {
   }
   while (!runs_.empty() && runs_.back().start >= index) runs_.pop_back();
   last_ = {runs_.empty() ? base_.term : runs_.back().term, index.Prev()};
-  // The log writer has, or will get, entries that are no longer true.
-  if (submitted_ >= index) cut_pending_ = true;
+  // If a removed entry was already submitted, the next write must remove it from the disk too.
+  if (submitted_ >= index) truncation_pending_ = true;
   submitted_ = std::min(submitted_, last_.index);
   durable_ = std::min(durable_, last_.index);
-  RecordCut(index);
+  RecordTruncation(index);
 }
 
-void LogTail::RecordCut(Index at) {
+void LogTail::RecordTruncation(Index at) {
   epoch_ = epoch_.Next();
-  // An earlier cut at or after this place is covered by this one: whatever is older than it is
-  // older than this, and this one clamps lower.
-  while (!cuts_.empty() && cuts_.back().at >= at) cuts_.pop_back();
-  cuts_.push_back({.epoch = epoch_, .at = at});
+  // This truncation subsumes earlier ones at the same or a higher index: a write that predates
+  // those also predates this one, which clamps it at least as far.
+  while (!truncations_.empty() && truncations_.back().at >= at) truncations_.pop_back();
+  truncations_.push_back({.epoch = epoch_, .at = at});
 }
 
 void LogTail::PushEntry(LogId id, EntryType type, Bytes&& payload) {
@@ -278,9 +283,9 @@ void LogTail::PopFront() {
   resident_.pop_front();
 }
 
-Index LogTail::ClampToCuts(Epoch epoch, Index index) const {
-  for (const Cut& cut : cuts_) {
-    if (cut.epoch > epoch) index = std::min(index, cut.at.Prev());
+Index LogTail::ClampToTruncations(Epoch epoch, Index index) const {
+  for (const Truncation& truncation : truncations_) {
+    if (truncation.epoch > epoch) index = std::min(index, truncation.at.Prev());
   }
   return index;
 }

@@ -1,4 +1,5 @@
-// The tail alone, in the situations that other systems' tails did not survive.
+// Tests LogTail in isolation, mostly in situations that caused bugs in other systems. Codes such as
+// A13 identify those bugs; see "Kinds of bugs" in docs/scenarios.md.
 
 #include "raft/log_tail.h"
 
@@ -18,7 +19,7 @@ LogSlice Slice(LogId prev, std::vector<std::uint64_t> terms) {
   return slice;
 }
 
-// Terms of the entries 1, 2 ...; all on disk.
+// Returns a tail with durable entries of the given terms, starting at index 1.
 LogTail Durable(const std::vector<std::uint64_t>& terms) {
   LogTail tail{LogId{}};
   EXPECT_TRUE(tail.Append(Slice({}, terms)));
@@ -26,8 +27,8 @@ LogTail Durable(const std::vector<std::uint64_t>& terms) {
   return tail;
 }
 
-// A flush that was under way when its entries were cut and replaced.
-TEST(LogTail, MuseumA13FlushOfWhatWasTruncated) {
+// A write completes after its entries were truncated and replaced (known bug A13).
+TEST(LogTail, WriteOfTruncatedEntriesMakesNothingDurable) {
   LogTail tail = Durable({1});
   ASSERT_TRUE(tail.Append(Slice(Id(1, 1), {1})));
   const Mark flush = tail.TakeWrite(Term(1)).mark;
@@ -41,8 +42,9 @@ TEST(LogTail, MuseumA13FlushOfWhatWasTruncated) {
   EXPECT_EQ(Index(2), tail.durable());
 }
 
-// 2@1, 2@2, 2@1 are three writes; the first one's acknowledgement says nothing about the third.
-TEST(LogTail, MuseumK1SameIdAgainIsAnotherEntry) {
+// 2@1, 2@2 and 2@1 again are three writes. The completion of the first must not make the third
+// durable (known bug K1).
+TEST(LogTail, ReappendedEntryNeedsItsOwnWrite) {
   LogTail tail = Durable({1});
   ASSERT_TRUE(tail.Append(Slice(Id(1, 1), {1})));
   const Mark first = tail.TakeWrite(Term(1)).mark;
@@ -55,22 +57,22 @@ TEST(LogTail, MuseumK1SameIdAgainIsAnotherEntry) {
   tail.OnDurable(first);
   EXPECT_EQ(Index(1), tail.durable());
   EXPECT_FALSE(tail.IsCurrent(first));
-  EXPECT_EQ(Index(1), tail.HandOutLimit({.term = Term(3)}));
-  EXPECT_EQ(Index(1), tail.HandOut({.term = Term(3), .max_bytes = SIZE_MAX}).last().index);
+  EXPECT_EQ(Index(1), tail.DispatchLimit({.term = Term(3)}));
+  EXPECT_EQ(Index(1), tail.DispatchToApply({.term = Term(3), .max_bytes = SIZE_MAX}).last().index);
   EXPECT_GT(tail.Evict(0), 0u);
-  EXPECT_EQ(Index(2), tail.first_resident()) << "what is not durable stays";
+  EXPECT_EQ(Index(2), tail.first_resident()) << "entries that are not durable stay resident";
   tail.OnDurable(second);
   EXPECT_EQ(Index(1), tail.durable());
   tail.OnDurable(third);
   EXPECT_EQ(Index(2), tail.durable());
 }
 
-// A cut lowers what is durable at once, so that nothing which replaced it can be evicted, and terms
-// never come from the disk.
-TEST(LogTail, MuseumK2EvictionAfterACut) {
+// A truncation lowers the durable index immediately, so the replacement entries cannot be evicted.
+// Terms are never read from disk (known bug K2).
+TEST(LogTail, ReplacementEntriesAreNotEvictedAfterTruncation) {
   LogTail tail = Durable(std::vector<std::uint64_t>(20, 1));
   tail.CommitTo(Index(14));
-  tail.HandOut({.term = Term(1), .max_bytes = SIZE_MAX});
+  tail.DispatchToApply({.term = Term(1), .max_bytes = SIZE_MAX});
   ASSERT_TRUE(tail.Append(Slice(Id(14, 1), {2, 2, 2, 2})));
   EXPECT_EQ(Index(14), tail.durable());
   tail.Evict(0);
@@ -80,8 +82,9 @@ TEST(LogTail, MuseumK2EvictionAfterACut) {
   EXPECT_FALSE(tail.Contains(Id(17, 1)));
 }
 
-// Entries applied before this disk had them: the log starts anew behind them (rule 8).
-TEST(LogTail, MuseumB1RestartWithAppliedBeyondTheLog) {
+// The state machine applied entries that this disk never got. Recovery resets the log to continue
+// after them (known bug B1).
+TEST(LogTail, RestartWithAppliedBeyondTheLog) {
   LogTail::Recovered found{.committed = Index(3), .applied = Id(9, 2)};
   found.resident = Slice({}, {1, 1, 2, 2});
   LogTail tail = LogTail::Recover(std::move(found));
@@ -94,9 +97,9 @@ TEST(LogTail, MuseumB1RestartWithAppliedBeyondTheLog) {
   EXPECT_EQ(Id(9, 2), write.slice.prev);
 }
 
-// The disk still has what a cut, not yet durable, had made room in: the applied entry stands where
-// another one is, and what follows that one is not to be believed.
-TEST(LogTail, RestartWithAnotherEntryWhereAppliedIs) {
+// A truncation was not durable before the crash, so the disk has a stale entry at the applied
+// index. The entries after it are stale too, and must be discarded.
+TEST(LogTail, RestartWithAStaleEntryAtTheAppliedIndex) {
   LogTail::Recovered found{.committed = Index(2), .applied = Id(3, 3)};
   found.resident = Slice({}, {1, 1, 1, 1, 1});
   LogTail tail = LogTail::Recover(std::move(found));
@@ -104,7 +107,7 @@ TEST(LogTail, RestartWithAnotherEntryWhereAppliedIs) {
   EXPECT_TRUE(tail.TakeWrite(Term(3)).reset);
 }
 
-TEST(LogTail, RestartKeepsWhatFollowsApplied) {
+TEST(LogTail, RestartKeepsEntriesAfterApplied) {
   LogTail::Recovered found{.runs = {{Index(1), Term(1)}, {Index(3), Term(2)}},
                            .committed = Index(4),
                            .applied = Id(3, 2)};
@@ -127,8 +130,8 @@ TEST(LogTail, ConflictAtOrBelowCommittedChangesNothing) {
   EXPECT_TRUE(tail.Append(Slice(Id(2, 1), {2})));
 }
 
-// Duplicates, however late, cut nothing: only a conflict does (museum C1, C2).
-TEST(LogTail, DuplicatesDoNotCut) {
+// Only a conflict truncates the log. A late duplicate never does (known bugs C1 and C2).
+TEST(LogTail, DuplicatesDoNotTruncate) {
   LogTail tail = Durable({1, 1, 1, 1});
   EXPECT_TRUE(tail.Append(Slice(Id(1, 1), {1})));
   EXPECT_EQ(Id(4, 1), tail.last());
@@ -136,32 +139,33 @@ TEST(LogTail, DuplicatesDoNotCut) {
   EXPECT_FALSE(tail.HasWrite());
 }
 
-TEST(LogTail, LeaderHandsOutBeforeDurableOnlyItsOwnTerm) {
+TEST(LogTail, LeaderDispatchesBeforeDurableOnlyItsOwnTerm) {
   LogTail tail = Durable({1});
   tail.AppendOwn(Term(1), EntryType::kNormal, Bytes("old"));
   tail.AppendOwn(Term(2), EntryType::kEmpty, Bytes());
   tail.CommitTo(Index(3));
-  LogTail::HandOutRule rule{.is_leader = true, .term = Term(2), .max_bytes = SIZE_MAX};
-  EXPECT_EQ(Index(1), tail.HandOutLimit(rule)) << "2@1 is of an older term";
+  LogTail::DispatchRule rule{.is_leader = true, .term = Term(2), .max_bytes = SIZE_MAX};
+  EXPECT_EQ(Index(1), tail.DispatchLimit(rule)) << "2@1 is of an older term";
   const LogTail::Write write = tail.TakeWrite(Term(2));
   tail.OnDurable(write.mark);
   tail.AppendOwn(Term(2), EntryType::kNormal, Bytes("own"));
   tail.CommitTo(Index(4));
-  EXPECT_EQ(Index(4), tail.HandOutLimit(rule));
+  EXPECT_EQ(Index(4), tail.DispatchLimit(rule));
   rule.before_durable = false;
-  EXPECT_EQ(Index(3), tail.HandOutLimit(rule));
+  EXPECT_EQ(Index(3), tail.DispatchLimit(rule));
   rule = {.is_leader = false, .term = Term(2)};
-  EXPECT_EQ(Index(3), tail.HandOutLimit(rule));
+  EXPECT_EQ(Index(3), tail.DispatchLimit(rule));
 }
 
-// What was handed out before it was durable stays handed out when leadership is lost (museum B2).
-TEST(LogTail, MuseumB2LimitFallsBelowWhatWasHandedOut) {
+// Entries that were dispatched before they were durable stay dispatched when the leader steps down
+// (known bug B2).
+TEST(LogTail, DispatchLimitMayFallBelowApplying) {
   LogTail tail = Durable({1});
   tail.AppendOwn(Term(1), EntryType::kNormal, Bytes("own"));
   tail.CommitTo(Index(2));
-  const LogTail::HandOutRule leads{.is_leader = true, .term = Term(1), .max_bytes = SIZE_MAX};
-  EXPECT_EQ(Index(2), tail.HandOut(leads).last().index);
-  EXPECT_TRUE(tail.HandOut({.term = Term(2), .max_bytes = SIZE_MAX}).empty());
+  const LogTail::DispatchRule leads{.is_leader = true, .term = Term(1), .max_bytes = SIZE_MAX};
+  EXPECT_EQ(Index(2), tail.DispatchToApply(leads).last().index);
+  EXPECT_TRUE(tail.DispatchToApply({.term = Term(2), .max_bytes = SIZE_MAX}).empty());
   tail.OnApplied(Index(2));
   EXPECT_EQ(Index(2), tail.applied());
   EXPECT_EQ(Index(1), tail.durable());

@@ -9,8 +9,8 @@
 
 namespace rutile::raft {
 
-// What can be seen of a core from outside. Cursors are copies, so that what looks on can be tested
-// with positions that no core would take.
+// The state of a Raft core as an Observer sees it. The cursors are copies of those in LogTail, so
+// that an observer can be tested with values that a correct core would never produce.
 struct CoreView {
   PeerId id = {};
   Term term = {};
@@ -29,12 +29,13 @@ struct CoreView {
   std::size_t resident_bytes = 0;
   bool apply_before_durable = true;
   const Configuration* configuration = nullptr;  // Never null.
-  // The oldest that is known: in force at base, or at what was applied at the start. Never null.
+  // The oldest known configuration: the one in effect at `base`, or at the applied index when the
+  // core started. Never null.
   const Configuration* base_configuration = nullptr;
-  const LogTail* tail = nullptr;  // To read from, during the call; never null.
+  const LogTail* tail = nullptr;  // Valid only during the call. Never null.
 };
 
-// What a core is about to take in. Pointers are valid during the call.
+// An input that the core is about to handle. The pointers are valid only during the call.
 struct CoreInput {
   enum class Kind : std::uint8_t {
     kTick,
@@ -53,43 +54,44 @@ struct CoreInput {
     kLiveness,
   };
   Kind kind = Kind::kTick;
-  const Message* message = nullptr;  // kMessage.
-  const Mark* mark = nullptr;        // kDurable.
-  Index index = {};                  // kApplied.
+  const Message* message = nullptr;  // Set for kMessage.
+  const Mark* mark = nullptr;        // Set for kDurable.
+  Index index = {};                  // Set for kApplied.
 };
 
-// What happened inside of one input, in the order in which it happened. What is not named here can
-// be told from the views before and after.
+// The intermediate steps that the core reports while it handles one input. All other changes can be
+// derived from the views before and after the input.
 enum class CoreChange : std::uint8_t {
-  kFollower,          // Role, term or leader were set.
-  kPreCandidate,      // Likewise.
-  kCandidate,         // Likewise; the vote for itself is not durable yet.
-  kLeader,            // Likewise; nothing of the new term is in the log yet.
-  kOwnVote,           // The vote for itself is durable, and about to be counted.
-  kOwnEntry,          // A leader has appended one entry.
-  kOwnConfiguration,  // A leader goes by the configuration that it has just appended.
-  kOwnDurable,        // A leader is about to count what its own disk has now.
-  kCommitted,         // A leader has committed.
+  kFollower,          // The peer is now a follower, possibly with a new term or leader.
+  kPreCandidate,      // The peer is now a pre-candidate.
+  kCandidate,         // The peer is now a candidate. Its vote for itself is not durable yet.
+  kLeader,            // The peer is now the leader. It has not appended its empty entry yet.
+  kOwnVote,           // The candidate's vote for itself is durable and about to be counted.
+  kOwnEntry,          // The leader has appended one entry.
+  kOwnConfiguration,  // The leader has adopted the configuration that it just appended.
+  kOwnDurable,        // The leader is about to count its own new durable index.
+  kCommitted,         // The leader has advanced the commit index.
 };
 
-// Looks on while one core works: oracles and traces. Production has none.
+// Receives the inputs, intermediate steps and outputs of one Raft core. Tests and the simulator use
+// it to check invariants and to record traces. Production does not use it.
 //
-// Calls come from within the core's calls, on its executor, in the order of what happens; the core
-// must not be called back, and nothing may be changed.
+// The core calls it synchronously, on the core's executor, in the order of events. An observer must
+// not call back into the core or modify anything.
 class Observer {
  public:
   virtual ~Observer() = default;
 
-  // A core was made from what a restart found. Before any other call of its.
+  // Called once, before any other method, when the core has been constructed from recovered state.
   virtual void OnStart(const CoreView& view, const HardState& hard_state) = 0;
-  // Before anything is done with `input`. Inputs that are refused at once are left out.
+  // Called before the core handles `input`. Inputs that are rejected up front are not reported.
   virtual void OnInput(const CoreView& view, const CoreInput& input) = 0;
   virtual void OnChange(const CoreView& view, CoreChange change) = 0;
-  // A leader has learnt something of `peer`: what it counts on there, and what it sends next.
+  // Called when the leader has updated the match or next index of `peer`.
   virtual void OnProgress(const CoreView& view, PeerId peer, Index match, Index next) = 0;
-  // The input is dealt with, and this is what the core asks for.
+  // Called after the core has handled an input, with the effects that it is about to return.
   virtual void OnFinish(const CoreView& view, const Effects& effects) = 0;
-  // The log was compacted, or payloads were evicted.
+  // Called after the log was compacted or payloads were evicted.
   virtual void OnLetGo(const CoreView& view) = 0;
 };
 

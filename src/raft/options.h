@@ -8,49 +8,59 @@
 
 namespace rutile::raft {
 
-class Observer;  // observer.h
+class Observer;  // Defined in observer.h.
 
+// The settings of one Raft core.
 struct Options {
   PeerId id = {};
-  // A follower campaigns after election_ticks .. 1.5 * election_ticks without a leader.
+  // A follower campaigns after it has not heard from a leader for a random number of ticks between
+  // election_ticks and 1.5 * election_ticks.
   int election_ticks = 20;
-  int heartbeat_ticks = 2;
-  // For how long after the sending of a heartbeat round that a quorum answered a leader may read
-  // without asking again. Must be below vote_refusal by more than clocks can drift in that time.
+  int heartbeat_ticks = 2;  // The heartbeat interval. Must be less than election_ticks.
+  // How long a leader may serve reads locally, counted from when it sent a heartbeat round that a
+  // quorum acknowledged. It must be shorter than vote_refusal by more than clocks can drift in that
+  // time. Zero disables lease reads.
   Duration lease = Milliseconds(800);
-  // For how long after the last word from a leader (and after a restart) votes are refused.
+  // How long a peer rejects vote requests after it last heard from a leader, and after a restart.
   Duration vote_refusal = Milliseconds(900);
-  // Window of one follower: appends on their way, by count and by bytes.
+  // The flow control window of each follower: the number and total size of unacknowledged appends.
   std::size_t max_inflight_messages = 256;
   std::size_t max_inflight_bytes = std::size_t{16} << 20;
-  std::size_t max_append_bytes = std::size_t{1} << 20;    // Of one kAppend; at least one entry.
-  std::size_t max_hand_out_bytes = std::size_t{4} << 20;  // Of one Effects::committed.
-  // Proposals are refused while entries of this size in total are not committed.
+  // The size limit of one kAppend message. A single larger entry is still sent.
+  std::size_t max_append_bytes = std::size_t{1} << 20;
+  // The size limit of one batch that is dispatched to apply (Effects::committed).
+  std::size_t max_hand_out_bytes = std::size_t{4} << 20;
+  // A leader rejects proposals while its uncommitted entries total at least this size.
   std::size_t max_uncommitted_bytes = std::size_t{64} << 20;
-  // Entries of this size in total may be on their way to this peer's own disk and to apply. Beyond,
-  // a leader refuses proposals, and a follower tells its leader to wait.
+  // Limits the total size of the entries that wait for this peer's disk or for apply. At the limit,
+  // a leader rejects proposals, and a follower tells its leader to stop sending entries.
   std::size_t max_backlog_bytes = std::size_t{64} << 20;
+  // Lets a leader apply committed entries of its own term before its own disk has them.
   bool apply_before_durable = true;
-  // Followers are told of a new commit index at once, by an append without entries if there is
-  // nothing else to say; else the next append or heartbeat says so. One message to each of them for
-  // each advance: for hosts whose followers shall be close behind.
+  // Sends followers a new commit index immediately, in an empty append if necessary. Otherwise they
+  // learn it from the next append or heartbeat. This keeps followers closer to the leader, at the
+  // cost of one message per follower for each advance.
   bool announce_commit = false;
-  // This peer is a witness (Configuration::witnesses): it votes and acknowledges, and never leads.
-  // Chosen when the peer is made, for life. What it is given to apply has entries without payload
-  // (EntryType::kStripped), to be passed over; a snapshot for it is the place and the
-  // configuration.
+  // Makes this peer a witness (see Configuration::witnesses), which votes and acknowledges entries
+  // but never leads. The choice is permanent. The entries that a witness dispatches to apply have
+  // no payloads (EntryType::kStripped), and the host must skip them. Its snapshots consist of
+  // SnapshotMeta only.
   bool witness = false;
-  // A group with nothing to do stops its clock: no ticks, no messages. For hosts that watch which
-  // nodes live, once for all groups, and tell with OnPeerLiveness().
+  // Enables hibernation: an idle group needs no ticks and sends no messages. The host must track
+  // which nodes are up, once for all groups, and report that through Raft::OnPeerLiveness().
   bool quiet = false;
-  // With `quiet`: the host calls SetBound() and SetBacked(). Then only requests put sleep off.
+  // Enables leases that are based on store liveness (docs/design/leases.md). Requires `quiet`. The
+  // host must call Raft::SetLeasePromised() and Raft::SetLeaseQuorum(). In this mode only requests,
+  // such as proposals and reads, restart the idle time after which a group hibernates.
   bool node_leases = false;
-  // Of the voters that are fit to lead, those of the highest priority do; see SetPriority().
+  // Among the voters that can lead, those with the highest priority are preferred. See
+  // Raft::SetPriority().
   std::int32_t priority = 0;
-  Observer* observer = nullptr;  // Looks on; outlives the core. For tests and simulations.
+  // An optional observer for tests and simulations. It must outlive the core.
+  Observer* observer = nullptr;
 };
 
-// The options that may change while all runs. Zeroes count as ones.
+// The options that Raft::SetLimits() can change at run time. Zero is treated as one.
 struct Limits {
   std::size_t max_inflight_messages = 0;
   std::size_t max_inflight_bytes = 0;

@@ -12,31 +12,32 @@
 
 namespace rutile::raft {
 
-// The arithmetic of majorities, for one set of voters and for joint consensus (Raft 4.3), where a
-// decision needs a majority of both. Pure functions.
+// Quorum arithmetic for a single set of voters and for joint consensus (Raft 4.3), where a decision
+// needs a majority of both sets. All functions are pure.
 
 enum class VoteResult : std::uint8_t { kPending, kWon, kLost };
 
-// The largest value that a majority of `values` has reached. Reorders them. Zero for none.
+// Returns the largest value that a majority of `values` has reached, or zero if `values` is empty.
+// Reorders `values`.
 std::uint64_t MajorityReached(std::span<std::uint64_t> values);
-// The outcome among `voters` of which so many have granted and refused.
+// Returns the outcome of an election, given the numbers of voters, of grants and of rejections.
 VoteResult MajorityVote(std::size_t voters, std::size_t granted, std::size_t refused);
-// Both must win; either can lose.
+// Combines the outcomes of both sets. The vote is won if both are won, and lost if either is lost.
 VoteResult JointVote(VoteResult incoming, VoteResult outgoing);
 
 namespace internal {
 
 template <class ValueOf>
 std::uint64_t ReachedBy(const PeerIds& voters, ValueOf& value_of) {
-  // Asked for on every acknowledgement: no allocation, and no clearing.
-  std::array<std::uint64_t, 16> few;  // NOLINT(cppcoreguidelines-pro-type-member-init)
-  if (voters.size() <= few.size()) {
-    std::transform(voters.begin(), voters.end(), few.begin(), value_of);
-    return MajorityReached(std::span(few).first(voters.size()));
+  // This runs for every acknowledgement, so it neither allocates nor zeroes the array.
+  std::array<std::uint64_t, 16> on_stack;  // NOLINT(cppcoreguidelines-pro-type-member-init)
+  if (voters.size() <= on_stack.size()) {
+    std::transform(voters.begin(), voters.end(), on_stack.begin(), value_of);
+    return MajorityReached(std::span(on_stack).first(voters.size()));
   }
-  std::vector<std::uint64_t> many(voters.size());
-  std::transform(voters.begin(), voters.end(), many.begin(), value_of);
-  return MajorityReached(many);
+  std::vector<std::uint64_t> on_heap(voters.size());
+  std::transform(voters.begin(), voters.end(), on_heap.begin(), value_of);
+  return MajorityReached(on_heap);
 }
 
 template <class VoteOf>
@@ -52,9 +53,9 @@ VoteResult VoteAmong(const PeerIds& voters, VoteOf& vote_of) {
 
 }  // namespace internal
 
-// The largest value that a quorum of `configuration` has reached, where `value_of` (a function from
-// PeerId to uint64) says how far each voter is: the index that is committed, the round that is
-// answered. Zero when there are no voters.
+// Returns the largest value that a quorum of `configuration` has reached, or zero if there are no
+// voters. `value_of` maps a PeerId to a uint64, such as its match index or the last heartbeat round
+// that it acknowledged.
 template <class ValueOf>
 std::uint64_t QuorumReached(const Configuration& configuration, ValueOf value_of) {
   const std::uint64_t incoming = internal::ReachedBy(configuration.voters, value_of);
@@ -62,7 +63,8 @@ std::uint64_t QuorumReached(const Configuration& configuration, ValueOf value_of
   return std::min(incoming, internal::ReachedBy(configuration.outgoing, value_of));
 }
 
-// The outcome of a vote, where `vote_of` (PeerId to optional<bool>) says what each voter answered.
+// Returns the outcome of an election. `vote_of` maps a PeerId to its vote as an optional<bool>,
+// which is nullopt if the peer has not replied.
 template <class VoteOf>
 VoteResult CountVotes(const Configuration& configuration, VoteOf vote_of) {
   const VoteResult incoming = internal::VoteAmong(configuration.voters, vote_of);

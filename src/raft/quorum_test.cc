@@ -13,7 +13,7 @@ namespace {
 
 using Positions = std::map<PeerId, std::uint64_t>;
 
-PeerIds OfEight(unsigned mask) {
+PeerIds PeersInMask(unsigned mask) {
   PeerIds ids;
   for (unsigned i = 0; i < 8; ++i) {
     if ((mask >> i) & 1u) ids.emplace_back(i + 1);
@@ -21,17 +21,17 @@ PeerIds OfEight(unsigned mask) {
   return ids;
 }
 
-// Straight from the definition: the largest value v such that more than half are at v or above.
+// Returns, by definition, the largest value that more than half of the voters have reached.
 std::uint64_t NaiveReached(const PeerIds& voters, const Positions& values) {
   for (std::uint64_t v = 8; v > 0; --v) {
-    std::size_t there = 0;
-    for (PeerId id : voters) there += values.at(id) >= v ? 1u : 0u;
-    if (2 * there > voters.size()) return v;
+    std::size_t count = 0;
+    for (PeerId id : voters) count += values.at(id) >= v ? 1u : 0u;
+    if (2 * count > voters.size()) return v;
   }
   return 0;
 }
 
-// Won if more than half granted; lost if it would be lost even if all others granted.
+// A vote is won if more than half have granted it, and lost if the missing votes cannot win it.
 VoteResult NaiveVote(const PeerIds& voters, const std::map<PeerId, std::optional<bool>>& votes) {
   std::size_t granted = 0;
   std::size_t possible = 0;
@@ -43,11 +43,11 @@ VoteResult NaiveVote(const PeerIds& voters, const std::map<PeerId, std::optional
   return 2 * possible > voters.size() ? VoteResult::kPending : VoteResult::kLost;
 }
 
-TEST(Quorum, ReachedIsThatOfTheDefinitionForAllSmallConfigurations) {
+TEST(Quorum, ReachedMatchesTheDefinitionForAllSmallConfigurations) {
   std::size_t cases = 0;
   for (unsigned incoming = 1; incoming < 32; ++incoming) {
     for (unsigned outgoing = 0; outgoing < 32; ++outgoing) {
-      const Configuration all{.voters = OfEight(incoming), .outgoing = OfEight(outgoing)};
+      const Configuration all{.voters = PeersInMask(incoming), .outgoing = PeersInMask(outgoing)};
       for (unsigned code = 0; code < 1024; code += outgoing == 0 ? 1 : 3) {  // Base 4, 5 digits.
         Positions values;
         unsigned rest = code;
@@ -67,7 +67,7 @@ TEST(Quorum, ReachedIsThatOfTheDefinitionForAllSmallConfigurations) {
 TEST(Quorum, VotesAreCountedByTheDefinitionForAllSmallConfigurations) {
   for (unsigned incoming = 1; incoming < 32; ++incoming) {
     for (unsigned outgoing = 0; outgoing < 32; ++outgoing) {
-      const Configuration all{.voters = OfEight(incoming), .outgoing = OfEight(outgoing)};
+      const Configuration all{.voters = PeersInMask(incoming), .outgoing = PeersInMask(outgoing)};
       for (unsigned code = 0; code < 243; ++code) {  // Base 3, 5 digits.
         std::map<PeerId, std::optional<bool>> votes;
         unsigned rest = code;
@@ -87,7 +87,8 @@ TEST(Quorum, VotesAreCountedByTheDefinitionForAllSmallConfigurations) {
   }
 }
 
-// All sizes of two sets of up to 5 voters that share so many: which ids they have does not matter.
+// Calls `run` for each combination of set sizes and overlap, with up to 5 incoming and 5 outgoing
+// voters. The actual ids do not matter.
 void ForAllShapes(const std::function<void(const Configuration&, unsigned peers)>& run) {
   for (unsigned only_in = 0; only_in <= 5; ++only_in) {
     for (unsigned both = 0; only_in + both <= 5; ++both) {
@@ -95,7 +96,7 @@ void ForAllShapes(const std::function<void(const Configuration&, unsigned peers)
         if (only_in + both == 0) continue;
         const unsigned in = (1u << (only_in + both)) - 1;
         const unsigned out = ((1u << (both + only_out)) - 1) << only_in;
-        run({.voters = OfEight(in), .outgoing = OfEight(both + only_out == 0 ? 0 : out)},
+        run({.voters = PeersInMask(in), .outgoing = PeersInMask(both + only_out == 0 ? 0 : out)},
             only_in + both + only_out);
       }
     }
@@ -109,25 +110,26 @@ TEST(Quorum, AllOfUpToFiveAndFiveVotersByBruteForce) {
     ++shapes;
     unsigned codes = 1;
     for (unsigned i = 0; i < peers; ++i) codes *= 3;
-    // Each peer has answered yes, no or nothing; and is at 0, 1 or 2.
+    // Each peer gets a digit from 0 to 2, which serves as both its index and its vote.
     for (unsigned code = 0; code < codes; ++code, ++cases) {
       std::array<unsigned, 10> digits = {};
       unsigned rest = code;
       for (unsigned i = 0; i < peers; ++i, rest /= 3) digits[i] = rest % 3;
-      const auto majority_at = [&](const PeerIds& voters, unsigned least) {
-        std::size_t there = 0;
-        for (PeerId id : voters) there += digits[id.value() - 1] >= least ? 1u : 0u;
-        return 2 * there > voters.size();
+      const auto majority_at = [&](const PeerIds& voters, unsigned threshold) {
+        std::size_t count = 0;
+        for (PeerId id : voters) count += digits[id.value() - 1] >= threshold ? 1u : 0u;
+        return 2 * count > voters.size();
       };
-      const auto quorum_at = [&](unsigned least) {
-        return majority_at(all.voters, least) &&
-               (!all.IsJoint() || majority_at(all.outgoing, least));
+      const auto quorum_at = [&](unsigned threshold) {
+        return majority_at(all.voters, threshold) &&
+               (!all.IsJoint() || majority_at(all.outgoing, threshold));
       };
       const unsigned reached = quorum_at(2) ? 2 : (quorum_at(1) ? 1 : 0);
       ASSERT_EQ(reached, QuorumReached(all, [&](PeerId id) {
                   return std::uint64_t{digits[id.value() - 1]};
                 }));
-      // 2 is yes, 1 is silence, 0 is no: with silence as yes it may still be won.
+      // 2 is a grant, 1 is no reply and 0 is a rejection. The vote is pending while grants and
+      // missing replies together form a quorum.
       const VoteResult expected = quorum_at(2)   ? VoteResult::kWon
                                   : quorum_at(1) ? VoteResult::kPending
                                                  : VoteResult::kLost;

@@ -51,13 +51,13 @@ std::optional<Instant> Raft::LeaseUntil() const {
 
 Effects Raft::Campaign(Instant now) { return core_->Campaign(now); }
 
-Effects Raft::TakeOver(Instant now, std::vector<Bytes> first_entries) {
-  return core_->TakeOver(now, first_entries);
+Effects Raft::ForceLeader(Instant now, std::vector<Bytes> first_entries) {
+  return core_->ForceLeader(now, first_entries);
 }
 
 Effects Raft::ForceCommit(Instant now) { return core_->ForceCommit(now); }
 
-Effects Raft::Beat(Instant now) { return core_->Beat(now); }
+Effects Raft::BroadcastHeartbeat(Instant now) { return core_->BroadcastHeartbeat(now); }
 
 Effects Raft::TransferLeadership(Instant now, PeerId to) {
   return core_->TransferLeadership(now, to);
@@ -97,18 +97,18 @@ const Configuration& Raft::ConfigurationAt(Index index) const {
 }
 Limits Raft::limits() const { return core_->self().limits(); }
 Index Raft::configuration_since() const { return core_->self().configurations().since().index; }
-Index Raft::catch_up_mark() const {
+Index Raft::catch_up_index() const {
   const Leadership* leadership = core_->leadership();
-  return leadership == nullptr ? Index() : leadership->catch_up_mark();
+  return leadership == nullptr ? Index() : leadership->catch_up_index();
 }
 bool Raft::HasCommittedInTerm() const { return core_->self().HasCommittedInTerm(); }
 Effects Raft::OnPeerLiveness(Instant now, PeerId peer, bool live) {
   return core_->OnPeerLiveness(now, peer, live);
 }
-bool Raft::is_quiet() const { return core_->is_quiet(); }
-void Raft::SetBound(bool bound) { core_->SetBound(bound); }
-void Raft::SetBacked(bool backed) { core_->SetBacked(backed); }
-Effects Raft::Hasten(Instant now) { return core_->Hasten(now); }
+bool Raft::is_hibernated() const { return core_->is_hibernated(); }
+void Raft::SetLeasePromised(bool promised) { core_->SetLeasePromised(promised); }
+void Raft::SetLeaseQuorum(bool has_quorum) { core_->SetLeaseQuorum(has_quorum); }
+Effects Raft::ExpireElectionTimer(Instant now) { return core_->ExpireElectionTimer(now); }
 
 bool Raft::poisoned() const { return core_->poisoned(); }
 std::vector<PeerStatus> Raft::Peers() const { return core_->Peers(); }

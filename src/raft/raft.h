@@ -26,103 +26,115 @@ namespace rutile::raft {
 enum class Role : std::uint8_t { kFollower, kPreCandidate, kCandidate, kLeader };
 std::string_view ToString(Role role);
 
-// One write for the log writer. Writes must reach the disk in the order in which they were taken,
-// and the completion of each comes back through OnDurable().
+// One write for the log writer. Writes must reach the disk in the order in which the core returned
+// them. Report the completion of each through Raft::OnDurable().
 struct LogWrite {
-  std::optional<HardState> hard_state = {};
+  std::optional<HardState> hard_state = {};  // Set if it has changed since the previous write.
   LogTail::Write log = {};
 };
 
-// The leader wants entries (prev, to] for `to_peer`, whose payload is no longer in memory.
+// Asks the host to read the evicted entries in (prev, to] from disk, so that the leader can send
+// them to `to_peer`. The host returns them through Raft::OnColdRead().
 struct ColdRead {
   PeerId to_peer = {};
-  Term term = {};  // The leader's; answers from another term are void.
+  Term term = {};  // The leader's term. A result that arrives in another term is ignored.
   LogId prev = {};
   Index to = {};
   std::size_t max_bytes = 0;
 };
 
-// `to_peer` needs what is compacted: the host shall send it a snapshot of at least `at_least`.
+// Asks the host to send `to_peer` a snapshot at index `at_least` or later, because the entries that
+// it needs are compacted. The host reports the outcome through Raft::OnSnapshotSent().
 struct SnapshotWanted {
   PeerId to_peer = {};
   Index at_least = {};
-  bool witness = false;  // `to_peer` keeps no data: the place and the configuration are all of it.
+  bool witness = false;  // `to_peer` stores no data, so the snapshot needs only its SnapshotMeta.
 };
 
-// The answer to ReadIndex(): the state machine that has applied `index` may answer. A zero index:
-// leadership was lost or the leader is unknown; ask again. (Or this is a witness: ask others.)
+// The result of Raft::ReadIndex(). The read may be served once the state machine has applied
+// `index`. A zero index means that leadership was lost or no leader is known, and the host should
+// retry. A witness always returns zero, and the read must go to another peer.
 struct ReadReady {
   ReadId id = {};
   Index index = {};
   Rare<std::string> context = {};
 };
 
-// All that one call asks its caller to do. Fields are independent: the caller may carry them out in
-// any order and in parallel, because a message that depends on a write is not in here before that
-// write was acknowledged.
+// The work that one call into the core asks the host to do, like etcd's Ready. Except where noted,
+// the host may process the fields in any order and in parallel, because the core withholds a
+// message that depends on a write until that write has completed.
 //
-// What a call without a batch of entries has to say has room in the value itself, so that making,
-// moving and dropping it allocates nothing.
+// The output of a typical call is stored inline, so creating, moving and destroying an Effects
+// allocates nothing unless it carries a batch of entries.
 struct Effects {
   std::optional<LogWrite> write = {};
   Messages messages = {};
-  LogSlice committed = {};  // For apply, in order; continues exactly where the last one ended.
+  // The entries to apply, in order. They continue exactly where the previous batch ended.
+  LogSlice committed = {};
   std::vector<ReadReady> reads = {};
   std::vector<ColdRead> cold_reads = {};
   std::vector<SnapshotWanted> snapshots = {};
-  // The state machine must be replaced by the snapshot of this id before anything of `committed` is
-  // applied. `write` carries the log's reset.
+  // If set, the host must replace the state machine with this snapshot before it applies any of
+  // `committed`. `write` carries the matching reset of the log.
   Rare<SnapshotMeta> install = {};
-  // Term, role, leader or configuration changed, or a transfer of leadership began or ended. Read
-  // them from the core.
+  // The term, role, leader or configuration has changed, or a leader transfer has begun or ended.
+  // Read the new state from the core.
   bool state_changed = false;
-  // The core found a broken invariant, named here. It no longer votes, acknowledges or proposes;
-  // the replica must be rebuilt from its peers.
+  // If not empty, describes a broken invariant that the core has detected. The core is then
+  // *poisoned*: it no longer votes, acknowledges or proposes, and the replica must be rebuilt from
+  // its peers.
   std::string poisoned = {};
 
   bool empty() const;
 };
 
-// What stands in the way of a proposal.
+// The reason why a proposal was rejected.
 enum class ProposeError : std::uint8_t {
   kNotLeader,
-  kTransferring,  // Leadership is being handed over.
+  kTransferring,  // A leader transfer is in progress.
   kBusy,          // max_uncommitted_bytes or max_backlog_bytes is reached.
   kPoisoned,
 };
 
-// Where a batch of proposals stands in the log, if it stays there.
+// The position at which a batch of proposals was appended. A later leader may still replace it.
 struct Proposed {
-  LogId id = {};  // Of the first entry of the batch.
+  LogId id = {};  // The id of the first entry of the batch.
 };
 
-// How a proposal went, and what the host must do in either case.
+// The outcome of a proposal, and the effects that the host must process in either case.
 struct ProposeResult {
   std::variant<Proposed, ProposeError> outcome = {};
   Effects effects;
 };
 
-// One member of one Raft group: a state machine without I/O, threads or clocks.
+// One member of one Raft group, as a state machine without I/O, threads or clocks. The *host* is
+// the program that embeds it and provides those. "Raft 4.1" and similar references in this module
+// are sections of Ongaro's dissertation.
 //
-// Every input is one change of state and returns one Effects. Given the same inputs and the same
-// `random`, the same outputs, always. `now` is the monotonic time of this process and may not go
-// back between calls. Not thread-safe: each instance belongs to one executor.
+// Every input is one state change and returns one Effects. The same inputs and the same `random`
+// always produce the same outputs. `now` is the monotonic time of this process, and must not
+// decrease between calls.
 //
-// Asynchronous by design: Effects::write may be in flight while further calls are made. Messages
-// that promise something (votes, append replies, replies to heartbeats) are held inside until the
-// writes they depend on are acknowledged, and dropped when what they promise is no longer current.
+// Writes are asynchronous: the host may make further calls while an Effects::write is in flight.
+// The core holds back votes, append replies and heartbeat replies until the writes that they depend
+// on have completed, and drops them if a truncation or a new term has made them untrue.
+//
+// Not thread-safe: each instance belongs to one executor.
 class Raft {
  public:
-  // What a restart found. `tail` comes from LogTail::Recover. For a new group: HardState{} and a
-  // tail that starts after the initial LogId, which all first members share.
+  // The state to start from. After a restart, `tail` comes from LogTail::Recover(). For a new
+  // group, use an empty HardState and an empty tail whose base is the same on all initial members.
   struct Start {
     HardState hard_state = {};
     LogTail tail{LogId{}};
-    Configuration configuration = {};  // In force at tail.applied(); entries above correct it.
-    bool fresh = false;                // First start: there was nobody to give a promise to.
+    // The configuration in effect at tail.applied(). Later entries in the log supersede it.
+    Configuration configuration = {};
+    // The peer has never run before, so no leader's lease can depend on it, and it may vote
+    // immediately.
+    bool fresh = false;
   };
 
-  // `random` outlives the core.
+  // `random` must outlive the core.
   Raft(const Options& options, Start start, Random& random, Instant now);
   ~Raft();
   Raft(const Raft&) = delete;
@@ -130,95 +142,113 @@ class Raft {
 
   // Advances logical time by one tick.
   Effects Tick(Instant now);
-  // Takes in one message. Other recipients and malformed messages are ignored, stale terms are only
-  // told so: a network may deliver anything, so nothing that a peer sends is an error here. Whoever
-  // sends entries or asks for a vote need not be a member of the configuration known here, which
-  // may be older than the sender's (Raft 4.1).
+  // Handles one message. The network may deliver anything, so no message is an error: misaddressed
+  // and malformed ones are ignored, and a request from a stale term is answered with the current
+  // term. The sender of an append or a vote request need not be a member of the local
+  // configuration, which may be older than the sender's (Raft 4.1).
   Effects Step(Instant now, Message&& message);
   Effects Step(Instant now, const Message& message) { return Step(now, Message(message)); }
-  // Appends `payloads` as one batch of normal entries, and takes the bytes from there. On failure
-  // nothing has changed, there neither, and Effects is empty.
+  // Appends `payloads` as one batch of normal entries, moving from them. On failure nothing
+  // changes, `payloads` are intact and the effects are empty.
   ProposeResult Propose(Instant now, std::span<Bytes> payloads);
   ProposeResult Propose(Instant now, std::vector<Bytes>&& payloads) {
     return Propose(now, std::span<Bytes>(payloads));
   }
-  // Appends a change of configuration, which is in force at once. Refused, with nothing changed and
-  // empty Effects, and worth another try: with kUnavailable when this peer does not lead, hands
-  // leadership over, has no committed entry of its term, or has the last change (or the automatic
-  // leave that follows it) not behind it, applied; with kResourceExhausted where Propose() would
-  // say kBusy. Not worth one: with kFailedPrecondition, as conf_change.h says.
+  // Appends a membership change, which takes effect immediately. On failure nothing changes, the
+  // effects are empty, and the status is one of:
   //
-  // Whoever is added must not be somebody who was a member before: a peer that comes back has
-  // forgotten its votes, and takes an id of its own. A leader that is no voter any more steps down
-  // when that is committed; a removed peer is not told, and its host must find out.
+  //   - kUnavailable (retry later) if this peer is not the leader, is transferring leadership, has
+  //     not committed an entry of its term, or has not applied the previous change, including the
+  //     automatic exit from a joint configuration.
+  //   - kResourceExhausted (retry later) where Propose() would return kBusy.
+  //   - kFailedPrecondition (do not retry) if the change is invalid; see conf_change.h.
+  //
+  // Never add the id of a former member: a peer that returns has forgotten its votes and needs a
+  // new id. A leader that is no longer a voter steps down when the change is committed. A removed
+  // peer is not notified, so its host must detect the removal.
   std::pair<Result<Proposed>, Effects> ProposeChange(Instant now,
                                                      const ConfigurationChange& change);
-  // Asks at which index a linearizable read may be served. On a follower the question goes to the
-  // leader. Answered once in a later (or this) Effects::reads, unless the core is destroyed. For
-  // `context` see Message::context.
+  // Requests the index at which a linearizable read may be served. A follower forwards the request
+  // to the leader. The result appears exactly once, in the Effects::reads of this or a later call,
+  // unless the core is destroyed first. For `context`, see Message::context.
   Effects ReadIndex(Instant now, ReadId id, Rare<std::string> context = {});
-  // Whether a read at `now` needs no round: leader, an entry of its term is committed, lease runs.
-  // LeaseUntil() is the first instant at which it does not. Valid until the next Effects with
-  // state_changed: a transfer of leadership ends the lease while the role still lasts.
+  // Returns the instant at which the leader's lease expires. Before it, reads need no heartbeat
+  // round. Returns nullopt unless this peer leads, has committed an entry of its term and has
+  // obtained a lease. The result is valid only until the next Effects with state_changed, because a
+  // leader transfer ends the lease while the peer is still the leader.
   std::optional<Instant> LeaseUntil() const;
-  // Campaigns at once: without pre-vote, and without regard to a lease that may still count on this
-  // peer's refusal to vote. For tests, and for the only voter of a group.
+  // Starts an election immediately. It skips the pre-vote and ignores any lease that depends on
+  // this peer not voting. Use it only in tests and for the sole voter of a group.
   Effects Campaign(Instant now);
-  // Leads without having been elected, and makes itself the only member. For a group whose majority
-  // is lost for good: what only others had committed is lost with them, and if they come back, two
-  // groups decide apart. Does nothing while there is a leader; begun anew if it comes to nothing.
-  // `first_entries` are appended ahead of everything else in the new term, in the same log write,
-  // so the peer cannot lead without them.
-  Effects TakeOver(Instant now, std::vector<Bytes> first_entries = {});
-  // Commits the whole log without a quorum, so that the host can save what it holds. Only for a
-  // group that will never elect a leader again.
+  // Unsafe recovery: makes this peer the leader without an election, and the only member of its
+  // group. Use it only when the majority is permanently lost. Entries that only the other peers had
+  // are lost even if they were committed, and if those peers return, the group has a split brain.
+  //
+  // Does nothing while the group has a leader. An attempt that fails is restarted. `first_entries`
+  // are appended before all other entries of the new term, in the same log write as the term
+  // itself, so the peer cannot lead without them.
+  Effects ForceLeader(Instant now, std::vector<Bytes> first_entries = {});
+  // Commits the whole log without a quorum, so that the host can recover the data in it. Use it
+  // only for a group that will never elect a leader again.
   Effects ForceCommit(Instant now);
-  // Speaks to all as the leader, who hear of what is committed then. Else they do with the next
-  // append or heartbeat.
-  Effects Beat(Instant now);
-  // Hands leadership to `to`, which must be a voter and stay one: waits until it has all of the log
-  // on disk and has applied nearly all that is committed, then tells it to campaign. Given up after
-  // an election timeout. The lease ends before the order is sent.
+  // On a leader, sends a heartbeat to all followers now, which tells them the commit index.
+  // Otherwise they learn it from the next append or periodic heartbeat.
+  Effects BroadcastHeartbeat(Instant now);
+  // Transfers leadership to `to`, which must be a voter that is not leaving the group. The leader
+  // waits until `to` has the whole log on disk and has applied nearly all committed entries, and
+  // then sends it TimeoutNow. The lease ends before that message is sent. The transfer is abandoned
+  // after an election timeout.
   Effects TransferLeadership(Instant now, PeerId to);
 
-  // How much this peer is wanted as a leader, next to others. A preference and never a condition: a
-  // voter lets another of higher priority go first, for three election timeouts without a leader at
-  // the most; a leader hands over to a voter of higher priority that has kept up.
+  // Sets this peer's election priority, which is a preference and never a requirement. A voter lets
+  // one of higher priority campaign first, until the group has had no leader for three election
+  // timeouts. A leader transfers leadership to a caught-up voter of higher priority.
   Effects SetPriority(Instant now, std::int32_t priority);
 
-  // In force at once. What is on its way, not committed, or not worked off beyond a smaller limit
-  // stays, and no more comes before it is within it.
+  // Changes the limits immediately. In-flight, uncommitted and backlogged entries that exceed a
+  // lowered limit are kept, but no more are accepted until usage is below the limit.
   Effects SetLimits(Instant now, const Limits& limits);
 
-  // --- Completions. Each may come late, repeated or after it has become void.
+  // --- Completions. Each may be late, repeated or obsolete.
 
+  // Reports that the write with the token `mark` has been synced.
   Effects OnDurable(Instant now, const Mark& mark);
+  // Reports that the state machine has applied the entries, or installed a snapshot, up to `index`.
   Effects OnApplied(Instant now, Index index);
-  // `slice` empty: the read failed; the follower is probed again later.
+  // Delivers the entries that `read` asked for. An empty `slice` means that the read failed, and
+  // the follower is probed again later.
   Effects OnColdRead(Instant now, const ColdRead& read, LogSlice slice);
-  // The host has sent `to_peer` a snapshot of `id`, or has given up (`sent` false).
+  // Reports that the host has sent `to_peer` the snapshot at `id`, or has failed to if `sent` is
+  // false.
   Effects OnSnapshotSent(Instant now, PeerId to_peer, LogId id, bool sent);
-  // The connection to a peer is down: optimistic replication to it stops until it answers.
+  // Reports that the connection to `peer` is down. Pipelined replication to it stops until it
+  // replies.
   Effects OnUnreachable(Instant now, PeerId peer);
 
-  // Whether the node of `peer` lives, as far as the host can tell; it does not before the host has
-  // said so. A process that was started again, and one in which a replica has stopped to act, is to
-  // be told as one that died and lives. Only for Options::quiet: nothing that a group decides rests
-  // on it, but a quiet follower campaigns only when its leader's node is dead.
+  // Reports whether the node of `peer` is up. Nodes count as down until reported otherwise. If a
+  // process has restarted or one of its replicas has stopped, report it as down and then as up.
+  //
+  // Only hibernation (Options::quiet) needs this. Safety never depends on it, but a hibernated
+  // follower campaigns only when its leader's node is reported down.
   Effects OnPeerLiveness(Instant now, PeerId peer, bool live);
-  // Leases by nodes (docs/design/leases.md). A bound follower neither votes nor campaigns.
-  void SetBound(bool bound);
-  // Each member on a live node is bound to this leader, and they are a quorum: no heartbeats.
-  void SetBacked(bool backed);
-  // The host has waited out the election timeout: asks for pre-votes now, unless it has promised.
-  Effects Hasten(Instant now);
+  // Reports whether this follower is bound by a lease promise to its leader
+  // (docs/design/leases.md). While it is, it neither votes nor campaigns.
+  void SetLeasePromised(bool promised);
+  // Reports whether all members on live nodes have given this leader a lease promise and form a
+  // quorum. While they do, the leader may skip heartbeats.
+  void SetLeaseQuorum(bool has_quorum);
+  // Reports that the host has already waited for an election timeout. A follower starts a pre-vote
+  // now, unless it is hibernated, is still refusing votes or defers to a voter of higher priority.
+  Effects ExpireElectionTimer(Instant now);
 
-  // Lets go of the log up to `index`, clamped to what is applied and durable. Payloads beyond
-  // `keep_bytes` are evicted. Neither has effects.
+  // Compacts the log up to min(index, applied, durable).
   void CompactTo(Index index);
+  // Evicts payloads until at most `keep_bytes` are resident, and returns the bytes freed. See
+  // LogTail::Evict().
   std::size_t Evict(std::size_t keep_bytes);
-  // The host has no room to keep the log from before `below` any longer; see KeptFrom(). Returns
-  // for whom a leader has kept it: what is on its way to them is in vain.
+  // Stops retaining the log for followers that need it from an index less than `below`. Call it
+  // when the host lacks the space to honor KeptFrom(). On a leader, returns those followers, whose
+  // pending snapshots are now useless.
   std::vector<PeerId> StopKeeping(Index below);
 
   // --- Reading.
@@ -227,33 +257,62 @@ class Raft {
   Term term() const;
   Role role() const;
   bool is_leader() const { return role() == Role::kLeader; }
-  PeerId leader() const;  // Zero: unknown.
+  PeerId leader() const;  // Zero if unknown.
   const HardState& hard_state() const;
   Limits limits() const;
   const LogTail& tail() const;
-  const Configuration& configuration() const;  // In force: the newest in the log.
-  // The one in force at `index`, which must not be below tail().base(): what a snapshot is of.
+  // Returns the configuration in effect, which is the newest one in the log, committed or not.
+  const Configuration& configuration() const;
+  // Returns the configuration in effect at `index`, which a snapshot at that index must carry.
+  // Requires index >= tail().base().index.
   const Configuration& ConfigurationAt(Index index) const;
-  // The entry that brought configuration(); not above tail().base() for those from before the log.
+  // Returns the index of the entry that introduced configuration(). If the configuration predates
+  // the log, the result is at most tail().base().index.
   Index configuration_since() const;
-  // What was committed an election timeout ago at most: who has that keeps up. Leader only, else 0.
-  Index catch_up_mark() const;
-  // Whether an entry of the leader's own term is committed (Raft 6.4: reads may be served).
+  // Returns the commit index as of the last quorum check, at most one election timeout ago. A
+  // follower whose match index has reached it is caught up. Returns zero unless this peer leads.
+  Index catch_up_index() const;
+  // Returns whether this peer leads and has committed an entry of its term, which it must before it
+  // serves reads (Raft 6.4).
   bool HasCommittedInTerm() const;
+  // See Effects::poisoned.
   bool poisoned() const;
-  // Needs no ticks: they change nothing until a call of another kind has made this false.
-  bool is_quiet() const;
-  std::vector<PeerStatus> Peers() const;  // Empty unless leader.
-  // Lowest match of all members, last index when alone: all have it. Leader only, else zero.
+  // Returns whether the peer is hibernated. Ticks then have no effect, so the host may stop them
+  // until another call makes this false.
+  bool is_hibernated() const;
+  // Returns the status of every follower, or an empty list unless this peer leads.
+  std::vector<PeerStatus> Peers() const;
+  // Returns the highest index that all members have: the lowest match index, or the last index if
+  // there are no followers. Returns zero unless this peer leads.
   Index LowestMatch() const;
-  // A follower takes a snapshot, or does not keep up yet behind one: CompactTo() no further than
-  // this if there is room, or it needs another one. Leaders tell, so that the next one has the log
-  // too. Zero: there is nobody.
+  // Returns the index after which the log should be retained for a follower that is receiving a
+  // snapshot or catching up from one, or zero if there is no such follower. If the host compacts
+  // further, that follower will need another snapshot. Heartbeats carry the value, so that the next
+  // leader has retained these entries too.
   Index KeptFrom() const;
   std::string DebugString() const;
 
+  // --- Former names.
+
+  // Former name of ForceLeader(), kept for compatibility.
+  Effects TakeOver(Instant now, std::vector<Bytes> first_entries = {}) {
+    return ForceLeader(now, std::move(first_entries));
+  }
+  // Former name of BroadcastHeartbeat(), kept for compatibility.
+  Effects Beat(Instant now) { return BroadcastHeartbeat(now); }
+  // Former name of ExpireElectionTimer(), kept for compatibility.
+  Effects Hasten(Instant now) { return ExpireElectionTimer(now); }
+  // Former name of SetLeasePromised(), kept for compatibility.
+  void SetBound(bool promised) { SetLeasePromised(promised); }
+  // Former name of SetLeaseQuorum(), kept for compatibility.
+  void SetBacked(bool has_quorum) { SetLeaseQuorum(has_quorum); }
+  // Former name of catch_up_index(), kept for compatibility.
+  Index catch_up_mark() const { return catch_up_index(); }
+  // Former name of is_hibernated(), kept for compatibility.
+  bool is_quiet() const { return is_hibernated(); }
+
  private:
-  class Core;  // core/core.h
+  class Core;  // Defined in core/core.h.
   std::unique_ptr<Core> core_;
 };
 

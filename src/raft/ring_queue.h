@@ -11,21 +11,24 @@
 
 namespace rutile::raft {
 
-// A queue in one piece of memory that grows by half. Unlike std::deque it owns nothing while it was
-// never used, and little when it has run empty: a process has many thousands of idle groups, each
-// with several of these. The first `Inline` values are kept in the queue itself.
+// A queue in a ring buffer that grows by 50 %. Up to `Inline` values are stored in the object
+// itself.
 //
-// Iterators do not exist and references are valid until the next push. Not thread-safe.
+// Unlike std::deque, it allocates nothing until it is used, and keeps little memory once it is
+// empty again. That matters because a process has many thousands of idle groups, each with several
+// queues.
+//
+// It has no iterators, and a push invalidates references. Not thread-safe.
 template <class T, std::size_t Inline = 0>
 class RingQueue {
  public:
-  // The memory of values is left as it is until there are some.
+  // The constructors leave the inline storage uninitialized.
   // NOLINTBEGIN(cppcoreguidelines-pro-type-member-init,modernize-use-equals-default)
   RingQueue() {}
   RingQueue(const RingQueue& other) {
     for (std::size_t i = 0; i < other.size(); ++i) push_back(other[i]);
   }
-  RingQueue(RingQueue&& other) noexcept { TakeFrom(other); }
+  RingQueue(RingQueue&& other) noexcept { MoveFrom(other); }
   // NOLINTEND(cppcoreguidelines-pro-type-member-init,modernize-use-equals-default)
   RingQueue& operator=(const RingQueue& other) {
     if (this != &other) *this = RingQueue(other);
@@ -34,7 +37,7 @@ class RingQueue {
   RingQueue& operator=(RingQueue&& other) noexcept {
     if (this == &other) return *this;
     clear();
-    TakeFrom(other);
+    MoveFrom(other);
     return *this;
   }
   ~RingQueue() { clear(); }
@@ -53,7 +56,8 @@ class RingQueue {
   T& back() { return (*this)[std::size_t{size_} - 1]; }
 
   void push_back(T value) { emplace_back(std::move(value)); }
-  // Aggregates too: from the values of their fields. These must not lie in this queue.
+  // Uses brace initialization, so it also works for aggregates. The arguments must not refer to
+  // elements of this queue.
   template <class... Arguments>
   T& emplace_back(Arguments&&... arguments) {
     if (size_ == capacity_) Grow();
@@ -66,62 +70,66 @@ class RingQueue {
     RUTILE_CHECK(size_ > 0);
     std::destroy_at(slots() + head_);
     head_ = static_cast<std::uint32_t>(Slot(1));
-    if (--size_ == 0) RunEmpty();
+    if (--size_ == 0) OnEmptied();
   }
   void pop_back() {
     RUTILE_CHECK(size_ > 0);
     std::destroy_at(slots() + Slot(std::size_t{size_} - 1));
-    if (--size_ == 0) RunEmpty();
+    if (--size_ == 0) OnEmptied();
   }
   void clear() {
     for (std::size_t i = 0; i < size_; ++i) std::destroy_at(slots() + Slot(i));
     size_ = 0;
-    LetGo();
+    Deallocate();
   }
 
  private:
-  static constexpr std::size_t kFirstBytes = 64;
-  static constexpr std::size_t kKeptBytes = 256;
+  static constexpr std::size_t kInitialBytes = 64;  // The approximate size of the first allocation.
+  // An empty queue frees a buffer larger than this.
+  static constexpr std::size_t kMaxIdleBytes = 256;
 
   bool IsInline() const { return capacity_ == Inline; }
   T* slots() { return IsInline() ? std::launder(reinterpret_cast<T*>(inline_)) : heap_; }
   const T* slots() const { return const_cast<RingQueue*>(this)->slots(); }
-  // Requires i <= size().
+  // Returns the buffer position of the i-th value. Requires i <= size().
   std::size_t Slot(std::size_t i) const {
     const std::size_t slot = head_ + i;
     return slot < capacity_ ? slot : slot - capacity_;
   }
 
   void Grow() {
-    const std::size_t larger = std::max(std::max<std::size_t>(kFirstBytes / sizeof(T), Inline + 1),
-                                        std::size_t{capacity_} + capacity_ / 2 + 1);
-    RUTILE_CHECK(larger <= UINT32_MAX);
-    T* const memory = std::allocator<T>().allocate(larger);
+    const std::size_t new_capacity =
+        std::max(std::max<std::size_t>(kInitialBytes / sizeof(T), Inline + 1),
+                 std::size_t{capacity_} + capacity_ / 2 + 1);
+    RUTILE_CHECK(new_capacity <= UINT32_MAX);
+    T* const memory = std::allocator<T>().allocate(new_capacity);
     const std::uint32_t size = size_;
     for (std::size_t i = 0; i < size; ++i) {
       T& from = slots()[Slot(i)];
       ::new (static_cast<void*>(memory + i)) T(std::move(from));
       std::destroy_at(&from);
     }
-    LetGo();
+    Deallocate();
     heap_ = memory;
-    capacity_ = static_cast<std::uint32_t>(larger);
+    capacity_ = static_cast<std::uint32_t>(new_capacity);
     head_ = 0;
   }
 
-  // A few slots stay, so that a queue that holds now one value and now none does not allocate.
-  void RunEmpty() {
+  // Keeps a small buffer, so that a queue that alternates between zero and one value does not
+  // allocate each time.
+  void OnEmptied() {
     head_ = 0;
-    if (!IsInline() && capacity_ * sizeof(T) > kKeptBytes) LetGo();
+    if (!IsInline() && capacity_ * sizeof(T) > kMaxIdleBytes) Deallocate();
   }
-  // Requires that no value is left.
-  void LetGo() noexcept {
+  // Frees the heap buffer, if any. Requires that all values are destroyed or moved out.
+  void Deallocate() noexcept {
     if (!IsInline()) std::allocator<T>().deallocate(heap_, capacity_);
     capacity_ = Inline;
     head_ = 0;
   }
-  // Requires this to own nothing. `other` does not either, afterwards.
-  void TakeFrom(RingQueue& other) noexcept {
+  // Takes the contents of `other` and leaves it empty. Requires this queue to be empty and to have
+  // no heap buffer.
+  void MoveFrom(RingQueue& other) noexcept {
     if (other.IsInline()) {
       for (std::size_t i = 0; i < other.size_; ++i) emplace_back(std::move(other[i]));
       other.clear();
@@ -133,8 +141,8 @@ class RingQueue {
     size_ = std::exchange(other.size_, 0);
   }
 
-  std::uint32_t capacity_ = Inline;  // That of memory of its own is always larger.
-  std::uint32_t head_ = 0;
+  std::uint32_t capacity_ = Inline;  // Invariant: exceeds Inline exactly when heap_ is in use.
+  std::uint32_t head_ = 0;           // The buffer position of the first value.
   std::uint32_t size_ = 0;
   union {
     T* heap_;

@@ -15,7 +15,8 @@ bool Has(const PeerIds& sorted, PeerId id) {
   return std::binary_search(sorted.begin(), sorted.end(), id);
 }
 
-bool IsStrictlyRising(const PeerIds& ids) {
+// Returns whether `ids` strictly increase and none is zero.
+bool IsSortedAndNonzero(const PeerIds& ids) {
   for (std::size_t i = 1; i < ids.size(); ++i) {
     if (ids[i - 1] >= ids[i]) return false;
   }
@@ -60,8 +61,8 @@ std::string Join(const PeerIds& ids) {
   return text;
 }
 
-std::string RoomText(const Message& message) {
-  return message.room == kAnyRoom ? "" : " room " + std::to_string(message.room);
+std::string CapacitySuffix(const Message& message) {
+  return message.room == kUnlimitedCapacity ? "" : " room " + std::to_string(message.room);
 }
 
 }  // namespace
@@ -82,17 +83,18 @@ PeerIds Configuration::Members() const {
 }
 
 bool Configuration::IsValid() const {
-  if (!IsStrictlyRising(voters) || !IsStrictlyRising(outgoing) || !IsStrictlyRising(learners)) {
+  if (!IsSortedAndNonzero(voters) || !IsSortedAndNonzero(outgoing) ||
+      !IsSortedAndNonzero(learners)) {
     return false;
   }
   if (voters.empty() && IsJoint()) return false;
   if (!IsJoint() && (auto_leave || !learners_next.empty())) return false;
-  const bool leave_in_order =
-      IsStrictlyRising(learners_next) &&
+  const bool learners_next_valid =
+      IsSortedAndNonzero(learners_next) &&
       std::all_of(learners_next.begin(), learners_next.end(),
                   [this](PeerId id) { return Has(outgoing, id) && !Has(voters, id); });
-  if (!leave_in_order) return false;
-  if (!IsStrictlyRising(witnesses) || !HasFewerThanMajority(voters, witnesses) ||
+  if (!learners_next_valid) return false;
+  if (!IsSortedAndNonzero(witnesses) || !HasFewerThanMajority(voters, witnesses) ||
       !HasFewerThanMajority(outgoing, witnesses)) {
     return false;
   }
@@ -106,9 +108,10 @@ bool Configuration::IsValid() const {
   return std::none_of(learners.begin(), learners.end(), [this](PeerId id) { return IsVoter(id); });
 }
 
-// A byte of version, a byte of flags, then for voters, outgoing, learners and learners-next: count
-// and ids, 64 bits each, little endian; for witnesses, if there are any, too. Last the context:
-// length and bytes.
+// The encoding is a version byte, a flags byte, the lists voters, outgoing, learners and
+// learners_next, the list of witnesses if there are any, and the context. A list is a count
+// followed by the ids. The context is a length followed by the bytes. Counts, ids and the length
+// are 64-bit little-endian integers.
 Bytes EncodeConfiguration(const Configuration& configuration, std::string_view context) {
   std::string out;
   out.push_back(static_cast<char>(kConfigurationVersion));
@@ -183,13 +186,13 @@ std::string ToString(const Message& m) {
              " commit " + ToString(m.commit);
     case MessageType::kAppendReply:
       s += m.rejected ? " rejected " + ToString(m.match) + " hint " + ToString(m.hint)
-                      : " match " + ToString(m.match) + RoomText(m);
+                      : " match " + ToString(m.match) + CapacitySuffix(m);
       return s + (m.impaired ? " impaired" : "");
     case MessageType::kHeartbeat:
       return s + " round " + ToString(m.round) + " commit " + ToString(m.commit) +
              (m.match.IsZero() ? "" : " keeps " + ToString(m.match)) + (m.quiet ? " quiet" : "");
     case MessageType::kHeartbeatReply:
-      return s + " round " + ToString(m.round) + RoomText(m) + (m.quiet ? " quiet" : "") +
+      return s + " round " + ToString(m.round) + CapacitySuffix(m) + (m.quiet ? " quiet" : "") +
              (m.impaired ? " impaired" : "");
     case MessageType::kSnapshot:
       return s + (m.snapshot ? " at " + ToString(m.snapshot->id) : " empty");

@@ -17,88 +17,94 @@
 
 namespace rutile::raft {
 
-// Counts the cuts of one replica's log tail in one process lifetime.
+// The truncation epoch of a LogTail: the number of its truncations and resets. It is not persisted,
+// and is unrelated to the region epoch.
 using Epoch = StrongId<struct EpochTag>;
-// Counts the writes that one replica has issued to its log in one process lifetime, from 1.
+// Numbers the log writes of one replica, starting at 1. It is not persisted.
 using WriteNumber = StrongId<struct WriteNumberTag>;
-// Counts the heartbeat rounds of one leader.
+// Numbers the heartbeat rounds of one leader.
 using Round = StrongId<struct RoundTag>;
-// Chosen by the caller of ReadIndex(); handed back with the answer.
+// Identifies a read. The caller of Raft::ReadIndex() chooses it and gets it back with the result.
 using ReadId = StrongId<struct ReadIdTag>;
 
 using rutile::Entry;
 using rutile::EntryType;
 using rutile::LogSlice;
 
-// What one write made durable, or one promise depends on. Every write carries the mark of the tail
-// at the moment it was issued, and its acknowledgement brings the mark back.
+// A write token: the state of the log tail at the moment a write was issued. Every write carries
+// one, and its completion returns it. A held message uses one to name the write that it waits for.
 //
-// Writes of one replica become durable in the order of their numbers, so an acknowledgement of
-// `write` acknowledges all before it. `epoch` tells which cuts the write knew of: what was cut
-// since is not durable by it, even if an entry with the same (index, term) stands there again.
+// The writes of a replica become durable in order, so the completion of `write` implies that of all
+// earlier writes. `epoch` tells which truncations preceded the write. An entry that was truncated
+// later is not made durable by this write, even if the same (index, term) has been appended again.
 struct Mark {
-  Term term = {};    // The replica's term when the write was issued.
-  Epoch epoch = {};  // The tail's, likewise.
-  Index index = {};  // Last index of the tail, likewise.
+  Term term = {};    // The replica's term.
+  Epoch epoch = {};  // The tail's truncation epoch.
+  Index index = {};  // The tail's last index.
   WriteNumber write = {};
 
   friend bool operator==(const Mark&, const Mark&) = default;
 };
 
-// What must be durable before any message that depends on it leaves. `commit` is a lower bound for
-// restart, never a cut point.
+// The persistent state of a peer. It must be durable before any message that depends on it is sent.
 struct HardState {
   Term term = {};
-  PeerId vote = {};  // Zero: not voted in this term.
+  PeerId vote = {};  // Zero if the peer has not voted in this term.
+  // A lower bound of the commit index, for use after a restart. The log is never truncated to it.
   Index commit = {};
-  // The log was on disk up to here, and the disk has lost some of it: until it is there again, or a
-  // newer one, this peer is impaired. It does not vote, and brings nobody else's votes together.
+  // Set if the disk has lost entries that had been durable. It holds the former end of the log.
+  // Until the log on disk is at least that up to date again, the peer is *impaired*: it neither
+  // votes nor campaigns.
   Rare<LogId> impaired_until = {};
 
   friend bool operator==(const HardState&, const HardState&) = default;
 };
 
-// Few of them; of the lists that a configuration has, most are empty nearly always.
+// A short list of peers. It has no inline storage, because most lists in a Configuration are almost
+// always empty.
 using PeerIds = SmallVector<PeerId, 0>;
 
-// Who votes. While `outgoing` is not empty the group is in joint consensus (Raft 4.3): decisions
-// need a majority of both sets. Ids are sorted and unique; a peer is a voter or a learner, not
-// both.
+// The membership of a group. While `outgoing` is not empty, the group is in joint consensus (Raft
+// 4.3), and decisions need a majority of both `voters` and `outgoing`.
+//
+// Invariant: each list is sorted and has no duplicates, and no peer is both a voter and a learner.
 struct Configuration {
   PeerIds voters = {};
   PeerIds outgoing = {};
   PeerIds learners = {};
-  // Voters of `outgoing` only, who become learners when the joint configuration is left.
+  // The peers that become learners when the joint configuration is left. Invariant: each is in
+  // `outgoing` and not in `voters`.
   PeerIds learners_next = {};
-  // Voters, of either set, that keep what entries there are and not what they say. They are fewer
-  // than a majority of each set, so every quorum has somebody who has the data.
+  // The voters, of either set, that store the index and term of entries but not their payloads.
+  // Invariant: they are fewer than a majority of each set, so every quorum includes a peer with the
+  // data.
   PeerIds witnesses = {};
-  // Joint only: whoever leads leaves it by itself, as soon as it is committed and applied.
+  // The leader leaves this joint configuration automatically once it is committed and applied.
   bool auto_leave = false;
 
   bool IsVoter(PeerId id) const;
   bool IsMember(PeerId id) const;
   bool IsWitness(PeerId id) const;
-  // All voters and learners, sorted, each once.
+  // Returns all voters and learners, sorted and without duplicates.
   PeerIds Members() const;
   bool IsJoint() const { return !outgoing.empty(); }
-  // Whether the laws above hold. Without any member it is valid: a peer that waits to be told.
+  // Returns whether the invariants above hold. An empty configuration is valid; it belongs to an
+  // uninitialized peer.
   bool IsValid() const;
 
   friend bool operator==(const Configuration&, const Configuration&) = default;
 };
 
-// The payload of a kConfig entry: the same bytes for the same configuration and context, always.
-// The entry says what is in force from it on, not what changes: a reader needs no other entry, and
-// a log that is cut needs no undoing. `context` is the host's (what its state machine must know
-// beyond ids).
+// Returns the payload of a kConfig entry. The encoding is deterministic. The entry holds the whole
+// new configuration rather than a delta, so it can be read without earlier entries, and a
+// truncation has nothing to undo. `context` is opaque data for the host's state machine.
 Bytes EncodeConfiguration(const Configuration& configuration, std::string_view context = {});
-// Nothing when the bytes are not the encoding of a valid configuration. `context`, if asked for,
-// becomes a part of `in`.
+// Returns nullopt unless `in` encodes a valid configuration. If `context` is not null, it is set to
+// a view into `in`.
 std::optional<Configuration> DecodeConfiguration(std::string_view in,
                                                  std::string_view* context = nullptr);
 
-// The place in the log that a snapshot stands for. Its data is the host's business.
+// The log position and configuration of a snapshot. The host stores and transfers its data.
 struct SnapshotMeta {
   LogId id = {};
   Configuration configuration = {};
@@ -115,69 +121,88 @@ enum class MessageType : std::uint8_t {
   kAppendReply = 6,
   kHeartbeat = 7,
   kHeartbeatReply = 8,
-  kSnapshot =
-      9,  // Never built by the core: the host steps it when the data has arrived and is safe.
+  // The core never sends this. The host steps it once the snapshot's data has arrived and is
+  // durable.
+  kSnapshot = 9,
   kTimeoutNow = 10,
   kReadIndex = 11,
   kReadIndexReply = 12,
 };
 
-// Nothing stands in the way of more entries.
-inline constexpr std::uint64_t kAnyRoom = std::numeric_limits<std::uint64_t>::max();
+// The value of Message::room with which a follower accepts entries without limit.
+inline constexpr std::uint64_t kUnlimitedCapacity = std::numeric_limits<std::uint64_t>::max();
+// Former name of kUnlimitedCapacity, kept for compatibility.
+inline constexpr std::uint64_t kAnyRoom = kUnlimitedCapacity;
 
-// One message between two peers of a group. Fields not named for a type are at their defaults.
+// A message between two peers of a group. The comment on each field names the message types that
+// use it. In all other types the field has its default value.
 struct Message {
   MessageType type = MessageType::kAppend;
-  bool granted = false;   // kPreVoteReply, kVoteReply.
-  bool transfer = false;  // kVote: by the leader's wish; leader stickiness does not refuse it.
-  // kAppendReply. kPreVoteReply: the sender's priority is higher, and it campaigns itself.
-  bool rejected = false;  // On a kHeartbeatReply, it means that the reply must not start a lease.
-  // kAppendReply, kHeartbeatReply: the sender has lost some of what it has acknowledged. When
-  // rejected too, it has nothing of the receiver's log beyond `hint`.
+  bool granted = false;  // kPreVoteReply, kVoteReply.
+  // kVote: the election is part of a leader transfer, so voters disregard the current leader's
+  // lease.
+  bool transfer = false;
+  // kAppendReply: the sender's log does not contain slice.prev.
+  // kPreVoteReply: the sender has a higher priority and is campaigning itself.
+  // kHeartbeatReply: this reply must not start a lease.
+  bool rejected = false;
+  // kAppendReply, kHeartbeatReply: the sender has lost entries that it had acknowledged (see
+  // HardState::impaired_until). If `rejected` is set too, it has none of the receiver's log beyond
+  // `hint`.
   bool impaired = false;
-  // kHeartbeat: nothing is left to do, and the receiver may stop its clock; see Options::quiet.
-  // kHeartbeatReply: it has.
+  // kHeartbeat: the group is idle, and the receiver may hibernate (see Options::quiet).
+  // kHeartbeatReply: the sender has hibernated.
   bool quiet = false;
-  // kPreVote, kHeartbeatReply: the sender's. kHeartbeat: the highest of the voters that the sender
-  // would be followed by.
+  // kPreVote, kHeartbeatReply: the sender's priority.
+  // kHeartbeat: the highest priority among the voters that could succeed the sender.
   std::int32_t priority = 0;
 
   PeerId from = {};
   PeerId to = {};
-  // Of the sender. kPreVote, and its reply when granted: the term the candidate would campaign in.
+  // The sender's term. In a kPreVote, and in a reply that grants it, this is instead the term in
+  // which the candidate would campaign.
   Term term = {};
 
   LogId last_log = {};  // kPreVote, kVote: the candidate's last entry.
 
-  LogSlice slice = {};  // kAppend: what follows slice.prev; may be empty (a probe).
-  Index commit = {};    // kAppend, kHeartbeat: the sender's commit index, capped for the receiver.
+  LogSlice slice = {};  // kAppend: the entries after slice.prev. A probe may have none.
+  // kAppend: the sender's commit index.
+  // kHeartbeat: the sender's commit index, capped at the receiver's match index.
+  Index commit = {};
 
-  // kAppendReply, kHeartbeatReply: how far the sender has applied, and how many bytes of entries
-  // more it takes.
+  // kAppendReply, kHeartbeatReply: the sender's applied index.
   Index applied = {};
-  std::uint64_t room = kAnyRoom;
-  // kAppendReply: accepted up to here (durable); on reject, slice.prev's index. kHeartbeat: the
-  // sender's Raft::KeptFrom().
+  // kAppendReply, kHeartbeatReply: how many more bytes of entries the sender accepts.
+  std::uint64_t room = kUnlimitedCapacity;
+  // kAppendReply: the index up to which the sender's log is durable and matches the leader's. In a
+  // rejection, the index of the rejected slice.prev.
+  // kHeartbeat: the sender's Raft::KeptFrom().
   Index match = {};
-  LogId hint = {};  // kAppendReply, rejected: the last id the receiver may share (see Raft 5.3).
+  // kAppendReply with `rejected`: the last entry at which the two logs may match (Raft 5.3).
+  LogId hint = {};
 
   Round round = {};  // kHeartbeat, kHeartbeatReply.
 
   Rare<SnapshotMeta> snapshot = {};  // kSnapshot.
 
-  // kReadIndex: what the asker's host wants to know of the leader's, besides the index. Opaque to
-  // the core. Who steps the message may put an answer in its place just before, and then led, in no
-  // earlier term than the index is of, when it did. kReadIndexReply: it goes back.
+  // kReadIndex: a request from the follower's host to the leader's host, opaque to the core. The
+  // leader's host may replace it with a response just before it calls Step(). If the read then
+  // succeeds, the peer was already the leader at that moment, in a term no older than that of the
+  // read index.
+  // kReadIndexReply: the context as the leader's core received it.
   Rare<std::string> context = {};
 
-  ReadId read = {};       // kReadIndex, kReadIndexReply.
-  Index read_index = {};  // kReadIndexReply; zero: the leader could not confirm, ask again.
+  ReadId read = {};  // kReadIndex, kReadIndexReply.
+  // kReadIndexReply: the read index, or zero if leadership was not confirmed and the read must be
+  // retried.
+  Index read_index = {};
 };
 
-// To both followers of a group of three without memory of its own.
+// The inline capacity lets the leader of three replicas broadcast without allocating.
 using Messages = SmallVector<Message, 2>;
 
-// "1->2 Append term 3 prev 4@2 +2 commit 4". For traces, scripts and failed checks.
+// These return strings such as "1->2 Append term 3 prev 4@2 +2 commit 4", for traces, test scripts
+// and check failures.
 std::string ToString(const Message& message);
 std::string ToString(const HardState& state);
 std::string ToString(const Configuration& configuration);

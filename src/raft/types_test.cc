@@ -5,7 +5,7 @@
 namespace rutile::raft {
 namespace {
 
-TEST(Configuration, EncodingIsRoundTripAndFixed) {
+TEST(Configuration, EncodingRoundTripsAndIsStable) {
   const Configuration all{.voters = {PeerId(1), PeerId(2)},
                           .outgoing = {PeerId(2), PeerId(3)},
                           .learners = {PeerId(9)},
@@ -22,16 +22,17 @@ TEST(Configuration, EncodingIsRoundTripAndFixed) {
   EXPECT_EQ("", context);
 }
 
-TEST(Configuration, DamagedEncodingIsRefused) {
+TEST(Configuration, CorruptEncodingIsRejected) {
   const std::string good(EncodeConfiguration({.voters = {PeerId(1), PeerId(2)}}).view());
   for (std::size_t size = 0; size < good.size(); ++size) {
     EXPECT_FALSE(DecodeConfiguration(good.substr(0, size)).has_value()) << size;
   }
   EXPECT_FALSE(DecodeConfiguration(good + "x").has_value());
   EXPECT_FALSE(DecodeConfiguration("\x03" + good.substr(1)).has_value()) << "a later version";
-  EXPECT_FALSE(DecodeConfiguration("\x02\x02" + good.substr(2)).has_value()) << "a flag of others";
+  EXPECT_FALSE(DecodeConfiguration("\x02\x02" + good.substr(2)).has_value())
+      << "an unexpected flag";
   std::string huge = good;
-  huge[9] = '\x7f';  // A count that would not fit in memory.
+  huge[9] = '\x7f';  // This count would not fit in memory.
   EXPECT_FALSE(DecodeConfiguration(huge).has_value());
   const Configuration unsorted{.voters = {PeerId(2), PeerId(1)}};
   EXPECT_FALSE(DecodeConfiguration(EncodeConfiguration(unsorted).view()).has_value());
@@ -39,7 +40,7 @@ TEST(Configuration, DamagedEncodingIsRefused) {
   EXPECT_FALSE(DecodeConfiguration(EncodeConfiguration(both).view()).has_value());
 }
 
-TEST(Configuration, WhatOnlyAJointOneMayHave) {
+TEST(Configuration, LearnersNextAndAutoLeaveRequireAJointConfiguration) {
   Configuration joint{.voters = {PeerId(1)},
                       .outgoing = {PeerId(1), PeerId(2)},
                       .learners_next = {PeerId(2)},
@@ -54,7 +55,7 @@ TEST(Configuration, WhatOnlyAJointOneMayHave) {
   plain.auto_leave = false;
   EXPECT_TRUE(plain.IsValid());
   joint.learners_next = {PeerId(1)};
-  EXPECT_FALSE(joint.IsValid()) << "a voter that stays one";
+  EXPECT_FALSE(joint.IsValid()) << "an incoming voter cannot be in learners_next";
   joint.learners_next = {PeerId(3)};
   EXPECT_FALSE(joint.IsValid()) << "not an outgoing voter";
 }

@@ -23,35 +23,39 @@ constexpr std::uint64_t kIdMargin = 100'000'000;
 constexpr std::uint64_t kTimestampMarginMs = 30'000;
 
 // A replica on a survivor.
-struct Copy {
+struct SurvivingReplica {
   StoreId store = {};
   const ReplicaState* state = nullptr;
 
   const Region& region() const { return state->region; }
-  bool has_data() const { return !region().IsWaiting(); }
+  bool has_data() const { return !region().IsUninitialized(); }
 };
 
-// Everything that the survivors have or know of one region.
+// Everything that the survivors store or know about one region.
 struct Group {
-  std::vector<Copy> copies = {};
+  std::vector<SurvivingReplica> copies = {};
   std::vector<const Region*> descriptors = {};  // From replicas, tombstones and routes.
   std::map<StoreId, PeerId> tombstones = {};
-  // These two have data. They are null if no copy has.
-  const Copy* newest = nullptr;
-  const Copy* longest_log = nullptr;
+  // The copy with the highest epoch, and the copy with the most up-to-date log. Only initialized
+  // copies count, so both are null if there is none.
+  const SurvivingReplica* newest = nullptr;
+  const SurvivingReplica* longest_log = nullptr;
   bool has_quorum = false;
   bool is_live = false;  // It serves, or will serve, without help.
 };
 
-auto AgeOf(const Region& region) {
+auto EpochOf(const Region& region) {
   return std::pair(region.epoch.version, region.epoch.conf_version);
 }
 
+// Computes one Plan. It groups the survivors' replicas by region, decides which regions are live,
+// and assigns every other key to the best surviving copy or reports it as lost. It keeps pointers
+// into the surveys. Single use and not thread-safe.
 class Planner {
  public:
-  Planner(const std::vector<NodeSurvey>& survivors, Patience patience)
-      : is_patient_(patience == Patience::kWait) {
-    for (const NodeSurvey& survey : survivors) Collect(survey);
+  Planner(const std::vector<NodeSurvey>& survivors, CatchUpPolicy policy)
+      : waits_for_catch_up_(policy == CatchUpPolicy::kWait) {
+    for (const NodeSurvey& survey : survivors) AddSurvey(survey);
   }
 
   Result<Plan> Run() {
@@ -66,7 +70,7 @@ class Planner {
     live_ = owned_;
     AssignRanges();
     FindLostRanges();
-    FindLaggards();
+    FindLaggingReplicas();
     plan_.version += kVersionMargin;
     plan_.min_next_id += kIdMargin;
     plan_.min_timestamp_ms += kTimestampMarginMs;
@@ -74,59 +78,62 @@ class Planner {
   }
 
  private:
-  void Collect(const NodeSurvey& survey) {
+  void AddSurvey(const NodeSurvey& survey) {
     stores_[survey.store] = &survey;
     plan_.min_timestamp_ms = std::max(plan_.min_timestamp_ms, survey.clock_ms);
-    NoteId(survey.next_id);
-    for (const NodeRecord& node : survey.nodes) NoteId(node.store.value());
+    RecordId(survey.next_id);
+    for (const NodeRecord& node : survey.nodes) RecordId(node.store.value());
     for (const ReplicaState& replica : survey.replicas) {
-      Note(replica.region).copies.push_back({.store = survey.store, .state = &replica});
-      NoteId(replica.self.value());
+      RecordRegion(replica.region).copies.push_back({.store = survey.store, .state = &replica});
+      RecordId(replica.self.value());
     }
     for (const store::Tombstone& tombstone : survey.tombstones) {
-      Note(tombstone.last).tombstones[survey.store] = tombstone.peer;
-      NoteId(tombstone.peer.value());
+      RecordRegion(tombstone.last).tombstones[survey.store] = tombstone.peer;
+      RecordId(tombstone.peer.value());
     }
-    for (const RouteState& route : survey.routes) Note(route.region);
+    for (const RouteState& route : survey.routes) RecordRegion(route.region);
   }
 
-  void NoteId(std::uint64_t id) { plan_.min_next_id = std::max(plan_.min_next_id, id); }
+  void RecordId(std::uint64_t id) { plan_.min_next_id = std::max(plan_.min_next_id, id); }
 
-  Group& Note(const Region& region) {
-    NoteId(std::max(region.id.value(), region.LastPeer().value()));
+  // Raises the plan's id and version bounds for `region`, stores its descriptor, and returns its
+  // group.
+  Group& RecordRegion(const Region& region) {
+    RecordId(std::max(region.id.value(), region.LastPeer().value()));
     plan_.version = std::max(plan_.version, region.epoch.version);
     Group& group = groups_[region.id];
-    if (!region.IsWaiting()) group.descriptors.push_back(&region);
+    if (!region.IsUninitialized()) group.descriptors.push_back(&region);
     return group;
   }
 
-  // If two regions share a key, the one with the higher version had it later.
+  // Fills `latest_`. If two descriptors share a key, the one with the higher version is newer.
   void IndexVersions() {
     std::vector<const Region*> all;
     for (const auto& [id, group] : groups_) {
       if (id == store::kPlacementRegion) continue;
       all.insert(all.end(), group.descriptors.begin(), group.descriptors.end());
     }
-    std::ranges::stable_sort(all, std::greater(), [](const Region* one) { return AgeOf(*one); });
+    std::ranges::stable_sort(all, std::greater(), [](const Region* one) { return EpochOf(*one); });
     for (const Region* region : all) latest_.Fill(RangeOf(*region), region);
   }
 
-  // Whether a descriptor with a higher version is known for some of the keys.
+  // Returns whether a descriptor with a higher version is known for some of `keys`.
   bool IsOutdated(const Region& region, const KeyRange& keys) const {
     return std::ranges::any_of(latest_.Within(keys), [&](const auto& piece) {
       return piece.second->epoch.version > region.epoch.version;
     });
   }
 
-  bool Supports(const Group& group, PeerId voter, const ReplicaState& candidate) const {
-    for (const Copy& copy : group.copies) {
+  // Returns whether `voter` survives, or can be created, and would vote for `candidate`.
+  bool WouldVoteFor(const Group& group, PeerId voter, const ReplicaState& candidate) const {
+    for (const SurvivingReplica& copy : group.copies) {
       const ReplicaState& state = *copy.state;
       if (state.self != voter) continue;
       if (state.is_poisoned) return false;
       return candidate.is_leader || (!state.is_impaired && state.last <= candidate.last);
     }
-    // A voter that does not exist yet is created by a split or by the request for its vote, unless
-    // its store has already had that peer or a later one.
+    // A voter that does not exist yet is created by a split or by the vote request, unless its
+    // store has already had that peer or a later one.
     for (const Region* region : group.descriptors) {
       const store::Peer* peer = region->FindPeer(voter);
       if (peer == nullptr) continue;
@@ -134,7 +141,7 @@ class Planner {
       if (survivor == stores_.end()) return false;
       if (survivor->second->has_lost_tombstones && !candidate.is_leader) return false;
       const auto tombstone = group.tombstones.find(peer->store);
-      const auto is_later = [&](const Copy& copy) {
+      const auto is_later = [&](const SurvivingReplica& copy) {
         return copy.store == peer->store && copy.state->self > voter;
       };
       return std::ranges::none_of(group.copies, is_later) &&
@@ -147,20 +154,21 @@ class Planner {
   bool CanLead(const Group& group, const ReplicaState& candidate) const {
     const auto has_majority = [&](const std::vector<PeerId>& voters) {
       const auto votes = std::ranges::count_if(
-          voters, [&](PeerId voter) { return Supports(group, voter, candidate); });
+          voters, [&](PeerId voter) { return WouldVoteFor(group, voter, candidate); });
       return static_cast<std::size_t>(votes) * 2 > voters.size();
     };
     return !candidate.is_impaired && !candidate.is_poisoned && has_majority(candidate.voters) &&
            (candidate.outgoing.empty() || has_majority(candidate.outgoing));
   }
 
+  // Sets the group's `newest`, `longest_log` and `has_quorum`.
   void Assess(Group* group) const {
-    const auto log_of = [](const Copy& copy) {
+    const auto log_of = [](const SurvivingReplica& copy) {
       return std::tuple(!copy.state->is_poisoned, copy.state->last, copy.state->applied);
     };
-    for (const Copy& copy : group->copies) {
+    for (const SurvivingReplica& copy : group->copies) {
       if (!copy.has_data()) continue;
-      if (group->newest == nullptr || AgeOf(copy.region()) > AgeOf(group->newest->region())) {
+      if (group->newest == nullptr || EpochOf(copy.region()) > EpochOf(group->newest->region())) {
         group->newest = &copy;
       }
       if (group->longest_log == nullptr || log_of(copy) > log_of(*group->longest_log)) {
@@ -173,7 +181,7 @@ class Planner {
   Status PlanPlacement() {
     const Group& group = groups_[store::kPlacementRegion];
     if (group.has_quorum) return {};
-    const Copy* best = group.longest_log;
+    const SurvivingReplica* best = group.longest_log;
     if (best == nullptr || best->state->is_poisoned) {
       return Status(Code::kFailedPrecondition,
                     "no surviving node has a working replica of placement, which holds the users, "
@@ -187,66 +195,72 @@ class Planner {
     return {};
   }
 
-  // A frozen merge source serves again only if its target can tell it how the merge ended.
-  bool CanThaw(const Group& group) const {
+  // A merge source that has prepared the merge serves again only if its target can commit or roll
+  // back the merge.
+  bool CanResolveMerge(const Group& group) const {
     const Region& source = group.newest->region();
-    const auto found = groups_.find(source.frozen->target);
+    const auto found = groups_.find(source.pending_merge->target);
     if (found == groups_.end()) return false;
     const Group& target = found->second;
     if (target.has_quorum) {
       const store::RegionEpoch& now = target.newest->region().epoch;
-      const store::RegionEpoch& frozen_for = source.frozen->epoch;
+      const store::RegionEpoch& frozen_for = source.pending_merge->epoch;
       const bool is_undecided =
           now.version <= frozen_for.version && now.conf_version <= frozen_for.conf_version;
       if (is_undecided) return true;
     }
-    return group.has_quorum && std::ranges::any_of(target.copies, [&](const Copy& copy) {
-             return copy.has_data() && FateOf(source, copy.region()) == store::Fate::kSpared;
+    return group.has_quorum &&
+           std::ranges::any_of(target.copies, [&](const SurvivingReplica& copy) {
+             return copy.has_data() &&
+                    InferMergeOutcome(source, copy.region()) == store::MergeOutcome::kAborted;
            });
   }
 
   bool IsLive(const Group& group) const {
     if (group.newest == nullptr) return false;
     const ReplicaState& newest = *group.newest->state;
-    if (newest.region.frozen ? !CanThaw(group) : !group.has_quorum) return false;
+    if (newest.region.pending_merge ? !CanResolveMerge(group) : !group.has_quorum) return false;
     if (!IsOutdated(newest.region, RangeOf(newest.region))) return true;
-    // An outdated region normally catches up. One that an earlier release has forced to continue
-    // alone never does, and clients never find it.
+    // An outdated region normally catches up. One that an earlier release's recovery reduced to a
+    // single voter never does, and clients never find it.
     const bool is_alone = newest.voters == std::vector{newest.self} && newest.outgoing.empty();
     if (is_alone && newest.applied == newest.last.index) return false;
-    return is_patient_ || std::ranges::any_of(
-                              group.copies, [](const Copy& copy) { return copy.state->is_leader; });
+    return waits_for_catch_up_ ||
+           std::ranges::any_of(group.copies,
+                               [](const SurvivingReplica& copy) { return copy.state->is_leader; });
   }
 
-  // The end of any other log may have been overwritten. Applying it could split off regions that
-  // never existed.
-  bool Replays(const Group& group, const Copy& copy) const {
+  // Only the most up-to-date log is replayed, because the end of any other log may have been
+  // overwritten. Applying such entries could split off regions that never existed.
+  bool ShouldReplay(const Group& group, const SurvivingReplica& copy) const {
     const ReplicaState& state = *copy.state;
-    return is_patient_ && &copy == group.longest_log && state.is_member && !state.is_poisoned &&
-           state.applied < state.last.index && live_.Within(RangeOf(state.region)).empty();
+    return waits_for_catch_up_ && &copy == group.longest_log && state.is_member &&
+           !state.is_poisoned && state.applied < state.last.index &&
+           live_.Within(RangeOf(state.region)).empty();
   }
 
-  // Whether a live merge target on the same store is about to take over the copy's data.
-  bool AwaitsTarget(const Copy& copy) const {
-    if (!copy.region().frozen) return false;
-    const store::Freeze& freeze = *copy.region().frozen;
+  // Returns whether a live merge target on the same store is about to take over the copy's data.
+  bool AwaitsTarget(const SurvivingReplica& copy) const {
+    if (!copy.region().pending_merge) return false;
+    const store::PendingMerge& freeze = *copy.region().pending_merge;
     const auto target = groups_.find(freeze.target);
     return target != groups_.end() && target->second.is_live &&
-           std::ranges::any_of(target->second.copies, [&](const Copy& other) {
+           std::ranges::any_of(target->second.copies, [&](const SurvivingReplica& other) {
              return other.store == copy.store && other.region().epoch == freeze.epoch;
            });
   }
 
-  // Gives each key outside the live regions to the copy that has its newest data.
+  // Assigns each key outside the live regions to the copy that has its newest data.
   void AssignRanges() {
     struct Candidate {
-      const Copy* copy = nullptr;
+      const SurvivingReplica* copy = nullptr;
       bool replays = false;
     };
     std::vector<Candidate> candidates;
     for (const auto& [id, group] : groups_) {
       if (group.is_live) continue;
-      for (const Copy& copy : group.copies) candidates.push_back({&copy, Replays(group, copy)});
+      for (const SurvivingReplica& copy : group.copies)
+        candidates.push_back({&copy, ShouldReplay(group, copy)});
     }
     std::ranges::stable_sort(candidates, std::greater(), [](const Candidate& one) {
       const ReplicaState& state = *one.copy->state;
@@ -261,15 +275,17 @@ class Planner {
       Assign(*one.copy, one.replays);
       if (!one.copy->has_data()) continue;
       for (const auto& [keys, live] : live_regions.Within(RangeOf(one.copy->region()))) {
-        // Once the live region has caught up, this copy may be the best that is left of the keys.
+        // Once the live region has caught up, this copy may be the best remaining source of the
+        // keys.
         if (live->epoch.version >= one.copy->region().epoch.version) continue;
         plan_.blocked = "region " + ToString(live->id) + " has not applied a split or merge yet";
       }
     }
-    std::ranges::sort(plan_.salvaged, {}, [](const SalvagedRange& one) { return one.keys.lower; });
+    std::ranges::sort(plan_.recovered, {},
+                      [](const RecoveredRange& one) { return one.keys.lower; });
   }
 
-  void Assign(const Copy& copy, bool replays) {
+  void Assign(const SurvivingReplica& copy, bool replays) {
     const ReplicaState& state = *copy.state;
     const RegionId id = state.region.id;
     Replacement replacement{
@@ -278,12 +294,12 @@ class Planner {
     if (replacement.kept.empty() && AwaitsTarget(copy)) return;
     const Index end = replays ? state.last.index : state.applied;
     for (const KeyRange& keys : replacement.kept) {
-      plan_.salvaged.push_back({.region = id,
-                                .keys = keys,
-                                .store = copy.store,
-                                .last = {state.last.term, end},
-                                .committed = std::min(state.committed, end),
-                                .is_stale = IsOutdated(state.region, keys)});
+      plan_.recovered.push_back({.region = id,
+                                 .keys = keys,
+                                 .store = copy.store,
+                                 .last = {state.last.term, end},
+                                 .committed = std::min(state.committed, end),
+                                 .is_stale = IsOutdated(state.region, keys)});
     }
     plan_.replacements.push_back(std::move(replacement));
     if (replays) plan_.replays.push_back({.store = copy.store, .region = id});
@@ -295,15 +311,16 @@ class Planner {
     }
   }
 
+  // Reports the keys that no replica covers as lost, with the region that last had them if known.
   void FindLostRanges() {
     for (const KeyRange& gap : owned_.Gaps({})) {
       RangeMap<RegionId> names;
       for (const auto& [keys, region] : latest_.Within(gap)) {
-        // An old descriptor of a region that has moved on does not tell who had the keys last.
+        // A superseded descriptor does not show which region had the keys last.
         const auto is_newer = [version = region->epoch.version](const Region* other) {
           return other->epoch.version > version;
         };
-        const bool is_current = !region->IsAbsorbed() &&
+        const bool is_current = !region->IsMergedAway() &&
                                 std::ranges::none_of(groups_.at(region->id).descriptors, is_newer);
         if (is_current) names.Fill(keys, region->id);
       }
@@ -313,11 +330,11 @@ class Planner {
   }
 
   // A lagging replica of a live region may still have keys that were split off. Applying the split
-  // turns them into a replica that can be saved.
-  void FindLaggards() {
+  // turns them into a replica that can be recovered.
+  void FindLaggingReplicas() {
     for (const auto& [id, group] : groups_) {
       if (!group.is_live) continue;
-      for (const Copy& copy : group.copies) {
+      for (const SurvivingReplica& copy : group.copies) {
         if (!copy.has_data() || live_.Gaps(RangeOf(copy.region())).empty()) continue;
         plan_.unsettled = "a replica of region " + ToString(id) + " is catching up";
       }
@@ -328,7 +345,7 @@ class Planner {
     }
   }
 
-  const bool is_patient_;
+  const bool waits_for_catch_up_;
   std::map<StoreId, const NodeSurvey*> stores_;
   std::map<RegionId, Group> groups_;
   RangeMap<const Region*> latest_;  // The newest known descriptor for each key.
@@ -339,8 +356,8 @@ class Planner {
 
 }  // namespace
 
-Result<Plan> MakePlan(const std::vector<NodeSurvey>& survivors, Patience patience) {
-  return Planner(survivors, patience).Run();
+Result<Plan> MakePlan(const std::vector<NodeSurvey>& survivors, CatchUpPolicy policy) {
+  return Planner(survivors, policy).Run();
 }
 
 std::vector<KeyRange> FindServedRanges(const std::vector<NodeSurvey>& survivors) {
@@ -354,7 +371,7 @@ std::vector<KeyRange> FindServedRanges(const std::vector<NodeSurvey>& survivors)
   for (const NodeSurvey& survey : survivors) {
     for (const ReplicaState& replica : survey.replicas) {
       const Region& region = replica.region;
-      if (!replica.serves || region.frozen || region.id == store::kPlacementRegion) continue;
+      if (!replica.serves || region.pending_merge || region.id == store::kPlacementRegion) continue;
       const KeyRange keys = RangeOf(region);
       const auto leads_here = [&](const RangeMap<const RouteState*>& table) {
         const auto pieces = table.Within(keys);

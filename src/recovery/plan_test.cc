@@ -53,7 +53,9 @@ class PlanTest : public ::testing::Test {
   ReplicaState& Add(std::uint64_t store, const Region& region, std::uint64_t index = 10) {
     return surveys_[store - 1].replicas.emplace_back(MakeReplica(region, store, index));
   }
-  Plan Make(Patience patience = Patience::kWait) { return MakePlan(surveys_, patience).value(); }
+  Plan Make(CatchUpPolicy policy = CatchUpPolicy::kWait) {
+    return MakePlan(surveys_, policy).value();
+  }
 
   std::vector<NodeSurvey> surveys_;
 };
@@ -62,10 +64,10 @@ TEST_F(PlanTest, ARegionWithAQuorumIsNotTouched) {
   Add(1, MakeRegion(2, {}, 1, {1, 2, 3}));
   EXPECT_TRUE(Make().empty());  // The voter on store 2 will be created.
   surveys_[1].has_lost_tombstones = true;
-  EXPECT_EQ(Make().salvaged.size(), 1U);
+  EXPECT_EQ(Make().recovered.size(), 1U);
   surveys_[1].has_lost_tombstones = false;
   surveys_[1].tombstones.push_back({.peer = PeerOf(2, 2), .last = {.id = RegionId(2)}});
-  EXPECT_EQ(Make().salvaged.size(), 1U);
+  EXPECT_EQ(Make().recovered.size(), 1U);
 }
 
 TEST_F(PlanTest, TheLaterTermWinsAndItsLogIsAppliedFirst) {
@@ -75,10 +77,10 @@ TEST_F(PlanTest, TheLaterTermWinsAndItsLogIsAppliedFirst) {
   const Plan plan = Make();
   ASSERT_EQ(plan.replays.size(), 1U);
   EXPECT_EQ(plan.replays[0].store, StoreId(2));
-  ASSERT_EQ(plan.salvaged.size(), 1U);
-  EXPECT_EQ(plan.salvaged[0].last, (LogId{Term(3), Index(12)}));
+  ASSERT_EQ(plan.recovered.size(), 1U);
+  EXPECT_EQ(plan.recovered[0].last, (LogId{Term(3), Index(12)}));
   EXPECT_EQ(plan.replacements.size(), 2U);
-  EXPECT_THAT(Make(Patience::kExhausted).replays, IsEmpty());
+  EXPECT_THAT(Make(CatchUpPolicy::kTimedOut).replays, IsEmpty());
 }
 
 TEST_F(PlanTest, AJointConfigurationInTheLogNeedsBothMajorities) {
@@ -86,32 +88,32 @@ TEST_F(PlanTest, AJointConfigurationInTheLogNeedsBothMajorities) {
     ReplicaState& replica = Add(store, MakeRegion(2, {}, 1, {1, 2, 3}));
     replica.outgoing = std::exchange(replica.voters, {PeerOf(2, 1), PeerOf(2, 3), PeerOf(2, 4)});
   }
-  EXPECT_EQ(Make().salvaged.size(), 1U);
+  EXPECT_EQ(Make().recovered.size(), 1U);
 }
 
 TEST_F(PlanTest, AnImpairedVoterMakesNoQuorum) {
   Add(1, MakeRegion(2, {}, 1, {1, 2, 3}));
   Add(2, MakeRegion(2, {}, 1, {1, 2, 3})).is_impaired = true;
-  EXPECT_EQ(Make().salvaged.size(), 1U);
+  EXPECT_EQ(Make().recovered.size(), 1U);
 }
 
-TEST_F(PlanTest, ALearnerIsSalvaged) {
+TEST_F(PlanTest, ALearnerIsRecovered) {
   Add(1, MakeRegion(2, {}, 1, {1, 3, 4, 5})).voters = {PeerOf(2, 3), PeerOf(2, 4), PeerOf(2, 5)};
   const Plan plan = Make();
-  EXPECT_EQ(plan.salvaged.size(), 1U);
+  EXPECT_EQ(plan.recovered.size(), 1U);
   EXPECT_THAT(plan.lost, IsEmpty());
 }
 
-TEST_F(PlanTest, AStaleReplicaKeepsOnlyTheKeysThatNobodyHasNewer) {
+TEST_F(PlanTest, AStaleReplicaKeepsOnlyKeysWithoutANewerCopy) {
   Add(1, MakeRegion(2, {}, 1, {1, 3, 4}));
   Add(2, MakeRegion(7, {"f", "m"}, 3, {2, 3, 4}));
   surveys_[1].routes.push_back({.region = MakeRegion(2, {"m", ""}, 9, {3, 4, 5})});
   const Plan plan = Make();
   ASSERT_EQ(plan.replacements.size(), 2U);
   EXPECT_THAT(plan.replacements[1].kept, ElementsAre(KeyRange{"", "f"}, KeyRange{"m", ""}));
-  ASSERT_EQ(plan.salvaged.size(), 3U);
-  EXPECT_FALSE(plan.salvaged[1].is_stale);
-  EXPECT_TRUE(plan.salvaged[2].is_stale);
+  ASSERT_EQ(plan.recovered.size(), 3U);
+  EXPECT_FALSE(plan.recovered[1].is_stale);
+  EXPECT_TRUE(plan.recovered[2].is_stale);
   EXPECT_GT(plan.version, 9U);
 }
 
@@ -122,9 +124,10 @@ TEST_F(PlanTest, RangesWithoutAReplicaAreNamedByTheirRoutes) {
               ElementsAre(LostRange{RegionId(), {"", "f"}}, LostRange{RegionId(7), {"f", "m"}}));
 }
 
-TEST_F(PlanTest, AFrozenSourceWhoseTargetIsLostIsReplacedDespiteItsQuorum) {
+TEST_F(PlanTest, AMergeSourceWhoseTargetIsLostIsReplacedDespiteItsQuorum) {
   Region source = MakeRegion(7, {"", "m"}, 2, {1, 2, 3});
-  source.frozen = store::Freeze{.target = RegionId(2), .epoch = {.conf_version = 1, .version = 2}};
+  source.pending_merge =
+      store::PendingMerge{.target = RegionId(2), .epoch = {.conf_version = 1, .version = 2}};
   Add(1, source);
   Add(2, source);
   EXPECT_EQ(Make().replacements.size(), 2U);
@@ -132,21 +135,21 @@ TEST_F(PlanTest, AFrozenSourceWhoseTargetIsLostIsReplacedDespiteItsQuorum) {
   EXPECT_TRUE(Make().empty());
 }
 
-TEST_F(PlanTest, ALiveRegionThatLagsDoesNotCostANewerReplica) {
+TEST_F(PlanTest, ALaggingLiveRegionBlocksTheRemovalOfANewerReplica) {
   Add(1, MakeRegion(2, {}, 1, {1, 2, 3}));
   Add(2, MakeRegion(7, {"", "m"}, 2, {2, 3, 4}));
   EXPECT_NE(Make().blocked, "");
-  // It has no leader and does not catch up, so it is treated as lost in the end.
-  const Plan plan = Make(Patience::kExhausted);
+  // Region 2 has no leader and does not catch up, so it is replaced after the timeout.
+  const Plan plan = Make(CatchUpPolicy::kTimedOut);
   EXPECT_EQ(plan.blocked, "");
-  EXPECT_EQ(plan.salvaged.size(), 2U);
+  EXPECT_EQ(plan.recovered.size(), 2U);
 }
 
 TEST_F(PlanTest, ARegionThatAnEarlierReleaseLeftBehindANewerRouteIsReplaced) {
   Add(1, MakeRegion(2, {}, 1, {1})).is_leader = true;
   EXPECT_TRUE(Make().empty());
   surveys_[1].routes.push_back({.region = MakeRegion(7, {"", "m"}, 2, {1, 3, 4})});
-  EXPECT_EQ(Make().salvaged.size(), 1U);
+  EXPECT_EQ(Make().recovered.size(), 1U);
 }
 
 TEST_F(PlanTest, PlacementSkipsIdsAndTimestampsThatMayHaveBeenGranted) {
@@ -158,7 +161,7 @@ TEST_F(PlanTest, PlacementSkipsIdsAndTimestampsThatMayHaveBeenGranted) {
   EXPECT_GT(plan.min_next_id, PeerOf(9'000'000, 1).value() + 1'000'000);
   EXPECT_GT(plan.min_timestamp_ms, 5000U + 3000);
   surveys_[0].replicas.clear();
-  EXPECT_EQ(MakePlan(surveys_, Patience::kWait).status().code(), Code::kFailedPrecondition);
+  EXPECT_EQ(MakePlan(surveys_, CatchUpPolicy::kWait).status().code(), Code::kFailedPrecondition);
 }
 
 TEST_F(PlanTest, ARangeIsServedOnlyIfEverySurvivorsRouteLeadsToAProbedLeader) {
@@ -173,14 +176,14 @@ TEST_F(PlanTest, ARangeIsServedOnlyIfEverySurvivorsRouteLeadsToAProbedLeader) {
   EXPECT_THAT(FindServedRanges(surveys_), IsEmpty());
 }
 
-// A random history of splits, merges and moves of the keys "a" to "t". Each survivor has stopped at
-// a random point of it.
+// Generates a random history of splits, merges and replica moves over the keys "a" to "t". Each
+// survivor has stopped at a random point in that history.
 class History {
  public:
   static constexpr std::uint64_t kStores = 6;
 
   explicit History(std::uint64_t seed) : random_(seed) {
-    std::vector<Region> regions = {MakeRegion(2, {}, 1, AnyStores())};
+    std::vector<Region> regions = {MakeRegion(2, {}, 1, RandomStores())};
     for (std::uint64_t time = 0, end = 1 + random_.Below(30); time < end; ++time) {
       Change(&regions);
       states_.push_back(regions);
@@ -204,7 +207,7 @@ class History {
   }
 
  private:
-  std::vector<std::uint64_t> AnyStores() {
+  std::vector<std::uint64_t> RandomStores() {
     std::set<std::uint64_t> stores;
     while (stores.size() < 3) stores.insert(1 + random_.Below(kStores));
     return {stores.begin(), stores.end()};
@@ -218,12 +221,12 @@ class History {
       at[1].epoch.version = std::max(at->epoch.version, at[1].epoch.version) + 1;
       regions->erase(at);
     } else if (at->Contains(key) && key != at->start_key) {
-      const Region part =
-          MakeRegion(++last_id_, {at->start_key, key}, ++at->epoch.version, AnyStores());
+      const Region child =
+          MakeRegion(++last_id_, {at->start_key, key}, ++at->epoch.version, RandomStores());
       at->start_key = key;
-      regions->insert(at, part);
+      regions->insert(at, child);
     } else {
-      at->peers = MakeRegion(at->id.value(), {}, 0, AnyStores()).peers;
+      at->peers = MakeRegion(at->id.value(), {}, 0, RandomStores()).peers;
       ++at->epoch.conf_version;
     }
   }
@@ -233,8 +236,8 @@ class History {
   std::vector<std::vector<Region>> states_;
 };
 
-// Does to the surveys what the nodes would do for the plan.
-void CarryOut(const Plan& plan, std::uint64_t* next_id, std::vector<NodeSurvey>* surveys) {
+// Updates the surveys as if the nodes had executed the plan.
+void ApplyPlan(const Plan& plan, std::uint64_t* next_id, std::vector<NodeSurvey>* surveys) {
   const auto create = [&](NodeSurvey& survey, const KeyRange& keys) {
     const std::uint64_t store = survey.store.value();
     survey.replicas.push_back(
@@ -253,9 +256,9 @@ void CarryOut(const Plan& plan, std::uint64_t* next_id, std::vector<NodeSurvey>*
 
 void CheckKey(const std::string& key, const Plan& plan, const std::vector<NodeSurvey>& surveys) {
   const auto has_key = [&](const auto& range) { return range.keys.Contains(key); };
-  const auto salvaged = std::ranges::find_if(plan.salvaged, has_key);
+  const auto recovered = std::ranges::find_if(plan.recovered, has_key);
   const auto lost = std::ranges::count_if(plan.lost, has_key);
-  ASSERT_LE(std::ranges::count_if(plan.salvaged, has_key) + lost, 1);
+  ASSERT_LE(std::ranges::count_if(plan.recovered, has_key) + lost, 1);
   std::uint64_t newest_replaced = 0, chosen = 0;
   bool is_kept = false;
   for (const NodeSurvey& survey : surveys) {
@@ -265,18 +268,18 @@ void CheckKey(const std::string& key, const Plan& plan, const std::vector<NodeSu
       ASSERT_GT(plan.version, region.epoch.version);
       if (std::ranges::count(plan.replacements, replica.self, &Replacement::peer) == 0) {
         is_kept = true;
-        if (salvaged == plan.salvaged.end()) chosen = std::max(chosen, region.epoch.version);
+        if (recovered == plan.recovered.end()) chosen = std::max(chosen, region.epoch.version);
         continue;
       }
       newest_replaced = std::max(newest_replaced, region.epoch.version);
-      if (salvaged != plan.salvaged.end() && salvaged->store == survey.store) {
+      if (recovered != plan.recovered.end() && recovered->store == survey.store) {
         chosen = region.epoch.version;
       }
     }
   }
-  // A key is lost only if no replica is replaced that has it, and no newer data are deleted.
+  // A key is lost only if no replaced replica has it, and the newest data is never deleted.
   ASSERT_TRUE(lost == 0 || newest_replaced == 0);
-  ASSERT_TRUE(is_kept || lost == 1 || salvaged != plan.salvaged.end());
+  ASSERT_TRUE(is_kept || lost == 1 || recovered != plan.recovered.end());
   if (plan.blocked.empty()) {
     ASSERT_GE(chosen, newest_replaced);
   }
@@ -289,18 +292,18 @@ TEST(PlanProperties, EveryKeyGetsItsNewestCopyAndASecondPlanIsEmpty) {
   for (std::uint64_t seed = 1; seed <= seeds; ++seed) {
     SCOPED_TRACE("seed " + std::to_string(seed));
     std::vector<NodeSurvey> surveys = History(seed).Survivors();
-    const Patience patience = seed % 2 == 0 ? Patience::kWait : Patience::kExhausted;
-    const Plan plan = MakePlan(surveys, patience).value();
+    const CatchUpPolicy policy = seed % 2 == 0 ? CatchUpPolicy::kWait : CatchUpPolicy::kTimedOut;
+    const Plan plan = MakePlan(surveys, policy).value();
     for (char key = 'a' - 1; key <= 'u'; ++key) {
       ASSERT_NO_FATAL_FAILURE(CheckKey(std::string(1, key), plan, surveys)) << key;
     }
     with_losses += plan.lost.empty() ? 0U : 1U;
-    with_stale_copies += std::ranges::any_of(plan.salvaged, &SalvagedRange::is_stale) ? 1U : 0U;
-    // While replicas catch up, a plan is not carried out.
+    with_stale_copies += std::ranges::any_of(plan.recovered, &RecoveredRange::is_stale) ? 1U : 0U;
+    // A plan is not executed while replicas are catching up.
     if (!plan.blocked.empty() || !plan.unsettled.empty()) continue;
     std::uint64_t next_id = 1000;
-    ASSERT_NO_FATAL_FAILURE(CarryOut(plan, &next_id, &surveys));
-    ASSERT_TRUE(MakePlan(surveys, patience).value().empty());
+    ASSERT_NO_FATAL_FAILURE(ApplyPlan(plan, &next_id, &surveys));
+    ASSERT_TRUE(MakePlan(surveys, policy).value().empty());
   }
   EXPECT_GT(with_losses, seeds / 20);
   EXPECT_GT(with_stale_copies, seeds / 20);

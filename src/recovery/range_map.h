@@ -10,26 +10,26 @@
 
 namespace rutile::recovery {
 
-// Assigns values to disjoint key ranges. A key keeps the first value that it is given.
+// Maps disjoint key ranges to values. A key keeps the first value assigned to it. Not thread-safe.
 template <class Value>
 class RangeMap {
  public:
   using Piece = std::pair<KeyRange, Value>;
 
-  // Gives `value` to the keys of `range` that have none yet. Returns their ranges, in order.
+  // Assigns `value` to the keys of `range` that have none yet. Returns their ranges, in order.
   std::vector<KeyRange> Fill(const KeyRange& range, const Value& value) {
     std::vector<KeyRange> gaps = Gaps(range);
     for (const KeyRange& gap : gaps) pieces_.emplace(gap.lower, Piece(gap, value));
     return gaps;
   }
 
-  // Returns the pieces that overlap `range`, cut to it and in order.
+  // Returns the pieces that overlap `range`, clipped to it and in order.
   std::vector<Piece> Within(const KeyRange& range) const {
     std::vector<Piece> found;
     auto next = pieces_.upper_bound(range.lower);
     if (next != pieces_.begin()) next = std::prev(next);
     for (; next != pieces_.end() && (range.upper.empty() || next->first < range.upper); ++next) {
-      KeyRange common = next->second.first.Within(range);
+      KeyRange common = next->second.first.Intersect(range);
       if (!common.empty()) found.emplace_back(std::move(common), next->second.second);
     }
     return found;

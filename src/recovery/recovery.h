@@ -10,35 +10,37 @@
 
 namespace rutile::recovery {
 
-// What a recovery needs from the command or the simulator that runs it. All calls block.
+// The I/O that a recovery needs, implemented by the `rutile recover` command and by the simulator.
+// All calls block and come from the thread that runs Recover().
 class Environment {
  public:
   virtual ~Environment() = default;
-  // Makes the same call to all addresses at once, and returns the encoded answers in their order.
+  // Sends the same request to all addresses concurrently, and returns the encoded responses in the
+  // order of `addresses`.
   virtual std::vector<Result<std::string>> CallAll(const std::vector<std::string>& addresses,
                                                    const std::string& method,
                                                    const std::string& request,
                                                    Duration timeout) = 0;
   virtual Instant Now() = 0;
-  // An error ends the recovery with that error.
+  // Waits for `duration`. Returning an error aborts the recovery with that error.
   virtual Status Sleep(Duration duration) = 0;
-  // Shows a line to the operator at once.
+  // Shows a line to the operator immediately.
   virtual void Print(const std::string& line) = 0;
 };
 
 struct Options {
   std::vector<std::string> endpoints = {};   // At least one must be a survivor's address.
   std::vector<std::string> lost_nodes = {};  // Node names.
-  bool is_confirmed = false;                 // Otherwise it is a dry run, which changes nothing.
+  bool is_confirmed = false;                 // If false, this is a dry run that changes nothing.
   // Receives the plan that is shown to the operator, before anything is changed.
   std::function<void(const Plan&)> on_plan = [](const Plan&) {};
 };
 
-// Makes a cluster serve all keys again without nodes that are lost for good.
+// Runs an unsafe recovery: makes a cluster serve all keys again after nodes are permanently lost.
 //
-// It repeatedly surveys the survivors, makes a plan and carries out the plan's next step. It keeps
-// no state of its own, so an interrupted recovery is finished by running it again. It succeeds only
-// after every key was served. See docs/design/recovery.md.
+// It repeatedly surveys the survivors, makes a plan and executes the plan's next step. It keeps no
+// persistent state, so an interrupted recovery is finished by running it again. It succeeds only
+// after it has verified that every key is served. See docs/design/recovery.md.
 Status Recover(Environment& environment, const Options& options);
 
 }  // namespace rutile::recovery

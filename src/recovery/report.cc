@@ -27,27 +27,28 @@ std::string EscapeKey(std::string_view key) {
   return out;
 }
 
-std::string DescribeSalvaged(const SalvagedRange& range, const Roster& roster) {
+std::string DescribeRecovered(const RecoveredRange& range, const Roster& roster) {
   std::string line = DescribeRegion(range.region, range.keys) + ": goes on with " +
                      roster.NameOf(range.store) + ", whose log ends at " + ToString(range.last) +
-                     "; it knows that all up to " + ToString(range.committed) +
-                     " was committed. Writes after that end are lost";
-  if (range.is_stale) line += "; this replica has missed a split or merge, so there may be many";
+                     "; entries up to " + ToString(range.committed) +
+                     " are known to be committed. Writes after the end of this log are lost";
+  if (range.is_stale)
+    line += "; this replica has missed a split or merge, so many writes may be lost";
   return line;
 }
 
-// Returns the user keys whose memcomparable form lies in `borders`. The result may be empty.
-KeyRange DecodeBorders(const KeyRange& borders) {
-  KeyRange keys{codec::FirstMemcomparableFrom(borders.lower), {}};
-  if (borders.upper.empty()) return keys;
-  keys.upper = codec::FirstMemcomparableFrom(borders.upper);
+// Returns the user keys whose memcomparable form lies in `boundaries`. The result may be empty.
+KeyRange DecodeBoundaries(const KeyRange& boundaries) {
+  KeyRange keys{codec::MemcomparableLowerBound(boundaries.lower), {}};
+  if (boundaries.upper.empty()) return keys;
+  keys.upper = codec::MemcomparableLowerBound(boundaries.upper);
   // An empty upper bound would mean the end of all keys.
   return keys.upper.empty() ? KeyRange{"-", "-"} : keys;
 }
 
-void AddCommand(const std::string& choice, const KeyRange& keys, std::vector<std::string>* out) {
+void AddCommand(const std::string& key_flags, const KeyRange& keys, std::vector<std::string>* out) {
   if (keys.empty()) return;
-  std::string command = "rutile backup restore LOCATION " + choice;
+  std::string command = "rutile backup restore LOCATION " + key_flags;
   if (keys != KeyRange()) command += " --format hex";
   if (!keys.lower.empty()) command += " --start " + HexOf(keys.lower);
   if (!keys.upper.empty()) command += " --end " + HexOf(keys.upper);
@@ -58,7 +59,7 @@ void AddKeyspaceCommands(const KeyRange& keys, std::uint32_t id, const std::stri
                          std::vector<std::string>* out) {
   for (const codec::KeyMode mode : {codec::KeyMode::kRaw, codec::KeyMode::kTransactional}) {
     const std::string prefix = codec::KeyspacePrefix(mode, id);
-    const KeyRange common = keys.Within(KeyRange::WithPrefix(prefix));
+    const KeyRange common = keys.Intersect(KeyRange::WithPrefix(prefix));
     if (common.empty()) continue;
     const auto strip = [&](const std::string& key) {
       return key.starts_with(prefix) ? key.substr(prefix.size()) : std::string();
@@ -83,11 +84,12 @@ std::string DescribeRegion(RegionId region, const KeyRange& keys) {
 
 std::vector<std::string> DescribePlan(const Plan& plan, const Roster& roster) {
   std::vector<std::string> lines;
-  if (plan.placement) lines.push_back(DescribeSalvaged(*plan.placement, roster));
-  for (const SalvagedRange& range : plan.salvaged) lines.push_back(DescribeSalvaged(range, roster));
+  if (plan.placement) lines.push_back(DescribeRecovered(*plan.placement, roster));
+  for (const RecoveredRange& range : plan.recovered)
+    lines.push_back(DescribeRecovered(range, roster));
   for (const LostRange& range : plan.lost) {
     lines.push_back(DescribeRegion(range.region, range.keys) +
-                    ": no replica is left, all of it is lost; it will be recreated empty");
+                    ": no replica is left, so its data is lost; it will be recreated empty");
   }
   return lines;
 }
@@ -103,10 +105,10 @@ std::vector<std::string> RestoreCommands(const std::vector<LostRange>& lost,
     }
   }
   std::vector<std::string> commands;
-  for (const KeyRange& borders : joined) {
-    const KeyRange decoded = DecodeBorders(borders);
+  for (const KeyRange& boundaries : joined) {
+    const KeyRange decoded = DecodeBoundaries(boundaries);
     if (keyspaces.empty()) {
-      AddCommand("--keys raw", borders, &commands);
+      AddCommand("--keys raw", boundaries, &commands);
       AddCommand("--keys txn", decoded, &commands);
     }
     for (const auto& [id, name] : keyspaces) AddKeyspaceCommands(decoded, id, name, &commands);

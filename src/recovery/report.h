@@ -8,7 +8,7 @@
 #include "recovery/plan.h"
 #include "recovery/roster.h"
 
-// The lines that tell an operator what a recovery loses and how to get it back.
+// Formats the lines that tell an operator what a recovery loses and how to restore it.
 namespace rutile::recovery {
 
 // Returns "a ... m", with unprintable bytes escaped.

@@ -29,7 +29,7 @@ TEST(RestoreCommands, TransactionalBoundariesAreDecoded) {
                           RestoreWith("--keys txn --format hex --start 61")));
 }
 
-TEST(RestoreCommands, ARangeBelowAllTransactionalKeysIsNotTakenForAllKeys) {
+TEST(RestoreCommands, ARangeBelowAllTransactionalKeysIsNotMistakenForAllKeys) {
   EXPECT_THAT(RestoreCommands({{.keys = {"", std::string(1, '\0')}}}, {}),
               ElementsAre(RestoreWith("--keys raw --format hex --end 00")));
 }

@@ -21,7 +21,8 @@ using StepDone = UniqueFunction<void(Status)>;
 // Far more than a recovery needs, and far too little to exhaust the ids.
 constexpr std::uint64_t kMaxAllocatedIds = std::uint64_t{1} << 32;
 
-// Runs `done` with the first error once all copies of the pointer to it are gone.
+// Joins concurrent operations, each of which holds a shared_ptr to it. When the last one is
+// released, it calls `done` with the first error, or with OK. Thread-safe.
 class Join {
  public:
   explicit Join(StepDone done) : done_(std::move(done)) {}
@@ -40,6 +41,8 @@ class Join {
   Status status_;
 };
 
+// Lists the nodes that `node` knows. A node that has sent no heartbeat to this process is reported
+// as disconnected for `uptime`.
 void AddNodes(node::Node& node, Duration uptime, SurveyResponse* out) {
   std::set<StoreId> listed;
   const auto add = [&](const placement::StoreInfo& info, bool is_removed, Duration silent_for) {
@@ -51,10 +54,12 @@ void AddNodes(node::Node& node, Duration uptime, SurveyResponse* out) {
     record->set_is_removed(is_removed);
     record->set_silent_ms(static_cast<std::uint64_t>(ToMilliseconds(silent_for)));
   };
-  for (const placement::StoreStatus& one : node.placement().Stores(/*with_gone=*/true)) {
-    add(one.info, one.state == placement::StoreState::kGone, one.silent_for.value_or(uptime));
+  for (const placement::StoreStatus& one : node.placement().Stores(/*with_tombstones=*/true)) {
+    add(one.info, one.state == placement::StoreState::kTombstone,
+        one.heartbeat_age.value_or(uptime));
   }
-  // A stale replica of placement does not know the nodes that joined later. They still report.
+  // A stale replica of placement does not know the nodes that joined later, but it still receives
+  // their heartbeats.
   for (const placement::StoreInfo& info : node.placement().store_tracker().Reporters())
     add(info, false, uptime);
 }
@@ -76,14 +81,14 @@ void AddReplica(const store::ReplicaStatus& in, SurveyResponse::Replica* out) {
 }
 
 void AddKnownRegions(node::Node& node, SurveyResponse* out) {
-  out->set_has_lost_tombstones(node.store().salvage().has_lost_tombstones());
-  for (const store::Tombstone& tombstone : node.store().salvage().Tombstones()) {
+  out->set_has_lost_tombstones(node.store().unsafe_recovery().has_lost_tombstones());
+  for (const store::Tombstone& tombstone : node.store().unsafe_recovery().Tombstones()) {
     SurveyResponse::Tombstone* added = out->add_tombstones();
     added->set_region(store::EncodeRegion(tombstone.last));
     added->set_peer_id(tombstone.peer.value());
   }
   for (const placement::Route& route : node.placement().regions().ScanRoutes("", "", 0)) {
-    // A route without a leader is only a founder's guess from the start of the cluster.
+    // A route without a leader is only the initial guess made when the cluster was bootstrapped.
     if (!route.leader) continue;
     SurveyResponse::Route* added = out->add_routes();
     added->set_region(store::EncodeRegion(route.region));
@@ -96,7 +101,8 @@ void AddKnownRegions(node::Node& node, SurveyResponse* out) {
   }
 }
 
-// Placement serves if it grants a timestamp, and another region if it admits a linearizable read.
+// Records whether a leader can serve. Placement must grant a timestamp, and any other region must
+// admit a linearizable read.
 void Probe(node::Node& node, RegionId region, SurveyResponse::Replica* out,
            const std::shared_ptr<Join>& join) {
   if (region == store::kPlacementRegion) {
@@ -108,17 +114,17 @@ void Probe(node::Node& node, RegionId region, SurveyResponse::Replica* out,
   });
 }
 
-void AnswerSurvey(node::Node& node, Duration uptime, SurveyRequest::Detail detail,
+void HandleSurvey(node::Node& node, Duration uptime, SurveyRequest::Detail detail,
                   SurveyResponse* out, rpc::Done done) {
-  store::Store::Salvage& salvage = node.store().salvage();
+  store::UnsafeRecovery& unsafe_recovery = node.store().unsafe_recovery();
   const std::shared_ptr<const placement::State> state = node.placement().View();
   out->set_cluster_id(node.identity().cluster.value());
   out->set_store_id(node.identity().store.value());
   AddNodes(node, uptime, out);
-  for (const StoreId store : salvage.fence().stores()) out->add_fenced(store.value());
-  out->set_is_recovering(salvage.fence().is_recovering());
-  // This comes before the replicas are listed, so zero means that the list has all results.
-  out->set_pending_steps(salvage.pending());
+  for (const StoreId store : unsafe_recovery.fence().stores()) out->add_fenced(store.value());
+  out->set_is_recovering(unsafe_recovery.fence().is_recovering());
+  // Read this before listing the replicas, so that zero means the list reflects every step.
+  out->set_pending_steps(unsafe_recovery.pending());
   out->set_next_id(state->next_id);
   out->set_clock_ms(std::max(node.cluster_clock().WallMillis(), state->timestamp_bound_ms));
   if (detail == SurveyRequest::NODES) return done();
@@ -137,7 +143,7 @@ void AnswerSurvey(node::Node& node, Duration uptime, SurveyRequest::Detail detai
   });
 }
 
-// The lost leader may have granted ids and timestamps that this replica never heard of. The
+// The lost leader may have granted ids and timestamps that this replica has never seen. The
 // commands that skip them precede every other entry of the new term.
 void TakeOverPlacement(node::Node& node, const RecoveryStepRequest::TakeOverPlacement& request,
                        StepDone done) {
@@ -146,23 +152,24 @@ void TakeOverPlacement(node::Node& node, const RecoveryStepRequest::TakeOverPlac
   std::vector<std::string> commands = {
       placement::EncodeCommand(placement::RaiseTimestampBound{request.min_timestamp_ms()}),
       placement::EncodeCommand(placement::AllocateIds{skipped})};
-  store::Store::Salvage& salvage = node.store().salvage();
-  for (const StoreId store : salvage.fence().stores()) {
+  store::UnsafeRecovery& unsafe_recovery = node.store().unsafe_recovery();
+  for (const StoreId store : unsafe_recovery.fence().stores()) {
     std::string remove = placement::EncodeCommand(
-        placement::SetStoreState{.store = store, .state = placement::StoreState::kGone});
-    // Otherwise a later step raises the cluster version first.
+        placement::SetStoreState{.store = store, .state = placement::StoreState::kTombstone});
+    // If the cluster version is too low for this command, a later step raises it and removes the
+    // store.
     if (state->cluster_version >= placement::ClusterVersionFor(remove)) {
       commands.push_back(std::move(remove));
     }
   }
-  salvage.TakeOver(store::kPlacementRegion, std::move(commands), std::move(done));
+  unsafe_recovery.TakeOver(store::kPlacementRegion, std::move(commands), std::move(done));
 }
 
 void RemoveFenced(node::Node& node, StepDone done) {
   const auto join = std::make_shared<Join>(std::move(done));
-  for (const StoreId store : node.store().salvage().fence().stores()) {
+  for (const StoreId store : node.store().unsafe_recovery().fence().stores()) {
     node.placement().Execute(
-        placement::SetStoreState{.store = store, .state = placement::StoreState::kGone},
+        placement::SetStoreState{.store = store, .state = placement::StoreState::kTombstone},
         [join](const Result<std::string>& result) { join->Add(result.status()); });
   }
 }
@@ -178,7 +185,7 @@ void AllocateIds(node::Node& node, std::uint64_t count, RecoveryStepResponse* ou
                           });
 }
 
-Status ReplaceReplicas(store::Store::Salvage& salvage,
+Status ReplaceReplicas(store::UnsafeRecovery& unsafe_recovery,
                        const RecoveryStepRequest::Replacements& request) {
   for (const RecoveryStepRequest::Replacement& one : request.replicas()) {
     std::vector<store::Region> successors;
@@ -186,26 +193,28 @@ Status ReplaceReplicas(store::Store::Salvage& salvage,
       RUTILE_ASSIGN_OR_RETURN(store::Region successor, store::DecodeRegion(bytes));
       successors.push_back(std::move(successor));
     }
-    RUTILE_RETURN_IF_ERROR(salvage.Replace(
+    RUTILE_RETURN_IF_ERROR(unsafe_recovery.Replace(
         RegionId(one.region_id()), PeerId(one.peer_id()),
         {.conf_version = one.conf_version(), .version = one.version()}, std::move(successors)));
   }
   return {};
 }
 
-Status CheckFree(store::Store::Salvage& salvage, const RecoveryStepRequest::Regions& request) {
+Status CheckFree(store::UnsafeRecovery& unsafe_recovery,
+                 const RecoveryStepRequest::Regions& request) {
   for (const std::string& bytes : request.regions()) {
     RUTILE_ASSIGN_OR_RETURN(const store::Region region, store::DecodeRegion(bytes));
-    if (salvage.IsFree(RangeOf(region))) continue;
+    if (unsafe_recovery.IsFree(RangeOf(region))) continue;
     return Status(Code::kUnavailable, "a replica here still has keys of a range that seemed lost");
   }
   return {};
 }
 
-Status CreateRegions(store::Store::Salvage& salvage, const RecoveryStepRequest::Regions& request) {
+Status CreateRegions(store::UnsafeRecovery& unsafe_recovery,
+                     const RecoveryStepRequest::Regions& request) {
   for (const std::string& bytes : request.regions()) {
     RUTILE_ASSIGN_OR_RETURN(const store::Region region, store::DecodeRegion(bytes));
-    RUTILE_RETURN_IF_ERROR(salvage.Create(region));
+    RUTILE_RETURN_IF_ERROR(unsafe_recovery.Create(region));
   }
   return {};
 }
@@ -216,39 +225,43 @@ void RunStep(node::Node& node, const RecoveryStepRequest& request, RecoveryStepR
       request.store_id() != node.identity().store.value()) {
     return done(Status(Code::kFailedPrecondition, "the step is meant for another node"));
   }
-  store::Store::Salvage& salvage = node.store().salvage();
-  if (!request.has_begin() && !salvage.fence().is_recovering()) {
+  store::UnsafeRecovery& unsafe_recovery = node.store().unsafe_recovery();
+  if (!request.has_begin() && !unsafe_recovery.fence().is_recovering()) {
     return done(Status(Code::kFailedPrecondition, "no recovery has begun on this node"));
   }
   switch (request.step_case()) {
     case RecoveryStepRequest::kBegin: {
       std::set<StoreId> stores;
       for (const std::uint64_t id : request.begin().ids()) stores.emplace(id);
-      return salvage.Fence(std::move(stores), /*is_recovering=*/true, std::move(done));
+      return unsafe_recovery.Fence(std::move(stores), /*is_recovering=*/true, std::move(done));
     }
     case RecoveryStepRequest::kTakeOverPlacement:
       return TakeOverPlacement(node, request.take_over_placement(), std::move(done));
     case RecoveryStepRequest::kRemoveFenced: return RemoveFenced(node, std::move(done));
     case RecoveryStepRequest::kForceCommit:
-      for (const std::uint64_t id : request.force_commit().ids()) salvage.ForceCommit(RegionId(id));
+      for (const std::uint64_t id : request.force_commit().ids())
+        unsafe_recovery.ForceCommit(RegionId(id));
       return done({});
     case RecoveryStepRequest::kAllocateIds:
       return AllocateIds(node, request.allocate_ids(), out, std::move(done));
-    case RecoveryStepRequest::kReplace: return done(ReplaceReplicas(salvage, request.replace()));
-    case RecoveryStepRequest::kCheckFree: return done(CheckFree(salvage, request.check_free()));
-    case RecoveryStepRequest::kCreate: return done(CreateRegions(salvage, request.create()));
+    case RecoveryStepRequest::kReplace:
+      return done(ReplaceReplicas(unsafe_recovery, request.replace()));
+    case RecoveryStepRequest::kCheckFree:
+      return done(CheckFree(unsafe_recovery, request.check_free()));
+    case RecoveryStepRequest::kCreate:
+      return done(CreateRegions(unsafe_recovery, request.create()));
     case RecoveryStepRequest::kFinish:
-      return salvage.Fence({}, /*is_recovering=*/false, std::move(done));
+      return unsafe_recovery.Fence({}, /*is_recovering=*/false, std::move(done));
     case RecoveryStepRequest::STEP_NOT_SET: break;
   }
-  done(Status(Code::kInvalidArgument, "this release does not know the step"));
+  done(Status(Code::kInvalidArgument, "this release does not support the recovery step"));
 }
 
 }  // namespace
 
 std::vector<placement::Member> FencedNodes(node::Node& node) {
   std::vector<placement::Member> nodes;
-  for (const StoreId store : node.store().salvage().fence().stores()) {
+  for (const StoreId store : node.store().unsafe_recovery().fence().stores()) {
     if (auto member = node.placement().FindNode(store)) nodes.push_back(*std::move(member));
   }
   return nodes;
@@ -258,7 +271,7 @@ void RegisterRecoveryCalls(node::Node& node, rpc::Methods* methods) {
   methods->Handle<SurveyRequest, SurveyResponse>(
       kSurveyMethod, [&node, started = node.store().clock().Now()](
                          const SurveyRequest& request, SurveyResponse* response, rpc::Done done) {
-        AnswerSurvey(node, node.store().clock().Now() - started, request.detail(), response,
+        HandleSurvey(node, node.store().clock().Now() - started, request.detail(), response,
                      std::move(done));
       });
   methods->Handle<RecoveryStepRequest, RecoveryStepResponse>(

@@ -14,7 +14,7 @@ inline constexpr const char* kStepMethod = "/rutile.Recovery/Step";
 // returns must be told that it was removed.
 std::vector<placement::Member> FencedNodes(node::Node& node);
 
-// Serves a node's side of `rutile recover`. `node` must outlive the server.
+// Registers the RPC handlers that `rutile recover` calls on a node. `node` must outlive the server.
 void RegisterRecoveryCalls(node::Node& node, rpc::Methods* methods);
 
 }  // namespace rutile::recovery

@@ -84,11 +84,12 @@ Result<std::uint64_t> Steps::AllocateIds(StoreId leader, std::size_t regions) {
 }
 
 Status Steps::ReplaceReplicas(const Plan& plan, StoreId leader) {
-  RUTILE_ASSIGN_OR_RETURN(std::uint64_t next_id, AllocateIds(leader, plan.salvaged.size()));
-  // A replica without successors is deleted only after the better copies of its keys serve.
+  RUTILE_ASSIGN_OR_RETURN(std::uint64_t next_id, AllocateIds(leader, plan.recovered.size()));
+  // A replica without successors is deleted only in a later round, once the newer copies of its
+  // keys are serving.
   std::map<StoreId, std::vector<Replacement>> by_store;
   for (const Replacement& one : plan.replacements) {
-    if (one.kept.empty() == plan.salvaged.empty()) by_store[one.store].push_back(one);
+    if (one.kept.empty() == plan.recovered.empty()) by_store[one.store].push_back(one);
   }
   for (const auto& [store, replacements] : by_store) {
     for (const std::span<const Replacement> batch : Batches(replacements)) {

@@ -8,8 +8,8 @@
 
 namespace rutile::recovery {
 
-// Turns the parts of a plan into calls to the survivors. After an error, some calls may have taken
-// effect; the next plan accounts for that.
+// Executes the steps of a plan as blocking calls to the survivors. After an error, some calls may
+// have taken effect; the next plan accounts for that. Not thread-safe.
 class Steps {
  public:
   Steps(Environment& environment, Survivors& survivors)
@@ -17,18 +17,24 @@ class Steps {
 
   // Fences the lost stores on each survivor that has not done so yet.
   Status Begin(const std::vector<NodeSurvey>& surveys);
+  // Makes the replica in `plan.placement` the only member and leader of placement.
   Status TakeOverPlacement(const Plan& plan);
-  // Marks the lost stores as removed. Succeeds only if placement's leader already shows them so.
+  // Marks the lost stores as removed. Succeeds only once the survey of placement's leader shows
+  // them as removed.
   Status RemoveLostNodes(const NodeSurvey& leader);
+  // Makes each replica in `plan.replays` commit and apply its whole log.
   Status ReplayLogs(const Plan& plan);
-  // `leader` is the store that leads placement, which allocates the ids of new regions.
+  // Replaces replicas of regions without a quorum by new regions. `leader` is the store that leads
+  // placement, which allocates the new ids.
   Status ReplaceReplicas(const Plan& plan, StoreId leader);
+  // Creates an empty region for each lost range, on the survivors with the fewest replicas.
   Status CreateEmptyRegions(const Plan& plan, StoreId leader,
                             const std::vector<NodeSurvey>& surveys);
+  // Ends the recovery on every survivor.
   Status Finish(const std::vector<NodeSurvey>& surveys);
 
  private:
-  // Returns the first id for that many new regions, each with one peer.
+  // Allocates ids for `regions` new regions with one peer each, and returns the first id.
   Result<std::uint64_t> AllocateIds(StoreId leader, std::size_t regions);
 
   Environment& environment_;

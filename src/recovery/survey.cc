@@ -29,7 +29,7 @@ Result<ReplicaState> DecodeReplica(const SurveyResponse::Replica& in) {
 Result<NodeSurvey> DecodeSurvey(std::string_view bytes) {
   SurveyResponse in;
   if (!in.ParseFromArray(bytes.data(), static_cast<int>(bytes.size())) || in.store_id() == 0) {
-    return Status(Code::kCorruption, "the answer is not a node's survey");
+    return Status(Code::kCorruption, "the response is not a valid node survey");
   }
   NodeSurvey survey{.cluster = ClusterId(in.cluster_id()),
                     .store = StoreId(in.store_id()),

@@ -22,32 +22,36 @@ struct NodeRecord {
   std::string name = {};
   std::string address = {};
   bool is_removed = false;
-  Duration silent_for = {};
+  Duration silent_for = {};  // The time since its last heartbeat.
 };
 
+// The state of one replica on a surveyed node.
 struct ReplicaState {
-  store::Region region = {};  // As applied. It has no peers if the replica has no data yet.
+  store::Region region = {};  // The applied descriptor. It has no peers while uninitialized.
   PeerId self = {};
   // The newest configuration in the log, which is the one that elections use.
   std::vector<PeerId> voters = {};
+  // The outgoing voters. Empty unless the configuration is joint.
   std::vector<PeerId> outgoing = {};
   bool is_member = true;  // Whether that configuration contains this peer.
   LogId last = {};
   Index committed = {};
   Index applied = {};
   bool is_leader = false;
-  bool is_impaired = false;
-  bool is_poisoned = false;
+  bool is_impaired = false;  // It has lost acknowledged entries and does not vote.
+  bool is_poisoned = false;  // It has stopped because of a broken invariant.
   bool installs_snapshot = false;
   bool serves = false;  // A probe has confirmed this leader with a quorum.
 };
 
+// An entry in a node's routing table.
 struct RouteState {
   store::Region region = {};
   StoreId leader = {};
 };
 
-// What one node has and knows. proto/rutile/recovery.proto describes the fields.
+// One node's view of its replicas and of the cluster. proto/rutile/recovery.proto describes the
+// fields.
 struct NodeSurvey {
   ClusterId cluster = {};
   StoreId store = {};

@@ -11,7 +11,7 @@
 namespace rutile::recovery {
 namespace {
 
-// A node that does not answer a small request in this time counts as not answering.
+// A node that does not respond to a small request within this time counts as unreachable.
 constexpr Duration kDiscoveryTimeout = Seconds(3);
 // A survivor may have to list 100,000 replicas, or to flush its engine.
 constexpr Duration kSurvivorTimeout = Seconds(30);
@@ -26,10 +26,10 @@ std::string EncodeSurveyRequest(SurveyRequest::Detail detail) {
 }  // namespace
 
 Status Survivors::Find(const Options& options) {
-  // A node that was lost a moment ago has not been silent for long enough yet.
+  // Retry, because a node that was lost a moment ago has not been disconnected for long enough yet.
   for (Duration waited = {};; waited += kDiscoveryInterval) {
-    RUTILE_ASSIGN_OR_RETURN(const std::vector<NodeSurvey> answers, Discover(options));
-    Status status = roster_.Resolve(options.lost_nodes, answers, waited);
+    RUTILE_ASSIGN_OR_RETURN(const std::vector<NodeSurvey> responses, Discover(options));
+    Status status = roster_.Resolve(options.lost_nodes, responses, waited);
     if (status.code() != Code::kUnavailable) return status;
     RUTILE_RETURN_IF_ERROR(environment_.Sleep(kDiscoveryInterval));
   }
@@ -39,26 +39,26 @@ Result<std::vector<NodeSurvey>> Survivors::Discover(const Options& options) {
   if (options.endpoints.empty()) {
     return Status(Code::kInvalidArgument, "--endpoint: no address given");
   }
-  std::vector<NodeSurvey> answers;
-  RUTILE_RETURN_IF_ERROR(Ask(options.endpoints, /*are_endpoints=*/true, &answers));
-  std::set<std::string> asked(options.endpoints.begin(), options.endpoints.end());
+  std::vector<NodeSurvey> responses;
+  RUTILE_RETURN_IF_ERROR(QueryNodes(options.endpoints, /*are_endpoints=*/true, &responses));
+  std::set<std::string> queried(options.endpoints.begin(), options.endpoints.end());
   while (true) {
     // Survivors may know different addresses of one node, so all of them are tried.
     std::vector<std::string> addresses;
-    for (const NodeSurvey& survey : answers) {
+    for (const NodeSurvey& survey : responses) {
       for (const NodeRecord& node : survey.nodes) {
-        if (roster_.IsMember(node.store) && asked.insert(node.address).second) {
+        if (roster_.IsMember(node.store) && queried.insert(node.address).second) {
           addresses.push_back(node.address);
         }
       }
     }
-    if (addresses.empty()) return answers;
-    RUTILE_RETURN_IF_ERROR(Ask(addresses, /*are_endpoints=*/false, &answers));
+    if (addresses.empty()) return responses;
+    RUTILE_RETURN_IF_ERROR(QueryNodes(addresses, /*are_endpoints=*/false, &responses));
   }
 }
 
-Status Survivors::Ask(const std::vector<std::string>& addresses, bool are_endpoints,
-                      std::vector<NodeSurvey>* answers) {
+Status Survivors::QueryNodes(const std::vector<std::string>& addresses, bool are_endpoints,
+                             std::vector<NodeSurvey>* responses) {
   const std::vector<Result<std::string>> results = environment_.CallAll(
       addresses, kSurveyMethod, EncodeSurveyRequest(SurveyRequest::NODES), kDiscoveryTimeout);
   Status failure;
@@ -72,7 +72,7 @@ Status Survivors::Ask(const std::vector<std::string>& addresses, bool are_endpoi
       return Status(Code::kFailedPrecondition,
                     "the node at " + addresses[i] +
                         " answers and is not lost, but it runs an older release; restart it with "
-                        "this release if it is a survivor, or stop it for good");
+                        "this release if it is a survivor, or stop it permanently");
     }
     NodeSurvey& node = survey.value();
     if (cluster_.IsZero()) cluster_ = node.cluster;
@@ -81,14 +81,14 @@ Status Survivors::Ask(const std::vector<std::string>& addresses, bool are_endpoi
       if (!are_endpoints) continue;
       return Status(Code::kFailedPrecondition,
                     "the endpoints belong to different clusters, " + ToString(cluster_) + " and " +
-                        ToString(node.cluster) + "; give --endpoint only the surviving nodes");
+                        ToString(node.cluster) + "; pass only surviving nodes to --endpoint");
     }
-    if (std::ranges::find(*answers, node.store, &NodeSurvey::store) != answers->end()) continue;
+    if (std::ranges::find(*responses, node.store, &NodeSurvey::store) != responses->end()) continue;
     addresses_[node.store] = addresses[i];
-    roster_.Learn(node);
-    answers->push_back(std::move(node));
+    roster_.AddSurvey(node);
+    responses->push_back(std::move(node));
   }
-  return answers->empty() ? std::move(failure).WithContext("no node answered") : Status();
+  return responses->empty() ? std::move(failure).WithContext("no node answered") : Status();
 }
 
 Result<std::vector<NodeSurvey>> Survivors::Survey(SurveyRequest::Detail detail) {
@@ -107,7 +107,7 @@ Result<std::vector<NodeSurvey>> Survivors::Survey(SurveyRequest::Detail detail) 
         results[i].ok() ? DecodeSurvey(results[i].value()) : results[i].status();
     if (survey.ok() && survey.value().cluster == cluster_ &&
         survey.value().store == members[i].store) {
-      roster_.Learn(survey.value());
+      roster_.AddSurvey(survey.value());
       surveys.push_back(std::move(survey).value());
       continue;
     }
@@ -117,7 +117,7 @@ Result<std::vector<NodeSurvey>> Survivors::Survey(SurveyRequest::Detail detail) 
             std::string(survey.ok() ? "another node has its address" : survey.status().message()));
   }
   RUTILE_RETURN_IF_ERROR(failure);
-  // A plan would take a node without a survey for lost.
+  // The planner would treat a node without a survey as lost.
   for (const NodeRecord& node : roster_.Members()) {
     if (std::ranges::find(members, node.store, &NodeRecord::store) != members.end()) continue;
     return Status(Code::kUnavailable, "node " + node.name + " is joining");
@@ -128,12 +128,12 @@ Result<std::vector<NodeSurvey>> Survivors::Survey(SurveyRequest::Detail detail) 
 Result<std::uint64_t> Survivors::Send(StoreId store, RecoveryStepRequest step) {
   step.set_cluster_id(cluster_.value());
   step.set_store_id(store.value());
-  const std::vector<Result<std::string>> answers = environment_.CallAll(
+  const std::vector<Result<std::string>> responses = environment_.CallAll(
       {addresses_.at(store)}, kStepMethod, step.SerializeAsString(), kSurvivorTimeout);
-  Status status = answers.front().status();
+  Status status = responses.front().status();
   RecoveryStepResponse response;
-  if (status.ok() && !response.ParseFromString(answers.front().value())) {
-    status = Status(Code::kInternal, "the answer cannot be read");
+  if (status.ok() && !response.ParseFromString(responses.front().value())) {
+    status = Status(Code::kInternal, "the response cannot be decoded");
   }
   if (!response.error().empty()) status = Status(Code::kUnavailable, response.error());
   if (status.ok()) return response.first_id();

@@ -11,15 +11,16 @@
 
 namespace rutile::recovery {
 
-// Finds the surviving nodes and makes calls to them.
+// Discovers the surviving nodes and makes blocking calls to them. Not thread-safe.
 class Survivors {
  public:
   explicit Survivors(Environment& environment) : environment_(environment) {}
 
-  // Asks the endpoints and every node that one of them knows. Fails unless exactly the nodes that
-  // the operator has named are lost.
+  // Queries the endpoints and, transitively, every node that they know. Fails unless exactly the
+  // nodes that the operator has named are lost.
   Status Find(const Options& options);
-  // Surveys all survivors, including nodes that have joined since. Fails if one does not answer.
+  // Surveys all survivors, including nodes that have joined since Find(). Fails if one does not
+  // respond.
   Result<std::vector<NodeSurvey>> Survey(SurveyRequest::Detail detail);
   // Sends one step to one survivor. Returns the first id if the step allocates ids.
   Result<std::uint64_t> Send(StoreId store, RecoveryStepRequest step);
@@ -28,14 +29,14 @@ class Survivors {
 
  private:
   Result<std::vector<NodeSurvey>> Discover(const Options& options);
-  // Asks `addresses`, and adds the answers of nodes that are new to `answers`.
-  Status Ask(const std::vector<std::string>& addresses, bool are_endpoints,
-             std::vector<NodeSurvey>* answers);
+  // Queries `addresses`, and appends the surveys of nodes that are not yet in `responses`.
+  Status QueryNodes(const std::vector<std::string>& addresses, bool are_endpoints,
+                    std::vector<NodeSurvey>* responses);
 
   Environment& environment_;
   Roster roster_;
   ClusterId cluster_;
-  std::map<StoreId, std::string> addresses_;  // Each node has answered at this address.
+  std::map<StoreId, std::string> addresses_;  // The address at which each node responded.
 };
 
 }  // namespace rutile::recovery

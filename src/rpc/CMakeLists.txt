@@ -27,8 +27,8 @@ rutile_test(http
   DEPS base env rpc_http
   LIBS ZLIB::ZLIB)
 
-# What a call means. Knows no wire, no threads and no clock but what it is given: simulated nodes have
-# these services too.
+# The request handlers. They use only the transport, threads and clock that they are given, so
+# simulated nodes run them too.
 rutile_library(rpc_services
   SOURCES
     services/convert.cc
@@ -143,13 +143,13 @@ rutile_test(rpc
     status/http_status_test.cc
   DEPS base env engine client node placement proto rpc)
 
-# Queries in a simulated world.
+# Coprocessor queries, run in the simulator.
 rutile_test(queries
   SOURCES services/tikv/coprocessor_calls_test.cc services/tikv/duplicate_detect_test.cc
   DEPS cop engine_testing kv proto rpc_services)
 
-# The way of a call from one process to another: on its own because the thread sanitizer runs it,
-# and tested against the library that defines the protocol, at either end.
+# The path of a call between processes. It is a separate binary because the thread sanitizer runs
+# it. The tests also run with the gRPC library as the server and as the client.
 rutile_test(wire
   SOURCES
     admin/split_calls_test.cc

@@ -15,22 +15,22 @@ constexpr Duration kPeerDisksInterval = Milliseconds(250);
 Scheduler::Scheduler(const RegionSplitter::Options& split, const Balancer::Options& balance,
                      Deps deps)
     : deps_(std::move(deps)),
-      dead_after_(balance.dead_after),
+      max_down_time_(balance.max_down_time),
       splitter_(split, {.store = deps_.store,
                         .engine = deps_.engine,
                         .scheduler = deps_.transactions,
                         .placement = deps_.placement,
                         .executor = deps_.background,
                         .clock = deps_.clock}),
-      merger_(std::make_shared<RegionMerger>(RegionMerger::Parts{.store = deps_.store,
-                                                                 .engine = deps_.engine,
-                                                                 .scheduler = deps_.transactions,
-                                                                 .placement = deps_.placement,
-                                                                 .disks = deps_.peer_disks,
-                                                                 .executor = deps_.control,
-                                                                 .background = deps_.background,
-                                                                 .clock = deps_.clock,
-                                                                 .problems = deps_.problems})),
+      merger_(std::make_shared<RegionMerger>(RegionMerger::Deps{.store = deps_.store,
+                                                                .engine = deps_.engine,
+                                                                .scheduler = deps_.transactions,
+                                                                .placement = deps_.placement,
+                                                                .disks = deps_.peer_disks,
+                                                                .executor = deps_.control,
+                                                                .background = deps_.background,
+                                                                .clock = deps_.clock,
+                                                                .problems = deps_.problems})),
       balancer_(balance,
                 {.store = deps_.store,
                  .placement = deps_.placement,
@@ -63,7 +63,7 @@ void Scheduler::RefreshPeerDisks() {
 
 void Scheduler::Reconfigure(std::uint64_t region_bytes, const Balancer::Options& balance) {
   splitter_.SetRegionBytes(region_bytes);
-  dead_after_ = balance.dead_after;
+  max_down_time_ = balance.max_down_time;
   deps_.control.Post(
       [this, balance, region_bytes] { balancer_.SetOptions(balance, region_bytes); });
 }
@@ -71,22 +71,23 @@ void Scheduler::Reconfigure(std::uint64_t region_bytes, const Balancer::Options&
 void Scheduler::TransferLeadership(RegionId region, PeerId to) {
   // Replicating the locks reads the engine, and the caller may be the control executor.
   deps_.requests.Post([this, region, to] {
-    kv::HandLocksOver(deps_.store, deps_.transactions, deps_.control, region,
-                      [this, region, to] { deps_.store.TransferLeadership(region, to); });
+    kv::PersistMemoryLocks(deps_.store, deps_.transactions, deps_.control, region,
+                           [this, region, to] { deps_.store.TransferLeadership(region, to); });
   });
 }
 
-bool Scheduler::CanHandOver() const {
+bool Scheduler::CanEvictLeader() const {
   return !LeaderHandover()
-              .Next(deps_.placement.self(), deps_.store.Gates(), deps_.placement.Stores(),
+              .Next(deps_.placement.self(), deps_.store.ListLeaseStates(), deps_.placement.Stores(),
                     deps_.clock.Now())
               .empty();
 }
 
-DrawnCluster Scheduler::Draw(Duration uptime) const {
-  DrawnCluster drawn = DrawCluster(deps_.placement, dead_after_, /*at_least=*/uptime);
-  drawn.move_ages = balancer_.moves().Ages(deps_.cluster_clock.Now());
-  return drawn;
+ClusterInfo Scheduler::GetClusterInfo(Duration uptime) const {
+  ClusterInfo cluster =
+      BuildClusterInfo(deps_.placement, max_down_time_, /*unreported_age=*/uptime);
+  cluster.move_ages = balancer_.moves().Ages(deps_.cluster_clock.Now());
+  return cluster;
 }
 
 }  // namespace rutile::schedule

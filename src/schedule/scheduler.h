@@ -62,30 +62,30 @@ class Scheduler {
   // Transfers the leadership of a region that is led here, after replicating its in-memory
   // pessimistic locks.
   void TransferLeadership(RegionId region, PeerId to);
-  // Returns whether this node leads a region that another store could lead now.
-  bool CanHandOver() const;
+  // Returns whether this node leads a region whose leadership another store could take now.
+  bool CanEvictLeader() const;
 
   // Returns the cluster as this node sees it. A store that has never reported counts as
   // disconnected for `uptime`.
-  DrawnCluster Draw(Duration uptime) const;
+  ClusterInfo GetClusterInfo(Duration uptime) const;
   // Returns how long a store may be disconnected before its replicas are replaced.
-  Duration dead_after() const { return dead_after_; }
+  Duration max_down_time() const { return max_down_time_; }
 
   RegionSplitter& splitter() { return splitter_; }
   RegionMerger& merger() { return *merger_; }
   Balancer& balancer() { return balancer_; }
-  const LoadWatch& load() const { return load_; }
+  const LoadMonitor& load() const { return load_; }
 
  private:
   void RefreshPeerDisks();
 
   const Deps deps_;
   // A copy of the balancer's option that any thread may read.
-  Live<Duration> dead_after_;
+  Live<Duration> max_down_time_;
   RegionSplitter splitter_;
   const std::shared_ptr<RegionMerger> merger_;  // The store holds a weak pointer to it.
   Balancer balancer_;
-  LoadWatch load_;
+  LoadMonitor load_;
 };
 
 }  // namespace rutile::schedule

@@ -11,8 +11,8 @@ namespace rutile::server {
 // The node that Drain() works on.
 struct DrainTarget {
   std::function<bool()> has_leaders;  // Whether it leads a region that another node could lead.
-  std::function<void()> transfer_leaders;   // Starts the transfers and returns at once.
-  std::function<std::uint64_t()> requests;  // Counts the requests of clients so far.
+  std::function<void()> transfer_leaders;   // Starts the transfers without waiting for them.
+  std::function<std::uint64_t()> requests;  // Returns the number of client requests so far.
 };
 
 // Moves all leaders off a node that is about to stop, so that no region waits for an election.

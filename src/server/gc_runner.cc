@@ -5,12 +5,12 @@ namespace rutile::server {
 void GcRunner::Start() {
   coordinator_.reset();
   if (schedule_.interval == Duration()) return;
-  client::GarbageOptions options;
-  options.life = schedule_.life_time;
+  client::GcOptions options;
+  options.life_time = schedule_.life_time;
   options.client.api = deps_.api;
   options.client.endpoints = deps_.endpoints();
   coordinator_ =
-      std::make_unique<client::GarbageKeeper>(std::move(options), schedule_.interval, deps_.node,
+      std::make_unique<client::GcCoordinator>(std::move(options), schedule_.interval, deps_.node,
                                               deps_.connect, deps_.clock, random_, deps_.executor);
   coordinator_->Start();
 }

@@ -34,7 +34,7 @@ class GcRunner {
   struct Deps {
     codec::ApiVersion api = codec::ApiVersion::kV1;
     std::function<std::vector<std::string>()> endpoints;  // Called for each new coordinator.
-    client::GarbageKeeper::Node node;
+    client::GcCoordinator::Node node;
     client::Connect connect;
     const Clock& clock;
     Executor& executor;  // The rounds run here.
@@ -53,7 +53,7 @@ class GcRunner {
   const Deps deps_;
   Schedule schedule_;
   SeededRandom random_;  // Only the executor uses it. A round may outlive its coordinator.
-  std::unique_ptr<client::GarbageKeeper> coordinator_;  // Null before Start() and while GC is off.
+  std::unique_ptr<client::GcCoordinator> coordinator_;  // Null before Start() and while GC is off.
 };
 
 }  // namespace rutile::server

@@ -13,23 +13,23 @@
 namespace rutile::server {
 namespace {
 
-// The node is never the coordinator, so each turn only asks whether it is.
+// The node is never the coordinator, so each attempted round only checks whether it is.
 class GcRunnerTest : public ::testing::Test {
  protected:
-  bool CountTurn() {
-    ++turns_;
+  bool CountAttempt() {
+    ++attempts_;
     return false;
   }
 
   sim::World world_{1};
   sim::SimClock clock_{world_};
   sim::SimExecutor executor_{world_, clock_, "background"};
-  int turns_ = 0;
+  int attempts_ = 0;
   GcRunner runner_{{.interval = Seconds(10), .life_time = Seconds(100)},
                    /*seed=*/1,
                    {.api = codec::ApiVersion::kV1,
                     .endpoints = [] { return std::vector<std::string>{"n1:1"}; },
-                    .node = {.makes_rounds = [this] { return CountTurn(); }},
+                    .node = {.is_coordinator = [this] { return CountAttempt(); }},
                     .connect = nullptr,
                     .clock = clock_,
                     .executor = executor_}};
@@ -37,13 +37,13 @@ class GcRunnerTest : public ::testing::Test {
 
 TEST_F(GcRunnerTest, RunsOnlyBetweenStartAndStop) {
   world_.RunFor(Seconds(25));
-  EXPECT_EQ(turns_, 0);
+  EXPECT_EQ(attempts_, 0);
   runner_.Start();
   world_.RunFor(Seconds(25));
-  EXPECT_EQ(turns_, 2);
+  EXPECT_EQ(attempts_, 2);
   runner_.Stop();
   world_.RunFor(Seconds(25));
-  EXPECT_EQ(turns_, 2);
+  EXPECT_EQ(attempts_, 2);
 }
 
 TEST_F(GcRunnerTest, UnchangedScheduleDoesNotDelayTheNextRound) {
@@ -51,7 +51,7 @@ TEST_F(GcRunnerTest, UnchangedScheduleDoesNotDelayTheNextRound) {
   world_.RunFor(Seconds(9));
   runner_.Reschedule({.interval = Seconds(10), .life_time = Seconds(100)});
   world_.RunFor(Seconds(2));
-  EXPECT_EQ(turns_, 1);
+  EXPECT_EQ(attempts_, 1);
 }
 
 TEST_F(GcRunnerTest, NewLifeTimeRestartsTheInterval) {
@@ -59,19 +59,19 @@ TEST_F(GcRunnerTest, NewLifeTimeRestartsTheInterval) {
   world_.RunFor(Seconds(9));
   runner_.Reschedule({.interval = Seconds(10), .life_time = Seconds(200)});
   world_.RunFor(Seconds(9));
-  EXPECT_EQ(turns_, 0);
+  EXPECT_EQ(attempts_, 0);
   world_.RunFor(Seconds(2));
-  EXPECT_EQ(turns_, 1);
+  EXPECT_EQ(attempts_, 1);
 }
 
 TEST_F(GcRunnerTest, ZeroIntervalTurnsGcOffUntilTheNextChange) {
   runner_.Start();
   runner_.Reschedule({.interval = Seconds(0), .life_time = Seconds(100)});
   world_.RunFor(Seconds(25));
-  EXPECT_EQ(turns_, 0);
+  EXPECT_EQ(attempts_, 0);
   runner_.Reschedule({.interval = Seconds(2), .life_time = Seconds(100)});
   world_.RunFor(Seconds(7));
-  EXPECT_EQ(turns_, 3);
+  EXPECT_EQ(attempts_, 3);
 }
 
 }  // namespace

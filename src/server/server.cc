@@ -53,9 +53,9 @@ node::Node::Options NodeOptionsOf(const ServerOptions& options) {
                   .max_value_bytes = options.raw.max_value_bytes,
                   .max_scan_limit = options.raw.max_scan_limit,
                   .scheduler = {.memory_locks = {.max_region_bytes = options.memory_locks_bytes}}},
-          .garbage = {.notice = GcNotice(options.gc_life)},
+          .gc = {.safe_point_delay = GcSafePointDelay(options.gc_life_time)},
           .split = {.region_bytes = options.region_bytes},
-          .balance = {.dead_after = options.replace_after, .merge_after = options.merge_after},
+          .balance = {.max_down_time = options.replace_after, .merge_after = options.merge_after},
           .cluster_version = options.cluster_version,
           .zone = options.zone,
           .is_encrypted = !options.encryption_key_file.empty(),
@@ -67,7 +67,7 @@ Duration ElectionTimeoutOf(const ServerOptions& options) {
 }
 
 GcRunner::Schedule GcScheduleOf(const ServerOptions& options) {
-  return {.interval = options.gc_interval, .life_time = options.gc_life};
+  return {.interval = options.gc_interval, .life_time = options.gc_life_time};
 }
 
 }  // namespace
@@ -102,7 +102,7 @@ class Server::Impl {
   // Returns a factory of the channels over which this node calls the cluster as a client.
   client::Connect ClientConnect();
 
-  // These two run on the operations executor.
+  // These two run on the operations executor. Watch() reschedules itself every kWatchInterval.
   void Reconfigure(const ServerOptions& next);
   void Watch();
   // Runs on the control executor.
@@ -124,7 +124,7 @@ class Server::Impl {
   std::unique_ptr<Membership> membership_;
 
   // Once the node exists, the threads are shut down before any field below is destroyed.
-  ServerThreads threads_{options_.processors};
+  ServerThreads threads_{options_.cpus};
 
   std::unique_ptr<IdentityGuard> identity_guard_;
   std::unique_ptr<PeerNetwork> peers_;
@@ -158,7 +158,7 @@ Status Server::Impl::Start(const Process& process) {
 
   const Duration election_timeout = ElectionTimeoutOf(options_);
   RUTILE_RETURN_IF_ERROR(
-      AwaitEarlierPromises(directory_.files(), election_timeout, clock_, logger_, process.pause));
+      AwaitEarlierLeases(directory_.files(), election_timeout, clock_, logger_, process.pause));
   RUTILE_RETURN_IF_ERROR(
       storage_.Open(options_, process.pause, [&] { return OpenNode(process, open_files.engine); }));
   RUTILE_RETURN_IF_ERROR(SaveElectionTimeout(directory_.files(), election_timeout));
@@ -187,7 +187,7 @@ void Server::Impl::Stop() {
   threads_.operations().Shutdown();
   gc_->Stop();
   identity_guard_->Stop();
-  Drain({.has_leaders = [this] { return node_->CanHandOver(); },
+  Drain({.has_leaders = [this] { return node_->CanEvictLeader(); },
          .transfer_leaders = [this] { node_->Drain(); },
          .requests = [this] { return telemetry_.client_port().requests(); }},
         clock_, [](Duration time) { std::this_thread::sleep_for(time); });
@@ -197,7 +197,8 @@ void Server::Impl::Stop() {
   storage_.SetRunning(false);
   threads_.Shutdown();
   if (Status status = node_->Flush(); !status.ok()) {
-    RUTILE_LOG(logger_, kWarn, "the engine was not flushed; the next start has more to redo",
+    RUTILE_LOG(logger_, kWarn,
+               "the engine was not flushed; the next start has more of the Raft log to replay",
                {"error", status.ToString()});
   }
   client_port_->Close();
@@ -225,7 +226,7 @@ Status Server::Impl::LoadConfiguration(const Process& process) {
 Status Server::Impl::FindCluster(const Process& process) {
   const ClusterFinder finder = NewFinder(process);
   RUTILE_ASSIGN_OR_RETURN(OwnCluster own, FindOwnCluster(finder, &options_));
-  RUTILE_RETURN_IF_ERROR(CheckIsWanted(finder, own, options_));
+  RUTILE_RETURN_IF_ERROR(CheckMayStart(finder, own, options_));
   // A node must start on a full disk, too. These files only help with a later move.
   static_cast<void>(SaveOwnAddress(directory_.files(), options_));
   static_cast<void>(SaveClusterToken(directory_.files(), options_));
@@ -260,12 +261,12 @@ Status Server::Impl::OpenNode(const Process& process, std::size_t max_engine_fil
   node::Node::Options node_options = NodeOptionsOf(options_);
   node_options.cluster = membership_->initial_cluster();
   node_options.identity = membership_->identity();
-  node_options.comparison.has_unique_cluster_id = [this] {
+  node_options.consistency_checker.has_unique_cluster_id = [this] {
     return identity_guard_->has_random_id();
   };
   const auto on_log_batch = [this](const wal::LogWriter::BatchReport& report) {
     telemetry_.raft_log().OnBatch(report);
-    identity_guard_->NoteLogWrite();
+    identity_guard_->RecordLogWrite();
   };
   node::Node::Environment environment{
       .clock = clock_,
@@ -290,16 +291,16 @@ Status Server::Impl::OpenNode(const Process& process, std::size_t max_engine_fil
 void Server::Impl::CreateGcRunner() {
   // The leader of placement coordinates GC, unless TiDB does.
   const auto is_coordinator = [this] {
-    return node_->placement().IsLeader() && !rpc::IsCollectedByTidb(*node_->placement().View());
+    return node_->placement().IsLeader() && !rpc::IsGcManagedByTidb(*node_->placement().View());
   };
-  const auto on_round = [this](const Result<client::GarbageRound>& round) {
+  const auto on_round = [this](const Result<client::GcRoundResult>& round) {
     telemetry_.gc().OnRound(round);
   };
   gc_ = std::make_unique<GcRunner>(
       GcScheduleOf(options_), posix::RandomSeed(),
       GcRunner::Deps{.api = membership_->identity().api,
                      .endpoints = [this] { return membership_->Addresses(); },
-                     .node = {.makes_rounds = is_coordinator, .on_round = on_round},
+                     .node = {.is_coordinator = is_coordinator, .on_round = on_round},
                      .connect = ClientConnect(),
                      .clock = clock_,
                      .executor = threads_.background()});
@@ -329,7 +330,8 @@ Status Server::Impl::OpenPorts(const Process& process, std::size_t max_connectio
   return {};
 }
 
-// Starts to look for unreachable addresses, bad keys, deleted files and peers that have moved.
+// Starts the checks for unreachable addresses, encryption key problems, deleted files and peers
+// that have moved.
 void Server::Impl::StartChecks() {
   if (const std::optional<Problem> problem =
           FindLoopbackProblem(options_, membership_->initial_cluster().members)) {
@@ -339,21 +341,21 @@ void Server::Impl::StartChecks() {
   directory_.CheckEncryption(name(), node_->placement(), node_->problems());
   directory_.WatchDeletedFiles(options_, name());
   peer_finder_ = std::make_unique<PeerFinder>(
-      PeerFinder::Parts{.placement = node_->placement(),
-                        .query = NewMemberQuery(membership_->identity(), options_),
-                        .seeds = membership_->Seeds(options_),
-                        .connect = ClientConnect(),
-                        .on_removed = membership_->RemovalCallback(),
-                        .executor = threads_.operations(),
-                        .clock = clock_,
-                        .logger = logger_});
+      PeerFinder::Deps{.placement = node_->placement(),
+                       .query = NewMemberQuery(membership_->identity(), options_),
+                       .seeds = membership_->Seeds(options_),
+                       .connect = ClientConnect(),
+                       .on_removed = membership_->RemovalCallback(),
+                       .executor = threads_.operations(),
+                       .clock = clock_,
+                       .logger = logger_});
   peer_finder_->Start();
 }
 
 Status Server::Impl::AwaitJoined(const Process& process) {
   const auto has_placement = [this] {
-    const auto gate = node_->store().Gate(store::kPlacementRegion);
-    return gate && !gate->region->IsWaiting();
+    const auto lease = node_->store().GetLeaseState(store::kPlacementRegion);
+    return lease && !lease->region->IsUninitialized();
   };
   Status status = AwaitPlacement(has_placement, name(), logger_, process.pause);
   // A removal asks the process to stop, which interrupts the wait.
@@ -401,7 +403,7 @@ void Server::Impl::Reconfigure(const ServerOptions& next) {
 }
 
 void Server::Impl::Watch() {
-  settings_->Take(*node_->placement().View()->settings);
+  settings_->Update(*node_->placement().View()->settings);
   security_->ReloadCertificates(options_.advertise);
   directory_.CheckEncryption(name(), node_->placement(), node_->problems());
   directory_.CheckDeletedFiles(clock_.Now(), node_->problems());

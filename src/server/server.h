@@ -12,47 +12,53 @@
 
 namespace rutile::server {
 
-// A node with everything around it that the machine provides: threads, disk, engine, network.
-// Several may run in one process.
+// Runs a node on a real machine: it provides the threads, the data directory, the engine and the
+// network ports. Several servers may run in one process.
+//
+// One thread calls Start(), Stop() and the destructor.
 class Server {
  public:
-  // What a server asks of the process that it runs in.
+  // The callbacks and inputs that the enclosing process supplies.
   struct Process {
-    // Runs once, on some thread, when the disk has failed: the process must then end without
-    // stopping the server.
+    // Runs once, on any thread, when the disk has failed. The process must then exit without
+    // calling Stop().
     std::function<void(const Status&)> on_failure = {};
-    // Runs once, on some thread, when the cluster has removed the node: the process is to end as if
-    // it was asked to.
+    // Runs once, on any thread, when the cluster has removed the node. The process should then shut
+    // down gracefully.
     std::function<void()> on_removed = [] {};
-    // Runs on some thread when another node has shown that the data directory is a stale copy: the
-    // process must then end without stopping the server.
+    // Runs on any thread when another node has shown that the data directory is a stale copy. The
+    // process must then exit without calling Stop().
     std::function<void(const Status&)> on_stale_copy = {};
     // Runs in Start() when an empty node listens but has to wait for other nodes. It may run more
     // than once.
     std::function<void()> on_waiting = [] {};
-    // Lets this time pass; false: the process is to end now. A server that finds its disk full
-    // tries to start again after each pause, for the space may come back, and one whose own name is
-    // not known yet looks it up again. Null: it does not wait.
+    // Sleeps for the given time, and returns false if the process should stop instead. Start()
+    // calls it between retries, for example while the disk is full or the node's own host name does
+    // not resolve. If it is null, Start() fails in those two cases instead of retrying.
     std::function<bool(Duration)> pause = {};
-    std::function<std::string()> recent_log = [] { return std::string(); };  // Any thread.
-    Logger* audit = nullptr;   // Outlives the server. Null: the node's own.
-    GivenSettings given = {};  // What the options came from, beside the cluster's settings.
+    // Returns the most recent log lines, for debug bundles. Called on any thread.
+    std::function<std::string()> recent_log = [] { return std::string(); };
+    // The audit log, which must outlive the server. If it is null, the node's logger is used.
+    Logger* audit = nullptr;
+    // The flags and file entries from which the options were made. They override the cluster's
+    // settings.
+    GivenSettings given = {};
     SettingsParser parse_settings = {};  // Required.
   };
 
-  // Brings the node up; returns when it listens. `logger` outlives it.
+  // Starts the node, and returns once it is listening. `logger` must outlive the server.
   static Result<std::unique_ptr<Server>> Start(const ServerOptions& options, Logger& logger,
                                                const Process& process);
   ~Server();
   Server(const Server&) = delete;
   Server& operator=(const Server&) = delete;
 
-  // Hands leadership over, finishes what is under way and writes out what a restart would redo.
-  // After that, only destruction.
+  // Transfers leadership away, finishes the requests in progress, and flushes the engine so that a
+  // restart has less to replay. Afterwards the server can only be destroyed.
   void Stop();
 
   const std::string& name() const;
-  const std::string& address() const;  // Where clients connect.
+  const std::string& address() const;  // The address to which clients connect.
   const std::string& status_address() const;
 
  private:

@@ -21,43 +21,46 @@
 
 namespace rutile::server {
 
-// What `rutile serve` was told, checked.
+// The validated options of `rutile serve`.
 struct ServerOptions {
-  std::string name = {};           // Empty: as the directory or the cluster has it.
-  std::string listen = {};         // host:port of clients and peers.
-  std::string advertise = {};      // host:port that clients dial; of a node on its own.
-  std::string status_listen = {};  // host:port of HTTP; empty: none.
-  std::string data = {};           // The directory.
-  std::string cluster = {};        // The list; empty: a node on its own.
+  // If empty, the name comes from the data directory or from the cluster.
+  std::string name = {};
+  std::string listen = {};         // The host:port for clients and peers.
+  std::string advertise = {};      // The host:port at which others reach this node.
+  std::string status_listen = {};  // The host:port for HTTP, or empty for none.
+  std::string data = {};           // The data directory.
+  std::string cluster = {};        // The initial members, or empty for a single node.
   std::string cluster_token = {};
-  std::string join = {};  // host:port of a node of the cluster that this one is to be in.
+  std::string join = {};  // The host:port of any member of the cluster to join.
   std::string zone = {};
-  codec::ApiVersion api = codec::ApiVersion::kV1;  // Of the keys, for good.
-  bool is_api_given = false;
-  client::TlsFiles tls = {};  // Of connections from clients, and between nodes.
-  std::size_t replicas = 0;   // Of the keys, when the cluster begins; zero: one on every node.
+  // The key encoding. It is fixed when the cluster is created.
+  codec::ApiVersion api = codec::ApiVersion::kV1;
+  bool is_api_given = false;  // --api-version was set explicitly.
+  client::TlsFiles tls = {};  // Used for connections from clients and between nodes.
+  // The replica count of user regions in a new cluster. Zero means one replica on every node.
+  std::size_t replicas = 0;
   std::uint64_t block_cache_bytes = std::uint64_t{64} << 20;
   std::uint64_t query_memory_bytes = std::uint64_t{1} << 30;
   std::size_t write_buffer_bytes = engine::RocksOptions().write_buffer_bytes;
   wal::Options log = {};
-  std::size_t log_streams = 1;  // Each with a thread and a directory.
+  std::size_t log_streams = 1;  // Each WAL stream has its own thread and directory.
   std::size_t memory_locks_bytes = txn::MemoryLocks::Options().max_region_bytes;
   store::ReplicaOptions replica = {};
-  Duration gc_interval = Seconds(600);  // Between rounds of collection; zero: there are none.
-  // For how long versions are kept that were overwritten.
-  Duration gc_life = Milliseconds(kUsualGcLifeMillis);
+  Duration gc_interval = Seconds(600);  // The time between GC rounds. Zero turns GC off.
+  // How long overwritten versions are kept.
+  Duration gc_life_time = Milliseconds(kDefaultGcLifeMillis);
   kv::RawLimits raw = {};
   std::uint64_t region_bytes = schedule::RegionSplitter::Options().region_bytes;
-  // A node that is silent for longer loses its replicas to others.
-  Duration replace_after = schedule::Balancer::Options().dead_after;
+  // The replicas of a node that is disconnected for longer are re-replicated on other nodes.
+  Duration replace_after = schedule::Balancer::Options().max_down_time;
   Duration merge_after = schedule::Balancer::Options().merge_after;
-  // The highest version of the cluster that the node takes part in.
+  // The highest cluster version that the node agrees to.
   std::uint64_t cluster_version = placement::cluster_version::kNewest;
-  std::size_t processors = 1;  // That threads are started for.
+  std::size_t cpus = 1;  // The number of CPUs that the thread pools are sized for.
   LogLevel log_level = LogLevel::kInfo;
-  Duration slow_request = {};  // Zero: requests are not timed.
+  Duration slow_request = {};  // The slow log threshold. Zero turns the timing off.
   rpc::AccessControl access_control = rpc::AccessControl::kOff;
-  // Paths; empty: there is none.
+  // These three are paths, and are empty if unused.
   std::string secret_file = {};
   std::string audit_log = {};
   std::string encryption_key_file = {};
@@ -65,11 +68,11 @@ struct ServerOptions {
   bool allow_unencrypted = false;
 };
 
-// Settings as an operator has written them for one node, by name.
+// The settings that an operator gave to one node, by name.
 struct GivenSettings {
   using Values = std::map<std::string, std::string>;
   Values flags = {};
-  Values file = {};  // Flags win.
+  Values file = {};  // Flags override the file.
   // Other nodes have confirmed that the stored `access-control on` is outdated.
   bool is_stored_access_control_stale = false;
 

@@ -42,11 +42,11 @@ std::vector<As*> PointersTo(const std::vector<std::unique_ptr<Owned>>& all) {
 
 }  // namespace
 
-ServerThreads::ServerThreads(std::size_t processors)
-    : client_loops_(NewLoops("client", processors / kCpusPerClientLoop, kMaxClientLoops)),
-      region_loops_(NewLoops("region", processors / kCpusPerRegionLoop, kMaxRegionLoops)),
+ServerThreads::ServerThreads(std::size_t cpus)
+    : client_loops_(NewLoops("client", cpus / kCpusPerClientLoop, kMaxClientLoops)),
+      region_loops_(NewLoops("region", cpus / kCpusPerRegionLoop, kMaxRegionLoops)),
       background_("background", kBackgroundNice) {
-  for (std::size_t i = 0; i < std::clamp<std::size_t>(processors, 1, kMaxQueryThreads); ++i) {
+  for (std::size_t i = 0; i < std::clamp<std::size_t>(cpus, 1, kMaxQueryThreads); ++i) {
     queries_.push_back(
         std::make_unique<posix::ThreadExecutor>(fmt::format("query-{}", i), kQueryNice));
   }

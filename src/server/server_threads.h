@@ -16,11 +16,11 @@ namespace rutile::server {
 // The threads start with the object and stop in Shutdown(). The executors stay valid until the
 // object is destroyed, so it is safe to post to them after Shutdown().
 //
-// The accessors are safe from any thread. The other methods belong to the thread that starts and
+// The accessors are thread-safe. The other methods belong to the thread that starts and
 // stops the server.
 class ServerThreads {
  public:
-  explicit ServerThreads(std::size_t processors);
+  explicit ServerThreads(std::size_t cpus);
 
   // Starts one thread for each log stream, in place of those of an earlier call, and returns all
   // the executors that a store needs.

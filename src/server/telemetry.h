@@ -27,7 +27,7 @@ class Telemetry {
   rpc::UnsupportedCalls& unsupported_calls() { return unsupported_calls_; }
   rpc::LogMetrics& raft_log() { return raft_log_; }
   rpc::ServerMetrics& client_port() { return client_port_; }
-  rpc::GarbageReport& gc() { return gc_; }
+  rpc::GcReporter& gc() { return gc_; }
 
   // Returns these metrics and those of `security` in Prometheus' text format.
   std::string Render(const Security& security) const {
@@ -41,7 +41,7 @@ class Telemetry {
   rpc::UnsupportedCalls unsupported_calls_;
   rpc::LogMetrics raft_log_;
   rpc::ServerMetrics client_port_;
-  rpc::GarbageReport gc_;
+  rpc::GcReporter gc_;
 };
 
 }  // namespace rutile::server

@@ -68,7 +68,7 @@ rutile_library(store
     watcher_list.cc
   DEPS base codec codec_crc32c env raft wal engine)
 
-# With the keys' state machine, since regions need one.
+# These tests link the KV state machine, because a region needs one.
 rutile_test(store
   SOURCES
     admin/group_members_test.cc

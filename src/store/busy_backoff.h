@@ -4,8 +4,8 @@
 
 namespace rutile::store {
 
-// How long a client is asked to wait before it tries a busy store again: what waits for
-// disk, engine or room is a tenth of a second's work or more.
+// The backoff that a ServerIsBusy error suggests to clients. A store that is short of disk, engine
+// or memory capacity has at least 100 ms of work queued, so an earlier retry would not help.
 inline constexpr Duration kBusyBackoff = Milliseconds(100);
 
 }  // namespace rutile::store

@@ -1,4 +1,5 @@
-// What stores write to disk and to each other: round trips, golden bytes, and every truncation.
+// Tests the encodings that stores write to disk and send to each other: round trips, golden bytes,
+// and truncated input.
 
 #include "base/random.h"
 #include "kv/raw/raw_value.h"
@@ -48,7 +49,7 @@ TEST(RegionCodec, RoundTripAndGoldenBytes) {
   EXPECT_FALSE(DecodeRegion(bytes + "x").ok());
 }
 
-TEST(Region, BordersAndPeers) {
+TEST(Region, BoundariesAndPeers) {
   const Region region = SomeRegion();
   EXPECT_FALSE(region.Contains(""));
   EXPECT_TRUE(region.Contains("a"));
@@ -61,9 +62,9 @@ TEST(Region, BordersAndPeers) {
 TEST(CommandCodec, RoundTripOfEveryKind) {
   Command command{.epoch = {1, 2}, .now_seconds = 1'700'000'000, .mutations = {}};
   using Kind = Mutation::Kind;
-  using engine::Family;
+  using engine::ColumnFamily;
   command.mutations.push_back({.kind = Kind::kPut, .key = "k", .value = "v"});
-  command.mutations.push_back({.kind = Kind::kDelete, .family = Family::kLock, .key = "d"});
+  command.mutations.push_back({.kind = Kind::kDelete, .family = ColumnFamily::kLock, .key = "d"});
   command.mutations.push_back({.kind = Kind::kDeleteRange, .key = "a", .value = ""});
   command.mutations.push_back(
       {.kind = Kind::kCompareAndSwap, .key = "c", .value = "new", .expected = "old"});
@@ -163,7 +164,7 @@ TEST(PeerMessageCodec, RandomRaftMessagesSurvive) {
   }
 }
 
-TEST(PeerMessageCodec, NoiseIsRefusedOrHarmless) {
+TEST(PeerMessageCodec, CorruptedBytesAreRejectedOrHarmless) {
   SeededRandom random(2);
   const std::string good =
       Encode(RaftEnvelope{.region = RegionId(1), .message = RandomMessage(random)});
@@ -178,8 +179,8 @@ TEST(PeerMessageCodec, NoiseIsRefusedOrHarmless) {
   }
 }
 
-TEST(PeerMessageCodec, SnapshotPartsAndDatagrams) {
-  const SnapshotPart part{
+TEST(PeerMessageCodec, SnapshotChunksAndDatagrams) {
+  const SnapshotChunk chunk{
       .region = RegionId(2),
       .from = PeerId(1),
       .to = PeerId(3),
@@ -190,31 +191,32 @@ TEST(PeerMessageCodec, SnapshotPartsAndDatagrams) {
       .meta = {.id = {Term(4), Index(9)}, .configuration = {{PeerId(1)}, {}, {}}},
       .term = Term(6),
       .data = "records"};
-  const Result<PeerMessage> decoded = DecodePeerMessage(Encode(part));
+  const Result<PeerMessage> decoded = DecodePeerMessage(Encode(chunk));
   ASSERT_TRUE(decoded.ok());
-  EXPECT_EQ(Encode(std::get<SnapshotPart>(decoded.value())), Encode(part));
-  const SnapshotPartReply reply{RegionId(2), PeerId(3), PeerId(1), 77, 6, true};
-  EXPECT_EQ(Encode(std::get<SnapshotPartReply>(DecodePeerMessage(Encode(reply)).value())),
+  EXPECT_EQ(Encode(std::get<SnapshotChunk>(decoded.value())), Encode(chunk));
+  const SnapshotChunkReply reply{RegionId(2), PeerId(3), PeerId(1), 77, 6, true};
+  EXPECT_EQ(Encode(std::get<SnapshotChunkReply>(DecodePeerMessage(Encode(reply)).value())),
             Encode(reply));
   const Datagram datagram{.channel = 1, .payload = "report"};
-  const Beat beat{.incarnation = 1ull << 60, .trouble = 2, .number = 300};
-  EXPECT_EQ(std::get<Beat>(DecodePeerMessage(Encode(beat)).value()), beat);
-  EXPECT_FALSE(DecodePeerMessage(Encode(beat) + "x").ok());
+  const StoreHeartbeat heartbeat{.incarnation = 1ull << 60, .replica_failures = 2, .number = 300};
+  EXPECT_EQ(std::get<StoreHeartbeat>(DecodePeerMessage(Encode(heartbeat)).value()), heartbeat);
+  EXPECT_FALSE(DecodePeerMessage(Encode(heartbeat) + "x").ok());
   EXPECT_EQ(std::get<Datagram>(DecodePeerMessage(Encode(datagram)).value()).payload, "report");
 }
 
 TEST(PeerMessageCodec, GoldenBytesOfLeases) {
-  const Beat beat{.incarnation = 1, .trouble = 2, .number = 3, .support = Support{4, 5, 6}};
-  EXPECT_EQ(Hex(Encode(beat)), "0a010203040506");
-  EXPECT_EQ(std::get<Beat>(DecodePeerMessage(Encode(beat)).value()), beat);
+  const StoreHeartbeat heartbeat{
+      .incarnation = 1, .replica_failures = 2, .number = 3, .support = Support{4, 5, 6}};
+  EXPECT_EQ(Hex(Encode(heartbeat)), "0a010203040506");
+  EXPECT_EQ(std::get<StoreHeartbeat>(DecodePeerMessage(Encode(heartbeat)).value()), heartbeat);
   const std::string query =
-      Encode(PledgeQuery{.region = RegionId(7), .term = Term(8), .is_over = true});
+      Encode(LeasePromiseQuery{.region = RegionId(7), .term = Term(8), .is_over = true});
   EXPECT_EQ(Hex(query), "0c070801");
-  EXPECT_TRUE(std::get<PledgeQuery>(DecodePeerMessage(query).value()).is_over);
+  EXPECT_TRUE(std::get<LeasePromiseQuery>(DecodePeerMessage(query).value()).is_over);
   const raft::Message reply{.type = raft::MessageType::kHeartbeatReply};
-  const std::string pledged = Encode(RegionId(7), reply, /*pledge=*/9);
-  EXPECT_EQ(Hex(pledged), "0b0709" + Hex(Encode(RegionId(7), reply, 0).substr(2)));
-  EXPECT_EQ(std::get<RaftEnvelope>(DecodePeerMessage(pledged).value()).pledge, 9u);
+  const std::string with_promise = Encode(RegionId(7), reply, /*promise_epoch=*/9);
+  EXPECT_EQ(Hex(with_promise), "0b0709" + Hex(Encode(RegionId(7), reply, 0).substr(2)));
+  EXPECT_EQ(std::get<RaftEnvelope>(DecodePeerMessage(with_promise).value()).promise_epoch, 9u);
 }
 
 TEST(HardStateCodec, RoundTrip) {
@@ -223,7 +225,7 @@ TEST(HardStateCodec, RoundTrip) {
   EXPECT_FALSE(DecodeHardState("\x01").ok());
 }
 
-TEST(HardStateCodec, OfAnImpairedReplicaIsLonger) {
+TEST(HardStateCodec, AnImpairedReplicaAddsALogId) {
   raft::HardState state{Term(5), PeerId(2), Index(77)};
   EXPECT_EQ(Hex(EncodeHardState(state)), "05024d");
   state.impaired_until = LogId{Term(4), Index(80)};
@@ -233,12 +235,12 @@ TEST(HardStateCodec, OfAnImpairedReplicaIsLonger) {
   EXPECT_FALSE(DecodeHardState(bytes.substr(0, 4)).ok());
 }
 
-TEST(PeerMessageLimits, AnAbsurdNumberOfPeersIsRefused) {
-  SnapshotPart part;
-  for (std::uint64_t i = 1; i <= 1024; ++i) part.meta.configuration.voters.emplace_back(i);
-  EXPECT_TRUE(DecodePeerMessage(Encode(part)).ok());
-  part.meta.configuration.voters.emplace_back(1025U);
-  EXPECT_FALSE(DecodePeerMessage(Encode(part)).ok());
+TEST(PeerMessageLimits, TooManyPeersAreRejected) {
+  SnapshotChunk chunk;
+  for (std::uint64_t i = 1; i <= 1024; ++i) chunk.meta.configuration.voters.emplace_back(i);
+  EXPECT_TRUE(DecodePeerMessage(Encode(chunk)).ok());
+  chunk.meta.configuration.voters.emplace_back(1025U);
+  EXPECT_FALSE(DecodePeerMessage(Encode(chunk)).ok());
 }
 
 }  // namespace

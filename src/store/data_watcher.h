@@ -5,15 +5,18 @@
 
 namespace rutile::store {
 
-// Is told which regions have data in a store, by whoever may tidy them up there without the log.
-// Any thread.
+// Tracks which regions have data on this store. It is implemented by components that change local
+// data without going through the Raft log, such as the GC compaction filter.
+//
+// Implementations must be thread-safe.
 class DataWatcher {
  public:
   virtual ~DataWatcher() = default;
-  // The region is here, and its marks are in the engine as of now.
-  virtual void Learn(const Region& region) = 0;
-  // The region's data are removed from here.
-  virtual void Forget(RegionId region) = 0;
+  // Called when the region has data here and the engine holds its current region metadata (safe
+  // point, flashback).
+  virtual void OnRegionPresent(const Region& region) = 0;
+  // Called when the region's data are being removed from this store.
+  virtual void OnRegionRemoved(RegionId region) = 0;
 };
 
 }  // namespace rutile::store

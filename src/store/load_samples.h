@@ -14,33 +14,40 @@
 
 namespace rutile::store {
 
-// Where the work of a store goes: a fair sample of its requests, with their keys. Thread-safe.
+// A uniform sample of a store's requests with their keys, used to find hot key ranges.
+//
+// Every kSampleInterval-th request is offered to a reservoir of at most kMaxSamples samples.
+//
+// Thread-safe.
 class LoadSamples {
  public:
   struct Sample {
     RegionId region = {};
-    std::string key = {};  // In the form of borders.
+    std::string key = {};  // Encoded like a region boundary.
     bool is_write = false;
     std::size_t bytes = 0;
-    Duration work = {};  // Of a processor.
+    Duration work = {};  // Estimated CPU time.
   };
-  struct Taken {
+  struct Batch {
     std::vector<Sample> samples = {};
-    double weight = 0;  // So many requests each stands for.
+    double weight = 0;  // The number of requests that each sample represents.
   };
 
-  // Whether the caller's request is to be added.
-  bool IsDue() { return requests_.fetch_add(1, std::memory_order_relaxed) % kOneIn == 0; }
-  // `took`: in the engine.
-  void AddRead(RegionId region, std::string key, std::size_t bytes, Duration took);
+  // Counts a request, and returns whether the caller should add it as a sample.
+  bool ShouldSample() {
+    return requests_.fetch_add(1, std::memory_order_relaxed) % kSampleInterval == 0;
+  }
+  // `engine_time` is how long the read spent in the engine.
+  void AddRead(RegionId region, std::string key, std::size_t bytes, Duration engine_time);
   void AddWrite(RegionId region, const Command& command);
-  // Since the last call.
-  Taken Take();
+  // Removes and returns the samples collected since the last call.
+  Batch Drain();
 
  private:
-  // A prime, so that clients who do a few things by turns hide none of them.
-  static constexpr std::uint64_t kOneIn = 17;
-  static constexpr std::size_t kMost = 2048;
+  // The interval is prime, so that it does not fall into step with a client that cycles through a
+  // few kinds of request.
+  static constexpr std::uint64_t kSampleInterval = 17;
+  static constexpr std::size_t kMaxSamples = 2048;
 
   void Add(Sample sample) REQUIRES(mutex_);
 
@@ -48,7 +55,7 @@ class LoadSamples {
   Mutex mutex_;
   SeededRandom random_ GUARDED_BY(mutex_){1};
   std::vector<Sample> samples_ GUARDED_BY(mutex_);
-  std::uint64_t added_ GUARDED_BY(mutex_) = 0;
+  std::uint64_t added_ GUARDED_BY(mutex_) = 0;  // Samples offered since the last Drain().
 };
 
 }  // namespace rutile::store

@@ -11,22 +11,24 @@
 namespace rutile::store {
 namespace {
 
+// The first byte of every message. The values are part of the wire format.
 enum class MessageKind : std::uint8_t {
   kRaft = 1,
-  kSnapshotPart = 2,
-  kSnapshotPartReply = 3,
+  kSnapshotChunk = 2,
+  kSnapshotChunkReply = 3,
   kDatagram = 4,
-  kBeat = 5,
+  kStoreHeartbeat = 5,
   kMembershipQuery = 6,
-  kMembershipNews = 7,
+  kMembershipUpdate = 7,
   kRebuildQuery = 8,
   kRebuildPermit = 9,
-  kSupportingBeat = 10,
-  kPledgedRaft = 11,
-  kPledgeQuery = 12,
+  kStoreHeartbeatWithSupport = 10,
+  kRaftWithPromise = 11,
+  kLeasePromiseQuery = 12,
 };
 
-// Which optional parts of a raft message follow. A message without them is a handful of bytes.
+// These bits say which optional fields of a Raft message follow. A message without any takes only a
+// few bytes.
 enum Field : std::uint8_t {
   kLastLog = 1 << 0,
   kSlice = 1 << 1,
@@ -34,10 +36,16 @@ enum Field : std::uint8_t {
   kSnapshot = 1 << 3,
   kRead = 1 << 4,
   kPriority = 1 << 5,
-  kStanding = 1 << 6,
+  kAppliedAndCapacity = 1 << 6,
   kContext = 1 << 7,
 };
-enum Flag : std::uint8_t { kGranted = 1, kTransfer = 2, kRejected = 4, kQuiet = 8, kImpaired = 16 };
+enum Flag : std::uint8_t {
+  kGranted = 1,
+  kTransfer = 2,
+  kRejected = 4,
+  kHibernate = 8,
+  kImpaired = 16
+};
 
 // These are far above what any store sends. An element takes many times its encoded size in memory.
 constexpr std::uint64_t kMaxPeersInMessage = 1024;
@@ -61,7 +69,8 @@ LogId GetLogId(codec::Reader& reader) {
   return LogId{term, Index(reader.Varint())};
 }
 
-// Small numbers of either sign are short: 0, -1, 1, -2 ... become 0, 1, 2, 3 ...
+// Uses zigzag encoding, which keeps small numbers of either sign short: 0, -1, 1, -2 ... become 0,
+// 1, 2, 3 ...
 void PutSigned(std::string* out, std::int32_t value) {
   const auto bits = static_cast<std::uint32_t>(value);
   codec::PutVarint(out, (bits << 1) ^ (value < 0 ? ~std::uint32_t{0} : 0));
@@ -105,14 +114,14 @@ void PutSlice(std::string* out, const LogSlice& slice) {
   }
 }
 
-// Entries share one copy of the message's bytes: one allocation for the whole slice.
+// The entries share one copy of the message's bytes, so the whole slice takes one allocation.
 LogSlice GetSlice(codec::Reader& reader, LogMemory* memory) {
   LogSlice slice;
   slice.prev = GetLogId(reader);
   const std::uint64_t count = GetListLength(reader, kMaxEntriesInMessage);
   if (count == 0) return slice;
   const std::string_view rest = reader.rest();
-  // No entry takes less than three bytes, whatever the message says of how many there are.
+  // The count is not trusted. An entry takes at least three bytes, which bounds the real number.
   const Bytes copy = memory == nullptr
                          ? Bytes::Copy(rest)
                          : memory->Copy(rest, std::min<std::size_t>(count, rest.size() / 3));
@@ -131,9 +140,9 @@ LogSlice GetSlice(codec::Reader& reader, LogMemory* memory) {
     entry.payload =
         copy.Slice(static_cast<std::size_t>(payload.data() - copy.view().data()), payload.size());
   }
-  const bool whole = slice.entries.size() == count;
-  // Asking for more than there is makes the outer reader refuse the message.
-  static_cast<void>(reader.Raw(whole ? rest.size() - shared.rest().size() : rest.size() + 1));
+  const bool is_complete = slice.entries.size() == count;
+  // If an entry was malformed, reading past the end makes the outer reader reject the message.
+  static_cast<void>(reader.Raw(is_complete ? rest.size() - shared.rest().size() : rest.size() + 1));
   return slice;
 }
 
@@ -146,12 +155,12 @@ void PutRaftMessage(std::string* out, const raft::Message& m) {
   if (m.read != raft::ReadId() || m.read_index != Index()) fields |= kRead;
   if (m.context) fields |= kContext;
   if (m.priority != 0) fields |= kPriority;
-  if (m.applied != Index() || m.room != raft::kAnyRoom) fields |= kStanding;
+  if (m.applied != Index() || m.room != raft::kUnlimitedCapacity) fields |= kAppliedAndCapacity;
   codec::PutFixed8(out, static_cast<std::uint8_t>(m.type));
   codec::PutFixed8(out, fields);
   codec::PutFixed8(
       out, static_cast<std::uint8_t>((m.granted ? kGranted : 0) | (m.transfer ? kTransfer : 0) |
-                                     (m.rejected ? kRejected : 0) | (m.quiet ? kQuiet : 0) |
+                                     (m.rejected ? kRejected : 0) | (m.quiet ? kHibernate : 0) |
                                      (m.impaired ? kImpaired : 0)));
   codec::PutVarint(out, m.from.value());
   codec::PutVarint(out, m.to.value());
@@ -173,11 +182,11 @@ void PutRaftMessage(std::string* out, const raft::Message& m) {
   }
   if ((fields & kContext) != 0) codec::PutBytes(out, *m.context);
   if ((fields & kPriority) != 0) PutSigned(out, m.priority);
-  if ((fields & kStanding) != 0) {
+  if ((fields & kAppliedAndCapacity) != 0) {
     codec::PutVarint(out, m.applied.value());
-    codec::PutVarint(out, m.room + 1);  // Any room: zero.
+    codec::PutVarint(out, m.room + 1);  // Unlimited capacity wraps to zero.
   }
-  if ((fields & kSlice) != 0) PutSlice(out, m.slice);  // Last: see GetSlice.
+  if ((fields & kSlice) != 0) PutSlice(out, m.slice);  // This must be last; see GetSlice().
 }
 
 raft::Message GetRaftMessage(codec::Reader& reader, LogMemory* memory) {
@@ -188,7 +197,7 @@ raft::Message GetRaftMessage(codec::Reader& reader, LogMemory* memory) {
   m.granted = (flags & kGranted) != 0;
   m.transfer = (flags & kTransfer) != 0;
   m.rejected = (flags & kRejected) != 0;
-  m.quiet = (flags & kQuiet) != 0;
+  m.quiet = (flags & kHibernate) != 0;
   m.impaired = (flags & kImpaired) != 0;
   m.from = PeerId(reader.Varint());
   m.to = PeerId(reader.Varint());
@@ -211,7 +220,7 @@ raft::Message GetRaftMessage(codec::Reader& reader, LogMemory* memory) {
   }
   if ((fields & kContext) != 0) m.context = std::string(reader.Bytes());
   if ((fields & kPriority) != 0) m.priority = GetSigned(reader);
-  if ((fields & kStanding) != 0) {
+  if ((fields & kAppliedAndCapacity) != 0) {
     m.applied = Index(reader.Varint());
     m.room = reader.Varint() - 1;
   }
@@ -219,30 +228,30 @@ raft::Message GetRaftMessage(codec::Reader& reader, LogMemory* memory) {
   return m;
 }
 
-std::string Begin(MessageKind kind) {
+std::string BeginMessage(MessageKind kind) {
   std::string out;
   codec::PutFixed8(&out, static_cast<std::uint8_t>(kind));
   return out;
 }
 
-SnapshotPart GetSnapshotPart(codec::Reader& reader) {
-  SnapshotPart part;
-  part.region = RegionId(reader.Varint());
-  part.from = PeerId(reader.Varint());
-  part.to = PeerId(reader.Varint());
-  part.transfer = reader.Varint();
-  part.number = reader.Varint();
-  part.acknowledged = reader.Varint();
-  part.last = reader.Fixed8() != 0;
-  part.meta.id = GetLogId(reader);
-  part.meta.configuration = GetConfiguration(reader);
-  part.term = Term(reader.Varint());
-  part.data = reader.Bytes();
-  return part;
+SnapshotChunk GetSnapshotChunk(codec::Reader& reader) {
+  SnapshotChunk chunk;
+  chunk.region = RegionId(reader.Varint());
+  chunk.from = PeerId(reader.Varint());
+  chunk.to = PeerId(reader.Varint());
+  chunk.transfer = reader.Varint();
+  chunk.number = reader.Varint();
+  chunk.acknowledged = reader.Varint();
+  chunk.last = reader.Fixed8() != 0;
+  chunk.meta.id = GetLogId(reader);
+  chunk.meta.configuration = GetConfiguration(reader);
+  chunk.term = Term(reader.Varint());
+  chunk.data = reader.Bytes();
+  return chunk;
 }
 
-SnapshotPartReply GetSnapshotPartReply(codec::Reader& reader) {
-  SnapshotPartReply reply;
+SnapshotChunkReply GetSnapshotChunkReply(codec::Reader& reader) {
+  SnapshotChunkReply reply;
   reply.region = RegionId(reader.Varint());
   reply.from = PeerId(reader.Varint());
   reply.to = PeerId(reader.Varint());
@@ -252,10 +261,10 @@ SnapshotPartReply GetSnapshotPartReply(codec::Reader& reader) {
   return reply;
 }
 
-// Query and permit have the same fields.
+// RebuildQuery and RebuildPermit have the same fields.
 template <class Message>
 std::string EncodeRebuild(MessageKind kind, const Message& message) {
-  std::string out = Begin(kind);
+  std::string out = BeginMessage(kind);
   codec::PutVarint(&out, message.region.value());
   codec::PutVarint(&out, message.peer.value());
   codec::PutVarint(&out, message.number);
@@ -271,13 +280,15 @@ Message GetRebuild(codec::Reader& reader) {
   return message;
 }
 
-Beat GetBeat(codec::Reader& reader, bool has_support) {
-  Beat beat{.incarnation = reader.Varint(), .trouble = reader.Varint(), .number = reader.Varint()};
+StoreHeartbeat GetStoreHeartbeat(codec::Reader& reader, bool has_support) {
+  StoreHeartbeat heartbeat{.incarnation = reader.Varint(),
+                           .replica_failures = reader.Varint(),
+                           .number = reader.Varint()};
   if (has_support) {
-    beat.support = Support{
+    heartbeat.support = Support{
         .incarnation = reader.Varint(), .number = reader.Varint(), .epoch = reader.Varint()};
   }
-  return beat;
+  return heartbeat;
 }
 
 bool IsKnown(raft::MessageType type) {
@@ -295,47 +306,48 @@ void AppendConfiguration(std::string* out, const raft::Configuration& configurat
 }
 
 std::string Encode(const RaftEnvelope& envelope) {
-  return Encode(envelope.region, envelope.message, envelope.pledge);
+  return Encode(envelope.region, envelope.message, envelope.promise_epoch);
 }
 
-std::string Encode(RegionId region, const raft::Message& message, std::uint64_t pledge) {
-  std::string out = Begin(pledge == 0 ? MessageKind::kRaft : MessageKind::kPledgedRaft);
+std::string Encode(RegionId region, const raft::Message& message, std::uint64_t promise_epoch) {
+  std::string out =
+      BeginMessage(promise_epoch == 0 ? MessageKind::kRaft : MessageKind::kRaftWithPromise);
   std::size_t bytes = 64;
   for (const Entry& entry : message.slice.entries) bytes += entry.size_bytes();
   out.reserve(bytes);
   codec::PutVarint(&out, region.value());
-  if (pledge != 0) codec::PutVarint(&out, pledge);
+  if (promise_epoch != 0) codec::PutVarint(&out, promise_epoch);
   PutRaftMessage(&out, message);
   return out;
 }
 
-std::string Encode(const PledgeQuery& query) {
-  std::string out = Begin(MessageKind::kPledgeQuery);
+std::string Encode(const LeasePromiseQuery& query) {
+  std::string out = BeginMessage(MessageKind::kLeasePromiseQuery);
   codec::PutVarint(&out, query.region.value());
   codec::PutVarint(&out, query.term.value());
   codec::PutFixed8(&out, query.is_over ? 1 : 0);
   return out;
 }
 
-std::string Encode(const SnapshotPart& part) {
-  std::string out = Begin(MessageKind::kSnapshotPart);
-  out.reserve(part.data.size() + 128);
-  codec::PutVarint(&out, part.region.value());
-  codec::PutVarint(&out, part.from.value());
-  codec::PutVarint(&out, part.to.value());
-  codec::PutVarint(&out, part.transfer);
-  codec::PutVarint(&out, part.number);
-  codec::PutVarint(&out, part.acknowledged);
-  codec::PutFixed8(&out, part.last ? 1 : 0);
-  PutLogId(&out, part.meta.id);
-  AppendConfiguration(&out, part.meta.configuration);
-  codec::PutVarint(&out, part.term.value());
-  codec::PutBytes(&out, part.data);
+std::string Encode(const SnapshotChunk& chunk) {
+  std::string out = BeginMessage(MessageKind::kSnapshotChunk);
+  out.reserve(chunk.data.size() + 128);
+  codec::PutVarint(&out, chunk.region.value());
+  codec::PutVarint(&out, chunk.from.value());
+  codec::PutVarint(&out, chunk.to.value());
+  codec::PutVarint(&out, chunk.transfer);
+  codec::PutVarint(&out, chunk.number);
+  codec::PutVarint(&out, chunk.acknowledged);
+  codec::PutFixed8(&out, chunk.last ? 1 : 0);
+  PutLogId(&out, chunk.meta.id);
+  AppendConfiguration(&out, chunk.meta.configuration);
+  codec::PutVarint(&out, chunk.term.value());
+  codec::PutBytes(&out, chunk.data);
   return out;
 }
 
-std::string Encode(const SnapshotPartReply& reply) {
-  std::string out = Begin(MessageKind::kSnapshotPartReply);
+std::string Encode(const SnapshotChunkReply& reply) {
+  std::string out = BeginMessage(MessageKind::kSnapshotChunkReply);
   codec::PutVarint(&out, reply.region.value());
   codec::PutVarint(&out, reply.from.value());
   codec::PutVarint(&out, reply.to.value());
@@ -346,16 +358,16 @@ std::string Encode(const SnapshotPartReply& reply) {
 }
 
 std::string Encode(const MembershipQuery& query) {
-  std::string out = Begin(MessageKind::kMembershipQuery);
+  std::string out = BeginMessage(MessageKind::kMembershipQuery);
   codec::PutVarint(&out, query.region.value());
   codec::PutVarint(&out, query.peer.value());
   return out;
 }
 
-std::string Encode(const MembershipNews& news) {
-  std::string out = Begin(MessageKind::kMembershipNews);
-  codec::PutVarint(&out, news.to.value());
-  codec::PutBytes(&out, EncodeRegion(news.region));
+std::string Encode(const MembershipUpdate& update) {
+  std::string out = BeginMessage(MessageKind::kMembershipUpdate);
+  codec::PutVarint(&out, update.to.value());
+  codec::PutBytes(&out, EncodeRegion(update.region));
   return out;
 }
 
@@ -368,21 +380,22 @@ std::string Encode(const RebuildPermit& permit) {
 }
 
 std::string Encode(const Datagram& datagram) {
-  std::string out = Begin(MessageKind::kDatagram);
+  std::string out = BeginMessage(MessageKind::kDatagram);
   codec::PutFixed8(&out, datagram.channel);
   codec::PutBytes(&out, datagram.payload);
   return out;
 }
 
-std::string Encode(const Beat& beat) {
-  std::string out = Begin(beat.support ? MessageKind::kSupportingBeat : MessageKind::kBeat);
-  codec::PutVarint(&out, beat.incarnation);
-  codec::PutVarint(&out, beat.trouble);
-  codec::PutVarint(&out, beat.number);
-  if (!beat.support) return out;
-  codec::PutVarint(&out, beat.support->incarnation);
-  codec::PutVarint(&out, beat.support->number);
-  codec::PutVarint(&out, beat.support->epoch);
+std::string Encode(const StoreHeartbeat& heartbeat) {
+  std::string out = BeginMessage(heartbeat.support ? MessageKind::kStoreHeartbeatWithSupport
+                                                   : MessageKind::kStoreHeartbeat);
+  codec::PutVarint(&out, heartbeat.incarnation);
+  codec::PutVarint(&out, heartbeat.replica_failures);
+  codec::PutVarint(&out, heartbeat.number);
+  if (!heartbeat.support) return out;
+  codec::PutVarint(&out, heartbeat.support->incarnation);
+  codec::PutVarint(&out, heartbeat.support->number);
+  codec::PutVarint(&out, heartbeat.support->epoch);
   return out;
 }
 
@@ -392,19 +405,20 @@ Result<PeerMessage> DecodePeerMessage(std::string_view bytes, LogMemory* memory)
   PeerMessage message;
   switch (static_cast<MessageKind>(kind)) {
     case MessageKind::kRaft:
-    case MessageKind::kPledgedRaft: {
+    case MessageKind::kRaftWithPromise: {
       RaftEnvelope envelope;
       envelope.region = RegionId(reader.Varint());
-      if (static_cast<MessageKind>(kind) != MessageKind::kRaft) envelope.pledge = reader.Varint();
+      if (static_cast<MessageKind>(kind) != MessageKind::kRaft)
+        envelope.promise_epoch = reader.Varint();
       envelope.message = GetRaftMessage(reader, memory);
       if (!IsKnown(envelope.message.type) || !envelope.message.slice.Validate()) {
-        return Status(Code::kCorruption, "peer message: broken raft message");
+        return Status(Code::kCorruption, "peer message: malformed Raft message");
       }
       message = std::move(envelope);
       break;
     }
-    case MessageKind::kSnapshotPart: message = GetSnapshotPart(reader); break;
-    case MessageKind::kSnapshotPartReply: message = GetSnapshotPartReply(reader); break;
+    case MessageKind::kSnapshotChunk: message = GetSnapshotChunk(reader); break;
+    case MessageKind::kSnapshotChunkReply: message = GetSnapshotChunkReply(reader); break;
     case MessageKind::kMembershipQuery: {
       MembershipQuery query;
       query.region = RegionId(reader.Varint());
@@ -412,13 +426,13 @@ Result<PeerMessage> DecodePeerMessage(std::string_view bytes, LogMemory* memory)
       message = query;
       break;
     }
-    case MessageKind::kMembershipNews: {
-      MembershipNews news;
-      news.to = PeerId(reader.Varint());
+    case MessageKind::kMembershipUpdate: {
+      MembershipUpdate update;
+      update.to = PeerId(reader.Varint());
       const std::string_view region = reader.Bytes();
       if (!reader.ok()) break;
-      RUTILE_ASSIGN_OR_RETURN(news.region, DecodeRegion(region));
-      message = std::move(news);
+      RUTILE_ASSIGN_OR_RETURN(update.region, DecodeRegion(region));
+      message = std::move(update);
       break;
     }
     case MessageKind::kRebuildQuery: message = GetRebuild<RebuildQuery>(reader); break;
@@ -430,12 +444,16 @@ Result<PeerMessage> DecodePeerMessage(std::string_view bytes, LogMemory* memory)
       message = std::move(datagram);
       break;
     }
-    case MessageKind::kBeat: message = GetBeat(reader, /*has_support=*/false); break;
-    case MessageKind::kSupportingBeat: message = GetBeat(reader, /*has_support=*/true); break;
-    case MessageKind::kPledgeQuery:
-      message = PledgeQuery{.region = RegionId(reader.Varint()),
-                            .term = Term(reader.Varint()),
-                            .is_over = reader.Fixed8() != 0};
+    case MessageKind::kStoreHeartbeat:
+      message = GetStoreHeartbeat(reader, /*has_support=*/false);
+      break;
+    case MessageKind::kStoreHeartbeatWithSupport:
+      message = GetStoreHeartbeat(reader, /*has_support=*/true);
+      break;
+    case MessageKind::kLeasePromiseQuery:
+      message = LeasePromiseQuery{.region = RegionId(reader.Varint()),
+                                  .term = Term(reader.Varint()),
+                                  .is_over = reader.Fixed8() != 0};
       break;
     default: return Status(Code::kCorruption, fmt::format("peer message: unknown kind {}", kind));
   }

@@ -5,15 +5,15 @@
 
 namespace rutile::store {
 
-// What a client says of a request, for when there are too many of them. What has been admitted is
-// served in its turn, whatever it was.
+// The priority that a client gives a request. It only affects admission under overload; admitted
+// requests are served in order regardless of it.
 enum class Priority : std::uint8_t {
   kNormal,
-  kLow,   // Not admitted any more when half of the room is taken.
-  kHigh,  // Finds a little room still where others do not.
+  kLow,   // Rejected once half of the limit is in use.
+  kHigh,  // May exceed the limit by an eighth.
 };
 
-// How much may be taken when one of this priority comes, where `limit` is everybody's.
+// Returns the limit that applies to a request of `priority`, given the normal `limit`.
 constexpr std::size_t LimitFor(Priority priority, std::size_t limit) {
   switch (priority) {
     case Priority::kLow: return (limit + 1) / 2;

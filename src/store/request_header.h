@@ -11,28 +11,31 @@
 
 namespace rutile::store {
 
-// Which region, as the client believes, a request is about. Zero parts are not compared.
+// The routing information and options of a client request, like TiKV's kvrpcpb::Context. The
+// region, epoch, peer, store and term are what the client believes; unset or zero ones are not
+// checked.
 struct RequestHeader {
   RegionId region = {};
   std::optional<RegionEpoch> epoch = {};
   PeerId peer = {};
   StoreId store = {};
   Term term = {};
-  bool from_follower = false;  // Reads: a follower may serve it after asking its leader.
-  // Reads of transactions: or without, if it knows that it has all that is seen at the timestamp.
+  bool from_follower = false;  // A follower may serve the read after a ReadIndex request.
+  // Marks a stale read: any replica may serve this transactional read without contacting the
+  // leader, if it knows that it has everything that is visible at the read timestamp.
   bool stale = false;
-  // The client has asked for it before, and may not know what became of that.
+  // The client has sent this request before, and may not know the outcome of that attempt.
   bool is_retry = false;
-  // Writes: of what ends transactions, and what its client allows on a full disk. It may take the
-  // space that is kept in reserve for that.
+  // The write may use the disk's reserved space. This is set for writes that finish transactions,
+  // and for those that the client allows on a full disk.
   bool uses_reserve = false;
-  // Reads: its turns after the first are taken on the executors for queries.
+  // The read is a query, so its time slices after the first run on the query executors.
   bool is_query = false;
   Priority priority = Priority::kNormal;
-  // Transactional calls: for how long from its arrival the request may wait; zero: for as long as
-  // it takes. Of all reads: how long they may go on once they have begun.
+  // For a transactional request, this is how long it may wait after its arrival; zero means
+  // indefinitely. For any read, it also limits how long the read may run once it has begun.
   Duration time_limit = {};
-  std::shared_ptr<RequestTrace> trace = {};  // Null: nobody times it.
+  std::shared_ptr<RequestTrace> trace = {};  // Null if the request is not traced.
 };
 
 }  // namespace rutile::store

@@ -25,26 +25,26 @@
 namespace rutile::store {
 namespace {
 
-constexpr int kBeatsATimeout = 6;
-constexpr Duration kMaintainEvery = Seconds(5);
+constexpr int kHeartbeatsPerTimeout = 6;
+constexpr Duration kMaintenanceInterval = Seconds(5);
 
-// Not once it was removed from the cluster.
-bool MayReturn(const StoreObserver& observer, StoreId store) {
+// Returns false once `store` has been removed from the cluster.
+bool IsClusterMember(const StoreObserver& observer, StoreId store) {
   return !observer.known_stores || std::ranges::count(observer.known_stores(), store) > 0;
 }
 
-bool Grows(const Command& command) {
+bool AddsData(const Command& command) {
   return std::any_of(command.mutations.begin(), command.mutations.end(), [](const Mutation& m) {
     return m.kind == Mutation::Kind::kPut ||
            (m.kind == Mutation::Kind::kCompareAndSwap && !m.swap_deletes);
   });
 }
 
-// Whether there is room for it on the leader's disk. For what only deletes there always is: it may
-// be the only way to space.
-bool HasRoom(const DiskGuard& disk, const Command& command, const RequestHeader& header) {
+// Returns whether the leader's disk has space for `command`. A command that only deletes is always
+// allowed, because it may be the only way to free space.
+bool HasDiskSpaceFor(const DiskGuard& disk, const Command& command, const RequestHeader& header) {
   const DiskGuard::Level level = disk.level();
-  return level == DiskGuard::Level::kRoom || !Grows(command) ||
+  return level == DiskGuard::Level::kNormal || !AddsData(command) ||
          (level == DiskGuard::Level::kAlmostFull && header.uses_reserve);
 }
 
@@ -58,15 +58,15 @@ std::optional<RegionError> CheckStore(const RequestHeader& header, StoreId self)
 
 // --- Startup and shutdown.
 
-Store::Store(Options options, Parts parts, std::unique_ptr<wal::LogStreams> logs, Observer observer)
+Store::Store(Options options, Deps deps, std::unique_ptr<wal::LogStreams> logs, Observer observer)
     : options_(std::move(options)),
-      parts_(std::move(parts)),
+      deps_(std::move(deps)),
       observer_(std::move(observer)),
       logs_(std::move(logs)),
       disk_(options_.replica.disk_reserve_bytes),
       log_memory_(options_.replica.log_memory_bytes) {
-  auto boundaries = std::make_shared<RegionBorders>();
-  parts_.engine.SetBorders(boundaries);
+  auto boundaries = std::make_shared<RegionBoundaries>();
+  deps_.engine.SetBoundaries(boundaries);
   const auto evict = [this](std::uint64_t age, bool for_followers) {
     registry_->ForEach([=](const std::shared_ptr<Replica>& replica) {
       if (replica->log_hint().cached_bytes > 0) {
@@ -74,84 +74,84 @@ Store::Store(Options options, Parts parts, std::unique_ptr<wal::LogStreams> logs
       }
     });
   };
-  EvictLogsUnderPressure(log_memory_, parts_.executors.regions, evict);
+  EvictLogsUnderPressure(log_memory_, deps_.executors.regions, evict);
   logs_->Start(
-      parts_.executors.log, parts_.clock, options_.log_writer,
+      deps_.executors.log, deps_.clock, options_.log_writer,
       [this](const Status& status) { OnFailure(status); }, observer_.on_log_batch);
-  disk_monitor_ = std::make_unique<DiskMonitor>(options_.replica, parts_, *logs_, disk_,
+  disk_monitor_ = std::make_unique<DiskMonitor>(options_.replica, deps_, *logs_, disk_,
                                                 [this] { registry_->WakeAll(); });
   const auto on_liveness = [this](StoreId store, bool live) {
-    RUTILE_LOG(parts_.logger, kInfo, live ? "another store lives" : "another store is silent",
+    RUTILE_LOG(deps_.logger, kInfo, live ? "store is up" : "store is disconnected",
                {"store", ToString(store)});
     registry_->WakeAll();
   };
-  heartbeat_ = std::make_unique<NodeBeat>(
-      NodeBeat::Options{.interval = options_.replica.vote_refusal / kBeatsATimeout,
-                        .timeout = options_.replica.vote_refusal},
-      NodeBeat::Parts{.clock = parts_.clock,
-                      .executors = parts_.executors.regions,
-                      .send =
-                          [this](StoreId to, const Beat& beat) {
-                            if (heartbeat_->IsLive(to) || MayReturn(observer_, to))
-                              Send(to, Encode(beat));
-                          },
-                      .on_change = on_liveness,
-                      .may_support = options_.has_node_leases},
-      parts_.random.Next());
+  liveness_ = std::make_unique<StoreLiveness>(
+      StoreLiveness::Options{.interval = options_.replica.vote_refusal / kHeartbeatsPerTimeout,
+                             .timeout = options_.replica.vote_refusal},
+      StoreLiveness::Deps{.clock = deps_.clock,
+                          .executors = deps_.executors.regions,
+                          .send =
+                              [this](StoreId to, const StoreHeartbeat& heartbeat) {
+                                if (liveness_->IsLive(to) || IsClusterMember(observer_, to))
+                                  Send(to, Encode(heartbeat));
+                              },
+                          .on_change = on_liveness,
+                          .may_support = options_.has_node_leases},
+      deps_.random.Next());
   CreateComponents(std::move(boundaries));
 }
 
-void Store::CreateComponents(std::shared_ptr<RegionBorders> boundaries) {
+void Store::CreateComponents(std::shared_ptr<RegionBoundaries> boundaries) {
   const auto on_failure = [this](const Status& status) { OnFailure(status); };
   runtime_ = std::make_unique<ReplicaRuntime>(
-      ReplicaRuntime::Deps{options_, parts_, observer_, *logs_, *heartbeat_, log_memory_,
+      ReplicaRuntime::Deps{options_, deps_, observer_, *logs_, *liveness_, log_memory_,
                            log_metrics_, disk_, *disk_monitor_, *this});
   registry_ =
-      std::make_unique<ReplicaRegistry>(options_, parts_.clock, *runtime_, std::move(boundaries));
+      std::make_unique<ReplicaRegistry>(options_, deps_.clock, *runtime_, std::move(boundaries));
   reader_ = std::make_unique<LocalReader>(
-      LocalReader::Deps{options_, parts_, *registry_, samples_, log_metrics_.read_time});
+      LocalReader::Deps{options_, deps_, *registry_, samples_, log_metrics_.read_time});
   snapshots_ = std::make_unique<SnapshotManager>(
-      SnapshotManager::Deps{options_.replica, parts_, *registry_, disk_, *disk_monitor_},
-      parts_.random.Next() >> 1);
+      SnapshotManager::Deps{options_.replica, deps_, *registry_, disk_, *disk_monitor_},
+      deps_.random.Next() >> 1);
   repair_ = std::make_unique<DamageRepair>(
-      DamageRepair::Parts{.engine = parts_.engine,
-                          .executor = *parts_.executors.background,
-                          .clock = parts_.clock,
-                          .logger = parts_.logger,
-                          .with_regions = [this](const auto& use) { registry_->WithRanges(use); },
-                          .inspect = [this](RegionId region) { return registry_->Inspect(region); },
-                          .set_state =
-                              [this](RegionId region, DataState state) {
-                                if (const auto replica = registry_->Find(region))
-                                  replica->OnDamage(state);
-                              },
-                          .on_failure = on_failure});
+      DamageRepair::Deps{.engine = deps_.engine,
+                         .executor = *deps_.executors.background,
+                         .clock = deps_.clock,
+                         .logger = deps_.logger,
+                         .with_regions = [this](const auto& use) { registry_->WithRanges(use); },
+                         .inspect = [this](RegionId region) { return registry_->Inspect(region); },
+                         .set_state =
+                             [this](RegionId region, DataState state) {
+                               if (const auto replica = registry_->Find(region))
+                                 replica->OnDamage(state);
+                             },
+                         .on_failure = on_failure});
   destroyer_ = std::make_unique<ReplicaDestroyer>(ReplicaDestroyer::Deps{
-      options_, parts_, *logs_, *registry_, *snapshots_, *repair_, on_failure});
-  membership_ = std::make_unique<MembershipExchange>(options_.id, parts_.transport, *registry_,
+      options_, deps_, *logs_, *registry_, *snapshots_, *repair_, on_failure});
+  membership_ = std::make_unique<MembershipExchange>(options_.id, deps_.transport, *registry_,
                                                      observer_.known_stores);
   creator_ = std::make_unique<ReplicaCreator>(
-      ReplicaCreator::Deps{options_, parts_.logger, *heartbeat_, *runtime_, *registry_, *destroyer_,
+      ReplicaCreator::Deps{options_, deps_.logger, *liveness_, *runtime_, *registry_, *destroyer_,
                            *membership_, on_failure});
   unsafe_recovery_ = std::make_unique<UnsafeRecovery>(
-      UnsafeRecovery::Deps{options_, parts_, *registry_, *destroyer_, *repair_, on_failure});
+      UnsafeRecovery::Deps{options_, deps_, *registry_, *destroyer_, *repair_, on_failure});
   watchers_ = std::make_unique<WatcherList>();
 }
 
 Store::~Store() = default;
 
-Result<std::unique_ptr<Store>> Store::Open(Options options, Parts parts,
+Result<std::unique_ptr<Store>> Store::Open(Options options, Deps deps,
                                            wal::LogStreams::Opened opened,
                                            const std::vector<Region>& initial, Observer observer) {
-  Executors& executors = parts.executors;
+  Executors& executors = deps.executors;
   for (Executor** optional : {&executors.reads, &executors.control, &executors.disk}) {
     if (*optional == nullptr) *optional = executors.background;
   }
   std::unique_ptr<Store> store(
-      new Store(std::move(options), std::move(parts), std::move(opened.logs), std::move(observer)));
+      new Store(std::move(options), std::move(deps), std::move(opened.logs), std::move(observer)));
   RUTILE_RETURN_IF_ERROR(store->unsafe_recovery_->LoadFence());
   RUTILE_RETURN_IF_ERROR(
-      RecoverReplicas({store->options_, store->parts_, *store->logs_, store->log_memory_,
+      RecoverReplicas({store->options_, store->deps_, *store->logs_, store->log_memory_,
                        *store->runtime_, *store->registry_, *store->destroyer_, *store->snapshots_},
                       opened.regions, initial));
   store->disk_monitor_->Open();
@@ -160,74 +160,75 @@ Result<std::unique_ptr<Store>> Store::Open(Options options, Parts parts,
 
 void Store::Start() {
   repair_->Start();
-  parts_.transport.Start([this](StoreId from, std::string_view bytes) { Receive(from, bytes); });
+  deps_.transport.Start([this](StoreId from, std::string_view bytes) { Receive(from, bytes); });
   registry_->Start();
-  if (options_.replica.quiet_groups) heartbeat_->Start();
-  parts_.executors.background->PostAfter(kMaintainEvery, [this] { Maintain(); });
+  if (options_.replica.hibernate_regions) liveness_->Start();
+  deps_.executors.background->PostAfter(kMaintenanceInterval, [this] { Maintain(); });
   disk_monitor_->Start();
-  parts_.executors.background->Post([this] { creator_->PollUninitialized(); });
+  deps_.executors.background->Post([this] { creator_->PollUninitialized(); });
 }
 
 void Store::Stop() {
-  heartbeat_->Stop();
+  liveness_->Stop();
   registry_->Stop();
 }
 
 void Store::Maintain() {
-  parts_.executors.background->PostAfter(kMaintainEvery, [this] { Maintain(); });
+  deps_.executors.background->PostAfter(kMaintenanceInterval, [this] { Maintain(); });
   creator_->PollUninitialized();
-  if (disk_.refuses_growth()) parts_.engine.StartFlush();
-  // Regions hold on to old log because the engine has not flushed what they applied, or because
-  // they are quiet.
+  if (disk_.rejects_growth()) deps_.engine.StartFlush();
+  // Regions pin old WAL segments because the engine has not flushed what they applied, or because
+  // they hibernate and so do not compact their logs.
   const std::map<RegionId, Index> pinning = logs_->PinningRegions();
   const bool pinned = !pinning.empty();
-  RUTILE_SOMETIMES(pinned, "store: the engine is flushed for the sake of the log");
+  RUTILE_SOMETIMES(pinned, "store: the engine is flushed so that the log can be compacted");
   if (!pinned && !RUTILE_BUGGIFY("buggify store: the engine is flushed early")) return;
-  if (Status status = parts_.engine.Flush(); !status.ok()) {
+  if (Status status = deps_.engine.Flush(); !status.ok()) {
     OnFailure(std::move(status).WithContext("flush of the key-value engine"));
   }
   for (const auto& [region, index] : pinning) {
-    if (const auto replica = registry_->Find(region)) replica->CollectIfQuiet();
+    if (const auto replica = registry_->Find(region)) replica->CompactLogIfHibernated();
   }
 }
 
 void Store::Watch(std::weak_ptr<Watcher> watcher) { watchers_->Add(std::move(watcher)); }
 
-void Store::AdmitReadsBy(std::weak_ptr<ReadAdmission> admission) {
+void Store::SetReadAdmission(std::weak_ptr<ReadAdmission> admission) {
   reader_->SetAdmission(std::move(admission));
 }
 
 // --- Requests.
 
-void Store::Write(const RequestHeader& header, Command command, WriteDone done,
-                  Task on_office_lost) {
+void Store::Write(const RequestHeader& header, Command command, WriteDone done, Task on_step_down) {
   if (header.region < kFirstUserRegion) return done(RegionError(RegionNotFound{header.region}));
-  const std::optional<GateState> gate = Gate(header.region);
-  if (gate) {
-    command.epoch = gate->region->epoch;
+  const std::optional<LeaseState> state = GetLeaseState(header.region);
+  if (state) {
+    command.epoch = state->region->epoch;
     for (const Mutation& mutation : command.mutations) {
-      const Region& region = *gate->region;
+      const Region& region = *state->region;
       const bool end_inside = mutation.kind != Mutation::Kind::kDeleteRange ||
                               region.end_key.empty() ||
                               (!mutation.value.empty() && mutation.value <= region.end_key);
       if (region.Contains(mutation.key) && end_inside) continue;
-      // A stale epoch explains the key better than the key does.
+      // If the client's epoch is stale, EpochNotMatch is the more useful error. The replica returns
+      // it.
       if (header.epoch && *header.epoch != region.epoch) break;
-      return done(RegionError(NotIn(region, mutation.key)));
+      return done(RegionError(KeyNotInRegionError(region, mutation.key)));
     }
   }
-  // Only on the leader: others have better advice than to wait for this disk.
-  if (gate && gate->is_leader && !HasRoom(disk_, command, header)) {
+  // Only the leader checks its disk. A follower should reply NotLeader instead.
+  if (state && state->is_leader && !HasDiskSpaceFor(disk_, command, header)) {
     return done(RegionError(DiskFull{.store = options_.id, .reason = disk_.reason()}));
   }
-  if (gate && gate->is_leader && options_.check_quorum_space && Grows(command)) {
-    std::optional<DiskFull> full = options_.check_quorum_space(*gate->region, header.uses_reserve);
+  if (state && state->is_leader && options_.check_quorum_space && AddsData(command)) {
+    std::optional<DiskFull> full = options_.check_quorum_space(*state->region, header.uses_reserve);
     if (full) return done(RegionError(*std::move(full)));
   }
   std::string payload = EncodeCommand(command);
-  if (gate && gate->is_leader && samples_.IsDue()) samples_.AddWrite(header.region, command);
-  if (disk_.Spend(payload.size())) disk_monitor_->MeasureSoon();
-  WritePayload(header, std::move(payload), std::move(done), std::move(on_office_lost));
+  if (state && state->is_leader && samples_.ShouldSample())
+    samples_.AddWrite(header.region, command);
+  if (disk_.RecordWrite(payload.size())) disk_monitor_->MeasureSoon();
+  WritePayload(header, std::move(payload), std::move(done), std::move(on_step_down));
 }
 
 void Store::WritePayload(const RequestHeader& header, std::string payload, WriteDone done) {
@@ -235,12 +236,12 @@ void Store::WritePayload(const RequestHeader& header, std::string payload, Write
 }
 
 void Store::WritePayload(const RequestHeader& header, std::string payload, WriteDone done,
-                         Task on_office_lost) {
+                         Task on_step_down) {
   if (auto error = CheckStore(header, options_.id)) return done(*std::move(error));
   const std::shared_ptr<Replica> replica = registry_->Find(header.region);
   if (replica == nullptr) return done(RegionError(RegionNotFound{header.region}));
   registry_->CountRequest(*replica);
-  if (header.trace) header.trace->Enter(RequestTrace::Stage::kQueue, parts_.clock.Now());
+  if (header.trace) header.trace->Enter(RequestTrace::Stage::kQueue, deps_.clock.Now());
   const AbortOnException guard("handing a write to the Raft log");
   replica->Write({.payload = std::move(payload),
                   .epoch = header.epoch,
@@ -248,15 +249,15 @@ void Store::WritePayload(const RequestHeader& header, std::string payload, Write
                   .term = header.term,
                   .priority = header.priority,
                   .done = std::move(done),
-                  .on_office_lost = std::move(on_office_lost),
+                  .on_step_down = std::move(on_step_down),
                   .trace = header.trace});
 }
 
-void Store::Read(const RequestHeader& header, Reader reader, std::string question) {
-  reader_->Read(header, std::move(reader), std::move(question));
+void Store::Read(const RequestHeader& header, Reader reader, std::string admission_request) {
+  reader_->Read(header, std::move(reader), std::move(admission_request));
 }
 
-bool Store::ReadHere(const RequestHeader& header, Reader& reader) {
+bool Store::ReadApplied(const RequestHeader& header, Reader& reader) {
   return reader_->ReadApplied(header, reader);
 }
 
@@ -282,12 +283,13 @@ void Store::ChangeMembers(const RequestHeader& header, std::vector<MemberStep> s
 void Store::Split(const RequestHeader& header, SplitRequest request) {
   if (auto error = CheckStore(header, options_.id)) return request.done(*std::move(error));
   if (header.region < kFirstUserRegion) {
-    return request.done(Status(Code::kFailedPrecondition,
-                               "region " + ToString(header.region) + " has no keys of users"));
+    return request.done(
+        Status(Code::kFailedPrecondition,
+               "region " + ToString(header.region) + " is a system region and cannot be split"));
   }
   const std::shared_ptr<Replica> replica = registry_->Find(header.region);
   if (replica == nullptr) return request.done(RegionError(RegionNotFound{header.region}));
-  if (replica->gate().is_leader && disk_.refuses_growth()) {
+  if (replica->lease_state().is_leader && disk_.rejects_growth()) {
     return request.done(RegionError(DiskFull{.store = options_.id, .reason = disk_.reason()}));
   }
   request.epoch = header.epoch;
@@ -295,15 +297,15 @@ void Store::Split(const RequestHeader& header, SplitRequest request) {
   replica->Split(std::move(request));
 }
 
-void Store::TakeNews(Region region) {
-  if (const auto replica = registry_->Find(region.id)) replica->OnNews(std::move(region));
+void Store::OnDescriptorLearned(Region region) {
+  if (const auto replica = registry_->Find(region.id)) replica->OnRemoteRegion(std::move(region));
 }
 
-void Store::OnDifference(RegionId region, PeerId peer, Index at) {
+void Store::OnConsistencyCheckFailed(RegionId region, PeerId peer, Index at) {
   const std::shared_ptr<Replica> replica = registry_->Find(region);
   if (replica == nullptr || replica->self() != peer || region < kFirstUserRegion) return;
-  if (replica->gate().region->IsWaiting() || replica->installed() >= at) return;
-  RUTILE_LOG(parts_.logger, kError, "the replica here has other data than most",
+  if (replica->lease_state().region->IsUninitialized() || replica->installed() >= at) return;
+  RUTILE_LOG(deps_.logger, kError, "replica failed the consistency check and will be rebuilt",
              {"region", ToString(region)}, {"peer", ToString(peer)},
              {"do", "check the memory and the disk of this machine"});
   registry_->MarkInconsistent(region, at);
@@ -312,15 +314,19 @@ void Store::OnDifference(RegionId region, PeerId peer, Index at) {
 
 // --- Status.
 
-std::optional<GateState> Store::Gate(RegionId region) const { return registry_->Gate(region); }
-
-std::vector<GateState> Store::Gates(RegionId after, std::size_t most) const {
-  return registry_->Gates(after, most);
+std::optional<LeaseState> Store::GetLeaseState(RegionId region) const {
+  return registry_->GetLeaseState(region);
 }
 
-std::vector<GateState> Store::LedGates() const { return registry_->LedGates(); }
+std::vector<LeaseState> Store::ListLeaseStates(RegionId after, std::size_t limit) const {
+  return registry_->ListLeaseStates(after, limit);
+}
 
-std::size_t Store::CountLed() const { return registry_->CountLed(); }
+std::vector<LeaseState> Store::ListLeaderLeaseStates() const {
+  return registry_->ListLeaderLeaseStates();
+}
+
+std::size_t Store::CountLeaders() const { return registry_->CountLeaders(); }
 
 std::size_t Store::CountReplicas() const { return registry_->CountReplicas(); }
 
@@ -328,7 +334,9 @@ std::uint64_t Store::changes() const { return registry_->changes(); }
 
 std::map<RegionId, std::uint64_t> Store::TakeRequests() { return registry_->TakeRequests(); }
 
-Region Store::WhatIsKnown(RegionId region) const { return registry_->LastKnownDescriptor(region); }
+Region Store::LastKnownDescriptor(RegionId region) const {
+  return registry_->LastKnownDescriptor(region);
+}
 
 bool Store::IsRebuilding() const { return registry_->IsRebuilding(); }
 
@@ -347,7 +355,7 @@ LogTotals Store::log_totals() const {
   registry_->ForEach([&totals](const std::shared_ptr<Replica>& replica) {
     const Replica::LogHint hint = replica->log_hint();
     totals.cached_bytes += hint.cached_bytes;
-    totals.most_ahead = std::max(totals.most_ahead, hint.ahead_entries);
+    totals.max_ahead_entries = std::max(totals.max_ahead_entries, hint.ahead_entries);
     if (hint.poisoned) ++totals.poisoned;
     if (hint.impaired) ++totals.impaired;
   });
@@ -355,31 +363,31 @@ LogTotals Store::log_totals() const {
 }
 
 void Store::CollectStatus(UniqueFunction<void(std::vector<ReplicaStatus>)> done) {
-  struct Gathering {
+  struct Collection {
     Mutex mutex;
     std::size_t missing = 0;
     std::vector<ReplicaStatus> found;
     UniqueFunction<void(std::vector<ReplicaStatus>)> done;
   };
-  auto gathering = std::make_shared<Gathering>();
-  gathering->done = std::move(done);
+  auto collection = std::make_shared<Collection>();
+  collection->done = std::move(done);
   std::vector<std::shared_ptr<Replica>> replicas;
   registry_->ForEach([&replicas](const auto& replica) { replicas.push_back(replica); });
-  gathering->missing = replicas.size();
-  if (replicas.empty()) return gathering->done({});
+  collection->missing = replicas.size();
+  if (replicas.empty()) return collection->done({});
   for (const auto& replica : replicas) {
-    replica->CollectStatus([gathering](std::optional<ReplicaStatus> status) {
+    replica->CollectStatus([collection](std::optional<ReplicaStatus> status) {
       bool last = false;
       {
-        MutexLock lock(gathering->mutex);
-        if (status) gathering->found.push_back(*std::move(status));
-        last = --gathering->missing == 0;
+        MutexLock lock(collection->mutex);
+        if (status) collection->found.push_back(*std::move(status));
+        last = --collection->missing == 0;
       }
       if (!last) return;
       std::sort(
-          gathering->found.begin(), gathering->found.end(),
+          collection->found.begin(), collection->found.end(),
           [](const ReplicaStatus& a, const ReplicaStatus& b) { return a.region.id < b.region.id; });
-      gathering->done(std::move(gathering->found));
+      collection->done(std::move(collection->found));
     });
   }
 }
@@ -391,15 +399,16 @@ void Store::CollectStatus(RegionId region,
   replica->CollectStatus(std::move(done));
 }
 
-void Store::LookAt(RegionId region, PeerId peer, Index at, ApplyQueue::Look look) {
+void Store::InspectAtIndex(RegionId region, PeerId peer, Index at,
+                           ApplyQueue::ViewCallback callback) {
   const std::shared_ptr<Replica> replica = registry_->Find(region);
-  if (replica != nullptr && replica->self() == peer) replica->LookAt(at, std::move(look));
+  if (replica != nullptr && replica->self() == peer) replica->RequestView(at, std::move(callback));
 }
 
 // --- Messages.
 
 void Store::SendDatagram(StoreId to, const Datagram& datagram) {
-  parts_.transport.Send(to, Encode(datagram));
+  deps_.transport.Send(to, Encode(datagram));
 }
 
 void Store::Receive(StoreId from, std::string_view bytes) {
@@ -410,35 +419,36 @@ void Store::Receive(StoreId from, std::string_view bytes) {
   }
   Result<PeerMessage> decoded = DecodePeerMessage(bytes, &log_memory_);
   if (!decoded.ok()) {
-    RUTILE_LOG(parts_.logger, kWarn, "a message from another store was dropped",
+    RUTILE_LOG(deps_.logger, kWarn, "a message from another store was dropped",
                {"from", ToString(from)}, {"error", decoded.status().ToString()});
     return;
   }
   const AbortOnException guard("handling a message from another store");
   PeerMessage message = std::move(decoded).value();
   if (auto* envelope = std::get_if<RaftEnvelope>(&message)) {
-    // Snapshots come as parts; the order to install one is given only here.
+    // Snapshots arrive as chunks. Only SnapshotManager may tell a replica to install one, so such a
+    // message from the network is ignored.
     if (envelope->message.type == raft::MessageType::kSnapshot) return;
     const std::shared_ptr<Replica> replica = registry_->Find(envelope->region);
     if (replica != nullptr && replica->self() == envelope->message.to) {
-      replica->OnMessage(from, std::move(envelope->message), envelope->pledge);
+      replica->OnMessage(from, std::move(envelope->message), envelope->promise_epoch);
     } else {
       creator_->OnMessageForAbsentPeer(from, replica.get(), std::move(*envelope));
     }
-  } else if (auto* part = std::get_if<SnapshotPart>(&message)) {
-    snapshots_->OnChunk(from, std::move(*part));
-  } else if (const auto* reply = std::get_if<SnapshotPartReply>(&message)) {
+  } else if (auto* chunk = std::get_if<SnapshotChunk>(&message)) {
+    snapshots_->OnChunk(from, std::move(*chunk));
+  } else if (const auto* reply = std::get_if<SnapshotChunkReply>(&message)) {
     snapshots_->OnReply(*reply);
-  } else if (const auto* beat = std::get_if<Beat>(&message)) {
-    heartbeat_->OnBeat(from, *beat);
-  } else if (const auto* pledged = std::get_if<PledgeQuery>(&message)) {
-    ReceivePledgeQuery(from, *pledged);
+  } else if (const auto* heartbeat = std::get_if<StoreHeartbeat>(&message)) {
+    liveness_->OnHeartbeat(from, *heartbeat);
+  } else if (const auto* promise_query = std::get_if<LeasePromiseQuery>(&message)) {
+    ReceiveLeasePromiseQuery(from, *promise_query);
   } else if (const auto* query = std::get_if<MembershipQuery>(&message)) {
     membership_->Reply(from, query->region, query->peer);
-  } else if (auto* news = std::get_if<MembershipNews>(&message)) {
-    const std::shared_ptr<Replica> replica = registry_->Find(news->region.id);
-    if (replica == nullptr) return creator_->OnDescriptor(std::move(news->region));
-    if (replica->self() == news->to) replica->OnNews(std::move(news->region));
+  } else if (auto* update = std::get_if<MembershipUpdate>(&message)) {
+    const std::shared_ptr<Replica> replica = registry_->Find(update->region.id);
+    if (replica == nullptr) return creator_->OnDescriptor(std::move(update->region));
+    if (replica->self() == update->to) replica->OnRemoteRegion(std::move(update->region));
   } else if (const auto* damaged = std::get_if<RebuildQuery>(&message)) {
     if (const auto replica = registry_->Find(damaged->region))
       replica->OnRebuildQuery(from, *damaged);
@@ -453,20 +463,20 @@ void Store::Receive(StoreId from, std::string_view bytes) {
   }
 }
 
-// Who has led a term and does not lead it now never will again.
-void Store::ReceivePledgeQuery(StoreId from, PledgeQuery query) {
+// A peer that no longer leads a term never leads it again, so the reply `is_over` is final.
+void Store::ReceiveLeasePromiseQuery(StoreId from, LeasePromiseQuery query) {
   const std::shared_ptr<Replica> replica = registry_->Find(query.region);
   if (replica != nullptr) {
-    const GateState gate = replica->gate();
-    const bool leads = gate.is_leader && gate.term == query.term;
-    if (leads || query.is_over) return replica->OnPledgeQuery(query);
+    const LeaseState state = replica->lease_state();
+    const bool leads = state.is_leader && state.term == query.term;
+    if (leads || query.is_over) return replica->OnPromiseQuery(query);
   }
   if (!std::exchange(query.is_over, true)) Send(from, Encode(query));
 }
 
 // --- ReplicaHost.
 
-void Store::Send(StoreId to, std::string message) { parts_.transport.Send(to, std::move(message)); }
+void Store::Send(StoreId to, std::string message) { deps_.transport.Send(to, std::move(message)); }
 
 void Store::SendSnapshot(RegionId region, PeerId from, const Peer& to, Term term) {
   snapshots_->Send(region, from, to, term);
@@ -489,35 +499,39 @@ void Store::OnReplicaStopped(const Replica& replica) {
   watchers_->NotifyRegionChanged(replica.region().id);
 }
 
-void Store::OnRegionApplied(const Region& region, const std::vector<Region>& parts, bool leads) {
-  creator_->OnRegionApplied(region, parts, leads);
+void Store::OnRegionApplied(const Region& region, const std::vector<Region>& children, bool leads) {
+  creator_->OnRegionApplied(region, children, leads);
 }
 
-void Store::LeadParts(const std::vector<RegionId>& parts) {
-  for (const RegionId part : parts) {
-    if (const auto replica = registry_->Find(part)) replica->LeadAtOnce();
+void Store::CampaignInChildren(const std::vector<RegionId>& children) {
+  for (const RegionId child : children) {
+    if (const auto replica = registry_->Find(child)) replica->CampaignImmediately();
   }
 }
 
-std::vector<Region> Store::PartsSince(const RegionEpoch& known, const Region& region) const {
+std::vector<Region> Store::RegionsSplitSince(const RegionEpoch& known, const Region& region) const {
   return registry_->RegionsSplitSince(known, region);
 }
 
-Room Store::MakeRoom(const Growth& growth) { return registry_->TransferToMergeTarget(growth); }
-
-void Store::OnAbsorbed(const Region& source) { destroyer_->DestroyMergeSource(source); }
-
-bool Store::AwaitsSource(const Freeze& freeze) const { return registry_->MayCommitMerge(freeze); }
-
-std::string Store::AdmitRead(RegionId region, std::string_view question) {
-  return reader_->Admit(region, question);
+RangeTransfer Store::AcquireRange(const RangeExpansion& expansion) {
+  return registry_->TransferToMergeTarget(expansion);
 }
 
-void Store::SendNews(StoreId to, PeerId peer, const Region& region) {
+void Store::OnMergeCommitted(const Region& source) { destroyer_->DestroyMergeSource(source); }
+
+bool Store::IsAwaitingMergeSource(const PendingMerge& merge) const {
+  return registry_->MayCommitMerge(merge);
+}
+
+std::string Store::AdmitRead(RegionId region, std::string_view admission_request) {
+  return reader_->Admit(region, admission_request);
+}
+
+void Store::NotifyRemovedPeer(StoreId to, PeerId peer, const Region& region) {
   membership_->SendDescriptor(to, peer, region);
 }
 
-void Store::AskMembers(RegionId region, PeerId self, const std::vector<StoreId>& stores) {
+void Store::QueryMembership(RegionId region, PeerId self, const std::vector<StoreId>& stores) {
   membership_->QueryAll(region, self, stores);
 }
 
@@ -530,7 +544,7 @@ void Store::OnRetired(PeerId self, const Region& applied, const Region& last, bo
 
 void Store::OnStuck(RegionId region) { repair_->OnDefect(region); }
 
-void Store::OnStartsOver(const Region& applied, PeerId self, const raft::HardState& state) {
+void Store::OnReadyToRebuild(const Region& applied, PeerId self, const raft::HardState& state) {
   creator_->Recreate(applied, self, state);
 }
 

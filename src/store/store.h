@@ -32,7 +32,7 @@ class DiskMonitor;
 class LocalReader;
 class MembershipExchange;
 class ReadAdmission;
-class RegionBorders;
+class RegionBoundaries;
 class ReplicaCreator;
 class ReplicaDestroyer;
 class ReplicaRegistry;
@@ -63,15 +63,14 @@ class Store final : private ReplicaHost {
  public:
   using Options = StoreOptions;
   using Executors = StoreExecutors;
-  using Parts = StoreParts;
+  using Deps = StoreDeps;
   using Observer = StoreObserver;
   using Watcher = StoreWatcher;
-  using Salvage = UnsafeRecovery;
 
-  // `opened` is the log as recovered; regions of the engine and of `initial` are brought to life.
-  // `initial` are the regions of a cluster that begins; those the engine knows already are left
-  // out.
-  static Result<std::unique_ptr<Store>> Open(Options options, Parts parts,
+  // Opens the store and creates the replicas of the regions in the engine. `opened` is the
+  // recovered Raft log. `initial` lists the regions of a new cluster; those that the store already
+  // knows are skipped.
+  static Result<std::unique_ptr<Store>> Open(Options options, Deps deps,
                                              wal::LogStreams::Opened opened,
                                              const std::vector<Region>& initial, Observer observer);
   ~Store() override;
@@ -79,71 +78,82 @@ class Store final : private ReplicaHost {
   Store& operator=(const Store&) = delete;
 
   void Start();
-  // Answers no further requests.
+  // Stops serving requests.
   void Stop();
 
-  // From now on `watcher` is told too, for as long as it lives.
+  // Registers `watcher`, which is notified until it is destroyed.
   void Watch(std::weak_ptr<Watcher> watcher);
-  // Who answers what readers elsewhere ask of the leaders here.
-  void AdmitReadsBy(std::weak_ptr<ReadAdmission> admission);
+  // Sets the component that handles the admission requests of follower reads for the leaders on
+  // this store.
+  void SetReadAdmission(std::weak_ptr<ReadAdmission> admission);
 
   StoreId id() const { return options_.id; }
-  const Clock& clock() const { return parts_.clock; }
+  const Clock& clock() const { return deps_.clock; }
 
-  // Proposes `command` to the region; `done` runs once it is applied here or has failed. Where this
-  // store loses its office before that is decided, it takes until it hears from whoever leads next,
-  // however long it is cut off: `on_office_lost`, if there is one, runs at once then, and `done`
-  // after it. By then reads here are not served in that term any more.
-  void Write(const RequestHeader& header, Command command, WriteDone done,
-             Task on_office_lost = {});
-  // The same with what the next one proposes.
+  // Proposes `command` to the region. `done` runs once it is applied here or has failed.
+  //
+  // If the leader steps down before the entry is decided, the outcome stays open until this store
+  // hears from the next leader, however long it is partitioned. In that case `on_step_down`, if
+  // given, runs immediately, and `done` runs later. By the time `on_step_down` runs, this store no
+  // longer serves reads in that term.
+  void Write(const RequestHeader& header, Command command, WriteDone done, Task on_step_down = {});
+  // Works like Write(), but proposes bytes that the group's own state machine understands.
   void WritePayload(const RequestHeader& header, std::string payload, WriteDone done,
-                    Task on_office_lost);
-  // Proposes bytes that the group's own state machine understands.
+                    Task on_step_down);
+  // This overload has no step-down callback.
   void WritePayload(const RequestHeader& header, std::string payload, WriteDone done);
-  // Runs `reader` on the caller's thread when the lease allows it, else on the executor for reads
-  // after a round of the group; turns after its first, if it needs them, there in any case (see
-  // LongReads). `question` goes to the ReadAdmission of the leader's store, if that is asked;
-  // empty: there is none.
-  void Read(const RequestHeader& header, Reader reader, std::string question = {});
-  // Runs `reader` on the caller's thread, as far as its first turn goes, on what the replica has
-  // applied, however old that is. False, and nothing is called, if there is no such state just now,
-  // because a snapshot takes its place, or the replica is not what the header says.
-  bool ReadHere(const RequestHeader& header, Reader& reader);
+  // Serves a linearizable read. `reader` runs on the caller's thread if the lease holds, and
+  // otherwise on the read executor after a ReadIndex round. Time slices after the first always run
+  // in LongReads. If the leader is contacted, a non-empty `admission_request` is passed to the
+  // ReadAdmission of its store.
+  void Read(const RequestHeader& header, Reader reader, std::string admission_request = {});
+  // Runs `reader` on whatever the replica has applied, however stale. The first time slice runs on
+  // the caller's thread. Returns false without calling `reader` if the replica does not match the
+  // header, or has no consistent data because a snapshot is replacing them.
+  bool ReadApplied(const RequestHeader& header, Reader& reader);
 
-  // Runs `done` once this store's replica of a group, the system's own included, holds every write
-  // acknowledged before the call. On the caller's thread when the lease allows it, else on the
-  // executor for reads.
+  // Runs `done` once this store's replica of `region`, which may be a system group, has applied
+  // every write acknowledged before the call. It runs on the caller's thread if the lease holds,
+  // and otherwise on the read executor.
   void CatchUp(RegionId region, UniqueFunction<void(std::optional<RegionError>)> done);
 
-  // What is known here without asking anybody; nothing when the region is not on this store.
-  std::optional<GateState> Gate(RegionId region) const;
-  // In the order of ids. To go through a hundred thousand takes a fiftieth of a second.
-  std::vector<GateState> Gates(RegionId after = {}, std::size_t most = SIZE_MAX) const;
-  std::vector<GateState> LedGates() const;
-  std::size_t CountLed() const;
-  std::size_t CountReplicas() const;  // These three are of regions of keys.
-  // How often a leader, a term or a descriptor has changed.
+  // Returns the state that the region's replica last published, or nothing if the region has no
+  // replica here. It does not wait for the replica's executor.
+  std::optional<LeaseState> GetLeaseState(RegionId region) const;
+  // Returns the states of up to `limit` replicas with region ids above `after`, in order. Listing
+  // 100,000 takes about 20 ms.
+  std::vector<LeaseState> ListLeaseStates(RegionId after = {}, std::size_t limit = SIZE_MAX) const;
+  // These three cover only user regions, not the placement group.
+  std::vector<LeaseState> ListLeaderLeaseStates() const;
+  std::size_t CountLeaders() const;
+  std::size_t CountReplicas() const;
+  // Returns how often a leader, a term or a descriptor has changed on this store.
   std::uint64_t changes() const;
-  // Reads and writes since the last call, of the regions that had any.
+  // Returns the number of reads and writes since the last call, for each region that had any.
   std::map<RegionId, std::uint64_t> TakeRequests();
   LoadSamples& samples() { return samples_; }
-  // By its replica or its tombstone; without peers if there is neither.
-  Region WhatIsKnown(RegionId region) const;
-  void TakeNews(Region region);  // That was applied somewhere: its replica here may have to go.
+  // Returns the descriptor of the region's replica, or else that of its tombstone. The result has
+  // no peers if there is neither.
+  Region LastKnownDescriptor(RegionId region) const;
+  // Passes a descriptor that was applied on some store to the region's replica here, which destroys
+  // itself if the descriptor shows that it was removed.
+  void OnDescriptorLearned(Region region);
   void TransferLeadership(RegionId region, PeerId to);
-  Salvage& salvage() { return *unsafe_recovery_; }
-  // Changes who has replicas of a region: all of `steps` or none (see PlanChange). Ids of
-  // new peers are fresh ones of placement. `done` runs on an executor of the store, or at once.
+  UnsafeRecovery& unsafe_recovery() { return *unsafe_recovery_; }
+  // Changes the region's membership by all of `steps` or none (see PlanChange). The ids of new
+  // peers must be freshly allocated by placement. `done` runs on an executor of the store, or
+  // immediately.
   void ChangeMembers(const RequestHeader& header, std::vector<MemberStep> steps, ChangeDone done);
-  // Cuts a region of keys; see SplitRequest.
+  // Splits a user region; see SplitRequest.
   void Split(const RequestHeader& header, SplitRequest request);
-  // Asks every replica; `done` runs on the executor of the last one to answer.
+  // Collects the status of every replica. `done` runs on the executor of the last one to reply.
   void CollectStatus(UniqueFunction<void(std::vector<ReplicaStatus>)> done);
-  // Asks one; `done` runs on its executor, with nothing if there is none.
+  // Collects the status of one replica. `done` runs on its executor, or immediately with no status
+  // if the region has no replica here.
   void CollectStatus(RegionId region, UniqueFunction<void(std::optional<ReplicaStatus>)> done);
-  // See ApplyQueue::PushLook(); for `peer`, if it is here.
-  void LookAt(RegionId region, PeerId peer, Index at, ApplyQueue::Look look);
+  // Gives the callback a view of the region's data at exactly the applied index `at`; see
+  // ApplyQueue::PushViewRequest(). Does nothing unless `peer` is the replica here.
+  void InspectAtIndex(RegionId region, PeerId peer, Index at, ApplyQueue::ViewCallback callback);
 
   void SendDatagram(StoreId to, const Datagram& datagram);
   const DiskGuard& disk() const { return disk_; }
@@ -153,25 +163,26 @@ class Store final : private ReplicaHost {
   const LogMemory& log_memory() const { return log_memory_; }
   const LogMetrics& log_metrics() const { return log_metrics_; }
   const LongReads& long_reads() const;
-  // Of transactions, by a region's replica since it was opened; nothing: there is none here.
+  // Returns how many records of the write CF the region's replica has changed since it was opened,
+  // or nothing if the region has no replica here.
   std::optional<std::uint64_t> RecordsChanged(RegionId region) const;
   LogTotals log_totals() const;
-  // What the disk has damaged and nothing has replaced yet; a line each.
+  // Returns one line for each piece of disk damage that has not been repaired yet.
   std::vector<std::string> damage() const;
-  // Whether some replica has a log and has not got its data back yet.
+  // Returns whether some peer has a Raft log but has not got its data back yet.
   bool IsRebuilding() const;
-  // `peer`, if it is here, had other data at `at` than most: unless it has others by now, it gets
-  // them anew, as if they were damaged.
-  void OnDifference(RegionId region, PeerId peer, Index at);
+  // Reports that the data of `peer` differed from the majority's at index `at`. If the peer is here
+  // and has not installed a snapshot since, it is rebuilt as if its data were damaged.
+  void OnConsistencyCheckFailed(RegionId region, PeerId peer, Index at);
 
  private:
-  Store(Options options, Parts parts, std::unique_ptr<wal::LogStreams> logs, Observer observer);
+  Store(Options options, Deps deps, std::unique_ptr<wal::LogStreams> logs, Observer observer);
 
   // Finishes construction. `boundaries` is what the engine knows of the regions' key ranges.
-  void CreateComponents(std::shared_ptr<RegionBorders> boundaries);
+  void CreateComponents(std::shared_ptr<RegionBoundaries> boundaries);
   // Decodes and routes a message from another store. Runs on a thread of the transport.
   void Receive(StoreId from, std::string_view bytes);
-  void ReceivePledgeQuery(StoreId from, PledgeQuery query);
+  void ReceiveLeasePromiseQuery(StoreId from, LeasePromiseQuery query);
   // Runs periodically on the background executor.
   void Maintain();
 
@@ -182,28 +193,30 @@ class Store final : private ReplicaHost {
   void OnFailure(const Status& status) override;
   void OnStateChanged(const Replica& replica) override;
   void OnReplicaStopped(const Replica& replica) override;
-  void OnRegionApplied(const Region& region, const std::vector<Region>& parts, bool leads) override;
-  Room MakeRoom(const Growth& growth) override;
-  void OnAbsorbed(const Region& source) override;
-  bool AwaitsSource(const Freeze& freeze) const override;
-  void LeadParts(const std::vector<RegionId>& parts) override;
-  std::vector<Region> PartsSince(const RegionEpoch& known, const Region& region) const override;
-  std::string AdmitRead(RegionId region, std::string_view question) override;
-  void SendNews(StoreId to, PeerId peer, const Region& region) override;
-  void AskMembers(RegionId region, PeerId self, const std::vector<StoreId>& stores) override;
+  void OnRegionApplied(const Region& region, const std::vector<Region>& children,
+                       bool leads) override;
+  RangeTransfer AcquireRange(const RangeExpansion& expansion) override;
+  void OnMergeCommitted(const Region& source) override;
+  bool IsAwaitingMergeSource(const PendingMerge& merge) const override;
+  void CampaignInChildren(const std::vector<RegionId>& children) override;
+  std::vector<Region> RegionsSplitSince(const RegionEpoch& known,
+                                        const Region& region) const override;
+  std::string AdmitRead(RegionId region, std::string_view admission_request) override;
+  void NotifyRemovedPeer(StoreId to, PeerId peer, const Region& region) override;
+  void QueryMembership(RegionId region, PeerId self, const std::vector<StoreId>& stores) override;
   void OnRetired(PeerId self, const Region& applied, const Region& last, bool is_removed) override;
   void OnStuck(RegionId region) override;
-  void OnStartsOver(const Region& applied, PeerId self, const raft::HardState& state) override;
+  void OnReadyToRebuild(const Region& applied, PeerId self, const raft::HardState& state) override;
 
   const Options options_;
-  const Parts parts_;
+  const Deps deps_;
   Observer observer_;
 
   // The replicas use these, so they must be declared before the components that hold replicas.
   const std::unique_ptr<wal::LogStreams> logs_;
   DiskGuard disk_;
   std::unique_ptr<DiskMonitor> disk_monitor_;
-  std::unique_ptr<NodeBeat> heartbeat_;
+  std::unique_ptr<StoreLiveness> liveness_;
   LogMemory log_memory_;
   LogMetrics log_metrics_;
   LoadSamples samples_;

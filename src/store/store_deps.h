@@ -31,41 +31,48 @@ enum class EngineHistory : std::uint8_t {
   kRebuilt,
 };
 
+// The configuration of a Store.
 struct StoreOptions {
   StoreId id = {};
   ReplicaOptions replica = {};
   LongReads::Options long_reads = {};
-  // Of each executor for them. One answer may hold all rows of a region, in a wider encoding.
-  LongReads::Options queries = {.max_answer_bytes = std::size_t{1} << 30,
+  // The limits for each query executor. They are higher because one response may hold all rows of a
+  // region, in a wider encoding.
+  LongReads::Options queries = {.max_response_bytes = std::size_t{1} << 30,
                                 .max_bytes = std::size_t{1} << 30};
   wal::LogWriter::Options log_writer = {};
-  // The state machine of a group.
-  std::function<std::unique_ptr<StateMachine>(const Region&)> machine_of = {};
-  // Whether all stores understand leases by nodes. Any thread. Null: they do.
+  // Creates the state machine of a Raft group.
+  std::function<std::unique_ptr<StateMachine>(const Region&)> make_state_machine = {};
+  // Returns whether all stores support leases that are based on store liveness. Called on any
+  // thread. If it is null, they all do.
   std::function<bool()> has_node_leases = {};
   // Returns an error if too few of the region's voters have disk space for a write that adds data.
-  // Called on any thread. Null: only this store's disk is checked.
+  // Called on any thread. If it is null, only this store's disk is checked.
   std::function<std::optional<DiskFull>(const Region&, bool uses_reserve)> check_quorum_space = {};
   EngineHistory engine_history = EngineHistory::kComplete;
 };
 
+// The executors that a store runs on.
 struct StoreExecutors {
-  std::vector<Executor*> regions = {};  // A region belongs to one of them.
+  std::vector<Executor*> regions = {};  // Each region belongs to one of them.
   std::vector<Executor*> apply = {};
-  std::vector<Executor*> log = {};  // One for each stream of the log.
-  Executor* background = nullptr;   // Snapshots, cold reads, flushes: may block for long.
-  // Reads that take more than a turn, and those that had to ask others first. Null: background.
+  std::vector<Executor*> log = {};  // There is one for each WAL stream.
+  // Runs snapshots, cold log reads and flushes. Its tasks may block for a long time.
+  Executor* background = nullptr;
+  // Runs reads that need more than one time slice or had to wait for a read index. Defaults to
+  // `background`.
   Executor* reads = nullptr;
-  std::vector<Executor*> queries = {};  // Reads that compute. None: they go with other long reads.
-  // Store heartbeats, scheduling and merge rollback. Its tasks must never use the engine or a file,
-  // so that it keeps running when the disk hangs. Null: background.
+  // Run the long reads of queries. If there are none, queries run on `reads`.
+  std::vector<Executor*> queries = {};
+  // Runs store heartbeats, scheduling and merge rollback. Its tasks must never use the engine or a
+  // file, so that it keeps running when the disk hangs. Defaults to `background`.
   Executor* control = nullptr;
-  // Measures free space and writes the probe file; see DiskMonitor. Null: background.
+  // Measures free space and writes the probe file; see DiskMonitor. Defaults to `background`.
   Executor* disk = nullptr;
 };
 
-// What a store uses. All outlive it.
-struct StoreParts {
+// The dependencies of a store. They must all outlive it.
+struct StoreDeps {
   const Clock& clock;
   Random& random;
   FileSystem& files;
@@ -73,8 +80,9 @@ struct StoreParts {
   engine::KvEngine& engine;
   StoreExecutors executors;
   Logger& logger;
-  DataWatcher* data_watcher = nullptr;
-  // Where DiskMonitor writes its probe file. Null: a stall shows only when the store uses the disk.
+  DataWatcher* data_watcher = nullptr;  // May be null.
+  // The file system on which DiskMonitor writes its probe file. If it is null, a stall is detected
+  // only when the store uses the disk.
   FileSystem* probe_files = nullptr;
 };
 

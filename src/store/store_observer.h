@@ -14,23 +14,26 @@ namespace rutile::store {
 
 class Replica;
 
-// Who is told what happens in a store, and asked what it cannot know.
+// The callbacks through which a store reports events to its node and asks it about the cluster. All
+// but `on_failure` are optional.
 struct StoreObserver {
-  // The log or the engine failed: the node must stop. Any thread, possibly more than once.
+  // The Raft log or the engine has failed, and the node must stop. Called on any thread, possibly
+  // more than once.
   UniqueFunction<void(const Status&)> on_failure = {};
-  // A replica's leader, term or members have changed. On the replica's executor.
+  // A replica's leader, term or members have changed. Called on the replica's executor.
   std::function<void(const Replica&)> on_region_changed = {};
-  // A datagram of `channel` from another store. On a transport's thread.
+  // A datagram has arrived from another store. Called on a transport's thread.
   std::function<void(StoreId from, const Datagram&)> on_datagram = {};
   // A message from a fenced store was dropped. Called on a transport's thread.
   std::function<void(StoreId from)> on_fenced_message = {};
-  // All stores of the cluster, as far as this node has heard: who else may know of a region. On
-  // any executor.
+  // Returns all stores of the cluster that this node knows of. They are asked about regions whose
+  // members are unknown. Called on any executor.
   std::function<std::vector<StoreId>()> known_stores = {};
-  // Told after each batch; on the executors of the log.
+  // Called on a log executor after each WAL batch.
   std::function<void(const wal::LogWriter::BatchReport&)> on_log_batch = {};
-  // Who looks on at the core of a replica, null for nobody; outlives the store.
-  std::function<raft::Observer*(RegionId region, PeerId peer)> of_core = {};
+  // Returns the observer for a replica's Raft core, or null for none. The observer must outlive the
+  // store.
+  std::function<raft::Observer*(RegionId region, PeerId peer)> raft_observer_for = {};
 };
 
 }  // namespace rutile::store

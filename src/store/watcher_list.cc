@@ -10,14 +10,14 @@ void WatcherList::Add(std::weak_ptr<StoreWatcher> watcher) {
 }
 
 void WatcherList::NotifyRegionChanged(RegionId region) const {
-  for (const auto& watcher : Alive()) watcher->OnRegionChanged(region);
+  for (const auto& watcher : LiveWatchers()) watcher->OnRegionChanged(region);
 }
 
 void WatcherList::NotifyDatagram(StoreId from, const Datagram& datagram) const {
-  for (const auto& watcher : Alive()) watcher->OnDatagram(from, datagram);
+  for (const auto& watcher : LiveWatchers()) watcher->OnDatagram(from, datagram);
 }
 
-std::vector<std::shared_ptr<StoreWatcher>> WatcherList::Alive() const {
+std::vector<std::shared_ptr<StoreWatcher>> WatcherList::LiveWatchers() const {
   std::vector<std::shared_ptr<StoreWatcher>> alive;
   MutexLock lock(mutex_);
   for (const std::weak_ptr<StoreWatcher>& weak : watchers_) {

@@ -22,7 +22,7 @@ class WatcherList {
   void NotifyDatagram(StoreId from, const Datagram& datagram) const;
 
  private:
-  std::vector<std::shared_ptr<StoreWatcher>> Alive() const;
+  std::vector<std::shared_ptr<StoreWatcher>> LiveWatchers() const;
 
   mutable Mutex mutex_;
   std::vector<std::weak_ptr<StoreWatcher>> watchers_ GUARDED_BY(mutex_);

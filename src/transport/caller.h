@@ -10,19 +10,21 @@ class MessageLite;
 
 namespace rutile::transport {
 
-// Who makes a call, with his rights as they are now. Safe from any thread.
+// The identity behind a call. Its checks use the caller's current permissions. Thread-safe.
 class Caller {
  public:
+  // Says why a call is rejected.
   struct Denial {
-    bool is_unknown = false;  // Nobody knows who he is.
+    bool is_unauthenticated = false;  // Otherwise the caller is known but lacks a permission.
     std::string why = {};
   };
 
   virtual ~Caller() = default;
-  // Nothing: he may. `request` is null when a stream is opened. Of BatchCommands it is one command.
+  // Returns nullopt if the call is allowed. `request` is null when a stream is opened. For
+  // BatchCommands, it is a single command.
   virtual std::optional<Denial> Admit(std::string_view method,
                                       const google::protobuf::MessageLite* request) const = 0;
-  // For calls that find their keys themselves.
+  // Returns whether the caller may read `key`. It is for calls whose keys are not in the request.
   virtual bool MayRead(std::string_view key) const = 0;
 };
 

@@ -14,37 +14,40 @@ namespace rutile::transport {
 
 class TlsContext;
 
+// The limits, keepalive and credentials of a channel.
 struct ChannelOptions {
-  // The largest message that is taken from the server.
+  // The largest message that is accepted from the server.
   std::size_t max_receive_bytes = 64u << 20;
-  // A stream whose server lets this much wait is cancelled.
+  // A stream is canceled if more than this many bytes are waiting to be sent to the server.
   std::size_t stream_limit_bytes = 64u << 20;
-  // A silent connection is probed after this time and given up when no sign of life comes back
-  // within the other.
+  // A connection that receives nothing for the interval is pinged. It is closed if nothing arrives
+  // within the timeout.
   Duration keepalive_interval = Seconds(5);
   Duration keepalive_timeout = Seconds(3);
-  // Of a client (transport/h2/tls.h). Null: what is sent and received is not encrypted.
+  // A client-side context (transport/h2/tls.h). If it is null, the connection is not encrypted.
   std::shared_ptr<const TlsContext> tls = {};
-  std::string token = {};  // Shown with every call; empty: none.
+  std::string token = {};  // The bearer token that is sent with every call, if not empty.
 };
 
-// A connection to one server, made when first used and made again when lost. Calls on a channel
-// whose server cannot be reached fail with kIoError at once rather than wait for it.
+// A connection to one server. It connects on first use and reconnects when the connection is lost.
+// If the server is unreachable, calls fail immediately with kIoError instead of waiting for it.
 //
-// Safe from any thread.
+// Thread-safe.
 class Channel : public UnaryChannel {
  public:
-  // Calls `method`, "/package.Service/Call", with encoded messages.
+  // Calls `method`, which has the form "/package.Service/Call", with serialized messages.
   void Call(std::string method, std::string request, Duration timeout, Callback done) override = 0;
 
-  // The same with messages. `response` must stay until `done` has run, on a thread of the channel;
-  // it is filled when the status is OK. `request` is encoded during the call.
+  // Like Call(), with protobuf messages. `request` is serialized before this returns. `response` is
+  // filled if the status is OK, and must stay valid until `done` has run on a thread of the
+  // channel.
   virtual void CallMessage(const std::string& method, const Message& request, Message* response,
                            Duration timeout, std::function<void(Status)> done) = 0;
 
-  // Opens a stream on which messages like `received` (a prototype that lives for ever) come in.
-  // Returns at once; `handler` may be called before it does. The stream lives, and the handler with
-  // it, until it is finished or lost, whatever becomes of the channel and the sender.
+  // Opens a bidirectional stream. `received` is the prototype of incoming messages and must never
+  // be destroyed. This does not block, and `handler` may be called before it returns. The stream
+  // and its handler live until the stream is finished or lost, even if the channel and the sender
+  // are destroyed.
   virtual std::shared_ptr<StreamSender> OpenStream(const std::string& method,
                                                    const Message& received,
                                                    std::unique_ptr<StreamHandler> handler) = 0;

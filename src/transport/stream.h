@@ -13,67 +13,75 @@ namespace rutile::transport {
 
 using Message = google::protobuf::MessageLite;
 
-// The sending side of a stream, the same for servers and clients.
+// The sending side of a stream, on both servers and clients.
 //
-// Safe from any thread, also after the stream has ended: then everything is a no-op.
+// Thread-safe. After the stream has ended, all methods do nothing.
 class StreamSender {
  public:
   virtual ~StreamSender() = default;
-  // Queues `message` (encoded during the call) and starts to write at once if nothing is being
-  // written. Never blocks. Returns the bytes that now wait or are being written: who goes on
-  // sending although this grows loses the stream (kResourceExhausted) at its limit. A message that
-  // nothing waits before may have any size.
+  // Serializes and queues `message`, and starts writing if no write is in progress. It never
+  // blocks. Returns the number of bytes that are now queued or being written. If that exceeds the
+  // stream's limit, the stream fails with kResourceExhausted. A message may have any size if the
+  // queue is empty.
   virtual std::size_t Send(const Message& message) = 0;
-  // Ends the stream once what was sent before has been written. A server's status is what the
-  // client sees. A client's OK says that it has no more to send; anything else cancels the stream
-  // at once. Only the first call counts.
+  // Ends the stream after everything queued has been written. On a server, `status` is sent to the
+  // client. On a client, OK half-closes the stream, and any other status cancels it immediately.
+  // Only the first call has an effect.
   virtual void Finish(Status status) = 0;
-  // Of a server: has the handler's PartTaker asked again whether it takes more.
-  virtual void ReadOn() {}
-  // Of a server: who is at the other end. Null: nobody is asked for rights.
+  // On a server, schedules another call of PartialMessageHandler::ProcessPending(), so that reading
+  // can resume.
+  virtual void RequestResume() {}
+  // On a server, returns the identity of the client. It is null if permissions are not checked.
   virtual std::shared_ptr<const Caller> caller() const { return nullptr; }
 };
 
-// The side of a server's handler that takes large messages part by part, so that nobody holds all
-// of one, and says itself how much it takes. Called like OnMessage.
-class PartTaker {
+// An optional interface of a server's stream handler. It receives large messages in parts, so that
+// no such message is held in memory whole, and applies its own backpressure. Its methods are called
+// under the same rules as StreamHandler::OnMessage().
+class PartialMessageHandler {
  public:
-  virtual ~PartTaker() = default;
-  // Whole fields of a message, in their order, as a message of that type which has no others.
+  virtual ~PartialMessageHandler() = default;
+  // Receives the next complete fields of a message, as a message of the same type with only those
+  // fields.
   virtual void OnPart(const Message& part) = 0;
-  // Instead of a field that is too large to be taken: how it begins, encoded, and its size.
+  // Replaces OnPart() for a field that exceeds the size limit. It receives the field's first
+  // encoded bytes and its size.
   virtual void OnLargeField(std::string_view head, std::size_t bytes) = 0;
-  // All parts have come.
+  // Marks the end of the message.
   virtual void OnPartsEnd() = 0;
-  // Goes on with what was put off, and returns whether it takes more now. If not, nothing is read
-  // until it does: it is asked when all that was sent has been written, and after ReadOn.
-  virtual bool Proceed() = 0;
+  // Continues any deferred work, and returns whether the handler is ready for more input. If not,
+  // reading pauses. It is called again when all output has been written, and after
+  // StreamSender::RequestResume().
+  virtual bool ProcessPending() = 0;
 };
 
-// What happens on a stream. The binding owns the handler and destroys it after OnClosed.
+// Receives the events of a stream. The transport owns the handler and destroys it after OnClosed().
 //
-// OnMessage and OnHalfClosed are called one after the other, in the order of the wire. OnDrained
-// may run beside them, on another thread. OnClosed comes last and once. None of them may block:
-// they run on the threads that serve everybody.
+// OnMessage() and OnHalfClosed() are called sequentially, in wire order. OnDrained() may run
+// concurrently with them on another thread. OnClosed() is called last, exactly once. None of them
+// may block, because they run on threads that all connections share.
 class StreamHandler {
  public:
   virtual ~StreamHandler() = default;
-  // `message` is of the type registered for the stream, and valid during the call. The next one is
-  // read when this returns, and not while the queue of the sender is long.
+  // `message` has the type that was registered for the stream, and is valid only during the call.
+  // The next message is read after this returns, and not while the send queue is long.
   virtual void OnMessage(const Message& message) = 0;
-  // All that was sent has been written: the moment to send what has gathered meanwhile.
+  // Reports that all queued output has been written. This is the time to send what has accumulated.
   virtual void OnDrained() {}
-  // On a server: the client has no more to say, or nothing more that can be read. It still listens,
-  // so the handler finishes when it has answered what is under way. Not called when the client is
-  // simply gone. May come after Finish.
+  // On a server, reports that the client has finished sending, or that no more of its input can be
+  // read. The client is still receiving, so the handler should finish once it has responded to the
+  // requests in progress. It is not called if the client disconnects, and may be called after
+  // Finish().
   virtual void OnHalfClosed() {}
-  // The stream is over. On a client: the status from the server, or why there is none.
+  // Reports that the stream has ended. On a client, `status` is the server's status, or the reason
+  // why there is none.
   virtual void OnClosed(const Status& status) = 0;
-  // Null: all messages come whole, up to a limit, and are read as fast as the client takes answers.
-  virtual PartTaker* part_taker() { return nullptr; }
+  // If this returns null, messages arrive whole, up to a size limit, and are read as fast as the
+  // client consumes responses.
+  virtual PartialMessageHandler* partial_handler() { return nullptr; }
 };
 
-// A StreamHandler that sees its messages with their type.
+// A StreamHandler that receives its messages with their concrete type.
 template <class Received>
 class TypedStreamHandler : public StreamHandler {
  public:
@@ -83,7 +91,7 @@ class TypedStreamHandler : public StreamHandler {
   virtual void OnTyped(const Received& message) = 0;
 };
 
-// Makes the handler of a new stream. `peer` is the address of the other end as text, for logs.
+// Creates the handler of a new stream. `peer` is the remote address, for logs.
 using StreamFactory = std::function<std::unique_ptr<StreamHandler>(
     const std::string& peer, std::shared_ptr<StreamSender> sender)>;
 

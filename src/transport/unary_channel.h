@@ -18,6 +18,9 @@ class UnaryChannel {
   // channel or inside Call, and must not block.
   using Callback = std::function<void(Status, std::string response)>;
 
+  // The former name of this class, which subclasses of client::Channel may use without a namespace.
+  using Channel = UnaryChannel;
+
   virtual ~UnaryChannel() = default;
 
   // Calls `method`, which has the form "/package.Service/Call".

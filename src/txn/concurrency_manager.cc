@@ -17,8 +17,8 @@ KeyLocks& KeyLocks::operator=(KeyLocks&& other) noexcept {
   return *this;
 }
 
-void KeyLocks::SetMinCommit(Timestamp min_commit) {
-  if (manager_ != nullptr) manager_->SetMinCommit(keys_, min_commit);
+void KeyLocks::SetMinCommitTs(Timestamp min_commit_ts) {
+  if (manager_ != nullptr) manager_->SetMinCommitTs(keys_, min_commit_ts);
 }
 
 void KeyLocks::Release() {
@@ -72,9 +72,10 @@ KeyLocks ConcurrencyManager::Lock(Locks locks) {
   return KeyLocks(this, std::move(keys));
 }
 
-void ConcurrencyManager::SetMinCommit(const std::vector<std::string>& keys, Timestamp min_commit) {
+void ConcurrencyManager::SetMinCommitTs(const std::vector<std::string>& keys,
+                                        Timestamp min_commit_ts) {
   MutexLock lock(mutex_);
-  for (const std::string& key : keys) locks_.find(key)->second.min_commit = min_commit;
+  for (const std::string& key : keys) locks_.find(key)->second.min_commit_ts = min_commit_ts;
 }
 
 void ConcurrencyManager::Unlock(const std::vector<std::string>& keys) {

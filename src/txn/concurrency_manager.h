@@ -16,7 +16,7 @@ namespace rutile::txn {
 
 class ConcurrencyManager;
 
-// Keys that are locked in memory, for as long as this lives. The manager outlives it.
+// An RAII guard for keys that are locked in the ConcurrencyManager, which must outlive it.
 class KeyLocks {
  public:
   KeyLocks() = default;
@@ -26,8 +26,8 @@ class KeyLocks {
   KeyLocks& operator=(const KeyLocks&) = delete;
   ~KeyLocks() { Release(); }
 
-  // Readers below need not wait any more.
-  void SetMinCommit(mvcc::Timestamp min_commit);
+  // Sets the min_commit_ts of all the locks, so that readers below it no longer wait.
+  void SetMinCommitTs(mvcc::Timestamp min_commit_ts);
   void Release();
 
  private:
@@ -39,51 +39,53 @@ class KeyLocks {
   std::vector<std::string> keys_;
 };
 
-// What lets a store choose the commit timestamps of transactions that are committed asynchronously
-// or in one phase: no reader may have looked at a key at or above the timestamp and missed the
-// commit. Readers and writers of one store meet here:
+// Lets a store choose the commit_ts of async-commit and 1PC transactions safely: no reader may have
+// read a key at or above that timestamp and missed the commit. The readers and writers of a store
+// follow this protocol:
 //
-//   - a reader at `t` raises max_ts to `t`, then looks for locks in memory, then takes its snapshot
-//     of the engine;
-//   - a writer locks its keys in memory, then reads max_ts and chooses a timestamp above it, then
-//     proposes its changes, and gives up the locks when they are applied.
+//   - A reader at `t` raises max_ts to `t`, then checks the in-memory locks, then takes its engine
+//     snapshot.
+//   - A writer locks its keys in memory, then reads max_ts and chooses a timestamp above it, then
+//     proposes its changes. It releases the locks when the changes are applied.
 //
-// Either the writer reads max_ts after the reader has raised it: then it commits above `t`. Or it
-// read max_ts before: then its locks were there before the reader looked for them. It finds them,
-// unless they are given up; and then the changes were applied before it took its snapshot.
+// If the writer reads max_ts after the reader raised it, the writer commits above `t`. Otherwise
+// its locks were in place before the reader checked. The reader then either finds them, or they are
+// already released, in which case its snapshot contains the changes.
 //
 // Thread-safe. A reader takes no mutex while nothing is locked.
 class ConcurrencyManager {
  public:
-  // By key, of users.
+  // Locks by user key.
   using Locks = mvcc::LockMap;
 
-  // The highest timestamp at which anybody has read here, or may have elsewhere before.
+  // Returns an upper bound on the timestamps of reads served here or by earlier leaders.
   mvcc::Timestamp max_ts() const { return mvcc::Timestamp(max_ts_.load()); }
-  // The maximum itself stands for "whatever is newest" and is no timestamp: it raises nothing.
+  // Raises max_ts to at least `at`. kMaxTimestamp means "read the latest version" and is ignored.
   void RaiseMaxTs(mvcc::Timestamp at);
 
-  // Before the reader's snapshot is taken: the locks in memory that it must wait for.
+  // Raises max_ts to `view.at` and returns the in-memory locks that block the read. Call it before
+  // taking the snapshot.
   Locks AdmitRead(const mvcc::View& view, const std::vector<std::string>& keys);
-  // Likewise for a range of keys, the first `limit` of them. `upper` is exclusive; empty: no bound.
+  // Like AdmitRead(), but for a key range, and returns at most the first `limit` locks. `upper` is
+  // exclusive, and empty means unbounded.
   Locks AdmitScan(const mvcc::View& view, std::string_view lower, std::string_view upper,
                   std::size_t limit);
 
-  // Before the writer reads max_ts. The least commit timestamps of `locks` are those that are known
-  // without it. Requires keys that are not locked: latches see to that.
+  // Locks the keys in memory. Call it before reading max_ts, with the min_commit_ts that is known
+  // without max_ts. REQUIRES: none of the keys is locked, which the latches guarantee.
   [[nodiscard]] KeyLocks Lock(Locks locks);
 
   std::size_t locked_keys() const { return count_.load(); }
 
  private:
   friend class KeyLocks;
-  void SetMinCommit(const std::vector<std::string>& keys, mvcc::Timestamp min_commit);
+  void SetMinCommitTs(const std::vector<std::string>& keys, mvcc::Timestamp min_commit_ts);
   void Unlock(const std::vector<std::string>& keys);
 
-  // Both sequentially consistent: a reader writes the first and reads the second, a writer the
-  // other way round, and at least one of them must see what the other wrote.
+  // Both are sequentially consistent. A reader writes max_ts_ and then reads count_, a writer does
+  // the opposite, and at least one of them must see the other's write.
   std::atomic<std::uint64_t> max_ts_ = 0;
-  std::atomic<std::size_t> count_ = 0;  // Of locks_.
+  std::atomic<std::size_t> count_ = 0;  // The size of locks_.
 
   mutable Mutex mutex_;
   Locks locks_ GUARDED_BY(mutex_);

@@ -17,11 +17,12 @@ using mvcc::Timestamp;
 using mvcc::View;
 using Keys = std::vector<std::string>;
 
-mvcc::Lock LockAt(std::uint64_t start, std::uint64_t min_commit = 0) {
-  return {.primary = "p", .start = Timestamp(start), .min_commit = Timestamp(min_commit)};
+mvcc::Lock LockAt(std::uint64_t start_ts, std::uint64_t min_commit_ts = 0) {
+  return {
+      .primary = "p", .start_ts = Timestamp(start_ts), .min_commit_ts = Timestamp(min_commit_ts)};
 }
 
-TEST(ConcurrencyManager, ReadsRaiseTheHighestTimestampAndTheMaximumDoesNot) {
+TEST(ConcurrencyManager, ReadsRaiseMaxTsExceptAtTheMaximumTimestamp) {
   ConcurrencyManager manager;
   EXPECT_EQ(manager.max_ts(), Timestamp());
   manager.AdmitRead({.at = Timestamp(7)}, {"a"});
@@ -33,11 +34,11 @@ TEST(ConcurrencyManager, ReadsRaiseTheHighestTimestampAndTheMaximumDoesNot) {
   EXPECT_EQ(manager.max_ts(), Timestamp(9));
 }
 
-TEST(ConcurrencyManager, ReadersMeetTheLocksThatMayCommitBelowThem) {
+TEST(ConcurrencyManager, ReadsFindLocksThatMayCommitBelowThem) {
   ConcurrencyManager manager;
-  mvcc::Lock mere = LockAt(5);
-  mere.kind = mvcc::Lock::Kind::kLock;
-  KeyLocks locks = manager.Lock({{"a", LockAt(5, 10)}, {"b", mere}, {"c", LockAt(5, 12)}});
+  mvcc::Lock lock_only = LockAt(5);
+  lock_only.kind = mvcc::Lock::Kind::kLock;
+  KeyLocks locks = manager.Lock({{"a", LockAt(5, 10)}, {"b", lock_only}, {"c", LockAt(5, 12)}});
   EXPECT_EQ(manager.locked_keys(), 3u);
   const auto count = [&](const View& view) {
     return manager.AdmitRead(view, {"a", "b", "c", "d"}).size();
@@ -47,9 +48,9 @@ TEST(ConcurrencyManager, ReadersMeetTheLocksThatMayCommitBelowThem) {
   EXPECT_EQ(count({.at = Timestamp(12)}), 2u);
   EXPECT_EQ(count({.at = mvcc::kMaxTimestamp}), 2u);
   EXPECT_EQ(count({.at = Timestamp(12), .bypassed = {Timestamp(5)}}), 0u);
-  EXPECT_EQ(manager.AdmitRead({.at = Timestamp(12)}, {"c"}).at("c").start, Timestamp(5));
+  EXPECT_EQ(manager.AdmitRead({.at = Timestamp(12)}, {"c"}).at("c").start_ts, Timestamp(5));
 
-  locks.SetMinCommit(Timestamp(20));
+  locks.SetMinCommitTs(Timestamp(20));
   EXPECT_EQ(count({.at = Timestamp(19)}), 0u);
   EXPECT_EQ(count({.at = Timestamp(20)}), 2u);
   locks.Release();
@@ -57,7 +58,7 @@ TEST(ConcurrencyManager, ReadersMeetTheLocksThatMayCommitBelowThem) {
   EXPECT_EQ(manager.locked_keys(), 0u);
 }
 
-TEST(ConcurrencyManager, ScansMeetTheLocksOfTheirRange) {
+TEST(ConcurrencyManager, ScansFindTheLocksInTheirRange) {
   ConcurrencyManager manager;
   const KeyLocks locks =
       manager.Lock({{"a", LockAt(5)}, {"b", LockAt(5, 30)}, {"c", LockAt(5)}, {"d", LockAt(5)}});
@@ -74,7 +75,7 @@ TEST(ConcurrencyManager, ScansMeetTheLocksOfTheirRange) {
   EXPECT_EQ(keys("", "", 2), (Keys{"a", "c"}));
 }
 
-TEST(ConcurrencyManager, LocksEndWithTheirOwner) {
+TEST(ConcurrencyManager, LocksAreReleasedWithTheirGuard) {
   ConcurrencyManager manager;
   {
     KeyLocks first = manager.Lock({{"a", LockAt(5)}});
@@ -87,14 +88,14 @@ TEST(ConcurrencyManager, LocksEndWithTheirOwner) {
   EXPECT_EQ(manager.locked_keys(), 0u);
 }
 
-// Each writer puts its commit on a key that readers look at. What a reader at `t` has not met as a
-// lock, and not found, must never come to be at or below `t`.
+// A writer commits repeatedly to a key while readers read it. If a reader at `t` finds no lock, no
+// commit that it has not seen may be at or below `t`.
 TEST(ConcurrencyManager, NoReaderMissesACommitAtOrBelowIt) {
   static constexpr std::size_t kRounds = 3000;
   const std::size_t rounds = kRounds * FromEnvironment("RUTILE_TEST_SCALE", 1);
   ConcurrencyManager manager;
   std::atomic<std::uint64_t> clock = 0;
-  std::atomic<std::uint64_t> newest_commit = 0;  // Of the key, applied.
+  std::atomic<std::uint64_t> newest_commit = 0;  // The key's newest applied commit_ts.
   struct Seen {
     std::uint64_t at = 0;
     std::uint64_t seen = 0;
@@ -102,12 +103,12 @@ TEST(ConcurrencyManager, NoReaderMissesACommitAtOrBelowIt) {
   std::vector<std::uint64_t> commits;
   std::thread writer([&] {
     for (std::size_t i = 0; i < rounds; ++i) {
-      const Timestamp start(clock.fetch_add(1) + 1);
-      KeyLocks locks = manager.Lock({{"k", LockAt(start.value(), start.value() + 1)}});
-      const Timestamp commit = std::max(start, manager.max_ts()).Next();
-      locks.SetMinCommit(commit);
-      commits.push_back(commit.value());
-      newest_commit.store(commit.value());
+      const Timestamp start_ts(clock.fetch_add(1) + 1);
+      KeyLocks locks = manager.Lock({{"k", LockAt(start_ts.value(), start_ts.value() + 1)}});
+      const Timestamp commit_ts = std::max(start_ts, manager.max_ts()).Next();
+      locks.SetMinCommitTs(commit_ts);
+      commits.push_back(commit_ts.value());
+      newest_commit.store(commit_ts.value());
     }
   });
   constexpr std::size_t kReaders = 3;

@@ -14,13 +14,14 @@
 
 namespace rutile::txn {
 
-// Knows who waits for whom, and that nobody waits for himself by way of others. A plain value; time
-// is what it is told.
+// Maintains the wait-for graph of transactions and detects cycles in it. A wait that would close a
+// cycle is not added, and its request must fail instead of waiting. The graph is therefore always
+// acyclic.
 //
-// What closes a circle is not taken in: whoever it was told of must not wait.
+// Not thread-safe. It has no clock: callers pass in the time.
 class DeadlockDetector {
  public:
-  // A wait, as the store names it that tells of it.
+  // Identifies a wait by the store that reported it and that store's number for it.
   struct Id {
     StoreId store = {};
     std::uint64_t number = 0;
@@ -28,36 +29,37 @@ class DeadlockDetector {
     friend auto operator<=>(const Id&, const Id&) = default;
   };
 
-  // Beyond `max_waits` no more are taken in: circles through them are not found.
+  // Waits beyond `max_waits` are not recorded, so cycles through them are not detected.
   explicit DeadlockDetector(std::size_t max_waits) : max_waits_(max_waits) {}
 
-  // The circle that the wait closes, if it does. A wait of that name that is known is replaced. Who
-  // waits for several holders of one key at once has one of `waits` for each.
+  // Adds a wait, or returns the deadlock that it would cause. It replaces any wait with the same
+  // id. A request that waits for several holders of a shared lock has one element of `waits` for
+  // each.
   std::optional<Deadlock> Add(Id id, std::vector<WaitFor> waits, Instant now);
   std::optional<Deadlock> Add(Id id, const WaitFor& wait, Instant now) {
     return Add(id, std::vector<WaitFor>{wait}, now);
   }
   void Remove(Id id);
-  // All that were told of by a store.
+  // Removes all waits that `store` reported.
   void RemoveStore(StoreId store);
-  // All that were told of last before `then`.
-  void Expire(Instant then);
+  // Removes all waits that were last reported before `cutoff`.
+  void Expire(Instant cutoff);
 
   std::size_t size() const { return waits_.size(); }
 
  private:
   struct Wait {
-    std::vector<WaitFor> waits = {};  // Of one transaction; not empty.
-    Instant told = {};
+    std::vector<WaitFor> waits = {};  // Never empty. All have the same waiter.
+    Instant reported_at = {};
   };
 
-  std::optional<Deadlock> FindCircle(const WaitFor& wait) const;
+  std::optional<Deadlock> FindCycle(const WaitFor& wait) const;
   template <class Predicate>
   void RemoveIf(Predicate predicate);
 
   const std::size_t max_waits_;
   std::map<Id, Wait> waits_;
-  std::map<Timestamp, std::set<Id>> of_waiter_;  // None is empty.
+  std::map<Timestamp, std::set<Id>> ids_by_waiter_;  // No set is empty.
 };
 
 }  // namespace rutile::txn

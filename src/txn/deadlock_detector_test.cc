@@ -19,7 +19,7 @@ DeadlockDetector::Id Id(std::uint64_t number, std::uint64_t store = 1) {
   return {.store = StoreId(store), .number = number};
 }
 
-TEST(DeadlockDetector, TwoThatWaitForEachOtherAreACircle) {
+TEST(DeadlockDetector, TwoTransactionsWaitingForEachOtherDeadlock) {
   DeadlockDetector detector(10);
   EXPECT_FALSE(detector.Add(Id(1), Wait(1, 2, "b"), kNow));
   const auto deadlock = detector.Add(Id(2), Wait(2, 1, "a"), kNow);
@@ -28,12 +28,12 @@ TEST(DeadlockDetector, TwoThatWaitForEachOtherAreACircle) {
   EXPECT_EQ(Timestamp(1), deadlock->holder);
   EXPECT_EQ(Wait(1, 2, "b"), deadlock->closing);
   EXPECT_THAT(deadlock->chain, ElementsAre(Wait(1, 2, "b"), Wait(2, 1, "a")));
-  // It does not wait, so others may wait for it.
+  // The rejected wait is not recorded, so others may wait for its transaction.
   EXPECT_EQ(1u, detector.size());
   EXPECT_FALSE(detector.Add(Id(3), Wait(3, 2), kNow));
 }
 
-TEST(DeadlockDetector, WhoWaitsForSeveralIsInACircleWithAnyOfThem) {
+TEST(DeadlockDetector, AWaitForSeveralHoldersCanDeadlockWithAnyOfThem) {
   DeadlockDetector detector(10);
   EXPECT_FALSE(detector.Add(Id(1), {Wait(1, 2), Wait(1, 3)}, kNow));
   EXPECT_TRUE(detector.Add(Id(2), Wait(2, 1), kNow));
@@ -43,11 +43,11 @@ TEST(DeadlockDetector, WhoWaitsForSeveralIsInACircleWithAnyOfThem) {
   EXPECT_TRUE(detector.Add(Id(4), {Wait(3, 9), Wait(3, 2)}, kNow));
 }
 
-TEST(DeadlockDetector, TheChainLeadsFromTheHolderToTheOneThatAsked) {
+TEST(DeadlockDetector, TheChainLeadsFromTheHolderToTheRequester) {
   DeadlockDetector detector(10);
   EXPECT_FALSE(detector.Add(Id(1), Wait(3, 4), kNow));
   EXPECT_FALSE(detector.Add(Id(2), Wait(2, 3), kNow));
-  EXPECT_FALSE(detector.Add(Id(3), Wait(2, 9), kNow));  // Leads nowhere.
+  EXPECT_FALSE(detector.Add(Id(3), Wait(2, 9), kNow));  // A dead end.
   EXPECT_FALSE(detector.Add(Id(4), Wait(9, 3, "other way"), kNow));
   EXPECT_FALSE(detector.Add(Id(5), Wait(1, 2), kNow));
   const auto deadlock = detector.Add(Id(6), Wait(4, 1), kNow);
@@ -61,7 +61,7 @@ TEST(DeadlockDetector, TheChainLeadsFromTheHolderToTheOneThatAsked) {
   }
 }
 
-TEST(DeadlockDetector, WhatHasEndedIsInNoCircle) {
+TEST(DeadlockDetector, RemovedWaitsCauseNoDeadlock) {
   DeadlockDetector detector(10);
   const auto closes = [&] {
     const bool found = detector.Add(Id(9), Wait(2, 1), kNow + Seconds(9)).has_value();
@@ -84,20 +84,20 @@ TEST(DeadlockDetector, WhatHasEndedIsInNoCircle) {
   detector.Expire(kNow + Seconds(2));
   EXPECT_FALSE(closes());
   EXPECT_EQ(0u, detector.size());
-  // One that waits for another now.
+  // Reusing an id replaces the wait, here by one for another holder.
   add();
   EXPECT_FALSE(detector.Add(Id(1), Wait(1, 3), kNow));
   EXPECT_FALSE(closes());
 }
 
-TEST(DeadlockDetector, WaitsOfOneNameFromTwoStoresAreTwo) {
+TEST(DeadlockDetector, WaitsWithOneNumberFromTwoStoresAreDistinct) {
   DeadlockDetector detector(10);
   EXPECT_FALSE(detector.Add(Id(1, 1), Wait(1, 2), kNow));
   EXPECT_FALSE(detector.Add(Id(1, 2), Wait(3, 4), kNow));
   EXPECT_EQ(2u, detector.size());
 }
 
-TEST(DeadlockDetector, TakesInNoMoreThanItsLimit) {
+TEST(DeadlockDetector, RecordsNoMoreThanMaxWaits) {
   DeadlockDetector detector(1);
   EXPECT_FALSE(detector.Add(Id(1), Wait(1, 2), kNow));
   EXPECT_FALSE(detector.Add(Id(2), Wait(3, 4), kNow));
@@ -105,12 +105,12 @@ TEST(DeadlockDetector, TakesInNoMoreThanItsLimit) {
   EXPECT_TRUE(detector.Add(Id(3), Wait(2, 1), kNow));
 }
 
-// Against the closure of the relation, worked out anew each time.
-TEST(DeadlockDetector, FindsACircleExactlyWhereThereIsOne) {
+// The reference is the transitive closure of the wait-for graph, recomputed at each step.
+TEST(DeadlockDetector, FindsExactlyTheRealCycles) {
   SeededRandom random(7);
   DeadlockDetector detector(1000);
   std::map<std::uint64_t, WaitFor> waits;
-  std::size_t circles = 0;
+  std::size_t cycles = 0;
   for (std::uint64_t i = 0; i < 3000; ++i) {
     if (random.OneIn(2) && !waits.empty()) {
       const std::uint64_t gone = i - 1 - random.Below(std::min<std::uint64_t>(i, 12));
@@ -129,12 +129,12 @@ TEST(DeadlockDetector, FindsACircleExactlyWhereThereIsOne) {
         if (reached.contains(other.waiter)) reached.insert(other.holder);
       }
     }
-    const bool is_circle = reached.contains(made.waiter);
-    ASSERT_EQ(is_circle, detector.Add(Id(i), made, kNow).has_value()) << i;
-    if (!is_circle) waits.emplace(i, made);
-    circles += is_circle ? 1 : 0;
+    const bool is_cycle = reached.contains(made.waiter);
+    ASSERT_EQ(is_cycle, detector.Add(Id(i), made, kNow).has_value()) << i;
+    if (!is_cycle) waits.emplace(i, made);
+    cycles += is_cycle ? 1 : 0;
   }
-  EXPECT_GT(circles, 100u);
+  EXPECT_GT(cycles, 100u);
 }
 
 }  // namespace

@@ -10,9 +10,9 @@ namespace rutile::txn {
 bool Latches::Acquire(CommandId command, std::vector<std::string> keys) {
   std::sort(keys.begin(), keys.end());
   keys.erase(std::unique(keys.begin(), keys.end()), keys.end());
-  const auto [place, is_new] = commands_.try_emplace(command);
+  const auto [it, is_new] = commands_.try_emplace(command);
   RUTILE_CHECK(is_new, "command " + ToString(command) + " has latches already");
-  Command& added = place->second;
+  Command& added = it->second;
   added.arrival = arrivals_++;
   for (const std::string& key : keys) {
     std::deque<CommandId>& queue = queues_[key];
@@ -26,13 +26,14 @@ bool Latches::Acquire(CommandId command, std::vector<std::string> keys) {
 }
 
 std::vector<CommandId> Latches::Release(CommandId command) {
-  const auto place = commands_.find(command);
-  RUTILE_CHECK(place != commands_.end(), "command " + ToString(command) + " has no latches");
-  const Command released = std::move(place->second);
-  commands_.erase(place);
+  const auto it = commands_.find(command);
+  RUTILE_CHECK(it != commands_.end(), "command " + ToString(command) + " has no latches");
+  const Command released = std::move(it->second);
+  commands_.erase(it);
   if (released.blocked_keys > 0) --waiting_;
 
-  std::vector<std::pair<std::uint64_t, CommandId>> ready;  // By arrival.
+  // The first element of each pair is the arrival order.
+  std::vector<std::pair<std::uint64_t, CommandId>> ready;
   for (const std::string& key : released.keys) {
     const auto queue = queues_.find(key);
     std::deque<CommandId>& commands = queue->second;

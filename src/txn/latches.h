@@ -11,24 +11,24 @@
 
 namespace rutile::txn {
 
-// One command of a store, for as long as it runs.
+// Identifies a running transactional command within a store.
 using CommandId = StrongId<struct CommandIdTag>;
 
-// Keeps commands that touch the same keys apart: what one reads of its keys stays true until its
-// changes are applied. Commands get a key in the order of their arrival, and a command begins when
-// it has all its keys; since all queue in the same order, none waits for itself in a circle.
+// Serializes commands that touch the same keys, so that what a command reads stays valid until its
+// changes are applied. Each key has a FIFO queue, and a command runs when it is at the front of all
+// its queues. A command joins all its queues at once, so latches cannot deadlock.
 //
-// Exact keys, not hashes of them: commands wait only for what they share. Not thread-safe; nothing
-// here blocks.
+// Latches use exact keys rather than hashes, so unrelated commands never wait for each other. Not
+// thread-safe. No method blocks.
 class Latches {
  public:
-  // Queues `command` for all its keys. True: it has them all and may begin. False: the Release()
-  // that gives it the last one will name it. Keys may come in any order and more than once.
-  // Requires a command that is not in here.
+  // Queues `command` for all its keys, and returns whether it holds them all and may run. If not,
+  // the Release() that frees its last key returns it. Keys may be unsorted and repeated. REQUIRES:
+  // `command` is not already queued or running.
   bool Acquire(CommandId command, std::vector<std::string> keys);
 
-  // Gives up the keys of a command that has them, or its places in the queues. Returns the commands
-  // that may begin now, in the order of their arrival. Requires a command that is in here.
+  // Removes a running or waiting command. Returns the commands that may now run, in order of
+  // arrival. REQUIRES: `command` was passed to Acquire() and has not been released.
   std::vector<CommandId> Release(CommandId command);
 
   std::size_t commands() const { return commands_.size(); }
@@ -36,14 +36,15 @@ class Latches {
 
  private:
   struct Command {
-    std::vector<std::string> keys = {};  // Sorted, each once.
-    std::size_t blocked_keys = 0;        // Where others stand before it.
+    std::vector<std::string> keys = {};  // Sorted and unique.
+    std::size_t blocked_keys = 0;        // The number of queues in which it is not first.
     std::uint64_t arrival = 0;
   };
 
   std::map<CommandId, Command> commands_;
-  std::map<std::string, std::deque<CommandId>> queues_;  // None is empty; the first has the key.
-  std::size_t waiting_ = 0;                              // Commands with blocked keys.
+  // The commands of each key, with the holder at the front. No queue is empty.
+  std::map<std::string, std::deque<CommandId>> queues_;
+  std::size_t waiting_ = 0;  // The number of commands with blocked keys.
   std::uint64_t arrivals_ = 0;
 };
 

@@ -17,7 +17,7 @@ using Commands = std::vector<CommandId>;
 
 CommandId Command(std::uint64_t id) { return CommandId(id); }
 
-TEST(Latches, FirstComerHasTheKeyAndTheOthersQueueForIt) {
+TEST(Latches, TheFirstCommandHoldsTheKeyAndOthersQueue) {
   Latches latches;
   EXPECT_TRUE(latches.Acquire(Command(1), {"a"}));
   EXPECT_FALSE(latches.Acquire(Command(2), {"a"}));
@@ -40,7 +40,7 @@ TEST(Latches, BeginsOnlyWithAllKeys) {
   EXPECT_EQ(latches.Release(Command(2)), Commands{Command(3)});
 }
 
-TEST(Latches, OrderOfKeysMakesNoCircle) {
+TEST(Latches, KeyOrderCannotCauseADeadlock) {
   Latches latches;
   EXPECT_TRUE(latches.Acquire(Command(1), {"a", "b"}));
   EXPECT_FALSE(latches.Acquire(Command(2), {"b", "a"}));
@@ -49,11 +49,11 @@ TEST(Latches, OrderOfKeysMakesNoCircle) {
   EXPECT_EQ(latches.Release(Command(2)), Commands{Command(3)});
 }
 
-TEST(Latches, LaterOneDoesNotOvertakeAWaitingOne) {
+TEST(Latches, ALaterCommandDoesNotOvertakeAWaitingOne) {
   Latches latches;
   EXPECT_TRUE(latches.Acquire(Command(1), {"a"}));
   EXPECT_FALSE(latches.Acquire(Command(2), {"a", "b"}));
-  // "b" is held by nobody, but promised to 2.
+  // No running command holds "b", but command 2 is first in its queue.
   EXPECT_FALSE(latches.Acquire(Command(3), {"b"}));
   EXPECT_EQ(latches.Release(Command(1)), Commands{Command(2)});
   EXPECT_EQ(latches.Release(Command(2)), Commands{Command(3)});
@@ -69,7 +69,7 @@ TEST(Latches, OneReleaseMayLetSeveralBeginInOrderOfArrival) {
   EXPECT_EQ(latches.waiting(), 0u);
 }
 
-TEST(Latches, WaitingOneMayGiveUp) {
+TEST(Latches, AWaitingCommandCanBeCanceled) {
   Latches latches;
   EXPECT_TRUE(latches.Acquire(Command(1), {"a"}));
   EXPECT_FALSE(latches.Acquire(Command(2), {"a", "b"}));
@@ -87,16 +87,15 @@ TEST(Latches, SameKeyTwiceIsOneKeyAndNoKeysAreFree) {
   EXPECT_EQ(latches.Release(Command(1)), Commands{Command(3)});
 }
 
-TEST(LatchesDeathTest, CommandIsInHereOnce) {
+TEST(LatchesDeathTest, DuplicateAndUnknownCommandsAbort) {
   Latches latches;
   EXPECT_TRUE(latches.Acquire(Command(1), {"a"}));
   EXPECT_DEATH(static_cast<void>(latches.Acquire(Command(1), {"b"})), "has latches already");
   EXPECT_DEATH(static_cast<void>(latches.Release(Command(2))), "has no latches");
 }
 
-// The rule, said plainly: a command may run when no earlier one that is still here shares a key
-// with it.
-class PlainLatches {
+// The reference model: a command may run when no earlier unreleased command shares a key with it.
+class ModelLatches {
  public:
   bool Acquire(CommandId id, std::vector<std::string> keys) {
     commands_.push_back({id, {keys.begin(), keys.end()}, false});
@@ -134,23 +133,23 @@ class PlainLatches {
   std::vector<Command> commands_;  // In order of arrival.
 };
 
-TEST(Latches, CommandsRunByTheRule) {
+TEST(Latches, MatchTheReferenceModel) {
   const std::uint64_t seed = engine::testing::FromEnvironment("RUTILE_SEED", 1);
   const std::uint64_t steps = 20'000 * engine::testing::FromEnvironment("RUTILE_TEST_SCALE", 1);
   SeededRandom random(seed);
   Latches latches;
-  PlainLatches plain;
+  ModelLatches model;
   for (std::uint64_t step = 1; step <= steps; ++step) {
-    if (plain.size() < 12 && (plain.size() == 0 || random.OneIn(2))) {
+    if (model.size() < 12 && (model.size() == 0 || random.OneIn(2))) {
       std::vector<std::string> keys(random.Below(4));
       for (std::string& key : keys) key = static_cast<char>('a' + random.Below(10));
-      ASSERT_EQ(latches.Acquire(Command(step), keys), plain.Acquire(Command(step), keys))
+      ASSERT_EQ(latches.Acquire(Command(step), keys), model.Acquire(Command(step), keys))
           << "step " << step;
     } else {
-      const CommandId id = plain.IdOf(random.Below(plain.size()));
-      ASSERT_EQ(latches.Release(id), plain.Release(id)) << "step " << step;
+      const CommandId id = model.IdOf(random.Below(model.size()));
+      ASSERT_EQ(latches.Release(id), model.Release(id)) << "step " << step;
     }
-    ASSERT_EQ(latches.commands(), plain.size());
+    ASSERT_EQ(latches.commands(), model.size());
   }
 }
 

@@ -12,22 +12,22 @@ namespace {
 
 using Change = engine::WriteBatch::Change;
 
-// What a lock takes beside its strings: itself and a node of the map.
-constexpr std::size_t kLockBytes = sizeof(mvcc::Lock) + 96;
+// The memory of a lock apart from its strings: the struct and one map node.
+constexpr std::size_t kLockOverheadBytes = sizeof(mvcc::Lock) + 96;
 
 std::size_t BytesOf(const std::string& key, const mvcc::Lock& lock) {
-  return kLockBytes + key.size() + lock.primary.size();
+  return kLockOverheadBytes + key.size() + lock.primary.size();
 }
 
-// The key whose lock the change replaces or removes, if it does.
+// Returns the user key whose lock the change replaces or removes, if any.
 std::optional<std::string> LockedKeyOf(const Change& change) {
-  if (change.family != engine::Family::kLock) return std::nullopt;
+  if (change.family != engine::ColumnFamily::kLock) return std::nullopt;
   Result<std::string> key = mvcc::UserKeyOf(change.key);
   if (!key.ok()) return std::nullopt;
   return std::move(key).value();
 }
 
-// The pessimistic lock that the change adds, if it does.
+// Returns the pessimistic lock that the change adds, if any.
 std::optional<mvcc::Lock> LockOf(const Change& change) {
   if (change.kind != engine::WriteBatch::Kind::kPut) return std::nullopt;
   Result<mvcc::Lock> lock = mvcc::DecodeLock(change.value);
@@ -35,9 +35,9 @@ std::optional<mvcc::Lock> LockOf(const Change& change) {
   return std::move(lock).value();
 }
 
-// What a region has of the term; null: nothing.
+// Returns the region's locks if they belong to `term`, and null otherwise.
 template <class Regions>
-auto* InTerm(Regions& regions, RegionId region, Term term) {
+auto* FindInTerm(Regions& regions, RegionId region, Term term) {
   const auto found = regions.find(region);
   return found == regions.end() || found->second.term != term ? nullptr : &found->second;
 }
@@ -49,11 +49,11 @@ mvcc::LockMap MemoryLocks::Find(RegionId region, Term term,
   mvcc::LockMap found;
   if (size() == 0) return found;
   MutexLock lock(mutex_);
-  const Held* held = InTerm(regions_, region, term);
-  if (held == nullptr) return found;
+  const RegionLocks* state = FindInTerm(regions_, region, term);
+  if (state == nullptr) return found;
   for (const std::string& key : keys) {
-    const auto at = held->locks.find(key);
-    if (at != held->locks.end()) found.insert(*at);
+    const auto at = state->locks.find(key);
+    if (at != state->locks.end()) found.insert(*at);
   }
   return found;
 }
@@ -62,9 +62,9 @@ mvcc::LockMap MemoryLocks::Scan(RegionId region, Term term, const mvcc::LockScan
   mvcc::LockMap found;
   if (size() == 0) return found;
   MutexLock lock(mutex_);
-  const Held* held = InTerm(regions_, region, term);
-  if (held == nullptr) return found;
-  for (auto at = held->locks.lower_bound(scan.lower); at != held->locks.end(); ++at) {
+  const RegionLocks* state = FindInTerm(regions_, region, term);
+  if (state == nullptr) return found;
+  for (auto at = state->locks.lower_bound(scan.lower); at != state->locks.end(); ++at) {
     if (!scan.upper.empty() && at->first >= scan.upper) break;
     if (!Matches(scan, at->second)) continue;
     found.insert(*at);
@@ -75,70 +75,72 @@ mvcc::LockMap MemoryLocks::Scan(RegionId region, Term term, const mvcc::LockScan
 
 bool MemoryLocks::Apply(RegionId region, Term term, const engine::WriteBatch& changes) {
   if (options_.max_region_bytes == 0) return false;
-  std::vector<std::pair<std::string, std::optional<mvcc::Lock>>> wanted;
-  std::size_t more = 0;
+  std::vector<std::pair<std::string, std::optional<mvcc::Lock>>> updates;
+  std::size_t extra_bytes = 0;
   for (const Change& change : changes.changes()) {
     std::optional<std::string> key = LockedKeyOf(change);
     std::optional<mvcc::Lock> added = LockOf(change);
     if (!key || (change.kind != engine::WriteBatch::Kind::kDelete && !added)) return false;
-    if (added) more += BytesOf(*key, *added);
-    wanted.emplace_back(*std::move(key), std::move(added));
+    if (added) extra_bytes += BytesOf(*key, *added);
+    updates.emplace_back(*std::move(key), std::move(added));
   }
   MutexLock lock(mutex_);
-  Held* const held = Enter(region, term);
-  if (held == nullptr || (more > 0 && (held->is_closed || !HasRoom(*held, more)))) return false;
-  for (const auto& [key, added] : wanted) {
-    if (!added && !held->locks.contains(key)) return false;
+  RegionLocks* const state = AdvanceToTerm(region, term);
+  if (state == nullptr ||
+      (extra_bytes > 0 && (state->is_closed || !HasCapacity(*state, extra_bytes))))
+    return false;
+  for (const auto& [key, added] : updates) {
+    if (!added && !state->locks.contains(key)) return false;
   }
-  for (auto& [key, added] : wanted) {
-    Remove(*held, key);
-    if (added) Add(*held, std::move(key), *std::move(added));
+  for (auto& [key, added] : updates) {
+    Remove(*state, key);
+    if (added) Add(*state, std::move(key), *std::move(added));
   }
   return true;
 }
 
-std::vector<std::string> MemoryLocks::Concerned(RegionId region, Term term,
-                                                const engine::WriteBatch& changes) const {
+std::vector<std::string> MemoryLocks::AffectedKeys(RegionId region, Term term,
+                                                   const engine::WriteBatch& changes) const {
   std::vector<std::string> keys;
   if (size() == 0) return keys;
   MutexLock lock(mutex_);
-  const Held* held = InTerm(regions_, region, term);
-  if (held == nullptr) return keys;
+  const RegionLocks* state = FindInTerm(regions_, region, term);
+  if (state == nullptr) return keys;
   for (const Change& change : changes.changes()) {
     std::optional<std::string> key = LockedKeyOf(change);
-    if (key && held->locks.contains(*key)) keys.push_back(*std::move(key));
+    if (key && state->locks.contains(*key)) keys.push_back(*std::move(key));
   }
   return keys;
 }
 
-void MemoryLocks::Forget(RegionId region, Term term, const std::vector<std::string>& keys) {
+void MemoryLocks::RemoveKeys(RegionId region, Term term, const std::vector<std::string>& keys) {
   if (keys.empty()) return;
   MutexLock lock(mutex_);
-  Held* const held = InTerm(regions_, region, term);
-  if (held == nullptr) return;
-  for (const std::string& key : keys) Remove(*held, key);
+  RegionLocks* const state = FindInTerm(regions_, region, term);
+  if (state == nullptr) return;
+  for (const std::string& key : keys) Remove(*state, key);
 }
 
 std::vector<std::string> MemoryLocks::Close(RegionId region, Term term) {
   std::vector<std::string> keys;
   if (options_.max_region_bytes == 0) return keys;
   MutexLock lock(mutex_);
-  Held* const held = Enter(region, term);
-  if (held == nullptr) return keys;
-  held->is_closed = true;
-  keys.reserve(held->locks.size());
-  for (const auto& [key, each] : held->locks) keys.push_back(key);
+  RegionLocks* const state = AdvanceToTerm(region, term);
+  if (state == nullptr) return keys;
+  state->is_closed = true;
+  keys.reserve(state->locks.size());
+  for (const auto& [key, each] : state->locks) keys.push_back(key);
   return keys;
 }
 
 void MemoryLocks::Reopen(RegionId region, Term term) {
   MutexLock lock(mutex_);
-  if (Held* const held = InTerm(regions_, region, term)) held->is_closed = false;
+  if (RegionLocks* const state = FindInTerm(regions_, region, term)) state->is_closed = false;
 }
 
 void MemoryLocks::DropBefore(RegionId region, Term term) {
   MutexLock lock(mutex_);
-  if (regions_.contains(region)) Enter(region, term);
+  if (regions_.contains(region)) AdvanceToTerm(region, term);
 }
 
 void MemoryLocks::Drop(RegionId region) {
@@ -147,14 +149,14 @@ void MemoryLocks::Drop(RegionId region) {
   if (found != regions_.end()) Clear(found->second);
 }
 
-void MemoryLocks::DropSome(RegionId region,
-                           const std::function<bool(const std::string& key)>& which) {
+void MemoryLocks::DropIf(RegionId region,
+                         const std::function<bool(const std::string& key)>& predicate) {
   MutexLock lock(mutex_);
   const auto found = regions_.find(region);
   if (found == regions_.end()) return;
   std::vector<std::string> keys;
-  for (const auto& [key, held] : found->second.locks) {
-    if (which(key)) keys.push_back(key);
+  for (const auto& [key, entry] : found->second.locks) {
+    if (predicate(key)) keys.push_back(key);
   }
   for (const std::string& key : keys) Remove(found->second, key);
 }
@@ -164,45 +166,46 @@ std::size_t MemoryLocks::bytes() const {
   return bytes_;
 }
 
-MemoryLocks::Held* MemoryLocks::Enter(RegionId region, Term term) {
-  Held& held = regions_[region];
-  if (held.term > term) return nullptr;
-  if (held.term < term) {
-    Clear(held);
-    held.term = term;
-    held.is_closed = false;
+MemoryLocks::RegionLocks* MemoryLocks::AdvanceToTerm(RegionId region, Term term) {
+  RegionLocks& state = regions_[region];
+  if (state.term > term) return nullptr;
+  if (state.term < term) {
+    Clear(state);
+    state.term = term;
+    state.is_closed = false;
   }
-  return &held;
+  return &state;
 }
 
-bool MemoryLocks::HasRoom(const Held& held, std::size_t more) const {
-  return held.bytes + more <= options_.max_region_bytes && bytes_ + more <= options_.max_bytes;
+bool MemoryLocks::HasCapacity(const RegionLocks& state, std::size_t extra_bytes) const {
+  return state.bytes + extra_bytes <= options_.max_region_bytes &&
+         bytes_ + extra_bytes <= options_.max_bytes;
 }
 
-void MemoryLocks::Add(Held& held, std::string key, mvcc::Lock lock) {
+void MemoryLocks::Add(RegionLocks& state, std::string key, mvcc::Lock lock) {
   const std::size_t bytes = BytesOf(key, lock);
-  const bool is_new = held.locks.emplace(std::move(key), std::move(lock)).second;
+  const bool is_new = state.locks.emplace(std::move(key), std::move(lock)).second;
   RUTILE_CHECK(is_new);
-  held.bytes += bytes;
+  state.bytes += bytes;
   bytes_ += bytes;
   ++count_;
 }
 
-void MemoryLocks::Remove(Held& held, const std::string& key) {
-  const auto found = held.locks.find(key);
-  if (found == held.locks.end()) return;
+void MemoryLocks::Remove(RegionLocks& state, const std::string& key) {
+  const auto found = state.locks.find(key);
+  if (found == state.locks.end()) return;
   const std::size_t bytes = BytesOf(key, found->second);
-  held.bytes -= bytes;
+  state.bytes -= bytes;
   bytes_ -= bytes;
   --count_;
-  held.locks.erase(found);
+  state.locks.erase(found);
 }
 
-void MemoryLocks::Clear(Held& held) {
-  bytes_ -= held.bytes;
-  count_ -= held.locks.size();
-  held.bytes = 0;
-  held.locks.clear();
+void MemoryLocks::Clear(RegionLocks& state) {
+  bytes_ -= state.bytes;
+  count_ -= state.locks.size();
+  state.bytes = 0;
+  state.locks.clear();
 }
 
 }  // namespace rutile::txn

@@ -9,7 +9,7 @@
 namespace rutile::txn {
 namespace {
 
-using engine::Family;
+using engine::ColumnFamily;
 using engine::WriteBatch;
 using mvcc::Lock;
 using mvcc::Timestamp;
@@ -19,26 +19,26 @@ using ::testing::IsEmpty;
 constexpr RegionId kRegion{2};
 constexpr Term kTerm{5};
 
-Lock Pessimistic(std::uint64_t start) {
+Lock Pessimistic(std::uint64_t start_ts) {
   return {.kind = Lock::Kind::kPessimistic,
           .primary = "a",
-          .start = Timestamp(start),
+          .start_ts = Timestamp(start_ts),
           .ttl_ms = 100,
-          .for_update = Timestamp(start)};
+          .for_update_ts = Timestamp(start_ts)};
 }
 
 WriteBatch& Locked(WriteBatch& batch, const std::string& key, const Lock& lock) {
-  batch.Put(Family::kLock, mvcc::LockKey(key), mvcc::EncodeLock(lock));
+  batch.Put(ColumnFamily::kLock, mvcc::LockKey(key), mvcc::EncodeLock(lock));
   return batch;
 }
-WriteBatch Locks(const std::vector<std::string>& keys, std::uint64_t start = 10) {
+WriteBatch Locks(const std::vector<std::string>& keys, std::uint64_t start_ts = 10) {
   WriteBatch batch;
-  for (const std::string& key : keys) Locked(batch, key, Pessimistic(start));
+  for (const std::string& key : keys) Locked(batch, key, Pessimistic(start_ts));
   return batch;
 }
-WriteBatch GivesUp(const std::vector<std::string>& keys) {
+WriteBatch Unlocks(const std::vector<std::string>& keys) {
   WriteBatch batch;
-  for (const std::string& key : keys) batch.Delete(Family::kLock, mvcc::LockKey(key));
+  for (const std::string& key : keys) batch.Delete(ColumnFamily::kLock, mvcc::LockKey(key));
   return batch;
 }
 
@@ -48,7 +48,7 @@ std::vector<std::string> KeysOf(const mvcc::LockMap& locks) {
   return keys;
 }
 
-TEST(MemoryLocks, WhatIsLockedIsFoundInItsTermAndRegion) {
+TEST(MemoryLocks, LocksAreFoundOnlyInTheirTermAndRegion) {
   MemoryLocks locks({});
   EXPECT_TRUE(locks.Apply(kRegion, kTerm, Locks({"a", "c"})));
   EXPECT_EQ(2u, locks.size());
@@ -60,60 +60,60 @@ TEST(MemoryLocks, WhatIsLockedIsFoundInItsTermAndRegion) {
   EXPECT_THAT(locks.Find(kRegion, Term(6), {"a"}), IsEmpty());
 }
 
-TEST(MemoryLocks, WhatIsGivenUpIsGoneAndItsMemoryWithIt) {
+TEST(MemoryLocks, RemovingLocksFreesTheirMemory) {
   MemoryLocks locks({});
   EXPECT_TRUE(locks.Apply(kRegion, kTerm, Locks({"a", "b", "c"})));
-  EXPECT_TRUE(locks.Apply(kRegion, kTerm, GivesUp({"b"})));
-  locks.Forget(kRegion, kTerm, {"a", "x"});
+  EXPECT_TRUE(locks.Apply(kRegion, kTerm, Unlocks({"b"})));
+  locks.RemoveKeys(kRegion, kTerm, {"a", "x"});
   EXPECT_THAT(KeysOf(locks.Scan(kRegion, kTerm, {})), ElementsAre("c"));
-  locks.DropSome(kRegion, [](const std::string& key) { return key == "c"; });
+  locks.DropIf(kRegion, [](const std::string& key) { return key == "c"; });
   EXPECT_EQ(0u, locks.size());
   EXPECT_EQ(0u, locks.bytes());
 }
 
-TEST(MemoryLocks, OneThatIsTakenAgainReplacesTheOld) {
+TEST(MemoryLocks, LockingAgainReplacesTheLock) {
   MemoryLocks locks({});
   EXPECT_TRUE(locks.Apply(kRegion, kTerm, Locks({"a"}, 10)));
   const std::size_t bytes = locks.bytes();
   EXPECT_TRUE(locks.Apply(kRegion, kTerm, Locks({"a"}, 20)));
-  EXPECT_EQ(Timestamp(20), locks.Find(kRegion, kTerm, {"a"}).at("a").start);
+  EXPECT_EQ(Timestamp(20), locks.Find(kRegion, kTerm, {"a"}).at("a").start_ts);
   EXPECT_EQ(1u, locks.size());
   EXPECT_EQ(bytes, locks.bytes());
 }
 
-TEST(MemoryLocks, NothingIsDoneOfChangesThatDoMore) {
+TEST(MemoryLocks, ABatchWithOtherChangesIsRejectedWhole) {
   MemoryLocks locks({});
   EXPECT_TRUE(locks.Apply(kRegion, kTerm, Locks({"a"})));
   WriteBatch with_record = Locks({"b"});
-  with_record.Put(Family::kWrite, "key", "record");
+  with_record.Put(ColumnFamily::kWrite, "key", "record");
   EXPECT_FALSE(locks.Apply(kRegion, kTerm, with_record));
   Lock prewritten = Pessimistic(10);
   prewritten.kind = Lock::Kind::kPut;
   WriteBatch with_prewrite = Locks({"b"});
   EXPECT_FALSE(locks.Apply(kRegion, kTerm, Locked(with_prewrite, "c", prewritten)));
-  // The second key's lock is in the engine, if it has one.
-  EXPECT_FALSE(locks.Apply(kRegion, kTerm, GivesUp({"a", "b"})));
+  // "b" is not locked in memory, so its lock, if any, is in the engine.
+  EXPECT_FALSE(locks.Apply(kRegion, kTerm, Unlocks({"a", "b"})));
   EXPECT_THAT(KeysOf(locks.Scan(kRegion, kTerm, {})), ElementsAre("a"));
 }
 
-TEST(MemoryLocks, ALaterTermHasNoneOfThoseOfEarlierOnes) {
+TEST(MemoryLocks, ANewTermDropsOlderLocks) {
   MemoryLocks locks({});
   EXPECT_TRUE(locks.Apply(kRegion, kTerm, Locks({"a"})));
   EXPECT_TRUE(locks.Apply(kRegion, Term(6), Locks({"b"})));
   EXPECT_THAT(KeysOf(locks.Scan(kRegion, Term(6), {})), ElementsAre("b"));
   EXPECT_EQ(1u, locks.size());
-  EXPECT_FALSE(locks.Apply(kRegion, kTerm, Locks({"c"}))) << "its command comes too late";
+  EXPECT_FALSE(locks.Apply(kRegion, kTerm, Locks({"c"}))) << "the term is stale";
   locks.DropBefore(kRegion, Term(7));
   EXPECT_EQ(0u, locks.size());
   EXPECT_FALSE(locks.Apply(kRegion, Term(6), Locks({"c"})));
 }
 
-TEST(MemoryLocks, AClosedRegionTakesNoneUntilItIsReopenedAndGivesThemUp) {
+TEST(MemoryLocks, AClosedRegionRejectsNewLocksButAllowsUnlocks) {
   MemoryLocks locks({});
   EXPECT_TRUE(locks.Apply(kRegion, kTerm, Locks({"a", "b"})));
   EXPECT_THAT(locks.Close(kRegion, kTerm), ElementsAre("a", "b"));
   EXPECT_FALSE(locks.Apply(kRegion, kTerm, Locks({"c"})));
-  EXPECT_TRUE(locks.Apply(kRegion, kTerm, GivesUp({"a"})));
+  EXPECT_TRUE(locks.Apply(kRegion, kTerm, Unlocks({"a"})));
   locks.Reopen(kRegion, Term(4));
   EXPECT_FALSE(locks.Apply(kRegion, kTerm, Locks({"c"})));
   locks.Reopen(kRegion, kTerm);
@@ -122,7 +122,7 @@ TEST(MemoryLocks, AClosedRegionTakesNoneUntilItIsReopenedAndGivesThemUp) {
   EXPECT_TRUE(locks.Apply(kRegion, Term(6), Locks({"d"}))) << "the next term begins open";
 }
 
-TEST(MemoryLocks, ThereIsRoomForSoManyInARegionAndInAll) {
+TEST(MemoryLocks, EnforcesTheRegionAndTotalLimits) {
   MemoryLocks probe({});
   EXPECT_TRUE(probe.Apply(kRegion, kTerm, Locks({"a"})));
   const std::size_t one = probe.bytes();
@@ -132,13 +132,13 @@ TEST(MemoryLocks, ThereIsRoomForSoManyInARegionAndInAll) {
   EXPECT_FALSE(locks.Apply(kRegion, kTerm, Locks({"c"})));
   EXPECT_TRUE(locks.Apply(RegionId(3), kTerm, Locks({"d"})));
   EXPECT_FALSE(locks.Apply(RegionId(3), kTerm, Locks({"e"})));
-  EXPECT_TRUE(locks.Apply(kRegion, kTerm, GivesUp({"a"})));
+  EXPECT_TRUE(locks.Apply(kRegion, kTerm, Unlocks({"a"})));
   EXPECT_TRUE(locks.Apply(RegionId(3), kTerm, Locks({"e"})));
   MemoryLocks none({.max_region_bytes = 0});
   EXPECT_FALSE(none.Apply(kRegion, kTerm, Locks({"a"})));
 }
 
-TEST(MemoryLocks, AScanHasThoseThatItLooksFor) {
+TEST(MemoryLocks, AScanAppliesItsFilters) {
   MemoryLocks locks({});
   EXPECT_TRUE(locks.Apply(kRegion, kTerm, Locks({"a", "b", "c"}, 10)));
   EXPECT_TRUE(locks.Apply(kRegion, kTerm, Locks({"d"}, 20)));
@@ -148,14 +148,14 @@ TEST(MemoryLocks, AScanHasThoseThatItLooksFor) {
   EXPECT_THAT(scan({.starts = {Timestamp(20)}}), ElementsAre("d"));
 }
 
-TEST(MemoryLocks, WhatChangesEndInTheEngineIsKnown) {
+TEST(MemoryLocks, ReportsTheLocksThatABatchAffects) {
   MemoryLocks locks({});
   EXPECT_TRUE(locks.Apply(kRegion, kTerm, Locks({"a", "b", "c"})));
-  WriteBatch changes = GivesUp({"b", "x"});
+  WriteBatch changes = Unlocks({"b", "x"});
   Locked(changes, "c", Pessimistic(10));
-  changes.Put(Family::kWrite, mvcc::LockKey("a"), "record");
-  EXPECT_THAT(locks.Concerned(kRegion, kTerm, changes), ElementsAre("b", "c"));
-  EXPECT_THAT(locks.Concerned(kRegion, Term(6), changes), IsEmpty());
+  changes.Put(ColumnFamily::kWrite, mvcc::LockKey("a"), "record");
+  EXPECT_THAT(locks.AffectedKeys(kRegion, kTerm, changes), ElementsAre("b", "c"));
+  EXPECT_THAT(locks.AffectedKeys(kRegion, Term(6), changes), IsEmpty());
 }
 
 }  // namespace

@@ -6,26 +6,26 @@ namespace rutile::txn {
 
 using mvcc::Timestamp;
 
-void StatusCache::Tell(Timestamp start, Timestamp min_commit) {
+void StatusCache::Update(Timestamp start_ts, Timestamp min_commit_ts) {
   MutexLock lock(mutex_);
-  Status& status = statuses_[start];
-  status.min_commit = std::max(status.min_commit, min_commit);
-  status.told = ++count_;
-  if (statuses_.size() <= most_) return;
-  statuses_.erase(
-      std::min_element(statuses_.begin(), statuses_.end(),
-                       [](const auto& a, const auto& b) { return a.second.told < b.second.told; }));
+  Status& status = statuses_[start_ts];
+  status.min_commit_ts = std::max(status.min_commit_ts, min_commit_ts);
+  status.last_update = ++update_count_;
+  if (statuses_.size() <= capacity_) return;
+  statuses_.erase(std::min_element(
+      statuses_.begin(), statuses_.end(),
+      [](const auto& a, const auto& b) { return a.second.last_update < b.second.last_update; }));
 }
 
-void StatusCache::Forget(Timestamp start) {
+void StatusCache::Remove(Timestamp start_ts) {
   MutexLock lock(mutex_);
-  statuses_.erase(start);
+  statuses_.erase(start_ts);
 }
 
-Timestamp StatusCache::MinCommit(Timestamp start) const {
+Timestamp StatusCache::MinCommitTs(Timestamp start_ts) const {
   MutexLock lock(mutex_);
-  const auto found = statuses_.find(start);
-  return found == statuses_.end() ? Timestamp() : found->second.min_commit;
+  const auto found = statuses_.find(start_ts);
+  return found == statuses_.end() ? Timestamp() : found->second.min_commit_ts;
 }
 
 }  // namespace rutile::txn

@@ -9,36 +9,36 @@
 
 namespace rutile::txn {
 
-// How far pipelined transactions are, as their clients tell all stores: below which timestamp each
-// will not be committed. The locks of one stay for as long as it works, and say only when it began;
-// with this nobody below has to wait for them.
+// Caches the min_commit_ts of pipelined transactions, which their clients broadcast to all stores.
+// Such a transaction keeps its locks for as long as it runs, and they only show how early it
+// started. With the cache, these locks do not hold back the resolved timestamp for stale reads.
 //
-// Only what the primary lock holds already may be told, as by a heartbeat: that decides, here and
-// on every other store. So it does no harm to forget: of too many, who was not heard of for the
-// longest time is forgotten.
+// A client may broadcast only a min_commit_ts that a heartbeat has already stored in the primary
+// lock, which stays the authority for all stores. Losing an entry is therefore harmless. When the
+// cache is full, the least recently updated entry is evicted.
 //
 // Thread-safe.
 class StatusCache {
  public:
-  explicit StatusCache(std::size_t most = 4096) : most_(most) {}
+  explicit StatusCache(std::size_t capacity = 4096) : capacity_(capacity) {}
 
-  // What was told before of the transaction stays true.
-  void Tell(mvcc::Timestamp start, mvcc::Timestamp min_commit);
-  // None of its locks is left.
-  void Forget(mvcc::Timestamp start);
-  // Zero: nothing is known.
-  mvcc::Timestamp MinCommit(mvcc::Timestamp start) const;
+  // Raises the transaction's cached min_commit_ts. It never lowers it.
+  void Update(mvcc::Timestamp start_ts, mvcc::Timestamp min_commit_ts);
+  // Removes a transaction that has no locks left.
+  void Remove(mvcc::Timestamp start_ts);
+  // Returns zero if the transaction is not in the cache.
+  mvcc::Timestamp MinCommitTs(mvcc::Timestamp start_ts) const;
 
  private:
   struct Status {
-    mvcc::Timestamp min_commit = {};
-    std::uint64_t told = 0;  // When, by the count.
+    mvcc::Timestamp min_commit_ts = {};
+    std::uint64_t last_update = 0;  // The value of update_count_ at the last update.
   };
 
-  const std::size_t most_;
+  const std::size_t capacity_;
   mutable Mutex mutex_;
   std::map<mvcc::Timestamp, Status> statuses_ GUARDED_BY(mutex_);
-  std::uint64_t count_ GUARDED_BY(mutex_) = 0;
+  std::uint64_t update_count_ GUARDED_BY(mutex_) = 0;
 };
 
 }  // namespace rutile::txn

@@ -7,33 +7,33 @@ namespace {
 
 using mvcc::Timestamp;
 
-TEST(StatusCache, KnowsTheHighestThatWasTold) {
+TEST(StatusCache, KeepsTheHighestMinCommitTs) {
   StatusCache cache;
-  EXPECT_EQ(Timestamp(), cache.MinCommit(Timestamp(10)));
-  cache.Tell(Timestamp(10), Timestamp(50));
-  cache.Tell(Timestamp(10), Timestamp(40));
-  cache.Tell(Timestamp(20), Timestamp(30));
-  EXPECT_EQ(Timestamp(50), cache.MinCommit(Timestamp(10)));
-  EXPECT_EQ(Timestamp(30), cache.MinCommit(Timestamp(20)));
+  EXPECT_EQ(Timestamp(), cache.MinCommitTs(Timestamp(10)));
+  cache.Update(Timestamp(10), Timestamp(50));
+  cache.Update(Timestamp(10), Timestamp(40));
+  cache.Update(Timestamp(20), Timestamp(30));
+  EXPECT_EQ(Timestamp(50), cache.MinCommitTs(Timestamp(10)));
+  EXPECT_EQ(Timestamp(30), cache.MinCommitTs(Timestamp(20)));
 }
 
-TEST(StatusCache, ForgetsWhoHasEnded) {
+TEST(StatusCache, RemovesAFinishedTransaction) {
   StatusCache cache;
-  cache.Tell(Timestamp(10), Timestamp(50));
-  cache.Forget(Timestamp(10));
-  cache.Forget(Timestamp(10));
-  EXPECT_EQ(Timestamp(), cache.MinCommit(Timestamp(10)));
+  cache.Update(Timestamp(10), Timestamp(50));
+  cache.Remove(Timestamp(10));
+  cache.Remove(Timestamp(10));
+  EXPECT_EQ(Timestamp(), cache.MinCommitTs(Timestamp(10)));
 }
 
-TEST(StatusCache, ForgetsWhoWasNotHeardOfForTheLongestTime) {
+TEST(StatusCache, EvictsTheLeastRecentlyUpdated) {
   StatusCache cache(2);
-  cache.Tell(Timestamp(10), Timestamp(50));
-  cache.Tell(Timestamp(20), Timestamp(50));
-  cache.Tell(Timestamp(10), Timestamp(50));
-  cache.Tell(Timestamp(30), Timestamp(50));
-  EXPECT_EQ(Timestamp(50), cache.MinCommit(Timestamp(10)));
-  EXPECT_EQ(Timestamp(), cache.MinCommit(Timestamp(20)));
-  EXPECT_EQ(Timestamp(50), cache.MinCommit(Timestamp(30)));
+  cache.Update(Timestamp(10), Timestamp(50));
+  cache.Update(Timestamp(20), Timestamp(50));
+  cache.Update(Timestamp(10), Timestamp(50));
+  cache.Update(Timestamp(30), Timestamp(50));
+  EXPECT_EQ(Timestamp(50), cache.MinCommitTs(Timestamp(10)));
+  EXPECT_EQ(Timestamp(), cache.MinCommitTs(Timestamp(20)));
+  EXPECT_EQ(Timestamp(50), cache.MinCommitTs(Timestamp(30)));
 }
 
 }  // namespace

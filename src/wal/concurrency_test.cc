@@ -8,7 +8,7 @@
 #include "wal/testing/rig.h"
 #include "wal/wal.h"
 
-// Real threads and files. Worth most under the thread sanitizer.
+// These tests use real threads and files. They are most useful under the thread sanitizer.
 namespace rutile::wal {
 namespace {
 
@@ -34,7 +34,7 @@ class Directory {
   std::string path_;
 };
 
-// Reads a window of a log that is appended to, compacted and moved between files meanwhile.
+// Repeatedly reads the live range of a log while it is appended to, compacted and rewritten.
 void ReadUntil(Wal& wal, std::uint64_t region, const std::atomic<std::uint64_t>& first,
                const std::atomic<std::uint64_t>& last, const std::atomic<bool>& stop,
                std::atomic<std::uint64_t>* entries_read) {
@@ -49,7 +49,7 @@ void ReadUntil(Wal& wal, std::uint64_t region, const std::atomic<std::uint64_t>&
     }
     const Result<LogSlice> slice = wal.Read(RegionId(region), Index(at), Index(to), 5000);
     if (!slice.ok()) {
-      // Compacted since `first` was read; anything else is wrong.
+      // The only acceptable error is that the entries were compacted after `first` was read.
       ASSERT_EQ(slice.status().code(), Code::kNotFound) << slice.status().ToString();
       continue;
     }
@@ -61,7 +61,7 @@ void ReadUntil(Wal& wal, std::uint64_t region, const std::atomic<std::uint64_t>&
   }
 }
 
-TEST(Concurrency, ReadsBesideWritesAndCollection) {
+TEST(Concurrency, ReadsRunConcurrentlyWithWritesAndPurges) {
   const Directory directory;
   posix::PosixFileSystem files(directory.path());
   posix::PosixClock clock;
@@ -82,7 +82,7 @@ TEST(Concurrency, ReadsBesideWritesAndCollection) {
   }
   posix::ThreadExecutor executor("log");
   {
-    LogWriter writer(*opened.wal, executor, clock, {.collect_every = Milliseconds(2)},
+    LogWriter writer(*opened.wal, executor, clock, {.purge_interval = Milliseconds(2)},
                      [&](const Status&) { failures.fetch_add(1); });
     std::atomic<std::uint64_t> done = 0;
     for (std::uint64_t i = 1; i <= kWrites; ++i) {
@@ -90,7 +90,7 @@ TEST(Concurrency, ReadsBesideWritesAndCollection) {
         RegionWrite write{.region = RegionId(region), .peer = PeerId(1)};
         write.slice.prev = i == 1 ? LogId() : Id(i - 1, 1);
         write.slice.entries = {MakeEntry(i, 1, PayloadOf(region, i))};
-        // One region keeps little, the other more, so that collection has to copy.
+        // Region 2 keeps more entries than region 1, so that purging has to rewrite some.
         const std::uint64_t keep = region == 1 ? 20 : 150;
         if (i % 50 == 0 && i > keep) {
           write.compact = Id(i - keep, 1);

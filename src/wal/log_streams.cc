@@ -13,68 +13,68 @@
 namespace rutile::wal {
 namespace {
 
-// What is read of a region at once while it moves.
-constexpr std::size_t kReadBytes = std::size_t{16} << 20;
+// The size of each read while a region migrates to another stream.
+constexpr std::size_t kMigrationReadBytes = std::size_t{16} << 20;
 
-// What recovery found in one stream.
-using Found = std::map<RegionId, RegionLog>;
+// The regions that recovery found in one stream.
+using RegionLogs = std::map<RegionId, RegionLog>;
 
-Status Missing(const std::string& directory) {
-  return Status(Code::kCorruption,
-                directory +
-                    ": this node keeps a part of its log here, and there is none; mount the disk "
-                    "that it was on, or put back all of the data directory as it was");
+Status MissingStreamError(const std::string& directory) {
+  return Status(Code::kCorruption, directory +
+                                       ": a WAL stream of this node is missing; mount the disk "
+                                       "that it was on, or restore the whole data directory");
 }
 
-// Files of a stream that was given up. They hold nothing: all regions had moved before the record
-// said that the stream is gone.
+// Deletes the files of a stream that is no longer in use. They hold no live data, because all
+// regions were migrated before the lower stream count was recorded.
 Status RemoveFiles(FileSystem& files, const std::string& directory) {
   Result<std::vector<std::string>> names = files.List(directory);
   if (names.status().code() == Code::kNotFound) return {};
   RUTILE_RETURN_IF_ERROR(names.status());
   if (names.value().empty()) return {};
-  const std::string below = directory + "/";
+  const std::string prefix = directory + "/";
   for (const std::string& name : names.value()) {
     if (name == "lost+found") continue;
-    RUTILE_RETURN_IF_ERROR(files.Remove(below + name));
+    RUTILE_RETURN_IF_ERROR(files.Remove(prefix + name));
   }
   return files.SyncDirectory(directory);
 }
 
-// That the stream is there. Whether it is whole is for recovery to say.
-Status CheckFiles(FileSystem& files, const std::string& directory) {
+// Checks that the stream's directory has files. Recovery checks whether they are complete.
+Status CheckStreamExists(FileSystem& files, const std::string& directory) {
   const Result<std::vector<std::string>> names = files.List(directory);
-  if (names.status().code() == Code::kNotFound) return Missing(directory);
+  if (names.status().code() == Code::kNotFound) return MissingStreamError(directory);
   RUTILE_RETURN_IF_ERROR(names.status());
   const bool any = std::any_of(names.value().begin(), names.value().end(),
                                [](const std::string& name) { return name != "lost+found"; });
-  return any ? Status() : Missing(directory);
+  return any ? Status() : MissingStreamError(directory);
 }
 
-// The region's whole log as one write. It must fit into one batch, which is there whole or not at
-// all: so of two copies that a crash has left each is as good as the other.
-Result<RegionWrite> WholeLog(Wal& wal, RegionId region, const RegionLog& log) {
+// Returns the region's whole log as one write. It must fit into one atomic batch, so that if a
+// crash leaves the region in two streams, both copies are complete.
+Result<RegionWrite> ReadLogAsWrite(Wal& wal, RegionId region, const RegionLog& log) {
   if (log.lost) {
     return Status(
         Code::kCorruption,
         fmt::format(
-            "{} at offset {}: entries of region {} are lost, which cannot move to another stream; "
-            "start with as many streams as before, and the region asks its peers for them",
+            "{} at offset {}: region {} has lost entries and cannot move to another stream; start "
+            "with the previous number of streams so that it can fetch them from its peers",
             log.lost->path, log.lost->offset, ToString(region)));
   }
   RegionWrite write{.region = region, .peer = log.peer, .term = log.last.term};
   write.slice.prev = log.base;
   std::size_t bytes = 0;
   while (write.slice.last().index < log.last.index) {
-    RUTILE_ASSIGN_OR_RETURN(LogSlice slice,
-                            wal.Read(region, write.slice.last().index, log.last.index, kReadBytes));
+    RUTILE_ASSIGN_OR_RETURN(LogSlice slice, wal.Read(region, write.slice.last().index,
+                                                     log.last.index, kMigrationReadBytes));
     for (const Entry& entry : slice.entries) bytes += entry.payload.size();
     if (bytes > kMaxCopyBytes) {
       return Status(
           Code::kResourceExhausted,
-          fmt::format("the log of region {} has more than {} bytes of entries and cannot move to "
-                      "another stream; start with as many streams as before until it is shorter",
-                      ToString(region), kMaxCopyBytes));
+          fmt::format(
+              "the log of region {} has more than {} bytes of entries and cannot move to another "
+              "stream; use the previous number of streams until the log is compacted",
+              ToString(region), kMaxCopyBytes));
     }
     std::move(slice.entries.begin(), slice.entries.end(), std::back_inserter(write.slice.entries));
   }
@@ -82,47 +82,49 @@ Result<RegionWrite> WholeLog(Wal& wal, RegionId region, const RegionLog& log) {
   return write;
 }
 
-// Streams as they are found, more than there are to be while the number falls.
-class Mover {
+// Moves each region to its stream after the number of streams has changed. When the number
+// decreases, `wals` also contains the streams that are being removed. Used only during Open().
+class RegionMigrator {
  public:
-  Mover(std::vector<std::unique_ptr<Wal>>& wals, std::vector<Found>& found, std::size_t wanted)
-      : wals_(wals), found_(found), wanted_(wanted) {}
+  RegionMigrator(std::vector<std::unique_ptr<Wal>>& wals, std::vector<RegionLogs>& recovered,
+                 std::size_t wanted)
+      : wals_(wals), recovered_(recovered), stream_count_(wanted) {}
 
-  // Every region is durably at home before it goes anywhere else; until then nothing is appended.
+  // Copies the misplaced regions and syncs the copies before it removes the originals. No other
+  // writes happen until it returns.
   Status Run() {
-    std::vector<std::pair<std::size_t, RegionId>> away;
+    std::vector<std::pair<std::size_t, RegionId>> misplaced;
     std::vector<bool> written(wals_.size(), false);
     for (std::size_t from = 0; from < wals_.size(); ++from) {
-      for (const auto& [region, log] : found_[from]) {
-        const std::size_t home = HomeOf(region, wanted_);
-        if (home == from) continue;
-        away.emplace_back(from, region);
-        if (found_[home].contains(region)) {
-          RUTILE_SOMETIMES(true,
-                           "wal: a crash came between a region's move and the end of its old log");
+      for (const auto& [region, log] : recovered_[from]) {
+        const std::size_t target = StreamIndexOf(region, stream_count_);
+        if (target == from) continue;
+        misplaced.emplace_back(from, region);
+        if (recovered_[target].contains(region)) {
+          RUTILE_SOMETIMES(true, "wal: a crash left a migrating region in two streams");
           continue;
         }
-        RUTILE_ASSIGN_OR_RETURN(RegionWrite write, WholeLog(*wals_[from], region, log));
-        RUTILE_RETURN_IF_ERROR(wals_[home]->Write({std::move(write)}));
-        found_[home].emplace(region, log);
-        written[home] = true;
+        RUTILE_ASSIGN_OR_RETURN(RegionWrite write, ReadLogAsWrite(*wals_[from], region, log));
+        RUTILE_RETURN_IF_ERROR(wals_[target]->Write({std::move(write)}));
+        recovered_[target].emplace(region, log);
+        written[target] = true;
       }
     }
-    RUTILE_SOMETIMES(!away.empty(), "wal: regions move to other streams");
-    RUTILE_RETURN_IF_ERROR(SyncThose(written));
+    RUTILE_SOMETIMES(!misplaced.empty(), "wal: regions move to other streams");
+    RUTILE_RETURN_IF_ERROR(SyncStreams(written));
     written.assign(wals_.size(), false);
-    for (const auto& [from, region] : away) {
-      const PeerId peer = found_[from].at(region).peer;
+    for (const auto& [from, region] : misplaced) {
+      const PeerId peer = recovered_[from].at(region).peer;
       RUTILE_RETURN_IF_ERROR(
           wals_[from]->Write({RegionWrite{.region = region, .peer = peer, .clean = true}}));
-      found_[from].erase(region);
+      recovered_[from].erase(region);
       written[from] = true;
     }
-    return SyncThose(written);
+    return SyncStreams(written);
   }
 
  private:
-  Status SyncThose(const std::vector<bool>& written) {
+  Status SyncStreams(const std::vector<bool>& written) {
     for (std::size_t i = 0; i < wals_.size(); ++i) {
       if (written[i]) RUTILE_RETURN_IF_ERROR(wals_[i]->Sync());
     }
@@ -130,8 +132,8 @@ class Mover {
   }
 
   std::vector<std::unique_ptr<Wal>>& wals_;
-  std::vector<Found>& found_;
-  const std::size_t wanted_;
+  std::vector<RegionLogs>& recovered_;
+  const std::size_t stream_count_;
 };
 
 }  // namespace
@@ -140,33 +142,33 @@ std::string StreamDirectory(const std::string& directory, std::size_t stream) {
   return stream == 0 ? directory : fmt::format("{}.{}", directory, stream);
 }
 
-std::size_t HomeOf(RegionId region, std::size_t streams) { return region.value() % streams; }
+std::size_t StreamIndexOf(RegionId region, std::size_t streams) { return region.value() % streams; }
 
 Result<LogStreams::Opened> LogStreams::Open(FileSystem& files, const Options& options, Count count,
-                                            const Record& record) {
+                                            const PersistCount& persist_count) {
   RUTILE_CHECK(count.recorded > 0 && count.wanted > 0);
   Opened opened;
   std::vector<std::unique_ptr<Wal>> wals;
-  std::vector<Found> found;
+  std::vector<RegionLogs> recovered;
   for (std::size_t i = 0; i < std::max(count.recorded, count.wanted); ++i) {
-    Options own = options;
-    own.directory = StreamDirectory(options.directory, i);
-    // A whole region may have to go into one batch.
-    own.max_record_bytes = std::max(options.max_record_bytes, kMaxCopyBytes);
+    Options stream_options = options;
+    stream_options.directory = StreamDirectory(options.directory, i);
+    // Migration may have to write a region's whole log as one batch.
+    stream_options.max_record_bytes = std::max(options.max_record_bytes, kMaxCopyBytes);
     if (i >= count.recorded) {
-      RUTILE_RETURN_IF_ERROR(RemoveFiles(files, own.directory));
+      RUTILE_RETURN_IF_ERROR(RemoveFiles(files, stream_options.directory));
     } else if (count.recorded > 1) {
-      RUTILE_RETURN_IF_ERROR(CheckFiles(files, own.directory));
+      RUTILE_RETURN_IF_ERROR(CheckStreamExists(files, stream_options.directory));
     }
-    RUTILE_ASSIGN_OR_RETURN(Wal::Opened one, Wal::Open(files, own));
+    RUTILE_ASSIGN_OR_RETURN(Wal::Opened one, Wal::Open(files, stream_options));
     opened.dropped_tail_bytes += one.dropped_tail_bytes;
     wals.push_back(std::move(one.wal));
-    found.push_back(std::move(one.regions));
+    recovered.push_back(std::move(one.regions));
   }
-  if (count.wanted > count.recorded) RUTILE_RETURN_IF_ERROR(record(count.wanted));
-  RUTILE_RETURN_IF_ERROR(Mover(wals, found, count.wanted).Run());
+  if (count.wanted > count.recorded) RUTILE_RETURN_IF_ERROR(persist_count(count.wanted));
+  RUTILE_RETURN_IF_ERROR(RegionMigrator(wals, recovered, count.wanted).Run());
   if (count.wanted < count.recorded) {
-    RUTILE_RETURN_IF_ERROR(record(count.wanted));
+    RUTILE_RETURN_IF_ERROR(persist_count(count.wanted));
     wals.resize(count.wanted);
     for (std::size_t i = count.wanted; i < count.recorded; ++i) {
       RUTILE_RETURN_IF_ERROR(RemoveFiles(files, StreamDirectory(options.directory, i)));
@@ -175,7 +177,7 @@ Result<LogStreams::Opened> LogStreams::Open(FileSystem& files, const Options& op
   std::vector<Stream> streams;
   streams.reserve(wals.size());
   for (std::unique_ptr<Wal>& wal : wals) streams.push_back({.wal = std::move(wal), .writer = {}});
-  for (Found& one : found) opened.regions.merge(one);
+  for (RegionLogs& one : recovered) opened.regions.merge(one);
   opened.logs.reset(new LogStreams(std::move(streams)));
   return opened;
 }

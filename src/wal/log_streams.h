@@ -15,57 +15,58 @@
 
 namespace rutile::wal {
 
-// Where stream number `stream` is kept: the first in `directory` itself, so that a log of one
-// stream is what it would be without streams, the others beside it.
+// Returns the directory of stream number `stream`. Stream 0 uses `directory` itself, so a log with
+// one stream has the plain layout. The others use sibling directories such as "wal.1".
 std::string StreamDirectory(const std::string& directory, std::size_t stream);
-// In which of `streams` a region's entries are: its home.
-std::size_t HomeOf(RegionId region, std::size_t streams);
+// Returns which of `streams` streams stores the log of `region`.
+std::size_t StreamIndexOf(RegionId region, std::size_t streams);
 
-// The logs of one node: one or more streams, each with a directory, a writer and a thread of its
-// own, which may be on disks of their own. What is written for a region goes to one of them, its
-// home, in the order in which it was submitted; between regions of different streams there is no
-// order. A region's home follows from its id and the number of streams, and so changes with that
-// number only, at start, when nothing is under way.
+// The WAL streams of one node. Each stream has its own directory, Wal, LogWriter and executor, and
+// may be on its own disk. All writes of a region go to one stream, in submission order. Writes to
+// different streams are not ordered. A region's stream depends only on its id and the number of
+// streams, so it changes only in Open(), when no write is in progress.
 //
-// Open and Start once each; the rest is safe from any thread.
+// Call Open() and Start() once each. All other methods are safe from any thread.
 class LogStreams {
  public:
-  // How many streams there were, by the node's record, and how many there are to be.
+  // The number of streams that the node has recorded on disk, and the number that it should have.
   struct Count {
     std::size_t recorded = 1;
     std::size_t wanted = 1;
   };
-  // Puts the number of streams on record, durably: from then on a log that is missing is missed.
-  using Record = std::function<Status(std::size_t)>;
+  // Durably records the number of streams, so that later starts can detect a missing stream.
+  using PersistCount = std::function<Status(std::size_t)>;
   struct Opened {
     std::unique_ptr<LogStreams> logs;
-    std::map<RegionId, RegionLog> regions;  // Of all streams.
+    std::map<RegionId, RegionLog> regions;  // The regions of all streams.
     std::uint64_t dropped_tail_bytes = 0;
   };
 
-  // Recovers every stream, and moves the regions that are not at home. The same bounds and errors
-  // as Wal::Open; kCorruption also for a stream that is on record and has no directory or files: a
-  // disk that was not mounted is not taken for one that is new. After a crash at any place it is
-  // called again, with any number.
+  // Recovers every stream and migrates regions that are in the wrong stream for `count.wanted`. The
+  // guarantees and errors of Wal::Open apply. It also returns kCorruption if a recorded stream has
+  // no directory or no files, so an unmounted disk is not mistaken for a new one. After a crash at
+  // any point, it can be called again with any number of streams.
   static Result<Opened> Open(FileSystem& files, const Options& options, Count count,
-                             const Record& record);
-  // A log of one stream, without a record.
+                             const PersistCount& persist_count);
+  // Opens a log with one stream and does not record the count.
   static Result<Opened> Open(FileSystem& files, const Options& options) {
     return Open(files, options, {}, nullptr);
   }
 
-  // Gives each stream its writer; `executors` are as many as there are streams. The executors'
-  // tasks end before this object does. `on_batch` is called by all of them.
+  // Creates a writer for each stream. `executors` must have one element per stream, and their tasks
+  // must finish before this object is destroyed. `on_batch` is called from all of them.
   void Start(const std::vector<Executor*>& executors, const Clock& clock,
              const LogWriter::Options& options,
              const std::function<void(const Status&)>& on_failure,
              const std::function<void(const LogWriter::BatchReport&)>& on_batch);
 
-  // Of the region's home.
-  Wal& WalOf(RegionId region) { return *streams_[HomeOf(region, streams_.size())].wal; }
-  LogWriter& WriterOf(RegionId region) { return *streams_[HomeOf(region, streams_.size())].writer; }
+  // These return the Wal and the writer of the region's stream.
+  Wal& WalOf(RegionId region) { return *streams_[StreamIndexOf(region, streams_.size())].wal; }
+  LogWriter& WriterOf(RegionId region) {
+    return *streams_[StreamIndexOf(region, streams_.size())].writer;
+  }
 
-  // As those of the single log and writer, over all.
+  // These aggregate the Wal and LogWriter methods of the same names over all streams.
   std::map<RegionId, Index> PinningRegions() const;
   std::size_t pending_bytes() const;
   Duration LongestWait() const;
@@ -74,7 +75,7 @@ class LogStreams {
  private:
   struct Stream {
     std::unique_ptr<Wal> wal;
-    std::unique_ptr<LogWriter> writer;  // Goes before its log.
+    std::unique_ptr<LogWriter> writer;  // Declared last so that it is destroyed before `wal`.
   };
   explicit LogStreams(std::vector<Stream> streams) : streams_(std::move(streams)) {}
 

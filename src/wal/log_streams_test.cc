@@ -11,11 +11,11 @@ namespace {
 using sim::Loss;
 using ::testing::HasSubstr;
 using testing::Id;
-using testing::WriteOf;
+using testing::MakeAppend;
 
 constexpr std::uint64_t kRegions = 7;
 
-// A node's log on a simulated disk, with the record of its streams in a file.
+// A node's log on a simulated disk. The number of streams is recorded in a file.
 class Node {
  public:
   explicit Node(std::uint64_t seed = 1) : world(seed), files(world) {}
@@ -40,23 +40,24 @@ class Node {
     files.CutPower(loss);
   }
 
-  // All regions with their entries and states.
-  std::string Text() {
+  // Returns the entries and states of all regions.
+  std::string Dump() {
     std::string all;
     for (const auto& [region, log] : opened.regions) {
-      all += testing::TextOf(opened.logs->WalOf(region), {{region, log}}).value();
+      all += testing::DumpLog(opened.logs->WalOf(region), {{region, log}}).value();
     }
     return all;
   }
 
-  // A log for each region, of several batches and with states.
+  // Writes entries and a state for each region, in several batches.
   void Fill() {
     for (std::uint64_t region = 1; region <= kRegions; ++region) {
       Wal& wal = opened.logs->WalOf(RegionId(region));
-      RegionWrite first = WriteOf(region, Id(region, 1), 2, 3, 300 * region);
+      RegionWrite first = MakeAppend(region, Id(region, 1), 2, 3, 300 * region);
       first.state = "voted " + std::to_string(region);
       RUTILE_CHECK(wal.Write({first}).ok());
-      if (region % 2 == 0) RUTILE_CHECK(wal.Write({WriteOf(region, Id(region + 2, 2), 3, 4)}).ok());
+      if (region % 2 == 0)
+        RUTILE_CHECK(wal.Write({MakeAppend(region, Id(region + 2, 2), 3, 4)}).ok());
       RUTILE_CHECK(wal.Sync().ok());
     }
   }
@@ -68,7 +69,7 @@ class Node {
   LogStreams::Opened opened;
 };
 
-// The regions that a stream has, by itself.
+// Opens one stream on its own and returns the regions in it.
 std::vector<std::uint64_t> RegionsIn(Node& node, std::size_t number) {
   Options own = node.options;
   own.directory = StreamDirectory(own.directory, number);
@@ -82,7 +83,7 @@ std::vector<std::uint64_t> RegionsIn(Node& node, std::size_t number) {
   return regions;
 }
 
-TEST(LogStreams, ARegionIsInTheStreamOfItsNumber) {
+TEST(LogStreams, RegionsAreAssignedToStreamsById) {
   Node node;
   ASSERT_TRUE(node.Open(3).ok());
   node.Fill();
@@ -91,19 +92,19 @@ TEST(LogStreams, ARegionIsInTheStreamOfItsNumber) {
   EXPECT_EQ((std::vector<std::uint64_t>{2, 5}), RegionsIn(node, 2));
 }
 
-TEST(LogStreams, AllIsThereWithAnyOtherNumber) {
+TEST(LogStreams, ChangingTheStreamCountPreservesAllRegions) {
   Node node;
   ASSERT_TRUE(node.Open(1).ok());
   node.Fill();
   ASSERT_TRUE(node.Open(1).ok());
-  const std::string text = node.Text();
+  const std::string text = node.Dump();
   ASSERT_THAT(text, HasSubstr("state voted 7"));
   for (const std::size_t streams : {2U, 5U, 3U, 1U, 4U, 4U, 1U}) {
     ASSERT_TRUE(node.Open(streams).ok());
-    EXPECT_EQ(text, node.Text()) << streams;
+    EXPECT_EQ(text, node.Dump()) << streams;
     EXPECT_EQ(streams, node.recorded());
     EXPECT_EQ(kRegions, node.opened.regions.size());
-    // And it goes on where it was: each region is in its home and nowhere else.
+    // Each region must be in exactly one stream.
     std::size_t found = 0;
     for (std::size_t i = 0; i < streams; ++i) found += RegionsIn(node, i).size();
     EXPECT_EQ(kRegions, found) << streams;
@@ -116,7 +117,7 @@ TEST(LogStreams, AStreamThatCannotBeListedIsNotMissing) {
   ASSERT_TRUE(node.Open(2).ok());
   node.Fill();
   ASSERT_TRUE(node.Open(2).ok());
-  const std::string text = node.Text();
+  const std::string text = node.Dump();
   for (const std::size_t streams : {1U, 2U, 3U}) {
     node.files.SetFailureRate(sim::SimFileSystem::Operation::kList, 1'000'000);
     const Status status = node.Open(streams);
@@ -125,12 +126,12 @@ TEST(LogStreams, AStreamThatCannotBeListedIsNotMissing) {
     node.files.SetFailureRate(sim::SimFileSystem::Operation::kList, 0);
   }
   ASSERT_TRUE(node.Open(2).ok());
-  EXPECT_EQ(node.Text(), text);
+  EXPECT_EQ(node.Dump(), text);
 }
 
-// While regions move the power goes during each change of the disk in turn; whatever number of
-// streams the node is started with next, nothing is lost, doubled or stale.
-TEST(LogStreams, APowerCutAtAnyMomentOfAMoveLosesNothing) {
+// The power fails at each disk operation of a migration in turn. Whatever stream count the node
+// restarts with, nothing is lost, duplicated or stale.
+TEST(LogStreams, APowerFailureAtAnyPointOfAMigrationLosesNothing) {
   std::size_t cuts = 0;
   struct Move {
     std::size_t from, to, then;
@@ -142,14 +143,14 @@ TEST(LogStreams, APowerCutAtAnyMomentOfAMoveLosesNothing) {
       ASSERT_TRUE(node.Open(move.from).ok());
       node.Fill();
       ASSERT_TRUE(node.Open(move.from).ok());
-      const std::string text = node.Text();
+      const std::string text = node.Dump();
       node.files.FailPowerAfter(changes);
       const bool moved = node.Open(move.to).ok();
       node.CutPower(changes % 3 == 0 ? Loss::kAll : Loss::kAny);
       const Status status = node.Open(move.then);
       ASSERT_TRUE(status.ok()) << status.ToString() << " after " << changes << " changes, "
                                << move.from << " to " << move.to << " to " << move.then;
-      ASSERT_EQ(text, node.Text()) << changes;
+      ASSERT_EQ(text, node.Dump()) << changes;
       ++cuts;
       if (moved) break;
       changes += testing::kStride - 1;
@@ -158,7 +159,7 @@ TEST(LogStreams, APowerCutAtAnyMomentOfAMoveLosesNothing) {
   EXPECT_GT(cuts * testing::kStride, 300U);
 }
 
-TEST(LogStreams, ADiskThatIsNotThereIsMissed) {
+TEST(LogStreams, AMissingStreamIsDetected) {
   Node node;
   ASSERT_TRUE(node.Open(3).ok());
   node.Fill();
@@ -168,11 +169,11 @@ TEST(LogStreams, ADiskThatIsNotThereIsMissed) {
   for (const std::size_t streams : {3U, 1U, 4U}) {
     const Status status = node.Open(streams);
     EXPECT_EQ(Code::kCorruption, status.code());
-    EXPECT_THAT(status.ToString(), HasSubstr("wal.1: this node keeps a part of its log here"));
+    EXPECT_THAT(status.ToString(), HasSubstr("wal.1: a WAL stream of this node is missing"));
   }
 }
 
-TEST(LogStreams, WhatAStreamThatWasGivenUpLeftBehindIsNotRead) {
+TEST(LogStreams, LeftoverFilesOfARemovedStreamAreIgnored) {
   Node node;
   ASSERT_TRUE(node.Open(2).ok());
   node.Fill();
@@ -181,12 +182,12 @@ TEST(LogStreams, WhatAStreamThatWasGivenUpLeftBehindIsNotRead) {
   std::map<std::string, std::string> old;
   for (const std::string& name : names) old[name] = node.files.ReadAll("wal.1/" + name).value();
   ASSERT_TRUE(node.Open(1).ok());
-  RegionWrite more = WriteOf(1, Id(4, 2), 5, 1);
+  RegionWrite more = MakeAppend(1, Id(4, 2), 5, 1);
   more.state = "voted again";
   ASSERT_TRUE(node.opened.logs->WalOf(RegionId(1)).Write({more}).ok());
   ASSERT_TRUE(node.opened.logs->WalOf(RegionId(1)).Sync().ok());
   node.opened = {};
-  // As if the power had gone before the files were removed.
+  // Simulate a power failure before the files were removed.
   for (const auto& [name, bytes] : old) {
     ASSERT_TRUE(node.files.Create("wal.1/" + name).value()->WriteAt(0, bytes).ok());
   }
@@ -209,12 +210,12 @@ TEST(LogStreams, EachStreamHasAWriterOfItsOwn) {
       {&first, &second}, machine.clock(), {},
       [](const Status& status) { ADD_FAILURE() << status.ToString(); },
       [&](const LogWriter::BatchReport&) { ++batches; });
-  // The first writer stands still; the other's regions do not notice.
+  // Pausing the first writer must not affect the regions of the second.
   first.Pause();
   std::vector<std::uint64_t> done;
   for (std::uint64_t region = 1; region <= 4; ++region) {
     opened.logs->WriterOf(RegionId(region))
-        .Submit(WriteOf(region, Id(5, 1), 1, 2), [&done, region] { done.push_back(region); });
+        .Submit(MakeAppend(region, Id(5, 1), 1, 2), [&done, region] { done.push_back(region); });
   }
   EXPECT_GT(opened.logs->pending_bytes(), 0U);
   world.RunFor(Milliseconds(500));

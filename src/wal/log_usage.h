@@ -14,38 +14,42 @@
 
 namespace rutile::wal {
 
-// Who needs how much of the space that a log takes. Bytes are those of payload blocks.
-struct RegionUse {
+// The space that one region uses in a WAL. Byte counts cover payload blocks only.
+struct RegionUsage {
   RegionLog log = {};
-  // Its records contradict each other: the log is not what is said here.
+  // True if the region's records contradict each other, in which case `log` is unreliable.
   bool contradicted = false;
   std::uint64_t live_bytes = 0;
-  std::uint64_t garbage_bytes = 0;  // Cut, compacted or copied since, in segments that are held.
-  std::set<std::uint64_t> segments = {};  // That hold something of it that is needed.
+  // The size of truncated, compacted or rewritten entries in segments that are not yet purged.
+  std::uint64_t garbage_bytes = 0;
+  std::set<std::uint64_t> segments = {};  // The segments that hold live data of the region.
 };
 
+// The space usage of one segment file.
 struct SegmentSpace {
   std::string path = {};
   std::uint64_t file_bytes = 0;
-  std::uint64_t written_bytes = 0;  // Up to where the log ends in it.
+  std::uint64_t written_bytes = 0;  // The offset at which the log ends in this segment.
   std::uint64_t live_bytes = 0;
   std::uint64_t batches = 0;
 };
 
-struct LogUse {
-  std::map<RegionId, RegionUse> regions = {};
+// The space usage of one WAL stream.
+struct LogUsage {
+  std::map<RegionId, RegionUsage> regions = {};
   std::map<std::uint64_t, SegmentSpace> segments = {};
   std::uint64_t spare_files = 0;
   std::uint64_t spare_bytes = 0;
 
   std::uint64_t file_bytes() const;  // Spare files are not counted.
   std::uint64_t live_bytes() const;
-  // The regions that need the oldest segment.
-  std::set<RegionId> Pinning() const;
+  // Returns the regions that have live data in the oldest segment.
+  std::set<RegionId> PinningRegions() const;
 };
 
-// Measures a log that nobody writes; changes nothing. `on_finding` as in LogVisitor.
-Result<LogUse> MeasureLog(FileSystem& files, const std::string& directory,
-                          const std::function<Status(const Finding&)>& on_finding);
+// Measures the space usage of a log without modifying it. The log must not be written concurrently.
+// See LogVisitor for `on_finding`.
+Result<LogUsage> MeasureLog(FileSystem& files, const std::string& directory,
+                            const std::function<Status(const Finding&)>& on_finding);
 
 }  // namespace rutile::wal

@@ -9,27 +9,31 @@
 #include "base/mutex.h"
 #include "wal/wal.h"
 
+// Implements LogWriter, the group commit queue that is declared in wal.h.
 namespace rutile::wal {
 namespace {
 
-// How long to wait for space before trying again. Nothing that has space waits for this.
-constexpr Duration kSpaceRetry = Milliseconds(100);
+// The delay before retrying after a resource shortage. Writes that have space never wait for it.
+constexpr Duration kSpaceRetryInterval = Milliseconds(100);
 
-std::size_t SizeOf(const RegionWrite& write) {
-  std::size_t bytes = 64;  // Its share of headers and items, about.
+std::size_t EstimateSize(const RegionWrite& write) {
+  std::size_t bytes = 64;  // The approximate overhead of its item and batch header.
   if (write.state) bytes += write.state->size();
   for (const Entry& entry : write.slice.entries) bytes += entry.size_bytes();
   return bytes;
 }
 
-// A compaction of what is durable does not care which writes of its region come before it.
-bool OnlyCompacts(const RegionWrite& write) {
-  return write.compact && write.slice.empty() && !write.state && !write.reset && !write.cut &&
+// A write that only compacts durable entries may overtake earlier writes of its region.
+bool IsCompactionOnly(const RegionWrite& write) {
+  return write.compact && write.slice.empty() && !write.state && !write.reset && !write.truncate &&
          !write.clean;
 }
 
 }  // namespace
 
+// The state and logic of a LogWriter. Submit() appends to `pending_` from any thread and posts
+// Run() to the log executor, which writes and syncs one batch at a time. Posted tasks hold a
+// shared_ptr to the queue and stop using the Wal after Close().
 class LogWriter::Queue : public std::enable_shared_from_this<LogWriter::Queue> {
  public:
   Queue(Wal& wal, Executor& executor, const Clock& clock, const Options& options,
@@ -43,7 +47,7 @@ class LogWriter::Queue : public std::enable_shared_from_this<LogWriter::Queue> {
 
   void Submit(RegionWrite write, Task done) {
     Pending pending{.write = std::move(write), .done = std::move(done), .since = clock_.Now()};
-    pending.bytes = SizeOf(pending.write);
+    pending.bytes = EstimateSize(pending.write);
     bool post = false;
     {
       MutexLock lock(mutex_);
@@ -64,7 +68,7 @@ class LogWriter::Queue : public std::enable_shared_from_this<LogWriter::Queue> {
     MutexLock lock(mutex_);
     if (writing_since_) return clock_.Now() - *writing_since_;
     if (pending_.empty()) return {};
-    // Others take the time before they take the lock.
+    // Submit() reads the clock before it takes the lock, so clamp the result at zero.
     return std::max(clock_.Now() - pending_.front().since, Duration(0));
   }
 
@@ -73,6 +77,7 @@ class LogWriter::Queue : public std::enable_shared_from_this<LogWriter::Queue> {
     return space_;
   }
 
+  // Drops all pending writes without completing them, and ignores later ones.
   void Close() {
     std::deque<Pending> dropped;
     MutexLock lock(mutex_);
@@ -94,24 +99,24 @@ class LogWriter::Queue : public std::enable_shared_from_this<LogWriter::Queue> {
     executor_.Post([self = shared_from_this()] { self->Run(); });
   }
 
-  // One batch: everything that has gathered, up to the limit.
+  // Writes and syncs one batch of the pending writes, up to max_batch_bytes.
   void Run() {
-    std::vector<Pending> batch = Take();
+    std::vector<Pending> batch = TakeBatch();
     if (batch.empty()) return;
     const Instant start = clock_.Now();
     BatchReport report{.writes = batch.size(), .oldest_wait = start - batch.front().since};
     for (const Pending& pending : batch) report.bytes += pending.bytes;
     if (on_batch_) report.regions = CountRegions(batch);
     if (Status status = WriteAll(batch); !status.ok()) {
-      if (!MayTryAgain(status)) return Fail(status);
+      if (!IsRetryableError(status)) return Fail(status);
       return WaitForSpace(std::move(batch), status);
     }
-    // Includes the write itself, which goes to the page cache.
+    // The measured time includes the write, which only reaches the page cache.
     if (Status status = wal_.Sync(); !status.ok()) return Fail(status);
     report.sync_time = clock_.Now() - start;
     Finish(batch, report.bytes);
     if (on_batch_) on_batch_(report);
-    PrefillAndCollect();
+    PrefillAndSchedulePurge();
     bool more = false;
     {
       MutexLock lock(mutex_);
@@ -130,7 +135,7 @@ class LogWriter::Queue : public std::enable_shared_from_this<LogWriter::Queue> {
         std::distance(regions.begin(), std::unique(regions.begin(), regions.end())));
   }
 
-  std::vector<Pending> Take() {
+  std::vector<Pending> TakeBatch() {
     std::vector<Pending> batch;
     MutexLock lock(mutex_);
     std::size_t bytes = 0;
@@ -158,7 +163,7 @@ class LogWriter::Queue : public std::enable_shared_from_this<LogWriter::Queue> {
     return status;
   }
 
-  // The writes are durable.
+  // Completes the writes of a batch that has become durable.
   void Finish(std::vector<Pending>& batch, std::size_t bytes) {
     {
       MutexLock lock(mutex_);
@@ -170,6 +175,7 @@ class LogWriter::Queue : public std::enable_shared_from_this<LogWriter::Queue> {
     }
   }
 
+  // Requeues a batch after a retryable error, tries to free space, and schedules a retry.
   void WaitForSpace(std::vector<Pending> batch, const Status& status) {
     std::vector<Pending> compactions;
     {
@@ -181,7 +187,7 @@ class LogWriter::Queue : public std::enable_shared_from_this<LogWriter::Queue> {
                       std::make_move_iterator(batch.end()));
       std::deque<Pending> rest;
       for (Pending& pending : pending_) {
-        if (OnlyCompacts(pending.write)) {
+        if (IsCompactionOnly(pending.write)) {
           compactions.push_back(std::move(pending));
         } else {
           rest.push_back(std::move(pending));
@@ -189,13 +195,13 @@ class LogWriter::Queue : public std::enable_shared_from_this<LogWriter::Queue> {
       }
       pending_ = std::move(rest);
     }
-    RUTILE_SOMETIMES(!compactions.empty(), "wal: compactions pass by writes that wait for space");
-    if (Status made = MakeSpace(compactions); !made.ok()) return Fail(made);
-    executor_.PostAfter(kSpaceRetry, [self = shared_from_this()] { self->Run(); });
+    RUTILE_SOMETIMES(!compactions.empty(), "wal: compactions overtake writes that wait for space");
+    if (Status reclaimed = ReclaimSpace(compactions); !reclaimed.ok()) return Fail(reclaimed);
+    executor_.PostAfter(kSpaceRetryInterval, [self = shared_from_this()] { self->Run(); });
   }
 
-  // Writes the compactions that wait, and lets the log give back what they free.
-  Status MakeSpace(std::vector<Pending>& compactions) {
+  // Writes the waiting compactions, and then purges the segments that they release.
+  Status ReclaimSpace(std::vector<Pending>& compactions) {
     if (!compactions.empty()) {
       std::size_t bytes = 0;
       for (const Pending& pending : compactions) bytes += pending.bytes;
@@ -203,7 +209,7 @@ class LogWriter::Queue : public std::enable_shared_from_this<LogWriter::Queue> {
       if (status.ok()) {
         RUTILE_RETURN_IF_ERROR(wal_.Sync());
         Finish(compactions, bytes);
-      } else if (MayTryAgain(status)) {
+      } else if (IsRetryableError(status)) {
         MutexLock lock(mutex_);
         pending_.insert(pending_.end(), std::make_move_iterator(compactions.begin()),
                         std::make_move_iterator(compactions.end()));
@@ -211,14 +217,15 @@ class LogWriter::Queue : public std::enable_shared_from_this<LogWriter::Queue> {
         return status;
       }
     }
-    const Status status = wal_.Collect();
-    return MayTryAgain(status) ? Status() : status;
+    const Status status = wal_.Purge();
+    return IsRetryableError(status) ? Status() : status;
   }
 
-  // False when the log has failed.
+  // Continues preparing the next segment and updates `space_`. Returns false if the log has failed
+  // permanently.
   bool Prefill() {
     const Status status = wal_.Prefill();
-    const bool lacks_space = MayTryAgain(status);
+    const bool lacks_space = IsRetryableError(status);
     if (!status.ok() && !lacks_space) {
       Fail(status);
       return false;
@@ -227,9 +234,11 @@ class LogWriter::Queue : public std::enable_shared_from_this<LogWriter::Queue> {
       MutexLock lock(mutex_);
       space_ = status;
     }
-    // While growth is refused there may be no batch after which to find out that there is space.
+    // While the node rejects writes, there may be no further batch to notice that space is
+    // available again, so poll for it.
     if (lacks_space && !std::exchange(prefill_armed_, true)) {
-      executor_.PostAfter(kSpaceRetry, [self = shared_from_this()] { self->RetryPrefill(); });
+      executor_.PostAfter(kSpaceRetryInterval,
+                          [self = shared_from_this()] { self->RetryPrefill(); });
     }
     return true;
   }
@@ -243,32 +252,32 @@ class LogWriter::Queue : public std::enable_shared_from_this<LogWriter::Queue> {
     Prefill();
   }
 
-  void PrefillAndCollect() {
-    if (!Prefill() || std::exchange(collect_armed_, true)) return;
-    executor_.PostAfter(options_.collect_every, [self = shared_from_this()] { self->Collect(); });
+  void PrefillAndSchedulePurge() {
+    if (!Prefill() || std::exchange(purge_armed_, true)) return;
+    executor_.PostAfter(options_.purge_interval, [self = shared_from_this()] { self->Purge(); });
   }
 
-  void Collect() {
+  void Purge() {
     {
       MutexLock lock(mutex_);
       if (closed_) return;
     }
-    // Armed again by the next batch: a log that is not written to has nothing to collect.
-    collect_armed_ = false;
-    const Status status = wal_.Collect();
-    const bool lacks_space = MayTryAgain(status);
+    // The next batch schedules the next purge. An idle log has nothing new to purge.
+    purge_armed_ = false;
+    const Status status = wal_.Purge();
+    const bool lacks_space = IsRetryableError(status);
     if (!status.ok() && !lacks_space) return Fail(status);
-    if (!wal_.NeedsCollect()) return;
-    // What is copied fills segments too, and nobody is to wait until the next one is prepared.
+    if (!wal_.NeedsPurge()) return;
+    // Rewritten data fills segments too. Keep preparing the next one so that no write waits for it.
     if (!Prefill()) return;
-    collect_armed_ = true;
-    auto again = [self = shared_from_this()] { self->Collect(); };
-    if (lacks_space) return executor_.PostAfter(kSpaceRetry, std::move(again));
-    executor_.Post(std::move(again));  // Behind the writes that have come meanwhile.
+    purge_armed_ = true;
+    auto again = [self = shared_from_this()] { self->Purge(); };
+    if (lacks_space) return executor_.PostAfter(kSpaceRetryInterval, std::move(again));
+    executor_.Post(std::move(again));  // Writes that arrived meanwhile run first.
   }
 
-  // Nothing is written or completed any more. Submitted writes are dropped without a word: their
-  // owners are about to be stopped by the node.
+  // Stops the writer permanently. Pending writes are dropped without calling their callbacks,
+  // because the node is about to stop their replicas.
   void Fail(const Status& status) {
     Close();
     if (on_failure_) std::exchange(on_failure_, nullptr)(status);
@@ -279,18 +288,18 @@ class LogWriter::Queue : public std::enable_shared_from_this<LogWriter::Queue> {
   const Clock& clock_;
   const Options options_;
 
-  // Only on the log executor.
+  // These fields are used only on the log executor.
   OnFailure on_failure_;
   OnBatch on_batch_;
-  bool collect_armed_ = false;
-  bool prefill_armed_ = false;
+  bool purge_armed_ = false;    // A Purge() is scheduled.
+  bool prefill_armed_ = false;  // A RetryPrefill() is scheduled.
 
   mutable Mutex mutex_;
   std::deque<Pending> pending_ GUARDED_BY(mutex_);
   std::size_t pending_bytes_ GUARDED_BY(mutex_) = 0;
-  // The oldest of the batch that is being written.
+  // The submission time of the oldest write in the batch that is being written.
   std::optional<Instant> writing_since_ GUARDED_BY(mutex_);
-  bool scheduled_ GUARDED_BY(mutex_) = false;  // A Run is posted or running.
+  bool scheduled_ GUARDED_BY(mutex_) = false;  // A Run() is posted or running.
   bool closed_ GUARDED_BY(mutex_) = false;
   Status space_ GUARDED_BY(mutex_);
 };

@@ -16,8 +16,8 @@ namespace {
 using ::testing::ElementsAre;
 using ::testing::HasSubstr;
 using testing::Id;
+using testing::MakeAppend;
 using testing::Rig;
-using testing::WriteOf;
 
 class LogWriterTest : public ::testing::Test {
  protected:
@@ -32,10 +32,10 @@ class LogWriterTest : public ::testing::Test {
         [this](const LogWriter::BatchReport& report) { reports.push_back(report); });
   }
   void Submit(std::uint64_t region, std::uint64_t after, std::size_t bytes = 10) {
-    writer->Submit(WriteOf(region, Id(after, after == 0 ? 0 : 1), 1, 1, bytes),
+    writer->Submit(MakeAppend(region, Id(after, after == 0 ? 0 : 1), 1, 1, bytes),
                    [this, region, after] { done.push_back(region * 100 + after + 1); });
   }
-  void Settle() { world().RunFor(Milliseconds(1)); }
+  void RunBriefly() { world().RunFor(Milliseconds(1)); }
   sim::World& world() { return rig.world; }
 
   Rig rig;
@@ -53,22 +53,22 @@ TEST_F(LogWriterTest, DoneRunsInOrderAfterTheSync) {
   Submit(1, 1);
   EXPECT_TRUE(done.empty());
   EXPECT_GT(writer->pending_bytes(), 0u);
-  Settle();
+  RunBriefly();
   EXPECT_THAT(done, ElementsAre(101, 201, 102));
   EXPECT_EQ(writer->pending_bytes(), 0u);
-  // Nothing that was acknowledged is lost with the power.
+  // Acknowledged writes survive a power failure.
   rig.opened = {};
   rig.files.CutPower(sim::Loss::kAll);
-  EXPECT_THAT(rig.Reopened(), HasSubstr("last 2@1"));
+  EXPECT_THAT(rig.ReopenAndDump(), HasSubstr("last 2@1"));
 }
 
-TEST_F(LogWriterTest, WhatGathersDuringASyncSharesTheNextOne) {
+TEST_F(LogWriterTest, WritesSubmittedDuringASyncShareTheNextOne) {
   rig.files.SetLatency(sim::SimFileSystem::Operation::kSync,
                        {.min = Milliseconds(10), .max = Milliseconds(10)});
   Submit(1, 0);
   world().RunFor(Microseconds(100));
   const std::uint64_t syncs = rig.opened.wal->stats().syncs;
-  // The disk is busy; what comes now waits for it together.
+  // The disk is busy, so these writes queue up and form one batch.
   for (std::uint64_t region = 2; region < 42; ++region) Submit(region, 0);
   world().RunFor(Milliseconds(25));
   EXPECT_EQ(done.size(), 41u);
@@ -79,7 +79,7 @@ TEST_F(LogWriterTest, WhatGathersDuringASyncSharesTheNextOne) {
   EXPECT_EQ(reports[1].sync_time, Milliseconds(10));
 }
 
-TEST_F(LogWriterTest, TellsHowLongTheOldestWriteHasWaited) {
+TEST_F(LogWriterTest, ReportsHowLongTheOldestWriteHasWaited) {
   EXPECT_EQ(writer->LongestWait(), Duration(0));
   rig.files.SetLatency(sim::SimFileSystem::Operation::kSync,
                        {.min = Milliseconds(10), .max = Milliseconds(10)});
@@ -93,7 +93,7 @@ TEST_F(LogWriterTest, TellsHowLongTheOldestWriteHasWaited) {
     if (change.starts_with("sync ")) seen = writer->LongestWait();
   });
   world().RunFor(Milliseconds(20));
-  EXPECT_GE(seen, Milliseconds(7)) << "and while it is";
+  EXPECT_GE(seen, Milliseconds(7)) << "while it is being written";
   EXPECT_EQ(done.size(), 2u);
   EXPECT_EQ(writer->LongestWait(), Duration(0));
   rig.files.SetObserver(nullptr);
@@ -107,43 +107,43 @@ TEST_F(LogWriterTest, ABatchHasALimit) {
   Start({.max_batch_bytes = 3000});
   for (std::uint64_t i = 0; i < 5; ++i) Submit(1, i, 1000);
   Submit(2, 0, 9000);
-  Settle();
+  RunBriefly();
   EXPECT_THAT(done, ElementsAre(101, 102, 103, 104, 105, 201));
   ASSERT_EQ(reports.size(), 4u);
   for (std::size_t i = 0; i < 3; ++i) EXPECT_LE(reports[i].bytes, 3000u);
   EXPECT_EQ(reports[3].writes, 1u);
 }
 
-TEST_F(LogWriterTest, AFailureIsToldOnceAndNothingIsAcknowledgedAfterwards) {
+TEST_F(LogWriterTest, AFailureIsReportedOnceAndNothingIsAcknowledgedAfterwards) {
   Submit(1, 0);
-  Settle();
+  RunBriefly();
   rig.files.FailNext(sim::SimFileSystem::Operation::kSync);
   Submit(1, 1);
   Submit(2, 0);
-  Settle();
+  RunBriefly();
   Submit(3, 0);
-  Settle();
+  RunBriefly();
   EXPECT_THAT(done, ElementsAre(101));
   ASSERT_EQ(failures.size(), 1u);
   EXPECT_THAT(failures[0], HasSubstr("Input/output error"));
   EXPECT_EQ(writer->pending_bytes(), 0u);
 }
 
-TEST_F(LogWriterTest, AnIdleLogWakesNobody) {
-  Start({.collect_every = Seconds(1)});
+TEST_F(LogWriterTest, AnIdleLogSchedulesNoTasks) {
+  Start({.purge_interval = Seconds(1)});
   Submit(1, 0);
   world().RunFor(Seconds(3));
   const std::uint64_t events = world().events();
   const std::uint64_t batches = rig.opened.wal->stats().batches;
   world().RunFor(Seconds(1000));
   EXPECT_EQ(world().events(), events);
-  EXPECT_EQ(batches, 2u);  // The write, and its watermark.
+  EXPECT_EQ(batches, 2u);  // One batch is the write, and one is its watermark.
 }
 
-TEST_F(LogWriterTest, CollectsNowAndThen) {
-  Start({.collect_every = Seconds(1)});
+TEST_F(LogWriterTest, PurgesPeriodically) {
+  Start({.purge_interval = Seconds(1)});
   for (std::uint64_t i = 0; i < 200; ++i) {
-    RegionWrite write = WriteOf(1, Id(i, i == 0 ? 0 : 1), 1, 1, 1000);
+    RegionWrite write = MakeAppend(1, Id(i, i == 0 ? 0 : 1), 1, 1, 1000);
     write.compact = write.slice.last();
     writer->Submit(std::move(write), [] {});
     world().RunFor(Milliseconds(100));
@@ -157,7 +157,7 @@ TEST_F(LogWriterTest, WaitsForSpaceAndCompactionsOvertake) {
   std::uint64_t last = 0;
   rig.files.SetCapacity(rig.files.used_bytes() + 1000);
   for (; last < 40; ++last) Submit(1, last, 1000);
-  Settle();
+  RunBriefly();
   const std::uint64_t reached = done.size();
   EXPECT_GT(reached, 5u);
   EXPECT_LT(reached, 40u);
@@ -177,16 +177,16 @@ TEST_F(LogWriterTest, WaitsForSpaceAndCompactionsOvertake) {
   EXPECT_TRUE(failures.empty());
 }
 
-TEST_F(LogWriterTest, SeesThatSpaceIsBackWithoutBeingWrittenTo) {
+TEST_F(LogWriterTest, DetectsFreedSpaceWithoutNewWrites) {
   Start({.max_batch_bytes = 2000});
   rig.files.SetCapacity(rig.files.used_bytes() + 1000);
   std::uint64_t last = 0;
   while (last < 40 && writer->space().ok()) {
     Submit(1, last++, 1000);
-    Settle();
+    RunBriefly();
   }
   ASSERT_EQ(writer->space().code(), Code::kResourceExhausted);
-  ASSERT_EQ(done.size(), last);  // Foreseen: nothing has had to wait yet.
+  ASSERT_EQ(done.size(), last);  // The shortage is reported before any write has to wait.
   world().RunFor(Seconds(10));
   EXPECT_EQ(writer->space().code(), Code::kResourceExhausted);
   rig.files.SetCapacity(std::uint64_t{1} << 30);
@@ -198,7 +198,7 @@ TEST_F(LogWriterTest, SeesThatSpaceIsBackWithoutBeingWrittenTo) {
 TEST_F(LogWriterTest, TasksMayOutliveTheWriter) {
   Submit(1, 0);
   writer.reset();
-  Settle();
+  RunBriefly();
   EXPECT_TRUE(done.empty());
 }
 

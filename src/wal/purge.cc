@@ -8,162 +8,165 @@
 #include "wal/format/read_extent.h"
 #include "wal/wal_impl.h"
 
+// The garbage collection of WalImpl. Segments are purged oldest first. If little live data remains
+// in the oldest segment, that data is rewritten to the active segment so that the old one can go.
 namespace rutile::wal {
 namespace {
 
-// What one call of Collect copies at most: writes wait for it. No more than one of their batches,
-// and what takes some milliseconds to read piece by piece.
-constexpr std::uint64_t kMoveBytes = std::uint64_t{1} << 20;
-constexpr std::size_t kMovePieces = 1000;
-// What it gives back at most of files that are not needed any more.
-constexpr std::uint64_t kDiscardBytes = std::uint64_t{8} << 20;
-// How much goes into one batch; entries count as they are before they are compressed.
-constexpr std::uint64_t kMoveBatchBytes = std::uint64_t{1} << 20;
-// Small pieces that follow each other are copied as one, up to this size: who reads one of its
-// entries reads all of it.
-constexpr std::uint64_t kJoinedBytes = std::uint64_t{64} << 10;
-// A segment with no more than this part of it alive is emptied as soon as it is not one of the
-// newest; copying costs at most this share of what is won.
-constexpr std::uint64_t kCheapShare = 8;
-// What a region must hold in too old segments to be named as pinning them; less is copied.
-constexpr std::uint64_t kHeavyBytes = std::uint64_t{64} << 10;
+// Limits on how much one Purge() rewrites, because writes wait for it. They correspond to one
+// LogWriter batch and to a few milliseconds of reading extents one by one.
+constexpr std::uint64_t kMaxRewriteBytes = std::uint64_t{1} << 20;
+constexpr std::size_t kMaxRewriteTasks = 1000;
+// The limit on how many bytes of obsolete files one Purge() frees.
+constexpr std::uint64_t kMaxDiscardBytes = std::uint64_t{8} << 20;
+// The target size of a rewritten batch, measured before compression.
+constexpr std::uint64_t kRewriteBatchBytes = std::uint64_t{1} << 20;
+// Small consecutive extents are coalesced up to this size. It is limited because reading one entry
+// reads its whole block.
+constexpr std::uint64_t kMaxCoalescedBytes = std::uint64_t{64} << 10;
+// An old segment is always rewritten if at most 1/8 of it is live, because the copy costs little
+// compared with the space that it frees.
+constexpr std::uint64_t kCheapRewriteDivisor = 8;
+// PinningRegions() reports a region only if it has at least this much live data in old segments.
+// Smaller amounts are left for Purge() to rewrite.
+constexpr std::uint64_t kMinPinningBytes = std::uint64_t{64} << 10;
 
 }  // namespace
 
-std::uint64_t WalImpl::FirstNeeded() const {
+std::uint64_t WalImpl::FirstNeededSegment() const {
   MutexLock lock(mutex_);
-  const auto& needed = index_.use().segments();
+  const auto& needed = index_.usage().segments();
   return needed.empty() ? active_->header.segment : needed.begin()->first;
 }
 
-std::optional<std::uint64_t> WalImpl::SegmentToEmpty() const {
+std::optional<std::uint64_t> WalImpl::PickSegmentToRewrite() const {
   for (const auto& [number, segment] : segments_) {
-    const SegmentUse::Use use = index_.use().Of(number);
-    if (use.references == 0) continue;
-    // The active segment and the one before are left alone: most of what is in them goes by itself.
+    const SegmentUsage::Usage usage = index_.usage().Get(number);
+    if (usage.references == 0) continue;
+    // Skip the active segment and its predecessor. Most of their entries will be compacted soon.
     if (number + 1 >= active_->header.segment) return std::nullopt;
-    const bool cheap = use.live_bytes <= segment->header.bytes / kCheapShare;
-    // Too many segments, and most of what is in them is dead, but behind an old one that is not:
-    // copying that one, whatever it costs, wins more than it costs.
+    const bool cheap = usage.live_bytes <= segment->header.bytes / kCheapRewriteDivisor;
+    // If there are too many segments and they are mostly garbage, this one is blocking the purge of
+    // the others. Rewriting it then frees more than it copies, however much of it is live.
     const std::uint64_t count = active_->header.segment - number + 1;
-    const bool crowded = count > static_cast<std::uint64_t>(options_.max_segments) &&
-                         index_.use().total_live_bytes() < count * options_.segment_bytes / 2;
-    RUTILE_SOMETIMES(crowded && !cheap, "wal: a segment with much in it is emptied");
-    return cheap || crowded ? std::optional(number) : std::nullopt;
+    const bool over_limit = count > static_cast<std::uint64_t>(options_.max_segments) &&
+                            index_.usage().total_live_bytes() < count * options_.segment_bytes / 2;
+    RUTILE_SOMETIMES(over_limit && !cheap, "wal: a segment with much live data is rewritten");
+    return cheap || over_limit ? std::optional(number) : std::nullopt;
   }
   return std::nullopt;
 }
 
-std::vector<WalImpl::Move> WalImpl::PlanMoves() {
-  std::vector<Move> moves;
+std::vector<WalImpl::RewriteTask> WalImpl::PlanRewrite() {
+  std::vector<RewriteTask> tasks;
   MutexLock lock(mutex_);
-  const std::optional<std::uint64_t> segment = SegmentToEmpty();
-  if (!segment) return moves;
+  const std::optional<std::uint64_t> segment = PickSegmentToRewrite();
+  if (!segment) return tasks;
   std::uint64_t bytes = 0;
-  const auto add = [&](RegionId region, const std::optional<Piece>& piece, std::uint64_t size) {
-    moves.push_back({.region = region, .piece = piece});
+  const auto add = [&](RegionId region, const std::optional<Extent>& extent, std::uint64_t size) {
+    tasks.push_back({.region = region, .extent = extent});
     bytes += size;
-    needs_collect_ = bytes >= kMoveBytes || moves.size() >= kMovePieces;
+    needs_purge_ = bytes >= kMaxRewriteBytes || tasks.size() >= kMaxRewriteTasks;
   };
   for (const auto& [id, region] : index_.regions()) {
-    std::uint64_t left = region.use.Of(*segment).references;
+    std::uint64_t left = region.usage.Get(*segment).references;
     if (left > 0 && region.state_segment == *segment) {
       add(id, std::nullopt, region.state.size());
       --left;
     }
-    for (auto at = region.pieces.begin(); left > 0 && !needs_collect_; ++at) {
+    for (auto at = region.extents.begin(); left > 0 && !needs_purge_; ++at) {
       if (at->second.segment != *segment) continue;
       add(id, at->second, at->second.live_bytes);
       --left;
     }
-    if (!moves.empty() && RUTILE_BUGGIFY("buggify wal: less is moved in a turn")) {
-      needs_collect_ = true;
+    if (!tasks.empty() && RUTILE_BUGGIFY("buggify wal: less is moved in a turn")) {
+      needs_purge_ = true;
     }
-    if (needs_collect_) break;
+    if (needs_purge_) break;
   }
-  return moves;
+  return tasks;
 }
 
-Status WalImpl::MoveRemains() {
-  const std::vector<Move> moves = PlanMoves();
-  if (moves.empty()) return Status();
-  RUTILE_SOMETIMES(true, "wal: what is left of a segment is moved");
-  RUTILE_SOMETIMES(needs_collect_, "wal: a segment is emptied in several turns");
-  return WriteMoves(moves);
+Status WalImpl::RewriteOldestSegment() {
+  const std::vector<RewriteTask> tasks = PlanRewrite();
+  if (tasks.empty()) return Status();
+  RUTILE_SOMETIMES(true, "wal: the live data of a segment is rewritten");
+  RUTILE_SOMETIMES(needs_purge_, "wal: a segment is rewritten over several purges");
+  return ExecuteRewrite(tasks);
 }
 
-// As a record of a region that changes nothing.
-Item WalImpl::ItemFor(const Move& move) const {
+// Returns an item that restates the region's current log bounds, so it changes nothing logically.
+Item WalImpl::MakeRewriteItem(const RewriteTask& task) const {
   MutexLock lock(mutex_);
-  const RegionIndex& region = *index_.Find(move.region);
-  Item item{.region = move.region,
+  const RegionIndex& region = *index_.Find(task.region);
+  Item item{.region = task.region,
             .peer = region.peer,
             .term = region.mark_term,
             .epoch = region.mark_epoch,
             .base = region.base,
             .prev = region.last};
-  if (!move.piece) {
+  if (!task.extent) {
     item.state = region.state;
     return item;
   }
-  const Index before = move.piece->first.Prev();
+  const Index before = task.extent->first.Prev();
   item.moved = true;
   item.last = region.last;
   item.prev = {.term = region.TermAt(before).value_or(Term()), .index = before};
   return item;
 }
 
-Result<Entries> WalImpl::ReadMove(const Move& move) const {
+Result<Entries> WalImpl::ReadRewriteEntries(const RewriteTask& task) const {
   std::shared_ptr<Segment> segment;
   {
     MutexLock lock(mutex_);
-    segment = segments_.at(move.piece->segment);
+    segment = segments_.at(task.extent->segment);
   }
-  return ReadPiece(*segment, move.region, *move.piece);
+  return ReadExtentEntries(*segment, task.region, *task.extent);
 }
 
-Status WalImpl::WriteMoves(const std::vector<Move>& moves) {
+Status WalImpl::ExecuteRewrite(const std::vector<RewriteTask>& tasks) {
   std::vector<PlannedItem> items;
-  std::deque<Entries> entries;  // What items point to.
-  std::uint64_t bytes = 0;      // Of the batch,
-  std::uint64_t joined = 0;     // and of its last item.
-  for (const Move& move : moves) {
-    if (bytes >= kMoveBatchBytes) {
-      RUTILE_RETURN_IF_ERROR(AppendMoves(std::exchange(items, {})));
+  std::deque<Entries> entries;  // Owns the entries that `items` point to.
+  std::uint64_t bytes = 0;      // The size of the current batch.
+  std::uint64_t coalesced = 0;  // The size of the batch's last item.
+  for (const RewriteTask& task : tasks) {
+    if (bytes >= kRewriteBatchBytes) {
+      RUTILE_RETURN_IF_ERROR(AppendRewriteBatch(std::exchange(items, {})));
       entries.clear();
       bytes = 0;
     }
-    if (!move.piece) {
-      items.push_back({.item = ItemFor(move)});
+    if (!task.extent) {
+      items.push_back({.item = MakeRewriteItem(task)});
       bytes += items.back().item.state->size();
       continue;
     }
-    RUTILE_ASSIGN_OR_RETURN(Entries read, ReadMove(move));
-    // More than it takes on disk, where it is compressed.
+    RUTILE_ASSIGN_OR_RETURN(Entries read, ReadRewriteEntries(task));
+    // Use the uncompressed size, which may exceed the size on disk.
     std::uint64_t size = 0;
     for (const Entry& entry : read) size += entry.size_bytes();
     bytes += size;
     const bool follows = !items.empty() && items.back().item.moved &&
-                         items.back().item.region == move.region &&
-                         items.back().item.LastEntry().index == move.piece->first.Prev();
-    if (follows && joined + size <= kJoinedBytes) {
-      joined += size;
+                         items.back().item.region == task.region &&
+                         items.back().item.LastEntry().index == task.extent->first.Prev();
+    if (follows && coalesced + size <= kMaxCoalescedBytes) {
+      coalesced += size;
       std::move(read.begin(), read.end(), std::back_inserter(entries.back()));
     } else {
-      joined = size;
+      coalesced = size;
       entries.push_back(std::move(read));
-      items.push_back({.item = ItemFor(move), .entries = &entries.back()});
+      items.push_back({.item = MakeRewriteItem(task), .entries = &entries.back()});
     }
     EntryRuns& runs = items.back().item.runs;
-    if (runs.empty() || runs.back().term != move.piece->term) {
-      runs.push_back({.term = move.piece->term, .count = 0});
+    if (runs.empty() || runs.back().term != task.extent->term) {
+      runs.push_back({.term = task.extent->term, .count = 0});
     }
-    runs.back().count += move.piece->count;
+    runs.back().count += task.extent->count;
   }
-  return AppendMoves(std::move(items));
+  return AppendRewriteBatch(std::move(items));
 }
 
-Status WalImpl::AppendMoves(std::vector<PlannedItem> items) {
+Status WalImpl::AppendRewriteBatch(std::vector<PlannedItem> items) {
   RUTILE_RETURN_IF_ERROR(Append(std::move(items), 2 * kBatchHeaderBytes));
   data_end_ = end_;
   return Status();
@@ -179,48 +182,49 @@ Status WalImpl::RetireBelow(std::uint64_t first) {
     }
     segment->retired.store(true);
     RUTILE_RETURN_IF_ERROR(
-        Settle(segment_files_.Retire(segment->header.segment, segment->header.bytes)));
+        FailUnlessRetryable(segment_files_.Retire(segment->header.segment, segment->header.bytes)));
     MutexLock lock(mutex_);
     segments_.erase(segments_.begin());
   }
-  RUTILE_RETURN_IF_ERROR(Settle(segment_files_.SyncDirectory()));
+  RUTILE_RETURN_IF_ERROR(FailUnlessRetryable(segment_files_.SyncDirectory()));
   MutexLock lock(mutex_);
   stats_.segments = segments_.size();
   stats_.spare_segments = segment_files_.spares();
   return Status();
 }
 
-Status WalImpl::Collect() {
+Status WalImpl::Purge() {
   RUTILE_RETURN_IF_ERROR(failure_);
-  needs_collect_ = false;
-  RUTILE_RETURN_IF_ERROR(MoveRemains());
-  const std::uint64_t first = FirstNeeded();
-  bool some = false;
+  needs_purge_ = false;
+  RUTILE_RETURN_IF_ERROR(RewriteOldestSegment());
+  const std::uint64_t first = FirstNeededSegment();
+  bool can_retire = false;
   {
     MutexLock lock(mutex_);
-    some = segments_.begin()->first < first;
+    can_retire = segments_.begin()->first < first;
   }
-  if (some) {
-    // First durable in the log, then true of the directory: whatever subset of the renames
-    // survives a crash, recovery knows what is part of the log.
+  if (can_retire) {
+    // Record the new first live segment durably before renaming any file. Recovery then knows which
+    // segments belong to the log, whichever renames survive a crash.
     first_live_ = first;
     RUTILE_RETURN_IF_ERROR(Append({}, 0));
   }
-  // What is copied is durable before what it was copied from goes. And it is so now: else the sync
-  // of the next write would have all of it to bring to the disk.
+  // Rewritten data must be durable before its source is retired. Sync even if nothing is retired,
+  // so that the next foreground write does not have to flush the rewritten data.
   RUTILE_RETURN_IF_ERROR(Sync());
-  if (some) {
+  if (can_retire) {
     RUTILE_RETURN_IF_ERROR(RetireBelow(first));
   } else {
     RUTILE_RETURN_IF_ERROR(WriteWatermark());
   }
-  Status discarded = Settle(segment_files_.Discard(kDiscardBytes));
-  needs_collect_ = needs_collect_ || segment_files_.has_discards();
+  Status discarded = FailUnlessRetryable(segment_files_.Discard(kMaxDiscardBytes));
+  needs_purge_ = needs_purge_ || segment_files_.has_discards();
   return discarded;
 }
 
-// So that damage to the last batch before a quiet time is seen to be damage, and not taken for a
-// torn tail. It needs no sync: lost, it is as if it had never been.
+// Appends an empty batch that records how far the segment is synced. It lets recovery tell damage
+// to the last batch before an idle period from a torn tail. It needs no sync, because losing it is
+// harmless.
 Status WalImpl::WriteWatermark() {
   if (watermark_ < data_end_ && end_ + 2 * kBatchHeaderBytes <= active_->header.bytes) {
     return Append({}, kBatchHeaderBytes);
@@ -228,12 +232,12 @@ Status WalImpl::WriteWatermark() {
   return Status();
 }
 
-std::uint64_t WalImpl::SegmentsSince(RegionId region) const {
+std::uint64_t WalImpl::PinnedSegmentCount(RegionId region) const {
   MutexLock lock(mutex_);
   const RegionIndex* const known = index_.Find(region);
   if (known == nullptr || segments_.empty()) return 0;
-  // Something is always needed: the state, or the newest record.
-  const auto oldest = segments_.lower_bound(known->use.segments().begin()->first);
+  // A known region always references a segment: the one with its state or its newest item.
+  const auto oldest = segments_.lower_bound(known->usage.segments().begin()->first);
   return static_cast<std::uint64_t>(std::distance(oldest, segments_.end()));
 }
 
@@ -243,14 +247,14 @@ std::map<RegionId, Index> WalImpl::PinningRegions() const {
   const auto wanted = static_cast<std::uint64_t>(options_.max_segments);
   if (segments_.size() <= wanted) return pinning;
   const std::uint64_t newest_old = segments_.rbegin()->first - wanted;
-  const std::uint64_t heavy = std::min(kHeavyBytes, options_.segment_bytes / 16);
+  const std::uint64_t min_bytes = std::min(kMinPinningBytes, options_.segment_bytes / 16);
   for (const auto& [id, region] : index_.regions()) {
     std::uint64_t bytes = 0;
-    for (const auto& [segment, use] : region.use.segments()) {
-      if (segment <= newest_old) bytes += use.live_bytes;
+    for (const auto& [segment, usage] : region.usage.segments()) {
+      if (segment <= newest_old) bytes += usage.live_bytes;
     }
-    if (bytes < heavy) continue;
-    const auto last = std::find_if(region.pieces.rbegin(), region.pieces.rend(),
+    if (bytes < min_bytes) continue;
+    const auto last = std::find_if(region.extents.rbegin(), region.extents.rend(),
                                    [&](const auto& at) { return at.second.segment <= newest_old; });
     pinning.emplace(id, last->first);
   }

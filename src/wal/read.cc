@@ -4,17 +4,19 @@
 #include "wal/format/read_extent.h"
 #include "wal/wal_impl.h"
 
+// The read path of WalImpl. A read looks up extents in the index under the mutex, and then reads
+// them from disk without it.
 namespace rutile::wal {
 namespace {
 
-// A reader that lost its segment to recycling looks again. Each time the log has moved on by a
-// whole Collect, so a few times are plenty.
-constexpr int kAttempts = 8;
+// A read is retried if its segment is recycled concurrently. Each retry means that a whole Purge()
+// ran in between, so a few attempts are enough.
+constexpr int kMaxReadAttempts = 8;
 
 }  // namespace
 
-Status WalImpl::FindExtents(RegionId region, Index prev, Index to, std::size_t max_bytes,
-                            LogId* prev_id, std::vector<Extent>* extents) const {
+Status WalImpl::FindReadRanges(RegionId region, Index prev, Index to, std::size_t max_bytes,
+                               LogId* prev_id, std::vector<ReadRange>* ranges) const {
   MutexLock lock(mutex_);
   const RegionIndex* known = index_.Find(region);
   if (known == nullptr) {
@@ -23,50 +25,51 @@ Status WalImpl::FindExtents(RegionId region, Index prev, Index to, std::size_t m
   if (prev < known->base.index || to < prev || prev > known->last.index) {
     return Status(Code::kNotFound, "the log of region " + ToString(region) + " is (" +
                                        ToString(known->base) + ", " + ToString(known->last) +
-                                       "], not what follows " + ToString(prev));
+                                       "], which does not contain the entries after " +
+                                       ToString(prev));
   }
   const std::optional<Term> term = known->TermAt(prev);
   RUTILE_CHECK(term.has_value(), ToString(region));
   *prev_id = {.term = *term, .index = prev};
   std::size_t bytes = 0;
-  for (auto at = known->Find(prev.Next()); at != known->pieces.end(); ++at) {
-    const Piece& piece = at->second;
-    if (piece.first > to || bytes > max_bytes) break;
-    extents->push_back({.piece = piece,
-                        .segment = segments_.at(piece.segment),
-                        .first = std::max(piece.first, prev.Next()),
-                        .last = std::min(piece.last(), to)});
-    bytes += piece.live_bytes;
+  for (auto at = known->Find(prev.Next()); at != known->extents.end(); ++at) {
+    const Extent& extent = at->second;
+    if (extent.first > to || bytes > max_bytes) break;
+    ranges->push_back({.extent = extent,
+                       .segment = segments_.at(extent.segment),
+                       .first = std::max(extent.first, prev.Next()),
+                       .last = std::min(extent.last(), to)});
+    bytes += extent.live_bytes;
   }
-  if (extents->empty() && prev < to) {
+  if (ranges->empty() && prev < to) {
     return Status(Code::kNotFound,
                   "the log of region " + ToString(region) + " ends at " + ToString(known->last));
   }
   return Status();
 }
 
-Result<Entries> WalImpl::ReadExtent(RegionId region, const Extent& extent) const {
-  const Piece& piece = extent.piece;
-  RUTILE_ASSIGN_OR_RETURN(Entries entries, ReadPiece(*extent.segment, region, piece));
+Result<Entries> WalImpl::ReadEntriesInRange(RegionId region, const ReadRange& range) const {
+  const Extent& extent = range.extent;
+  RUTILE_ASSIGN_OR_RETURN(Entries entries, ReadExtentEntries(*range.segment, region, extent));
   const auto begin =
-      entries.begin() + static_cast<std::ptrdiff_t>(extent.first.DistanceFrom(piece.first));
-  const auto end = begin + static_cast<std::ptrdiff_t>(extent.last.DistanceFrom(extent.first) + 1);
+      entries.begin() + static_cast<std::ptrdiff_t>(range.first.DistanceFrom(extent.first));
+  const auto end = begin + static_cast<std::ptrdiff_t>(range.last.DistanceFrom(range.first) + 1);
   return Entries(std::make_move_iterator(begin), std::make_move_iterator(end));
 }
 
 Result<LogSlice> WalImpl::Read(RegionId region, Index prev, Index to, std::size_t max_bytes) {
   for (int attempt = 1;; ++attempt) {
     LogSlice slice;
-    std::vector<Extent> extents;
-    RUTILE_RETURN_IF_ERROR(FindExtents(region, prev, to, max_bytes, &slice.prev, &extents));
+    std::vector<ReadRange> ranges;
+    RUTILE_RETURN_IF_ERROR(FindReadRanges(region, prev, to, max_bytes, &slice.prev, &ranges));
     std::size_t bytes = 0;
     bool retry = false;
-    for (const Extent& extent : extents) {
-      Result<Entries> entries = ReadExtent(region, extent);
+    for (const ReadRange& range : ranges) {
+      Result<Entries> entries = ReadEntriesInRange(region, range);
       if (!entries.ok()) {
-        // Not damage when the file was recycled while it was read: the entries, if they are still
-        // part of the log, are elsewhere now.
-        retry = extent.segment->retired.load() && attempt < kAttempts;
+        // The error is not corruption if the file was recycled during the read. If the entries are
+        // still part of the log, they have been rewritten to another segment.
+        retry = range.segment->retired.load() && attempt < kMaxReadAttempts;
         if (retry) break;
         return entries.status();
       }

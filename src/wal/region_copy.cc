@@ -20,12 +20,12 @@ namespace {
 
 constexpr std::string_view kMagic = "RutileRL";
 constexpr std::uint32_t kVersion = 1;
-constexpr std::size_t kPrefixBytes = 16;  // Magic, version, checksum.
+constexpr std::size_t kPrefixBytes = 16;  // The magic, version and checksum.
 
-Status Damaged(std::uint64_t offset, const std::string& what) {
+Status CorruptFileError(std::uint64_t offset, const std::string& what) {
   return Status(
       Code::kCorruption,
-      fmt::format("at offset {}: {}; export the region again, or take another copy of the file",
+      fmt::format("at offset {}: {}; export the region again, or use another copy of the file",
                   offset, what));
 }
 
@@ -39,8 +39,8 @@ Status ReadEntries(codec::Reader& reader, std::uint64_t file_bytes, LogSlice* sl
     entry.id = {.term = Term(reader.Varint()), .index = index};
     const std::optional<EntryType> type = EntryTypeOf(reader.Fixed8());
     entry.payload = Bytes::Copy(reader.Bytes());
-    if (!reader.ok()) return Damaged(at, "entry " + ToString(index) + " is cut short");
-    if (!type) return Damaged(at, "entry " + ToString(index) + " is of an unknown type");
+    if (!reader.ok()) return CorruptFileError(at, "entry " + ToString(index) + " is truncated");
+    if (!type) return CorruptFileError(at, "entry " + ToString(index) + " has an unknown type");
     entry.type = *type;
   }
   return Status();
@@ -75,24 +75,24 @@ std::string EncodeRegionCopy(const RegionCopy& copy) {
 Result<RegionCopy> DecodeRegionCopy(std::string_view bytes) {
   codec::Reader reader(bytes);
   if (reader.Raw(kMagic.size()) != kMagic) {
-    return Damaged(0, "this is not an exported log of a region");
+    return CorruptFileError(0, "this is not an exported region log");
   }
   const std::uint32_t version = reader.Fixed32();
   const std::uint32_t crc = reader.Fixed32();
-  if (!reader.ok()) return Damaged(bytes.size(), "the file is cut short");
+  if (!reader.ok()) return CorruptFileError(bytes.size(), "the file is truncated");
   if (version != kVersion) {
-    return Status(
-        Code::kFailedPrecondition,
-        fmt::format(
-            "at offset 8: written in format {}, this build knows {} only: use the newer build",
-            version, kVersion));
+    return Status(Code::kFailedPrecondition,
+                  fmt::format("at offset 8: written in format {}, but this build supports only "
+                              "format {}: use the newer build",
+                              version, kVersion));
   }
   const std::string_view body = reader.rest();
   const std::uint64_t size = reader.Fixed64();
   if (!reader.ok() || size > bytes.size()) {
-    return Damaged(bytes.size(), fmt::format("the file is cut short; it had {} bytes", size));
+    return CorruptFileError(bytes.size(),
+                            fmt::format("the file is truncated; it had {} bytes", size));
   }
-  if (codec::Crc32c(body) != crc) return Damaged(12, "the file does not verify");
+  if (codec::Crc32c(body) != crc) return CorruptFileError(12, "checksum mismatch");
   RegionCopy copy;
   copy.region = RegionId(reader.Varint());
   copy.peer = PeerId(reader.Varint());
@@ -103,7 +103,8 @@ Result<RegionCopy> DecodeRegionCopy(std::string_view bytes) {
   copy.state = reader.Bytes();
   RUTILE_RETURN_IF_ERROR(ReadEntries(reader, bytes.size(), &copy.slice));
   if (!reader.Done() || copy.region.IsZero() || !copy.slice.Validate()) {
-    return Damaged(kPrefixBytes, "the file verifies and contradicts itself");
+    return CorruptFileError(kPrefixBytes,
+                            "the checksum is valid, but the contents are inconsistent");
   }
   return copy;
 }
@@ -114,7 +115,7 @@ Result<RegionCopy> CopyRegion(FileSystem& files, const std::string& directory, R
   const RegionIndex* const index = log.index.Find(region);
   if (index == nullptr) {
     return Status(Code::kNotFound, "the log has no region " + ToString(region) +
-                                       "; `rutile wal stats` lists those that it has");
+                                       "; `rutile wal stats` lists the regions");
   }
   RegionCopy copy{.region = region,
                   .peer = index->peer,
@@ -123,15 +124,15 @@ Result<RegionCopy> CopyRegion(FileSystem& files, const std::string& directory, R
                   .slice = {.prev = index->base},
                   .state = index->state};
   std::uint64_t bytes = 0;
-  for (const auto& [last, piece] : index->pieces) {
+  for (const auto& [last, extent] : index->extents) {
     RUTILE_ASSIGN_OR_RETURN(Entries entries,
-                            ReadPiece(*log.segments.at(piece.segment), region, piece));
+                            ReadExtentEntries(*log.segments.at(extent.segment), region, extent));
     for (const Entry& entry : entries) bytes += entry.payload.size();
     if (bytes > kMaxCopyBytes) {
       return Status(
           Code::kResourceExhausted,
-          fmt::format("the log of region {} has more than {} bytes of entries, which cannot be put "
-                      "back in one step; copy the whole data directory instead",
+          fmt::format("the log of region {} has more than {} bytes of entries, which is too large "
+                      "to import atomically; copy the whole data directory instead",
                       ToString(region), kMaxCopyBytes));
     }
     std::move(entries.begin(), entries.end(), std::back_inserter(copy.slice.entries));
@@ -142,24 +143,24 @@ Result<RegionCopy> CopyRegion(FileSystem& files, const std::string& directory, R
 Status ImportRegion(FileSystem& files, const Options& options, const RegionCopy& copy,
                     bool replace) {
   {
-    // Before the log is opened, so that a refusal leaves every byte as it was.
+    // Check with a read-only scan before opening the log, so that a rejection modifies nothing.
     const LogVisitor visitor{.on_finding = StopAtDamage};
     RUTILE_ASSIGN_OR_RETURN(const Recovered log, ReadLog(files, options.directory, visitor));
     if (const RegionIndex* const known = log.index.Find(copy.region);
         known != nullptr && !replace) {
       return Status(Code::kAlreadyExists,
-                    "the log has region " + ToString(copy.region) + " already, of peer " +
+                    "the log has region " + ToString(copy.region) + " already, with peer " +
                         ToString(known->peer) + ", (" + ToString(known->base) + ", " +
                         ToString(known->last) +
-                        "]; with --replace it is given up for the one in the file");
+                        "]; pass --replace to overwrite it with the log in the file");
     }
   }
-  Options wide = options;
-  wide.max_record_bytes = kMaxCopyBytes;
-  RUTILE_ASSIGN_OR_RETURN(const Wal::Opened opened, Wal::Open(files, wide));
-  // One batch, which is what is there whole or not at all.
-  const RegionWrite gone{.region = copy.region, .peer = copy.peer, .clean = true};
-  RUTILE_RETURN_IF_ERROR(opened.wal->Write({gone,
+  Options import_options = options;
+  import_options.max_record_bytes = kMaxCopyBytes;
+  RUTILE_ASSIGN_OR_RETURN(const Wal::Opened opened, Wal::Open(files, import_options));
+  // Remove the old log and write the new one in a single atomic batch.
+  const RegionWrite remove_old{.region = copy.region, .peer = copy.peer, .clean = true};
+  RUTILE_RETURN_IF_ERROR(opened.wal->Write({remove_old,
                                             {.region = copy.region,
                                              .peer = copy.peer,
                                              .term = copy.mark_term,

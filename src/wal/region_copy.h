@@ -11,17 +11,19 @@
 #include "env/env.h"
 #include "wal/wal.h"
 
-// One region's log out of a node's log and into another; docs/formats/region-log.md is the file in
-// between. Of nodes that do not run: the caller holds the data directory's lock.
+// Exports one region's log from a WAL and imports it into another. docs/formats/region-log.md
+// describes the exported file. The node must be stopped, and the caller must hold the data
+// directory's lock.
 namespace rutile::wal {
 
+// A complete copy of one region's log and state.
 struct RegionCopy {
   RegionId region = {};
   PeerId peer = {};
-  // The writer's newest mark, as in RegionWrite.
+  // The term and truncation epoch of the newest write token, as in RegionWrite.
   Term mark_term = {};
   std::uint64_t mark_epoch = 0;
-  LogSlice slice = {};  // All entries; prev is the log's base.
+  LogSlice slice = {};  // All entries. slice.prev is the log's base.
   std::string state = {};
 
   friend bool operator==(const RegionCopy& a, const RegionCopy& b) {
@@ -32,22 +34,21 @@ struct RegionCopy {
 };
 
 std::string EncodeRegionCopy(const RegionCopy& copy);
-// kCorruption when the bytes do not verify, kFailedPrecondition when a newer version wrote them;
-// both say where, what and what to do.
+// Returns kCorruption if the bytes are corrupt, and kFailedPrecondition if a newer version wrote
+// them. Both errors include the offset and a remedy.
 Result<RegionCopy> DecodeRegionCopy(std::string_view bytes);
 
-// What is put back is one batch, so that it is there whole or not at all: no more payload than
-// this.
+// The limit on a copy's total payload. An import must fit into one batch to be atomic.
 constexpr std::size_t kMaxCopyBytes = std::size_t{1} << 30;
 
-// Reads the region's log; changes nothing. kNotFound: there is none. Damage anywhere in the node's
-// log is an error: nobody can tell whether a lost batch was this region's. kResourceExhausted: it
-// has more than kMaxCopyBytes.
+// Reads the region's log without modifying anything. Returns kNotFound if the region is unknown,
+// and kResourceExhausted if it exceeds kMaxCopyBytes. Damage anywhere in the WAL is an error,
+// because a lost batch may have belonged to this region.
 Result<RegionCopy> CopyRegion(FileSystem& files, const std::string& directory, RegionId region);
 
-// Writes the copy into the log in `options.directory`, durably. A crash leaves the log with all of
-// it or as it was. kAlreadyExists, and nothing is changed, when the log has the region and not
-// `replace`. The caller knows that the replica may so forget what it promised.
+// Durably and atomically writes `copy` into the log in `options.directory`. If the log already has
+// the region and `replace` is false, returns kAlreadyExists and changes nothing. Replacing a log
+// can make the replica forget acknowledged entries and votes.
 Status ImportRegion(FileSystem& files, const Options& options, const RegionCopy& copy,
                     bool replace);
 

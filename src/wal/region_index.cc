@@ -8,64 +8,65 @@
 namespace rutile::wal {
 namespace {
 
-Pieces PiecesOf(const Item& item, std::uint64_t segment, std::uint64_t block_offset) {
-  Pieces pieces;
+Extents ExtentsOf(const Item& item, std::uint64_t segment, std::uint64_t block_offset) {
+  Extents extents;
   const std::uint64_t total = item.EntryCount();
   Index first = item.prev.index.Next();
   std::uint32_t skip = 0;
   for (const EntryRun& run : item.runs) {
-    pieces.push_back({.first = first,
-                      .term = run.term,
-                      .count = run.count,
-                      .skip = skip,
-                      .block_bytes = item.block_bytes,
-                      .live_bytes = static_cast<std::uint32_t>(std::uint64_t{item.block_bytes} *
-                                                               run.count / total),
-                      .segment = segment,
-                      .offset = block_offset});
+    extents.push_back({.first = first,
+                       .term = run.term,
+                       .count = run.count,
+                       .skip = skip,
+                       .block_bytes = item.block_bytes,
+                       .live_bytes = static_cast<std::uint32_t>(std::uint64_t{item.block_bytes} *
+                                                                run.count / total),
+                       .segment = segment,
+                       .offset = block_offset});
     first = first.Plus(run.count);
     skip += run.count;
   }
-  return pieces;
+  return extents;
 }
 
 Status Contradiction(const Item& item, const std::string& what) {
   return Status(Code::kCorruption, "the record of region " + ToString(item.region) +
-                                       " contradicts the ones before it: " + what);
+                                       " contradicts earlier records: " + what);
 }
 
-// The term at `index` as the records so far tell it; the last entry's is known when its run is not.
-std::optional<Term> TermIn(const RegionIndex& region, Index index) {
+// Returns the term at `index` according to the records so far. During recovery, the last entry's
+// term is known even if its extent is not.
+std::optional<Term> KnownTermAt(const RegionIndex& region, Index index) {
   return index == region.last.index ? region.last.term : region.TermAt(index);
 }
 
 }  // namespace
 
-void SegmentUse::Add(std::uint64_t segment, std::uint64_t bytes) {
-  Use& use = uses_[segment];
-  ++use.references;
-  use.live_bytes += bytes;
+void SegmentUsage::Add(std::uint64_t segment, std::uint64_t bytes) {
+  Usage& usage = by_segment_[segment];
+  ++usage.references;
+  usage.live_bytes += bytes;
   total_ += bytes;
 }
 
-void SegmentUse::Remove(std::uint64_t segment, std::uint64_t bytes) {
-  const auto use = uses_.find(segment);
-  RUTILE_CHECK(use != uses_.end() && use->second.live_bytes >= bytes && total_ >= bytes);
-  use->second.live_bytes -= bytes;
+void SegmentUsage::Remove(std::uint64_t segment, std::uint64_t bytes) {
+  const auto usage = by_segment_.find(segment);
+  RUTILE_CHECK(usage != by_segment_.end() && usage->second.live_bytes >= bytes && total_ >= bytes);
+  usage->second.live_bytes -= bytes;
   total_ -= bytes;
-  if (--use->second.references == 0) uses_.erase(use);
+  if (--usage->second.references == 0) by_segment_.erase(usage);
 }
 
-SegmentUse::Use SegmentUse::Of(std::uint64_t segment) const {
-  const auto use = uses_.find(segment);
-  return use == uses_.end() ? Use{} : use->second;
+SegmentUsage::Usage SegmentUsage::Get(std::uint64_t segment) const {
+  const auto usage = by_segment_.find(segment);
+  return usage == by_segment_.end() ? Usage{} : usage->second;
 }
 
 std::optional<Term> RegionIndex::TermAt(Index index) const {
   if (index == base.index) return base.term;
-  const auto piece = Find(index);
-  if (piece == pieces.end() || index < piece->second.first) return std::nullopt;
-  return piece->second.term;
+  const auto extent = Find(index);
+  if (extent == extents.end() || index < extent->second.first) return std::nullopt;
+  return extent->second.term;
 }
 
 const RegionIndex* LogIndex::Find(RegionId region) const {
@@ -78,7 +79,7 @@ Status LogIndex::Apply(const Item& item, std::uint64_t segment, std::uint64_t bl
   if (item.clean || (found != regions_.end() && found->second.peer != item.peer)) {
     if (found != regions_.end()) {
       DropAll(found->second);
-      Pin(found->second, 0);
+      PinStateSegment(found->second, 0);
       regions_.erase(found);
       found = regions_.end();
     }
@@ -89,20 +90,20 @@ Status LogIndex::Apply(const Item& item, std::uint64_t segment, std::uint64_t bl
   region.peer = item.peer;
   region.mark_term = item.term;
   region.mark_epoch = item.epoch;
-  const Pieces pieces = PiecesOf(item, segment, block_offset);
-  RUTILE_RETURN_IF_ERROR(item.moved ? ApplyMoved(region, fresh, item, pieces)
-                                    : ApplyAppend(region, fresh, item, pieces));
+  const Extents extents = ExtentsOf(item, segment, block_offset);
+  RUTILE_RETURN_IF_ERROR(item.moved ? ApplyMoved(region, fresh, item, extents)
+                                    : ApplyAppend(region, fresh, item, extents));
   if (item.state) region.state = *item.state;
   // Every item says where the log begins and ends, so without a state the newest one is enough.
-  if (item.state || region.state.empty()) Pin(region, segment);
+  if (item.state || region.state.empty()) PinStateSegment(region, segment);
   return Status();
 }
 
 Status LogIndex::ApplyAppend(RegionIndex& region, bool fresh, const Item& item,
-                             const Pieces& pieces) {
+                             const Extents& extents) {
   if (fresh || item.reset) {
     DropAll(region);
-    // The item's base is after its compaction; what it appends may begin below.
+    // item.base already reflects the item's compaction, so the appended entries may start below it.
     region.base =
         std::min(item.base.index, item.prev.index) == item.base.index ? item.base : item.prev;
     region.last = item.prev;
@@ -111,38 +112,40 @@ Status LogIndex::ApplyAppend(RegionIndex& region, bool fresh, const Item& item,
       return Contradiction(item, "it follows " + ToString(item.prev) + ", the log is (" +
                                      ToString(region.base) + ", " + ToString(region.last) + "]");
     }
-    const std::optional<Term> term = TermIn(region, item.prev.index);
+    const std::optional<Term> term = KnownTermAt(region, item.prev.index);
     if (term && *term != item.prev.term) {
       return Contradiction(item, "it follows " + ToString(item.prev) +
-                                     ", the entry there is of term " + ToString(*term));
+                                     ", but the entry at that index has term " + ToString(*term));
     }
-    // Most appends cut and compact nothing, and with many regions each search misses the cache.
+    // Avoid the lookup if possible. Most appends truncate and compact nothing, and with many
+    // regions each lookup misses the CPU cache.
     if (item.prev.index < region.last.index) {
-      Drop(region, SplitAfter(region, item.prev.index), region.pieces.end());
+      Drop(region, SplitAfter(region, item.prev.index), region.extents.end());
     }
     region.last = item.prev;
   }
-  Insert(region, region.pieces.end(), pieces);
+  Insert(region, region.extents.end(), extents);
   region.last = item.LastEntry();
   if (item.base.index < region.base.index || item.base.index > region.last.index) {
     return Contradiction(item, "its base " + ToString(item.base) + " is outside of (" +
                                    ToString(region.base) + ", " + ToString(region.last) + "]");
   }
-  const std::optional<Term> base_term = TermIn(region, item.base.index);
+  const std::optional<Term> base_term = KnownTermAt(region, item.base.index);
   if (base_term && *base_term != item.base.term) {
     return Contradiction(item, "its base is " + ToString(item.base) +
-                                   ", the entry there is of term " + ToString(*base_term));
+                                   ", but the entry at that index has term " +
+                                   ToString(*base_term));
   }
   if (item.base == region.base) return Status();
-  // Before begin() is asked for: the first piece may become two.
+  // Split before calling begin(), because the split may insert a new first extent.
   const auto rest = SplitAfter(region, item.base.index);
-  Drop(region, region.pieces.begin(), rest);
+  Drop(region, region.extents.begin(), rest);
   region.base = item.base;
   return Status();
 }
 
 Status LogIndex::ApplyMoved(RegionIndex& region, bool fresh, const Item& item,
-                            const Pieces& pieces) {
+                            const Extents& extents) {
   if (fresh) {
     region.base = item.base;
     region.last = item.last;
@@ -152,39 +155,39 @@ Status LogIndex::ApplyMoved(RegionIndex& region, bool fresh, const Item& item,
                                    ToString(region.last) + "]");
   }
   const Index to = item.LastEntry().index;
-  if (item.prev.index < region.base.index || to > region.last.index || pieces.empty()) {
-    return Contradiction(item, "it copies what is not in the log");
+  if (item.prev.index < region.base.index || to > region.last.index || extents.empty()) {
+    return Contradiction(item, "it copies entries that are not in the log");
   }
   for (const LogId& id : {item.prev, item.LastEntry()}) {
     const std::optional<Term> term = region.TermAt(id.index);
     if (term && *term != id.term) {
-      return Contradiction(
-          item, "it copies " + ToString(id) + ", the entry there is of term " + ToString(*term));
+      return Contradiction(item, "it copies " + ToString(id) +
+                                     ", but the entry at that index has term " + ToString(*term));
     }
   }
-  // The copy takes the place of what it was copied from. First the later end: the other iterator
-  // would be that of a piece which is split once more.
-  const auto behind = SplitAfter(region, to);
-  Drop(region, SplitAfter(region, item.prev.index), behind);
-  Insert(region, behind, pieces);
+  // The copy replaces its source extents. Split at the upper end first. In the other order, the
+  // second split could insert an extent before the iterator that marks the lower end.
+  const auto position = SplitAfter(region, to);
+  Drop(region, SplitAfter(region, item.prev.index), position);
+  Insert(region, position, extents);
   return Status();
 }
 
-void LogIndex::Need(RegionIndex& region, std::uint64_t segment, std::uint64_t bytes) {
-  region.use.Add(segment, bytes);
-  use_.Add(segment, bytes);
+void LogIndex::AddReference(RegionIndex& region, std::uint64_t segment, std::uint64_t bytes) {
+  region.usage.Add(segment, bytes);
+  usage_.Add(segment, bytes);
 }
 
-void LogIndex::Release(RegionIndex& region, std::uint64_t segment, std::uint64_t bytes) {
-  region.use.Remove(segment, bytes);
-  use_.Remove(segment, bytes);
+void LogIndex::RemoveReference(RegionIndex& region, std::uint64_t segment, std::uint64_t bytes) {
+  region.usage.Remove(segment, bytes);
+  usage_.Remove(segment, bytes);
 }
 
-PieceMap::iterator LogIndex::SplitAfter(RegionIndex& region, Index last) {
-  const auto found = region.pieces.upper_bound(last);
-  if (found == region.pieces.end() || found->second.first > last) return found;
-  Piece& rest = found->second;
-  Piece before = rest;
+ExtentMap::iterator LogIndex::SplitAfter(RegionIndex& region, Index last) {
+  const auto found = region.extents.upper_bound(last);
+  if (found == region.extents.end() || found->second.first > last) return found;
+  Extent& rest = found->second;
+  Extent before = rest;
   before.count = static_cast<std::uint32_t>(last.DistanceFrom(rest.first) + 1);
   before.live_bytes =
       static_cast<std::uint32_t>(std::uint64_t{rest.live_bytes} * before.count / rest.count);
@@ -192,36 +195,36 @@ PieceMap::iterator LogIndex::SplitAfter(RegionIndex& region, Index last) {
   rest.skip += before.count;
   rest.count -= before.count;
   rest.live_bytes -= before.live_bytes;
-  Need(region, before.segment, 0);  // Its bytes are counted already.
-  region.pieces.emplace_hint(found, last, before);
+  AddReference(region, before.segment, 0);  // Its bytes are already counted.
+  region.extents.emplace_hint(found, last, before);
   return found;
 }
 
-void LogIndex::Drop(RegionIndex& region, PieceMap::iterator begin, PieceMap::iterator end) {
-  for (auto piece = begin; piece != end; ++piece) {
-    Release(region, piece->second.segment, piece->second.live_bytes);
+void LogIndex::Drop(RegionIndex& region, ExtentMap::iterator begin, ExtentMap::iterator end) {
+  for (auto extent = begin; extent != end; ++extent) {
+    RemoveReference(region, extent->second.segment, extent->second.live_bytes);
   }
-  region.pieces.erase(begin, end);
+  region.extents.erase(begin, end);
 }
 
-void LogIndex::Insert(RegionIndex& region, PieceMap::iterator behind, const Pieces& pieces) {
-  for (const Piece& piece : pieces) {
-    Need(region, piece.segment, piece.live_bytes);
-    region.pieces.emplace_hint(behind, piece.last(), piece);
+void LogIndex::Insert(RegionIndex& region, ExtentMap::iterator position, const Extents& extents) {
+  for (const Extent& extent : extents) {
+    AddReference(region, extent.segment, extent.live_bytes);
+    region.extents.emplace_hint(position, extent.last(), extent);
   }
 }
 
-void LogIndex::Pin(RegionIndex& region, std::uint64_t segment) {
+void LogIndex::PinStateSegment(RegionIndex& region, std::uint64_t segment) {
   if (region.state_segment == segment) return;
-  if (segment != 0) Need(region, segment, 0);
-  if (region.state_segment != 0) Release(region, region.state_segment, 0);
+  if (segment != 0) AddReference(region, segment, 0);
+  if (region.state_segment != 0) RemoveReference(region, region.state_segment, 0);
   region.state_segment = segment;
 }
 
 Status LogIndex::CheckComplete(RegionId id, const RegionIndex& region) {
   Index next = region.base.index.Next();
-  for (const auto& [last, piece] : region.pieces) {
-    if (piece.first != next) break;
+  for (const auto& [last, extent] : region.extents) {
+    if (extent.first != next) break;
     next = last.Next();
   }
   if (next == region.last.index.Next()) return Status();
@@ -232,13 +235,13 @@ Status LogIndex::CheckComplete(RegionId id, const RegionIndex& region) {
 
 RegionLog LogIndex::Describe(const RegionIndex& region) const {
   RegionLog log{.peer = region.peer, .base = region.base, .last = region.last};
-  for (const auto& [last, piece] : region.pieces) {
-    if (log.runs.empty() || log.runs.back().term != piece.term) {
-      log.runs.push_back({.start = piece.first, .term = piece.term});
+  for (const auto& [last, extent] : region.extents) {
+    if (log.runs.empty() || log.runs.back().term != extent.term) {
+      log.runs.push_back({.start = extent.first, .term = extent.term});
     }
-    if (!IsLost(piece)) continue;
-    if (!log.lost) log.lost = LostEntries{.first = {piece.term, piece.first}};
-    log.lost->last = {piece.term, last};
+    if (!IsLost(extent)) continue;
+    if (!log.lost) log.lost = LostEntries{.first = {extent.term, extent.first}};
+    log.lost->last = {extent.term, last};
   }
   log.state = region.state;
   return log;

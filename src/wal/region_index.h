@@ -16,102 +16,109 @@
 
 namespace rutile::wal {
 
-// Consecutive entries of one term in one block on disk.
-struct Piece {
+// A run of consecutive entries with the same term, stored in one payload block on disk.
+struct Extent {
   Index first = {};
   Term term = {};
   std::uint32_t count = 0;
-  std::uint32_t skip = 0;  // Entries of the block before `first`.
+  std::uint32_t skip = 0;  // The number of entries in the block before `first`.
   std::uint32_t block_bytes = 0;
-  std::uint32_t live_bytes = 0;  // The part of block_bytes that these entries make up, about.
+  std::uint32_t live_bytes = 0;  // These entries' approximate share of block_bytes.
   std::uint64_t segment = 0;
-  std::uint64_t offset = 0;  // Of the block.
+  std::uint64_t offset = 0;  // The block's offset in the segment.
 
   Index last() const { return first.Plus(count - 1); }
 };
-using Pieces = SmallVector<Piece, 1>;  // Of one item.
+using Extents = SmallVector<Extent, 1>;  // The extents of one item.
 
-// What is still needed in each segment.
-class SegmentUse {
+// Counts references and live bytes per segment. A segment without references can be purged. Not
+// thread-safe.
+class SegmentUsage {
  public:
-  struct Use {
-    std::uint64_t references = 0;  // Pieces, and regions whose state is nowhere newer.
+  struct Usage {
+    std::uint64_t references = 0;  // Live extents, plus regions whose newest state is here.
     std::uint64_t live_bytes = 0;
   };
   void Add(std::uint64_t segment, std::uint64_t bytes);
   void Remove(std::uint64_t segment, std::uint64_t bytes);
-  Use Of(std::uint64_t segment) const;
-  // Only those of which something is needed.
-  const std::map<std::uint64_t, Use>& segments() const { return uses_; }
+  Usage Get(std::uint64_t segment) const;
+  // Returns the segments that have at least one reference.
+  const std::map<std::uint64_t, Usage>& segments() const { return by_segment_; }
   std::uint64_t total_live_bytes() const { return total_; }
 
  private:
-  std::map<std::uint64_t, Use> uses_;
+  std::map<std::uint64_t, Usage> by_segment_;
   std::uint64_t total_ = 0;
 };
 
-// By the index of their last entry. A region may have a hundred thousand pieces, and what is copied
-// is replaced in the middle of them.
-using PieceMap = std::map<Index, Piece>;
+// A region's extents, keyed by the index of their last entry. It is a tree because a region may
+// have 100,000 extents, and a rewrite replaces some in the middle.
+using ExtentMap = std::map<Index, Extent>;
 
-// Where one region's log stands on disk. A cursor pair and runs; no payload.
+// The bounds, state and on-disk locations of one region's log. It holds no payloads.
 struct RegionIndex {
   PeerId peer = {};
   LogId base = {};
   LogId last = {};
-  PieceMap pieces = {};  // Cover (base, last], except while the log is read in.
-  SegmentUse use = {};   // Of its pieces and its state.
+  ExtentMap extents = {};   // Covers (base, last]. It may have gaps during recovery.
+  SegmentUsage usage = {};  // The references held by `extents` and `state`.
   std::string state = {};
-  std::uint64_t state_segment = 0;  // Where `state` stands; without one, the newest item.
-  // The newest mark, for records that are written on the region's behalf.
+  // The segment that holds `state`. If there is no state, the segment of the region's newest item.
+  std::uint64_t state_segment = 0;
+  // The term and truncation epoch of the newest write token. Rewrites copy them into their items.
   Term mark_term = {};
   std::uint64_t mark_epoch = 0;
 
-  // The term of an entry, or of base; nothing for what is not here.
+  // Returns the term of an entry or of the base, or nullopt if the index is not covered.
   std::optional<Term> TermAt(Index index) const;
-  // The piece that has `index`, or the first behind it.
-  PieceMap::const_iterator Find(Index index) const { return pieces.lower_bound(index); }
+  // Returns the extent that contains `index`, or else the first one after it.
+  ExtentMap::const_iterator Find(Index index) const { return extents.lower_bound(index); }
 };
 
-// All regions. Items go in in the order in which they stand in the log, when it is written and when
-// it is read back: one code path decides what a log says.
+// The in-memory index of all regions in one WAL stream. The write path and recovery both feed it
+// items in log order through Apply(), so they cannot interpret a log differently. Not thread-safe:
+// WalImpl guards it with its mutex.
 class LogIndex {
  public:
-  // `block_offset` is where the item's block is. kCorruption, naming the contradiction, when the
-  // item does not follow from what was applied before; the index is then of no further use for
-  // this region, until an item with which it begins anew.
+  // Applies an item whose payload block is at `block_offset` in `segment`. Returns kCorruption,
+  // with a description of the contradiction, if the item does not follow from the earlier ones. The
+  // region's index is then invalid until an item restarts its log.
   Status Apply(const Item& item, std::uint64_t segment, std::uint64_t block_offset);
-  // The block at this place does not verify, though what is in it was durable. What still refers to
-  // it at the end of recovery is lost.
+  // Records that the block at this position was durable but is corrupt. Entries that still refer to
+  // it at the end of recovery are lost.
   void MarkLost(std::uint64_t segment, std::uint64_t block_offset) {
     lost_.emplace(segment, block_offset);
   }
-  bool IsLost(const Piece& piece) const {
-    return !lost_.empty() && lost_.contains({piece.segment, piece.offset});
+  bool IsLost(const Extent& extent) const {
+    return !lost_.empty() && lost_.contains({extent.segment, extent.offset});
   }
-  // Whether the region's entries have all been written. For the end of recovery.
+  // Returns kCorruption unless the region's extents cover (base, last]. Called at the end of
+  // recovery.
   static Status CheckComplete(RegionId id, const RegionIndex& region);
 
   const RegionIndex* Find(RegionId region) const;
   const std::map<RegionId, RegionIndex>& regions() const { return regions_; }
-  const SegmentUse& use() const { return use_; }
+  const SegmentUsage& usage() const { return usage_; }
   RegionLog Describe(const RegionIndex& region) const;
 
  private:
-  Status ApplyMoved(RegionIndex& region, bool fresh, const Item& item, const Pieces& pieces);
-  Status ApplyAppend(RegionIndex& region, bool fresh, const Item& item, const Pieces& pieces);
-  void Need(RegionIndex& region, std::uint64_t segment, std::uint64_t bytes);
-  void Release(RegionIndex& region, std::uint64_t segment, std::uint64_t bytes);
-  // Where the pieces behind `last` begin; one that has entries on both sides becomes two.
-  PieceMap::iterator SplitAfter(RegionIndex& region, Index last);
-  void Drop(RegionIndex& region, PieceMap::iterator begin, PieceMap::iterator end);
-  void DropAll(RegionIndex& region) { Drop(region, region.pieces.begin(), region.pieces.end()); }
-  void Insert(RegionIndex& region, PieceMap::iterator behind, const Pieces& pieces);
-  void Pin(RegionIndex& region, std::uint64_t segment);
+  // These apply a rewritten item and an ordinary item. `fresh` is true for the region's first item.
+  Status ApplyMoved(RegionIndex& region, bool fresh, const Item& item, const Extents& extents);
+  Status ApplyAppend(RegionIndex& region, bool fresh, const Item& item, const Extents& extents);
+  void AddReference(RegionIndex& region, std::uint64_t segment, std::uint64_t bytes);
+  void RemoveReference(RegionIndex& region, std::uint64_t segment, std::uint64_t bytes);
+  // Returns the first extent after index `last`. Splits an extent that spans that boundary.
+  ExtentMap::iterator SplitAfter(RegionIndex& region, Index last);
+  void Drop(RegionIndex& region, ExtentMap::iterator begin, ExtentMap::iterator end);
+  void DropAll(RegionIndex& region) { Drop(region, region.extents.begin(), region.extents.end()); }
+  void Insert(RegionIndex& region, ExtentMap::iterator position, const Extents& extents);
+  // Moves the region's state reference to `segment`. Zero only releases it.
+  void PinStateSegment(RegionIndex& region, std::uint64_t segment);
 
   std::map<RegionId, RegionIndex> regions_;
-  SegmentUse use_;
-  // Segments and offsets of blocks. Nearly always empty; no place comes twice.
+  SegmentUsage usage_;
+  // The (segment, offset) of each corrupt block. It is almost always empty. A position stays unique
+  // because segment numbers are never reused.
   std::set<std::pair<std::uint64_t, std::uint64_t>> lost_;
 };
 

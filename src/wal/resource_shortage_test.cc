@@ -1,5 +1,5 @@
-// Want of space, of descriptors and of memory passes, and then the log goes on. What has failed for
-// good never looks like that.
+// Tests that the WAL resumes after a temporary shortage of disk space, file descriptors or memory,
+// and that a permanent failure never looks like such a shortage.
 
 #include "env/sim/sim_clock.h"
 #include "env/sim/sim_executor.h"
@@ -12,15 +12,15 @@ namespace {
 using ::testing::HasSubstr;
 using testing::Id;
 using ::testing::IsEmpty;
+using testing::MakeAppend;
 using testing::Rig;
-using testing::WriteOf;
 using Operation = sim::SimFileSystem::Operation;
 
 // A log with a writer, and a region that only grows.
 struct GrowingLog {
   GrowingLog(bool has_quota, bool copies_on_write) {
     rig.options.max_segments = 100;
-    rig.files.SetKind(has_quota, copies_on_write);
+    rig.files.SetSpaceModel(has_quota, copies_on_write);
     const Status opened = rig.Open();
     RUTILE_CHECK(opened.ok(), opened.ToString());
     writer = std::make_unique<LogWriter>(
@@ -30,14 +30,14 @@ struct GrowingLog {
 
   void Submit(std::uint64_t count) {
     for (; count > 0; --count, ++submitted) {
-      writer->Submit(WriteOf(1, Id(submitted, submitted == 0 ? 0 : 1), 1, 1, 1000),
+      writer->Submit(MakeAppend(1, Id(submitted, submitted == 0 ? 0 : 1), 1, 1, 1000),
                      [this] { ++done; });
     }
   }
   void RunFor(Duration time) { rig.world.RunFor(time); }
   void FillDisk() { rig.files.SetCapacity(rig.files.used_bytes()); }
-  void MakeRoom() { rig.files.SetCapacity(std::uint64_t{1} << 30); }
-  // All has been acknowledged, and is there after a power cut.
+  void FreeSpace() { rig.files.SetCapacity(std::uint64_t{1} << 30); }
+  // Expects that all writes were acknowledged and survive a power failure.
   void ExpectAllIsDurable() {
     EXPECT_THAT(failures, IsEmpty());
     EXPECT_EQ(done, submitted);
@@ -58,9 +58,9 @@ struct GrowingLog {
   std::unique_ptr<LogWriter> writer;
 };
 
-TEST(Lack, WithoutDescriptorsTheLogWaitsAtTheChangeOfSegments) {
+TEST(ResourceShortage, WithoutDescriptorsTheLogWaitsAtSegmentRotation) {
   GrowingLog log(false, false);
-  log.rig.files.TakeDescriptorsFor(Seconds(10));
+  log.rig.files.ExhaustDescriptorsFor(Seconds(10));
   log.Submit(40);
   log.RunFor(Seconds(9));
   EXPECT_GT(log.done, 5u) << "the segment that is open can be filled";
@@ -70,29 +70,29 @@ TEST(Lack, WithoutDescriptorsTheLogWaitsAtTheChangeOfSegments) {
   log.ExpectAllIsDurable();
 }
 
-// What is lacking is there again after a second.
-TEST(Lack, MayBeginAtAnyStep) {
-  for (const bool of_space : {false, true}) {
+// In each case, the shortage ends after one second.
+TEST(ResourceShortage, MayBeginAtAnyStep) {
+  for (const bool lacks_space : {false, true}) {
     for (std::uint64_t at = 1, steps = 1; at <= steps; ++at) {
-      GrowingLog log(at % 2 == 0, /*copies_on_write=*/of_space);
+      GrowingLog log(at % 2 == 0, /*copies_on_write=*/lacks_space);
       steps = 0;
       log.rig.files.SetObserver([&](std::string_view) {
         if (++steps != at) return;
-        if (!of_space) return log.rig.files.TakeDescriptorsFor(Seconds(1));
+        if (!lacks_space) return log.rig.files.ExhaustDescriptorsFor(Seconds(1));
         log.FillDisk();
-        log.rig.world.After(Seconds(1), [&log] { log.MakeRoom(); });
+        log.rig.world.After(Seconds(1), [&log] { log.FreeSpace(); });
       });
       log.Submit(40);
       log.RunFor(Seconds(5));
       log.rig.files.SetObserver(nullptr);
       log.ExpectAllIsDurable();
-      ASSERT_FALSE(::testing::Test::HasFailure()) << "step " << at << " of space " << of_space;
+      ASSERT_FALSE(::testing::Test::HasFailure()) << "step " << at << " of space " << lacks_space;
       ASSERT_GT(steps, 40u);
     }
   }
 }
 
-TEST(Lack, ADiskThatCopiesOnWriteMayBeFullInTheMiddleOfASegment) {
+TEST(ResourceShortage, ADiskThatCopiesOnWriteMayBeFullInTheMiddleOfASegment) {
   GrowingLog log(false, true);
   log.Submit(3);
   log.RunFor(Seconds(1));
@@ -100,25 +100,26 @@ TEST(Lack, ADiskThatCopiesOnWriteMayBeFullInTheMiddleOfASegment) {
   log.FillDisk();
   log.Submit(60);
   log.RunFor(Seconds(10));
-  EXPECT_GT(log.done, 3u) << "what was prepared is given up for it";
+  EXPECT_GT(log.done, 3u) << "spare files are deleted to free space";
   EXPECT_LT(log.done, 63u);
   EXPECT_EQ(log.writer->space().code(), Code::kResourceExhausted);
-  log.MakeRoom();
+  log.FreeSpace();
   log.RunFor(Seconds(1));
   log.ExpectAllIsDurable();
 }
 
-TEST(Lack, AFullDiskThatCopiesOnWriteDoesNotKeepTheLogFromOpening) {
+TEST(ResourceShortage, TheLogOpensOnAFullCopyOnWriteDisk) {
   GrowingLog log(false, true);
   log.Submit(3);
   log.RunFor(Seconds(1));
   log.writer = nullptr;
   log.rig.Kill();
   log.FillDisk();
-  EXPECT_THAT(log.rig.Reopened(), HasSubstr("last 3@1")) << "spare files are room enough";
+  EXPECT_THAT(log.rig.ReopenAndDump(), HasSubstr("last 3@1"))
+      << "deleting spare files frees enough space";
 }
 
-TEST(Lack, AQuotaIsNotWrittenAgainstForEver) {
+TEST(ResourceShortage, NothingIsWrittenWhileTheQuotaIsExceeded) {
   GrowingLog log(true, false);
   log.FillDisk();
   log.Submit(40);
@@ -132,12 +133,12 @@ TEST(Lack, AQuotaIsNotWrittenAgainstForEver) {
   log.RunFor(Seconds(100));
   EXPECT_EQ(writes, 0u);
   log.rig.files.SetObserver(nullptr);
-  log.MakeRoom();
+  log.FreeSpace();
   log.RunFor(Seconds(1));
   log.ExpectAllIsDurable();
 }
 
-TEST(Lack, ASyncThatFailsForWantOfSpaceIsFinal) {
+TEST(ResourceShortage, ASyncThatFailsForLackOfSpaceIsFinal) {
   GrowingLog log(true, false);
   log.Submit(1);
   log.RunFor(Seconds(1));
@@ -148,14 +149,14 @@ TEST(Lack, ASyncThatFailsForWantOfSpaceIsFinal) {
   ASSERT_EQ(log.failures.size(), 1u);
   EXPECT_THAT(log.failures[0], HasSubstr("the node must stop"));
   EXPECT_THAT(log.failures[0], HasSubstr("Disk quota exceeded"));
-  const Status after = log.rig.Write({WriteOf(2, Id(0, 0), 1, 1)});
+  const Status after = log.rig.Write({MakeAppend(2, Id(0, 0), 1, 1)});
   EXPECT_FALSE(after.ok());
-  EXPECT_FALSE(MayTryAgain(after)) << after.ToString();
+  EXPECT_FALSE(IsRetryableError(after)) << after.ToString();
 }
 
-// A process that died between the renaming of a new segment and the sync of its directory leaves a
-// segment with nothing in it, under a name that a power cut takes back.
-TEST(Lack, TheNameOfASegmentIsDurableBeforeWhatIsInItAlsoAfterARestart) {
+// A process that dies between renaming a new segment and syncing the directory leaves an empty
+// segment whose name would not survive a power failure.
+TEST(ResourceShortage, ASegmentNameIsDurableBeforeItsBatchesEvenAfterARestart) {
   Rig rig;
   ASSERT_TRUE(rig.Open().ok());
   rig.files.SetObserver([&](std::string_view change) {
@@ -163,7 +164,7 @@ TEST(Lack, TheNameOfASegmentIsDurableBeforeWhatIsInItAlsoAfterARestart) {
   });
   LogId last;
   for (Status status; status.ok();) {
-    const RegionWrite write = WriteOf(1, last, 1, 1, 1000);
+    const RegionWrite write = MakeAppend(1, last, 1, 1, 1000);
     status = rig.Write({write});
     if (status.ok()) status = rig.opened.wal->Sync();
     if (status.ok()) last = write.slice.last();
@@ -172,7 +173,7 @@ TEST(Lack, TheNameOfASegmentIsDurableBeforeWhatIsInItAlsoAfterARestart) {
   ASSERT_EQ(rig.Segments().size(), 2u);
   ASSERT_TRUE(rig.Open().ok());
   ASSERT_EQ(rig.opened.regions.at(RegionId(1)).last, last);
-  rig.Append(WriteOf(1, last, 1, 1));
+  rig.Append(MakeAppend(1, last, 1, 1));
   ASSERT_TRUE(rig.CutPower(sim::Loss::kAll).ok());
   EXPECT_EQ(rig.opened.regions.at(RegionId(1)).last, Id(last.index.value() + 1, 1));
 }

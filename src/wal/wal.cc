@@ -19,15 +19,15 @@ Status CheckOptions(const Options& options) {
   return Status();
 }
 
-// Where the disk copies on write, even reading the log back takes room, for what is written again.
-// Spare files have some.
-Result<Recovered> RecoverInSpiteOfAFullDisk(FileSystem& files, const Options& options) {
+// Recovery rewrites the newest segment, which needs free space on a copy-on-write file system. If
+// there is none, this deletes the spare files and tries again.
+Result<Recovered> RecoverOrFreeSpares(FileSystem& files, const Options& options) {
   Result<Recovered> recovered = Recover(files, options);
-  if (!MayTryAgain(recovered.status())) return recovered;
+  if (!IsRetryableError(recovered.status())) return recovered;
   const Result<std::vector<std::string>> names = files.List(options.directory);
   if (!names.ok()) return recovered;
   for (const std::string& name : names.value()) {
-    if (!NumberIn(name, kSpareSuffix) && !NumberIn(name, kNewSuffix)) continue;
+    if (!ParseFileNumber(name, kSpareSuffix) && !ParseFileNumber(name, kNewSuffix)) continue;
     RUTILE_RETURN_IF_ERROR(files.Remove(options.directory + "/" + name));
   }
   return Recover(files, options);
@@ -38,7 +38,7 @@ Result<Recovered> RecoverInSpiteOfAFullDisk(FileSystem& files, const Options& op
 Result<Wal::Opened> Wal::Open(FileSystem& files, const Options& options) {
   RUTILE_RETURN_IF_ERROR(CheckOptions(options));
   RUTILE_RETURN_IF_ERROR(files.CreateDirectories(options.directory));
-  RUTILE_ASSIGN_OR_RETURN(Recovered recovered, RecoverInSpiteOfAFullDisk(files, options));
+  RUTILE_ASSIGN_OR_RETURN(Recovered recovered, RecoverOrFreeSpares(files, options));
   Opened opened;
   opened.dropped_tail_bytes = recovered.end.dropped_bytes;
   const std::vector<std::string> leftovers = std::move(recovered.leftovers);
@@ -61,22 +61,24 @@ WalImpl::WalImpl(FileSystem& files, const Options& options, Recovered recovered)
   end_ = synced_to_ = data_end_ = recovered.end.end;
   next_sequence_ = recovered.end.next_sequence;
   first_live_ = recovered.end.first_live;
-  // A segment that an older build began says so, and that build is not to find newer things in it.
-  untouched_ = recovered.end.batches == 0 && recovered.end.dropped_bytes == 0 &&
-               active_->header.version == kFormatVersion;
+  // Do not append to a segment with an older format version, because an older build would accept
+  // its header and then find data that it cannot read.
+  can_reuse_newest_ = recovered.end.batches == 0 && recovered.end.dropped_bytes == 0 &&
+                      active_->header.version == kFormatVersion;
   stats_.segments = segments_.size();
 }
 
 Status WalImpl::Start(const std::vector<std::string>& leftovers,
                       const std::vector<std::string>& spares) {
-  const bool none = active_ == nullptr;
-  // A process that died may have renamed files without syncing that, the newest segment among them.
+  const bool is_new_log = active_ == nullptr;
+  // The previous process may have died after renaming files, including the newest segment, without
+  // syncing the directory.
   RUTILE_RETURN_IF_ERROR(segment_files_.SyncDirectory());
-  is_named_ = true;
+  is_name_durable_ = true;
   for (const std::string& name : spares) RUTILE_RETURN_IF_ERROR(segment_files_.Adopt(name));
   for (const std::string& name : leftovers) {
     const std::string path = segment_files_.Path(name);
-    const std::optional<std::uint64_t> number = NumberIn(name, kLogSuffix);
+    const std::optional<std::uint64_t> number = ParseFileNumber(name, kLogSuffix);
     if (!number) {
       RUTILE_RETURN_IF_ERROR(files_.Remove(path));
       continue;
@@ -86,14 +88,15 @@ Status WalImpl::Start(const std::vector<std::string>& leftovers,
     RUTILE_RETURN_IF_ERROR(segment_files_.Retire(*number, bytes));
   }
   if (!leftovers.empty()) RUTILE_RETURN_IF_ERROR(segment_files_.SyncDirectory());
-  if (none || !untouched_) {
+  if (is_new_log || !can_reuse_newest_) {
     Status rotated = Rotate(0);
-    // The first try may have given up what was prepared, which is room for another.
-    if (MayTryAgain(rotated)) rotated = Rotate(0);
+    // The first attempt may have released the preallocated files, which frees space for a second
+    // one.
+    if (IsRetryableError(rotated)) rotated = Rotate(0);
     RUTILE_RETURN_IF_ERROR(rotated);
   }
   watermark_ = end_;
-  return NameSegment();
+  return SyncSegmentName();
 }
 
 std::map<RegionId, RegionLog> WalImpl::DescribeRegions() const {
@@ -102,9 +105,9 @@ std::map<RegionId, RegionLog> WalImpl::DescribeRegions() const {
   for (const auto& [id, region] : index_.regions()) {
     RegionLog& log = regions.emplace(id, index_.Describe(region)).first->second;
     if (!log.lost) continue;
-    const Piece& piece = region.Find(log.lost->first.index)->second;
-    log.lost->path = segments_.at(piece.segment)->path;
-    log.lost->offset = piece.offset;
+    const Extent& extent = region.Find(log.lost->first.index)->second;
+    log.lost->path = segments_.at(extent.segment)->path;
+    log.lost->offset = extent.offset;
   }
   return regions;
 }

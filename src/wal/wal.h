@@ -17,174 +17,187 @@
 
 namespace rutile::wal {
 
-// One region's part of a batch. Applied on top of what was written for the region before:
-//   reset   every entry of the region is dropped; slice.prev is its new base. The state blob stays
-//           until `state` replaces it: a vote outlives the log that it was given on
-//   cut     entries after slice.prev are dropped (implied when slice has entries)
-//   slice   the entries that follow slice.prev
-//   state   replaces the region's state blob (the replica's hard state, encoded by its owner)
-//   compact entries up to here may be forgotten; (index, term) is the new base. Not beyond the
-//           last entry; below the base it changes nothing
-//   clean   the region is gone from this node; nothing else is set
-// A region that was unknown, or known as another peer's, begins at slice.prev.
+// One region's changes within a batch. They apply on top of the region's earlier writes. The log of
+// an unknown region, or of a region that was known under another peer id, starts at slice.prev.
 struct RegionWrite {
   RegionId region = {};
-  PeerId peer = {};  // Whose log it is. A different peer than before starts from nothing.
-  // The writer's mark, stored with the record so that a dump tells the order of events.
+  PeerId peer = {};  // A different peer id than before starts an empty log.
+  // The term and truncation epoch of the write token (raft::Mark). They are stored only so that a
+  // dump shows the order of events.
   Term term = {};
   std::uint64_t epoch = 0;
+  // Drops all entries and makes slice.prev the new base. The state blob is kept until `state`
+  // replaces it, because a vote must outlive the log.
   bool reset = false;
-  bool cut = false;
+  // Drops the entries after slice.prev. This is implied if `slice` has entries.
+  bool truncate = false;
+  // Removes the region from this node's log. No other change may be set.
   bool clean = false;
+  // The entries to append after slice.prev.
   LogSlice slice = {};
+  // Replaces the region's state blob, which is the replica's hard state as encoded by its owner.
   std::optional<std::string> state = {};
+  // Compacts the log up to this entry, which becomes the new base. It must not be after the last
+  // entry. It has no effect at or below the current base.
   std::optional<LogId> compact = {};
 };
 
-// From `start` up to the next run (or the last index) entries have `term`.
+// The entries from `start` up to the next run, or to the end of the log, have term `term`.
 struct TermRun {
   Index start = {};
   Term term = {};
 };
 
-// Entries that were durable and do not verify: the first and the last of them. What they said is
-// gone, but which they were is known, and so is all else of the region.
+// The first and last of a region's entries that were durable but fail their checksum. Their
+// payloads are lost, but their ids and the rest of the region's log are known.
 struct LostEntries {
   LogId first = {};
   LogId last = {};
-  // Where the first of them should be.
+  // The file and offset of the block that held the first lost entry.
   std::string path = {};
   std::uint64_t offset = 0;
 };
 
-// What recovery found of one region.
+// One region's log as found by recovery. It contains the entries (base, last].
 struct RegionLog {
   PeerId peer = {};
   LogId base = {};
   LogId last = {};
-  std::vector<TermRun> runs = {};  // Of (base, last].
+  std::vector<TermRun> runs = {};  // The terms of the entries (base, last].
   std::string state = {};
-  // Still part of the log: whoever owns the region must cut them off or compact them away before it
-  // goes on. Until then reading and collecting them fails with kCorruption.
+  // Lost entries that are still part of the log. The region's owner must truncate or compact them
+  // before it continues. Until then, reading or rewriting them fails with kCorruption.
   std::optional<LostEntries> lost = {};
 };
 
 struct Options {
   std::string directory = "wal";
-  // Size of a segment file. Files are written full of zeroes once and then recycled, because
-  // syncing an overwrite is about twice as fast as syncing a growing file.
+  // The size of a segment file. Files are zero-filled once and then recycled, because syncing an
+  // overwrite is about twice as fast as syncing a growing file.
   std::uint64_t segment_bytes = std::uint64_t{64} << 20;
-  // Recycled files kept ready for reuse.
+  // The number of recycled files to keep for reuse.
   int spare_segments = 2;
-  // Segments beyond this many cause regions that pin the oldest one to be rewritten or named by
-  // PinningRegions().
+  // With more segments than this, regions that pin the oldest segment are rewritten by Purge() or
+  // reported by PinningRegions().
   int max_segments = 16;
+  // The limit on the total entry payload of one batch.
   std::size_t max_record_bytes = std::size_t{64} << 20;
-  // Entries of one region in one batch that are this large together are compressed. 0: none are.
+  // A region's entries in one batch are compressed if they total at least this many bytes. Zero
+  // disables compression.
   std::size_t compress_from_bytes = 4096;
 };
 
-// Whether a call of the log failed for want of space, descriptors or memory only and left the log
-// as it was: then it is to be made again later. Any other error is final for the log. Nobody else
-// is to tell the two apart, and a log that has failed for good never answers with such an error.
-inline bool MayTryAgain(const Status& status) { return status.code() == Code::kResourceExhausted; }
+// Returns whether a WAL call failed only for lack of disk space, file descriptors or memory. Such a
+// call left the log unchanged and should be retried later. Any other error is permanent. Callers
+// must use only this function to tell the two apart. A permanently failed log never returns a
+// retryable error.
+inline bool IsRetryableError(const Status& status) {
+  return status.code() == Code::kResourceExhausted;
+}
 
+// Counters since the log was opened, and the current numbers of files.
 struct Stats {
   std::uint64_t syncs = 0;
   std::uint64_t batches = 0;
   std::uint64_t records = 0;
-  std::uint64_t payload_bytes = 0;  // Of entries.
-  std::uint64_t written_bytes = 0;  // To files, padding included.
+  std::uint64_t payload_bytes = 0;  // Entry payloads before compression.
+  std::uint64_t written_bytes = 0;  // Bytes written to files, including padding.
   std::uint64_t segments = 0;
   std::uint64_t spare_segments = 0;
 };
 
-// The log of all regions of one store: one append-only stream of checksummed batches over recycled,
-// pre-written segment files. docs/formats/wal.md is the format; docs/design/wal-recovery.md the
-// decision table of recovery.
+// The write-ahead log that stores the Raft logs of many regions. It is one append-only stream of
+// checksummed batches in recycled, zero-filled segment files. docs/formats/wal.md describes the
+// format, and docs/design/wal-recovery.md the recovery rules.
 //
-// Plain and blocking. Write, Sync, Collect and Close belong to one executor (the log executor);
-// Read is safe from any thread beside them. After a failed write or sync for which MayTryAgain() is
-// false every further call fails with the same status: the caller must stop the node and must not
-// retry (a second fsync can report success for pages that the first one lost).
+// After a write or sync fails with an error that is not retryable (see IsRetryableError), every
+// later write, sync or purge fails with the same status. The caller must stop the node and must not
+// retry, because a second fsync can report success for pages that the first one lost.
+//
+// All calls block. Write, Sync, Purge and Prefill must run on one executor, the log executor. Read
+// is safe from any thread, concurrently with them.
 class Wal {
  public:
   struct Opened {
     std::unique_ptr<Wal> wal;
     std::map<RegionId, RegionLog> regions;
-    std::uint64_t dropped_tail_bytes = 0;  // Unacknowledged, torn by a crash.
+    std::uint64_t dropped_tail_bytes = 0;  // Unacknowledged bytes that a crash tore.
   };
 
-  // Recovers from `options.directory`, creating it when absent. Only a tail that was never
-  // acknowledged may be dropped. Damage before it is kCorruption, which names file and offset;
-  // except where all that it has taken is known entries, which are in `regions`.
+  // Recovers the log in `options.directory`, and creates the directory if necessary. Only a tail
+  // that was never acknowledged may be dropped. Earlier damage returns kCorruption with the file
+  // and offset. The exception is damage that affects only the payloads of known entries, which is
+  // reported in RegionLog::lost.
   static Result<Opened> Open(FileSystem& files, const Options& options);
 
   virtual ~Wal() = default;
 
-  // Appends one atomic batch: after a crash all of it is there or none. Not durable before Sync.
-  // Two kinds of errors leave the log as it was and do not poison it: kInvalidArgument (a write
-  // that does not follow from what was written before, or a batch that is too large) and those that
-  // MayTryAgain() knows, mostly that this segment is full and there is no space for the next;
-  // Collect may make some.
+  // Appends one atomic batch: a crash keeps all of it or none. It is not durable until Sync().
+  //
+  // Two kinds of errors leave the log unchanged and usable:
+  // - kInvalidArgument: a write does not follow from earlier writes, or the batch is too large.
+  // - Retryable errors: usually the active segment is full and there is no space for the next one.
+  //   Purge() may free some.
   virtual Status Write(const std::vector<RegionWrite>& batch) = 0;
-  // Makes all that was written durable. One fdatasync. Any error is final.
+  // Makes all earlier writes durable with one fdatasync. Any error is permanent.
   virtual Status Sync() = 0;
 
-  // The entries (prev, to], as many as fit in `max_bytes` but at least one. Returned ids are those
-  // on disk; the caller compares them with what it expects. kNotFound: compacted or beyond the end.
+  // Reads the entries (prev, to], as many as fit in `max_bytes` but at least one. The returned ids
+  // are those on disk, and the caller must compare them with what it expects. Returns kNotFound if
+  // the entries are compacted or past the end of the log.
   virtual Result<LogSlice> Read(RegionId region, Index prev, Index to, std::size_t max_bytes) = 0;
 
-  // Gives segments that no region needs any more back for recycling; rewrites what little pins an
-  // old segment. Call now and then, on the log executor. MayTryAgain(): as for Write.
-  virtual Status Collect() = 0;
-  // Collect has left work for another call, so that no call takes long.
-  virtual bool NeedsCollect() const = 0;
-  // Prepares the next segment a little further, when it is time for that. Takes some milliseconds
-  // at most; meant for the moment after a batch has been acknowledged. MayTryAgain(): there is no
-  // space for it; writing can go on until this segment is full, so growth should be refused now.
+  // Recycles segments that no region needs, and rewrites the remaining live data that pins an old
+  // segment. Call it periodically on the log executor. Retryable errors mean the same as for
+  // Write().
+  virtual Status Purge() = 0;
+  // Returns true if the last Purge() left work for another call. Each call does a bounded amount.
+  virtual bool NeedsPurge() const = 0;
+  // Zero-fills a little more of the next segment, if that is due. It takes a few milliseconds at
+  // most and is meant to run right after a batch is acknowledged. A retryable error means that
+  // there is no space for the next segment. Writes can continue until the active segment is full,
+  // so the caller should start rejecting requests that grow the log.
   virtual Status Prefill() = 0;
-  // Regions whose old entries keep the oldest segment alive although there are too many segments,
-  // with the index up to which each should be compacted. Safe from any thread.
+  // If there are more than max_segments segments, returns the regions whose entries pin the oldest
+  // ones, each with the index up to which it should be compacted. Safe from any thread.
   virtual std::map<RegionId, Index> PinningRegions() const = 0;
 
-  // How many segments there are from the oldest that has something of the region on: the oldest
-  // cannot be given back before that has gone, or was moved. Zero: nothing is known of the region.
-  // Safe from any thread.
-  virtual std::uint64_t SegmentsSince(RegionId region) const = 0;
+  // Returns the number of segments from the oldest one with live data of `region` to the newest.
+  // None of them can be purged until that data is compacted or rewritten. Returns zero for an
+  // unknown region. Safe from any thread.
+  virtual std::uint64_t PinnedSegmentCount(RegionId region) const = 0;
 
   // Safe from any thread.
   virtual Stats stats() const = 0;
 };
 
-// Collects writes of many replicas and makes them durable together: while one sync runs, the next
-// batch gathers, so that one fdatasync serves all that waited. No fixed waiting.
+// Implements group commit for the writes of many replicas. Writes that arrive during one sync form
+// the next batch and share one fdatasync. There is no fixed batching delay.
 //
-// When the log lacks space, descriptors or memory (MayTryAgain), writes wait and are tried again
-// until there is some; compactions, which make space, overtake them. Any other failure is final:
-// OnFailure runs and nothing is written or completed any more.
+// On a retryable error (see IsRetryableError), writes wait and are retried until they succeed.
+// Compactions overtake the waiting writes, because they free space. Any other error is permanent:
+// OnFailure runs, and no further write is made or completed.
 //
-// The executor may run its tasks later than the writer lives. The log itself must live as long as
-// the executor runs, or the writer must be destroyed on the executor.
+// Tasks on the executor may outlive the writer. Either the Wal must live as long as the executor
+// runs, or the writer must be destroyed on the executor.
 //
-// Submit is safe from any thread. Writes of one region reach the disk in the order in which they
-// were submitted. `done` runs on the log executor after the sync that covers the write, in the
-// order of submission; it should only post.
+// All methods are safe from any thread. Writes of one region reach the disk in submission order.
 class LogWriter {
  public:
   struct Options {
+    // A single larger write is a batch by itself.
     std::size_t max_batch_bytes = std::size_t{1} << 20;
-    Duration collect_every = Seconds(5);
+    Duration purge_interval = Seconds(5);  // The delay between a batch and the next Purge().
   };
-  // What the node does when the log fails: it must stop. Runs once, on the log executor.
+  // Called once, on the log executor, when the log fails permanently. The node must then stop.
   using OnFailure = UniqueFunction<void(const Status&)>;
-  // Told after each batch: for metrics. Durations are zero unless a clock measures them.
+  // Describes a completed batch, for metrics. The durations come from the writer's clock.
   struct BatchReport {
     std::size_t bytes = 0;
     std::size_t writes = 0;
-    std::size_t regions = 0;  // Whose writes these are.
-    Duration sync_time = {};
-    Duration oldest_wait = {};
+    std::size_t regions = 0;    // The number of distinct regions in the batch.
+    Duration sync_time = {};    // The time to write and sync the batch.
+    Duration oldest_wait = {};  // How long the oldest write was queued.
   };
   using OnBatch = UniqueFunction<void(const BatchReport&)>;
 
@@ -194,18 +207,20 @@ class LogWriter {
   LogWriter(const LogWriter&) = delete;
   LogWriter& operator=(const LogWriter&) = delete;
 
+  // Queues a write. `done` runs on the log executor after the sync that covers the write, in
+  // submission order. It should only post a task.
   void Submit(RegionWrite write, Task done);
-  // Bytes submitted and not yet durable.
+  // Returns the approximate size of the writes that are submitted but not yet durable.
   std::size_t pending_bytes() const;
-  // For how long the oldest write that is not durable has been waiting; zero if there is none.
+  // Returns how long the oldest write that is not yet durable has waited, or zero if there is none.
   Duration LongestWait() const;
-  // What the next segment lacks. Writes still go on as far as the current one reaches; whoever can
-  // refuse growth should. OK again when there is enough, which is looked for even while nothing is
-  // written.
+  // Returns the error that prevents the next segment from being prepared, or OK. Writes continue
+  // until the active segment is full, so callers should reject requests that grow the log. The
+  // status returns to OK when resources are available again, even if nothing is being written.
   Status space() const;
 
  private:
-  class Queue;  // Shared with the tasks on the log executor, which may outlive the writer's owner.
+  class Queue;  // Shared with tasks on the log executor, which may outlive the writer.
   std::shared_ptr<Queue> queue_;
 };
 

@@ -11,20 +11,22 @@
 #include "wal/format/entry_block.h"
 #include "wal/wal_impl.h"
 
+// The write path of WalImpl: validating, encoding, appending and syncing batches, rotating
+// segments, and preparing the next segment.
 namespace rutile::wal {
 namespace {
 
-// Room kept at the end of each segment for the one batch that says that older segments are not
-// needed: without it a log on a full disk could not be made smaller.
+// Space reserved at the end of each segment for the batch that advances the first live segment.
+// Without it, a log on a full disk could not be purged.
 constexpr std::uint64_t kControlReserve = 2 * kBatchHeaderBytes;
-// While no next segment is ready, this part of a segment takes only batches without entries:
-// compactions and states, which are what makes room.
-constexpr std::uint64_t kGrowthReserveShare = 16;
-// What is made at once of the next segment: no more than a few milliseconds' worth.
+// While no spare segment is ready, the last 1/16 of a segment is reserved for batches without
+// entries. Those carry state changes and the compactions that free space.
+constexpr std::uint64_t kGrowthReserveDivisor = 16;
+// How much of the next segment one Prefill() normally zero-fills. This takes a few milliseconds.
 constexpr std::uint64_t kPrefillBytes = std::uint64_t{1} << 20;
-// Memory for a batch is kept up to this size: the writer's batches are below 1 MiB unless one entry
-// is larger, and a log has one such buffer.
-constexpr std::size_t kKeptBatchBytes = std::size_t{8} << 20;
+// The batch buffer is kept for reuse up to this capacity. LogWriter's batches stay below 1 MiB
+// unless a single entry is larger, and each log has only one buffer.
+constexpr std::size_t kMaxRetainedBatchBytes = std::size_t{8} << 20;
 
 EntryRuns RunsOf(const Entries& entries) {
   EntryRuns runs;
@@ -37,40 +39,39 @@ EntryRuns RunsOf(const Entries& entries) {
   return runs;
 }
 
-Status Refuse(const RegionWrite& write, const std::string& why) {
+Status InvalidWrite(const RegionWrite& write, const std::string& reason) {
   return Status(Code::kInvalidArgument,
-                "a write to the log of region " + ToString(write.region) + " " + why);
+                "a write to the log of region " + ToString(write.region) + " " + reason);
 }
 
-std::string Span(const LogId& base, const LogId& last) {
+std::string FormatLogRange(const LogId& base, const LogId& last) {
   return "(" + ToString(base) + ", " + ToString(last) + "]";
 }
 
 }  // namespace
 
-Status WalImpl::Latch(const Status& cause) {
+Status WalImpl::FailPermanently(const Status& cause) {
   RUTILE_SOMETIMES(true, "wal: a write or a sync fails");
-  // A sync that found no space is as final as any other: nobody may wait for it to succeed.
-  const Code code = MayTryAgain(cause) ? Code::kIoError : cause.code();
+  // A sync that fails for lack of space is permanent too, so the error must not look retryable.
+  const Code code = IsRetryableError(cause) ? Code::kIoError : cause.code();
   failure_ = Status(code, cause.message())
                  .WithContext(
-                     "the log can not be written and the node must stop; nothing that was "
-                     "not synced was acknowledged. Repair the disk, then start the node "
-                     "again");
+                     "the log cannot be written and the node must stop; no unsynced write was "
+                     "acknowledged. Repair the disk, then restart the node");
   return failure_;
 }
 
-Status WalImpl::Settle(Status status) {
-  return status.ok() || MayTryAgain(status) ? std::move(status) : Latch(status);
+Status WalImpl::FailUnlessRetryable(Status status) {
+  return status.ok() || IsRetryableError(status) ? std::move(status) : FailPermanently(status);
 }
 
-std::optional<Term> WalImpl::TermAt(RegionId id, const Planned& region, Index index) const {
+std::optional<Term> WalImpl::TermAt(RegionId id, const PlannedRegion& region, Index index) const {
   if (index == region.last.index) return region.last.term;
   if (index == region.base.index) return region.base.term;
-  for (auto stretch = region.appended.rbegin(); stretch != region.appended.rend(); ++stretch) {
-    Index last = stretch->prev.index;
+  for (auto append = region.appended.rbegin(); append != region.appended.rend(); ++append) {
+    Index last = append->prev.index;
     if (index <= last) continue;
-    for (const EntryRun& run : stretch->runs) {
+    for (const EntryRun& run : append->runs) {
       last = last.Plus(run.count);
       if (index <= last) return run.term;
     }
@@ -79,21 +80,23 @@ std::optional<Term> WalImpl::TermAt(RegionId id, const Planned& region, Index in
   return known == nullptr ? std::nullopt : known->TermAt(index);
 }
 
-Status WalImpl::CheckAttachment(const RegionWrite& write, const Planned& region,
-                                const LogId& at) const {
+Status WalImpl::CheckLogMatch(const RegionWrite& write, const PlannedRegion& region,
+                              const LogId& at) const {
   if (at.index < region.base.index || at.index > region.last.index) {
-    return Refuse(write,
-                  "attaches to " + ToString(at) + ", the log is " + Span(region.base, region.last));
+    return InvalidWrite(write, "refers to entry " + ToString(at) + ", but the log is " +
+                                   FormatLogRange(region.base, region.last));
   }
   const std::optional<Term> term = TermAt(write.region, region, at.index);
   if (term == at.term) return Status();
-  return Refuse(write, "attaches to " + ToString(at) + ", the entry there is of term " +
-                           (term ? ToString(*term) : "unknown"));
+  return InvalidWrite(write, "refers to entry " + ToString(at) +
+                                 ", but the entry at that index has term " +
+                                 (term ? ToString(*term) : "unknown"));
 }
 
-Result<Item> WalImpl::Plan(const RegionWrite& write, std::map<RegionId, Planned>& planned) const {
+Result<Item> WalImpl::PlanWrite(const RegionWrite& write,
+                                std::map<RegionId, PlannedRegion>& planned) const {
   auto [it, first] = planned.try_emplace(write.region);
-  Planned& region = it->second;
+  PlannedRegion& region = it->second;
   if (first) {
     if (const RegionIndex* known = index_.Find(write.region)) {
       region = {.exists = true, .peer = known->peer, .base = known->base, .last = known->last};
@@ -104,14 +107,14 @@ Result<Item> WalImpl::Plan(const RegionWrite& write, std::map<RegionId, Planned>
             .term = write.term,
             .epoch = write.epoch,
             .reset = write.reset,
-            .cut = write.cut,
+            .truncate = write.truncate,
             .clean = write.clean,
             .compact = write.compact.has_value()};
   if (write.clean) {
     region = {.exists = false, .replaced = true};
     return item;
   }
-  if (!write.slice.Validate()) return Refuse(write, "has entries that do not follow one another");
+  if (!write.slice.Validate()) return InvalidWrite(write, "has entries that are not consecutive");
   const bool fresh = !region.exists || region.peer != write.peer;
   if (fresh || write.reset) {
     region = {.exists = true,
@@ -119,8 +122,8 @@ Result<Item> WalImpl::Plan(const RegionWrite& write, std::map<RegionId, Planned>
               .peer = write.peer,
               .base = write.slice.prev,
               .last = write.slice.prev};
-  } else if (write.cut || !write.slice.empty()) {
-    RUTILE_RETURN_IF_ERROR(CheckAttachment(write, region, write.slice.prev));
+  } else if (write.truncate || !write.slice.empty()) {
+    RUTILE_RETURN_IF_ERROR(CheckLogMatch(write, region, write.slice.prev));
     region.last = write.slice.prev;
   }
   item.prev = region.last;
@@ -131,7 +134,7 @@ Result<Item> WalImpl::Plan(const RegionWrite& write, std::map<RegionId, Planned>
     region.appended.push_back({.prev = item.prev, .runs = item.runs});
   }
   if (write.compact && write.compact->index > region.base.index) {
-    RUTILE_RETURN_IF_ERROR(CheckAttachment(write, region, *write.compact));
+    RUTILE_RETURN_IF_ERROR(CheckLogMatch(write, region, *write.compact));
     region.base = *write.compact;
   }
   item.base = region.base;
@@ -146,23 +149,23 @@ Status WalImpl::Write(const std::vector<RegionWrite>& batch) {
   std::size_t payload = 0;
   {
     MutexLock lock(mutex_);
-    std::map<RegionId, Planned> planned;
+    std::map<RegionId, PlannedRegion> planned;
     for (const RegionWrite& write : batch) {
-      RUTILE_ASSIGN_OR_RETURN(Item item, Plan(write, planned));
+      RUTILE_ASSIGN_OR_RETURN(Item item, PlanWrite(write, planned));
       items.push_back({.item = std::move(item), .entries = &write.slice.entries});
       for (const Entry& entry : write.slice.entries) payload += entry.payload.size();
     }
   }
   if (payload > options_.max_record_bytes) {
     return Status(Code::kInvalidArgument,
-                  fmt::format("a batch of {} bytes is above the limit of max_record_bytes, {}",
-                              payload, options_.max_record_bytes));
+                  fmt::format("a batch of {} bytes exceeds max_record_bytes ({})", payload,
+                              options_.max_record_bytes));
   }
   const bool grows = std::any_of(batch.begin(), batch.end(),
                                  [](const RegionWrite& write) { return !write.slice.empty(); });
   std::uint64_t reserve = kControlReserve;
-  if (grows && !segment_files_.Ready(options_.segment_bytes)) {
-    reserve += active_->header.bytes / kGrowthReserveShare;
+  if (grows && !segment_files_.HasSpare(options_.segment_bytes)) {
+    reserve += active_->header.bytes / kGrowthReserveDivisor;
   }
   RUTILE_RETURN_IF_ERROR(Append(std::move(items), reserve));
   data_end_ = end_;
@@ -172,12 +175,13 @@ Status WalImpl::Write(const std::vector<RegionWrite>& batch) {
   return Status();
 }
 
-// Blocks follow the items, which tell how large the blocks have become. So that blocks need not be
-// moved, there is room before them for items at their largest, and those go to the end of it.
-WalImpl::Encoded WalImpl::Encode(std::vector<PlannedItem>* items) {
-  std::size_t room = kBatchHeaderBytes;
-  for (const PlannedItem& planned : *items) room += MostItemBytes(planned.item);
-  batch_.assign(room, '\0');
+// Encodes a batch into batch_. The items precede the blocks on disk but contain the blocks' sizes,
+// so the blocks are encoded first. To avoid moving them, this leaves a prefix for the largest
+// possible header and items, and then right-aligns the actual ones in that prefix.
+WalImpl::BatchLayout WalImpl::Encode(std::vector<PlannedItem>* items) {
+  std::size_t prefix_bytes = kBatchHeaderBytes;
+  for (const PlannedItem& planned : *items) prefix_bytes += MaxItemBytes(planned.item);
+  batch_.assign(prefix_bytes, '\0');
   std::string encoded;
   for (PlannedItem& planned : *items) {
     Item& item = planned.item;
@@ -188,44 +192,46 @@ WalImpl::Encoded WalImpl::Encode(std::vector<PlannedItem>* items) {
     }
     PutItem(&encoded, item);
   }
-  const BatchHeader header{.items_bytes = static_cast<std::uint32_t>(encoded.size()),
-                           .payload_bytes = static_cast<std::uint32_t>(batch_.size() - room),
-                           .items_crc = codec::Crc32c(encoded, active_->signature),
-                           .item_count = static_cast<std::uint32_t>(items->size()),
-                           .sequence = next_sequence_,
-                           .synced_to = synced_to_,
-                           .first_live = first_live_};
+  const BatchHeader header{
+      .items_bytes = static_cast<std::uint32_t>(encoded.size()),
+      .payload_bytes = static_cast<std::uint32_t>(batch_.size() - prefix_bytes),
+      .items_crc = codec::Crc32c(encoded, active_->signature),
+      .item_count = static_cast<std::uint32_t>(items->size()),
+      .sequence = next_sequence_,
+      .synced_to = synced_to_,
+      .first_live = first_live_};
   const std::string head = EncodeBatchHeader(header, active_->signature, end_) + encoded;
-  const std::size_t begin = room - head.size();
+  const std::size_t begin = prefix_bytes - head.size();
   batch_.replace(begin, head.size(), head);
   batch_.resize(begin + header.TotalBytes(), '\0');
   return {.begin = begin, .blocks = head.size()};
 }
 
 Status WalImpl::Append(std::vector<PlannedItem> items, std::uint64_t reserve) {
-  Encoded encoded = Encode(&items);
+  BatchLayout encoded = Encode(&items);
   std::uint64_t size = batch_.size() - encoded.begin;
   const bool early =
       end_ > kFirstBatchOffset && RUTILE_BUGGIFY("buggify wal: a segment ends early");
   if (early || end_ + size + reserve > active_->header.bytes) {
     RUTILE_RETURN_IF_ERROR(Rotate(size));
-    // Checksums are those of the new segment.
+    // Encode again, because checksums depend on the segment.
     encoded = Encode(&items);
     size = batch_.size() - encoded.begin;
   }
-  RUTILE_RETURN_IF_ERROR(NameSegment());
+  RUTILE_RETURN_IF_ERROR(SyncSegmentName());
   const std::uint64_t at = end_;
-  // Zeroes up to the end of the page: a page that is written whole is not read first, and what an
-  // earlier life left in it goes.
+  // Pad with zeros to the end of the page. The kernel need not read a page that is written in full,
+  // and the padding erases stale data in a recycled file.
   const std::uint64_t written = (at + size + kPageBytes - 1) / kPageBytes * kPageBytes - at;
   batch_.resize(encoded.begin + written, '\0');
   Status status = active_->file->WriteAt(at, std::string_view(batch_).substr(encoded.begin));
-  if (batch_.capacity() > kKeptBatchBytes) std::string().swap(batch_);
+  if (batch_.capacity() > kMaxRetainedBatchBytes) std::string().swap(batch_);
   if (!status.ok()) {
-    RUTILE_SOMETIMES(MayTryAgain(status), "wal: no room in a segment that was prepared");
+    RUTILE_SOMETIMES(IsRetryableError(status),
+                     "wal: a write to a preallocated segment runs out of space");
     is_torn_ = true;
-    if (MayTryAgain(status)) segment_files_.GiveUpPrepared();
-    return Settle(std::move(status).WithContext("write of " + active_->path));
+    if (IsRetryableError(status)) segment_files_.ReleasePreallocated();
+    return FailUnlessRetryable(std::move(status).WithContext("write of " + active_->path));
   }
   watermark_ = synced_to_;
   end_ += size;
@@ -236,8 +242,8 @@ Status WalImpl::Append(std::vector<PlannedItem> items, std::uint64_t reserve) {
     ++stats_.batches;
     stats_.written_bytes += written;
   }
-  // What may be left of the other batch must not survive a crash in the place of this one while
-  // later ones, which follow from this one, are there.
+  // If this batch overwrote a failed write, sync it now. Otherwise a crash could preserve the
+  // failed batch in its place, followed by later batches that depend on this one.
   return std::exchange(is_torn_, false) ? Sync() : Status();
 }
 
@@ -250,31 +256,31 @@ void WalImpl::AddToIndex(const std::vector<PlannedItem>& items, std::uint64_t bl
   }
 }
 
-// What is acknowledged must be found again after a power cut.
-Status WalImpl::NameSegment() {
-  if (is_named_) return Status();
-  RUTILE_RETURN_IF_ERROR(Settle(segment_files_.SyncDirectory()));
-  is_named_ = true;
+// An acknowledged batch must survive a power failure, and so must the name of its file.
+Status WalImpl::SyncSegmentName() {
+  if (is_name_durable_) return Status();
+  RUTILE_RETURN_IF_ERROR(FailUnlessRetryable(segment_files_.SyncDirectory()));
+  is_name_durable_ = true;
   return Status();
 }
 
 Status WalImpl::Rotate(std::uint64_t batch_bytes) {
-  // What the new header says of this segment must be durable before the header is.
+  // The new header records where this segment ends, so this segment must be durable first.
   RUTILE_RETURN_IF_ERROR(Sync());
   const std::uint64_t file_bytes = segment_files_.written_bytes();
   const std::uint64_t file_syncs = segment_files_.syncs();
   const Status prepared = segment_files_.Prepare(kFirstBatchOffset + batch_bytes + kControlReserve);
-  RUTILE_SOMETIMES(!prepared.ok(), "wal: no room for the next segment");
-  RUTILE_RETURN_IF_ERROR(Settle(prepared));
+  RUTILE_SOMETIMES(!prepared.ok(), "wal: no space for the next segment");
+  RUTILE_RETURN_IF_ERROR(FailUnlessRetryable(prepared));
   SegmentHeader header{.segment = 1, .first_batch = next_sequence_, .first_live = first_live_};
   if (active_ != nullptr) {
     header.segment = active_->header.segment + 1;
     header.previous_end = end_;
   }
-  Result<std::shared_ptr<Segment>> begun = segment_files_.Begin(header);
-  RUTILE_RETURN_IF_ERROR(Settle(begun.status()));
+  Result<std::shared_ptr<Segment>> begun = segment_files_.CreateSegment(header);
+  RUTILE_RETURN_IF_ERROR(FailUnlessRetryable(begun.status()));
   active_ = std::move(begun).value();
-  is_named_ = is_torn_ = false;
+  is_name_durable_ = is_torn_ = false;
   end_ = synced_to_ = data_end_ = watermark_ = kFirstBatchOffset;
   MutexLock lock(mutex_);
   segments_.emplace(active_->header.segment, active_);
@@ -289,7 +295,7 @@ Status WalImpl::Sync() {
   RUTILE_RETURN_IF_ERROR(failure_);
   if (synced_to_ == end_) return Status();
   if (Status status = active_->file->Sync(); !status.ok()) {
-    return Latch(std::move(status).WithContext("sync of " + active_->path));
+    return FailPermanently(std::move(status).WithContext("sync of " + active_->path));
   }
   synced_to_ = end_;
   MutexLock lock(mutex_);
@@ -300,13 +306,15 @@ Status WalImpl::Sync() {
 Status WalImpl::Prefill() {
   RUTILE_RETURN_IF_ERROR(failure_);
   if (!segment_files_.wants_spare()) return Status();
-  // The first spare is there when this segment is half full, a second when it is full.
-  const std::uint64_t part = end_ * options_.segment_bytes / active_->header.bytes;
+  // Pace the work so that the first spare is ready when the active segment is half full, and a
+  // second one when it is full.
+  const std::uint64_t progress = end_ * options_.segment_bytes / active_->header.bytes;
   const std::uint64_t wanted =
-      std::min(segment_files_.spares() == 0 ? 2 * part : part, options_.segment_bytes);
+      std::min(segment_files_.spares() == 0 ? 2 * progress : progress, options_.segment_bytes);
   const std::uint64_t done = segment_files_.prefilled();
   if (done >= wanted) return Status();
-  // If it is late, twice as much as a large batch has: else short segments would follow each other.
+  // When behind schedule, fill twice the size of a large batch. Otherwise the log would keep
+  // rotating into short segments.
   const std::uint64_t step = wanted - done > kPrefillBytes ? 2 * kPrefillBytes : kPrefillBytes;
   const std::uint64_t file_bytes = segment_files_.written_bytes();
   const std::uint64_t file_syncs = segment_files_.syncs();
@@ -317,7 +325,7 @@ Status WalImpl::Prefill() {
     stats_.syncs += segment_files_.syncs() - file_syncs;
     stats_.written_bytes += segment_files_.written_bytes() - file_bytes;
   }
-  return Settle(status);
+  return FailUnlessRetryable(status);
 }
 
 }  // namespace rutile::wal

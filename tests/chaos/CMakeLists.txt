@@ -13,6 +13,6 @@ rutile_chaos_test(chaos_story story --rounds 24)
 rutile_chaos_test(features_chaos_story story --rounds 12 --features all)
 rutile_chaos_test(features_chaos_run run --seconds 20 --features all)
 
-# What the story on three real nodes would notice; without nodes.
+# Unit tests of the checks in tests/chaos/story. They start no nodes.
 add_test(NAME chaos_story_test
          COMMAND Python3::Interpreter ${CMAKE_CURRENT_SOURCE_DIR}/story_test.py)

@@ -1,12 +1,12 @@
-// Clients that read, write and swap values of a real cluster while faults befall it, and judge what
-// they saw by the simulated world's checker.
+// Runs clients that get, put, delete and compare-and-swap values on a real cluster during fault
+// injection, and verifies their histories with the simulator's linearizability checker.
 //
 //   chaos_client HOST:PORT,HOST:PORT,... SECONDS SEED
 //   chaos_client HOST:PORT,HOST:PORT,... contents
 //
-// The first runs until the time is over or SIGTERM, prints one line of JSON, and exits with 1 when
-// there is no order of the calls that explains the answers. The second reads all keys on each node,
-// and exits with 1 when two do not hold the same; nobody may be writing.
+// The first form runs until the time is up or SIGTERM arrives, prints one line of JSON, and exits
+// with 1 if a history is not linearizable. The second form reads all keys from each node and exits
+// with 1 if two nodes differ. No writes may be in progress while it runs.
 
 #include <algorithm>
 #include <atomic>
@@ -40,110 +40,121 @@ using Kind = RegisterCall::Kind;
 
 constexpr int kClients = 8;
 constexpr int kKeys = 4;
-// The checker's work grows with the calls on one key: others are used after this time.
-constexpr Duration kKeyLife = Seconds(3);
+// The checker's cost grows with the number of calls per key, so clients switch to new keys after
+// this time.
+constexpr Duration kKeyLifetime = Seconds(3);
 constexpr Duration kTimeout = Seconds(2);
 constexpr std::uint64_t kMaxThinkMicros = 10'000;
 
-std::atomic<bool> stop_asked = false;
+std::atomic<bool> stop_requested = false;
 
-// What all clients have seen. Judged as it goes, so that it does not grow with the length of a run.
-class Record {
+// Collects the calls of all clients into one history per key. Finished histories are checked and
+// dropped during the run, so that memory stays bounded.
+//
+// Client threads record calls concurrently. Only the main thread runs the checks.
+class Recorder {
  public:
-  // A call on `key` begins now; Add() or Drop() ends it.
+  // Records the start of a call on `key`. Add() or Drop() must follow.
   void Begin(const std::string& key, Duration now) {
     const std::lock_guard lock(mutex_);
     History& history = histories_[key];
     ++history.open;
     history.last_used = now;
   }
-  // It has certainly had no effect, and shown nothing.
+  // Ends a call that is known to have had no effect and returned no result.
   void Drop(const std::string& key) {
     const std::lock_guard lock(mutex_);
     --histories_[key].open;
   }
+  // Ends a call and adds it to the history. Its outcome is unknown if `call.returned` is not set.
   void Add(const std::string& key, RegisterCall call) {
     const std::lock_guard lock(mutex_);
     --histories_[key].open;
     if (call.returned) {
-      ++answered_;
-      longest_pause_ = std::max(longest_pause_, *call.returned - last_answer_);
-      last_answer_ = std::max(last_answer_, *call.returned);
+      ++completed_;
+      longest_pause_ = std::max(longest_pause_, *call.returned - last_response_);
+      last_response_ = std::max(last_response_, *call.returned);
     } else {
       ++unknown_;
     }
     histories_[key].calls.push_back(std::move(call));
   }
-  void Problem(const std::string& what) {
+  void ReportProblem(const std::string& what) {
     const std::lock_guard lock(mutex_);
     ++problems_;
     std::fprintf(stderr, "%s\n", what.c_str());
   }
 
-  // Judges the keys that nobody will use any more.
-  void JudgeFinished(Duration now) {
+  // Checks and drops the histories of the keys that no client will use again.
+  void CheckFinishedKeys(Duration now) {
     std::map<std::string, History> finished;
     {
       const std::lock_guard lock(mutex_);
       for (auto next = histories_.begin(); next != histories_.end();) {
         const auto one = next++;
-        if (one->second.open > 0 || now - one->second.last_used < 2 * kKeyLife) continue;
+        if (one->second.open > 0 || now - one->second.last_used < 2 * kKeyLifetime) continue;
         finished.insert(histories_.extract(one));
       }
     }
-    JudgeAll(finished);
+    CheckHistories(finished);
   }
 
-  // When all clients have stopped. Prints the verdict, and returns whether all was well.
-  bool Judge() {
-    JudgeAll(histories_);
+  // Checks the remaining histories, prints the summary and returns whether the run passed. All
+  // clients must have stopped.
+  bool CheckAndReport() {
+    CheckHistories(histories_);
     std::printf(
         "{\"answered\": %llu, \"unknown\": %llu, \"keys\": %zu, \"longest_pause_ms\": %lld, "
         "\"problems\": %zu}\n",
-        static_cast<unsigned long long>(answered_), static_cast<unsigned long long>(unknown_),
-        judged_, static_cast<long long>(ToMilliseconds(longest_pause_)), problems_);
-    return problems_ == 0 && answered_ > 0;
+        static_cast<unsigned long long>(completed_), static_cast<unsigned long long>(unknown_),
+        checked_keys_, static_cast<long long>(ToMilliseconds(longest_pause_)), problems_);
+    return problems_ == 0 && completed_ > 0;
   }
 
  private:
   struct History {
     std::vector<RegisterCall> calls = {};
-    int open = 0;  // Calls that have begun and not ended.
+    int open = 0;  // Calls in progress.
     Duration last_used = {};
   };
 
-  void JudgeAll(const std::map<std::string, History>& histories) {
+  void CheckHistories(const std::map<std::string, History>& histories) {
     for (const auto& [key, history] : histories) {
-      ++judged_;
-      if (auto found = sim::FindNonLinearizable(history.calls)) Problem(key + ": " + *found);
+      ++checked_keys_;
+      if (auto found = sim::FindNonLinearizable(history.calls)) ReportProblem(key + ": " + *found);
     }
   }
 
   std::mutex mutex_;
-  std::map<std::string, History> histories_;  // By key; those not yet judged.
-  std::size_t judged_ = 0;                    // Keys. Only on the thread that judges.
+  std::map<std::string, History> histories_;  // The unchecked histories, by key.
+  std::size_t checked_keys_ = 0;              // Used only by the main thread.
   std::size_t problems_ = 0;
-  std::uint64_t answered_ = 0;
+  std::uint64_t completed_ = 0;
   std::uint64_t unknown_ = 0;
-  Duration last_answer_ = {};
-  Duration longest_pause_ = {};  // Of all clients together.
+  Duration last_response_ = {};
+  Duration longest_pause_ = {};  // The longest time in which no client got a response.
 };
 
-// How an attempt ended.
-enum class Outcome { kAnswered, kNoEffect, kUnknown };
+// The outcome of one attempt of a call.
+enum class Outcome { kCompleted, kNoEffect, kUnknown };
 
+// A sequential client that issues random calls and records them. Each runs on its own thread.
 class Client {
  public:
-  Client(const Target& cluster, const std::vector<std::string>& nodes, Record& record,
+  Client(const Target& cluster, const std::vector<std::string>& nodes, Recorder& recorder,
          Instant begin, std::uint64_t id, std::uint64_t seed)
-      : cluster_(cluster), record_(record), begin_(begin), id_(id), random_(seed * kClients + id) {
+      : cluster_(cluster),
+        recorder_(recorder),
+        begin_(begin),
+        id_(id),
+        random_(seed * kClients + id) {
     for (const std::string& node : nodes) {
       channels_.push_back(cluster.Connect(node));
     }
   }
 
   void Run(Duration length) {
-    while (!stop_asked && Now() < length) {
+    while (!stop_requested && Now() < length) {
       CallOnce(length);
       Pause(random_.Below(kMaxThinkMicros));
     }
@@ -156,15 +167,15 @@ class Client {
   }
 
   void CallOnce(Duration length) {
-    const std::string key =
-        "chaos-" + std::to_string(Now() / kKeyLife) + "-" + std::to_string(random_.Below(kKeys));
-    if (key.substr(0, key.rfind('-')) != era_) {
-      era_ = key.substr(0, key.rfind('-'));
+    const std::string key = "chaos-" + std::to_string(Now() / kKeyLifetime) + "-" +
+                            std::to_string(random_.Below(kKeys));
+    if (key.substr(0, key.rfind('-')) != key_prefix_) {
+      key_prefix_ = key.substr(0, key.rfind('-'));
       last_seen_.reset();
       regions_.clear();
     }
     RegisterCall call{.client = id_, .invoked = Now()};
-    record_.Begin(key, call.invoked);
+    recorder_.Begin(key, call.invoked);
     if (random_.OneIn(2)) {
       call.kind = Kind::kGet;
     } else {
@@ -179,21 +190,21 @@ class Client {
     for (;;) {
       call.store = target_ + 1;
       const Outcome outcome = Attempt(cluster_.first_key() + key, &call);
-      if (outcome == Outcome::kAnswered) {
+      if (outcome == Outcome::kCompleted) {
         call.returned = Now();
-        last_seen_ = WasLeft(call);
+        last_seen_ = ValueAfter(call);
         break;
       }
-      // A read has no effect that could come late: it is asked again.
+      // A read has no side effect, so it can be retried even if its outcome is unknown.
       if (outcome == Outcome::kUnknown && call.kind != Kind::kGet) break;
-      if (stop_asked || Now() > length) return record_.Drop(key);
+      if (stop_requested || Now() > length) return recorder_.Drop(key);
       Pause(random_.Below(50'000));
     }
-    record_.Add(key, std::move(call));
+    recorder_.Add(key, std::move(call));
   }
 
-  // The value that was there when the call had taken effect.
-  static std::optional<std::string> WasLeft(const RegisterCall& call) {
+  // Returns the key's value immediately after `call` took effect.
+  static std::optional<std::string> ValueAfter(const RegisterCall& call) {
     switch (call.kind) {
       case Kind::kGet: return call.seen;
       case Kind::kPut: return call.value;
@@ -248,7 +259,7 @@ class Client {
     return Outcome::kNoEffect;
   }
 
-  // There was no connection to send on.
+  // Returns true if the call failed because no connection could be established.
   static bool WasNeverSent(const Status& status) {
     for (const char* why : {"Connection refused", "No route to host", "no connection within"}) {
       if (status.message().find(why) != std::string_view::npos) return true;
@@ -260,25 +271,25 @@ class Client {
   Outcome Send(const std::string& name, Request& request, Response* response) {
     const auto route = regions_.try_emplace(request.key(), store::kFirstUserRegion.value()).first;
     request.mutable_context()->set_region_id(route->second);
-    cluster_.Address(request.mutable_context());
-    // Shared with a callback that may come after all.
-    const auto answer = std::make_shared<Response>();
+    cluster_.SetApiVersion(request.mutable_context());
+    // The callback shares ownership of these, because it may outlive this function.
+    const auto reply = std::make_shared<Response>();
     const auto ended = std::make_shared<std::promise<Status>>();
     std::future<Status> end = ended->get_future();
     channels_[target_]->CallMessage(
-        "/tikvpb.Tikv/" + name, request, answer.get(), kTimeout,
-        [answer, ended](Status status) { ended->set_value(std::move(status)); });
+        "/tikvpb.Tikv/" + name, request, reply.get(), kTimeout,
+        [reply, ended](Status status) { ended->set_value(std::move(status)); });
     const Status status = end.get();
     if (!status.ok()) {
       target_ = random_.Below(channels_.size());
       return WasNeverSent(status) ? Outcome::kNoEffect : Outcome::kUnknown;
     }
-    *response = *answer;
+    *response = *reply;
     if (!response->error().empty()) {
-      record_.Problem(name + " failed: " + response->error());
+      recorder_.ReportProblem(name + " failed: " + response->error());
       return Outcome::kUnknown;
     }
-    if (!response->has_region_error()) return Outcome::kAnswered;
+    if (!response->has_region_error()) return Outcome::kCompleted;
     const auto& error = response->region_error();
     const std::uint64_t leader = error.not_leader().leader().store_id();
     target_ =
@@ -293,14 +304,14 @@ class Client {
   const Target& cluster_;
   std::vector<std::unique_ptr<transport::Channel>> channels_;
   std::map<std::string, std::uint64_t> regions_;  // The region of each key in use, as last known.
-  Record& record_;
+  Recorder& recorder_;
   const Instant begin_;
   const std::uint64_t id_;
   SeededRandom random_;
-  std::size_t target_ = 0;  // The node believed to lead.
+  std::size_t target_ = 0;  // The index of the presumed leader's node.
   std::uint64_t next_value_ = 1;
-  std::optional<std::string> last_seen_;  // What swaps expect.
-  std::string era_;                       // Of keys; what was seen in an older one says nothing.
+  std::optional<std::string> last_seen_;  // The expected value of the next CAS.
+  std::string key_prefix_;                // Shared by the current keys. A change resets last_seen_.
 };
 
 std::vector<std::string> Split(std::string_view list) {
@@ -313,10 +324,10 @@ std::vector<std::string> Split(std::string_view list) {
   return parts;
 }
 
-// What one node holds, read on it even if it does not lead.
+// All pairs on one node, fetched with replica reads so that the node need not be the leader.
 class Contents {
  public:
-  // Nothing: not to be read, for the reason that is printed.
+  // Reads the contents of `node`. On failure, prints the error and returns nullopt.
   static std::optional<Contents> Of(const Target& cluster, const std::string& node) {
     const auto channel = cluster.Connect(node);
     Contents contents;
@@ -340,13 +351,14 @@ class Contents {
  private:
   static constexpr int kMaxScanFailures = 50;
 
-  // Reads pairs from `**next` on and advances it. It is empty after the last pair.
+  // Reads a batch of pairs starting at `**next` and advances it. Resets `*next` after the last
+  // pair.
   Status ReadSome(const Target& cluster, transport::Channel& channel,
                   std::optional<std::string>* next) {
     const std::optional<metapb::Region> region = cluster.FindRegion(channel, **next);
-    if (!region) return Status(Code::kUnavailable, "placement does not answer");
+    if (!region) return Status(Code::kUnavailable, "cannot get the region from placement");
     kvrpcpb::RawScanRequest request;
-    cluster.Address(request.mutable_context());
+    cluster.SetApiVersion(request.mutable_context());
     request.mutable_context()->set_region_id(region->id());
     *request.mutable_context()->mutable_region_epoch() = region->region_epoch();
     request.mutable_context()->set_replica_read(true);
@@ -378,7 +390,7 @@ bool CompareContents(const Target& cluster, const std::vector<std::string>& node
     const std::optional<Contents> other = Contents::Of(cluster, node);
     if (!other) return false;
     if (*other == *first) continue;
-    std::fprintf(stderr, "%s and %s do not hold the same\n", nodes.front().c_str(), node.c_str());
+    std::fprintf(stderr, "%s and %s hold different data\n", nodes.front().c_str(), node.c_str());
     return false;
   }
   std::printf("all hold the same %zu pairs\n", first->size());
@@ -393,26 +405,26 @@ int Main(int argc, char** argv) {
   }
   const Target cluster;
   if (what == "contents") return CompareContents(cluster, Split(argv[1])) ? 0 : 1;
-  std::signal(SIGTERM, [](int) { stop_asked = true; });
+  std::signal(SIGTERM, [](int) { stop_requested = true; });
   const std::vector<std::string> nodes = Split(argv[1]);
   const Duration length = Seconds(std::atoi(argv[2]));
   const auto seed = static_cast<std::uint64_t>(std::atoll(argv[3]));
-  Record record;
+  Recorder recorder;
   const Instant begin = posix::PosixClock().Now();
   std::atomic<int> running = kClients;
   std::vector<std::thread> threads;
   for (std::uint64_t id = 0; id < kClients; ++id) {
     threads.emplace_back([&, id] {
-      Client(cluster, nodes, record, begin, id, seed).Run(length);
+      Client(cluster, nodes, recorder, begin, id, seed).Run(length);
       --running;
     });
   }
   while (running > 0) {
     std::this_thread::sleep_for(std::chrono::milliseconds(100));
-    record.JudgeFinished(posix::PosixClock().Now() - begin);
+    recorder.CheckFinishedKeys(posix::PosixClock().Now() - begin);
   }
   for (std::thread& thread : threads) thread.join();
-  return record.Judge() ? 0 : 1;
+  return recorder.CheckAndReport() ? 0 : 1;
 }
 
 }  // namespace

@@ -38,7 +38,7 @@ std::unique_ptr<transport::Channel> Target::Connect(const std::string& node) con
   return transport::NewH2Channel(node, transport::SharedClientLoop(), options_);
 }
 
-void Target::Address(kvrpcpb::Context* context) const {
+void Target::SetApiVersion(kvrpcpb::Context* context) const {
   if (has_keyspaces()) context->set_api_version(kvrpcpb::V2);
 }
 
@@ -56,7 +56,7 @@ std::optional<metapb::Region> Target::FindRegion(transport::Channel& channel,
 
 std::string Target::EndOf(const metapb::Region& region) const {
   if (!has_keyspaces() || region.end_key().empty()) return region.end_key();
-  return codec::FirstMemcomparableFrom(region.end_key());
+  return codec::MemcomparableLowerBound(region.end_key());
 }
 
 }  // namespace rutile

@@ -18,13 +18,13 @@ class Target {
 
   std::unique_ptr<transport::Channel> Connect(const std::string& node) const;
   // Fills in the API version of a request.
-  void Address(kvrpcpb::Context* context) const;
+  void SetApiVersion(kvrpcpb::Context* context) const;
 
   // All raw keys lie in [first_key(), end_key()). An empty end is unbounded.
   const std::string& first_key() const { return first_key_; }
   const std::string& end_key() const { return end_key_; }
 
-  // Asks placement for the region of `key`. Returns nothing if there is no answer.
+  // Asks placement for the region of `key`. Returns nullopt if the call fails.
   std::optional<metapb::Region> FindRegion(transport::Channel& channel,
                                            const std::string& key) const;
   // Returns the key at which `region` ends, or an empty string if it is the last region.

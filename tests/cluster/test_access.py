@@ -36,7 +36,7 @@ class Access(TlsTest):
         self.administer('put', 'pay/1', '100')
         clerk, reader = self.user('clerk', 'write', '--prefix', 'shop/'), self.user('reader', 'read')
 
-        self.assert_denied('get', 'pay/1', why='show a token')
+        self.assert_denied('get', 'pay/1', why='provide a token')
         self.assert_denied('get', 'pay/1', '--token-file', self.file('wrong', 'x' * 64), why='no user has this token')
         self.assert_ok(run('put', 'shop/1', 'v', *clerk, at=self.at))
         self.assert_ok(run('scan', 'shop/', 'shop0', *clerk, at=self.at), 'shop/1\tv\n')

@@ -176,7 +176,7 @@ class Backups(BackupTest):
         self.put(at, 'row09999\tafter\n')
         self.commit(at, 'put t after\n')
 
-        self.assertIn('going on', self.assert_ok(self.backup('create', *SMALL_FILES, at=at)).stderr)
+        self.assertIn('resuming the backup', self.assert_ok(self.backup('create', *SMALL_FILES, at=at)).stderr)
         manifest = next(pathlib.Path(self.folder, 'backups').iterdir()).read_text()
         self.assertTrue(any(name in manifest for name in copied))
         target = self.restored()
@@ -192,7 +192,7 @@ class Backups(BackupTest):
                                            for replica in node.status()['replicas'])).kill()
         said = process.communicate(timeout=harness.PATIENCE_SECONDS)[1]
         self.assertEqual(process.returncode, 0, said)
-        self.assertIn('from a new moment', said)
+        self.assertIn('from a new snapshot', said)
         self.assertEqual(self.raw_keys(self.restored()), pairs)
 
     def test_a_range_comes_back_under_another_prefix(self):

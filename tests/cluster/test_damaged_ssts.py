@@ -70,7 +70,7 @@ class DamagedSsts(ClusterTest):
             node.start()
         for node in damaged:
             self.await_log(node, 'restored from a local copy')
-        self.await_log(damaged[0], 'gets them anew')
+        self.await_log(damaged[0], 'rebuilding the replica from a snapshot')
         damaged[0].kill()
         damaged[0].start().await_listening()
         self.await_log(damaged[1], 'votes again')

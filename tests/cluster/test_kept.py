@@ -106,7 +106,7 @@ class Kept(ClusterTest):
             acknowledged += names
         self.assertIsNotNone(refused, 'all was written to a disk without space')
         self.assertTrue(refused.stderr.startswith('error: '), refused.stderr)
-        self.assertIn('takes nothing that needs space', refused.stderr)
+        self.assertIn('rejects writes that need disk space', refused.stderr)
         self.assertTrue(node.running(), 'a full disk is no reason to stop')
         self.assertIn('refuses writes that need space', run('status', at=node.address).stdout)
         self.assert_ok(run('delete', 'absent', at=node.address))

@@ -52,7 +52,7 @@ class Names(ClusterTest):
         def create(name, *labels):
             request = message((1, name), *[(2, message((1, key), (2, value))) for key, value in labels])
             return fields(call(at, '/rutile.Node/CreateKeyspace', request)).get(1, [b''])[0]
-        self.assertIn(b"'a\\x0ab' is no name", create(b'a\nb'))
+        self.assertIn(b"invalid keyspace name 'a\\x0ab'", create(b'a\nb'))
         self.assertIn(b'control', create(b'shop', (b'a\n', b'v')))
         self.assertIn(b'16 KiB', create(b'shop', (b'owner', b'v' * 17000)))
         self.assertEqual(create(b'shop', (b'owner', b'sales')), b'')

@@ -51,12 +51,12 @@ class Page(ClusterTest):
             text = "return document.getElementById('%s').innerText"
             wait_until('three nodes that serve', lambda: window.run(text % 'nodes').count('serving') == 3)
             self.assertIn('3 of 3 nodes up', window.run(text % 'facts'))
-            self.assertIn('nothing is moved', window.run(text % 'moves'))
+            self.assertIn('no moves in progress', window.run(text % 'moves'))
             wait_until('all nodes to be ready', lambda: window.run(text % 'problems') == '')
             self.assert_ok(run('bench', '--workload', 'mixed', '--duration', '0.5', at=nodes[0].address))
             for curve in ('latency', 'reads'):
                 wait_until(f'a time on the curve "{curve}"', lambda: window.run(text % curve).endswith(' ms'))
             nodes[2].kill()
-            wait_until('the page to name the problem', lambda: 'node n3 is silent' in window.run(text % 'problems'))
+            wait_until('the page to name the problem', lambda: 'node n3 is disconnected' in window.run(text % 'problems'))
             self.assertIn('start it', window.run(text % 'problems'))
             self.assertEqual(window.console(), [])

@@ -39,10 +39,10 @@ class Regions(ClusterTest):
 
     def test_where_a_region_cannot_be_cut_is_said(self):
         self.assert_ok(self.split(2, 'm'))
-        self.assert_error(self.split(2, 'm'), 1, 'begins with that key already')
+        self.assert_error(self.split(2, 'm'), 1, 'already starts at the split key')
         self.assert_error(self.split(2, 'c'), 1, 'not in the region')
         self.assert_error(self.split(2, ''), 2, 'is empty')
-        self.assert_error(self.split(1, 'm'), 1, 'no keys of users')
+        self.assert_error(self.split(1, 'm'), 1, 'is a system region')
 
     @without('tiny-regions')
     def test_a_region_that_grows_is_cut_by_itself(self):

@@ -46,7 +46,7 @@ class Repair(ClusterTest):
         self.assertRegex(verified.stdout, r'(?m)^damaged: .*; 1 that a node starts with, 1 regions')
         node.start().await_listening()
         self.assertIn('the disk has lost entries of a log', node.output())
-        wait_until('n2 to have it back', lambda: 'has back what its disk had lost' in node.output())
+        wait_until('n2 to have it back', lambda: 'has recovered the log entries' in node.output())
         self.assertNotIn('impaired_until', str(node.status()['replicas']))
         for i in range(10):
             self.assert_ok(run('get', f'key-{i}', at=at), f'worth-keeping-{i}-\n')

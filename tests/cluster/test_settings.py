@@ -66,6 +66,12 @@ class Ranges(SettingsTest):
                     result = run('config', 'check', '--data', self.path('data'), f'--{name}={value}', *others)
                     self.assert_error(result, 2 if is_refused else 0, f'--{name}', str(value))
 
+    def test_an_alias_sets_the_same_flag(self):
+        check = ('config', 'check', '--data', self.path('data'))
+        self.assert_error(run(*check, '--cpus=4097'), 0, '--processors', '4097')
+        self.assert_error(run(*check, '--slow-log-write-ms=86400001'), 0, '--late-log-ms', '86400001')
+        self.assert_error(run(*check, '--hibernate-regions=maybe'), 2, '--quiet-groups')
+
     def test_config_set_refuses_values_outside_the_range(self):
         at, bounds = self.serving().address, ranges()
         for name in cluster_settings():

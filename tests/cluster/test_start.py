@@ -219,7 +219,7 @@ class Directories(ClusterTest):
         self.assertEqual(with_identity_format(good, 1), good, 'the test reads the file wrongly')
         for bad, code, words in (
                 (with_identity_format(good, 99), 1, ('format 99', 'newer')),
-                (good[:-1] + bytes([good[-1] ^ 1]), 70, ('IDENTITY', 'does not verify', 'restore')),
+                (good[:-1] + bytes([good[-1] ^ 1]), 70, ('IDENTITY', 'checksum mismatch', 'restore')),
                 (good[:15], 70, ('IDENTITY', 'not an identity file', 'restore')),
                 (b'', 70, ('IDENTITY', 'not an identity file', 'restore')),
                 (b'x' + good[1:], 70, ('IDENTITY', 'not an identity file', 'restore'))):
@@ -245,7 +245,7 @@ class Directories(ClusterTest):
         self.assertIn('IDENTITY is written: node n1, store 1', self.assert_ok(restored).stdout)
         self.assert_comes_back(node)
         self.assertEqual(node.stop(), 0, node.output())
-        self.assert_error(self.refused('--restore-identity'), 1, 'IDENTITY is there')
+        self.assert_error(self.refused('--restore-identity'), 1, 'IDENTITY is intact')
 
     def test_with_the_identity_of_another_member(self):
         first, second = self.cluster(names=('n1', 'n2'))

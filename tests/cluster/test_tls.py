@@ -15,7 +15,7 @@ class Tls(TlsTest):
         ours = [*self.certificate('node', 'ours'), *ca]
         encrypted, plain = self.serving('encrypted', *ours), self.serving('plain')
         self.assert_error(self.refused('--join', encrypted.address), 1, 'if the cluster uses TLS', '--tls-cert')
-        self.assert_error(self.refused('--join', plain.address, *ours), 1, 'no TLS', 'none if they have none')
+        self.assert_error(self.refused('--join', plain.address, *ours), 1, 'does not seem to use TLS', 'none if they do not use TLS')
         self.serving('data', '--join', encrypted.address, *ours, name='n2')
 
     def test_tls_can_be_turned_on_node_by_node(self):

@@ -58,7 +58,7 @@ class Shell(ClusterTest):
         for commands in (('begin pessimistic', 'lock k'), ('put k w',)):
             with self.subTest(commands=commands):
                 self.assert_error(self.script(*commands, at=at, flags=('--timeout-ms', '2000')), 1,
-                                  f'waiting for key k: transaction {begun}, begun ', 'gives up in 1.', 'error: locked')
+                                  f'waiting for key k: transaction {begun}, started ', 'gives up in 1.', 'error: locked')
 
     def test_a_script_that_does_not_commit_is_told(self):
         at = self.serving().address

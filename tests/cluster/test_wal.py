@@ -140,7 +140,7 @@ class WalTools(ClusterTest):
         with open(out, 'r+b') as file:
             file.truncate(os.path.getsize(out) - 1)
         self.assert_error(self.wal('import', '--in', out, '--i-accept-data-loss', '--replace'), 70,
-                          out, 'at offset', 'cut short')
+                          out, 'at offset', 'truncated')
         self.assert_ok(self.wal('verify'))
 
 
@@ -168,7 +168,7 @@ class Streams(ClusterTest):
             verified = self.assert_ok(run('wal', 'verify', '--data', node.directory)).stdout
             self.assertRegex(verified, r'(?m)^clean: \d+ segments, \d+ batches, 2 regions'
                                        + (f' in {streams} streams' if streams > 1 else '$'))
-        self.assertRegex(node.output(), 'the log has another number of streams.*before=3.*now=1')
+        self.assertRegex(node.output(), 'the number of WAL streams has changed.*before=3.*now=1')
 
     def test_what_tools_do_with_several(self):
         node = self.serving('data', '--log-streams', '2')
@@ -201,7 +201,7 @@ class Streams(ClusterTest):
             node.flags = ('--log-streams', streams)
             node.start()
             self.assertEqual(node.process.wait(timeout=40), 70)
-            self.assertIn('wal.1: this node keeps a part of its log here', node.output())
+            self.assertIn('wal.1: a WAL stream of this node is missing', node.output())
         verified = run('wal', 'verify', '--data', node.directory)
         self.assertNotEqual(verified.returncode, 0)
         self.assertIn('wal.1', verified.stdout + verified.stderr)

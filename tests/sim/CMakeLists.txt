@@ -1,18 +1,18 @@
-# `rutile sim`, as people meet it.
+# End-to-end tests of the `rutile sim` command.
 add_test(NAME sim_command
          COMMAND Python3::Interpreter ${CMAKE_CURRENT_SOURCE_DIR}/command_test.py $<TARGET_FILE:rutile>)
-# The page of `rutile sim --html`, in a real browser. Skipped, aloud, where there is none.
+# Tests the page of `rutile sim --html` in a real browser. It reports a skip if none is installed.
 add_test(NAME sim_page
          COMMAND Python3::Interpreter ${CMAKE_CURRENT_SOURCE_DIR}/page_test.py $<TARGET_FILE:rutile>)
 set_tests_properties(sim_page PROPERTIES SKIP_RETURN_CODE 77)
 
-# Simulated clusters: the seeds that failed once, and some others.
+# Runs simulated clusters with the seeds that have failed before, and with a fixed range of others.
 add_test(NAME sim_seeds COMMAND rutile sim --seeds-file ${CMAKE_CURRENT_SOURCE_DIR}/seeds --seeds 1..150)
 add_test(NAME sim_seeds_disk_faults
          COMMAND rutile sim --seeds-file ${CMAKE_CURRENT_SOURCE_DIR}/seeds-disk-faults --seeds 1..50
                  --set disk-faults=4)
 set_tests_properties(sim_seeds sim_seeds_disk_faults PROPERTIES PROCESSORS 2)
-# The pictures in the documentation match their scenarios.
+# Checks that the diagrams in the documentation match their scenarios.
 add_test(NAME sim_pictures
          COMMAND Python3::Interpreter ${PROJECT_SOURCE_DIR}/tests/scenarios/pictures --check
                  --build ${PROJECT_BINARY_DIR})

@@ -9,14 +9,14 @@
 namespace rutile::sim {
 namespace {
 
-constexpr Duration kGlance = Milliseconds(5);
+constexpr Duration kPollInterval = Milliseconds(5);
 
 }  // namespace
 
 ClusterLevel::ClusterLevel() {
   options_.wal.segment_bytes = 1 << 16;
   options_.log_level = LogLevel::kInfo;
-  options_.log = [this](const std::string& line) { story_ += line + "\n"; };
+  options_.log = [this](const std::string& line) { transcript_ += line + "\n"; };
   AddClusterVerbs();
   AddRegionVerbs();
   AddNodeVerbs();
@@ -27,7 +27,7 @@ ClusterLevel::ClusterLevel() {
   AddDiskVerbs();
   AddDamageVerbs();
   AddSpaceVerbs();
-  AddPartVerbs();
+  AddProcessVerbs();
   AddTimeVerbs();
 }
 
@@ -41,11 +41,12 @@ std::vector<std::size_t> ClusterLevel::AllNodes() const {
 
 Status ClusterLevel::Open() {
   if (cluster_ != nullptr) return {};
-  constexpr std::size_t kMostFounders = 7;
+  constexpr std::size_t kMaxFounders = 7;
   const std::size_t founders = options_.founders == 0 ? nodes().size() : options_.founders;
-  if (founders > std::min(kMostFounders, nodes().size()) || options_.replicas > founders) {
+  if (founders > std::min(kMaxFounders, nodes().size()) || options_.replicas > founders) {
     return Failure(
-        "a cluster begins with at most 7 of its nodes, and no fewer than replicas: say founders N");
+        "a cluster needs at most 7 founders, and at least as many founders as replicas: set "
+        "founders N");
   }
   options_.machines.resize(nodes().size());
   for (Machine::Options& machine : options_.machines) {
@@ -53,23 +54,23 @@ Status ClusterLevel::Open() {
   }
   world_ = std::make_unique<World>(seed_);
   cluster_ = std::make_unique<Cluster>(*world_, options_);
-  monitor_ = std::make_unique<Monitor>(*world_, *cluster_, look_every_);
+  monitor_ = std::make_unique<Monitor>(*world_, *cluster_, monitor_interval_);
   if (recorder_ != nullptr) BeginRecording();
   for (std::size_t i = 0; i < nodes().size(); ++i) cluster_->Start(i);
   monitor_->Start();
-  const auto begun = [this] {
+  const auto all_started = [this] {
     const auto all = AllNodes();
     return std::all_of(all.begin(), all.end(), [this](auto id) {
       return cluster_->is_up(id - 1) || !cluster_->has_joined(id - 1);
     });
   };
-  if (!world_->RunUntil(begun, Patience())) return Failure("the nodes do not start");
-  const auto led = [this] {
+  if (!world_->RunUntil(all_started, StatementTimeout())) return Failure("the nodes do not start");
+  const auto has_leader = [this] {
     const auto all = AllNodes();
-    return std::any_of(all.begin(), all.end(), [this](auto id) { return Leads(id); });
+    return std::any_of(all.begin(), all.end(), [this](auto id) { return IsLeader(id); });
   };
-  if (!world_->RunUntil(led, Patience())) return Failure("nobody is elected");
-  story_.clear();  // As it always goes.
+  if (!world_->RunUntil(has_leader, StatementTimeout())) return Failure("no leader was elected");
+  transcript_.clear();  // The startup is the same in every scenario.
   if (recorder_ != nullptr) recorder_->Clear();
   return {};
 }
@@ -89,7 +90,7 @@ void ClusterLevel::BeginRecording() {
   });
 }
 
-std::string ClusterLevel::TakeStory() { return std::exchange(story_, {}); }
+std::string ClusterLevel::TakeTranscript() { return std::exchange(transcript_, {}); }
 
 std::string ClusterLevel::Violation() {
   if (cluster_ == nullptr) return {};
@@ -98,25 +99,25 @@ std::string ClusterLevel::Violation() {
   return {};
 }
 
-bool ClusterLevel::Leads(std::size_t node, RegionId region) {
+bool ClusterLevel::IsLeader(std::size_t node, RegionId region) {
   if (!cluster_->is_up(node - 1)) return false;
-  const auto gate = cluster_->node(node - 1)->store().Gate(region);
-  return gate && gate->is_leader;
+  const auto lease = cluster_->node(node - 1)->store().GetLeaseState(region);
+  return lease && lease->is_leader;
 }
 
-Status ClusterLevel::NeedUp(std::size_t node) {
+Status ClusterLevel::RequireUp(std::size_t node) {
   return cluster_->is_up(node - 1) ? Status() : Failure(NameOf(node) + " is down");
 }
 
 std::vector<store::ReplicaStatus> ClusterLevel::StatusesOf(std::size_t node) {
   if (!cluster_->is_up(node - 1)) return {};
-  // Shared: the answer of a node that is stuck may come when nobody waits any more.
+  // The result is shared because a stuck node may respond after this function has returned.
   using Statuses = std::vector<store::ReplicaStatus>;
-  const auto answer = std::make_shared<std::optional<Statuses>>();
+  const auto response = std::make_shared<std::optional<Statuses>>();
   cluster_->node(node - 1)->store().CollectStatus(
-      [answer](const Statuses& replicas) { *answer = replicas; });
-  world_->RunUntil([&] { return answer->has_value(); }, Seconds(1));
-  return answer->value_or(Statuses());
+      [response](const Statuses& replicas) { *response = replicas; });
+  world_->RunUntil([&] { return response->has_value(); }, Seconds(1));
+  return response->value_or(Statuses());
 }
 
 std::optional<store::ReplicaStatus> ClusterLevel::StatusOf(std::size_t node) {
@@ -127,27 +128,27 @@ std::optional<store::ReplicaStatus> ClusterLevel::StatusOf(std::size_t node) {
 }
 
 Status ClusterLevel::Elect(std::size_t node, RegionId region) {
-  RUTILE_RETURN_IF_ERROR(NeedUp(node));
-  const Duration limit = world_->Now() + Patience();
-  while (!Leads(node, region)) {
+  RUTILE_RETURN_IF_ERROR(RequireUp(node));
+  const Duration limit = world_->Now() + StatementTimeout();
+  while (!IsLeader(node, region)) {
     if (world_->Now() > limit) return Failure(NameOf(node) + " is not elected");
     for (std::size_t other : AllNodes()) {
-      if (!Leads(other, region) || other == node) continue;
-      const auto self = cluster_->node(node - 1)->store().Gate(region)->self;
+      if (!IsLeader(other, region) || other == node) continue;
+      const auto self = cluster_->node(node - 1)->store().GetLeaseState(region)->self;
       cluster_->node(other - 1)->store().TransferLeadership(region, self);
     }
-    world_->RunUntil([&] { return Leads(node, region) || !cluster_->is_up(node - 1); },
+    world_->RunUntil([&] { return IsLeader(node, region) || !cluster_->is_up(node - 1); },
                      Milliseconds(500));
-    RUTILE_RETURN_IF_ERROR(NeedUp(node));
+    RUTILE_RETURN_IF_ERROR(RequireUp(node));
   }
   return {};
 }
 
 // --- Clients.
 
-Result<std::size_t> ClusterLevel::Begin(std::size_t node, std::string key, RegisterCall call,
-                                        bool follower) {
-  RUTILE_RETURN_IF_ERROR(NeedUp(node));
+Result<std::size_t> ClusterLevel::StartCall(std::size_t node, std::string key, RegisterCall call,
+                                            bool follower) {
+  RUTILE_RETURN_IF_ERROR(RequireUp(node));
   call.store = cluster_->store(node - 1).value();
   call.invoked = world_->Now();
   calls_.push_back(std::make_unique<Call>(Call{.key = std::move(key), .call = std::move(call)}));
@@ -162,15 +163,16 @@ void ClusterLevel::Send(std::size_t index, std::size_t node, bool follower) {
   const auto done = [this, index](auto reply) {
     if (const auto* error = std::get_if<store::RegionError>(&reply)) {
       const bool unknown = std::holds_alternative<store::Undetermined>(*error);
-      return Answer(index, (unknown ? "unknown: " : "refused: ") + ToString(*error), std::nullopt);
+      return CompleteCall(index, (unknown ? "unknown: " : "refused: ") + ToString(*error),
+                          std::nullopt);
     }
     if (const auto* status = std::get_if<Status>(&reply)) {
-      return Answer(index, "refused: " + status->ToString(), std::nullopt);
+      return CompleteCall(index, "refused: " + status->ToString(), std::nullopt);
     }
     if constexpr (std::is_same_v<decltype(reply), kv::RawReply<std::optional<std::string>>>) {
-      return Answer(index, "ok", std::get<0>(reply));
+      return CompleteCall(index, "ok", std::get<0>(reply));
     } else {
-      Answer(index, "ok", std::nullopt);
+      CompleteCall(index, "ok", std::nullopt);
     }
   };
   kv::RawKv& raw = cluster_->node(node - 1)->raw();
@@ -182,18 +184,18 @@ void ClusterLevel::Send(std::size_t index, std::size_t node, bool follower) {
   }
 }
 
-void ClusterLevel::Answer(std::size_t index, const std::string& outcome,
-                          std::optional<std::string> seen) {
+void ClusterLevel::CompleteCall(std::size_t index, const std::string& outcome,
+                                std::optional<std::string> seen) {
   Call& call = *calls_[index];
   call.outcome = outcome;
   call.call.seen = std::move(seen);
   if (outcome == "ok") call.call.returned = world_->Now();
-  story_ += ToString(call.call) + " " + call.key + ": " + outcome + "\n";
+  transcript_ += ToString(call.call) + " " + call.key + ": " + outcome + "\n";
 }
 
 Status ClusterLevel::Await(std::size_t index) {
   const Call& call = *calls_[index];
-  world_->RunUntil([&] { return call.outcome != "waits"; }, Patience());
+  world_->RunUntil([&] { return call.outcome != "waits"; }, StatementTimeout());
   if (call.outcome == "ok") return {};
   return Failure(ToString(call.call) + " of " + call.key + " " + call.outcome);
 }
@@ -201,7 +203,7 @@ Status ClusterLevel::Await(std::size_t index) {
 Status ClusterLevel::Put(std::size_t node, const std::string& key, const std::string& value) {
   RUTILE_ASSIGN_OR_RETURN(
       const std::size_t call,
-      Begin(node, key, {.kind = RegisterCall::Kind::kPut, .value = value}, false));
+      StartCall(node, key, {.kind = RegisterCall::Kind::kPut, .value = value}, false));
   return Await(call);
 }
 
@@ -226,7 +228,7 @@ Status ClusterLevel::Start(std::size_t node, bool refused) {
   return Failure(NameOf(node) + (up ? " starts, expected a refusal" : " does not start"));
 }
 
-// Flips a bit in the last place where the node's log holds this text.
+// Flips a bit in the last occurrence of `text` in the node's log.
 Status ClusterLevel::Damage(std::size_t node, const std::string& text) {
   if (cluster_->machine(node - 1).is_running()) return Failure(NameOf(node) + " is up");
   SimFileSystem& disk = cluster_->machine(node - 1).disk();
@@ -238,10 +240,10 @@ Status ClusterLevel::Damage(std::size_t node, const std::string& text) {
     const std::size_t at = content.rfind(text);
     if (at == std::string::npos) continue;
     disk.FlipBit(path, at * 8);
-    story_ += fmt::format("a bit flips in {} at byte {}\n", path, at);
+    transcript_ += fmt::format("flipped a bit in {} at byte {}\n", path, at);
     return {};
   }
-  return Failure("the log of " + NameOf(node) + " does not hold \"" + text + "\"");
+  return Failure("the log of " + NameOf(node) + " does not contain \"" + text + "\"");
 }
 
 std::uint64_t ClusterLevel::SegmentsOf(std::size_t node) {
@@ -252,14 +254,14 @@ std::uint64_t ClusterLevel::SegmentsOf(std::size_t node) {
                     [](const std::string& file) { return file.ends_with(".log"); }));
 }
 
-void ClusterLevel::SetPaused(const Part& part, bool paused) {
+void ClusterLevel::SetPaused(const Worker& worker, bool paused) {
   static const std::map<std::string, std::string> kExecutors = {{"writer", "log"},
                                                                 {"apply", "apply"},
                                                                 {"reader", "background"},
                                                                 {"control", "control"},
                                                                 {"process", ""}};
-  for (const auto& executor : cluster_->machine(part.second - 1).executors()) {
-    const std::string& name = kExecutors.at(part.first);
+  for (const auto& executor : cluster_->machine(worker.second - 1).executors()) {
+    const std::string& name = kExecutors.at(worker.first);
     if (!name.empty() && executor->name() != name) continue;
     if (paused) {
       executor->Pause();
@@ -270,11 +272,11 @@ void ClusterLevel::SetPaused(const Part& part, bool paused) {
 }
 
 Status ClusterLevel::RunUntil(const ScenarioCondition& condition) {
-  const Duration limit = world_->Now() + Patience();
+  const Duration limit = world_->Now() + StatementTimeout();
   for (std::string why = condition(); !why.empty(); why = condition()) {
     if (!Violation().empty()) return {};
     if (world_->Now() > limit) return Failure(why);
-    world_->RunFor(kGlance);
+    world_->RunFor(kPollInterval);
   }
   return {};
 }
@@ -282,7 +284,7 @@ Status ClusterLevel::RunUntil(const ScenarioCondition& condition) {
 Status ClusterLevel::Converge() {
   cluster_->network().HealAll();
   for (std::size_t node : AllNodes()) {
-    if (Away().contains(node - 1)) continue;
+    if (NonMembers().contains(node - 1)) continue;
     Machine& machine = cluster_->machine(node - 1);
     machine.disk().SetCapacity(std::uint64_t{1} << 40);
     if (machine.is_running()) {
@@ -291,19 +293,19 @@ Status ClusterLevel::Converge() {
       RUTILE_RETURN_IF_ERROR(Start(node, false));
     }
   }
-  RUTILE_RETURN_IF_ERROR(EndHeat());
+  RUTILE_RETURN_IF_ERROR(StopHotSpot());
   const Duration limit = world_->Now() + Seconds(60);
-  while (!monitor_->HasConverged(Away()) && Violation().empty()) {
+  while (!monitor_->HasConverged(NonMembers()) && Violation().empty()) {
     if (world_->Now() > limit) {
-      return Failure("T1: all faults are over, and replicas differ: " + monitor_->Describe());
+      return Failure("T1: replicas differ after all faults ended: " + monitor_->Describe());
     }
-    world_->RunFor(std::max(look_every_ / 10, Milliseconds(50)));
+    world_->RunFor(std::max(monitor_interval_ / 10, Milliseconds(50)));
   }
   std::map<std::string, std::vector<RegisterCall>> history;
   for (const auto& call : calls_) {
     const bool unknown = call->outcome.starts_with("unknown") || call->outcome == "waits";
     const bool reads = call->call.kind == RegisterCall::Kind::kGet;
-    // What was refused had no effect; a read without an answer had none either.
+    // A rejected request had no effect, and neither had a read without a response.
     if (call->outcome == "ok" || (unknown && !reads)) history[call->key].push_back(call->call);
   }
   for (const auto& [key, calls] : history) {

@@ -20,12 +20,15 @@
 
 namespace rutile::sim {
 
-// `level: cluster`. Whole nodes, with their log engine, key-value engine and executors, in a
-// simulated world: the level for what happens between log, state machine, disk and restart. Time
-// passes by itself while a statement waits for what it is about; the seed is part of the scenario.
+// Implements `level: cluster`, which runs complete nodes, with their log engine, key-value engine
+// and executors, in a simulated world. Use it for bugs in the interaction of log, state machine,
+// disk and restart. Simulated time advances while a statement waits for its result. The seed is
+// part of the scenario.
 //
-// Looked at all the time: what Monitor finds, nodes that stop although their disk did not fail, and
-// at the end whether all answers of each key can be put in one order.
+// The Monitor's invariants are checked throughout, and no node may stop unless its disk has failed.
+// At the end, the history of each key must be linearizable.
+//
+// Not thread-safe.
 class ClusterLevel final : public ScenarioLevel {
  public:
   ClusterLevel();
@@ -34,18 +37,18 @@ class ClusterLevel final : public ScenarioLevel {
   std::vector<std::string> conditions() const override;
   std::string Violation() override;
   Status Converge() override;
-  std::string TakeStory() override;
-  void Watch(TimelineRecorder& recorder) override { recorder_ = &recorder; }
+  std::string TakeTranscript() override;
+  void AttachRecorder(TimelineRecorder& recorder) override { recorder_ = &recorder; }
   Duration Now() override { return world_ == nullptr ? Duration() : world_->Now(); }
 
  private:
-  // One call of a client to one node.
+  // One client request to one node.
   struct Call {
     std::string key;
     RegisterCall call = {};
-    std::string outcome = "waits";  // waits, ok, refused: WHY, unknown: WHY
+    std::string outcome = "waits";  // "waits", "ok", "refused: WHY" or "unknown: WHY".
   };
-  using Part = std::pair<std::string, std::size_t>;  // "writer", node
+  using Worker = std::pair<std::string, std::size_t>;  // A name such as "writer", and a node.
   static constexpr RegionId kRegion = store::kFirstUserRegion;
 
   Status Open() override;
@@ -54,7 +57,7 @@ class ClusterLevel final : public ScenarioLevel {
                                      const std::string& argument,
                                      const ScenarioWords& words) override;
 
-  // --- The table of verbs (scenario_cluster_verbs.cc).
+  // --- Verb registration and parsing (scenario_cluster_verbs.cc).
   void AddClusterVerbs();
   void AddRegionVerbs();
   void AddNodeVerbs();
@@ -64,86 +67,89 @@ class ClusterLevel final : public ScenarioLevel {
   void AddDiskVerbs();
   void AddDamageVerbs();
   void AddSpaceVerbs();
-  void AddPartVerbs();
+  void AddProcessVerbs();
   void AddTimeVerbs();
   Status ReadOption(ScenarioWords& words);
-  Result<Part> ReadPart(ScenarioWords& words) const;
-  // A number, not below `least`.
+  Result<Worker> ReadWorker(ScenarioWords& words) const;
+  // Parses a number that must be at least `minimum`.
   template <class T>
-  static Status ReadNumber(ScenarioWords& words, std::uint64_t least, T* number);
+  static Status ReadNumber(ScenarioWords& words, std::uint64_t minimum, T* number);
 
-  // --- What they do (scenario_cluster.cc). Nodes count from 1.
+  // --- The actions of the verbs (scenario_cluster.cc). Nodes are numbered from 1.
   Status Elect(std::size_t node, RegionId region);
-  Result<std::size_t> Begin(std::size_t node, std::string key, RegisterCall call, bool follower);
+  // Sends a request without waiting for the response. Returns its index in calls_.
+  Result<std::size_t> StartCall(std::size_t node, std::string key, RegisterCall call,
+                                bool follower);
   void Send(std::size_t call, std::size_t node, bool follower);
-  void Answer(std::size_t call, const std::string& outcome, std::optional<std::string> seen);
+  void CompleteCall(std::size_t call, const std::string& outcome, std::optional<std::string> seen);
   Status Await(std::size_t call);
   Status Put(std::size_t node, const std::string& key, const std::string& value);
   Status Crash(std::size_t node, Loss loss, bool process_only);
   Status Start(std::size_t node, bool refused);
   Status Damage(std::size_t node, const std::string& text);
   void BeginRecording();
-  void SetPaused(const Part& part, bool paused);
+  void SetPaused(const Worker& worker, bool paused);
   Status RunUntil(const ScenarioCondition& condition);
-  bool Leads(std::size_t node, RegionId region = kRegion);
+  bool IsLeader(std::size_t node, RegionId region = kRegion);
   std::vector<store::ReplicaStatus> StatusesOf(std::size_t node);
   std::optional<store::ReplicaStatus> StatusOf(std::size_t node);
   std::uint64_t SegmentsOf(std::size_t node);
-  Status NeedUp(std::size_t node);
+  Status RequireUp(std::size_t node);
   std::vector<std::size_t> AllNodes() const;
 
-  // --- Of nodes that come and go (scenario_cluster_nodes.cc).
+  // --- Adding and removing nodes (scenario_cluster_nodes.cc).
   Status Join(std::size_t node);
   Status ReadBalance(ScenarioWords& words);
-  // Of a statement that waits for something.
-  Duration Patience() const;
-  // Nodes that are none of the cluster: not yet, or no more.
-  std::set<std::size_t> Away() const;
-  // Nothing: the next words are no condition about nodes.
-  Result<std::optional<ScenarioCondition>> CompileOfNodes(ScenarioWords& words);
+  // Returns how long a statement waits for its result.
+  Duration StatementTimeout() const;
+  // Returns the nodes, counted from 0, that have not joined yet, were removed or are lost.
+  std::set<std::size_t> NonMembers() const;
+  // Returns nullopt if the next words are not a condition about nodes.
+  Result<std::optional<ScenarioCondition>> CompileNodeCondition(ScenarioWords& words);
 
-  // --- The loss of a majority (scenario_cluster_recovery.cc).
+  // --- Unsafe recovery after the loss of a majority (scenario_cluster_recovery.cc).
   void AddRecoveryVerbs();
   void Lose(const std::set<std::size_t>& lost);
-  // `stop_after`: the command is interrupted after that many steps.
+  // If `stop_after` is set, the command is killed after that many steps.
   Status Recover(const std::set<std::size_t>& named, std::optional<std::uint64_t> stop_after,
                  bool must_refuse);
-  // Returns nothing if the next words are not a condition about a recovery.
-  Result<std::optional<ScenarioCondition>> CompileOfRecovery(ScenarioWords& words);
+  // Returns nullopt if the next words are not a condition about a recovery.
+  Result<std::optional<ScenarioCondition>> CompileRecoveryCondition(ScenarioWords& words);
 
-  // --- Of regions (scenario_cluster_regions.cc).
-  // The next step towards what is wanted; nothing: it is there.
+  // --- Region operations (scenario_cluster_regions.cc).
+  //
+  // Returns the next membership change toward a goal, or nullopt if the goal is reached.
   using PlanStep = std::function<std::optional<store::MemberStep>(const store::Region&)>;
-  // Nothing: the next words are no condition about regions and who leads them.
-  Result<std::optional<ScenarioCondition>> CompileOfRegions(ScenarioWords& words);
-  // The region that has the key, as the node knows it.
+  // Returns nullopt if the next words are not a condition about regions or their leaders.
+  Result<std::optional<ScenarioCondition>> CompileRegionCondition(ScenarioWords& words);
+  // Returns the region that contains the key according to the node, or kRegion if there is none.
   RegionId RegionOf(std::size_t node, const std::string& key);
   std::size_t RegionsOn(std::size_t node);
-  std::optional<store::GateState> LeaderOf(const std::string& key);
+  std::optional<store::LeaseState> LeaderOf(const std::string& key);
   Status Split(std::size_t node, const std::string& key, const std::string& name);
   Status Merge(std::size_t node, const std::string& key);
-  Status SplitOften(std::size_t node, std::uint64_t times);
+  Status SplitRepeatedly(std::size_t node, std::uint64_t times);
   Status Change(const std::string& key, const PlanStep& plan);
   Status Add(std::size_t node, const std::string& key);
   Status Remove(std::size_t node, const std::string& key);
 
-  // --- Of clusters that are too large to speak of each region (scenario_cluster_scale.cc).
+  // --- Operations on clusters with many regions (scenario_cluster_scale.cc).
   Status SplitInto(std::uint64_t regions);
-  void Heat(std::uint64_t region);
-  Status Settle(Duration within);
-  Status Rest(Duration span);
-  Status EndHeat();
+  void MoveHotSpot(std::uint64_t region);
+  Status AwaitBalanced(Duration within);
+  Status CheckStable(Duration span);
+  Status StopHotSpot();
 
   std::uint64_t seed_ = 1;
-  Duration look_every_ = Milliseconds(20);  // The monitor does.
+  Duration monitor_interval_ = Milliseconds(20);  // The time between the monitor's checks.
   Cluster::Options options_;
-  std::string story_;
+  std::string transcript_;
   TimelineRecorder* recorder_ = nullptr;
-  std::vector<bool> is_up_;  // As the recorder knows it.
-  // Before the cluster: a node that goes may still answer.
+  std::vector<bool> is_up_;  // Each node's state as last reported to the recorder.
+  // Declared before cluster_, because a node may still respond while it is destroyed.
   std::vector<std::unique_ptr<Call>> calls_;
-  std::map<std::string, std::size_t> named_;   // Calls that the script speaks of.
-  std::map<std::string, std::string> orders_;  // To split, by name: what became of them.
+  std::map<std::string, std::size_t> named_calls_;  // Indexes into calls_, by name.
+  std::map<std::string, std::string> splits_;       // The outcome of each split request, by name.
   std::unique_ptr<World> world_;
   std::unique_ptr<Cluster> cluster_;
   std::unique_ptr<Monitor> monitor_;

@@ -9,20 +9,20 @@
 namespace rutile::sim {
 namespace {
 
-// Reads: from "KEY" to "KEY" [at "KEY"] [level0]
+// Parses the arguments: from "KEY" to "KEY" [at "KEY"] [level0]
 Result<engine::DamagedSst> ReadDamagedSst(ScenarioWords& words) {
-  RUTILE_RETURN_IF_ERROR(words.Need("from"));
-  RUTILE_ASSIGN_OR_RETURN(const std::string first, words.Text());
-  RUTILE_RETURN_IF_ERROR(words.Need("to"));
-  RUTILE_ASSIGN_OR_RETURN(const std::string last, words.Text());
+  RUTILE_RETURN_IF_ERROR(words.Require("from"));
+  RUTILE_ASSIGN_OR_RETURN(const std::string first, words.QuotedString());
+  RUTILE_RETURN_IF_ERROR(words.Require("to"));
+  RUTILE_ASSIGN_OR_RETURN(const std::string last, words.QuotedString());
   if (last < first) return ScenarioWords::Mismatch("a key from \"" + first + "\" on", last);
   engine::DamagedSst sst{.first = codec::DataKey(first), .last = codec::DataKey(last)};
-  if (words.Take("at")) {
-    RUTILE_ASSIGN_OR_RETURN(const std::string bad, words.Text());
+  if (words.Accept("at")) {
+    RUTILE_ASSIGN_OR_RETURN(const std::string bad, words.QuotedString());
     if (bad < first || last < bad) return ScenarioWords::Mismatch("a key of the SST", bad);
     sst.bad_key = codec::DataKey(bad);
   }
-  sst.is_level0 = words.Take("level0");
+  sst.is_level0 = words.Accept("level0");
   return sst;
 }
 
@@ -30,19 +30,20 @@ Result<engine::DamagedSst> ReadDamagedSst(ScenarioWords& words) {
 
 void ClusterLevel::AddDamageVerbs() {
   AddVerb("bad-sst", "NODE from \"KEY\" to \"KEY\" [at \"KEY\"] [level0]",
-          "an SST with these keys is damaged: in the data block of one key, or else in its footer",
+          "damages an SST that covers these keys: in the data block of the `at` key, or else in "
+          "its footer",
           [this](ScenarioWords& words) -> Result<ScenarioAction> {
             RUTILE_ASSIGN_OR_RETURN(const std::size_t node, words.Node());
             RUTILE_ASSIGN_OR_RETURN(const engine::DamagedSst sst, ReadDamagedSst(words));
-            return ScenarioDo([=, this] { cluster_->DamageSst(node - 1, sst); });
+            return MakeAction([=, this] { cluster_->DamageSst(node - 1, sst); });
           });
   AddVerb("bad-metadata", "NODE",
-          "a meta SST and its copy are damaged on the disk of a node that is down",
+          "damages a meta SST and its copy on the disk of a node that is down",
           [this](ScenarioWords& words) -> Result<ScenarioAction> {
             RUTILE_ASSIGN_OR_RETURN(const std::size_t node, words.Node());
-            return ScenarioDo([=, this]() -> Status {
+            return MakeAction([=, this]() -> Status {
               if (cluster_->machine(node - 1).is_running()) return Failure(NameOf(node) + " is up");
-              cluster_->DamageSst(node - 1, {.family = engine::Family::kMeta,
+              cluster_->DamageSst(node - 1, {.family = engine::ColumnFamily::kMeta,
                                              .first = codec::PlacementKeysBegin(),
                                              .last = codec::RegionKeysEnd()});
               return {};

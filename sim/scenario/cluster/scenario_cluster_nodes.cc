@@ -1,4 +1,4 @@
-// Nodes that come and go: the verbs, and who has the data then.
+// The verbs that add, drain and decommission nodes, and the conditions about nodes and voters.
 
 #include <algorithm>
 #include <memory>
@@ -32,15 +32,17 @@ std::shared_ptr<bool> PauseScheduling(node::Node& node, Duration ttl) {
 }  // namespace
 
 void ClusterLevel::AddNodeVerbs() {
-  AddVerb("join", "NODE", "a node that is no founder joins the cluster, and is up when this ends",
+  AddVerb("join", "NODE",
+          "adds a node that is not a founder to the cluster, and waits until it is up",
           [this](ScenarioWords& words) -> Result<ScenarioAction> {
             RUTILE_ASSIGN_OR_RETURN(const std::size_t node, words.Node());
-            return ScenarioDo([=, this] { return Join(node); });
+            return MakeAction([=, this] { return Join(node); });
           });
-  AddVerb("join-up-to", "NODE", "all nodes from the last founder up to that one join",
+  AddVerb("join-up-to", "NODE",
+          "adds all nodes after the last founder, up to and including this one",
           [this](ScenarioWords& words) -> Result<ScenarioAction> {
             RUTILE_ASSIGN_OR_RETURN(const std::size_t last, words.Node());
-            return ScenarioDo([=, this]() -> Status {
+            return MakeAction([=, this]() -> Status {
               for (std::size_t node = cluster_->founders() + 1; node <= last; ++node) {
                 RUTILE_RETURN_IF_ERROR(Join(node));
               }
@@ -51,24 +53,25 @@ void ClusterLevel::AddNodeVerbs() {
           [this](ScenarioWords& words) -> Result<ScenarioAction> {
             RUTILE_ASSIGN_OR_RETURN(const std::size_t node, words.Node());
             RUTILE_ASSIGN_OR_RETURN(const Duration ttl, words.Span());
-            return ScenarioDo([=, this]() -> Status {
+            return MakeAction([=, this]() -> Status {
               if (!cluster_->is_up(node - 1)) return Failure(NameOf(node) + " is down");
               const auto is_done = PauseScheduling(*cluster_->node(node - 1), ttl);
-              if (world_->RunUntil([&] { return *is_done; }, Patience())) return {};
+              if (world_->RunUntil([&] { return *is_done; }, StatementTimeout())) return {};
               return Failure(NameOf(node) + " cannot store the pause");
             });
           });
-  const std::pair<const char*, StoreState> kOrders[] = {{"drain", StoreState::kDraining},
-                                                        {"leave", StoreState::kLeaving},
-                                                        {"stay", StoreState::kServing}};
-  const char* const kWhat[] = {"the node is to lead nothing",
-                               "the node is to have nothing, and to go",
-                               "takes drain and leave back"};
-  for (std::size_t i = 0; i < std::size(kOrders); ++i) {
-    AddVerb(kOrders[i].first, "NODE", kWhat[i],
-            [this, state = kOrders[i].second](ScenarioWords& words) -> Result<ScenarioAction> {
+  const std::pair<const char*, StoreState> kStateVerbs[] = {{"drain", StoreState::kDraining},
+                                                            {"leave", StoreState::kDecommissioning},
+                                                            {"stay", StoreState::kServing}};
+  const char* const kDescriptions[] = {
+      "drains the node: all leaders move off it",
+      "decommissions the node: all replicas move off it, then it is removed",
+      "cancels `drain` and `leave`"};
+  for (std::size_t i = 0; i < std::size(kStateVerbs); ++i) {
+    AddVerb(kStateVerbs[i].first, "NODE", kDescriptions[i],
+            [this, state = kStateVerbs[i].second](ScenarioWords& words) -> Result<ScenarioAction> {
               RUTILE_ASSIGN_OR_RETURN(const std::size_t node, words.Node());
-              return ScenarioDo([=, this] { cluster_->SetState(node - 1, state); });
+              return MakeAction([=, this] { cluster_->SetState(node - 1, state); });
             });
   }
 }
@@ -76,54 +79,55 @@ void ClusterLevel::AddNodeVerbs() {
 Status ClusterLevel::Join(std::size_t node) {
   cluster_->Join(node - 1);
   const auto is_up = [&] { return cluster_->is_up(node - 1); };
-  if (world_->RunUntil(is_up, Patience())) return {};
+  if (world_->RunUntil(is_up, StatementTimeout())) return {};
   return Failure(NameOf(node) + " cannot join");
 }
 
 Status ClusterLevel::ReadBalance(ScenarioWords& words) {
-  RUTILE_RETURN_IF_ERROR(words.Need("dead-after"));
+  RUTILE_RETURN_IF_ERROR(words.Require("dead-after"));
   RUTILE_ASSIGN_OR_RETURN(const Duration dead_after, words.Span());
-  options_.balance = {.plan_every = Seconds(1), .dead_after = dead_after};
+  options_.balance = {.plan_interval = Seconds(1), .max_down_time = dead_after};
   return {};
 }
 
-// A dead node is replaced when it has been silent for long enough.
-Duration ClusterLevel::Patience() const {
+// With the balancer enabled, a statement may have to wait until a store is declared down and its
+// replicas are replaced.
+Duration ClusterLevel::StatementTimeout() const {
   const schedule::Balancer::Options& balance = options_.balance;
   return Seconds(20) +
-         (balance.plan_every > Duration() ? balance.dead_after + Seconds(20) : Duration());
+         (balance.plan_interval > Duration() ? balance.max_down_time + Seconds(20) : Duration());
 }
 
-std::set<std::size_t> ClusterLevel::Away() const {
-  std::set<std::size_t> away = lost_;
+std::set<std::size_t> ClusterLevel::NonMembers() const {
+  std::set<std::size_t> non_members = lost_;
   for (std::size_t i = 0; i < nodes().size(); ++i) {
-    if (!cluster_->has_joined(i) || cluster_->was_removed(i)) away.insert(i);
+    if (!cluster_->has_joined(i) || cluster_->was_removed(i)) non_members.insert(i);
   }
-  return away;
+  return non_members;
 }
 
-Result<std::optional<ScenarioCondition>> ClusterLevel::CompileOfNodes(ScenarioWords& words) {
+Result<std::optional<ScenarioCondition>> ClusterLevel::CompileNodeCondition(ScenarioWords& words) {
   using Compiled = std::optional<ScenarioCondition>;
-  if (words.Take("gone")) {
+  if (words.Accept("gone")) {
     RUTILE_ASSIGN_OR_RETURN(const std::size_t node, words.Node());
     return Compiled([=, this]() -> std::string {
-      return cluster_->was_removed(node - 1) ? "" : NameOf(node) + " is still of the cluster";
+      return cluster_->was_removed(node - 1) ? "" : NameOf(node) + " is still in the cluster";
     });
   }
-  if (!words.Take("voters")) return Compiled();
-  RUTILE_ASSIGN_OR_RETURN(const std::string key, words.Text());
+  if (!words.Accept("voters")) return Compiled();
+  RUTILE_ASSIGN_OR_RETURN(const std::string key, words.QuotedString());
   std::set<std::size_t> wanted;
   while (!words.done()) {
     RUTILE_ASSIGN_OR_RETURN(const std::size_t node, words.Node());
     wanted.insert(node);
   }
   return Compiled([=, this]() -> std::string {
-    const auto gate = LeaderOf(key);
-    if (!gate) return "nobody leads the region with " + key;
+    const auto lease = LeaderOf(key);
+    if (!lease) return "no leader for the region with " + key;
     std::set<std::size_t> found;
     std::string text;
     for (const std::size_t node : AllNodes()) {
-      const store::Peer* peer = gate->region->PeerOn(cluster_->store(node - 1));
+      const store::Peer* peer = lease->region->PeerOn(cluster_->store(node - 1));
       if (peer == nullptr || peer->role != store::PeerRole::kVoter) continue;
       found.insert(node);
       text += " " + NameOf(node);

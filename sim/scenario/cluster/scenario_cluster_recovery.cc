@@ -9,9 +9,9 @@
 namespace rutile::sim {
 namespace {
 
-using KeyFate = RecoveryOperator::Fate;
+using KeyOutcome = RecoveryOperator::KeyOutcome;
 
-// Reads one or more nodes, and returns them counted from 0.
+// Parses one or more node names, and returns the nodes counted from 0.
 Result<std::set<std::size_t>> ReadLostNodes(ScenarioWords& words) {
   std::set<std::size_t> nodes;
   do {
@@ -21,36 +21,38 @@ Result<std::set<std::size_t>> ReadLostNodes(ScenarioWords& words) {
   return nodes;
 }
 
-std::string NameOfFate(KeyFate fate) {
-  return fate == KeyFate::kLost ? "lost" : fate == KeyFate::kSalvaged ? "salvaged" : "intact";
+std::string NameOfOutcome(KeyOutcome announced) {
+  return announced == KeyOutcome::kLost        ? "lost"
+         : announced == KeyOutcome::kRecovered ? "salvaged"
+                                               : "intact";
 }
 
 }  // namespace
 
 void ClusterLevel::AddRecoveryVerbs() {
-  AddVerb("lose", "NODE...", "the nodes are killed, and are not started again at the end",
+  AddVerb("lose", "NODE...", "kills the nodes permanently: they are not restarted at the end",
           [this](ScenarioWords& words) -> Result<ScenarioAction> {
             RUTILE_ASSIGN_OR_RETURN(const std::set<std::size_t> lost, ReadLostNodes(words));
-            return ScenarioDo([=, this] { Lose(lost); });
+            return MakeAction([=, this] { Lose(lost); });
           });
   AddVerb("recover", "NODE... [stop-after N | refused]",
-          "runs `rutile recover NODE... --yes`, which must succeed; or must be killed after N "
-          "steps; or must refuse",
+          "runs `rutile recover NODE... --yes`, which must succeed. With `stop-after` it is killed "
+          "after N steps; with `refused` it must refuse to run",
           [this](ScenarioWords& words) -> Result<ScenarioAction> {
             RUTILE_ASSIGN_OR_RETURN(const std::set<std::size_t> named, ReadLostNodes(words));
             std::optional<std::uint64_t> stop_after;
-            const bool must_refuse = words.Take("refused");
-            if (!must_refuse && words.Take("stop-after")) {
+            const bool must_refuse = words.Accept("refused");
+            if (!must_refuse && words.Accept("stop-after")) {
               RUTILE_ASSIGN_OR_RETURN(stop_after, words.Number());
             }
-            return ScenarioDo([=, this] { return Recover(named, stop_after, must_refuse); });
+            return MakeAction([=, this] { return Recover(named, stop_after, must_refuse); });
           });
 }
 
 void ClusterLevel::Lose(const std::set<std::size_t>& lost) {
   for (const std::size_t node : lost) {
     cluster_->Kill(node);
-    monitor_->Lose(node);
+    monitor_->MarkLost(node);
     lost_.insert(node);
   }
 }
@@ -59,10 +61,10 @@ Status ClusterLevel::Recover(const std::set<std::size_t>& named,
                              std::optional<std::uint64_t> stop_after, bool must_refuse) {
   if (recovery_ == nullptr) recovery_ = std::make_unique<RecoveryOperator>(*world_, *cluster_);
   Status status = recovery_->Run({.nodes = named, .stop_after = stop_after});
-  story_ += recovery_->TakeOutput() + "recover: " + status.ToString() + "\n";
+  transcript_ += recovery_->TakeOutput() + "recover: " + status.ToString() + "\n";
   // Earlier writes to the announced ranges may be gone, so they count as unanswered.
   for (const std::unique_ptr<Call>& call : calls_) {
-    if (call->outcome != "ok" || recovery_->FateOf(call->key) == KeyFate::kIntact) continue;
+    if (call->outcome != "ok" || recovery_->OutcomeOf(call->key) == KeyOutcome::kIntact) continue;
     call->outcome = "unknown: its region was recovered";
     call->call.returned.reset();
   }
@@ -76,16 +78,18 @@ Status ClusterLevel::Recover(const std::set<std::size_t>& named,
              : Failure("recover ended before it was killed: " + status.ToString());
 }
 
-Result<std::optional<ScenarioCondition>> ClusterLevel::CompileOfRecovery(ScenarioWords& words) {
+Result<std::optional<ScenarioCondition>> ClusterLevel::CompileRecoveryCondition(
+    ScenarioWords& words) {
   using Compiled = std::optional<ScenarioCondition>;
-  if (!words.Take("announced")) return Compiled();
-  RUTILE_ASSIGN_OR_RETURN(const std::string key, words.Text());
-  for (const KeyFate expected : {KeyFate::kLost, KeyFate::kSalvaged, KeyFate::kIntact}) {
-    if (!words.Take(NameOfFate(expected))) continue;
+  if (!words.Accept("announced")) return Compiled();
+  RUTILE_ASSIGN_OR_RETURN(const std::string key, words.QuotedString());
+  for (const KeyOutcome expected :
+       {KeyOutcome::kLost, KeyOutcome::kRecovered, KeyOutcome::kIntact}) {
+    if (!words.Accept(NameOfOutcome(expected))) continue;
     return Compiled([=, this]() -> std::string {
-      if (recovery_ == nullptr) return "there was no recover";
-      const KeyFate fate = recovery_->FateOf(key);
-      return fate == expected ? "" : key + " was announced as " + NameOfFate(fate);
+      if (recovery_ == nullptr) return "`recover` has not been run";
+      const KeyOutcome announced = recovery_->OutcomeOf(key);
+      return announced == expected ? "" : key + " was announced as " + NameOfOutcome(announced);
     });
   }
   return words.Expected("lost, salvaged or intact");

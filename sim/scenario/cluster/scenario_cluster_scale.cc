@@ -1,4 +1,5 @@
-// Verbs for clusters with many nodes and regions: hot spots that move, and order at the end.
+// The verbs for clusters with many nodes and regions. They create regions, move a hot spot, and
+// check that the cluster becomes balanced and stays so.
 
 #include <fmt/core.h>
 
@@ -15,81 +16,88 @@
 namespace rutile::sim {
 namespace {
 
-// Region number n has the key "key-<kFirstKey + n>". All are as long, so they sort by number.
+// Region number n contains the key "key-<kFirstKey + n>". All these keys have the same length, so
+// they sort by number.
 constexpr std::uint64_t kFirstKey = 1'000'000;
 constexpr std::uint64_t kHotRegions = 4;
-constexpr std::uint64_t kPartsAtOnce = 500;
+constexpr std::uint64_t kMaxKeysPerSplit = 500;
 
-schedule::DrawnCluster DrawAtLeader(Cluster& cluster) {
+schedule::ClusterInfo ClusterInfoAtLeader(Cluster& cluster) {
   const placement::Placement* placement = cluster.AnyPlacement();
   if (placement == nullptr) return {};
-  return cluster.node(placement->self().value() - 1)->Draw();
+  return cluster.node(placement->self().value() - 1)->GetClusterInfo();
 }
 
-// Empty if there is none.
-std::string Disorder(const schedule::DrawnCluster& drawn) {
-  using State = schedule::Picture::Store::State;
-  if (!drawn.has_all_keys) return "some keys have no route";
-  if (!drawn.under_way.empty()) return "replicas are on their way";
-  schedule::Planner planner(drawn.picture, {});
-  if (!planner.Heal().empty() || !planner.SpreadReplicas().empty()) return "replicas are to move";
-  if (!planner.SpreadLeaders().empty()) return "leaders are to move";
-  // Whatever the planner thinks of it.
+// Describes why the cluster is not yet repaired and balanced. Returns an empty string if it is.
+std::string DescribeImbalance(const schedule::ClusterInfo& cluster_info) {
+  using State = schedule::ClusterView::Store::State;
+  if (!cluster_info.has_all_keys) return "some keys have no route";
+  if (!cluster_info.in_progress.empty()) return "replica moves are in progress";
+  schedule::Planner planner(cluster_info.view, {});
+  if (!planner.Repair().empty() || !planner.BalanceReplicas().empty())
+    return "replicas still need to move";
+  if (!planner.BalanceLeaders().empty()) return "leaders still need to move";
+  // The remaining checks are independent of the planner.
   std::vector<std::size_t> replicas;
-  for (std::size_t i = 0; i < drawn.stores.size(); ++i) {
-    const schedule::Picture::Store& store = drawn.picture.stores[i];
-    const std::string& name = drawn.stores[i].info.name;
-    if (store.state == State::kLeaving) return name + " has not left";
-    if (store.is_silent && drawn.shares[i].regions > 0) return name + " is not replaced";
-    if (store.state == State::kDraining && drawn.shares[i].leaders > 0) return name + " leads";
-    if (store.state == State::kUp) replicas.push_back(drawn.shares[i].regions);
+  for (std::size_t i = 0; i < cluster_info.stores.size(); ++i) {
+    const schedule::ClusterView::Store& store = cluster_info.view.stores[i];
+    const std::string& name = cluster_info.stores[i].info.name;
+    if (store.state == State::kDecommissioning) return name + " is still decommissioning";
+    if (store.is_disconnected && cluster_info.totals[i].regions > 0)
+      return name + " is disconnected but still has replicas";
+    if (store.state == State::kDraining && cluster_info.totals[i].leaders > 0)
+      return name + " is draining but still has leaders";
+    if (store.state == State::kUp) replicas.push_back(cluster_info.totals[i].regions);
   }
-  if (replicas.empty()) return "no node serves";
-  const auto [least, most] = std::ranges::minmax(replicas);
-  if (most - least <= std::max<std::size_t>(most / 20, 6)) return {};
-  return fmt::format("nodes have from {} to {} replicas", least, most);
+  if (replicas.empty()) return "no node is up";
+  const auto [min_replicas, max_replicas] = std::ranges::minmax(replicas);
+  if (max_replicas - min_replicas <= std::max<std::size_t>(max_replicas / 20, 6)) return {};
+  return fmt::format("nodes have from {} to {} replicas", min_replicas, max_replicas);
 }
 
 }  // namespace
 
 void ClusterLevel::AddScaleVerbs() {
-  AddVerb("split-into", "N", "the users' only region becomes N, which are numbered from 0",
+  AddVerb("split-into", "N", "splits the only user region into N regions, numbered from 0",
           [this](ScenarioWords& words) -> Result<ScenarioAction> {
             RUTILE_ASSIGN_OR_RETURN(const std::uint64_t regions, words.Number());
-            return ScenarioDo([=, this] { return SplitInto(std::min(regions, kFirstKey)); });
+            return MakeAction([=, this] { return SplitInto(std::min(regions, kFirstKey)); });
           });
-  AddVerb("heat", "N", "from now on clients read and write in that region and the next three",
+  AddVerb("heat", "N", "makes clients read and write region N and the next three from now on",
           [this](ScenarioWords& words) -> Result<ScenarioAction> {
             RUTILE_ASSIGN_OR_RETURN(const std::uint64_t region, words.Number());
-            return ScenarioDo([=, this] { Heat(region); });
+            return MakeAction([=, this] { MoveHotSpot(region); });
           });
-  AddVerb("settle", "within SPAN", "time passes until all is healed and spread",
+  AddVerb("settle", "within SPAN",
+          "runs until all regions are fully replicated and the cluster is balanced",
           [this](ScenarioWords& words) -> Result<ScenarioAction> {
-            RUTILE_RETURN_IF_ERROR(words.Need("within"));
+            RUTILE_RETURN_IF_ERROR(words.Require("within"));
             RUTILE_ASSIGN_OR_RETURN(const Duration span, words.Span());
-            return ScenarioDo([=, this] { return Settle(span); });
+            return MakeAction([=, this] { return AwaitBalanced(span); });
           });
-  AddVerb("rest", "for SPAN", "time passes, no replica or leader moves, and idle regions sleep",
+  AddVerb("rest", "for SPAN",
+          "runs for SPAN; no replica or leader may move, and idle regions must hibernate",
           [this](ScenarioWords& words) -> Result<ScenarioAction> {
-            RUTILE_RETURN_IF_ERROR(words.Need("for"));
+            RUTILE_RETURN_IF_ERROR(words.Require("for"));
             RUTILE_ASSIGN_OR_RETURN(const Duration span, words.Span());
-            return ScenarioDo([=, this] { return Rest(span); });
+            return MakeAction([=, this] { return CheckStable(span); });
           });
 }
 
 Status ClusterLevel::SplitInto(std::uint64_t regions) {
   const std::vector<std::size_t> all = AllNodes();
   const auto key_of = [](std::uint64_t n) { return fmt::format("key-{}", kFirstKey + n); };
-  const Duration limit = world_->Now() + Patience();
+  const Duration limit = world_->Now() + StatementTimeout();
   for (std::uint64_t next = 1; next < regions; world_->RunFor(Milliseconds(200))) {
-    if (world_->Now() > limit) return Failure("there is no border at " + key_of(next));
-    const auto leader = std::ranges::find_if(all, [this](std::size_t node) { return Leads(node); });
+    if (world_->Now() > limit) return Failure("there is no region boundary at " + key_of(next));
+    const auto leader =
+        std::ranges::find_if(all, [this](std::size_t node) { return IsLeader(node); });
     if (leader == all.end()) continue;
     node::Node& leading = *cluster_->node(*leader - 1);
-    const auto last = leading.store().Gate(kRegion)->region;
+    const auto last = leading.store().GetLeaseState(kRegion)->region;
     while (next < regions && key_of(next) <= last->start_key) ++next;
     std::vector<std::string> keys;
-    for (std::uint64_t n = next; n < std::min(regions, next + kPartsAtOnce); ++n) {
+    for (std::uint64_t n = next; n < std::min(regions, next + kMaxKeysPerSplit); ++n) {
       keys.push_back(key_of(n));
     }
     if (keys.empty()) break;
@@ -99,7 +107,7 @@ Status ClusterLevel::SplitInto(std::uint64_t regions) {
   return {};
 }
 
-void ClusterLevel::Heat(std::uint64_t region) {
+void ClusterLevel::MoveHotSpot(std::uint64_t region) {
   if (hot_spot_ == nullptr) {
     hot_spot_ = std::make_unique<RegisterWorkload>(
         *world_, *cluster_,
@@ -110,10 +118,11 @@ void ClusterLevel::Heat(std::uint64_t region) {
   hot_spot_->MoveTo(kFirstKey + region);
 }
 
-Status ClusterLevel::EndHeat() {
+Status ClusterLevel::StopHotSpot() {
   if (hot_spot_ == nullptr) return {};
   hot_spot_->Stop();
-  const bool has_ended = world_->RunUntil([this] { return hot_spot_->is_idle(); }, Patience());
+  const bool has_ended =
+      world_->RunUntil([this] { return hot_spot_->is_idle(); }, StatementTimeout());
   if (!has_ended || hot_spot_->completed() == 0) {
     return Failure("clients are not served: " + hot_spot_->last_failure());
   }
@@ -121,35 +130,35 @@ Status ClusterLevel::EndHeat() {
   return problems.empty() ? Status() : Failure("Q1: " + problems.front());
 }
 
-Status ClusterLevel::Settle(Duration within) {
+Status ClusterLevel::AwaitBalanced(Duration within) {
   const Duration limit = world_->Now() + within;
   while (Violation().empty()) {
-    world_->RunFor(schedule::kSilence +
-                   Seconds(1));  // So that a node that has just died is missed.
-    const std::string disorder = Disorder(DrawAtLeader(*cluster_));
-    if (disorder.empty()) break;
-    if (world_->Now() > limit) return Failure(disorder);
+    // Wait long enough for a node that has just died to count as disconnected.
+    world_->RunFor(schedule::kDisconnectedAfter + Seconds(1));
+    const std::string imbalance = DescribeImbalance(ClusterInfoAtLeader(*cluster_));
+    if (imbalance.empty()) break;
+    if (world_->Now() > limit) return Failure(imbalance);
   }
   return {};
 }
 
-Status ClusterLevel::Rest(Duration span) {
-  const std::vector<placement::Route> before = DrawAtLeader(*cluster_).regions;
+Status ClusterLevel::CheckStable(Duration span) {
+  const std::vector<placement::Route> before = ClusterInfoAtLeader(*cluster_).regions;
   world_->RunFor(span);
   const auto is_same = [](const placement::Route& a, const placement::Route& b) {
     return a.region == b.region && a.term == b.term;
   };
-  const std::vector<placement::Route> after = DrawAtLeader(*cluster_).regions;
+  const std::vector<placement::Route> after = ClusterInfoAtLeader(*cluster_).regions;
   const auto changed = std::ranges::mismatch(before, after, is_same).in1;
   if (changed != before.end()) return Failure(ToString(changed->region) + " has changed");
   std::set<RegionId> awake;
   for (const std::size_t node : AllNodes()) {
     for (const store::ReplicaStatus& status : StatusesOf(node)) {
-      if (!status.quiet && status.region.id >= kRegion) awake.insert(status.region.id);
+      if (!status.hibernated && status.region.id >= kRegion) awake.insert(status.region.id);
     }
   }
   if (awake.size() <= (hot_spot_ == nullptr ? 0 : kHotRegions)) return {};
-  return Failure(fmt::format("R12: {} regions are awake", awake.size()));
+  return Failure(fmt::format("R12: {} regions are not hibernated", awake.size()));
 }
 
 }  // namespace rutile::sim

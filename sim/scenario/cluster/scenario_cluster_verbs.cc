@@ -10,17 +10,17 @@
 namespace rutile::sim {
 namespace {
 
-constexpr std::uint64_t kLargest = 1'000'000'000;
+constexpr std::uint64_t kMaxNumber = 1'000'000'000;
 
 StoreId StoreOf(std::size_t node) { return StoreId(node); }
 
 }  // namespace
 
 template <class T>
-Status ClusterLevel::ReadNumber(ScenarioWords& words, std::uint64_t least, T* number) {
+Status ClusterLevel::ReadNumber(ScenarioWords& words, std::uint64_t minimum, T* number) {
   RUTILE_ASSIGN_OR_RETURN(const std::uint64_t read, words.Number());
-  if (read < least || read > kLargest) {
-    return ScenarioWords::Mismatch(fmt::format("a number from {} to {}", least, kLargest),
+  if (read < minimum || read > kMaxNumber) {
+    return ScenarioWords::Mismatch(fmt::format("a number from {} to {}", minimum, kMaxNumber),
                                    std::to_string(read));
   }
   *number = static_cast<T>(read);
@@ -29,36 +29,37 @@ Status ClusterLevel::ReadNumber(ScenarioWords& words, std::uint64_t least, T* nu
 
 Status ClusterLevel::ReadOption(ScenarioWords& words) {
   store::ReplicaOptions& replica = options_.replica;
-  if (words.Take("seed")) return ReadNumber(words, 0, &seed_);
-  if (words.Take("window")) return ReadNumber(words, 1, &replica.max_inflight_messages);
-  if (words.Take("max-segments")) return ReadNumber(words, 2, &options_.wal.max_segments);
-  if (words.Take("segment-bytes")) {
+  if (words.Accept("seed")) return ReadNumber(words, 0, &seed_);
+  if (words.Accept("window")) return ReadNumber(words, 1, &replica.max_inflight_messages);
+  if (words.Accept("max-segments")) return ReadNumber(words, 2, &options_.wal.max_segments);
+  if (words.Accept("segment-bytes")) {
     RUTILE_RETURN_IF_ERROR(ReadNumber(words, 8192, &options_.wal.segment_bytes));
     if (options_.wal.segment_bytes % 4096 == 0) return {};
     return ScenarioWords::Mismatch("a multiple of 4096",
                                    std::to_string(options_.wal.segment_bytes));
   }
-  if (words.Take("keep-entries")) {
-    replica.log_collect_every = Milliseconds(100);
+  if (words.Accept("keep-entries")) {
+    replica.log_compaction_interval = Milliseconds(100);
     replica.cached_log_bytes = 1024;
     return ReadNumber(words, 0, &replica.kept_log_entries);
   }
-  if (words.Take("snapshot-part-bytes")) return ReadNumber(words, 1, &replica.snapshot_part_bytes);
-  if (words.Take("founders")) return ReadNumber(words, 1, &options_.founders);
-  if (words.Take("replicas")) return ReadNumber(words, 1, &options_.replicas);
-  if (words.Take("balance")) return ReadBalance(words);
-  if (words.Take("look-every")) {
-    RUTILE_ASSIGN_OR_RETURN(look_every_, words.Span());
-    look_every_ = std::max(look_every_, Milliseconds(1));
-  } else if (words.Take("awake")) {
-    replica.quiet_groups = false;
-  } else if (words.Take("probe")) {
+  if (words.Accept("snapshot-part-bytes"))
+    return ReadNumber(words, 1, &replica.snapshot_chunk_bytes);
+  if (words.Accept("founders")) return ReadNumber(words, 1, &options_.founders);
+  if (words.Accept("replicas")) return ReadNumber(words, 1, &options_.replicas);
+  if (words.Accept("balance")) return ReadBalance(words);
+  if (words.Accept("look-every")) {
+    RUTILE_ASSIGN_OR_RETURN(monitor_interval_, words.Span());
+    monitor_interval_ = std::max(monitor_interval_, Milliseconds(1));
+  } else if (words.Accept("awake")) {
+    replica.hibernate_regions = false;
+  } else if (words.Accept("probe")) {
     options_.probes_disks = true;
-  } else if (words.Take("no-lease")) {
+  } else if (words.Accept("no-lease")) {
     replica.lease_reads = false;
-  } else if (words.Take("apply-when-durable")) {
+  } else if (words.Accept("apply-when-durable")) {
     replica.apply_before_durable = false;
-  } else if (words.Take("one-entry-messages")) {
+  } else if (words.Accept("one-entry-messages")) {
     replica.max_append_bytes = 1;
   } else {
     return words.Expected(
@@ -72,44 +73,43 @@ Status ClusterLevel::ReadOption(ScenarioWords& words) {
 }
 
 void ClusterLevel::AddClusterVerbs() {
-  AddVerb(
-      "cluster", "NODES [OPTION...]",
-      "names the nodes (capital letters, or N1..50) and starts them. Options: seed N, no-lease, "
-      "apply-when-durable, one-entry-messages, window N, segment-bytes N, max-segments N, "
-      "keep-entries N, snapshot-part-bytes N, founders N (the others join), replicas N, awake "
-      "(idle regions do not sleep), probe (idle nodes test their disks), look-every SPAN (for "
-      "violations), and "
-      "balance dead-after SPAN (the cluster puts itself in order)",
-      [this](ScenarioWords& words) -> Result<ScenarioAction> {
-        RUTILE_RETURN_IF_ERROR(NameNodes(words));
-        while (!words.done()) RUTILE_RETURN_IF_ERROR(ReadOption(words));
-        return ScenarioDo([] {});
-      });
+  AddVerb("cluster", "NODES [OPTION...]",
+          "names the nodes (capital letters, or N1..50) and starts them. Options: seed N, "
+          "no-lease, apply-when-durable, one-entry-messages, window N, segment-bytes N, "
+          "max-segments N, keep-entries N, snapshot-part-bytes N, founders N (initial nodes; the "
+          "others can join), replicas N, awake (idle regions do not hibernate), probe (idle nodes "
+          "test their disks), look-every SPAN (time between invariant checks), balance dead-after "
+          "SPAN (enables repair and rebalancing)",
+          [this](ScenarioWords& words) -> Result<ScenarioAction> {
+            RUTILE_RETURN_IF_ERROR(ParseNodeNames(words));
+            while (!words.done()) RUTILE_RETURN_IF_ERROR(ReadOption(words));
+            return MakeAction([] {});
+          });
 }
 
 void ClusterLevel::AddClientVerbs() {
   AddVerb("put", "NODE \"KEY\" \"VALUE\" [as NAME]",
-          "a client writes and waits for the answer, which must be good; with a name it does not "
-          "wait",
+          "writes a key and waits for the response, which must be a success; with `as NAME` it "
+          "does not wait",
           [this](ScenarioWords& words) -> Result<ScenarioAction> {
             RUTILE_ASSIGN_OR_RETURN(const std::size_t node, words.Node());
-            RUTILE_ASSIGN_OR_RETURN(const std::string key, words.Text());
-            RUTILE_ASSIGN_OR_RETURN(const std::string value, words.Text());
-            if (!words.Take("as")) return ScenarioDo([=, this] { return Put(node, key, value); });
+            RUTILE_ASSIGN_OR_RETURN(const std::string key, words.QuotedString());
+            RUTILE_ASSIGN_OR_RETURN(const std::string value, words.QuotedString());
+            if (!words.Accept("as")) return MakeAction([=, this] { return Put(node, key, value); });
             RUTILE_ASSIGN_OR_RETURN(const std::string name, words.Word("a name"));
-            return ScenarioDo([=, this]() -> Status {
+            return MakeAction([=, this]() -> Status {
               RUTILE_ASSIGN_OR_RETURN(
-                  named_[name],
-                  Begin(node, key, {.kind = RegisterCall::Kind::kPut, .value = value}, false));
+                  named_calls_[name],
+                  StartCall(node, key, {.kind = RegisterCall::Kind::kPut, .value = value}, false));
               return {};
             });
           });
-  AddVerb("propose", "NODE N entries", "a client writes N values, one after another",
+  AddVerb("propose", "NODE N entries", "writes N keys, one after another",
           [this](ScenarioWords& words) -> Result<ScenarioAction> {
             RUTILE_ASSIGN_OR_RETURN(const std::size_t node, words.Node());
             RUTILE_ASSIGN_OR_RETURN(const std::uint64_t count, words.Number());
-            RUTILE_RETURN_IF_ERROR(words.Need("entries"));
-            return ScenarioDo([=, this]() -> Status {
+            RUTILE_RETURN_IF_ERROR(words.Require("entries"));
+            return MakeAction([=, this]() -> Status {
               for (std::uint64_t i = 0; i < count; ++i) {
                 const std::string number = std::to_string(calls_.size());
                 RUTILE_RETURN_IF_ERROR(Put(node, "key-" + number, "value-" + number));
@@ -118,40 +118,41 @@ void ClusterLevel::AddClientVerbs() {
             });
           });
   AddVerb("read", "NODE \"KEY\" [follower] expects \"VALUE\"|nothing | ... as NAME",
-          "a client reads; `follower`: the node may answer although it does not lead",
+          "reads a key; with `follower` it is a follower read, and with `as NAME` it does not wait",
           [this](ScenarioWords& words) -> Result<ScenarioAction> {
             RUTILE_ASSIGN_OR_RETURN(const std::size_t node, words.Node());
-            RUTILE_ASSIGN_OR_RETURN(const std::string key, words.Text());
-            const bool follower = words.Take("follower");
+            RUTILE_ASSIGN_OR_RETURN(const std::string key, words.QuotedString());
+            const bool follower = words.Accept("follower");
             const RegisterCall call{.kind = RegisterCall::Kind::kGet};
-            if (words.Take("as")) {
+            if (words.Accept("as")) {
               RUTILE_ASSIGN_OR_RETURN(const std::string name, words.Word("a name"));
-              return ScenarioDo([=, this]() -> Status {
-                RUTILE_ASSIGN_OR_RETURN(named_[name], Begin(node, key, call, follower));
+              return MakeAction([=, this]() -> Status {
+                RUTILE_ASSIGN_OR_RETURN(named_calls_[name], StartCall(node, key, call, follower));
                 return {};
               });
             }
-            RUTILE_RETURN_IF_ERROR(words.Need("expects"));
-            std::optional<std::string> due;
-            if (!words.Take("nothing")) {
-              RUTILE_ASSIGN_OR_RETURN(due, words.Text());
+            RUTILE_RETURN_IF_ERROR(words.Require("expects"));
+            std::optional<std::string> expected;
+            if (!words.Accept("nothing")) {
+              RUTILE_ASSIGN_OR_RETURN(expected, words.QuotedString());
             }
-            return ScenarioDo([=, this]() -> Status {
-              RUTILE_ASSIGN_OR_RETURN(const std::size_t index, Begin(node, key, call, follower));
+            return MakeAction([=, this]() -> Status {
+              RUTILE_ASSIGN_OR_RETURN(const std::size_t index,
+                                      StartCall(node, key, call, follower));
               RUTILE_RETURN_IF_ERROR(Await(index));
               const auto& seen = calls_[index]->call.seen;
-              if (seen == due) return {};
+              if (seen == expected) return {};
               return Failure(key + " is " + (seen ? "\"" + *seen + "\"" : "absent") +
-                             ", expected " + (due ? "\"" + *due + "\"" : "nothing"));
+                             ", expected " + (expected ? "\"" + *expected + "\"" : "nothing"));
             });
           });
 }
 
 void ClusterLevel::AddNetworkVerbs() {
-  AddVerb("isolate", "NODE", "no message reaches or leaves the node from now on",
+  AddVerb("isolate", "NODE", "drops all messages to and from the node from now on",
           [this](ScenarioWords& words) -> Result<ScenarioAction> {
             RUTILE_ASSIGN_OR_RETURN(const std::size_t node, words.Node());
-            return ScenarioDo([=, this] {
+            return MakeAction([=, this] {
               for (std::size_t other : AllNodes()) {
                 if (other == node) continue;
                 cluster_->network().Cut(StoreOf(node), StoreOf(other));
@@ -171,65 +172,67 @@ void ClusterLevel::AddNetworkVerbs() {
       }
     }
   };
-  AddVerb("cut", "A-B | A->B", "loses what is sent from now on, both ways or one way",
+  AddVerb("cut", "A-B | A->B",
+          "drops all messages on the link from now on, in both directions or in one",
           [=](ScenarioWords& words) -> Result<ScenarioAction> {
             RUTILE_ASSIGN_OR_RETURN(const ScenarioLinks links, words.Links());
-            return ScenarioDo([=] { on_links(links, true); });
+            return MakeAction([=] { on_links(links, true); });
           });
-  AddVerb("heal", "[A-B | A->B]", "undoes cuts, all or of one link",
+  AddVerb("heal", "[A-B | A->B]", "restores one link, or all links",
           [=, this](ScenarioWords& words) -> Result<ScenarioAction> {
-            if (words.done()) return ScenarioDo([this] { cluster_->network().HealAll(); });
+            if (words.done()) return MakeAction([this] { cluster_->network().HealAll(); });
             RUTILE_ASSIGN_OR_RETURN(const ScenarioLinks links, words.Links());
-            return ScenarioDo([=] { on_links(links, false); });
+            return MakeAction([=] { on_links(links, false); });
           });
 }
 
 void ClusterLevel::AddDiskVerbs() {
   AddVerb("crash", "NODE losing nothing|unsynced|some",
-          "nothing: the process is killed. Else the power fails: what was not synced is lost, or "
-          "some of it",
+          "with `nothing`, kills the process. Otherwise cuts the power, which loses all or some of "
+          "the unsynced data",
           [this](ScenarioWords& words) -> Result<ScenarioAction> {
             RUTILE_ASSIGN_OR_RETURN(const std::size_t node, words.Node());
-            RUTILE_RETURN_IF_ERROR(words.Need("losing"));
-            const bool nothing = words.Take("nothing");
-            const bool all = !nothing && words.Take("unsynced");
-            if (!nothing && !all && !words.Take("some")) {
+            RUTILE_RETURN_IF_ERROR(words.Require("losing"));
+            const bool nothing = words.Accept("nothing");
+            const bool all = !nothing && words.Accept("unsynced");
+            if (!nothing && !all && !words.Accept("some")) {
               return words.Expected("nothing, unsynced or some");
             }
             const Loss loss = all ? Loss::kAll : Loss::kAny;
-            return ScenarioDo([=, this] { return Crash(node, loss, nothing); });
+            return MakeAction([=, this] { return Crash(node, loss, nothing); });
           });
   AddVerb("power-fails", "NODE during change N",
-          "the power fails in the middle of the N-th change of the disk from now",
+          "cuts the power during the N-th disk modification from now",
           [this](ScenarioWords& words) -> Result<ScenarioAction> {
             RUTILE_ASSIGN_OR_RETURN(const std::size_t node, words.Node());
-            RUTILE_RETURN_IF_ERROR(words.Need("during"));
-            RUTILE_RETURN_IF_ERROR(words.Need("change"));
+            RUTILE_RETURN_IF_ERROR(words.Require("during"));
+            RUTILE_RETURN_IF_ERROR(words.Require("change"));
             std::uint64_t changes = 0;
             RUTILE_RETURN_IF_ERROR(ReadNumber(words, 1, &changes));
-            return ScenarioDo([=, this] { cluster_->CutPowerAfter(node - 1, changes); });
+            return MakeAction([=, this] { cluster_->CutPowerAfter(node - 1, changes); });
           });
-  AddVerb("start", "NODE [refused]", "the process begins again on its disk; or must refuse to",
+  AddVerb("start", "NODE [refused]",
+          "restarts the node from its disk; with `refused` it must refuse to start",
           [this](ScenarioWords& words) -> Result<ScenarioAction> {
             RUTILE_ASSIGN_OR_RETURN(const std::size_t node, words.Node());
-            const bool refused = words.Take("refused");
-            return ScenarioDo([=, this] { return Start(node, refused); });
+            const bool refused = words.Accept("refused");
+            return MakeAction([=, this] { return Start(node, refused); });
           });
   AddVerb("damage", "NODE where \"TEXT\"",
-          "a bit flips on the disk of a node that is down, where its log last holds the text",
+          "flips a bit in the last occurrence of the text in the log of a node that is down",
           [this](ScenarioWords& words) -> Result<ScenarioAction> {
             RUTILE_ASSIGN_OR_RETURN(const std::size_t node, words.Node());
-            RUTILE_RETURN_IF_ERROR(words.Need("where"));
-            RUTILE_ASSIGN_OR_RETURN(const std::string text, words.Text());
-            return ScenarioDo([=, this] { return Damage(node, text); });
+            RUTILE_RETURN_IF_ERROR(words.Require("where"));
+            RUTILE_ASSIGN_OR_RETURN(const std::string text, words.QuotedString());
+            return MakeAction([=, this] { return Damage(node, text); });
           });
   for (const auto& [name, operation] : {std::pair("write", SimFileSystem::Operation::kWrite),
                                         std::pair("sync", SimFileSystem::Operation::kSync)}) {
     AddVerb(std::string("fail-") + name, "NODE",
-            std::string("the next ") + name + " on the node's disk fails, and the node must stop",
+            std::string("makes the next ") + name + " on the node's disk fail; the node must stop",
             [this, op = operation](ScenarioWords& words) -> Result<ScenarioAction> {
               RUTILE_ASSIGN_OR_RETURN(const std::size_t node, words.Node());
-              return ScenarioDo([=, this] {
+              return MakeAction([=, this] {
                 cluster_->ExpectFailure(node - 1);
                 cluster_->machine(node - 1).disk().FailNext(op);
               });
@@ -239,62 +242,63 @@ void ClusterLevel::AddDiskVerbs() {
 
 void ClusterLevel::AddSpaceVerbs() {
   for (const bool fill : {true, false}) {
-    AddVerb(fill ? "fill" : "empty", "NODE",
-            fill ? "nothing more fits on the node's disk" : "there is room on it again",
-            [this, fill](ScenarioWords& words) -> Result<ScenarioAction> {
-              RUTILE_ASSIGN_OR_RETURN(const std::size_t node, words.Node());
-              return ScenarioDo([=, this] {
-                SimFileSystem& disk = cluster_->machine(node - 1).disk();
-                disk.SetCapacity(fill ? disk.used_bytes() : std::uint64_t{1} << 40);
-              });
-            });
+    AddVerb(
+        fill ? "fill" : "empty", "NODE",
+        fill ? "leaves no free space on the node's disk" : "gives the node's disk free space again",
+        [this, fill](ScenarioWords& words) -> Result<ScenarioAction> {
+          RUTILE_ASSIGN_OR_RETURN(const std::size_t node, words.Node());
+          return MakeAction([=, this] {
+            SimFileSystem& disk = cluster_->machine(node - 1).disk();
+            disk.SetCapacity(fill ? disk.used_bytes() : std::uint64_t{1} << 40);
+          });
+        });
   }
-  AddVerb("stall", "NODE SPAN", "every operation on the node's disk returns only after that time",
+  AddVerb("stall", "NODE SPAN", "blocks all operations on the node's disk for SPAN",
           [this](ScenarioWords& words) -> Result<ScenarioAction> {
             RUTILE_ASSIGN_OR_RETURN(const std::size_t node, words.Node());
             RUTILE_ASSIGN_OR_RETURN(const Duration span, words.Span());
-            return ScenarioDo([=, this] { cluster_->machine(node - 1).disk().StallFor(span); });
+            return MakeAction([=, this] { cluster_->machine(node - 1).disk().StallFor(span); });
           });
 }
 
-Result<ClusterLevel::Part> ClusterLevel::ReadPart(ScenarioWords& words) const {
+Result<ClusterLevel::Worker> ClusterLevel::ReadWorker(ScenarioWords& words) const {
   for (const char* name : {"writer", "apply", "reader", "control", "process"}) {
     if (!words.Peek().starts_with(std::string(name) + "(")) continue;
     RUTILE_ASSIGN_OR_RETURN(const std::size_t node, words.NodeIn(name));
-    return Part(name, node);
+    return Worker(name, node);
   }
   return words.Expected("writer(NODE), apply(NODE), reader(NODE), control(NODE) or process(NODE)");
 }
 
-void ClusterLevel::AddPartVerbs() {
+void ClusterLevel::AddProcessVerbs() {
   for (const bool pause : {true, false}) {
     AddVerb(pause ? "pause" : "resume",
             "writer(NODE) | apply(NODE) | reader(NODE) | control(NODE) | process(NODE)",
-            pause ? "one thread of the node, or all of them, stand still" : "undoes pause",
+            pause ? "pauses one thread of the node, or the whole process" : "undoes `pause`",
             [this, pause](ScenarioWords& words) -> Result<ScenarioAction> {
-              RUTILE_ASSIGN_OR_RETURN(const Part part, ReadPart(words));
-              return ScenarioDo([=, this]() -> Status {
-                RUTILE_RETURN_IF_ERROR(NeedUp(part.second));
-                SetPaused(part, pause);
+              RUTILE_ASSIGN_OR_RETURN(const Worker worker, ReadWorker(words));
+              return MakeAction([=, this]() -> Status {
+                RUTILE_RETURN_IF_ERROR(RequireUp(worker.second));
+                SetPaused(worker, pause);
                 return {};
               });
             });
   }
-  AddVerb("flush", "NODE", "what the state machine holds survives a power cut from now on",
+  AddVerb("flush", "NODE", "flushes the engine, so that its current contents survive a power cut",
           [this](ScenarioWords& words) -> Result<ScenarioAction> {
             RUTILE_ASSIGN_OR_RETURN(const std::size_t node, words.Node());
-            return ScenarioDo([=, this]() -> Status {
-              RUTILE_RETURN_IF_ERROR(NeedUp(node));
+            return MakeAction([=, this]() -> Status {
+              RUTILE_RETURN_IF_ERROR(RequireUp(node));
               return cluster_->node(node - 1)->Flush();
             });
           });
-  AddVerb("clock", "NODE ahead|back SPAN", "somebody sets the node's wall clock",
+  AddVerb("clock", "NODE ahead|back SPAN", "makes the node's wall clock jump",
           [this](ScenarioWords& words) -> Result<ScenarioAction> {
             RUTILE_ASSIGN_OR_RETURN(const std::size_t node, words.Node());
-            const bool ahead = words.Take("ahead");
-            if (!ahead) RUTILE_RETURN_IF_ERROR(words.Need("back"));
+            const bool ahead = words.Accept("ahead");
+            if (!ahead) RUTILE_RETURN_IF_ERROR(words.Require("back"));
             RUTILE_ASSIGN_OR_RETURN(const Duration span, words.Span());
-            return ScenarioDo([=, this] {
+            return MakeAction([=, this] {
               const std::int64_t ms = ToMilliseconds(span);
               cluster_->machine(node - 1).clock().JumpWall(ahead ? ms : -ms);
             });
@@ -302,40 +306,40 @@ void ClusterLevel::AddPartVerbs() {
 }
 
 void ClusterLevel::AddTimeVerbs() {
-  AddVerb("run", "for SPAN | until CONDITION", "time passes",
+  AddVerb("run", "for SPAN | until CONDITION", "advances simulated time",
           [this](ScenarioWords& words) -> Result<ScenarioAction> {
-            if (words.Take("for")) {
+            if (words.Accept("for")) {
               RUTILE_ASSIGN_OR_RETURN(const Duration span, words.Span());
-              return ScenarioDo([=, this] { world_->RunFor(span); });
+              return MakeAction([=, this] { world_->RunFor(span); });
             }
-            RUTILE_RETURN_IF_ERROR(words.Need("until"));
+            RUTILE_RETURN_IF_ERROR(words.Require("until"));
             RUTILE_ASSIGN_OR_RETURN(const ScenarioCondition condition, CompileAnyCondition(words));
-            return ScenarioDo([=, this] { return RunUntil(condition); });
+            return MakeAction([=, this] { return RunUntil(condition); });
           });
 }
 
-// --- What can be asked.
+// --- Conditions.
 
 std::vector<std::string> ClusterLevel::conditions() const {
   return {
-      "NODE.term|committed|applied|durable|last|base|match(NODE) OP VALUE   (of the users' region)",
-      "NODE.segments OP VALUE   (files that the node's log is in)",
+      "NODE.term|committed|applied|durable|last|base|match(NODE) OP VALUE   (first user region)",
+      "NODE.segments OP VALUE   (number of log segment files)",
       "NODE.damage OP VALUE   (damaged SSTs and lost ranges in the node's engine)",
-      "NODE.regions OP VALUE   (of users' keys)",
-      "NODE.leaders OP VALUE   (groups that it leads, placement's included)",
-      "NODE.conf-version OP VALUE   (of the users' region; each membership change raises it)",
-      "NODE.snapshots OP VALUE   (replicas that one has brought, while no log is cut off)",
+      "NODE.regions OP VALUE   (number of user regions)",
+      "NODE.leaders OP VALUE   (number of groups that it leads, including placement)",
+      "NODE.conf-version OP VALUE   (first user region; each membership change raises it)",
+      "NODE.snapshots OP VALUE   (replicas installed from a snapshot, if no log was compacted)",
       "NODE.role OP \"TEXT\"",
       "leader NODE [of \"KEY\"] | no leader | leader but NODE | up NODE | down NODE",
-      "voters \"KEY\" NODE...   (of the region with the key: these and no others)",
-      "announced \"KEY\" lost|salvaged|intact   (by the last recover)",
-      "gone NODE   (it was removed from the cluster)",
+      "voters \"KEY\" NODE...   (the exact voters of the region with the key)",
+      "announced \"KEY\" lost|salvaged|intact   (the key's status in the last `recover`)",
+      "gone NODE   (the node was removed from the cluster)",
       "led \"KEY\"   (the region with the key has a leader)",
-      "frozen NODE \"KEY\" | open NODE \"KEY\"   (its region with the key stands still for a "
-      "merge, or not)",
+      "frozen NODE \"KEY\" | open NODE \"KEY\"   (the node's region with the key has prepared a "
+      "merge, or has not)",
       "lease NODE | no lease NODE",
       "call NAME ok|waits|refused|unknown",
-      "order NAME ok|waits|refused   (to split)",
+      "order NAME ok|waits|refused   (the outcome of a split)",
       "same states",
   };
 }
@@ -362,13 +366,13 @@ Result<ScenarioField> ClusterLevel::CompileField(std::size_t node, const std::st
     return ScenarioField([this, node]() -> ScenarioValue {
       const auto statuses = StatusesOf(node);
       return static_cast<std::uint64_t>(std::ranges::count_if(statuses, [](const Replica& status) {
-        return status.base > store::kFirstOfGroup.index;
+        return status.base > store::kInitialLogId.index;
       }));
     });
   }
   if (field == "damage") {
     return ScenarioField(
-        [this, node]() -> ScenarioValue { return cluster_->damaged_records(node - 1); });
+        [this, node]() -> ScenarioValue { return cluster_->unrepaired_damage(node - 1); });
   }
   if (field == "regions") {
     return ScenarioField([this, node]() -> ScenarioValue { return RegionsOn(node); });
@@ -412,51 +416,54 @@ Result<ScenarioCondition> ClusterLevel::CompileCondition(ScenarioWords& words) {
     RUTILE_ASSIGN_OR_RETURN(const std::size_t node, words.Node());
     return ScenarioCondition([node, why]() -> std::string { return why(node); });
   };
-  RUTILE_ASSIGN_OR_RETURN(std::optional<ScenarioCondition> of_nodes, CompileOfNodes(words));
-  if (of_nodes) return *std::move(of_nodes);
-  RUTILE_ASSIGN_OR_RETURN(std::optional<ScenarioCondition> of_recovery, CompileOfRecovery(words));
-  if (of_recovery) return *std::move(of_recovery);
-  RUTILE_ASSIGN_OR_RETURN(std::optional<ScenarioCondition> of_regions, CompileOfRegions(words));
-  if (of_regions) return *std::move(of_regions);
+  RUTILE_ASSIGN_OR_RETURN(std::optional<ScenarioCondition> for_nodes, CompileNodeCondition(words));
+  if (for_nodes) return *std::move(for_nodes);
+  RUTILE_ASSIGN_OR_RETURN(std::optional<ScenarioCondition> for_recovery,
+                          CompileRecoveryCondition(words));
+  if (for_recovery) return *std::move(for_recovery);
+  RUTILE_ASSIGN_OR_RETURN(std::optional<ScenarioCondition> for_regions,
+                          CompileRegionCondition(words));
+  if (for_regions) return *std::move(for_regions);
   for (const bool up : {true, false}) {
-    if (!words.Take(up ? "up" : "down")) continue;
+    if (!words.Accept(up ? "up" : "down")) continue;
     return on_node([this, up](std::size_t node) {
-      const bool is = cluster_->is_up(node - 1);
-      return is == up ? std::string() : NameOf(node) + (is ? " is up" : " is down");
+      const bool actual = cluster_->is_up(node - 1);
+      return actual == up ? std::string() : NameOf(node) + (actual ? " is up" : " is down");
     });
   }
-  const bool negated = words.Take("no");
-  if (words.Take("lease")) {
+  const bool negated = words.Accept("no");
+  if (words.Accept("lease")) {
     return on_node([this, negated](std::size_t node) -> std::string {
       if (!cluster_->is_up(node - 1)) return NameOf(node) + " is down";
-      const auto until = cluster_->node(node - 1)->store().Gate(kRegion)->lease_until;
-      const bool is = until && cluster_->machine(node - 1).clock().Now() < *until;
-      return is == !negated ? "" : NameOf(node) + (is ? " has a lease" : " has no lease");
+      const auto until = cluster_->node(node - 1)->store().GetLeaseState(kRegion)->lease_until;
+      const bool actual = until && cluster_->machine(node - 1).clock().Now() < *until;
+      return actual == !negated ? "" : NameOf(node) + (actual ? " has a lease" : " has no lease");
     });
   }
-  if (negated && words.Take("leader")) {
+  if (negated && words.Accept("leader")) {
     return ScenarioCondition([this]() -> std::string {
       for (std::size_t node : AllNodes()) {
-        if (Leads(node)) return NameOf(node) + " leads";
+        if (IsLeader(node)) return NameOf(node) + " leads";
       }
       return "";
     });
   }
   if (negated) return words.Expected("lease or leader");
-  if (words.Take("call")) {
+  if (words.Accept("call")) {
     RUTILE_ASSIGN_OR_RETURN(const std::string name, words.Word("the name of a call"));
-    RUTILE_ASSIGN_OR_RETURN(const std::string due, words.Word("ok, waits, refused or unknown"));
+    RUTILE_ASSIGN_OR_RETURN(const std::string expected,
+                            words.Word("ok, waits, refused or unknown"));
     return ScenarioCondition([=, this]() -> std::string {
-      const auto it = named_.find(name);
-      if (it == named_.end()) return "there is no call named " + name;
-      const std::string& is = calls_[it->second]->outcome;
-      return is.substr(0, is.find(':')) == due ? "" : "call " + name + " " + is;
+      const auto it = named_calls_.find(name);
+      if (it == named_calls_.end()) return "there is no call named " + name;
+      const std::string& actual = calls_[it->second]->outcome;
+      return actual.substr(0, actual.find(':')) == expected ? "" : "call " + name + " " + actual;
     });
   }
-  if (words.Take("same")) {
-    RUTILE_RETURN_IF_ERROR(words.Need("states"));
+  if (words.Accept("same")) {
+    RUTILE_RETURN_IF_ERROR(words.Require("states"));
     return ScenarioCondition([this]() -> std::string {
-      return monitor_->HasConverged(Away()) ? "" : "replicas differ: " + monitor_->Describe();
+      return monitor_->HasConverged(NonMembers()) ? "" : "replicas differ: " + monitor_->Describe();
     });
   }
   return words.Expected(

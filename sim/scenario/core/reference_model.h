@@ -10,62 +10,69 @@
 
 namespace rutile::sim {
 
-// The naive twin: for each node one plain map of its log in memory and one of its log on disk, kept
-// by the rules of Raft from what goes into the node, never from what its core says. Every
-// entry gets a number when it is appended that is not given twice, so that an entry which was cut
-// and came back with the same (index, term) is another one, and "is it on disk" has an answer.
+// A simple model of every node's Raft log, against which the real cores are checked.
 //
-// After each input everything that can be read of each core is compared with it:
-//   L1  entries and terms in memory and on disk are the twin's
-//   L3  durable is not beyond what the disk has of this very log
-//   L4  no acknowledgement leaves before that
-//   L5  only a leader hands out what its disk does not have
-//   P1  a leader's match is on that follower's disk
-class ScenarioTwin {
+// For each node it keeps one map of the log in memory and one of the log on disk. It updates them
+// by the rules of Raft from the node's inputs, never from the log that the core reports. Every
+// appended entry gets a unique number. An entry that was truncated and then appended again with the
+// same (index, term) therefore counts as a different entry, so it is always clear whether an entry
+// is on disk.
+//
+// After each input, the observable state of each core is compared with the model:
+//   L1  The entries and terms in memory and on disk match the model.
+//   L3  The durable index does not exceed the part of the current log that is on disk.
+//   L4  No entry is acknowledged before it is on disk.
+//   L5  Only a leader dispatches entries to apply before they are on its disk.
+//   P1  A leader's match index for a follower is on that follower's disk.
+//
+// Not thread-safe.
+class ReferenceModel {
  public:
-  // `cluster` outlives the twin, and has had no input yet.
-  explicit ScenarioTwin(raft::testing::TestCluster& cluster);
+  // `cluster` must outlive the model, and must not have received any input yet.
+  explicit ReferenceModel(raft::testing::TestCluster& cluster);
 
-  // --- What goes into the nodes, numbered from 1. Each before or after it happens, as named.
+  // --- The inputs of the nodes, which are numbered from 1. Call each method before or after the
+  // event, as its name says.
   void BeforeMessage(const raft::Message& message);
   void AfterPropose(std::size_t node, const std::vector<Bytes>& payloads);
   void AfterChange(std::size_t node, const raft::ConfigurationChange& change);
-  void AfterDiskWrite(std::size_t node);  // Its oldest write in flight was done.
+  void AfterDiskWrite(std::size_t node);  // The oldest in-flight write has completed.
   void AfterCrash(std::size_t node, std::size_t surviving_writes);
   void AfterStart(std::size_t node);
-  void AfterWipe(std::size_t node);  // It has nothing any more.
-  // The disk has lost entries behind `last` that it had; what others believe of it is not judged.
+  void AfterWipe(std::size_t node);  // The node has lost all its state.
+  // The node's disk has lost the entries after `last`. P1 is no longer checked for this node.
   void AfterLoss(std::size_t node, Index last);
-  // A message has left its sender.
+  // Checks a message that a node has sent.
   void OnSent(const raft::Message& message);
 
-  // After every input.
+  // Compares all running cores with the model. Call it after every input.
   void Compare();
-  // The first thing that was not as it must be.
+  // Returns the first violation, or an empty string.
   const std::string& violation() const { return violation_; }
 
  private:
-  struct Item {
+  struct NumberedEntry {
     Entry entry = {};
-    std::uint64_t number = 0;
+    std::uint64_t number = 0;  // Unique among all appended entries.
   };
-  using Log = std::map<Index, Item>;
-  struct Flight {
-    LogId after = {};
-    bool reset = false;
+  using Log = std::map<Index, NumberedEntry>;
+  // A log write that was submitted but has not reached the disk.
+  struct PendingWrite {
+    LogId after = {};    // The entry that precedes `items`.
+    bool reset = false;  // Whether the write discards the whole log first.
     Log items = {};
   };
   struct Node {
-    LogId base = {};  // What `log` follows.
-    raft::Configuration at_base = {};
+    LogId base = {};  // The entry that precedes `log`.
+    raft::Configuration base_configuration = {};
     Log log = {};
     LogId disk_base = {};
     Log disk = {};
-    std::deque<Flight> flights = {};
-    std::uint64_t issued_writes = 0;  // Of this process, seen so far.
-    Index applying = {};
-    Term led = {};  // The last term that began with an entry of this node.
-    bool lost = false;
+    std::deque<PendingWrite> pending_writes = {};
+    std::uint64_t issued_writes = 0;  // The number of the current process's last write seen.
+    Index applying = {};              // The applying index at the last comparison.
+    Term leader_term = {};  // The last term in which this node appended a leader's first entry.
+    bool lost = false;      // See AfterLoss().
   };
 
   Node& At(std::size_t node) { return nodes_[node - 1]; }
@@ -73,19 +80,19 @@ class ScenarioTwin {
   LogId Last(const Node& node) const;
   bool Contains(const Node& node, LogId id) const;
   void Append(Node& node, Entry entry);
-  void TakeSlice(Node& node, const LogSlice& slice);
-  void Land(Node& node, const Flight& flight);
+  void AppendSlice(Node& node, const LogSlice& slice);
+  void Persist(Node& node, const PendingWrite& pending);
   Index Durable(std::size_t node);
-  void NoteNewTerm(std::size_t node);
-  void NoteLeave(std::size_t node);
+  void TrackNewTerm(std::size_t node);
+  void TrackAutoLeave(std::size_t node);
   void AppendConfiguration(std::size_t node, const Result<raft::Configuration>& next);
-  // The newest in the log, or what the log follows.
-  raft::Configuration InForce(const Node& node) const;
-  void NoteWrites(std::size_t node);
+  // Returns the newest configuration in the log, or else the one at its base.
+  raft::Configuration CurrentConfiguration(const Node& node) const;
+  void TrackWrites(std::size_t node);
   void CompareMemory(std::size_t node);
   void CompareDisk(std::size_t node);
   void CompareMatches(std::size_t leader);
-  void Violate(std::size_t node, const std::string& what);
+  void ReportViolation(std::size_t node, const std::string& what);
 
   raft::testing::TestCluster& cluster_;
   std::vector<Node> nodes_;

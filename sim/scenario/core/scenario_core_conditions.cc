@@ -1,4 +1,4 @@
-// What a scenario of `level: core` can ask.
+// The conditions and node fields of `level: core`.
 
 #include <fmt/core.h>
 
@@ -19,24 +19,23 @@ std::vector<std::string> CoreLevel::conditions() const {
       "OP "
       "VALUE",
       "NODE.role|vote|leader|log|disk OP \"TEXT\"   (log, disk: \"1..3@1 4@2\")",
-      "NODE.configuration OP \"TEXT\" | NODE.configured_at OP INDEX   (of its log: \"A D outgoing "
-      "A B "
-      "learners E next B auto-leave\", \"nobody\")",
-      "NODE.match(NODE)|next(NODE)|progress(NODE) OP VALUE   (what a leader knows of a follower)",
+      "NODE.configuration OP \"TEXT\" | NODE.configured_at OP INDEX   (the newest in its log: \"A "
+      "D outgoing A B learners E next B auto-leave\", or \"nobody\")",
+      "NODE.match(NODE)|next(NODE)|progress(NODE) OP VALUE   (a follower's progress on the leader)",
       "leader NODE | no leader",
-      "up NODE | down NODE | poisoned NODE | lease NODE | no lease NODE | quiet NODE | "
-      "no quiet NODE",
+      "up NODE | down NODE | poisoned NODE | lease NODE | no lease NODE | quiet NODE | no quiet "
+      "NODE   (quiet: hibernated)",
       "joint NODE | not joint NODE",
       "log NODE has|lacks ID | disk NODE has|lacks ID",
       "same logs [NODE...] | same states [NODE...]",
       "message LINK [KIND,...] [\"SAYING\"] | no message LINK [KIND,...] [\"SAYING\"]",
       "read NAME waits|refused | read NAME answers INDEX",
-      "told \"LINE\" | not told \"LINE\"   (of the story so far: \"A applies 11@2\")",
+      "told \"LINE\" | not told \"LINE\"   (searches the events so far: \"A applies 11@2\")",
   };
 }
 
-ScenarioCondition CoreLevel::Whether(std::function<bool()> holds,
-                                     const std::string& otherwise) const {
+ScenarioCondition CoreLevel::MakeCondition(std::function<bool()> holds,
+                                           const std::string& otherwise) const {
   return [holds = std::move(holds), otherwise]() -> std::string {
     return holds() ? std::string() : otherwise;
   };
@@ -66,8 +65,9 @@ std::string CoreLevel::Describe(const raft::Configuration& configuration) const 
   return text.empty() ? "nobody" : text;
 }
 
-// "1->2 Append ..." becomes "A->B Append ...", "(1,2)" becomes "(A,B)".
-std::string CoreLevel::NamesInsteadOfNumbers(const std::string& trace) const {
+// Replaces node numbers with names: "1->2 Append" becomes "A->B Append", and "(1,2)" becomes
+// "(A,B)".
+std::string CoreLevel::SubstituteNodeNames(const std::string& trace) const {
   std::string text;
   bool at_name = true;
   bool in_list = false;
@@ -94,15 +94,16 @@ std::string CoreLevel::NamesInsteadOfNumbers(const std::string& trace) const {
   return text;
 }
 
-void CoreLevel::CollectStory() {
-  const std::string more = NamesInsteadOfNumbers(cluster_->TakeTrace());
-  story_ += more;
-  told_ += more;
+void CoreLevel::CollectTranscript() {
+  const std::string more = SubstituteNodeNames(cluster_->TakeTrace());
+  transcript_ += more;
+  full_transcript_ += more;
 }
 
-std::string CoreLevel::TakeStory() { return std::exchange(story_, {}); }
+std::string CoreLevel::TakeTranscript() { return std::exchange(transcript_, {}); }
 
-ScenarioField CoreLevel::OfCore(std::size_t node, std::function<ScenarioValue(raft::Raft&)> read) {
+ScenarioField CoreLevel::CoreField(std::size_t node,
+                                   std::function<ScenarioValue(raft::Raft&)> read) {
   return [this, node, read = std::move(read)]() -> ScenarioValue {
     return cluster_->alive(node) ? read(cluster_->raft(node)) : ScenarioValue("down");
   };
@@ -122,7 +123,7 @@ std::optional<ScenarioField> CoreLevel::CompileCursor(std::size_t node, const st
   };
   const auto it = kCursors.find(field);
   if (it == kCursors.end()) return std::nullopt;
-  return OfCore(node, [get = it->second](raft::Raft& raft) { return get(raft.tail()).value(); });
+  return CoreField(node, [get = it->second](raft::Raft& raft) { return get(raft.tail()).value(); });
 }
 
 Result<ScenarioField> CoreLevel::CompileField(std::size_t node, const std::string& field,
@@ -133,10 +134,10 @@ Result<ScenarioField> CoreLevel::CompileField(std::size_t node, const std::strin
     return id.IsZero() ? std::string("nobody") : NameOf(id.value());
   };
   if (field == "term") {
-    return OfCore(node, [](raft::Raft& raft) { return raft.term().value(); });
+    return CoreField(node, [](raft::Raft& raft) { return raft.term().value(); });
   }
   if (field == "cuts") {
-    return OfCore(node, [](raft::Raft& raft) { return raft.tail().epoch().value(); });
+    return CoreField(node, [](raft::Raft& raft) { return raft.tail().epoch().value(); });
   }
   if (field == "stored_commit") {
     return ScenarioField(
@@ -148,16 +149,16 @@ Result<ScenarioField> CoreLevel::CompileField(std::size_t node, const std::strin
     });
   }
   if (field == "role") {
-    return OfCore(node, [](raft::Raft& raft) { return std::string(ToString(raft.role())); });
+    return CoreField(node, [](raft::Raft& raft) { return std::string(ToString(raft.role())); });
   }
   if (field == "vote") {
-    return OfCore(node, [=](raft::Raft& raft) { return name_of(raft.hard_state().vote); });
+    return CoreField(node, [=](raft::Raft& raft) { return name_of(raft.hard_state().vote); });
   }
   if (field == "leader") {
-    return OfCore(node, [=](raft::Raft& raft) { return name_of(raft.leader()); });
+    return CoreField(node, [=](raft::Raft& raft) { return name_of(raft.leader()); });
   }
   if (field == "log") {
-    return OfCore(node, [this, node](raft::Raft&) { return DescribeScenarioLog(LogOf(node)); });
+    return CoreField(node, [this, node](raft::Raft&) { return DescribeScenarioLog(LogOf(node)); });
   }
   if (field == "disk") {
     return ScenarioField([this, node]() -> ScenarioValue {
@@ -167,14 +168,14 @@ Result<ScenarioField> CoreLevel::CompileField(std::size_t node, const std::strin
     });
   }
   if (field == "configuration") {
-    return OfCore(node, [this](raft::Raft& raft) { return Describe(raft.configuration()); });
+    return CoreField(node, [this](raft::Raft& raft) { return Describe(raft.configuration()); });
   }
   if (field == "configured_at") {
-    return OfCore(node, [](raft::Raft& raft) { return raft.configuration_since().value(); });
+    return CoreField(node, [](raft::Raft& raft) { return raft.configuration_since().value(); });
   }
   if (field == "match" || field == "next" || field == "progress") {
     RUTILE_ASSIGN_OR_RETURN(const std::size_t peer, words.NodeNamed(argument));
-    return OfCore(node, [field, peer](raft::Raft& raft) -> ScenarioValue {
+    return CoreField(node, [field, peer](raft::Raft& raft) -> ScenarioValue {
       for (const raft::PeerStatus& status : raft.Peers()) {
         if (status.id != PeerId(peer)) continue;
         if (field == "progress") return status.state;
@@ -190,98 +191,101 @@ Result<ScenarioField> CoreLevel::CompileField(std::size_t node, const std::strin
       field);
 }
 
-Result<ScenarioCondition> CoreLevel::CompileMessage(ScenarioWords& words, bool there) {
+Result<ScenarioCondition> CoreLevel::CompileMessage(ScenarioWords& words, bool must_exist) {
   RUTILE_ASSIGN_OR_RETURN(const Filter filter, ReadFilter(words));
   std::string text;
-  if (words.PeekIsText()) {
-    RUTILE_ASSIGN_OR_RETURN(text, words.Text());
+  if (words.PeekIsString()) {
+    RUTILE_ASSIGN_OR_RETURN(text, words.QuotedString());
   }
   return ScenarioCondition([=, this]() -> std::string {
     std::string all;
     for (const Message& message : cluster_->network()) {
-      const std::string line = NamesInsteadOfNumbers(ToString(message));
+      const std::string line = SubstituteNodeNames(ToString(message));
       all += "\n    " + line;
       if (!filter.Match(message) || line.find(text) == std::string::npos) continue;
-      return there ? std::string() : "there is such a message: " + line;
+      return must_exist ? std::string() : "there is such a message: " + line;
     }
-    if (!there) return {};
-    return all.empty() ? "the network is empty" : "no such message; in the network are" + all;
+    if (!must_exist) return {};
+    return all.empty() ? "the network is empty" : "no such message; the network contains:" + all;
   });
 }
 
 Result<ScenarioCondition> CoreLevel::CompileHas(ScenarioWords& words) {
-  const bool on_disk = words.Take("disk");
-  if (!on_disk) RUTILE_RETURN_IF_ERROR(words.Need("log"));
+  const bool on_disk = words.Accept("disk");
+  if (!on_disk) RUTILE_RETURN_IF_ERROR(words.Require("log"));
   RUTILE_ASSIGN_OR_RETURN(const std::size_t node, words.Node());
-  const bool has = words.Take("has");
-  if (!has) RUTILE_RETURN_IF_ERROR(words.Need("lacks"));
+  const bool has = words.Accept("has");
+  if (!has) RUTILE_RETURN_IF_ERROR(words.Require("lacks"));
   RUTILE_ASSIGN_OR_RETURN(const LogId id, words.Id());
   return ScenarioCondition([=, this]() -> std::string {
     const Disk& disk = cluster_->disk(node);
     const auto it = disk.log.find(id.index);
-    const bool is = on_disk ? it != disk.log.end() && it->second.id == id
-                            : cluster_->alive(node) && cluster_->raft(node).tail().Contains(id);
-    if (is == has) return {};
+    const bool actual = on_disk ? it != disk.log.end() && it->second.id == id
+                                : cluster_->alive(node) && cluster_->raft(node).tail().Contains(id);
+    if (actual == has) return {};
     return std::string(on_disk ? "the disk of " : "the log of ") + NameOf(node) +
-           (is ? " has " : " lacks ") + ToString(id);
+           (actual ? " has " : " lacks ") + ToString(id);
   });
 }
 
 Result<ScenarioCondition> CoreLevel::CompileSame(ScenarioWords& words) {
-  const bool states = words.Take("states");
-  if (!states) RUTILE_RETURN_IF_ERROR(words.Need("logs"));
-  std::vector<std::size_t> which;
+  const bool states = words.Accept("states");
+  if (!states) RUTILE_RETURN_IF_ERROR(words.Require("logs"));
+  std::vector<std::size_t> selection;
   while (!words.done()) {
     RUTILE_ASSIGN_OR_RETURN(const std::size_t node, words.Node());
-    which.push_back(node);
+    selection.push_back(node);
   }
-  return ScenarioCondition(
-      [=, this] { return DescribeDifference(which.empty() ? Group() : which, states); });
+  return ScenarioCondition([=, this] {
+    return DescribeDifference(selection.empty() ? GroupMembers() : selection, states);
+  });
 }
 
 Result<ScenarioCondition> CoreLevel::CompileRead(ScenarioWords& words) {
   RUTILE_ASSIGN_OR_RETURN(const std::string name, words.Word("the name of a read"));
-  std::string due;
-  if (words.Take("answers")) {
+  std::string expected;
+  if (words.Accept("answers")) {
     RUTILE_ASSIGN_OR_RETURN(const std::uint64_t index, words.Number());
-    due = fmt::format("answers {}", index);
+    expected = fmt::format("answers {}", index);
   } else {
-    RUTILE_ASSIGN_OR_RETURN(due, words.Word("waits, refused or answers INDEX"));
-    if (due != "waits" && due != "refused") {
-      return ScenarioWords::Mismatch("waits, refused or answers INDEX", due);
+    RUTILE_ASSIGN_OR_RETURN(expected, words.Word("waits, refused or answers INDEX"));
+    if (expected != "waits" && expected != "refused") {
+      return ScenarioWords::Mismatch("waits, refused or answers INDEX", expected);
     }
   }
   return ScenarioCondition([=, this]() -> std::string {
     const auto read = reads_.find(name);
-    if (read == reads_.end()) return "nobody has asked for a read called " + name;
-    std::string is = "waits";
-    for (const raft::ReadReady& answer : cluster_->reads(read->second.first)) {
-      if (answer.id != read->second.second) continue;
-      is = answer.index.IsZero() ? "refused" : "answers " + ToString(answer.index);
+    if (read == reads_.end()) return "there is no read named " + name;
+    std::string actual = "waits";
+    for (const raft::ReadReady& ready : cluster_->reads(read->second.first)) {
+      if (ready.id != read->second.second) continue;
+      actual = ready.index.IsZero() ? "refused" : "answers " + ToString(ready.index);
     }
-    return is == due ? std::string() : "read " + name + " " + is + ", expected " + due;
+    return actual == expected ? std::string()
+                              : "read " + name + " " + actual + ", expected " + expected;
   });
 }
 
-Result<ScenarioCondition> CoreLevel::CompileStory(ScenarioWords& words, bool told) {
-  RUTILE_ASSIGN_OR_RETURN(const std::string line, words.Text());
+Result<ScenarioCondition> CoreLevel::CompileTranscriptSearch(ScenarioWords& words,
+                                                             bool must_exist) {
+  RUTILE_ASSIGN_OR_RETURN(const std::string line, words.QuotedString());
   return ScenarioCondition([=, this]() -> std::string {
-    const bool is = told_.find(line) != std::string::npos;
-    if (is == told) return {};
-    return is ? "this has happened: " + line : "this has not happened: " + line;
+    const bool actual = full_transcript_.find(line) != std::string::npos;
+    if (actual == must_exist) return {};
+    return actual ? "this has happened: " + line : "this has not happened: " + line;
   });
 }
 
 Result<ScenarioCondition> CoreLevel::CompileCondition(ScenarioWords& words) {
-  const bool negated = words.Take("no") || words.Take("not");
-  if (words.Take("message")) return CompileMessage(words, !negated);
-  if (words.Take("told")) return CompileStory(words, !negated);
-  if (negated && words.Take("leader")) {
-    return Whether([this] { return cluster_->Leader() == 0; }, "somebody leads");
+  const bool negated = words.Accept("no") || words.Accept("not");
+  if (words.Accept("message")) return CompileMessage(words, !negated);
+  if (words.Accept("told")) return CompileTranscriptSearch(words, !negated);
+  if (negated && words.Accept("leader")) {
+    return MakeCondition([this] { return cluster_->Leader() == 0; }, "there is a leader");
   }
-  if (words.Take("lease")) {
+  if (words.Accept("lease")) {
     RUTILE_ASSIGN_OR_RETURN(const std::size_t node, words.Node());
-    return Whether(
+    return MakeCondition(
         [=, this] {
           if (!cluster_->alive(node)) return negated;
           const auto until = cluster_->raft(node).LeaseUntil();
@@ -289,39 +293,42 @@ Result<ScenarioCondition> CoreLevel::CompileCondition(ScenarioWords& words) {
         },
         NameOf(node) + (negated ? " has a lease" : " has no lease"));
   }
-  if (words.Take("joint")) {
+  if (words.Accept("joint")) {
     RUTILE_ASSIGN_OR_RETURN(const std::size_t node, words.Node());
-    return Whether(
+    return MakeCondition(
         [=, this] {
           return cluster_->alive(node) && cluster_->raft(node).configuration().IsJoint() != negated;
         },
-        NameOf(node) + (negated ? " goes by" : " does not go by") + " a joint configuration");
+        NameOf(node) + (negated ? " is in" : " is not in") + " a joint configuration");
   }
-  if (words.Take("quiet")) {
+  if (words.Accept("quiet")) {
     RUTILE_ASSIGN_OR_RETURN(const std::size_t node, words.Node());
-    return Whether(
-        [=, this] { return (cluster_->alive(node) && cluster_->raft(node).is_quiet()) != negated; },
-        NameOf(node) + (negated ? " is quiet" : " is not quiet"));
+    return MakeCondition(
+        [=, this] {
+          return (cluster_->alive(node) && cluster_->raft(node).is_hibernated()) != negated;
+        },
+        NameOf(node) + (negated ? " is hibernated" : " is not hibernated"));
   }
   if (negated) return words.Expected("message, told, leader, lease, joint or quiet");
-  if (words.Take("same")) return CompileSame(words);
+  if (words.Accept("same")) return CompileSame(words);
   if (words.Peek() == "log" || words.Peek() == "disk") return CompileHas(words);
-  if (words.Take("read")) return CompileRead(words);
-  if (words.Take("leader")) {
+  if (words.Accept("read")) return CompileRead(words);
+  if (words.Accept("leader")) {
     RUTILE_ASSIGN_OR_RETURN(const std::size_t node, words.Node());
-    return Whether([=, this] { return cluster_->Leader() == node; },
-                   NameOf(node) + " does not lead the newest term that has a leader");
+    return MakeCondition([=, this] { return cluster_->Leader() == node; },
+                         NameOf(node) + " does not lead the newest term that has a leader");
   }
   for (const bool up : {true, false}) {
-    if (!words.Take(up ? "up" : "down")) continue;
+    if (!words.Accept(up ? "up" : "down")) continue;
     RUTILE_ASSIGN_OR_RETURN(const std::size_t node, words.Node());
-    return Whether([=, this] { return cluster_->alive(node) == up; },
-                   NameOf(node) + (up ? " is down" : " is up"));
+    return MakeCondition([=, this] { return cluster_->alive(node) == up; },
+                         NameOf(node) + (up ? " is down" : " is up"));
   }
-  if (words.Take("poisoned")) {
+  if (words.Accept("poisoned")) {
     RUTILE_ASSIGN_OR_RETURN(const std::size_t node, words.Node());
-    return Whether([=, this] { return cluster_->alive(node) && cluster_->raft(node).poisoned(); },
-                   NameOf(node) + " is not poisoned");
+    return MakeCondition(
+        [=, this] { return cluster_->alive(node) && cluster_->raft(node).poisoned(); },
+        NameOf(node) + " is not poisoned");
   }
   return words.Expected(
       "a condition (NODE.FIELD, leader, up, down, poisoned, lease, joint, quiet, log, disk, same, "

@@ -1,4 +1,4 @@
-// More verbs of `level: core`: what disks, state machines, power cuts and time do.
+// The verbs of `level: core` for disks, state machines, crashes and time.
 
 #include <fmt/core.h>
 
@@ -13,55 +13,56 @@ namespace rutile::sim {
 void CoreLevel::AddDiskVerbs() {
   for (const bool pause : {true, false}) {
     AddVerb(pause ? "pause" : "resume", "writer(NODE) | apply(NODE) | reader(NODE) | sender(NODE)",
-            pause ? "the node's log writer, apply worker, reader of its log on disk or sender of "
-                    "snapshots does nothing by itself"
-                  : "undoes pause",
+            pause ? "pauses the node's log writer, apply worker, disk log reader or snapshot "
+                    "sender, so that `run` skips it"
+                  : "undoes `pause`",
             [this, pause](ScenarioWords& words) -> Result<ScenarioAction> {
-              RUTILE_ASSIGN_OR_RETURN(const auto part, ReadPart(words));
-              return ScenarioDo([=, this] {
+              RUTILE_ASSIGN_OR_RETURN(const auto worker, ReadWorker(words));
+              return MakeAction([=, this] {
                 if (pause) {
-                  paused_.insert(part);
+                  paused_.insert(worker);
                 } else {
-                  paused_.erase(part);
+                  paused_.erase(worker);
                 }
               });
             });
   }
   AddVerb("write", "NODE [N|all] [untold]",
-          "the oldest writes in flight reach the disk; `untold`: the core is not told yet",
+          "completes the oldest in-flight writes; with `untold` the core is not notified yet",
           [this](ScenarioWords& words) -> Result<ScenarioAction> {
             RUTILE_ASSIGN_OR_RETURN(const std::size_t node, words.Node());
             std::uint64_t count = 1;
             if (words.PeekIsNumber()) {
               RUTILE_ASSIGN_OR_RETURN(count, words.Number());
             }
-            const bool all = words.Take("all");
-            const bool tell = !words.Take("untold");
-            return ScenarioDo([=, this] {
-              const std::size_t there = cluster_->writes_in_flight(node);
-              const std::size_t due = all ? there : count;
-              if (there == 0 || due > there) {
-                return Failure(fmt::format("{} has {} writes in flight", NameOf(node), there));
+            const bool all = words.Accept("all");
+            const bool notify = !words.Accept("untold");
+            return MakeAction([=, this] {
+              const std::size_t in_flight = cluster_->writes_in_flight(node);
+              const std::size_t requested = all ? in_flight : count;
+              if (in_flight == 0 || requested > in_flight) {
+                return Failure(fmt::format("{} has {} writes in flight", NameOf(node), in_flight));
               }
-              for (std::size_t i = 0; i < due; ++i) CompleteWrite(node, tell);
+              for (std::size_t i = 0; i < requested; ++i) CompleteWrite(node, notify);
               return Status();
             });
           });
   AddVerb("acknowledge", "NODE [first|last|all]",
-          "the core is told of writes that were done untold: the oldest, the newest or all",
+          "notifies the core of writes that completed with `untold`: the oldest, the newest or all",
           [this](ScenarioWords& words) -> Result<ScenarioAction> {
             RUTILE_ASSIGN_OR_RETURN(const std::size_t node, words.Node());
-            const Which which = ReadWhich(words, Which::kAll);
-            return ScenarioDo([=, this] {
+            const Selection selection = ReadSelection(words, Selection::kAll);
+            return MakeAction([=, this] {
               auto& marks = cluster_->marks(node);
-              if (marks.empty()) return Failure(NameOf(node) + " was told of all its writes");
+              if (marks.empty())
+                return Failure(NameOf(node) + " has no completed write left to acknowledge");
               while (!marks.empty()) {
-                const auto at = which == Which::kLast ? marks.end() - 1 : marks.begin();
+                const auto at = selection == Selection::kLast ? marks.end() - 1 : marks.begin();
                 const raft::Mark mark = *at;
                 marks.erase(at);
-                cluster_->TellDurable(node, mark);
-                Judge();
-                if (which != Which::kAll) break;
+                cluster_->NotifyDurable(node, mark);
+                AfterStep();
+                if (selection != Selection::kAll) break;
               }
               return Status();
             });
@@ -69,44 +70,46 @@ void CoreLevel::AddDiskVerbs() {
 }
 
 void CoreLevel::AddStateVerbs() {
-  AddVerb("apply", "NODE [N]", "the state machine applies the next entries that it was given",
+  AddVerb("apply", "NODE [N]",
+          "makes the state machine apply the next entries that were dispatched to it",
           [this](ScenarioWords& words) -> Result<ScenarioAction> {
             RUTILE_ASSIGN_OR_RETURN(const std::size_t node, words.Node());
             std::uint64_t count = 1;
             if (words.PeekIsNumber()) {
               RUTILE_ASSIGN_OR_RETURN(count, words.Number());
             }
-            return ScenarioDo([=, this] {
+            return MakeAction([=, this] {
               for (std::uint64_t i = 0; i < count; ++i) {
                 if (!cluster_->ApplyOne(node))
                   return Failure(NameOf(node) + " has nothing to apply");
-                Judge();
+                AfterStep();
               }
               return Status();
             });
           });
-  AddVerb("fetch", "NODE [failing]", "the leader's oldest read of its log on disk is answered",
+  AddVerb("fetch", "NODE [failing]",
+          "completes the leader's oldest pending read of its log on disk",
           [this](ScenarioWords& words) -> Result<ScenarioAction> {
             RUTILE_ASSIGN_OR_RETURN(const std::size_t node, words.Node());
-            const bool fail = words.Take("failing");
-            return ScenarioDo([=, this] {
-              if (!cluster_->AnswerColdRead(node, fail)) {
-                return Failure(NameOf(node) + " reads nothing");
+            const bool fail = words.Accept("failing");
+            return MakeAction([=, this] {
+              if (!cluster_->CompleteColdRead(node, fail)) {
+                return Failure(NameOf(node) + " has no pending log read");
               }
-              Judge();
+              AfterStep();
               return Status();
             });
           });
 }
 
 void CoreLevel::AddLogVerbs() {
-  AddVerb("evict", "NODE", "the node's memory is short: what may be dropped from it is",
+  AddVerb("evict", "NODE", "evicts all entries that may be evicted from the node's memory",
           [this](ScenarioWords& words) -> Result<ScenarioAction> {
             RUTILE_ASSIGN_OR_RETURN(const std::size_t node, words.Node());
-            return ScenarioDo([=, this] {
-              RUTILE_RETURN_IF_ERROR(NeedUp(node));
+            return MakeAction([=, this] {
+              RUTILE_RETURN_IF_ERROR(RequireUp(node));
               cluster_->Evict(node);
-              Judge();
+              AfterStep();
               return Status();
             });
           });
@@ -114,86 +117,85 @@ void CoreLevel::AddLogVerbs() {
           "flushes the state machine, then compacts the log as far as allowed",
           [this](ScenarioWords& words) -> Result<ScenarioAction> {
             RUTILE_ASSIGN_OR_RETURN(const std::size_t node, words.Node());
-            RUTILE_RETURN_IF_ERROR(words.Need("to"));
+            RUTILE_RETURN_IF_ERROR(words.Require("to"));
             RUTILE_ASSIGN_OR_RETURN(const std::uint64_t index, words.Number());
-            return ScenarioDo([=, this] {
-              RUTILE_RETURN_IF_ERROR(NeedUp(node));
-              // The core itself says how far; then the disk follows.
+            return MakeAction([=, this] {
+              RUTILE_RETURN_IF_ERROR(RequireUp(node));
+              // The core decides how far it may compact; then the disk is compacted to match.
               cluster_->FlushMachine(node);
               cluster_->raft(node).CompactTo(Index(index));
               cluster_->Compact(node, index);
-              Judge();
+              AfterStep();
               return Status();
             });
           });
-  AddVerb("snapshot", "A->B", "A sends B a snapshot of what it has applied, asked or not",
+  AddVerb("snapshot", "A->B", "makes A send B a snapshot of its applied state, needed or not",
           [this](ScenarioWords& words) -> Result<ScenarioAction> {
             RUTILE_ASSIGN_OR_RETURN(const auto link, words.Link());
-            return ScenarioDo([=, this] {
-              RUTILE_RETURN_IF_ERROR(NeedUp(link.first));
+            return MakeAction([=, this] {
+              RUTILE_RETURN_IF_ERROR(RequireUp(link.first));
               cluster_->OfferSnapshot(link.first, link.second, cluster_->machine(link.first));
-              Judge();
+              AfterStep();
               return Status();
             });
           });
-  AddVerb("abandon", "NODE", "the oldest snapshot that the leader wanted to be sent is given up",
+  AddVerb("abandon", "NODE", "fails the oldest snapshot that the leader has requested to send",
           [this](ScenarioWords& words) -> Result<ScenarioAction> {
             RUTILE_ASSIGN_OR_RETURN(const std::size_t node, words.Node());
-            return ScenarioDo([=, this] {
+            return MakeAction([=, this] {
               if (!cluster_->SendSnapshot(node, true)) {
-                return Failure(NameOf(node) + " wants no snapshot to be sent");
+                return Failure(NameOf(node) + " has no snapshot to send");
               }
-              Judge();
+              AfterStep();
               return Status();
             });
           });
-  AddVerb("flush", "NODE", "what the state machine holds survives a crash from now on",
+  AddVerb("flush", "NODE", "flushes the state machine, so that its current state survives a crash",
           [this](ScenarioWords& words) -> Result<ScenarioAction> {
             RUTILE_ASSIGN_OR_RETURN(const std::size_t node, words.Node());
-            return ScenarioDo([=, this] { cluster_->FlushMachine(node); });
+            return MakeAction([=, this] { cluster_->FlushMachine(node); });
           });
 }
 
 // --- Crashes.
 
 void CoreLevel::AddCrashVerbs() {
-  AddVerb(
-      "crash", "NODE losing nothing|unsynced|log|engine [after N writes]",
-      "the process dies. The log loses writes in flight (all but the oldest N), the state machine "
-      "what was not flushed; unsynced: both",
-      [this](ScenarioWords& words) -> Result<ScenarioAction> {
-        RUTILE_ASSIGN_OR_RETURN(const std::size_t node, words.Node());
-        RUTILE_RETURN_IF_ERROR(words.Need("losing"));
-        const bool nothing = words.Take("nothing");
-        const bool both = !nothing && words.Take("unsynced");
-        const bool log = both || (!nothing && words.Take("log"));
-        const bool engine = both || (!nothing && !log && words.Take("engine"));
-        if (!nothing && !log && !engine) {
-          return words.Expected("nothing, unsynced, log or engine");
-        }
-        std::uint64_t survive = 0;
-        if (log && words.Take("after")) {
-          RUTILE_ASSIGN_OR_RETURN(survive, words.Number());
-          RUTILE_RETURN_IF_ERROR(words.Need("writes"));
-        }
-        return ScenarioDo([=, this] { return Crash(node, log, engine, survive); });
-      });
-  AddVerb("start", "NODE", "the process begins again on its disk",
+  AddVerb("crash", "NODE losing nothing|unsynced|log|engine [after N writes]",
+          "kills the process. `log` loses the in-flight writes (except the oldest N), `engine` "
+          "loses the unflushed state, and `unsynced` loses both",
           [this](ScenarioWords& words) -> Result<ScenarioAction> {
             RUTILE_ASSIGN_OR_RETURN(const std::size_t node, words.Node());
-            return ScenarioDo([=, this] { return Start(node); });
+            RUTILE_RETURN_IF_ERROR(words.Require("losing"));
+            const bool nothing = words.Accept("nothing");
+            const bool both = !nothing && words.Accept("unsynced");
+            const bool log = both || (!nothing && words.Accept("log"));
+            const bool engine = both || (!nothing && !log && words.Accept("engine"));
+            if (!nothing && !log && !engine) {
+              return words.Expected("nothing, unsynced, log or engine");
+            }
+            std::uint64_t survive = 0;
+            if (log && words.Accept("after")) {
+              RUTILE_ASSIGN_OR_RETURN(survive, words.Number());
+              RUTILE_RETURN_IF_ERROR(words.Require("writes"));
+            }
+            return MakeAction([=, this] { return Crash(node, log, engine, survive); });
+          });
+  AddVerb("start", "NODE", "restarts the node from its disk",
+          [this](ScenarioWords& words) -> Result<ScenarioAction> {
+            RUTILE_ASSIGN_OR_RETURN(const std::size_t node, words.Node());
+            return MakeAction([=, this] { return Start(node); });
           });
   AddVerb("forget", "NODE after INDEX",
-          "the disk of a node that is down loses entries that it had promised to keep",
+          "removes entries that were already durable from the disk of a node that is down",
           [this](ScenarioWords& words) -> Result<ScenarioAction> {
             RUTILE_ASSIGN_OR_RETURN(const std::size_t node, words.Node());
-            RUTILE_RETURN_IF_ERROR(words.Need("after"));
+            RUTILE_RETURN_IF_ERROR(words.Require("after"));
             RUTILE_ASSIGN_OR_RETURN(const std::uint64_t last, words.Number());
-            return ScenarioDo([=, this] {
+            return MakeAction([=, this] {
               if (cluster_->alive(node)) return Failure(NameOf(node) + " is up");
               auto& log = cluster_->faulty_disk(node).log;
               log.erase(log.upper_bound(Index(last)), log.end());
-              twin_->AfterLoss(node, Index(last));
+              model_->AfterLoss(node, Index(last));
               return Status();
             });
           });
@@ -202,28 +204,26 @@ void CoreLevel::AddCrashVerbs() {
 // --- Time.
 
 void CoreLevel::AddTimeVerbs() {
-  AddVerb(
-      "run", "[N ticks | until CONDITION]",
-      "all moves that is not held, paused or cut off, until nothing does; with ticks (of 100 ms) "
-      "time passes too; `until` takes as many as it needs, up to a limit",
-      [this](ScenarioWords& words) -> Result<ScenarioAction> {
-        if (words.done()) return ScenarioDo([this] { return Settle(); });
-        if (words.Take("until")) {
-          RUTILE_ASSIGN_OR_RETURN(ScenarioCondition condition, CompileAnyCondition(words));
-          return ScenarioDo([this, condition = std::move(condition)] {
-            const auto done = [&] { return condition().empty(); };
-            RUTILE_RETURN_IF_ERROR(Settle(done));
-            if (!done()) RUTILE_RETURN_IF_ERROR(Tick(kMaxTicks, done));
-            return done() || !Violation().empty() ? Status() : Failure(condition());
+  AddVerb("run", "[N ticks | until CONDITION]",
+          "runs everything that is not held, paused or cut off until the cluster is idle. With "
+          "ticks (100 ms each) time advances too; `until` ticks as often as needed, up to a limit",
+          [this](ScenarioWords& words) -> Result<ScenarioAction> {
+            if (words.done()) return MakeAction([this] { return RunUntilIdle(); });
+            if (words.Accept("until")) {
+              RUTILE_ASSIGN_OR_RETURN(ScenarioCondition condition, CompileAnyCondition(words));
+              return MakeAction([this, condition = std::move(condition)] {
+                const auto done = [&] { return condition().empty(); };
+                RUTILE_RETURN_IF_ERROR(RunUntilIdle(done));
+                if (!done()) RUTILE_RETURN_IF_ERROR(Tick(kMaxTicks, done));
+                return done() || !Violation().empty() ? Status() : Failure(condition());
+              });
+            }
+            RUTILE_ASSIGN_OR_RETURN(const std::uint64_t ticks, words.Number());
+            if (!words.Accept("tick")) RUTILE_RETURN_IF_ERROR(words.Require("ticks"));
+            if (ticks > 10'000) return words.Mismatch("at most 10000 ticks", std::to_string(ticks));
+            return MakeAction([=, this] { return Tick(static_cast<int>(ticks)); });
           });
-        }
-        RUTILE_ASSIGN_OR_RETURN(const std::uint64_t ticks, words.Number());
-        if (!words.Take("tick")) RUTILE_RETURN_IF_ERROR(words.Need("ticks"));
-        if (ticks > 10'000) return words.Mismatch("at most 10000 ticks", std::to_string(ticks));
-        return ScenarioDo([=, this] { return Tick(static_cast<int>(ticks)); });
-      });
-  AddVerb("tick", "NODE [N]",
-          "time passes for one node: its messages are sent, and stay in the network",
+  AddVerb("tick", "NODE [N]", "ticks one node; the messages that it sends stay in the network",
           [this](ScenarioWords& words) -> Result<ScenarioAction> {
             RUTILE_ASSIGN_OR_RETURN(const std::size_t node, words.Node());
             std::uint64_t count = 1;
@@ -231,12 +231,12 @@ void CoreLevel::AddTimeVerbs() {
               RUTILE_ASSIGN_OR_RETURN(count, words.Number());
             }
             if (count > 10'000) return words.Mismatch("at most 10000 ticks", std::to_string(count));
-            return ScenarioDo([=, this] { return TickOne(node, count); });
+            return MakeAction([=, this] { return TickOne(node, count); });
           });
-  AddVerb("wait", "SPAN", "the clocks go on; nothing else happens",
+  AddVerb("wait", "SPAN", "advances the clocks without running anything",
           [this](ScenarioWords& words) -> Result<ScenarioAction> {
             RUTILE_ASSIGN_OR_RETURN(const Duration span, words.Span());
-            return ScenarioDo([=, this] { cluster_->Elapse(span); });
+            return MakeAction([=, this] { cluster_->Elapse(span); });
           });
 }
 

@@ -1,4 +1,4 @@
-// Verbs of `level: core` about who is a member.
+// The verbs of `level: core` for membership changes.
 
 #include <array>
 #include <utility>
@@ -18,21 +18,21 @@ Result<ConfigurationChange> CoreLevel::ReadChange(ScenarioWords& words) {
        {"remove", ChangeStep::Kind::kRemove},
        {"update", ChangeStep::Kind::kUpdate}}};
   ConfigurationChange change;
-  if (words.Take("leave")) return change;
+  if (words.Accept("leave")) return change;
   for (bool found = true; found;) {
     found = false;
     for (const auto& [name, kind] : kSteps) {
-      if (!words.Take(name)) continue;
+      if (!words.Accept(name)) continue;
       found = true;
       RUTILE_ASSIGN_OR_RETURN(const std::size_t peer, words.Node());
       change.steps.push_back({.kind = kind, .peer = PeerId(peer)});
     }
   }
   if (change.steps.empty()) return words.Expected("voter, learner, remove, update or leave");
-  if (!words.Take("joint")) return change;
+  if (!words.Accept("joint")) return change;
   change.transition = Transition::kImplicit;
-  if (!words.Take("until")) return change;
-  RUTILE_RETURN_IF_ERROR(words.Need("left"));
+  if (!words.Accept("until")) return change;
+  RUTILE_RETURN_IF_ERROR(words.Require("left"));
   change.transition = Transition::kExplicit;
   return change;
 }
@@ -40,24 +40,25 @@ Result<ConfigurationChange> CoreLevel::ReadChange(ScenarioWords& words) {
 void CoreLevel::AddMemberVerbs() {
   AddVerb("change",
           "NODE STEP... [joint [until left]] [refused \"WHY\"] | NODE leave [refused \"WHY\"]",
-          "the leader changes who is a member, or refuses, saying so. A STEP is `voter NODE`, "
-          "`learner NODE` (added, promoted or demoted), `remove NODE` or `update NODE`. One step "
-          "is made at once; several, or with `joint`, by way of a joint configuration, which a "
-          "leader leaves by itself, or, `until left`, when it is told to leave",
+          "proposes a membership change on the leader; with `refused` it must be rejected with "
+          "that message. A STEP is `voter NODE`, `learner NODE` (adds, promotes or demotes), "
+          "`remove NODE` or `update NODE`. A single step is a simple change. Several steps, or "
+          "`joint`, use a joint configuration, which the leader leaves automatically or, with "
+          "`until left`, on `change NODE leave`",
           [this](ScenarioWords& words) -> Result<ScenarioAction> {
             RUTILE_ASSIGN_OR_RETURN(const std::size_t node, words.Node());
             RUTILE_ASSIGN_OR_RETURN(const ConfigurationChange change, ReadChange(words));
-            if (!words.Take("refused")) {
-              return ScenarioDo([=, this] { return Change(node, change); });
+            if (!words.Accept("refused")) {
+              return MakeAction([=, this] { return Change(node, change); });
             }
-            RUTILE_ASSIGN_OR_RETURN(const std::string why, words.Text());
-            return ScenarioDo([=, this] { return RefuseChange(node, change, why); });
+            RUTILE_ASSIGN_OR_RETURN(const std::string why, words.QuotedString());
+            return MakeAction([=, this] { return ExpectChangeRejected(node, change, why); });
           });
   AddVerb("wipe", "NODE",
-          "the process dies and its disk is emptied: when it starts again, it knows nothing",
+          "kills the process and erases its disk, so that it restarts with no state",
           [this](ScenarioWords& words) -> Result<ScenarioAction> {
             RUTILE_ASSIGN_OR_RETURN(const std::size_t node, words.Node());
-            return ScenarioDo([=, this] { return Wipe(node); });
+            return MakeAction([=, this] { return Wipe(node); });
           });
 }
 

@@ -33,7 +33,8 @@ Result<std::optional<std::uint64_t>> PreviousEndOf(Repository& repository, const
     return std::optional<std::uint64_t>(manifest.value().previous_end());
   }
   if (!manifest.ok() && !IsDamagedOrGone(manifest.status())) return manifest.status();
-  // Earlier releases did not record starts. But only a start is at the timestamp of a backup.
+  // Earlier releases did not record starts, but only a segment with which the log backup started
+  // can begin exactly at the timestamp of a backup.
   if (!std::ranges::binary_search(catalog.backups, segment.since)) {
     return std::optional<std::uint64_t>();
   }
@@ -69,7 +70,8 @@ std::uint64_t Catalog::LogEnd() const {
 }
 
 std::string LogGap::ToString() const {
-  return "the log backup has a gap from " + TimeOf(since) + " to " + TimeOf(until) +
+  return "the log backup has a gap from " + FormatTimestamp(since) + " to " +
+         FormatTimestamp(until) +
          (is_lost ? ": segments are missing from archive/" : ": it was not running");
 }
 

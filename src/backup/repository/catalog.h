@@ -9,7 +9,8 @@
 
 namespace rutile::backup {
 
-// What a location contains, read in an order that is safe beside a running log backup and prune.
+// Lists the contents of a location. Load() reads them in an order that is safe while a log backup
+// or prune runs concurrently.
 struct Catalog {
   static Result<Catalog> Load(Repository& repository);
 
@@ -19,10 +20,10 @@ struct Catalog {
   std::vector<std::uint64_t> backups = {};  // In order.
   std::vector<Segment> segments = {};       // Ordered by their ends.
   std::uint64_t checkpoint = 0;             // Zero if there is none, or if it is unreadable.
-  Status checkpoint_damage = {};
+  Status checkpoint_damage = {};            // The reason why the checkpoint is unreadable, or OK.
 };
 
-// A period whose commits no segment has, although the log backup went on after it.
+// A period whose commits are in no segment, although the log backup continued after it.
 struct LogGap {
   std::uint64_t since = 0;
   std::uint64_t until = 0;

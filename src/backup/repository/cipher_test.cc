@@ -51,8 +51,8 @@ TEST(BackupCipher, TheFirstKeyEncryptsAndAnyKeyDecrypts) {
 
 TEST(BackupCipher, ARepositoryRefusesRenamedAndUnencryptedManifests) {
   const rutile::testing::TemporaryDirectory directory;
-  Repository plain(NewFolderStorage(directory.path()));
-  Repository encrypted(NewFolderStorage(directory.path()), CipherOf("k"));
+  Repository plain(NewLocalStorage(directory.path()));
+  Repository encrypted(NewLocalStorage(directory.path()), CipherOf("k"));
   BackupManifest manifest;
   manifest.set_format(Repository::kFormat);
   manifest.set_timestamp(7);

@@ -9,16 +9,16 @@ namespace {
 
 // Lists those object directories that `spans` refer to.
 Result<std::set<std::string>> ListObjectPaths(Storage& storage, const SpanList& spans) {
-  std::set<std::string> folders, paths;
+  std::set<std::string> directories, paths;
   for (const BackupSpan* span : spans) {
     for (const BackupObject* object : ObjectsOf(*span)) {
       const bool is_data = object->name().starts_with(Repository::kData);
-      folders.insert(is_data ? Repository::kData : Repository::kCommits);
+      directories.insert(is_data ? Repository::kData : Repository::kCommits);
     }
   }
-  for (const std::string& folder : folders) {
-    RUTILE_ASSIGN_OR_RETURN(const std::vector<std::string> names, storage.List(folder));
-    for (const std::string& name : names) paths.insert(std::string(folder).append("/") + name);
+  for (const std::string& directory : directories) {
+    RUTILE_ASSIGN_OR_RETURN(const std::vector<std::string> names, storage.List(directory));
+    for (const std::string& name : names) paths.insert(std::string(directory).append("/") + name);
   }
   return paths;
 }
@@ -42,7 +42,7 @@ std::vector<const BackupObject*> ObjectsOf(const BackupSpan& span) {
 
 Result<std::vector<Status>> CheckFiles(Repository& repository, const SpanList& spans,
                                        CheckDepth depth, const WorkOptions& options) {
-  // A file that the listing lacks is read, so a listing that lags causes no false alarm.
+  // A file that is absent from the listing is read, so a stale listing causes no false alarm.
   std::set<std::string> listed;
   if (depth == CheckDepth::kPresence) {
     RUTILE_ASSIGN_OR_RETURN(listed, ListObjectPaths(repository.storage(), spans));
@@ -52,7 +52,7 @@ Result<std::vector<Status>> CheckFiles(Repository& repository, const SpanList& s
     for (const BackupObject* object : ObjectsOf(*span)) total += object->bytes();
   }
   std::vector<Status> found(spans.size());
-  Work work(options, total);
+  WorkRunner work(options, total);
   const auto check_span = [&](std::size_t i) {
     for (const BackupObject* object : ObjectsOf(*spans[i])) {
       if (listed.contains(object->name())) continue;
@@ -62,7 +62,7 @@ Result<std::vector<Status>> CheckFiles(Repository& repository, const SpanList& s
         break;
       }
       RUTILE_RETURN_IF_ERROR(status);
-      RUTILE_RETURN_IF_ERROR(work.Step(object->bytes(), object->bytes()));
+      RUTILE_RETURN_IF_ERROR(work.ReportProgress(object->bytes(), object->bytes()));
     }
     return Status();
   };

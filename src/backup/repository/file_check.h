@@ -10,6 +10,7 @@
 // Checks the stored files of spans without decoding them. Verify() also decodes.
 namespace rutile::backup {
 
+// How thoroughly files are checked.
 enum class CheckDepth : std::uint8_t {
   kPresence,  // Lists the files.
   kChecksum,  // Reads the files.

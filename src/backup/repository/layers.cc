@@ -13,10 +13,10 @@ namespace {
 constexpr int kMaxLayersInManifest = 64;
 constexpr std::uint64_t kMaxIndexBytes = std::uint64_t{64} << 20;
 
-Status Misfit(const BackupSpan& span) {
+Status MismatchError(const BackupSpan& span) {
   const std::string name = span.layers().empty() ? "no file" : span.layers(0).pairs().name();
   return Status(Code::kCorruption,
-                "the files from " + name + " on do not hold the pairs that the manifest names");
+                "the files from " + name + " on do not contain the pairs that the manifest lists");
 }
 
 Result<std::vector<pairs::Pair>> LoadList(Repository& repository, const BackupLayer& layer,
@@ -32,8 +32,8 @@ Result<std::vector<pairs::Pair>> LoadList(Repository& repository, const BackupLa
 }  // namespace
 
 Result<pairs::Fingerprints> LoadFingerprints(Repository& repository, const BackupSpan& span) {
-  if (span.layers_size() > kMaxLayersInManifest) return Misfit(span);
-  pairs::Fingerprints now;
+  if (span.layers_size() > kMaxLayersInManifest) return MismatchError(span);
+  pairs::Fingerprints live;
   for (const BackupLayer& layer : span.layers()) {
     RUTILE_ASSIGN_OR_RETURN(const std::string index,
                             repository.GetObject(layer.index(), kMaxIndexBytes));
@@ -41,21 +41,21 @@ Result<pairs::Fingerprints> LoadFingerprints(Repository& repository, const Backu
     RUTILE_ASSIGN_OR_RETURN(const auto added, pairs::DecodeFingerprints(reader.Bytes()));
     RUTILE_ASSIGN_OR_RETURN(const auto removed, pairs::DecodeFingerprints(reader.Bytes()));
     const bool is_sorted = std::ranges::is_sorted(added) && std::ranges::is_sorted(removed);
-    if (!reader.Done() || !is_sorted) return Misfit(span);
-    pairs::Fingerprints left;
-    std::ranges::set_difference(now, removed, std::back_inserter(left));
-    now.clear();
-    std::ranges::merge(left, added, std::back_inserter(now));
-    if (now.size() > kMaxIndexBytes / pairs::Fingerprint::kBytes) return Misfit(span);
+    if (!reader.Done() || !is_sorted) return MismatchError(span);
+    pairs::Fingerprints remaining;
+    std::ranges::set_difference(live, removed, std::back_inserter(remaining));
+    live.clear();
+    std::ranges::merge(remaining, added, std::back_inserter(live));
+    if (live.size() > kMaxIndexBytes / pairs::Fingerprint::kBytes) return MismatchError(span);
   }
-  if (now.size() != span.pairs()) return Misfit(span);
-  return now;
+  if (live.size() != span.pairs()) return MismatchError(span);
+  return live;
 }
 
 Result<LoadedPairs> LoadPairs(Repository& repository, const BackupSpan& span, std::uint64_t seed) {
   RUTILE_ASSIGN_OR_RETURN(const pairs::Fingerprints wanted, LoadFingerprints(repository, span));
   const KeyRange keys = KeysOf(span.range());
-  // A pair that has gone and come again is in two layers.
+  // A pair that was removed and later added again is in two layers.
   std::vector<bool> is_found(wanted.size());
   LoadedPairs loaded;
   for (const BackupLayer& layer : span.layers()) {
@@ -65,27 +65,27 @@ Result<LoadedPairs> LoadPairs(Repository& repository, const BackupSpan& span, st
     for (const pairs::Pair& pair : list) {
       const pairs::Fingerprint fingerprint = pairs::Fingerprint::Of(pair.record, seed);
       const auto found = std::ranges::lower_bound(wanted, fingerprint);
-      const auto place = static_cast<std::size_t>(found - wanted.begin());
-      if (found == wanted.end() || *found != fingerprint || is_found[place]) continue;
-      if (!keys.Contains(pair.key)) return Misfit(span);
-      is_found[place] = true;
+      const auto position = static_cast<std::size_t>(found - wanted.begin());
+      if (found == wanted.end() || *found != fingerprint || is_found[position]) continue;
+      if (!keys.Contains(pair.key)) return MismatchError(span);
+      is_found[position] = true;
       loaded.pairs.push_back(pair);
     }
     if (!std::ranges::is_sorted(loaded.pairs.begin() + before, loaded.pairs.end(), {},
                                 &pairs::Pair::key)) {
-      return Misfit(span);
+      return MismatchError(span);
     }
     std::ranges::inplace_merge(loaded.pairs, loaded.pairs.begin() + before, {}, &pairs::Pair::key);
   }
-  if (loaded.pairs.size() != wanted.size()) return Misfit(span);
+  if (loaded.pairs.size() != wanted.size()) return MismatchError(span);
   return loaded;
 }
 
 Result<LoadedPairs> LoadCommits(Repository& repository, const BackupSpan& span) {
-  if (span.layers_size() != 1) return Misfit(span);
+  if (span.layers_size() != 1) return MismatchError(span);
   LoadedPairs loaded;
   RUTILE_ASSIGN_OR_RETURN(loaded.pairs, LoadList(repository, span.layers(0), &loaded));
-  if (loaded.pairs.size() != span.pairs()) return Misfit(span);
+  if (loaded.pairs.size() != span.pairs()) return MismatchError(span);
   return loaded;
 }
 
@@ -94,14 +94,14 @@ Result<std::uint64_t> AddLayer(Repository& repository, const BackupManifest& man
                                BackupSpan* span) {
   RUTILE_ASSIGN_OR_RETURN(const std::vector<pairs::Pair> list, pairs::DecodeList(added));
   const bool is_segment = manifest.since() != 0;
-  const char* const folder = is_segment ? Repository::kCommits : Repository::kData;
+  const char* const directory = is_segment ? Repository::kCommits : Repository::kData;
   BackupLayer& layer = *span->add_layers();
   layer.set_bytes(added.size());
   span->set_pairs(span->pairs() + list.size() - removed.size());
   span->set_bytes(span->bytes() + added.size());
   if (!added.empty()) {
     RUTILE_ASSIGN_OR_RETURN(*layer.mutable_pairs(),
-                            repository.PutObject(folder, manifest.timestamp(), added));
+                            repository.PutObject(directory, manifest.timestamp(), added));
   }
   if (is_segment) return layer.pairs().bytes();
   pairs::Fingerprints fingerprints;
@@ -114,7 +114,7 @@ Result<std::uint64_t> AddLayer(Repository& repository, const BackupManifest& man
   codec::PutBytes(&index, pairs::Encode(fingerprints));
   codec::PutBytes(&index, pairs::Encode(removed));
   RUTILE_ASSIGN_OR_RETURN(*layer.mutable_index(),
-                          repository.PutObject(folder, manifest.timestamp(), index));
+                          repository.PutObject(directory, manifest.timestamp(), index));
   return layer.pairs().bytes() + layer.index().bytes();
 }
 

@@ -9,24 +9,27 @@
 #include "backup/repository/repository.h"
 #include "pairs/pair_list.h"
 
-// The pairs of a span. Each backup that finds it changed adds a layer: the new pairs, and an index
-// with their fingerprints and those of the pairs that have gone.
+// Reads and writes the pairs of a span. Each backup that finds the span changed adds a layer, which
+// has two files: the new pairs, and an index with the fingerprints of the added and the removed
+// pairs.
 namespace rutile::backup {
 
-// Of the pairs that the span has now, in order. Reads the indexes alone.
+// Returns the sorted fingerprints of the span's live pairs. Reads only the index files.
 Result<pairs::Fingerprints> LoadFingerprints(Repository& repository, const BackupSpan& span);
 
 struct LoadedPairs {
-  std::deque<std::string> lists = {};
-  std::vector<pairs::Pair> pairs = {};  // Point into those; in the order of keys.
+  std::deque<std::string> lists = {};   // The decompressed files.
+  std::vector<pairs::Pair> pairs = {};  // Sorted by key. They point into `lists`.
 };
-// kCorruption unless they are just those that the indexes and the span name.
+// Returns the live pairs of a backup's span. Returns kCorruption unless they match its indexes and
+// its pair count exactly.
 Result<LoadedPairs> LoadPairs(Repository& repository, const BackupSpan& span, std::uint64_t seed);
-// Of a span of a segment.
+// Returns the commits in a span of a log segment.
 Result<LoadedPairs> LoadCommits(Repository& repository, const BackupSpan& span);
 
-// Writes a layer of the backup `manifest`, and counts it into the span, but for the bytes of what
-// is removed. Returns the bytes written.
+// Writes a layer for the backup or segment `manifest`, appends it to `span`, and updates the span's
+// counts. It does not subtract the bytes of removed pairs; the caller does. Returns the bytes
+// written.
 Result<std::uint64_t> AddLayer(Repository& repository, const BackupManifest& manifest,
                                std::string_view added, const pairs::Fingerprints& removed,
                                BackupSpan* span);

@@ -21,8 +21,8 @@ class BackupLayers : public ::testing::Test {
     pairs::Append({.key = pair.first, .value = pair.second}, &record);
     return record;
   }
-  // Adds the layer that leads from the model to `next`.
-  void Become(const Model& next) {
+  // Adds the layer that changes the span's contents from `model_` to `next`.
+  void AddLayerFor(const Model& next) {
     const auto lacks = [](const Model& model, const Model::value_type& pair) {
       return !model.contains(pair.first) || model.at(pair.first) != pair.second;
     };
@@ -38,12 +38,12 @@ class BackupLayers : public ::testing::Test {
   }
 
   const rutile::testing::TemporaryDirectory directory_;
-  Repository repository_{NewFolderStorage(directory_.path())};
+  Repository repository_{NewLocalStorage(directory_.path())};
   BackupSpan span_;
   Model model_;
 };
 
-TEST_F(BackupLayers, HoldWhatThereWasLastAlsoOfPairsThatGoAndReturn) {
+TEST_F(BackupLayers, HoldTheLatestStateEvenIfPairsAreRemovedAndAddedAgain) {
   constexpr std::uint64_t kSeed = 3;
   SeededRandom random(kSeed);
   for (int layer = 0; layer < 12; ++layer) {
@@ -51,7 +51,7 @@ TEST_F(BackupLayers, HoldWhatThereWasLastAlsoOfPairsThatGoAndReturn) {
     for (int key = 0; key < 30; ++key) {
       if (!random.OneIn(3)) next[std::to_string(key)] = std::to_string(random.Below(2));
     }
-    Become(next);
+    AddLayerFor(next);
     const LoadedPairs loaded = LoadPairs(repository_, span_, 0).value();
     std::vector<Model::value_type> found;
     for (const pairs::Pair& pair : loaded.pairs) found.emplace_back(pair.key, pair.value);
@@ -59,9 +59,9 @@ TEST_F(BackupLayers, HoldWhatThereWasLastAlsoOfPairsThatGoAndReturn) {
   }
 }
 
-TEST_F(BackupLayers, AFileThatIsChangedMissingOrAnotherOnesIsDamage) {
-  Become({{"a", "1"}});
-  Become({{"a", "2"}});
+TEST_F(BackupLayers, AChangedMissingOrSwappedFileIsCorruption) {
+  AddLayerFor({{"a", "1"}});
+  AddLayerFor({{"a", "2"}});
   BackupSpan mixed_up = span_;
   *mixed_up.mutable_layers(1)->mutable_pairs() = span_.layers(0).pairs();
   EXPECT_EQ(Code::kCorruption, LoadPairs(repository_, mixed_up, 0).status().code());
@@ -88,7 +88,7 @@ TEST_F(BackupLayers, AManifestHasGoldenBytesAndALaterFormatIsRefused) {
 }
 
 TEST_F(BackupLayers, AManifestCannotNameAFileOutsideOfTheRepository) {
-  Repository inner(NewFolderStorage(directory_.path() + "/inner"));
+  Repository inner(NewLocalStorage(directory_.path() + "/inner"));
   ASSERT_TRUE(inner.PutObject(Repository::kData, 1, "inside").ok());
   BackupObject object = repository_.PutObject(Repository::kData, 1, "outside").value();
   const std::string name = object.name();

@@ -27,8 +27,8 @@ std::string CommandOf(Purpose purpose) {
   return purpose == Purpose::kCreate ? "create" : "prune";
 }
 
-// The locks that exist in this process. A long-running process must not take a file that it once
-// failed to remove for a lock that it still holds.
+// Tracks the locks that exist in this process. A long-running process must not mistake a file that
+// it once failed to remove for a lock that it still holds. Thread-safe.
 class LiveNonces {
  public:
   static LiveNonces& Get() {
@@ -78,7 +78,7 @@ Status LockedBy(const Storage& storage, const LockFile& file) {
 // Lists the locks of log backups for kLogBackup, and the exclusive locks otherwise.
 Result<std::vector<LockFile>> ListLocks(Storage& storage, Purpose purpose) {
   RUTILE_ASSIGN_OR_RETURN(const std::vector<std::string> names,
-                          storage.List(LocationLock::kFolder));
+                          storage.List(LocationLock::kDirectory));
   std::vector<LockFile> files;
   for (const std::string& name : names) {
     std::vector<std::string> parts;
@@ -86,7 +86,7 @@ Result<std::vector<LockFile>> ListLocks(Storage& storage, Purpose purpose) {
     for (std::string part; std::getline(stream, part, '_');) parts.push_back(part);
     if (parts.size() != 7) continue;
     if ((parts[0] == CommandOf(Purpose::kLogBackup)) != (purpose == Purpose::kLogBackup)) continue;
-    files.push_back({.path = LocationLock::kFolder + ("/" + name),
+    files.push_back({.path = LocationLock::kDirectory + ("/" + name),
                      .command = parts[0],
                      .process = {.host = parts[1],
                                  .machine = parts[2],
@@ -192,7 +192,7 @@ Status LocationLock::Renew() {
   if (!lost_.ok()) return lost_;
   const Instant began = clock_.Now();
   const ProcessId& process = options_.process;
-  const std::string path = kFolder + ("/" + CommandOf(purpose_)) + "_" + process.host + "_" +
+  const std::string path = kDirectory + ("/" + CommandOf(purpose_)) + "_" + process.host + "_" +
                            process.machine + "_" + process.pid + "_" + process.start_time + "_" +
                            nonce_ + "_" + std::to_string(++renewals_);
   written_.insert(path);

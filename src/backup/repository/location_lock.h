@@ -23,24 +23,25 @@ struct LockOptions {
   std::function<void(const std::string&)> on_note = [](const std::string&) {};
 };
 
-// A lease on a backup location, in a folder or a bucket.
+// A lease on a backup location, in a directory or a bucket.
 //
-// A holder writes an empty file under locks/ and then lists the directory. Of two processes that
-// do so, at least one sees the other and backs off, so the storage needs no conditional put. A
-// background thread renews the lease by replacing the file with one of a new name. A lock is stale
-// if its process has exited, which can be seen on the same machine, or if its name stays the same
-// while a contender watches it for `expiry`. No clocks are compared. A contender removes a stale
-// file, and a holder that was only paused learns from the missing file that it has lost the lock.
+// A holder writes an empty file under locks/ and then lists the directory. If two processes do so,
+// at least one sees the other and backs off, so the storage needs no conditional put. A background
+// thread renews the lease by replacing the file with one of a new name. A lock is stale if its
+// process has exited, which can be seen on the same machine, or if its name stays the same while a
+// contender watches it for `expiry`. No clocks are compared. A contender removes a stale file, and
+// a holder that was only paused learns from the missing file that it has lost the lock.
 //
 // Thread-safe.
 class LocationLock {
  public:
-  static constexpr const char* kFolder = "locks";
+  static constexpr const char* kDirectory = "locks";
 
   enum class Purpose : std::uint8_t {
     kCreate,  // Excludes kCreate and kPrune.
-    kPrune,   // Excludes the same. It proceeds without a lock file if the storage is full.
-    // Excludes nobody. It tells prune that objects without a manifest may be about to get one.
+    kPrune,   // Excludes kCreate and kPrune. Needs no lock file if the storage is full.
+    // Excludes no other lock. It tells prune that objects without a manifest may be about to get
+    // one.
     kLogBackup,
   };
 
@@ -76,7 +77,7 @@ class LocationLock {
   std::string current_;            // The file that holds the lock. Empty if there is none yet.
   std::set<std::string> written_;  // All files that may exist, including failed puts.
   Instant renewed_at_ = {};        // When the last successful renewal began.
-  Status lost_;
+  Status lost_;                    // Not OK once the lock is permanently lost.
   std::jthread renewer_;
 };
 

@@ -16,19 +16,19 @@ namespace {
 using ::testing::HasSubstr;
 using Purpose = LocationLock::Purpose;
 
-// A folder whose puts or removals can be made to fail.
-class FailingFolder final : public Storage {
+// A local storage whose puts or removals can be made to fail.
+class FailingStorage final : public Storage {
  public:
-  const std::string& location() const override { return folder_->location(); }
+  const std::string& location() const override { return local_->location(); }
   Status Put(const std::string& name, std::string_view bytes) override {
-    return is_full ? Status(Code::kResourceExhausted, "full") : folder_->Put(name, bytes);
+    return is_full ? Status(Code::kResourceExhausted, "full") : local_->Put(name, bytes);
   }
-  Result<std::string> Get(const std::string& name) override { return folder_->Get(name); }
+  Result<std::string> Get(const std::string& name) override { return local_->Get(name); }
   Result<std::vector<std::string>> List(const std::string& name) override {
-    return folder_->List(name);
+    return local_->List(name);
   }
   Status Remove(const std::string& name) override {
-    return fails_removals ? Status(Code::kUnavailable, "outage") : folder_->Remove(name);
+    return fails_removals ? Status(Code::kUnavailable, "outage") : local_->Remove(name);
   }
 
   std::atomic<bool> is_full = false;
@@ -36,7 +36,7 @@ class FailingFolder final : public Storage {
 
  private:
   const rutile::testing::TemporaryDirectory directory_;
-  const std::unique_ptr<Storage> folder_ = NewFolderStorage(directory_.path());
+  const std::unique_ptr<Storage> local_ = NewLocalStorage(directory_.path());
 };
 
 class BackupLock : public ::testing::Test {
@@ -49,9 +49,9 @@ class BackupLock : public ::testing::Test {
   Result<std::unique_ptr<LocationLock>> Acquire(Purpose purpose, const LockOptions& options = {}) {
     return LocationLock::Acquire(storage_, purpose, options);
   }
-  std::size_t FileCount() { return storage_.List(LocationLock::kFolder).value().size(); }
+  std::size_t FileCount() { return storage_.List(LocationLock::kDirectory).value().size(); }
 
-  FailingFolder storage_;
+  FailingStorage storage_;
 };
 
 TEST_F(BackupLock, ExcludesCreateAndPruneButNotTheLogBackup) {

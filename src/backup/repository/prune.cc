@@ -16,16 +16,18 @@
 namespace rutile::backup {
 namespace {
 
+// Executes one run of Prune() on the calling thread, while the location is locked. It lists all
+// files once, and removes only files from that listing.
 class Pruner {
  public:
   Pruner(Repository& repository, const PruneOptions& options, LocationLock& lock)
       : repository_(repository), storage_(repository.storage()), options_(options), lock_(lock) {}
 
-  Result<Pruned> Run() {
+  Result<PruneResult> Run() {
     // The order matters. If no log backup is writing after the files were listed, each of its
     // listed files either belongs to a segment in the catalog or never will.
-    for (const char* folder : Repository::kFolders) {
-      RUTILE_ASSIGN_OR_RETURN(listed_[folder], storage_.List(folder));
+    for (const char* directory : Repository::kDirectories) {
+      RUTILE_ASSIGN_OR_RETURN(listed_[directory], storage_.List(directory));
     }
     RUTILE_ASSIGN_OR_RETURN(is_log_writing_, LocationLock::IsLogBackupWriting(
                                                  storage_, {.on_note = options_.work.on_note}));
@@ -44,7 +46,7 @@ class Pruner {
     }
     RUTILE_RETURN_IF_ERROR(RemoveUnfinished());
     RUTILE_RETURN_IF_ERROR(RemoveFiles(Repository::kData, [&](const std::string& name) {
-      return TimestampIn(name) && !needed.contains(Repository::kData + ("/" + name));
+      return ParseTimestampPrefix(name) && !needed.contains(Repository::kData + ("/" + name));
     }));
     RUTILE_RETURN_IF_ERROR(RemoveLogUpTo(kept.empty() ? 0 : kept.front()));
     RUTILE_RETURN_IF_ERROR(RemoveTemporaryFiles());
@@ -88,7 +90,7 @@ class Pruner {
     for (auto id = kept.rbegin(); id != kept.rend(); ++id) {
       RUTILE_ASSIGN_OR_RETURN(const BackupManifest manifest, repository_.LoadBackup(*id));
       damage = RequireFiles(repository_, ListOf(manifest.spans()), options_.check, options_.work);
-      if (damage.ok()) return CheckAreOf(manifest.cluster_id(), dropped);
+      if (damage.ok()) return CheckSameCluster(manifest.cluster_id(), dropped);
       if (damage.code() != Code::kCorruption) return damage;
       options_.work.on_note(
           fmt::format("warning: backup {} is damaged: {}", *id, damage.message()));
@@ -98,7 +100,7 @@ class Pruner {
                   "backup create` first, or raise --keep");
   }
 
-  Status CheckAreOf(std::uint64_t cluster_id, std::span<const std::uint64_t> ids) {
+  Status CheckSameCluster(std::uint64_t cluster_id, std::span<const std::uint64_t> ids) {
     for (const std::uint64_t id : ids) {
       // A backup that is damaged, or whose key was retired, must remain removable.
       const Result<BackupManifest> manifest = repository_.LoadBackup(id);
@@ -139,30 +141,30 @@ class Pruner {
     const std::uint64_t settled =
         is_log_writing_ ? std::min(oldest_backup, catalog_.LogEnd()) : UINT64_MAX;
     return RemoveFiles(Repository::kCommits, [&](const std::string& name) {
-      const std::optional<std::uint64_t> end = TimestampIn(name);
+      const std::optional<std::uint64_t> end = ParseTimestampPrefix(name);
       return end && *end <= settled && !kept_ends.contains(*end);
     });
   }
 
-  // A process that is killed while it writes a manifest into a folder leaves one of these.
+  // A process that is killed while it writes a manifest to local storage leaves a temporary file.
   Status RemoveTemporaryFiles() {
     const auto is_temporary = [](const std::string& name) {
       return name.ends_with(".new") &&
-             (TimestampIn(name) || name.starts_with(Repository::kManifest));
+             (ParseTimestampPrefix(name) || name.starts_with(Repository::kManifest));
     };
     RUTILE_RETURN_IF_ERROR(RemoveFiles(Repository::kBackups, is_temporary));
     RUTILE_RETURN_IF_ERROR(RemoveFiles(Repository::kUnfinished, is_temporary));
     if (is_log_writing_) return {};
-    RUTILE_RETURN_IF_ERROR(RemoveFiles(Repository::kArchive, is_temporary));
+    RUTILE_RETURN_IF_ERROR(RemoveFiles(Repository::kLogSegments, is_temporary));
     return RemoveFiles(Repository::kCheckpoint, is_temporary);
   }
 
   template <class Predicate>
-  Status RemoveFiles(const char* folder, const Predicate& is_obsolete) {
-    for (const std::string& name : listed_[folder]) {
+  Status RemoveFiles(const char* directory, const Predicate& is_obsolete) {
+    for (const std::string& name : listed_[directory]) {
       if (!is_obsolete(name)) continue;
       RUTILE_RETURN_IF_ERROR(lock_.Check());
-      RUTILE_RETURN_IF_ERROR(storage_.Remove(folder + ("/" + name)));
+      RUTILE_RETURN_IF_ERROR(storage_.Remove(directory + ("/" + name)));
       ++pruned_.files;
     }
     return {};
@@ -175,24 +177,24 @@ class Pruner {
   std::map<std::string, std::vector<std::string>> listed_;  // The names in each directory.
   bool is_log_writing_ = false;
   Catalog catalog_;
-  Pruned pruned_;
+  PruneResult pruned_;
 };
 
 Result<bool> HasBackupFiles(Storage& storage) {
-  for (const char* folder : Repository::kFolders) {
-    RUTILE_ASSIGN_OR_RETURN(const std::vector<std::string> names, storage.List(folder));
+  for (const char* directory : Repository::kDirectories) {
+    RUTILE_ASSIGN_OR_RETURN(const std::vector<std::string> names, storage.List(directory));
     if (!names.empty()) return true;
   }
   RUTILE_ASSIGN_OR_RETURN(const std::vector<std::string> locks,
-                          storage.List(LocationLock::kFolder));
+                          storage.List(LocationLock::kDirectory));
   return !locks.empty();
 }
 
 }  // namespace
 
-Result<Pruned> Prune(Repository& repository, const PruneOptions& options) {
+Result<PruneResult> Prune(Repository& repository, const PruneOptions& options) {
   Storage& storage = repository.storage();
-  // This comes before the lock, which would create a misspelled folder.
+  // This comes before the lock, which would create a misspelled directory.
   RUTILE_ASSIGN_OR_RETURN(const bool has_files, HasBackupFiles(storage));
   if (!has_files) {
     return Status(Code::kNotFound, storage.location() + " has no backups; check the location");

@@ -15,7 +15,8 @@ struct PruneOptions {
   WorkOptions work = {};
 };
 
-struct Pruned {
+// Counts what Prune() removed.
+struct PruneResult {
   std::size_t backups = 0;
   std::size_t segments = 0;
   std::size_t files = 0;
@@ -23,11 +24,11 @@ struct Pruned {
 };
 
 // Removes all but the newest backups, the files and log segments that only the others need, and
-// whatever failed or killed runs have left. It locks the location, and a log backup may run beside
-// it. If it is interrupted, the next run finishes the work.
+// whatever failed or killed runs have left. It locks the location, but a log backup may run
+// concurrently. If it is interrupted, the next run finishes the work.
 //
 // Returns kNotFound if there is no backup and nothing to remove. Returns kCorruption, and removes
 // nothing, if it would remove backups although none of those that it keeps is intact.
-Result<Pruned> Prune(Repository& repository, const PruneOptions& options);
+Result<PruneResult> Prune(Repository& repository, const PruneOptions& options);
 
 }  // namespace rutile::backup

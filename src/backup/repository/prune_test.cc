@@ -19,9 +19,9 @@ class BackupPrune : public ::testing::Test {
     BackupManifest manifest;
     manifest.set_timestamp(timestamp);
     manifest.set_since(since);
-    const char* const folder = since == 0 ? Repository::kData : Repository::kCommits;
+    const char* const directory = since == 0 ? Repository::kData : Repository::kCommits;
     *manifest.add_spans()->add_layers()->mutable_pairs() =
-        repository_.PutObject(folder, timestamp, "pairs").value();
+        repository_.PutObject(directory, timestamp, "pairs").value();
     return manifest;
   }
   BackupManifest Saved(const BackupManifest& manifest) {
@@ -34,7 +34,7 @@ class BackupPrune : public ::testing::Test {
   bool Exists(const std::string& name) { return repository_.storage().Get(name).ok(); }
 
   const rutile::testing::TemporaryDirectory directory_;
-  Repository repository_{NewFolderStorage(directory_.path())};
+  Repository repository_{NewLocalStorage(directory_.path())};
 };
 
 TEST_F(BackupPrune, RemovesWhatKilledRunsLeftAndNothingElse) {

@@ -16,15 +16,17 @@
 namespace rutile::backup {
 namespace {
 
-constexpr std::size_t kDigits = 20;  // Of a timestamp in a name, so that names sort.
+// Timestamps in file names are zero-padded to this length, so that the names sort.
+constexpr std::size_t kTimestampDigits = 20;
 constexpr char kUnfinishedName[] = "unfinished/manifest";
 constexpr char kCheckpointName[] = "checkpoint/manifest";
-// A manifest is encrypted for its name. An object is bound to its manifest by its checksum.
+// The encryption context of a manifest is its name. All objects share this context, because their
+// checksums already bind them to their manifest.
 constexpr char kObjectContext[] = "object";
 
 std::string Padded(std::uint64_t timestamp) {
   const std::string digits = std::to_string(timestamp);
-  return std::string(kDigits - digits.size(), '0') + digits;
+  return std::string(kTimestampDigits - digits.size(), '0') + digits;
 }
 
 std::string BackupName(std::uint64_t id) { return "backups/" + Padded(id); }
@@ -47,8 +49,9 @@ Result<std::string> ManifestJson(const BackupManifest& manifest) {
 bool IsObjectName(std::string_view name) {
   const std::size_t slash = name.find('/');
   if (slash == std::string_view::npos) return false;
-  const std::string_view folder = name.substr(0, slash), file = name.substr(slash + 1);
-  return (folder == Repository::kData || folder == Repository::kCommits) && TimestampIn(file) &&
+  const std::string_view directory = name.substr(0, slash), file = name.substr(slash + 1);
+  return (directory == Repository::kData || directory == Repository::kCommits) &&
+         ParseTimestampPrefix(file) &&
          file.find_first_not_of("0123456789abcdef-") == std::string_view::npos;
 }
 
@@ -79,15 +82,15 @@ std::optional<std::string> Decompress(std::string_view frame, std::uint64_t max_
 
 }  // namespace
 
-std::optional<std::uint64_t> TimestampIn(std::string_view name) {
-  if (name.size() < kDigits) return std::nullopt;
+std::optional<std::uint64_t> ParseTimestampPrefix(std::string_view name) {
+  if (name.size() < kTimestampDigits) return std::nullopt;
   std::uint64_t timestamp = 0;
-  const auto [end, error] = std::from_chars(name.data(), name.data() + kDigits, timestamp);
-  if (error != std::errc() || end != name.data() + kDigits) return std::nullopt;
+  const auto [end, error] = std::from_chars(name.data(), name.data() + kTimestampDigits, timestamp);
+  if (error != std::errc() || end != name.data() + kTimestampDigits) return std::nullopt;
   return timestamp;
 }
 
-std::string TimeOf(std::uint64_t timestamp) {
+std::string FormatTimestamp(std::uint64_t timestamp) {
   const std::uint64_t millis = client::PhysicalMillis(client::Timestamp(timestamp));
   const auto seconds = static_cast<std::time_t>(millis / 1000);
   std::tm utc = {};
@@ -97,7 +100,8 @@ std::string TimeOf(std::uint64_t timestamp) {
   return text.data() + std::to_string(1000 + millis % 1000).substr(1) + "Z";
 }
 
-std::vector<Segment> SegmentsFrom(std::uint64_t timestamp, const std::vector<Segment>& all) {
+std::vector<Segment> ContiguousSegmentsFrom(std::uint64_t timestamp,
+                                            const std::vector<Segment>& all) {
   std::vector<Segment> chain;
   for (const Segment& segment : all) {
     if (segment.until <= timestamp || segment.since > timestamp) continue;
@@ -111,17 +115,19 @@ Result<std::vector<std::uint64_t>> Repository::Backups() {
   RUTILE_ASSIGN_OR_RETURN(const std::vector<std::string> names, storage_->List(kBackups));
   std::vector<std::uint64_t> ids;
   for (const std::string& name : names) {
-    if (const auto id = TimestampIn(name); id && name.size() == kDigits) ids.push_back(*id);
+    if (const auto id = ParseTimestampPrefix(name); id && name.size() == kTimestampDigits)
+      ids.push_back(*id);
   }
   return ids;
 }
 
 Result<std::vector<Segment>> Repository::Segments() {
-  RUTILE_ASSIGN_OR_RETURN(const std::vector<std::string> names, storage_->List(kArchive));
+  RUTILE_ASSIGN_OR_RETURN(const std::vector<std::string> names, storage_->List(kLogSegments));
   std::vector<Segment> segments;
   for (const std::string& name : names) {
-    if (name.size() != 2 * kDigits + 1) continue;
-    const auto until = TimestampIn(name), since = TimestampIn(name.substr(kDigits + 1));
+    if (name.size() != 2 * kTimestampDigits + 1) continue;
+    const auto until = ParseTimestampPrefix(name),
+               since = ParseTimestampPrefix(name.substr(kTimestampDigits + 1));
     if (until && since) segments.push_back({.since = *since, .until = *until});
   }
   return segments;
@@ -130,14 +136,14 @@ Result<std::vector<Segment>> Repository::Segments() {
 Result<BackupManifest> Repository::LoadBackup(std::uint64_t id) {
   RUTILE_ASSIGN_OR_RETURN(BackupManifest manifest, Load(BackupName(id)));
   if (manifest.timestamp() == id && manifest.since() == 0) return manifest;
-  return Damaged(BackupName(id), "is not the manifest that its name says");
+  return Damaged(BackupName(id), "contains a manifest that does not match its file name");
 }
 Status Repository::RemoveBackup(std::uint64_t id) { return storage_->Remove(BackupName(id)); }
 
 Result<BackupManifest> Repository::LoadSegment(const Segment& segment) {
   RUTILE_ASSIGN_OR_RETURN(BackupManifest manifest, Load(SegmentName(segment)));
   if (manifest.timestamp() == segment.until && manifest.since() == segment.since) return manifest;
-  return Damaged(SegmentName(segment), "is not the manifest that its name says");
+  return Damaged(SegmentName(segment), "contains a manifest that does not match its file name");
 }
 Status Repository::RemoveSegment(const Segment& segment) {
   return storage_->Remove(SegmentName(segment));
@@ -154,7 +160,7 @@ Result<std::optional<BackupManifest>> Repository::LoadUnfinished() {
   Result<BackupManifest> manifest = Load(kUnfinishedName);
   if (manifest.ok()) return std::optional(std::move(manifest).value());
   const Code code = manifest.status().code();
-  // What is lost with a damaged one is only done again.
+  // A damaged manifest is ignored, because losing it only means that work is repeated.
   if (code == Code::kNotFound || code == Code::kCorruption) return std::optional<BackupManifest>();
   return manifest.status();
 }
@@ -216,10 +222,10 @@ Result<BackupManifest> Repository::Parse(const std::string& name, const std::str
       CatchExceptions("parsing a manifest", [&] {
         is_parsed = google::protobuf::util::JsonStringToMessage(json, &manifest, options).ok();
       }).WithContext(name));
-  if (!is_parsed) return Damaged(name, "is no manifest");
+  if (!is_parsed) return Damaged(name, "is not a valid manifest");
   if (manifest.format() <= kEncryptedFormat) return manifest;
   return Status(Code::kFailedPrecondition,
-                fmt::format("{}/{} has format {}; use the program that wrote it",
+                fmt::format("{}/{} has format {}; use the version of rutile that wrote it",
                             storage_->location(), name, manifest.format()));
 }
 
@@ -236,7 +242,7 @@ Status Repository::SaveAs(const std::string& name, const BackupManifest& manifes
   return storage_->Put(name, ChecksumLine(json) + json);
 }
 
-Result<BackupObject> Repository::PutObject(const char* folder, std::uint64_t timestamp,
+Result<BackupObject> Repository::PutObject(const char* directory, std::uint64_t timestamp,
                                            std::string_view bytes) {
   std::string packed(::ZSTD_compressBound(bytes.size()), '\0');
   const std::size_t size =
@@ -246,7 +252,7 @@ Result<BackupObject> Repository::PutObject(const char* folder, std::uint64_t tim
   if (cipher_) packed = cipher_->Encrypt(kObjectContext, packed);
   BackupObject object;
   object.set_sha256(crypto::Sha256(packed));
-  object.set_name(folder + ("/" + Padded(timestamp)) + "-" + object.sha256().substr(0, 32));
+  object.set_name(directory + ("/" + Padded(timestamp)) + "-" + object.sha256().substr(0, 32));
   object.set_bytes(packed.size());
   RUTILE_RETURN_IF_ERROR(storage_->Put(object.name(), packed));
   return object;

@@ -15,61 +15,70 @@
 
 namespace rutile::backup {
 
-// A part of the archive: all commits after one timestamp and up to another.
+// Identifies a segment of the log backup, which has all commits in (since, until].
 struct Segment {
   std::uint64_t since = 0;
   std::uint64_t until = 0;
 };
 
-// The backups of one cluster and its archive, in one place; docs/formats/backup.md. All that is
-// read is verified: kCorruption names the file. Blocking, and safe from any thread.
+// Reads and writes the files of one backup location, which holds the backups and the log backup of
+// one cluster; see docs/formats/backup.md. It handles naming, checksums, compression and
+// encryption. Everything that is read is verified, and kCorruption names the damaged file.
+//
+// Blocking and thread-safe.
 class Repository {
  public:
+  // The format versions of a manifest, without and with encryption.
   static constexpr std::uint32_t kFormat = 1;
   static constexpr std::uint32_t kEncryptedFormat = 2;
-  // Where the objects of backups lie, and those of segments. Their names begin with a timestamp.
+  // The directories for the objects of backups and of log segments. The name of an object begins
+  // with a timestamp.
   static constexpr const char* kData = "data";
   static constexpr const char* kCommits = "commits";
-  // The directories of manifests. The last two have a single file, named kManifest.
+  // The directories for manifests. kLogSegments has those of log segments. kUnfinished and
+  // kCheckpoint each have a single file, named kManifest.
   static constexpr const char* kBackups = "backups";
-  static constexpr const char* kArchive = "archive";
+  static constexpr const char* kLogSegments = "archive";
   static constexpr const char* kUnfinished = "unfinished";
   static constexpr const char* kCheckpoint = "checkpoint";
   static constexpr const char* kManifest = "manifest";
-  static constexpr std::array kFolders = {kBackups,    kArchive, kUnfinished,
-                                          kCheckpoint, kData,    kCommits};
+  static constexpr std::array kDirectories = {kBackups,    kLogSegments, kUnfinished,
+                                              kCheckpoint, kData,        kCommits};
 
-  // With a cipher, everything is written encrypted and unencrypted manifests are refused, because
-  // anybody could have written them. A missing or wrong key gives kFailedPrecondition.
+  // With a cipher, everything is written encrypted, and unencrypted manifests are rejected because
+  // they are not authenticated. A missing or wrong key gives kFailedPrecondition.
   explicit Repository(std::unique_ptr<Storage> storage, std::optional<Cipher> cipher = {})
       : storage_(std::move(storage)), cipher_(std::move(cipher)) {}
   // The id of the key that new files get. Empty without encryption.
   std::string key_id() const { return cipher_ ? cipher_->key_id() : ""; }
   Storage& storage() { return *storage_; }
 
-  // Their timestamps, which are their ids, in order.
+  // Returns the ids of all backups, in order. A backup's id is its timestamp.
   Result<std::vector<std::uint64_t>> Backups();
   Result<BackupManifest> LoadBackup(std::uint64_t id);
   Status RemoveBackup(std::uint64_t id);
-  // By their ends.
+  // Returns all log segments, ordered by `until`.
   Result<std::vector<Segment>> Segments();
   Result<BackupManifest> LoadSegment(const Segment& segment);
   Status RemoveSegment(const Segment& segment);
-  // Of either. It is there from now on: its objects come first.
+  // Saves the manifest of a backup or a log segment, which makes it visible. REQUIRES: all its
+  // objects are written.
   Status Save(const BackupManifest& manifest);
 
-  // How far a backup has come that was begun.
+  // Returns the manifest of an interrupted backup, if there is a readable one.
   Result<std::optional<BackupManifest>> LoadUnfinished();
   Status SaveUnfinished(const BackupManifest& manifest);
   Status RemoveUnfinished();
 
-  // The end of the newest segment that was written, or 0. It shows when the last segments are lost.
+  // Returns the end of the newest segment that was written, or 0. It is stored apart from the
+  // segments, so that the loss of the newest ones can be detected.
   Result<std::uint64_t> LoadCheckpoint();
   Status SaveCheckpoint(std::uint64_t timestamp);
   Status RemoveCheckpoint();
 
-  // Compresses it.
-  Result<BackupObject> PutObject(const char* folder, std::uint64_t timestamp,
+  // Compresses `bytes`, encrypts them if there is a cipher, and stores them under a name made of
+  // `timestamp` and their checksum.
+  Result<BackupObject> PutObject(const char* directory, std::uint64_t timestamp,
                                  std::string_view bytes);
   // An object that decompresses to more than `max_bytes` is damaged. So is one whose name PutObject
   // could not have chosen: a manifest is not signed, and must not lead outside of the repository.
@@ -78,6 +87,7 @@ class Repository {
   Status CheckObject(const BackupObject& object) { return GetStored(object).status(); }
 
  private:
+  // Returns the object as it is stored, after verifying its checksum.
   Result<std::string> GetStored(const BackupObject& object);
   Result<BackupManifest> Parse(const std::string& name, const std::string& json) const;
   Result<std::string> Decrypt(const std::string& name, std::string_view context,
@@ -90,11 +100,13 @@ class Repository {
   const std::optional<Cipher> cipher_;
 };
 
-// The segments that lead from one timestamp on without a gap, as far as there are any.
-std::vector<Segment> SegmentsFrom(std::uint64_t timestamp, const std::vector<Segment>& all);
-// The timestamp that the name of a file begins with.
-std::optional<std::uint64_t> TimestampIn(std::string_view name);
-// "2026-01-31T12:00:00.000Z".
-std::string TimeOf(std::uint64_t timestamp);
+// Returns the longest chain of segments that continues from `timestamp` without a gap. REQUIRES:
+// `all` is ordered by `until`.
+std::vector<Segment> ContiguousSegmentsFrom(std::uint64_t timestamp,
+                                            const std::vector<Segment>& all);
+// Returns the timestamp at the start of a file name, if there is one.
+std::optional<std::uint64_t> ParseTimestampPrefix(std::string_view name);
+// Formats the physical part of a TSO timestamp like "2026-01-31T12:00:00.000Z".
+std::string FormatTimestamp(std::uint64_t timestamp);
 
 }  // namespace rutile::backup

@@ -9,23 +9,25 @@
 
 namespace rutile::backup {
 
-// Where backups lie: files with names like "folder/name". Blocking, and safe from any thread.
+// The external storage that holds backups: a local directory or an S3 bucket. File names have the
+// form "directory/name". Implementations are blocking and thread-safe.
 class Storage {
  public:
   virtual ~Storage() = default;
-  // As the user has named it.
+  // Returns the location as the user spelled it.
   virtual const std::string& location() const = 0;
-  // Durably, and all of it or nothing.
+  // Writes a file durably and atomically.
   virtual Status Put(const std::string& name, std::string_view bytes) = 0;
-  // kNotFound: there is none.
+  // Returns kNotFound if the file does not exist.
   virtual Result<std::string> Get(const std::string& name) = 0;
-  // Without the folder in front, in order; none where there is no such folder.
-  virtual Result<std::vector<std::string>> List(const std::string& folder) = 0;
-  // OK also if it is not there.
+  // Returns the sorted names in `directory`, without the directory part. A directory that does not
+  // exist counts as empty.
+  virtual Result<std::vector<std::string>> List(const std::string& directory) = 0;
+  // Also succeeds if the file does not exist.
   virtual Status Remove(const std::string& name) = 0;
 };
 
-// `path` is made when something is put there.
-std::unique_ptr<Storage> NewFolderStorage(const std::string& path);
+// Returns a Storage in the local directory `path`, which the first Put() creates.
+std::unique_ptr<Storage> NewLocalStorage(const std::string& path);
 
 }  // namespace rutile::backup

@@ -14,52 +14,53 @@
 namespace rutile::backup {
 namespace {
 
-// Backups share spans, and each is read once.
+// Backups share spans, so spans are deduplicated and each is read once.
 struct SpanToRead {
   BackupSpan span = {};
   std::uint64_t seed = 0;
-  bool is_of_commits = false;
-  std::string owners = {};
+  bool is_log_segment = false;
+  std::string owners = {};  // The backups and segments that use the span, for messages.
   Status found = {};
 };
 using SpansToRead = std::map<std::string, SpanToRead>;
 
-Status Gather(const Result<BackupManifest>& loaded, SpansToRead* spans,
-              std::set<std::uint64_t>* clusters, Verdict* verdict) {
+Status CollectSpans(const Result<BackupManifest>& loaded, SpansToRead* spans,
+                    std::set<std::uint64_t>* clusters, VerifyReport* report) {
   if (loaded.status().code() == Code::kCorruption) {
-    verdict->damage.emplace_back(loaded.status().message());
+    report->damage.emplace_back(loaded.status().message());
     return {};
   }
   RUTILE_RETURN_IF_ERROR(loaded.status());
   const BackupManifest& manifest = loaded.value();
   clusters->insert(manifest.cluster_id());
   const bool is_segment = manifest.since() != 0;
-  const std::string owner = is_segment ? "the archive from " + TimeOf(manifest.since()) + " on"
-                                       : fmt::format("backup {}", manifest.timestamp());
+  const std::string owner = is_segment
+                                ? "the log backup from " + FormatTimestamp(manifest.since()) + " on"
+                                : fmt::format("backup {}", manifest.timestamp());
   for (const BackupRange& range : manifest.scope()) {
     if (is_segment || Gaps(range, manifest.spans()).empty()) continue;
-    verdict->damage.push_back(owner + " does not cover all of its keys");
+    report->damage.push_back(owner + " does not cover all of its keys");
   }
   for (const BackupSpan& span : manifest.spans()) {
     if (span.pairs() == 0) continue;
-    SpanToRead& one = (*spans)[span.SerializeAsString()];
-    one = {.span = span,
-           .seed = manifest.seed(),
-           .is_of_commits = is_segment,
-           .owners = one.owners + (one.owners.empty() ? "" : ", ") + owner};
+    SpanToRead& entry = (*spans)[span.SerializeAsString()];
+    entry = {.span = span,
+             .seed = manifest.seed(),
+             .is_log_segment = is_segment,
+             .owners = entry.owners + (entry.owners.empty() ? "" : ", ") + owner};
   }
   return {};
 }
 
 Status CheckLogCoverage(Repository& repository, const Catalog& catalog, const WorkOptions& options,
-                        Verdict* verdict) {
+                        VerifyReport* report) {
   if (!catalog.checkpoint_damage.ok()) {
-    verdict->damage.emplace_back(catalog.checkpoint_damage.message());
+    report->damage.emplace_back(catalog.checkpoint_damage.message());
   }
   RUTILE_ASSIGN_OR_RETURN(const std::vector<LogGap> gaps, FindLogGaps(repository, catalog));
   for (const LogGap& gap : gaps) {
     if (gap.is_lost || !gap.is_before_newest_backup) {
-      verdict->damage.push_back(gap.ToString());
+      report->damage.push_back(gap.ToString());
     } else {
       options.on_note("warning: " + gap.ToString());
     }
@@ -69,8 +70,8 @@ Status CheckLogCoverage(Repository& repository, const Catalog& catalog, const Wo
 
 }  // namespace
 
-Result<Verdict> Verify(Repository& repository, std::optional<std::uint64_t> only,
-                       const WorkOptions& options) {
+Result<VerifyReport> Verify(Repository& repository, std::optional<std::uint64_t> only,
+                            const WorkOptions& options) {
   RUTILE_ASSIGN_OR_RETURN(const Catalog catalog, Catalog::Load(repository));
   std::vector<std::uint64_t> ids = catalog.backups;
   std::vector<Segment> segments = catalog.segments;
@@ -83,38 +84,38 @@ Result<Verdict> Verify(Repository& repository, std::optional<std::uint64_t> only
                   repository.storage().location() + " has no " +
                       (only ? fmt::format("backup {}", *only) : "finished backup"));
   }
-  Verdict verdict{.backups = ids.size(), .segments = segments.size()};
+  VerifyReport report{.backups = ids.size(), .segments = segments.size()};
   SpansToRead all;
   std::set<std::uint64_t> clusters;
   for (const std::uint64_t id : ids) {
-    RUTILE_RETURN_IF_ERROR(Gather(repository.LoadBackup(id), &all, &clusters, &verdict));
+    RUTILE_RETURN_IF_ERROR(CollectSpans(repository.LoadBackup(id), &all, &clusters, &report));
   }
   for (const Segment& segment : segments) {
-    RUTILE_RETURN_IF_ERROR(Gather(repository.LoadSegment(segment), &all, &clusters, &verdict));
+    RUTILE_RETURN_IF_ERROR(CollectSpans(repository.LoadSegment(segment), &all, &clusters, &report));
   }
   if (clusters.size() > 1) {
-    verdict.damage.push_back(fmt::format("the location mixes the data of clusters {} and {}",
-                                         *clusters.begin(), *clusters.rbegin()));
+    report.damage.push_back(fmt::format("the location mixes the data of clusters {} and {}",
+                                        *clusters.begin(), *clusters.rbegin()));
   }
-  if (!only) RUTILE_RETURN_IF_ERROR(CheckLogCoverage(repository, catalog, options, &verdict));
+  if (!only) RUTILE_RETURN_IF_ERROR(CheckLogCoverage(repository, catalog, options, &report));
   std::vector<SpanToRead*> spans;
-  for (auto& [bytes, one] : all) {
-    spans.push_back(&one);
-    verdict.bytes += one.span.bytes();
+  for (auto& [bytes, entry] : all) {
+    spans.push_back(&entry);
+    report.bytes += entry.span.bytes();
   }
-  Work work(options, verdict.bytes);
+  WorkRunner work(options, report.bytes);
   RUTILE_RETURN_IF_ERROR(work.Run(spans.size(), [&](std::size_t i) {
-    SpanToRead& one = *spans[i];
-    one.found = one.is_of_commits ? LoadCommits(repository, one.span).status()
-                                  : LoadPairs(repository, one.span, one.seed).status();
-    if (!one.found.ok() && one.found.code() != Code::kCorruption) return one.found;
-    return work.Step(one.span.bytes(), one.span.bytes());
+    SpanToRead& entry = *spans[i];
+    entry.found = entry.is_log_segment ? LoadCommits(repository, entry.span).status()
+                                       : LoadPairs(repository, entry.span, entry.seed).status();
+    if (!entry.found.ok() && entry.found.code() != Code::kCorruption) return entry.found;
+    return work.ReportProgress(entry.span.bytes(), entry.span.bytes());
   }));
-  for (const SpanToRead* one : spans) {
-    if (!one->found.ok())
-      verdict.damage.push_back(one->owners + ": " + std::string(one->found.message()));
+  for (const SpanToRead* entry : spans) {
+    if (!entry->found.ok())
+      report.damage.push_back(entry->owners + ": " + std::string(entry->found.message()));
   }
-  return verdict;
+  return report;
 }
 
 }  // namespace rutile::backup

@@ -21,7 +21,7 @@ class Client {
     int max_attempts = 1;
   };
   // Returns whether a response with status 2xx is what S3 sends for the request. Proxies and other
-  // web servers answer 200 too.
+  // web servers also respond with 200.
   using Validator = std::function<bool(const HttpResponse&)>;
 
   // `system` must outlive the client.

@@ -11,8 +11,9 @@
 
 namespace rutile::backup::s3 {
 
-// Resolves settings as the AWS tools do: a flag wins over an environment variable, which wins
-// over the profile. It contacts nobody. Invalid settings are kInvalidArgument.
+// Resolves settings as the AWS tools do: a flag overrides an environment variable, which overrides
+// the profile. It makes no network calls. Invalid settings give kInvalidArgument. Immutable and
+// thread-safe.
 class Config {
  public:
   // Reads the profile files. `system` must outlive the result.

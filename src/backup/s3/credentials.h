@@ -49,7 +49,7 @@ class CredentialCache {
   const Loader load_;
   std::mutex mutex_;  // Guards the fields below.
   std::optional<Credentials> current_;
-  std::int64_t renew_at_ = 0;
+  std::int64_t renew_at_ = 0;  // When to renew `current_`, in seconds since the Unix epoch.
 };
 
 }  // namespace rutile::backup::s3

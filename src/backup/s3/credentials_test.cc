@@ -64,9 +64,9 @@ TEST_F(S3Credentials, NoRoleIsUsedWithoutTheFlag) {
 
 TEST_F(S3Credentials, AnInstanceRoleUsesASessionToken) {
   options_.role = Role::kInstance;
-  system_.Answer(200, "session");
-  system_.Answer(200, "name\n");
-  system_.Answer(200, kRoleJson);
+  system_.QueueResponse(200, "session");
+  system_.QueueResponse(200, "name\n");
+  system_.QueueResponse(200, kRoleJson);
   const Credentials loaded = LoadCredentials(options_, system_).value();
   EXPECT_EQ(loaded.session_token, "t");
   EXPECT_EQ(loaded.expires_at, system_.now + 3600);
@@ -89,7 +89,7 @@ TEST_F(S3Credentials, TheContainerTokenIsNotSentToOtherHostsInTheClear) {
   EXPECT_TRUE(system_.sent.empty());
 
   system_.variables["AWS_CONTAINER_CREDENTIALS_RELATIVE_URI"] = "/v2/role?id=1";
-  system_.Answer(200, kRoleJson);
+  system_.QueueResponse(200, kRoleJson);
   EXPECT_EQ(Key(), "role");
   EXPECT_EQ(system_.sent.at(0).line, "GET http://169.254.170.2/v2/role?id=1");
 }
@@ -100,7 +100,7 @@ TEST_F(S3Credentials, AProfileAssumesItsRoleWithTheKeysOfItsSource) {
       "[profile base]\ncredential_process = fetch keys\n");
   system_.command_outputs["fetch keys"] =
       R"({"Version":1,"AccessKeyId":"a","SecretAccessKey":"s"})";
-  system_.Answer(200, StsResponse("AssumeRole"));
+  system_.QueueResponse(200, StsResponse("AssumeRole"));
   EXPECT_EQ(Key(), "sts");
   EXPECT_EQ(system_.sent.at(0).body,
             "Action=AssumeRole&ExternalId=x&RoleArn=arn%3A1&RoleSessionName=rutile-backup&"
@@ -108,7 +108,8 @@ TEST_F(S3Credentials, AProfileAssumesItsRoleWithTheKeysOfItsSource) {
   EXPECT_THAT(system_.sent.at(0).headers["authorization"],
               HasSubstr("Credential=a/20260101/us-east-1/sts/aws4_request"));
 
-  system_.Answer(403, "<ErrorResponse><Error><Code>AccessDenied</Code></Error></ErrorResponse>");
+  system_.QueueResponse(403,
+                        "<ErrorResponse><Error><Code>AccessDenied</Code></Error></ErrorResponse>");
   EXPECT_THAT(Key(), HasSubstr("AccessDenied; check the endpoint of STS and the role's trust"));
 }
 

@@ -28,7 +28,7 @@ bool IsBadKeyCode(std::string_view code) {
   return IsAnyOf(code, {"InvalidAccessKeyId", "SignatureDoesNotMatch", "InvalidToken"});
 }
 
-// Amazon's S3 is never full. These are the answers of MinIO and Ceph.
+// Amazon's S3 is never full. These are the responses of MinIO and Ceph.
 bool IsStorageFull(const HttpResponse& response) {
   return response.status == 507 ||
          IsAnyOf(ErrorIn(response).code,

@@ -15,8 +15,8 @@ namespace {
 std::string HmacSha256(std::string_view key, std::string_view message) {
   std::string mac(SHA256_DIGEST_LENGTH, '\0');
   const unsigned char* const result =
-      ::HMAC(::EVP_sha256(), key.data(), static_cast<int>(key.size()), crypto::Unsigned(message),
-             message.size(), crypto::Writable(mac.data()), nullptr);
+      ::HMAC(::EVP_sha256(), key.data(), static_cast<int>(key.size()), crypto::AsUnsigned(message),
+             message.size(), crypto::AsMutableUnsigned(mac.data()), nullptr);
   RUTILE_CHECK(result != nullptr, "OpenSSL cannot compute HMAC-SHA256");
   return mac;
 }
@@ -24,8 +24,8 @@ std::string HmacSha256(std::string_view key, std::string_view message) {
 std::string HexToBase64(const std::string& digits) {
   const std::string bytes = crypto::FromHex(digits).value_or("");
   std::string encoded(4 * (bytes.size() / 3 + 1) + 1, '\0');
-  const int size = ::EVP_EncodeBlock(crypto::Writable(encoded.data()), crypto::Unsigned(bytes),
-                                     static_cast<int>(bytes.size()));
+  const int size = ::EVP_EncodeBlock(crypto::AsMutableUnsigned(encoded.data()),
+                                     crypto::AsUnsigned(bytes), static_cast<int>(bytes.size()));
   encoded.resize(static_cast<std::size_t>(size));
   return encoded;
 }

@@ -23,6 +23,7 @@ bool IsAcknowledgement(const HttpResponse& response) {
          (!response.Header("etag").empty() && !ParseErrorDocument(response.body));
 }
 
+// Implements Storage with the objects under one prefix of an S3 bucket. Blocking and thread-safe.
 class BucketStorage final : public Storage {
  public:
   // `prefix` is empty or ends with a slash.
@@ -58,8 +59,8 @@ class BucketStorage final : public Storage {
     return status.code() == Code::kNotFound ? Status() : std::move(status);
   }
 
-  Result<std::vector<std::string>> List(const std::string& folder) override {
-    const std::string prefix = prefix_ + folder + "/";
+  Result<std::vector<std::string>> List(const std::string& directory) override {
+    const std::string prefix = prefix_ + directory + "/";
     std::set<std::string> names;
     std::set<Fields> positions;  // A server that repeats one would be asked forever.
     Fields position;
@@ -76,7 +77,7 @@ class BucketStorage final : public Storage {
       }
     }
     return Status(Code::kUnavailable,
-                  location_ + ": the listing of " + folder +
+                  location_ + ": the listing of " + directory +
                       " is truncated, but the server does not say where it continues; check that "
                       "it supports ListObjectsV2");
   }

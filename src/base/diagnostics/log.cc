@@ -7,14 +7,15 @@
 namespace rutile {
 namespace {
 
-// Days since 1970 to a civil date. Howard Hinnant, "chrono-Compatible Low-Level Date Algorithms",
-// http://howardhinnant.github.io/date_algorithms.html#civil_from_days (public domain algorithm).
 struct Date {
   std::int64_t year;
   unsigned month;
   unsigned day;
 };
 
+// Converts days since 1970 to a calendar date. The algorithm is in the public domain: Howard
+// Hinnant, "chrono-Compatible Low-Level Date Algorithms",
+// http://howardhinnant.github.io/date_algorithms.html#civil_from_days
 Date CivilFromDays(std::int64_t days) {
   days += 719'468;
   const std::int64_t era = days / 146'097;
@@ -39,7 +40,7 @@ bool NeedsQuotes(std::string_view text) {
   return false;
 }
 
-// As a JSON string: what the format asks for wherever a word would be ambiguous.
+// Appends `text` as a JSON string, which the format requires wherever bare text would be ambiguous.
 void AppendQuoted(std::string* out, std::string_view text) {
   out->push_back('"');
   for (const char c : text) {

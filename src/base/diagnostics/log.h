@@ -12,13 +12,14 @@ namespace rutile {
 enum class LogLevel : std::uint8_t { kDebug, kInfo, kWarn, kError };
 std::string_view ToString(LogLevel level);
 
-// One "key=value" of a log line.
+// One "key=value" field of a log line.
 struct LogField {
   std::string_view key;
   std::string value;
 };
 
-// Where log lines go. Safe from any thread; Write must not block for long, and never on a disk.
+// The destination of log lines. Implementations must be thread-safe. Write() must not block for
+// long, and never on a disk.
 class LogSink {
  public:
   virtual ~LogSink() = default;
@@ -26,11 +27,12 @@ class LogSink {
                      std::initializer_list<LogField> fields) = 0;
 };
 
-// What a room logs to. Given to it, never global: the simulator's prefixes virtual time and node.
-// Safe from any thread.
+// Filters log lines by level and passes them to a LogSink. Modules receive a Logger as a dependency
+// instead of using a global one, so that the simulator can prefix each line with the node and the
+// virtual time. Thread-safe.
 class Logger {
  public:
-  // `sink` outlives the logger.
+  // `sink` must outlive the logger.
   Logger(LogSink& sink, LogLevel level) : sink_(sink), level_(level) {}
 
   bool IsOn(LogLevel level) const { return level >= level_.load(std::memory_order_relaxed); }
@@ -45,7 +47,7 @@ class Logger {
   std::atomic<LogLevel> level_;
 };
 
-// The text form of a line, without its end, after TiDB's unified log format:
+// Formats a line in TiDB's unified log format, without a trailing newline:
 // [2026/11/23 09:00:00.000 +00:00] [INFO] [file.cc:145] ["message"] [key=value]
 std::string FormatLogLine(std::uint64_t wall_millis, LogLevel level, std::string_view file,
                           int line, std::string_view message,
@@ -53,8 +55,9 @@ std::string FormatLogLine(std::uint64_t wall_millis, LogLevel level, std::string
 
 }  // namespace rutile
 
-// RUTILE_LOG(logger, kWarn, "what happened", {"region", ToString(id)}, ...); fields are evaluated
-// only when the level is on.
+// Logs a line. The fields are evaluated only if the level is enabled.
+//
+//   RUTILE_LOG(logger, kWarn, "what happened", {"region", ToString(id)}, ...);
 #define RUTILE_LOG(logger, level, message, ...)                                              \
   do {                                                                                       \
     if ((logger).IsOn(::rutile::LogLevel::level))                                            \

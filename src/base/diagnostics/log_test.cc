@@ -23,19 +23,19 @@ TEST(FormatLogLine, IsTheUnifiedFormat) {
             "[region=2] [leader=n1]");
 }
 
-TEST(FormatLogLine, KnowsTheCalendar) {
+TEST(FormatLogLine, HandlesLeapYears) {
   const auto date = [](std::uint64_t seconds) {
     return FormatLogLine(seconds * 1000, LogLevel::kWarn, "f", 1, "m", {}).substr(1, 19);
   };
   EXPECT_EQ(date(0), "1970/01/01 00:00:00");
   EXPECT_EQ(date(951'782'399), "2000/02/28 23:59:59");
-  EXPECT_EQ(date(951'782'400), "2000/02/29 00:00:00");  // A century that is a leap year.
+  EXPECT_EQ(date(951'782'400), "2000/02/29 00:00:00");  // 2000 is a leap year.
   EXPECT_EQ(date(1'709'251'199), "2024/02/29 23:59:59");
   EXPECT_EQ(date(1'735'689'599), "2024/12/31 23:59:59");
-  EXPECT_EQ(date(4'107'542'400), "2100/03/01 00:00:00");  // One that is not.
+  EXPECT_EQ(date(4'107'542'400), "2100/03/01 00:00:00");  // 2100 is not a leap year.
 }
 
-TEST(FormatLogLine, QuotesWhatWouldBeAmbiguous) {
+TEST(FormatLogLine, QuotesAmbiguousValues) {
   const auto field = [](std::string value) {
     const std::string line = FormatLogLine(0, LogLevel::kError, "f", 1, "m", {{"k", value}});
     return line.substr(line.rfind("[k="));

@@ -28,7 +28,7 @@ bool IsMetricName(std::string_view name) {
   return !name.empty() && is_start(name.front()) && std::all_of(name.begin(), name.end(), is_rest);
 }
 
-// Escapes as the format asks: backslash and newline everywhere, quotes in label values.
+// Applies the format's escaping: backslashes and newlines everywhere, and quotes in label values.
 void AppendEscaped(std::string* out, std::string_view text, bool quotes) {
   for (const char c : text) {
     if (c == '\\' || (quotes && c == '"')) {
@@ -41,8 +41,8 @@ void AppendEscaped(std::string* out, std::string_view text, bool quotes) {
   }
 }
 
-// {a="b",c="d"}, or nothing without labels.
-std::string Braced(const Labels& labels) {
+// Returns {a="b",c="d"}, or an empty string if there are no labels.
+std::string FormatLabels(const Labels& labels) {
   std::string out;
   for (const auto& [name, value] : labels) {
     out += out.empty() ? "{" : ",";
@@ -54,14 +54,14 @@ std::string Braced(const Labels& labels) {
   return out;
 }
 
-std::string Number(double value) {
+std::string FormatNumber(double value) {
   if (std::isnan(value)) return "NaN";
   if (std::isinf(value)) return value > 0 ? "+Inf" : "-Inf";
-  // Whole numbers that a double holds exactly are shown as such.
+  // Integers that a double represents exactly are printed as integers.
   if (std::abs(value) < 9e15 && value == std::floor(value)) {
     return std::to_string(static_cast<std::int64_t>(value));
   }
-  // Larger ones are timestamps of transactions, of which the last digits count too.
+  // Larger values are transaction timestamps, which need full precision.
   const bool is_large = std::abs(value) >= 9e15;
   char text[32];
   std::snprintf(text, sizeof(text), is_large ? "%.17g" : "%.9g", value);
@@ -70,7 +70,12 @@ std::string Number(double value) {
 
 void AppendSample(std::string* out, std::string_view name, std::string_view suffix,
                   const Labels& labels, std::string_view value) {
-  out->append(name).append(suffix).append(Braced(labels)).append(" ").append(value).append("\n");
+  out->append(name)
+      .append(suffix)
+      .append(FormatLabels(labels))
+      .append(" ")
+      .append(value)
+      .append("\n");
 }
 
 void AppendHistogram(std::string* out, std::string_view name, const Labels& labels,
@@ -80,15 +85,15 @@ void AppendHistogram(std::string* out, std::string_view name, const Labels& labe
   const auto unit = static_cast<double>(buckets.unit);
   Labels bucket_labels = labels;
   bucket_labels.emplace_back("le", "");
-  std::uint64_t below = 0;
+  std::uint64_t cumulative = 0;
   for (std::size_t i = 0; i < buckets.bounds.size(); ++i) {
-    below += snapshot.counts[i];
-    bucket_labels.back().second = Number(static_cast<double>(buckets.bounds[i]) / unit);
-    AppendSample(out, name, "_bucket", bucket_labels, std::to_string(below));
+    cumulative += snapshot.counts[i];
+    bucket_labels.back().second = FormatNumber(static_cast<double>(buckets.bounds[i]) / unit);
+    AppendSample(out, name, "_bucket", bucket_labels, std::to_string(cumulative));
   }
   bucket_labels.back().second = "+Inf";
   AppendSample(out, name, "_bucket", bucket_labels, std::to_string(snapshot.count));
-  AppendSample(out, name, "_sum", labels, Number(static_cast<double>(snapshot.sum) / unit));
+  AppendSample(out, name, "_sum", labels, FormatNumber(static_cast<double>(snapshot.sum) / unit));
   AppendSample(out, name, "_count", labels, std::to_string(snapshot.count));
 }
 
@@ -161,7 +166,7 @@ Histogram::Snapshot Histogram::Read() const {
 }
 
 struct MetricRegistry::Metric {
-  // The one of the metric's kind, or `read` in its place.
+  // Exactly one field is set: the one for the metric's kind, or `read` for a callback.
   std::unique_ptr<Counter> counter = nullptr;
   std::unique_ptr<Gauge> gauge = nullptr;
   std::unique_ptr<Histogram> histogram = nullptr;
@@ -190,7 +195,7 @@ MetricRegistry::Metric& MetricRegistry::Add(Kind kind, std::string_view name, st
   }
   RUTILE_CHECK(family->kind == kind && family->help == help, std::string(name));
   const auto [at, is_new] = family->metrics.try_emplace(std::move(labels));
-  RUTILE_CHECK(is_new, std::string(name) + Braced(at->first) + " is there already");
+  RUTILE_CHECK(is_new, std::string(name) + FormatLabels(at->first) + " is already registered");
   return at->second;
 }
 
@@ -238,7 +243,7 @@ std::string MetricRegistry::Render() const {
       } else if (metric.gauge != nullptr) {
         AppendSample(&out, name, "", labels, std::to_string(metric.gauge->value()));
       } else {
-        AppendSample(&out, name, "", labels, Number(metric.read()));
+        AppendSample(&out, name, "", labels, FormatNumber(metric.read()));
       }
     }
   }

@@ -19,7 +19,7 @@ namespace rutile {
 
 namespace metrics_internal {
 
-// Threads spread over these, so that counting does not move one cache line between processors.
+// Threads are spread over this many shards, so that CPUs do not contend for one cache line.
 inline constexpr std::size_t kShards = 4;
 struct alignas(64) Cell {
   std::atomic<std::uint64_t> value = 0;
@@ -28,7 +28,7 @@ std::size_t ShardOfThisThread();
 
 }  // namespace metrics_internal
 
-// Counts events. Only grows. Safe from any thread; Add is one relaxed atomic addition.
+// A counter that only increases. Thread-safe; Add() is one relaxed atomic addition.
 class Counter {
  public:
   void Add(std::uint64_t count = 1) {
@@ -40,7 +40,7 @@ class Counter {
   std::array<metrics_internal::Cell, metrics_internal::kShards> cells_;
 };
 
-// A number that goes up and down. Safe from any thread.
+// A value that can increase and decrease. Thread-safe.
 class Gauge {
  public:
   void Set(std::int64_t value) { value_.store(value, std::memory_order_relaxed); }
@@ -51,37 +51,40 @@ class Gauge {
   std::atomic<std::int64_t> value_ = 0;
 };
 
-// The upper bounds of a histogram's buckets, and what one of the scrape's units is worth: values
-// are observed as whole numbers (nanoseconds, bytes) and shown divided by it (seconds, bytes).
+// The bucket layout of a histogram.
 struct Buckets {
-  std::vector<std::uint64_t> bounds;  // Inclusive, growing; all above falls into one more bucket.
+  // The inclusive upper bounds, in ascending order. Larger values fall into a final +Inf bucket.
+  std::vector<std::uint64_t> bounds;
+  // Values are observed as integers and divided by this for export, for example to convert
+  // nanoseconds to seconds.
   std::uint64_t unit = 1;
 
-  // 16 us to about 9 s, each bound twice the one before. For Histogram::Observe(Duration).
+  // Returns bounds that double from 16 us to about 9 s, for Histogram::Observe(Duration).
   static Buckets Latency();
-  // `first`, then each bound `factor` times the one before, `count` in all.
+  // Returns `count` bounds that start at `first` and grow by `factor`.
   static Buckets Exponential(std::uint64_t first, std::uint64_t factor, std::size_t count);
 };
 
-// How often values of each size were seen. Safe from any thread; Observe is a binary search and two
-// relaxed atomic additions.
+// Counts observed values by bucket. Thread-safe; Observe() is a binary search and two relaxed
+// atomic additions.
 class Histogram {
  public:
   explicit Histogram(Buckets buckets);
   ~Histogram();
 
   void Observe(std::uint64_t value);
-  // In nanoseconds; a negative span counts as none.
+  // Observes `span` in nanoseconds. A negative duration counts as zero.
   void Observe(Duration span) {
     Observe(span.count() > 0 ? static_cast<std::uint64_t>(span.count()) : std::uint64_t{0});
   }
 
   struct Snapshot {
-    std::vector<std::uint64_t> counts;  // One for each bound, and one above all.
+    std::vector<std::uint64_t> counts;  // One for each bound, then the +Inf bucket.
     std::uint64_t count = 0;
     std::uint64_t sum = 0;
   };
-  // Not one moment's if values are being observed meanwhile, but the counts add up to `count`.
+  // Returns the current values. The result is not atomic with respect to concurrent observations,
+  // but `counts` always add up to `count`.
   Snapshot Read() const;
   const Buckets& buckets() const { return buckets_; }
 
@@ -92,15 +95,18 @@ class Histogram {
   std::array<std::unique_ptr<Shard>, metrics_internal::kShards> shards_;
 };
 
-// Pairs of label and value, as in {{"type", "put"}}.
+// Pairs of label name and value, as in {{"type", "put"}}.
 using Labels = std::vector<std::pair<std::string, std::string>>;
 
-// The metrics of one node, shown together in Prometheus' text format (version 0.0.4:
-// https://prometheus.io/docs/instrumenting/exposition_formats/). Owned by whoever puts the node
-// together and handed to its parts; what Add... returns lives as long as the registry.
+// Owns the metrics of one node and renders them in the Prometheus text format (version 0.0.4:
+// https://prometheus.io/docs/instrumenting/exposition_formats/). The code that assembles the node
+// owns the registry and passes it to the components. The metrics that the Add methods return live
+// as long as the registry.
 //
-// Safe from any thread. Names are checked: [a-zA-Z_:][a-zA-Z0-9_:]*, one kind and one help for each
-// name, one metric for each name and labels.
+// The Add methods abort unless the name matches [a-zA-Z_:][a-zA-Z0-9_:]*, all metrics of that name
+// have the same kind and help text, and the combination of name and labels is new.
+//
+// Thread-safe.
 class MetricRegistry {
  public:
   MetricRegistry();
@@ -114,12 +120,12 @@ class MetricRegistry {
                           Labels labels = {});
 
   enum class Kind : std::uint8_t { kCounter, kGauge, kHistogram };
-  // A number that somebody else keeps, asked for at every rendering. `read` must be quick, safe
-  // from any thread, and valid until the registry is destroyed; it must not use the registry.
+  // Adds a counter or gauge whose value is kept elsewhere. Every Render() calls `read`, which must
+  // be fast, thread-safe and valid until the registry is destroyed, and must not use the registry.
   void AddCallback(Kind kind, std::string_view name, std::string_view help,
                    std::function<double()> read, Labels labels = {});
 
-  // All metrics, by name.
+  // Renders all metrics, ordered by name.
   std::string Render() const;
 
  private:

@@ -7,7 +7,7 @@
 namespace rutile {
 namespace {
 
-TEST(Metrics, ThreadsLoseNoCount) {
+TEST(Metrics, ConcurrentUpdatesAreNotLost) {
   MetricRegistry registry;
   Counter& counter = registry.AddCounter("events_total", "Events.");
   Histogram& histogram = registry.AddHistogram("sizes", "Sizes.", Buckets::Exponential(1, 2, 4));
@@ -24,7 +24,7 @@ TEST(Metrics, ThreadsLoseNoCount) {
   EXPECT_EQ(counter.value(), 30'000u);
   const Histogram::Snapshot snapshot = histogram.Read();
   EXPECT_EQ(snapshot.count, 30'000u);
-  // 5000 values of 0..15 in turn: 312 whole rounds and the values 0 to 7 once more.
+  // Each thread observes 312 full cycles of 0..15, and then the values 0 to 7.
   EXPECT_EQ(snapshot.sum, 6u * (312 * 120 + 28));
 }
 
@@ -34,7 +34,7 @@ TEST(Metrics, BoundsAreInclusive) {
   EXPECT_EQ(histogram.Read().counts, (std::vector<std::uint64_t>{2, 2, 2}));
 }
 
-TEST(Metrics, NegativeSpansCountAsNone) {
+TEST(Metrics, NegativeDurationsCountAsZero) {
   Histogram histogram(Buckets::Latency());
   histogram.Observe(Milliseconds(-5));
   histogram.Observe(Milliseconds(3));
@@ -42,7 +42,7 @@ TEST(Metrics, NegativeSpansCountAsNone) {
   EXPECT_EQ(histogram.Read().counts.front(), 1u);
 }
 
-TEST(Metrics, LargeNumbersKeepWhatADoubleHoldsOfThem) {
+TEST(Metrics, LargeNumbersKeepFullPrecision) {
   MetricRegistry registry;
   registry.AddCallback(MetricRegistry::Kind::kGauge, "at", "At.",
                        [] { return 470'812'425'562'882'049.0; });
@@ -85,7 +85,7 @@ TEST(Metrics, RenderIsPrometheusText) {
 TEST(MetricsDeathTest, ProgrammerErrorsStopTheProcess) {
   MetricRegistry registry;
   registry.AddCounter("a", "A.");
-  EXPECT_DEATH(registry.AddCounter("a", "A."), "is there already");
+  EXPECT_DEATH(registry.AddCounter("a", "A."), "is already registered");
   EXPECT_DEATH(registry.AddGauge("a", "A.", {{"x", "y"}}), "check failed");
   EXPECT_DEATH(registry.AddCounter("1a", "A."), "1a");
   EXPECT_DEATH(registry.AddCounter("b", "B.", {{"le-x", "1"}}), "le-x");

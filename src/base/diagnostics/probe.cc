@@ -6,7 +6,7 @@
 namespace rutile {
 namespace {
 
-// The list of all. Grows while the program is being started, on one thread.
+// The head of the list of all probes. It changes only during static initialization, on one thread.
 // NOLINTNEXTLINE(cppcoreguidelines-avoid-non-const-global-variables)
 constinit const Probe* first = nullptr;
 

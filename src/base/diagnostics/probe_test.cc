@@ -24,13 +24,13 @@ void Visit(int number) {
   RUTILE_SOMETIMES(number == 7, "test: seven");
 }
 
-// Not called: the program knows of its probe all the same.
+// This probe is registered even before the function is first called.
 void NotVisited() { RUTILE_SOMETIMES(true, "test: never"); }
 
 bool Odd() { return RUTILE_BUGGIFY("test: odd"); }
 bool Even() { return RUTILE_BUGGIFY("test: even"); }
 
-// What the two places did, each a thousand times, in turn.
+// Evaluates the two buggify points alternately, a thousand times each, and returns the results.
 std::vector<bool> Choices(std::uint64_t seed, std::uint64_t percent) {
   const Buggify buggify(seed, percent);
   std::vector<bool> choices;
@@ -41,7 +41,7 @@ std::vector<bool> Choices(std::uint64_t seed, std::uint64_t percent) {
   return choices;
 }
 
-TEST(Probe, CountsWhatHolds) {
+TEST(Probe, CountsOnlyWhenTheConditionHolds) {
   const std::uint64_t negative = HitsOf("test: a negative number");
   for (int number = 0; number < 10; ++number) Visit(number);
   EXPECT_EQ(HitsOf("test: a negative number"), negative);
@@ -50,13 +50,13 @@ TEST(Probe, CountsWhatHolds) {
   EXPECT_EQ(HitsOf("test: a negative number"), negative + 1);
 }
 
-TEST(Probe, ThoseNeverReachedAreKnown) {
+TEST(Probe, UnreachedProbesAreRegistered) {
   EXPECT_EQ(HitsOf("test: never"), 0u);
   NotVisited();
   EXPECT_EQ(HitsOf("test: never"), 1u);
 }
 
-TEST(Probe, SayWhereTheyAre) {
+TEST(Probe, ReportsItsSourceLocation) {
   std::set<std::string> names;
   for (const Probe* probe : Probe::All()) {
     EXPECT_TRUE(names.insert(probe->name()).second) << probe->name();
@@ -66,7 +66,7 @@ TEST(Probe, SayWhereTheyAre) {
   EXPECT_EQ(names.size(), 5u);
 }
 
-TEST(Buggify, DoesNothingUnlessThereIsOne) {
+TEST(Buggify, NeverFiresWithoutAnInstance) {
   for (int i = 0; i < 1000; ++i) EXPECT_FALSE(Odd());
 }
 
@@ -76,29 +76,29 @@ TEST(Buggify, IsAFunctionOfTheSeed) {
     EXPECT_EQ(Choices(seed, 50), Choices(seed, 50));
     different.insert(Choices(seed, 50));
   }
-  // A quarter has neither place.
+  // About a quarter of the seeds enable neither point.
   EXPECT_GT(different.size(), 25u);
-  EXPECT_FALSE(Odd()) << "the last one is gone";
+  EXPECT_FALSE(Odd()) << "no Buggify instance is left";
 }
 
-TEST(Buggify, SomePlacesActInSomeRuns) {
+TEST(Buggify, EnablesSomePointsInSomeRuns) {
   const std::vector<bool> never(2000, false);
-  int silent = 0;
+  int runs_without_firing = 0;
   for (std::uint64_t seed = 0; seed < 200; ++seed) {
-    if (Choices(seed, 50) == never) ++silent;
+    if (Choices(seed, 50) == never) ++runs_without_firing;
   }
-  EXPECT_GT(silent, 20);
-  EXPECT_LT(silent, 100);
+  EXPECT_GT(runs_without_firing, 20);
+  EXPECT_LT(runs_without_firing, 100);
   EXPECT_EQ(Choices(1, 0), never);
   EXPECT_NE(Choices(1, 100), never);
 }
 
-TEST(Buggify, ActingIsCounted) {
+TEST(Buggify, FiringIsCounted) {
   const std::uint64_t before = HitsOf("test: odd") + HitsOf("test: even");
-  std::uint64_t acted = 0;
-  for (const bool choice : Choices(3, 100)) acted += choice ? 1 : 0;
-  EXPECT_GT(acted, 0u);
-  EXPECT_EQ(HitsOf("test: odd") + HitsOf("test: even"), before + acted);
+  std::uint64_t fired = 0;
+  for (const bool choice : Choices(3, 100)) fired += choice ? 1 : 0;
+  EXPECT_GT(fired, 0u);
+  EXPECT_EQ(HitsOf("test: odd") + HitsOf("test: even"), before + fired);
 }
 
 }  // namespace

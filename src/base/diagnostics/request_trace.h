@@ -11,21 +11,23 @@
 
 namespace rutile {
 
-// Where the time of one request goes. It is in one stage at a time, and may return to one.
+// Breaks down the latency of one request by stage. A request is in one stage at a time, and may
+// enter a stage more than once.
 //
-// Safe from any thread. Parts of a request that run side by side blur its stages, not its total.
+// Thread-safe. If parts of a request run concurrently, the time per stage is approximate, but the
+// total is still correct.
 class RequestTrace {
  public:
   enum class Stage : std::uint8_t {
-    kWork,       // Checks and reads of the engine. The first stage.
-    kKeys,       // Others have its keys: their commands, or their locks.
-    kLease,      // A read waits for a round of the group, for a leader, or for apply.
-    kQueue,      // A write waits for the region's thread, or for a leader.
-    kReplicate,  // Until a majority has it on disk.
+    kWork,       // Validating and reading from the engine. This is the initial stage.
+    kKeys,       // Waiting for latches or locks that other requests hold on its keys.
+    kLease,      // A read is waiting for a heartbeat round, for a leader or for apply.
+    kQueue,      // A write is waiting for the region's executor or for a leader.
+    kReplicate,  // A write is waiting until a quorum has it on disk.
     kApply,
   };
 
-  // Makes a trace the current one of this thread, while a handler takes its request apart.
+  // Makes a trace the current one of this thread, while a handler decodes its request.
   class Scope {
    public:
     explicit Scope(const std::shared_ptr<RequestTrace>& trace);
@@ -36,24 +38,25 @@ class RequestTrace {
    private:
     const std::shared_ptr<RequestTrace>* const outer_;
   };
-  // Null outside of a Scope.
+  // Returns the current trace of this thread, or null outside a Scope.
   static std::shared_ptr<RequestTrace> Current();
 
   explicit RequestTrace(Instant begin) : begin_(begin), entered_(begin) {}
 
+  // Adds the elapsed time to the current stage and switches to `stage`.
   void Enter(Stage stage, Instant now);
   void SetRegion(RegionId region) { region_.store(region.value(), std::memory_order_relaxed); }
 
   Instant begin() const { return begin_; }
   RegionId region() const { return RegionId(region_.load(std::memory_order_relaxed)); }
-  // "work 0.1 ms, replicate 312.4 ms": the stages that took time, up to `now`.
+  // Lists the stages that took time up to `now`, as in "work 0.1 ms, replicate 312.4 ms".
   std::string Describe(Instant now);
 
  private:
   static constexpr std::size_t kStages = static_cast<std::size_t>(Stage::kApply) + 1;
 
   const Instant begin_;
-  std::atomic<Instant> entered_;
+  std::atomic<Instant> entered_;  // When the current stage was entered.
   std::atomic<Stage> stage_ = Stage::kWork;
   std::atomic<std::uint64_t> region_ = 0;
   std::array<std::atomic<Duration::rep>, kStages> spent_ = {};

@@ -5,18 +5,19 @@
 
 namespace rutile::client {
 
-class GarbageKeeper::Turns : public std::enable_shared_from_this<Turns> {
+// Alternates between waiting for the interval and running a round, on the executor.
+class GcCoordinator::Loop : public std::enable_shared_from_this<Loop> {
  public:
-  Turns(GarbageOptions options, Duration interval, Node node, Connect connect, const Clock& clock,
-        Random& random, Executor& executor)
+  Loop(GcOptions options, Duration interval, Node node, Connect connect, const Clock& clock,
+       Random& random, Executor& executor)
       : interval_(interval),
         node_(std::move(node)),
         executor_(executor),
         rounds_(std::move(options), std::move(connect), clock, random, executor) {}
 
-  void Wait() {
+  void ScheduleRound() {
     executor_.PostAfter(interval_, [weak = weak_from_this()] {
-      if (const std::shared_ptr<Turns> self = weak.lock()) self->Take();
+      if (const std::shared_ptr<Loop> self = weak.lock()) self->RunRound();
     });
   }
   void Stop() {
@@ -25,34 +26,34 @@ class GarbageKeeper::Turns : public std::enable_shared_from_this<Turns> {
   }
 
  private:
-  void Take() {
+  void RunRound() {
     if (is_stopped_) return;
-    if (!node_.makes_rounds()) return Wait();
-    rounds_.Run([weak = weak_from_this()](const Result<GarbageRound>& round) {
-      const std::shared_ptr<Turns> self = weak.lock();
-      // What fails because it was stopped is no failure.
+    if (!node_.is_coordinator()) return ScheduleRound();
+    rounds_.Run([weak = weak_from_this()](const Result<GcRoundResult>& round) {
+      const std::shared_ptr<Loop> self = weak.lock();
+      // A round that failed because of Stop() is not reported.
       if (self == nullptr || self->is_stopped_) return;
       self->node_.on_round(round);
-      self->Wait();
+      self->ScheduleRound();
     });
   }
 
   const Duration interval_;
   const Node node_;
   Executor& executor_;
-  GarbageRounds rounds_;
+  GcRounds rounds_;
   std::atomic<bool> is_stopped_ = false;
 };
 
-GarbageKeeper::GarbageKeeper(GarbageOptions options, Duration interval, Node node, Connect connect,
+GcCoordinator::GcCoordinator(GcOptions options, Duration interval, Node node, Connect connect,
                              const Clock& clock, Random& random, Executor& executor)
-    : turns_(std::make_shared<Turns>(std::move(options), interval, std::move(node),
-                                     std::move(connect), clock, random, executor)) {}
+    : loop_(std::make_shared<Loop>(std::move(options), interval, std::move(node),
+                                   std::move(connect), clock, random, executor)) {}
 
-GarbageKeeper::~GarbageKeeper() { Stop(); }
+GcCoordinator::~GcCoordinator() { Stop(); }
 
-void GarbageKeeper::Start() { turns_->Wait(); }
+void GcCoordinator::Start() { loop_->ScheduleRound(); }
 
-void GarbageKeeper::Stop() { turns_->Stop(); }
+void GcCoordinator::Stop() { loop_->Stop(); }
 
 }  // namespace rutile::client

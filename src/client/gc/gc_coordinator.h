@@ -12,35 +12,37 @@
 
 namespace rutile::client {
 
-// Makes round after round on behalf of one node: the first when an interval has gone by, each
-// further one an interval after the end of the one before; none at a time when the node is not the
-// one to make them. Safe from any thread.
-class GarbageKeeper {
+// Runs GC rounds periodically on behalf of one node. The first round starts one interval after
+// Start(), and each later round one interval after the previous one ends. A round is skipped if the
+// node is not the cluster's GC coordinator at that time.
+//
+// Thread-safe.
+class GcCoordinator {
  public:
-  // Both run on the executor and must not block.
+  // Callbacks into the node. Both run on the executor and must not block.
   struct Node {
-    std::function<bool()> makes_rounds = {};  // Whether it is this node that makes them now.
-    std::function<void(const Result<GarbageRound>&)> on_round = {};
+    std::function<bool()> is_coordinator = {};  // Whether this node should run rounds now.
+    std::function<void(const Result<GcRoundResult>&)> on_round = {};
   };
 
-  // Requires an interval above zero. `clock`, `random`, `executor` and what `node` refers to
-  // outlive this and all that is under way, which ends soon after Stop(), or when the executor is
-  // shut down. `random` is used on `executor` only.
-  GarbageKeeper(GarbageOptions options, Duration interval, Node node, Connect connect,
+  // Requires a positive interval. `clock`, `random`, `executor` and everything that `node` refers
+  // to must outlive this object and any round in progress. Such a round ends soon after Stop(), or
+  // when the executor is shut down. `random` is used only on `executor`.
+  GcCoordinator(GcOptions options, Duration interval, Node node, Connect connect,
                 const Clock& clock, Random& random, Executor& executor);
-  // Stops.
-  ~GarbageKeeper();
-  GarbageKeeper(const GarbageKeeper&) = delete;
-  GarbageKeeper& operator=(const GarbageKeeper&) = delete;
+  // Calls Stop().
+  ~GcCoordinator();
+  GcCoordinator(const GcCoordinator&) = delete;
+  GcCoordinator& operator=(const GcCoordinator&) = delete;
 
-  // Once.
+  // Schedules the first round. Call it only once.
   void Start();
-  // No further round begins; one that is under way fails at its next step. Any number of times.
+  // Prevents further rounds, and makes a round in progress fail at its next step. Idempotent.
   void Stop();
 
  private:
-  class Turns;
-  const std::shared_ptr<Turns> turns_;  // Shared with the rounds.
+  class Loop;
+  const std::shared_ptr<Loop> loop_;  // Timers and rounds refer to it weakly.
 };
 
 }  // namespace rutile::client

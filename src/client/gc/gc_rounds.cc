@@ -17,19 +17,19 @@
 namespace rutile::client {
 namespace {
 
-// Placement knows the one who asks for services' needs by this name: what it may collect nobody
-// can ask for any more.
-constexpr char kService[] = "gc_worker";
+// The service ID of the GC worker. Placement treats its service safe point as the transaction safe
+// point, below which no other service can register.
+constexpr char kGcServiceId[] = "gc_worker";
 
-Timestamp Lowered(Timestamp now, Duration life) {
+Timestamp SubtractDuration(Timestamp now, Duration life_time) {
   const std::uint64_t lower =
-      static_cast<std::uint64_t>(std::max<std::int64_t>(ToMilliseconds(life), 0))
+      static_cast<std::uint64_t>(std::max<std::int64_t>(ToMilliseconds(life_time), 0))
       << kTimestampCountBits;
   return now.value() > lower ? Timestamp(now.value() - lower) : Timestamp();
 }
 
-// For people: printable ASCII as it is.
-std::string TextOf(const std::string& key) {
+// Describes a key for a message, escaping bytes that are not printable ASCII.
+std::string DescribeKey(const std::string& key) {
   constexpr char kDigits[] = "0123456789abcdef";
   if (key.empty()) return "the first key";
   std::string text = "key ";
@@ -44,23 +44,23 @@ std::string TextOf(const std::string& key) {
   return text;
 }
 
-// Of all keys that transactions write, in all keyspaces. Empty: there is no border.
-std::pair<std::string, std::string> BordersOf(codec::ApiVersion api) {
+// Returns the range of all transactional keys, in all keyspaces. An empty bound is unbounded.
+std::pair<std::string, std::string> TxnKeyRange(codec::ApiVersion api) {
   constexpr codec::KeyMode kMode = codec::KeyMode::kTransactional;
   if (api == codec::ApiVersion::kV1) return {};
   return {codec::ModeBegin(kMode), codec::ModeEnd(kMode)};
 }
 
-// On the executor, but for its beginning.
+// One GC round; see GcRounds for its steps. Everything after Start() runs on the executor.
 class Round : public std::enable_shared_from_this<Round> {
  public:
-  Round(std::shared_ptr<TxnCore> core, const GarbageOptions& options,
-        std::shared_ptr<const std::atomic<bool>> is_stopped, GarbageRounds::Done done)
+  Round(std::shared_ptr<TxnCore> core, const GcOptions& options,
+        std::shared_ptr<const std::atomic<bool>> is_stopped, GcRounds::Done done)
       : core_(std::move(core)),
-        life_(options.life),
-        batch_(options.batch_locks),
-        first_(BordersOf(options.client.api).first),
-        end_(BordersOf(options.client.api).second),
+        life_time_(options.life_time),
+        page_limit_(options.batch_locks),
+        begin_(TxnKeyRange(options.client.api).first),
+        end_(TxnKeyRange(options.client.api).second),
         is_stopped_(std::move(is_stopped)),
         done_(std::move(done)) {}
 
@@ -68,34 +68,34 @@ class Round : public std::enable_shared_from_this<Round> {
     core_->GetTimestamp(core_->NewDeadline(),
                         [self = shared_from_this()](const Result<Timestamp>& now) {
                           if (!now.ok()) return self->done_(now.status());
-                          self->target_ = Lowered(now.value(), self->life_);
-                          self->AskPresent();
+                          self->target_ = SubtractDuration(now.value(), self->life_time_);
+                          self->LoadSafePoint();
                         });
   }
 
  private:
-  void AskPresent() {
-    Ask<pdpb::GetGCSafePointResponse>(
+  void LoadSafePoint() {
+    Call<pdpb::GetGCSafePointResponse>(
         "GetGCSafePoint", "the safe point", pdpb::GetGCSafePointRequest(),
         [](Round& round, const pdpb::GetGCSafePointResponse& response) {
           round.result_.safe_point = Timestamp(response.safe_point());
-          if (round.IsInVain()) return round.done_(std::move(round.result_));
-          round.LookFrom(round.first_);
+          if (round.CannotAdvance()) return round.done_(std::move(round.result_));
+          round.ScanLocksFrom(round.begin_);
         });
   }
 
-  // Resolves the locks from `key` on to the end of all keys, page by page. What regions are split
-  // or merged meanwhile makes no difference, for it is keys that it goes by.
-  void LookFrom(const std::string& key) { Look(key, core_->NewDeadline()); }
-  void Look(const std::string& key, Instant deadline) {
+  // Resolves the locks from `key` to the end of the range, page by page. The position is a key, so
+  // concurrent splits and merges do not affect the scan.
+  void ScanLocksFrom(const std::string& key) { ScanLocks(key, core_->NewDeadline()); }
+  void ScanLocks(const std::string& key, Instant deadline) {
     if (*is_stopped_) return Fail(Stopped());
     kvrpcpb::ScanLockRequest request;
     request.set_max_version(target_.value());
     request.set_start_key(key);
     if (!end_.empty()) request.set_end_key(end_);
-    request.set_limit(static_cast<std::uint32_t>(batch_));
+    request.set_limit(static_cast<std::uint32_t>(page_limit_));
     core_->Send<kvrpcpb::ScanLockResponse>(
-        {.method = "KvScanLock", .effect = Where::Effect::kNone, .deadline = deadline}, key,
+        {.method = "KvScanLock", .effect = RequestSpec::Effect::kNone, .deadline = deadline}, key,
         std::move(request), [](const Route&, kvrpcpb::ScanLockRequest*) {},
         [self = shared_from_this(), key, deadline](const Result<kvrpcpb::ScanLockResponse>& reply,
                                                    const Route& route) {
@@ -106,8 +106,9 @@ class Round : public std::enable_shared_from_this<Round> {
 
   void OnPage(const std::string& key, Instant deadline, const kvrpcpb::ScanLockResponse& page,
               const Route& route) {
-    // The lock of a write that is just being proposed has no place among those in the engine yet.
-    if (page.error().has_locked()) return LookAgain(key, deadline);
+    // The lock is only in memory, because its write is still being proposed. It cannot be scanned
+    // until it reaches the engine.
+    if (page.error().has_locked()) return RetryScan(key, deadline);
     if (page.has_error()) {
       return FailAt(key, Status(Code::kInternal, "region " + ToString(route.region) + ": " +
                                                      page.error().ShortDebugString()));
@@ -115,150 +116,159 @@ class Round : public std::enable_shared_from_this<Round> {
     if (result_.regions == 0 || route.region != region_) ++result_.regions;
     region_ = route.region;
     std::optional<std::string> next;
-    if (page.locks_size() > 0 && static_cast<std::size_t>(page.locks_size()) >= batch_) {
+    if (page.locks_size() > 0 && static_cast<std::size_t>(page.locks_size()) >= page_limit_) {
       next = page.locks(page.locks_size() - 1).key() + '\0';
     } else {
-      next = TxnCore::KeyBehind(route);
+      next = TxnCore::RegionEndKey(route);
     }
     if (next && !end_.empty() && *next >= end_) next.reset();
-    std::vector<MetLock> locks;
-    for (const kvrpcpb::LockInfo& lock : page.locks()) locks.push_back(ToMetLock(lock));
-    if (locks.empty()) return GoOn(next);
-    const Instant resolved_by = core_->NewDeadline();
+    std::vector<EncounteredLock> locks;
+    for (const kvrpcpb::LockInfo& lock : page.locks()) locks.push_back(ToEncounteredLock(lock));
+    if (locks.empty()) return ContinueScan(next);
+    const Instant resolve_deadline = core_->NewDeadline();
     ResolveLocks(
-        core_, locks, /*reader=*/{}, resolved_by,
-        [self = shared_from_this(), key, locks, next](const Result<LocksResolved>& resolved) {
+        core_, locks, /*reader_ts=*/{}, resolve_deadline,
+        [self = shared_from_this(), key, locks, next](const Result<ResolveLocksResult>& resolved) {
           if (!resolved.ok()) return self->FailAt(key, resolved.status());
           self->OnResolved(locks, resolved.value());
-          self->GoOn(next);
+          self->ContinueScan(next);
         });
   }
 
-  void LookAgain(const std::string& key, Instant deadline) {
-    core_->Pause(
+  void RetryScan(const std::string& key, Instant deadline) {
+    core_->RetryAfterBackoff(
         &backoff_, deadline,
-        [self = shared_from_this(), key, deadline] { self->Look(key, deadline); },
+        [self = shared_from_this(), key, deadline] { self->ScanLocks(key, deadline); },
         [self = shared_from_this(), key] {
-          self->FailAt(key, Status(Code::kUnavailable, "locks that are being written stay"));
+          self->FailAt(key, Status(Code::kUnavailable,
+                                   "timed out waiting for locks that are still being written"));
         });
   }
 
-  void OnResolved(const std::vector<MetLock>& locks, const LocksResolved& resolved) {
-    for (const MetLock& lock : locks) {
-      const bool lives =
-          resolved.blocking.contains(lock.start) || resolved.passed.contains(lock.start);
-      if (!lives) {
+  void OnResolved(const std::vector<EncounteredLock>& locks, const ResolveLocksResult& resolved) {
+    for (const EncounteredLock& lock : locks) {
+      const bool is_alive =
+          resolved.blocking.contains(lock.start_ts) || resolved.bypassed.contains(lock.start_ts);
+      if (!is_alive) {
         ++result_.locks_resolved;
-      } else if (lock.start <= target_) {
-        RUTILE_SOMETIMES(true, "client: a transaction that lives holds the safe point back");
-        Lower(lock.start.Prev(),
-              "transaction " + ToString(lock.start) + ", which has a lock on " + TextOf(lock.key));
+      } else if (lock.start_ts <= target_) {
+        RUTILE_SOMETIMES(true, "client: a live transaction holds back the safe point");
+        LowerTarget(lock.start_ts.Prev(), "transaction " + ToString(lock.start_ts) +
+                                              ", which has a lock on " + DescribeKey(lock.key));
       }
     }
   }
 
-  void GoOn(const std::optional<std::string>& next) {
+  void ContinueScan(const std::optional<std::string>& next) {
     backoff_ = {};
-    // Further locks are none of our business: whoever raises the safe point meets them.
-    if (IsInVain()) return done_(std::move(result_));
-    if (next) return LookFrom(*next);
-    Publish();
+    // The remaining locks are left to the round that does advance the safe point.
+    if (CannotAdvance()) return done_(std::move(result_));
+    if (next) return ScanLocksFrom(*next);
+    UpdateServiceSafePoint();
   }
 
-  // The locks of all regions are resolved. Clients are told first: from the answer on those that
-  // look begin nothing below it, and no service can ask for what lies there.
-  void Publish() {
+  // Advances the transaction safe point, after the locks of all regions are resolved. This comes
+  // before the GC safe point: once it succeeds, clients that check it start nothing below it, and
+  // no service can register below it.
+  void UpdateServiceSafePoint() {
     pdpb::UpdateServiceGCSafePointRequest request;
-    request.set_service_id(kService);
+    request.set_service_id(kGcServiceId);
     request.set_ttl(std::numeric_limits<std::int64_t>::max());
     request.set_safe_point(target_.value());
-    Ask<pdpb::UpdateServiceGCSafePointResponse>(
-        "UpdateServiceGCSafePoint", "the needs of services", request,
+    Call<pdpb::UpdateServiceGCSafePointResponse>(
+        "UpdateServiceGCSafePoint", "the minimum service safe point", request,
         [](Round& round, const pdpb::UpdateServiceGCSafePointResponse& response) {
           const Timestamp lowest(response.min_safe_point());
           if (lowest < round.target_) {
-            RUTILE_SOMETIMES(true, "client: a service holds the collection of versions back");
-            round.Lower(lowest, "service " + response.service_id());
+            RUTILE_SOMETIMES(true, "client: a service safe point holds back GC");
+            round.LowerTarget(lowest, "service " + response.service_id());
           }
-          if (round.IsInVain()) return round.done_(std::move(round.result_));
-          round.Raise();
+          if (round.CannotAdvance()) return round.done_(std::move(round.result_));
+          round.UpdateGcSafePoint();
         });
   }
 
-  // Stores may remove what is older, once clients have had time to look.
-  void Raise() {
+  // Advances the GC safe point. Stores may remove older versions once clients have had time to
+  // notice it.
+  void UpdateGcSafePoint() {
     pdpb::UpdateGCSafePointRequest request;
     request.set_safe_point(target_.value());
-    Ask<pdpb::UpdateGCSafePointResponse>(
-        "UpdateGCSafePoint", "a higher safe point", request,
+    Call<pdpb::UpdateGCSafePointResponse>(
+        "UpdateGCSafePoint", "the new safe point", request,
         [](Round& round, const pdpb::UpdateGCSafePointResponse& response) {
           round.result_.safe_point = Timestamp(response.new_safe_point());
           round.result_.is_raised = round.result_.safe_point >= round.target_;
           if (!round.result_.is_raised) {
-            return round.Fail(Status(Code::kInternal, "placement was asked for safe point " +
-                                                          ToString(round.target_) + " and has " +
-                                                          ToString(round.result_.safe_point)));
+            return round.Fail(
+                Status(Code::kInternal, "placement was asked to advance the safe point to " +
+                                            ToString(round.target_) + " but reports " +
+                                            ToString(round.result_.safe_point)));
           }
           round.done_(std::move(round.result_));
         });
   }
 
-  // `then(*this, response)` takes the answer.
+  // Calls `method` on the placement leader and passes the response to `then`. An error fails the
+  // round.
   template <class Response, class Request>
-  void Ask(const std::string& method, const std::string& what, const Request& request,
-           void (*then)(Round&, const Response&)) {
+  void Call(const std::string& method, const std::string& what, const Request& request,
+            void (*then)(Round&, const Response&)) {
     if (*is_stopped_) return Fail(Stopped());
-    core_->AskPlacement<Response>(method, what, request, core_->NewDeadline(),
-                                  [self = shared_from_this(), then](const Result<Response>& reply) {
-                                    if (!reply.ok()) return self->Fail(reply.status());
-                                    then(*self, reply.value());
-                                  });
+    core_->CallPlacement<Response>(
+        method, what, request, core_->NewDeadline(),
+        [self = shared_from_this(), then](const Result<Response>& reply) {
+          if (!reply.ok()) return self->Fail(reply.status());
+          then(*self, reply.value());
+        });
   }
 
-  void Lower(Timestamp to, std::string held_by) {
+  void LowerTarget(Timestamp to, std::string held_by) {
     target_ = to;
     result_.held_by = std::move(held_by);
   }
-  bool IsInVain() const { return target_ <= result_.safe_point; }
+  bool CannotAdvance() const { return target_ <= result_.safe_point; }
   void Fail(const Status& status) { done_(status); }
   void FailAt(const std::string& key, const Status& status) {
-    done_(Status(status).WithContext("the locks from " + TextOf(key) + " on"));
+    done_(Status(status).WithContext("resolving locks from " + DescribeKey(key)));
   }
-  static Status Stopped() { return Status(Code::kUnavailable, "stopped before the end"); }
+  static Status Stopped() { return Status(Code::kUnavailable, "the GC round was stopped"); }
 
   const std::shared_ptr<TxnCore> core_;
-  const Duration life_;
-  const std::size_t batch_;
-  // Locks are looked for from here, up to there.
-  const std::string first_;
+  const Duration life_time_;
+  const std::size_t page_limit_;
+  // The round scans [begin_, end_) for locks.
+  const std::string begin_;
   const std::string end_;
   const std::shared_ptr<const std::atomic<bool>> is_stopped_;
-  const GarbageRounds::Done done_;
-  Timestamp target_ = {};  // Only goes down; every page of locks was looked for at least up to it.
-  RegionId region_ = {};   // Of the last page.
+  const GcRounds::Done done_;
+  // The candidate safe point. It only decreases, so every page of locks was scanned at least up to
+  // it.
+  Timestamp target_ = {};
+  RegionId region_ = {};  // The region of the last page.
   Backoff backoff_ = {};
-  GarbageRound result_;  // Its safe point is placement's, as it was before the round.
+  // Until the final update, its safe_point is the one that placement had before the round.
+  GcRoundResult result_;
 };
 
 }  // namespace
 
-GarbageRounds::GarbageRounds(GarbageOptions options, Connect connect, const Clock& clock,
-                             Random& random, Executor& executor)
+GcRounds::GcRounds(GcOptions options, Connect connect, const Clock& clock, Random& random,
+                   Executor& executor)
     : options_(std::move(options)),
       core_(std::make_shared<TxnCore>(options_.client, std::move(connect), clock, random,
                                       executor)) {}
 
-GarbageRounds::~GarbageRounds() { Stop(); }
+GcRounds::~GcRounds() { Stop(); }
 
-void GarbageRounds::Run(Done done) {
+void GcRounds::Run(Done done) {
   std::make_shared<Round>(core_, options_, is_stopped_, std::move(done))->Start();
 }
 
-void GarbageRounds::Stop() { *is_stopped_ = true; }
+void GcRounds::Stop() { *is_stopped_ = true; }
 
-void GarbageRounds::Close(std::function<void()> done) {
+void GcRounds::Close(std::function<void()> done) {
   Stop();
-  core_->SetOnEnd(std::move(done));
+  core_->SetOnDestroyed(std::move(done));
   core_ = nullptr;
 }
 

@@ -16,67 +16,74 @@
 
 namespace rutile::client {
 
-struct GarbageOptions {
-  // `client.timeout` is what each step may take: a question to placement, a page of a region's
-  // locks, bringing these to their end. A round has as many steps as there are pages.
+struct GcOptions {
+  // `client.timeout` limits each step of a round: a request to placement, scanning one page of
+  // locks, or resolving them. The number of steps grows with the number of pages.
   TxnClientOptions client = {};
-  // For how long versions can be read after they were overwritten.
-  Duration life = Seconds(600);
-  std::size_t batch_locks = 256;  // In a page.
+  // The GC life time: how long a version stays readable after it was overwritten.
+  Duration life_time = Seconds(600);
+  std::size_t batch_locks = 256;  // The maximum number of locks per page.
 };
 
-// What came of a round.
-struct GarbageRound {
-  Timestamp safe_point = {};  // In force at its end.
-  bool is_raised = false;     // By this round.
-  std::string held_by = {};   // Who needs what is younger, if not only its life keeps it.
+// The outcome of one GC round.
+struct GcRoundResult {
+  Timestamp safe_point = {};  // The safe point at the end of the round.
+  bool is_raised = false;     // Whether this round advanced the safe point.
+  // Describes the transaction or service that held the safe point back. It is empty if only the GC
+  // life time limited it.
+  std::string held_by = {};
   std::size_t locks_resolved = 0;
-  std::size_t regions = 0;  // In which locks were looked for.
+  std::size_t regions = 0;  // The number of regions that were scanned for locks.
 };
 
-// Decides how far old versions may be removed, and tells placement: the safe point. At or above it
-// the stores keep whatever a reader could see; what only readers below it saw they may remove.
+// Advances the GC safe point in placement. Stores keep every version that a reader at or above the
+// safe point can see, and may remove the others.
 //
-// A round begins at a new timestamp less the life of versions, and goes below the start of each
-// transaction that lives and has a lock: that one is not harmed, and the others wait for it. All
-// other locks of transactions that started no later are brought to their end, in all regions, in
-// the order of keys; the safe point is raised after that, and only after that: first the one that
-// clients look at, as far as services allow, then that of the stores. For the record of a commit at
-// a primary key may be the only thing that tells what became of a lock elsewhere, and it is a
-// version like any other, that is removed when a later one lies below the safe point. Who met such
-// a lock then would roll back what is committed.
+// A round proceeds as follows:
+// 1. It sets its target to a new timestamp minus the GC life time.
+// 2. It scans all regions in key order for locks with start_ts <= target. If a lock belongs to a
+//    live transaction, the round leaves it alone and lowers the target below its start_ts. It
+//    resolves all other locks.
+// 3. It advances the transaction safe point, which clients check, as far as the service safe points
+//    allow.
+// 4. It advances the GC safe point, which stores use.
 //
-// No lock whose commit could come to lie below the safe point appears behind a round's back: a
-// commit's timestamp is taken from placement after the round's, or, where a store chooses it,
-// above every timestamp at which locks were looked for there.
+// Locks must be resolved first because the commit record of a primary key may be the only evidence
+// that its secondary locks are committed. GC removes that record like any other version once a
+// newer one is below the safe point, and a reader would then roll back committed data.
 //
-// Rounds of several such objects may overlap: the safe point never goes back, and each was allowed
-// what it asked for. Safe from any thread.
-class GarbageRounds {
+// A lock that is written after the scan cannot commit below the safe point. Its commit_ts either
+// comes from the TSO after the round's timestamp, or is calculated by a store and is then above
+// every timestamp at which that store was scanned for locks.
+//
+// Rounds of several instances may overlap, because the safe point never decreases and each round's
+// target is safe on its own. Thread-safe.
+class GcRounds {
  public:
-  using Done = std::function<void(Result<GarbageRound>)>;
+  using Done = std::function<void(Result<GcRoundResult>)>;
 
-  // `clock`, `random` and `executor` outlive this and all that is under way: see Close(). `random`
-  // is used on `executor` only.
-  GarbageRounds(GarbageOptions options, Connect connect, const Clock& clock, Random& random,
-                Executor& executor);
-  ~GarbageRounds();
-  GarbageRounds(const GarbageRounds&) = delete;
-  GarbageRounds& operator=(const GarbageRounds&) = delete;
+  // `clock`, `random` and `executor` must outlive this object and all its rounds; see Close().
+  // `random` is used only on `executor`.
+  GcRounds(GcOptions options, Connect connect, const Clock& clock, Random& random,
+           Executor& executor);
+  ~GcRounds();
+  GcRounds(const GcRounds&) = delete;
+  GcRounds& operator=(const GcRounds&) = delete;
 
-  // One round. `done` runs on the executor. An error says what failed, and where: the safe point
-  // was not raised then, unless it was its own raising that was not answered.
+  // Runs one round. `done` runs on the executor. An error says which step failed and at which key.
+  // The safe point has then not advanced, unless it was the final update that got no response.
   void Run(Done done);
-  // Rounds that are under way fail, each at its next step. Any number of times.
+  // Makes each round in progress fail at its next step. Idempotent.
   void Stop();
-  // The last call: as Stop(). `done` runs, on any thread, when nothing is under way any more.
+  // Calls Stop(), and must be the last call. `done` runs, on any thread, once all rounds have
+  // ended.
   void Close(std::function<void()> done);
 
  private:
-  const GarbageOptions options_;
-  // Both are shared with what is under way.
+  const GcOptions options_;
+  // The next two fields are shared with the rounds in progress.
   const std::shared_ptr<std::atomic<bool>> is_stopped_ = std::make_shared<std::atomic<bool>>(false);
-  std::shared_ptr<TxnCore> core_;  // Constant until Close().
+  std::shared_ptr<TxnCore> core_;  // It does not change until Close().
 };
 
 }  // namespace rutile::client

@@ -9,17 +9,19 @@
 
 namespace rutile::client {
 
-// Batches of raw keys, in as many requests as it takes: one after the other, in the order of keys,
-// each to one region and no larger than the options have it. One that is refused for its size is
-// parted further. Internal to the room; keys are in the form that is sent.
+// Batch operations on raw keys. A batch is split into requests that each go to one region and
+// respect the size limits of the options. They are sent sequentially in key order, and a request
+// that is rejected as too large is split further. All keys are encoded for requests. Internal to
+// this module.
 
-// `pairs` are sorted, each key once. An error says how far it has come.
+// Writes `pairs`, which must be sorted and have unique keys. An error says which keys were written.
 void WriteBatch(const std::shared_ptr<RawCore>& core, std::vector<RawClient::Pair> pairs,
                 RawClient::StatusDone done);
-// Likewise.
+// Deletes `keys`, which must be sorted and unique. An error says which keys were deleted.
 void DeleteBatch(const std::shared_ptr<RawCore>& core, const std::vector<std::string>& keys,
                  RawClient::StatusDone done);
-// Likewise. Hands on those that exist, in the order of `keys`, as their user has them.
+// Reads `keys`, which must be sorted and unique. Returns the pairs that exist, in order and with
+// user keys.
 void ReadBatch(const std::shared_ptr<RawCore>& core, std::vector<std::string> keys,
                RawClient::Done<std::vector<RawClient::Pair>> done);
 

@@ -10,25 +10,28 @@
 
 namespace rutile::client {
 
-// What raw calls of one client share: routes, attempts, and the form of its keys. Internal to the
-// room. Safe from any thread.
-class RawCore : public Operations {
+// The state that all operations of one RawClient share: the request sender, with its region cache,
+// and the key codec. Internal to this module. Thread-safe.
+class RawCore : public RegionRequestSender {
  public:
   RawCore(const RawClientOptions& options, Connect connect, const Clock& clock, Executor& executor);
 
-  const KeyForm& form() const { return form_; }
-  using Operations::options;
+  const KeyCodec& key_codec() const { return key_codec_; }
+  using RegionRequestSender::options;
 
-  // Where what goes through a range goes on behind the region, up to `end`, or down to it; empty:
-  // it is through. In the form that is sent.
-  Result<std::string> NextOf(const Route& route, const std::string& end, bool reverse) const;
+  // Returns the key at which a range operation continues after the region of `route`, in the given
+  // direction. Returns an empty string if that region reaches `end`. Both keys are encoded for
+  // requests.
+  Result<std::string> NextRangeStart(const Route& route, const std::string& end,
+                                     bool reverse) const;
 
  private:
-  const KeyForm form_;
+  const KeyCodec key_codec_;
 };
 
-// What a store has against the arguments of a call; or its data are damaged, and it says so first.
-inline Status Refusal(const std::string& error) {
+// Converts the error string of a raw response. It means an invalid argument, unless its prefix
+// reports corruption or an I/O error.
+inline Status StoreError(const std::string& error) {
   for (const Code code : {Code::kCorruption, Code::kIoError}) {
     const std::string begin = std::string(ToString(code)) + ": ";
     if (error.starts_with(begin)) return Status(code, error.substr(begin.size()));

@@ -28,7 +28,7 @@ std::string Numbered(char first, int number) {
   return first + std::string(5 - digits.size(), '0') + digits;
 }
 
-// Scans and batches that are larger than one request or answer may be.
+// Tests scans and batches that exceed the size limit of one request or response.
 class RawPages : public ::testing::Test {
  protected:
   void Fill(char first, int count, std::size_t value_bytes) {
@@ -38,13 +38,13 @@ class RawPages : public ::testing::Test {
   }
   Pairs Stored() const { return {stores_.data.begin(), stores_.data.end()}; }
 
-  // What `start(done)` has answered.
-  template <class Answer, class Start>
-  Answer Await(const Start& start) {
-    auto answer = std::make_shared<std::optional<Answer>>();
-    start([answer](Answer given) { answer->emplace(std::move(given)); });
-    EXPECT_TRUE(world_.RunUntil([&] { return answer->has_value(); }, Seconds(60)));
-    return std::move(**answer);
+  // Calls `start(done)`, runs the simulation, and returns the result.
+  template <class Value, class Start>
+  Value Await(const Start& start) {
+    auto outcome = std::make_shared<std::optional<Value>>();
+    start([outcome](Value given) { outcome->emplace(std::move(given)); });
+    EXPECT_TRUE(world_.RunUntil([&] { return outcome->has_value(); }, Seconds(60)));
+    return std::move(**outcome);
   }
   Result<Pairs> Scan(const std::string& start, const std::string& end, const ScanOptions& options) {
     return Await<Result<Pairs>>(
@@ -82,7 +82,7 @@ TEST_F(RawPages, AScanHasAllPairsOfAllRegionsInEitherDirection) {
   EXPECT_EQ(reversed.value(), all);
 }
 
-TEST_F(RawPages, AScanEndsAtItsLimitAndAtItsBorders) {
+TEST_F(RawPages, AScanEndsAtItsLimitAndAtItsBounds) {
   Fill('a', 200, 10);
   Fill('z', 200, 10);
   const Pairs all = Stored();
@@ -100,19 +100,19 @@ TEST_F(RawPages, AReverseScanEndsWithTheEmptyKey) {
   EXPECT_EQ(Scan("", "", {.limit = 1000, .reverse = true}).value().size(), 16u);
 }
 
-TEST_F(RawPages, AScanAsksForFewPairsWhereTheyAreLarge) {
+TEST_F(RawPages, AScanUsesSmallPagesForLargeValues) {
   Fill('a', 500, 10);
   Fill('b', 40, kMib / 4);
-  stores_.max_answer_bytes = 2 * kMib;
+  stores_.max_response_bytes = 2 * kMib;
   const auto found = Scan("", "", {.limit = ScanOptions::kNoLimit});
   ASSERT_TRUE(found.ok()) << found.status().ToString();
   EXPECT_EQ(found.value(), Stored());
 }
 
-TEST_F(RawPages, AScanAsksForNoMorePairsThanAStoreLists) {
+TEST_F(RawPages, AScanAdaptsToTheScanLimitOfAStore) {
   Fill('a', 100, 10);
-  for (const std::uint32_t most : {30u, 10u, 1u}) {
-    stores_.max_scan_pairs = most;
+  for (const std::uint32_t max_pairs : {30u, 10u, 1u}) {
+    stores_.max_scan_pairs = max_pairs;
     for (const bool key_only : {false, true}) {
       const auto found = Scan("", "", {.limit = ScanOptions::kNoLimit, .key_only = key_only});
       ASSERT_TRUE(found.ok()) << found.status().ToString();
@@ -123,7 +123,7 @@ TEST_F(RawPages, AScanAsksForNoMorePairsThanAStoreLists) {
   EXPECT_EQ(Scan("", "", {}).status().message(), "a scan of too many pairs");
 }
 
-TEST_F(RawPages, AScanIsReadPieceByPieceInBoundedMemory) {
+TEST_F(RawPages, AScanIsReadPageByPageInBoundedMemory) {
   Fill('a', 200, kMib / 4);
   const std::unique_ptr<RawScan> scan = Client().OpenScan("", "", {.limit = ScanOptions::kNoLimit});
   Pairs found;
@@ -134,10 +134,10 @@ TEST_F(RawPages, AScanIsReadPieceByPieceInBoundedMemory) {
     for (Pair& pair : page.value()) found.push_back(std::move(pair));
   }
   EXPECT_EQ(found, Stored());
-  EXPECT_LE(stores_.largest_answer, 5 * kMib);
+  EXPECT_LE(stores_.largest_response, 5 * kMib);
 }
 
-TEST_F(RawPages, AScanThatFailedGoesOnWhereItWas) {
+TEST_F(RawPages, AScanResumesAfterAnError) {
   Fill('a', 100, 10);
   const std::unique_ptr<RawScan> scan = Client().OpenScan("", "", {.limit = 1000});
   const auto next = [&] {
@@ -152,7 +152,7 @@ TEST_F(RawPages, AScanThatFailedGoesOnWhereItWas) {
   EXPECT_TRUE(next().value().empty());
 }
 
-TEST_F(RawPages, ABatchIsPartedByBytesAndByRegions) {
+TEST_F(RawPages, ABatchIsSplitByBytesAndByRegions) {
   Pairs pairs;
   for (const char region : {'a', 'z'}) {
     for (int i = 0; i < 90; ++i) pairs.emplace_back(Numbered(region, i), std::string(100'000, 'x'));
@@ -164,7 +164,7 @@ TEST_F(RawPages, ABatchIsPartedByBytesAndByRegions) {
             (Calls{"RawBatchPut 73", "RawBatchPut 17", "RawBatchPut 73", "RawBatchPut 17"}));
 }
 
-TEST_F(RawPages, ABatchIsPartedByCount) {
+TEST_F(RawPages, ABatchIsSplitByCount) {
   options_.batch_pairs = 40;
   Pairs pairs;
   for (int i = 0; i < 100; ++i) pairs.emplace_back(Numbered('a', i), "v");
@@ -173,8 +173,8 @@ TEST_F(RawPages, ABatchIsPartedByCount) {
   EXPECT_EQ(stores_.calls, (Calls{"RawBatchPut 40", "RawBatchPut 40", "RawBatchPut 20"}));
 }
 
-// A store of another configuration, or another server of the protocol.
-TEST_F(RawPages, ABatchIsPartedFurtherWhereEntriesMustBeSmaller) {
+// The store may be configured differently, or be another implementation of the protocol.
+TEST_F(RawPages, ABatchIsSplitFurtherIfTheEntryLimitIsLower) {
   stores_.max_entry_bytes = kMib;
   Pairs pairs;
   for (int i = 0; i < 30; ++i) pairs.emplace_back(Numbered('a', i), std::string(100'000, 'x'));
@@ -191,12 +191,12 @@ TEST_F(RawPages, APairThatIsTooLargeAloneIsNamed) {
             "the entry is too large; done for 1 of 4 keys, up to 'a'; not for the others");
 }
 
-TEST_F(RawPages, OfPairsWithOneKeyTheLastOneCounts) {
+TEST_F(RawPages, TheLastValueOfADuplicateKeyWins) {
   ASSERT_TRUE(BatchPut({{"k", "2"}, {"j", "5"}, {"k", "1"}}).ok());
   EXPECT_EQ(Stored(), (Pairs{{"j", "5"}, {"k", "1"}}));
 }
 
-TEST_F(RawPages, ABatchThatFailsHalfWaySaysWhatIsWritten) {
+TEST_F(RawPages, APartiallyWrittenBatchReportsItsProgress) {
   options_.batch_pairs = 2;
   options_.repeat_writes = false;
   const Pairs pairs = {{"a", "1"}, {"b", "1"}, {"c", "1"}, {"d\n", "1"}, {"e", "1"}};
@@ -212,19 +212,19 @@ TEST_F(RawPages, ABatchThatFailsHalfWaySaysWhatIsWritten) {
       << status.ToString();
 }
 
-TEST_F(RawPages, ABatchOfReadsHasThoseThatExist) {
+TEST_F(RawPages, ABatchGetReturnsTheKeysThatExist) {
   Fill('a', 100, kMib / 8);
   Fill('z', 100, 10);
   std::vector<std::string> keys = {"a", "z"};
   for (const auto& [key, value] : stores_.data) keys.push_back(key);
-  stores_.max_answer_bytes = kMib;
+  stores_.max_response_bytes = kMib;
   const auto found =
       Await<Result<Pairs>>([&](auto done) { Client().BatchGet(keys, std::move(done)); });
   ASSERT_TRUE(found.ok()) << found.status().ToString();
   EXPECT_EQ(found.value(), Stored());
 }
 
-TEST_F(RawPages, ABatchOfDeletesIsPartedToo) {
+TEST_F(RawPages, ABatchOfDeletesIsSplitToo) {
   Fill('a', 100, 10);
   Fill('z', 100, 10);
   options_.batch_pairs = 60;

@@ -10,12 +10,12 @@
 
 namespace rutile::client {
 
-// One channel for each address, made when it is first asked for. Safe from any thread.
+// A connection pool with one channel per address, created on first use. Thread-safe.
 class Connections {
  public:
   explicit Connections(Connect connect) : connect_(std::move(connect)) {}
 
-  // Lives as long as this.
+  // Returns the channel to `address`. It lives as long as the pool.
   Channel& To(const std::string& address) {
     MutexLock lock(mutex_);
     std::unique_ptr<Channel>& channel = channels_[address];

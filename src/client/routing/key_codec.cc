@@ -8,38 +8,38 @@
 namespace rutile::client {
 namespace {
 
-constexpr std::size_t kMaxKeyBytes = std::size_t{8} << 10;  // What servers take, of any make.
+constexpr std::size_t kMaxKeyBytes = std::size_t{8} << 10;  // The limit of both Rutile and TiKV.
 
 }  // namespace
 
-KeyForm::KeyForm(codec::ApiVersion api, codec::KeyMode mode, std::uint32_t keyspace)
-    : is_encoded_(api == codec::ApiVersion::kV2),
-      begin_(is_encoded_ ? codec::KeyspacePrefix(mode, keyspace) : ""),
-      end_(is_encoded_ ? codec::KeyspaceEnd(mode, keyspace) : "") {}
+KeyCodec::KeyCodec(codec::ApiVersion api, codec::KeyMode mode, std::uint32_t keyspace)
+    : is_api_v2_(api == codec::ApiVersion::kV2),
+      prefix_(is_api_v2_ ? codec::KeyspacePrefix(mode, keyspace) : ""),
+      keyspace_end_(is_api_v2_ ? codec::KeyspaceEnd(mode, keyspace) : "") {}
 
-std::string KeyForm::ToSentTop(const std::string& end) const {
-  std::string top = ToSentEnd(end);
+std::string KeyCodec::EncodeReverseStartKey(const std::string& end) const {
+  std::string top = EncodeEndKey(end);
   return top.empty() ? std::string(kMaxKeyBytes + 1, '\xff') : top;
 }
 
-std::string KeyForm::ToPlace(std::string_view sent) const {
-  return is_encoded_ ? codec::EncodeMemcomparable(sent) : std::string(sent);
+std::string KeyCodec::EncodeRegionKey(std::string_view encoded) const {
+  return is_api_v2_ ? codec::EncodeMemcomparable(encoded) : std::string(encoded);
 }
 
-Result<std::string> KeyForm::FromBorder(std::string_view border) const {
-  if (!is_encoded_ || border.empty()) return std::string(border);
-  std::optional<std::string> key = codec::TakeMemcomparable(&border);
+Result<std::string> KeyCodec::DecodeRegionKey(std::string_view boundary) const {
+  if (!is_api_v2_ || boundary.empty()) return std::string(boundary);
+  std::optional<std::string> key = codec::DecodeMemcomparable(&boundary);
   if (key) return *std::move(key);
   return Status(Code::kInternal,
-                "a region has a border where no key of API version V2 can be; the cluster may be "
-                "one of V1: ask without a keyspace");
+                "a region boundary is not a valid API V2 key; the cluster may use API V1, so try "
+                "without a keyspace");
 }
 
-std::string ShownKey(std::string_view key) {
+std::string DisplayKey(std::string_view key) {
   constexpr char kDigits[] = "0123456789abcdef";
-  constexpr std::size_t kMost = 64;
+  constexpr std::size_t kMaxDisplayBytes = 64;
   std::string text = "'";
-  for (const char c : key.substr(0, kMost)) {
+  for (const char c : key.substr(0, kMaxDisplayBytes)) {
     const auto byte = static_cast<unsigned char>(c);
     if (byte >= 0x20 && byte < 0x7f && c != '\\') {
       text += c;
@@ -47,7 +47,7 @@ std::string ShownKey(std::string_view key) {
       text += {'\\', 'x', kDigits[byte >> 4], kDigits[byte & 15]};
     }
   }
-  return text + (key.size() > kMost ? "...'" : "'");
+  return text + (key.size() > kMaxDisplayBytes ? "...'" : "'");
 }
 
 }  // namespace rutile::client

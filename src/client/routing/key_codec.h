@@ -9,41 +9,50 @@
 
 namespace rutile::client {
 
-// How the keys of a client stand in requests, and where regions have raw ones. In V1 all forms of a
-// key are the same.
-class KeyForm {
+// Converts between the three forms of a key. A user key is what the application passes. An encoded
+// key is what requests carry: with API V2, it has the mode and keyspace prefix. A region key is
+// what region boundaries are compared with: with API V2, it is the memcomparable form of the
+// encoded key. With API V1, all three are the same. The region key methods apply only to raw keys;
+// TxnCore converts transactional ones.
+//
+// Immutable, and so thread-safe.
+class KeyCodec {
  public:
-  KeyForm(codec::ApiVersion api, codec::KeyMode mode, std::uint32_t keyspace);
+  KeyCodec(codec::ApiVersion api, codec::KeyMode mode, std::uint32_t keyspace);
 
-  // Whether a key is sent as the user has it.
-  bool is_plain() const { return begin_.empty(); }
+  // Returns whether encoded keys equal user keys.
+  bool is_identity() const { return prefix_.empty(); }
 
-  // A user's key as requests have it, which is how it is called below.
-  std::string ToSent(std::string_view key) const { return begin_ + std::string(key); }
-  // Likewise of the upper border of a range, where an empty one is the end of all keys.
-  std::string ToSentEnd(const std::string& end) const { return end.empty() ? end_ : ToSent(end); }
-  // Likewise of one that is read from there down. Servers take an empty one for the lowest key, so
-  // that the end of all keys is one that is longer than any.
-  std::string ToSentTop(const std::string& end) const;
-  // Requires a key that was sent.
-  std::string ToUser(std::string_view sent) const {
-    return std::string(sent.substr(begin_.size()));
+  // Converts a user key to an encoded key.
+  std::string EncodeKey(std::string_view key) const { return prefix_ + std::string(key); }
+  // Encodes the exclusive upper bound of a range. An empty bound means the end of the keyspace.
+  std::string EncodeEndKey(const std::string& end) const {
+    return end.empty() ? keyspace_end_ : EncodeKey(end);
   }
-  // Whether a key from an answer is one of this client's.
-  bool IsOurs(std::string_view sent) const { return sent.starts_with(begin_); }
+  // Encodes the upper bound from which a reverse scan starts. Servers treat an empty start key as
+  // the lowest key, so an unbounded scan starts from a key that is greater than any valid one.
+  std::string EncodeReverseStartKey(const std::string& end) const;
+  // Converts an encoded key to a user key. Requires IsInKeyspace(encoded).
+  std::string DecodeKey(std::string_view encoded) const {
+    return std::string(encoded.substr(prefix_.size()));
+  }
+  // Returns whether a key from a response belongs to this client's mode and keyspace.
+  bool IsInKeyspace(std::string_view encoded) const { return encoded.starts_with(prefix_); }
 
-  // Where regions have a key that is sent.
-  std::string ToPlace(std::string_view sent) const;
-  // The key at a region's border, in the form in which it is sent; empty: there is no border.
-  Result<std::string> FromBorder(std::string_view border) const;
+  // Converts an encoded key to a region key.
+  std::string EncodeRegionKey(std::string_view encoded) const;
+  // Converts a region boundary to an encoded key. An empty boundary, which is unbounded, stays
+  // empty.
+  Result<std::string> DecodeRegionKey(std::string_view boundary) const;
 
  private:
-  const bool is_encoded_;
-  const std::string begin_;
-  const std::string end_;
+  const bool is_api_v2_;            // True with API V2.
+  const std::string prefix_;        // The mode and keyspace prefix. It is empty with API V1.
+  const std::string keyspace_end_;  // The exclusive end of the keyspace. It is empty with API V1.
 };
 
-// A user's key for people: printable ASCII as it is, the beginning of a long one.
-std::string ShownKey(std::string_view key);
+// Quotes a user key for a message. It escapes bytes that are not printable ASCII, and shortens a
+// long key.
+std::string DisplayKey(std::string_view key);
 
 }  // namespace rutile::client

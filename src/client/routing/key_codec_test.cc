@@ -11,40 +11,40 @@ namespace {
 
 using namespace std::string_literals;
 
-TEST(KeyForm, InV1AKeyIsTheSameEverywhere) {
-  const KeyForm form(codec::ApiVersion::kV1, codec::KeyMode::kRaw, 7);
-  EXPECT_EQ(form.ToSent("k"), "k");
-  EXPECT_EQ(form.ToSentEnd(""), "");
-  EXPECT_GT(form.ToSentTop(""), std::string(8192, '\xff'));
-  EXPECT_EQ(form.ToSentTop("k"), "k");
-  EXPECT_EQ(form.ToPlace("k"), "k");
-  EXPECT_EQ(form.FromBorder("any bytes").value(), "any bytes");
-  EXPECT_EQ(form.ToUser("k"), "k");
-  EXPECT_TRUE(form.IsOurs("k"));
-  EXPECT_TRUE(form.is_plain());
+TEST(KeyCodec, InV1AKeyIsTheSameEverywhere) {
+  const KeyCodec key_codec(codec::ApiVersion::kV1, codec::KeyMode::kRaw, 7);
+  EXPECT_EQ(key_codec.EncodeKey("k"), "k");
+  EXPECT_EQ(key_codec.EncodeEndKey(""), "");
+  EXPECT_GT(key_codec.EncodeReverseStartKey(""), std::string(8192, '\xff'));
+  EXPECT_EQ(key_codec.EncodeReverseStartKey("k"), "k");
+  EXPECT_EQ(key_codec.EncodeRegionKey("k"), "k");
+  EXPECT_EQ(key_codec.DecodeRegionKey("any bytes").value(), "any bytes");
+  EXPECT_EQ(key_codec.DecodeKey("k"), "k");
+  EXPECT_TRUE(key_codec.IsInKeyspace("k"));
+  EXPECT_TRUE(key_codec.is_identity());
 }
 
-TEST(KeyForm, InV2AKeyIsSentBehindItsKeyspace) {
-  const KeyForm form(codec::ApiVersion::kV2, codec::KeyMode::kRaw, 7);
-  EXPECT_EQ(form.ToSent("k"), "r\0\0\7k"s);
-  EXPECT_EQ(form.ToSentEnd("k"), "r\0\0\7k"s);
-  EXPECT_EQ(form.ToSentEnd(""), "r\0\0\10"s);
-  EXPECT_EQ(form.ToUser("r\0\0\7k"s), "k");
-  EXPECT_TRUE(form.IsOurs("r\0\0\7"s));
-  EXPECT_FALSE(form.IsOurs("r\0\0\10k"s));
-  EXPECT_FALSE(form.IsOurs("x\0\0\7k"s));
-  EXPECT_FALSE(form.is_plain());
-  const KeyForm transactional(codec::ApiVersion::kV2, codec::KeyMode::kTransactional, 7);
-  EXPECT_EQ(transactional.ToSent("k"), "x\0\0\7k"s);
+TEST(KeyCodec, InV2AKeyHasItsKeyspacePrefix) {
+  const KeyCodec key_codec(codec::ApiVersion::kV2, codec::KeyMode::kRaw, 7);
+  EXPECT_EQ(key_codec.EncodeKey("k"), "r\0\0\7k"s);
+  EXPECT_EQ(key_codec.EncodeEndKey("k"), "r\0\0\7k"s);
+  EXPECT_EQ(key_codec.EncodeEndKey(""), "r\0\0\10"s);
+  EXPECT_EQ(key_codec.DecodeKey("r\0\0\7k"s), "k");
+  EXPECT_TRUE(key_codec.IsInKeyspace("r\0\0\7"s));
+  EXPECT_FALSE(key_codec.IsInKeyspace("r\0\0\10k"s));
+  EXPECT_FALSE(key_codec.IsInKeyspace("x\0\0\7k"s));
+  EXPECT_FALSE(key_codec.is_identity());
+  const KeyCodec transactional(codec::ApiVersion::kV2, codec::KeyMode::kTransactional, 7);
+  EXPECT_EQ(transactional.EncodeKey("k"), "x\0\0\7k"s);
 }
 
-TEST(KeyForm, InV2RegionsHaveKeysEncoded) {
-  const KeyForm form(codec::ApiVersion::kV2, codec::KeyMode::kRaw, 7);
-  const std::string place = form.ToPlace(form.ToSent("k"));
-  EXPECT_EQ(place, codec::EncodeMemcomparable("r\0\0\7k"s));
-  EXPECT_EQ(form.FromBorder(place).value(), "r\0\0\7k"s);
-  EXPECT_EQ(form.FromBorder("").value(), "");
-  EXPECT_FALSE(form.FromBorder("m").ok());
+TEST(KeyCodec, InV2RegionKeysAreMemcomparable) {
+  const KeyCodec key_codec(codec::ApiVersion::kV2, codec::KeyMode::kRaw, 7);
+  const std::string region_key = key_codec.EncodeRegionKey(key_codec.EncodeKey("k"));
+  EXPECT_EQ(region_key, codec::EncodeMemcomparable("r\0\0\7k"s));
+  EXPECT_EQ(key_codec.DecodeRegionKey(region_key).value(), "r\0\0\7k"s);
+  EXPECT_EQ(key_codec.DecodeRegionKey("").value(), "");
+  EXPECT_FALSE(key_codec.DecodeRegionKey("m").ok());
 }
 
 }  // namespace

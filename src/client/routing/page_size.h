@@ -6,45 +6,48 @@
 
 namespace rutile::client {
 
-// How many pairs to ask for at a time. Stores take a number of pairs and not one of bytes, and
-// nobody tells beforehand how large values are: it begins with few, goes by what has come, and
-// asks for fewer when an answer is too large to be sent or taken.
+// Chooses how many pairs to request per page. Stores accept a limit in pairs but not in bytes, and
+// value sizes are unknown in advance. So it starts small, adapts to the average size in the
+// previous page, and shrinks when a response exceeds a message size limit.
 //
-// Internal to the room. Not thread-safe.
+// Internal to this module. Not thread-safe.
 class PageSize {
  public:
-  // `bytes`: about what a page is to have. `are_small`: no values come along.
-  PageSize(std::size_t bytes, bool are_small) : bytes_(bytes), pairs_(are_small ? kMost : kFirst) {}
+  // `bytes` is the target size of a page. With `keys_only`, it starts at the maximum number of
+  // pairs.
+  PageSize(std::size_t bytes, bool keys_only)
+      : bytes_(bytes), pairs_(keys_only ? kMaxPairs : kInitialPairs) {}
 
   std::uint32_t pairs() const { return pairs_; }
-  // Some pairs have come.
+  // Adapts the size to a page that has been received.
   void OnPage(std::size_t pairs, std::size_t bytes) {
     if (pairs == 0) return;
     const std::size_t fitting = bytes_ / std::max<std::size_t>(bytes / pairs, 1);
     pairs_ = static_cast<std::uint32_t>(
-        std::clamp<std::size_t>(fitting, 1, std::min(most_, pairs_ * kGrowth)));
+        std::clamp<std::size_t>(fitting, 1, std::min(max_pairs_, pairs_ * kGrowthFactor)));
   }
-  // An answer was too large. False: of one pair.
+  // Reduces the size to a quarter after a response was too large. Returns false if it was already
+  // one pair.
   bool Shrink() {
     if (pairs_ == 1) return false;
     pairs_ = std::max(pairs_ / 4, 1u);
     return true;
   }
-  // The store has refused the request, perhaps since it lists fewer pairs at a time: from now on it
-  // is asked for no more than a quarter. False: that was one pair.
+  // Like Shrink(), but the new size also becomes the maximum. Call it when a store rejects a
+  // request, which may be because the store's scan limit is lower.
   bool Limit() {
     if (!Shrink()) return false;
-    most_ = pairs_;
+    max_pairs_ = pairs_;
     return true;
   }
 
  private:
-  static constexpr std::uint32_t kFirst = 16;
-  static constexpr std::uint32_t kGrowth = 8;
-  static constexpr std::uint32_t kMost = 1024;
+  static constexpr std::uint32_t kInitialPairs = 16;
+  static constexpr std::uint32_t kGrowthFactor = 8;
+  static constexpr std::uint32_t kMaxPairs = 1024;
 
   const std::size_t bytes_;
-  std::uint32_t most_ = kMost;
+  std::uint32_t max_pairs_ = kMaxPairs;
   std::uint32_t pairs_;
 };
 

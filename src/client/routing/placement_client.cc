@@ -17,7 +17,7 @@ std::string AddressOf(const pdpb::Member& member) {
   return scheme == std::string::npos ? url : url.substr(scheme + sizeof kScheme - 1);
 }
 
-// Whoever is asked, and whenever, says the same.
+// Returns whether every member would return this error at any time, so that retrying is useless.
 bool IsFinal(const Status& status) {
   switch (status.code()) {
     case Code::kInvalidArgument:
@@ -29,7 +29,7 @@ bool IsFinal(const Status& status) {
   }
 }
 
-// The members that do not lead say these words, and have done nothing.
+// A follower rejects a request with this message, without executing it.
 bool IsNotLeader(const Status& status) {
   return status.message().find("not leader") != std::string_view::npos;
 }
@@ -41,13 +41,13 @@ bool IsDenial(const Status& status) {
          status.message().find("access denied") != std::string_view::npos;
 }
 
-Status PlacementCalls::StatusOf(const pdpb::Error& error) {
+Status PlacementClient::StatusOf(const pdpb::Error& error) {
   switch (error.type()) {
     case pdpb::OK: return {};
     case pdpb::INVALID_VALUE: return Status(Code::kInvalidArgument, error.message());
     case pdpb::STORE_TOMBSTONE:
     case pdpb::ENTRY_NOT_FOUND: return Status(Code::kNotFound, error.message());
-    // Where there is no type for it PD says it in words.
+    // PD has no error type for some errors, and reports them only in the message.
     case pdpb::UNKNOWN:
       if (error.message().ends_with("not found")) return Status(Code::kNotFound, error.message());
       break;
@@ -56,165 +56,172 @@ Status PlacementCalls::StatusOf(const pdpb::Error& error) {
   return Status(Code::kUnavailable, error.message());
 }
 
-void PlacementCalls::Ask(Question question) {
-  auto asking = std::make_shared<Asking>();
-  asking->question = std::move(question);
-  asking->keeper = shared_from_this();
-  executor_.Post([this, asking] { Go(asking); });
+void PlacementClient::Submit(PlacementRequest request) {
+  auto pending = std::make_shared<PendingRequest>();
+  pending->request = std::move(request);
+  pending->keep_alive = shared_from_this();
+  executor_.Post([this, pending] { Advance(pending); });
 }
 
-void PlacementCalls::End(Asking& asking, Status why) {
-  asking.is_over = true;
-  const std::shared_ptr<PlacementCalls> stay = std::move(asking.keeper);
-  // Timers and those who are silent keep `asking` for a while, but nobody who has asked.
-  const Question question = std::exchange(asking.question, {});
-  if (!why.ok()) question.fail(std::move(why));
+void PlacementClient::Finish(PendingRequest& pending, Status why) {
+  pending.is_finished = true;
+  const std::shared_ptr<PlacementClient> self = std::move(pending.keep_alive);
+  // Timers and outstanding attempts keep `pending` alive for a while, so release the caller's
+  // callbacks now.
+  const PlacementRequest request = std::exchange(pending.request, {});
+  if (!why.ok()) request.fail(std::move(why));
 }
 
-PlacementCalls::Step PlacementCalls::GoingOn(const std::shared_ptr<Asking>& asking) {
-  return [weak = weak_from_this(), asking] {
-    if (const auto self = weak.lock()) self->Go(asking);
+PlacementClient::Step PlacementClient::MakeContinuation(
+    const std::shared_ptr<PendingRequest>& pending) {
+  return [weak = weak_from_this(), pending] {
+    if (const auto self = weak.lock()) self->Advance(pending);
   };
 }
 
-PlacementCalls::Step PlacementCalls::Impatient(Instant deadline, Step step) {
+PlacementClient::Step PlacementClient::WithHedgeTimer(Instant deadline, Step step) {
   const auto shared = std::make_shared<Step>(std::move(step));
   Step once = [shared] {
     if (*shared != nullptr) std::exchange(*shared, nullptr)();
   };
-  // Whoever waits for the answer keeps the step alive; a timer does not.
-  executor_.PostAfter(std::clamp(deadline - clock_.Now(), Duration(), options_.patience),
-                      [weak = std::weak_ptr<Step>(shared)] {
-                        const std::shared_ptr<Step> alive = weak.lock();
-                        if (alive == nullptr || *alive == nullptr) return;
-                        RUTILE_SOMETIMES(true, "client: a silent member of placement is passed by");
-                        std::exchange(*alive, nullptr)();
-                      });
+  // The outstanding attempt keeps the step alive. The timer does not.
+  executor_.PostAfter(
+      std::clamp(deadline - clock_.Now(), Duration(), options_.hedge_delay),
+      [weak = std::weak_ptr<Step>(shared)] {
+        const std::shared_ptr<Step> alive = weak.lock();
+        if (alive == nullptr || *alive == nullptr) return;
+        RUTILE_SOMETIMES(true,
+                         "client: a request is hedged because a placement member is unresponsive");
+        std::exchange(*alive, nullptr)();
+      });
   return once;
 }
 
-void PlacementCalls::Go(const std::shared_ptr<Asking>& asking) {
-  if (asking->is_over) return;
+void PlacementClient::Advance(const std::shared_ptr<PendingRequest>& pending) {
+  if (pending->is_finished) return;
   const Instant now = clock_.Now();
-  const Instant deadline = asking->question.deadline;
+  const Instant deadline = pending->request.deadline;
   if (now >= deadline) {
-    if (asking->may_be_done) {
-      return End(*asking, Status(Code::kDeadlineExceeded,
-                                 "the outcome is unknown: placement did not answer in time"));
+    if (pending->may_have_executed) {
+      return Finish(*pending, Status(Code::kDeadlineExceeded,
+                                     "the outcome is unknown: placement did not respond in time"));
     }
-    std::string text = "placement did not give " + asking->question.what + " in time";
-    if (!asking->last_error.ok()) text += ": " + std::string(asking->last_error.message());
-    return End(*asking, Status(Code::kUnavailable, text));
+    std::string text = "placement did not return " + pending->request.what + " in time";
+    if (!pending->last_error.ok()) text += ": " + std::string(pending->last_error.message());
+    return Finish(*pending, Status(Code::kUnavailable, text));
   }
-  if (!leader_.empty() && !asking->asked.contains(leader_)) return AskOne(asking, leader_);
-  if (!std::exchange(asking->has_looked, true)) {
-    // The time may be up before all have been asked who leads.
-    executor_.PostAfter(deadline - now, GoingOn(asking));
-    return FindLeader(GoingOn(asking));
+  if (!leader_.empty() && !pending->tried.contains(leader_)) return SendToMember(pending, leader_);
+  if (!std::exchange(pending->has_looked_up_leader, true)) {
+    // The deadline may pass before the lookup has queried all members.
+    executor_.PostAfter(deadline - now, MakeContinuation(pending));
+    return FindLeader(MakeContinuation(pending));
   }
-  // Nobody leads, or whoever does is out of reach. Others may know the answer.
+  // There is no leader, or it is unreachable. Another member may be able to respond.
   for (const std::string& member : members_) {
-    if (!asking->asked.contains(member)) return AskOne(asking, member);
+    if (!pending->tried.contains(member)) return SendToMember(pending, member);
   }
-  asking->asked.clear();
-  asking->has_looked = false;
-  asking->backoff = std::clamp(2 * asking->backoff, options_.backoff_min, options_.backoff_max);
-  executor_.PostAfter(std::min(asking->backoff, deadline - now), GoingOn(asking));
+  pending->tried.clear();
+  pending->has_looked_up_leader = false;
+  pending->backoff = std::clamp(2 * pending->backoff, options_.backoff_min, options_.backoff_max);
+  executor_.PostAfter(std::min(pending->backoff, deadline - now), MakeContinuation(pending));
 }
 
-void PlacementCalls::AskOne(const std::shared_ptr<Asking>& asking, const std::string& address) {
-  asking->asked.insert(address);
-  const Question& question = asking->question;
-  const Step go_on =
-      question.is_once ? GoingOn(asking) : Impatient(question.deadline, GoingOn(asking));
+void PlacementClient::SendToMember(const std::shared_ptr<PendingRequest>& pending,
+                                   const std::string& address) {
+  pending->tried.insert(address);
+  const PlacementRequest& request = pending->request;
+  const Step resume = request.is_once ? MakeContinuation(pending)
+                                      : WithHedgeTimer(request.deadline, MakeContinuation(pending));
   const Instant began = clock_.Now();
-  const Duration left = question.deadline - began;
-  const Duration timeout = question.is_once ? left : std::min(left, options_.attempt_timeout);
-  asking->may_be_done = question.is_once;
+  const Duration left = request.deadline - began;
+  const Duration timeout = request.is_once ? left : std::min(left, options_.attempt_timeout);
+  pending->may_have_executed = request.is_once;
   connections_.To(address).Call(
-      question.method, question.encode(cluster_), timeout,
-      [weak = weak_from_this(), asking, address, go_on, end = began + timeout](Status status,
-                                                                               std::string bytes) {
+      request.method, request.encode(cluster_id_), timeout,
+      [weak = weak_from_this(), pending, address, resume, end = began + timeout](
+          Status status, std::string bytes) {
         const auto self = weak.lock();
         if (self == nullptr) return;
-        self->executor_.Post([self, asking, address, go_on, end, status = std::move(status),
+        self->executor_.Post([self, pending, address, resume, end, status = std::move(status),
                               bytes = std::move(bytes)]() mutable {
-          if (asking->is_over) return;
-          // What somebody has said tells more than that another is silent.
-          const bool was_silent = self->clock_.Now() >= end;
-          Status before = was_silent ? asking->last_error : Status();
-          self->OnAnswer(*asking, address, std::move(status), bytes);
-          if (!before.ok()) asking->last_error = std::move(before);
-          go_on();
+          if (pending->is_finished) return;
+          // An earlier error is more informative than a timeout, so a timeout does not replace it.
+          const bool timed_out = self->clock_.Now() >= end;
+          Status before = timed_out ? pending->last_error : Status();
+          self->OnResponse(*pending, address, std::move(status), bytes);
+          if (!before.ok()) pending->last_error = std::move(before);
+          resume();
         });
       });
 }
 
-void PlacementCalls::OnAnswer(Asking& asking, const std::string& address, Status status,
-                              const std::string& bytes) {
-  asking.may_be_done = false;
-  if (status.ok()) status = asking.question.take(bytes);
-  if (status.ok()) return End(asking, {});
-  // Who does not know the cluster yet is refused for that alone.
-  const bool is_stranger =
-      cluster_ == 0 && status.code() == Code::kFailedPrecondition && !IsDenial(status);
-  if (IsFinal(status) && !is_stranger) return End(asking, std::move(status));
-  const bool is_untouched = status.code() == Code::kIoError || IsNotLeader(status);
-  if (asking.question.is_once && !is_untouched) {
-    return End(asking, Status(Code::kDeadlineExceeded,
-                              "the outcome is unknown: " + std::string(status.message())));
+void PlacementClient::OnResponse(PendingRequest& pending, const std::string& address, Status status,
+                                 const std::string& bytes) {
+  pending.may_have_executed = false;
+  if (status.ok()) status = pending.request.on_response(bytes);
+  if (status.ok()) return Finish(pending, {});
+  // A request without the cluster ID is rejected for that reason alone, and can succeed once the ID
+  // is known.
+  const bool lacks_cluster_id =
+      cluster_id_ == 0 && status.code() == Code::kFailedPrecondition && !IsDenial(status);
+  if (IsFinal(status) && !lacks_cluster_id) return Finish(pending, std::move(status));
+  const bool was_not_executed = status.code() == Code::kIoError || IsNotLeader(status);
+  if (pending.request.is_once && !was_not_executed) {
+    return Finish(pending, Status(Code::kDeadlineExceeded,
+                                  "the outcome is unknown: " + std::string(status.message())));
   }
   if (address == leader_) leader_.clear();
-  asking.last_error = std::move(status);
+  pending.last_error = std::move(status);
 }
 
-void PlacementCalls::FindLeader(Step then) {
-  std::shared_ptr<Look> look = look_.lock();
-  if (look != nullptr && !look->is_over) return look->waiting.push_back(std::move(then));
-  look_ = look = std::make_shared<Look>();
-  look->waiting.push_back(std::move(then));
-  look->members = members_;
-  if (look->members.empty()) return EndLook(*look);
-  // Each look begins with another one: who is cut off may name a leader of long ago.
-  const std::size_t first = first_++ % look->members.size();
-  std::rotate(look->members.begin(), look->members.begin() + static_cast<std::ptrdiff_t>(first),
-              look->members.end());
-  GoOn(look);
+void PlacementClient::FindLeader(Step then) {
+  std::shared_ptr<LeaderLookup> lookup = lookup_.lock();
+  if (lookup != nullptr && !lookup->is_finished) return lookup->waiting.push_back(std::move(then));
+  lookup_ = lookup = std::make_shared<LeaderLookup>();
+  lookup->waiting.push_back(std::move(then));
+  lookup->members = members_;
+  if (lookup->members.empty()) return FinishLookup(*lookup);
+  // Each lookup starts with a different member, because a partitioned member may report a stale
+  // leader.
+  const std::size_t first = next_lookup_start_++ % lookup->members.size();
+  std::rotate(lookup->members.begin(), lookup->members.begin() + static_cast<std::ptrdiff_t>(first),
+              lookup->members.end());
+  QueryNextMember(lookup);
 }
 
-void PlacementCalls::GoOn(const std::shared_ptr<Look>& look) {
-  if (look->is_over) return;
-  if (look->next == look->members.size()) return EndLook(*look);
-  const Step go_on = Impatient(clock_.Now() + options_.patience, [weak = weak_from_this(), look] {
-    if (const auto self = weak.lock()) self->GoOn(look);
-  });
-  connections_.To(look->members[look->next++])
+void PlacementClient::QueryNextMember(const std::shared_ptr<LeaderLookup>& lookup) {
+  if (lookup->is_finished) return;
+  if (lookup->next == lookup->members.size()) return FinishLookup(*lookup);
+  const Step resume =
+      WithHedgeTimer(clock_.Now() + options_.hedge_delay, [weak = weak_from_this(), lookup] {
+        if (const auto self = weak.lock()) self->QueryNextMember(lookup);
+      });
+  connections_.To(lookup->members[lookup->next++])
       .Call("/pdpb.PD/GetMembers", {}, options_.attempt_timeout,
-            [weak = weak_from_this(), look, go_on](const Status& status, std::string bytes) {
+            [weak = weak_from_this(), lookup, resume](const Status& status, std::string bytes) {
               const auto self = weak.lock();
               if (self == nullptr) return;
               self->executor_.Post(
-                  [self, look, go_on, is_ok = status.ok(), bytes = std::move(bytes)] {
-                    if (is_ok) self->OnMembers(*look, bytes);
-                    go_on();
+                  [self, lookup, resume, is_ok = status.ok(), bytes = std::move(bytes)] {
+                    if (is_ok) self->OnMembers(*lookup, bytes);
+                    resume();
                   });
             });
 }
 
-void PlacementCalls::OnMembers(Look& look, const std::string& bytes) {
+void PlacementClient::OnMembers(LeaderLookup& lookup, const std::string& bytes) {
   pdpb::GetMembersResponse response;
   if (!response.ParseFromString(bytes) || response.header().has_error()) return;
-  // Of another cluster, which somebody has started at an address of ours: its members cannot be
-  // meant.
-  if (cluster_ != 0 && response.header().cluster_id() != cluster_) return;
-  // Who has been silent for long may not know the latest.
-  if (look.is_over && !leader_.empty()) return;
-  Learn(response);
-  if (!leader_.empty() && !look.is_over) EndLook(look);
+  // Ignore a member of another cluster that was started at one of the known addresses.
+  if (cluster_id_ != 0 && response.header().cluster_id() != cluster_id_) return;
+  // A late response may be stale, so it does not replace a known leader.
+  if (lookup.is_finished && !leader_.empty()) return;
+  UpdateMembers(response);
+  if (!leader_.empty() && !lookup.is_finished) FinishLookup(lookup);
 }
 
-void PlacementCalls::Learn(const pdpb::GetMembersResponse& response) {
-  cluster_ = response.header().cluster_id();
+void PlacementClient::UpdateMembers(const pdpb::GetMembersResponse& response) {
+  cluster_id_ = response.header().cluster_id();
   members_ = options_.endpoints;
   for (const pdpb::Member& member : response.members()) {
     std::string address = AddressOf(member);
@@ -224,10 +231,10 @@ void PlacementCalls::Learn(const pdpb::GetMembersResponse& response) {
   leader_ = AddressOf(response.leader());
 }
 
-void PlacementCalls::EndLook(Look& look) {
-  look.is_over = true;
+void PlacementClient::FinishLookup(LeaderLookup& lookup) {
+  lookup.is_finished = true;
   std::vector<Step> waiting;
-  waiting.swap(look.waiting);
+  waiting.swap(lookup.waiting);
   for (const Step& step : waiting) step();
 }
 

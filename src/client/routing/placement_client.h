@@ -22,60 +22,67 @@ class GetMembersResponse;
 
 namespace rutile::client {
 
-// Whether access control has refused a call. Asking again does not help.
+// Returns whether access control has rejected a call. Retrying does not help.
 bool IsDenial(const Status& status);
 
-// Whom to ask first, and for how long.
+// The initial endpoints and the timeouts of a PlacementClient.
 struct PlacementOptions {
-  std::vector<std::string> endpoints = {};  // "host:port".
+  std::vector<std::string> endpoints = {};  // Each has the form "host:port".
   Duration attempt_timeout = Seconds(5);
-  // Who is silent for this time is not waited for any longer: others are asked as well, and the
-  // first answer counts.
-  Duration patience = Milliseconds(500);
+  // If a member has not responded after this delay, the request is also sent to the next one, and
+  // the first response wins.
+  Duration hedge_delay = Milliseconds(500);
   Duration backoff_min = Milliseconds(10);
   Duration backoff_max = Milliseconds(500);
 };
 
-// Asks placement, whoever of its members leads it: any of them says who that is, and of which
-// cluster they are, which every request has to name.
+// Sends requests to the placement leader, like the PD client of client-go. It learns the leader,
+// the members and the cluster ID, which every request must carry, by calling GetMembers on any
+// member. If the leader fails or is slow, it tries the other members, and then starts a new round
+// after a backoff.
 //
-// Internal to the room. Safe from any thread; callbacks run on the executor, where its own state
-// is.
-class PlacementCalls : public std::enable_shared_from_this<PlacementCalls> {
+// Internal to this module. Thread-safe: its state is accessed only on the executor, where callbacks
+// run too.
+class PlacementClient : public std::enable_shared_from_this<PlacementClient> {
  public:
-  PlacementCalls(PlacementOptions options, Connect connect, const Clock& clock, Executor& executor)
+  PlacementClient(PlacementOptions options, Connect connect, const Clock& clock, Executor& executor)
       : options_(std::move(options)),
         clock_(clock),
         executor_(executor),
         connections_(std::move(connect)),
         members_(options_.endpoints) {}
-  virtual ~PlacementCalls() = default;
-  PlacementCalls(const PlacementCalls&) = delete;
-  PlacementCalls& operator=(const PlacementCalls&) = delete;
-  // Runs when the last of those who share this has let go of it, all questions are answered and
-  // nothing of it is left, channels included. Before others may do that.
-  void SetOnEnd(std::function<void()> on_end) { end_.run = std::move(on_end); }
+  virtual ~PlacementClient() = default;
+  PlacementClient(const PlacementClient&) = delete;
+  PlacementClient& operator=(const PlacementClient&) = delete;
+  // Sets a callback that runs at the end of destruction: the last reference is gone, all requests
+  // have completed, and the channels are destroyed. The caller must still hold a reference.
+  void SetOnDestroyed(std::function<void()> on_destroyed) {
+    on_destroyed_.run = std::move(on_destroyed);
+  }
 
-  struct Question {
-    std::string method = {};  // "/pdpb.PD/GetRegion".
-    std::string what = {};    // Is asked for, in a word for messages.
+  // One request to placement, with callbacks that hide its message types.
+  struct PlacementRequest {
+    std::string method = {};  // For example, "/pdpb.PD/GetRegion".
+    std::string what = {};    // Names the expected result in error messages.
     Instant deadline = {};
-    // Twice is not as good as once: who may have carried it out is the last to be asked.
+    // The request is not idempotent, so it is not retried after an attempt that may have been
+    // executed.
     bool is_once = false;
     std::function<std::string(std::uint64_t cluster)> encode = {};
-    // Takes an answer in. An error that may pass, or that others may not have, makes it go on.
-    std::function<Status(const std::string& bytes)> take = {};
+    // Handles a serialized response. Returning a retryable error makes the request continue.
+    std::function<Status(const std::string& bytes)> on_response = {};
     std::function<void(Status)> fail = {};
   };
-  // Asks until there is an answer, one that no repetition can change, or no time left:
-  // kUnavailable; of what must not be repeated kDeadlineExceeded where the outcome is unknown.
-  void Ask(Question question);
+  // Sends the request until it succeeds, fails with a non-retryable error, or reaches its deadline.
+  // A timeout is kUnavailable. If the request `is_once` and its outcome is unknown, the error is
+  // kDeadlineExceeded.
+  void Submit(PlacementRequest request);
 
-  // The same with messages that have placement's headers. `check(response)` says whether it is an
-  // answer; `done(result)` gets it.
+  // Like Submit(), for messages with pdpb headers. `check(response)` returns an error to reject a
+  // response, and `done(result)` receives the result.
   template <class Response, class Request, class Check, class Done>
-  void AskFor(const std::string& method, const std::string& what, Request request, Instant deadline,
-              Check check, Done done);
+  void CallLeader(const std::string& method, const std::string& what, Request request,
+                  Instant deadline, Check check, Done done);
 
  protected:
   const Clock& clock() const { return clock_; }
@@ -83,90 +90,96 @@ class PlacementCalls : public std::enable_shared_from_this<PlacementCalls> {
   Connections& connections() { return connections_; }
 
  private:
-  struct OnEnd {
-    OnEnd() = default;
-    OnEnd(const OnEnd&) = delete;
-    OnEnd& operator=(const OnEnd&) = delete;
-    ~OnEnd() {
+  // Runs a callback when it is destroyed.
+  struct DestructionCallback {
+    DestructionCallback() = default;
+    DestructionCallback(const DestructionCallback&) = delete;
+    DestructionCallback& operator=(const DestructionCallback&) = delete;
+    ~DestructionCallback() {
       if (run) run();
     }
     std::function<void()> run = {};
   };
-  // Does the next thing, if all this is there still.
+  // A continuation. It does nothing if the client has been destroyed.
   using Step = std::function<void()>;
-  struct Asking {
-    Question question;
-    // Until it is answered: nobody waits for those who are silent after that.
-    std::shared_ptr<PlacementCalls> keeper = {};
-    std::set<std::string> asked = {};  // In this round.
-    bool has_looked = false;           // For the leader, likewise.
+  // The state of one request across all its attempts.
+  struct PendingRequest {
+    PlacementRequest request;
+    // Keeps the client alive until the request finishes. Attempts that are still outstanding then
+    // do not keep it alive.
+    std::shared_ptr<PlacementClient> keep_alive = {};
+    std::set<std::string> tried = {};   // The addresses that were tried in this round.
+    bool has_looked_up_leader = false;  // It is reset for each round.
     Duration backoff = {};
     Status last_error = {};
-    bool may_be_done = false;  // What counts once is under way.
-    bool is_over = false;
+    bool may_have_executed = false;  // An attempt of an `is_once` request is in progress.
+    bool is_finished = false;
   };
-  // For who leads.
-  struct Look {
+  // One search for the leader, which queries the members in order. Concurrent requests share it.
+  struct LeaderLookup {
     std::vector<std::string> members = {};
-    std::size_t next = 0;
-    std::vector<Step> waiting = {};
-    bool is_over = false;
+    std::size_t next = 0;            // The index of the next member to query.
+    std::vector<Step> waiting = {};  // These run when the lookup finishes.
+    bool is_finished = false;
   };
 
-  Step GoingOn(const std::shared_ptr<Asking>& asking);
-  static void End(Asking& asking, Status why);
-  void Go(const std::shared_ptr<Asking>& asking);
-  void AskOne(const std::shared_ptr<Asking>& asking, const std::string& address);
-  void OnAnswer(Asking& asking, const std::string& address, Status status,
-                const std::string& bytes);
+  Step MakeContinuation(const std::shared_ptr<PendingRequest>& pending);
+  static void Finish(PendingRequest& pending, Status why);
+  // Takes the next step of a request: tries the leader, looks it up, tries another member, or backs
+  // off.
+  void Advance(const std::shared_ptr<PendingRequest>& pending);
+  void SendToMember(const std::shared_ptr<PendingRequest>& pending, const std::string& address);
+  void OnResponse(PendingRequest& pending, const std::string& address, Status status,
+                  const std::string& bytes);
   void FindLeader(Step then);
-  void GoOn(const std::shared_ptr<Look>& look);
-  void OnMembers(Look& look, const std::string& bytes);
-  void Learn(const pdpb::GetMembersResponse& response);
-  static void EndLook(Look& look);
-  // `step`, which is then taken once: when somebody has failed, or by itself when he has been
-  // silent for too long.
-  Step Impatient(Instant deadline, Step step);
+  void QueryNextMember(const std::shared_ptr<LeaderLookup>& lookup);
+  void OnMembers(LeaderLookup& lookup, const std::string& bytes);
+  void UpdateMembers(const pdpb::GetMembersResponse& response);
+  static void FinishLookup(LeaderLookup& lookup);
+  // Returns a function that runs `step` at most once. The caller invokes it when an attempt
+  // completes, and a timer invokes it after the hedge delay or at `deadline`, whichever is earlier.
+  Step WithHedgeTimer(Instant deadline, Step step);
 
   static Status StatusOf(const pdpb::Error& error);
 
-  OnEnd end_;  // First, so that it goes last.
+  DestructionCallback on_destroyed_;  // Declared first, so that it is destroyed last.
   const PlacementOptions options_;
   const Clock& clock_;
   Executor& executor_;
   Connections connections_;
-  // On the executor:
-  std::uint64_t cluster_ = 0;         // Not known yet.
-  std::vector<std::string> members_;  // The endpoints first.
-  std::string leader_ = {};           // Empty: not known.
-  std::size_t first_ = 0;             // Of the members: whom the next look begins with.
-  std::weak_ptr<Look> look_ = {};     // The last one.
+  // The remaining fields are accessed only on the executor.
+  std::uint64_t cluster_id_ = 0;       // Zero until it is known.
+  std::vector<std::string> members_;   // The configured endpoints come first.
+  std::string leader_ = {};            // Empty if the leader is unknown.
+  std::size_t next_lookup_start_ = 0;  // Selects the member that the next lookup queries first.
+  std::weak_ptr<LeaderLookup> lookup_ = {};  // The most recent lookup.
 };
 
 template <class Response, class Request, class Check, class Done>
-void PlacementCalls::AskFor(const std::string& method, const std::string& what, Request request,
-                            Instant deadline, Check check, Done done) {
+void PlacementClient::CallLeader(const std::string& method, const std::string& what,
+                                 Request request, Instant deadline, Check check, Done done) {
   const auto shared = std::make_shared<Request>(std::move(request));
-  Ask({.method = method,
-       .what = what,
-       .deadline = deadline,
-       .encode =
-           [shared](std::uint64_t cluster) {
-             shared->mutable_header()->set_cluster_id(cluster);
-             return shared->SerializeAsString();
-           },
-       .take =
-           [check = std::move(check), done](const std::string& bytes) {
-             Response response;
-             if (!response.ParseFromString(bytes)) {
-               return Status(Code::kCorruption, "the answer of placement cannot be decoded");
-             }
-             if (Status status = StatusOf(response.header().error()); !status.ok()) return status;
-             if (Status status = check(response); !status.ok()) return status;
-             done(Result<Response>(std::move(response)));
-             return Status();
-           },
-       .fail = [done](Status status) { done(Result<Response>(std::move(status))); }});
+  Submit({.method = method,
+          .what = what,
+          .deadline = deadline,
+          .encode =
+              [shared](std::uint64_t cluster) {
+                shared->mutable_header()->set_cluster_id(cluster);
+                return shared->SerializeAsString();
+              },
+          .on_response =
+              [check = std::move(check), done](const std::string& bytes) {
+                Response response;
+                if (!response.ParseFromString(bytes)) {
+                  return Status(Code::kCorruption, "cannot parse placement's response");
+                }
+                if (Status status = StatusOf(response.header().error()); !status.ok())
+                  return status;
+                if (Status status = check(response); !status.ok()) return status;
+                done(Result<Response>(std::move(response)));
+                return Status();
+              },
+          .fail = [done](Status status) { done(Result<Response>(std::move(status))); }});
 }
 
 }  // namespace rutile::client

@@ -14,79 +14,82 @@
 namespace rutile::client {
 namespace {
 
-// In one request, which is one command of the region's log.
-constexpr std::size_t kMostPlaces = 64;
+// The limit for one request, which becomes one Raft command.
+constexpr std::size_t kMaxSplitKeys = 64;
 
 }  // namespace
 
-struct RegionCalls::Cutting {
-  std::set<std::string> left = {};
-  std::vector<std::string> sent = {};
+// The state of one SplitAt() call.
+struct RegionAdminClient::SplitJob {
+  std::set<std::string> remaining = {};
+  std::vector<std::string> sent = {};  // The split keys of the current request.
   Instant deadline = {};
-  Begun begun = {};
-  Status why = {};
+  RegionsByStartKey regions = {};
+  Status error = {};
   SplitDone done = {};
 };
 
-void RegionCalls::SplitAt(std::vector<std::string> places, SplitDone done) {
-  auto cutting = std::make_shared<Cutting>();
-  for (std::string& place : places) {
-    std::string_view rest = place;
-    const bool is_border = options().api == codec::ApiVersion::kV1 ||
-                           (codec::TakeMemcomparable(&rest) && rest.empty());
-    if (is_border && !place.empty()) {
-      cutting->left.insert(std::move(place));
+void RegionAdminClient::SplitAt(std::vector<std::string> split_keys, SplitDone done) {
+  auto job = std::make_shared<SplitJob>();
+  for (std::string& split_key : split_keys) {
+    std::string_view rest = split_key;
+    const bool is_valid = options().api == codec::ApiVersion::kV1 ||
+                          (codec::DecodeMemcomparable(&rest) && rest.empty());
+    if (is_valid && !split_key.empty()) {
+      job->remaining.insert(std::move(split_key));
     } else {
-      cutting->why = Status(Code::kInvalidArgument, "no region can begin at " + ShownKey(place));
+      job->error =
+          Status(Code::kInvalidArgument, "no region can begin at " + DisplayKey(split_key));
     }
   }
-  cutting->deadline = clock().Now() + options().timeout;
-  cutting->done = std::move(done);
-  executor().Post([self = Self(), cutting] { self->GoOn(cutting); });
+  job->deadline = clock().Now() + options().timeout;
+  job->done = std::move(done);
+  executor().Post([self = Self(), job] { self->SplitNextRegion(job); });
 }
 
-void RegionCalls::GoOn(const std::shared_ptr<Cutting>& cutting) {
-  if (cutting->left.empty()) return cutting->done(cutting->begun, cutting->why);
-  Where where{.method = "/tikvpb.Tikv/SplitRegion",
-              .key = *cutting->left.begin(),
-              .effect = Where::Effect::kWrite,
-              .deadline = cutting->deadline};
-  // Those of one region go together.
-  const auto fill = [cutting, api = options().api](const Route& route,
-                                                   kvrpcpb::SplitRegionRequest* request) {
+void RegionAdminClient::SplitNextRegion(const std::shared_ptr<SplitJob>& job) {
+  if (job->remaining.empty()) return job->done(job->regions, job->error);
+  RequestSpec where{.method = "/tikvpb.Tikv/SplitRegion",
+                    .key = *job->remaining.begin(),
+                    .effect = RequestSpec::Effect::kWrite,
+                    .deadline = job->deadline};
+  // All split keys of one region go into the same request.
+  const auto fill = [job, api = options().api](const Route& route,
+                                               kvrpcpb::SplitRegionRequest* request) {
     request->set_is_raw_kv(true);
     request->clear_split_keys();
-    cutting->sent.clear();
-    for (const std::string& place : cutting->left) {
-      if (!route.Contains(place) || cutting->sent.size() == kMostPlaces) break;
-      cutting->sent.push_back(place);
-      std::string_view rest = place;
-      // Stores of V2 encode what they get.
-      request->add_split_keys(
-          api == codec::ApiVersion::kV2 ? codec::TakeMemcomparable(&rest).value_or("") : place);
+    job->sent.clear();
+    for (const std::string& split_key : job->remaining) {
+      if (!route.Contains(split_key) || job->sent.size() == kMaxSplitKeys) break;
+      job->sent.push_back(split_key);
+      std::string_view rest = split_key;
+      // With API V2, the store applies the memcomparable encoding itself.
+      request->add_split_keys(api == codec::ApiVersion::kV2
+                                  ? codec::DecodeMemcomparable(&rest).value_or("")
+                                  : split_key);
     }
   };
   Run<kvrpcpb::SplitRegionResponse>(
       std::move(where), kvrpcpb::SplitRegionRequest(), fill,
-      [self = Self(), cutting](const Result<kvrpcpb::SplitRegionResponse>& response,
-                               const Route& /*route*/) {
+      [self = Self(), job](const Result<kvrpcpb::SplitRegionResponse>& response,
+                           const Route& /*route*/) {
         if (!response.ok()) {
-          cutting->why = response.status();
-          cutting->left.erase(cutting->left.begin());
+          job->error = response.status();
+          job->remaining.erase(job->remaining.begin());
         } else {
           for (const metapb::Region& region : response.value().regions()) {
-            if (cutting->left.contains(region.start_key())) {
-              cutting->begun[region.start_key()] = RegionId(region.id());
+            if (job->remaining.contains(region.start_key())) {
+              job->regions[region.start_key()] = RegionId(region.id());
             }
           }
-          for (const std::string& place : cutting->sent) cutting->left.erase(place);
+          for (const std::string& split_key : job->sent) job->remaining.erase(split_key);
         }
-        self->GoOn(cutting);
+        self->SplitNextRegion(job);
       });
 }
 
-void RegionCalls::TransferLeadership(const std::string& leader_address, RegionId region, PeerId to,
-                                     std::function<void(Status)> done) {
+void RegionAdminClient::TransferLeadership(const std::string& leader_address, RegionId region,
+                                           PeerId to, std::function<void(Status)> done) {
   TransferLeadershipRequest request;
   request.set_region_id(region.value());
   request.set_peer_id(to.value());

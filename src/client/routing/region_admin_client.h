@@ -13,29 +13,31 @@
 
 namespace rutile::client {
 
-// What is done to regions wherever they are led: for those who answer placement's calls. Safe from
-// any thread; callbacks run on the executor.
-class RegionCalls : public Operations {
+// Splits regions and transfers their leadership, on whichever stores lead them. The handlers of
+// placement's RPCs use it. Thread-safe; split callbacks run on the executor.
+class RegionAdminClient : public RegionRequestSender {
  public:
-  using Operations::executor;
-  using Operations::Operations;
+  using RegionRequestSender::executor;
+  using RegionRequestSender::RegionRequestSender;
 
   // Regions by where they begin.
-  using Begun = std::map<std::string, RegionId>;
-  // Cuts regions so that one begins at each of these places, which are as regions have their
-  // borders. Hands on those that do, and why others do not.
-  using SplitDone = UniqueFunction<void(const Begun&, const Status&)>;
-  void SplitAt(std::vector<std::string> places, SplitDone done);
-  // Has the leader of a region hand over to another peer. OK: it was asked.
+  using RegionsByStartKey = std::map<std::string, RegionId>;
+  // Splits regions so that one starts at each of `split_keys`, which are region keys (see
+  // KeyCodec). `done` receives the regions that start at those keys, and the last error if some
+  // keys failed.
+  using SplitDone = UniqueFunction<void(const RegionsByStartKey&, const Status&)>;
+  void SplitAt(std::vector<std::string> split_keys, SplitDone done);
+  // Asks the leader of a region to transfer leadership to peer `to`. OK means only that the leader
+  // accepted the request.
   void TransferLeadership(const std::string& leader_address, RegionId region, PeerId to,
                           std::function<void(Status)> done);
 
  private:
-  struct Cutting;
-  std::shared_ptr<RegionCalls> Self() {
-    return std::static_pointer_cast<RegionCalls>(shared_from_this());
+  struct SplitJob;
+  std::shared_ptr<RegionAdminClient> Self() {
+    return std::static_pointer_cast<RegionAdminClient>(shared_from_this());
   }
-  void GoOn(const std::shared_ptr<Cutting>& cutting);
+  void SplitNextRegion(const std::shared_ptr<SplitJob>& job);
 };
 
 }  // namespace rutile::client

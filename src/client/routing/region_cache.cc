@@ -7,21 +7,21 @@ namespace rutile::client {
 namespace {
 
 template <class Routes>
-auto Holder(Routes& routes, std::string_view key) {
+auto FindContaining(Routes& routes, std::string_view key) {
   auto it = routes.upper_bound(key);
   if (it == routes.begin()) return routes.end();
   --it;
   return it->second.Contains(key) ? it : routes.end();
 }
 
-// Of two that overlap.
-bool IsOlder(const Route& route, const Route& than) {
-  if (route.version != than.version) return route.version < than.version;
-  return route.region == than.region && route.conf_version < than.conf_version;
+// Compares the epochs of two overlapping routes.
+bool IsOlder(const Route& route, const Route& other) {
+  if (route.version != other.version) return route.version < other.version;
+  return route.region == other.region && route.conf_version < other.conf_version;
 }
 
-void KeepLeader(const Route& known, Route* route) {
-  const PeerId leader = known.peers[known.target].id;
+void KeepLeader(const Route& cached, Route* route) {
+  const PeerId leader = cached.peers[cached.target].id;
   for (std::size_t i = 0; i < route->peers.size(); ++i) {
     if (route->peers[i].id == leader) route->target = i;
   }
@@ -29,14 +29,14 @@ void KeepLeader(const Route& known, Route* route) {
 
 }  // namespace
 
-std::optional<Route> RouteCache::Find(std::string_view key) const {
+std::optional<Route> RegionCache::Find(std::string_view key) const {
   MutexLock lock(mutex_);
-  const auto it = Holder(by_start_, key);
+  const auto it = FindContaining(by_start_, key);
   if (it == by_start_.end()) return std::nullopt;
   return it->second;
 }
 
-std::optional<Route> RouteCache::FindBelow(std::string_view key) const {
+std::optional<Route> RegionCache::FindByEndKey(std::string_view key) const {
   MutexLock lock(mutex_);
   auto it = by_start_.lower_bound(key);
   if (it == by_start_.begin()) return std::nullopt;
@@ -45,7 +45,7 @@ std::optional<Route> RouteCache::FindBelow(std::string_view key) const {
   return route;
 }
 
-bool RouteCache::Put(Route route) {
+bool RegionCache::Put(Route route) {
   MutexLock lock(mutex_);
   auto first = by_start_.upper_bound(route.start_key);
   if (first != by_start_.begin() && std::prev(first)->second.Contains(route.start_key)) --first;
@@ -61,54 +61,54 @@ bool RouteCache::Put(Route route) {
   return true;
 }
 
-void RouteCache::Drop(const Route& asked) {
+void RegionCache::Invalidate(const Route& used) {
   MutexLock lock(mutex_);
-  by_start_.erase(asked.start_key);
+  by_start_.erase(used.start_key);
 }
 
-void RouteCache::DropIfSame(const Route& asked) {
+void RegionCache::InvalidateIfUnchanged(const Route& used) {
   MutexLock lock(mutex_);
-  const auto it = by_start_.find(asked.start_key);
+  const auto it = by_start_.find(used.start_key);
   if (it == by_start_.end()) return;
   const Route& now = it->second;
-  const bool is_same = now.region == asked.region && now.version == asked.version &&
-                       now.conf_version == asked.conf_version;
+  const bool is_same = now.region == used.region && now.version == used.version &&
+                       now.conf_version == used.conf_version;
   if (is_same) by_start_.erase(it);
 }
 
-void RouteCache::Redirect(const Route& asked, std::optional<PeerId> leader) {
+void RegionCache::SwitchPeer(const Route& used, std::optional<PeerId> leader) {
   MutexLock lock(mutex_);
-  const auto it = by_start_.find(asked.start_key);
+  const auto it = by_start_.find(used.start_key);
   if (it == by_start_.end()) return;
   Route& route = it->second;
   for (std::size_t i = 0; leader && i < route.peers.size(); ++i) {
     if (route.peers[i].id != *leader) continue;
     route.target = i;
-    route.passed = 0;
+    route.failed_peers = 0;
     return;
   }
-  const PeerId silent = asked.peers[asked.target].id;
-  if (route.peers[route.target].id != silent) return;
-  if (++route.passed == route.peers.size()) {
+  const PeerId failed = used.peers[used.target].id;
+  if (route.peers[route.target].id != failed) return;
+  if (++route.failed_peers == route.peers.size()) {
     by_start_.erase(it);
     return;
   }
   route.target = (route.target + 1) % route.peers.size();
 }
 
-std::optional<std::string> RouteCache::AddressOf(StoreId store) const {
+std::optional<std::string> RegionCache::AddressOf(StoreId store) const {
   MutexLock lock(mutex_);
   const auto it = addresses_.find(store);
   if (it == addresses_.end()) return std::nullopt;
   return it->second;
 }
 
-void RouteCache::SetAddress(StoreId store, std::string address) {
+void RegionCache::SetAddress(StoreId store, std::string address) {
   MutexLock lock(mutex_);
   addresses_[store] = std::move(address);
 }
 
-void RouteCache::ForgetAddress(StoreId store) {
+void RegionCache::InvalidateAddress(StoreId store) {
   MutexLock lock(mutex_);
   addresses_.erase(store);
 }

@@ -14,7 +14,7 @@
 
 namespace rutile::client {
 
-// A region as the client knows it, and whom it asks.
+// The client's view of a region, and the peer that requests go to.
 struct Route {
   struct Peer {
     PeerId id = {};
@@ -22,42 +22,43 @@ struct Route {
   };
   RegionId region = {};
   std::string start_key = {};
-  std::string end_key = {};  // Empty: no end.
+  std::string end_key = {};  // Empty means unbounded.
   std::uint64_t conf_version = 0;
   std::uint64_t version = 0;
   std::vector<Peer> peers = {};
-  std::size_t target = 0;  // The peer to ask: the leader, as far as is known.
-  bool has_leader = true;  // Else `target` is any.
-  std::size_t passed = 0;  // Peers in a row that did not serve.
+  std::size_t target = 0;        // The index of the peer to send to, normally the leader.
+  bool has_leader = true;        // If false, `target` is an arbitrary peer.
+  std::size_t failed_peers = 0;  // How many peers in a row have failed to serve a request.
 
   bool Contains(std::string_view key) const {
     return key >= start_key && (end_key.empty() || key < end_key);
   }
 };
 
-// What the client remembers of regions and of where stores are. Safe from any thread.
-class RouteCache {
+// Caches routes by key range, and store addresses by store ID. Cached ranges never overlap.
+// Thread-safe.
+class RegionCache {
  public:
   std::optional<Route> Find(std::string_view key) const;
-  // Of the keys right below `key`.
-  std::optional<Route> FindBelow(std::string_view key) const;
-  // In place of all that it overlaps, unless some of that is of a later time: who has told of it
-  // may be far behind. Returns whether it has its place. Where it has no leader the last known one
-  // is kept.
+  // Returns the route of the region that holds the keys just below `key`.
+  std::optional<Route> FindByEndKey(std::string_view key) const;
+  // Inserts `route` in place of all routes that it overlaps, and returns true. If one of them has a
+  // newer epoch, it changes nothing and returns false, because the route came from a stale source.
+  // If `route` has no leader, the cached leader is kept.
   bool Put(Route route);
-  // Forgets the region that begins where `asked` does.
-  void Drop(const Route& asked);
-  // Likewise, unless it was replaced meanwhile.
-  void DropIfSame(const Route& asked);
-  // Its target does not serve: directs further requests to the peer that is said to lead, or to the
-  // next in turn, unless somebody else has done so already. Forgets a region of which nobody
-  // serves: all its peers may be elsewhere by now.
-  void Redirect(const Route& asked, std::optional<PeerId> leader);
+  // Removes the route that has the same start key as `used`.
+  void Invalidate(const Route& used);
+  // Like Invalidate(), but only if the cached route still has the region ID and epoch of `used`.
+  void InvalidateIfUnchanged(const Route& used);
+  // Handles a failure of the target peer of `used`. Further requests go to `leader` if it is a
+  // cached peer. Otherwise they go to the next peer, unless another request has already switched.
+  // After all peers have failed, the route is removed, because they may all have moved.
+  void SwitchPeer(const Route& used, std::optional<PeerId> leader);
 
   std::optional<std::string> AddressOf(StoreId store) const;
   void SetAddress(StoreId store, std::string address);
-  // It is not there any more.
-  void ForgetAddress(StoreId store);
+  // Removes the address of a store that was not found there.
+  void InvalidateAddress(StoreId store);
 
  private:
   mutable Mutex mutex_;

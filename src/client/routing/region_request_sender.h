@@ -26,136 +26,146 @@ class Context;
 }
 namespace rutile::client {
 
-// Where a request goes.
-struct Where {
+// Describes how to route a request to a region, and when it may be retried.
+struct RequestSpec {
   enum class Effect : std::uint8_t {
-    kNone,   // A read.
-    kWrite,  // Twice is as good as once, as far as the caller does not mind.
-    kAtMostOnce,
+    kNone,        // A read.
+    kWrite,       // A write that may be repeated if the options allow it.
+    kAtMostOnce,  // A write that must not be repeated if it may have been executed.
   };
   std::string method = {};
-  std::string key = {};
-  bool below = false;  // To the region that holds the keys right below `key` (reverse scans).
+  std::string key = {};  // The region key that selects the region.
+  // Routes to the region that holds the keys just below `key`. Reverse scans use this.
+  bool is_end_key = false;
   Effect effect = Effect::kNone;
-  std::optional<Instant> deadline = {};  // When to give up, if that is before the options' timeout.
-  // Set before an answer is handed on when an attempt before it had none: that one may have been
-  // carried out, or may yet be.
-  std::shared_ptr<std::atomic<bool>> is_late = {};
-  // The caller sends less at a time when a store says that the request is too large, which is told
-  // by kResourceExhausted then.
-  bool is_parted = false;
+  // An optional deadline. It applies only if it is earlier than the timeout of the options.
+  std::optional<Instant> deadline = {};
+  // If not null, this is set to true before the result is delivered if any attempt got no response.
+  // Such an attempt may have been executed, or may still be.
+  std::shared_ptr<std::atomic<bool>> has_unanswered_attempt = {};
+  // Whether the caller can split the request. If so, a RaftEntryTooLarge error is reported as
+  // kResourceExhausted instead of kInvalidArgument.
+  bool can_split = false;
 };
 
-// Carries requests to the leader of their region: looks routes up at placement, tries again with
-// growing pauses, and learns from region errors.
+// Sends requests to the leader of their region, like its namesake in client-go. It looks up routes
+// in the region cache or loads them from placement, updates the cache from region errors, and
+// retries with exponential backoff.
 //
-// Internal to the room; used through RawClient. Safe from any thread.
-class Operations : public PlacementCalls {
+// Internal to this module, and the base of RawCore and TxnCore. Thread-safe.
+class RegionRequestSender : public PlacementClient {
  public:
-  Operations(const RawClientOptions& options, Connect connect, const Clock& clock,
-             Executor& executor);
+  RegionRequestSender(const RawClientOptions& options, Connect connect, const Clock& clock,
+                      Executor& executor);
 
-  // Sends `request`, whose context is set here, until it is answered without a region error, and
-  // hands on the answer with the route it came by. `fill` completes the request for a route.
+  // Sends `request` until it gets a response without a region error, fails permanently or times
+  // out. Before each attempt, it sets the request's context and calls `fill(route, &request)`.
+  // `done(result, route)` receives the result and the route that was used.
   template <class Response, class Request, class Fill, class Done>
-  void Run(Where where, Request request, Fill fill, Done done);
+  void Run(RequestSpec spec, Request request, Fill fill, Done done);
   template <class Response, class Request, class Done>
-  void Run(Where where, Request request, Done done) {
+  void Run(RequestSpec spec, Request request, Done done) {
     Run<Response>(
-        std::move(where), std::move(request), [](const Route&, Request*) {}, std::move(done));
+        std::move(spec), std::move(request), [](const Route&, Request*) {}, std::move(done));
   }
 
  protected:
   const RawClientOptions& options() const { return options_; }
-  const RouteCache& routes() const { return routes_; }
+  const RegionCache& routes() const { return routes_; }
 
  private:
-  // What the untyped part of an attempt calls.
-  struct Attempt {
-    Where where;
+  // The state of one request across all its attempts. The callbacks hide its message types.
+  struct RequestState {
+    RequestSpec spec;
     Instant began = {};
     Instant deadline = {};
     Duration backoff = {};
     Status last_error;
-    // The last answer has said where the region is by now: that one is asked without a pause,
-    // unless the one before was told likewise.
-    bool is_told = false;
-    bool was_told = false;
-    std::string last_answer;  // What a store has said last of why it does not serve the request.
-    bool before = false;   // The region that begins at the key is known: the one before is wanted.
-    bool unknown = false;  // An attempt may have been carried out.
-    bool asks_leader = false;  // Also where followers might be asked.
-    // Encodes the request for a route; a read for its leader if that is asked.
-    std::function<std::string(const Route&, bool asks_leader)> encode;
-    // Takes the answer in; false when it carries a region error, which is copied out.
+    // Whether the last region error, and the one before it, named a new leader or new regions. A
+    // retry that follows such a hint skips the backoff, unless the previous retry had a hint too.
+    bool has_hint = false;
+    bool had_hint = false;
+    std::string last_region_error;  // The message of the last region error.
+    // The region that starts at the key has been found, and the one before it is needed.
+    bool wants_prev_region = false;
+    bool may_have_executed = false;  // Some attempt has an unknown outcome.
+    bool leader_only = false;        // Overrides follower reads after a region error.
+    // Serializes the request for a route. `leader_only` turns off replica reads and stale reads.
+    std::function<std::string(const Route&, bool leader_only)> encode;
+    // Parses a response and delivers the result. If the response has a region error, it stores that
+    // error and returns false instead.
     std::function<bool(const std::string& bytes, const Route&, errorpb::Error*)> decode;
     std::function<void(Status, const Route&)> fail;
   };
 
-  void Start(const std::shared_ptr<Attempt>& attempt);
-  void LookUp(const std::shared_ptr<Attempt>& attempt);
-  void OnRegion(const std::shared_ptr<Attempt>& attempt, Route route);
-  // Sends it to the route's target, once it is known where that is.
-  void SendTo(const std::shared_ptr<Attempt>& attempt, const Route& route);
-  void Send(const std::shared_ptr<Attempt>& attempt, const Route& route,
+  void Start(const std::shared_ptr<RequestState>& state);
+  void LoadRegion(const std::shared_ptr<RequestState>& state);
+  void OnRegionLoaded(const std::shared_ptr<RequestState>& state, Route route);
+  // Sends the request to the route's target peer, after loading its store's address if necessary.
+  void ResolveStoreAndSend(const std::shared_ptr<RequestState>& state, const Route& route);
+  void Send(const std::shared_ptr<RequestState>& state, const Route& route,
             const std::string& address);
-  void OnFailed(const std::shared_ptr<Attempt>& attempt, const Route& route, Status status);
-  // An attempt has no answer, or one that says that nobody knows.
-  static void Lose(Attempt& attempt);
-  // Fails with what the server has said of the call itself. That concerns this attempt only.
-  void Refused(Attempt& attempt, Status status, const Route& route);
-  // Pauses and starts again; fails when the time is up.
-  void Retry(const std::shared_ptr<Attempt>& attempt, Status why);
-  // Learns from a region error. A status if the request can never succeed or must not be repeated.
-  std::optional<Status> Learn(Attempt& attempt, const Route& asked, const errorpb::Error& error);
-  // Whether it may be sent again when the outcome of an attempt is unknown.
-  bool IsRepeatable(const Where& where) const;
-  void SetContext(const Where& where, const Route& route, kvrpcpb::Context* context) const;
-  std::optional<Route> Known(const Where& where) const;
-  // The peer that is asked: of a read that any may serve, each in turn.
-  void ChooseTarget(const Attempt& attempt, Route* route);
+  void OnSendFailed(const std::shared_ptr<RequestState>& state, const Route& route, Status status);
+  // Records that an attempt got no response, or an UndeterminedResult error.
+  static void MarkOutcomeUnknown(RequestState& state);
+  // Fails the request with a non-retryable error. That error describes only the last attempt, so a
+  // write fails with kDeadlineExceeded if an earlier attempt may have been executed.
+  void FailPermanently(RequestState& state, Status status, const Route& route);
+  // Starts another attempt after a backoff, or fails the request if its deadline would pass.
+  void Retry(const std::shared_ptr<RequestState>& state, Status why);
+  // Updates the region cache from a region error. Returns an error if the request can never succeed
+  // or must not be retried.
+  std::optional<Status> OnRegionError(RequestState& state, const Route& used,
+                                      const errorpb::Error& error);
+  // Returns whether the request may be retried after an attempt with an unknown outcome.
+  bool IsRepeatable(const RequestSpec& spec) const;
+  void SetContext(const RequestSpec& spec, const Route& route, kvrpcpb::Context* context) const;
+  std::optional<Route> FindCachedRoute(const RequestSpec& spec) const;
+  // Picks the target peer round-robin for a follower read. Other requests keep the route's target.
+  void ChooseTarget(const RequestState& state, Route* route);
 
-  std::shared_ptr<Operations> Self() {
-    return std::static_pointer_cast<Operations>(shared_from_this());
+  std::shared_ptr<RegionRequestSender> Self() {
+    return std::static_pointer_cast<RegionRequestSender>(shared_from_this());
   }
 
   const RawClientOptions options_;
-  RouteCache routes_;
-  std::atomic<std::size_t> turn_ = 0;
+  RegionCache routes_;
+  std::atomic<std::size_t> next_replica_ = 0;  // The round-robin counter for follower reads.
 };
 
 template <class Response, class Request, class Fill, class Done>
-void Operations::Run(Where where, Request request, Fill fill, Done done) {
-  auto attempt = std::make_shared<Attempt>();
-  attempt->where = std::move(where);
-  attempt->began = clock().Now();
-  attempt->deadline = attempt->began + options_.timeout;
-  if (attempt->where.deadline) {
-    attempt->deadline = std::min(attempt->deadline, *attempt->where.deadline);
+void RegionRequestSender::Run(RequestSpec spec, Request request, Fill fill, Done done) {
+  auto state = std::make_shared<RequestState>();
+  state->spec = std::move(spec);
+  state->began = clock().Now();
+  state->deadline = state->began + options_.timeout;
+  if (state->spec.deadline) {
+    state->deadline = std::min(state->deadline, *state->spec.deadline);
   }
-  attempt->backoff = options_.backoff_min;
+  state->backoff = options_.backoff_min;
   auto shared = std::make_shared<Request>(std::move(request));
   auto shared_done = std::make_shared<Done>(std::move(done));
-  attempt->encode = [this, where = attempt->where, shared, fill = std::move(fill)](
-                        const Route& route, bool asks_leader) {
-    SetContext(where, route, shared->mutable_context());
+  state->encode = [this, spec = state->spec, shared, fill = std::move(fill)](const Route& route,
+                                                                             bool leader_only) {
+    SetContext(spec, route, shared->mutable_context());
     fill(route, shared.get());
-    if (asks_leader) {
+    if (leader_only) {
       shared->mutable_context()->set_replica_read(false);
       shared->mutable_context()->set_stale_read(false);
     }
     return shared->SerializeAsString();
   };
-  attempt->decode = [shared_done](const std::string& bytes, const Route& route,
-                                  errorpb::Error* error) {
+  state->decode = [shared_done](const std::string& bytes, const Route& route,
+                                errorpb::Error* error) {
     Response response;
     if (!response.ParseFromString(bytes)) {
-      (*shared_done)(Status(Code::kCorruption, "the server's answer cannot be decoded"), route);
+      (*shared_done)(Status(Code::kCorruption, "cannot parse the store's response"), route);
       return true;
     }
     if constexpr (requires { response.region_error(); }) {
       if (response.has_region_error()) {
-        // Dependent on Response, so that this header does without the messages' own.
+        // This type depends on Response, so this header need not include the generated protobuf
+        // headers.
         using Error = std::decay_t<decltype(response.region_error())>;
         static_cast<Error*>(error)->Swap(response.mutable_region_error());
         return false;
@@ -164,10 +174,10 @@ void Operations::Run(Where where, Request request, Fill fill, Done done) {
     (*shared_done)(std::move(response), route);
     return true;
   };
-  attempt->fail = [shared_done](Status status, const Route& route) {
+  state->fail = [shared_done](Status status, const Route& route) {
     (*shared_done)(std::move(status), route);
   };
-  Start(attempt);
+  Start(state);
 }
 
 }  // namespace rutile::client

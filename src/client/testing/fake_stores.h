@@ -24,38 +24,46 @@
 
 namespace rutile::client {
 
-// Two regions, of keys below and from "m" on, each with a peer on a store of its own: "s1", "s2".
-// Stores answer as a test says, and otherwise that all is well; reads find `data`, and who looks
-// for locks finds `locks` until they are resolved. Placement has one member.
+// A fake cluster for transaction tests. It has two regions, split at "m", each with one peer on its
+// own store ("s1" and "s2"), and one placement member.
+//
+// A store returns the replies that the test has queued, and otherwise succeeds. Reads return
+// `data`, and lock scans return `locks` until they are resolved. Not thread-safe.
 class FakeStores {
  public:
-  // What comes back: no answer, an error of the region, or an encoded response.
-  using Answer = std::variant<Status, errorpb::Error, std::string>;
+  // A scripted reply: a transport error, a region error or a serialized response.
+  using Reply = std::variant<Status, errorpb::Error, std::string>;
 
-  std::map<std::string, std::deque<Answer>> answers = {};  // By method; the first comes first.
+  std::map<std::string, std::deque<Reply>> replies = {};  // A FIFO queue for each method.
   std::map<std::string, std::string> data = {};
-  std::vector<std::string> calls = {};  // "KvPrewrite a b", with the keys; "ts" for timestamps.
-  std::map<std::string, kvrpcpb::LockInfo> locks = {};  // By key.
+  // The calls received, with their keys, as in "KvPrewrite a b". A TSO request appears as "ts".
+  std::vector<std::string> calls = {};
+  std::map<std::string, kvrpcpb::LockInfo> locks = {};  // Indexed by key.
   std::uint64_t safe_point = 0;
-  std::map<std::string, std::uint64_t> services = {};  // Their safe points.
-  std::map<std::string, std::string> last = {};        // By method: the last request, encoded.
-  std::uint64_t clock_ms = 1000;                       // Of placement: physical part.
-  std::uint64_t count = 0;
-  bool one_region = false;  // For whom placement is asked.
+  std::map<std::string, std::uint64_t> services = {};  // The safe point of each service.
+  std::map<std::string, std::string> last = {};  // The last serialized request of each method.
+  std::uint64_t clock_ms = 1000;                 // The physical part of the TSO.
+  std::uint64_t count = 0;                       // The logical part of the TSO.
+  bool one_region = false;                       // Makes placement report one region for all keys.
   StrictPlacement placement = {};
-  std::size_t max_request_bytes = std::size_t{8} << 20;  // What a region's log takes at once.
-  std::size_t max_answer_bytes = std::size_t{64} << 20;
+  std::size_t max_request_bytes = std::size_t{8} << 20;  // The size limit of a Raft entry.
+  std::size_t max_response_bytes = std::size_t{64} << 20;
 
+  // Returns a factory for channels to this fake, which must outlive them.
   Connect Connector() {
-    return [this](const std::string& address) { return std::make_unique<Line>(*this, address); };
+    return [this](const std::string& address) {
+      return std::make_unique<FakeChannel>(*this, address);
+    };
   }
+  // Allocates a TSO timestamp.
   std::uint64_t Now() { return (clock_ms << 18) + ++count; }
+  // Returns region 1, which is below "m", or region 2. Its peer is on the store with the same id.
   metapb::Region Region(int which) const {
     metapb::Region region;
     region.set_id(static_cast<std::uint64_t>(which));
     region.mutable_region_epoch()->set_version(one_region ? 1 : 2);
-    if (which == 1 && !one_region) region.set_end_key(Border());
-    if (which == 2) region.set_start_key(Border());
+    if (which == 1 && !one_region) region.set_end_key(Boundary());
+    if (which == 2) region.set_start_key(Boundary());
     metapb::Peer* peer = region.add_peers();
     peer->set_id(static_cast<std::uint64_t>(10 + which));
     peer->set_store_id(static_cast<std::uint64_t>(which));
@@ -63,21 +71,22 @@ class FakeStores {
   }
 
  private:
-  static std::string Border() { return codec::EncodeMemcomparable("m"); }
+  static std::string Boundary() { return codec::EncodeMemcomparable("m"); }
 
-  class Line final : public Channel {
+  class FakeChannel final : public Channel {
    public:
-    Line(FakeStores& stores, std::string address) : stores_(stores), address_(std::move(address)) {}
+    FakeChannel(FakeStores& stores, std::string address)
+        : stores_(stores), address_(std::move(address)) {}
     void Call(std::string method, std::string request, Duration, Callback done) override {
       const std::string name = method.substr(method.rfind('/') + 1);
       if (method.starts_with("/pdpb.PD/") &&
-          stores_.placement.Ends(address_, method, request, done)) {
+          stores_.placement.Intercept(address_, method, request, done)) {
         return;
       }
-      if (name == "Tso") return stores_.GiveTimestamp(done);
-      if (name == "GetRegion") return stores_.GiveRegion(request, done);
-      if (name == "GetPrevRegion") return stores_.GiveBefore(done);
-      if (name == "GetStore") return stores_.GiveStore(request, done);
+      if (name == "Tso") return stores_.ServeTso(done);
+      if (name == "GetRegion") return stores_.ServeGetRegion(request, done);
+      if (name == "GetPrevRegion") return stores_.ServeGetPrevRegion(done);
+      if (name == "GetStore") return stores_.ServeGetStore(request, done);
       if (name.ends_with("SafePoint")) return stores_.ServeSafePoint(name, request, done);
       stores_.Serve(name, request, done);
     }
@@ -87,7 +96,7 @@ class FakeStores {
     const std::string address_;
   };
 
-  void GiveTimestamp(const Channel::Callback& done) {
+  void ServeTso(const Channel::Callback& done) {
     calls.emplace_back("ts");
     pdpb::TsoResponse response;
     const std::uint64_t now = Now();
@@ -95,22 +104,22 @@ class FakeStores {
     response.mutable_timestamp()->set_logical(static_cast<std::int64_t>(now & ((1 << 18) - 1)));
     done({}, response.SerializeAsString());
   }
-  void GiveRegion(const std::string& bytes, const Channel::Callback& done) const {
+  void ServeGetRegion(const std::string& bytes, const Channel::Callback& done) const {
     pdpb::GetRegionRequest request;
     EXPECT_TRUE(request.ParseFromString(bytes));
     pdpb::GetRegionResponse response;
-    *response.mutable_region() = Region(request.region_key() < Border() || one_region ? 1 : 2);
+    *response.mutable_region() = Region(request.region_key() < Boundary() || one_region ? 1 : 2);
     *response.mutable_leader() = response.region().peers(0);
     done({}, response.SerializeAsString());
   }
-  // The region below the border.
-  void GiveBefore(const Channel::Callback& done) const {
+  // Returns the region below the boundary.
+  void ServeGetPrevRegion(const Channel::Callback& done) const {
     pdpb::GetRegionResponse response;
     *response.mutable_region() = Region(1);
     *response.mutable_leader() = response.region().peers(0);
     done({}, response.SerializeAsString());
   }
-  static void GiveStore(const std::string& bytes, const Channel::Callback& done) {
+  static void ServeGetStore(const std::string& bytes, const Channel::Callback& done) {
     pdpb::GetStoreRequest request;
     EXPECT_TRUE(request.ParseFromString(bytes));
     pdpb::GetStoreResponse response;
@@ -122,7 +131,7 @@ class FakeStores {
                       const Channel::Callback& done) {
     calls.push_back(name);
     last[name] = bytes;
-    std::deque<Answer>& prepared = answers[name];
+    std::deque<Reply>& prepared = replies[name];
     if (!prepared.empty()) {
       const Status status = std::get<Status>(prepared.front());
       prepared.pop_front();
@@ -192,22 +201,22 @@ class FakeStores {
     ASSERT_TRUE(request.ParseFromString(bytes));
     calls.push_back(name + KeysOf(request));
     last[name] = bytes;
-    std::deque<Answer>& prepared = answers[name];
+    std::deque<Reply>& prepared = replies[name];
     Response response;
     if (!prepared.empty()) {
-      const Answer answer = std::move(prepared.front());
+      const Reply reply = std::move(prepared.front());
       prepared.pop_front();
-      if (const auto* status = std::get_if<Status>(&answer)) return done(*status, {});
-      if (const auto* encoded = std::get_if<std::string>(&answer)) return done({}, *encoded);
-      *response.mutable_region_error() = std::get<errorpb::Error>(answer);
+      if (const auto* status = std::get_if<Status>(&reply)) return done(*status, {});
+      if (const auto* encoded = std::get_if<std::string>(&reply)) return done({}, *encoded);
+      *response.mutable_region_error() = std::get<errorpb::Error>(reply);
     } else if (bytes.size() > max_request_bytes) {
       response.mutable_region_error()->mutable_raft_entry_too_large()->set_region_id(1);
     } else {
-      Act(request, &response);
+      Execute(request, &response);
     }
     const std::string encoded = response.SerializeAsString();
-    if (encoded.size() <= max_answer_bytes) return done({}, encoded);
-    done(Status(Code::kResourceExhausted, "a message larger than is taken"), {});
+    if (encoded.size() <= max_response_bytes) return done({}, encoded);
+    done(Status(Code::kResourceExhausted, "the message is too large"), {});
   }
   template <class Request>
   static std::string KeysOf(const Request& request) {
@@ -225,8 +234,9 @@ class FakeStores {
     }
     return text;
   }
+  // Fills in the default response to a request that has no scripted reply.
   template <class Request, class Response>
-  void Act(const Request& request, Response* response) {
+  void Execute(const Request& request, Response* response) {
     if constexpr (std::is_same_v<Request, kvrpcpb::BatchGetRequest>) {
       for (const std::string& key : request.keys()) {
         if (data.contains(key)) Add(key, response->add_pairs());
@@ -238,7 +248,7 @@ class FakeStores {
         response->add_not_founds(found == data.end());
       }
     } else if constexpr (std::is_same_v<Request, kvrpcpb::ScanRequest>) {
-      if (request.reverse()) return ScanDown(request, response);
+      if (request.reverse()) return ReverseScan(request, response);
       for (auto it = data.lower_bound(request.start_key()); it != data.end(); ++it) {
         if (!request.end_key().empty() && it->first >= request.end_key()) break;
         if (request.context().region_id() == 1 && it->first >= "m") break;
@@ -261,8 +271,8 @@ class FakeStores {
       }
     }
   }
-  void ScanDown(const kvrpcpb::ScanRequest& request, kvrpcpb::ScanResponse* response) const {
-    // An empty start is the lowest key in TiKV, also of a scan that goes down.
+  void ReverseScan(const kvrpcpb::ScanRequest& request, kvrpcpb::ScanResponse* response) const {
+    // In TiKV, an empty start key is the lowest key, even in a reverse scan.
     auto it = data.lower_bound(request.start_key());
     while (it != data.begin() && response->pairs_size() < static_cast<int>(request.limit())) {
       --it;

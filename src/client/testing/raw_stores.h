@@ -21,35 +21,38 @@
 
 namespace rutile::client {
 
-// Two regions of raw keys, below and from "m" on, on stores "s1" and "s2", that have limits as
-// servers do: of a request that is to be written, and of an answer.
+// A fake cluster for raw key tests. It has two regions, split at "m", on stores "s1" and "s2". Like
+// real stores, they limit the size of writes and of responses. Not thread-safe.
 class RawStores {
  public:
   std::map<std::string, std::string> data = {};
   std::size_t max_entry_bytes = 8u << 20;
-  std::size_t max_answer_bytes = 64u << 20;
+  std::size_t max_response_bytes = 64u << 20;
   std::uint32_t max_scan_pairs = 100'000;
-  // What became of the requests: "RawScan 16" with the number of pairs that were asked for or
-  // brought, or "too large".
+  // A log of the requests. Each entry is "too large", or the method with the number of pairs that
+  // were requested or written, as in "RawScan 16".
   std::vector<std::string> calls = {};
-  std::size_t largest_answer = 0;
-  // By call, from the first on; those that are OK are served.
+  std::size_t largest_response = 0;
+  // The outcomes of the next calls, in order. A call whose outcome is OK is served normally.
   std::deque<Status> outcomes = {};
 
   StrictPlacement placement = {};
 
   Connect Connector() {
-    return [this](const std::string& address) { return std::make_unique<Line>(*this, address); };
+    return [this](const std::string& address) {
+      return std::make_unique<FakeChannel>(*this, address);
+    };
   }
 
  private:
-  class Line final : public Channel {
+  class FakeChannel final : public Channel {
    public:
-    Line(RawStores& stores, std::string address) : stores_(stores), address_(std::move(address)) {}
+    FakeChannel(RawStores& stores, std::string address)
+        : stores_(stores), address_(std::move(address)) {}
     void Call(std::string method, std::string request, Duration, Callback done) override {
       const std::string name = method.substr(method.rfind('/') + 1);
       if (!method.starts_with("/pdpb.PD/")) return stores_.Serve(name, request, done);
-      if (stores_.placement.Ends(address_, method, request, done)) return;
+      if (stores_.placement.Intercept(address_, method, request, done)) return;
       ServePlacement(name, request, done);
     }
 
@@ -91,35 +94,35 @@ class RawStores {
       if (!outcome.ok()) return done(outcome, {});
     }
     if (name == "RawScan") {
-      Answer<kvrpcpb::RawScanRequest, kvrpcpb::RawScanResponse>(name, bytes, done);
+      Respond<kvrpcpb::RawScanRequest, kvrpcpb::RawScanResponse>(name, bytes, done);
     } else if (name == "RawBatchGet") {
-      Answer<kvrpcpb::RawBatchGetRequest, kvrpcpb::RawBatchGetResponse>(name, bytes, done);
+      Respond<kvrpcpb::RawBatchGetRequest, kvrpcpb::RawBatchGetResponse>(name, bytes, done);
     } else if (name == "RawBatchPut") {
-      Answer<kvrpcpb::RawBatchPutRequest, kvrpcpb::RawBatchPutResponse>(name, bytes, done);
+      Respond<kvrpcpb::RawBatchPutRequest, kvrpcpb::RawBatchPutResponse>(name, bytes, done);
     } else {
       ASSERT_EQ(name, "RawBatchDelete");
-      Answer<kvrpcpb::RawBatchDeleteRequest, kvrpcpb::RawBatchDeleteResponse>(name, bytes, done);
+      Respond<kvrpcpb::RawBatchDeleteRequest, kvrpcpb::RawBatchDeleteResponse>(name, bytes, done);
     }
   }
 
   template <class Request, class Response>
-  void Answer(const std::string& name, const std::string& bytes, const Channel::Callback& done) {
+  void Respond(const std::string& name, const std::string& bytes, const Channel::Callback& done) {
     Request request;
     ASSERT_TRUE(request.ParseFromString(bytes));
     Response response;
-    const std::size_t pairs = Act(request, bytes.size(), &response);
-    const std::string answer = response.SerializeAsString();
-    if (answer.size() > max_answer_bytes) {
+    const std::size_t pairs = Execute(request, bytes.size(), &response);
+    const std::string encoded = response.SerializeAsString();
+    if (encoded.size() > max_response_bytes) {
       calls.emplace_back("too large");
-      return done(Status(Code::kResourceExhausted, "a message larger than is taken"), {});
+      return done(Status(Code::kResourceExhausted, "the message is too large"), {});
     }
-    largest_answer = std::max(largest_answer, answer.size());
+    largest_response = std::max(largest_response, encoded.size());
     calls.push_back(response.has_region_error() ? "too large" : name + " " + std::to_string(pairs));
-    done({}, answer);
+    done({}, encoded);
   }
 
-  std::size_t Act(const kvrpcpb::RawScanRequest& request, std::size_t /*bytes*/,
-                  kvrpcpb::RawScanResponse* response) const {
+  std::size_t Execute(const kvrpcpb::RawScanRequest& request, std::size_t /*bytes*/,
+                      kvrpcpb::RawScanResponse* response) const {
     if (request.limit() > max_scan_pairs) {
       response->add_kvs()->mutable_error()->set_abort("a scan of too many pairs");
       return request.limit();
@@ -132,7 +135,7 @@ class RawStores {
     };
     const auto is_full = [&] { return response->kvs_size() == static_cast<int>(request.limit()); };
     if (request.reverse()) {
-      // An empty start is the lowest key in TiKV, also of a scan that goes down.
+      // In TiKV, an empty start key is the lowest key, even in a reverse scan.
       auto it = data.lower_bound(request.start_key());
       while (it != data.begin() && !is_full() && (--it)->first >= request.end_key() &&
              (it->first >= "m") == is_upper) {
@@ -147,8 +150,8 @@ class RawStores {
     }
     return request.limit();
   }
-  std::size_t Act(const kvrpcpb::RawBatchGetRequest& request, std::size_t /*bytes*/,
-                  kvrpcpb::RawBatchGetResponse* response) const {
+  std::size_t Execute(const kvrpcpb::RawBatchGetRequest& request, std::size_t /*bytes*/,
+                      kvrpcpb::RawBatchGetResponse* response) const {
     for (const std::string& key : request.keys()) {
       EXPECT_EQ(key >= "m", request.context().region_id() == 2);
       const auto found = data.find(key);
@@ -160,25 +163,25 @@ class RawStores {
     return static_cast<std::size_t>(request.keys_size());
   }
   template <class Response>
-  bool IsEntry(std::size_t bytes, Response* response) const {
+  bool CheckEntrySize(std::size_t bytes, Response* response) const {
     if (bytes > max_entry_bytes) {
       response->mutable_region_error()->set_message("the entry is too large");
       response->mutable_region_error()->mutable_raft_entry_too_large()->set_entry_size(bytes);
     }
     return bytes <= max_entry_bytes;
   }
-  std::size_t Act(const kvrpcpb::RawBatchPutRequest& request, std::size_t bytes,
-                  kvrpcpb::RawBatchPutResponse* response) {
-    if (!IsEntry(bytes, response)) return 0;
+  std::size_t Execute(const kvrpcpb::RawBatchPutRequest& request, std::size_t bytes,
+                      kvrpcpb::RawBatchPutResponse* response) {
+    if (!CheckEntrySize(bytes, response)) return 0;
     for (const kvrpcpb::KvPair& pair : request.pairs()) {
       EXPECT_EQ(pair.key() >= "m", request.context().region_id() == 2);
       data[pair.key()] = pair.value();
     }
     return static_cast<std::size_t>(request.pairs_size());
   }
-  std::size_t Act(const kvrpcpb::RawBatchDeleteRequest& request, std::size_t bytes,
-                  kvrpcpb::RawBatchDeleteResponse* response) {
-    if (!IsEntry(bytes, response)) return 0;
+  std::size_t Execute(const kvrpcpb::RawBatchDeleteRequest& request, std::size_t bytes,
+                      kvrpcpb::RawBatchDeleteResponse* response) {
+    if (!CheckEntrySize(bytes, response)) return 0;
     for (const std::string& key : request.keys()) data.erase(key);
     return static_cast<std::size_t>(request.keys_size());
   }

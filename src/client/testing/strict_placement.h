@@ -13,24 +13,25 @@
 
 namespace rutile::client {
 
-// What PD asks of every request, whatever it is about, in PD's own words: it names the cluster, and
-// is sent to the member that leads. Only who that is anybody may ask, of any member.
+// Enforces what PD requires of every request, with PD's error messages: it must carry the cluster
+// ID and go to the leader. Only GetMembers is exempt. Not thread-safe.
 class StrictPlacement {
  public:
   static constexpr std::uint64_t kCluster = 7001;
 
   std::vector<std::string> members = {"s1"};
-  std::string leader = "s1";            // Empty: nobody leads.
-  std::set<std::string> silent = {};    // Take calls and answer nothing.
-  std::vector<std::string> asked = {};  // "GetMembers s1".
+  std::string leader = "s1";                // Empty means that there is no leader.
+  std::set<std::string> unresponsive = {};  // These members accept calls and never respond.
+  std::vector<std::string> received = {};   // A log of calls, as in "GetMembers s1".
   std::vector<Channel::Callback> unanswered = {};
 
-  // Whether a call to `address` ends here.
-  bool Ends(const std::string& address, const std::string& method, const std::string& bytes,
-            const Channel::Callback& done) {
+  // Returns true if it has handled, rejected or swallowed the call to `address`. Otherwise the
+  // caller must serve it.
+  bool Intercept(const std::string& address, const std::string& method, const std::string& bytes,
+                 const Channel::Callback& done) {
     const std::string name = method.substr(method.rfind('/') + 1);
-    asked.push_back(name + " " + address);
-    if (silent.contains(address)) {
+    received.push_back(name + " " + address);
+    if (unresponsive.contains(address)) {
       unanswered.push_back(done);
       return true;
     }
@@ -42,7 +43,7 @@ class StrictPlacement {
       done(Status(Code::kUnavailable, "not leader"), {});
       return true;
     }
-    // Every request has its header in the same place.
+    // All requests have their header in the same field, so any request type can parse it.
     pdpb::GetMembersRequest any;
     EXPECT_TRUE(any.ParseFromString(bytes)) << method;
     if (any.header().cluster_id() == kCluster) return false;

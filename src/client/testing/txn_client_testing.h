@@ -38,7 +38,7 @@ inline std::string ReadLocked(const kvrpcpb::LockInfo& lock) {
   return response.SerializeAsString();
 }
 
-// Transactions of a client that has two fake stores.
+// A fixture with a TxnClient that is connected to FakeStores.
 class TxnClientTest : public WithFakeStores {
  protected:
   void SetUp() override { Connect({}); }
@@ -46,13 +46,13 @@ class TxnClientTest : public WithFakeStores {
     options.endpoints = {"s1"};
     client_ = std::make_unique<TxnClient>(options, stores_.Connector(), clock_, random_, executor_);
   }
-  // Runs until the answer is there, or a minute.
+  // Runs the simulation until the result arrives, for at most a minute.
   template <class T, class Start>
   TxnResult<T> Await(Start start) {
-    auto answer = std::make_shared<std::optional<TxnResult<T>>>();
-    start([answer](TxnResult<T> result) { *answer = std::move(result); });
-    EXPECT_TRUE(world_.RunUntil([&] { return answer->has_value(); }, Seconds(60)));
-    return answer->value_or(TxnError{.message = "no answer"});
+    auto outcome = std::make_shared<std::optional<TxnResult<T>>>();
+    start([outcome](TxnResult<T> result) { *outcome = std::move(result); });
+    EXPECT_TRUE(world_.RunUntil([&] { return outcome->has_value(); }, Seconds(60)));
+    return outcome->value_or(TxnError{.message = "no result"});
   }
   std::shared_ptr<Transaction> Begin() {
     auto begun =
@@ -61,7 +61,7 @@ class TxnClientTest : public WithFakeStores {
         });
     return std::get<std::shared_ptr<Transaction>>(begun);
   }
-  // "committed", or the error.
+  // Returns "committed" or the name of the error code.
   std::string Commit(Transaction& transaction) {
     const auto result =
         Await<Timestamp>([&](TxnDone<Timestamp> done) { transaction.Commit(std::move(done)); });
@@ -79,7 +79,7 @@ class TxnClientTest : public WithFakeStores {
     if (const auto* error = std::get_if<TxnError>(&result)) return ToString(*error);
     return std::get<std::optional<std::string>>(result).value_or("absent");
   }
-  // By either scan: "key=value " and so on.
+  // Runs Scan or ReverseScan, and formats each pair as "key=value ".
   std::string Scanned(Transaction& transaction,
                       void (Transaction::*scan)(const std::string&, const std::string&, std::size_t,
                                                 TxnDone<std::vector<Transaction::Pair>>),
@@ -98,10 +98,10 @@ class TxnClientTest : public WithFakeStores {
     stores_.calls.clear();
     return transaction;
   }
-  // What goes on in the background comes to its end.
+  // Lets background work finish.
   void Settle() { world_.RunFor(Seconds(60)); }
 
-  // What most tests are about.
+  // Most tests are about two-phase commit.
   TransactionOptions options_ = {.use_async_commit = false, .try_one_phase = false};
   std::unique_ptr<TxnClient> client_;
   TxnError error_;

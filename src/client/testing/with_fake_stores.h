@@ -16,7 +16,7 @@
 
 namespace rutile::client {
 
-// A test of a client that has these stores, in a world of its own.
+// A fixture that provides FakeStores and a simulated clock and executor.
 class WithFakeStores : public ::testing::Test {
  protected:
   template <class Request>
@@ -39,7 +39,7 @@ inline errorpb::Error Busy() {
   return error;
 }
 
-inline Status Lost() { return Status(Code::kUnavailable, "the connection broke"); }
+inline Status ConnectionLost() { return Status(Code::kUnavailable, "the connection broke"); }
 
 inline kvrpcpb::LockInfo LockOf(const std::string& key, std::uint64_t start, std::uint64_t ttl_ms) {
   kvrpcpb::LockInfo lock;
@@ -50,7 +50,8 @@ inline kvrpcpb::LockInfo LockOf(const std::string& key, std::uint64_t start, std
   return lock;
 }
 
-inline std::string Lives(kvrpcpb::Action action = kvrpcpb::NoAction) {
+// Returns the CheckTxnStatus response for a live transaction.
+inline std::string TxnAlive(kvrpcpb::Action action = kvrpcpb::NoAction) {
   kvrpcpb::CheckTxnStatusResponse response;
   response.set_lock_ttl(3000);
   response.set_action(action);

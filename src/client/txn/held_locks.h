@@ -15,54 +15,58 @@
 
 namespace rutile::client {
 
-// The keys that a pessimistic transaction has locked. Internal to the room; on the executor, one
-// operation after the other.
+// Acquires and tracks the pessimistic locks of one transaction.
 //
-// Each key was locked as of a timestamp (`for_update`): its value is the newest at or below, and
-// nobody has committed to it since. A key keeps the timestamp that it was locked at, so that a
-// request that comes late finds either this lock or a later commit, and takes nothing.
+// Each key is locked at a for_update_ts. Its value is the latest one at or below that timestamp,
+// and nothing has been committed to it since. A key keeps the for_update_ts that it was locked at,
+// so a delayed lock request finds either this lock or a later commit, and acquires nothing.
+//
+// Internal to this module. Not thread-safe: used on the executor, one operation at a time.
 class HeldLocks : public std::enable_shared_from_this<HeldLocks> {
  public:
   using Pairs = Transaction::Pairs;
   using Values = std::map<std::string, std::optional<std::string>>;
 
-  // `began`: when the timestamp `start` was asked for.
-  HeldLocks(std::shared_ptr<TxnCore> core, Timestamp start, Instant began);
+  // `began` is the local time at which `start_ts` was requested.
+  HeldLocks(std::shared_ptr<TxnCore> core, Timestamp start_ts, Instant began);
 
-  // As Transaction::Lock().
+  // Implements Transaction::Lock().
   void Lock(std::set<std::string> keys, const LockOptions& options, TxnDone<Pairs> done);
-  // Gives up all that was asked for, in the background. Nothing is locked any more from then on.
+  // Releases, in the background, every key that was ever requested. No key can be locked
+  // afterwards.
   void RollBack();
 
-  // What a commit needs to know. It takes over what is locked, signs of life included.
+  // --- Accessors for the commit, which takes over the locks and the heartbeat.
 
-  // Empty: nothing is locked.
+  // Returns the primary key, which is empty if nothing is locked.
   const std::string& primary() const { return primary_; }
-  // The latest of the timestamps.
-  Timestamp for_update() const { return for_update_; }
-  // By key; nothing: the key does not exist.
+  // Returns the highest for_update_ts that has been used.
+  Timestamp for_update_ts() const { return for_update_ts_; }
+  // Returns the locked keys with their values. A key that does not exist has nullopt.
   const Values& values() const { return values_; }
-  // Those of them that others may have, too.
+  // Returns the locked keys whose lock is shared.
   const std::set<std::string>& shared() const { return shared_; }
-  const std::shared_ptr<SignsOfLife>& life() const { return life_; }
+  const std::shared_ptr<TxnHeartbeat>& heartbeat() const { return heartbeat_; }
 
  private:
   class Statement;
 
-  // What was asked for of these keys is given up: they may be locked again at a later timestamp.
-  void GiveUp(const std::set<std::string>& keys);
+  // Releases the locks on `keys` in the background. They may be locked again at a later
+  // for_update_ts.
+  void PessimisticRollback(const std::set<std::string>& keys);
 
   const std::shared_ptr<TxnCore> core_;
-  const Timestamp start_;
-  const std::shared_ptr<SignsOfLife> life_;
-  std::string primary_ = {};  // Constant once a key is locked.
-  Timestamp for_update_;      // The latest that was used.
-  // Locks at or below `for_update_` are being given up, which must not meet new ones.
+  const Timestamp start_ts_;
+  const std::shared_ptr<TxnHeartbeat> heartbeat_;
+  std::string primary_ = {};  // It does not change once a key is locked.
+  Timestamp for_update_ts_;   // The highest one that has been used.
+  // A rollback of the locks at or below `for_update_ts_` may be in progress. New locks need a later
+  // timestamp, so that it cannot remove them.
   bool needs_timestamp_ = false;
-  std::set<std::string> asked_for_ = {};
+  std::set<std::string> requested_ = {};  // Every key for which a lock was ever requested.
   Values values_ = {};
   std::set<std::string> shared_ = {};
-  bool is_over_ = false;
+  bool is_finished_ = false;
 };
 
 }  // namespace rutile::client

@@ -1,4 +1,4 @@
-// Pessimistic transactions.
+// Tests pessimistic transactions.
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
@@ -34,7 +34,7 @@ std::string HasLock(const kvrpcpb::LockInfo& lock) {
   *error.mutable_locked() = lock;
   return LockError(error);
 }
-std::string TooEarly() {
+std::string RetryableConflict() {
   kvrpcpb::KeyError error;
   error.mutable_conflict()->set_reason(kvrpcpb::WriteConflict::PessimisticRetry);
   return LockError(error);
@@ -46,12 +46,12 @@ class HeldLocksTest : public TxnClientTest {
     options_ = {.is_pessimistic = true, .use_async_commit = false, .try_one_phase = false};
     stores_.data = {{"a", "1"}, {"b", "2"}, {"z", "3"}};
   }
-  std::shared_ptr<Transaction> BeginQuietly() {
+  std::shared_ptr<Transaction> BeginAndClearCalls() {
     auto transaction = Begin();
     stores_.calls.clear();
     return transaction;
   }
-  // "k=v ..." of what exists, or the error.
+  // Locks the keys. Returns "key=value " for each one that exists, or the name of the error code.
   std::string Lock(Transaction& transaction, const Strings& keys, LockOptions options = {}) {
     const auto result = Await<Transaction::Pairs>([&](TxnDone<Transaction::Pairs> done) {
       transaction.Lock(keys, options, std::move(done));
@@ -74,36 +74,36 @@ class HeldLocksTest : public TxnClientTest {
   }
 };
 
-TEST_F(HeldLocksTest, LocksAreTakenAtOnceAndTellTheValues) {
-  auto transaction = BeginQuietly();
+TEST_F(HeldLocksTest, LockAcquiresImmediatelyAndReturnsTheValues) {
+  auto transaction = BeginAndClearCalls();
   EXPECT_EQ("a=1 b=2 ", Lock(*transaction, {"b", "a", "c"}));
   const auto lock = Last<kvrpcpb::PessimisticLockRequest>("KvPessimisticLock");
   EXPECT_EQ("a", lock.primary_lock());
   EXPECT_EQ(transaction->start().value(), lock.start_version());
   EXPECT_EQ(transaction->start(), transaction->for_update());
   EXPECT_TRUE(lock.is_first_lock());
-  // What it has already it need not ask for.
+  // A key that is already locked needs no request.
   EXPECT_EQ("b=2 z=3 ", Lock(*transaction, {"b", "z"}));
   EXPECT_THAT(stores_.calls, ElementsAre("KvPessimisticLock a b c", "KvPessimisticLock z"));
   EXPECT_FALSE(Last<kvrpcpb::PessimisticLockRequest>("KvPessimisticLock").is_first_lock());
 }
 
-// Its signs of life are those of all locks.
+// The heartbeat of the primary lock keeps all locks alive.
 TEST_F(HeldLocksTest, ThePrimaryKeyIsLockedFirst) {
-  EXPECT_EQ("a=1 ", Lock(*BeginQuietly(), {"a"}));  // The regions are known now.
-  EXPECT_EQ("z=3 ", Lock(*BeginQuietly(), {"z"}));
-  auto transaction = BeginQuietly();
+  EXPECT_EQ("a=1 ", Lock(*BeginAndClearCalls(), {"a"}));  // This fills the region cache.
+  EXPECT_EQ("z=3 ", Lock(*BeginAndClearCalls(), {"z"}));
+  auto transaction = BeginAndClearCalls();
   kvrpcpb::LockInfo other = LockOf("a", 5, 3000);
-  stores_.answers["KvPessimisticLock"] = {HasLock(other)};
-  stores_.answers["KvCheckTxnStatus"] = {Lives()};
+  stores_.replies["KvPessimisticLock"] = {HasLock(other)};
+  stores_.replies["KvCheckTxnStatus"] = {TxnAlive()};
   EXPECT_EQ("a=1 z=3 ", Lock(*transaction, {"a", "z"}));
   EXPECT_THAT(stores_.calls, ElementsAre("KvPessimisticLock a", "ts", "KvCheckTxnStatus p",
                                          "KvPessimisticLock a", "KvPessimisticLock z"));
 }
 
-TEST_F(HeldLocksTest, ACommitMeanwhileMakesItLockAtALaterTimestamp) {
-  auto transaction = BeginQuietly();
-  stores_.answers["KvPessimisticLock"] = {TooEarly(), TooEarly()};
+TEST_F(HeldLocksTest, AWriteConflictIsRetriedAtALaterForUpdateTs) {
+  auto transaction = BeginAndClearCalls();
+  stores_.replies["KvPessimisticLock"] = {RetryableConflict(), RetryableConflict()};
   EXPECT_EQ("a=1 ", Lock(*transaction, {"a"}));
   EXPECT_THAT(stores_.calls, ElementsAre("KvPessimisticLock a", "ts", "KvPessimisticLock a", "ts",
                                          "KvPessimisticLock a"));
@@ -112,11 +112,11 @@ TEST_F(HeldLocksTest, ACommitMeanwhileMakesItLockAtALaterTimestamp) {
             Last<kvrpcpb::PessimisticLockRequest>("KvPessimisticLock").for_update_ts());
 }
 
-TEST_F(HeldLocksTest, WhoWaitsAsksAgainUntilItsTimeIsUp) {
-  auto transaction = BeginQuietly();
-  stores_.answers["KvPessimisticLock"] =
-      std::deque<FakeStores::Answer>(1000, HasLock(LockOf("a", 5, 3000)));
-  stores_.answers["KvCheckTxnStatus"] = std::deque<FakeStores::Answer>(1000, Lives());
+TEST_F(HeldLocksTest, ALockWaitRetriesUntilItTimesOut) {
+  auto transaction = BeginAndClearCalls();
+  stores_.replies["KvPessimisticLock"] =
+      std::deque<FakeStores::Reply>(1000, HasLock(LockOf("a", 5, 3000)));
+  stores_.replies["KvCheckTxnStatus"] = std::deque<FakeStores::Reply>(1000, TxnAlive());
   const Duration began = world_.Now();
   EXPECT_EQ("locked", Lock(*transaction, {"a"}, {.wait = Seconds(1)}));
   EXPECT_LE(world_.Now() - began, Seconds(1));
@@ -126,19 +126,19 @@ TEST_F(HeldLocksTest, WhoWaitsAsksAgainUntilItsTimeIsUp) {
   EXPECT_THAT(stores_.calls, Contains("KVPessimisticRollback a"));
 }
 
-TEST_F(HeldLocksTest, WhoDoesNotWaitIsToldAtOnce) {
-  auto transaction = BeginQuietly();
-  stores_.answers["KvPessimisticLock"] = {HasLock(LockOf("a", 5, 3000))};
-  stores_.answers["KvCheckTxnStatus"] = {Lives()};
+TEST_F(HeldLocksTest, ANoWaitLockFailsImmediately) {
+  auto transaction = BeginAndClearCalls();
+  stores_.replies["KvPessimisticLock"] = {HasLock(LockOf("a", 5, 3000))};
+  stores_.replies["KvCheckTxnStatus"] = {TxnAlive()};
   EXPECT_EQ("locked", Lock(*transaction, {"a"}, {.wait = Duration()}));
   EXPECT_LT(Last<kvrpcpb::PessimisticLockRequest>("KvPessimisticLock").wait_timeout(), 0);
-  // A lock that nobody has any more is no reason to wait.
-  stores_.answers["KvPessimisticLock"] = {HasLock(LockOf("a", 5, 3000))};
+  // The lock of a finished transaction is resolved without waiting.
+  stores_.replies["KvPessimisticLock"] = {HasLock(LockOf("a", 5, 3000))};
   EXPECT_EQ("a=1 ", Lock(*transaction, {"a"}, {.wait = Duration()}));
 }
 
-TEST_F(HeldLocksTest, ACircleOfWaitsIsTold) {
-  auto transaction = BeginQuietly();
+TEST_F(HeldLocksTest, ADeadlockIsReported) {
+  auto transaction = BeginAndClearCalls();
   EXPECT_EQ("b=2 ", Lock(*transaction, {"b"}));
   kvrpcpb::KeyError error;
   error.mutable_deadlock()->set_lock_ts(7);
@@ -147,20 +147,21 @@ TEST_F(HeldLocksTest, ACircleOfWaitsIsTold) {
   wait->set_txn(7);
   wait->set_wait_for_txn(9);
   wait->set_key("b");
-  stores_.answers["KvPessimisticLock"] = {LockError(error)};
+  stores_.replies["KvPessimisticLock"] = {LockError(error)};
   EXPECT_EQ("deadlock", Lock(*transaction, {"a"}));
   EXPECT_EQ("a", error_.key);
   EXPECT_EQ(Timestamp(7), error_.conflict_start);
   EXPECT_THAT(error_.message, HasSubstr("7 waits for 9 on b"));
 }
 
-// Locks of a statement that failed are given up as of its timestamp. A later one must not be hit.
-TEST_F(HeldLocksTest, AStatementThatFailedLeavesNothingAndTheNextIsLater) {
-  auto transaction = BeginQuietly();
+// The locks of a failed statement are rolled back at its for_update_ts, which must not affect a
+// later statement.
+TEST_F(HeldLocksTest, AFailedStatementIsRolledBackAndTheNextUsesALaterTs) {
+  auto transaction = BeginAndClearCalls();
   EXPECT_EQ("b=2 ", Lock(*transaction, {"b"}));
-  stores_.answers["KvPessimisticLock"] = {
-      std::deque<FakeStores::Answer>::value_type(HasLock(LockOf("a", 5, 3000)))};
-  stores_.answers["KvCheckTxnStatus"] = {Lives()};
+  stores_.replies["KvPessimisticLock"] = {
+      std::deque<FakeStores::Reply>::value_type(HasLock(LockOf("a", 5, 3000)))};
+  stores_.replies["KvCheckTxnStatus"] = {TxnAlive()};
   EXPECT_EQ("locked", Lock(*transaction, {"a", "z"}, {.wait = Duration()}));
   Settle();
   EXPECT_THAT(stores_.calls, Contains("KVPessimisticRollback a"));
@@ -172,9 +173,9 @@ TEST_F(HeldLocksTest, AStatementThatFailedLeavesNothingAndTheNextIsLater) {
             rollback.for_update_ts());
 }
 
-TEST_F(HeldLocksTest, TheCommitSaysWhatIsLockedAndWhatIsNot) {
-  auto transaction = BeginQuietly();
-  stores_.answers["KvPessimisticLock"] = {TooEarly()};
+TEST_F(HeldLocksTest, ThePrewriteMarksWhichKeysAreLocked) {
+  auto transaction = BeginAndClearCalls();
+  stores_.replies["KvPessimisticLock"] = {RetryableConflict()};
   EXPECT_EQ("b=2 ", Lock(*transaction, {"b", "c"}));
   transaction->Put("a", "7");
   transaction->Put("b", "8");
@@ -185,21 +186,21 @@ TEST_F(HeldLocksTest, TheCommitSaysWhatIsLockedAndWhatIsNot) {
   ASSERT_EQ(3, prewrite.mutations_size());
   EXPECT_EQ("a", prewrite.mutations(0).key());
   EXPECT_EQ(kvrpcpb::Put, prewrite.mutations(1).op());
-  EXPECT_EQ(kvrpcpb::Lock, prewrite.mutations(2).op());  // Locked, and not written.
+  EXPECT_EQ(kvrpcpb::Lock, prewrite.mutations(2).op());  // It is locked but not written.
   using Request = kvrpcpb::PrewriteRequest;
   EXPECT_THAT(Actions(), ElementsAre(Request::DO_CONSTRAINT_CHECK, Request::DO_PESSIMISTIC_CHECK,
                                      Request::DO_PESSIMISTIC_CHECK));
 }
 
-TEST_F(HeldLocksTest, AnInsertOfALockedKeyIsDecidedByWhatTheLockTold) {
-  auto transaction = BeginQuietly();
+TEST_F(HeldLocksTest, AnInsertOfALockedKeyIsCheckedAgainstTheLockedValue) {
+  auto transaction = BeginAndClearCalls();
   Lock(*transaction, {"a", "c"});
   transaction->Insert("c", "7");
   EXPECT_EQ("committed", Commit(*transaction));
   const auto prewrite = Last<kvrpcpb::PrewriteRequest>("KvPrewrite");
   EXPECT_EQ(kvrpcpb::Put, prewrite.mutations(1).op());
 
-  auto other = BeginQuietly();
+  auto other = BeginAndClearCalls();
   Lock(*other, {"a", "c"});
   other->Insert("a", "7");
   EXPECT_EQ("already-exists", Commit(*other));
@@ -208,10 +209,11 @@ TEST_F(HeldLocksTest, AnInsertOfALockedKeyIsDecidedByWhatTheLockTold) {
   EXPECT_THAT(stores_.calls, Contains("KVPessimisticRollback a c"));
 }
 
-TEST_F(HeldLocksTest, WhatIsLockedTogetherWithOthersIsLeftAsItIs) {
+TEST_F(HeldLocksTest, AKeyWithASharedLockCannotBeWrittenOrUpgraded) {
   const auto op = [](const auto& request) { return request.mutations(0).op(); };
-  auto transaction = BeginQuietly();
-  // Others look for the transaction's fate at the first key.
+  auto transaction = BeginAndClearCalls();
+  // The first key is the primary, where others check the transaction's status, so its lock is
+  // exclusive.
   EXPECT_EQ("a=1 ", Lock(*transaction, {"a"}, {.is_shared = true}));
   EXPECT_EQ(kvrpcpb::PessimisticLock,
             op(Last<kvrpcpb::PessimisticLockRequest>("KvPessimisticLock")));
@@ -225,7 +227,7 @@ TEST_F(HeldLocksTest, WhatIsLockedTogetherWithOthersIsLeftAsItIs) {
   EXPECT_EQ(kvrpcpb::Put, prewrite.mutations(0).op());
   EXPECT_EQ(kvrpcpb::SharedLock, prewrite.mutations(1).op());
 
-  auto writer = BeginQuietly();
+  auto writer = BeginAndClearCalls();
   Lock(*writer, {"a"});
   Lock(*writer, {"b"}, {.is_shared = true});
   writer->Put("b", "5");
@@ -234,16 +236,16 @@ TEST_F(HeldLocksTest, WhatIsLockedTogetherWithOthersIsLeftAsItIs) {
 }
 
 TEST_F(HeldLocksTest, ALockThatIsGoneFailsTheCommit) {
-  auto transaction = BeginQuietly();
+  auto transaction = BeginAndClearCalls();
   Lock(*transaction, {"a"});
   kvrpcpb::KeyError gone;
   gone.set_abort("Error(Txn(Error(Mvcc(Error(PessimisticLockNotFound { start_ts: 1 })))))");
-  stores_.answers["KvPrewrite"] = {PrewriteError(gone)};
+  stores_.replies["KvPrewrite"] = {PrewriteError(gone)};
   EXPECT_EQ("rolled-back", Commit(*transaction));
 }
 
-TEST_F(HeldLocksTest, SignsOfLifeAreGivenUntilTheEnd) {
-  auto transaction = BeginQuietly();
+TEST_F(HeldLocksTest, HeartbeatsAreSentUntilTheTransactionEnds) {
+  auto transaction = BeginAndClearCalls();
   Lock(*transaction, {"a"});
   world_.RunFor(Seconds(10));
   EXPECT_GE(std::ranges::count(stores_.calls, "KvTxnHeartBeat a"), 5);
@@ -253,16 +255,16 @@ TEST_F(HeldLocksTest, SignsOfLifeAreGivenUntilTheEnd) {
   EXPECT_EQ("KVPessimisticRollback a", stores_.calls.back());
 }
 
-TEST_F(HeldLocksTest, ButNotForEver) {
+TEST_F(HeldLocksTest, HeartbeatsStopAtMaxLife) {
   Connect({.max_life = Seconds(5)});
-  auto transaction = BeginQuietly();
+  auto transaction = BeginAndClearCalls();
   Lock(*transaction, {"a"});
   world_.RunFor(Seconds(60));
   EXPECT_LE(std::ranges::count(stores_.calls, "KvTxnHeartBeat a"), 4);
 }
 
-TEST_F(HeldLocksTest, WhoIsForgottenGivesUpWhatIsLocked) {
-  auto transaction = BeginQuietly();
+TEST_F(HeldLocksTest, DestroyingATransactionReleasesItsLocks) {
+  auto transaction = BeginAndClearCalls();
   Lock(*transaction, {"a"});
   transaction = nullptr;
   Settle();
@@ -270,17 +272,17 @@ TEST_F(HeldLocksTest, WhoIsForgottenGivesUpWhatIsLocked) {
 }
 
 TEST_F(HeldLocksTest, WithoutLocksOrWritesNothingIsSent) {
-  auto transaction = BeginQuietly();
+  auto transaction = BeginAndClearCalls();
   EXPECT_EQ("committed", Commit(*transaction));
   EXPECT_THAT(stores_.calls, IsEmpty());
 }
 
-TEST_F(HeldLocksTest, AnOptimisticOneLocksNothing) {
+TEST_F(HeldLocksTest, AnOptimisticOrFinishedTransactionCannotLock) {
   options_.is_pessimistic = false;
-  auto transaction = BeginQuietly();
+  auto transaction = BeginAndClearCalls();
   EXPECT_EQ("refused", Lock(*transaction, {"a"}));
   options_.is_pessimistic = true;
-  transaction = BeginQuietly();
+  transaction = BeginAndClearCalls();
   transaction->Rollback();
   EXPECT_EQ("refused", Lock(*transaction, {"a"}));
   EXPECT_THAT(stores_.calls, Not(Contains(StartsWith("KvPessimisticLock"))));

@@ -13,35 +13,37 @@
 namespace rutile::client {
 namespace {
 
-// From so many keys on it is worth a region's while to look for all locks of a transaction.
-constexpr std::uint64_t kManyKeys = 16;
+// For a transaction with at least this many keys, it pays to resolve all its locks in a region with
+// one request.
+constexpr std::uint64_t kResolveRegionThreshold = 16;
 
-bool IsExpired(Timestamp start, std::uint64_t ttl_ms, Timestamp now) {
-  const std::uint64_t began = PhysicalMillis(start), is = PhysicalMillis(now);
-  return is > began && is - began > ttl_ms;
+bool IsExpired(Timestamp start_ts, std::uint64_t ttl_ms, Timestamp now) {
+  const std::uint64_t start_ms = PhysicalMillis(start_ts), now_ms = PhysicalMillis(now);
+  return now_ms > start_ms && now_ms - start_ms > ttl_ms;
 }
 
-std::string TextOf(const kvrpcpb::KeyError& error) {
+std::string DescribeError(const kvrpcpb::KeyError& error) {
   if (!error.abort().empty()) return error.abort();
   if (!error.retryable().empty()) return error.retryable();
   return error.ShortDebugString();
 }
 
-// One look at a number of locks. On the executor.
-class Resolution : public std::enable_shared_from_this<Resolution> {
+// One call of ResolveLocks(). It groups the locks by transaction and handles the transactions
+// sequentially; the current one is always the first of `transactions_`. It runs on the executor.
+class LockResolver : public std::enable_shared_from_this<LockResolver> {
  public:
-  using Done = std::function<void(Result<LocksResolved>)>;
+  using Done = std::function<void(Result<ResolveLocksResult>)>;
 
-  Resolution(std::shared_ptr<TxnCore> core, const std::vector<MetLock>& locks, Timestamp reader,
-             Instant deadline, Done done)
-      : core_(std::move(core)), reader_(reader), deadline_(deadline), done_(std::move(done)) {
-    for (const MetLock& lock : locks) {
-      Met& met = transactions_[{lock.start, lock.primary}];
-      met.ttl_ms = std::max(met.ttl_ms, lock.ttl_ms);
-      met.transaction_keys = std::max(met.transaction_keys, lock.transaction_keys);
-      met.keys.insert(lock.key);
-      met.for_update = std::max(met.for_update, lock.for_update);
-      if (!lock.is_pessimistic) met.is_prewritten = true;
+  LockResolver(std::shared_ptr<TxnCore> core, const std::vector<EncounteredLock>& locks,
+               Timestamp reader_ts, Instant deadline, Done done)
+      : core_(std::move(core)), reader_ts_(reader_ts), deadline_(deadline), done_(std::move(done)) {
+    for (const EncounteredLock& lock : locks) {
+      TxnLocks& txn = transactions_[{lock.start_ts, lock.primary}];
+      txn.ttl_ms = std::max(txn.ttl_ms, lock.ttl_ms);
+      txn.txn_size = std::max(txn.txn_size, lock.txn_size);
+      txn.keys.insert(lock.key);
+      txn.for_update_ts = std::max(txn.for_update_ts, lock.for_update_ts);
+      if (!lock.is_pessimistic) txn.is_prewritten = true;
     }
   }
 
@@ -54,39 +56,42 @@ class Resolution : public std::enable_shared_from_this<Resolution> {
   }
 
  private:
-  // A transaction's start and its primary key as the lock names it. While a transaction takes
-  // pessimistic locks its client may choose another one, so that there may be locks with either.
-  using Name = std::pair<Timestamp, std::string>;
-  struct Met {
+  // A transaction's start_ts and the primary key that a lock names. A client may choose a new
+  // primary while it acquires pessimistic locks, so locks of one transaction may name different
+  // ones.
+  using TxnKey = std::pair<Timestamp, std::string>;
+  struct TxnLocks {
     std::uint64_t ttl_ms = 0;
-    std::uint64_t transaction_keys = 0;
+    std::uint64_t txn_size = 0;
     std::set<std::string> keys = {};
-    Timestamp for_update = {};   // The highest of its pessimistic locks.
-    bool is_prewritten = false;  // It has a lock that is not pessimistic.
+    Timestamp for_update_ts = {};  // The highest among its pessimistic locks.
+    bool is_prewritten = false;    // At least one of its locks is not pessimistic.
   };
-  Timestamp start() const { return transactions_.begin()->first.first; }
+  Timestamp start_ts() const { return transactions_.begin()->first.first; }
 
   void CheckNext() {
     if (transactions_.empty()) return done_(std::move(result_));
-    Check(/*in_two_phases=*/false);
+    CheckTxnStatus(/*force_sync_commit=*/false);
   }
 
-  // `in_two_phases`: although the primary key has a lock of an asynchronous commit.
-  void Check(bool in_two_phases) {
-    const auto& [name, met] = *transactions_.begin();
-    const auto& [start, primary] = name;
+  // `force_sync_commit` treats the transaction as two-phase even if its primary lock uses async
+  // commit.
+  void CheckTxnStatus(bool force_sync_commit) {
+    const auto& [txn_key, txn] = *transactions_.begin();
+    const auto& [start_ts, primary] = txn_key;
     kvrpcpb::CheckTxnStatusRequest request;
     request.set_primary_key(primary);
-    request.set_lock_ts(start.value());
-    request.set_caller_start_ts(reader_.value());
+    request.set_lock_ts(start_ts.value());
+    request.set_caller_start_ts(reader_ts_.value());
     request.set_current_ts(now_.value());
-    // The prewrite of a primary that is not there yet may be on its way, for as long as a lock may.
-    request.set_rollback_if_not_exist(IsExpired(start, met.ttl_ms, now_));
+    // If the primary lock does not exist, its prewrite may still be in flight until the TTL
+    // expires.
+    request.set_rollback_if_not_exist(IsExpired(start_ts, txn.ttl_ms, now_));
     request.set_verify_is_primary(true);
-    request.set_force_sync_commit(in_two_phases);
-    // Pessimistic locks alone are no reason to roll anything back for good: one may be left over
-    // from a statement that failed, of a transaction that lives and has another primary key.
-    request.set_resolving_pessimistic_lock(!met.is_prewritten);
+    request.set_force_sync_commit(force_sync_commit);
+    // Pessimistic locks alone must not cause a permanent rollback. One may be left over from a
+    // failed statement of a live transaction that now has another primary key.
+    request.set_resolving_pessimistic_lock(!txn.is_prewritten);
     core_->Send<kvrpcpb::CheckTxnStatusResponse>(
         {.method = "KvCheckTxnStatus", .deadline = deadline_}, primary, std::move(request),
         [](const Route&, kvrpcpb::CheckTxnStatusRequest*) {},
@@ -101,110 +106,116 @@ class Resolution : public std::enable_shared_from_this<Resolution> {
     if (status.has_error()) {
       const kvrpcpb::KeyError& error = status.error();
       if (!error.has_txn_not_found() && !error.has_primary_mismatch()) {
-        return done_(Status(Code::kInternal, "the status of transaction " + ToString(start()) +
-                                                 ": " + TextOf(error)));
+        return done_(Status(Code::kInternal, "checking the status of transaction " +
+                                                 ToString(start_ts()) + ": " +
+                                                 DescribeError(error)));
       }
-      RUTILE_SOMETIMES(error.has_txn_not_found(), "client: a lock whose primary is not there yet");
-      Block(transactions_.begin()->second.ttl_ms);
+      RUTILE_SOMETIMES(error.has_txn_not_found(),
+                       "client: the primary of a lock is not prewritten yet");
+      MarkBlocking(transactions_.begin()->second.ttl_ms);
       return Next();
     }
     if (status.lock_info().use_async_commit() && status.action() == kvrpcpb::NoAction &&
-        IsExpired(start(), status.lock_info().lock_ttl(), now_)) {
+        IsExpired(start_ts(), status.lock_info().lock_ttl(), now_)) {
       return CheckSecondaries(status.lock_info());
     }
     if (status.lock_ttl() > 0) {
       const bool is_pushed = status.action() == kvrpcpb::MinCommitTSPushed;
-      RUTILE_SOMETIMES(is_pushed, "client: a reader passes a lock");
+      RUTILE_SOMETIMES(is_pushed, "client: a reader bypasses a lock");
       if (is_pushed) {
-        result_.passed.insert(start());
+        result_.bypassed.insert(start_ts());
       } else {
-        Block(status.lock_ttl());
+        MarkBlocking(status.lock_ttl());
       }
       return Next();
     }
     RUTILE_SOMETIMES(status.action() == kvrpcpb::TTLExpireRollback,
-                     "client: a silent transaction is rolled back");
+                     "client: an expired transaction is rolled back");
     RUTILE_SOMETIMES(status.action() == kvrpcpb::LockNotExistRollback,
                      "client: a transaction is rolled back before its primary is locked");
     RUTILE_SOMETIMES(status.commit_version() > 0,
                      "client: a lock of a committed transaction is resolved");
     if (!transactions_.begin()->second.is_prewritten) {
-      // How many it has is not known. That its primary key has none may mean that it lives and has
-      // another one: then only those go that were met.
-      const bool is_over = status.action() == kvrpcpb::TTLExpirePessimisticRollback ||
+      // The number of pessimistic locks is unknown. If the primary key merely has no lock, the
+      // transaction may be alive with another primary, so only the encountered locks are removed.
+      const bool is_dead = status.action() == kvrpcpb::TTLExpirePessimisticRollback ||
                            status.action() == kvrpcpb::TTLExpireRollback;
-      return is_over ? UnlockRegions() : UnlockPessimistic();
+      return is_dead ? RollBackPessimisticInRegions() : RollBackPessimisticKeys();
     }
-    Resolve(start(), Timestamp(status.commit_version()));
+    Resolve(start_ts(), Timestamp(status.commit_version()));
   }
 
-  // Its locks are in the way, for `ttl_ms` from its start on.
-  void Block(std::uint64_t ttl_ms) {
-    result_.blocking.insert(start());
+  // Records that the current transaction blocks the caller, and notifies `on_wait`. `ttl_ms` counts
+  // from its start_ts.
+  void MarkBlocking(std::uint64_t ttl_ms) {
+    result_.blocking.insert(start_ts());
     const auto& on_wait = core_->txn_options().on_wait;
     if (!on_wait) return;
-    const std::uint64_t began = PhysicalMillis(start());
-    const std::uint64_t age = std::max(PhysicalMillis(now_), began) - began;
-    on_wait({.key = core_->form().ToUser(*transactions_.begin()->second.keys.begin()),
-             .start = start(),
+    const std::uint64_t start_ms = PhysicalMillis(start_ts());
+    const std::uint64_t age = std::max(PhysicalMillis(now_), start_ms) - start_ms;
+    on_wait({.key = core_->key_codec().DecodeKey(*transactions_.begin()->second.keys.begin()),
+             .start = start_ts(),
              .age = Milliseconds(static_cast<std::int64_t>(age)),
              .left = Milliseconds(static_cast<std::int64_t>(std::max(ttl_ms, age) - age))});
   }
 
-  // An asynchronous commit whose client is silent: it is committed if all keys have its lock.
+  // Decides an async commit whose TTL has expired. It is committed if all its keys are locked.
   void CheckSecondaries(const kvrpcpb::LockInfo& primary) {
-    RUTILE_SOMETIMES(true, "client: a silent asynchronous commit is looked into");
-    std::set<std::string>& met = transactions_.begin()->second.keys;
-    met.insert(primary.primary_lock());
-    met.insert(primary.secondaries().begin(), primary.secondaries().end());
-    client::CheckSecondaries(core_, start(), primary, deadline_,
-                             [self = shared_from_this()](const Result<SecondariesFound>& found) {
+    RUTILE_SOMETIMES(true, "client: the secondaries of an expired async commit are checked");
+    std::set<std::string>& keys = transactions_.begin()->second.keys;
+    keys.insert(primary.primary_lock());
+    keys.insert(primary.secondaries().begin(), primary.secondaries().end());
+    client::CheckSecondaries(core_, start_ts(), primary, deadline_,
+                             [self = shared_from_this()](const Result<SecondariesStatus>& found) {
                                if (!found.ok()) return self->done_(found.status());
-                               if (found.value().is_in_two_phases) return self->Check(true);
-                               self->Resolve(self->start(), found.value().commit);
+                               if (found.value().is_two_phase) return self->CheckTxnStatus(true);
+                               self->Resolve(self->start_ts(), found.value().commit_ts);
                              });
   }
 
-  // Brings the keys to the end that the primary has: a commit, or for zero a rollback.
-  void Resolve(Timestamp start, Timestamp commit) {
+  // Commits the current transaction's locks at `commit_ts`, or rolls them back if that is zero.
+  void Resolve(Timestamp start_ts, Timestamp commit_ts) {
     const std::set<std::string>& keys = transactions_.begin()->second.keys;
-    if (transactions_.begin()->second.transaction_keys >= kManyKeys) {
+    if (transactions_.begin()->second.txn_size >= kResolveRegionThreshold) {
       kvrpcpb::ResolveLockRequest all;
-      all.set_start_version(start.value());
-      all.set_commit_version(commit.value());
-      return EndInRegions<kvrpcpb::ResolveLockResponse>("KvResolveLock", all);
+      all.set_start_version(start_ts.value());
+      all.set_commit_version(commit_ts.value());
+      return SendToEachRegion<kvrpcpb::ResolveLockResponse>("KvResolveLock", all);
     }
     const auto left = std::make_shared<std::size_t>(keys.size());
-    core_->SendAll<kvrpcpb::ResolveLockResponse, kvrpcpb::ResolveLockRequest>(
+    core_->SendBatches<kvrpcpb::ResolveLockResponse, kvrpcpb::ResolveLockRequest>(
         {.method = "KvResolveLock", .deadline = deadline_}, {keys.begin(), keys.end()},
-        [start, commit](const std::vector<std::string>& some,
-                        kvrpcpb::ResolveLockRequest* request) {
-          request->set_start_version(start.value());
-          request->set_commit_version(commit.value());
-          *request->mutable_keys() = {some.begin(), some.end()};
+        [start_ts, commit_ts](const std::vector<std::string>& batch,
+                              kvrpcpb::ResolveLockRequest* request) {
+          request->set_start_version(start_ts.value());
+          request->set_commit_version(commit_ts.value());
+          *request->mutable_keys() = {batch.begin(), batch.end()};
         },
         [self = shared_from_this(), left](const Result<kvrpcpb::ResolveLockResponse>& reply,
-                                          const std::vector<std::string>& some) {
+                                          const std::vector<std::string>& batch) {
           Status status = reply.status();
-          if (reply.ok() && reply.value().has_error()) status = Unresolved(reply.value().error());
-          self->OnResolved(std::move(status), some.size(), left.get());
+          if (reply.ok() && reply.value().has_error()) status = ResolveError(reply.value().error());
+          self->OnResolved(std::move(status), batch.size(), left.get());
         });
   }
 
-  // All pessimistic locks of a transaction whose client is silent, whichever statement's they are.
-  void UnlockRegions() {
-    RUTILE_SOMETIMES(true, "client: a silent transaction loses all pessimistic locks of a region");
+  // Removes all pessimistic locks of an expired transaction from the affected regions, regardless
+  // of their for_update_ts.
+  void RollBackPessimisticInRegions() {
+    RUTILE_SOMETIMES(
+        true, "client: all pessimistic locks of an expired transaction in a region are removed");
     kvrpcpb::PessimisticRollbackRequest all;
-    all.set_start_version(start().value());
+    all.set_start_version(start_ts().value());
     all.set_for_update_ts(std::numeric_limits<std::uint64_t>::max());
-    EndInRegions<kvrpcpb::PessimisticRollbackResponse>("KVPessimisticRollback", all);
+    SendToEachRegion<kvrpcpb::PessimisticRollbackResponse>("KVPessimisticRollback", all);
   }
 
-  // Sends `request`, which names no keys and so means all, to one after the other of the regions
-  // that have keys that were met.
+  // Sends `request` sequentially to each region that has an encountered lock. The request lists no
+  // keys, so it applies to all locks of the transaction in that region.
   template <class Response, class Request>
-  void EndInRegions(const std::string& method, const Request& request) {
-    RUTILE_SOMETIMES(true, "client: all locks of a transaction in a region are ended at once");
+  void SendToEachRegion(const std::string& method, const Request& request) {
+    RUTILE_SOMETIMES(
+        true, "client: all locks of a transaction in a region are resolved with one request");
     core_->Send<Response>(
         {.method = method, .deadline = deadline_}, *transactions_.begin()->second.keys.begin(),
         request, [](const Route&, Request*) {},
@@ -212,7 +223,7 @@ class Resolution : public std::enable_shared_from_this<Resolution> {
                                                      const Route& route) {
           if (!reply.ok()) return self->done_(reply.status());
           if (const kvrpcpb::KeyError* error = ErrorIn(reply.value())) {
-            return self->done_(Unresolved(*error));
+            return self->done_(ResolveError(*error));
           }
           std::set<std::string>& keys = self->transactions_.begin()->second.keys;
           keys.erase(keys.begin());
@@ -220,7 +231,7 @@ class Resolution : public std::enable_shared_from_this<Resolution> {
             return route.Contains(codec::EncodeMemcomparable(key));
           });
           if (keys.empty()) return self->Next();
-          self->EndInRegions<Response>(method, request);
+          self->SendToEachRegion<Response>(method, request);
         });
   }
   static const kvrpcpb::KeyError* ErrorIn(const kvrpcpb::ResolveLockResponse& response) {
@@ -230,34 +241,36 @@ class Resolution : public std::enable_shared_from_this<Resolution> {
     return response.errors_size() > 0 ? &response.errors(0) : nullptr;
   }
 
-  // Takes pessimistic locks away, which leaves nothing behind: they say nothing of a commit.
-  void UnlockPessimistic() {
-    RUTILE_SOMETIMES(true, "client: pessimistic locks of a silent transaction are taken away");
-    const Met& met = transactions_.begin()->second;
-    const auto left = std::make_shared<std::size_t>(met.keys.size());
-    core_->SendAll<kvrpcpb::PessimisticRollbackResponse, kvrpcpb::PessimisticRollbackRequest>(
+  // Removes the encountered pessimistic locks. This writes no record, because such locks say
+  // nothing about a commit.
+  void RollBackPessimisticKeys() {
+    RUTILE_SOMETIMES(true, "client: abandoned pessimistic locks are removed");
+    const TxnLocks& txn = transactions_.begin()->second;
+    const auto left = std::make_shared<std::size_t>(txn.keys.size());
+    core_->SendBatches<kvrpcpb::PessimisticRollbackResponse, kvrpcpb::PessimisticRollbackRequest>(
         {.method = "KVPessimisticRollback", .deadline = deadline_},
-        {met.keys.begin(), met.keys.end()},
-        [start = start(), for_update = met.for_update](
-            const std::vector<std::string>& some, kvrpcpb::PessimisticRollbackRequest* request) {
-          request->set_start_version(start.value());
-          request->set_for_update_ts(for_update.value());
-          *request->mutable_keys() = {some.begin(), some.end()};
+        {txn.keys.begin(), txn.keys.end()},
+        [start_ts = start_ts(), for_update_ts = txn.for_update_ts](
+            const std::vector<std::string>& batch, kvrpcpb::PessimisticRollbackRequest* request) {
+          request->set_start_version(start_ts.value());
+          request->set_for_update_ts(for_update_ts.value());
+          *request->mutable_keys() = {batch.begin(), batch.end()};
         },
         [self = shared_from_this(), left](const Result<kvrpcpb::PessimisticRollbackResponse>& reply,
-                                          const std::vector<std::string>& some) {
+                                          const std::vector<std::string>& batch) {
           Status status = reply.status();
           if (reply.ok() && reply.value().errors_size() > 0) {
-            status = Unresolved(reply.value().errors(0));
+            status = ResolveError(reply.value().errors(0));
           }
-          self->OnResolved(std::move(status), some.size(), left.get());
+          self->OnResolved(std::move(status), batch.size(), left.get());
         });
   }
 
-  static Status Unresolved(const kvrpcpb::KeyError& error) {
-    return Status(Code::kInternal, "resolving locks: " + TextOf(error));
+  static Status ResolveError(const kvrpcpb::KeyError& error) {
+    return Status(Code::kInternal, "resolving locks: " + DescribeError(error));
   }
-  // `left`: of how many keys no answer has come yet.
+  // Handles the response for a batch of `keys` keys. `left` counts the keys that still await a
+  // response.
   void OnResolved(Status status, std::size_t keys, std::size_t* left) {
     if (!status.ok() && status_.ok()) status_ = std::move(status);
     *left -= keys;
@@ -272,33 +285,33 @@ class Resolution : public std::enable_shared_from_this<Resolution> {
   }
 
   const std::shared_ptr<TxnCore> core_;
-  const Timestamp reader_;
+  const Timestamp reader_ts_;
   const Instant deadline_;
   const Done done_;
   Timestamp now_ = {};
-  std::map<Name, Met> transactions_;  // Those not looked at yet.
-  LocksResolved result_;
+  std::map<TxnKey, TxnLocks> transactions_;  // The transactions that remain to be handled.
+  ResolveLocksResult result_;
   Status status_;
 };
 
 }  // namespace
 
-MetLock ToMetLock(const kvrpcpb::LockInfo& lock) {
-  // Of several that have the key one comes after the other.
-  if (lock.shared_lock_infos_size() > 0) return ToMetLock(lock.shared_lock_infos(0));
+EncounteredLock ToEncounteredLock(const kvrpcpb::LockInfo& lock) {
+  // The holders of a shared lock are resolved one at a time.
+  if (lock.shared_lock_infos_size() > 0) return ToEncounteredLock(lock.shared_lock_infos(0));
   return {.key = lock.key(),
           .primary = lock.primary_lock(),
-          .start = Timestamp(lock.lock_version()),
+          .start_ts = Timestamp(lock.lock_version()),
           .ttl_ms = lock.lock_ttl(),
-          .transaction_keys = lock.txn_size(),
+          .txn_size = lock.txn_size(),
           .is_pessimistic = lock.lock_type() == kvrpcpb::PessimisticLock,
-          .for_update = Timestamp(lock.lock_for_update_ts())};
+          .for_update_ts = Timestamp(lock.lock_for_update_ts())};
 }
 
-void ResolveLocks(const std::shared_ptr<TxnCore>& core, const std::vector<MetLock>& locks,
-                  Timestamp reader, Instant deadline,
-                  std::function<void(Result<LocksResolved>)> done) {
-  std::make_shared<Resolution>(core, locks, reader, deadline, std::move(done))->Start();
+void ResolveLocks(const std::shared_ptr<TxnCore>& core, const std::vector<EncounteredLock>& locks,
+                  Timestamp reader_ts, Instant deadline,
+                  std::function<void(Result<ResolveLocksResult>)> done) {
+  std::make_shared<LockResolver>(core, locks, reader_ts, deadline, std::move(done))->Start();
 }
 
 }  // namespace rutile::client

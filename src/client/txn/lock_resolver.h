@@ -17,34 +17,36 @@ class LockInfo;
 
 namespace rutile::client {
 
-// A lock of another transaction that stands in the way.
-struct MetLock {
+// A lock of another transaction that a request has encountered.
+struct EncounteredLock {
   std::string key = {};
   std::string primary = {};
-  Timestamp start = {};
+  Timestamp start_ts = {};
   std::uint64_t ttl_ms = 0;
-  std::uint64_t transaction_keys = 0;  // About as many have one of the same transaction.
+  std::uint64_t txn_size = 0;  // The approximate number of keys that the transaction locks.
   bool is_pessimistic = false;
-  Timestamp for_update = {};  // Of a pessimistic lock.
+  Timestamp for_update_ts = {};  // Set only for a pessimistic lock.
 };
-MetLock ToMetLock(const kvrpcpb::LockInfo& lock);
+EncounteredLock ToEncounteredLock(const kvrpcpb::LockInfo& lock);
 
-// What became of the locks.
-struct LocksResolved {
-  std::set<Timestamp> blocking = {};  // Of transactions that live: wait and look again.
-  std::set<Timestamp> passed = {};    // These live and will commit after the reader: ignore them.
+// Lists the start_ts of the transactions that are still alive. All other locks have been resolved.
+struct ResolveLocksResult {
+  std::set<Timestamp> blocking = {};  // The caller must wait for these and retry.
+  std::set<Timestamp> bypassed = {};  // These will commit after the read, which may ignore them.
 
   bool is_blocked() const { return !blocking.empty(); }
 };
 
-// Asks for the fate of each transaction at its primary key, ends those whose clients are silent,
-// and brings the locks of those that are over to the same end; of those that had pessimistic locks
-// only, these are taken away and nothing else is said of them. Of a transaction of many keys all
-// locks go that are in the regions of those that were met: whoever reads one key after the other
-// does not meet them one after the other. `reader` is the timestamp of who
-// reads; zero: somebody writes. Fails if a region cannot be reached by the deadline.
-void ResolveLocks(const std::shared_ptr<TxnCore>& core, const std::vector<MetLock>& locks,
-                  Timestamp reader, Instant deadline,
-                  std::function<void(Result<LocksResolved>)> done);
+// Resolves `locks`. For each transaction, it checks the status at the primary key, which rolls the
+// transaction back if its TTL has expired. It then commits or rolls back the locks of each finished
+// transaction. If only pessimistic locks of a transaction were encountered, it removes them without
+// writing rollback records.
+//
+// For a large transaction, it resolves all locks in the regions of `locks`, so that a reader does
+// not encounter them one by one. `reader_ts` is the read timestamp, or zero for a writer. Fails if
+// a region cannot be reached by the deadline.
+void ResolveLocks(const std::shared_ptr<TxnCore>& core, const std::vector<EncounteredLock>& locks,
+                  Timestamp reader_ts, Instant deadline,
+                  std::function<void(Result<ResolveLocksResult>)> done);
 
 }  // namespace rutile::client

@@ -11,17 +11,20 @@
 
 namespace rutile::client {
 
-// Finds out, and sees to it that it stays so, what became of a transaction whose own client does
-// not know: it has sent prewrites of an asynchronous commit or of one in one phase, one of them
-// failed, and others, or attempts before, were not answered. These may yet lock the last key, which
-// commits it. So it asks as anybody would who has met a lock: what is not locked by now is rolled
-// back there, and can then not be any more.
+// Determines the status of the client's own transaction, and makes that status final.
 //
-// Hands on the timestamp of the commit; zero: it is not committed and never will be, unless its
-// client commits the primary key itself. Fails when a region cannot be reached by the deadline, or
-// when the transaction is so old that records of it need not be kept.
-// Internal to the room; on the executor.
-void FindOwnFate(const std::shared_ptr<TxnCore>& core, Timestamp start, std::string primary,
-                 Instant deadline, std::function<void(Result<Timestamp>)> done);
+// It is needed when a prewrite of an async commit or 1PC has failed while other prewrites, or
+// earlier attempts, got no response. Those may still lock the last key, which would commit the
+// transaction. So the client checks as a lock resolver would: a key that is not locked by now is
+// rolled back, and can then never be locked.
+//
+// `done` receives commit_ts. Zero means that the transaction is not committed and never will be,
+// unless its own client commits the primary key. Fails if a region cannot be reached by the
+// deadline, or if the transaction is so old that GC may have removed its records.
+//
+// Internal to this module. It runs on the executor.
+void ResolveOwnTxnStatus(const std::shared_ptr<TxnCore>& core, Timestamp start_ts,
+                         std::string primary, Instant deadline,
+                         std::function<void(Result<Timestamp>)> done);
 
 }  // namespace rutile::client

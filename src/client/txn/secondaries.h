@@ -14,21 +14,21 @@ class LockInfo;
 
 namespace rutile::client {
 
-// What the locks of an asynchronous commit come to.
-struct SecondariesFound {
-  // Of the commit: the highest least commit timestamp of all locks, or what a key says that is
-  // committed already. Zero: it is rolled back.
-  Timestamp commit = {};
-  // One of the locks is of a commit in two phases, and so is the transaction, for as long as its
-  // primary key is undecided. `commit` means nothing.
-  bool is_in_two_phases = false;
+// The status of an async commit, derived from its secondary locks.
+struct SecondariesStatus {
+  // The highest min_commit_ts of all locks, or the commit_ts of a key that is already committed.
+  // Zero means that the transaction is rolled back.
+  Timestamp commit_ts = {};
+  // One of the locks has fallen back to two-phase commit, so the primary key decides the
+  // transaction and `commit_ts` is meaningless.
+  bool is_two_phase = false;
 };
 
-// Looks for the locks of all keys that the lock of a primary key names. Where one is missing it
-// never comes any more. Fails when a region cannot be reached by the deadline. Internal to the
-// room; on the executor.
-void CheckSecondaries(const std::shared_ptr<TxnCore>& core, Timestamp start,
+// Checks the locks on all secondary keys that the `primary` lock lists. The store rolls back a key
+// whose lock is missing, so that it can never be locked. Fails if a region cannot be reached by the
+// deadline. Internal to this module. It runs on the executor.
+void CheckSecondaries(const std::shared_ptr<TxnCore>& core, Timestamp start_ts,
                       const kvrpcpb::LockInfo& primary, Instant deadline,
-                      std::function<void(Result<SecondariesFound>)> done);
+                      std::function<void(Result<SecondariesStatus>)> done);
 
 }  // namespace rutile::client

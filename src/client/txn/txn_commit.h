@@ -13,27 +13,29 @@
 
 namespace rutile::client {
 
-// A transaction that is to be committed.
-struct Commitment {
-  Timestamp start = {};
-  Instant began = {};  // When the timestamp of the start was asked for.
+// Describes a transaction that is to be committed.
+struct CommitArgs {
+  Timestamp start_ts = {};
+  Instant began = {};  // The local time at which start_ts was requested.
   TransactionOptions options = {};
-  // Of a pessimistic one as PrepareWrites() has made them.
+  // For a pessimistic transaction, this is the result of PrepareWrites().
   std::map<std::string, BufferedWrite> writes = {};
-  std::shared_ptr<HeldLocks> held = {};  // Of a pessimistic one.
+  std::shared_ptr<HeldLocks> held = {};  // Null for an optimistic transaction.
 };
 
-// What a pessimistic transaction has to write, with what it knows of the keys that it has locked:
-// an insert of one becomes a put, or an error, and one without a write a lock. What it shares it
-// cannot write.
+// Adjusts the writes of a pessimistic transaction to the keys that it has locked. An insert of a
+// locked key becomes a put, or an error if the key exists. A locked key without a write gets a lock
+// mutation. Writing a key whose lock is shared is an error.
 TxnResult<std::map<std::string, BufferedWrite>> PrepareWrites(
     std::map<std::string, BufferedWrite> writes, const HeldLocks& held);
 
-// Commits a transaction: locks all keys (prewrite), which is all if the stores choose the timestamp
-// of the commit; otherwise takes it, commits the primary key, which decides, and then the others in
-// the background. What fails before the decision is rolled back, likewise in the background.
-// Requires writes. Internal to the room; on the executor.
-void CommitTransaction(const std::shared_ptr<TxnCore>& core, Commitment commitment,
+// Commits a transaction, which must have writes. It prewrites all keys, which already commits an
+// async commit or 1PC. Otherwise it gets commit_ts from the TSO and commits the primary key, which
+// decides the transaction. The remaining keys are committed in the background. A transaction that
+// fails before it is decided is rolled back, also in the background.
+//
+// Internal to this module. It runs on the executor.
+void CommitTransaction(const std::shared_ptr<TxnCore>& core, CommitArgs args,
                        TxnDone<Timestamp> done);
 
 }  // namespace rutile::client

@@ -1,4 +1,4 @@
-// Commits without a second phase.
+// Tests async commit and one-phase commit (1PC).
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
@@ -22,12 +22,12 @@ using ::testing::HasSubstr;
 using ::testing::IsEmpty;
 using ::testing::Not;
 
-std::string LockedUntil(std::uint64_t min_commit) {
+std::string PrewrittenWithMinCommitTs(std::uint64_t min_commit) {
   kvrpcpb::PrewriteResponse response;
   response.set_min_commit_ts(min_commit);
   return response.SerializeAsString();
 }
-std::string DoneAt(std::uint64_t commit) {
+std::string CommittedOnePhaseAt(std::uint64_t commit) {
   kvrpcpb::PrewriteResponse response;
   response.set_one_pc_commit_ts(commit);
   return response.SerializeAsString();
@@ -41,7 +41,7 @@ std::string Conflict(const std::string& key) {
 class AsyncCommit : public TxnClientTest {
  protected:
   AsyncCommit() { options_ = {.use_async_commit = true, .try_one_phase = false}; }
-  // Later than all timestamps that have been given, as those that stores choose.
+  // Returns a timestamp above all that the TSO has issued, like those that stores calculate.
   std::uint64_t Later(std::uint64_t by) const { return (stores_.clock_ms << 18) + 1000 + by; }
 
   std::string Status(const kvrpcpb::LockInfo& lock) {
@@ -63,10 +63,11 @@ class AsyncCommit : public TxnClientTest {
   }
 };
 
-TEST_F(AsyncCommit, IsDoneWhenAllKeysAreLockedAtTheHighestTimestampOfThem) {
+TEST_F(AsyncCommit, CommitsAtTheHighestMinCommitTsOnceAllKeysAreLocked) {
   auto transaction = BeginWriting({"a", "b", "z"});
   const std::uint64_t first = Later(1), second = Later(2);
-  stores_.answers["KvPrewrite"] = {LockedUntil(second), LockedUntil(first)};
+  stores_.replies["KvPrewrite"] = {PrewrittenWithMinCommitTs(second),
+                                   PrewrittenWithMinCommitTs(first)};
   EXPECT_EQ("committed", Commit(*transaction));
   EXPECT_EQ(second, commit_.value());
   EXPECT_THAT(Strings(stores_.calls.begin(), stores_.calls.begin() + 3),
@@ -77,58 +78,59 @@ TEST_F(AsyncCommit, IsDoneWhenAllKeysAreLockedAtTheHighestTimestampOfThem) {
   EXPECT_EQ(second, Last<kvrpcpb::CommitRequest>("KvCommit").commit_version());
 }
 
-TEST_F(AsyncCommit, ThePrimaryNamesTheOtherKeysAndTheBoundsGoAlong) {
+TEST_F(AsyncCommit, ThePrewriteCarriesTheSecondariesAndCommitTsBounds) {
   Connect({.commit_window = Seconds(3)});
   auto transaction = BeginWriting({"a", "b", "c"});
-  stores_.answers["KvPrewrite"] = {LockedUntil(Later(1))};
+  stores_.replies["KvPrewrite"] = {PrewrittenWithMinCommitTs(Later(1))};
   EXPECT_EQ("committed", Commit(*transaction));
   const auto prewrite = Last<kvrpcpb::PrewriteRequest>("KvPrewrite");
   EXPECT_TRUE(prewrite.use_async_commit());
   EXPECT_FALSE(prewrite.try_one_pc());
   EXPECT_THAT(prewrite.secondaries(), ElementsAre("b", "c"));
-  // Later than all that was committed before, which a timestamp tells that was taken for that.
+  // min_commit_ts comes from a new timestamp, so the commit is ordered after all earlier ones.
   EXPECT_GT(prewrite.min_commit_ts(), transaction->start().value() + 1);
   EXPECT_EQ(3000u << 18, prewrite.max_commit_ts() - prewrite.min_commit_ts() + 1);
 }
 
-TEST_F(AsyncCommit, OfWhichOneStoreDeclinesTakesTwoPhases) {
+TEST_F(AsyncCommit, FallsBackIfOneStoreDeclines) {
   auto transaction = BeginWriting({"a", "z"});
-  stores_.answers["KvPrewrite"] = {LockedUntil(Later(1)), LockedUntil(0)};
+  stores_.replies["KvPrewrite"] = {PrewrittenWithMinCommitTs(Later(1)),
+                                   PrewrittenWithMinCommitTs(0)};
   EXPECT_EQ("committed", Commit(*transaction));
   Settle();
   EXPECT_THAT(stores_.calls,
               ElementsAre("ts", "KvPrewrite a", "KvPrewrite z", "ts", "KvCommit a", "KvCommit z"));
 }
 
-TEST_F(AsyncCommit, IsNotForManyKeysNorLongOnesNorThoseThatAreOnlyLookedAt) {
+TEST_F(AsyncCommit, IsNotUsedForManyLongOrCheckOnlyKeys) {
   Connect({.async_keys = 2, .async_key_bytes = 10});
-  const auto asks = [&](Transaction& transaction) {
+  const auto uses_async_commit = [&](Transaction& transaction) {
     EXPECT_EQ("committed", Commit(transaction));
     return Last<kvrpcpb::PrewriteRequest>("KvPrewrite").use_async_commit();
   };
-  EXPECT_TRUE(asks(*BeginWriting({"a", "b"})));
-  EXPECT_FALSE(asks(*BeginWriting({"a", "b", "c"})));
-  EXPECT_TRUE(asks(*BeginWriting({"aaaaaaaaaa"})));
-  EXPECT_FALSE(asks(*BeginWriting({"aaaaaaaaaaa"})));
+  EXPECT_TRUE(uses_async_commit(*BeginWriting({"a", "b"})));
+  EXPECT_FALSE(uses_async_commit(*BeginWriting({"a", "b", "c"})));
+  EXPECT_TRUE(uses_async_commit(*BeginWriting({"aaaaaaaaaa"})));
+  EXPECT_FALSE(uses_async_commit(*BeginWriting({"aaaaaaaaaaa"})));
   auto checking = BeginWriting({"a"});
   checking->Insert("b", "1");
   checking->Delete("b");
-  EXPECT_FALSE(asks(*checking));
+  EXPECT_FALSE(uses_async_commit(*checking));
 }
 
-TEST_F(AsyncCommit, ThatConflictsIsRolledBackIfAllWasAnswered) {
+TEST_F(AsyncCommit, AConflictIsRolledBackIfNoResponseWasLost) {
   auto transaction = BeginWriting({"a", "z"});
-  stores_.answers["KvPrewrite"] = {LockedUntil(Later(1)), Conflict("z")};
+  stores_.replies["KvPrewrite"] = {PrewrittenWithMinCommitTs(Later(1)), Conflict("z")};
   EXPECT_EQ("write-conflict", Commit(*transaction));
   Settle();
   EXPECT_THAT(stores_.calls, Not(Contains(HasSubstr("KvCheckTxnStatus"))));
   EXPECT_THAT(stores_.calls, Contains("KvBatchRollback a"));
 }
 
-// The attempt that was not answered may come when the conflict is gone, and lock the last key.
-TEST_F(AsyncCommit, ThatConflictsAfterALostAnswerIsAskedFor) {
+// The attempt without a response may arrive after the conflict is gone, and lock the last key.
+TEST_F(AsyncCommit, AConflictAfterALostResponseChecksTheStatus) {
   auto transaction = BeginWriting({"a", "b"});
-  stores_.answers["KvPrewrite"] = {Lost(), Conflict("b")};
+  stores_.replies["KvPrewrite"] = {ConnectionLost(), Conflict("b")};
   EXPECT_EQ("write-conflict", Commit(*transaction));
   const auto status = Last<kvrpcpb::CheckTxnStatusRequest>("KvCheckTxnStatus");
   EXPECT_EQ("a", status.primary_key());
@@ -137,13 +139,13 @@ TEST_F(AsyncCommit, ThatConflictsAfterALostAnswerIsAskedFor) {
   EXPECT_THAT(stores_.calls, Contains("KvBatchRollback a b"));
 }
 
-TEST_F(AsyncCommit, WhoseLocksAreAllThereIsCommittedWhateverWasSaidOfThem) {
+TEST_F(AsyncCommit, IsCommittedDespiteAConflictIfAllLocksExist) {
   auto transaction = BeginWriting({"a", "b"});
-  stores_.answers["KvPrewrite"] = {Lost(), Conflict("b")};
+  stores_.replies["KvPrewrite"] = {ConnectionLost(), Conflict("b")};
   kvrpcpb::LockInfo primary = AsyncLock("a", Later(3));
   primary.add_secondaries("b");
-  stores_.answers["KvCheckTxnStatus"] = {Status(primary)};
-  stores_.answers["KvCheckSecondaryLocks"] = {Secondary(AsyncLock("b", Later(7)))};
+  stores_.replies["KvCheckTxnStatus"] = {Status(primary)};
+  stores_.replies["KvCheckSecondaryLocks"] = {Secondary(AsyncLock("b", Later(7)))};
   EXPECT_EQ("committed", Commit(*transaction));
   EXPECT_EQ(Later(7), commit_.value());
   Settle();
@@ -151,32 +153,32 @@ TEST_F(AsyncCommit, WhoseLocksAreAllThereIsCommittedWhateverWasSaidOfThem) {
   EXPECT_THAT(stores_.calls, Not(Contains(HasSubstr("KvBatchRollback"))));
 }
 
-TEST_F(AsyncCommit, OfWhichALockNeverComesHasFailed) {
+TEST_F(AsyncCommit, FailsIfALockIsMissing) {
   auto transaction = BeginWriting({"a", "b"});
-  stores_.answers["KvPrewrite"] = {Lost(), Conflict("b")};
+  stores_.replies["KvPrewrite"] = {ConnectionLost(), Conflict("b")};
   kvrpcpb::LockInfo primary = AsyncLock("a", Later(3));
   primary.add_secondaries("b");
-  stores_.answers["KvCheckTxnStatus"] = {Status(primary)};
+  stores_.replies["KvCheckTxnStatus"] = {Status(primary)};
   EXPECT_EQ("write-conflict", Commit(*transaction));
   EXPECT_THAT(stores_.calls, Contains("KvCheckSecondaryLocks b"));
 }
 
-TEST_F(AsyncCommit, OfWhichNobodyKnowsIsUndeterminedAndLeftAlone) {
+TEST_F(AsyncCommit, IsUndeterminedAndNotRolledBackIfTheStatusIsUnknown) {
   Connect({.timeout = Seconds(2)});
-  stores_.answers["KvPrewrite"] = std::deque<FakeStores::Answer>(1000, Lost());
-  stores_.answers["KvCheckTxnStatus"] = std::deque<FakeStores::Answer>(1000, Lost());
+  stores_.replies["KvPrewrite"] = std::deque<FakeStores::Reply>(1000, ConnectionLost());
+  stores_.replies["KvCheckTxnStatus"] = std::deque<FakeStores::Reply>(1000, ConnectionLost());
   EXPECT_EQ("undetermined", Commit(*BeginWriting({"a", "z"})));
   Settle();
   EXPECT_THAT(stores_.calls, Not(Contains(HasSubstr("KvBatchRollback"))));
-  // Without the other end of the line there is nothing to be uncertain about.
-  stores_.answers["KvPrewrite"] = std::deque<FakeStores::Answer>(1000, Busy());
+  // If every attempt was rejected, the outcome is certain.
+  stores_.replies["KvPrewrite"] = std::deque<FakeStores::Reply>(1000, Busy());
   EXPECT_EQ("unavailable", Commit(*BeginWriting({"a", "z"})));
 }
 
-TEST_F(AsyncCommit, AnswersWhenAllKeysAreCommittedIfItIsTold) {
+TEST_F(AsyncCommit, AwaitAllKeysWaitsForTheSecondaries) {
   Connect({.await_all_keys = true});
-  stores_.answers["KvPrewrite"] = {LockedUntil(Later(1))};
-  stores_.answers["KvCommit"] = {Busy()};
+  stores_.replies["KvPrewrite"] = {PrewrittenWithMinCommitTs(Later(1))};
+  stores_.replies["KvCommit"] = {Busy()};
   EXPECT_EQ("committed", Commit(*BeginWriting({"a", "b"})));
   EXPECT_THAT(stores_.calls, ElementsAre("ts", "KvPrewrite a b", "KvCommit a b", "KvCommit a b"));
 }
@@ -188,7 +190,7 @@ class OnePhase : public AsyncCommit {
 
 TEST_F(OnePhase, IsDoneWithOneRequest) {
   auto transaction = BeginWriting({"a", "b"});
-  stores_.answers["KvPrewrite"] = {DoneAt(Later(4))};
+  stores_.replies["KvPrewrite"] = {CommittedOnePhaseAt(Later(4))};
   EXPECT_EQ("committed", Commit(*transaction));
   EXPECT_EQ(Later(4), commit_.value());
   Settle();
@@ -196,7 +198,7 @@ TEST_F(OnePhase, IsDoneWithOneRequest) {
   EXPECT_TRUE(Last<kvrpcpb::PrewriteRequest>("KvPrewrite").try_one_pc());
 }
 
-// Part of a transaction in one phase would be committed without the rest.
+// With 1PC, the keys of one region would be committed without the rest.
 TEST_F(OnePhase, IsNotForKeysOfTwoRegions) {
   EXPECT_EQ("committed", Commit(*BeginWriting({"a", "z"})));
   EXPECT_FALSE(Last<kvrpcpb::PrewriteRequest>("KvPrewrite").try_one_pc());
@@ -205,70 +207,70 @@ TEST_F(OnePhase, IsNotForKeysOfTwoRegions) {
               ElementsAre("ts", "KvPrewrite a", "KvPrewrite z", "ts", "KvCommit a", "KvCommit z"));
 }
 
-TEST_F(OnePhase, AlsoWhenTheRegionIsSplitMeanwhile) {
+TEST_F(OnePhase, FallsBackIfTheRegionHasSplit) {
   stores_.one_region = true;
-  stores_.answers["KvPrewrite"] = {DoneAt(Later(4))};
+  stores_.replies["KvPrewrite"] = {CommittedOnePhaseAt(Later(4))};
   EXPECT_EQ("committed", Commit(*BeginWriting({"a"})));
   stores_.one_region = false;
   errorpb::Error split;
   *split.mutable_epoch_not_match()->add_current_regions() = stores_.Region(1);
   *split.mutable_epoch_not_match()->add_current_regions() = stores_.Region(2);
-  stores_.answers["KvPrewrite"] = {split};
+  stores_.replies["KvPrewrite"] = {split};
   EXPECT_EQ("committed", Commit(*BeginWriting({"a", "z"})));
   EXPECT_FALSE(Last<kvrpcpb::PrewriteRequest>("KvPrewrite").try_one_pc());
   EXPECT_THAT(stores_.calls, Contains("KvCommit a"));
 }
 
-TEST_F(OnePhase, WhoseAnswerWasLostBeforeASplitIsCommittedWhenItWas) {
+TEST_F(OnePhase, KeepsItsCommitTsIfTheResponseWasLostBeforeASplit) {
   const auto commit_over_split = [&](const std::string& answer) {
     Connect({});
     stores_.one_region = true;
-    stores_.answers["KvPrewrite"] = {DoneAt(Later(4))};
+    stores_.replies["KvPrewrite"] = {CommittedOnePhaseAt(Later(4))};
     EXPECT_EQ("committed", Commit(*BeginWriting({"a"})));
     stores_.one_region = false;
     errorpb::Error split;
     *split.mutable_epoch_not_match()->add_current_regions() = stores_.Region(1);
     *split.mutable_epoch_not_match()->add_current_regions() = stores_.Region(2);
-    stores_.answers["KvPrewrite"] = {Lost(), split, answer, answer};
+    stores_.replies["KvPrewrite"] = {ConnectionLost(), split, answer, answer};
     auto transaction = BeginWriting({"a", "z"});
     EXPECT_EQ("committed", Commit(*transaction));
     Settle();
   };
-  commit_over_split(LockedUntil(Later(9)));
+  commit_over_split(PrewrittenWithMinCommitTs(Later(9)));
   EXPECT_EQ(Later(9), commit_.value());
-  // So that the store says whether it was, and takes two phases if not.
+  // These settings make the store report an earlier commit, and fall back to two phases otherwise.
   const auto prewrite = Last<kvrpcpb::PrewriteRequest>("KvPrewrite");
   EXPECT_TRUE(prewrite.use_async_commit());
   EXPECT_LT(prewrite.max_commit_ts(), commit_.value());
   EXPECT_THAT(stores_.calls, Not(Contains(HasSubstr("KvCommit"))));
-  commit_over_split(LockedUntil(0));
+  commit_over_split(PrewrittenWithMinCommitTs(0));
   EXPECT_THAT(stores_.calls, Contains("KvCommit a"));
 }
 
-TEST_F(OnePhase, IsNotForWhatIsTooLargeForOneRequest) {
+TEST_F(OnePhase, IsNotUsedIfTheKeysExceedOneRequest) {
   Connect({.batch_keys = 2});
   EXPECT_EQ("committed", Commit(*BeginWriting({"a", "b", "c"})));
   EXPECT_FALSE(Last<kvrpcpb::PrewriteRequest>("KvPrewrite").try_one_pc());
   EXPECT_THAT(stores_.calls, Not(Contains("KvPrewrite a b c")));
 }
 
-TEST_F(OnePhase, ThatAStoreDeclinesTakesTwo) {
+TEST_F(OnePhase, FallsBackIfTheStoreDeclines) {
   EXPECT_EQ("committed", Commit(*BeginWriting({"a"})));
   EXPECT_THAT(stores_.calls, ElementsAre("ts", "KvPrewrite a", "ts", "KvCommit a"));
 }
 
-TEST_F(OnePhase, ThatSeemsToFailAfterALostAnswerMayBeCommitted) {
-  stores_.answers["KvPrewrite"] = {Lost(), Conflict("a")};
-  stores_.answers["KvCheckTxnStatus"] = {CommittedAt(Later(9))};
+TEST_F(OnePhase, MayBeCommittedDespiteAConflictAfterALostResponse) {
+  stores_.replies["KvPrewrite"] = {ConnectionLost(), Conflict("a")};
+  stores_.replies["KvCheckTxnStatus"] = {CommittedAt(Later(9))};
   EXPECT_EQ("committed", Commit(*BeginWriting({"a"})));
   EXPECT_EQ(Later(9), commit_.value());
-  stores_.answers["KvPrewrite"] = {Lost(), Conflict("a")};
+  stores_.replies["KvPrewrite"] = {ConnectionLost(), Conflict("a")};
   EXPECT_EQ("write-conflict", Commit(*BeginWriting({"a"})));
 }
 
-// The commit may have been overwritten since, and its record collected.
-TEST_F(OnePhase, OfWhichNothingNeedBeKeptIsUndetermined) {
-  stores_.answers["KvPrewrite"] = {Lost(), Conflict("a")};
+// The commit may have been overwritten since, and GC may have removed its record.
+TEST_F(OnePhase, IsUndeterminedBelowTheSafePoint) {
+  stores_.replies["KvPrewrite"] = {ConnectionLost(), Conflict("a")};
   auto transaction = BeginWriting({"a"});
   stores_.safe_point = transaction->start().value() + 1;
   EXPECT_EQ("undetermined", Commit(*transaction));
@@ -276,10 +278,10 @@ TEST_F(OnePhase, OfWhichNothingNeedBeKeptIsUndetermined) {
   EXPECT_THAT(stores_.calls, Not(Contains(HasSubstr("KvBatchRollback"))));
 }
 
-// What fell back to two phases is committed by nobody but its client.
-TEST_F(OnePhase, ThatHasFallenBackIsNotAskedFor) {
-  stores_.answers["KvPrewrite"] = {Lost()};
-  stores_.answers["KvCommit"] = std::deque<FakeStores::Answer>(1000, Busy());
+// After a fallback to two-phase commit, only the transaction's own client can commit it.
+TEST_F(OnePhase, NeedsNoStatusCheckAfterAFallback) {
+  stores_.replies["KvPrewrite"] = {ConnectionLost()};
+  stores_.replies["KvCommit"] = std::deque<FakeStores::Reply>(1000, Busy());
   EXPECT_EQ("unavailable", Commit(*BeginWriting({"a"})));
   EXPECT_THAT(stores_.calls, Not(Contains(HasSubstr("KvCheckTxnStatus"))));
 }

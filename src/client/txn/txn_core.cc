@@ -11,7 +11,7 @@ namespace rutile::client {
 namespace {
 
 RawClientOptions ToRawOptions(const TxnClientOptions& options) {
-  // Every write of a transaction may be repeated: the records say what was done before.
+  // Transactional writes are idempotent, because the MVCC records show what was already done.
   return {.endpoints = options.endpoints,
           .timeout = options.timeout,
           .attempt_timeout = options.attempt_timeout,
@@ -31,20 +31,20 @@ Timestamp ToTimestamp(const pdpb::Timestamp& timestamp) {
 
 TxnCore::TxnCore(const TxnClientOptions& options, Connect connect, const Clock& clock,
                  Random& random, Executor& executor)
-    : Operations(ToRawOptions(options), std::move(connect), clock, executor),
+    : RegionRequestSender(ToRawOptions(options), std::move(connect), clock, executor),
       txn_options_(options),
-      form_(options.api, codec::KeyMode::kTransactional, options.keyspace),
+      key_codec_(options.api, codec::KeyMode::kTransactional, options.keyspace),
       random_(random) {}
 
 void TxnCore::GetTimestamp(Instant deadline, std::function<void(Result<Timestamp>)> done) {
-  // A stream of one request is the same as a call on the wire.
+  // Tso is a streaming RPC, but a stream with one request looks like a unary call on the wire.
   pdpb::TsoRequest request;
   request.set_count(1);
-  AskFor<pdpb::TsoResponse>(
+  CallLeader<pdpb::TsoResponse>(
       "/pdpb.PD/Tso", "a timestamp", std::move(request), deadline,
       [](const pdpb::TsoResponse& response) {
         if (response.timestamp().physical() > 0) return Status();
-        return Status(Code::kUnavailable, "the answer has no timestamp");
+        return Status(Code::kUnavailable, "the TSO response has no timestamp");
       },
       [done = std::move(done)](const Result<pdpb::TsoResponse>& response) {
         if (!response.ok()) return done(response.status());
@@ -52,60 +52,67 @@ void TxnCore::GetTimestamp(Instant deadline, std::function<void(Result<Timestamp
       });
 }
 
-void TxnCore::CheckIsKept(Timestamp start, Instant deadline, std::function<void(Status)> done) {
-  AskPlacement<pdpb::GetGCSafePointResponse>(
+void TxnCore::CheckSafePoint(Timestamp start_ts, Instant deadline,
+                             std::function<void(Status)> done) {
+  CallPlacement<pdpb::GetGCSafePointResponse>(
       "GetGCSafePoint", "the safe point", pdpb::GetGCSafePointRequest(), deadline,
-      [start, done = std::move(done)](const Result<pdpb::GetGCSafePointResponse>& response) {
+      [start_ts, done = std::move(done)](const Result<pdpb::GetGCSafePointResponse>& response) {
         if (!response.ok()) return done(response.status());
-        if (response.value().safe_point() <= start.value()) return done({});
-        RUTILE_SOMETIMES(true, "client: what became of a transaction is not kept");
+        if (response.value().safe_point() <= start_ts.value()) return done({});
+        RUTILE_SOMETIMES(true, "client: a transaction's status is below the GC safe point");
         done(Status(Code::kFailedPrecondition,
-                    "it took so long that what became of the transaction need not be kept"));
+                    "the transaction started before the GC safe point, so its status may have been "
+                    "removed"));
       });
 }
 
-void TxnCore::Pause(Backoff* backoff, Instant deadline, const std::function<void()>& then,
-                    const std::function<void()>& too_late) {
+void TxnCore::RetryAfterBackoff(Backoff* backoff, Instant deadline,
+                                const std::function<void()>& retry,
+                                const std::function<void()>& on_timeout) {
   backoff->next = std::clamp(2 * backoff->next, txn_options_.backoff_min, txn_options_.backoff_max);
-  // Not all who wait for the same come back at the same time.
+  // Jitter keeps clients that wait for the same lock from retrying at the same time.
   const auto half = static_cast<std::uint64_t>(backoff->next.count()) / 2;
   const Duration pause(static_cast<Duration::rep>(half + random_.Below(half + 1)));
-  if (Now() + pause >= deadline) return too_late();
-  executor().PostAfter(pause, [self = Self(), then] { then(); });
+  if (Now() + pause >= deadline) return on_timeout();
+  executor().PostAfter(pause, [self = Self(), retry] { retry(); });
 }
 
 namespace {
 
-// The first key behind a border of a region; nothing: it has none there.
-std::optional<std::string> KeyAt(std::string_view border) {
-  if (border.empty()) return std::nullopt;
-  return codec::FirstMemcomparableFrom(border);  // Raw keys can be borders, too.
+// Returns the first key at or after a region boundary, or nullopt if the boundary is unbounded.
+std::optional<std::string> KeyAtBoundary(std::string_view boundary) {
+  if (boundary.empty()) return std::nullopt;
+  return codec::MemcomparableLowerBound(boundary);  // A boundary may also be a raw key.
 }
 
 }  // namespace
 
-std::optional<std::string> TxnCore::KeyBehind(const Route& route) { return KeyAt(route.end_key); }
-
-std::optional<std::string> TxnCore::FirstKey(const Route& route) { return KeyAt(route.start_key); }
-
-Where TxnCore::WhereOf(const Call& call, const std::string& key) const {
-  return {.method = "/tikvpb.Tikv/" + call.method,
-          .key = codec::EncodeMemcomparable(key),
-          .below = call.below,
-          .effect = call.effect,
-          .deadline = call.deadline,
-          .is_late = call.is_late,
-          .is_parted = call.is_parted};
+std::optional<std::string> TxnCore::RegionEndKey(const Route& route) {
+  return KeyAtBoundary(route.end_key);
 }
 
-bool TxnCore::Holds(const Route& route, const std::string& key) {
+std::optional<std::string> TxnCore::RegionStartKey(const Route& route) {
+  return KeyAtBoundary(route.start_key);
+}
+
+RequestSpec TxnCore::MakeSpec(const Call& call, const std::string& key) const {
+  return {.method = "/tikvpb.Tikv/" + call.method,
+          .key = codec::EncodeMemcomparable(key),
+          .is_end_key = call.is_end_key,
+          .effect = call.effect,
+          .deadline = call.deadline,
+          .has_unanswered_attempt = call.has_unanswered_attempt,
+          .can_split = call.can_split};
+}
+
+bool TxnCore::RegionContains(const Route& route, const std::string& key) {
   return route.Contains(codec::EncodeMemcomparable(key));
 }
 
-std::vector<std::vector<std::string>> TxnCore::Group(const Call& call,
-                                                     std::vector<std::string> keys) const {
+std::vector<std::vector<std::string>> TxnCore::GroupByRegion(const Call& call,
+                                                             std::vector<std::string> keys) const {
   std::vector<std::vector<std::string>> groups;
-  std::optional<Route> route;  // Of the last group, if it is known.
+  std::optional<Route> route;  // The cached route of the last group, if any.
   std::size_t bytes = 0;
   for (std::string& key : keys) {
     const std::string encoded = codec::EncodeMemcomparable(key);
@@ -115,7 +122,8 @@ std::vector<std::vector<std::string>> TxnCore::Group(const Call& call,
     const bool is_full =
         !groups.empty() && (groups.back().size() == txn_options_.batch_keys ||
                             (bytes > 0 && bytes + more > txn_options_.batch_bytes));
-    // Keys of unknown regions go together: those that prove to be elsewhere are left over.
+    // Keys without a cached route are grouped together. SendBatch() regroups those that turn out to
+    // be in another region.
     if (groups.empty() || is_full || own.has_value() != route.has_value() || (own && !is_same)) {
       groups.emplace_back();
       bytes = 0;

@@ -9,97 +9,102 @@
 namespace rutile::client {
 namespace {
 
-// What all reads have in common: locks that are in the way.
+// The base of both kinds of read. It handles the locks that a read encounters.
 class Read {
  public:
-  Read(std::shared_ptr<TxnCore> core, Timestamp at)
-      : core_(std::move(core)), at_(at), deadline_(core_->NewDeadline()) {}
+  Read(std::shared_ptr<TxnCore> core, Timestamp read_ts)
+      : core_(std::move(core)), read_ts_(read_ts), deadline_(core_->NewDeadline()) {}
 
  protected:
   using Fail = std::function<void(TxnError)>;
 
-  // Once the locks are out of the way, or may be, runs `again`.
-  void Await(const std::vector<MetLock>& locks, const std::function<void()>& again,
-             const Fail& fail) {
-    ResolveLocks(core_, locks, at_, deadline_,
-                 [this, key = locks.front().key, again, fail](const Result<LocksResolved>& result) {
-                   if (!result.ok()) return fail(ErrorOf(result.status()));
-                   passed_.insert(result.value().passed.begin(), result.value().passed.end());
-                   if (!result.value().is_blocked()) return again();
-                   core_->Pause(&backoff_, deadline_, again,
-                                [fail, key] { fail(HeldForTooLong(key)); });
-                 });
+  // Resolves `locks` and runs `again`, after a backoff if a live transaction still blocks the read.
+  void ResolveAndRetry(const std::vector<EncounteredLock>& locks,
+                       const std::function<void()>& again, const Fail& fail) {
+    ResolveLocks(
+        core_, locks, read_ts_, deadline_,
+        [this, key = locks.front().key, again, fail](const Result<ResolveLocksResult>& result) {
+          if (!result.ok()) return fail(ErrorOf(result.status()));
+          bypassed_.insert(result.value().bypassed.begin(), result.value().bypassed.end());
+          if (!result.value().is_blocked()) return again();
+          core_->RetryAfterBackoff(&backoff_, deadline_, again,
+                                   [fail, key] { fail(HeldForTooLong(key)); });
+        });
   }
   template <class Request>
-  void SetView(Request* request) const {
-    request->set_version(at_.value());
-    // Where nothing is committed any more at or below the timestamp, nobody need be asked.
+  void SetReadContext(Request* request) const {
+    request->set_version(read_ts_.value());
+    // A follower can serve the read without asking the leader if nothing more can commit at or
+    // below the timestamp.
     request->mutable_context()->set_stale_read(core_->txn_options().follower_reads);
     request->mutable_context()->clear_resolved_locks();
-    for (const Timestamp passed : passed_) {
-      request->mutable_context()->add_resolved_locks(passed.value());
+    for (const Timestamp bypassed : bypassed_) {
+      request->mutable_context()->add_resolved_locks(bypassed.value());
     }
   }
   TxnCore::Call CallOf(std::string method) const {
-    return {.method = std::move(method), .effect = Where::Effect::kNone, .deadline = deadline_};
+    return {
+        .method = std::move(method), .effect = RequestSpec::Effect::kNone, .deadline = deadline_};
   }
-  // Of a key, not a lock.
-  static TxnError Unexpected(const kvrpcpb::KeyError& error) {
+  // Converts a key error other than `locked`.
+  static TxnError ReadError(const kvrpcpb::KeyError& error) {
     if (!error.abort().empty()) return {.code = TxnCode::kRefused, .message = error.abort()};
     if (!error.retryable().empty()) {
       return {.code = TxnCode::kRolledBack, .message = error.retryable()};
     }
-    return {.code = TxnCode::kInternal, .message = "a read: " + error.ShortDebugString()};
+    return {.code = TxnCode::kInternal,
+            .message = "unexpected error from a read: " + error.ShortDebugString()};
   }
 
   const std::shared_ptr<TxnCore> core_;
-  const Timestamp at_;
+  const Timestamp read_ts_;
   const Instant deadline_;
 
  private:
-  std::set<Timestamp> passed_;  // Transactions whose locks hide nothing.
+  std::set<Timestamp> bypassed_;  // The transactions whose locks this read may ignore.
   Backoff backoff_;
 };
 
+// Reads a set of keys from all their regions concurrently, and then rereads the locked ones.
 class KeysRead final : public Read, public std::enable_shared_from_this<KeysRead> {
  public:
   using Found = std::map<std::string, std::string>;
 
-  KeysRead(std::shared_ptr<TxnCore> core, Timestamp at, TxnDone<Found> done)
-      : Read(std::move(core), at), done_(std::move(done)) {}
+  KeysRead(std::shared_ptr<TxnCore> core, Timestamp read_ts, TxnDone<Found> done)
+      : Read(std::move(core), read_ts), done_(std::move(done)) {}
 
   void Run(std::vector<std::string> keys) {
-    left_ = keys.size();
-    if (left_ == 0) return done_(std::move(found_));
+    pending_keys_ = keys.size();
+    if (pending_keys_ == 0) return done_(std::move(found_));
     locks_.clear();
     unread_.clear();
     TxnCore::Call call = CallOf("KvBatchGet");
     call.bytes = [each = core_->pair_bytes()](const std::string&) { return each; };
-    core_->SendAll<kvrpcpb::BatchGetResponse, kvrpcpb::BatchGetRequest>(
+    core_->SendBatches<kvrpcpb::BatchGetResponse, kvrpcpb::BatchGetRequest>(
         call, std::move(keys),
-        [self = shared_from_this()](const std::vector<std::string>& some,
+        [self = shared_from_this()](const std::vector<std::string>& batch,
                                     kvrpcpb::BatchGetRequest* request) {
-          self->SetView(request);
-          *request->mutable_keys() = {some.begin(), some.end()};
+          self->SetReadContext(request);
+          *request->mutable_keys() = {batch.begin(), batch.end()};
         },
         [self = shared_from_this()](Result<kvrpcpb::BatchGetResponse> reply,
-                                    const std::vector<std::string>& some) {
+                                    const std::vector<std::string>& batch) {
           if (!reply.ok()) {
             self->error_ = ErrorOf(reply.status());
           } else {
-            self->Take(std::move(reply).value(), some);
+            self->OnResponse(std::move(reply).value(), batch);
           }
-          self->left_ -= some.size();
-          if (self->left_ == 0) self->OnRound();
+          self->pending_keys_ -= batch.size();
+          if (self->pending_keys_ == 0) self->OnAllResponses();
         });
   }
 
  private:
-  void Take(kvrpcpb::BatchGetResponse response, const std::vector<std::string>& some) {
-    // Of the request as a whole, as TiKV tells of a lock in its memory: none of the keys was read.
+  void OnResponse(kvrpcpb::BatchGetResponse response, const std::vector<std::string>& batch) {
+    // TiKV reports an in-memory lock as an error of the whole request. None of the keys was read.
     if (response.has_error()) {
-      unread_.insert(some.begin(), some.end());
-      return TakeError(response.error());
+      unread_.insert(batch.begin(), batch.end());
+      return RecordError(response.error());
     }
     if (response.pairs_size() > 0) {
       core_->SetPairBytes(response.ByteSizeLong() /
@@ -107,26 +112,26 @@ class KeysRead final : public Read, public std::enable_shared_from_this<KeysRead
     }
     for (kvrpcpb::KvPair& pair : *response.mutable_pairs()) {
       if (pair.has_error()) {
-        TakeError(pair.error());
+        RecordError(pair.error());
       } else {
         found_.insert_or_assign(std::move(*pair.mutable_key()), std::move(*pair.mutable_value()));
       }
     }
   }
-  void TakeError(const kvrpcpb::KeyError& error) {
+  void RecordError(const kvrpcpb::KeyError& error) {
     if (error.has_locked()) {
-      locks_.push_back(ToMetLock(error.locked()));
+      locks_.push_back(ToEncounteredLock(error.locked()));
     } else {
-      error_ = Unexpected(error);
+      error_ = ReadError(error);
     }
   }
-  // All regions have answered.
-  void OnRound() {
+  // Decides the next step once all regions have responded.
+  void OnAllResponses() {
     if (error_) return done_(*std::move(error_));
     if (locks_.empty()) return done_(std::move(found_));
     std::set<std::string> again = unread_;
-    for (const MetLock& lock : locks_) again.insert(lock.key);
-    Await(
+    for (const EncounteredLock& lock : locks_) again.insert(lock.key);
+    ResolveAndRetry(
         locks_,
         [self = shared_from_this(), again] {
           self->Run({again.begin(), again.end()});
@@ -136,25 +141,27 @@ class KeysRead final : public Read, public std::enable_shared_from_this<KeysRead
 
   const TxnDone<Found> done_;
   Found found_;
-  std::size_t left_ = 0;
-  std::vector<MetLock> locks_;
-  std::set<std::string> unread_;  // Keys of requests that a lock has failed as a whole.
+  std::size_t pending_keys_ = 0;
+  std::vector<EncounteredLock> locks_;
+  std::set<std::string> unread_;  // The keys of requests that a lock failed as a whole.
   std::optional<TxnError> error_;
 };
 
+// Reads one page of a scan from one region, and rereads the whole page if it has locks.
 class PageRead final : public Read, public std::enable_shared_from_this<PageRead> {
  public:
-  PageRead(std::shared_ptr<TxnCore> core, Timestamp at, Range range, std::size_t limit,
+  PageRead(std::shared_ptr<TxnCore> core, Timestamp read_ts, Range range, std::size_t limit,
            std::shared_ptr<PageSize> size, TxnDone<Page> done)
-      : Read(std::move(core), at),
+      : Read(std::move(core), read_ts),
         range_(std::move(range)),
-        most_(limit),
+        max_pairs_(limit),
         size_(std::move(size)),
         done_(std::move(done)) {}
 
   void Run() {
-    limit_ = std::min<std::size_t>(most_, size_->pairs());
-    // The protocol's start is where a scan begins, also of one that goes down.
+    limit_ = std::min<std::size_t>(max_pairs_, size_->pairs());
+    // In the protocol, start_key is where the scan starts, so it is the upper bound of a reverse
+    // scan.
     const std::string& first = range_.is_reverse ? range_.to : range_.from;
     kvrpcpb::ScanRequest scan;
     scan.set_start_key(first);
@@ -162,14 +169,14 @@ class PageRead final : public Read, public std::enable_shared_from_this<PageRead
     scan.set_reverse(range_.is_reverse);
     scan.set_limit(static_cast<std::uint32_t>(limit_));
     TxnCore::Call call = CallOf("KvScan");
-    call.below = range_.is_reverse;
+    call.is_end_key = range_.is_reverse;
     core_->Send<kvrpcpb::ScanResponse>(
         call, first, std::move(scan),
         [self = shared_from_this()](const Route&, kvrpcpb::ScanRequest* request) {
-          self->SetView(request);
+          self->SetReadContext(request);
         },
         [self = shared_from_this()](Result<kvrpcpb::ScanResponse> reply, const Route& route) {
-          if (reply.ok()) return self->Take(std::move(reply).value(), route);
+          if (reply.ok()) return self->OnResponse(std::move(reply).value(), route);
           const bool is_too_large = reply.status().code() == Code::kResourceExhausted;
           if (is_too_large && self->size_->Shrink()) return self->Run();
           self->done_(ErrorOf(reply.status()));
@@ -177,21 +184,21 @@ class PageRead final : public Read, public std::enable_shared_from_this<PageRead
   }
 
  private:
-  void Take(kvrpcpb::ScanResponse response, const Route& route) {
-    std::vector<MetLock> locks;
+  void OnResponse(kvrpcpb::ScanResponse response, const Route& route) {
+    std::vector<EncounteredLock> locks;
     std::optional<TxnError> error;
-    const auto take_error = [&](const kvrpcpb::KeyError& of_key) {
-      if (of_key.has_locked()) {
-        locks.push_back(ToMetLock(of_key.locked()));
+    const auto record_error = [&](const kvrpcpb::KeyError& key_error) {
+      if (key_error.has_locked()) {
+        locks.push_back(ToEncounteredLock(key_error.locked()));
       } else {
-        error = Unexpected(of_key);
+        error = ReadError(key_error);
       }
     };
-    if (response.has_error()) take_error(response.error());
+    if (response.has_error()) record_error(response.error());
     size_->OnPage(static_cast<std::size_t>(response.pairs_size()), response.ByteSizeLong());
     Page page;
     for (kvrpcpb::KvPair& pair : *response.mutable_pairs()) {
-      if (pair.has_error()) take_error(pair.error());
+      if (pair.has_error()) record_error(pair.error());
       page.pairs.emplace_back(std::move(*pair.mutable_key()), std::move(*pair.mutable_value()));
     }
     if (error) {
@@ -199,44 +206,45 @@ class PageRead final : public Read, public std::enable_shared_from_this<PageRead
       return done_(*std::move(error));
     }
     if (!locks.empty()) {
-      return Await(
+      return ResolveAndRetry(
           locks, [self = shared_from_this()] { self->Run(); },
           [self = shared_from_this()](TxnError why) { self->done_(std::move(why)); });
     }
-    page.next = NextOf(page, route);
+    page.next = NextRangeStart(page, route);
     done_(std::move(page));
   }
-  // Where the rest of the range begins, or ends.
-  std::optional<std::string> NextOf(const Page& page, const Route& route) const {
+  // Returns the value for Page::next.
+  std::optional<std::string> NextRangeStart(const Page& page, const Route& route) const {
     const bool is_full = page.pairs.size() >= limit_;
     std::optional<std::string> next;
     if (range_.is_reverse) {
-      next = is_full ? page.pairs.back().first : TxnCore::FirstKey(route);
+      next = is_full ? page.pairs.back().first : TxnCore::RegionStartKey(route);
       if (next && *next <= range_.from) next.reset();
       return next;
     }
-    next = is_full ? page.pairs.back().first + '\0' : TxnCore::KeyBehind(route);
+    next = is_full ? page.pairs.back().first + '\0' : TxnCore::RegionEndKey(route);
     if (next && !range_.to.empty() && *next >= range_.to) next.reset();
     return next;
   }
 
   const Range range_;
-  const std::size_t most_;
+  const std::size_t max_pairs_;
   const std::shared_ptr<PageSize> size_;
-  std::size_t limit_ = 0;  // Of the present request.
+  std::size_t limit_ = 0;  // The limit of the current request.
   const TxnDone<Page> done_;
 };
 
 }  // namespace
 
-void ReadKeys(const std::shared_ptr<TxnCore>& core, Timestamp at, std::vector<std::string> keys,
-              TxnDone<std::map<std::string, std::string>> done) {
-  std::make_shared<KeysRead>(core, at, std::move(done))->Run(std::move(keys));
+void ReadKeys(const std::shared_ptr<TxnCore>& core, Timestamp read_ts,
+              std::vector<std::string> keys, TxnDone<std::map<std::string, std::string>> done) {
+  std::make_shared<KeysRead>(core, read_ts, std::move(done))->Run(std::move(keys));
 }
 
-void ReadPage(const std::shared_ptr<TxnCore>& core, Timestamp at, Range range, std::size_t limit,
-              std::shared_ptr<PageSize> size, TxnDone<Page> done) {
-  std::make_shared<PageRead>(core, at, std::move(range), limit, std::move(size), std::move(done))
+void ReadPage(const std::shared_ptr<TxnCore>& core, Timestamp read_ts, Range range,
+              std::size_t limit, std::shared_ptr<PageSize> size, TxnDone<Page> done) {
+  std::make_shared<PageRead>(core, read_ts, std::move(range), limit, std::move(size),
+                             std::move(done))
       ->Run();
 }
 

@@ -15,27 +15,28 @@
 
 namespace rutile::client {
 
-// Reads of what is committed at or below a timestamp. Locks in the way are resolved, or waited for.
-// Internal to the room.
+// Snapshot reads, which see the data committed at or below a timestamp. They resolve the locks that
+// they encounter, or wait for them. Internal to this module.
 
-// Of `keys`, sorted and each once, those that exist.
-void ReadKeys(const std::shared_ptr<TxnCore>& core, Timestamp at, std::vector<std::string> keys,
-              TxnDone<std::map<std::string, std::string>> done);
+// Reads `keys`, which must be sorted and unique, and returns the pairs that exist.
+void ReadKeys(const std::shared_ptr<TxnCore>& core, Timestamp read_ts,
+              std::vector<std::string> keys, TxnDone<std::map<std::string, std::string>> done);
 
-// [from, to); empty `to`: no end.
+// The key range [from, to). An empty `to` is unbounded.
 struct Range {
   std::string from = {};
   std::string to = {};
-  bool is_reverse = false;  // From `to` down.
+  bool is_reverse = false;  // Scans in descending order, starting below `to`.
 };
-// A part of a range: pairs in order, and where to go on: there what is left begins, or of a reverse
-// one ends. Nothing: the range is read to its end.
+// One page of a scan, with its pairs in scan order. `next` is the new `from` of the remaining
+// range, or its new `to` in a reverse scan. It is nullopt if the range is exhausted.
 struct Page {
   std::vector<std::pair<std::string, std::string>> pairs = {};
   std::optional<std::string> next = {};
 };
-// The first part of a range, as far as one region, `limit` and `size` go, which learns from it.
-void ReadPage(const std::shared_ptr<TxnCore>& core, Timestamp at, Range range, std::size_t limit,
-              std::shared_ptr<PageSize> size, TxnDone<Page> done);
+// Reads the first page of `range`. The page ends at a region boundary, at `limit` or at `size`,
+// whichever comes first, and `size` adapts to the response.
+void ReadPage(const std::shared_ptr<TxnCore>& core, Timestamp read_ts, Range range,
+              std::size_t limit, std::shared_ptr<PageSize> size, TxnDone<Page> done);
 
 }  // namespace rutile::client

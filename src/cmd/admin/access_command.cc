@@ -1,4 +1,4 @@
-// `rutile access`: docs/operations/access.md.
+// Implements `rutile access`, which manages users and roles. See docs/operations/access.md.
 
 #include <CLI/CLI.hpp>
 #include <cstdio>
@@ -30,8 +30,8 @@ Status ShowAccess(const AccessFlags& flags) {
   RUTILE_ASSIGN_OR_RETURN(const auto session, ClientSession::Open(flags.client));
   RUTILE_ASSIGN_OR_RETURN(
       const AccessPolicy policy,
-      session->Ask<AccessPolicy>("/rutile.Operator/GetAccess", GetAccessRequest()));
-  const auto keyspaces = session->Ask<keyspacepb::GetAllKeyspacesResponse>(
+      session->CallPlacement<AccessPolicy>("/rutile.Operator/GetAccess", GetAccessRequest()));
+  const auto keyspaces = session->CallPlacement<keyspacepb::GetAllKeyspacesResponse>(
       "/keyspacepb.Keyspace/GetAllKeyspaces", keyspacepb::GetAllKeyspacesRequest());
   std::map<std::uint32_t, std::string> names;
   if (keyspaces.ok()) {
@@ -82,14 +82,17 @@ Status ChangeAccess(const AccessFlags& flags, ChangeAccessRequest::Kind kind) {
   if (kind == ChangeAccessRequest::GRANT || kind == ChangeAccessRequest::REVOKE) {
     RUTILE_RETURN_IF_ERROR(FillGrant(flags, *session, request.mutable_grant()));
   }
-  // The cluster learns its hash alone.
-  const std::string token = crypto::ToHex(crypto::SecretBytes(32));
+  // Only the hash of the token is sent to the cluster.
+  const std::string token = crypto::ToHex(crypto::SecureRandomBytes(32));
   if (flags.wants_token) request.set_token_sha256(crypto::Sha256(token));
   RUTILE_RETURN_IF_ERROR(
-      session->Ask<OperatorDone>("/rutile.Operator/ChangeAccess", request, /*is_once=*/true)
+      session
+          ->CallPlacement<OperatorDone>("/rutile.Operator/ChangeAccess", request, /*is_once=*/true)
           .status());
   if (flags.wants_token) PrintLine(token);
-  // So that it holds on all nodes when the command ends, and not a second later. It is done anyway.
+  // GetSettings makes each node catch up with placement, so the change is in effect everywhere when
+  // the command exits and not a second later. The change is already committed, so errors are
+  // ignored.
   static_cast<void>(
       CallMembers(*session, flags.client, "/rutile.Operator/GetSettings", "", Seconds(2)));
   return {};
@@ -98,7 +101,7 @@ Status ChangeAccess(const AccessFlags& flags, ChangeAccessRequest::Kind kind) {
 }  // namespace
 
 void AddAccess(CLI::App& app, int* exit_code) {
-  CLI::App* access = app.add_subcommand("access", "Users, roles, and what they may do");
+  CLI::App* access = app.add_subcommand("access", "Manage users, roles and permissions");
   access->require_subcommand(1);
   const auto flags = std::make_shared<AccessFlags>();
   const auto add = [&](const char* name, const char* what, std::function<Status()> action) {
@@ -122,25 +125,32 @@ void AddAccess(CLI::App& app, int* exit_code) {
   };
   const auto keys = [&](CLI::App* command) {
     flags->client.AddKeyspaceTo(*command);
-    command->add_option("--prefix", flags->prefix, "Of the keys (default: all)");
-    command->add_option("--format", flags->format, "Of the prefix: text, hex or escaped")
+    command->add_option("--prefix", flags->prefix,
+                        "Key prefix that the grant covers (default: all keys)");
+    command->add_option("--format", flags->format, "Encoding of --prefix: text, hex or escaped")
         ->capture_default_str();
     return command;
   };
-  add("show", "All users and roles", [flags] { return ShowAccess(*flags); });
-  user(change("add-user", "Known by a certificate with that common name",
+  add("show", "List all users and roles", [flags] { return ShowAccess(*flags); });
+  user(change("add-user", "Add a user, authenticated by a client certificate with that common name",
               ChangeAccessRequest::ADD_USER))
       ->add_flag("--token", flags->wants_token,
-                 "By a new token instead, which is printed this once. An earlier one ends");
-  user(change("remove-user", "At once", ChangeAccessRequest::REMOVE_USER));
-  keys(role(change("grant", "Gives a role a right to keys", ChangeAccessRequest::GRANT)))
-      ->add_option("RIGHT", flags->right, "Each includes those before it")
+                 "Authenticate by a new token instead, which is printed only once and replaces any "
+                 "previous one");
+  user(change("remove-user", "Remove a user", ChangeAccessRequest::REMOVE_USER));
+  keys(role(change("grant",
+                   "Grant a role a permission on a set of keys, creating the role if needed",
+                   ChangeAccessRequest::GRANT)))
+      ->add_option("RIGHT", flags->right,
+                   "Permission to grant; write includes read, and admin includes both")
       ->check(CLI::IsMember({"read", "write", "admin"}))
       ->required();
-  keys(role(change("revoke", "Takes a grant back", ChangeAccessRequest::REVOKE)));
-  role(change("remove-role", "Its users lose it", ChangeAccessRequest::REMOVE_ROLE));
-  role(user(change("assign", "Gives a user a role", ChangeAccessRequest::ASSIGN)));
-  role(user(change("unassign", "Takes it back", ChangeAccessRequest::UNASSIGN)));
+  keys(role(change("revoke", "Revoke a role's grant for the given keyspace and prefix",
+                   ChangeAccessRequest::REVOKE)));
+  role(change("remove-role", "Remove a role and unassign it from all users",
+              ChangeAccessRequest::REMOVE_ROLE));
+  role(user(change("assign", "Assign a role to a user", ChangeAccessRequest::ASSIGN)));
+  role(user(change("unassign", "Remove a role from a user", ChangeAccessRequest::UNASSIGN)));
 }
 
 }  // namespace rutile::cmd

@@ -1,4 +1,5 @@
-// `rutile config`: docs/operations/configuration.md.
+// Implements `rutile config`, which shows and changes settings. See
+// docs/operations/configuration.md.
 
 #include <CLI/CLI.hpp>
 #include <algorithm>
@@ -25,11 +26,11 @@ struct ConfigFlags {
   bool as_json = false;
 };
 
-const char* HowItChanges(const std::string& name) {
-  switch (server::ReachOf(name)) {
-    case server::SettingReach::kLive: return "live";
-    case server::SettingReach::kNextStart: return "next start";
-    case server::SettingReach::kNode: return "per node";
+const char* DescribeScope(const std::string& name) {
+  switch (server::ScopeOf(name)) {
+    case server::SettingScope::kLive: return "live";
+    case server::SettingScope::kNextStart: return "next start";
+    case server::SettingScope::kNode: return "per node";
   }
   RUTILE_UNREACHABLE();
 }
@@ -37,42 +38,44 @@ const char* HowItChanges(const std::string& name) {
 Status Explain(const ConfigFlags& flags) {
   if (flags.name.empty()) {
     for (const server::Setting& one : AllSettings()) {
-      std::printf("%-24s %-10s %s\n", one.name.c_str(), HowItChanges(one.name), one.value.c_str());
+      std::printf("%-24s %-10s %s\n", one.name.c_str(), DescribeScope(one.name), one.value.c_str());
     }
     return {};
   }
   RUTILE_ASSIGN_OR_RETURN(const server::Setting one, FindSetting(flags.name));
   PrintLine(one.name + ": " + one.description);
   if (!one.value.empty()) PrintLine("default on this machine: " + one.value);
-  const server::SettingReach reach = server::ReachOf(one.name);
-  PrintLine("set it with --" + one.name + ", or in the node's file, and restart the node");
-  if (reach == server::SettingReach::kNode) return {};
+  const server::SettingScope scope = server::ScopeOf(one.name);
+  PrintLine("set it with --" + one.name +
+            " or in the node's configuration file, and restart the node");
+  if (scope == server::SettingScope::kNode) return {};
   PrintLine("or for all nodes with `rutile config set " + one.name +
             " VALUE`, which takes effect " +
-            (reach == server::SettingReach::kLive ? "at once" : "at each node's next start"));
+            (scope == server::SettingScope::kLive ? "at once" : "at each node's next start"));
   return {};
 }
 
-// By the names of those that answer. Of the others it tells.
-Result<std::map<std::string, GetSettingsResponse>> SettingsOfNodes(ClientSession& session,
-                                                                   const ClientFlags& flags) {
-  RUTILE_ASSIGN_OR_RETURN(const std::vector<MemberAnswer> nodes,
+// Returns the settings of each node that responds, by node name, and warns about the other nodes.
+Result<std::map<std::string, GetSettingsResponse>> FetchNodeSettings(ClientSession& session,
+                                                                     const ClientFlags& flags) {
+  RUTILE_ASSIGN_OR_RETURN(const std::vector<MemberResponse> nodes,
                           CallMembers(session, flags, "/rutile.Operator/GetSettings", "",
                                       Milliseconds(flags.timeout_ms)));
   std::map<std::string, GetSettingsResponse> all;
-  for (const MemberAnswer& node : nodes) {
+  for (const MemberResponse& node : nodes) {
     if (node.status.status().code() == Code::kFailedPrecondition) return node.status.status();
-    std::string trouble(node.status.status().message());
+    std::string problem(node.status.status().message());
     if (node.status.ok() && all[node.name].ParseFromString(node.status.value())) {
-      trouble = all[node.name].error();
+      problem = all[node.name].error();
     }
-    if (!trouble.empty())
-      std::fprintf(stderr, "warning: node %s: %s\n", node.name.c_str(), trouble.c_str());
+    if (!problem.empty())
+      std::fprintf(stderr, "warning: node %s: %s\n", node.name.c_str(), problem.c_str());
   }
   return all;
 }
 
-// One line for each setting where all nodes agree. `only`: of that one; empty: of all.
+// Prints one line per setting if all nodes agree, and otherwise one line per distinct value. If
+// `only` is not empty, prints only that setting.
 void PrintSettings(const std::map<std::string, GetSettingsResponse>& nodes,
                    const std::string& only) {
   std::map<std::string, std::map<std::string, std::string>> nodes_by_state;
@@ -98,7 +101,7 @@ Status ShowSettings(const ConfigFlags& flags) {
     RUTILE_ASSIGN_OR_RETURN(only, FindSetting(flags.name));
   }
   RUTILE_ASSIGN_OR_RETURN(const auto session, ClientSession::Open(flags.client));
-  RUTILE_ASSIGN_OR_RETURN(const auto nodes, SettingsOfNodes(*session, flags.client));
+  RUTILE_ASSIGN_OR_RETURN(const auto nodes, FetchNodeSettings(*session, flags.client));
   if (!flags.as_json) {
     PrintSettings(nodes, only.name);
     return {};
@@ -118,14 +121,14 @@ Status ShowSettings(const ConfigFlags& flags) {
 Status ChangeAndPrint(ClientSession& session, const ClientFlags& flags,
                       const SetSettingRequest& request) {
   RUTILE_RETURN_IF_ERROR(
-      session.Ask<OperatorDone>("/rutile.Operator/SetSetting", request).status());
-  RUTILE_ASSIGN_OR_RETURN(const auto nodes, SettingsOfNodes(session, flags));
+      session.CallPlacement<OperatorDone>("/rutile.Operator/SetSetting", request).status());
+  RUTILE_ASSIGN_OR_RETURN(const auto nodes, FetchNodeSettings(session, flags));
   PrintSettings(nodes, request.name());
   return {};
 }
 
-// No node is asked for its consent: whatever is stored can be removed, even a setting that only
-// another version knows.
+// Unlike SetForCluster(), this does not validate the change on the nodes. Any stored setting can be
+// removed, even one that only another version knows.
 Status UnsetForCluster(const ConfigFlags& flags) {
   RUTILE_RETURN_IF_ERROR(CheckPrintable("the setting", flags.name));
   const Result<server::Setting> known = FindSetting(flags.name);
@@ -144,15 +147,16 @@ Status SetForCluster(const ConfigFlags& flags) {
   request.set_name(setting.name);
   request.set_value(flags.value);
   RUTILE_ASSIGN_OR_RETURN(
-      const std::vector<MemberAnswer> checks,
+      const std::vector<MemberResponse> checks,
       CallMembers(*session, flags.client, "/rutile.Operator/CheckSetting",
                   request.SerializeAsString(), Milliseconds(flags.client.timeout_ms)));
-  // A node that is away learns it later. But it could not, without the secret.
+  // An unreachable node picks up the setting later. Enabling access control needs all nodes,
+  // because one that lacks the cluster secret would be locked out.
   const bool needs_all = setting.name == "access-control" && flags.value == "on";
-  for (const MemberAnswer& node : checks) {
+  for (const MemberResponse& node : checks) {
     const Code code = node.status.status().code();
-    const bool is_away = code == Code::kUnavailable || code == Code::kDeadlineExceeded;
-    if (code == Code::kOk || (is_away && !needs_all)) continue;
+    const bool is_unreachable = code == Code::kUnavailable || code == Code::kDeadlineExceeded;
+    if (code == Code::kOk || (is_unreachable && !needs_all)) continue;
     return node.status.status().WithContext("nothing has changed: node " + node.name);
   }
   return ChangeAndPrint(*session, flags.client, request);
@@ -161,13 +165,13 @@ Status SetForCluster(const ConfigFlags& flags) {
 }  // namespace
 
 void AddConfig(CLI::App& app, int* exit_code) {
-  CLI::App* config = app.add_subcommand("config", "The settings of nodes");
+  CLI::App* config = app.add_subcommand("config", "Inspect and change settings");
   config->require_subcommand(1);
   AddConfigCheck(*config, exit_code);
   const auto flags = std::make_shared<ConfigFlags>();
   const auto add = [&](const char* name, const char* what, Status (*action)(const ConfigFlags&)) {
     CLI::App* command = config->add_subcommand(name, what);
-    command->add_option("SETTING", flags->name, "Its name, as in a file")
+    command->add_option("SETTING", flags->name, "Name of the setting, as in the configuration file")
         ->required(action == SetForCluster || action == UnsetForCluster);
     if (action != Explain) flags->client.AddTo(*command);
     command->callback([flags, action, exit_code] {
@@ -175,13 +179,13 @@ void AddConfig(CLI::App& app, int* exit_code) {
     });
     return command;
   };
-  add("explain", "What a setting means and how it changes; without one, lists all", Explain);
-  add("show", "What the nodes run with, and where each value comes from", ShowSettings)
-      ->add_flag("--json", flags->as_json, "As JSON, by node");
-  add("set", "For all nodes, for good. A node's own flag or file wins", SetForCluster)
-      ->add_option("VALUE", flags->value, "As in a file")
+  add("explain", "Describe a setting and how to change it, or list all settings", Explain);
+  add("show", "Show the nodes' effective settings and the source of each value", ShowSettings)
+      ->add_flag("--json", flags->as_json, "Print JSON, grouped by node");
+  add("set", "Store a cluster-wide setting; a node's own flag or file overrides it", SetForCluster)
+      ->add_option("VALUE", flags->value, "New value; numbers take no unit")
       ->required();
-  add("unset", "Takes back what `set` has set", UnsetForCluster);
+  add("unset", "Remove a cluster-wide setting", UnsetForCluster);
 }
 
 }  // namespace rutile::cmd

@@ -25,9 +25,10 @@ void Print(const keyspacepb::KeyspaceMeta& keyspace) {
 }
 
 Status List(const KeyspaceFlags& /*flags*/, ClientSession& session) {
-  RUTILE_ASSIGN_OR_RETURN(const auto all, session.Ask<keyspacepb::GetAllKeyspacesResponse>(
-                                              "/keyspacepb.Keyspace/GetAllKeyspaces",
-                                              keyspacepb::GetAllKeyspacesRequest()));
+  RUTILE_ASSIGN_OR_RETURN(
+      const auto all,
+      session.CallPlacement<keyspacepb::GetAllKeyspacesResponse>(
+          "/keyspacepb.Keyspace/GetAllKeyspaces", keyspacepb::GetAllKeyspacesRequest()));
   for (const keyspacepb::KeyspaceMeta& keyspace : all.keyspaces()) Print(keyspace);
   return {};
 }
@@ -35,11 +36,11 @@ Status List(const KeyspaceFlags& /*flags*/, ClientSession& session) {
 Status Create(const KeyspaceFlags& flags, ClientSession& session) {
   CreateKeyspaceRequest request;
   request.set_name(flags.name);
-  RUTILE_ASSIGN_OR_RETURN(
-      const auto made, session.Ask<CreateKeyspaceResponse>("/rutile.Node/CreateKeyspace", request,
-                                                           /*is_once=*/true));
-  if (!made.error().empty()) return Status(Code::kInvalidArgument, made.error());
-  std::printf("keyspace %s has id %u\n", flags.name.c_str(), made.id());
+  RUTILE_ASSIGN_OR_RETURN(const auto created, session.CallPlacement<CreateKeyspaceResponse>(
+                                                  "/rutile.Node/CreateKeyspace", request,
+                                                  /*is_once=*/true));
+  if (!created.error().empty()) return Status(Code::kInvalidArgument, created.error());
+  std::printf("keyspace %s has id %u\n", flags.name.c_str(), created.id());
   return {};
 }
 
@@ -47,15 +48,15 @@ Status SetState(const KeyspaceFlags& flags, ClientSession& session) {
   keyspacepb::UpdateKeyspaceStateRequest request;
   keyspacepb::KeyspaceState state = keyspacepb::ENABLED;
   if (!keyspacepb::KeyspaceState_Parse(flags.state, &state)) {
-    return Status(Code::kInvalidArgument, "there is no state '" + flags.state +
-                                              "'; there are ENABLED, DISABLED, ARCHIVED and "
-                                              "TOMBSTONE");
+    return Status(Code::kInvalidArgument,
+                  "unknown keyspace state '" + flags.state +
+                      "'; the states are ENABLED, DISABLED, ARCHIVED and TOMBSTONE");
   }
-  RUTILE_ASSIGN_OR_RETURN(const std::uint32_t id, session.IdOfKeyspace(flags.name));
+  RUTILE_ASSIGN_OR_RETURN(const std::uint32_t id, session.LookUpKeyspaceId(flags.name));
   request.set_id(id);
   request.set_state(state);
   RUTILE_ASSIGN_OR_RETURN(const auto changed,
-                          session.Ask<keyspacepb::UpdateKeyspaceStateResponse>(
+                          session.CallPlacement<keyspacepb::UpdateKeyspaceStateResponse>(
                               "/keyspacepb.Keyspace/UpdateKeyspaceState", request));
   if (changed.header().has_error()) {
     return Status(Code::kFailedPrecondition, changed.header().error().message());
@@ -81,17 +82,21 @@ CLI::App* Add(CLI::App& parent, const char* name, const char* description,
 }  // namespace
 
 void AddKeyspace(CLI::App& app, int* exit_code) {
-  CLI::App* keyspace = app.add_subcommand("keyspace", "Keyspaces, in a cluster of API version v2");
+  CLI::App* keyspace = app.add_subcommand("keyspace", "Manage keyspaces (API version v2 only)");
   keyspace->require_subcommand(1);
   const auto flags = std::make_shared<KeyspaceFlags>();
-  Add(*keyspace, "list", "Ids, names and states of all", flags, List, exit_code);
-  Add(*keyspace, "create", "Makes one", flags, Create, exit_code)
-      ->add_option("NAME", flags->name, "1 to 20 letters, digits, '-' and '_'")
+  Add(*keyspace, "list", "List the id, name and state of each keyspace", flags, List, exit_code);
+  Add(*keyspace, "create", "Create a keyspace", flags, Create, exit_code)
+      ->add_option("NAME", flags->name,
+                   "Name of the keyspace: 1 to 20 letters, digits, '-' and '_'")
       ->required();
   CLI::App* set =
-      Add(*keyspace, "set-state", "Changes what others think of one", flags, SetState, exit_code);
-  set->add_option("NAME", flags->name, "Of the keyspace")->required();
-  set->add_option("STATE", flags->state, "ENABLED, DISABLED, ARCHIVED or TOMBSTONE")->required();
+      Add(*keyspace, "set-state",
+          "Set a keyspace's state, which only informs clients; nodes serve its keys in every state",
+          flags, SetState, exit_code);
+  set->add_option("NAME", flags->name, "Name of the keyspace")->required();
+  set->add_option("STATE", flags->state, "New state: ENABLED, DISABLED, ARCHIVED or TOMBSTONE")
+      ->required();
 }
 
 }  // namespace rutile::cmd

@@ -35,52 +35,52 @@ Totals TotalsOf(const BackupManifest& manifest) {
 
 }  // namespace
 
-Result<backup::RestorePoint> ParseMoment(const std::string& text) {
+Result<backup::RestorePoint> ParseRestorePoint(const std::string& text) {
   if (text == "latest") return backup::RestorePoint::End();
   std::uint64_t timestamp = 0;
   const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), timestamp);
   if (error == std::errc() && end == text.data() + text.size()) {
     return backup::RestorePoint::At(timestamp);
   }
-  static const std::regex form(
+  static const std::regex pattern(
       R"((\d{4}-\d\d-\d\d)[T ](\d\d:\d\d:\d\d)(?:[.,](\d+))? ?(Z|[+-][\d:]+))");
-  std::smatch parts;
+  std::smatch match;
   std::tm time = {};
-  const bool has_form = std::regex_match(text, parts, form);
-  const std::string plain = has_form ? parts.format("$1 $2 $4") : "";
+  const bool is_match = std::regex_match(text, match, pattern);
+  const std::string plain = is_match ? match.format("$1 $2 $4") : "";
   const char* const rest = ::strptime(plain.c_str(), "%Y-%m-%d %H:%M:%S %z", &time);
   const long offset = time.tm_gmtoff;
   const std::time_t seconds = ::timegm(&time) - offset;
   if (rest == nullptr || *rest != '\0' || seconds < 0) {
-    return Status(Code::kInvalidArgument,
-                  "--at " + text +
-                      ": want the id of a backup, a timestamp, `latest`, or a time with its zone, "
-                      "such as 2026-01-31T12:00:00Z");
+    return Status(Code::kInvalidArgument, "--at " + text +
+                                              ": expected a backup id, a timestamp, `latest`, or a "
+                                              "time with its zone, such as 2026-01-31T12:00:00Z");
   }
   const std::uint64_t millis =
-      static_cast<std::uint64_t>(seconds) * 1000 + std::stoull((parts.str(3) + "000").substr(0, 3));
+      static_cast<std::uint64_t>(seconds) * 1000 + std::stoull((match.str(3) + "000").substr(0, 3));
   return backup::RestorePoint{.earliest = millis << client::kTimestampCountBits,
                               .latest = ((millis + 1) << client::kTimestampCountBits) - 1};
 }
 
-std::string Mebibytes(std::uint64_t bytes) {
+std::string FormatMebibytes(std::uint64_t bytes) {
   std::array<char, 32> text = {};
   std::snprintf(text.data(), text.size(), "%.1f MiB", static_cast<double>(bytes) / (1 << 20));
   return text.data();
 }
 
-std::string SizeOf(const BackupManifest& manifest) {
+std::string FormatBackupSize(const BackupManifest& manifest) {
   const Totals totals = TotalsOf(manifest);
-  return fmt::format("{} pairs, {}; {} written", totals.pairs, Mebibytes(totals.bytes),
-                     Mebibytes(manifest.written_bytes()));
+  return fmt::format("{} pairs, {}; {} written", totals.pairs, FormatMebibytes(totals.bytes),
+                     FormatMebibytes(manifest.written_bytes()));
 }
 
 Status PrintBackups(backup::Repository& repository, bool as_json) {
   RUTILE_ASSIGN_OR_RETURN(const backup::Catalog catalog, backup::Catalog::Load(repository));
   const std::vector<std::uint64_t>& ids = catalog.backups;
   const std::vector<backup::Segment>& segments = catalog.segments;
-  RUTILE_ASSIGN_OR_RETURN(const std::optional<BackupManifest> begun, repository.LoadUnfinished());
-  if (ids.empty() && !begun && segments.empty()) {
+  RUTILE_ASSIGN_OR_RETURN(const std::optional<BackupManifest> unfinished,
+                          repository.LoadUnfinished());
+  if (ids.empty() && !unfinished && segments.empty()) {
     return Status(Code::kNotFound, repository.storage().location() + " has no backups");
   }
   nlohmann::json json = {{"backups", nlohmann::json::array()}};
@@ -91,13 +91,13 @@ Status PrintBackups(backup::Repository& repository, bool as_json) {
     if (!loaded.ok()) damage = loaded.status();
     if (!loaded.ok()) continue;
     const BackupManifest& manifest = loaded.value();
-    const std::vector<backup::Segment> chain = backup::SegmentsFrom(id, segments);
-    lines.push_back(fmt::format("{}  {}{}{}", id, backup::TimeOf(id),
+    const std::vector<backup::Segment> chain = backup::ContiguousSegmentsFrom(id, segments);
+    lines.push_back(fmt::format("{}  {}{}{}", id, backup::FormatTimestamp(id),
                                 manifest.is_full() ? "  full         " : "  incremental  ",
-                                SizeOf(manifest)));
-    // Ids are texts: they have more digits than JSON's readers keep of a number.
+                                FormatBackupSize(manifest)));
+    // Ids are strings because many JSON parsers lose the precision of 64-bit numbers.
     json["backups"].push_back({{"id", std::to_string(id)},
-                               {"time", backup::TimeOf(id)},
+                               {"time", backup::FormatTimestamp(id)},
                                {"is_full", manifest.is_full()},
                                {"pairs", TotalsOf(manifest).pairs},
                                {"bytes", TotalsOf(manifest).bytes},
@@ -107,23 +107,25 @@ Status PrintBackups(backup::Repository& repository, bool as_json) {
       json["backups"].back()["key_id"] = manifest.key_id();
     }
     if (chain.empty()) continue;
-    lines.back() += "; archived up to " + backup::TimeOf(chain.back().until);
-    json["backups"].back()["archived_until"] = backup::TimeOf(chain.back().until);
+    lines.back() += "; archived up to " + backup::FormatTimestamp(chain.back().until);
+    json["backups"].back()["archived_until"] = backup::FormatTimestamp(chain.back().until);
   }
-  if (begun) {
+  if (unfinished) {
     // This line has no time, because every time in the table can be restored.
-    lines.push_back("unfinished          cannot be restored        " + SizeOf(*begun));
-    json["unfinished"] = {{"time", backup::TimeOf(begun->timestamp())},
-                          {"bytes", TotalsOf(*begun).bytes}};
+    lines.push_back("unfinished          cannot be restored        " +
+                    FormatBackupSize(*unfinished));
+    json["unfinished"] = {{"time", backup::FormatTimestamp(unfinished->timestamp())},
+                          {"bytes", TotalsOf(*unfinished).bytes}};
   }
   if (lines.empty() && !damage.ok()) return damage;
-  if (lines.empty()) lines.emplace_back("an archive, and no backup that it could follow");
+  if (lines.empty())
+    lines.emplace_back("this location has a log backup, but no backup to apply it to");
   for (const std::string& line : as_json ? std::vector{DumpJson(json, 2)} : lines) PrintLine(line);
   RUTILE_RETURN_IF_ERROR(damage);
   RUTILE_ASSIGN_OR_RETURN(const auto gaps, backup::FindLogGaps(repository, catalog));
   for (const backup::LogGap& gap : gaps) {
     std::fprintf(stderr, "warning: the log backup has a gap after %s\n",
-                 backup::TimeOf(gap.since).c_str());
+                 backup::FormatTimestamp(gap.since).c_str());
   }
   return {};
 }
@@ -131,7 +133,7 @@ Status PrintBackups(backup::Repository& repository, bool as_json) {
 ProgressLine::ProgressLine() : is_terminal_(::isatty(STDERR_FILENO) != 0) {}
 
 void ProgressLine::Show(const backup::Progress& progress) {
-  if (progress.elapsed < shown_at_) shown_at_ = {};  // The work has begun anew.
+  if (progress.elapsed < shown_at_) shown_at_ = {};  // The work has restarted.
   if (progress.elapsed - shown_at_ < Seconds(is_terminal_ || shown_at_ == Duration() ? 1 : 5))
     return;
   shown_at_ = progress.elapsed;
@@ -139,7 +141,7 @@ void ProgressLine::Show(const backup::Progress& progress) {
   const auto rate = static_cast<std::uint64_t>(static_cast<double>(progress.bytes) / seconds);
   Clear();
   std::fprintf(stderr, "%.0f %%, %s, %s/s", 100 * progress.fraction,
-               Mebibytes(progress.bytes).c_str(), Mebibytes(rate).c_str());
+               FormatMebibytes(progress.bytes).c_str(), FormatMebibytes(rate).c_str());
   if (progress.fraction > 0) {
     const auto left = std::lround(seconds / progress.fraction - seconds);
     std::fprintf(stderr, ", %ld:%02ld:%02ld to go", left / 3600, left / 60 % 60, left % 60);
@@ -148,7 +150,7 @@ void ProgressLine::Show(const backup::Progress& progress) {
   if (!is_terminal_) std::fputc('\n', stderr);
 }
 
-void ProgressLine::Note(const std::string& line) {
+void ProgressLine::PrintNote(const std::string& line) {
   Clear();
   std::fprintf(stderr, "%s\n", line.c_str());
 }

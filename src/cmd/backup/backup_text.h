@@ -8,19 +8,23 @@
 #include "backup/work.h"
 #include "base/status.h"
 
-// What `rutile backup` reads from people, and says to them.
+// Input parsing and output formatting for `rutile backup`.
 namespace rutile::cmd {
 
 // Parses "latest", a timestamp, or a time such as "2026-01-31T12:00:00Z".
-Result<backup::RestorePoint> ParseMoment(const std::string& text);
+Result<backup::RestorePoint> ParseRestorePoint(const std::string& text);
 
-// "1234 pairs, 5.6 MiB; 0.7 MiB written".
-std::string SizeOf(const BackupManifest& manifest);
-std::string Mebibytes(std::uint64_t bytes);
+// Returns a summary such as "1234 pairs, 5.6 MiB; 0.7 MiB written".
+std::string FormatBackupSize(const BackupManifest& manifest);
+std::string FormatMebibytes(std::uint64_t bytes);
+// Prints the backups in `repository` and how far the log backup extends each one. If a manifest
+// cannot be read, prints the other backups and then returns the error.
 Status PrintBackups(backup::Repository& repository, bool as_json);
 
-// Says on standard error how far the work is, with its rate and the time to go: to a terminal on
-// one line, elsewhere on a line every few seconds.
+// Reports progress on stderr, with the rate and the estimated time remaining. On a terminal it
+// redraws one line; otherwise it prints a new line every few seconds.
+//
+// Not thread-safe.
 class ProgressLine {
  public:
   ProgressLine();
@@ -29,14 +33,15 @@ class ProgressLine {
   ProgressLine& operator=(const ProgressLine&) = delete;
 
   void Show(const backup::Progress& progress);
-  void Note(const std::string& line);
-  // Something else is about to be printed.
+  // Prints `line` to stderr in place of the progress line.
+  void PrintNote(const std::string& line);
+  // Erases the progress line. Call it before printing anything else.
   void Clear();
 
  private:
   const bool is_terminal_;
-  bool is_shown_ = false;
-  Duration shown_at_ = {};
+  bool is_shown_ = false;   // True while a progress line is on the terminal.
+  Duration shown_at_ = {};  // The elapsed time at the last update.
 };
 
 }  // namespace rutile::cmd

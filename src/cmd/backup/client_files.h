@@ -10,11 +10,13 @@
 
 namespace rutile::cmd {
 
-// Notices when the certificates or the token of a long-running command are replaced.
+// Detects when the certificate or token files of a long-running command are replaced, by comparing
+// their contents.
+//
 // Not thread-safe.
 class ClientFiles {
  public:
-  // Takes the files as they are now, so construct it before connecting.
+  // Records the current contents of the files, so construct it before connecting.
   explicit ClientFiles(ClientFlags flags);
 
   // If a file has changed, calls `reconnect` with the new options and returns true. After an error

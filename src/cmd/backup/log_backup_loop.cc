@@ -11,26 +11,26 @@
 namespace rutile::cmd {
 namespace {
 
-constexpr Duration kFirstArchiveRetry = Seconds(1);
-constexpr Duration kMaxArchiveRetry = Seconds(30);
+constexpr Duration kInitialRetryBackoff = Seconds(1);
+constexpr Duration kMaxRetryBackoff = Seconds(30);
 
 }  // namespace
 
-Status ArchiveLoop::Run() {
-  Duration retry = kFirstArchiveRetry;
+Status LogBackupLoop::Run() {
+  Duration backoff = kInitialRetryBackoff;
   bool was_waiting = false;
   while (true) {
     const Result<BackupManifest> segment = Attempt();
-    Duration pause = options_.every;
+    Duration pause = options_.interval;
     if (segment.ok()) {
       if (was_waiting) options_.on_note("the log backup has resumed");
       RUTILE_RETURN_IF_ERROR(options_.on_segment(segment.value()));
       if (options_.once) return {};
-      retry = kFirstArchiveRetry;
+      backoff = kInitialRetryBackoff;
     } else {
       if (!ShouldRetry(segment.status())) return segment.status();
-      pause = std::min(pause, retry);
-      retry = std::min(2 * retry, kMaxArchiveRetry);
+      pause = std::min(pause, backoff);
+      backoff = std::min(2 * backoff, kMaxRetryBackoff);
       ReportWait(segment.status(), pause);
     }
     was_waiting = !segment.ok();
@@ -38,25 +38,25 @@ Status ArchiveLoop::Run() {
   }
 }
 
-Result<BackupManifest> ArchiveLoop::Attempt() {
+Result<BackupManifest> LogBackupLoop::Attempt() {
   ReloadClientFiles();
   waiting_for_ = "the cluster";
   // The short timeout lets the next attempt pick up a certificate that was replaced too late.
   RUTILE_RETURN_IF_ERROR(cluster_.Ping());
-  RUTILE_RETURN_IF_ERROR(archive_.RenewBarrier());
+  RUTILE_RETURN_IF_ERROR(log_backup_.RenewBarrier());
   waiting_for_ = "its next segment in " + repository_.storage().location();
   if (!checkpoint_) {
-    RUTILE_ASSIGN_OR_RETURN(const std::uint64_t start, archive_.Begin());
+    RUTILE_ASSIGN_OR_RETURN(const std::uint64_t start, log_backup_.Begin());
     SetCheckpoint(start);
   }
   RUTILE_RETURN_IF_ERROR(CheckLocationIsPresent());
-  RUTILE_ASSIGN_OR_RETURN(BackupManifest segment, archive_.AddSegment());
+  RUTILE_ASSIGN_OR_RETURN(BackupManifest segment, log_backup_.AddSegment());
   last_segment_ = backup::Segment{.since = segment.since(), .until = segment.timestamp()};
   SetCheckpoint(segment.timestamp());
   return segment;
 }
 
-void ArchiveLoop::ReloadClientFiles() {
+void LogBackupLoop::ReloadClientFiles() {
   const Result<bool> reloaded = files_.ReloadIfChanged(
       [this](const client::ClientOptions& options) { return cluster_.Reconnect(options); });
   if (!reloaded.ok()) {
@@ -71,7 +71,7 @@ void ArchiveLoop::ReloadClientFiles() {
 
 // An unmounted volume looks like an empty directory. Segments written there would be missing from
 // the volume when it returns.
-Status ArchiveLoop::CheckLocationIsPresent() {
+Status LogBackupLoop::CheckLocationIsPresent() {
   if (!last_segment_) return {};
   Status found = repository_.LoadSegment(*last_segment_).status();
   // Damage in an earlier segment is for `verify` to report, and no reason to stop copying.
@@ -85,7 +85,7 @@ Status ArchiveLoop::CheckLocationIsPresent() {
                 "lost, run `rutile backup create` for this location");
 }
 
-void ArchiveLoop::SetCheckpoint(std::uint64_t timestamp) {
+void LogBackupLoop::SetCheckpoint(std::uint64_t timestamp) {
   checkpoint_ = timestamp;
   const Status recorded =
       backup::RecordLogCheckpoint(cluster_, repository_.storage().location(), timestamp);
@@ -95,17 +95,17 @@ void ArchiveLoop::SetCheckpoint(std::uint64_t timestamp) {
   }
 }
 
-bool ArchiveLoop::ShouldRetry(const Status& error) const {
+bool LogBackupLoop::ShouldRetry(const Status& error) const {
   const Code code = error.code();
   if (options_.once || code == Code::kOutOfRange) return false;
   return last_segment_ || code == Code::kUnavailable || code == Code::kDeadlineExceeded ||
          code == Code::kResourceExhausted || code == Code::kIoError;
 }
 
-void ArchiveLoop::ReportWait(const Status& error, Duration pause) const {
+void LogBackupLoop::ReportWait(const Status& error, Duration pause) const {
   std::string line = "warning: the log backup is waiting for " + waiting_for_ + ": " +
                      std::string(error.message()) + " (";
-  if (checkpoint_) line += "complete up to " + backup::TimeOf(*checkpoint_) + ", ";
+  if (checkpoint_) line += "complete up to " + backup::FormatTimestamp(*checkpoint_) + ", ";
   options_.on_note(fmt::format("{}next attempt in {} s)", line, ToMilliseconds(pause) / 1000));
 }
 

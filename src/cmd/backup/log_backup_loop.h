@@ -15,33 +15,34 @@
 
 namespace rutile::cmd {
 
-// Runs a log backup for as long as the process lives.
+// Runs a log backup until the process exits.
 //
-// A failed attempt is repeated from the same checkpoint, and each attempt first renews the GC
-// barrier, so an outage of the storage leaves no gap however long it lasts. Until the first segment
-// is written, only errors that pass by themselves are retried, so that a wrong configuration fails
-// at once. After that, every error is retried except for the loss of commits to GC.
+// A failed attempt is retried from the same checkpoint, and each attempt first renews the GC
+// barrier, so a storage outage of any length leaves no gap. Until the first segment is written,
+// only transient errors are retried, so that a wrong configuration fails immediately. After that,
+// every error is retried except for the loss of commits to GC.
 //
 // Not thread-safe.
-class ArchiveLoop {
+class LogBackupLoop {
  public:
   struct Options {
-    Duration every = Seconds(60);
-    bool once = false;  // Makes a single attempt.
+    Duration interval = Seconds(60);  // The time between two segments.
+    bool once = false;                // If true, the loop makes a single attempt.
     // An error from this callback ends the loop.
     std::function<Status(const BackupManifest&)> on_segment = {};
     std::function<void(const std::string&)> on_note = {};
   };
 
   // The references must outlive the loop.
-  ArchiveLoop(backup::Archive& archive, backup::Cluster& cluster, backup::Repository& repository,
-              ClientFiles& files, Options options)
-      : archive_(archive),
+  LogBackupLoop(backup::LogBackup& log_backup, backup::Cluster& cluster,
+                backup::Repository& repository, ClientFiles& files, Options options)
+      : log_backup_(log_backup),
         cluster_(cluster),
         repository_(repository),
         files_(files),
         options_(std::move(options)) {}
 
+  // Returns OK only if Options::once is set. Otherwise it runs until an error that is not retried.
   Status Run();
 
  private:
@@ -52,15 +53,16 @@ class ArchiveLoop {
   bool ShouldRetry(const Status& error) const;
   void ReportWait(const Status& error, Duration pause) const;
 
-  backup::Archive& archive_;
+  backup::LogBackup& log_backup_;
   backup::Cluster& cluster_;
   backup::Repository& repository_;
   ClientFiles& files_;
   const Options options_;
-  // The log backup has all commits up to this timestamp. Unset until Archive::Begin() succeeds.
+  // The log backup has all commits up to this timestamp. Unset until LogBackup::Begin() succeeds.
   std::optional<std::uint64_t> checkpoint_;
-  std::optional<backup::Segment> last_segment_;  // The last one that this process wrote.
-  std::string waiting_for_;                      // What the current step of Attempt() needs.
+  std::optional<backup::Segment> last_segment_;  // The last segment that this process wrote.
+  // The resource that the current step of Attempt() needs, for the warning if it fails.
+  std::string waiting_for_;
 };
 
 }  // namespace rutile::cmd

@@ -30,8 +30,8 @@ constexpr Duration kStartupWait = Seconds(3);
 constexpr Duration kStartupPoll = Milliseconds(100);
 constexpr Duration kJustStarted = Seconds(5);
 
-// Adds the problems whose kind is not known for their node yet. Two nodes describe one problem
-// with slightly different numbers.
+// Adds each problem unless its node already has one of the same kind, because two nodes may
+// describe one problem with slightly different numbers.
 void AddNewProblems(const std::vector<node::HealthProblem>& problems, node::Health* health) {
   std::set<std::pair<std::string, std::string>> known;
   for (const auto& [problem, name] : health->problems) known.emplace(problem.kind, name);
@@ -43,8 +43,8 @@ void AddNewProblems(const std::vector<node::HealthProblem>& problems, node::Heal
   }
 }
 
-// Returns what the status of a node of an earlier release shows about its disk and its replicas.
-std::vector<node::HealthProblem> JudgeOldNode(const std::string& name, const Json& status) {
+// Derives disk and replica problems from the status of a node that runs an earlier release.
+std::vector<node::HealthProblem> DiagnoseOldNode(const std::string& name, const Json& status) {
   using Kind = node::Finding::Kind;
   constexpr std::uint64_t kFarBehind = 1000;
   std::vector<node::HealthProblem> problems;
@@ -79,11 +79,12 @@ std::vector<node::HealthProblem> JudgeOldNode(const std::string& name, const Jso
   return problems;
 }
 
-// A node with many replicas does not list those that are well. So one of its own may lead a region
-// that only others list.
+// Returns the regions that certainly have no leader. A node with many replicas omits the healthy
+// ones from its status, so it may be the leader of a region that only other nodes list.
 node::RegionSample RegionsWithoutLeader(const std::vector<Json>& statuses) {
   std::set<std::uint64_t> brief_stores, led;
-  std::map<std::uint64_t, std::map<std::uint64_t, const Json*>> listed;  // By region and store.
+  // Keyed by region and store.
+  std::map<std::uint64_t, std::map<std::uint64_t, const Json*>> listed;
   for (const Json& status : statuses) {
     if (status.is_null()) continue;
     const auto store = status["store_id"].get<std::uint64_t>();
@@ -106,9 +107,9 @@ node::RegionSample RegionsWithoutLeader(const std::vector<Json>& statuses) {
   return leaderless;
 }
 
-// Returns what the statuses show about a cluster in which no node gives a verdict.
-std::vector<node::HealthProblem> JudgeOldCluster(const std::vector<Json>& statuses,
-                                                 const Json& primary) {
+// Derives cluster-wide problems from the statuses when no node gives a verdict.
+std::vector<node::HealthProblem> DiagnoseOldCluster(const std::vector<Json>& statuses,
+                                                    const Json& primary) {
   std::vector<node::HealthProblem> problems;
   for (const Json& member : primary["members"]) {
     const Json offset = member.value("clock_off_by_seconds", Json());
@@ -129,6 +130,8 @@ std::optional<node::Health> VerdictOf(const Json& status) {
   return node::ParseHealthJson(DumpJson(status["health"]));
 }
 
+// Picks the node whose view is used. It prefers nodes that give a verdict, and among those the
+// placement leader.
 std::optional<std::size_t> ChoosePrimary(const std::vector<Json>& statuses) {
   const auto rank = [](const Json& status) {
     const bool leads =
@@ -141,12 +144,12 @@ std::optional<std::size_t> ChoosePrimary(const std::vector<Json>& statuses) {
 }
 
 bool IsAboutToBeReady(const ClusterHealth& cluster) {
-  const auto has_answered = [](const MemberAnswer& member) { return member.status.ok(); };
-  const auto has_just_started = [](const MemberAnswer& member) {
+  const auto has_responded = [](const MemberResponse& member) { return member.status.ok(); };
+  const auto has_just_started = [](const MemberResponse& member) {
     return ParseJson<Json>(member.status.value())["uptime_seconds"] < ToSeconds(kJustStarted);
   };
   return cluster.health.Has(node::problem_kind::kNodeStarting) &&
-         std::ranges::all_of(cluster.members, has_answered) &&
+         std::ranges::all_of(cluster.members, has_responded) &&
          std::ranges::any_of(cluster.members, has_just_started);
 }
 
@@ -161,10 +164,10 @@ std::vector<std::string> DescribeHealthItems(const node::Health& health, bool wa
 
 }  // namespace
 
-ClusterHealth CombineHealth(std::vector<MemberAnswer> members) {
+ClusterHealth CombineHealth(std::vector<MemberResponse> members) {
   ClusterHealth cluster{.members = std::move(members)};
   std::vector<Json> statuses;
-  for (const MemberAnswer& member : cluster.members) {
+  for (const MemberResponse& member : cluster.members) {
     statuses.push_back(member.status.ok() ? ParseJson<Json>(member.status.value()) : Json());
     if (member.status.ok()) continue;
     if (member.is_foreign) {
@@ -180,32 +183,34 @@ ClusterHealth CombineHealth(std::vector<MemberAnswer> members) {
         {{.kind = node::problem_kind::kNodeDown,
           .what = "node " + member.name + " at " + member.address + " does not answer (" +
                   std::string(member.status.status().message()) + ")",
-          .action = "start it, or look at its log"},
+          .action = "start it, or check its log"},
          member.name});
   }
   cluster.primary = ChoosePrimary(statuses);
   if (!cluster.primary) return cluster;
   const Json& primary = statuses[*cluster.primary];
   const std::optional<node::Health> verdict = VerdictOf(primary);
-  AddNewProblems(verdict ? verdict->problems : JudgeOldCluster(statuses, primary), &cluster.health);
+  AddNewProblems(verdict ? verdict->problems : DiagnoseOldCluster(statuses, primary),
+                 &cluster.health);
   for (std::size_t i = 0; i < statuses.size(); ++i) {
     if (statuses[i].is_null()) continue;
     const std::string& name = cluster.members[i].name;
     std::optional<node::Health> own = VerdictOf(statuses[i]);
     if (own) std::erase_if(own->problems, [&](const auto& one) { return one.node != name; });
-    AddNewProblems(own ? own->problems : JudgeOldNode(name, statuses[i]), &cluster.health);
+    AddNewProblems(own ? own->problems : DiagnoseOldNode(name, statuses[i]), &cluster.health);
   }
   return cluster;
 }
 
-Result<ClusterHealth> AskHealth(ClientSession& session, const ClientFlags& flags,
-                                node::StatusScope scope) {
+Result<ClusterHealth> FetchHealth(ClientSession& session, const ClientFlags& flags,
+                                  node::StatusScope scope) {
   const posix::PosixClock clock;
   const Duration limit = Milliseconds(flags.timeout_ms);
   const Instant deadline = clock.Now() + std::min(kStartupWait, limit);
   while (true) {
-    RUTILE_ASSIGN_OR_RETURN(std::vector<MemberAnswer> members,
-                            AskMembers(session, flags, std::min(kHealthCallTimeout, limit), scope));
+    RUTILE_ASSIGN_OR_RETURN(
+        std::vector<MemberResponse> members,
+        FetchMemberStatuses(session, flags, std::min(kHealthCallTimeout, limit), scope));
     ClusterHealth cluster = CombineHealth(std::move(members));
     if (clock.Now() >= deadline || !IsAboutToBeReady(cluster)) return cluster;
     std::this_thread::sleep_for(kStartupPoll);

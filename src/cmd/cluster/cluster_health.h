@@ -12,23 +12,25 @@
 
 namespace rutile::cmd {
 
-// The verdict of `rutile status` and `rutile node list`.
+// The health verdict that `rutile status` and `rutile node list` print.
 struct ClusterHealth {
-  std::vector<MemberAnswer> members = {};
+  std::vector<MemberResponse> members = {};
   node::Health health = {};
-  // The index of the member whose view of the cluster counts. It is absent if none answered.
+  // The index in `members` of the node whose view of the cluster is used. It is unset if no node
+  // responded.
   std::optional<std::size_t> primary = {};
 };
 
-// Combines the nodes' own verdicts. The view of placement's leader counts, or else that of the
-// first node that answered. Every other node adds what it knows about itself, and a node that does
-// not answer is a problem. Earlier releases give no verdict, so their status is judged instead.
-ClusterHealth CombineHealth(std::vector<MemberAnswer> members);
+// Combines the nodes' own verdicts. It uses the view of the placement leader, or else that of the
+// first node that responded. Every other node adds its own problems, and a node that does not
+// respond is a problem. Nodes of earlier releases give no verdict, so one is derived from their
+// status.
+ClusterHealth CombineHealth(std::vector<MemberResponse> members);
 
-// Asks all members and combines their answers. If a node has only just started, this waits up to
-// three seconds for it to become ready.
-Result<ClusterHealth> AskHealth(ClientSession& session, const ClientFlags& flags,
-                                node::StatusScope scope);
+// Queries all members and combines their responses. If a node has only just started, this waits up
+// to three seconds for it to become ready.
+Result<ClusterHealth> FetchHealth(ClientSession& session, const ClientFlags& flags,
+                                  node::StatusScope scope);
 
 // Returns "what: action" for each warning, or for each problem that is not a warning.
 std::vector<std::string> DescribeWarnings(const node::Health& health);
@@ -37,7 +39,7 @@ std::vector<std::string> DescribeProblems(const node::Health& health);
 // Prints the warnings and the verdict with its problems.
 void PrintHealth(const node::Health& health, const std::vector<std::string>& warnings);
 int ExitCodeOf(const node::Health& health);
-// Prints the error of AskHealth() and returns the exit code.
+// Prints the error of FetchHealth() and returns the exit code.
 int FailWithoutVerdict(const Status& status);
 
 }  // namespace rutile::cmd

@@ -13,7 +13,8 @@ namespace {
 
 using Json = nlohmann::json;
 
-// "silent" says more than that it serves otherwise.
+// Returns the "state" column. For a serving node that is not up, the health (such as "silent")
+// replaces the state, because it says more.
 std::string StateOf(const Json& node) {
   std::string state = node["state"];
   const std::string health = node["health"];
@@ -34,9 +35,9 @@ void PrintNodes(const Json& nodes) {
 }
 
 void PrintMoves(const Json& cluster) {
-  const auto under_way = cluster["moves_under_way"].get<std::size_t>();
-  if (under_way == 0) return;
-  std::printf("\n%zu replicas on their way:\n", under_way);
+  const auto in_progress = cluster["moves_under_way"].get<std::size_t>();
+  if (in_progress == 0) return;
+  std::printf("\n%zu replicas on their way:\n", in_progress);
   for (const Json& move : cluster["moves"]) {
     const std::string from =
         move["from"].is_null() ? "" : " from " + move["from"].get<std::string>();
@@ -82,21 +83,21 @@ std::string FormatSize(std::uint64_t bytes) {
   return text.data();
 }
 
-std::optional<NodeRest> FindRest(const std::string& cluster, const std::string& named) {
+std::optional<NodeSummary> FindNodeSummary(const std::string& cluster, const std::string& named) {
   const Json json = ParseJson<Json>(cluster);
   for (const Json& node : json["nodes"]) {
     if (node["name"] != named && node["address"] != named && node["store_id"].dump() != named) {
       continue;
     }
-    NodeRest rest{.regions = node["regions"],
-                  .leaders = node["leaders"],
-                  .bytes = node["bytes"],
-                  .runs_placement = node["is_placement_member"]};
+    NodeSummary summary{.regions = node["regions"],
+                        .leaders = node["leaders"],
+                        .bytes = node["bytes"],
+                        .is_placement_member = node["is_placement_member"]};
     for (const Json& stuck : node["stuck"]) {
-      rest.stuck.push_back({.region = stuck["region"], .why = stuck["why"]});
+      summary.stuck.push_back({.region = stuck["region"], .why = stuck["why"]});
     }
-    rest.removal_waits = node.value("removal_waits", "");
-    return rest;
+    summary.removal_waits = node.value("removal_waits", "");
+    return summary;
   }
   return std::nullopt;
 }

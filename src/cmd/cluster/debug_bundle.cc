@@ -1,4 +1,4 @@
-// `rutile debug-bundle`: what all nodes know of themselves, in one archive.
+// Implements `rutile debug-bundle`, which collects the diagnostics of all nodes into one archive.
 
 #include <spawn.h>
 #include <sys/wait.h>
@@ -25,27 +25,28 @@ struct BundleFlags {
   std::uint32_t profile_seconds = 5;
 };
 
-// By their paths in the archive.
+// Maps each path in the archive to the file's contents.
 using BundleFiles = std::map<std::string, std::string>;
 
-// What a node says is no path.
-std::string FileNameOf(std::string name) {
+// Names come from the nodes, so they must not be interpreted as paths.
+std::string SanitizeFileName(std::string name) {
   std::ranges::replace(name, '/', '_');
   return name.find_first_not_of('.') == std::string::npos ? "_" + name : name;
 }
 
-// `take` gets each answer, and a way to add a file of that node.
-template <class Response, class Take>
+// Calls `method` on all nodes. `on_response` receives each response and a function that adds a file
+// to that node's directory. Nodes that fail are listed in missing.txt.
+template <class Response, class OnResponse>
 Status Collect(ClientSession& session, const BundleFlags& flags, const std::string& method,
-               const std::string& request, BundleFiles* files, const Take& take) {
+               const std::string& request, BundleFiles* files, const OnResponse& on_response) {
   const Duration timeout = Milliseconds(flags.client.timeout_ms) + Seconds(flags.profile_seconds);
-  RUTILE_ASSIGN_OR_RETURN(const std::vector<MemberAnswer> nodes,
+  RUTILE_ASSIGN_OR_RETURN(const std::vector<MemberResponse> nodes,
                           CallMembers(session, flags.client, method, request, timeout));
-  for (const MemberAnswer& node : nodes) {
+  for (const MemberResponse& node : nodes) {
     Response response;
     if (node.status.ok() && response.ParseFromString(node.status.value())) {
-      take(response, [&](const std::string& name, const std::string& bytes) {
-        (*files)[FileNameOf(node.name) + "/" + FileNameOf(name)] = bytes;
+      on_response(response, [&](const std::string& name, const std::string& bytes) {
+        (*files)[SanitizeFileName(node.name) + "/" + SanitizeFileName(name)] = bytes;
       });
     } else {
       (*files)["missing.txt"] += node.name + ": " + node.status.status().ToString() + "\n";
@@ -83,24 +84,25 @@ Result<BundleFiles> CollectAll(BundleFlags flags) {
   return files;
 }
 
-Status Pack(const BundleFiles& files, const std::string& scratch, const std::string& out) {
-  posix::PosixFileSystem folder(scratch + "/rutile-debug");
+Status WriteTarball(const BundleFiles& files, const std::string& scratch, const std::string& out) {
+  posix::PosixFileSystem directory(scratch + "/rutile-debug");
   for (const auto& [path, bytes] : files) {
     const std::size_t slash = path.find('/');
     RUTILE_RETURN_IF_ERROR(
-        folder.CreateDirectories(slash == std::string::npos ? "." : path.substr(0, slash)));
-    RUTILE_ASSIGN_OR_RETURN(const std::unique_ptr<File> file, folder.Create(path));
+        directory.CreateDirectories(slash == std::string::npos ? "." : path.substr(0, slash)));
+    RUTILE_ASSIGN_OR_RETURN(const std::unique_ptr<File> file, directory.Create(path));
     RUTILE_RETURN_IF_ERROR(file->WriteAt(0, bytes));
   }
-  // Without the option a colon in the name would mean another machine.
-  std::array<std::string, 7> words = {"tar", "--force-local", "-czf",        out,
-                                      "-C",  scratch,         "rutile-debug"};
-  std::array<char*, words.size() + 1> arguments = {};
-  std::ranges::transform(words, arguments.begin(), [](std::string& word) { return word.data(); });
+  // Without --force-local, tar takes a name with a colon for a file on a remote host.
+  std::array<std::string, 7> command_line = {"tar", "--force-local", "-czf",        out,
+                                             "-C",  scratch,         "rutile-debug"};
+  std::array<char*, command_line.size() + 1> arguments = {};
+  std::ranges::transform(command_line, arguments.begin(),
+                         [](std::string& word) { return word.data(); });
   pid_t child = 0;
-  int ended = 0;
+  int wait_status = 0;
   if (::posix_spawnp(&child, "tar", nullptr, nullptr, arguments.data(), environ) == 0 &&
-      ::waitpid(child, &ended, 0) == child && ended == 0) {
+      ::waitpid(child, &wait_status, 0) == child && wait_status == 0) {
     return {};
   }
   return Status(Code::kFailedPrecondition, "tar could not write " + out);
@@ -109,18 +111,18 @@ Status Pack(const BundleFiles& files, const std::string& scratch, const std::str
 Status MakeBundle(const BundleFlags& flags) {
   std::error_code ignored;
   if (std::filesystem::exists(flags.out, ignored)) {
-    return Status(Code::kAlreadyExists, flags.out + " is there already; give another --out");
+    return Status(Code::kAlreadyExists, flags.out + " already exists; choose another --out");
   }
   RUTILE_ASSIGN_OR_RETURN(const BundleFiles files, CollectAll(flags));
   std::string scratch = flags.out + ".XXXXXX";
   if (::mkdtemp(scratch.data()) == nullptr) {
     return Status(Code::kInvalidArgument, "--out " + flags.out + ": " + std::strerror(errno));
   }
-  const Status packed = Pack(files, scratch, flags.out);
+  const Status packed = WriteTarball(files, scratch, flags.out);
   std::filesystem::remove_all(scratch, ignored);
   RUTILE_RETURN_IF_ERROR(packed);
   if (files.contains("missing.txt")) PrintLine("not in it:\n" + files.at("missing.txt"));
-  PrintLine(flags.out + " is written. It names keys, and holds no values or secrets");
+  PrintLine(flags.out + " is written. It contains keys, but no values or secrets");
   return {};
 }
 
@@ -128,11 +130,15 @@ Status MakeBundle(const BundleFlags& flags) {
 
 void AddDebugBundle(CLI::App& app, int* exit_code) {
   CLI::App* command = app.add_subcommand(
-      "debug-bundle", "Status, settings, metrics, logs and profiles of all nodes, in one archive");
+      "debug-bundle",
+      "Collect the status, settings, metrics, logs and profiles of all nodes into one archive");
   const auto flags = std::make_shared<BundleFlags>();
   flags->client.AddTo(*command);
-  command->add_option("--out", flags->out, "The archive")->capture_default_str();
-  command->add_option("--profile-seconds", flags->profile_seconds, "Of the processors; 0: none")
+  command->add_option("--out", flags->out, "Path of the .tar.gz archive to write")
+      ->capture_default_str();
+  command
+      ->add_option("--profile-seconds", flags->profile_seconds,
+                   "Duration of the CPU profile; 0 disables it")
       ->check(CLI::Range(0, 300))
       ->capture_default_str();
   command->callback([flags, exit_code] {

@@ -8,11 +8,11 @@
 
 namespace rutile::cmd {
 
-void PrintHotRanges(const std::vector<ShownNode>& nodes) {
+void PrintHotRanges(const std::vector<NodeStatusJson>& nodes) {
   using nlohmann::json;
   std::vector<json> ranges;
-  for (const ShownNode& node : nodes) {
-    // Absent in answers of earlier versions.
+  for (const NodeStatusJson& node : nodes) {
+    // Nodes of earlier versions omit this field.
     for (const json& range : ParseJson<json>(node.status).value("hot", json::array())) {
       ranges.emplace_back(range)["node"] = node.name;
     }

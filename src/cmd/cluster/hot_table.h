@@ -6,7 +6,8 @@
 
 namespace rutile::cmd {
 
-// The busiest ranges of all nodes, the busiest first, each with its hot key if it has one.
-void PrintHotRanges(const std::vector<ShownNode>& nodes);
+// Prints the hot ranges of all nodes in descending order of CPU usage, each with its hot key if it
+// has one.
+void PrintHotRanges(const std::vector<NodeStatusJson>& nodes);
 
 }  // namespace rutile::cmd

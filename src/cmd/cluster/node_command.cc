@@ -23,30 +23,31 @@
 namespace rutile::cmd {
 namespace {
 
-constexpr Duration kLookEvery = Seconds(1);
-constexpr Duration kSayEvery = Seconds(10);
-constexpr Duration kPatience = Seconds(60);  // While the cluster does not answer.
-// Over so long the rate is measured: regions go one after the other.
-constexpr Duration kRateOver = Seconds(60);
+constexpr Duration kPollInterval = Seconds(1);
+constexpr Duration kReportInterval = Seconds(10);
+// Waiting fails if the cluster is unreachable for this long.
+constexpr Duration kUnreachableTimeout = Seconds(60);
+// The rate is averaged over this window, because regions move one after another.
+constexpr Duration kRateWindow = Seconds(60);
 
 struct NodeFlags {
   ClientFlags client = {};
   std::string node = {};
-  std::string other = {};
+  std::string replacement = {};
   std::uint64_t replicas = 0;
-  std::optional<std::int64_t> wait_seconds = {};  // Nothing: until it is done.
+  std::optional<std::int64_t> wait_seconds = {};  // If unset, the command waits until it is done.
   bool as_json = false;
 };
 
-Result<std::string> AskForCluster(ClientSession& session) {
-  RUTILE_ASSIGN_OR_RETURN(auto response,
-                          session.Ask<StatusResponse>("/rutile.Node/Cluster", StatusRequest()));
+Result<std::string> FetchCluster(ClientSession& session) {
+  RUTILE_ASSIGN_OR_RETURN(auto response, session.CallPlacement<StatusResponse>(
+                                             "/rutile.Node/Cluster", StatusRequest()));
   return std::move(*response.mutable_json());
 }
 
 Status SetNode(ClientSession& session, const SetNodeRequest& request) {
   RUTILE_ASSIGN_OR_RETURN(const auto response,
-                          session.Ask<SetNodeResponse>("/rutile.Node/SetNode", request));
+                          session.CallPlacement<SetNodeResponse>("/rutile.Node/SetNode", request));
   if (response.error().empty()) return {};
   return Status(response.try_again() ? Code::kUnavailable : Code::kFailedPrecondition,
                 response.error());
@@ -59,54 +60,66 @@ Status SetState(ClientSession& session, const std::string& node, SetNodeRequest:
   return SetNode(session, request);
 }
 
-// Says how far it is while a node gives away what it has, until it has none of it.
-class Follower {
+// Waits until a node has given up its leaders or regions. It polls the cluster state and prints the
+// progress. It only watches: the operation continues if the command exits.
+class ProgressWatcher {
  public:
-  // What is left to give; nothing: all is done.
-  using Left = std::function<std::optional<std::string>(const std::optional<NodeRest>&)>;
+  // Describes what the node still has to give up, or returns nullopt when it is done. The argument
+  // is nullopt if the node is no longer in the cluster.
+  using DescribeRemaining =
+      std::function<std::optional<std::string>(const std::optional<NodeSummary>&)>;
 
-  Follower(ClientSession& session, const NodeFlags& flags, Left left)
-      : session_(session), flags_(flags), left_(std::move(left)), began_(clock_.Now()) {}
+  ProgressWatcher(ClientSession& session, const NodeFlags& flags,
+                  DescribeRemaining describe_remaining)
+      : session_(session),
+        flags_(flags),
+        describe_remaining_(std::move(describe_remaining)),
+        started_at_(clock_.Now()) {}
 
-  // kDeadlineExceeded: it goes on, but nobody waits any more.
+  // Returns kDeadlineExceeded if --wait-seconds expires first. The operation continues in that
+  // case.
   Status Run() {
     while (true) {
-      const Result<std::string> cluster = AskForCluster(session_);
+      const Result<std::string> cluster = FetchCluster(session_);
       const Instant now = clock_.Now();
       if (cluster.ok()) {
-        heard_ = now;
-        const std::optional<NodeRest> rest = FindRest(cluster.value(), flags_.node);
-        const std::optional<std::string> left = left_(rest);
-        if (!left) return {};
-        if (rest) Say(*rest, *left, now);
-      } else if (now - heard_ > kPatience) {
-        return Status(cluster.status()).WithContext("it goes on, but nobody says how far it is");
+        last_response_at_ = now;
+        const std::optional<NodeSummary> summary = FindNodeSummary(cluster.value(), flags_.node);
+        const std::optional<std::string> remaining = describe_remaining_(summary);
+        if (!remaining) return {};
+        if (summary) ReportProgress(*summary, *remaining, now);
+      } else if (now - last_response_at_ > kUnreachableTimeout) {
+        return Status(cluster.status())
+            .WithContext("the operation continues, but its progress cannot be read");
       }
-      if (flags_.wait_seconds && now - began_ >= Seconds(*flags_.wait_seconds)) {
+      if (flags_.wait_seconds && now - started_at_ >= Seconds(*flags_.wait_seconds)) {
         if (*flags_.wait_seconds == 0) return {};
         return Status(Code::kDeadlineExceeded,
-                      "it is not done yet, and goes on; see `rutile node list`" + Obstacle());
+                      "the operation has not finished and continues in the background; see `rutile "
+                      "node list`" +
+                          FormatBlocker());
       }
-      std::this_thread::sleep_for(kLookEvery);
+      std::this_thread::sleep_for(kPollInterval);
     }
   }
 
  private:
-  void Say(const NodeRest& rest, const std::string& left, Instant now) {
-    seen_.emplace_back(now, rest.bytes);
-    while (now - seen_.front().first > kRateOver) seen_.pop_front();
-    if (rest.stuck != stuck_) {
-      stuck_ = rest.stuck;
-      for (const NodeRest::Stuck& one : stuck_) {
+  void ReportProgress(const NodeSummary& summary, const std::string& remaining, Instant now) {
+    byte_samples_.emplace_back(now, summary.bytes);
+    while (now - byte_samples_.front().first > kRateWindow) byte_samples_.pop_front();
+    if (summary.stuck != stuck_) {
+      stuck_ = summary.stuck;
+      for (const NodeSummary::Stuck& one : stuck_) {
         std::printf("region %llu does not move: %s\n", static_cast<unsigned long long>(one.region),
                     one.why.c_str());
       }
       std::fflush(stdout);
     }
-    removal_waits_ = rest.removal_waits;
-    if (said_ && now - *said_ < kSayEvery) return;
-    said_ = now;
-    std::printf("%s: %s left%s\n", flags_.node.c_str(), left.c_str(), Pace(rest, now).c_str());
+    removal_waits_ = summary.removal_waits;
+    if (last_report_at_ && now - *last_report_at_ < kReportInterval) return;
+    last_report_at_ = now;
+    std::printf("%s: %s left%s\n", flags_.node.c_str(), remaining.c_str(),
+                FormatRate(summary, now).c_str());
     if (!removal_waits_.empty()) {
       std::printf("%s is not removed yet: %s\n", flags_.node.c_str(), removal_waits_.c_str());
     }
@@ -114,87 +127,91 @@ class Follower {
   }
 
   // Returns the last known reason for the delay, as the end of an error message.
-  std::string Obstacle() const {
+  std::string FormatBlocker() const {
     if (stuck_.empty()) return removal_waits_.empty() ? "" : ": " + removal_waits_;
     return fmt::format(": region {} does not move because {}", stuck_.front().region,
                        stuck_.front().why);
   }
 
-  std::string Pace(const NodeRest& rest, Instant now) const {
-    const auto& [since, bytes] = seen_.front();
+  // Returns the rate and the estimated time remaining, or an empty string if nothing has moved.
+  std::string FormatRate(const NodeSummary& summary, Instant now) const {
+    const auto& [since, bytes] = byte_samples_.front();
     const double seconds = ToSeconds(now - since);
-    if (bytes <= rest.bytes || seconds <= 0) return {};
-    const double rate = static_cast<double>(bytes - rest.bytes) / seconds;
-    const auto to_go = static_cast<std::uint64_t>(static_cast<double>(rest.bytes) / rate);
+    if (bytes <= summary.bytes || seconds <= 0) return {};
+    const double rate = static_cast<double>(bytes - summary.bytes) / seconds;
+    const auto eta_seconds = static_cast<std::uint64_t>(static_cast<double>(summary.bytes) / rate);
     return fmt::format(", {}/s, about {} s to go", FormatSize(static_cast<std::uint64_t>(rate)),
-                       to_go);
+                       eta_seconds);
   }
 
   ClientSession& session_;
   const NodeFlags& flags_;
-  const Left left_;
+  const DescribeRemaining describe_remaining_;
   const posix::PosixClock clock_;
-  const Instant began_;
-  Instant heard_ = began_;
-  std::deque<std::pair<Instant, std::uint64_t>> seen_;
-  std::vector<NodeRest::Stuck> stuck_;
+  const Instant started_at_;
+  Instant last_response_at_ = started_at_;
+  // The node's data size at each poll within kRateWindow.
+  std::deque<std::pair<Instant, std::uint64_t>> byte_samples_;
+  std::vector<NodeSummary::Stuck> stuck_;
   std::string removal_waits_;
-  std::optional<Instant> said_;
+  std::optional<Instant> last_report_at_;
 };
 
 Status Drain(const NodeFlags& flags, ClientSession& session) {
   RUTILE_RETURN_IF_ERROR(SetState(session, flags.node, SetNodeRequest::DRAINING));
-  return Follower(session, flags,
-                  [](const std::optional<NodeRest>& rest) {
-                    std::optional<std::string> left;
-                    if (rest && rest->leaders > 0) left = fmt::format("{} leaders", rest->leaders);
-                    return left;
-                  })
+  return ProgressWatcher(session, flags,
+                         [](const std::optional<NodeSummary>& summary) {
+                           std::optional<std::string> remaining;
+                           if (summary && summary->leaders > 0)
+                             remaining = fmt::format("{} leaders", summary->leaders);
+                           return remaining;
+                         })
       .Run();
 }
 
 Status Remove(const NodeFlags& flags, ClientSession& session) {
   RUTILE_RETURN_IF_ERROR(SetState(session, flags.node, SetNodeRequest::LEAVING));
-  return Follower(session, flags,
-                  [](const std::optional<NodeRest>& rest) {
-                    std::optional<std::string> left;
-                    if (rest) {
-                      left = fmt::format("{} regions with {}{}", rest->regions,
-                                         FormatSize(rest->bytes),
-                                         rest->runs_placement ? " and a part of placement" : "");
-                    }
-                    return left;
-                  })
+  return ProgressWatcher(session, flags,
+                         [](const std::optional<NodeSummary>& summary) {
+                           std::optional<std::string> remaining;
+                           if (summary) {
+                             remaining = fmt::format(
+                                 "{} regions with {}{}", summary->regions,
+                                 FormatSize(summary->bytes),
+                                 summary->is_placement_member ? " and a part of placement" : "");
+                           }
+                           return remaining;
+                         })
       .Run();
 }
 
-// A new node takes the place of an old one.
+// Waits for the new node to join, then removes the old one.
 Status Replace(const NodeFlags& flags, ClientSession& session) {
-  if (flags.node == flags.other) {
+  if (flags.node == flags.replacement) {
     return Status(Code::kInvalidArgument,
                   "to replace a node under the same name, stop it and start an empty one with "
                   "`rutile serve --name " +
                       flags.node + " --join ADDRESS`; no command is needed");
   }
   const posix::PosixClock clock;
-  const Instant began = clock.Now();
-  for (bool is_told = false;; is_told = true) {
-    RUTILE_ASSIGN_OR_RETURN(const std::string cluster, AskForCluster(session));
-    if (!FindRest(cluster, flags.node)) {
+  const Instant started_at = clock.Now();
+  for (bool has_printed = false;; has_printed = true) {
+    RUTILE_ASSIGN_OR_RETURN(const std::string cluster, FetchCluster(session));
+    if (!FindNodeSummary(cluster, flags.node)) {
       return Status(Code::kNotFound, "there is no node " + flags.node + "; see `rutile node list`");
     }
-    if (FindRest(cluster, flags.other)) return Remove(flags, session);
-    if (flags.wait_seconds && clock.Now() - began >= Seconds(*flags.wait_seconds)) {
-      return Status(Code::kNotFound,
-                    "node " + flags.other + " has not joined; start it with `rutile serve --join`");
+    if (FindNodeSummary(cluster, flags.replacement)) return Remove(flags, session);
+    if (flags.wait_seconds && clock.Now() - started_at >= Seconds(*flags.wait_seconds)) {
+      return Status(Code::kNotFound, "node " + flags.replacement +
+                                         " has not joined; start it with `rutile serve --join`");
     }
-    if (!is_told) {
-      std::printf("waits for node %s to join: start it with `rutile serve --name %s --join %s`\n",
-                  flags.other.c_str(), flags.other.c_str(),
+    if (!has_printed) {
+      std::printf("waiting for node %s to join: start it with `rutile serve --name %s --join %s`\n",
+                  flags.replacement.c_str(), flags.replacement.c_str(),
                   flags.client.EndpointList().front().c_str());
       std::fflush(stdout);
     }
-    std::this_thread::sleep_for(kLookEvery);
+    std::this_thread::sleep_for(kPollInterval);
   }
 }
 
@@ -209,9 +226,9 @@ int Run(const NodeFlags& flags, const NodeAction& action) {
   return kExitOk;
 }
 
-// Unlike AskForCluster(), this needs no leader of placement.
-Result<std::string> AskPrimaryForCluster(ClientSession& session, const ClientFlags& flags,
-                                         const ClusterHealth& cluster) {
+// Unlike FetchCluster(), this works without a placement leader.
+Result<std::string> FetchClusterFromPrimary(ClientSession& session, const ClientFlags& flags,
+                                            const ClusterHealth& cluster) {
   const std::vector<std::string> addresses =
       cluster.primary ? std::vector{cluster.members[*cluster.primary].address}
                       : flags.EndpointList();
@@ -221,7 +238,7 @@ Result<std::string> AskPrimaryForCluster(ClientSession& session, const ClientFla
     StatusResponse response;
     if (answer.ok() && response.ParseFromString(answer.value())) return response.json();
     last =
-        answer.ok() ? Status(Code::kInternal, "the list of nodes cannot be read") : answer.status();
+        answer.ok() ? Status(Code::kInternal, "cannot parse the list of nodes") : answer.status();
   }
   return last;
 }
@@ -231,10 +248,10 @@ int List(NodeFlags flags) {
   const auto session = ClientSession::Open(flags.client);
   if (!session.ok()) return Fail(session.status());
   const Result<ClusterHealth> verdict =
-      AskHealth(*session.value(), flags.client, {.is_brief = true});
+      FetchHealth(*session.value(), flags.client, {.is_brief = true});
   if (!verdict.ok()) return FailWithoutVerdict(verdict.status());
   const Result<std::string> cluster =
-      AskPrimaryForCluster(*session.value(), flags.client, verdict.value());
+      FetchClusterFromPrimary(*session.value(), flags.client, verdict.value());
   if (!cluster.ok()) return Fail(cluster.status());
   const node::Health& health = verdict.value().health;
   if (flags.as_json) {
@@ -249,7 +266,7 @@ int List(NodeFlags flags) {
 }  // namespace
 
 void AddNode(CLI::App& app, int* exit_code) {
-  CLI::App* node = app.add_subcommand("node", "The nodes of the cluster, and what becomes of them");
+  CLI::App* node = app.add_subcommand("node", "List, drain, decommission and replace nodes");
   node->require_subcommand(1);
   const auto flags = std::make_shared<NodeFlags>();
   const auto add = [&](const std::string& name, const std::string& what, NodeAction action) {
@@ -259,40 +276,46 @@ void AddNode(CLI::App& app, int* exit_code) {
         [flags, exit_code, action = std::move(action)] { *exit_code = Run(*flags, action); });
     return command;
   };
-  const auto of_node = [&](CLI::App* command) {
-    command->add_option("NODE", flags->node, "Its name, address or store id")->required();
+  const auto add_node_argument = [&](CLI::App* command) {
+    command->add_option("NODE", flags->node, "Name, address or store id of the node")->required();
     return command;
   };
-  const auto wait = [&](CLI::App* command) {
+  const auto add_wait_option = [&](CLI::App* command) {
     command
-        ->add_option("--wait-seconds", flags->wait_seconds,
-                     "How long to wait at most (0: not at all; default: until it is done)")
+        ->add_option(
+            "--wait-seconds", flags->wait_seconds,
+            "Maximum time to wait for completion; 0 returns immediately (default: no limit)")
         ->check(CLI::NonNegativeNumber);
   };
 
   CLI::App* list = node->add_subcommand(
-      "list", "Nodes with what they have, what is being moved and why; exit code 4 if unhealthy");
+      "list", "List nodes, their data and replica moves in progress; exits with 4 if unhealthy");
   flags->client.AddTo(*list);
-  list->add_flag("--json", flags->as_json, "As JSON");
+  list->add_flag("--json", flags->as_json, "Print JSON");
   list->callback([flags, exit_code] { *exit_code = List(*flags); });
 
-  wait(of_node(add("drain", "Has a node lead nothing, before it is stopped for a while", Drain)));
-  wait(of_node(add("remove", "Empties a node, says how far it is, and removes it", Remove)));
-  CLI::App* replace =
-      of_node(add("replace", "Removes a node when another one has joined", Replace));
-  replace->add_option("BY", flags->other, "Name of the new node")->required();
-  wait(replace);
-  of_node(add("resume", "Takes back that a node is to be drained or removed",
-              [](const NodeFlags& given, ClientSession& session) {
-                return SetState(session, given.node, SetNodeRequest::SERVING);
-              }));
-  CLI::App* replicas = add("replicas", "Says on how many nodes each region is to be",
+  add_wait_option(add_node_argument(
+      add("drain", "Move all leaders off a node, for example before maintenance", Drain)));
+  add_wait_option(add_node_argument(add(
+      "remove", "Decommission a node: move its replicas to other nodes, then remove it", Remove)));
+  CLI::App* replace = add_node_argument(
+      add("replace", "Wait for a new node to join, then decommission the old one", Replace));
+  replace->add_option("BY", flags->replacement, "Name of the new node")->required();
+  add_wait_option(replace);
+  add_node_argument(add("resume", "Cancel the drain or decommissioning of a node",
+                        [](const NodeFlags& given, ClientSession& session) {
+                          return SetState(session, given.node, SetNodeRequest::SERVING);
+                        }));
+  CLI::App* replicas = add("replicas", "Set the number of replicas per region",
                            [](const NodeFlags& given, ClientSession& session) {
                              SetNodeRequest request;
                              request.set_replicas(given.replicas);
                              return SetNode(session, request);
                            });
-  replicas->add_option("COUNT", flags->replicas, "An odd number: so many survive the loss of half")
+  replicas
+      ->add_option(
+          "COUNT", flags->replicas,
+          "Replicas per region. 3 replicas survive the loss of one node, 5 of two and 7 of three")
       ->check(CLI::IsMember({1, 3, 5, 7}))
       ->required();
 }

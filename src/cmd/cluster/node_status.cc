@@ -13,72 +13,80 @@
 namespace rutile::cmd {
 namespace {
 
+// The extra timeout per replica when a node has to list all of its replicas.
 constexpr Duration kTimeToListReplica = Microseconds(500);
 
 // Turns the status of a node that is not a member of `cluster` into an error.
-void MarkIfForeign(std::uint64_t cluster, MemberAnswer* answer) {
-  if (!answer->status.ok()) return;
-  const auto found = ParseJson<nlohmann::json>(answer->status.value()).value("cluster_id", cluster);
+void MarkIfForeign(std::uint64_t cluster, MemberResponse* response) {
+  if (!response->status.ok()) return;
+  const auto found =
+      ParseJson<nlohmann::json>(response->status.value()).value("cluster_id", cluster);
   if (found == cluster) return;
-  answer->is_foreign = true;
-  answer->status =
+  response->is_foreign = true;
+  response->status =
       Status(Code::kFailedPrecondition,
              fmt::format("it belongs to another cluster ({}), not to cluster {}", found, cluster));
 }
 
-// A store that is being replaced shares its address with its successor.
-void MarkIfSuccessor(MemberAnswer* answer) {
-  if (!answer->status.ok()) return;
+// Turns the status into an error if it came from another store. A store that is being replaced
+// shares its address with its successor.
+void MarkIfSuccessor(MemberResponse* response) {
+  if (!response->status.ok()) return;
   const auto found =
-      ParseJson<nlohmann::json>(answer->status.value()).value("store_id", answer->store);
-  if (found == answer->store) return;
-  answer->status = Status(Code::kUnavailable, fmt::format("store {} has its address now", found));
+      ParseJson<nlohmann::json>(response->status.value()).value("store_id", response->store);
+  if (found == response->store) return;
+  response->status = Status(Code::kUnavailable, fmt::format("store {} has its address now", found));
 }
 
+// Appends the endpoints that are not among `responses` and belong to another cluster.
 void AddForeignEndpoints(std::uint64_t cluster, const std::vector<std::string>& endpoints,
                          const std::vector<Result<std::string>>& statuses,
-                         std::vector<MemberAnswer>* answers) {
+                         std::vector<MemberResponse>* responses) {
   for (std::size_t i = 0; i < endpoints.size(); ++i) {
-    if (!statuses[i].ok() || std::ranges::count(*answers, endpoints[i], &MemberAnswer::address) > 0)
+    if (!statuses[i].ok() ||
+        std::ranges::count(*responses, endpoints[i], &MemberResponse::address) > 0)
       continue;
-    MemberAnswer answer{.name = ParseJson<nlohmann::json>(statuses[i].value()).value("name", ""),
-                        .address = endpoints[i],
-                        .status = statuses[i]};
-    MarkIfForeign(cluster, &answer);
-    if (answer.is_foreign) answers->push_back(std::move(answer));
+    MemberResponse response{
+        .name = ParseJson<nlohmann::json>(statuses[i].value()).value("name", ""),
+        .address = endpoints[i],
+        .status = statuses[i]};
+    MarkIfForeign(cluster, &response);
+    if (response.is_foreign) responses->push_back(std::move(response));
   }
 }
 
 }  // namespace
 
-std::vector<Result<std::string>> AskNodes(ClientSession& session,
-                                          const std::vector<std::string>& addresses,
-                                          Duration timeout, node::StatusScope scope) {
+std::vector<Result<std::string>> FetchNodeStatuses(ClientSession& session,
+                                                   const std::vector<std::string>& addresses,
+                                                   Duration timeout, node::StatusScope scope) {
   rutile::StatusRequest request;
   request.set_brief(scope.is_brief);
   request.set_region_id(scope.region.value());
-  std::vector<Result<std::string>> answers =
+  std::vector<Result<std::string>> responses =
       session.CallAll(addresses, "/rutile.Node/Status", request.SerializeAsString(), timeout);
-  for (std::size_t i = 0; i < answers.size(); ++i) {
-    if (!answers[i].ok()) continue;
-    rutile::StatusResponse response;
-    const bool is_status = response.ParseFromString(answers[i].value()) &&
-                           ParseJson<nlohmann::json>(response.json()).is_object();
+  for (std::size_t i = 0; i < responses.size(); ++i) {
+    if (!responses[i].ok()) continue;
+    rutile::StatusResponse status_response;
+    const bool is_status = status_response.ParseFromString(responses[i].value()) &&
+                           ParseJson<nlohmann::json>(status_response.json()).is_object();
     if (is_status) {
-      answers[i] = std::move(*response.mutable_json());
+      responses[i] = std::move(*status_response.mutable_json());
     } else {
-      answers[i] = Status(Code::kCorruption, addresses[i] + ": the answer is not a node's status");
+      responses[i] =
+          Status(Code::kCorruption, addresses[i] + ": the response is not a node status");
     }
   }
-  return answers;
+  return responses;
 }
 
-Result<std::vector<MemberAnswer>> AskMembers(ClientSession& session, const ClientFlags& flags,
-                                             Duration timeout, node::StatusScope scope) {
+Result<std::vector<MemberResponse>> FetchMemberStatuses(ClientSession& session,
+                                                        const ClientFlags& flags, Duration timeout,
+                                                        node::StatusScope scope) {
   Status last(Code::kInvalidArgument, "--endpoint: no address given");
   const std::vector<std::string> endpoints = flags.EndpointList();
   const std::vector<Result<std::string>> brief =
-      AskNodes(session, endpoints, timeout, {.is_brief = true});
+      FetchNodeStatuses(session, endpoints, timeout, {.is_brief = true});
   for (const Result<std::string>& first : brief) {
     if (!first.ok()) {
       last = first.status();
@@ -91,39 +99,40 @@ Result<std::vector<MemberAnswer>> AskMembers(ClientSession& session, const Clien
     }
     std::vector<std::string> addresses;
     for (const auto& member : members) addresses.push_back(member["address"]);
-    std::vector<Result<std::string>> statuses = AskNodes(session, addresses, timeout, scope);
-    std::vector<MemberAnswer> answers;
+    std::vector<Result<std::string>> statuses =
+        FetchNodeStatuses(session, addresses, timeout, scope);
+    std::vector<MemberResponse> responses;
     for (std::size_t i = 0; i < statuses.size(); ++i) {
-      answers.push_back({.name = members[i]["name"],
-                         .address = addresses[i],
-                         .store = members[i]["store_id"],
-                         .status = std::move(statuses[i])});
-      MarkIfForeign(status["cluster_id"], &answers.back());
-      MarkIfSuccessor(&answers.back());
+      responses.push_back({.name = members[i]["name"],
+                           .address = addresses[i],
+                           .store = members[i]["store_id"],
+                           .status = std::move(statuses[i])});
+      MarkIfForeign(status["cluster_id"], &responses.back());
+      MarkIfSuccessor(&responses.back());
     }
     if (flags.allows_mixed_clusters) {
-      AddForeignEndpoints(status["cluster_id"], endpoints, brief, &answers);
+      AddForeignEndpoints(status["cluster_id"], endpoints, brief, &responses);
     }
-    return answers;
+    return responses;
   }
   return client::IsDenial(last) ? last : std::move(last).WithContext("no node answered");
 }
 
-Result<std::vector<MemberAnswer>> CallMembers(ClientSession& session, const ClientFlags& flags,
-                                              const std::string& method, const std::string& request,
-                                              Duration timeout) {
+Result<std::vector<MemberResponse>> CallMembers(ClientSession& session, const ClientFlags& flags,
+                                                const std::string& method,
+                                                const std::string& request, Duration timeout) {
   const Duration brief = std::min(Seconds(2), Milliseconds(flags.timeout_ms));
-  RUTILE_ASSIGN_OR_RETURN(std::vector<MemberAnswer> members,
-                          AskMembers(session, flags, brief, {.is_brief = true}));
+  RUTILE_ASSIGN_OR_RETURN(std::vector<MemberResponse> members,
+                          FetchMemberStatuses(session, flags, brief, {.is_brief = true}));
   std::vector<std::string> addresses;
   addresses.reserve(members.size());
-  for (const MemberAnswer& member : members) {
+  for (const MemberResponse& member : members) {
     if (!member.is_foreign) addresses.push_back(member.address);
   }
-  std::vector<Result<std::string>> answers = session.CallAll(addresses, method, request, timeout);
-  auto answer = answers.begin();
-  for (MemberAnswer& member : members) {
-    if (!member.is_foreign) member.status = std::move(*answer++);
+  std::vector<Result<std::string>> responses = session.CallAll(addresses, method, request, timeout);
+  auto response = responses.begin();
+  for (MemberResponse& member : members) {
+    if (!member.is_foreign) member.status = std::move(*response++);
   }
   return members;
 }

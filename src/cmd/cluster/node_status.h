@@ -11,29 +11,31 @@
 
 namespace rutile::cmd {
 
-// What the nodes at `addresses` say of themselves, in their order: objects of JSON, as text. All
-// are asked at the same time, so that one that is silent costs the others none.
-std::vector<Result<std::string>> AskNodes(ClientSession& session,
-                                          const std::vector<std::string>& addresses,
-                                          Duration timeout, node::StatusScope scope);
+// Returns the status of each node in `addresses` as a serialized JSON object, in the same order.
+// The nodes are queried concurrently, so an unresponsive one does not delay the others.
+std::vector<Result<std::string>> FetchNodeStatuses(ClientSession& session,
+                                                   const std::vector<std::string>& addresses,
+                                                   Duration timeout, node::StatusScope scope);
 
-// A node of the cluster, and what it says of itself.
-struct MemberAnswer {
+// A member of the cluster and its response to a call.
+struct MemberResponse {
   std::string name = {};
   std::string address = {};
   std::uint64_t store = 0;
-  Result<std::string> status;  // As of AskNodes.
-  // A node of another cluster answers at the address. `status` is an error that says so.
+  // The JSON status from FetchMemberStatuses(), or the serialized response from CallMembers().
+  Result<std::string> status;
+  // True if a node of another cluster responded at the address. `status` is then an error.
   bool is_foreign = false;
 };
-// Asks the endpoints, and then every member that the first to answer names. If the flags allow
-// mixed clusters, endpoints of other clusters follow the members.
-Result<std::vector<MemberAnswer>> AskMembers(ClientSession& session, const ClientFlags& flags,
-                                             Duration timeout, node::StatusScope scope);
+// Gets the member list from the first endpoint that responds, and returns the status of every
+// member. If the flags allow mixed clusters, endpoints of other clusters are appended.
+Result<std::vector<MemberResponse>> FetchMemberStatuses(ClientSession& session,
+                                                        const ClientFlags& flags, Duration timeout,
+                                                        node::StatusScope scope);
 
-// Makes one call of each member, at the same time. Their `status` is the encoded answer.
-Result<std::vector<MemberAnswer>> CallMembers(ClientSession& session, const ClientFlags& flags,
-                                              const std::string& method, const std::string& request,
-                                              Duration timeout);
+// Calls `method` on all members concurrently. Each `status` holds the serialized response.
+Result<std::vector<MemberResponse>> CallMembers(ClientSession& session, const ClientFlags& flags,
+                                                const std::string& method,
+                                                const std::string& request, Duration timeout);
 
 }  // namespace rutile::cmd

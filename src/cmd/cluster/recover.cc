@@ -19,6 +19,7 @@ struct RecoverFlags {
   bool is_confirmed = false;
 };
 
+// Runs unsafe recovery against a real cluster, with the system clock and stdout.
 class RecoverEnvironment final : public recovery::Environment {
  public:
   explicit RecoverEnvironment(ClientSession& session) : session_(session) {}
@@ -55,12 +56,13 @@ Status Recover(const RecoverFlags& flags) {
 
 void AddRecover(CLI::App& app, int* exit_code) {
   CLI::App* command = app.add_subcommand(
-      "recover", "Goes on without nodes that are lost for good, where a majority was on them");
+      "recover",
+      "Force regions that lost their quorum back into service (unsafe: may lose writes)");
   const auto flags = std::make_shared<RecoverFlags>();
   flags->client.AddTo(*command);
-  command->add_option("NODE", flags->lost, "Names of all nodes that are lost")->required();
+  command->add_option("NODE", flags->lost, "Names of all permanently lost nodes")->required();
   command->add_flag("--yes", flags->is_confirmed,
-                    "Do it; without this flag it only says what would be lost");
+                    "Run the recovery; without this flag, only report what would be lost");
   command->callback([flags, exit_code] {
     const Status status = Recover(*flags);
     *exit_code = status.ok() ? kExitOk : Fail(status);

@@ -6,8 +6,8 @@
 #include <string>
 #include <utility>
 
-#include "cmd/cluster/region_key.h"
 #include "cmd/cluster/region_admin.h"
+#include "cmd/cluster/region_key.h"
 #include "cmd/commands.h"
 
 namespace rutile::cmd {
@@ -23,13 +23,13 @@ struct RegionFlags {
   RegionKey at = {};
 };
 
-using RegionAction = std::function<Status(const RegionFlags&, RegionOperator&)>;
+using RegionAction = std::function<Status(const RegionFlags&, RegionAdmin&)>;
 
 int Run(const RegionFlags& flags, const RegionAction& action) {
   const auto session = ClientSession::Open(flags.client);
   if (!session.ok()) return Fail(session.status());
-  RegionOperator region(*session.value(), flags.client, RegionId(flags.region),
-                        Seconds(flags.wait_seconds));
+  RegionAdmin region(*session.value(), flags.client, RegionId(flags.region),
+                     Seconds(flags.wait_seconds));
   Status status = action(flags, region);
   if (status.ok()) std::printf("done\n");
   return status.ok() ? kExitOk : Fail(status);
@@ -39,12 +39,12 @@ CLI::App* AddAction(CLI::App& parent, const std::string& name, const std::string
                     const std::shared_ptr<RegionFlags>& flags, int* exit_code,
                     RegionAction action) {
   CLI::App* command = parent.add_subcommand(name, what);
-  command->add_option("REGION", flags->region, "Id of the region, as `status` shows it")
+  command->add_option("REGION", flags->region, "Region id, as shown by `rutile status`")
       ->required();
   flags->client.AddTo(*command);
   command
       ->add_option("--wait-seconds", flags->wait_seconds,
-                   "How long to wait for a leader, and for a peer to catch up")
+                   "Maximum time to wait for a leader and for a new peer to catch up")
       ->check(CLI::PositiveNumber)
       ->capture_default_str();
   command->callback(
@@ -56,51 +56,52 @@ CLI::App* AddAction(CLI::App& parent, const std::string& name, const std::string
 
 void AddRegion(CLI::App& app, int* exit_code) {
   CLI::App* region =
-      app.add_subcommand("region", "What regions there are, and where their replicas");
+      app.add_subcommand("region", "Split a region, change its replicas or transfer its leader");
   region->require_subcommand(1);
   const auto flags = std::make_shared<RegionFlags>();
   const auto peer = [&](CLI::App* command) {
-    command->add_option("PEER", flags->peer, "Id of the replica, as `status --json` shows it")
+    command->add_option("PEER", flags->peer, "Peer id, as shown by `rutile status --json`")
         ->required();
   };
   const auto store = [&](CLI::App* command) {
-    command->add_option("STORE", flags->store, "Id of the store, as `status` shows it")->required();
+    command->add_option("STORE", flags->store, "Store id, as shown by `rutile status`")->required();
   };
 
-  CLI::App* add = AddAction(*region, "add-peer", "Gives a store a replica", flags, exit_code,
-                            [](const RegionFlags& given, RegionOperator& by) {
+  CLI::App* add = AddAction(*region, "add-peer", "Add a replica on a store", flags, exit_code,
+                            [](const RegionFlags& given, RegionAdmin& admin) {
                               PeerId added;
-                              return by.AddPeer(StoreId(given.store), given.learner, &added);
+                              return admin.AddPeer(StoreId(given.store), given.learner, &added);
                             });
   store(add);
-  add->add_flag("--learner", flags->learner, "It gets all data and has no vote");
-  peer(AddAction(*region, "remove-peer", "Takes a replica away", flags, exit_code,
-                 [](const RegionFlags& given, RegionOperator& by) {
-                   return by.RemovePeer(PeerId(given.peer));
+  add->add_flag("--learner", flags->learner, "Add the replica as a non-voting learner");
+  peer(AddAction(*region, "remove-peer", "Remove a replica", flags, exit_code,
+                 [](const RegionFlags& given, RegionAdmin& admin) {
+                   return admin.RemovePeer(PeerId(given.peer));
                  }));
-  CLI::App* move = AddAction(*region, "move-peer", "Moves a replica to another store", flags,
-                             exit_code, [](const RegionFlags& given, RegionOperator& by) {
-                               return by.MovePeer(PeerId(given.peer), StoreId(given.store));
+  CLI::App* move = AddAction(*region, "move-peer", "Move a replica to another store", flags,
+                             exit_code, [](const RegionFlags& given, RegionAdmin& admin) {
+                               return admin.MovePeer(PeerId(given.peer), StoreId(given.store));
                              });
   peer(move);
   store(move);
   peer(AddAction(*region, "rebuild-peer",
-                 "Replaces a replica by a new one on the same store, from its peers", flags,
-                 exit_code, [](const RegionFlags& given, RegionOperator& by) {
-                   return by.RebuildPeer(PeerId(given.peer));
+                 "Discard a replica and rebuild it on the same store from its peers", flags,
+                 exit_code, [](const RegionFlags& given, RegionAdmin& admin) {
+                   return admin.RebuildPeer(PeerId(given.peer));
                  }));
-  CLI::App* split =
-      AddAction(*region, "split", "Cuts a region into two", flags, exit_code,
-                [](const RegionFlags& given, RegionOperator& by) -> Status {
-                  RUTILE_ASSIGN_OR_RETURN(const auto border, given.at.PlaceIn(by.session()));
-                  return by.Split(border);
-                });
-  flags->at.AddTo(*split, "--at",
-                  "The first key of the second part. Without it both get about as many bytes");
+  CLI::App* split = AddAction(*region, "split", "Split a region in two", flags, exit_code,
+                              [](const RegionFlags& given, RegionAdmin& admin) -> Status {
+                                RUTILE_ASSIGN_OR_RETURN(const auto split_key,
+                                                        given.at.EncodeAsBoundary(admin.session()));
+                                return admin.Split(split_key);
+                              });
+  flags->at.AddTo(
+      *split, "--at",
+      "Split key: the first key of the right-hand region (default: split in half by size)");
   flags->client.AddKeyspaceTo(*split);
-  peer(AddAction(*region, "transfer-leader", "Lets another replica lead", flags, exit_code,
-                 [](const RegionFlags& given, RegionOperator& by) {
-                   return by.TransferLeader(PeerId(given.peer));
+  peer(AddAction(*region, "transfer-leader", "Transfer leadership to another voter", flags,
+                 exit_code, [](const RegionFlags& given, RegionAdmin& admin) {
+                   return admin.TransferLeader(PeerId(given.peer));
                  }));
 }
 

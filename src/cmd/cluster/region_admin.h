@@ -14,15 +14,19 @@
 
 namespace rutile::cmd {
 
-// Changes the members of regions from outside, by what nodes say of themselves and by calls to
-// whoever leads. It keeps nothing: what was begun and not finished is in the region's members, and
-// can be finished, or undone, by another command.
-class RegionOperator {
+// Carries out the `rutile region` commands on one region. It finds the leader from the nodes'
+// statuses, sends it the request, and polls until the change is visible.
+//
+// It keeps no persistent state. An interrupted change is visible in the region's membership, and
+// another command can finish or undo it.
+//
+// Not thread-safe. All methods block.
+class RegionAdmin {
  public:
   struct Member {
     PeerId peer = {};
     StoreId store = {};
-    std::string role = {};  // "voter", "learner"; others while a change is under way.
+    std::string role = {};  // "voter" or "learner", or another role during a joint change.
   };
   // A region as its leader sees it.
   struct View {
@@ -33,20 +37,22 @@ class RegionOperator {
     const Member* Find(PeerId peer) const;
   };
 
-  // Waits for what takes time (a leader, a peer that catches up) until `limit` from now.
-  RegionOperator(ClientSession& session, const ClientFlags& flags, RegionId region, Duration limit);
+  // `limit` is the total time, counted from now, to wait for a leader or for a peer to catch up.
+  RegionAdmin(ClientSession& session, const ClientFlags& flags, RegionId region, Duration limit);
 
-  // Each returns when the leader has applied the change. `out` is told what is done.
+  // Each of these methods prints its progress and returns once the leader has applied the change.
   Status AddPeer(StoreId store, bool learner, PeerId* added);
   Status RemovePeer(PeerId peer);
   Status MovePeer(PeerId peer, StoreId to);
-  // A new replica in the place of one on the same store, whose data are not used.
+  // Replaces `peer` with a new replica on the same store. The old replica's data is not reused.
   Status RebuildPeer(PeerId peer);
   Status TransferLeader(PeerId peer);
-  // At `border`, in the form that regions have; nothing: in half.
-  Status Split(const std::optional<std::string>& border);
+  // Splits the region at `split_key`, which is encoded like a region boundary, or in half if it is
+  // nullopt.
+  Status Split(const std::optional<std::string>& split_key);
 
-  Result<View> Look();
+  // Queries all nodes and returns the view of the leader with the highest term.
+  Result<View> FetchView();
   ClientSession& session() { return session_; }
 
  private:
@@ -56,19 +62,22 @@ class RegionOperator {
   // Fails for region 1, whose members only placement chooses.
   Status CheckMembersMayChange() const;
   Status Remove(PeerId peer);
-  // Waits until placement has replaced the removed `peer` of region 1, which was as in `before`.
+  // Waits until placement has replaced the removed `peer` of region 1. `before` is the view from
+  // before the removal.
   Status AwaitPlacementPeer(const View& before, PeerId peer);
-  Result<PeerId> AllocatePeer();
-  // Until `reached`, or a refusal that no waiting mends.
-  Status Change(const Steps& steps, const Goal& reached);
+  Result<PeerId> AllocatePeerId();
+  // Proposes `steps` until `reached` holds, the leader rejects them permanently, or time runs out.
+  Status ChangeMembers(const Steps& steps, const Goal& reached);
   Status Promote(const Steps& steps, PeerId learner);
-  Status Wait(const Status& why) const;
+  // Sleeps before a retry. Returns `why` instead if the deadline has passed or a retry cannot help.
+  Status BackOff(const Status& why) const;
 
   ClientSession& session_;
   const ClientFlags& flags_;
   const RegionId region_;
-  const Instant end_;
-  bool is_nowhere_ = false;  // As of the last look: it is no use to wait.
+  const Instant deadline_;
+  // Set by FetchView() when all nodes respond and none has the region, so retrying is useless.
+  bool is_region_missing_ = false;
 };
 
 }  // namespace rutile::cmd

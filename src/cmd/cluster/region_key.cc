@@ -10,14 +10,14 @@
 
 namespace rutile::cmd {
 
-void RegionKey::AddTo(CLI::App& command, const std::string& name, const std::string& what) {
-  command.add_option(name, text, what);
-  command.add_option("--format", format, "How KEY is written: text, hex or escaped")
+void RegionKey::AddTo(CLI::App& command, const std::string& name, const std::string& description) {
+  command.add_option(name, text, description);
+  command.add_option("--format", format, "Encoding of the key: text, hex or escaped")
       ->capture_default_str();
-  command.add_flag("--txn", is_transactional, "KEY is one of transactions");
+  command.add_flag("--txn", is_transactional, "Treat the key as transactional instead of raw");
 }
 
-Result<std::optional<std::string>> RegionKey::PlaceIn(ClientSession& session) const {
+Result<std::optional<std::string>> RegionKey::EncodeAsBoundary(ClientSession& session) const {
   if (!text) return std::optional<std::string>();
   RUTILE_ASSIGN_OR_RETURN(const TextFormat form, ParseTextFormat(format));
   RUTILE_ASSIGN_OR_RETURN(std::string key, ParseBytes(form, *text));

@@ -12,16 +12,16 @@ class App;
 
 namespace rutile::cmd {
 
-// A key by which a command means a region, or a place in it.
+// A key given on the command line to select a region or a split point.
 struct RegionKey {
   std::optional<std::string> text = {};
   std::string format = "text";
   bool is_transactional = false;
 
-  // `name`: "--at".
-  void AddTo(CLI::App& command, const std::string& name, const std::string& what);
-  // As regions have their borders; nothing: there is no such flag.
-  Result<std::optional<std::string>> PlaceIn(ClientSession& session) const;
+  // Registers the key option under `name`, such as "--at", together with --format and --txn.
+  void AddTo(CLI::App& command, const std::string& name, const std::string& description);
+  // Returns the key in the encoding of region boundaries, or nullopt if the option was not given.
+  Result<std::optional<std::string>> EncodeAsBoundary(ClientSession& session) const;
 };
 
 }  // namespace rutile::cmd

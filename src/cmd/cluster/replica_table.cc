@@ -15,10 +15,10 @@ namespace {
 
 using Json = nlohmann::json;
 
-// As many regions are a table that people read.
-constexpr std::size_t kFewRegions = 20;
-constexpr std::size_t kMostUnusual = 20;
-// A replica that is so far behind is more than on its way.
+// With more regions than this, the full table is too long to read.
+constexpr std::size_t kMaxListedRegions = 20;
+constexpr std::size_t kMaxAbnormalRows = 20;
+// A replica that is more entries behind than this counts as lagging.
 constexpr std::uint64_t kFarBehind = 1000;
 
 std::uint64_t Number(const Json& json, const char* name) { return json[name].get<std::uint64_t>(); }
@@ -27,7 +27,7 @@ std::uint64_t LagOf(const Json& replica) {
   return Number(replica, "last") - Number(replica, "applied");
 }
 
-bool IsUnusual(const Json& replica) {
+bool IsAbnormal(const Json& replica) {
   if (replica.contains("poisoned") || replica.contains("impaired_until")) return true;
   if (replica.contains("frozen_for")) return true;
   if (Number(replica, "leader") == 0 || LagOf(replica) > kFarBehind) return true;
@@ -37,7 +37,7 @@ bool IsUnusual(const Json& replica) {
   return false;
 }
 
-void PrintHead() {
+void PrintHeader() {
   std::printf("\n%-7s %-10s %-8s %-15s %6s %10s %10s %10s %10s %8s %8s %8s\n", "region", "kind",
               "node", "role", "term", "applied", "durable", "committed", "last", "lag", "KiB",
               "segments");
@@ -66,73 +66,74 @@ void PrintReplica(const std::string& node, const Json& replica) {
   }
 }
 
-struct Parsed {
+struct NodeReplicas {
   std::string name = {};
   Json replicas = {};
-  Json unlisted = {};  // Their sums.
+  Json unlisted = {};  // Totals for the replicas that the node did not list.
 };
 
-void PrintTotals(const Parsed& node) {
-  std::size_t led = node.unlisted.value("leads", 0UL);
-  std::size_t quiet = node.unlisted.value("quiet", 0UL);
+void PrintTotals(const NodeReplicas& node) {
+  std::size_t leaders = node.unlisted.value("leads", 0UL);
+  std::size_t hibernated = node.unlisted.value("quiet", 0UL);
   std::uint64_t bytes = node.unlisted.value("log_bytes_in_memory", 0UL);
   for (const Json& replica : node.replicas) {
-    if (replica["role"] == "leader") ++led;
-    if (replica.value("quiet", false)) ++quiet;
+    if (replica["role"] == "leader") ++leaders;
+    if (replica.value("quiet", false)) ++hibernated;
     bytes += Number(replica, "log_bytes_in_memory");
   }
   std::printf("%-8s %9zu %9zu %9zu %9llu\n", node.name.c_str(),
-              node.replicas.size() + node.unlisted.value("replicas", 0UL), led, quiet,
+              node.replicas.size() + node.unlisted.value("replicas", 0UL), leaders, hibernated,
               static_cast<unsigned long long>((bytes + 1023) / 1024));
 }
 
-// What is not as it should be, of a cluster whose table nobody would read.
-void PrintMany(const std::vector<Parsed>& nodes, std::size_t regions) {
+// Prints per-node totals and the abnormal replicas, for a cluster with too many regions to list.
+void PrintSummary(const std::vector<NodeReplicas>& nodes, std::size_t regions) {
   std::printf("\n%-8s %9s %9s %9s %9s\n", "node", "replicas", "leads", "quiet", "log KiB");
-  for (const Parsed& node : nodes) PrintTotals(node);
-  std::size_t unusual = 0;
-  for (const Parsed& node : nodes) {
+  for (const NodeReplicas& node : nodes) PrintTotals(node);
+  std::size_t abnormal = 0;
+  for (const NodeReplicas& node : nodes) {
     for (const Json& replica : node.replicas) {
-      if (!IsUnusual(replica) || ++unusual > kMostUnusual) continue;
-      if (unusual == 1) PrintHead();
+      if (!IsAbnormal(replica) || ++abnormal > kMaxAbnormalRows) continue;
+      if (abnormal == 1) PrintHeader();
       PrintReplica(node.name, replica);
     }
   }
-  if (unusual > kMostUnusual) {
-    std::printf("and %zu more replicas like these\n", unusual - kMostUnusual);
+  if (abnormal > kMaxAbnormalRows) {
+    std::printf("and %zu more replicas like these\n", abnormal - kMaxAbnormalRows);
   }
   std::printf("\n%zu regions; --region ID or --key KEY shows one, --all every one\n", regions);
 }
 
 }  // namespace
 
-bool PrintReplicas(const std::vector<ShownNode>& shown, const ReplicaChoice& choice) {
-  std::vector<Parsed> nodes;
+bool PrintReplicas(const std::vector<NodeStatusJson>& statuses, const ReplicaFilter& filter) {
+  std::vector<NodeReplicas> nodes;
   std::set<std::uint64_t> regions;
-  std::size_t led = 0, most = 0;
-  for (const ShownNode& one : shown) {
+  std::size_t leaders = 0, max_replicas = 0;
+  for (const NodeStatusJson& one : statuses) {
     Json status = ParseJson<Json>(one.status);
-    const Parsed& node = nodes.emplace_back(one.name, std::move(status["replicas"]),
-                                            status.value("unlisted", Json::object()));
-    led += node.unlisted.value("leads", 0UL);
-    most = std::max(most, node.replicas.size() + node.unlisted.value("replicas", 0UL));
+    const NodeReplicas& node = nodes.emplace_back(one.name, std::move(status["replicas"]),
+                                                  status.value("unlisted", Json::object()));
+    leaders += node.unlisted.value("leads", 0UL);
+    max_replicas =
+        std::max(max_replicas, node.replicas.size() + node.unlisted.value("replicas", 0UL));
     for (const Json& replica : node.replicas) {
       regions.insert(Number(replica, "region"));
-      if (replica["role"] == "leader") ++led;
+      if (replica["role"] == "leader") ++leaders;
     }
   }
   const bool has_all =
-      std::ranges::all_of(nodes, [](const Parsed& node) { return node.unlisted.empty(); });
-  const std::size_t count = has_all ? regions.size() : std::max(led, most);
-  if (!choice.all && !choice.region && count > kFewRegions) {
-    PrintMany(nodes, count);
+      std::ranges::all_of(nodes, [](const NodeReplicas& node) { return node.unlisted.empty(); });
+  const std::size_t count = has_all ? regions.size() : std::max(leaders, max_replicas);
+  if (!filter.all && !filter.region && count > kMaxListedRegions) {
+    PrintSummary(nodes, count);
     return true;
   }
-  if (choice.region && !regions.contains(*choice.region)) return false;
-  PrintHead();
-  for (const Parsed& node : nodes) {
+  if (filter.region && !regions.contains(*filter.region)) return false;
+  PrintHeader();
+  for (const NodeReplicas& node : nodes) {
     for (const Json& replica : node.replicas) {
-      if (!choice.region || Number(replica, "region") == *choice.region) {
+      if (!filter.region || Number(replica, "region") == *filter.region) {
         PrintReplica(node.name, replica);
       }
     }

@@ -7,20 +7,21 @@
 
 namespace rutile::cmd {
 
-// A node and what it says of itself.
-struct ShownNode {
+// A node's name and the status that it reported.
+struct NodeStatusJson {
   std::string name = {};
-  std::string status = {};  // As JSON.
+  std::string status = {};  // A serialized JSON object.
 };
 
-// Which replicas are listed; nothing: all while there are few, else those that are not as they
-// should be, and what they are together.
-struct ReplicaChoice {
+// Selects the replicas to list. By default, a cluster with few regions has all replicas listed, and
+// a larger one only per-node totals and the abnormal replicas.
+struct ReplicaFilter {
   bool all = false;
   std::optional<std::uint64_t> region = {};
 };
 
-// Whether there were any.
-bool PrintReplicas(const std::vector<ShownNode>& shown, const ReplicaChoice& choice);
+// Prints the replica table of `rutile status`. Returns false, and prints nothing, if `filter`
+// selects a region that no node has.
+bool PrintReplicas(const std::vector<NodeStatusJson>& statuses, const ReplicaFilter& filter);
 
 }  // namespace rutile::cmd

@@ -30,18 +30,19 @@ namespace {
 
 using Json = nlohmann::json;
 
-struct NodeAnswer {
+// A member's response to the status call.
+struct NodeResponse {
   std::string name = {};
   std::string address = {};
-  std::string text = {};   // Its status.
-  Json status = {};        // The same; null: it did not answer.
-  std::string error = {};  // Why.
+  std::string text = {};   // The status as serialized JSON.
+  Json status = {};        // The parsed status, or null if the node did not respond.
+  std::string error = {};  // The reason why the node did not respond.
 };
 
-std::vector<NodeAnswer> ParseAnswers(std::vector<MemberAnswer> members) {
-  std::vector<NodeAnswer> nodes;
-  for (MemberAnswer& member : members) {
-    NodeAnswer& node = nodes.emplace_back();
+std::vector<NodeResponse> ParseResponses(std::vector<MemberResponse> members) {
+  std::vector<NodeResponse> nodes;
+  for (MemberResponse& member : members) {
+    NodeResponse& node = nodes.emplace_back();
     node.name = std::move(member.name);
     node.address = std::move(member.address);
     if (member.status.ok()) {
@@ -56,11 +57,11 @@ std::vector<NodeAnswer> ParseAnswers(std::vector<MemberAnswer> members) {
 
 // Returns what deserves attention but does not make the cluster unhealthy. Nodes of earlier
 // versions report none of it.
-std::vector<std::string> StatusWarnings(const std::vector<NodeAnswer>& nodes,
+std::vector<std::string> StatusWarnings(const std::vector<NodeResponse>& nodes,
                                         const node::Health& health) {
   std::vector<std::string> warnings = DescribeWarnings(health);
   std::map<std::string, std::uint64_t> unsupported;
-  for (const NodeAnswer& node : nodes) {
+  for (const NodeResponse& node : nodes) {
     if (node.status.is_null()) continue;
     for (const Json& warning : node.status.value("warnings", Json::array())) {
       warnings.push_back("node " + node.name + ": " + warning.get<std::string>());
@@ -76,8 +77,8 @@ std::vector<std::string> StatusWarnings(const std::vector<NodeAnswer>& nodes,
   return warnings;
 }
 
-void PrintNodes(const std::vector<NodeAnswer>& nodes) {
-  for (const NodeAnswer& node : nodes) {
+void PrintNodes(const std::vector<NodeResponse>& nodes) {
+  for (const NodeResponse& node : nodes) {
     if (node.status.is_null()) {
       std::printf("%-8s %-21s down\n", node.name.c_str(), node.address.c_str());
       continue;
@@ -88,11 +89,12 @@ void PrintNodes(const std::vector<NodeAnswer>& nodes) {
   }
 }
 
-// Nothing where every node knows all that there is, which is so but for the time of an upgrade.
-void PrintClusterVersion(const std::vector<NodeAnswer>& nodes) {
-  for (const NodeAnswer& node : nodes) {
+// Prints the cluster version if a node holds it back, which normally happens only during an
+// upgrade.
+void PrintClusterVersion(const std::vector<NodeResponse>& nodes) {
+  for (const NodeResponse& node : nodes) {
     if (node.status.is_null()) continue;
-    // Absent in answers of earlier versions.
+    // Nodes of earlier versions omit this field.
     const std::string held_by = node.status.value("cluster_version_held_by", "");
     if (held_by.empty()) continue;
     std::printf("cluster version %s, held by node %s\n",
@@ -101,7 +103,7 @@ void PrintClusterVersion(const std::vector<NodeAnswer>& nodes) {
   }
 }
 
-// The moment at which it was given out, by the clock of placement.
+// Formats the physical part of a TSO timestamp.
 std::string ToUtc(mvcc::Timestamp timestamp) {
   const auto seconds = static_cast<std::time_t>(mvcc::PhysicalMillis(timestamp) / 1000);
   std::tm utc = {};
@@ -111,17 +113,17 @@ std::string ToUtc(mvcc::Timestamp timestamp) {
   return text;
 }
 
-// How far versions that nobody sees any more are removed, on all nodes together.
-void PrintGarbage(const std::vector<NodeAnswer>& nodes) {
+// Prints the GC safe point and the GC progress summed over all nodes.
+void PrintGcProgress(const std::vector<NodeResponse>& nodes) {
   mvcc::Timestamp safe_point;
   std::uint64_t removed = 0, waiting = 0;
-  for (const NodeAnswer& node : nodes) {
+  for (const NodeResponse& node : nodes) {
     if (node.status.is_null()) continue;
-    // Absent in answers of earlier versions.
-    const Json garbage = node.status.value("garbage", Json::object());
-    safe_point = std::max(safe_point, mvcc::Timestamp(garbage.value("safe_point", 0UL)));
-    removed += garbage.value("records_removed", 0UL);
-    waiting += garbage.value("waiting_regions", 0UL);
+    // Nodes of earlier versions omit this field.
+    const Json gc = node.status.value("garbage", Json::object());
+    safe_point = std::max(safe_point, mvcc::Timestamp(gc.value("safe_point", 0UL)));
+    removed += gc.value("records_removed", 0UL);
+    waiting += gc.value("waiting_regions", 0UL);
   }
   if (safe_point.IsZero()) {
     std::printf("\ngarbage of transactions: none is removed yet\n");
@@ -138,20 +140,22 @@ struct StatusFlags {
   ClientFlags client = {};
   bool as_json = false;
   bool hot = false;
-  ReplicaChoice choice = {};
+  ReplicaFilter filter = {};
   RegionKey key = {};
 };
 
-// The region that a key is in, if the flags name one.
+// If --key is given, sets the filter to the region that contains the key.
 Status FindRegion(ClientSession& session, StatusFlags* flags) {
-  RUTILE_ASSIGN_OR_RETURN(const std::optional<std::string> place, flags->key.PlaceIn(session));
-  if (!place) return {};
+  RUTILE_ASSIGN_OR_RETURN(const std::optional<std::string> region_key,
+                          flags->key.EncodeAsBoundary(session));
+  if (!region_key) return {};
   pdpb::GetRegionRequest request;
-  request.set_region_key(*place);
-  RUTILE_ASSIGN_OR_RETURN(const auto response, session.Ask<pdpb::GetRegionResponse>(
+  request.set_region_key(*region_key);
+  RUTILE_ASSIGN_OR_RETURN(const auto response, session.CallPlacement<pdpb::GetRegionResponse>(
                                                    "/pdpb.PD/GetRegion", std::move(request)));
-  if (!response.has_region()) return Status(Code::kUnavailable, "placement knows no region there");
-  flags->choice.region = response.region().id();
+  if (!response.has_region())
+    return Status(Code::kUnavailable, "placement has no region for that key");
+  flags->filter.region = response.region().id();
   return {};
 }
 
@@ -160,12 +164,12 @@ int RunStatus(StatusFlags flags) {
   const auto session = ClientSession::Open(flags.client);
   if (!session.ok()) return Fail(session.status());
   if (Status status = FindRegion(*session.value(), &flags); !status.ok()) return Fail(status);
-  const node::StatusScope scope{.is_brief = !flags.as_json && !flags.choice.all,
-                                .region = RegionId(flags.choice.region.value_or(0))};
-  Result<ClusterHealth> cluster = AskHealth(*session.value(), flags.client, scope);
+  const node::StatusScope scope{.is_brief = !flags.as_json && !flags.filter.all,
+                                .region = RegionId(flags.filter.region.value_or(0))};
+  Result<ClusterHealth> cluster = FetchHealth(*session.value(), flags.client, scope);
   if (!cluster.ok()) return FailWithoutVerdict(cluster.status());
   const node::Health health = cluster.value().health;
-  const std::vector<NodeAnswer> nodes = ParseAnswers(std::move(cluster).value().members);
+  const std::vector<NodeResponse> nodes = ParseResponses(std::move(cluster).value().members);
   const std::vector<std::string> warnings = StatusWarnings(nodes, health);
   if (flags.as_json) {
     Json out = {{"healthy", health.healthy()},
@@ -173,7 +177,7 @@ int RunStatus(StatusFlags flags) {
                 {"problems", ParseJson<Json>(node::HealthJson(health))["problems"]},
                 {"warnings", warnings}};
     out["nodes"] = Json::array();
-    for (const NodeAnswer& node : nodes) {
+    for (const NodeResponse& node : nodes) {
       Json entry = {{"name", node.name}, {"address", node.address}, {"status", node.status}};
       if (!node.error.empty()) entry["error"] = node.error;
       out["nodes"].push_back(std::move(entry));
@@ -182,19 +186,18 @@ int RunStatus(StatusFlags flags) {
   } else {
     PrintNodes(nodes);
     PrintClusterVersion(nodes);
-    std::vector<ShownNode> shown;
-    for (const NodeAnswer& node : nodes) {
-      if (!node.status.is_null()) shown.push_back({.name = node.name, .status = node.text});
+    std::vector<NodeStatusJson> statuses;
+    for (const NodeResponse& node : nodes) {
+      if (!node.status.is_null()) statuses.push_back({.name = node.name, .status = node.text});
     }
     if (flags.hot) {
-      PrintHotRanges(shown);
-    } else if (!PrintReplicas(shown, flags.choice)) {
-      Fail(
-          Status(Code::kNotFound, fmt::format("region {}: no node that answers has a replica of it",
-                                              *flags.choice.region)));
+      PrintHotRanges(statuses);
+    } else if (!PrintReplicas(statuses, flags.filter)) {
+      Fail(Status(Code::kNotFound, fmt::format("region {}: no reachable node has a replica of it",
+                                               *flags.filter.region)));
       return kExitUnreachable;
     }
-    PrintGarbage(nodes);
+    PrintGcProgress(nodes);
     PrintHealth(health, warnings);
   }
   return ExitCodeOf(health);
@@ -204,18 +207,20 @@ int RunStatus(StatusFlags flags) {
 
 void AddStatus(CLI::App& app, int* exit_code) {
   CLI::App* command = app.add_subcommand(
-      "status", "Members, leaders, regions and how far each replica is; exit code 4 if unhealthy");
+      "status", "Show cluster health, nodes and replica progress; exits with 4 if unhealthy");
   auto flags = std::make_shared<StatusFlags>();
   flags->client.AddTo(*command);
-  command->add_flag("--all", flags->choice.all, "List every region, however many there are");
-  CLI::Option* region = command->add_option("--region", flags->choice.region, "List only this one");
-  flags->key.AddTo(*command, "--key", "List only the region that has this key");
+  command->add_flag("--all", flags->filter.all, "List all regions, even in a large cluster");
+  CLI::Option* region =
+      command->add_option("--region", flags->filter.region, "Show only the region with this id");
+  flags->key.AddTo(*command, "--key", "Show only the region that contains this key");
   flags->client.AddKeyspaceTo(*command);
-  command->add_flag("--json", flags->as_json, "As JSON, with every region")
+  command->add_flag("--json", flags->as_json, "Print JSON, including all regions")
       ->excludes(region)
       ->excludes(command->get_option("--key"));
   command
-      ->add_flag("--hot", flags->hot, "List the busiest ranges and keys instead, with their rates")
+      ->add_flag("--hot", flags->hot,
+                 "Show hot ranges and keys with their request rates instead of replicas")
       ->excludes(region)
       ->excludes("--key")
       ->excludes("--all")

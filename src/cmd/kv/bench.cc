@@ -87,7 +87,7 @@ void Print(const bench::LoadReport& report) {
   }
 }
 
-// One line that is written over on a terminal; one line a second elsewhere.
+// Prints one progress line. On a terminal it overwrites the previous one.
 void PrintProgress(const bench::LoadProgress& progress, bool terminal) {
   std::fprintf(
       stderr, "%s%-10s %5.1f s %3.0f %%  %8.0f ops/s  p50 %7.2f ms  p99 %7.2f ms  %llu errors%s",
@@ -97,7 +97,7 @@ void PrintProgress(const bench::LoadProgress& progress, bool terminal) {
   std::fflush(stderr);
 }
 
-void Translate(const BenchFlags& flags, bench::LoadOptions* load) {
+void FillLoadOptions(const BenchFlags& flags, bench::LoadOptions* load) {
   load->target.endpoints = ClientFlags{.endpoints = flags.endpoints}.EndpointList();
   load->target.kind = flags.target == "etcd" ? bench::TargetKind::kEtcd
                       : flags.api == "batch" ? bench::TargetKind::kRawBatch
@@ -116,7 +116,8 @@ void Translate(const BenchFlags& flags, bench::LoadOptions* load) {
   load->warmup = seconds(flags.warmup_seconds);
 }
 
-// The first Ctrl-C ends the run with its result, the second one the program.
+// Installs a SIGINT handler and returns a function that tells whether it has fired. The first
+// Ctrl-C ends the run with its result, and the second one kills the process.
 std::function<bool()> CatchInterrupt() {
   static volatile std::sig_atomic_t is_interrupted = 0;
   struct sigaction action = {};
@@ -128,10 +129,10 @@ std::function<bool()> CatchInterrupt() {
 
 int RunBench(const BenchFlags& flags) {
   if (flags.target == "etcd" && flags.api == "batch") {
-    return Fail(Status(Code::kInvalidArgument, "--api batch: etcd has no such call"));
+    return Fail(Status(Code::kInvalidArgument, "--api batch is not supported with --target etcd"));
   }
   bench::LoadOptions load = flags.load;
-  Translate(flags, &load);
+  FillLoadOptions(flags, &load);
   load.is_interrupted = CatchInterrupt();
   const bool terminal = isatty(STDERR_FILENO) != 0;
   if (terminal || flags.progress) {
@@ -152,21 +153,22 @@ int RunBench(const BenchFlags& flags) {
 
 void AddWorkloadFlags(CLI::App& command, const std::shared_ptr<BenchFlags>& flags) {
   bench::WorkloadOptions& workload = flags->load.workload;
-  command.add_option("--workload", flags->workload, "What is done")
+  command.add_option("--workload", flags->workload, "Type of operations to run")
       ->check(CLI::IsMember({"put", "get", "scan", "mixed"}))
       ->capture_default_str();
-  command.add_option("--read-ratio", workload.read_ratio, "Share of gets in a mixed workload")
+  command.add_option("--read-ratio", workload.read_ratio, "Fraction of gets in the mixed workload")
       ->capture_default_str();
-  command.add_option("--keys", workload.keys, "Number of different keys")->capture_default_str();
-  command.add_option("--key-bytes", workload.key_bytes, "Size of a key")->capture_default_str();
-  command.add_option("--value-bytes", workload.value_bytes, "Size of a value")
+  command.add_option("--keys", workload.keys, "Number of distinct keys")->capture_default_str();
+  command.add_option("--key-bytes", workload.key_bytes, "Key size in bytes")->capture_default_str();
+  command.add_option("--value-bytes", workload.value_bytes, "Value size in bytes")
       ->capture_default_str();
-  command.add_option("--scan-limit", workload.scan_limit, "Most pairs of a scan")
+  command.add_option("--scan-limit", workload.scan_limit, "Maximum number of pairs per scan")
       ->capture_default_str();
-  command.add_option("--distribution", flags->distribution, "Which keys are used how often")
+  command.add_option("--distribution", flags->distribution, "Key access distribution")
       ->check(CLI::IsMember({"uniform", "zipf", "latest"}))
       ->capture_default_str();
-  command.add_option("--seed", workload.seed, "Of keys and values")->capture_default_str();
+  command.add_option("--seed", workload.seed, "Random seed for keys and values")
+      ->capture_default_str();
   command.add_flag("--preload", flags->load.preload, "Write every key once before the run");
 }
 
@@ -174,36 +176,46 @@ void AddWorkloadFlags(CLI::App& command, const std::shared_ptr<BenchFlags>& flag
 
 void AddBench(CLI::App& app, int* exit_code) {
   auto flags = std::make_shared<BenchFlags>();
-  CLI::App* command = app.add_subcommand("bench", "Put load on a cluster and measure it");
+  CLI::App* command = app.add_subcommand(
+      "bench", "Benchmark a cluster; overwrites keys that are zero-padded decimal numbers");
   command
       ->add_option("--endpoint,--endpoints", flags->endpoints,
-                   "host:port,...; of etcd the leader first")
+                   "Comma-separated host:port addresses; for etcd, list the leader first")
       ->envname("RUTILE_ENDPOINTS")
       ->capture_default_str();
-  command->add_option("--target", flags->target, "Whose protocol to speak")
+  command->add_option("--target", flags->target, "Protocol of the target cluster")
       ->check(CLI::IsMember({"rutile", "etcd"}))
       ->capture_default_str();
-  command->add_option("--api", flags->api, "A call for each operation, or batches in a stream")
+  command
+      ->add_option("--api", flags->api,
+                   "Send one RPC per operation (unary) or use the BatchCommands stream (batch)")
       ->check(CLI::IsMember({"unary", "batch"}))
       ->capture_default_str();
-  command->add_option("--batch", flags->load.target.batch, "Most operations of a batch")
+  command->add_option("--batch", flags->load.target.batch, "Maximum number of operations per batch")
       ->capture_default_str();
   AddWorkloadFlags(*command, flags);
-  command->add_option("--concurrency", flags->load.concurrency, "Operations under way")
+  command
+      ->add_option("--concurrency", flags->load.concurrency,
+                   "Maximum number of operations in flight")
       ->capture_default_str();
-  command->add_option("--connections", flags->load.client.connections, "To each server")
+  command
+      ->add_option("--connections", flags->load.client.connections,
+                   "Number of connections to each server")
       ->capture_default_str();
   command
       ->add_option("--rate", flags->load.rate,
-                   "Operations started a second; 0: one starts when another ends")
+                   "Operations to start per second; 0 starts one whenever another completes")
       ->capture_default_str();
-  command->add_option("--duration", flags->duration_seconds, "Seconds that are measured")
+  command
+      ->add_option("--duration", flags->duration_seconds, "Duration of the measurement in seconds")
       ->capture_default_str();
-  command->add_option("--warmup", flags->warmup_seconds, "Seconds before that")
+  command
+      ->add_option("--warmup", flags->warmup_seconds,
+                   "Warm-up time before the measurement, in seconds")
       ->capture_default_str();
-  command->add_flag("--json", flags->json, "The result as JSON");
+  command->add_flag("--json", flags->json, "Print the result as JSON");
   command->add_flag("--progress", flags->progress,
-                    "A line a second on standard error, terminal or not");
+                    "Print progress to stderr every second, even if it is not a terminal");
   command->callback([flags, exit_code] { *exit_code = RunBench(*flags); });
 }
 

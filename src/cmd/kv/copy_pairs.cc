@@ -24,16 +24,18 @@ using client::Await;
 using client::RawClient;
 using Pair = RawClient::Pair;
 
-// What is written at a time, as much as the client puts into one request.
+// The size of one write batch, which is the most that the client puts into one request.
 constexpr std::size_t kBatchBytes = std::size_t{7} << 20;
-// Of a text that cannot be read twice: so much is looked at before anything is written.
-constexpr std::size_t kHeldBytes = std::size_t{64} << 20;
-// What a pair takes beside its bytes.
-constexpr std::size_t kPairBytes = 64;
+// For input that cannot be reread, this much is validated before anything is written.
+constexpr std::size_t kMaxBufferedBytes = std::size_t{64} << 20;
+// Each pair counts this many bytes in addition to its key and value.
+constexpr std::size_t kPairOverheadBytes = 64;
 
-std::size_t SizeOf(const Pair& pair) { return pair.first.size() + pair.second.size() + kPairBytes; }
+std::size_t SizeOf(const Pair& pair) {
+  return pair.first.size() + pair.second.size() + kPairOverheadBytes;
+}
 
-// `ttl`: text behind the value.
+// Prints one pair. `ttl` is appended to the line and is either empty or a tab and the TTL.
 void Print(const Pair& pair, const std::string& ttl, const ScanRequest& request) {
   std::string line = FormatBytes(request.format, pair.first);
   if (!request.options.key_only) line += "\t" + FormatBytes(request.format, pair.second);
@@ -45,24 +47,26 @@ Status PrintPage(RawClient& client, const std::vector<Pair>& pairs, const ScanRe
     for (const Pair& pair : pairs) Print(pair, {}, request);
     return {};
   }
-  RUTILE_ASSIGN_OR_RETURN(const auto times, TimesToLive(client, pairs));
+  RUTILE_ASSIGN_OR_RETURN(const auto ttls, FetchTtls(client, pairs));
   for (std::size_t i = 0; i < pairs.size(); ++i) {
-    // Others have ended meanwhile.
-    if (times[i]) Print(pairs[i], fmt::format("\t{}", *times[i]), request);
+    // A key without a result has expired or been deleted since the scan.
+    if (ttls[i]) Print(pairs[i], fmt::format("\t{}", *ttls[i]), request);
   }
   return {};
 }
 
+// Prints the whole range, and counts the pairs that do not round-trip as text in `*inexact`.
 Status PrintAll(RawClient& client, const ScanRequest& request, Progress* progress,
                 std::uint64_t* inexact) {
   const auto scan = client.OpenScan(request.start, request.end, request.options);
-  const bool is_shared = IsOutputTerminal();  // The pairs and the progress are on one screen.
+  // The pairs and the progress line share a screen.
+  const bool shares_terminal = IsOutputTerminal();
   std::string last;
   while (true) {
     const Result<std::vector<Pair>> pairs = Await(*scan, &client::RawScan::Next);
     Status status = pairs.status();
     if (status.ok()) {
-      if (is_shared) progress->Clear();
+      if (shares_terminal) progress->Clear();
       status = PrintPage(client, pairs.value(), request);
     }
     if (!status.ok()) {
@@ -81,61 +85,63 @@ Status PrintAll(RawClient& client, const ScanRequest& request, Progress* progres
   }
 }
 
-// Gathers pairs, and writes them when they are a batch.
+// Buffers pairs and writes them in batches of up to kBatchBytes.
 class PairWriter {
  public:
   PairWriter(RawClient& client, Progress& progress) : client_(client), progress_(progress) {}
 
-  Status Put(TimedPair timed) {
-    const std::size_t size = SizeOf(timed.pair);
+  Status Put(PairWithTtl entry) {
+    const std::size_t size = SizeOf(entry.pair);
     if (bytes_ > 0 && bytes_ + size > kBatchBytes) RUTILE_RETURN_IF_ERROR(Flush());
     bytes_ += size;
-    ++taken_;
-    progress_.Add(timed.pair.first.size() + timed.pair.second.size());
-    pairs_.push_back(std::move(timed));
+    ++accepted_;
+    progress_.Add(entry.pair.first.size() + entry.pair.second.size());
+    pairs_.push_back(std::move(entry));
     return {};
   }
   Status Flush() {
     bytes_ = 0;
-    Status status = PutTimed(client_, std::exchange(pairs_, {}));
-    if (!status.ok()) return Explain(std::move(status));
-    written_ = taken_;
+    Status status = PutPairsWithTtl(client_, std::exchange(pairs_, {}));
+    if (!status.ok()) return WithWrittenCount(std::move(status));
+    written_ = accepted_;
     return {};
   }
-  // What has been written when something goes wrong.
-  Status Explain(Status status) const {
+  // Adds the number of pairs that were already written to an error.
+  Status WithWrittenCount(Status status) const {
     if (written_ == 0) return status;
-    return std::move(status).WithContext(
-        fmt::format("the first {} pairs are written, and can be written again", written_));
+    return std::move(status).WithContext(fmt::format(
+        "the first {} pairs were written, and it is safe to write them again", written_));
   }
   std::uint64_t written() const { return written_; }
 
  private:
   RawClient& client_;
   Progress& progress_;
-  std::vector<TimedPair> pairs_;
+  std::vector<PairWithTtl> pairs_;
   std::size_t bytes_ = 0;
-  std::uint64_t taken_ = 0;
+  std::uint64_t accepted_ = 0;
   std::uint64_t written_ = 0;
 };
 
-// Takes in pairs until there are no more, which is told, or they are as much as may be held.
-Result<bool> Hold(PairLines& lines, std::vector<TimedPair>* held) {
-  for (std::size_t bytes = 0; bytes < kHeldBytes;) {
-    RUTILE_ASSIGN_OR_RETURN(std::optional<TimedPair> timed, lines.Next());
-    if (!timed) return true;
-    bytes += SizeOf(timed->pair);
-    held->push_back(std::move(*timed));
+// Reads pairs into `*buffered`, up to kMaxBufferedBytes. Returns true if it reached the end of the
+// input.
+Result<bool> BufferPairs(PairLines& lines, std::vector<PairWithTtl>* buffered) {
+  for (std::size_t bytes = 0; bytes < kMaxBufferedBytes;) {
+    RUTILE_ASSIGN_OR_RETURN(std::optional<PairWithTtl> entry, lines.Next());
+    if (!entry) return true;
+    bytes += SizeOf(entry->pair);
+    buffered->push_back(std::move(*entry));
   }
   return false;
 }
 
-// Looks at the rest, and goes back to the beginning if that is possible.
-Result<bool> CheckRest(PairLines& lines) {
+// Validates the whole input and rewinds it. Returns false, without reading anything, if the input
+// cannot be rewound.
+Result<bool> ValidateAndRewind(PairLines& lines) {
   if (!lines.Rewind()) return false;
   while (true) {
-    RUTILE_ASSIGN_OR_RETURN(const std::optional<TimedPair> timed, lines.Next());
-    if (!timed) return lines.Rewind();
+    RUTILE_ASSIGN_OR_RETURN(const std::optional<PairWithTtl> entry, lines.Next());
+    if (!entry) return lines.Rewind();
   }
 }
 
@@ -148,11 +154,10 @@ Status PrintPairs(RawClient& client, const ScanRequest& request) {
   progress.Finish();
   if (status.ok() && inexact > 0 && request.format == TextFormat::kText &&
       !request.options.key_only && !IsOutputTerminal()) {
-    std::fprintf(
-        stderr,
-        "warning: %llu of these pairs have line ends, or spaces in their keys, and are not "
-        "read back from this text as they were; --format escaped is exact\n",
-        static_cast<unsigned long long>(inexact));
+    std::fprintf(stderr,
+                 "warning: %llu of these pairs contain line breaks, or spaces in their keys, and "
+                 "cannot be read back from this output unchanged; --format escaped is exact\n",
+                 static_cast<unsigned long long>(inexact));
   }
   return status;
 }
@@ -160,21 +165,21 @@ Status PrintPairs(RawClient& client, const ScanRequest& request) {
 Status WritePairs(RawClient& client, const WriteRequest& request) {
   RUTILE_ASSIGN_OR_RETURN(const auto lines,
                           PairLines::Open(request.path, request.format, request.with_ttl));
-  std::vector<TimedPair> held;
-  RUTILE_ASSIGN_OR_RETURN(const bool is_all, Hold(*lines, &held));
-  if (!is_all) {
-    RUTILE_ASSIGN_OR_RETURN(const bool is_checked, CheckRest(*lines));
-    if (is_checked) held.clear();
+  std::vector<PairWithTtl> buffered;
+  RUTILE_ASSIGN_OR_RETURN(const bool is_fully_buffered, BufferPairs(*lines, &buffered));
+  if (!is_fully_buffered) {
+    RUTILE_ASSIGN_OR_RETURN(const bool is_checked, ValidateAndRewind(*lines));
+    if (is_checked) buffered.clear();
   }
   Progress progress(request.progress);
   PairWriter writer(client, progress);
-  for (TimedPair& timed : held) RUTILE_RETURN_IF_ERROR(writer.Put(std::move(timed)));
-  held = {};
-  while (!is_all) {
-    Result<std::optional<TimedPair>> timed = lines->Next();
-    if (!timed.ok()) return writer.Explain(timed.status());
-    if (!timed.value()) break;
-    RUTILE_RETURN_IF_ERROR(writer.Put(*std::move(timed).value()));
+  for (PairWithTtl& entry : buffered) RUTILE_RETURN_IF_ERROR(writer.Put(std::move(entry)));
+  buffered = {};
+  while (!is_fully_buffered) {
+    Result<std::optional<PairWithTtl>> entry = lines->Next();
+    if (!entry.ok()) return writer.WithWrittenCount(entry.status());
+    if (!entry.value()) break;
+    RUTILE_RETURN_IF_ERROR(writer.Put(*std::move(entry).value()));
   }
   RUTILE_RETURN_IF_ERROR(writer.Flush());
   progress.Clear();

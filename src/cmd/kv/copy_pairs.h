@@ -8,29 +8,30 @@
 
 namespace rutile::cmd {
 
-// What `rutile scan` prints.
+// The arguments of `rutile scan`.
 struct ScanRequest {
   std::string start = {};
   std::string end = {};
   client::ScanOptions options = {.limit = client::ScanOptions::kNoLimit};
   TextFormat format = TextFormat::kText;
-  bool with_ttl = false;  // The seconds that are left to each key, as a third column.
-  bool progress = false;  // On standard error, see Progress.
+  bool with_ttl = false;  // Adds each key's remaining TTL in seconds as a third column.
+  bool progress = false;  // Reports progress on stderr; see Progress.
 };
 
-// Prints the pairs of a range, piece by piece. Not those of one moment: what is written meanwhile
-// may be in it or not. An error says how far it has come.
+// Prints the pairs in a range, page by page. The scan is not a snapshot, so concurrent writes may
+// or may not appear. An error names the last key that was printed.
 Status PrintPairs(client::RawClient& client, const ScanRequest& request);
 
-// Writes the pairs of a text, see PairLines. Of two with the same key the later one stays. Nothing
-// is written when the text has a mistake, unless it is a pipe's and long; the error says then how
-// much was.
+// The arguments of `rutile batch-put`.
 struct WriteRequest {
   std::string path = "-";
   TextFormat format = TextFormat::kText;
   bool with_ttl = false;
   bool progress = false;
 };
+// Writes the pairs from a file in the format of PairLines. If a key occurs twice, the later pair
+// wins. Malformed input writes nothing, unless it comes from a pipe and is too long to buffer; the
+// error then says how many pairs were written.
 Status WritePairs(client::RawClient& client, const WriteRequest& request);
 
 }  // namespace rutile::cmd

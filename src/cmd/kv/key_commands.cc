@@ -19,7 +19,7 @@ namespace {
 using client::Await;
 using client::RawClient;
 
-// What the commands that read and write keys have in common.
+// The flags of the raw key-value commands. Each command uses a subset.
 struct KeyFlags {
   ClientFlags client = {};
   std::string format = "text";
@@ -36,12 +36,13 @@ struct KeyFlags {
   std::optional<std::string> expected = {};
 };
 
-// A variable that was not set would name the key without a byte, which is one, too.
+// Decodes the key argument. The empty key is valid, but it usually comes from an unset shell
+// variable, so it needs --allow-empty-key.
 Result<std::string> ParseKey(const KeyFlags& flags, TextFormat format) {
   if (!flags.key.empty() || flags.allows_empty_key) return ParseBytes(format, flags.key);
-  return Status(Code::kInvalidArgument,
-                "the key is empty, as by a variable that is not set; --allow-empty-key if it is "
-                "this one that you mean");
+  return Status(
+      Code::kInvalidArgument,
+      "the key is empty (is a shell variable unset?); pass --allow-empty-key to use the empty key");
 }
 
 Status DoPut(const KeyFlags& flags, TextFormat format, ClientSession& session) {
@@ -70,9 +71,8 @@ Status DoDeleteRange(const KeyFlags& flags, TextFormat format, ClientSession& se
   if ((start.empty() || end.empty()) && !flags.is_unbounded) {
     return Status(Code::kInvalidArgument,
                   std::string(start.empty() ? "START" : "END") +
-                      " is empty, as by a variable that is not set; nothing was deleted. With "
-                      "--unbounded an empty START is the first key, and an empty END behind the "
-                      "last one");
+                      " is empty (is a shell variable unset?); nothing was deleted. Pass "
+                      "--unbounded to let an empty START or END leave that side of the range open");
   }
   return Await(session.client(), &RawClient::DeleteRange, start, end);
 }
@@ -81,7 +81,7 @@ Status DoScan(const KeyFlags& flags, TextFormat format, ClientSession& session) 
   ScanRequest scan = flags.scan;
   scan.format = format;
   scan.with_ttl = flags.with_ttl;
-  // Not among the pairs on the same terminal.
+  // By default, do not mix progress lines with the pairs on one terminal.
   scan.progress = flags.progress || (::isatty(STDERR_FILENO) != 0 && !IsOutputTerminal());
   RUTILE_ASSIGN_OR_RETURN(scan.start, ParseBytes(format, flags.key));
   RUTILE_ASSIGN_OR_RETURN(scan.end, ParseBytes(format, flags.end));
@@ -122,10 +122,11 @@ CLI::App* Add(CLI::App& app, const char* name, const char* description,
   CLI::App* command = app.add_subcommand(name, description);
   flags->client.AddTo(*command);
   flags->client.AddKeyspaceTo(*command);
-  command->add_option("--format", flags->format, "Of keys and values: text, hex or escaped")
+  command
+      ->add_option("--format", flags->format, "Encoding of keys and values: text, hex or escaped")
       ->capture_default_str();
   command->callback([flags, action, exit_code] {
-    // Who reads the output may go: that is an error like others then, and no end without a word.
+    // Report a closed output pipe as an ordinary error instead of dying silently.
     ::signal(SIGPIPE, SIG_IGN);
     const Result<TextFormat> format = ParseTextFormat(flags->format);
     if (!format.ok()) {
@@ -142,13 +143,12 @@ CLI::App* Add(CLI::App& app, const char* name, const char* description,
 
 void AddKey(CLI::App* command, KeyFlags& flags) {
   command->add_option("key", flags.key, "Key")->required();
-  command->add_flag("--allow-empty-key", flags.allows_empty_key,
-                    "The key may be the one without a byte");
+  command->add_flag("--allow-empty-key", flags.allows_empty_key, "Allow an empty key");
 }
 
 void AddProgress(CLI::App* command, KeyFlags& flags) {
   command->add_flag("--progress", flags.progress,
-                    "A line a second on standard error, terminal or not");
+                    "Print progress to stderr every second, even if it is not a terminal");
 }
 
 }  // namespace
@@ -157,14 +157,17 @@ void AddKeyCommands(CLI::App& app, int* exit_code) {
   const auto make = [] { return std::make_shared<KeyFlags>(); };
 
   auto flags = make();
-  CLI::App* command = Add(app, "put", "Write a key", flags, DoPut, exit_code);
+  CLI::App* command = Add(app, "put", "Set the value of a key", flags, DoPut, exit_code);
   AddKey(command, *flags);
   command->add_option("value", flags->value, "Value")->required();
-  command->add_option("--ttl", flags->ttl_seconds, "Seconds until the key expires; 0: never")
+  command
+      ->add_option("--ttl", flags->ttl_seconds,
+                   "Time to live in seconds; 0 means that the key never expires")
       ->check(CLI::NonNegativeNumber);
 
   flags = make();
-  command = Add(app, "get", "Read a key", flags, DoGet, exit_code);
+  command = Add(app, "get", "Print the value of a key; exits with 1 if the key does not exist",
+                flags, DoGet, exit_code);
   AddKey(command, *flags);
 
   flags = make();
@@ -172,44 +175,51 @@ void AddKeyCommands(CLI::App& app, int* exit_code) {
   AddKey(command, *flags);
 
   flags = make();
-  command = Add(app, "delete-range", "Delete all keys from start up to end", flags, DoDeleteRange,
-                exit_code);
-  command->add_option("start", flags->key, "First key to delete")->required();
-  command->add_option("end", flags->end, "First key to keep")->required();
+  command = Add(app, "delete-range", "Delete all keys in the range [start, end)", flags,
+                DoDeleteRange, exit_code);
+  command->add_option("start", flags->key, "Start of the range (inclusive)")->required();
+  command->add_option("end", flags->end, "End of the range (exclusive)")->required();
   command->add_flag("--unbounded", flags->is_unbounded,
-                    "An empty start is the first key, an empty end behind the last one");
+                    "Allow an empty start or end, which leaves that side of the range open");
 
   flags = make();
-  command = Add(app, "scan", "List keys in order", flags, DoScan, exit_code);
-  command->add_option("start", flags->key, "First key; reverse: the first key not listed");
-  command->add_option("end", flags->end, "First key not listed; reverse: the last key");
-  command->add_option("--limit", flags->scan.options.limit, "Most pairs to list (default: all)")
+  command = Add(app, "scan", "Print the key-value pairs in a range, in key order", flags, DoScan,
+                exit_code);
+  command->add_option("start", flags->key,
+                      "Lower bound (inclusive); with --reverse, upper bound (exclusive)");
+  command->add_option("end", flags->end,
+                      "Upper bound (exclusive); with --reverse, lower bound (inclusive)");
+  command
+      ->add_option("--limit", flags->scan.options.limit,
+                   "Maximum number of pairs to print (default: all)")
       ->check(CLI::NonNegativeNumber);
-  command->add_flag("--reverse", flags->scan.options.reverse, "From the end to the start");
+  command->add_flag("--reverse", flags->scan.options.reverse, "Scan in descending key order");
   CLI::Option* key_only =
-      command->add_flag("--key-only", flags->scan.options.key_only, "Without values");
+      command->add_flag("--key-only", flags->scan.options.key_only, "Print only the keys");
   command
       ->add_flag("--ttl", flags->with_ttl,
-                 "With the seconds that are left to each key as a third column; 0: for good")
+                 "Print each key's remaining TTL in seconds as a third column; 0 means no expiry")
       ->excludes(key_only);
   AddProgress(command, *flags);
 
   flags = make();
-  command = Add(app, "batch-put", "Write many pairs: one a line, key, tab or space, value", flags,
+  command = Add(app, "batch-put",
+                "Write pairs from a file with one key, a tab or space, and a value per line", flags,
                 DoBatchPut, exit_code);
-  command->add_option("file", flags->file, "File with the pairs; -: standard input")
+  command->add_option("file", flags->file, "Input file, or - for standard input")
       ->capture_default_str();
   command->add_flag(
       "--ttl", flags->with_ttl,
-      "A third column has the seconds that each is to live, as `scan --ttl` prints it");
+      "Read each key's TTL in seconds from a third column, as `scan --ttl` prints it");
   AddProgress(command, *flags);
 
   flags = make();
-  command = Add(app, "cas", "Write a key if it has an expected value", flags, DoCas, exit_code);
+  command = Add(app, "cas", "Compare and swap: set a key only if it has the expected value", flags,
+                DoCas, exit_code);
   AddKey(command, *flags);
   command->add_option("value", flags->value, "New value")->required();
   command->add_option("--expect", flags->expected,
-                      "Value it must have; without: it must be absent");
+                      "Expected current value (default: the key must not exist)");
 }
 
 }  // namespace rutile::cmd

@@ -13,11 +13,11 @@
 namespace rutile::cmd {
 namespace {
 
-constexpr int kRemembered = 1000;
+constexpr int kHistorySize = 1000;
 
-// The editor works on characters, and takes them from the process' locale. Without one, values that
-// are text in UTF-8 are still what is typed.
-void SetCharacters() {
+// libedit decodes its input according to the process locale. Fall back to C.UTF-8, so that UTF-8
+// values can be typed even if the user's locale is not UTF-8.
+void UseUtf8Locale() {
   if (std::setlocale(LC_CTYPE, "") != nullptr &&
       std::string_view(nl_langinfo(CODESET)) == "UTF-8") {
     return;
@@ -25,7 +25,8 @@ void SetCharacters() {
   std::setlocale(LC_CTYPE, "C.UTF-8");
 }
 
-std::vector<std::string> Beginning(const std::string& word, const std::vector<std::string>& words) {
+std::vector<std::string> WordsWithPrefix(const std::string& word,
+                                         const std::vector<std::string>& words) {
   std::vector<std::string> found;
   std::copy_if(words.begin(), words.end(), std::back_inserter(found),
                [&](const std::string& one) { return one.starts_with(word); });
@@ -34,40 +35,40 @@ std::vector<std::string> Beginning(const std::string& word, const std::vector<st
 
 }  // namespace
 
-struct LineEditor::Parts {
+struct LineEditor::Impl {
   std::vector<std::string> words;
   std::string prompt = {};
   EditLine* editor = nullptr;
   History* history = nullptr;
 
-  static Parts* Of(EditLine* editor) {
+  static Impl* FromEditor(EditLine* editor) {
     void* data = nullptr;
     ::el_get(editor, EL_CLIENTDATA, &data);
-    return static_cast<Parts*>(data);
+    return static_cast<Impl*>(data);
   }
-  static char* Prompt(EditLine* editor) { return Of(editor)->prompt.data(); }
+  static char* Prompt(EditLine* editor) { return FromEditor(editor)->prompt.data(); }
 
   static unsigned char Complete(EditLine* editor, int) {
     const LineInfo* line = ::el_line(editor);
     const std::string typed(line->buffer, line->cursor);
-    // Keys and values are the user's own.
+    // Only the command is completed, not keys or values.
     if (typed.find(' ') != std::string::npos) return CC_ERROR;
-    const std::vector<std::string>& words = Of(editor)->words;
+    const std::vector<std::string>& words = FromEditor(editor)->words;
     const std::string rest = Completion(typed, words);
     if (!rest.empty()) {
       ::el_insertstr(editor, rest.c_str());
       return CC_REFRESH;
     }
-    const std::vector<std::string> possible = Beginning(typed, words);
-    if (possible.empty()) return CC_ERROR;
+    const std::vector<std::string> candidates = WordsWithPrefix(typed, words);
+    if (candidates.empty()) return CC_ERROR;
     std::fputs("\n", stdout);
-    for (const std::string& word : possible) std::printf("%s  ", word.c_str());
+    for (const std::string& word : candidates) std::printf("%s  ", word.c_str());
     std::fputs("\n", stdout);
     std::fflush(stdout);
     return CC_REDISPLAY;
   }
 
-  static unsigned char GiveUpLine(EditLine* editor, int) {
+  static unsigned char DiscardLine(EditLine* editor, int) {
     const LineInfo* line = ::el_line(editor);
     const auto size = static_cast<int>(line->lastchar - line->buffer);
     ::el_cursor(editor, size);
@@ -77,7 +78,8 @@ struct LineEditor::Parts {
     return CC_REDISPLAY;
   }
 
-  // The editor's handler of the signal gives the terminal back before, and takes it after.
+  // libedit's signal handler restores the terminal mode before the process stops, and sets it again
+  // when the process continues.
   static unsigned char Suspend(EditLine*, int) {
     ::kill(0, SIGTSTP);
     return CC_NORM;
@@ -85,66 +87,66 @@ struct LineEditor::Parts {
 };
 
 LineEditor::LineEditor(std::vector<std::string> words, const std::vector<std::string>& history)
-    : parts_(std::make_unique<Parts>(Parts{.words = std::move(words)})) {
-  SetCharacters();
-  parts_->history = ::history_init();
+    : impl_(std::make_unique<Impl>(Impl{.words = std::move(words)})) {
+  UseUtf8Locale();
+  impl_->history = ::history_init();
   HistEvent event = {};
-  ::history(parts_->history, &event, H_SETSIZE, kRemembered);
-  for (const std::string& line : history) Remember(line);
+  ::history(impl_->history, &event, H_SETSIZE, kHistorySize);
+  for (const std::string& line : history) AddToHistory(line);
 
   EditLine* editor = ::el_init("rutile", stdin, stdout, stderr);
-  parts_->editor = editor;
-  ::el_set(editor, EL_CLIENTDATA, parts_.get());
-  ::el_set(editor, EL_PROMPT, &Parts::Prompt);
+  impl_->editor = editor;
+  ::el_set(editor, EL_CLIENTDATA, impl_.get());
+  ::el_set(editor, EL_PROMPT, &Impl::Prompt);
   ::el_set(editor, EL_EDITOR, "emacs");
-  // Whatever ends the process, the terminal is put back to what it was.
+  // Have libedit restore the terminal mode when a signal ends the process.
   ::el_set(editor, EL_SIGNAL, 1);
-  ::el_set(editor, EL_HIST, &::history, parts_->history);
-  ::el_set(editor, EL_ADDFN, "rutile-complete", "completes a command", &Parts::Complete);
-  ::el_set(editor, EL_ADDFN, "rutile-give-up", "gives the line up", &Parts::GiveUpLine);
+  ::el_set(editor, EL_HIST, &::history, impl_->history);
+  ::el_set(editor, EL_ADDFN, "rutile-complete", "completes a command", &Impl::Complete);
+  ::el_set(editor, EL_ADDFN, "rutile-give-up", "discards the line", &Impl::DiscardLine);
   ::el_set(editor, EL_BIND, "^I", "rutile-complete", nullptr);
   ::el_set(editor, EL_BIND, "^R", "em-inc-search-prev", nullptr);
-  // While a line is typed Ctrl-C is a key like others; while a command runs it ends the process.
-  // Ctrl-Z does what it always does.
+  // While a line is being typed, Ctrl-C is an ordinary key. While a command runs, it ends the
+  // process. Ctrl-Z suspends the process as usual.
   ::el_set(editor, EL_SETTY, "-d", "-isig", nullptr);
-  ::el_set(editor, EL_ADDFN, "rutile-suspend", "stops the process", &Parts::Suspend);
+  ::el_set(editor, EL_ADDFN, "rutile-suspend", "stops the process", &Impl::Suspend);
   ::el_set(editor, EL_BIND, "^C", "rutile-give-up", nullptr);
   ::el_set(editor, EL_BIND, "^Z", "rutile-suspend", nullptr);
 }
 
 LineEditor::~LineEditor() {
-  ::el_end(parts_->editor);
-  ::history_end(parts_->history);
+  ::el_end(impl_->editor);
+  ::history_end(impl_->history);
 }
 
 std::optional<std::string> LineEditor::Read(const std::string& prompt) {
-  parts_->prompt = prompt;
+  impl_->prompt = prompt;
   int size = 0;
-  const char* line = ::el_gets(parts_->editor, &size);
+  const char* line = ::el_gets(impl_->editor, &size);
   if (line == nullptr || size <= 0) {
     std::fputs("\n", stdout);
     std::fflush(stdout);
     return std::nullopt;
   }
-  std::string read(line);  // The size counts characters.
+  std::string read(line);  // `size` counts characters, not bytes.
   if (!read.empty() && read.back() == '\n') read.pop_back();
   return read;
 }
 
-void LineEditor::Remember(const std::string& line) {
+void LineEditor::AddToHistory(const std::string& line) {
   HistEvent event = {};
-  ::history(parts_->history, &event, H_ENTER, line.c_str());
+  ::history(impl_->history, &event, H_ENTER, line.c_str());
 }
 
 std::string Completion(const std::string& word, const std::vector<std::string>& words) {
-  const std::vector<std::string> possible = Beginning(word, words);
-  if (possible.empty()) return "";
-  std::string common = possible.front();
-  for (const std::string& one : possible) {
+  const std::vector<std::string> candidates = WordsWithPrefix(word, words);
+  if (candidates.empty()) return "";
+  std::string common = candidates.front();
+  for (const std::string& one : candidates) {
     const auto [end, unused] = std::mismatch(common.begin(), common.end(), one.begin(), one.end());
     common.erase(end, common.end());
   }
-  return common.substr(word.size()) + (possible.size() == 1 ? " " : "");
+  return common.substr(word.size()) + (candidates.size() == 1 ? " " : "");
 }
 
 }  // namespace rutile::cmd

@@ -7,28 +7,30 @@
 
 namespace rutile::cmd {
 
-// Reads lines from a terminal: keys to move and change, earlier lines, completion.
+// Reads lines from a terminal through libedit, with line editing, history and tab completion.
+//
+// Not thread-safe.
 class LineEditor {
  public:
-  // `history` can be gone back to, the oldest first. Tab completes the first word of a line to one
-  // of `words`, and lists those that it can be.
+  // `history` is the initial history, oldest line first. Tab completes the first word of a line
+  // from `words`, or lists the candidates if it is ambiguous.
   LineEditor(std::vector<std::string> words, const std::vector<std::string>& history);
   ~LineEditor();
   LineEditor(const LineEditor&) = delete;
   LineEditor& operator=(const LineEditor&) = delete;
 
-  // The next line, without its end. Nothing: there are no more. Ctrl-C gives up what was typed.
+  // Returns the next line without its newline, or nullopt at the end of the input. Ctrl-C discards
+  // the line being typed.
   std::optional<std::string> Read(const std::string& prompt);
-  // Adds to what can be gone back to.
-  void Remember(const std::string& line);
+  void AddToHistory(const std::string& line);
 
  private:
-  struct Parts;
-  const std::unique_ptr<Parts> parts_;
+  struct Impl;
+  const std::unique_ptr<Impl> impl_;
 };
 
-// What of `word` can be added so that it begins what it may be: as much as all of `words` that
-// begin with it have in common; of a single one the rest, and a space.
+// Returns the text that tab completion appends to `word`: the rest of the longest common prefix of
+// all `words` that start with it. If only one word matches, a space follows.
 std::string Completion(const std::string& word, const std::vector<std::string>& words);
 
 }  // namespace rutile::cmd

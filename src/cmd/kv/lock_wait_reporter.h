@@ -11,26 +11,28 @@
 
 namespace rutile::cmd {
 
-// Says on standard error whose locks a command waits for, each once, if it takes long enough for a
-// person to wonder.
-class LockWaits {
+// Reports on stderr which transaction's lock a command is waiting for. Each lock is reported once
+// per command, and only after a noticeable wait.
+//
+// Restart() may run concurrently with OnWait(), but all OnWait() calls must come from one thread.
+class LockWaitReporter {
  public:
-  // `timeout`: how long a command may wait in all.
-  LockWaits(TextFormat format, Duration timeout)
-      : format_(format), timeout_(timeout), began_(clock_.Now()) {}
+  // `timeout` is the total time that a command may wait.
+  LockWaitReporter(TextFormat format, Duration timeout)
+      : format_(format), timeout_(timeout), started_at_(clock_.Now()) {}
 
-  // Another command begins.
-  void Restart() { began_ = clock_.Now(); }
-  // See TxnClientOptions::on_wait. On one thread.
-  void OnWait(const client::LockInTheWay& lock);
+  // Marks the start of the next command.
+  void Restart() { started_at_ = clock_.Now(); }
+  // The callback for TxnClientOptions::on_wait.
+  void OnWait(const client::BlockingLock& lock);
 
  private:
   const posix::PosixClock clock_;
   const TextFormat format_;
   const Duration timeout_;
-  std::atomic<Instant> began_;
-  // When the command began, the key, and the start of the transaction that has it.
-  std::set<std::tuple<Instant, std::string, client::Timestamp>> told_ = {};
+  std::atomic<Instant> started_at_;
+  // The waits reported so far, as (start time of the command, key, start_ts of the lock's holder).
+  std::set<std::tuple<Instant, std::string, client::Timestamp>> reported_ = {};
 };
 
 }  // namespace rutile::cmd

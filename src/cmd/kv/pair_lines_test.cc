@@ -18,7 +18,8 @@ using testing::HasSubstr;
 using testing::Pair;
 using Pairs = std::vector<std::pair<std::string, std::string>>;
 
-// The pairs of a text; a message in place of a pair that cannot be read, with an empty value.
+// Returns the pairs in `text`. A parse error ends the list with a pair whose key is the error
+// message and whose value is empty.
 Pairs Read(std::string_view text, TextFormat format) {
   char path[] = "/tmp/pair-lines-test-XXXXXX";
   const int fd = ::mkstemp(path);
@@ -39,7 +40,7 @@ std::string Line(const Pairs::value_type& pair, TextFormat format) {
   return FormatBytes(format, pair.first) + "\t" + FormatBytes(format, pair.second) + "\n";
 }
 
-TEST(PairLines, AnyBytesComeBack) {
+TEST(PairLines, ArbitraryBytesRoundTrip) {
   std::string all;
   for (int c = 0; c < 256; ++c) all.push_back(static_cast<char>(c));
   Pairs pairs = {{"", ""}, {"", "v"}, {"k", ""}, {all, all}, {"\xEF\xBB\xBF", "\r"}, {"\r", ""}};
@@ -49,19 +50,19 @@ TEST(PairLines, AnyBytesComeBack) {
     std::string text;
     for (const auto& pair : pairs) {
       text += Line(pair, format);
-      // Also where it is the first and only one.
+      // The pair must also round-trip as the first and only line.
       EXPECT_EQ(Read(Line(pair, format), format), Pairs{pair});
     }
     EXPECT_EQ(Read(text, format), pairs);
   }
-  // Of text it is known which.
+  // In text format, every pair that IsExactAsText() accepts must round-trip.
   for (const auto& pair : pairs) {
-    const bool is_back = Read("a\tb\n" + Line(pair, TextFormat::kText), TextFormat::kText) ==
-                         Pairs{{"a", "b"}, pair};
-    const bool is_first_back =
+    const bool round_trips = Read("a\tb\n" + Line(pair, TextFormat::kText), TextFormat::kText) ==
+                             Pairs{{"a", "b"}, pair};
+    const bool round_trips_as_first_line =
         Read(Line(pair, TextFormat::kText), TextFormat::kText) == Pairs{pair};
     if (IsExactAsText(pair.first, pair.second)) {
-      EXPECT_TRUE(is_back && is_first_back) << Line(pair, TextFormat::kEscaped);
+      EXPECT_TRUE(round_trips && round_trips_as_first_line) << Line(pair, TextFormat::kEscaped);
     }
   }
   EXPECT_TRUE(IsExactAsText("k\xC3\xBC", "some words\tand a tab"));
@@ -78,7 +79,7 @@ TEST(PairLines, KeysEndAtTheTabOrTheFirstSpace) {
               ElementsAre(Pair("two words", "v"), Pair("k", "some words")));
 }
 
-TEST(PairLines, BlankLinesAreNoPairs) {
+TEST(PairLines, SkipsBlankLines) {
   for (const TextFormat format : {TextFormat::kText, TextFormat::kEscaped}) {
     EXPECT_THAT(Read("\na b\n\n  \nc d\n\n", format), ElementsAre(Pair("a", "b"), Pair("c", "d")));
   }
@@ -89,7 +90,7 @@ TEST(PairLines, BlankLinesAreNoPairs) {
               ElementsAre(Pair(HasSubstr("begins with a space"), "")));
 }
 
-TEST(PairLines, SecondsToLiveStandBehindTheValue) {
+TEST(PairLines, TtlColumnFollowsTheValue) {
   char path[] = "/tmp/pair-lines-test-XXXXXX";
   ::close(::mkstemp(path));
   std::FILE* file = std::fopen(path, "w");
@@ -97,10 +98,10 @@ TEST(PairLines, SecondsToLiveStandBehindTheValue) {
   std::fclose(file);
   const auto lines = PairLines::Open(path, TextFormat::kEscaped, /*has_ttl=*/true);
   ::unlink(path);
-  const TimedPair first = *lines.value()->Next().value();
+  const PairWithTtl first = *lines.value()->Next().value();
   EXPECT_THAT(first.pair, Pair("a", "b c"));
   EXPECT_EQ(first.ttl_seconds, 5u);
-  const TimedPair second = *lines.value()->Next().value();
+  const PairWithTtl second = *lines.value()->Next().value();
   EXPECT_THAT(second.pair, Pair("a", ""));
   EXPECT_EQ(second.ttl_seconds, 0u);
   EXPECT_THAT(std::string(lines.value()->Next().status().message()),
@@ -108,7 +109,7 @@ TEST(PairLines, SecondsToLiveStandBehindTheValue) {
   EXPECT_FALSE(PairLines::Open(path, TextFormat::kText, /*has_ttl=*/true).ok());
 }
 
-TEST(PairLines, MistakesHaveTheirLine) {
+TEST(PairLines, ErrorsNameTheirLine) {
   EXPECT_THAT(Read("61 62\n6 62\n", TextFormat::kHex),
               ElementsAre(Pair("a", "b"), Pair(HasSubstr(":2: '6' at character 1"), "")));
   const std::string text = "k " + std::string(1000, 'a') + "\\q" + std::string(1000, 'b');

@@ -12,16 +12,16 @@ constexpr const char* kEraseLine = "\r\x1b[K";
 
 }  // namespace
 
-Progress::Progress(bool is_wanted)
-    : is_wanted_(is_wanted),
+Progress::Progress(bool is_enabled)
+    : is_enabled_(is_enabled),
       is_terminal_(::isatty(STDERR_FILENO) != 0),
-      began_(clock_.Now()),
-      last_(began_) {}
+      started_at_(clock_.Now()),
+      last_printed_at_(started_at_) {}
 
 void Progress::Print(const char* end) {
   constexpr double kMiB = 1 << 20;
   const double mib = static_cast<double>(bytes_) / kMiB;
-  const double seconds = ToSeconds(clock_.Now() - began_);
+  const double seconds = ToSeconds(clock_.Now() - started_at_);
   std::fprintf(stderr, "%s%llu pairs, %.1f MiB in %.1f s (%.1f MiB/s)%s",
                is_terminal_ ? kEraseLine : "", static_cast<unsigned long long>(pairs_), mib,
                seconds, mib / std::max(seconds, 0.001), end);
@@ -29,13 +29,13 @@ void Progress::Print(const char* end) {
 }
 
 void Progress::Add(std::size_t bytes) {
-  constexpr std::uint64_t kBetweenLooks = 64;  // At the clock.
+  constexpr std::uint64_t kPairsPerClockCheck = 64;
   ++pairs_;
   bytes_ += bytes;
-  if (!is_wanted_ || (pairs_ % kBetweenLooks != 0 && bytes < 4096)) return;
+  if (!is_enabled_ || (pairs_ % kPairsPerClockCheck != 0 && bytes < 4096)) return;
   const Instant now = clock_.Now();
-  if (now - last_ < Seconds(1)) return;
-  last_ = now;
+  if (now - last_printed_at_ < Seconds(1)) return;
+  last_printed_at_ = now;
   Print(is_terminal_ ? "" : "\n");
   is_shown_ = is_terminal_;
 }
@@ -46,7 +46,7 @@ void Progress::Clear() {
 }
 
 void Progress::Finish() {
-  if (!is_wanted_) return;
+  if (!is_enabled_) return;
   Clear();
   Print("\n");
 }

@@ -8,20 +8,23 @@
 
 namespace rutile::cmd {
 
-// Says on standard error how far a command is that goes through many pairs, once a second: to a
-// terminal on one line, which is written anew, elsewhere on lines of their own.
+// Reports the number of pairs and bytes that a command has processed on stderr, once per second. On
+// a terminal it redraws one line; otherwise it prints a new line each time.
+//
+// Not thread-safe.
 class Progress {
  public:
-  // Not `is_wanted`: says nothing.
-  explicit Progress(bool is_wanted);
+  // If `is_enabled` is false, it only counts and prints nothing.
+  explicit Progress(bool is_enabled);
   ~Progress() { Clear(); }
   Progress(const Progress&) = delete;
   Progress& operator=(const Progress&) = delete;
 
+  // Counts one pair of size `bytes`.
   void Add(std::size_t bytes);
-  // Takes the line away: something else is about to be printed.
+  // Erases the progress line. Call it before printing anything else.
   void Clear();
-  // The last word: what there was in all.
+  // Prints the final totals.
   void Finish();
 
   std::uint64_t pairs() const { return pairs_; }
@@ -30,13 +33,13 @@ class Progress {
   void Print(const char* end);
 
   const posix::PosixClock clock_;
-  const bool is_wanted_;
+  const bool is_enabled_;
   const bool is_terminal_;
-  const Instant began_;
-  Instant last_;
+  const Instant started_at_;
+  Instant last_printed_at_;
   std::uint64_t pairs_ = 0;
   std::uint64_t bytes_ = 0;
-  bool is_shown_ = false;
+  bool is_shown_ = false;  // True while a progress line is on the terminal.
 };
 
 }  // namespace rutile::cmd

@@ -7,34 +7,36 @@
 
 namespace rutile::cmd {
 
-// The lines that were typed at a shell, kept in a file from one start to the next: the newest
-// kKeptLines and some older ones. It is for its user's eyes only. Shells that run at the same time
-// add to the same file.
+// Persists the history of the transaction shell in a file that only its owner can read. The file
+// keeps at least the newest kMinKeptLines lines, and Load() trims it when it has more than twice as
+// many. Concurrent shells append to the same file.
+//
+// Not thread-safe.
 class ShellHistory {
  public:
-  static constexpr std::size_t kKeptLines = 1000;
-  static constexpr std::size_t kLongestLine = 4096;
+  static constexpr std::size_t kMinKeptLines = 1000;
+  static constexpr std::size_t kMaxLineBytes = 4096;
 
-  // Empty `path`: nothing is kept.
+  // If `path` is empty, nothing is persisted.
   explicit ShellHistory(std::string path) : path_(std::move(path)) {}
 
-  // What was kept, the oldest first. kIoError when the file is there and cannot be read.
+  // Returns the saved lines, oldest first, or kIoError if the file exists but cannot be read.
   Result<std::vector<std::string>> Load();
-  // Whether `line` is kept: not what is empty, begins with a space, repeats the line before or is
+  // Returns false for a line that is empty, begins with a space, repeats the previous line or is
   // too long.
-  bool IsWanted(const std::string& line) const;
-  // Keeps `line`. kIoError when it cannot be written.
+  bool ShouldRecord(const std::string& line) const;
+  // Appends `line` to the file. Returns kIoError if that fails.
   Status Add(const std::string& line);
 
-  // In the user's home; empty when he has none.
+  // Returns ~/.rutile_history, or an empty string if HOME is not set.
   static std::string DefaultPath();
 
  private:
   Status Rewrite(const std::vector<std::string>& lines) const;
-  Status Failed(const std::string& what) const;
+  Status IoError(const std::string& what) const;
 
   const std::string path_;
-  std::string last_ = {};
+  std::string last_ = {};  // The most recent line in the history.
 };
 
 }  // namespace rutile::cmd

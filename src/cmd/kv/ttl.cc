@@ -17,37 +17,38 @@ namespace {
 using client::Await;
 using client::RawClient;
 
-constexpr std::size_t kAtOnce = 128;
+constexpr std::size_t kMaxConcurrentCalls = 128;
 
-// Calls that are waited for together.
-class Calls {
+// Counts the completions of `count` calls, then invokes `done` with the first error or OK.
+class CallGroup {
  public:
-  Calls(std::size_t count, std::function<void(Status)> done)
-      : left_(count), done_(std::move(done)) {}
+  CallGroup(std::size_t count, std::function<void(Status)> done)
+      : pending_(count), done_(std::move(done)) {}
 
-  // Any thread.
-  void OnAnswer(Status status) {
+  // May be called on any thread.
+  void OnResponse(Status status) {
     const std::unique_lock lock(mutex_);
-    if (first_.ok()) first_ = std::move(status);
-    if (--left_ == 0) done_(std::move(first_));
+    if (first_error_.ok()) first_error_ = std::move(status);
+    if (--pending_ == 0) done_(std::move(first_error_));
   }
 
  private:
   std::mutex mutex_;
-  std::size_t left_;
-  Status first_ = {};  // Of those that failed.
+  std::size_t pending_;
+  Status first_error_ = {};
   const std::function<void(Status)> done_;
 };
 
-// Runs start(i, done) for each i below `count`, until one has failed.
+// Runs start(i, done) for each i below `count`, in groups of kMaxConcurrentCalls. Stops after the
+// first group in which a call fails.
 Status ForEach(std::size_t count,
                const std::function<void(std::size_t, std::function<void(Status)>)>& start) {
-  for (std::size_t begin = 0; begin < count; begin += kAtOnce) {
-    const std::size_t end = std::min(begin + kAtOnce, count);
+  for (std::size_t begin = 0; begin < count; begin += kMaxConcurrentCalls) {
+    const std::size_t end = std::min(begin + kMaxConcurrentCalls, count);
     RUTILE_RETURN_IF_ERROR(Await<Status>([&](std::function<void(Status)> done) {
-      const auto calls = std::make_shared<Calls>(end - begin, std::move(done));
+      const auto calls = std::make_shared<CallGroup>(end - begin, std::move(done));
       for (std::size_t i = begin; i < end; ++i) {
-        start(i, [calls](Status status) { calls->OnAnswer(std::move(status)); });
+        start(i, [calls](Status status) { calls->OnResponse(std::move(status)); });
       }
     }));
   }
@@ -56,7 +57,7 @@ Status ForEach(std::size_t count,
 
 }  // namespace
 
-Result<std::vector<std::optional<std::uint64_t>>> TimesToLive(
+Result<std::vector<std::optional<std::uint64_t>>> FetchTtls(
     RawClient& client, const std::vector<RawClient::Pair>& pairs) {
   std::vector<std::optional<std::uint64_t>> found(pairs.size());
   RUTILE_RETURN_IF_ERROR(
@@ -70,20 +71,20 @@ Result<std::vector<std::optional<std::uint64_t>>> TimesToLive(
   return found;
 }
 
-Status PutTimed(RawClient& client, std::vector<TimedPair> pairs) {
-  std::vector<RawClient::Pair> for_good;
-  std::map<std::string, TimedPair> timed;  // By key, the last of each.
-  for (TimedPair& one : pairs) {
+Status PutPairsWithTtl(RawClient& client, std::vector<PairWithTtl> pairs) {
+  std::vector<RawClient::Pair> without_ttl;
+  std::map<std::string, PairWithTtl> with_ttl;  // Holds the last pair for each key.
+  for (PairWithTtl& one : pairs) {
     if (one.ttl_seconds == 0) {
-      timed.erase(one.pair.first);
-      for_good.push_back(std::move(one.pair));
+      with_ttl.erase(one.pair.first);
+      without_ttl.push_back(std::move(one.pair));
     } else {
-      timed.insert_or_assign(one.pair.first, std::move(one));
+      with_ttl.insert_or_assign(one.pair.first, std::move(one));
     }
   }
-  RUTILE_RETURN_IF_ERROR(Await(client, &RawClient::BatchPut, std::move(for_good)));
-  auto next = timed.begin();
-  return ForEach(timed.size(), [&](std::size_t /*i*/, std::function<void(Status)> done) {
+  RUTILE_RETURN_IF_ERROR(Await(client, &RawClient::BatchPut, std::move(without_ttl)));
+  auto next = with_ttl.begin();
+  return ForEach(with_ttl.size(), [&](std::size_t /*i*/, std::function<void(Status)> done) {
     auto& [pair, ttl_seconds] = (next++)->second;
     client.Put(std::move(pair.first), std::move(pair.second), ttl_seconds, std::move(done));
   });

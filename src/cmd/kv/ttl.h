@@ -10,13 +10,13 @@
 
 namespace rutile::cmd {
 
-// What is left to the keys of these pairs, as RawClient::GetTimeToLive() has it. No call reads it
-// of many keys: many are made at a time.
-Result<std::vector<std::optional<std::uint64_t>>> TimesToLive(
+// Returns the remaining TTL of each pair's key, as RawClient::GetTimeToLive() reports it. There is
+// no batch RPC for TTLs, so this makes many single calls concurrently.
+Result<std::vector<std::optional<std::uint64_t>>> FetchTtls(
     client::RawClient& client, const std::vector<client::RawClient::Pair>& pairs);
 
-// Writes pairs, of several with the same key the last. Those without a time to live go as one
-// batch, the others one by one; after an error some may be written.
-Status PutTimed(client::RawClient& client, std::vector<TimedPair> pairs);
+// Writes `pairs`. If a key occurs several times, the last pair wins. Pairs without a TTL are
+// written as one batch and the others individually, so some may have been written after an error.
+Status PutPairsWithTtl(client::RawClient& client, std::vector<PairWithTtl> pairs);
 
 }  // namespace rutile::cmd

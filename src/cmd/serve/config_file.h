@@ -10,9 +10,9 @@ class App;
 
 namespace rutile::cmd {
 
-// Gives the options of `command` that were not on the command line the values of the TOML file at
-// `path`; its keys are the options' names without dashes. All mistakes are reported at once, each
-// with its line and column.
+// Applies the TOML file at `path` to the options of `command` that were not given on the command
+// line. The file's keys are the option names without the leading dashes. All errors are reported
+// together, each with its line and column.
 Status ApplyConfigFile(const std::string& path, CLI::App& command);
 
 }  // namespace rutile::cmd

@@ -18,10 +18,11 @@ Result<int> FreePort(int wanted) {
   address.sin_family = AF_INET;
   address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
   address.sin_port = htons(static_cast<std::uint16_t>(wanted));
-  const int on = 1;  // As who listens there will have it: what was closed a moment ago is free.
+  // Set SO_REUSEADDR as the server will, so that a port in TIME_WAIT counts as free.
+  const int on = 1;
   if (wanted != 0) ::setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
   socklen_t length = sizeof(address);
-  // sockaddr_in is what the interface means by sockaddr.
+  // The socket API takes a sockaddr_in through a sockaddr pointer.
   auto* generic = reinterpret_cast<sockaddr*>(&address);
   const bool found =
       fd >= 0 && ::bind(fd, generic, length) == 0 && ::getsockname(fd, generic, &length) == 0;

@@ -4,7 +4,8 @@
 
 namespace rutile::cmd {
 
-// A port of the loopback interface that nobody listens on at the moment: `wanted`, or any.
+// Returns a loopback port that is currently free: `wanted`, or any port if `wanted` is 0. Returns
+// kUnavailable if the port cannot be bound.
 Result<int> FreePort(int wanted = 0);
 
 }  // namespace rutile::cmd

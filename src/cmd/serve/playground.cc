@@ -40,19 +40,21 @@ struct PlaygroundFlags {
   std::string tidb = {};
 };
 
+// A child process of the playground: a Rutile node or TiDB.
 struct Node {
   std::string name;
   int port = 0;
   int status_port = 0;
-  pid_t pid = -1;
+  pid_t pid = -1;  // -1 if the process is not running.
 
   std::string address() const { return fmt::format("127.0.0.1:{}", port); }
 };
 
 constexpr const char* kPortsFile = "ports";
 
-// One that is not among `taken`, to which it is added: the system may name a free one twice.
-Result<int> AnotherFreePort(std::set<int>* taken) {
+// Returns a free port that is not in `taken`, and adds it. The kernel may offer the same port
+// twice.
+Result<int> PickDistinctPort(std::set<int>* taken) {
   while (true) {
     RUTILE_ASSIGN_OR_RETURN(const int port, FreePort());
     if (taken->insert(port).second) return port;
@@ -94,7 +96,7 @@ Result<std::vector<Node>> ChoosePorts(const PlaygroundFlags& flags, const std::s
   if (std::ifstream in(path); in) {
     Node node;
     while (in >> node.name >> node.port >> node.status_port) nodes.push_back(node);
-    if (nodes.empty()) return Status(Code::kInvalidArgument, path + ": names no node");
+    if (nodes.empty()) return Status(Code::kInvalidArgument, path + ": lists no nodes");
   } else {
     for (int i = 0; i < flags.nodes; ++i) nodes.push_back({.name = fmt::format("n{}", i + 1)});
   }
@@ -106,8 +108,8 @@ Result<std::vector<Node>> ChoosePorts(const PlaygroundFlags& flags, const std::s
       node.port = next_port++;
       node.status_port = node.port + 100;
     } else if (node.port == 0) {
-      RUTILE_ASSIGN_OR_RETURN(node.port, AnotherFreePort(&taken));
-      RUTILE_ASSIGN_OR_RETURN(node.status_port, AnotherFreePort(&taken));
+      RUTILE_ASSIGN_OR_RETURN(node.port, PickDistinctPort(&taken));
+      RUTILE_ASSIGN_OR_RETURN(node.status_port, PickDistinctPort(&taken));
     }
     lines += fmt::format("{} {} {}\n", node.name, node.port, node.status_port);
   }
@@ -127,12 +129,13 @@ std::vector<std::string> ServeArguments(const Node& node, const std::vector<Node
           fmt::format("127.0.0.1:{}", node.status_port), "--data", dir + "/" + node.name,
           "--cluster", cluster, "--api-version", flags.api_version, "--region-bytes",
           std::to_string(flags.region_bytes),
-          // The machine is for other things, too.
+          // Keep the cache small, because the nodes share the machine.
           "--block-cache-bytes", "67108864"};
 }
 
-// The child dies with its parent, and a Ctrl-C at the terminal reaches the parent only.
-pid_t Spawn(const std::string& program, const std::vector<std::string>& arguments,
+// Starts a child process with its output appended to `log_path`. The child gets SIGTERM when its
+// parent dies. It has its own process group, so Ctrl-C reaches only the parent.
+pid_t Spawn(const std::string& binary, const std::vector<std::string>& arguments,
             const std::string& log_path) {
   std::vector<char*> argv;
   argv.reserve(arguments.size() + 1);
@@ -155,7 +158,7 @@ pid_t Spawn(const std::string& program, const std::vector<std::string>& argument
     ::dup2(log, STDOUT_FILENO);
     ::dup2(log, STDERR_FILENO);
   }
-  ::execvp(program.c_str(), argv.data());
+  ::execvp(binary.c_str(), argv.data());
   ::_exit(127);
 }
 
@@ -172,7 +175,7 @@ Status CheckStillRunning(std::vector<Node>& nodes, const std::string& dir) {
   return {};
 }
 
-// Returns once all nodes accept connections, or as soon as one has exited or a signal has come.
+// Returns once all nodes accept connections, or as soon as one exits or a signal arrives.
 Status WaitListening(std::vector<Node>& nodes, const std::string& dir, const sigset_t& signals) {
   const timespec pause{.tv_sec = 0, .tv_nsec = 50'000'000};
   for (const Node& node : nodes) {
@@ -186,34 +189,35 @@ Status WaitListening(std::vector<Node>& nodes, const std::string& dir, const sig
   return CheckStillRunning(nodes, dir);
 }
 
-// Ready when a write went through, placement has a leader, and all nodes answer.
+// Waits until a write succeeds and every node knows the placement leader.
 Status WaitReady(const std::vector<Node>& nodes, bool has_keyspaces) {
   ClientFlags flags;
   if (has_keyspaces) flags.keyspace = "DEFAULT";
   flags.endpoints = EndpointsOf(nodes);
   flags.timeout_ms = 30'000;
   RUTILE_ASSIGN_OR_RETURN(const auto session, ClientSession::Open(flags));
-  // Nobody can say where a keyspace is before placement has a leader.
-  constexpr int kTries = 600;
+  // The keyspace lookup fails until placement has a leader.
+  constexpr int kMaxAttempts = 600;
   Status found = session->UseKeyspace();
-  for (int i = 0; !found.ok() && i < kTries; ++i) {
+  for (int i = 0; !found.ok() && i < kMaxAttempts; ++i) {
     ::usleep(50'000);
     found = session->UseKeyspace();
   }
   RUTILE_RETURN_IF_ERROR(found);
   RUTILE_RETURN_IF_ERROR(client::Await(session->client(), &client::RawClient::Delete,
                                        "\xff\xffrutile-playground-ready"));
-  // The write needed a majority of the keys' region only; placement elects its leader by itself.
+  // The write only needed a quorum of the key's region. Placement elects its leader separately.
   const auto knows_leader = [&](const Node& node) {
-    const Result<std::string> answer =
+    const Result<std::string> response =
         session->Call(node.address(), "/pdpb.PD/GetMembers", {}, Seconds(1));
     pdpb::GetMembersResponse members;
-    return answer.ok() && members.ParseFromString(answer.value()) && members.has_leader();
+    return response.ok() && members.ParseFromString(response.value()) && members.has_leader();
   };
   for (const Node& node : nodes) {
     for (int i = 0; !knows_leader(node); ++i) {
-      if (i == kTries) {
-        return Status(Code::kUnavailable, "node " + node.name + " knows no leader of placement");
+      if (i == kMaxAttempts) {
+        return Status(Code::kUnavailable,
+                      "node " + node.name + " does not know the placement leader");
       }
       ::usleep(50'000);
     }
@@ -221,21 +225,21 @@ Status WaitReady(const std::vector<Node>& nodes, bool has_keyspaces) {
   return {};
 }
 
-// Returns when it takes clients, has ended, or a signal has come.
-Status StartTidb(const std::string& program, const std::vector<Node>& nodes, const std::string& dir,
+// Starts TiDB and returns once it accepts clients, it exits, or a signal arrives.
+Status StartTidb(const std::string& binary, const std::vector<Node>& nodes, const std::string& dir,
                  const sigset_t& signals, Node* process) {
-  constexpr int kUsualSqlPort = 4000;
+  constexpr int kDefaultSqlPort = 4000;
   std::set<int> taken;
-  LocalTidb tidb{.program = program, .dir = dir, .port = kUsualSqlPort};
-  if (!FreePort(kUsualSqlPort).ok()) {
-    RUTILE_ASSIGN_OR_RETURN(tidb.port, AnotherFreePort(&taken));
+  LocalTidb tidb{.binary = binary, .dir = dir, .port = kDefaultSqlPort};
+  if (!FreePort(kDefaultSqlPort).ok()) {
+    RUTILE_ASSIGN_OR_RETURN(tidb.port, PickDistinctPort(&taken));
   }
-  RUTILE_ASSIGN_OR_RETURN(tidb.status_port, AnotherFreePort(&taken));
+  RUTILE_ASSIGN_OR_RETURN(tidb.status_port, PickDistinctPort(&taken));
   RUTILE_ASSIGN_OR_RETURN(const std::vector<std::string> arguments,
                           tidb.Prepare(EndpointsOf(nodes)));
   std::printf("starting TiDB; its log is %s\n", tidb.log_path().c_str());
   std::fflush(stdout);
-  *process = {.name = "tidb", .port = tidb.port, .pid = Spawn(program, arguments, tidb.log_path())};
+  *process = {.name = "tidb", .port = tidb.port, .pid = Spawn(binary, arguments, tidb.log_path())};
   const timespec pause{.tv_sec = 0, .tv_nsec = 100'000'000};
   while (!tidb.IsReady()) {
     if (::sigtimedwait(&signals, nullptr, &pause) > 0) {
@@ -243,7 +247,7 @@ Status StartTidb(const std::string& program, const std::vector<Node>& nodes, con
     }
     if (process->pid > 0 && ::waitpid(process->pid, nullptr, WNOHANG) != process->pid) continue;
     process->pid = -1;
-    return Status(Code::kUnavailable, "TiDB has ended; " + tidb.log_path() + " says why");
+    return Status(Code::kUnavailable, "TiDB has ended; see " + tidb.log_path() + " for the reason");
   }
   return {};
 }
@@ -254,7 +258,7 @@ void StopAll(std::vector<Node>& nodes, int signal) {
   }
 }
 
-// Waits for the children to end; a signal meanwhile kills them.
+// Waits for the children to exit. If another signal arrives meanwhile, kills them.
 void WaitStopped(std::vector<Node>& nodes, const sigset_t& signals) {
   bool killed = false;
   while (true) {
@@ -272,7 +276,7 @@ void WaitStopped(std::vector<Node>& nodes, const sigset_t& signals) {
   }
 }
 
-void TellOfEnded(std::vector<Node>& nodes, const std::string& dir) {
+void ReportExited(std::vector<Node>& nodes, const std::string& dir) {
   for (Node& node : nodes) {
     if (node.pid <= 0 || ::waitpid(node.pid, nullptr, WNOHANG) != node.pid) continue;
     node.pid = -1;
@@ -282,8 +286,8 @@ void TellOfEnded(std::vector<Node>& nodes, const std::string& dir) {
   }
 }
 
-void PrintWhere(const std::vector<Node>& nodes, const std::string& dir, bool ephemeral,
-                const char* keyspace, const Node& tidb) {
+void PrintConnectionInfo(const std::vector<Node>& nodes, const std::string& dir, bool ephemeral,
+                         const char* keyspace, const Node& tidb) {
   const std::string endpoints = EndpointsOf(nodes);
   std::printf("\n%zu nodes are up:\n", nodes.size());
   for (const Node& node : nodes) {
@@ -305,20 +309,21 @@ void PrintWhere(const std::vector<Node>& nodes, const std::string& dir, bool eph
   std::fflush(stdout);
 }
 
-// Whether the cluster has keyspaces.
+// Validates the flags and returns whether the cluster has keyspaces.
 Result<bool> CheckFlags(const PlaygroundFlags& flags) {
-  if (flags.nodes < 1 || flags.nodes > 7) return Status(Code::kInvalidArgument, "--nodes: 1 to 7");
+  if (flags.nodes < 1 || flags.nodes > 7)
+    return Status(Code::kInvalidArgument, "--nodes: the range is 1 to 7");
   if (flags.base_port < 0 || flags.base_port > 65'000) {
-    return Status(
-        Code::kInvalidArgument,
-        fmt::format("--base-port {}: 1 to 65000, or 0 for any that are free", flags.base_port));
+    return Status(Code::kInvalidArgument,
+                  fmt::format("--base-port {}: the range is 1 to 65000, or 0 to pick free ports",
+                              flags.base_port));
   }
   const Result<codec::ApiVersion> api = codec::ParseApiVersion(flags.api_version);
   if (!api.ok()) return api.status().WithContext("--api-version");
   const bool has_keyspaces = api.value() == codec::ApiVersion::kV2;
   if (flags.tidb.empty()) return has_keyspaces;
   if (has_keyspaces) return Status(Code::kInvalidArgument, "--tidb needs --api-version v1");
-  RUTILE_RETURN_IF_ERROR(LocalTidb::CheckProgram(flags.tidb));
+  RUTILE_RETURN_IF_ERROR(LocalTidb::CheckBinary(flags.tidb));
   return false;
 }
 
@@ -354,22 +359,24 @@ int RunPlayground(const PlaygroundFlags& flags) {
   }
   Status ready = WaitListening(nodes, dir, signals);
   if (ready.ok()) ready = WaitReady(nodes, has_keyspaces);
-  std::vector<Node> above(1);  // TiDB, which needs the cluster until it has stopped.
+  // TiDB is tracked separately, because it must stop before the cluster does.
+  std::vector<Node> tidb_process(1);
   if (ready.ok() && !flags.tidb.empty()) {
-    ready = StartTidb(flags.tidb, nodes, dir, signals, &above[0]);
+    ready = StartTidb(flags.tidb, nodes, dir, signals, &tidb_process[0]);
   }
   if (ready.ok()) {
-    PrintWhere(nodes, dir, ephemeral, has_keyspaces ? " --keyspace DEFAULT" : "", above[0]);
-    // It goes on without what ends by itself.
+    PrintConnectionInfo(nodes, dir, ephemeral, has_keyspaces ? " --keyspace DEFAULT" : "",
+                        tidb_process[0]);
+    // If a child exits, the playground reports it and keeps the others running.
     const timespec pause{.tv_sec = 0, .tv_nsec = 200'000'000};
     while (::sigtimedwait(&signals, nullptr, &pause) < 0) {
-      TellOfEnded(nodes, dir);
-      TellOfEnded(above, dir);
+      ReportExited(nodes, dir);
+      ReportExited(tidb_process, dir);
     }
     std::printf("stopping\n");
     std::fflush(stdout);
   }
-  for (std::vector<Node>* processes : {&above, &nodes}) {
+  for (std::vector<Node>* processes : {&tidb_process, &nodes}) {
     StopAll(*processes, SIGTERM);
     WaitStopped(*processes, signals);
   }
@@ -386,20 +393,23 @@ int RunPlayground(const PlaygroundFlags& flags) {
 
 void AddPlayground(CLI::App& app, int* exit_code) {
   CLI::App* command =
-      app.add_subcommand("playground", "Run a cluster on this machine, one process a node");
+      app.add_subcommand("playground", "Run a local test cluster with one process per node");
   auto flags = std::make_shared<PlaygroundFlags>();
-  command->add_option("--nodes", flags->nodes, "How many nodes")->capture_default_str();
+  command->add_option("--nodes", flags->nodes, "Number of nodes, 1 to 7")->capture_default_str();
   command->add_option("--dir", flags->dir,
-                      "Where the data are; starts again from there (default: a new directory "
-                      "that is removed at the end)");
+                      "Data directory; an existing cluster in it is restarted (default: a "
+                      "temporary directory that is removed on exit)");
   command->add_option("--base-port", flags->base_port,
-                      "Nodes listen from this port on, their status pages 100 above (default: any "
-                      "that are free)");
-  command->add_option("--api-version", flags->api_version, "Of the keys: v1, or v2 with keyspaces")
+                      "First of the nodes' consecutive ports; each status port is 100 higher "
+                      "(default: any free ports)");
+  command->add_option("--api-version", flags->api_version, "API version: v1, or v2 for keyspaces")
       ->capture_default_str();
-  command->add_option("--region-bytes", flags->region_bytes, "As for `rutile serve`")
+  command
+      ->add_option("--region-bytes", flags->region_bytes,
+                   "Target region size in bytes, as for `rutile serve`")
       ->capture_default_str();
-  command->add_option("--tidb", flags->tidb, "Also start this tidb-server, for SQL on the cluster");
+  command->add_option("--tidb", flags->tidb,
+                      "Path of a tidb-server binary to start on top of the cluster");
   command->callback([flags, exit_code] { *exit_code = RunPlayground(*flags); });
 }
 

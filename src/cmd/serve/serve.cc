@@ -43,12 +43,13 @@ struct ServeCommand {
   bool allow_unencrypted = false;
 };
 
-// Whoever dials this node must be able to trust it. What heals by itself is only told.
+// Checks that clients and peers can trust this node's certificate at its advertised address. Unless
+// `is_strict` is set, a problem that resolves itself over time is only a warning.
 Status CheckOwnCertificate(const server::ServerOptions& server, bool is_strict) {
   if (server.tls.cert.empty() || server.advertise.empty()) return {};
-  RUTILE_ASSIGN_OR_RETURN(const HostPort dialled, ParseHostPort(server.advertise));
-  Status status =
-      transport::CheckCertificate(server.tls.cert, dialled.host, posix::PosixClock().WallMillis());
+  RUTILE_ASSIGN_OR_RETURN(const HostPort advertised, ParseHostPort(server.advertise));
+  Status status = transport::CheckCertificate(server.tls.cert, advertised.host,
+                                              posix::PosixClock().WallMillis());
   if (status.code() != Code::kUnavailable || is_strict) {
     if (status.ok()) return {};
     return Status(Code::kInvalidArgument, status.message()).WithContext("TLS");
@@ -57,6 +58,7 @@ Status CheckOwnCertificate(const server::ServerOptions& server, bool is_strict) 
   return {};
 }
 
+// Checks that the TLS, secret and encryption key files are usable.
 Status CheckFiles(const server::ServerOptions& server, bool is_strict) {
   if (!server.tls.empty()) {
     RUTILE_RETURN_IF_ERROR(
@@ -70,7 +72,7 @@ Status CheckFiles(const server::ServerOptions& server, bool is_strict) {
   return CheckOwnCertificate(server, is_strict);
 }
 
-// Reports what a start would refuse or warn about, without changing the data directory.
+// Reports what a start would reject or warn about, without changing the data directory.
 Status PreviewStart(FileSystem& files, const server::ServerOptions& options) {
   if (files.Exists(crypto::Keyring::kFileName)) {
     RUTILE_RETURN_IF_ERROR(
@@ -85,7 +87,8 @@ Status PreviewStart(FileSystem& files, const server::ServerOptions& options) {
   return {};
 }
 
-// Signals are taken by the main thread only, in sigwait: no handler, no work in a signal's context.
+// Blocks SIGINT and SIGTERM, so that only the main thread receives them, in sigwait(). No code runs
+// in a signal handler.
 sigset_t BlockSignals() {
   sigset_t signals;
   sigemptyset(&signals);
@@ -95,24 +98,25 @@ sigset_t BlockSignals() {
   return signals;
 }
 
-// What the server asks of this process.
-server::Server::Process ProcessOf(StderrLog& log, const sigset_t& signals) {
+// Returns the callbacks through which the server controls this process.
+server::Server::Process MakeProcessHooks(StderrLog& log, const sigset_t& signals) {
   return {.on_failure =
               [&log](const Status& status) {
-                // Nothing may be written any more, so nothing is torn down: what is on disk is what
-                // counts.
+                // Nothing may be written after a disk failure, so exit without running destructors.
+                // Recovery starts from what is on disk.
                 log.Write(LogLevel::kError, __FILE__, __LINE__,
-                          "the node stops: its disk has failed; nothing that was acknowledged is "
-                          "lost, mend the cause and start it again",
+                          "the node stops: its disk has failed; no acknowledged write is lost, fix "
+                          "the cause and restart the node",
                           {{"error", status.ToString()}});
                 log.Flush();
                 ::_exit(kExitDataFailed);
               },
-          // As if somebody had stopped it.
+          // A removed node shuts down as if an operator had stopped it.
           .on_removed = [] { ::kill(::getpid(), SIGTERM); },
           .on_stale_copy =
               [&log](const Status& status) {
-                log.Write(LogLevel::kError, __FILE__, __LINE__, "the node stops",
+                log.Write(LogLevel::kError, __FILE__, __LINE__,
+                          "the node stops: its data directory is a stale copy",
                           {{"error", std::string(status.message())}});
                 log.Flush();
                 ::_exit(kExitFailed);
@@ -126,25 +130,25 @@ server::Server::Process ProcessOf(StderrLog& log, const sigset_t& signals) {
           .recent_log = [&log] { return log.Recent(); }};
 }
 
-// What is told is all that is done.
-int Say(const std::string& line) {
+// Prints the result of a one-shot command, which fails if the line cannot be written.
+int PrintResult(const std::string& line) {
   PrintLine(line);
   const Status status = FlushOutput();
   return status.ok() ? kExitOk : Fail(status);
 }
 
-int Restore(const server::ServerOptions& server) {
+int RunRestoreIdentity(const server::ServerOptions& server) {
   const Result<node::Identity> identity = server::RestoreIdentity(server);
   if (!identity.ok()) return Fail(identity.status());
-  return Say(server.data + "/IDENTITY is written: node " + identity.value().name + ", store " +
-             ToString(identity.value().store) + "; the node can be started");
+  return PrintResult(server.data + "/IDENTITY is written: node " + identity.value().name +
+                     ", store " + ToString(identity.value().store) + "; the node can be started");
 }
 
-int AcceptCopy(const server::ServerOptions& server) {
+int RunAcceptStaleCopy(const server::ServerOptions& server) {
   const Result<node::Identity> identity = server::AcceptStaleCopy(server);
   if (!identity.ok()) return Fail(identity.status());
-  return Say(server.data + " now counts as the latest directory of node " + identity.value().name +
-             ", although it may lack acknowledged writes");
+  return PrintResult(server.data + " now counts as the latest directory of node " +
+                     identity.value().name + ", although it may lack acknowledged writes");
 }
 
 void PrintListening(const std::string& name, const std::string& address,
@@ -170,12 +174,14 @@ int RunNode(const server::ServerOptions& options, const server::GivenSettings& g
   Logger logger(log, options.log_level);
   std::optional<StderrLog> audit_log;
   if (has_audit_file) audit_log.emplace(clock, audit_file.get());
-  Logger audit(audit_log ? *audit_log : log, LogLevel::kInfo);  // Whatever the level of the other.
-  server::Server::Process process = ProcessOf(log, signals);
+  // The audit log ignores --log-level.
+  Logger audit(audit_log ? *audit_log : log, LogLevel::kInfo);
+  server::Server::Process process = MakeProcessHooks(log, signals);
   process.audit = &audit;
   process.given = given;
   process.parse_settings = ParseSettings;
-  // Scripts wait for this line before they start the next founder, so one that waits prints it too.
+  // Scripts wait for this line before they start the next initial member, so a node that is waiting
+  // for its peers prints it too.
   bool has_printed = false;
   process.on_waiting = [&] {
     if (std::exchange(has_printed, true)) return;
@@ -200,14 +206,15 @@ int RunNode(const server::ServerOptions& options, const server::GivenSettings& g
   int signal = 0;
   sigwait(&signals, &signal);
   RUTILE_LOG(logger, kInfo, "stopping", {"signal", std::to_string(signal)});
-  // A second signal ends the process at once, which is safe: a crash is.
+  // A second signal ends the process immediately. That is safe, because the node tolerates crashes.
   pthread_sigmask(SIG_UNBLOCK, &signals, nullptr);
   server.value()->Stop();
   RUTILE_LOG(logger, kInfo, "stopped");
   return kExitOk;
 }
 
-// Flags, the file, and what the node has last heard of the cluster's settings.
+// Resolves the settings from the flags, the configuration file and the node's stored copy of the
+// cluster settings. Then runs the node, or the one-shot action that the flags select.
 int Serve(ServeCommand* serve, CLI::App& command) {
   server::GivenSettings given{.flags = SettingsGivenTo(command)};
   if (!serve->config.empty()) {
@@ -215,18 +222,18 @@ int Serve(ServeCommand* serve, CLI::App& command) {
     given.file = SettingsGivenTo(command);
   }
   posix::PosixFileSystem files(serve->settings.server.data);
-  const Result<placement::Settings> heard = server::LoadClusterSettings(files);
-  if (!heard.ok()) return Fail(heard.status());
+  const Result<placement::Settings> stored = server::LoadClusterSettings(files);
+  if (!stored.ok()) return Fail(stored.status());
   given.is_stored_access_control_stale =
-      server::LacksSecretForStoredAccessControl(given, heard.value()) &&
+      server::LacksSecretForStoredAccessControl(given, stored.value()) &&
       ClusterHasDisabledAccessControl(files, serve->settings.server.tls);
   const Result<server::ResolvedSettings> resolved =
-      server::Resolve(ParseSettings, given, heard.value());
+      server::Resolve(ParseSettings, given, stored.value());
   if (!resolved.ok()) return Fail(resolved.status());
   server::ServerOptions options = resolved.value().server;
   options.allow_unencrypted = serve->allow_unencrypted;
   if (const Status names = server::CheckNodeNames(options); !names.ok()) {
-    // A node that an earlier release created with such a text must still start.
+    // A node that an earlier release created with such a name must still start.
     const bool is_new = node::LoadIdentity(files).status().code() == Code::kNotFound;
     if (is_new && !serve->restore_identity) return Fail(names);
     std::fprintf(stderr, "warning: %s\n", std::string(names.message()).c_str());
@@ -238,18 +245,20 @@ int Serve(ServeCommand* serve, CLI::App& command) {
       std::fprintf(stderr, "warning: %s\n", warning.c_str());
     }
     if (Status status = PreviewStart(files, options); !status.ok()) return Fail(status);
-    return Say("the configuration is good");
+    return PrintResult("the configuration is good");
   }
-  if (serve->accept_stale_copy) return AcceptCopy(options);
-  return serve->restore_identity ? Restore(options) : RunNode(options, given);
+  if (serve->accept_stale_copy) return RunAcceptStaleCopy(options);
+  return serve->restore_identity ? RunRestoreIdentity(options) : RunNode(options, given);
 }
 
 ServeCommand& AddServeCommand(CLI::App* command, int* exit_code) {
   const auto serve = std::make_shared<ServeCommand>();
-  command->add_option("--config", serve->config, "TOML file; its keys are these options' names");
+  command->add_option(
+      "--config", serve->config,
+      "TOML configuration file whose keys are these option names without the leading dashes");
   AddSettings(command, &serve->settings);
   command->add_flag("--allow-unencrypted", serve->allow_unencrypted,
-                    "Let a new node without --encryption-key-file join an encrypted cluster");
+                    "Allow a new node without --encryption-key-file to join an encrypted cluster");
   command->callback([serve, command, exit_code] { *exit_code = Serve(serve.get(), *command); });
   return *serve;
 }
@@ -257,19 +266,21 @@ ServeCommand& AddServeCommand(CLI::App* command, int* exit_code) {
 }  // namespace
 
 void AddServe(CLI::App& app, int* exit_code) {
-  CLI::App* command = app.add_subcommand("serve", "Run one node");
+  CLI::App* command = app.add_subcommand("serve", "Run a node");
   ServeCommand& serve = AddServeCommand(command, exit_code);
-  command->add_flag("--check-config", serve.check_config, "Check the configuration and exit");
+  command->add_flag("--check-config", serve.check_config, "Validate the configuration and exit");
   command->add_flag("--restore-identity", serve.restore_identity,
-                    "Write the file IDENTITY that the data directory has lost, and exit");
+                    "Recreate the data directory's lost IDENTITY file and exit");
   command
       ->add_flag("--accept-stale-copy", serve.accept_stale_copy,
-                 "Let the node run on an older copy of its data directory, and exit")
+                 "Mark an outdated copy of the data directory as current and exit; may lose "
+                 "acknowledged writes")
       ->excludes("--restore-identity");
 }
 
 void AddConfigCheck(CLI::App& config, int* exit_code) {
-  CLI::App* command = config.add_subcommand("check", "Whether a node could start with these");
+  CLI::App* command = config.add_subcommand(
+      "check", "Validate a node's flags and configuration file without starting it");
   AddServeCommand(command, exit_code).check_config = true;
 }
 

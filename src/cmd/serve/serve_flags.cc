@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <cctype>
 #include <map>
+#include <memory>
 
 #include "base/host_port.h"
 #include "env/posix/cpu_limit.h"
@@ -23,54 +24,58 @@ Result<LogLevel> ParseLevel(const std::string& name) {
     if (std::ranges::equal(ToString(level), name, {}, upper, upper)) return level;
   }
   return Status(Code::kInvalidArgument,
-                "--log-level " + name + ": there are debug, info, warn and error");
+                "--log-level " + name + ": the levels are debug, info, warn and error");
 }
 
-// The lease and the time in which votes are refused follow from the election timeout, which is the
-// one thing an operator has an opinion on.
-void SetTimes(std::int64_t election_timeout_ms, store::ReplicaOptions* replica) {
+// Derives the tick, the lease and the period in which followers reject votes from the election
+// timeout, which is the only one of them that an operator sets.
+void SetRaftTimeouts(std::int64_t election_timeout_ms, store::ReplicaOptions* replica) {
   replica->tick = Milliseconds(election_timeout_ms) / replica->election_ticks;
   replica->vote_refusal = Milliseconds(election_timeout_ms) * 9 / 10;
   replica->lease = Milliseconds(election_timeout_ms) * 8 / 10;
 }
 
-// The largest write must find room beside others, or it would be refused for ever.
-std::size_t LeastLogMemory(const store::ReplicaOptions& replica) {
+// The largest write must fit alongside other writes, or it would be rejected forever.
+std::size_t MinLogMemory(const store::ReplicaOptions& replica) {
   return 4 * replica.max_entry_bytes;
 }
 
 Status CheckLogMemory(const store::ReplicaOptions& replica) {
-  const std::size_t least = LeastLogMemory(replica);
-  if (replica.log_memory_bytes >= least) return {};
+  const std::size_t minimum = MinLogMemory(replica);
+  if (replica.log_memory_bytes >= minimum) return {};
   return Status(
       Code::kInvalidArgument,
-      fmt::format("--log-memory-bytes {}: at least four times --max-entry-bytes, which is {}",
-                  replica.log_memory_bytes, least));
+      fmt::format(
+          "--log-memory-bytes {}: must be at least four times --max-entry-bytes, that is {}",
+          replica.log_memory_bytes, minimum));
 }
 
-// Before anything is made on disk. Empty means that there is a default.
+// Checks the syntax of an address before anything is created on disk. An empty address selects the
+// default.
 Status CheckAddress(const char* flag, const std::string& address) {
   if (address.empty()) return {};
   return ParseHostPort(address).status().WithContext(flag);
 }
 
-// An address to bind on every interface, or on any port, which nobody can dial from elsewhere.
+// Returns true for an address that binds all interfaces or any port, which other hosts cannot dial.
 bool IsWildcard(const HostPort& address) {
   const std::string& host = address.host;
   return host == "0.0.0.0" || host == "::" || host == "*" || host == "0" || address.port == 0;
 }
 
 Status CheckAdvertised(const std::string& flag, const std::string& address) {
-  RUTILE_ASSIGN_OR_RETURN(const HostPort parts, ParseHostPort(address));
-  if (IsWildcard(parts)) {
-    return Status(Code::kInvalidArgument, flag + " " + address +
-                                              ": clients and peers cannot dial that; name a host "
-                                              "and port by which they reach this node");
+  RUTILE_ASSIGN_OR_RETURN(const HostPort parsed, ParseHostPort(address));
+  if (IsWildcard(parsed)) {
+    return Status(Code::kInvalidArgument,
+                  flag + " " + address +
+                      ": clients and peers cannot dial a wildcard address; give a host and port at "
+                      "which they can reach this node");
   }
   return {};
 }
 
-// What clients and peers are told to dial must be something that they can.
+// Fills in the default listen and advertise addresses, and checks that the advertised ones can be
+// dialed. `cluster` is null for a standalone node.
 Status CompleteAddresses(const node::ClusterSpec* cluster, server::ServerOptions* server) {
   if (!server->advertise.empty()) {
     RUTILE_RETURN_IF_ERROR(CheckAddress("--advertise", server->advertise));
@@ -83,8 +88,8 @@ Status CompleteAddresses(const node::ClusterSpec* cluster, server::ServerOptions
     if (IsWildcard(listen)) {
       return Status(Code::kInvalidArgument,
                     "--listen " + server->listen +
-                        ": clients cannot dial that; give the address by which they reach this "
-                        "node with --advertise host:port");
+                        ": clients cannot dial a wildcard address; give the address at which they "
+                        "can reach this node with --advertise host:port");
     }
     server->advertise = server->listen;
     return {};
@@ -95,7 +100,7 @@ Status CompleteAddresses(const node::ClusterSpec* cluster, server::ServerOptions
   const std::string& listed = cluster->Find(server->name)->address;
   if (!server->advertise.empty() && server->advertise != listed) {
     return Status(Code::kInvalidArgument, "--advertise " + server->advertise +
-                                              ": --cluster has this node at " + listed +
+                                              ": --cluster lists this node at " + listed +
                                               ", which is what clients and peers dial");
   }
   server->advertise = listed;
@@ -103,43 +108,44 @@ Status CompleteAddresses(const node::ClusterSpec* cluster, server::ServerOptions
   return {};
 }
 
-// One port cannot serve both.
+// The client port and the status port must differ.
 Status CheckPorts(const server::ServerOptions& server) {
   if (server.listen.empty() || server.listen != server.status_listen) return {};
-  return Status(Code::kInvalidArgument, "--status-listen " + server.status_listen +
-                                            ": --listen has this address; give another port");
+  return Status(Code::kInvalidArgument,
+                "--status-listen " + server.status_listen +
+                    ": --listen already uses this address; give another port");
 }
 
-Status SetWatchfulness(ServeFlags* flags) {
+Status ParseLoggingAndAccessControl(ServeFlags* flags) {
   server::ServerOptions& server = flags->server;
   RUTILE_ASSIGN_OR_RETURN(server.log_level, ParseLevel(flags->log_level));
   server.slow_request = Milliseconds(flags->slow_request_ms);
   const std::map<std::string, rpc::AccessControl> modes = {{"off", rpc::AccessControl::kOff},
                                                            {"audit", rpc::AccessControl::kAudit},
                                                            {"on", rpc::AccessControl::kOn}};
-  const std::string said = "--access-control " + flags->access_control;
+  const std::string flag_text = "--access-control " + flags->access_control;
   const auto mode = modes.find(flags->access_control);
   if (mode == modes.end()) {
-    return Status(Code::kInvalidArgument, said + ": there are off, audit and on");
+    return Status(Code::kInvalidArgument, flag_text + ": the modes are off, audit and on");
   }
   server.access_control = mode->second;
   if (mode->second == rpc::AccessControl::kOff || !server.secret_file.empty()) return {};
-  return Status(Code::kInvalidArgument,
-                said + ": nodes know each other by a secret; give each the same --secret-file");
+  return Status(Code::kInvalidArgument, flag_text +
+                                            ": nodes authenticate each other with a shared secret; "
+                                            "give every node the same --secret-file");
 }
 
-// So that a node lives where there is little. A quarter of the memory is for what is read, a
-// quarter at most for the log, a fifth at most for writes that are not in files yet (six buffers).
-// Queries may take another quarter.
-// The rest is for connections, and for the system, which keeps files in memory, too.
-void FitMemory(std::uint64_t memory, server::ServerOptions* server) {
+// Scales the memory defaults to the machine, so that a node also runs with little memory. The block
+// cache and coprocessor queries get a quarter each, the Raft log at most a quarter, and the six
+// memtables together at most a fifth. The rest is for connections and the OS page cache.
+void SetMemoryDefaults(std::uint64_t memory, server::ServerOptions* server) {
   server->block_cache_bytes = memory / 4;
   server->query_memory_bytes = memory / 4;
   server->write_buffer_bytes = std::min(server->write_buffer_bytes, memory / 32);
   server->replica.log_memory_bytes = std::min(server->replica.log_memory_bytes, memory / 4);
 }
 
-// Reads into a setting that can change while the node runs.
+// Registers an option for a setting that can change while the node runs.
 template <class T>
 CLI::Option* AddLive(CLI::App* serve, const char* name, Live<T>* setting, const char* help) {
   return serve
@@ -149,117 +155,124 @@ CLI::Option* AddLive(CLI::App* serve, const char* name, Live<T>* setting, const 
 }
 
 void AddLimits(CLI::App* serve, server::ServerOptions* server) {
-  FitMemory(posix::MemoryLimit(), server);
+  SetMemoryDefaults(posix::MemoryLimit(), server);
   serve
       ->add_option("--block-cache-bytes", server->block_cache_bytes,
-                   "Of the key-value engine; a quarter of the memory if not given")
+                   "Size of the storage engine's block cache (default: a quarter of the memory)")
       ->check(CLI::NonNegativeNumber)
       ->capture_default_str();
-  AddLive(serve, "--max-key-bytes", &server->raw.max_key_bytes, "Longest key")
+  AddLive(serve, "--max-key-bytes", &server->raw.max_key_bytes, "Maximum size of a key")
       ->check(CLI::NonNegativeNumber);
-  AddLive(serve, "--max-value-bytes", &server->raw.max_value_bytes, "Longest value")
+  AddLive(serve, "--max-value-bytes", &server->raw.max_value_bytes, "Maximum size of a value")
       ->check(CLI::NonNegativeNumber);
   serve
       ->add_option("--max-entry-bytes", server->replica.max_entry_bytes,
-                   "Most that one request may write")
+                   "Maximum size of a Raft log entry, which limits how much one request can write")
       ->check(CLI::NonNegativeNumber)
       ->capture_default_str();
   serve
       ->add_option("--log-memory-bytes", server->replica.log_memory_bytes,
-                   "What the log may hold in memory, of all regions together; less than 256 MiB "
-                   "if not given and a quarter of the memory is less")
+                   "Memory limit for the Raft log entries of all regions (default: 256 MiB or a "
+                   "quarter of the memory, whichever is less)")
       ->check(CLI::NonNegativeNumber)
       ->capture_default_str();
   serve
-      ->add_option("--log-streams", server->log_streams,
-                   "Streams of the log, each with a thread and a directory: wal, wal.1, ... Links "
-                   "or mounts put them on disks of their own. Regions are spread over them")
+      ->add_option(
+          "--log-streams", server->log_streams,
+          "Number of Raft log streams over which regions are distributed. Each has its own thread "
+          "and directory (wal, wal.1, ...), which a symlink or mount can put on a separate disk")
       ->check(CLI::Range(1, 16))
       ->capture_default_str();
   serve
       ->add_option("--log-compress-from-bytes", server->log.compress_from_bytes,
-                   "Entries of a region that are this large together are compressed; 0: none")
+                   "Compress a region's batch of Raft log entries if it is at least this large; 0 "
+                   "disables compression")
       ->check(CLI::NonNegativeNumber)
       ->capture_default_str();
-  AddLive(serve, "--max-scan-limit", &server->raw.max_scan_limit, "Most pairs of one scan")
+  AddLive(serve, "--max-scan-limit", &server->raw.max_scan_limit,
+          "Maximum number of pairs that one scan request may ask for")
       ->check(CLI::NonNegativeNumber);
   serve
-      ->add_option(
-          "--memory-locks-bytes", server->memory_locks_bytes,
-          "Pessimistic locks of a region that its leader keeps in memory alone; what has no "
-          "room goes through the log (0: all do)")
+      ->add_option("--memory-locks-bytes", server->memory_locks_bytes,
+                   "Memory limit per region for in-memory pessimistic locks on the leader. Locks "
+                   "beyond it are written through Raft; 0 disables in-memory locks")
       ->check(CLI::NonNegativeNumber)
       ->capture_default_str();
   serve
       ->add_option("--region-bytes", server->region_bytes,
-                   "A region with half as much again is split into parts of about this size (0: it "
-                   "is not)")
+                   "Target region size. A region that reaches 1.5 times this size is split; 0 "
+                   "disables automatic splits and merges")
       ->check(CLI::NonNegativeNumber)
       ->capture_default_str();
   serve
       ->add_option("--disk-reserve-bytes", server->replica.disk_reserve_bytes,
-                   "Writes that need space are refused while the disk has less left")
+                   "Disk space reserved for flushes and compactions. Writes that add data are "
+                   "rejected while less is free")
       ->check(CLI::NonNegativeNumber)
       ->capture_default_str();
 }
 
-void AddGarbageOptions(CLI::App& serve, ServeFlags& flags) {
+void AddGcOptions(CLI::App& serve, ServeFlags& flags) {
   serve
       .add_option("--gc-interval-ms", flags.gc_interval_ms,
-                  "How often it is decided how far old versions may be removed, by the node that "
-                  "leads placement (0: this node does not)")
+                  "Interval at which this node advances the GC safe point while it is the "
+                  "placement leader; 0 disables GC rounds on this node")
       ->capture_default_str();
   serve
       .add_option("--gc-life-ms", flags.gc_life_ms,
-                  "For how long versions of transactional keys are kept that were overwritten")
+                  "GC life time: how long old MVCC versions are kept. Transactions that run longer "
+                  "must be retried")
       ->capture_default_str();
 }
 
 void AddTlsOptions(CLI::App& serve, client::TlsFiles& tls) {
-  serve.add_option("--tls-cert", tls.cert,
-                   "This node's certificate and what signs it (PEM): connections of clients and "
-                   "between nodes are encrypted");
-  serve.add_option("--tls-key", tls.key, "The key to it (PEM)");
+  serve.add_option(
+      "--tls-cert", tls.cert,
+      "This node's certificate chain (PEM); enables TLS for client and peer connections");
+  serve.add_option("--tls-key", tls.key, "Private key (PEM) of this node's certificate");
   serve.add_option("--tls-ca", tls.ca,
-                   "Who may sign the certificates of other nodes and of clients (PEM), who have to "
-                   "show one then");
+                   "CA certificates (PEM) for verifying clients and peers; enables mutual TLS");
 }
 
 void AddClusterOptions(CLI::App& serve, ServeFlags& flags) {
   server::ServerOptions& server = flags.server;
-  serve.add_option("--cluster", server.cluster,
-                   "All nodes of the cluster: name=host:port,... (default: this node alone)");
+  serve.add_option(
+      "--cluster", server.cluster,
+      "Initial members of the cluster as name=host:port,... (default: a single-node cluster)");
   serve.add_option("--join", server.join,
-                   "host:port of any node of a cluster that this one is to be in. It gets a name "
-                   "there, unless it has one, and its share of the data");
+                   "Join an existing cluster through the node at this host:port. The cluster "
+                   "assigns a name unless --name is given, and rebalances data onto this node");
   serve.add_option("--zone", server.zone,
-                   "Where this node is. Replicas of a region are kept in different zones");
+                   "Failure domain of this node, such as a rack or an availability zone. A "
+                   "region's replicas are placed in different zones where possible");
   serve.add_option("--cluster-token", server.cluster_token,
-                   "Tells clusters with the same list apart");
+                   "Token that distinguishes clusters with the same --cluster list");
   serve
       .add_option("--replicas", server.replicas,
-                  "On how many nodes, the first by name, the keys begin (default: all)")
+                  "Replicas per region in a new cluster, initially on the first nodes by name "
+                  "(default: the number of nodes in --cluster, but at least 3). Use `rutile node "
+                  "replicas` to change it later")
       ->check(CLI::PositiveNumber);
   flags.api =
       serve
-          .add_option(
-              "--api-version", flags.api_version,
-              "Of the keys that the cluster holds, chosen when it begins: v1 (any bytes) or v2 "
-              "(keyspaces, raw and transactional)")
+          .add_option("--api-version", flags.api_version,
+                      "API version, fixed when the cluster is created: v1 (keys are arbitrary "
+                      "bytes) or v2 (keyspaces, with separate raw and transactional keys)")
           ->capture_default_str();
   serve
       .add_option("--merge-after-seconds", flags.merge_after_seconds,
-                  "Small neighboring regions merge when neither was split for so long; 0: never")
+                  "Time after a split before small adjacent regions may merge; 0 disables merging")
       ->capture_default_str();
   serve
       .add_option("--replace-after-seconds", flags.replace_after_seconds,
-                  "What a node has is made anew on others when it was silent for so long")
+                  "Time after which an unreachable node is considered down and its regions are "
+                  "re-replicated to other nodes")
       ->check(CLI::PositiveNumber)
       ->capture_default_str();
   serve
       .add_option("--cluster-version", server.cluster_version,
-                  "Highest version of the cluster that this node takes part in. A lower one keeps "
-                  "the way back to an earlier program open")
+                  "Highest cluster version that this node allows. Hold it at the previous version "
+                  "during an upgrade to keep a downgrade possible")
       ->check(CLI::Range(placement::cluster_version::kFirst, placement::cluster_version::kNewest))
       ->capture_default_str();
 }
@@ -267,55 +280,71 @@ void AddClusterOptions(CLI::App& serve, ServeFlags& flags) {
 void AddSecurityOptions(CLI::App& serve, ServeFlags& flags) {
   serve
       .add_option("--access-control", flags.access_control,
-                  "off: who connects may do everything. on: users have the rights of their roles "
-                  "(`rutile access`). audit: logs what would be refused")
+                  "Access control mode: off (every client has full access), on (enforce the roles "
+                  "from `rutile access`) or audit (only log requests that would be denied)")
       ->capture_default_str();
   serve.add_option("--secret-file", flags.server.secret_file,
-                   "The secret by which nodes know each other, the same on all. Who has it may do "
-                   "everything");
-  serve.add_option("--audit-log", flags.server.audit_log,
-                   "File for what is refused, and for administration (default: the node's log)");
+                   "File with the shared secret by which nodes authenticate each other. It must be "
+                   "the same on all nodes and grants full access");
+  serve.add_option(
+      "--audit-log", flags.server.audit_log,
+      "File for the audit log of denied and administrative requests (default: the node's log)");
   serve.add_option("--encryption-key-file", flags.server.encryption_key_file,
-                   "Encrypts the data directory, from its first start on. A new first line in the "
-                   "file rotates the key");
+                   "File with the master keys for encryption at rest, which must be enabled at the "
+                   "node's first start. Add a new key as the first line to rotate");
 }
 
-void AddExperiments(CLI::App* serve, server::ServerOptions& server) {
+void AddExperimentalOptions(CLI::App* serve, server::ServerOptions& server) {
   serve
-      ->add_option(
-          "--quiet-groups", server.replica.quiet_groups,
-          "Regions with nothing to do send nothing; one beat a pair of nodes watches over all")
+      ->add_option("--quiet-groups,--hibernate-regions", server.replica.hibernate_regions,
+                   "Hibernate idle regions, so that store heartbeats replace their Raft heartbeats")
       ->capture_default_str()
-      ->group(kExperiments);
+      ->group(kExperimentalGroup);
   serve
       ->add_option("--apply-before-durable", server.replica.apply_before_durable,
-                   "A leader applies what a quorum has before its own disk has it")
+                   "Let a leader apply committed entries before it has persisted them itself")
       ->capture_default_str()
-      ->group(kExperiments);
+      ->group(kExperimentalGroup);
   serve
-      ->add_option("--kept-log-entries", server.replica.kept_log_entries,
-                   "A replica further behind than this is sent a snapshot instead of the log")
+      ->add_option(
+          "--kept-log-entries", server.replica.kept_log_entries,
+          "Send a snapshot instead of the log to a replica that lags by more entries than this")
       ->check(CLI::NonNegativeNumber)
       ->capture_default_str()
-      ->group(kExperiments);
+      ->group(kExperimentalGroup);
   serve
       ->add_option("--query-memory-bytes", server.query_memory_bytes,
-                   "Memory for all coprocessor queries; a quarter of the memory if not given")
+                   "Memory limit for all coprocessor queries (default: a quarter of the memory)")
       ->check(CLI::NonNegativeNumber)
       ->capture_default_str()
-      ->group(kExperiments);
-  server.processors = posix::ProcessorLimit();
+      ->group(kExperimentalGroup);
+  server.cpus = posix::CpuLimit();
   serve
-      ->add_option("--processors", server.processors,
-                   "Starts threads as if the machine, or its control group, had so many")
+      ->add_option(
+          "--processors,--cpus", server.cpus,
+          "Number of CPUs to size the thread pools for (default: those of the machine or cgroup)")
       ->check(CLI::PositiveNumber)
       ->capture_default_str()
-      ->group(kExperiments);
+      ->group(kExperimentalGroup);
 }
 
-void AddRangesToHelp(CLI::App* serve) {
+// Lists each option under its first name alone, which is also its name as a setting. Scripts read
+// these names from the help.
+class FirstNameFormatter final : public CLI::Formatter {
+ public:
+  std::string make_option_name(const CLI::Option* option, bool is_positional) const override {
+    if (option->get_lnames().size() > 1) return option->get_name();
+    return CLI::Formatter::make_option_name(option, is_positional);
+  }
+};
+
+void AddAliasesAndRangesToHelp(CLI::App* serve) {
+  serve->formatter(std::make_shared<FirstNameFormatter>());
   const std::uint64_t memory = posix::MemoryLimit();
   for (CLI::Option* option : serve->get_options()) {
+    if (const std::vector<std::string>& names = option->get_lnames(); names.size() > 1) {
+      option->description(fmt::format("{}. Alias: --{}", option->get_description(), names[1]));
+    }
     if (const auto range = server::FindSettingRange(option->get_single_name(), memory)) {
       option->description(option->get_description() + ". Range: " + range->ToString());
     }
@@ -331,76 +360,82 @@ void AddSettings(CLI::App* serve, ServeFlags* flags) {
   flags->name =
       serve->add_option("--name", server.name, "Name of this node")->capture_default_str();
   serve->add_option("--listen", server.listen,
-                    "host:port for clients and peers (default: this node's address in --cluster, "
-                    "or 127.0.0.1:20160)");
+                    "Address (host:port) to listen on for clients and peers (default: the "
+                    "advertised address with --cluster or --join, otherwise 127.0.0.1:20160)");
   serve->add_option("--advertise", server.advertise,
-                    "host:port by which clients reach a node on its own (default: --listen)");
+                    "Address (host:port) at which clients and peers reach this node (default: its "
+                    "address in --cluster, or --listen, or with --join the local address that "
+                    "reaches the cluster, with port 20160)");
   serve->add_option("--status-listen", server.status_listen,
-                    "host:port of the status page and metrics over HTTP (default: none)");
+                    "Address (host:port) of the HTTP status page and metrics (default: disabled)");
   serve->add_option("--data", server.data, "Data directory")->capture_default_str();
   AddClusterOptions(*serve, *flags);
   AddTlsOptions(*serve, server.tls);
   AddSecurityOptions(*serve, *flags);
-  serve->add_option("--log-level", flags->log_level, "debug, info, warn or error")
+  serve
+      ->add_option("--log-level", flags->log_level,
+                   "Level of the node's text log: debug, info, warn or error")
       ->capture_default_str();
   serve
       ->add_option("--slow-request-ms", flags->slow_request_ms,
-                   "A request that takes longer is logged with its stages; 0: none is")
+                   "Log requests that take longer than this, with the time of each stage; 0 "
+                   "disables the slow log")
       ->capture_default_str();
   serve
       ->add_option("--election-timeout-ms", flags->election_timeout_ms,
-                   "A leader silent for this long is replaced")
+                   "Raft election timeout, which also determines the heartbeat interval and the "
+                   "leader lease")
       ->capture_default_str();
   serve
       ->add_option("--lease-reads", server.replica.lease_reads,
-                   "Serve reads under the leader's lease (false: ask a quorum every time)")
+                   "Serve reads under the leader lease; if false, every read confirms leadership "
+                   "with a quorum")
       ->capture_default_str();
   serve
-      ->add_option(
-          "--late-log-ms", flags->late_log_ms,
-          "While a write to this node's log waits for so long, others lead (0: it does not "
-          "mind)")
+      ->add_option("--late-log-ms,--slow-log-write-ms", flags->late_log_ms,
+                   "Transfer leaders away when a Raft log write stalls for this long; 0 disables "
+                   "this and stalled-disk detection")
       ->capture_default_str();
-  AddGarbageOptions(*serve, *flags);
+  AddGcOptions(*serve, *flags);
   AddLimits(serve, &server);
   flags->log_memory = serve->get_option("--log-memory-bytes");
   AddLive(serve, "--allow-empty-values", &server.raw.allow_empty_values,
-          "Accept values without a byte");
-  AddExperiments(serve, server);
-  AddRangesToHelp(serve);
+          "Accept raw writes with an empty value");
+  AddExperimentalOptions(serve, server);
+  AddAliasesAndRangesToHelp(serve);
 }
 
-Status Complete(ServeFlags* flags) {
-  RUTILE_RETURN_IF_ERROR(SetWatchfulness(flags));
-  SetTimes(flags->election_timeout_ms, &flags->server.replica);
+Status CompleteServerOptions(ServeFlags* flags) {
+  RUTILE_RETURN_IF_ERROR(ParseLoggingAndAccessControl(flags));
+  SetRaftTimeouts(flags->election_timeout_ms, &flags->server.replica);
   if (Result<codec::ApiVersion> api = codec::ParseApiVersion(flags->api_version); api.ok()) {
     flags->server.api = api.value();
   } else {
     return api.status().WithContext("--api-version");
   }
-  flags->server.replica.late_log = Milliseconds(flags->late_log_ms);
+  flags->server.replica.slow_log_threshold = Milliseconds(flags->late_log_ms);
   flags->server.replace_after = Seconds(flags->replace_after_seconds);
   flags->server.merge_after = Seconds(flags->merge_after_seconds);
   server::ServerOptions& server = flags->server;
   server.gc_interval = Milliseconds(flags->gc_interval_ms);
-  server.gc_life = Milliseconds(flags->gc_life_ms);
+  server.gc_life_time = Milliseconds(flags->gc_life_ms);
   if (flags->log_memory->empty()) {
     server.replica.log_memory_bytes =
-        std::max(server.replica.log_memory_bytes, LeastLogMemory(server.replica));
+        std::max(server.replica.log_memory_bytes, MinLogMemory(server.replica));
   }
   RUTILE_RETURN_IF_ERROR(CheckLogMemory(server.replica));
-  if (server.data.empty()) return Status(Code::kInvalidArgument, "--data: no directory is named");
+  if (server.data.empty()) return Status(Code::kInvalidArgument, "--data: no directory given");
   RUTILE_RETURN_IF_ERROR(CheckAddress("--listen", server.listen));
   RUTILE_RETURN_IF_ERROR(CheckAddress("--status-listen", server.status_listen));
   RUTILE_RETURN_IF_ERROR(CheckPorts(server));
   server.is_api_given = !flags->api->empty();
   if (!server.join.empty() && !server.cluster.empty()) {
-    return Status(
-        Code::kInvalidArgument,
-        "--join: with --cluster a new cluster begins; a node that joins one needs no list");
+    return Status(Code::kInvalidArgument,
+                  "--join cannot be combined with --cluster, which creates a new cluster; a "
+                  "joining node needs no member list");
   }
   RUTILE_RETURN_IF_ERROR(CheckAddress("--join", server.join));
-  if (!server.join.empty() || (server.cluster.empty() && server::RemembersOthers(server.data))) {
+  if (!server.join.empty() || (server.cluster.empty() && server::HasKnownPeers(server.data))) {
     if (flags->name->empty()) server.name.clear();
     if (server.advertise.empty()) return {};
     RUTILE_RETURN_IF_ERROR(CheckAddress("--advertise", server.advertise));

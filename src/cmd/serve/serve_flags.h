@@ -13,10 +13,11 @@ class Option;
 
 namespace rutile::cmd {
 
-// The group of options that are no settings: switches that benchmarks and tests turn.
-inline constexpr const char* kExperiments = "For experiments";
+// The help group of the options for benchmarks and tests. They do not count as settings.
+inline constexpr const char* kExperimentalGroup = "Experimental options";
 
-// The settings of a node as they are written.
+// A node's settings as parsed from the command line. Options that need no conversion are parsed
+// directly into `server`.
 struct ServeFlags {
   server::ServerOptions server = {};
   std::string log_level = "info";
@@ -27,17 +28,19 @@ struct ServeFlags {
   std::uint32_t replace_after_seconds = 600;
   std::uint32_t merge_after_seconds = 3600;
   std::int64_t gc_interval_ms = 600'000;
-  std::int64_t gc_life_ms = server::kUsualGcLifeMillis;
+  std::int64_t gc_life_ms = server::kDefaultGcLifeMillis;
   std::string api_version = "v1";
+  // These options are kept in order to tell whether the user gave them explicitly.
   const CLI::Option* log_memory = nullptr;
   const CLI::Option* name = nullptr;
   const CLI::Option* api = nullptr;
 };
 
-// An option for each, with defaults that fit this machine.
+// Registers an option for each setting, with defaults that fit this machine.
 void AddSettings(CLI::App* serve, ServeFlags* flags);
-// Holds them against each other, and fills in `flags->server`. Opens none of the files they name.
-// Requires that each number has been fitted to its SettingRange.
-Status Complete(ServeFlags* flags);
+// Validates the settings against each other and fills in `flags->server`. It opens none of the
+// files that they name.
+// REQUIRES: each number has been fitted to its SettingRange.
+Status CompleteServerOptions(ServeFlags* flags);
 
 }  // namespace rutile::cmd

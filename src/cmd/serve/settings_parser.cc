@@ -12,7 +12,7 @@
 namespace rutile::cmd {
 namespace {
 
-// The options of a node, without a command line.
+// A fresh set of `rutile serve` options with their default values.
 struct BlankOptions {
   BlankOptions() {
     app.set_help_flag();
@@ -36,16 +36,18 @@ server::Setting DefaultOf(const CLI::Option& option) {
   return setting;
 }
 
-void Choose(const server::GivenSettings& given, const server::GivenSettings::Values& stored,
-            server::Setting* setting) {
-  const auto take = [setting](const std::string& value, const char* origin) {
+// Sets the value and origin of `setting`. A flag overrides the file, which overrides the value
+// stored for the cluster.
+void ChooseValue(const server::GivenSettings& given, const server::GivenSettings::Values& stored,
+                 server::Setting* setting) {
+  const auto assign = [setting](const std::string& value, const char* origin) {
     setting->value = value;
     setting->origin = origin;
   };
   const std::string& name = setting->name;
-  if (given.flags.contains(name)) return take(given.flags.at(name), "flag");
-  if (given.file.contains(name)) return take(given.file.at(name), "file");
-  if (stored.contains(name)) take(stored.at(name), "cluster");
+  if (given.flags.contains(name)) return assign(given.flags.at(name), "flag");
+  if (given.file.contains(name)) return assign(given.file.at(name), "file");
+  if (stored.contains(name)) assign(stored.at(name), "cluster");
 }
 
 // Fits `setting` to its range and passes it to `option`.
@@ -67,7 +69,8 @@ Status ApplySetting(server::Setting* setting, CLI::Option* option,
 }
 
 // A node's own log-memory-bytes may rely on a small max-entry-bytes that was set for the cluster.
-// When that is unset or ignored, the default shrinks to fit, so that the node still starts.
+// If that setting is later unset or ignored, this lowers the default of max-entry-bytes to fit, so
+// that the node still starts.
 void FitDefaultEntryLimit(store::ReplicaOptions* replica, server::ResolvedSettings* resolved) {
   server::Setting& entry =
       *std::ranges::find(resolved->all, "max-entry-bytes", &server::Setting::name);
@@ -88,16 +91,16 @@ Result<server::ResolvedSettings> ParseSettings(const server::GivenSettings& give
   server::ResolvedSettings resolved;
   for (CLI::Option* option : blank.app.get_options()) {
     server::Setting setting = DefaultOf(*option);
-    Choose(given, stored, &setting);
+    ChooseValue(given, stored, &setting);
     if (setting.origin != "default") {
       RUTILE_RETURN_IF_ERROR(ApplySetting(&setting, option, &resolved.warnings));
     }
-    if (option->get_group() != kExperiments) resolved.all.push_back(std::move(setting));
+    if (option->get_group() != kExperimentalGroup) resolved.all.push_back(std::move(setting));
   }
   if (has_history && given.Contains("log-memory-bytes")) {
     FitDefaultEntryLimit(&blank.flags.server.replica, &resolved);
   }
-  RUTILE_RETURN_IF_ERROR(Complete(&blank.flags));
+  RUTILE_RETURN_IF_ERROR(CompleteServerOptions(&blank.flags));
   std::ranges::sort(resolved.all, {}, &server::Setting::name);
   resolved.server = blank.flags.server;
   return resolved;
@@ -107,7 +110,7 @@ std::vector<server::Setting> AllSettings() {
   const BlankOptions blank;
   std::vector<server::Setting> all;
   for (const CLI::Option* option : blank.app.get_options()) {
-    if (option->get_group() != kExperiments) all.push_back(DefaultOf(*option));
+    if (option->get_group() != kExperimentalGroup) all.push_back(DefaultOf(*option));
   }
   std::ranges::sort(all, {}, &server::Setting::name);
   return all;
@@ -116,13 +119,13 @@ std::vector<server::Setting> AllSettings() {
 Result<server::Setting> FindSetting(const std::string& name) {
   std::string word = name.substr(std::min(name.find_first_not_of('-'), name.size()));
   std::ranges::replace(word, '_', '-');
-  std::string alike;
+  std::string similar;
   for (server::Setting& setting : AllSettings()) {
     if (setting.name == word) return std::move(setting);
     if (setting.name.find(word.substr(0, word.find('-'))) == std::string::npos) continue;
-    alike += (alike.empty() ? "; there are " : ", ") + setting.name;
+    similar += (similar.empty() ? "; did you mean " : ", ") + setting.name;
   }
-  return Status(Code::kInvalidArgument, "there is no setting '" + name + "'" + alike +
+  return Status(Code::kInvalidArgument, "there is no setting '" + name + "'" + similar +
                                             "; `rutile config explain` lists all");
 }
 

@@ -13,7 +13,7 @@ class App;
 // The flags of `rutile serve` also define the settings of the configuration file and the cluster.
 namespace rutile::cmd {
 
-// The server::SettingsParser that passes each value to the flag of the same name.
+// Implements server::SettingsParser by passing each value to the flag of the same name.
 Result<server::ResolvedSettings> ParseSettings(const server::GivenSettings& given,
                                                const server::GivenSettings::Values& stored,
                                                bool has_history);

@@ -13,9 +13,9 @@
 namespace rutile::cmd {
 namespace {
 
-bool SaysAccessControlIsDisabled(const Result<std::string>& answer) {
+bool ReportsAccessControlDisabled(const Result<std::string>& reply) {
   GetSettingsResponse response;
-  if (!answer.ok() || !response.ParseFromString(answer.value())) return false;
+  if (!reply.ok() || !response.ParseFromString(reply.value())) return false;
   // A node with an error may know of a setting that it could not apply.
   if (response.error().find("access-control") != std::string::npos) return false;
   for (const NodeSetting& setting : response.settings()) {
@@ -27,13 +27,13 @@ bool SaysAccessControlIsDisabled(const Result<std::string>& answer) {
   return false;
 }
 
-bool AskWhetherAccessControlIsDisabled(const std::vector<std::string>& addresses,
-                                       const client::TlsFiles& tls) {
+bool AnyNodeReportsAccessControlDisabled(const std::vector<std::string>& addresses,
+                                         const client::TlsFiles& tls) {
   const auto session = ClientSession::Open({.endpoints = addresses.front(), .tls = tls});
   if (!session.ok()) return false;
-  const std::vector<Result<std::string>> answers =
+  const std::vector<Result<std::string>> replies =
       session.value()->CallAll(addresses, "/rutile.Operator/GetSettings", "", Seconds(5));
-  return std::ranges::any_of(answers, SaysAccessControlIsDisabled);
+  return std::ranges::any_of(replies, ReportsAccessControlDisabled);
 }
 
 }  // namespace
@@ -45,14 +45,14 @@ bool ClusterHasDisabledAccessControl(FileSystem& files, const client::TlsFiles& 
   addresses.reserve(known.value().nodes.size());
   for (const placement::Member& node : known.value().nodes) addresses.push_back(node.address);
 
-  // The client's thread inherits this mask. It may outlive the call, and must not take the signals
-  // that the server waits for.
+  // The client's thread inherits this signal mask. It may outlive the call and must not receive the
+  // signals that the server waits for.
   sigset_t stop_signals = {};
   sigset_t before = {};
   sigemptyset(&stop_signals);
   for (const int signal : {SIGINT, SIGTERM}) sigaddset(&stop_signals, signal);
   pthread_sigmask(SIG_BLOCK, &stop_signals, &before);
-  const bool is_disabled = AskWhetherAccessControlIsDisabled(addresses, tls);
+  const bool is_disabled = AnyNodeReportsAccessControlDisabled(addresses, tls);
   pthread_sigmask(SIG_SETMASK, &before, nullptr);
   return is_disabled;
 }

@@ -63,7 +63,7 @@ void StderrLog::Run() {
     lock.unlock();
     if (dropped > 0) {
       text += FormatLogLine(clock_.WallMillis(), LogLevel::kWarn, __FILE__, __LINE__,
-                            "log lines were dropped: their file is too slow",
+                            "log lines were dropped because the log output is too slow",
                             {{"lines", std::to_string(dropped)}}) +
               "\n";
     }

@@ -14,20 +14,23 @@
 
 namespace rutile::cmd {
 
-// Writes log lines to stderr or a file, from a thread of its own: whoever logs never waits for a
-// stuck disk or pipe. What does not fit into the queue is dropped and counted in the log itself.
+// A log sink that writes to stderr or a file from a background thread, so that callers never block
+// on a stalled disk or pipe. Lines that do not fit into the bounded queue are dropped, and their
+// number is logged.
+//
+// Thread-safe.
 class StderrLog final : public LogSink {
  public:
-  // Both outlive the sink.
+  // `clock` and `out` must outlive the sink.
   explicit StderrLog(const Clock& clock, std::FILE* out = stderr);
-  // Writes what is queued.
+  // Writes the queued lines before it returns.
   ~StderrLog() override;
 
   void Write(LogLevel level, std::string_view file, int line, std::string_view message,
              std::initializer_list<LogField> fields) override;
-  // Returns when all that was written before is out, or after a second.
+  // Waits until all queued lines are written, for at most one second.
   void Flush();
-  // The last lines, of a quarter of a mebibyte at least.
+  // Returns the most recent lines. At least 256 KiB of them are retained.
   std::string Recent();
 
  private:
@@ -37,12 +40,13 @@ class StderrLog final : public LogSink {
   std::FILE* const out_;
   std::mutex mutex_;
   std::condition_variable changed_;
-  std::string queue_;  // Guarded by mutex_, as is all that follows.
+  // `mutex_` guards the fields from here through `stopping_`.
+  std::string queue_;
   std::string recent_;
-  std::uint64_t dropped_ = 0;
-  bool writing_ = false;
+  std::uint64_t dropped_ = 0;  // The lines dropped since the last report.
+  bool writing_ = false;       // True while the thread writes without holding the lock.
   bool stopping_ = false;
-  std::thread thread_;  // Last: it uses all of the above.
+  std::thread thread_;  // Declared last, because the thread uses all other fields.
 };
 
 }  // namespace rutile::cmd

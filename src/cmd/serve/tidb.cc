@@ -20,13 +20,14 @@
 namespace rutile::cmd {
 namespace {
 
-bool IsProgram(const std::string& path) {
+bool IsExecutable(const std::string& path) {
   std::error_code error;
   return std::filesystem::is_regular_file(path, error) && ::access(path.c_str(), X_OK) == 0;
 }
 
-// Returns the SQL that prepares a TiDB for Rutile. TiDB retries a CREATE RESOURCE GROUP that PD has
-// refused for nine minutes, whatever the error. With resource control off, it refuses at once.
+// Returns the SQL that prepares TiDB for Rutile. If PD rejects a CREATE RESOURCE GROUP, TiDB
+// retries it for nine minutes, whatever the error. With resource control off, TiDB rejects it
+// immediately.
 std::string TidbInitSql(bool any_collation) {
   return cop::PushdownSql(any_collation) +
          "-- Rutile has no resource groups.\n"
@@ -35,18 +36,18 @@ std::string TidbInitSql(bool any_collation) {
 
 }  // namespace
 
-Status LocalTidb::CheckProgram(const std::string& program) {
-  const bool is_path = program.find('/') != std::string::npos;
-  if (is_path && IsProgram(program)) return {};
+Status LocalTidb::CheckBinary(const std::string& binary) {
+  const bool is_path = binary.find('/') != std::string::npos;
+  if (is_path && IsExecutable(binary)) return {};
   const char* search = std::getenv("PATH");
-  std::istringstream folders(is_path || search == nullptr ? "" : search);
-  for (std::string folder; std::getline(folders, folder, ':');) {
-    if (IsProgram(folder.append("/").append(program))) return {};
+  std::istringstream directories(is_path || search == nullptr ? "" : search);
+  for (std::string directory; std::getline(directories, directory, ':');) {
+    if (IsExecutable(directory.append("/").append(binary))) return {};
   }
   return Status(Code::kInvalidArgument,
-                "--tidb " + program + ": there is no such program" +
+                "--tidb " + binary + ": there is no such program" +
                     (is_path ? "" : " on the PATH") +
-                    "; name a tidb-server (docs/tidb.md says how to get one)");
+                    "; pass the path of a tidb-server (see docs/tidb.md for how to get one)");
 }
 
 Result<std::vector<std::string>> LocalTidb::Prepare(const std::string& endpoints) const {
@@ -54,7 +55,7 @@ Result<std::vector<std::string>> LocalTidb::Prepare(const std::string& endpoints
   if (std::ofstream out(sql); !(out << TidbInitSql(/*any_collation=*/false)).flush()) {
     return Status(Code::kIoError, sql + ": cannot be written");
   }
-  return std::vector<std::string>{program,
+  return std::vector<std::string>{binary,
                                   "--store=tikv",
                                   "--path=" + endpoints,
                                   "--host=127.0.0.1",
@@ -69,8 +70,8 @@ Result<std::vector<std::string>> LocalTidb::Prepare(const std::string& endpoints
 bool LocalTidb::IsReady() const {
   const int fd = ::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
   if (fd < 0) return false;
-  const timeval patience{.tv_sec = 1, .tv_usec = 0};
-  ::setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &patience, sizeof patience);
+  const timeval timeout{.tv_sec = 1, .tv_usec = 0};
+  ::setsockopt(fd, SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof timeout);
   sockaddr_in address{};
   address.sin_family = AF_INET;
   address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
@@ -84,18 +85,20 @@ bool LocalTidb::IsReady() const {
 
 void AddTidbSql(CLI::App& app, int* exit_code) {
   CLI::App* command = app.add_subcommand(
-      "tidb-sql", "Print the SQL that tells TiDB what not to push down; for --initialize-sql-file");
+      "tidb-sql",
+      "Print the SQL that disables unsupported pushdown in TiDB, for its --initialize-sql-file");
   struct Flags {
     bool any_collation = false;
     bool served = false;
   };
   auto flags = std::make_shared<Flags>();
   command->add_flag("--any-collation", flags->any_collation,
-                    "Have TiDB compare all texts: slower, but columns may have any collation");
-  command->add_flag("--served", flags->served, "List the functions that Rutile computes instead");
+                    "Keep all string comparisons in TiDB: slower, but supports every collation");
+  command->add_flag("--served", flags->served,
+                    "List the function signatures that Rutile supports instead");
   command->callback([flags, exit_code] {
     const std::string text =
-        flags->served ? cop::ServedSignatures() : TidbInitSql(flags->any_collation);
+        flags->served ? cop::SupportedSignatures() : TidbInitSql(flags->any_collation);
     std::fputs(text.c_str(), stdout);
     const Status written = FlushOutput();
     *exit_code = written.ok() ? kExitOk : Fail(written);

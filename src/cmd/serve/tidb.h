@@ -7,19 +7,19 @@
 
 namespace rutile::cmd {
 
-// A server of TiDB's on this machine, as the playground starts one.
+// A local tidb-server that the playground starts.
 struct LocalTidb {
-  std::string program = {};
-  std::string dir = {};  // For its files.
-  int port = 0;          // Of SQL.
+  std::string binary = {};
+  std::string dir = {};  // The directory for its log and temporary files.
+  int port = 0;          // The SQL port.
   int status_port = 0;
 
-  // That `program` is one; it may be a name on the PATH.
-  static Status CheckProgram(const std::string& program);
-  // Writes what it runs at its first start, and returns its command line.
+  // Checks that `binary` is an executable file. A name without a slash is looked up on the PATH.
+  static Status CheckBinary(const std::string& binary);
+  // Writes the SQL file that TiDB runs at its first start, and returns the command line.
   Result<std::vector<std::string>> Prepare(const std::string& endpoints) const;
   std::string log_path() const { return dir + "/tidb.log"; }
-  // Whether it greets a client.
+  // Returns true if the SQL port accepts a connection and sends the MySQL handshake.
   bool IsReady() const;
 };
 

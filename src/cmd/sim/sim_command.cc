@@ -48,22 +48,22 @@ struct SimFlags {
 
 Status Invalid(const std::string& what) { return Status(Code::kInvalidArgument, what); }
 
-// "A..B" or "N"; a number alone is how many.
-Status ParseSeeds(const std::string& text, ManySeeds* many) {
+// Parses --seeds, which is either a range "A..B" or a count "N".
+Status ParseSeeds(const std::string& text, SeedBatch* batch) {
   const auto dots = text.find("..");
   const std::string_view view = text;
   if (dots == std::string::npos) {
-    RUTILE_ASSIGN_OR_RETURN(many->count, sim::ParseSeed(view));
+    RUTILE_ASSIGN_OR_RETURN(batch->count, sim::ParseSeed(view));
     return {};
   }
-  RUTILE_ASSIGN_OR_RETURN(many->first, sim::ParseSeed(view.substr(0, dots)));
+  RUTILE_ASSIGN_OR_RETURN(batch->first, sim::ParseSeed(view.substr(0, dots)));
   RUTILE_ASSIGN_OR_RETURN(const std::uint64_t last, sim::ParseSeed(view.substr(dots + 2)));
-  if (last < many->first) return Invalid("--seeds " + text + ": expected A..B with A at most B");
-  many->count = last - many->first + 1;
+  if (last < batch->first) return Invalid("--seeds " + text + ": expected A..B with A at most B");
+  batch->count = last - batch->first + 1;
   return {};
 }
 
-// One seed a line; what follows a '#' is for people.
+// Reads one seed per line. A '#' starts a comment.
 Result<std::vector<std::uint64_t>> ReadSeeds(const std::string& path) {
   RUTILE_ASSIGN_OR_RETURN(const std::string text, posix::ReadText(path));
   std::vector<std::uint64_t> seeds;
@@ -97,14 +97,14 @@ Result<SimSettings> ParseSettings(const std::vector<std::string>& texts) {
 
 Duration SecondsOf(double seconds) { return Microseconds(std::llround(seconds * 1e6)); }
 
-sim::PictureWindow WindowOf(const SimFlags& flags) {
-  sim::PictureWindow window{.span = SecondsOf(flags.html_for_seconds)};
+sim::ReportWindow WindowOf(const SimFlags& flags) {
+  sim::ReportWindow window{.span = SecondsOf(flags.html_for_seconds)};
   if (flags.html_from_seconds) window.from = SecondsOf(*flags.html_from_seconds);
   return window;
 }
 
-Result<int> PlayOne(const SimFlags& flags, const sim::RunFile& run, sim::SimulationOptions options,
-                    const std::string& repeat) {
+Result<int> RunOne(const SimFlags& flags, const sim::RunFile& run, sim::SimulationOptions options,
+                   const std::string& repeat) {
   if (flags.print_script) {
     std::printf("%s", ToString(run).c_str());
     return kExitOk;
@@ -137,7 +137,7 @@ Result<int> RunSeed(const SimFlags& flags, const SimSettings& settings) {
   RUTILE_ASSIGN_OR_RETURN(run.seed, sim::ParseSeed(flags.seed));
   RUTILE_ASSIGN_OR_RETURN(auto options, sim::DrawOptionsWith(run.seed, settings));
   run.script = sim::ScriptOf(run.seed, options);
-  return PlayOne(flags, run, std::move(options), RepeatLine(run.seed, settings));
+  return RunOne(flags, run, std::move(options), ReproCommand(run.seed, settings));
 }
 
 Result<int> RunScript(const SimFlags& flags, const SimSettings& settings) {
@@ -146,32 +146,33 @@ Result<int> RunScript(const SimFlags& flags, const SimSettings& settings) {
   run.settings.insert(run.settings.end(), settings.begin(), settings.end());
   RUTILE_ASSIGN_OR_RETURN(auto options, sim::DrawOptionsWith(run.seed, run.settings));
   options.script = run.script;
-  return PlayOne(flags, run, std::move(options), "rutile sim --script " + flags.script);
+  return RunOne(flags, run, std::move(options), "rutile sim --script " + flags.script);
 }
 
 Result<int> RunSeeds(const SimFlags& flags, const SimSettings& settings) {
-  ManySeeds many{.settings = settings,
-                 .jobs = flags.jobs,
-                 .print_probes = flags.probes,
-                 .twice_every = flags.twice_every};
-  // Seeds that nobody has tried: the milliseconds of this moment, with room for a million a second.
-  many.first = posix::PosixClock().WallMillis() * 1000;
-  if (!flags.seeds.empty()) RUTILE_RETURN_IF_ERROR(ParseSeeds(flags.seeds, &many));
+  SeedBatch batch{.settings = settings,
+                  .jobs = flags.jobs,
+                  .print_probes = flags.probes,
+                  .twice_every = flags.twice_every};
+  // Start at a seed that has not been tried before: the current time in microseconds, which leaves
+  // a million seeds per second.
+  batch.first = posix::PosixClock().WallMillis() * 1000;
+  if (!flags.seeds.empty()) RUTILE_RETURN_IF_ERROR(ParseSeeds(flags.seeds, &batch));
   if (!flags.seeds_file.empty()) {
-    RUTILE_ASSIGN_OR_RETURN(many.given, ReadSeeds(flags.seeds_file));
-    std::printf("%zu seeds of %s\n", many.given.size(), flags.seeds_file.c_str());
+    RUTILE_ASSIGN_OR_RETURN(batch.given, ReadSeeds(flags.seeds_file));
+    std::printf("%zu seeds of %s\n", batch.given.size(), flags.seeds_file.c_str());
   }
   if (flags.time_seconds > 0) {
-    many.time = Milliseconds(static_cast<std::int64_t>(flags.time_seconds * 1000));
+    batch.time = Milliseconds(static_cast<std::int64_t>(flags.time_seconds * 1000));
   }
-  if (many.count > 0 || many.time) {
-    std::printf("seeds from %llu on\n", static_cast<unsigned long long>(many.first));
+  if (batch.count > 0 || batch.time) {
+    std::printf("seeds from %llu on\n", static_cast<unsigned long long>(batch.first));
   }
   std::fflush(stdout);
-  return RunManySeeds(many);
+  return RunSeedBatch(batch);
 }
 
-// Says whether a trace is a run of Raft, and if not, from which line on.
+// Checks that a trace is a valid Raft execution. An error names the first invalid line.
 Result<int> CheckTraceFile(const std::string& path) {
   RUTILE_ASSIGN_OR_RETURN(const std::string text, posix::ReadText(path));
   RUTILE_ASSIGN_OR_RETURN(const std::uint64_t events, sim::CheckTrace(text, path));
@@ -180,7 +181,7 @@ Result<int> CheckTraceFile(const std::string& path) {
   return kExitOk;
 }
 
-// Where the scenarios of a checkout are.
+// The directory of the scenarios in a source checkout.
 constexpr const char* kScenarios = "tests/scenarios";
 
 Result<int> Dispatch(const SimFlags& flags) {
@@ -209,8 +210,8 @@ Result<int> Dispatch(const SimFlags& flags) {
   if (flags.speed) return MeasureSpeed();
   if (!flags.seed.empty()) return RunSeed(flags, settings);
   if (!flags.script.empty()) return RunScript(flags, settings);
-  const bool many = !flags.seeds.empty() || !flags.seeds_file.empty() || flags.time_seconds > 0;
-  return many ? RunSeeds(flags, settings) : GuidedRun();
+  const bool is_batch = !flags.seeds.empty() || !flags.seeds_file.empty() || flags.time_seconds > 0;
+  return is_batch ? RunSeeds(flags, settings) : GuidedRun();
 }
 
 }  // namespace
@@ -218,59 +219,58 @@ Result<int> Dispatch(const SimFlags& flags) {
 void AddSim(CLI::App& app, int* exit_code) {
   auto flags = std::make_shared<SimFlags>();
   CLI::App* command = app.add_subcommand(
-      "sim", "Run whole clusters on virtual time, with faults, from seeds; alone: a guided run");
-  CLI::Option* seed = command->add_option("--seed", flags->seed, "One seed");
-  CLI::Option* script =
-      command->add_option("--script", flags->script, "One run from a file: seed, settings, faults");
-  CLI::Option* seeds =
-      command->add_option("--seeds", flags->seeds, "A..B: these seeds; N: so many fresh ones");
+      "sim", "Run deterministic cluster simulations with faults; without flags, a guided tour");
+  CLI::Option* seed = command->add_option("--seed", flags->seed, "Run one seed");
+  CLI::Option* script = command->add_option("--script", flags->script,
+                                            "Replay a script of seed, settings and faults");
+  CLI::Option* seeds = command->add_option("--seeds", flags->seeds,
+                                           "Run the seeds in the range A..B, or N new seeds");
   command->add_option("--seeds-file", flags->seeds_file,
-                      "Seeds of a file, one a line, before others");
+                      "Run the seeds in this file first, one per line");
   command
       ->add_option("--time", flags->time_seconds,
-                   "As many seeds as begin in so many seconds, of those of --seeds or fresh ones")
+                   "Keep starting seeds for this many seconds, from --seeds or new ones")
       ->check(CLI::PositiveNumber);
-  command->add_option("--jobs", flags->jobs, "Processes, each on one core")
+  command->add_option("--jobs", flags->jobs, "Number of parallel worker processes")
       ->check(CLI::Range(1, 256))
       ->capture_default_str();
   command
       ->add_option("--twice-every", flags->twice_every,
-                   "Multiples of it are run twice and compared; 0: none")
+                   "Run seeds divisible by this twice to check determinism; 0 disables")
       ->capture_default_str();
   command->add_flag("--probes", flags->probes,
-                    "Print how often each rare path was reached by these seeds");
-  command->add_option("--set", flags->settings, "NAME=NUMBER in place of what the seed draws");
-  command->add_flag("--minimize", flags->minimize, "Shorten the run that fails");
-  command->add_option("--out", flags->out, "Where --minimize writes it")->capture_default_str();
-  command->add_flag("--print-script", flags->print_script, "Print the run as --script takes it");
-  command->add_flag("--log", flags->log, "Print what the nodes log");
+                    "Print how often each probe (a rare code path) was reached");
+  command->add_option("--set", flags->settings, "Override a random setting, as NAME=NUMBER");
+  command->add_flag("--minimize", flags->minimize, "Reduce a failing run to a minimal script");
+  command->add_option("--out", flags->out, "Output file of --minimize")->capture_default_str();
+  command->add_flag("--print-script", flags->print_script, "Print the run in --script format");
+  command->add_flag("--log", flags->log, "Print node logs, or a scenario's events");
   command->add_option(
       "--history", flags->history,
-      "Write the clients' history for other checkers: FILE.edn (Jepsen) or FILE.json");
-  CLI::Option* html = command->add_option(
-      "--html", flags->html, "Write a page that shows the run of a seed, script or scenario");
+      "Write the client history for external checkers: FILE.edn (Jepsen) or FILE.json");
+  CLI::Option* html = command->add_option("--html", flags->html,
+                                          "Write an HTML timeline of a seed, script or scenario");
   command
       ->add_option("--html-from", flags->html_from_seconds,
-                   "From this second on, instead of the end of the run")
+                   "Start the timeline at this simulated second")
       ->check(CLI::NonNegativeNumber)
       ->needs(html);
-  command->add_option("--html-for", flags->html_for_seconds, "How many simulated seconds")
+  command->add_option("--html-for", flags->html_for_seconds, "Timeline length in simulated seconds")
       ->check(CLI::Range(0.001, 600.0))
       ->capture_default_str()
       ->needs(html);
   command->add_option("--trace", flags->trace,
-                      "Write what the consensus cores do, in the format of etcd's Raft traces");
+                      "Write the Raft events to this file, in etcd's Raft trace format");
   command->add_option("--check-trace", flags->check_trace,
-                      "Say whether such a file is a run of Raft, and from which line on it is not");
-  command->add_flag("--speed", flags->speed, "Measure simulated seconds a second");
-  CLI::Option* svg =
-      command->add_option("--svg", flags->svg, "Draw a scenario as a picture for a document");
-  CLI::Option* scenario = command->add_option(
-      "--scenario", flags->scenarios,
-      "Play stories: files, or directories of *.scenario; with --log all that happens is told");
+                      "Check that a trace file is a valid Raft execution");
+  command->add_flag("--speed", flags->speed, "Measure simulated seconds per real second");
+  CLI::Option* svg = command->add_option("--svg", flags->svg, "Write an SVG diagram of a scenario");
+  CLI::Option* scenario =
+      command->add_option("--scenario", flags->scenarios,
+                          "Run these scenario files, or the *.scenario files in these directories");
   command->add_flag("--list", flags->list,
-                    "Name the scenarios of --scenario, or of tests/scenarios");
-  command->add_flag("--verbs", flags->verbs, "Describe the language of scenarios");
+                    "List the scenarios in --scenario (default: tests/scenarios)");
+  command->add_flag("--verbs", flags->verbs, "Describe the scenario language");
   svg->needs(scenario);
   scenario->excludes(seed)->excludes(script)->excludes(seeds);
   seed->excludes(script)->excludes(seeds);

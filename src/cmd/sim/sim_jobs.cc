@@ -63,20 +63,20 @@ bool WriteAll(int fd, const std::string& bytes) {
   return true;
 }
 
-std::string WordsFor(int status) {
+std::string DescribeExit(int status) {
   if (WIFSIGNALED(status))
-    return std::string("the process was ended by ") + strsignal(WTERMSIG(status));
-  return fmt::format("the process ended with code {}", WEXITSTATUS(status));
+    return std::string("the process was killed by signal: ") + strsignal(WTERMSIG(status));
+  return fmt::format("the process exited with code {}", WEXITSTATUS(status));
 }
 
 }  // namespace
 
 struct SimJobs::Worker {
   pid_t process = -1;
-  int to = -1;    // Seeds.
-  int from = -1;  // Reports.
+  int to = -1;    // The pipe that carries seeds to the worker.
+  int from = -1;  // The pipe that carries reports from the worker.
   std::string received = {};
-  std::optional<std::uint64_t> seed = {};  // That it runs.
+  std::optional<std::uint64_t> seed = {};  // The seed in progress, or nullopt if idle.
 };
 
 SimJobs::SimJobs(std::size_t jobs, Run run) : run_(std::move(run)), workers_(jobs) {
@@ -84,10 +84,10 @@ SimJobs::SimJobs(std::size_t jobs, Run run) : run_(std::move(run)), workers_(job
 }
 
 SimJobs::~SimJobs() {
-  for (Worker& worker : workers_) End(worker);
+  for (Worker& worker : workers_) StopWorker(worker);
 }
 
-void SimJobs::Begin(Worker& worker) {
+void SimJobs::StartWorker(Worker& worker) {
   int seeds[2], reports[2];
   RUTILE_CHECK(pipe(seeds) == 0 && pipe(reports) == 0);
   worker.process = fork();
@@ -95,12 +95,13 @@ void SimJobs::Begin(Worker& worker) {
   if (worker.process == 0) {
     close(seeds[1]);
     close(reports[0]);
-    // The others' pipes too: who holds their writing end keeps them from ending.
+    // Close the other workers' pipes too. A worker sees the end of its input only when every copy
+    // of the write end is closed.
     for (const Worker& other : workers_) {
       if (other.to >= 0) close(other.to);
       if (other.from >= 0) close(other.from);
     }
-    Serve(seeds[0], reports[1]);
+    RunWorker(seeds[0], reports[1]);
   }
   close(seeds[0]);
   close(reports[1]);
@@ -109,7 +110,7 @@ void SimJobs::Begin(Worker& worker) {
   worker.received.clear();
 }
 
-void SimJobs::Serve(int from, int to) const {
+void SimJobs::RunWorker(int from, int to) const {
   std::uint64_t seed = 0;
   while (read(from, &seed, sizeof(seed)) == static_cast<ssize_t>(sizeof(seed))) {
     if (!WriteAll(to, Encode(run_(seed)))) break;
@@ -117,7 +118,7 @@ void SimJobs::Serve(int from, int to) const {
   _exit(0);
 }
 
-void SimJobs::End(Worker& worker) {
+void SimJobs::StopWorker(Worker& worker) {
   if (worker.process < 0) return;
   close(worker.to);
   close(worker.from);
@@ -125,7 +126,7 @@ void SimJobs::End(Worker& worker) {
   worker = Worker();
 }
 
-bool SimJobs::Read(Worker& worker, SimReport* report) {
+bool SimJobs::ReadReport(Worker& worker, SimReport* report) {
   char buffer[65536];
   const ssize_t count = read(worker.from, buffer, sizeof(buffer));
   if (count < 0 && errno == EINTR) return false;
@@ -134,7 +135,7 @@ bool SimJobs::Read(Worker& worker, SimReport* report) {
     close(worker.to);
     close(worker.from);
     waitpid(worker.process, &status, 0);
-    *report = {.seed = *worker.seed, .violations = {WordsFor(status)}};
+    *report = {.seed = *worker.seed, .violations = {DescribeExit(status)}};
     worker = Worker();
     return true;
   }
@@ -150,25 +151,25 @@ bool SimJobs::Read(Worker& worker, SimReport* report) {
 void SimJobs::RunAll(const NextSeed& next, const OnReport& on_report) {
   while (true) {
     std::vector<pollfd> waiting;
-    std::vector<Worker*> whose;
+    std::vector<Worker*> polled_workers;
     for (Worker& worker : workers_) {
       if (!worker.seed) {
         worker.seed = next();
         if (!worker.seed) continue;
         if (worker.process < 0) {
-          Begin(worker);
+          StartWorker(worker);
         }
         const std::uint64_t seed = *worker.seed;
         WriteAll(worker.to, std::string(reinterpret_cast<const char*>(&seed), sizeof(seed)));
       }
       waiting.push_back({.fd = worker.from, .events = POLLIN, .revents = 0});
-      whose.push_back(&worker);
+      polled_workers.push_back(&worker);
     }
     if (waiting.empty()) return;
     if (poll(waiting.data(), waiting.size(), -1) < 0) continue;
     for (std::size_t i = 0; i < waiting.size(); ++i) {
       SimReport report;
-      if (waiting[i].revents != 0 && Read(*whose[i], &report)) on_report(report);
+      if (waiting[i].revents != 0 && ReadReport(*polled_workers[i], &report)) on_report(report);
     }
   }
 }

@@ -12,27 +12,32 @@
 
 namespace rutile::cmd {
 
-// What one simulation came to, as it crosses from the process that ran it to the one that counts.
+// The result of one simulation run, which a worker process sends to its parent.
 struct SimReport {
   std::uint64_t seed = 0;
   std::vector<std::string> violations = {};
-  std::map<std::string, std::uint64_t> faults = {};  // That came, by kind.
-  std::map<std::string, std::uint64_t> counts = {};  // Events, calls and so on; they are summed.
-  std::map<std::string, std::uint64_t> probes = {};  // Of the program, by name, all of them.
-  std::uint64_t trace_hash = 0;
+  std::map<std::string, std::uint64_t> faults = {};  // The injected faults, counted by kind.
+  // Counters of events, calls and so on. SimTotals sums them over all runs.
+  std::map<std::string, std::uint64_t> counts = {};
+  std::map<std::string, std::uint64_t> probes = {};  // The hit count of every probe, by name.
+  std::uint64_t trace_hash = 0;                      // A hash of all events.
   std::uint64_t state_hash = 0;
-  Duration simulated = {};
-  Duration service = {};
-  Duration settled = {};
-  Duration recovery = {};
+  Duration simulated = {};  // The simulated duration of the whole run.
+  // The next three durations count from the end of all faults.
+  Duration service = {};   // Until clients were served.
+  Duration settled = {};   // Until latency was normal.
+  Duration recovery = {};  // Until all replicas agreed.
 };
 
-// Runs `run(seed)` for one seed after another in `jobs` processes beside this one, each of one
-// thread, so that a run that crashes takes no other with it: its report says so.
+// A pool of `jobs` single-threaded worker processes that call `run(seed)` for one seed after
+// another. Seeds and reports travel over pipes. A run that crashes affects no other run, and its
+// report describes the crash.
+//
+// Not thread-safe.
 class SimJobs {
  public:
   using Run = std::function<SimReport(std::uint64_t seed)>;
-  // The next seed, or nothing when there is to be no other. Asked in this process.
+  // Returns the next seed, or nullopt if there are no more. It runs in the parent process.
   using NextSeed = std::function<std::optional<std::uint64_t>()>;
   using OnReport = std::function<void(const SimReport&)>;
 
@@ -41,17 +46,20 @@ class SimJobs {
   SimJobs& operator=(const SimJobs&) = delete;
   ~SimJobs();
 
-  // Returns when all that were begun have ended. Reports come in the order in which runs end.
+  // Returns when all started runs have finished. Reports arrive in the order of completion.
   void RunAll(const NextSeed& next, const OnReport& on_report);
 
  private:
   struct Worker;
 
-  void Begin(Worker& worker);
-  void End(Worker& worker);
-  // Reads what has come; true when it is a whole report, or the process is gone.
-  bool Read(Worker& worker, SimReport* report);
-  [[noreturn]] void Serve(int from, int to) const;
+  void StartWorker(Worker& worker);
+  void StopWorker(Worker& worker);
+  // Reads the available output of `worker`. Returns true and sets `*report` if a report is complete
+  // or the process has died.
+  bool ReadReport(Worker& worker, SimReport* report);
+  // The main loop of a worker process. It reads seeds from the pipe `from` and writes reports to
+  // the pipe `to`.
+  [[noreturn]] void RunWorker(int from, int to) const;
 
   const Run run_;
   std::vector<Worker> workers_;

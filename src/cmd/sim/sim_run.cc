@@ -60,8 +60,9 @@ SimReport ReportOf(std::uint64_t seed, const SimulationOutcome& outcome) {
   return report;
 }
 
-// What went wrong without what differs from run to run: numbers, and when it was.
-std::string KindOfFailure(const SimReport& report) {
+// Returns the start of the first violation without its time and numbers, which differ between runs
+// that fail in the same way.
+std::string FailureSignature(const SimReport& report) {
   if (report.violations.empty()) return {};
   std::string what = report.violations.front();
   if (what.starts_with("at ")) what.erase(0, std::min(what.find(": ") + 2, what.size()));
@@ -69,8 +70,8 @@ std::string KindOfFailure(const SimReport& report) {
   return what.substr(0, 40);
 }
 
-// In a process of its own: it may crash.
-SimReport TryRun(const RunFile& run) {
+// Runs a simulation in a separate process, because it may crash.
+SimReport RunInSubprocess(const RunFile& run) {
   SimReport result;
   SimJobs jobs(1, [&](std::uint64_t) {
     auto options = sim::DrawOptionsWith(run.seed, run.settings);
@@ -87,11 +88,11 @@ SimReport TryRun(const RunFile& run) {
   return result;
 }
 
-SimReport RunSeed(std::uint64_t seed, const ManySeeds& many) {
-  const auto options = sim::DrawOptionsWith(seed, many.settings);
+SimReport RunSeed(std::uint64_t seed, const SeedBatch& batch) {
+  const auto options = sim::DrawOptionsWith(seed, batch.settings);
   if (!options.ok()) return {.seed = seed, .violations = {options.status().ToString()}};
   SimReport report = RunSimulation({.seed = seed}, options.value());
-  if (many.twice_every > 0 && seed % many.twice_every == 0) {
+  if (batch.twice_every > 0 && seed % batch.twice_every == 0) {
     const SimReport again = RunSimulation({.seed = seed}, options.value());
     if (again.trace_hash != report.trace_hash || again.state_hash != report.state_hash) {
       report.violations.emplace_back("the same seed gave two different runs");
@@ -102,31 +103,31 @@ SimReport RunSeed(std::uint64_t seed, const ManySeeds& many) {
   return report;
 }
 
-// While it lives, a check that fails (base/check.h) does not end the process before `last_words`
-// were said. They run where the check failed: on the thread of the run, with all of its memory.
-class OnAbort {
+// While an instance exists, a failed check (base/check.h) calls `handler` before the process
+// aborts. The handler runs on the failing thread, with the state of the simulation intact.
+class ScopedAbortHandler {
  public:
-  explicit OnAbort(std::function<void()> last_words) {
-    LastWords() = std::move(last_words);
-    before_ = std::signal(SIGABRT, [](int) {
-      std::signal(SIGABRT, SIG_DFL);  // Last words that abort are the end.
-      LastWords()();
+  explicit ScopedAbortHandler(std::function<void()> handler) {
+    Handler() = std::move(handler);
+    previous_ = std::signal(SIGABRT, [](int) {
+      std::signal(SIGABRT, SIG_DFL);  // An abort inside the handler ends the process.
+      Handler()();
     });
   }
-  ~OnAbort() {
-    std::signal(SIGABRT, before_);
-    LastWords() = nullptr;
+  ~ScopedAbortHandler() {
+    std::signal(SIGABRT, previous_);
+    Handler() = nullptr;
   }
-  OnAbort(const OnAbort&) = delete;
-  OnAbort& operator=(const OnAbort&) = delete;
+  ScopedAbortHandler(const ScopedAbortHandler&) = delete;
+  ScopedAbortHandler& operator=(const ScopedAbortHandler&) = delete;
 
  private:
-  static std::function<void()>& LastWords() {
-    static std::function<void()> words;
-    return words;
+  static std::function<void()>& Handler() {
+    static std::function<void()> current;
+    return current;
   }
 
-  void (*before_)(int) = SIG_DFL;
+  void (*previous_)(int) = SIG_DFL;
 };
 
 }  // namespace
@@ -142,16 +143,16 @@ Status WriteText(const std::string& path, const std::string& text) {
 SimReport RunSimulation(const RunFile& run, const SimulationOptions& options,
                         const RunOutputs& outputs) {
   sim::Simulation simulation(run.seed, options);
-  const sim::SimulationPicture* picture = nullptr;
+  const sim::SimulationReporter* picture = nullptr;
   if (!outputs.html.empty()) {
-    auto observer = std::make_unique<sim::SimulationPicture>(outputs.window);
+    auto observer = std::make_unique<sim::SimulationReporter>(outputs.window);
     picture = observer.get();
     simulation.Observe(std::move(observer));
   }
-  std::unique_ptr<OnAbort> on_abort;
+  std::unique_ptr<ScopedAbortHandler> on_abort;
   if (picture != nullptr) {
-    on_abort = std::make_unique<OnAbort>([&] {
-      const std::string why = "the program ended itself: a check failed, which it has named";
+    on_abort = std::make_unique<ScopedAbortHandler>([&] {
+      const std::string why = "the process aborted because a check failed; see its error output";
       const Status written =
           WriteText(outputs.html, picture->Page(run.seed, {why}, outputs.repeat));
       std::fprintf(stderr, "%s\n",
@@ -175,7 +176,7 @@ SimReport RunSimulation(const RunFile& run, const SimulationOptions& options,
   return report;
 }
 
-std::string RepeatLine(std::uint64_t seed, const SimSettings& settings) {
+std::string ReproCommand(std::uint64_t seed, const SimSettings& settings) {
   std::string line = fmt::format("rutile sim --seed {}", seed);
   for (const auto& [name, value] : settings) line += fmt::format(" --set {}={}", name, value);
   return line;
@@ -200,58 +201,60 @@ void PrintReport(const SimReport& report, const std::string& repeat) {
   std::fflush(stdout);
 }
 
-int RunManySeeds(const ManySeeds& many) {
+int RunSeedBatch(const SeedBatch& batch) {
   const posix::PosixClock clock;
   const Instant begin = clock.Now();
   SimTotals totals;
-  SimJobs jobs(many.jobs, [&](std::uint64_t seed) { return RunSeed(seed, many); });
+  SimJobs jobs(batch.jobs, [&](std::uint64_t seed) { return RunSeed(seed, batch); });
   std::size_t given = 0;
   std::uint64_t fresh = 0;
   const auto next = [&]() -> std::optional<std::uint64_t> {
-    if (given < many.given.size()) return many.given[given++];
-    const bool more = (many.count == 0 ? many.time.has_value() : fresh < many.count) &&
-                      (!many.time || clock.Now() - begin < *many.time);
-    return more ? std::optional(many.first + fresh++) : std::nullopt;
+    if (given < batch.given.size()) return batch.given[given++];
+    const bool more = (batch.count == 0 ? batch.time.has_value() : fresh < batch.count) &&
+                      (!batch.time || clock.Now() - begin < *batch.time);
+    return more ? std::optional(batch.first + fresh++) : std::nullopt;
   };
-  Instant told = begin;
+  Instant last_report = begin;
   std::uint64_t done = 0;
   jobs.RunAll(next, [&](const SimReport& report) {
     totals.Add(report);
     ++done;
-    if (!report.violations.empty()) PrintReport(report, RepeatLine(report.seed, many.settings));
-    if (clock.Now() - told < Seconds(30)) return;
-    told = clock.Now();
-    std::printf("after %.0f s: %llu seeds, %llu failed\n", ToSeconds(told - begin), Number(done),
-                Number(totals.failed()));
+    if (!report.violations.empty()) PrintReport(report, ReproCommand(report.seed, batch.settings));
+    if (clock.Now() - last_report < Seconds(30)) return;
+    last_report = clock.Now();
+    std::printf("after %.0f s: %llu seeds, %llu failed\n", ToSeconds(last_report - begin),
+                Number(done), Number(totals.failed()));
     std::fflush(stdout);
   });
-  totals.Print(clock.Now() - begin, many.jobs);
-  if (many.print_probes) totals.PrintProbes();
+  totals.Print(clock.Now() - begin, batch.jobs);
+  if (batch.print_probes) totals.PrintProbes();
   return totals.failed() == 0 ? kExitOk : kExitFailed;
 }
 
 int MinimizeRun(const RunFile& run, const std::string& out) {
-  const SimReport whole = TryRun(run);
-  const std::string kind = KindOfFailure(whole);
+  const SimReport whole = RunInSubprocess(run);
+  const std::string kind = FailureSignature(whole);
   if (kind.empty()) {
     std::printf("seed %llu passes: there is nothing to minimize\n", Number(run.seed));
     return kExitOk;
   }
-  PrintReport(whole, RepeatLine(run.seed, run.settings));
+  PrintReport(whole, ReproCommand(run.seed, run.settings));
   std::printf("minimizing %zu faults\n", run.script.size());
-  const sim::Minimized found = sim::Minimize(
-      run,
-      {.fails = [&](const RunFile& candidate) { return KindOfFailure(TryRun(candidate)) == kind; },
-       .progress =
-           [](const std::string& line) {
-             std::printf("  %s\n", line.c_str());
-             std::fflush(stdout);
-           }});
+  const sim::MinimizeResult found =
+      sim::Minimize(run, {.fails =
+                              [&](const RunFile& candidate) {
+                                return FailureSignature(RunInSubprocess(candidate)) == kind;
+                              },
+                          .progress =
+                              [](const std::string& line) {
+                                std::printf("  %s\n", line.c_str());
+                                std::fflush(stdout);
+                              }});
   const std::string text = ToString(found.run);
   const Status written = WriteText(out, text);
   if (!written.ok()) return Fail(written);
   std::printf("the shortest of %llu runs that still fails:\n%s", Number(found.runs), text.c_str());
-  PrintReport(TryRun(found.run), "rutile sim --script " + out);
+  PrintReport(RunInSubprocess(found.run), "rutile sim --script " + out);
   return kExitFailed;
 }
 
@@ -265,7 +268,7 @@ int MeasureSpeed() {
   options.cluster.wal.segment_bytes = 1 << 20;
   options.registers.clients = 16;
   options.registers.keys = 100;
-  // Sixteen clients, each of which calls every 80 ms.
+  // Each of the 16 clients makes a call every 80 ms on average.
   options.registers.max_think = Milliseconds(156);
   options.timestamps.clients = 1;
   options.timestamps.max_think = Milliseconds(100);
@@ -288,13 +291,11 @@ int GuidedRun() {
   constexpr std::uint64_t kShown = 3;
   constexpr std::uint64_t kMore = 20;
   std::printf(
-      "A simulation is a whole cluster in one thread on virtual time: the code that production "
-      "runs,\n"
-      "on disks, clocks and a network that fail. All that happens follows from a number, the "
-      "seed.\n"
-      "First the faults come. Then they end, some nodes stay dead, and the others must serve "
-      "clients,\n"
-      "become quick again and agree. Every answer that a client got must have an explanation.\n\n");
+      "The simulator runs a whole cluster in one thread on virtual time. It runs production code\n"
+      "on simulated disks, clocks and a network that fail. A seed determines all that happens.\n"
+      "Each run first injects faults. Then the faults end, some nodes stay down, and the others\n"
+      "must serve clients, return to normal latency and converge. Checkers verify every response\n"
+      "that a client received.\n\n");
   int code = kExitOk;
   for (std::uint64_t seed = 1; seed <= kShown; ++seed) {
     const SimulationOptions options = sim::DrawOptions(seed);
@@ -305,15 +306,15 @@ int GuidedRun() {
       std::printf("    %s\n", ToString(script[i]).c_str());
     }
     const SimReport report = RunSimulation({.seed = seed}, options);
-    PrintReport(report, RepeatLine(seed, {}));
+    PrintReport(report, ReproCommand(seed, {}));
     if (!report.violations.empty()) code = kExitFailed;
   }
   std::printf("\n%llu more seeds:\n", Number(kMore));
   const int more =
-      RunManySeeds({.first = kShown + 1, .count = kMore, .jobs = 1, .twice_every = 10});
+      RunSeedBatch({.first = kShown + 1, .count = kMore, .jobs = 1, .twice_every = 10});
   std::printf(
-      "\nnext: rutile sim --time 60 --jobs 2 for fresh seeds, rutile sim --help for the rest,\n"
-      "docs/simulation.md for what the faults are\n");
+      "\nnext: rutile sim --time 60 --jobs 2 runs new seeds, rutile sim --help lists the "
+      "options,\nand docs/simulation.md describes the faults\n");
   return code != kExitOk ? code : more;
 }
 

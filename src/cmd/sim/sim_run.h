@@ -19,43 +19,47 @@ namespace rutile::cmd {
 
 using SimSettings = std::vector<std::pair<std::string, std::int64_t>>;
 
-// Many seeds, and how.
-struct ManySeeds {
-  std::vector<std::uint64_t> given = {};  // These first, each once,
-  std::uint64_t first = 1;                // then those from here on,
-  std::uint64_t count = 0;                // so many (0: none, or with a time any number),
-  std::optional<Duration> time = {};      // of those that begin within this time.
+// Describes a batch of seeds and how to run them.
+struct SeedBatch {
+  // These seeds run first, once each. Consecutive seeds starting at `first` follow.
+  std::vector<std::uint64_t> given = {};
+  std::uint64_t first = 1;
+  // The number of consecutive seeds. Zero means none or, if `time` is set, no limit.
+  std::uint64_t count = 0;
+  // No consecutive seed starts after this much wall-clock time.
+  std::optional<Duration> time = {};
   SimSettings settings = {};
   std::size_t jobs = 1;
-  bool print_probes = false;       // How often each was reached, at the end.
-  std::uint64_t twice_every = 50;  // Seeds that are its multiples are run twice and compared.
+  bool print_probes = false;  // Prints the hit count of each probe at the end.
+  // Seeds that are multiples of this run twice, to check determinism. Zero disables the check.
+  std::uint64_t twice_every = 50;
 };
 
-// What a run leaves behind beside its report.
+// The files that a run writes in addition to its report. An empty path disables that file.
 struct RunOutputs {
-  std::string history = {};        // A file (.edn or .json) for the clients' history; empty: none.
-  std::string html = {};           // A file for a page that shows the run; empty: none.
-  sim::PictureWindow window = {};  // Of the page.
-  std::string repeat = {};         // The command that gives the run again, for the page.
+  std::string history = {};       // The client history, as .edn or .json.
+  std::string html = {};          // A page that visualizes the run.
+  sim::ReportWindow window = {};  // The period that the page shows.
+  std::string repeat = {};        // The command that reproduces the run, shown on the page.
 };
 
-// One simulation: what came of it. A file that cannot be written is a violation.
+// Runs one simulation. An output file that cannot be written is reported as a violation.
 SimReport RunSimulation(const sim::RunFile& run, const sim::SimulationOptions& options,
                         const RunOutputs& outputs = {});
-// kIoError says which file it is.
+// Writes `text` to `path`. Returns kIoError with the path on failure.
 Status WriteText(const std::string& path, const std::string& text);
-// The command line that repeats a run of a seed.
-std::string RepeatLine(std::uint64_t seed, const SimSettings& settings);
+// Returns the command line that reproduces the run of `seed`.
+std::string ReproCommand(std::uint64_t seed, const SimSettings& settings);
 void PrintReport(const SimReport& report, const std::string& repeat);
 
-// Each returns the exit code.
-int RunManySeeds(const ManySeeds& many);
-// Shortens a run that fails and writes it to `out`. Each try has a process of its own.
+// Each of the following functions returns the exit code.
+int RunSeedBatch(const SeedBatch& batch);
+// Minimizes a failing run and writes the result to `out`. Each attempt runs in its own process.
 int MinimizeRun(const sim::RunFile& run, const std::string& out);
-// How many simulated seconds a second there are of the standard load: three nodes, 200 operations a
-// second, no faults.
+// Measures simulated seconds per real second under a standard workload: three nodes, 200 operations
+// per second and no faults.
 int MeasureSpeed();
-// A few seeds, with words for who has never seen it.
+// Runs a few seeds with explanations for a first-time user.
 int GuidedRun();
 
 }  // namespace rutile::cmd

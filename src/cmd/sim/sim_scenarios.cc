@@ -18,7 +18,7 @@ namespace {
 
 namespace fs = std::filesystem;
 
-// The files that a path names: itself, or what a directory holds.
+// Returns `path` itself if it is a file, or else the scenario files in that directory.
 Result<std::vector<fs::path>> FilesAt(const std::string& path) {
   std::error_code error;
   if (!fs::exists(path, error)) {
@@ -37,10 +37,9 @@ Result<std::vector<fs::path>> FilesAt(const std::string& path) {
   return files;
 }
 
-// Gives the text of each file to `use`, whose result is the exit code of the file; the worst
-// counts.
-int ForEach(const std::vector<std::string>& paths,
-            const std::function<int(const fs::path&, const std::string&)>& use) {
+// Calls `visit` with the contents of each file and returns the highest exit code.
+int ForEachScenario(const std::vector<std::string>& paths,
+                    const std::function<int(const fs::path&, const std::string&)>& visit) {
   int code = kExitOk;
   for (const std::string& path : paths) {
     const Result<std::vector<fs::path>> files = FilesAt(path);
@@ -48,7 +47,7 @@ int ForEach(const std::vector<std::string>& paths,
     for (const fs::path& file : files.value()) {
       const Result<std::string> text = posix::ReadText(file);
       if (!text.ok()) return Fail(text.status());
-      code = std::max(code, use(file, text.value()));
+      code = std::max(code, visit(file, text.value()));
     }
   }
   return code;
@@ -62,8 +61,8 @@ bool IsOneFile(const std::vector<std::string>& paths) {
 std::string PageOf(const fs::path& file, const std::string& text,
                    const sim::ScenarioOutcome& outcome) {
   const Result<sim::ScenarioText> scenario = sim::ParseScenario(file.string(), text);
-  sim::PageWords words{.title = file.stem().string(),
-                       .repeat = "rutile sim --scenario " + file.string()};
+  sim::PageInfo words{.title = file.stem().string(),
+                      .repeat = "rutile sim --scenario " + file.string()};
   if (scenario.ok()) {
     words.window = scenario.value().Header("what");
     words.has_clock = scenario.value().Header("level") == "cluster";
@@ -72,10 +71,10 @@ std::string PageOf(const fs::path& file, const std::string& text,
   return sim::RenderPage(*outcome.timeline, words);
 }
 
-// The files of `outputs` that show what happened.
-Status Draw(const fs::path& file, const std::string& text, const sim::ScenarioOutcome& outcome,
-            const ScenarioOutputs& outputs) {
-  if (!outcome.timeline) return {};  // The file could not be understood: nothing was played.
+// Writes the HTML and SVG files that `outputs` requests.
+Status WriteVisualizations(const fs::path& file, const std::string& text,
+                           const sim::ScenarioOutcome& outcome, const ScenarioOutputs& outputs) {
+  if (!outcome.timeline) return {};  // The file did not parse, so nothing ran.
   if (!outputs.html.empty()) {
     RUTILE_RETURN_IF_ERROR(WriteText(outputs.html, PageOf(file, text, outcome)));
   }
@@ -92,11 +91,11 @@ int PlayScenarios(const std::vector<std::string>& paths, const ScenarioOutputs& 
   }
   int played = 0;
   int failed = 0;
-  const int code = ForEach(paths, [&](const fs::path& file, const std::string& text) {
+  const int code = ForEachScenario(paths, [&](const fs::path& file, const std::string& text) {
     const sim::ScenarioOutcome outcome = sim::RunScenario(file.string(), text, draws);
     ++played;
-    if (outputs.story) std::fputs(outcome.story.c_str(), stdout);
-    const Status drawn = Draw(file, text, outcome, outputs);
+    if (outputs.story) std::fputs(outcome.transcript.c_str(), stdout);
+    const Status drawn = WriteVisualizations(file, text, outcome, outputs);
     if (!drawn.ok()) return Fail(drawn);
     if (outcome.status.ok()) {
       std::printf("ok    %s\n", file.stem().c_str());
@@ -112,7 +111,7 @@ int PlayScenarios(const std::vector<std::string>& paths, const ScenarioOutputs& 
 }
 
 int ListScenarios(const std::vector<std::string>& paths) {
-  return ForEach(paths, [](const fs::path& file, const std::string& text) {
+  return ForEachScenario(paths, [](const fs::path& file, const std::string& text) {
     const Result<sim::ScenarioText> scenario = sim::ParseScenario(file.string(), text);
     if (!scenario.ok()) return Fail(scenario.status());
     std::printf("%-8s %-8s %s\n         %s\n", scenario.value().Header("museum").c_str(),

@@ -5,22 +5,24 @@
 
 namespace rutile::cmd {
 
-// What is told of scenarios besides how they ended.
+// The optional outputs of a scenario run, in addition to its result.
 struct ScenarioOutputs {
-  bool story = false;     // All that happened, on stdout.
-  std::string html = {};  // A file for a page that shows it; empty: none. For one scenario only.
-  std::string svg = {};   // Likewise, for a picture.
+  bool story = false;  // Prints every event to stdout.
+  // The paths of an HTML page and an SVG diagram that show the run. An empty path disables that
+  // file. Both require a single scenario.
+  std::string html = {};
+  std::string svg = {};
 };
 
-// `rutile sim --scenario`: plays the files at `paths`, or all *.scenario of a directory, in the
-// order of their names, and says of each how it ended. Returns the exit code: kExitUsage for what
-// cannot be read or understood, kExitFailed for a scenario that failed.
+// Implements `rutile sim --scenario`. Runs each file in `paths`, or all *.scenario files of a
+// directory in name order, and prints each result. Returns kExitUsage if a file cannot be read or
+// parsed, and kExitFailed if a scenario fails.
 int PlayScenarios(const std::vector<std::string>& paths, const ScenarioOutputs& outputs);
 
-// `rutile sim --list`: what there is at `paths`, one scenario a line with the bug that it replays.
+// Implements `rutile sim --list`. Prints each scenario in `paths` with the bug that it reproduces.
 int ListScenarios(const std::vector<std::string>& paths);
 
-// All verbs and conditions of the language.
+// Implements `rutile sim --verbs`. Prints all verbs and conditions of the scenario language.
 int DescribeScenarios();
 
 }  // namespace rutile::cmd

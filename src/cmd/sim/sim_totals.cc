@@ -14,13 +14,13 @@ void SimTotals::Add(const SimReport& report) {
   for (const auto& [name, count] : report.counts) counts_[name] += count;
   for (const auto& [name, hits] : report.probes) probes_[name] += hits;
   simulated_ += report.simulated;
-  service_.Take(report.service, report.seed);
-  settled_.Take(report.settled, report.seed);
-  recovery_.Take(report.recovery, report.seed);
+  service_.Update(report.service, report.seed);
+  settled_.Update(report.settled, report.seed);
+  recovery_.Update(report.recovery, report.seed);
 }
 
-void SimTotals::Print(Duration taken, std::size_t jobs) const {
-  const double seconds = std::max(ToSeconds(taken), 1e-3);
+void SimTotals::Print(Duration elapsed, std::size_t jobs) const {
+  const double seconds = std::max(ToSeconds(elapsed), 1e-3);
   std::printf(
       "%llu seeds, %llu failed; %.2f simulated hours in %.1f s: %.0f simulated seconds a "
       "second on %zu core%s, %.0f seeds a minute\n",

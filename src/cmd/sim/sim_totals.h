@@ -10,23 +10,24 @@
 
 namespace rutile::cmd {
 
-// What many simulations came to.
+// Aggregates the reports of many simulation runs. Not thread-safe.
 class SimTotals {
  public:
   void Add(const SimReport& report);
-  // Prints seeds, simulated hours, operations, faults by kind, probes never reached and the longest
-  // recoveries. `taken`: how long it took, by the clock on the wall.
-  void Print(Duration taken, std::size_t jobs) const;
-  // One line for each probe, with how often it was reached.
+  // Prints the seeds, simulated hours, operations, faults by kind, unreached probes and the longest
+  // recoveries. `elapsed` is the wall-clock time of the whole batch.
+  void Print(Duration elapsed, std::size_t jobs) const;
+  // Prints the hit count of each probe.
   void PrintProbes() const;
   std::uint64_t failed() const { return failed_.size(); }
 
  private:
+  // The maximum of a duration over all runs, and the seed that produced it.
   struct Longest {
     Duration time = {};
     std::uint64_t seed = 0;
-    void Take(Duration candidate, std::uint64_t of) {
-      if (candidate > time) *this = {.time = candidate, .seed = of};
+    void Update(Duration candidate, std::uint64_t candidate_seed) {
+      if (candidate > time) *this = {.time = candidate, .seed = candidate_seed};
     }
   };
 

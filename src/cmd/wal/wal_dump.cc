@@ -14,21 +14,22 @@
 #include "wal/format/entry_block.h"
 #include "wal/recovery/recovery.h"
 
+// Implements `rutile wal dump`, which prints the records of a stopped node's WAL.
 namespace rutile::cmd {
 namespace {
 
 using Json = nlohmann::json;
 
-// Of each entry's payload, with --payload.
-constexpr std::size_t kPayloadPrefix = 32;
+// --payload prints at most this many bytes of each entry.
+constexpr std::size_t kPayloadPrefixBytes = 32;
 
-// What an item does, in the words of docs/formats/wal.md.
+// Returns the operations that an item performs, named as in docs/formats/wal.md.
 std::vector<std::string> KindsOf(const wal::Item& item) {
   std::vector<std::string> kinds;
   if (item.clean) kinds.emplace_back("clean");
   if (item.reset) kinds.emplace_back("reset");
   if (item.moved) kinds.emplace_back("moved");
-  if (item.cut) kinds.emplace_back("cut");
+  if (item.truncate) kinds.emplace_back("cut");
   if (!item.runs.empty() && !item.moved) kinds.emplace_back("append");
   if (item.compact) kinds.emplace_back("compact");
   if (item.state) kinds.emplace_back("state");
@@ -38,7 +39,8 @@ std::vector<std::string> KindsOf(const wal::Item& item) {
 
 Json IdJson(const LogId& id) { return {{"index", id.index.value()}, {"term", id.term.value()}}; }
 
-Json StateOf(const std::string& blob) {
+// Decodes a region's state blob. A blob that is not a valid hard state is shown in hexadecimal.
+Json HardStateJson(const std::string& blob) {
   const Result<raft::HardState> state = store::DecodeHardState(blob);
   if (!state.ok()) return {{"hex", FormatBytes(TextFormat::kHex, blob)}};
   Json json = {{"term", state.value().term.value()},
@@ -48,29 +50,32 @@ Json StateOf(const std::string& blob) {
   return json;
 }
 
-class Dump {
+// Prints the records that match the command's filters. Each record is first built as JSON, and the
+// text output is derived from that. Not thread-safe.
+class RecordPrinter {
  public:
-  explicit Dump(const WalFlags& flags) : flags_(flags) {
-    // With the stream's directory, if it is given: each stream has a file of the same name.
+  explicit RecordPrinter(const WalFlags& flags) : flags_(flags) {
+    // Keep the last directory of the path, if there is one, because all streams use the same file
+    // names.
     std::size_t slash = flags.segment.rfind('/');
     if (slash != std::string::npos && slash > 0) slash = flags.segment.rfind('/', slash - 1);
     segment_ = slash == std::string::npos ? flags.segment : flags.segment.substr(slash + 1);
   }
 
-  bool IsWanted(const wal::Segment& segment) const {
+  bool MatchesFilter(const wal::Segment& segment) const {
     return segment_.empty() || ("/" + segment.path).ends_with("/" + segment_);
   }
 
   void Print(const wal::Segment& segment, const wal::ScannedBatch& batch) const {
-    if (!IsWanted(segment)) return;
-    if (batch.items.empty() && flags_.region == 0 && !HasRange()) PrintControl(segment, batch);
+    if (!MatchesFilter(segment)) return;
+    if (batch.items.empty() && flags_.region == 0 && !HasRange()) PrintWatermark(segment, batch);
     std::uint64_t block = 0;
     for (std::size_t i = 0; i < batch.items.size(); ++i) {
       const wal::Item& item = batch.items[i];
       std::optional<std::string_view> bytes = batch.payload.substr(block, item.block_bytes);
       block += item.block_bytes;
-      if (!IsWanted(item)) continue;
-      if (std::binary_search(batch.holed.begin(), batch.holed.end(), i)) bytes.reset();
+      if (!MatchesFilter(item)) continue;
+      if (std::binary_search(batch.bad_blocks.begin(), batch.bad_blocks.end(), i)) bytes.reset();
       const Json json = Describe(segment, batch, item, bytes);
       if (flags_.json) {
         std::printf("%s\n", DumpJson(json).c_str());
@@ -83,14 +88,15 @@ class Dump {
  private:
   bool HasRange() const { return flags_.from != 0 || flags_.to != UINT64_MAX; }
 
-  bool IsWanted(const wal::Item& item) const {
+  bool MatchesFilter(const wal::Item& item) const {
     if (flags_.region != 0 && item.region.value() != flags_.region) return false;
     if (!HasRange()) return true;
     return !item.runs.empty() && item.prev.index.value() < flags_.to &&
            item.LastEntry().index.value() >= flags_.from;
   }
 
-  void PrintControl(const wal::Segment& segment, const wal::ScannedBatch& batch) const {
+  // Prints a batch without items, which only advances the watermark or the first live segment.
+  void PrintWatermark(const wal::Segment& segment, const wal::ScannedBatch& batch) const {
     const Json json = {{"file", segment.path},
                        {"offset", batch.offset},
                        {"batch", batch.header.sequence},
@@ -106,7 +112,7 @@ class Dump {
                 json["synced_to"].dump().c_str(), json["first_live"].dump().c_str());
   }
 
-  // `block` is nothing when it does not verify.
+  // Returns the JSON record for an item. `block` is nullopt if the payload block is corrupt.
   Json Describe(const wal::Segment& segment, const wal::ScannedBatch& batch, const wal::Item& item,
                 const std::optional<std::string_view>& block) const {
     std::string kind;
@@ -122,25 +128,25 @@ class Dump {
     json["base"] = IdJson(item.base);
     json["prev"] = IdJson(item.prev);
     if (item.moved) json["log_last"] = IdJson(item.last);
-    if (item.state) json["state"] = StateOf(*item.state);
+    if (item.state) json["state"] = HardStateJson(*item.state);
     if (item.runs.empty()) return json;
     json["first"] = item.prev.index.value() + 1;
     json["last"] = item.LastEntry().index.value();
     json["block_bytes"] = item.block_bytes;
     if (!block) {
       json["lost"] = true;
-    } else if (const auto plain = wal::PlainBytes(*block)) {
+    } else if (const auto plain = wal::UncompressedSize(*block)) {
       json["plain_bytes"] = *plain;
     }
     json["terms"] = Json::array();
     for (const wal::EntryRun& run : item.runs) {
       json["terms"].push_back({{"term", run.term.value()}, {"count", run.count}});
     }
-    if (flags_.payload && block) json["entries"] = Entries(item, *block);
+    if (flags_.payload && block) json["entries"] = EntriesJson(item, *block);
     return json;
   }
 
-  Json Entries(const wal::Item& item, std::string_view block) const {
+  Json EntriesJson(const wal::Item& item, std::string_view block) const {
     Json out = Json::array();
     const Bytes bytes = Bytes::Copy(block);
     std::uint32_t skip = 0;
@@ -152,11 +158,12 @@ class Dump {
         const std::uint64_t index = entry.id.index.value();
         if (index < flags_.from || index > flags_.to) continue;
         const std::string_view payload = entry.payload.view();
-        out.push_back({{"index", index},
-                       {"term", entry.id.term.value()},
-                       {"type", static_cast<int>(entry.type)},
-                       {"bytes", payload.size()},
-                       {"hex", FormatBytes(TextFormat::kHex, payload.substr(0, kPayloadPrefix))}});
+        out.push_back(
+            {{"index", index},
+             {"term", entry.id.term.value()},
+             {"type", static_cast<int>(entry.type)},
+             {"bytes", payload.size()},
+             {"hex", FormatBytes(TextFormat::kHex, payload.substr(0, kPayloadPrefixBytes))}});
       }
       skip += run.count;
       first = first.Plus(run.count);
@@ -166,7 +173,7 @@ class Dump {
 
   static std::string IdText(const Json& id) { return id["index"].dump() + "@" + id["term"].dump(); }
 
-  // The same facts for people, one line a record.
+  // Prints a JSON record as one line of text, followed by its entries if it has any.
   static void PrintText(const Json& json) {
     std::string line = json["file"].get<std::string>() + ":" + json["offset"].dump() + " batch " +
                        json["batch"].dump() + " region " + json["region"].dump() + " peer " +
@@ -194,12 +201,12 @@ class Dump {
       std::printf("    %s type %s, %s bytes: %s%s\n", IdText(entry).c_str(),
                   entry["type"].dump().c_str(), entry["bytes"].dump().c_str(),
                   entry["hex"].get<std::string>().c_str(),
-                  entry["bytes"].get<std::size_t>() > kPayloadPrefix ? "..." : "");
+                  entry["bytes"].get<std::size_t>() > kPayloadPrefixBytes ? "..." : "");
     }
   }
 
   const WalFlags& flags_;
-  std::string segment_;
+  std::string segment_;  // The --segment filter. Empty matches every segment.
 };
 
 }  // namespace
@@ -207,7 +214,7 @@ class Dump {
 int WalDump(const WalFlags& flags) {
   const Result<StoppedNode> node = StoppedNode::Open(flags);
   if (!node.ok()) return Fail(node.status());
-  const Dump dump(flags);
+  const RecordPrinter dump(flags);
   bool damaged = false;
   const wal::LogVisitor visitor{
       .on_finding =
@@ -221,18 +228,19 @@ int WalDump(const WalFlags& flags) {
             dump.Print(segment, batch);
             return Status();
           }};
-  bool any = flags.segment.empty();
+  bool has_segment = flags.segment.empty();
   for (const std::string& directory : node.value().logs) {
     const Result<wal::Recovered> log = wal::ReadLog(*node.value().files, directory, visitor);
     if (!log.ok()) return Fail(log.status());
     const auto& segments = log.value().segments;
-    any |= std::any_of(segments.begin(), segments.end(),
-                       [&](const auto& segment) { return dump.IsWanted(*segment.second); });
+    has_segment |= std::any_of(segments.begin(), segments.end(), [&](const auto& segment) {
+      return dump.MatchesFilter(*segment.second);
+    });
   }
-  if (!any) {
-    return Fail(Status(Code::kInvalidArgument,
-                       "--segment " + flags.segment +
-                           ": no segment of the log has that name; `rutile wal stats` lists them"));
+  if (!has_segment) {
+    return Fail(Status(
+        Code::kInvalidArgument,
+        "--segment " + flags.segment + ": no such segment; `rutile wal stats` lists the segments"));
   }
   return damaged ? kExitDataFailed : kExitOk;
 }

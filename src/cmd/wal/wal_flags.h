@@ -11,13 +11,13 @@
 
 namespace rutile::cmd {
 
-// Of all `rutile wal` commands; each uses some.
+// The flags of all `rutile wal` subcommands. Each subcommand uses a subset.
 struct WalFlags {
   std::string data = {};
   std::string encryption_key_file = {};
-  std::string name = {};  // Empty: any node's.
-  std::uint64_t region = 0;
-  std::uint64_t from = 0;
+  std::string name = {};     // The expected node name. Empty skips the check.
+  std::uint64_t region = 0;  // Zero selects all regions.
+  std::uint64_t from = 0;    // `from` and `to` are inclusive log indexes.
   std::uint64_t to = UINT64_MAX;
   std::string segment = {};
   bool payload = false;
@@ -28,22 +28,23 @@ struct WalFlags {
   bool accept_data_loss = false;
 };
 
-// The data directory of a node that does not run, kept from running while this lives.
+// The opened data directory of a stopped node. It holds the directory lock, so no node can start
+// there while this object exists.
 struct StoppedNode {
   std::unique_ptr<posix::PosixFileSystem> disk = {};
-  std::unique_ptr<server::DataEncryption> encryption = {};  // Null: it has none.
-  FileSystem* files = nullptr;                              // One of the two.
+  std::unique_ptr<server::DataEncryption> encryption = {};  // Null if the node is not encrypted.
+  FileSystem* files = nullptr;  // The encrypting file system if there is one, or else `disk`.
   std::unique_ptr<DirectoryLock> lock = {};
-  // Of the streams of its log, below the data directory: those that it has on record, or where the
-  // record cannot be read those that are there.
+  // The directory of each WAL stream, relative to the data directory. The number of streams comes
+  // from IDENTITY. If that cannot be read, these are the stream directories that exist.
   std::vector<std::string> logs = {};
 
-  // Changes nothing but the lock's file.
+  // Locks and opens the directory in --data. Modifies nothing except the lock file.
   static Result<StoppedNode> Open(const WalFlags& flags, posix::PosixFileSystem::Access access =
                                                              posix::PosixFileSystem::Access::kRead);
 };
 
-// Each returns the exit code.
+// These run the subcommands and return the process exit code.
 int WalVerify(const WalFlags& flags);
 int WalDump(const WalFlags& flags);
 int WalStats(const WalFlags& flags);

@@ -9,38 +9,41 @@
 #include "cmd/wal/wal_flags.h"
 #include "wal/log_usage.h"
 
+// Implements `rutile wal stats`, which reports a stopped node's WAL usage by region and segment.
 namespace rutile::cmd {
 namespace {
 
 using Json = nlohmann::json;
 
-Json Numbers(const auto& ids) {
+Json ToJsonArray(const auto& ids) {
   Json out = Json::array();
   for (const auto& id : ids) out.push_back(id);
   return out;
 }
 
-Json RegionJson(RegionId id, const wal::RegionUse& use) {
+Json RegionJson(RegionId id, const wal::RegionUsage& usage) {
   Json terms = Json::array();
-  for (const wal::TermRun& run : use.log.runs) {
+  for (const wal::TermRun& run : usage.log.runs) {
     terms.push_back({{"from", run.start.value()}, {"term", run.term.value()}});
   }
   return {{"region", id.value()},
-          {"peer", use.log.peer.value()},
-          {"first", use.log.base.index.value() + 1},
-          {"last", use.log.last.index.value()},
-          {"base_term", use.log.base.term.value()},
-          {"last_term", use.log.last.term.value()},
+          {"peer", usage.log.peer.value()},
+          {"first", usage.log.base.index.value() + 1},
+          {"last", usage.log.last.index.value()},
+          {"base_term", usage.log.base.term.value()},
+          {"last_term", usage.log.last.term.value()},
           {"terms", std::move(terms)},
-          {"live_bytes", use.live_bytes},
-          {"garbage_bytes", use.garbage_bytes},
-          {"segments", Numbers(use.segments)},
-          {"contradicted", use.contradicted}};
+          {"live_bytes", usage.live_bytes},
+          {"garbage_bytes", usage.garbage_bytes},
+          {"segments", ToJsonArray(usage.segments)},
+          {"contradicted", usage.contradicted}};
 }
 
-void AddLists(const wal::LogUse& use, Json* out) {
-  for (const auto& [id, region] : use.regions) (*out)["regions"].push_back(RegionJson(id, region));
-  for (const auto& [number, segment] : use.segments) {
+// Appends one stream's regions, segments and pinning regions to the arrays in `out`.
+void AddLists(const wal::LogUsage& usage, Json* out) {
+  for (const auto& [id, region] : usage.regions)
+    (*out)["regions"].push_back(RegionJson(id, region));
+  for (const auto& [number, segment] : usage.segments) {
     (*out)["segments"].push_back({{"number", number},
                                   {"file", segment.path},
                                   {"bytes", segment.file_bytes},
@@ -48,23 +51,23 @@ void AddLists(const wal::LogUse& use, Json* out) {
                                   {"live_bytes", segment.live_bytes},
                                   {"batches", segment.batches}});
   }
-  for (const RegionId id : use.Pinning()) (*out)["oldest_pinned_by"].push_back(id.value());
+  for (const RegionId id : usage.PinningRegions()) (*out)["oldest_pinned_by"].push_back(id.value());
 }
 
-// Of all streams together.
-Json UseJson(const std::vector<wal::LogUse>& streams) {
+// Returns the combined usage of all streams.
+Json UsageJson(const std::vector<wal::LogUsage>& streams) {
   std::uint64_t files = 0, spare_files = 0, bytes = 0, spare_bytes = 0, live_bytes = 0;
   Json out = {{"regions", Json::array()},
               {"segments", Json::array()},
               {"oldest_pinned_by", Json::array()},
               {"space_amplification", nullptr}};
-  for (const wal::LogUse& use : streams) {
-    files += use.segments.size();
-    spare_files += use.spare_files;
-    bytes += use.file_bytes();
-    spare_bytes += use.spare_bytes;
-    live_bytes += use.live_bytes();
-    AddLists(use, &out);
+  for (const wal::LogUsage& usage : streams) {
+    files += usage.segments.size();
+    spare_files += usage.spare_files;
+    bytes += usage.file_bytes();
+    spare_bytes += usage.spare_bytes;
+    live_bytes += usage.live_bytes();
+    AddLists(usage, &out);
   }
   out.update({{"files", files},
               {"spare_files", spare_files},
@@ -77,10 +80,10 @@ Json UseJson(const std::vector<wal::LogUse>& streams) {
   return out;
 }
 
-void Print(const Json& use) {
+void Print(const Json& usage) {
   std::printf("%-8s %-6s %10s %10s %6s %12s %12s  %s\n", "region", "peer", "first", "last", "term",
               "live", "garbage", "segments");
-  for (const Json& region : use["regions"]) {
+  for (const Json& region : usage["regions"]) {
     std::printf("%-8s %-6s %10s %10s %6s %12s %12s  %s%s\n", region["region"].dump().c_str(),
                 region["peer"].dump().c_str(), region["first"].dump().c_str(),
                 region["last"].dump().c_str(), region["last_term"].dump().c_str(),
@@ -89,20 +92,20 @@ void Print(const Json& use) {
                 region["contradicted"].get<bool>() ? " CONTRADICTED: not to be believed" : "");
   }
   std::printf("\n%-32s %12s %12s %12s %8s\n", "segment", "bytes", "written", "live", "batches");
-  for (const Json& segment : use["segments"]) {
+  for (const Json& segment : usage["segments"]) {
     std::printf("%-32s %12s %12s %12s %8s\n", segment["file"].get<std::string>().c_str(),
                 segment["bytes"].dump().c_str(), segment["written_bytes"].dump().c_str(),
                 segment["live_bytes"].dump().c_str(), segment["batches"].dump().c_str());
   }
   std::printf("\n%s segments of %s bytes, %s spare files of %s bytes; %s bytes live",
-              use["files"].dump().c_str(), use["bytes"].dump().c_str(),
-              use["spare_files"].dump().c_str(), use["spare_bytes"].dump().c_str(),
-              use["live_bytes"].dump().c_str());
-  if (use["space_amplification"].is_number()) {
-    std::printf(", space amplification %.1f", use["space_amplification"].get<double>());
+              usage["files"].dump().c_str(), usage["bytes"].dump().c_str(),
+              usage["spare_files"].dump().c_str(), usage["spare_bytes"].dump().c_str(),
+              usage["live_bytes"].dump().c_str());
+  if (usage["space_amplification"].is_number()) {
+    std::printf(", space amplification %.1f", usage["space_amplification"].get<double>());
   }
   std::printf("\nthe oldest segment of each stream is needed by regions %s\n",
-              use["oldest_pinned_by"].dump().c_str());
+              usage["oldest_pinned_by"].dump().c_str());
 }
 
 }  // namespace
@@ -111,18 +114,18 @@ int WalStats(const WalFlags& flags) {
   const Result<StoppedNode> node = StoppedNode::Open(flags);
   if (!node.ok()) return Fail(node.status());
   bool damaged = false;
-  std::vector<wal::LogUse> streams;
+  std::vector<wal::LogUsage> streams;
   for (const std::string& directory : node.value().logs) {
-    Result<wal::LogUse> use =
+    Result<wal::LogUsage> usage =
         wal::MeasureLog(*node.value().files, directory, [&](const wal::Finding& finding) {
           std::fprintf(stderr, "%s\n", ToString(finding).c_str());
           damaged |= finding.IsDamage();
           return Status();
         });
-    if (!use.ok()) return Fail(use.status());
-    streams.push_back(std::move(use).value());
+    if (!usage.ok()) return Fail(usage.status());
+    streams.push_back(std::move(usage).value());
   }
-  const Json json = UseJson(streams);
+  const Json json = UsageJson(streams);
   if (flags.json) {
     std::printf("%s\n", DumpJson(json, 2).c_str());
   } else {

@@ -9,21 +9,23 @@
 #include "wal/log_streams.h"
 #include "wal/region_copy.h"
 
+// Implements `rutile wal export` and `rutile wal import`, which copy one region's log to a file and
+// back.
 namespace rutile::cmd {
 namespace {
 
 constexpr const char* kWarning =
-    "WARNING: this replaces what a replica has promised. If the node's own log holds, or held, "
-    "newer entries or a newer vote of this region than the file, the replica forgets writes that "
-    "it had acknowledged and may vote a second time in one term: acknowledged writes can be lost, "
-    "and two leaders can be elected. It is safe only when the file is the newest that this very "
-    "replica (region and peer) has ever written. Copy the data directory first; when the region "
-    "has a majority elsewhere, rebuild the replica from its peers instead (rutile region "
+    "WARNING: this overwrites a replica's durable Raft state. If the node's log has, or ever had, "
+    "newer entries or a newer vote for this region than the file, the replica forgets writes that "
+    "it acknowledged and may vote twice in one term: acknowledged writes can be lost, and two "
+    "leaders can be elected. The import is safe only if the file holds the latest state that this "
+    "replica (same region and peer) ever wrote. Back up the data directory first. If the region "
+    "has a majority on other nodes, rebuild the replica from its peers instead (rutile region "
     "rebuild-peer).\n";
 
-// Of the one stream that has the region. Damage in another one matters too: it may have had it
-// once.
-Result<wal::RegionCopy> CopyFrom(const StoppedNode& node, RegionId region) {
+// Copies the region's log from the stream that contains it. Damage in any other stream is also an
+// error, because that stream may have contained the region earlier.
+Result<wal::RegionCopy> CopyRegionFromNode(const StoppedNode& node, RegionId region) {
   Result<wal::RegionCopy> found = Status(Code::kNotFound, "no log");
   for (const std::string& log : node.logs) {
     Result<wal::RegionCopy> copy = wal::CopyRegion(*node.files, log, region);
@@ -39,18 +41,17 @@ Status Export(const WalFlags& flags, wal::RegionCopy* copy) {
   posix::PosixFileSystem target(slash == std::string::npos ? "." : flags.out.substr(0, slash + 1));
   if (name.empty() || target.Exists(name)) {
     return Status(Code::kInvalidArgument,
-                  "--out " + flags.out + ": it exists already; name a file that does not");
+                  "--out " + flags.out + ": the file already exists; choose a new file name");
   }
   RUTILE_ASSIGN_OR_RETURN(const StoppedNode node, StoppedNode::Open(flags));
-  RUTILE_ASSIGN_OR_RETURN(*copy, CopyFrom(node, RegionId(flags.region)));
+  RUTILE_ASSIGN_OR_RETURN(*copy, CopyRegionFromNode(node, RegionId(flags.region)));
   return WriteFileAtomically(target, ".", name, wal::EncodeRegionCopy(*copy));
 }
 
 Status Import(const WalFlags& flags, wal::RegionCopy* copy) {
   if (!flags.accept_data_loss) {
     return Status(Code::kInvalidArgument,
-                  "nothing was changed; who has read the warning and wants it all the same gives "
-                  "--i-accept-data-loss");
+                  "nothing was changed; to proceed despite the warning, pass --i-accept-data-loss");
   }
   RUTILE_ASSIGN_OR_RETURN(const std::string bytes, posix::ReadFile(flags.in));
   Result<wal::RegionCopy> read = wal::DecodeRegionCopy(bytes);
@@ -58,14 +59,14 @@ Status Import(const WalFlags& flags, wal::RegionCopy* copy) {
   *copy = std::move(read).value();
   if (flags.region != 0 && copy->region.value() != flags.region) {
     return Status(Code::kInvalidArgument,
-                  fmt::format("--in {}: it is of region {}, not of region {}", flags.in,
+                  fmt::format("--in {}: the file contains region {}, not region {}", flags.in,
                               ToString(copy->region), flags.region));
   }
   RUTILE_ASSIGN_OR_RETURN(const StoppedNode node,
-                          StoppedNode::Open(flags, posix::PosixFileSystem::Access::kChange));
-  // Where a start with as many streams looks for it.
+                          StoppedNode::Open(flags, posix::PosixFileSystem::Access::kReadWrite));
+  // Import into the stream where a node with the same number of streams expects the region.
   wal::Options options;
-  options.directory = node.logs[wal::HomeOf(copy->region, node.logs.size())];
+  options.directory = node.logs[wal::StreamIndexOf(copy->region, node.logs.size())];
   return wal::ImportRegion(*node.files, options, *copy, flags.replace);
 }
 

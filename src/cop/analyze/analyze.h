@@ -7,14 +7,18 @@
 
 namespace rutile::cop {
 
-// The two ways in which TiDB gathers statistics.
+// The two handlers for ANALYZE requests, with which TiDB collects statistics.
 
-// A sample of a table's rows; and of each column and each index's columns the NULLs, the bytes and
-// a sketch of the different values. The same seed gives the same sample.
-// `strings` covers its copies of the request's strings.
-Result<JobPtr> MakeRowSampling(const tipb::AnalyzeColumnsReq& request, std::uint64_t seed,
-                               const Resources& resources, Reservation strings);
-// A histogram of an index whose columns the rows do not have, and its most frequent values.
-Result<JobPtr> MakeIndexHistogram(const tipb::AnalyzeIndexReq& request, MemoryBudget& budget);
+// Creates a handler that samples a table's rows. For each column and each column group (the columns
+// of an index), it also computes the NULL count, the total size and a sketch of the number of
+// distinct values. The same seed gives the same sample. `strings` covers its copies of the
+// request's strings.
+Result<RequestHandlerPtr> MakeRowSampling(const tipb::AnalyzeColumnsReq& request,
+                                          std::uint64_t seed, const Resources& resources,
+                                          Reservation strings);
+// Creates a handler that builds the histogram and the most frequent values (TopN) of an index. It
+// is used for indexes whose columns are not stored in the rows.
+Result<RequestHandlerPtr> MakeIndexHistogram(const tipb::AnalyzeIndexReq& request,
+                                             MemoryBudget& budget);
 
 }  // namespace rutile::cop

@@ -11,7 +11,9 @@
 namespace rutile::cop {
 namespace {
 
-class RowSampling final : public Job {
+// Samples the rows of a table scan, and computes statistics over all rows for each column and
+// column group.
+class RowSampling final : public RequestHandler {
  public:
   RowSampling(const tipb::AnalyzeColumnsReq& request, std::uint64_t seed,
               const Resources& resources, Reservation strings)
@@ -27,15 +29,15 @@ class RowSampling final : public Job {
     RUTILE_ASSIGN_OR_RETURN(
         scan_, Scan::OfTable(request.columns_info(), request.primary_column_ids(), context_));
     const std::size_t count = scan_->types().size();
-    constexpr std::size_t kTallyBytes = 512;
-    const std::size_t tallies = count + static_cast<std::size_t>(request.column_groups_size());
-    if (!context_.Reserve(tallies * kTallyBytes)) return context_.status();
-    tallies_.reserve(tallies);
+    constexpr std::size_t kColumnStatsBytes = 512;
+    const std::size_t stats_count = count + static_cast<std::size_t>(request.column_groups_size());
+    if (!context_.Reserve(stats_count * kColumnStatsBytes)) return context_.status();
+    stats_.reserve(stats_count);
     buffer_bytes_.resize(count);
     datums_.resize(count);
     keys_.resize(count);
     for (std::size_t i = 0; i < count; ++i) {
-      tallies_.push_back(
+      stats_.push_back(
           {.columns = {i}, .sketch = FmSketch(request.sketch_size(), context_.memory())});
     }
     for (const tipb::AnalyzeColumnGroup& group : request.column_groups()) {
@@ -43,21 +45,22 @@ class RowSampling final : public Job {
       if (!context_.Reserve(size * sizeof(std::size_t))) return context_.status();
       std::vector<std::size_t> columns(group.column_offsets().begin(),
                                        group.column_offsets().end());
-      if (std::ranges::any_of(columns, [count](std::size_t place) { return place >= count; })) {
-        return Status(Code::kInvalidArgument, "a group names a column that is not analyzed");
+      if (std::ranges::any_of(columns, [count](std::size_t index) { return index >= count; })) {
+        return Status(Code::kInvalidArgument,
+                      "a column group refers to a column that is not analyzed");
       }
-      tallies_.push_back({.columns = std::move(columns),
-                          .sketch = FmSketch(request.sketch_size(), context_.memory())});
+      stats_.push_back({.columns = std::move(columns),
+                        .sketch = FmSketch(request.sketch_size(), context_.memory())});
     }
     return {};
   }
 
   bool needs_commit_ts() const override { return scan_->needs_commit_ts(); }
-  void Take(std::string_view key, std::string_view value, mvcc::Timestamp commit) override {
-    scan_->Add(key, value, commit);
+  void Consume(std::string_view key, std::string_view value, mvcc::Timestamp commit_ts) override {
+    scan_->Add(key, value, commit_ts);
   }
 
-  std::size_t wanted() const override {
+  std::size_t wanted_rows() const override {
     const std::size_t row_bytes = 1 + scan_->default_bytes();
     return std::clamp<std::size_t>(
         std::min(kBatchCells / (1 + datums_.size()), 4 * kBatchBytes / row_bytes), 1, kBatchRows);
@@ -75,11 +78,11 @@ class RowSampling final : public Job {
         PutDatum(*batch.columns[i], row, scan_->types()[i], TimeZone(), &datums_[i]);
         PutGroupKey(*batch.columns[i], row, scan_->types()[i], &keys_[i]);
       }
-      for (Tally& tally : tallies_) Count(tally);
-      Sample();
+      for (ColumnStats& stats : stats_) UpdateStats(stats);
+      SampleRow();
       ++rows_;
     }
-    context_.texts().Clear();
+    context_.arena().Clear();
     return context_.status();
   }
 
@@ -88,18 +91,18 @@ class RowSampling final : public Job {
     tipb::AnalyzeColumnsResp response;
     tipb::RowSampleCollector* out = response.mutable_row_collector();
     out->set_count(rows_);
-    for (const Tally& tally : tallies_) {
-      out->add_null_counts(tally.nulls);
-      out->add_total_size(tally.bytes);
-      tally.sketch.ToProto(out->add_fm_sketch());
+    for (const ColumnStats& stats : stats_) {
+      out->add_null_counts(stats.nulls);
+      out->add_total_size(stats.bytes);
+      stats.sketch.ToProto(out->add_fm_sketch());
     }
     for (tipb::RowSample& sample : samples_) *out->add_samples() = std::move(sample);
     return response.SerializeAsString();
   }
 
  private:
-  // Of one column, or of several together.
-  struct Tally {
+  // The statistics of one column or one column group.
+  struct ColumnStats {
     std::vector<std::size_t> columns;
     FmSketch sketch;
     std::int64_t nulls = 0;
@@ -127,27 +130,28 @@ class RowSampling final : public Job {
     return bytes;
   }
 
-  void Count(Tally& tally) {
+  void UpdateStats(ColumnStats& stats) {
     const auto is_null = [this](std::size_t i) {
       return datums_[i].front() == static_cast<char>(DatumFlag::kNull);
     };
-    if (tally.columns.size() == 1 && is_null(tally.columns.front())) {
-      ++tally.nulls;
+    if (stats.columns.size() == 1 && is_null(stats.columns.front())) {
+      ++stats.nulls;
       return;
     }
     std::size_t size = 0;
-    for (const std::size_t i : tally.columns) size += keys_[i].size();
+    for (const std::size_t i : stats.columns) size += keys_[i].size();
     if (!context_.CheckTimeAfter(size + 1) || !joined_memory_.GrowTo(3 * size)) return;
     joined_.clear();
-    for (const std::size_t i : tally.columns) {
+    for (const std::size_t i : stats.columns) {
       joined_ += keys_[i];
-      tally.bytes += std::ssize(datums_[i]) - 1;
+      stats.bytes += std::ssize(datums_[i]) - 1;
     }
-    tally.sketch.Add(joined_);
+    stats.sketch.Add(joined_);
   }
 
-  // Each row with a certain chance; or so many rows, those that have drawn the highest weights.
-  void Sample() {
+  // Uses Bernoulli sampling at `sample_rate_` if `sample_size_` is zero. Otherwise uses reservoir
+  // sampling: each row draws a random weight, and a min-heap keeps the heaviest rows.
+  void SampleRow() {
     const auto weight = static_cast<std::int64_t>(random_.Next() >> 1);
     const auto heavier = [](const tipb::RowSample& a, const tipb::RowSample& b) {
       return a.weight() > b.weight();
@@ -179,30 +183,31 @@ class RowSampling final : public Job {
   Context context_;
   const Reservation strings_;
   std::unique_ptr<Scan> scan_;
-  // Of the current row: its values, and what they are told apart by.
+  // For each column of the current row, these hold its datum and its collation-aware group key.
   std::vector<std::string> datums_;
   std::vector<std::string> keys_;
   std::vector<std::size_t> buffer_bytes_;  // This much is reserved for each column's two buffers.
   Reservation joined_memory_;
-  std::string joined_;
+  std::string joined_;  // The concatenated keys of one column group.
 
   std::int64_t rows_ = 0;
-  std::vector<Tally> tallies_;
+  std::vector<ColumnStats> stats_;
   std::vector<tipb::RowSample> samples_;
   Reservation sample_memory_;
 };
 
 }  // namespace
 
-Result<JobPtr> MakeRowSampling(const tipb::AnalyzeColumnsReq& request, std::uint64_t seed,
-                               const Resources& resources, Reservation strings) {
-  auto job = std::make_unique<RowSampling>(request, seed, resources, std::move(strings));
-  RUTILE_RETURN_IF_ERROR(job->Build(request));
-  return JobPtr(std::move(job));
+Result<RequestHandlerPtr> MakeRowSampling(const tipb::AnalyzeColumnsReq& request,
+                                          std::uint64_t seed, const Resources& resources,
+                                          Reservation strings) {
+  auto handler = std::make_unique<RowSampling>(request, seed, resources, std::move(strings));
+  RUTILE_RETURN_IF_ERROR(handler->Build(request));
+  return RequestHandlerPtr(std::move(handler));
 }
 
-Result<JobPtr> MakeAnalyzeJob(std::string_view request, std::uint64_t seed,
-                              const Resources& resources) {
+Result<RequestHandlerPtr> MakeAnalyzeHandler(std::string_view request, std::uint64_t seed,
+                                             const Resources& resources) {
   tipb::AnalyzeReq parsed;
   RUTILE_ASSIGN_OR_RETURN(ParsedMemory memory, ParseRequest(request, resources.memory, &parsed));
   if (parsed.tp() == tipb::TypeFullSampling) {
@@ -211,9 +216,9 @@ Result<JobPtr> MakeAnalyzeJob(std::string_view request, std::uint64_t seed,
   if (parsed.tp() == tipb::TypeIndex && parsed.idx_req().version() == 2) {
     return MakeIndexHistogram(parsed.idx_req(), resources.memory);
   }
-  return Status(Code::kUnimplemented, "statistics of the first version (" +
+  return Status(Code::kUnimplemented, "statistics version 1 (" +
                                           tipb::AnalyzeType_Name(parsed.tp()) +
-                                          ") are not supported; set tidb_analyze_version to 2");
+                                          ") is not supported; set tidb_analyze_version to 2");
 }
 
 }  // namespace rutile::cop

@@ -8,18 +8,19 @@ namespace rutile::cop::testing {
 namespace {
 
 template <class Response>
-Response Analyzed(const tipb::AnalyzeReq& request, const Pairs& pairs) {
+Response RunAnalyze(const tipb::AnalyzeReq& request, const Pairs& pairs) {
   Response response;
   EXPECT_TRUE(response.ParseFromString(
-      Feed(MakeAnalyzeJob(request.SerializeAsString(), 1, AmpleResources()), pairs).value()));
+      RunHandler(MakeAnalyzeHandler(request.SerializeAsString(), 1, AmpleResources()), pairs)
+          .value()));
   return response;
 }
 
-double DifferentValues(const tipb::FMSketch& sketch) {
+double EstimateNdv(const tipb::FMSketch& sketch) {
   return static_cast<double>(sketch.mask() + 1) * sketch.hashset_size();
 }
 
-TEST(Statistics, OfRowsCountAllAndSampleSome) {
+TEST(Statistics, RowSamplingCountsAllRowsAndSamplesSome) {
   Pairs pairs;
   for (int i = 0; i < 4000; ++i)
     pairs.emplace_back(RowKey(i),
@@ -30,26 +31,27 @@ TEST(Statistics, OfRowsCountAllAndSampleSome) {
   *columns->mutable_columns_info() = ScanOfRows().executors(0).tbl_scan().columns();
   columns->set_sketch_size(500);
   columns->set_sample_size(100);
-  auto found = Analyzed<tipb::AnalyzeColumnsResp>(request, pairs).row_collector();
+  auto found = RunAnalyze<tipb::AnalyzeColumnsResp>(request, pairs).row_collector();
   EXPECT_EQ(found.count(), 4000);
   EXPECT_THAT(found.null_counts(), ::testing::ElementsAre(0, 1000, 1000));
-  EXPECT_NEAR(DifferentValues(found.fm_sketch(0)), 4000, 600);
-  EXPECT_EQ(DifferentValues(found.fm_sketch(1)), 10);
-  EXPECT_EQ(DifferentValues(found.fm_sketch(2)), 1) << "by its collation";
+  EXPECT_NEAR(EstimateNdv(found.fm_sketch(0)), 4000, 600);
+  EXPECT_EQ(EstimateNdv(found.fm_sketch(1)), 10);
+  EXPECT_EQ(EstimateNdv(found.fm_sketch(2)), 1) << "the collation ignores trailing spaces";
   ASSERT_EQ(found.samples_size(), 100);
-  EXPECT_NEAR(static_cast<double>(std::ranges::count_if(
-                  found.samples(), [](const auto& row) { return IntOfDatum(row.row(0)) < 2000; })),
-              50, 20);
+  EXPECT_NEAR(
+      static_cast<double>(std::ranges::count_if(
+          found.samples(), [](const auto& row) { return DecodeIntDatum(row.row(0)) < 2000; })),
+      50, 20);
 
   columns->set_sample_size(0);
   columns->set_sample_rate(0.25);
-  EXPECT_NEAR(Analyzed<tipb::AnalyzeColumnsResp>(request, pairs).row_collector().samples_size(),
+  EXPECT_NEAR(RunAnalyze<tipb::AnalyzeColumnsResp>(request, pairs).row_collector().samples_size(),
               1000, 120);
 }
 
-TEST(Statistics, OfAnIndexAreAHistogramAndItsMostFrequentValues) {
+TEST(Statistics, IndexAnalysisBuildsAHistogramAndATopN) {
   Pairs pairs;
-  const auto datum = [](int value) { return "\3" + SortedInt(value); };
+  const auto datum = [](int value) { return "\3" + ComparableInt(value); };
   for (int i = 0; i < 1000; ++i) {
     pairs.emplace_back(std::string(19, 't') + datum(std::max(i, 299)) + datum(i), "0");
   }
@@ -57,26 +59,26 @@ TEST(Statistics, OfAnIndexAreAHistogramAndItsMostFrequentValues) {
   request.mutable_idx_req()->set_num_columns(1);
   request.mutable_idx_req()->set_bucket_size(8);
   request.mutable_idx_req()->set_top_n_size(1);
-  EXPECT_THAT(
-      ShowAnswer(Feed(MakeAnalyzeJob(request.SerializeAsString(), 1, AmpleResources()), {})),
-      ::testing::HasSubstr("tidb_analyze_version"));
+  EXPECT_THAT(FormatResponse(RunHandler(
+                  MakeAnalyzeHandler(request.SerializeAsString(), 1, AmpleResources()), {})),
+              ::testing::HasSubstr("tidb_analyze_version"));
   request.mutable_idx_req()->set_version(2);
-  const auto found = Analyzed<tipb::AnalyzeIndexResp>(request, pairs);
+  const auto found = RunAnalyze<tipb::AnalyzeIndexResp>(request, pairs);
   EXPECT_EQ(found.hist().ndv(), 701);
   ASSERT_THAT(found.hist().buckets_size(), ::testing::AllOf(::testing::Gt(3), ::testing::Le(8)));
   EXPECT_EQ(found.hist().buckets(0).lower_bound(), datum(299));
   for (const tipb::Bucket& bucket : found.hist().buckets()) {
-    EXPECT_EQ(bucket.count() - 1, IntOfDatum(bucket.upper_bound()));
+    EXPECT_EQ(bucket.count() - 1, DecodeIntDatum(bucket.upper_bound()));
   }
   EXPECT_EQ(found.cms().top_n(0).count(), 300U);
 }
 
-TEST(Checksums, JoinThoseOfAllPairsUnderTheirFormerPrefix) {
+TEST(Checksums, XorTheCrcsOfAllPairsUnderTheirOldPrefix) {
   tipb::ChecksumRequest request;
   request.mutable_rule()->set_new_prefix("new");
   request.mutable_rule()->set_old_prefix("o");
   const auto run = [&](const Pairs& pairs) {
-    return Feed(MakeChecksumJob(request.SerializeAsString(), AmpleResources()), pairs);
+    return RunHandler(MakeChecksumHandler(request.SerializeAsString(), AmpleResources()), pairs);
   };
   tipb::ChecksumResponse sums;
   ASSERT_TRUE(sums.ParseFromString(run({{"new1", "a"}, {"new2", "bc"}}).value()));

@@ -1,4 +1,5 @@
-// ADMIN CHECKSUM TABLE: the CRC-64 of each pair, all joined by XOR.
+// The handler for ADMIN CHECKSUM TABLE, which computes the XOR of the CRC-64 of all key-value
+// pairs.
 #include "codec/crc64.h"
 #include "cop/codec/request_parser.h"
 #include "cop/request_handler.h"
@@ -7,16 +8,17 @@
 namespace rutile::cop {
 namespace {
 
-class ChecksumJob final : public Job {
+class ChecksumHandler final : public RequestHandler {
  public:
-  ChecksumJob(const tipb::ChecksumRewriteRule& rule, Reservation strings)
+  ChecksumHandler(const tipb::ChecksumRewriteRule& rule, Reservation strings)
       : strings_(std::move(strings)),
         new_prefix_(rule.new_prefix()),
         old_prefix_bytes_(rule.old_prefix().size()),
         old_prefix_crc_(codec::Crc64(rule.old_prefix())) {}
 
-  // A restored table is summed up as it was under its former id.
-  void Take(std::string_view key, std::string_view value, mvcc::Timestamp /*commit*/) override {
+  // The rewrite rule gives a restored table the checksum that it had under its former table id.
+  void Consume(std::string_view key, std::string_view value,
+               mvcc::Timestamp /*commit_ts*/) override {
     if (!key.starts_with(new_prefix_)) {
       lacks_prefix_ = true;
       return;
@@ -30,7 +32,7 @@ class ChecksumJob final : public Job {
   Result<std::string> Finish() override {
     if (!lacks_prefix_) return sums_.SerializeAsString();
     return Status(Code::kInvalidArgument,
-                  "a key lacks the prefix that the checksum's rule replaces");
+                  "a key does not start with the prefix of the checksum's rewrite rule");
   }
 
  private:
@@ -44,14 +46,16 @@ class ChecksumJob final : public Job {
 
 }  // namespace
 
-Result<JobPtr> MakeChecksumJob(std::string_view request, const Resources& resources) {
+Result<RequestHandlerPtr> MakeChecksumHandler(std::string_view request,
+                                              const Resources& resources) {
   tipb::ChecksumRequest parsed;
   RUTILE_ASSIGN_OR_RETURN(ParsedMemory memory, ParseRequest(request, resources.memory, &parsed));
   if (parsed.algorithm() != tipb::Crc64_Xor) {
     return Status(Code::kUnimplemented,
                   "checksum algorithm " + std::to_string(parsed.algorithm()) + " is not supported");
   }
-  return JobPtr(std::make_unique<ChecksumJob>(parsed.rule(), std::move(memory.strings)));
+  return RequestHandlerPtr(
+      std::make_unique<ChecksumHandler>(parsed.rule(), std::move(memory.strings)));
 }
 
 }  // namespace rutile::cop

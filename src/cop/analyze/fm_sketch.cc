@@ -6,8 +6,8 @@
 
 namespace rutile::cop {
 
-FmSketch::FmSketch(std::int64_t most_hashes, MemoryBudget& budget)
-    : most_hashes_(static_cast<std::size_t>(std::max<std::int64_t>(most_hashes, 1))),
+FmSketch::FmSketch(std::int64_t max_hashes, MemoryBudget& budget)
+    : max_hashes_(static_cast<std::size_t>(std::max<std::int64_t>(max_hashes, 1))),
       memory_(budget) {}
 
 void FmSketch::Add(std::string_view value) {
@@ -16,7 +16,7 @@ void FmSketch::Add(std::string_view value) {
   constexpr std::size_t kHashBytes = 80;
   if ((hash & mask_) != 0 || !memory_.GrowTo((hashes_.size() + 1) * kHashBytes)) return;
   hashes_.insert(hash);
-  if (hashes_.size() <= most_hashes_) return;
+  if (hashes_.size() <= max_hashes_) return;
   mask_ = mask_ << 1 | 1;
   std::erase_if(hashes_, [this](std::uint64_t kept) { return (kept & mask_) != 0; });
 }

@@ -10,19 +10,19 @@
 
 namespace rutile::cop {
 
-// Estimates how many different values there are (Flajolet and Martin): it keeps the hashes that end
-// in so many zero bits, and asks for one more whenever it has too many. TiDB joins the sketches of
-// all regions, so the hash must stay the same.
+// A Flajolet-Martin sketch, which estimates the number of distinct values. It keeps the hashes
+// whose low bits under `mask_` are zero, and widens the mask by one bit whenever it has too many.
+// TiDB merges the sketches of all regions, so the hash function must never change. Not thread-safe.
 class FmSketch {
  public:
-  FmSketch(std::int64_t most_hashes, MemoryBudget& budget);
+  FmSketch(std::int64_t max_hashes, MemoryBudget& budget);
 
-  // Leaves the value out if the budget refuses.
+  // Ignores the value if the budget rejects the memory for it.
   void Add(std::string_view value);
   void ToProto(tipb::FMSketch* out) const;
 
  private:
-  std::size_t most_hashes_;
+  std::size_t max_hashes_;
   Reservation memory_;
   std::uint64_t mask_ = 0;
   std::set<std::uint64_t> hashes_;

@@ -12,49 +12,52 @@
 
 namespace rutile::cop {
 
-// A datum is a value behind a byte that says how it is encoded. Keys, rows of the first format,
-// default values and plain answers are made of them.
+// A datum is a value preceded by a flag byte that identifies its encoding. Keys, rows of format v1,
+// default values and responses in the default encoding consist of datums. The "comparable"
+// encodings are memcomparable: their bytes sort like their values.
 enum class DatumFlag : char {
   kNull = 0,
-  kSortedBytes = 1,
-  kBytes = 2,
-  kSortedInt = 3,
-  kSortedUnsigned = 4,
+  kComparableBytes = 1,
+  kCompactBytes = 2,
+  kComparableInt = 3,
+  kComparableUint = 4,
   kReal = 5,
   kDecimal = 6,
   kDuration = 7,
-  kInt = 8,
-  kUnsigned = 9,
+  kVarint = 8,
+  kUvarint = 9,
   kJson = 10,
   kVector = 20,
 };
 
-// Takes a whole datum from the front of `input`; nothing when there is none.
-std::optional<std::string_view> TakeDatum(std::string_view* input);
-// Of a whole datum that is an integer of any encoding.
-std::optional<std::int64_t> IntOfDatum(std::string_view datum);
+// Removes one datum from the front of `input` and returns it. Returns nullopt if it is malformed.
+std::optional<std::string_view> ConsumeDatum(std::string_view* input);
+// Decodes a complete datum in any integer encoding. Returns nullopt for other datums.
+std::optional<std::int64_t> DecodeIntDatum(std::string_view datum);
 
-// Of eight bytes that sort as the number does.
-std::int64_t DecodeSortedInt(const char* bytes);
-double DecodeSortedReal(const char* bytes);
+// These functions decode eight bytes in memcomparable format.
+std::int64_t DecodeComparableInt(const char* bytes);
+double DecodeComparableReal(const char* bytes);
 
-// One place of a column, which stored values are read into.
+// Refers to one row of a column, as the destination for decoding a stored value.
 struct Cell {
   Column& column;
   std::size_t row = 0;
   const FieldType& type;
   Context& context;
 
-  // Each is false if the value is not of the column's type.
+  // Each setter returns false if the value does not match the column's type.
   bool SetDatum(std::string_view datum) const;
-  // What is stored as a number: also an ENUM, a SET, a BIT, a TIME, and a date in its packed form.
+  // Sets any type that is stored as an integer, which includes ENUM, SET, BIT, TIME and packed
+  // datetimes. Converts a TIMESTAMP to the session's time zone.
   bool SetNumber(std::int64_t number) const;
   bool SetReal(double real) const;
-  // Takes it from the front of `input`.
+  // Decodes the decimal at the front of `input`.
   bool SetDecimal(std::string_view input) const;
   bool SetBytes(std::string_view bytes) const;
 };
 
+// Appends one value as a datum. Converts a TIMESTAMP from `zone` to UTC.
 void PutDatum(const Column& column, std::size_t row, const FieldType& type, const TimeZone& zone,
               std::string* out);
 

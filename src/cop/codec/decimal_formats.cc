@@ -14,13 +14,14 @@ constexpr int kWord = Decimal::kWordDigits;
 constexpr std::array<std::uint32_t, kWord + 1> kWordPowers = {
     1, 10, 100, 1'000, 10'000, 100'000, 1'000'000, 10'000'000, 100'000'000, 1'000'000'000};
 constexpr std::array<std::size_t, kWord + 1> kBytesOfDigits = {0, 1, 1, 2, 2, 3, 3, 4, 4, 4};
-constexpr unsigned kNotNegative = 0x80;  // In the first byte of the digits.
+constexpr unsigned kNotNegative = 0x80;  // This bit is in the first byte of the digits.
 
-// The digits of each word, from the left: the short ones are at both ends.
+// The number of digits in each word, from the left. Only the first and the last word can have fewer
+// than nine.
 struct WordLayout {
-  WordLayout(int whole_digits, int scale) {
-    if (whole_digits % kWord != 0) Add(whole_digits % kWord);
-    for (int i = 0; i < whole_digits / kWord + scale / kWord; ++i) Add(kWord);
+  WordLayout(int integer_digits, int scale) {
+    if (integer_digits % kWord != 0) Add(integer_digits % kWord);
+    for (int i = 0; i < integer_digits / kWord + scale / kWord; ++i) Add(kWord);
     if (scale % kWord != 0) Add(scale % kWord);
   }
   void Add(int count) { digits[words++] = static_cast<std::size_t>(count); }
@@ -53,9 +54,10 @@ std::size_t BytesOf(int digits) {
          kBytesOfDigits[static_cast<std::size_t>(digits % kWord)];
 }
 
-// Of the usual column: a word at most on each side of the point.
-std::optional<Decimal> TakeTwoWords(std::string_view* input, int whole_digits, int scale) {
-  const std::size_t fraction_bytes = BytesOf(scale), bytes = BytesOf(whole_digits) + fraction_bytes;
+// The fast path for the common column with at most one word on each side of the point.
+std::optional<Decimal> ConsumeShortDecimal(std::string_view* input, int integer_digits, int scale) {
+  const std::size_t fraction_bytes = BytesOf(scale),
+                    bytes = BytesOf(integer_digits) + fraction_bytes;
   if (2 + bytes > input->size()) return std::nullopt;
   const bool is_negative = (static_cast<unsigned char>((*input)[2]) & kNotNegative) == 0;
   std::uint64_t words = 0;
@@ -66,23 +68,23 @@ std::optional<Decimal> TakeTwoWords(std::string_view* input, int whole_digits, i
   const std::uint64_t whole = words >> 8 * fraction_bytes;
   const std::uint64_t fraction = words ^ whole << 8 * fraction_bytes;
   const std::uint32_t unit = kWordPowers[static_cast<std::size_t>(scale)];
-  if (whole >= kWordPowers[static_cast<std::size_t>(whole_digits)] || fraction >= unit) return {};
+  if (whole >= kWordPowers[static_cast<std::size_t>(integer_digits)] || fraction >= unit) return {};
   input->remove_prefix(2 + bytes);
-  const Wide magnitude = whole * unit + fraction;
+  const Int128 magnitude = whole * unit + fraction;
   return Decimal(is_negative ? -magnitude : magnitude, scale);
 }
 
 }  // namespace
 
-std::optional<Decimal> TakeDecimal(std::string_view* input) {
+std::optional<Decimal> ConsumeDecimal(std::string_view* input) {
   if (input->size() < 3) return std::nullopt;
   const int scale = static_cast<unsigned char>((*input)[1]);
-  const int whole_digits = static_cast<unsigned char>((*input)[0]) - scale;
-  if (whole_digits < 0 || WordsOf(whole_digits) + WordsOf(scale) > Decimal::kWords) return {};
-  if (whole_digits <= kWord && scale <= kWord && whole_digits + scale > 0) {
-    return TakeTwoWords(input, whole_digits, scale);
+  const int integer_digits = static_cast<unsigned char>((*input)[0]) - scale;
+  if (integer_digits < 0 || WordsOf(integer_digits) + WordsOf(scale) > Decimal::kWords) return {};
+  if (integer_digits <= kWord && scale <= kWord && integer_digits + scale > 0) {
+    return ConsumeShortDecimal(input, integer_digits, scale);
   }
-  const WordLayout layout(whole_digits, scale);
+  const WordLayout layout(integer_digits, scale);
   const bool is_negative = (static_cast<unsigned char>((*input)[2]) & kNotNegative) == 0;
   const unsigned inverted = is_negative ? 0xff : 0;
   Decimal::Limbs magnitude = {};
@@ -109,15 +111,15 @@ std::optional<Decimal> TakeDecimal(std::string_view* input) {
   return Decimal(magnitude, is_negative, scale);
 }
 
-void PutDecimal(const Decimal& number, int whole_digits, std::string* out) {
+void PutDecimal(const Decimal& number, int integer_digits, std::string* out) {
   const Decimal kept = number.Truncated(std::min(number.scale(), Decimal::kMaxScale));
-  const int room = (Decimal::kWords - WordsOf(kept.scale())) * kWord;
-  whole_digits =
-      std::max({std::min(whole_digits, room), kept.WholeDigits(), kept.scale() == 0 ? 1 : 0});
-  out->push_back(static_cast<char>(whole_digits + kept.scale()));
+  const int max_integer_digits = (Decimal::kWords - WordsOf(kept.scale())) * kWord;
+  integer_digits = std::max({std::min(integer_digits, max_integer_digits), kept.IntegerDigits(),
+                             kept.scale() == 0 ? 1 : 0});
+  out->push_back(static_cast<char>(integer_digits + kept.scale()));
   out->push_back(static_cast<char>(kept.scale()));
   const std::size_t first = out->size();
-  const WordLayout layout(whole_digits, kept.scale());
+  const WordLayout layout(integer_digits, kept.scale());
   const WordValues values = SplitIntoWords(kept, layout);
   for (std::size_t i = 0; i < layout.words; ++i) {
     const std::uint32_t word = kept.is_negative() ? ~values[i] : values[i];
@@ -129,17 +131,17 @@ void PutDecimal(const Decimal& number, int whole_digits, std::string* out) {
 }
 
 void PutChunkDecimal(const Decimal& number, std::string* out) {
-  const bool has_room = WordsOf(number.scale()) < Decimal::kWords;
-  const int whole_digits = std::max(number.WholeDigits(), has_room ? 1 : 0);
-  const WordLayout layout(whole_digits, number.scale());
+  const bool has_integer_word = WordsOf(number.scale()) < Decimal::kWords;
+  const int integer_digits = std::max(number.IntegerDigits(), has_integer_word ? 1 : 0);
+  const WordLayout layout(integer_digits, number.scale());
   WordValues values = SplitIntoWords(number, layout);
   if (number.scale() % kWord != 0) {
-    // The last digits stand at the left of their word.
+    // The last fractional digits are left-aligned in their word.
     values[layout.words - 1] *= kWordPowers[kWord - layout.digits[layout.words - 1]];
   }
   std::array<char, kChunkDecimalBytes> bytes = {
-      static_cast<char>(whole_digits), static_cast<char>(number.scale()),
-      static_cast<char>(number.shown_scale()), static_cast<char>(number.is_negative())};
+      static_cast<char>(integer_digits), static_cast<char>(number.scale()),
+      static_cast<char>(number.result_scale()), static_cast<char>(number.is_negative())};
   std::memcpy(&bytes[4], values.data(), sizeof values);
   out->append(bytes.data(), bytes.size());
 }

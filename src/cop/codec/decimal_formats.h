@@ -8,15 +8,16 @@
 
 namespace rutile::cop {
 
-// As rows and keys have it: a byte each for the digits in all and behind the point, then the
-// digits, nine in four bytes, so that numbers with the same two bytes sort as their bytes do.
+// Rows and keys store a decimal in MySQL's binary format: one byte for the precision, one for the
+// scale, and then the digits, nine in every four bytes. Decimals of equal precision and scale sort
+// like their bytes.
 //
-// Takes one from the front of `input`; nothing when there is none.
-std::optional<Decimal> TakeDecimal(std::string_view* input);
-// With at least `whole_digits` before the point.
-void PutDecimal(const Decimal& number, int whole_digits, std::string* out);
+// Removes one decimal from the front of `input` and returns it. Returns nullopt if it is malformed.
+std::optional<Decimal> ConsumeDecimal(std::string_view* input);
+// Appends a decimal in that format, with at least `integer_digits` digits before the point.
+void PutDecimal(const Decimal& number, int integer_digits, std::string* out);
 
-// As TiDB keeps it in memory, and chunks have it.
+// Chunks store a decimal in TiDB's in-memory layout (MyDecimal), which has this size.
 inline constexpr std::size_t kChunkDecimalBytes = 40;
 void PutChunkDecimal(const Decimal& number, std::string* out);
 

@@ -76,8 +76,9 @@ Result<ParsedMemory> ParseRequest(std::string_view bytes, MemoryBudget& budget,
   const auto malformed = [message] {
     return Status(
         Code::kInvalidArgument,
-        fmt::format("the request is no {}, or its expressions are nested more than {} deep",
-                    message->GetTypeName(), kMaxRequestDepth));
+        fmt::format(
+            "the request is not a valid {}, or its expressions are nested more than {} deep",
+            message->GetTypeName(), kMaxRequestDepth));
   };
   ParseCost cost;
   if (bytes.size() <= kSmallRequestBytes) {

@@ -22,7 +22,8 @@ struct ParsedMemory {
 };
 
 // Reserves an upper bound of the memory that `bytes` take once they are parsed, and then parses
-// them. Returns kInvalidArgument if they are not such a message, or the budget's refusal.
+// them. Returns kInvalidArgument if they are malformed, or the budget's error if it rejects the
+// reservation.
 Result<ParsedMemory> ParseRequest(std::string_view bytes, MemoryBudget& budget,
                                   google::protobuf::Message* message);
 

@@ -24,7 +24,8 @@ void PutNulls(const Column& column, Rows rows, std::string* out) {
   }
 }
 
-// Writes the values of one column; the place of a NULL is zeros, or empty.
+// Writes the values of one column of a chunk. A NULL is all zeros if the type has a fixed length,
+// and empty otherwise.
 struct ChunkWriter {
   const Column& column;
   Rows rows;
@@ -32,7 +33,7 @@ struct ChunkWriter {
   std::string* out;
 
   template <class WordOf>
-  void PutWords(const WordOf& word_of) const {
+  void PutFixedLength(const WordOf& word_of) const {
     using Word = decltype(word_of(0));
     const std::size_t begin = out->size();
     out->append(rows.size() * sizeof(Word), '\0');
@@ -44,7 +45,7 @@ struct ChunkWriter {
   }
 
   template <class PutValue>
-  void PutSized(const PutValue& put_value) const {
+  void PutVariableLength(const PutValue& put_value) const {
     const std::size_t ends = out->size();
     out->append((rows.size() + 1) * sizeof(std::uint64_t), '\0');
     const std::size_t begin = out->size();
@@ -55,30 +56,31 @@ struct ChunkWriter {
   }
 
   void operator()(const std::vector<std::int64_t>& values) const {
-    if (!type.is_hybrid()) return PutWords([&](std::size_t row) { return values[row]; });
-    PutSized([&](std::size_t row) {
+    if (!type.is_hybrid()) return PutFixedLength([&](std::size_t row) { return values[row]; });
+    PutVariableLength([&](std::size_t row) {
       const auto number = static_cast<std::uint64_t>(values[row]);
       if (type.sql != SqlType::kBit) codec::PutFixed64(out, number);
-      out->append(type.TextOf(number));
+      out->append(type.HybridToString(number));
     });
   }
   void operator()(const std::vector<double>& values) const {
-    if (type.sql != SqlType::kFloat) return PutWords([&](std::size_t row) { return values[row]; });
-    PutWords([&](std::size_t row) { return static_cast<float>(values[row]); });
+    if (type.sql != SqlType::kFloat)
+      return PutFixedLength([&](std::size_t row) { return values[row]; });
+    PutFixedLength([&](std::size_t row) { return static_cast<float>(values[row]); });
   }
   void operator()(const std::vector<Decimal>& values) const {
     for (const std::uint32_t row : rows) {
       PutChunkDecimal(column.is_null(row) ? Decimal() : values[row], out);
     }
   }
-  void operator()(const std::vector<Text>& values) const {
-    PutSized([&](std::size_t row) { out->append(values[row]); });
+  void operator()(const std::vector<StringRef>& values) const {
+    PutVariableLength([&](std::size_t row) { out->append(values[row]); });
   }
   void operator()(const std::vector<DateTime>& values) const {
-    PutWords([&](std::size_t row) { return values[row].bits(); });
+    PutFixedLength([&](std::size_t row) { return values[row].bits(); });
   }
   void operator()(const std::vector<Duration>& values) const {
-    PutWords([&](std::size_t row) { return values[row].count(); });
+    PutFixedLength([&](std::size_t row) { return values[row].count(); });
   }
 };
 
@@ -90,14 +92,15 @@ std::size_t MaxEncodedBytes(const Batch& batch, std::span<const OutputColumn> ou
   // This holds a flag and a varint, or a word and a bit.
   constexpr std::size_t kValueBytes = 11;
   std::size_t bytes = 0;
-  for (const OutputColumn& one : output) {
+  for (const OutputColumn& output_column : output) {
     std::size_t row_bytes = kValueBytes;
-    if (one.type.kind == Kind::kDecimal) row_bytes = kChunkDecimalBytes + 1;
-    if (one.type.is_hybrid()) row_bytes += sizeof(std::uint64_t) + one.type.max_text_bytes();
+    if (output_column.type.eval_type == EvalType::kDecimal) row_bytes = kChunkDecimalBytes + 1;
+    if (output_column.type.is_hybrid())
+      row_bytes += sizeof(std::uint64_t) + output_column.type.max_string_bytes();
     bytes += kColumnHeaderBytes + batch.rows.size() * row_bytes;
-    if (one.type.kind != Kind::kString) continue;
-    const Column& column = *batch.columns[one.place];
-    const std::vector<Text>& values = column.values<Text>();
+    if (output_column.type.eval_type != EvalType::kString) continue;
+    const Column& column = *batch.columns[output_column.index];
+    const std::vector<StringRef>& values = column.values<StringRef>();
     for (const std::uint32_t row : batch.rows)
       bytes += column.is_null(row) ? 0 : values[row].size();
   }
@@ -107,18 +110,18 @@ std::size_t MaxEncodedBytes(const Batch& batch, std::span<const OutputColumn> ou
 void PutDatumRows(const Batch& batch, std::span<const OutputColumn> output, const TimeZone& zone,
                   std::string* out) {
   for (const std::uint32_t row : batch.rows) {
-    for (const OutputColumn& one : output) {
-      PutDatum(*batch.columns[one.place], row, one.type, zone, out);
+    for (const OutputColumn& output_column : output) {
+      PutDatum(*batch.columns[output_column.index], row, output_column.type, zone, out);
     }
   }
 }
 
 void PutChunk(const Batch& batch, std::span<const OutputColumn> output, std::string* out) {
-  for (const OutputColumn& one : output) {
-    const Column& column = *batch.columns[one.place];
+  for (const OutputColumn& output_column : output) {
+    const Column& column = *batch.columns[output_column.index];
     PutNulls(column, batch.rows, out);
     column.WithValues(
-        ChunkWriter{.column = column, .rows = batch.rows, .type = one.type, .out = out});
+        ChunkWriter{.column = column, .rows = batch.rows, .type = output_column.type, .out = out});
   }
 }
 

@@ -11,32 +11,35 @@
 
 namespace rutile::cop {
 
-// The columns of a stored row, by their ids. It views the bytes that it was opened on.
+// Decodes the columns of a stored row by column id. It does not copy the bytes passed to Open().
 //
-// The first format is pairs of datums: id, value. The second begins with byte 128, flags, and the
-// numbers of columns that have a value and that are NULL; then come the sorted ids of both, where
-// each value ends, and the values, which do not say their types.
+// Row format v1 is a sequence of datum pairs: column id and value. Format v2 starts with the byte
+// 128, flags, and the numbers of non-NULL and of NULL columns. Then come the sorted ids of both
+// groups, the end offset of each value, and the values, which carry no type information.
 class Row {
  public:
-  enum class Found : std::uint8_t { kValue, kAbsent, kDamaged };
+  enum class ReadResult : std::uint8_t { kValue, kAbsent, kCorrupt };
 
-  // False: these bytes are no row.
+  // Returns false if `bytes` is not a valid row.
   bool Open(std::string_view bytes);
-  // Sets the cell if the row has the column.
-  Found Read(std::int64_t id, const Cell& cell) const;
+  // Decodes column `id` into `cell`. Returns kAbsent, and leaves `cell` unchanged, if the row does
+  // not store that column.
+  ReadResult Read(std::int64_t id, const Cell& cell) const;
 
  private:
   bool OpenDatums(std::string_view bytes);
-  // Its place among the ids [begin, end).
+  // Returns the position of `id` among the ids at positions [begin, end).
   std::optional<std::size_t> FindId(std::int64_t id, std::size_t begin, std::size_t end) const;
-  std::size_t EndOfValue(std::size_t place) const;
+  std::size_t EndOfValue(std::size_t index) const;
 
-  bool has_datums_ = false;
-  std::vector<std::pair<std::int64_t, std::string_view>> datums_;
+  bool is_v1_ = false;
+  std::vector<std::pair<std::int64_t, std::string_view>> datums_;  // Used for format v1 only.
 
-  bool is_large_ = false;  // Ids and ends have four bytes, not one and two.
-  std::size_t values_ = 0;
-  std::size_t nulls_ = 0;
+  // The remaining fields are for format v2. In a large row, ids and offsets have four bytes each,
+  // instead of one and two.
+  bool is_large_ = false;
+  std::size_t value_count_ = 0;
+  std::size_t null_count_ = 0;
   const char* ids_ = nullptr;
   const char* ends_ = nullptr;
   std::string_view data_;

@@ -8,15 +8,15 @@
 namespace rutile::cop {
 namespace {
 
-// An aggregate by its Rule, which has
+// An aggregate that folds values of type `In` into a state. `Rule` provides:
 //
-//   State                         of one group
-//   void Add(State&, value)       for each value that is not NULL, of kind In
-//   optional<...> Result(State&)
+//   State                         the state of one group
+//   void Add(State&, value)       called for each value that is not NULL
+//   optional<...> Result(State&)  the result of the group
 template <class In, class Rule>
-class Folding final : public Aggregate {
+class FoldAggregate final : public Aggregate {
  public:
-  Folding(FieldType type, ExpressionPtr argument, Context& context)
+  FoldAggregate(FieldType type, ExpressionPtr argument, Context& context)
       : Aggregate(std::move(type), std::move(argument)),
         rule_{this->type(), this->argument().type(), context} {}
 
@@ -28,7 +28,7 @@ class Folding final : public Aggregate {
     }
   }
 
-  void MoveTo(Column& results, Arena& /*texts*/) override {
+  void MoveTo(Column& results, Arena& /*arena*/) override {
     for (std::size_t group = 0; group < states_.size(); ++group) {
       results.Set(group, rule_.Result(states_[group]));
     }
@@ -42,17 +42,17 @@ class Folding final : public Aggregate {
   std::vector<typename Rule::State> states_;
 };
 
-struct RuleParts {
+struct RuleBase {
   const FieldType& type;
   const FieldType& argument;
   Context& context;
 
-  std::nullopt_t Overflow(std::string_view of_type) const {
-    return context.Fail(SqlError::OutOfRange(of_type, "a sum"));
+  std::nullopt_t Overflow(std::string_view type_name) const {
+    return context.Fail(SqlError::OutOfRange(type_name, "a sum"));
   }
 };
 
-struct CountRule : RuleParts {
+struct CountRule : RuleBase {
   using State = std::int64_t;
   template <class T>
   void Add(State& count, const T& /*value*/) const {
@@ -61,15 +61,16 @@ struct CountRule : RuleParts {
   std::optional<std::int64_t> Result(State count) const { return count; }
 };
 
-// No region has rows enough to overflow a Wide.
-struct IntSumRule : RuleParts {
-  using State = std::optional<Wide>;
+// Sums integers into a DECIMAL. No region has enough rows to overflow an Int128.
+struct IntSumRule : RuleBase {
+  using State = std::optional<Int128>;
   void Add(State& sum, std::int64_t value) const { sum = sum.value_or(0) + Widen(value, argument); }
   std::optional<Decimal> Result(const State& sum) const {
     return sum ? std::optional(Decimal(*sum)) : std::nullopt;
   }
 };
 
+// Sums integers into a BIGINT, and fails if the sum does not fit.
 struct NarrowIntSumRule : IntSumRule {
   std::optional<std::int64_t> Result(const State& sum) const {
     if (!sum) return std::nullopt;
@@ -79,7 +80,7 @@ struct NarrowIntSumRule : IntSumRule {
   }
 };
 
-struct RealSumRule : RuleParts {
+struct RealSumRule : RuleBase {
   using State = std::optional<double>;
   void Add(State& sum, double value) const { sum = sum.value_or(0) + value; }
   State Result(const State& sum) const {
@@ -87,32 +88,32 @@ struct RealSumRule : RuleParts {
   }
 };
 
-struct DecimalSumRule : RuleParts {
+struct DecimalSumRule : RuleBase {
   using State = std::optional<Decimal>;
   void Add(State& sum, const Decimal& value) const {
     if (!sum) {
       sum = value;
-    } else if (sum->Increase(value) == Decimal::Loss::kOverflow) {
+    } else if (sum->AddInPlace(value) == Decimal::Loss::kOverflow) {
       Overflow("DECIMAL");
     }
   }
   State Result(const State& sum) const { return sum; }
 };
 
-template <class Operator, std::int64_t kOfNone>
-struct BitRule : RuleParts {
+template <class Operator, std::int64_t kIdentity>
+struct BitRule : RuleBase {
   struct State {
-    std::int64_t bits = kOfNone;
+    std::int64_t bits = kIdentity;
   };
   void Add(State& state, std::int64_t value) const { state.bits = Operator()(state.bits, value); }
   std::optional<std::int64_t> Result(const State& state) const { return state.bits; }
 };
 
-// MIN, MAX, and the value of a group's first row.
+// Implements MIN, MAX and FIRST, which all keep one input value for each group.
 template <class T>
-class Choice final : public Aggregate {
+class ExtremumAggregate final : public Aggregate {
  public:
-  Choice(FieldType type, ExpressionPtr argument, tipb::ExprType which, Context& context)
+  ExtremumAggregate(FieldType type, ExpressionPtr argument, tipb::ExprType which, Context& context)
       : Aggregate(std::move(type), std::move(argument)),
         which_(which),
         context_(context),
@@ -126,7 +127,7 @@ class Choice final : public Aggregate {
       const bool is_first = !std::exchange(state.has_rows, true);
       if (values.is_null(rows[i]) || (which_ == tipb::First && !is_first)) continue;
       const T& value = in[rows[i]];
-      if constexpr (kIsText) {
+      if constexpr (kIsString) {
         const std::size_t old_bytes = state.value ? state.value->size() : 0;
         if (!context_.CheckTimeAfter(old_bytes)) return;
         if (state.value && !IsBetter(value, *state.value)) continue;
@@ -139,11 +140,11 @@ class Choice final : public Aggregate {
     }
   }
 
-  void MoveTo(Column& results, Arena& texts) override {
+  void MoveTo(Column& results, Arena& arena) override {
     for (std::size_t group = 0; group < states_.size(); ++group) {
-      const std::optional<Kept>& value = states_[group].value;
-      if constexpr (kIsText) {
-        if (value) results.Set(group, texts.Keep(*value));
+      const std::optional<StoredValue>& value = states_[group].value;
+      if constexpr (kIsString) {
+        if (value) results.Set(group, arena.CopyString(*value));
       } else {
         results.Set(group, value);
       }
@@ -153,28 +154,31 @@ class Choice final : public Aggregate {
   }
 
   std::size_t state_bytes() const override { return sizeof(State); }
-  std::size_t text_bytes() const override { return strings_.bytes(); }
+  std::size_t string_bytes() const override { return strings_.bytes(); }
 
  private:
-  static constexpr bool kIsText = std::is_same_v<T, Text>;
-  using Kept = std::conditional_t<kIsText, std::string, T>;
+  static constexpr bool kIsString = std::is_same_v<T, StringRef>;
+  using StoredValue = std::conditional_t<kIsString, std::string, T>;
   struct State {
     bool has_rows = false;
-    std::optional<Kept> value = {};
+    std::optional<StoredValue> value = {};
   };
 
-  std::partial_ordering Order(const T& a, const T& b) const {
-    const FieldType& of = argument().type();
+  std::partial_ordering CompareInputs(const T& a, const T& b) const {
+    const FieldType& argument_type = argument().type();
     if constexpr (std::is_same_v<T, std::int64_t>) {
-      // Unlike ORDER BY, these go by an ENUM's names.
-      const auto name = [&of](T number) { return of.TextOf(static_cast<std::uint64_t>(number)); };
-      if (of.sql == SqlType::kEnum) return of.collation.Compare(name(a), name(b));
+      // Unlike ORDER BY, MIN and MAX compare an ENUM by its names.
+      const auto name = [&argument_type](T number) {
+        return argument_type.HybridToString(static_cast<std::uint64_t>(number));
+      };
+      if (argument_type.sql == SqlType::kEnum)
+        return argument_type.collation.Compare(name(a), name(b));
     }
-    return CompareValues(a, b, of);
+    return CompareValues(a, b, argument_type);
   }
 
   bool IsBetter(const T& value, const T& kept) const {
-    const std::partial_ordering order = Order(value, kept);
+    const std::partial_ordering order = CompareInputs(value, kept);
     return which_ == tipb::Min ? std::is_lt(order) : std::is_gt(order);
   }
 
@@ -186,62 +190,68 @@ class Choice final : public Aggregate {
 
 using AggregatePtr = std::unique_ptr<Aggregate>;
 
-// Calls `make` with a value of the kind.
+// Calls `make` with a value of the C++ type that represents `eval_type`.
 template <class Make>
-AggregatePtr ForKind(Kind kind, Make make) {
-  return Column(kind).WithValues(
+AggregatePtr DispatchOnEvalType(EvalType eval_type, Make make) {
+  return Column(eval_type).WithValues(
       [&]<class T>(const std::vector<T>&) -> AggregatePtr { return make(T()); });
 }
 
 template <class In, class Rule>
-Result<AggregatePtr> Fold(FieldType type, const tipb::Expr& argument, ExpressionBuilder& builder) {
-  RUTILE_ASSIGN_OR_RETURN(ExpressionPtr built, builder.BuildAs(argument, KindOf<In>()));
-  return AggregatePtr(
-      std::make_unique<Folding<In, Rule>>(std::move(type), std::move(built), builder.context()));
+Result<AggregatePtr> BuildFold(FieldType type, const tipb::Expr& argument,
+                               ExpressionBuilder& builder) {
+  RUTILE_ASSIGN_OR_RETURN(ExpressionPtr built, builder.BuildAs(argument, EvalTypeOf<In>()));
+  return AggregatePtr(std::make_unique<FoldAggregate<In, Rule>>(std::move(type), std::move(built),
+                                                                builder.context()));
 }
 
 Result<AggregatePtr> BuildCount(const tipb::Expr& argument, ExpressionBuilder& builder) {
   RUTILE_ASSIGN_OR_RETURN(ExpressionPtr built, builder.Build(argument));
-  const Kind kind = built->type().kind;
-  return ForKind(kind, [&]<class T>(const T&) {
-    return std::make_unique<Folding<T, CountRule>>(FieldType::Of(Kind::kInt), std::move(built),
-                                                   builder.context());
+  const EvalType eval_type = built->type().eval_type;
+  return DispatchOnEvalType(eval_type, [&]<class T>(const T&) {
+    return std::make_unique<FoldAggregate<T, CountRule>>(FieldType::Of(EvalType::kInt),
+                                                         std::move(built), builder.context());
   });
 }
 
 Result<AggregatePtr> BuildSum(const FieldType& type, const tipb::Expr& argument,
                               ExpressionBuilder& builder) {
-  RUTILE_ASSIGN_OR_RETURN(const FieldType of, FieldType::Of(argument.field_type()));
-  switch (type.kind) {
-    case Kind::kInt: return Fold<std::int64_t, NarrowIntSumRule>(type, argument, builder);
-    case Kind::kReal: return Fold<double, RealSumRule>(type, argument, builder);
-    case Kind::kDecimal:
-      return of.kind == Kind::kInt ? Fold<std::int64_t, IntSumRule>(type, argument, builder)
-                                   : Fold<Decimal, DecimalSumRule>(type, argument, builder);
-    default: return Status(Code::kInvalidArgument, "a sum is given a type that is no number");
+  RUTILE_ASSIGN_OR_RETURN(const FieldType argument_type, FieldType::Of(argument.field_type()));
+  switch (type.eval_type) {
+    case EvalType::kInt: return BuildFold<std::int64_t, NarrowIntSumRule>(type, argument, builder);
+    case EvalType::kReal: return BuildFold<double, RealSumRule>(type, argument, builder);
+    case EvalType::kDecimal:
+      return argument_type.eval_type == EvalType::kInt
+                 ? BuildFold<std::int64_t, IntSumRule>(type, argument, builder)
+                 : BuildFold<Decimal, DecimalSumRule>(type, argument, builder);
+    default: return Status(Code::kInvalidArgument, "the result type of a sum is not numeric");
   }
 }
 
-Result<AggregatePtr> BuildChoice(const FieldType& type, const tipb::Expr& function,
-                                 ExpressionBuilder& builder) {
-  RUTILE_ASSIGN_OR_RETURN(ExpressionPtr built, builder.BuildAs(function.children(0), type.kind));
-  const FieldType& of = built->type();
-  if (function.tp() != tipb::First && of.is_opaque()) {
+Result<AggregatePtr> BuildExtremum(const FieldType& type, const tipb::Expr& function,
+                                   ExpressionBuilder& builder) {
+  RUTILE_ASSIGN_OR_RETURN(ExpressionPtr built,
+                          builder.BuildAs(function.children(0), type.eval_type));
+  const FieldType& argument_type = built->type();
+  if (function.tp() != tipb::First && argument_type.is_opaque()) {
     return Status(Code::kUnimplemented,
                   "MIN and MAX of JSON are not supported; have TiDB compare: `rutile tidb-sql "
                   "--any-collation`");
   }
-  if (function.tp() != tipb::First && (of.kind == Kind::kString || of.sql == SqlType::kEnum)) {
-    RUTILE_RETURN_IF_ERROR(of.collation.CheckServed());
+  if (function.tp() != tipb::First &&
+      (argument_type.eval_type == EvalType::kString || argument_type.sql == SqlType::kEnum)) {
+    RUTILE_RETURN_IF_ERROR(argument_type.collation.CheckSupported());
   }
-  return ForKind(type.kind, [&]<class T>(const T&) {
-    return std::make_unique<Choice<T>>(type, std::move(built), function.tp(), builder.context());
+  return DispatchOnEvalType(type.eval_type, [&]<class T>(const T&) {
+    return std::make_unique<ExtremumAggregate<T>>(type, std::move(built), function.tp(),
+                                                  builder.context());
   });
 }
 
-template <class Operator, std::int64_t kOfNone>
+template <class Operator, std::int64_t kIdentity>
 Result<AggregatePtr> BuildBits(const tipb::Expr& argument, ExpressionBuilder& builder) {
-  return Fold<std::int64_t, BitRule<Operator, kOfNone>>({.is_unsigned = true}, argument, builder);
+  return BuildFold<std::int64_t, BitRule<Operator, kIdentity>>({.is_unsigned = true}, argument,
+                                                               builder);
 }
 
 Result<AggregatePtr> BuildOne(const tipb::Expr& function, ExpressionBuilder& builder) {
@@ -254,7 +264,7 @@ Result<AggregatePtr> BuildOne(const tipb::Expr& function, ExpressionBuilder& bui
     case tipb::Avg: return BuildSum(type, argument, builder);
     case tipb::Min:
     case tipb::Max:
-    case tipb::First: return BuildChoice(type, function, builder);
+    case tipb::First: return BuildExtremum(type, function, builder);
     case tipb::Agg_BitAnd: return BuildBits<std::bit_and<>, -1>(argument, builder);
     case tipb::Agg_BitOr: return BuildBits<std::bit_or<>, 0>(argument, builder);
     case tipb::Agg_BitXor: return BuildBits<std::bit_xor<>, 0>(argument, builder);

@@ -13,63 +13,67 @@
 
 namespace rutile::cop {
 
-// A step of a plan above its scan: it takes batches and gives batches.
-class Operator {
+// An executor of a DAG request above the scan, such as Selection or TopN. Unlike TiKV's executors,
+// it does not pull from a child: the handler pushes a batch into it, and then pulls its output
+// until there is none. Not thread-safe.
+class BatchExecutor {
  public:
-  explicit Operator(std::vector<FieldType> types) : types_(std::move(types)) {}
-  virtual ~Operator() = default;
+  explicit BatchExecutor(std::vector<FieldType> types) : types_(std::move(types)) {}
+  virtual ~BatchExecutor() = default;
 
-  // Of what it gives.
+  // Returns the types of the output columns.
   const std::vector<FieldType>& types() const { return types_; }
 
-  // The batch stays valid until Pull() has returned null.
+  // Passes in an input batch, which must stay valid until Pull() has returned null.
   virtual void Push(const Batch& batch) = 0;
-  // Nothing more is pushed.
+  // Signals the end of the input.
   virtual void End() {}
-  // What it has to give, at most `most` rows of those that it has kept; null: nothing just now.
-  // Valid until the next call.
-  virtual const Batch* Pull(std::size_t most) = 0;
+  // Returns the next output batch, or null if there is none for now. An executor that buffers rows
+  // returns at most `max_rows` at a time. The batch is valid until the next call.
+  virtual const Batch* Pull(std::size_t max_rows) = 0;
 
-  // How many more rows it can use.
-  virtual std::uint64_t wanted() const { return UINT64_MAX; }
-  virtual std::size_t kept_bytes() const { return 0; }
+  // Returns how many more input rows it can use.
+  virtual std::uint64_t wanted_rows() const { return UINT64_MAX; }
+  // Returns the memory of the rows that it buffers.
+  virtual std::size_t buffered_bytes() const { return 0; }
 
  private:
   const std::vector<FieldType> types_;
 };
 
-using OperatorPtr = std::unique_ptr<Operator>;
+using BatchExecutorPtr = std::unique_ptr<BatchExecutor>;
 
-// Of the rows that `builder` has as its input.
-Result<OperatorPtr> MakeSelection(const tipb::Selection& plan, ExpressionBuilder& builder);
-Result<OperatorPtr> MakeProjection(const tipb::Projection& plan, ExpressionBuilder& builder);
-Result<OperatorPtr> MakeLimit(const tipb::Limit& plan, ExpressionBuilder& builder);
-Result<OperatorPtr> MakeTopN(const tipb::TopN& plan, ExpressionBuilder& builder);
-// Its results are partial: the client joins those of all regions, so a group may come more than
-// once. `is_sorted`: the rows of a group follow each other.
-Result<OperatorPtr> MakeAggregation(const tipb::Aggregation& plan, bool is_sorted,
-                                    ExpressionBuilder& builder);
-// Gives all that it gets.
-OperatorPtr MakePassage(std::vector<FieldType> types);
+// These functions create an executor whose input has the columns of `builder.input()`.
+Result<BatchExecutorPtr> MakeSelection(const tipb::Selection& plan, ExpressionBuilder& builder);
+Result<BatchExecutorPtr> MakeProjection(const tipb::Projection& plan, ExpressionBuilder& builder);
+Result<BatchExecutorPtr> MakeLimit(const tipb::Limit& plan, ExpressionBuilder& builder);
+Result<BatchExecutorPtr> MakeTopN(const tipb::TopN& plan, ExpressionBuilder& builder);
+// The results are partial: TiDB merges those of all regions, so a group may appear more than once.
+// `is_sorted` means that the rows of each group are adjacent (stream aggregation).
+Result<BatchExecutorPtr> MakeAggregation(const tipb::Aggregation& plan, bool is_sorted,
+                                         ExpressionBuilder& builder);
+// Creates an executor that outputs its input unchanged.
+BatchExecutorPtr MakePassThrough(std::vector<FieldType> types);
 
-// Gives the rows of a table away, a batch at a time.
-class Outlet {
+// Emits the rows of a RowBuffer one batch at a time, for executors that buffer their output.
+class BatchEmitter {
  public:
-  Outlet(const std::vector<FieldType>& types, MemoryBudget& budget)
-      : types_(types), table_(types, budget), part_memory_(budget), part_(types, budget) {}
+  BatchEmitter(const std::vector<FieldType>& types, MemoryBudget& budget)
+      : types_(types), table_(types, budget), output_memory_(budget), output_(types, budget) {}
 
-  // Those that `order` names, of the first columns. Requires that the last ones are gone.
-  void Fill(Table table, std::vector<std::uint32_t> order);
-  const Batch* Pull(std::size_t most);
+  // Takes `table`, to emit the rows listed in `order`. Columns beyond `types` are dropped.
+  // REQUIRES: all earlier rows have been pulled.
+  void Fill(RowBuffer table, std::vector<std::uint32_t> order);
+  const Batch* Pull(std::size_t max_rows);
 
  private:
   const std::vector<FieldType>& types_;
-  Table table_;
+  RowBuffer table_;
   std::vector<std::uint32_t> order_;
-  std::size_t given_ = 0;
-  Reservation part_memory_;
-  Table part_;
-  std::vector<std::uint32_t> numbers_;
+  std::size_t emitted_ = 0;  // The number of rows of `order_` that were emitted.
+  Reservation output_memory_;
+  RowBuffer output_;  // The columns of the current batch.
+  std::vector<std::uint32_t> row_indexes_;
   Batch batch_;
 };
 

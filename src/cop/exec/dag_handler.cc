@@ -1,4 +1,5 @@
-// A plan: a scan, operators above it, and the encoding of what comes out.
+// The handler for DAG requests: a scan, a chain of executors above it, and the encoding of their
+// output.
 #include <fmt/core.h>
 
 #include <algorithm>
@@ -14,21 +15,21 @@
 namespace rutile::cop {
 namespace {
 
-// A query that wants few rows is not made to read many.
+// The first batch is small, so that a query that needs few rows does not read many.
 constexpr std::size_t kFirstBatchRows = 128;
 // A plan that is very wide, or copies strings many times, gets batches that take about this much,
 // or a sixteenth of its budget.
 constexpr std::size_t kBatchMemoryBytes = std::size_t{32} << 20;
-// What an operator keeps for each column that it is given, and the answer for each that it has.
-constexpr std::size_t kOperatorColumnBytes = 384;
-constexpr int kMostExecutors = 64;
+// The memory that an executor needs for each input column, and the response for each output column.
+constexpr std::size_t kExecutorColumnBytes = 384;
+constexpr int kMaxExecutors = 64;
 
 Result<Session> SessionOf(const tipb::DAGRequest& plan) {
   Session session{.flags = plan.flags(), .sql_mode = plan.sql_mode()};
   RUTILE_ASSIGN_OR_RETURN(session.zone,
                           TimeZone::Load(plan.time_zone_name(), plan.time_zone_offset()));
   if (plan.has_div_precision_increment()) {
-    session.division_digits = static_cast<int>(
+    session.div_precision_increment = static_cast<int>(
         std::min<std::uint32_t>(plan.div_precision_increment(), Decimal::kMaxScale));
   }
   if (plan.has_max_warning_count()) {
@@ -37,7 +38,7 @@ Result<Session> SessionOf(const tipb::DAGRequest& plan) {
   return session;
 }
 
-Status UnservedExecutor(const tipb::Executor& plan, std::string_view where) {
+Status UnsupportedExecutor(const tipb::Executor& plan, std::string_view where) {
   return Status(Code::kUnimplemented, "the executor " + tipb::ExecType_Name(plan.tp()) + " (" +
                                           std::to_string(plan.tp()) + ") is not supported " +
                                           std::string(where));
@@ -50,10 +51,10 @@ Result<std::unique_ptr<Scan>> MakeScan(const tipb::Executor& plan, Context& cont
   if (plan.tp() == tipb::TypeIndexScan) {
     return Scan::OfIndex(plan.idx_scan().columns(), plan.idx_scan().primary_column_ids(), context);
   }
-  return UnservedExecutor(plan, "at the bottom of a plan");
+  return UnsupportedExecutor(plan, "at the bottom of a plan");
 }
 
-Result<OperatorPtr> MakeOperator(const tipb::Executor& plan, ExpressionBuilder& builder) {
+Result<BatchExecutorPtr> MakeExecutor(const tipb::Executor& plan, ExpressionBuilder& builder) {
   switch (plan.tp()) {
     case tipb::TypeSelection: return MakeSelection(plan.selection(), builder);
     case tipb::TypeProjection: return MakeProjection(plan.projection(), builder);
@@ -63,7 +64,7 @@ Result<OperatorPtr> MakeOperator(const tipb::Executor& plan, ExpressionBuilder& 
       return MakeAggregation(plan.aggregation(), /*is_sorted=*/false, builder);
     case tipb::TypeStreamAgg:
       return MakeAggregation(plan.aggregation(), /*is_sorted=*/true, builder);
-    default: return UnservedExecutor(plan, "above a scan");
+    default: return UnsupportedExecutor(plan, "above a scan");
   }
 }
 
@@ -72,14 +73,17 @@ void ToProto(const SqlError& error, tipb::Error* out) {
   out->set_msg(error.message);
 }
 
-class SelectJob final : public Job {
+// Executes a DAG request. The scan decodes each batch of pairs, the batch is pushed through the
+// executors in order, and the output of the last one is appended to the response. Executors are
+// numbered as in the plan, so the scan is number 0.
+class DagHandler final : public RequestHandler {
  public:
-  SelectJob(Session session, const Resources& resources, Reservation plan_strings)
+  DagHandler(Session session, const Resources& resources, Reservation plan_strings)
       : context_(std::move(session), resources),
         clock_(resources.clock),
         plan_strings_(std::move(plan_strings)),
         cell_memory_(resources.memory),
-        answer_memory_(resources.memory) {}
+        response_memory_(resources.memory) {}
 
   Status Build(const tipb::DAGRequest& plan);
 
@@ -87,19 +91,19 @@ class SelectJob final : public Job {
   bool needs_values() const override { return scan_->needs_values(); }
   bool needs_commit_ts() const override { return scan_->needs_commit_ts(); }
   bool has_int_handles() const override { return has_int_handles_; }
-  std::size_t wanted() const override;
+  std::size_t wanted_rows() const override;
   std::size_t wanted_bytes() const override { return batch_bytes_; }
-  void Take(std::string_view key, std::string_view value, mvcc::Timestamp commit) override {
+  void Consume(std::string_view key, std::string_view value, mvcc::Timestamp commit_ts) override {
     if (!began_) began_ = clock_.Now();
-    scan_->Add(key, value, commit);
+    scan_->Add(key, value, commit_ts);
   }
   Status EndBatch() override;
-  std::uint64_t answered_rows() const override { return summaries_.back().rows; }
-  std::size_t kept_bytes() const override;
+  std::uint64_t response_rows() const override { return summaries_.back().rows; }
+  std::size_t buffered_bytes() const override;
   Result<std::string> Finish() override;
 
  private:
-  // Of the scan or an operator. Its time includes that of those below.
+  // The execution summary of one executor. Its time includes that of the executors below it.
   struct Summary {
     std::uint64_t rows = 0;
     std::uint64_t batches = 0;
@@ -107,14 +111,15 @@ class SelectJob final : public Job {
   };
 
   Status BuildOutput(const tipb::DAGRequest& plan, const std::vector<FieldType>& types);
-  // Sets the size of batches for a plan with so many columns in its scan and its operators.
+  // Sets the batch size limits for a plan that has `columns` columns in all its executors together.
   void SizeBatches(std::size_t columns, const RowCost& cost);
-  void AddToAnswer(const Batch& batch);
-  // Hands a batch that executor `from` has given to the one above.
-  void Pass(std::size_t from, const Batch& batch);
-  void PassAllOf(std::size_t executor);
-  // Counts the time since the last call for an executor.
-  void Charge(std::size_t executor);
+  void AddToResponse(const Batch& batch);
+  // Passes the output of executor `from` to the next executor, or to the response.
+  void ForwardBatch(std::size_t from, const Batch& batch);
+  // Forwards all output that `executor` has available.
+  void DrainExecutor(std::size_t executor);
+  // Adds the time since the last call to the summaries of `executor` and those above it.
+  void RecordTime(std::size_t executor);
 
   Context context_;
   const Clock& clock_;
@@ -122,27 +127,27 @@ class SelectJob final : public Job {
   // Covers the columns of all expressions, which take cell_bytes_ for each row of a batch.
   Reservation cell_memory_;
   std::size_t cell_bytes_ = 0;
-  Reservation answer_memory_;
+  Reservation response_memory_;
   std::unique_ptr<Scan> scan_;
-  std::vector<OperatorPtr> operators_;  // Executor i is operators_[i - 1].
+  std::vector<BatchExecutorPtr> executors_;  // Executor i is executors_[i - 1].
   bool is_descending_ = false;
   bool has_int_handles_ = false;
-  std::size_t batch_rows_ = kFirstBatchRows;
-  std::size_t most_batch_rows_ = kBatchRows;
+  std::size_t batch_rows_ = kFirstBatchRows;  // Doubles with each batch.
+  std::size_t max_batch_rows_ = kBatchRows;
   std::size_t batch_bytes_ = kBatchBytes;
 
   std::vector<OutputColumn> output_;
   tipb::SelectResponse response_;
-  std::size_t answer_bytes_ = 0;
+  std::size_t response_bytes_ = 0;
   bool wants_summaries_ = false;
   std::vector<Summary> summaries_;
-  std::optional<Instant> began_;  // Of the work that is not counted yet.
+  std::optional<Instant> began_;  // The start of the time that RecordTime() has not counted yet.
 };
 
-Status SelectJob::Build(const tipb::DAGRequest& plan) {
-  if (plan.executors().empty() || plan.executors_size() > kMostExecutors) {
+Status DagHandler::Build(const tipb::DAGRequest& plan) {
+  if (plan.executors().empty() || plan.executors_size() > kMaxExecutors) {
     return Status(Code::kUnimplemented,
-                  fmt::format("a plan must be a list of 1 to {} executors", kMostExecutors));
+                  fmt::format("a plan must be a list of 1 to {} executors", kMaxExecutors));
   }
   const tipb::Executor& bottom = plan.executors(0);
   RUTILE_ASSIGN_OR_RETURN(scan_, MakeScan(bottom, context_));
@@ -152,84 +157,85 @@ Status SelectJob::Build(const tipb::DAGRequest& plan) {
   builder.SetInput(scan_->types());
   std::size_t columns = 1 + scan_->types().size();
   for (int i = 1; i < plan.executors_size(); ++i) {
-    if (!context_.Reserve(builder.input().size() * kOperatorColumnBytes)) return context_.status();
-    RUTILE_ASSIGN_OR_RETURN(operators_.emplace_back(), MakeOperator(plan.executors(i), builder));
-    builder.SetInput(operators_.back()->types());
+    if (!context_.Reserve(builder.input().size() * kExecutorColumnBytes)) return context_.status();
+    RUTILE_ASSIGN_OR_RETURN(executors_.emplace_back(), MakeExecutor(plan.executors(i), builder));
+    builder.SetInput(executors_.back()->types());
     columns += builder.input().size();
   }
-  if (!context_.Reserve(builder.input().size() * kOperatorColumnBytes)) return context_.status();
+  if (!context_.Reserve(builder.input().size() * kExecutorColumnBytes)) return context_.status();
   SizeBatches(columns, builder.row_cost());
-  summaries_.resize(operators_.size() + 1);
+  summaries_.resize(executors_.size() + 1);
   wants_summaries_ = plan.collect_execution_summaries();
   return BuildOutput(plan, builder.input());
 }
 
-void SelectJob::SizeBatches(std::size_t columns, const RowCost& cost) {
+void DagHandler::SizeBatches(std::size_t columns, const RowCost& cost) {
   const std::size_t memory = std::min(kBatchMemoryBytes, context_.memory().max_bytes() / 16);
   const std::size_t row_bytes = 1 + cost.cell_bytes + cost.plan_string_bytes +
                                 RowBytes(scan_->types()) + scan_->default_bytes();
-  most_batch_rows_ = std::clamp<std::size_t>(
+  max_batch_rows_ = std::clamp<std::size_t>(
       std::min(kBatchCells / (columns + cost.columns), memory / row_bytes), 1, kBatchRows);
   batch_bytes_ = std::clamp<std::size_t>(memory / (1 + cost.strings), 1, kBatchBytes);
   cell_bytes_ = cost.cell_bytes;
 }
 
-Status SelectJob::BuildOutput(const tipb::DAGRequest& plan, const std::vector<FieldType>& types) {
-  for (const std::uint32_t place : plan.output_offsets()) {
-    if (place >= types.size() || output_.size() >= 2 * types.size()) {
+Status DagHandler::BuildOutput(const tipb::DAGRequest& plan, const std::vector<FieldType>& types) {
+  for (const std::uint32_t index : plan.output_offsets()) {
+    if (index >= types.size() || output_.size() >= 2 * types.size()) {
       return Status(
           Code::kInvalidArgument,
-          fmt::format("the output names more than the {} columns that there are", types.size()));
+          fmt::format("the output offsets refer to more than the {} columns of the last executor",
+                      types.size()));
     }
-    output_.push_back({.place = place, .type = types[place]});
+    output_.push_back({.index = index, .type = types[index]});
   }
-  // The answer says which encoding it has, and every client reads the plain one.
+  // The response states its encoding, and every client can read the default one.
   const bool is_chunk = plan.encode_type() == tipb::TypeChunk &&
                         plan.chunk_memory_layout().endian() == tipb::LittleEndian;
   response_.set_encode_type(is_chunk ? tipb::TypeChunk : tipb::TypeDefault);
   return {};
 }
 
-std::size_t SelectJob::wanted() const {
-  const auto is_satisfied = [](const OperatorPtr& one) { return one->wanted() == 0; };
-  if (context_.has_failed() || std::ranges::any_of(operators_, is_satisfied)) return 0;
-  return std::min({batch_rows_, most_batch_rows_,
-                   operators_.empty() ? SIZE_MAX : operators_.front()->wanted()});
+std::size_t DagHandler::wanted_rows() const {
+  const auto is_satisfied = [](const BatchExecutorPtr& one) { return one->wanted_rows() == 0; };
+  if (context_.has_failed() || std::ranges::any_of(executors_, is_satisfied)) return 0;
+  return std::min({batch_rows_, max_batch_rows_,
+                   executors_.empty() ? SIZE_MAX : executors_.front()->wanted_rows()});
 }
 
-Status SelectJob::EndBatch() {
+Status DagHandler::EndBatch() {
   context_.BeginStep();
   const Batch& batch = scan_->TakeBatch();
-  if (batch.size > 0) Pass(0, batch);
+  if (batch.size > 0) ForwardBatch(0, batch);
   began_.reset();
-  context_.texts().Clear();
+  context_.arena().Clear();
   batch_rows_ = std::min(2 * batch_rows_, kBatchRows);
   return context_.status();
 }
 
-void SelectJob::Charge(std::size_t executor) {
+void DagHandler::RecordTime(std::size_t executor) {
   const Instant now = clock_.Now();
   const Duration spent = now - std::exchange(began_, now).value_or(now);
   for (std::size_t i = executor; i < summaries_.size(); ++i) summaries_[i].time += spent;
 }
 
-void SelectJob::Pass(std::size_t from, const Batch& batch) {
+void DagHandler::ForwardBatch(std::size_t from, const Batch& batch) {
   if (context_.has_failed() || !cell_memory_.GrowTo(batch.size * cell_bytes_)) return;
   summaries_[from].rows += batch.rows.size();
   ++summaries_[from].batches;
-  Charge(from);
-  if (from < operators_.size()) {
-    operators_[from]->Push(batch);
-    return PassAllOf(from + 1);
+  RecordTime(from);
+  if (from < executors_.size()) {
+    executors_[from]->Push(batch);
+    return DrainExecutor(from + 1);
   }
-  AddToAnswer(batch);
+  AddToResponse(batch);
 }
 
 // Each chunk counts twice, since Finish() copies it into the encoded response.
-void SelectJob::AddToAnswer(const Batch& batch) {
+void DagHandler::AddToResponse(const Batch& batch) {
   constexpr std::size_t kChunkBytes = 128;
   const std::size_t max_bytes = MaxEncodedBytes(batch, output_);
-  if (!answer_memory_.Grow(2 * max_bytes + kChunkBytes)) return;
+  if (!response_memory_.Grow(2 * max_bytes + kChunkBytes)) return;
   std::string* data = response_.add_chunks()->mutable_rows_data();
   data->reserve(max_bytes);
   if (response_.encode_type() == tipb::TypeChunk) {
@@ -238,30 +244,30 @@ void SelectJob::AddToAnswer(const Batch& batch) {
     PutDatumRows(batch, output_, context_.session().zone, data);
   }
   if (data->size() < max_bytes / 2) data->shrink_to_fit();
-  answer_memory_.Shrink(2 * max_bytes - std::min(data->capacity(), max_bytes) - data->size());
-  answer_bytes_ += data->size();
+  response_memory_.Shrink(2 * max_bytes - std::min(data->capacity(), max_bytes) - data->size());
+  response_bytes_ += data->size();
 }
 
-void SelectJob::PassAllOf(std::size_t executor) {
-  while (const Batch* batch = operators_[executor - 1]->Pull(most_batch_rows_)) {
-    Pass(executor, *batch);
+void DagHandler::DrainExecutor(std::size_t executor) {
+  while (const Batch* batch = executors_[executor - 1]->Pull(max_batch_rows_)) {
+    ForwardBatch(executor, *batch);
   }
-  Charge(executor);
+  RecordTime(executor);
 }
 
-std::size_t SelectJob::kept_bytes() const {
-  std::size_t bytes = answer_bytes_;
-  for (const OperatorPtr& one : operators_) bytes += one->kept_bytes();
+std::size_t DagHandler::buffered_bytes() const {
+  std::size_t bytes = response_bytes_;
+  for (const BatchExecutorPtr& one : executors_) bytes += one->buffered_bytes();
   return bytes;
 }
 
-Result<std::string> SelectJob::Finish() {
+Result<std::string> DagHandler::Finish() {
   began_ = clock_.Now();
   context_.BeginStep();
-  for (std::size_t executor = 1; executor <= operators_.size() && !context_.has_failed();
+  for (std::size_t executor = 1; executor <= executors_.size() && !context_.has_failed();
        ++executor) {
-    operators_[executor - 1]->End();
-    PassAllOf(executor);
+    executors_[executor - 1]->End();
+    DrainExecutor(executor);
   }
   RUTILE_RETURN_IF_ERROR(context_.status());
   if (context_.error()) {
@@ -281,14 +287,15 @@ Result<std::string> SelectJob::Finish() {
 
 }  // namespace
 
-Result<JobPtr> MakeSelectJob(std::string_view request, const Resources& resources) {
+Result<RequestHandlerPtr> MakeDagHandler(std::string_view request, const Resources& resources) {
   google::protobuf::Arena arena;
   auto* plan = google::protobuf::Arena::CreateMessage<tipb::DAGRequest>(&arena);
   RUTILE_ASSIGN_OR_RETURN(ParsedMemory memory, ParseRequest(request, resources.memory, plan));
   RUTILE_ASSIGN_OR_RETURN(Session session, SessionOf(*plan));
-  auto job = std::make_unique<SelectJob>(std::move(session), resources, std::move(memory.strings));
-  RUTILE_RETURN_IF_ERROR(job->Build(*plan));
-  return JobPtr(std::move(job));
+  auto handler =
+      std::make_unique<DagHandler>(std::move(session), resources, std::move(memory.strings));
+  RUTILE_RETURN_IF_ERROR(handler->Build(*plan));
+  return RequestHandlerPtr(std::move(handler));
 }
 
 }  // namespace rutile::cop

@@ -11,13 +11,14 @@ namespace {
 using ::testing::HasSubstr;
 
 std::string Unhex(std::string_view digits) { return *crypto::FromHex(digits); }
-std::string IntDatum(std::int64_t value) { return "\3" + SortedInt(value); }
-std::string TextDatum(std::string_view text) { return "\1" + codec::EncodeMemcomparable(text); }
+std::string IntDatum(std::int64_t value) { return "\3" + ComparableInt(value); }
+std::string StringDatum(std::string_view text) { return "\1" + codec::EncodeMemcomparable(text); }
 std::string IndexKey(const std::string& datums) {
-  return "t" + SortedInt(7) + "_i" + SortedInt(1) + datums;
+  return "t" + ComparableInt(7) + "_i" + ComparableInt(1) + datums;
 }
 
-// The handles from 0 on, with the number `handle % 3` and a text of `handle / 1000`.
+// Returns rows with handles from 0, the integer `handle % 3` and the string form of `handle /
+// 1000`.
 Pairs ManyRows(std::int64_t count) {
   Pairs pairs;
   for (std::int64_t i = 0; i < count; ++i) {
@@ -29,7 +30,7 @@ Pairs ManyRows(std::int64_t count) {
 tipb::DAGRequest ScanOfIndex(std::initializer_list<tipb::ColumnInfo> columns,
                              std::initializer_list<std::int64_t> primary = {}) {
   tipb::DAGRequest plan;
-  tipb::IndexScan* scan = AddStep(&plan, tipb::TypeIndexScan)->mutable_idx_scan();
+  tipb::IndexScan* scan = AddExecutor(&plan, tipb::TypeIndexScan)->mutable_idx_scan();
   for (const tipb::ColumnInfo& column : columns) {
     plan.add_output_offsets(static_cast<std::uint32_t>(scan->columns_size()));
     *scan->add_columns() = column;
@@ -86,7 +87,7 @@ TEST(TableScans, TakeAClusteredKeyFromTheRowFirst) {
   *scan->mutable_columns(0) = ColumnOf(5, SqlType::kBigInt);
   scan->add_primary_column_ids(2);
   scan->add_primary_column_ids(5);
-  const std::string key = RowKey(0).substr(0, 11) + TextDatum("sort key") + IntDatum(9);
+  const std::string key = RowKey(0).substr(0, 11) + StringDatum("sort key") + IntDatum(9);
   EXPECT_EQ(Select(plan, {{key, RowOf(1, "text")}}), "9 1 'text' ");
 }
 
@@ -101,11 +102,11 @@ TEST(IndexScans, FindAnIntegerHandleInEachLayout) {
       ScanOfIndex({ColumnOf(2, SqlType::kVarString, kGeneralCollation),
                    ColumnOf(-1, SqlType::kBigInt), ColumnOf(-3, SqlType::kBigInt)});
   const std::string handle = Unhex("0000000000000005"), restored = Unhex("8000010000000202006162");
-  EXPECT_EQ(Select(plan, {{IndexKey(TextDatum("AB") + IntDatum(-4)), "0"},
-                          {IndexKey(TextDatum("AB")), handle},
-                          {IndexKey(TextDatum("AB")), "\x08" + restored + handle},
-                          {IndexKey(TextDatum("AB") + IntDatum(6)),
-                           Unhex("007e") + SortedInt(99) + restored}}),
+  EXPECT_EQ(Select(plan, {{IndexKey(StringDatum("AB") + IntDatum(-4)), "0"},
+                          {IndexKey(StringDatum("AB")), handle},
+                          {IndexKey(StringDatum("AB")), "\x08" + restored + handle},
+                          {IndexKey(StringDatum("AB") + IntDatum(6)),
+                           Unhex("007e") + ComparableInt(99) + restored}}),
             "'AB' -4 7 'AB' 5 7 'ab' 5 7 'ab' 6 99 ");
 }
 
@@ -113,19 +114,19 @@ TEST(IndexScans, RestoreTheSpacesOfAClusteredKey) {
   const tipb::DAGRequest plan =
       ScanOfIndex({ColumnOf(1, SqlType::kBigInt), ColumnOf(2, SqlType::kVarString)}, {2});
   const std::string two_spaces = Unhex("80000100000002010002");
-  EXPECT_EQ(
-      Select(plan, {{IndexKey(IntDatum(1) + TextDatum("k")), Unhex("007d01")},
-                    {IndexKey(IntDatum(2)), Unhex("007d017f000a") + TextDatum("k") + two_spaces}}),
-      "1 'k' 2 'k  ' ");
+  EXPECT_EQ(Select(plan, {{IndexKey(IntDatum(1) + StringDatum("k")), Unhex("007d01")},
+                          {IndexKey(IntDatum(2)),
+                           Unhex("007d017f000a") + StringDatum("k") + two_spaces}}),
+            "1 'k' 2 'k  ' ");
 }
 
-TEST(Answers, InChunksHaveTheseBytes) {
+TEST(DagResponses, ChunkEncodingHasGoldenBytes) {
   tipb::DAGRequest plan = ScanOfRows();
   plan.set_encode_type(tipb::TypeChunk);
   plan.mutable_output_offsets()->erase(plan.output_offsets().begin());
   tipb::SelectResponse response;
   ASSERT_TRUE(response.ParseFromString(
-      AnswerTo(plan, {{RowKey(1), RowOf(5, "ab")}, {RowKey(2), Unhex("00")}}).value()));
+      RunDag(plan, {{RowKey(1), RowOf(5, "ab")}, {RowKey(2), Unhex("00")}}).value()));
   EXPECT_EQ(response.encode_type(), tipb::TypeChunk);
   EXPECT_EQ(crypto::ToHex(response.chunks(0).rows_data()),
             "020000000100000001"
@@ -138,14 +139,14 @@ TEST(Answers, InChunksHaveTheseBytes) {
             "6162");
 }
 
-TEST(Operators, SelectAndLimitAndTellTheirRows) {
+TEST(BatchExecutors, SelectionAndLimitReportTheirRowCounts) {
   tipb::DAGRequest plan = ScanOfRows(1);
   plan.set_collect_execution_summaries(true);
-  *AddStep(&plan, tipb::TypeSelection)->mutable_selection()->add_conditions() =
+  *AddExecutor(&plan, tipb::TypeSelection)->mutable_selection()->add_conditions() =
       Apply(tipb::GTInt, {ColumnAt(0), IntConstant(199)});
-  AddStep(&plan, tipb::TypeLimit)->mutable_limit()->set_limit(2);
-  const Result<std::string> answer = AnswerTo(plan, ManyRows(5000));
-  EXPECT_EQ(ShowAnswer(answer), "200 201 ");
+  AddExecutor(&plan, tipb::TypeLimit)->mutable_limit()->set_limit(2);
+  const Result<std::string> answer = RunDag(plan, ManyRows(5000));
+  EXPECT_EQ(FormatResponse(answer), "200 201 ");
   tipb::SelectResponse response;
   ASSERT_TRUE(response.ParseFromString(answer.value()));
   ASSERT_EQ(response.execution_summaries_size(), 3);
@@ -155,9 +156,9 @@ TEST(Operators, SelectAndLimitAndTellTheirRows) {
   EXPECT_EQ(response.execution_summaries(2).num_produced_rows(), 2U);
 }
 
-TEST(Operators, TopNSortsBySeveralKeysOverManyBatches) {
+TEST(BatchExecutors, TopNSortsBySeveralKeysOverManyBatches) {
   tipb::DAGRequest plan = ScanOfRows();
-  tipb::TopN* top = AddStep(&plan, tipb::TypeTopN)->mutable_topn();
+  tipb::TopN* top = AddExecutor(&plan, tipb::TypeTopN)->mutable_topn();
   top->set_limit(3);
   for (const tipb::Expr& key : {ColumnAt(1), ColumnAt(2, SqlType::kVarString)}) {
     tipb::ByItem* item = top->add_order_by();
@@ -167,13 +168,14 @@ TEST(Operators, TopNSortsBySeveralKeysOverManyBatches) {
   EXPECT_EQ(Select(plan, ManyRows(3005)), "3002 2 '3' 2000 2 '2' 2003 2 '2' ");
   top->mutable_order_by(1)->mutable_expr()->mutable_field_type()->set_collate(-255);
   top->set_limit(1);
-  EXPECT_EQ(Select(plan, ManyRows(2)), "0 0 '0' 1 1 '0' ") << "the client sorts what it cannot";
+  EXPECT_EQ(Select(plan, ManyRows(2)), "0 0 '0' 1 1 '0' ")
+      << "TiDB sorts by an unsupported collation itself";
 }
 
-TEST(Operators, AggregateByHashAndInStreams) {
+TEST(BatchExecutors, HashAndStreamAggregationGiveTheSameGroups) {
   for (const tipb::ExecType how : {tipb::TypeAggregation, tipb::TypeStreamAgg}) {
     tipb::DAGRequest plan = ScanOfRows(5);
-    tipb::Aggregation* groups = AddStep(&plan, how)->mutable_aggregation();
+    tipb::Aggregation* groups = AddExecutor(&plan, how)->mutable_aggregation();
     *groups->add_agg_func() = Node(tipb::Avg, TypeOf(SqlType::kDecimal), "", {ColumnAt(1)});
     *groups->add_agg_func() = Node(tipb::Max, TypeOf(SqlType::kBigInt), "", {ColumnAt(0)});
     *groups->add_agg_func() = Node(tipb::First, TypeOf(SqlType::kBigInt), "", {ColumnAt(0)});
@@ -184,9 +186,9 @@ TEST(Operators, AggregateByHashAndInStreams) {
   }
 }
 
-TEST(Operators, TellGroupsApartWhoseNumbersEndAlike) {
+TEST(BatchExecutors, DistinguishGroupKeysWithTheSameLowBits) {
   tipb::DAGRequest plan = ScanOfRows(2);
-  tipb::Aggregation* groups = AddStep(&plan, tipb::TypeAggregation)->mutable_aggregation();
+  tipb::Aggregation* groups = AddExecutor(&plan, tipb::TypeAggregation)->mutable_aggregation();
   *groups->add_agg_func() = Node(tipb::Count, TypeOf(SqlType::kBigInt), "", {ColumnAt(0)});
   *groups->add_group_by() = ColumnAt(1);
   Pairs pairs;
@@ -196,27 +198,28 @@ TEST(Operators, TellGroupsApartWhoseNumbersEndAlike) {
   EXPECT_EQ(Select(plan, pairs), "3 0 2 1048576 2 NULL ");
 }
 
-TEST(Operators, GiveGroupsAwayBeforeTheyTakeTooMuch) {
+TEST(BatchExecutors, AggregationFlushesGroupsAtItsMemoryLimit) {
   tipb::DAGRequest plan = ScanOfRows(1);
-  *AddStep(&plan, tipb::TypeAggregation)->mutable_aggregation()->add_group_by() =
+  *AddExecutor(&plan, tipb::TypeAggregation)->mutable_aggregation()->add_group_by() =
       ColumnAt(2, SqlType::kVarString);
-  const JobPtr job = MakeSelectJob(plan.SerializeAsString(), AmpleResources()).value();
+  const RequestHandlerPtr handler =
+      MakeDagHandler(plan.SerializeAsString(), AmpleResources()).value();
   for (int i = 0; i < 400; ++i) {
-    job->Take(RowKey(i), RowOf(0, std::to_string(i) + std::string(60'000, '.')),
-              mvcc::Timestamp(1));
-    ASSERT_TRUE(job->EndBatch().ok());
+    handler->Consume(RowKey(i), RowOf(0, std::to_string(i) + std::string(60'000, '.')),
+                     mvcc::Timestamp(1));
+    ASSERT_TRUE(handler->EndBatch().ok());
   }
-  EXPECT_GT(job->answered_rows(), 200U);
+  EXPECT_GT(handler->response_rows(), 200U);
 }
 
-TEST(Plans, AreRefusedBeforeARowIsRead) {
+TEST(Plans, AreRejectedBeforeARowIsRead) {
   tipb::DAGRequest plan = ScanOfRows();
-  AddStep(&plan, tipb::TypeJoin);
+  AddExecutor(&plan, tipb::TypeJoin);
   EXPECT_THAT(Select(plan, {}), HasSubstr("TypeJoin (7) is not supported"));
   EXPECT_THAT(Select(ScanOfRows(4), {}), HasSubstr("more than the 3 columns"));
   EXPECT_THAT(Select(tipb::DAGRequest(), {}), HasSubstr("list of 1 to"));
-  EXPECT_THAT(ShowAnswer(Feed(MakeSelectJob("\xff", AmpleResources()), {})),
-              HasSubstr("no tipb.DAGRequest"));
+  EXPECT_THAT(FormatResponse(RunHandler(MakeDagHandler("\xff", AmpleResources()), {})),
+              HasSubstr("not a valid tipb.DAGRequest"));
 }
 
 }  // namespace

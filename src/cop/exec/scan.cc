@@ -11,16 +11,16 @@ namespace rutile::cop {
 
 Scan::Scan(std::vector<FieldType> types, Context& context)
     : types_(std::move(types)), context_(context), cells_(context.memory()) {
-  for (const FieldType& type : types_) columns_.emplace_back(type.kind);
+  for (const FieldType& type : types_) columns_.emplace_back(type.eval_type);
   for (const Column& column : columns_) batch_.columns.push_back(&column);
 }
 
 Result<std::vector<FieldType>> Scan::TypesOf(const ColumnInfos& columns, const ColumnIds& primary,
                                              Context& context) {
-  constexpr int kMostColumns = 8192;  // Twice of what a table of TiDB's can have.
-  if (std::max(columns.size(), primary.size()) > kMostColumns) {
+  constexpr int kMaxColumns = 8192;  // Twice the limit of a TiDB table.
+  if (std::max(columns.size(), primary.size()) > kMaxColumns) {
     return Status(Code::kInvalidArgument,
-                  fmt::format("a scan of more than {} columns", kMostColumns));
+                  fmt::format("a scan cannot have more than {} columns", kMaxColumns));
   }
   constexpr std::size_t kColumnBytes = 512;
   if (!context.Reserve(static_cast<std::size_t>(columns.size()) * kColumnBytes))
@@ -38,28 +38,28 @@ Result<std::vector<FieldType>> Scan::TypesOf(const ColumnInfos& columns, const C
   return types;
 }
 
-void Scan::Add(std::string_view key, std::string_view value, mvcc::Timestamp commit) {
+void Scan::Add(std::string_view key, std::string_view value, mvcc::Timestamp commit_ts) {
   if (context_.has_failed()) return;
-  if (rows_ == room_) {
-    const std::size_t room = std::max<std::size_t>(2 * room_, 8);
-    if (!cells_.GrowTo(room * (RowBytes(types_) + 2 * sizeof(std::uint32_t)))) return;
-    room_ = room;
-    for (Column& column : columns_) column.Resize(room_);
+  if (rows_ == row_capacity_) {
+    const std::size_t capacity = std::max<std::size_t>(2 * row_capacity_, 8);
+    if (!cells_.GrowTo(capacity * (RowBytes(types_) + 2 * sizeof(std::uint32_t)))) return;
+    row_capacity_ = capacity;
+    for (Column& column : columns_) column.Resize(row_capacity_);
   }
-  if (Decode(key, value, commit)) {
+  if (Decode(key, value, commit_ts)) {
     ++rows_;
     return;
   }
-  constexpr std::size_t kShown = 128;
-  context_.Abort(Status(Code::kCorruption,
-                        "the pair with the key " + crypto::ToHex(key.substr(0, kShown)) +
-                            " (hexadecimal) does not have the columns that the plan names; ADMIN "
-                            "CHECK TABLE tells more"));
+  constexpr std::size_t kMaxShownBytes = 128;
+  context_.Abort(Status(Code::kCorruption, "the pair with the key " +
+                                               crypto::ToHex(key.substr(0, kMaxShownBytes)) +
+                                               " (hexadecimal) does not have the columns that the "
+                                               "plan requests; run ADMIN CHECK TABLE for details"));
 }
 
 const Batch& Scan::TakeBatch() {
   batch_.size = std::exchange(rows_, 0);
-  batch_.rows = FirstRows(batch_.size, &numbers_);
+  batch_.rows = SelectAllRows(batch_.size, &row_indexes_);
   return batch_;
 }
 

@@ -1,4 +1,5 @@
-// The operators that keep no rows, and the outlet of those that do.
+// The executors that buffer no rows (Selection, Projection and Limit), and the BatchEmitter for
+// those that do.
 #include <algorithm>
 
 #include "cop/exec/batch_executor.h"
@@ -6,32 +7,32 @@
 namespace rutile::cop {
 namespace {
 
-// Gives one batch for each that it gets, unless no row is left.
-class Transformer : public Operator {
+// The base of executors that turn each input batch into one output batch. Empty output is dropped.
+class StreamingExecutor : public BatchExecutor {
  public:
-  using Operator::Operator;
+  using BatchExecutor::BatchExecutor;
 
   void Push(const Batch& batch) final {
     batch_ = batch;
     Transform(batch, &batch_);
     has_batch_ = !batch_.rows.empty();
   }
-  const Batch* Pull(std::size_t /*most*/) final {
+  const Batch* Pull(std::size_t /*max_rows*/) final {
     return std::exchange(has_batch_, false) ? &batch_ : nullptr;
   }
 
  private:
-  // `out` begins as a copy.
+  // `out` starts as a copy of `in`.
   virtual void Transform(const Batch& in, Batch* out) = 0;
 
   Batch batch_;
   bool has_batch_ = false;
 };
 
-class Selection final : public Transformer {
+class Selection final : public StreamingExecutor {
  public:
   Selection(std::vector<FieldType> types, std::vector<ExpressionPtr> conditions)
-      : Transformer(std::move(types)), conditions_(std::move(conditions)) {}
+      : StreamingExecutor(std::move(types)), conditions_(std::move(conditions)) {}
 
  private:
   void Transform(const Batch& in, Batch* out) override {
@@ -49,10 +50,10 @@ class Selection final : public Transformer {
   std::vector<std::uint32_t> rows_;
 };
 
-class Projection final : public Transformer {
+class Projection final : public StreamingExecutor {
  public:
   Projection(std::vector<FieldType> types, std::vector<ExpressionPtr> expressions)
-      : Transformer(std::move(types)), expressions_(std::move(expressions)) {}
+      : StreamingExecutor(std::move(types)), expressions_(std::move(expressions)) {}
 
  private:
   void Transform(const Batch& in, Batch* out) override {
@@ -65,78 +66,78 @@ class Projection final : public Transformer {
   const std::vector<ExpressionPtr> expressions_;
 };
 
-class Limit final : public Transformer {
+class Limit final : public StreamingExecutor {
  public:
   Limit(std::vector<FieldType> types, std::uint64_t rows)
-      : Transformer(std::move(types)), left_(rows) {}
+      : StreamingExecutor(std::move(types)), remaining_(rows) {}
 
-  std::uint64_t wanted() const override { return left_; }
+  std::uint64_t wanted_rows() const override { return remaining_; }
 
  private:
   void Transform(const Batch& in, Batch* out) override {
-    out->rows = in.rows.first(std::min(in.rows.size(), left_));
-    left_ -= out->rows.size();
+    out->rows = in.rows.first(std::min(in.rows.size(), remaining_));
+    remaining_ -= out->rows.size();
   }
 
-  std::uint64_t left_;
+  std::uint64_t remaining_;
 };
 
 }  // namespace
 
-Result<OperatorPtr> MakeSelection(const tipb::Selection& plan, ExpressionBuilder& builder) {
+Result<BatchExecutorPtr> MakeSelection(const tipb::Selection& plan, ExpressionBuilder& builder) {
   std::vector<ExpressionPtr> conditions;
   for (const tipb::Expr& expr : plan.conditions()) {
     RUTILE_ASSIGN_OR_RETURN(conditions.emplace_back(), builder.BuildCondition(expr));
   }
-  return OperatorPtr(std::make_unique<Selection>(builder.input(), std::move(conditions)));
+  return BatchExecutorPtr(std::make_unique<Selection>(builder.input(), std::move(conditions)));
 }
 
-Result<OperatorPtr> MakeProjection(const tipb::Projection& plan, ExpressionBuilder& builder) {
+Result<BatchExecutorPtr> MakeProjection(const tipb::Projection& plan, ExpressionBuilder& builder) {
   std::vector<ExpressionPtr> expressions;
   std::vector<FieldType> types;
   for (const tipb::Expr& expr : plan.exprs()) {
     RUTILE_ASSIGN_OR_RETURN(expressions.emplace_back(), builder.Build(expr));
     types.push_back(expressions.back()->type());
   }
-  return OperatorPtr(std::make_unique<Projection>(std::move(types), std::move(expressions)));
+  return BatchExecutorPtr(std::make_unique<Projection>(std::move(types), std::move(expressions)));
 }
 
-Result<OperatorPtr> MakeLimit(const tipb::Limit& plan, ExpressionBuilder& builder) {
+Result<BatchExecutorPtr> MakeLimit(const tipb::Limit& plan, ExpressionBuilder& builder) {
   if (plan.partition_by_size() + plan.truncate_key_expr_size() > 0) {
     return Status(Code::kUnimplemented,
                   "a Limit by partitions or by a prefix is not supported; leave "
                   "tidb_opt_derive_topn and tidb_opt_partial_ordered_index_for_topn off");
   }
-  return OperatorPtr(std::make_unique<Limit>(builder.input(), plan.limit()));
+  return BatchExecutorPtr(std::make_unique<Limit>(builder.input(), plan.limit()));
 }
 
-OperatorPtr MakePassage(std::vector<FieldType> types) {
+BatchExecutorPtr MakePassThrough(std::vector<FieldType> types) {
   return std::make_unique<Limit>(std::move(types), UINT64_MAX);
 }
 
-void Outlet::Fill(Table table, std::vector<std::uint32_t> order) {
+void BatchEmitter::Fill(RowBuffer table, std::vector<std::uint32_t> order) {
   table_ = std::move(table);
   order_ = std::move(order);
-  given_ = 0;
+  emitted_ = 0;
 }
 
-const Batch* Outlet::Pull(std::size_t most) {
-  const std::size_t size = std::min(most, order_.size() - given_);
+const Batch* BatchEmitter::Pull(std::size_t max_rows) {
+  const std::size_t size = std::min(max_rows, order_.size() - emitted_);
   if (size == 0) {
-    if (given_ > 0) Fill(Table(types_, part_memory_.budget()), {});
+    if (emitted_ > 0) Fill(RowBuffer(types_, output_memory_.budget()), {});
     return nullptr;
   }
-  if (!part_memory_.GrowTo(2 * size * (RowBytes(types_) + sizeof(std::uint32_t)))) return nullptr;
-  batch_ = {.size = size, .rows = FirstRows(size, &numbers_)};
-  for (std::size_t i = 0; i < part_.columns.size(); ++i) {
-    Column& column = part_.columns[i];
+  if (!output_memory_.GrowTo(2 * size * (RowBytes(types_) + sizeof(std::uint32_t)))) return nullptr;
+  batch_ = {.size = size, .rows = SelectAllRows(size, &row_indexes_)};
+  for (std::size_t i = 0; i < output_.columns.size(); ++i) {
+    Column& column = output_.columns[i];
     column.Resize(size);
     for (std::size_t row = 0; row < size; ++row) {
-      column.SetFrom(row, table_.columns[i], order_[given_ + row]);
+      column.SetFrom(row, table_.columns[i], order_[emitted_ + row]);
     }
     batch_.columns.push_back(&column);
   }
-  given_ += size;
+  emitted_ += size;
   return &batch_;
 }
 

@@ -15,12 +15,13 @@ struct ColumnSource {
   enum class From : std::uint8_t { kRow, kHandle, kTableId, kCommitTs };
   From from = From::kRow;
   std::int64_t id = 0;
-  // For a row that lacks it: its place in the clustered key, which has it then, or else the datum
-  // that it has had since it was added to the table.
-  std::optional<std::size_t> key_place = {};
-  std::string fallback = {};
+  // If the row does not store the column, its value is the datum at `key_index` in the clustered
+  // primary key, or otherwise `default_datum`, as for a column that was added later.
+  std::optional<std::size_t> key_index = {};
+  std::string default_datum = {};
 };
 
+// Decodes table rows, taking each column from the row's value, its key or its commit timestamp.
 class TableScan final : public Scan {
  public:
   TableScan(std::vector<FieldType> types, std::vector<ColumnSource> sources, Context& context)
@@ -35,34 +36,37 @@ class TableScan final : public Scan {
   }
   std::size_t default_bytes() const override {
     std::size_t bytes = 0;
-    for (const ColumnSource& source : sources_) bytes += source.fallback.size();
+    for (const ColumnSource& source : sources_) bytes += source.default_datum.size();
     return bytes;
   }
 
  private:
-  bool Decode(std::string_view key, std::string_view value, mvcc::Timestamp commit) override {
+  bool Decode(std::string_view key, std::string_view value, mvcc::Timestamp commit_ts) override {
     if (!IsTableKey(key, "_r") || (needs_values_ && !row_.Open(value))) return false;
     for (std::size_t i = 0; i < sources_.size(); ++i) {
-      if (!DecodeColumn(sources_[i], key, commit, cell(i))) return false;
+      if (!DecodeColumn(sources_[i], key, commit_ts, cell(i))) return false;
     }
     return true;
   }
 
-  bool DecodeColumn(const ColumnSource& source, std::string_view key, mvcc::Timestamp commit,
+  bool DecodeColumn(const ColumnSource& source, std::string_view key, mvcc::Timestamp commit_ts,
                     const Cell& to) const {
     if (source.from == ColumnSource::From::kHandle) {
-      return key.size() == kIntRowKeyBytes && to.SetNumber(DecodeSortedInt(&key[kTableKeyBytes]));
+      return key.size() == kIntRowKeyBytes &&
+             to.SetNumber(DecodeComparableInt(&key[kTableKeyBytes]));
     }
-    if (source.from == ColumnSource::From::kTableId) return to.SetNumber(DecodeSortedInt(&key[1]));
+    if (source.from == ColumnSource::From::kTableId)
+      return to.SetNumber(DecodeComparableInt(&key[1]));
     if (source.from == ColumnSource::From::kCommitTs) {
-      return to.SetNumber(static_cast<std::int64_t>(commit.value()));
+      return to.SetNumber(static_cast<std::int64_t>(commit_ts.value()));
     }
-    const Row::Found found = row_.Read(source.id, to);
-    if (found != Row::Found::kAbsent) return found == Row::Found::kValue;
-    if (!source.key_place) return !source.fallback.empty() && to.SetDatum(source.fallback);
+    const Row::ReadResult found = row_.Read(source.id, to);
+    if (found != Row::ReadResult::kAbsent) return found == Row::ReadResult::kValue;
+    if (!source.key_index)
+      return !source.default_datum.empty() && to.SetDatum(source.default_datum);
     key.remove_prefix(kTableKeyBytes);
     std::optional<std::string_view> datum;
-    for (std::size_t i = 0; i <= *source.key_place; ++i) datum = TakeDatum(&key);
+    for (std::size_t i = 0; i <= *source.key_index; ++i) datum = ConsumeDatum(&key);
     return datum && to.SetDatum(*datum);
   }
 
@@ -78,16 +82,16 @@ Result<std::unique_ptr<Scan>> Scan::OfTable(const ColumnInfos& columns, const Co
   RUTILE_ASSIGN_OR_RETURN(std::vector<FieldType> types, TypesOf(columns, primary, context));
   std::vector<ColumnSource> sources;
   for (const tipb::ColumnInfo& column : columns) {
-    ColumnSource source{.id = column.column_id(), .fallback = column.default_val()};
-    if (std::string_view rest = source.fallback; !rest.empty() && !TakeDatum(&rest)) {
+    ColumnSource source{.id = column.column_id(), .default_datum = column.default_val()};
+    if (std::string_view rest = source.default_datum; !rest.empty() && !ConsumeDatum(&rest)) {
       return Status(Code::kInvalidArgument,
-                    fmt::format("the default value of column {} is no datum", source.id));
+                    fmt::format("the default value of column {} is not a valid datum", source.id));
     }
-    if (source.fallback.empty() && !types[sources.size()].is_not_null) {
-      source.fallback.push_back(static_cast<char>(DatumFlag::kNull));
+    if (source.default_datum.empty() && !types[sources.size()].is_not_null) {
+      source.default_datum.push_back(static_cast<char>(DatumFlag::kNull));
     }
-    if (const auto place = std::ranges::find(primary, source.id); place != primary.end()) {
-      source.key_place = place - primary.begin();
+    if (const auto index = std::ranges::find(primary, source.id); index != primary.end()) {
+      source.key_index = index - primary.begin();
     } else if (IsTableIdColumn(source.id)) {
       source.from = ColumnSource::From::kTableId;
     } else if (source.id == kCommitTsColumn) {

@@ -12,45 +12,45 @@ struct SortKey {
   bool is_descending = false;
 };
 
-// Gathers rows, and whenever it has twice as many as are wanted, sorts them and drops the rest.
-// From then on it takes only rows that come before the last one kept.
-class TopN final : public Operator {
+// The TopN executor. It buffers rows, and whenever it has twice the limit, sorts them and drops
+// those beyond the limit. From then on it accepts only rows that sort before the last one kept.
+class TopN final : public BatchExecutor {
  public:
   TopN(const std::vector<FieldType>& types, std::vector<SortKey> keys, std::uint64_t limit,
        Context& context)
-      : Operator(types),
+      : BatchExecutor(types),
         keys_(std::move(keys)),
         limit_(limit),
         context_(context),
         kept_types_(WithKeys(types)),
         kept_(kept_types_, context.memory()),
-        outlet_(this->types(), context.memory()) {}
+        emitter_(this->types(), context.memory()) {}
 
   void Push(const Batch& batch) override {
     std::vector<const Column*> columns = batch.columns;
     for (const SortKey& key : keys_) {
       columns.push_back(&key.expression->Evaluate(batch, batch.rows));
     }
-    const auto column_of = [&](std::size_t place) -> const Column& { return *columns[place]; };
+    const auto column_of = [&](std::size_t index) -> const Column& { return *columns[index]; };
     for (const std::uint32_t row : batch.rows) {
       if (!context_.CheckTimeAfter(last_bytes_)) return;
       if (last_ && !ComesBefore(column_of, row, *last_)) continue;
       if (!kept_.ReserveRow()) return;
       for (std::size_t i = 0; i < columns.size(); ++i) {
-        kept_.columns[i].Append(*columns[i], row, &kept_.texts);
+        kept_.columns[i].Append(*columns[i], row, &kept_.arena);
       }
       ++rows_;
     }
-    if (rows_ / 2 >= limit_) DropRest();
+    if (rows_ / 2 >= limit_) TrimToLimit();
   }
 
   void End() override {
-    std::vector<std::uint32_t> order = FirstInOrder();
-    outlet_.Fill(std::move(kept_), std::move(order));
+    std::vector<std::uint32_t> order = SortTopRows();
+    emitter_.Fill(std::move(kept_), std::move(order));
   }
-  const Batch* Pull(std::size_t most) override { return outlet_.Pull(most); }
-  std::uint64_t wanted() const override { return limit_ == 0 ? 0 : UINT64_MAX; }
-  std::size_t kept_bytes() const override { return kept_.bytes(); }
+  const Batch* Pull(std::size_t max_rows) override { return emitter_.Pull(max_rows); }
+  std::uint64_t wanted_rows() const override { return limit_ == 0 ? 0 : UINT64_MAX; }
+  std::size_t buffered_bytes() const override { return kept_.bytes(); }
 
  private:
   std::vector<FieldType> WithKeys(std::vector<FieldType> types) const {
@@ -58,24 +58,26 @@ class TopN final : public Operator {
     return types;
   }
 
-  // A row of any columns, and one that is kept.
+  // Returns whether `row` of the columns that `column_of` returns sorts before the buffered row
+  // `kept_row`.
   template <class ColumnOf>
   bool ComesBefore(const ColumnOf& column_of, std::size_t row, std::size_t kept_row) const {
-    std::size_t place = types().size();
+    std::size_t index = types().size();
     for (const SortKey& key : keys_) {
       const std::partial_ordering order =
-          CompareRows(column_of(place), row, kept_.columns[place], kept_row, kept_types_[place]);
+          CompareRows(column_of(index), row, kept_.columns[index], kept_row, kept_types_[index]);
       if (std::is_lt(order) || std::is_gt(order)) return std::is_lt(order) != key.is_descending;
-      ++place;
+      ++index;
     }
     return false;
   }
 
-  std::vector<std::uint32_t> FirstInOrder() const {
+  // Returns the indexes of the first `limit_` buffered rows, in sort order.
+  std::vector<std::uint32_t> SortTopRows() const {
     std::vector<std::uint32_t> order(rows_);
     std::iota(order.begin(), order.end(), 0U);
-    const auto column_of = [this](std::size_t place) -> const Column& {
-      return kept_.columns[place];
+    const auto column_of = [this](std::size_t index) -> const Column& {
+      return kept_.columns[index];
     };
     std::ranges::stable_sort(
         order, [&](std::uint32_t a, std::uint32_t b) { return ComesBefore(column_of, a, b); });
@@ -83,15 +85,15 @@ class TopN final : public Operator {
     return order;
   }
 
-  void DropRest() {
-    const std::vector<std::uint32_t> order = FirstInOrder();
-    Table best(kept_types_, context_.memory());
+  void TrimToLimit() {
+    const std::vector<std::uint32_t> order = SortTopRows();
+    RowBuffer best(kept_types_, context_.memory());
     for (std::size_t i = 0; i < order.size(); ++i) {
       if (!best.ReserveRow()) return;
     }
     for (std::size_t i = 0; i < best.columns.size(); ++i) {
       for (const std::uint32_t row : order) {
-        best.columns[i].Append(kept_.columns[i], row, &best.texts);
+        best.columns[i].Append(kept_.columns[i], row, &best.arena);
       }
     }
     kept_ = std::move(best);
@@ -106,17 +108,17 @@ class TopN final : public Operator {
   const std::vector<SortKey> keys_;
   const std::uint64_t limit_;
   Context& context_;
-  const std::vector<FieldType> kept_types_;  // Those of the rows, then those of the keys.
-  Table kept_;
+  const std::vector<FieldType> kept_types_;  // The input columns, then the sort keys.
+  RowBuffer kept_;
   std::size_t rows_ = 0;
-  std::optional<std::size_t> last_;  // Of the best `limit_` rows so far.
+  std::optional<std::size_t> last_;  // The last of the top `limit_` rows at the latest trim.
   std::size_t last_bytes_ = 0;       // A comparison with that row may read this much.
-  Outlet outlet_;
+  BatchEmitter emitter_;
 };
 
 }  // namespace
 
-Result<OperatorPtr> MakeTopN(const tipb::TopN& plan, ExpressionBuilder& builder) {
+Result<BatchExecutorPtr> MakeTopN(const tipb::TopN& plan, ExpressionBuilder& builder) {
   if (plan.partition_by_size() > 0) {
     return Status(Code::kUnimplemented,
                   "a TopN by partitions is not supported; leave tidb_opt_derive_topn off");
@@ -128,10 +130,10 @@ Result<OperatorPtr> MakeTopN(const tipb::TopN& plan, ExpressionBuilder& builder)
     has_order = has_order && key->type().has_order();
     keys.push_back({.expression = std::move(key), .is_descending = item.desc()});
   }
-  // TiDB cannot be told to keep such a TopN to itself. But it sorts what all regions send once
-  // more, so all rows are a right answer.
-  if (!has_order) return MakePassage(builder.input());
-  return OperatorPtr(
+  // The sort order is not supported, and TiDB cannot be configured to stop pushing down such a
+  // TopN. Returning all rows is still correct, because TiDB sorts the output of all regions again.
+  if (!has_order) return MakePassThrough(builder.input());
+  return BatchExecutorPtr(
       std::make_unique<TopN>(builder.input(), std::move(keys), plan.limit(), builder.context()));
 }
 

@@ -14,17 +14,18 @@
 
 namespace rutile::cop {
 
-// A column, a constant or a function of others, computed for a batch at a time.
+// A node of an expression tree: a column reference, a constant or a scalar function. Evaluation is
+// vectorized, one batch at a time. Not thread-safe, because a node reuses its result column.
 class Expression {
  public:
   explicit Expression(FieldType type) : type_(std::move(type)) {}
   virtual ~Expression() = default;
 
   const FieldType& type() const { return type_; }
-  // Its values, in the places that `rows` have in the batch. Other rows are not looked at, so they
-  // raise no errors. Valid until the next call, and as long as the batch.
+  // Returns a column that has the results at the indexes in `rows`. Other rows are not evaluated,
+  // so they raise no errors. The column is valid until the next call, and no longer than the batch.
   virtual const Column& Evaluate(const Batch& batch, Rows rows) = 0;
-  // Of a constant: a column whose first row has it.
+  // For a constant, returns a column with the value in row 0. Otherwise returns null.
   virtual const Column* constant() const { return nullptr; }
 
  private:
@@ -33,7 +34,7 @@ class Expression {
 
 using ExpressionPtr = std::unique_ptr<Expression>;
 
-// What a plan's expressions need for each row of a batch. It decides how large a batch may be.
+// The memory that a plan's expressions need for each row of a batch. It limits the batch size.
 struct RowCost {
   // The columns that they fill, and the memory of one row of those.
   std::size_t columns = 0;
@@ -44,22 +45,23 @@ struct RowCost {
   std::size_t plan_string_bytes = 0;
 };
 
-// Makes expressions of a plan's, and refuses what is not served.
+// Builds expression trees from tipb::Expr. It inserts casts where types differ, rejects unsupported
+// functions, and adds up the memory cost of what it builds. Not thread-safe.
 class ExpressionBuilder {
  public:
-  // `context` outlives what is built.
+  // `context` must outlive the expressions.
   explicit ExpressionBuilder(Context& context) : context_(context) {}
 
   Context& context() const { return context_; }
-  // The columns that the next ones refer to.
+  // Sets the columns that subsequently built expressions can refer to.
   void SetInput(std::vector<FieldType> types) { input_ = std::move(types); }
   const std::vector<FieldType>& input() const { return input_; }
 
-  // Of the type that the plan gives it.
+  // Builds `expr` with the type that the plan declares for it.
   Result<ExpressionPtr> Build(const tipb::Expr& expr);
-  // Converted where it is of another kind.
-  Result<ExpressionPtr> BuildAs(const tipb::Expr& expr, Kind kind);
-  // An integer that is not zero where it holds.
+  // Builds `expr`, and casts it to `eval_type` if necessary.
+  Result<ExpressionPtr> BuildAs(const tipb::Expr& expr, EvalType eval_type);
+  // Builds `expr` as a condition: an integer that is nonzero where `expr` is true.
   Result<ExpressionPtr> BuildCondition(const tipb::Expr& expr);
 
   // Returns the cost of everything that was built.
@@ -67,16 +69,16 @@ class ExpressionBuilder {
 
  private:
   // Reserves the memory of an expression that is about to be made, and adds it to the row cost.
-  void Count(const FieldType& type, bool has_own_column = true);
-  Result<ExpressionPtr> BuildAsItIs(const tipb::Expr& expr);
+  void AccountExpression(const FieldType& type, bool has_own_column = true);
+  Result<ExpressionPtr> BuildUnconverted(const tipb::Expr& expr);
   Result<ExpressionPtr> BuildColumn(const tipb::Expr& expr);
   Result<ExpressionPtr> BuildConstant(const tipb::Expr& expr);
   Result<ExpressionPtr> BuildFunction(const tipb::Expr& expr);
-  // Builds an IF or CASE of strings as one of `kind`, by converting each branch.
-  Result<ExpressionPtr> BuildBranchesAs(const tipb::Expr& expr, Kind kind);
+  // Builds an IF or CASE of strings as one of `eval_type`, by converting each branch.
+  Result<ExpressionPtr> BuildBranchesAs(const tipb::Expr& expr, EvalType eval_type);
   // Returns an integer that is NULL or zero exactly where `from` is.
-  Result<ExpressionPtr> ToTruth(ExpressionPtr from);
-  Result<ExpressionPtr> Convert(ExpressionPtr from, Kind kind);
+  Result<ExpressionPtr> ToBoolean(ExpressionPtr from);
+  Result<ExpressionPtr> Convert(ExpressionPtr from, EvalType eval_type);
   Result<ExpressionPtr> Apply(int signature, ExpressionPtr argument, FieldType type);
 
   // Applies a function of one argument that has no signature in the protocol.

@@ -11,30 +11,32 @@
 
 namespace rutile::cop {
 
-// What a function is made of. The arguments are of the kinds that it asks for.
+// The constructor arguments of a Function. `arguments` already have the types that it requires.
 struct Call {
   FieldType type;
   std::vector<ExpressionPtr> arguments;
   Context& context;
-  bool is_in_union = false;  // Of a cast: a negative number becomes zero where it has no sign.
+  // Set for a cast in a UNION, where a negative number becomes zero if the target is unsigned.
+  bool is_in_union = false;
 };
 
-// An expression that computes its own column. Each derived class also has
+// The base of scalar functions, which compute their results into a column of their own. Each
+// derived class also provides:
 //
-//   using Value = ...;   what it computes
-//   static std::optional<Kind> Argument(std::size_t place, std::size_t count);
-//                        the kind of an argument; nothing: it does not take so many
+//   using Value = ...;   the C++ type of the result
+//   static std::optional<EvalType> ArgumentType(std::size_t index, std::size_t count);
+//                        the type of an argument, or nullopt if `count` arguments are invalid
 class Function : public Expression {
  public:
-  // Whether it compares texts by the collation of its own type.
-  static constexpr bool kCollates = false;
+  // Whether it compares strings, using the collation of its own field type.
+  static constexpr bool kUsesCollation = false;
 
   explicit Function(Call call)
       : Expression(std::move(call.type)),
         arguments_(std::move(call.arguments)),
         context_(call.context),
         is_in_union_(call.is_in_union),
-        result_(type().kind) {}
+        result_(type().eval_type) {}
 
   const Column& Evaluate(const Batch& batch, Rows rows) final {
     if (result_.size() < batch.size) result_.Resize(batch.size);
@@ -48,13 +50,13 @@ class Function : public Expression {
 
   Context& context() const { return context_; }
   bool is_in_union() const { return is_in_union_; }
-  const FieldType& argument_type(std::size_t place) const { return arguments_[place]->type(); }
+  const FieldType& argument_type(std::size_t index) const { return arguments_[index]->type(); }
 
  protected:
   const std::vector<ExpressionPtr>& arguments() const { return arguments_; }
 
  private:
-  // Sets each of the rows, to a value or to NULL.
+  // Sets each of `rows` in `result`, to a value or to NULL.
   virtual void Compute(const Batch& batch, Rows rows, Column& result) = 0;
 
   const std::vector<ExpressionPtr> arguments_;
@@ -63,7 +65,8 @@ class Function : public Expression {
   Column result_;
 };
 
-// A function of one value that is NULL where its argument is:
+// Vectorizes a kernel of one argument. The result is NULL where the argument is NULL or the kernel
+// returns nullopt. The kernel has the form:
 //
 //   std::optional<R> Kernel(const Function& call, const A& value)
 template <auto kKernel>
@@ -74,8 +77,8 @@ class Unary<kKernel> final : public Function {
  public:
   using Value = R;
   using Function::Function;
-  static std::optional<Kind> Argument(std::size_t /*place*/, std::size_t count) {
-    return count == 1 ? std::optional(KindOf<A>()) : std::nullopt;
+  static std::optional<EvalType> ArgumentType(std::size_t /*index*/, std::size_t count) {
+    return count == 1 ? std::optional(EvalTypeOf<A>()) : std::nullopt;
   }
 
  private:
@@ -88,7 +91,7 @@ class Unary<kKernel> final : public Function {
   }
 };
 
-// Likewise of two values of one kind.
+// Like Unary, for a kernel with two arguments of the same type.
 template <auto kKernel>
 class Binary;
 
@@ -96,10 +99,10 @@ template <class R, class A, std::optional<R> (*kKernel)(const Function&, const A
 class Binary<kKernel> final : public Function {
  public:
   using Value = R;
-  static constexpr bool kCollates = std::is_same_v<A, Text>;
+  static constexpr bool kUsesCollation = std::is_same_v<A, StringRef>;
   using Function::Function;
-  static std::optional<Kind> Argument(std::size_t /*place*/, std::size_t count) {
-    return count == 2 ? std::optional(KindOf<A>()) : std::nullopt;
+  static std::optional<EvalType> ArgumentType(std::size_t /*index*/, std::size_t count) {
+    return count == 2 ? std::optional(EvalTypeOf<A>()) : std::nullopt;
   }
 
  private:
@@ -117,6 +120,6 @@ class Binary<kKernel> final : public Function {
 
 using Int = std::int64_t;
 
-inline Int Truth(bool holds) { return holds ? 1 : 0; }
+inline Int BoolToInt(bool holds) { return holds ? 1 : 0; }
 
 }  // namespace rutile::cop

@@ -12,7 +12,7 @@
 namespace rutile::cop {
 namespace {
 
-// The functions that TiDB pushes down unless it is told otherwise.
+// The functions that TiDB pushes down unless they are blacklisted. Each name ends with a space.
 constexpr std::string_view kPushedFunctions =
     "abs acos adddate and ascii asin atan atan2 bit_length bitand bitneg bitor bitxor case cast "
     "ceil ceiling char_length coalesce concat concat_ws conv cos cot crc32 date date_add "
@@ -29,7 +29,8 @@ constexpr std::string_view kPushedFunctions =
     "uuid_timestamp uuid_version vec_as_text vec_cosine_distance vec_dims vec_l1_distance "
     "vec_l2_distance vec_l2_norm vec_negative_inner_product week weekofyear xor year ";
 
-// A signature's name without the types in it. Those of one function have the same.
+// Returns a signature's name without its type names. All signatures of a function have the same
+// stem.
 std::string StemOf(std::string name) {
   for (const std::string_view type :
        {"Int", "Real", "Decimal", "String", "Time", "Duration", "Json", "JSON", "VectorFloat32"}) {
@@ -40,6 +41,8 @@ std::string StemOf(std::string name) {
   return name;
 }
 
+// Returns the blacklist entry for one signature: "function.signature", with the signature in
+// lowercase.
 std::string EntryOf(std::string_view function, std::string signature) {
   std::ranges::transform(signature, signature.begin(),
                          [](unsigned char c) { return std::tolower(c); });
@@ -48,24 +51,28 @@ std::string EntryOf(std::string_view function, std::string signature) {
 
 }  // namespace
 
-std::vector<std::string> UnservedPushdowns(bool any_collation) {
+std::vector<std::string> UnsupportedPushdowns(bool any_collation) {
+  // Start with all pushed functions, and remove those that have a supported signature.
   std::set<std::string> entries;
   for (std::string_view rest = kPushedFunctions; !rest.empty();
        rest.remove_prefix(rest.find(' ') + 1)) {
     entries.emplace(rest.substr(0, rest.find(' ')));
   }
-  std::map<std::string, std::string_view> functions;  // By the stems of their signatures.
-  for (const auto& [id, signature] : Signatures::Served().all()) {
+  // Maps the stem of each supported signature to its function name.
+  std::map<std::string, std::string_view> functions;
+  for (const auto& [id, signature] : Signatures::Supported().all()) {
     const std::string& name = tipb::ScalarFuncSig_Name(id);
     entries.erase(std::string(signature.function));
     functions.emplace(StemOf(name), signature.function);
-    if (any_collation && signature.collates) entries.insert(EntryOf(signature.function, name));
+    if (any_collation && signature.uses_collation)
+      entries.insert(EntryOf(signature.function, name));
   }
+  // A function that is only partly supported gets an entry for each missing signature.
   const google::protobuf::EnumDescriptor& all = *tipb::ScalarFuncSig_descriptor();
   for (int i = 0; i < all.value_count(); ++i) {
     const auto function = functions.find(StemOf(all.value(i)->name()));
     if (function != functions.end() &&
-        Signatures::Served().Find(all.value(i)->number()) == nullptr) {
+        Signatures::Supported().Find(all.value(i)->number()) == nullptr) {
       entries.insert(EntryOf(function->second, all.value(i)->name()));
     }
   }
@@ -73,9 +80,9 @@ std::vector<std::string> UnservedPushdowns(bool any_collation) {
   return {entries.begin(), entries.end()};
 }
 
-std::string ServedSignatures() {
+std::string SupportedSignatures() {
   std::string lines;
-  for (const auto& [id, signature] : Signatures::Served().all()) {
+  for (const auto& [id, signature] : Signatures::Supported().all()) {
     lines.append(signature.function).append(" ").append(tipb::ScalarFuncSig_Name(id)).append("\n");
   }
   return lines;
@@ -88,7 +95,7 @@ std::string PushdownSql(bool any_collation) {
       "DELETE FROM mysql.expr_pushdown_blacklist WHERE reason = 'Rutile';\n"
       "INSERT INTO mysql.expr_pushdown_blacklist (name, store_type, reason) VALUES";
   const char* separator = "\n";
-  for (const std::string& entry : UnservedPushdowns(any_collation)) {
+  for (const std::string& entry : UnsupportedPushdowns(any_collation)) {
     sql.append(std::exchange(separator, ",\n"))
         .append("  ('")
         .append(entry)

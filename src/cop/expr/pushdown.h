@@ -5,16 +5,18 @@
 
 namespace rutile::cop {
 
-// What TiDB would push down and Rutile does not serve, as mysql.expr_pushdown_blacklist names it: a
-// function, or "function.signature". It follows from the table of served signatures.
+// Returns the functions that TiDB would push down but Rutile does not support, as entries of
+// mysql.expr_pushdown_blacklist: "function" or "function.signature". They are derived from the
+// table of supported signatures.
 //
-// With `any_collation` also all that compares texts, so that columns may have any collation.
-std::vector<std::string> UnservedPushdowns(bool any_collation);
+// With `any_collation`, it also lists everything that compares strings, so that columns may have
+// any collation.
+std::vector<std::string> UnsupportedPushdowns(bool any_collation);
 
-// A line for each signature that is served: its function, and its name.
-std::string ServedSignatures();
+// Returns one line for each supported signature, with its function name and its signature name.
+std::string SupportedSignatures();
 
-// The statements that put them on that list.
+// Returns the SQL statements that add UnsupportedPushdowns() to TiDB's blacklist.
 std::string PushdownSql(bool any_collation);
 
 }  // namespace rutile::cop

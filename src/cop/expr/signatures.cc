@@ -2,8 +2,8 @@
 
 namespace rutile::cop {
 
-const Signatures& Signatures::Served() {
-  static const Signatures served = [] {
+const Signatures& Signatures::Supported() {
+  static const Signatures supported = [] {
     Signatures all;
     for (const auto add :
          {AddArithmetic, AddCasts, AddComparisons, AddControl, AddLogic, AddStrings}) {
@@ -11,7 +11,7 @@ const Signatures& Signatures::Served() {
     }
     return all;
   }();
-  return served;
+  return supported;
 }
 
 const Signature* Signatures::Find(int id) const {

@@ -12,51 +12,54 @@
 
 namespace rutile::cop {
 
-// One of SQL's functions for arguments of certain kinds.
+// A scalar function signature (tipb::ScalarFuncSig): a SQL function for specific argument types.
 struct Signature {
-  std::string_view function;  // As TiDB names it in its list of what not to push down.
-  Kind result;
-  bool collates;
-  std::optional<Kind> (*argument)(std::size_t place, std::size_t count);
+  std::string_view function;  // The function's name in TiDB's pushdown blacklist.
+  EvalType result;
+  bool uses_collation;  // See Function::kUsesCollation.
+  // Returns the type of an argument, or nullopt if the function does not take `count` arguments.
+  std::optional<EvalType> (*argument)(std::size_t index, std::size_t count);
   ExpressionPtr (*make)(Call call);
 };
 
+// The registry of scalar functions, by signature id. It is immutable once built, and thread-safe.
 class Signatures {
  public:
-  // All that are served.
-  static const Signatures& Served();
+  // Returns the registry of all supported signatures.
+  static const Signatures& Supported();
 
-  // Null: it is not.
+  // Returns null if the signature is not supported.
   const Signature* Find(int id) const;
   const std::map<int, Signature>& all() const { return all_; }
 
-  // F is a Function.
+  // Registers `F`, which derives from Function.
   template <class F>
   void Add(int id, std::string_view function) {
     all_.emplace(id, Signature{.function = function,
-                               .result = KindOf<typename F::Value>(),
-                               .collates = F::kCollates,
-                               .argument = &F::Argument,
+                               .result = EvalTypeOf<typename F::Value>(),
+                               .uses_collation = F::kUsesCollation,
+                               .argument = &F::ArgumentType,
                                .make = [](Call call) -> ExpressionPtr {
                                  return std::make_unique<F>(std::move(call));
                                }});
   }
-  // One for each kind. Most such families are numbered in the order of Kind.
+  // Registers `F<T>` for every EvalType. REQUIRES: the ids are consecutive from `int_signature`, in
+  // the order of EvalType, as they are for most functions.
   template <template <class> class F>
-  void AddForAllKinds(int of_int, std::string_view function) {
-    Add<F<Int>>(of_int, function);
-    Add<F<double>>(of_int + 1, function);
-    Add<F<Decimal>>(of_int + 2, function);
-    Add<F<Text>>(of_int + 3, function);
-    Add<F<DateTime>>(of_int + 4, function);
-    Add<F<Duration>>(of_int + 5, function);
+  void AddForAllEvalTypes(int int_signature, std::string_view function) {
+    Add<F<Int>>(int_signature, function);
+    Add<F<double>>(int_signature + 1, function);
+    Add<F<Decimal>>(int_signature + 2, function);
+    Add<F<StringRef>>(int_signature + 3, function);
+    Add<F<DateTime>>(int_signature + 4, function);
+    Add<F<Duration>>(int_signature + 5, function);
   }
 
  private:
   std::map<int, Signature> all_;
 };
 
-// Each in the file of its name.
+// Each of these registers the functions of the file with the same name in functions/.
 void AddArithmetic(Signatures* all);
 void AddCasts(Signatures* all);
 void AddComparisons(Signatures* all);
@@ -64,7 +67,7 @@ void AddControl(Signatures* all);
 void AddLogic(Signatures* all);
 void AddStrings(Signatures* all);
 
-// The signature of a cast, whether it is served or not.
-int CastSignature(Kind from, Kind to);
+// Returns the signature id of a cast, whether or not it is supported.
+int CastSignature(EvalType from, EvalType to);
 
 }  // namespace rutile::cop

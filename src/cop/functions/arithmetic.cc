@@ -1,4 +1,4 @@
-// + - * / DIV % ABS and the minus sign.
+// The arithmetic functions: +, -, *, /, DIV, %, ABS and unary minus.
 #include <cmath>
 #include <functional>
 
@@ -7,44 +7,45 @@
 namespace rutile::cop {
 namespace {
 
-std::nullopt_t Overflow(const Function& call, std::string_view type, std::string_view of) {
-  return call.context().Fail(SqlError::OutOfRange(type, of));
+std::nullopt_t Overflow(const Function& call, std::string_view type, std::string_view operation) {
+  return call.context().Fail(SqlError::OutOfRange(type, operation));
 }
 
-// --- Integers are computed wide, and must then fit.
+// --- Integers. They are computed in 128 bits, and the result is then checked for overflow.
 
-Wide WideArgument(const Function& call, std::size_t place, Int bits) {
-  return Widen(bits, call.argument_type(place));
+Int128 WidenArgument(const Function& call, std::size_t index, Int bits) {
+  return Widen(bits, call.argument_type(index));
 }
 
 bool HasUnsignedArgument(const Function& call) {
   return call.argument_type(0).is_unsigned || call.argument_type(1).is_unsigned;
 }
 
-std::optional<Int> FitInt(const Function& call, Wide value, bool is_unsigned, std::string_view of) {
+std::optional<Int> FitInt(const Function& call, Int128 value, bool is_unsigned,
+                          std::string_view operation) {
   const bool fits =
       is_unsigned ? value >= 0 && value <= UINT64_MAX : value >= INT64_MIN && value <= INT64_MAX;
   if (fits) return static_cast<Int>(value);
-  return Overflow(call, is_unsigned ? "BIGINT UNSIGNED" : "BIGINT", of);
+  return Overflow(call, is_unsigned ? "BIGINT UNSIGNED" : "BIGINT", operation);
 }
 
 std::optional<Int> PlusInt(const Function& call, const Int& a, const Int& b) {
-  return FitInt(call, WideArgument(call, 0, a) + WideArgument(call, 1, b),
+  return FitInt(call, WidenArgument(call, 0, a) + WidenArgument(call, 1, b),
                 HasUnsignedArgument(call), "a sum");
 }
 
 std::optional<Int> MinusInt(const Function& call, const Int& a, const Int& b) {
   const bool is_unsigned =
-      HasUnsignedArgument(call) && !call.context().session().subtracts_signed();
-  return FitInt(call, WideArgument(call, 0, a) - WideArgument(call, 1, b), is_unsigned,
+      HasUnsignedArgument(call) && !call.context().session().no_unsigned_subtraction();
+  return FitInt(call, WidenArgument(call, 0, a) - WidenArgument(call, 1, b), is_unsigned,
                 "a difference");
 }
 
 std::optional<Int> MultiplyInt(const Function& call, const Int& a, const Int& b) {
-  return FitInt(call, Wide{a} * b, /*is_unsigned=*/false, "a product");
+  return FitInt(call, Int128{a} * b, /*is_unsigned=*/false, "a product");
 }
 
-// TiDB takes the bits of a negative factor for unsigned, too.
+// As in TiDB, the bits of a negative factor are also treated as unsigned.
 std::optional<Int> MultiplyUnsigned(const Function& call, const Int& a, const Int& b) {
   std::uint64_t product = 0;
   if (__builtin_mul_overflow(static_cast<std::uint64_t>(a), static_cast<std::uint64_t>(b),
@@ -55,18 +56,18 @@ std::optional<Int> MultiplyUnsigned(const Function& call, const Int& a, const In
 }
 
 std::optional<Int> DivideInt(const Function& call, const Int& a, const Int& b) {
-  if (b == 0) return call.context().NoteDivisionByZero();
-  return FitInt(call, WideArgument(call, 0, a) / WideArgument(call, 1, b),
+  if (b == 0) return call.context().HandleDivisionByZero();
+  return FitInt(call, WidenArgument(call, 0, a) / WidenArgument(call, 1, b),
                 HasUnsignedArgument(call), "a quotient");
 }
 
 std::optional<Int> ModInt(const Function& call, const Int& a, const Int& b) {
-  if (b == 0) return call.context().NoteDivisionByZero();
-  return static_cast<Int>(WideArgument(call, 0, a) % WideArgument(call, 1, b));
+  if (b == 0) return call.context().HandleDivisionByZero();
+  return static_cast<Int>(WidenArgument(call, 0, a) % WidenArgument(call, 1, b));
 }
 
 std::optional<Int> NegateInt(const Function& call, const Int& a) {
-  return FitInt(call, -WideArgument(call, 0, a), /*is_unsigned=*/false, "a negation");
+  return FitInt(call, -WidenArgument(call, 0, a), /*is_unsigned=*/false, "a negation");
 }
 
 std::optional<Int> AbsInt(const Function& call, const Int& a) {
@@ -76,19 +77,19 @@ std::optional<Int> AbsInt(const Function& call, const Int& a) {
 // --- Reals.
 
 template <class Operator>
-std::optional<double> OfReals(const Function& call, const double& a, const double& b) {
+std::optional<double> RealArithmetic(const Function& call, const double& a, const double& b) {
   const double value = Operator()(a, b);
   if (std::isfinite(value)) return value;
   return Overflow(call, "DOUBLE", "a computation");
 }
 
 std::optional<double> DivideReal(const Function& call, const double& a, const double& b) {
-  if (b == 0) return call.context().NoteDivisionByZero();
-  return OfReals<std::divides<>>(call, a, b);
+  if (b == 0) return call.context().HandleDivisionByZero();
+  return RealArithmetic<std::divides<>>(call, a, b);
 }
 
 std::optional<double> ModReal(const Function& call, const double& a, const double& b) {
-  if (b == 0) return call.context().NoteDivisionByZero();
+  if (b == 0) return call.context().HandleDivisionByZero();
   return std::fmod(a, b);
 }
 
@@ -96,31 +97,32 @@ std::optional<double> AbsReal(const Function& /*call*/, const double& a) { retur
 
 // --- Decimals.
 
-std::optional<Decimal> UnlessOverflow(const Function& call, const Decimal::Outcome& outcome,
-                                      std::string_view of) {
+std::optional<Decimal> CheckDecimalOverflow(const Function& call, const Decimal::Outcome& outcome,
+                                            std::string_view operation) {
   if (outcome.loss != Decimal::Loss::kOverflow) return outcome.value;
-  return Overflow(call, "DECIMAL", of);
+  return Overflow(call, "DECIMAL", operation);
 }
 
 std::optional<Decimal> PlusDecimal(const Function& call, const Decimal& a, const Decimal& b) {
-  return UnlessOverflow(call, Decimal::Add(a, b), "a sum");
+  return CheckDecimalOverflow(call, Decimal::Add(a, b), "a sum");
 }
 
 std::optional<Decimal> MinusDecimal(const Function& call, const Decimal& a, const Decimal& b) {
-  return UnlessOverflow(call, Decimal::Add(a, -b), "a difference");
+  return CheckDecimalOverflow(call, Decimal::Add(a, -b), "a difference");
 }
 
 std::optional<Decimal> MultiplyDecimal(const Function& call, const Decimal& a, const Decimal& b) {
-  return UnlessOverflow(call, Decimal::Multiply(a, b), "a product");
+  return CheckDecimalOverflow(call, Decimal::Multiply(a, b), "a product");
 }
 
 std::optional<Decimal> Quotient(const Function& call, const Decimal& a, const Decimal& b) {
-  if (b.is_zero()) return call.context().NoteDivisionByZero();
-  const Decimal::Outcome quotient = Decimal::Divide(a, b, call.context().session().division_digits);
+  if (b.is_zero()) return call.context().HandleDivisionByZero();
+  const Decimal::Outcome quotient =
+      Decimal::Divide(a, b, call.context().session().div_precision_increment);
   if (quotient.loss == Decimal::Loss::kTruncated) {
-    call.context().NoteLoss(SqlError::Truncated("DECIMAL", quotient.value.ToString()));
+    call.context().HandleTruncation(SqlError::Truncated("DECIMAL", quotient.value.ToString()));
   }
-  return UnlessOverflow(call, quotient, "a quotient");
+  return CheckDecimalOverflow(call, quotient, "a quotient");
 }
 
 std::optional<Decimal> DivideDecimal(const Function& call, const Decimal& a, const Decimal& b) {
@@ -136,7 +138,7 @@ std::optional<Int> DivideDecimalToInt(const Function& call, const Decimal& a, co
 }
 
 std::optional<Decimal> ModDecimal(const Function& call, const Decimal& a, const Decimal& b) {
-  if (b.is_zero()) return call.context().NoteDivisionByZero();
+  if (b.is_zero()) return call.context().HandleDivisionByZero();
   return Decimal::Remainder(a, b);
 }
 
@@ -153,14 +155,14 @@ std::optional<T> Negate(const Function& /*call*/, const T& a) {
 
 void AddArithmetic(Signatures* all) {
   all->Add<Binary<PlusInt>>(tipb::PlusInt, "plus");
-  all->Add<Binary<OfReals<std::plus<>>>>(tipb::PlusReal, "plus");
+  all->Add<Binary<RealArithmetic<std::plus<>>>>(tipb::PlusReal, "plus");
   all->Add<Binary<PlusDecimal>>(tipb::PlusDecimal, "plus");
   all->Add<Binary<MinusInt>>(tipb::MinusInt, "minus");
-  all->Add<Binary<OfReals<std::minus<>>>>(tipb::MinusReal, "minus");
+  all->Add<Binary<RealArithmetic<std::minus<>>>>(tipb::MinusReal, "minus");
   all->Add<Binary<MinusDecimal>>(tipb::MinusDecimal, "minus");
   all->Add<Binary<MultiplyInt>>(tipb::MultiplyInt, "mul");
   all->Add<Binary<MultiplyUnsigned>>(tipb::MultiplyIntUnsigned, "mul");
-  all->Add<Binary<OfReals<std::multiplies<>>>>(tipb::MultiplyReal, "mul");
+  all->Add<Binary<RealArithmetic<std::multiplies<>>>>(tipb::MultiplyReal, "mul");
   all->Add<Binary<MultiplyDecimal>>(tipb::MultiplyDecimal, "mul");
   all->Add<Binary<DivideReal>>(tipb::DivideReal, "div");
   all->Add<Binary<DivideDecimal>>(tipb::DivideDecimal, "div");

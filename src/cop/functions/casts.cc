@@ -1,4 +1,5 @@
-// CAST between integers, reals, decimals, texts and dates, and from TIME.
+// The CAST functions between integers, reals, decimals, strings and datetimes, and from durations
+// (TIME).
 #include <fmt/core.h>
 
 #include <algorithm>
@@ -14,16 +15,16 @@
 namespace rutile::cop {
 namespace {
 
-constexpr std::string_view kBlanks = " \t\n\v\f\r";
+constexpr std::string_view kWhitespace = " \t\n\v\f\r";
 
-std::string_view WithoutBlanks(std::string_view text) {
-  text.remove_prefix(std::min(text.find_first_not_of(kBlanks), text.size()));
-  return text.substr(0, text.find_last_not_of(kBlanks) + 1);
+std::string_view TrimWhitespace(std::string_view text) {
+  text.remove_prefix(std::min(text.find_first_not_of(kWhitespace), text.size()));
+  return text.substr(0, text.find_last_not_of(kWhitespace) + 1);
 }
 
-// With the fewest digits that read back as it, and zeros in place of an exponent.
+// Formats `real` without an exponent, using the fewest significant digits that round-trip.
 template <class Real>
-std::string PlainDigits(Real real) {
+std::string FormatFixedPoint(Real real) {
   std::array<char, 32> buffer = {};
   const char* end =
       std::to_chars(buffer.begin(), buffer.end(), std::abs(real), std::chars_format::scientific)
@@ -47,10 +48,13 @@ std::string PlainDigits(Real real) {
   return digits;
 }
 
-bool DropsSign(const Function& call) { return call.is_in_union() && call.type().is_unsigned; }
+bool ClampsNegativeToZero(const Function& call) {
+  return call.is_in_union() && call.type().is_unsigned;
+}
 
-// An integer argument, as a cast to another number takes it.
-Wide CastArgument(const Function& call, Int bits) {
+// Returns the value of an integer argument for a cast to another numeric type. A negative value
+// that is cast to an unsigned type wraps around, or becomes zero in a UNION.
+Int128 CastArgument(const Function& call, Int bits) {
   if (call.argument_type(0).is_unsigned) return static_cast<std::uint64_t>(bits);
   if (!call.type().is_unsigned) return bits;
   return call.is_in_union() && bits < 0 ? 0 : static_cast<std::uint64_t>(bits);
@@ -62,61 +66,61 @@ Decimal NumberOf(const Function& call, Duration duration) {
   return DurationToNumber(duration, call.argument_type(0).scale);
 }
 
-// --- To an integer.
+// --- Casts to an integer.
 
-std::optional<Int> IntToInt(const Function& call, const Int& bits) {
-  return DropsSign(call) && bits < 0 ? 0 : bits;
+std::optional<Int> CastIntAsInt(const Function& call, const Int& bits) {
+  return ClampsNegativeToZero(call) && bits < 0 ? 0 : bits;
 }
 
-// The nearest that the type has.
-Wide Clamped(const Function& call, Wide value) {
-  return call.type().is_unsigned ? std::clamp<Wide>(value, 0, UINT64_MAX)
-                                 : std::clamp<Wide>(value, INT64_MIN, INT64_MAX);
+// Clamps `value` to the range of the call's result type.
+Int128 Clamped(const Function& call, Int128 value) {
+  return call.type().is_unsigned ? std::clamp<Int128>(value, 0, UINT64_MAX)
+                                 : std::clamp<Int128>(value, INT64_MIN, INT64_MAX);
 }
 
-std::optional<Int> RealToInt(const Function& call, const double& real) {
-  if (DropsSign(call) && real < 0) return 0;
+std::optional<Int> CastRealAsInt(const Function& call, const double& real) {
+  if (ClampsNegativeToZero(call) && real < 0) return 0;
   const auto whole =
-      static_cast<Wide>(std::clamp(std::nearbyint(std::isnan(real) ? 0 : real), -1e30, 1e30));
-  const Wide nearest = Clamped(call, whole);
-  // The greatest integer is no real: the one beyond it stands for it.
+      static_cast<Int128>(std::clamp(std::nearbyint(std::isnan(real) ? 0 : real), -1e30, 1e30));
+  const Int128 nearest = Clamped(call, whole);
+  // A double cannot represent INT64_MAX, so the next higher value counts as in range.
   if (nearest == whole || (whole == nearest + 1 && nearest == INT64_MAX)) {
     return static_cast<Int>(nearest);
   }
-  call.context().NoteLoss(SqlError::OutOfRange("BIGINT", PlainDigits(real)));
+  call.context().HandleTruncation(SqlError::OutOfRange("BIGINT", FormatFixedPoint(real)));
   if (whole > 0 || (call.type().is_unsigned && call.context().session().is_insert())) {
     return static_cast<Int>(nearest);
   }
-  return static_cast<Int>(std::max<Wide>(whole, INT64_MIN));
+  return static_cast<Int>(std::max<Int128>(whole, INT64_MIN));
 }
 
-std::optional<Int> DecimalToInt(const Function& call, const Decimal& number) {
-  const Wide whole = number.Rounded(0).ToInteger();
-  const Wide nearest = Clamped(call, whole);
-  if (nearest != whole && !(DropsSign(call) && whole < 0)) {
-    call.context().NoteOverflow("DECIMAL", number.ToString());
+std::optional<Int> CastDecimalAsInt(const Function& call, const Decimal& number) {
+  const Int128 whole = number.Rounded(0).ToInteger();
+  const Int128 nearest = Clamped(call, whole);
+  if (nearest != whole && !(ClampsNegativeToZero(call) && whole < 0)) {
+    call.context().HandleOverflow("DECIMAL", number.ToString());
   }
   return static_cast<Int>(nearest);
 }
 
-std::optional<Int> TextToInt(const Function& call, const Text& given) {
-  const std::string_view text = WithoutBlanks(given);
+std::optional<Int> CastStringAsInt(const Function& call, const StringRef& given) {
+  const std::string_view text = TrimWhitespace(given);
   const bool is_negative = text.size() > 1 && text.front() == '-';
-  if (is_negative && DropsSign(call)) return 0;
+  if (is_negative && ClampsNegativeToZero(call)) return 0;
   const std::size_t begin = is_negative || text.starts_with('+') ? 1 : 0;
   const std::size_t end = std::min(text.find_first_not_of("0123456789", begin), text.size());
   if (end == begin || end < text.size()) {
-    call.context().NoteLoss(SqlError::Truncated("INTEGER", text));
+    call.context().HandleTruncation(SqlError::Truncated("INTEGER", text));
   }
-  Wide value = 0;
+  Int128 value = 0;
   for (const char digit : text.substr(begin, end - begin)) {
-    value = std::min(value * 10 + (digit - '0'), Wide{UINT64_MAX} + 1);
+    value = std::min(value * 10 + (digit - '0'), Int128{UINT64_MAX} + 1);
   }
   if (is_negative) value = -value;
-  // Whatever has 64 bits keeps them, even if its sign changes so.
-  const Wide kept = std::clamp<Wide>(value, INT64_MIN, UINT64_MAX);
+  // A value that fits in 64 bits keeps its bits, even if that changes its sign.
+  const Int128 kept = std::clamp<Int128>(value, INT64_MIN, UINT64_MAX);
   if (kept != value) {
-    call.context().NoteOverflow("INTEGER", text);
+    call.context().HandleOverflow("INTEGER", text);
   } else if (is_negative && call.type().is_unsigned) {
     call.context().Warn(
         {.code = 8031,
@@ -130,171 +134,173 @@ std::optional<Int> TextToInt(const Function& call, const Text& given) {
   return static_cast<Int>(kept);
 }
 
-std::optional<Int> TimeToInt(const Function& call, const DateTime& time) {
+std::optional<Int> CastTimeAsInt(const Function& call, const DateTime& time) {
   const std::optional<Civil> civil = time.civil().Rounded(0);
   if (!civil) return call.context().Fail(SqlError::WrongTime(time.ToString()));
   return static_cast<Int>(DateTime(*civil, time.type(), 0).ToNumber().ToInteger());
 }
 
-std::optional<Int> DurationToInt(const Function& /*call*/, const Duration& duration) {
+std::optional<Int> CastDurationAsInt(const Function& /*call*/, const Duration& duration) {
   return static_cast<Int>(DurationToNumber(RoundDuration(duration, 0), 0).ToInteger());
 }
 
-// --- To a real.
+// --- Casts to a real.
 
-std::optional<double> IntToReal(const Function& call, const Int& bits) {
+std::optional<double> CastIntAsReal(const Function& call, const Int& bits) {
   return static_cast<double>(CastArgument(call, bits));
 }
 
-std::optional<double> RealToReal(const Function& call, const double& real) {
-  return DropsSign(call) && real < 0 ? 0 : real;
+std::optional<double> CastRealAsReal(const Function& call, const double& real) {
+  return ClampsNegativeToZero(call) && real < 0 ? 0 : real;
 }
 
-std::optional<double> DecimalToReal(const Function& call, const Decimal& number) {
-  return RealToReal(call, number.ToDouble());
+std::optional<double> CastDecimalAsReal(const Function& call, const Decimal& number) {
+  return CastRealAsReal(call, number.ToDouble());
 }
 
-// Of the longest beginning that is a number.
+// Parses the longest prefix of `text` that is a number.
 double ParseReal(std::string_view text, Context& context) {
   if (text.empty()) return 0;
   const bool is_negative = text.front() == '-';
   const std::string_view body = text.substr(is_negative || text.front() == '+' ? 1 : 0);
   double real = 0;
   std::from_chars_result read{.ptr = body.data(), .ec = std::errc::invalid_argument};
-  // The library would also take "inf", "nan" and a second sign.
+  // std::from_chars would also accept "inf", "nan" and a second sign.
   if (body.find_first_of("0123456789.") == 0) {
     read = std::from_chars(body.begin(), body.end(), real);
   }
   const std::string_view rest(read.ptr, body.end());
   if (read.ec == std::errc::invalid_argument ||
       !(rest.empty() || rest == "e" || rest == "E" || rest.front() == '\0')) {
-    context.NoteLoss(SqlError::Truncated("DOUBLE", text));
+    context.HandleTruncation(SqlError::Truncated("DOUBLE", text));
   }
   if (read.ec == std::errc::invalid_argument) return 0;
-  if (read.ec == std::errc::result_out_of_range && Decimal::Parse(body).value.WholeDigits() > 0) {
-    context.NoteLoss(SqlError::Truncated("DOUBLE", text));
+  if (read.ec == std::errc::result_out_of_range && Decimal::Parse(body).value.IntegerDigits() > 0) {
+    context.HandleTruncation(SqlError::Truncated("DOUBLE", text));
     real = DBL_MAX;
   }
   return is_negative ? -real : real;
 }
 
-std::optional<double> TextToReal(const Function& call, const Text& text) {
+std::optional<double> CastStringAsReal(const Function& call, const StringRef& text) {
   const FieldType& type = call.type();
-  double real = *RealToReal(call, ParseReal(WithoutBlanks(text), call.context()));
-  double greatest = type.sql == SqlType::kFloat ? FLT_MAX : DBL_MAX;
+  double real = *CastRealAsReal(call, ParseReal(TrimWhitespace(text), call.context()));
+  double max_value = type.sql == SqlType::kFloat ? FLT_MAX : DBL_MAX;
   if (type.length >= 0 && type.scale >= 0) {
     const double unit = std::pow(10, type.scale);
     if (std::isfinite(real * unit)) real = std::nearbyint(real * unit) / unit;
-    greatest = std::min(greatest, std::pow(10, type.length - type.scale) - 1 / unit);
+    max_value = std::min(max_value, std::pow(10, type.length - type.scale) - 1 / unit);
   }
-  if (std::abs(real) <= greatest && (real >= 0 || !type.is_unsigned)) return real;
+  if (std::abs(real) <= max_value && (real >= 0 || !type.is_unsigned)) return real;
   return call.context().Fail(SqlError::OutOfRange("DOUBLE", text));
 }
 
 template <class T>
-std::optional<double> TemporalToReal(const Function& call, const T& value) {
+std::optional<double> CastTemporalAsReal(const Function& call, const T& value) {
   return NumberOf(call, value).ToDouble();
 }
 
-// --- To a decimal.
+// --- Casts to a decimal.
 
-std::optional<Decimal> DecimalToDecimal(const Function& call, const Decimal& number) {
+std::optional<Decimal> CastDecimalAsDecimal(const Function& call, const Decimal& number) {
   const FieldType& type = call.type();
-  const bool lacks_sign = number.is_negative() && type.is_unsigned;
-  Decimal fitted = lacks_sign && call.is_in_union() ? Decimal() : number;
+  const bool is_negative_for_unsigned = number.is_negative() && type.is_unsigned;
+  Decimal fitted = is_negative_for_unsigned && call.is_in_union() ? Decimal() : number;
   if (type.length >= 0 && type.scale >= 0) {
-    const bool loses = fitted.scale() > type.scale && fitted.Truncated(type.scale) != fitted;
+    const bool is_truncated = fitted.scale() > type.scale && fitted.Truncated(type.scale) != fitted;
     if (fitted.scale() != type.scale) fitted = fitted.Rounded(type.scale);
-    if (fitted.WholeDigits() > type.length - type.scale) {
-      call.context().NoteLoss(
+    if (fitted.IntegerDigits() > type.length - type.scale) {
+      call.context().HandleTruncation(
           SqlError::OutOfRange("DECIMAL", fmt::format("({}, {})", type.length, type.scale)));
-      const Decimal greatest = Decimal::Greatest(type.length, type.scale);
-      fitted = number.is_negative() ? -greatest : greatest;
-    } else if (loses) {
+      const Decimal max_value = Decimal::MaxValue(type.length, type.scale);
+      fitted = number.is_negative() ? -max_value : max_value;
+    } else if (is_truncated) {
       call.context().Warn(SqlError::Truncated("DECIMAL", number.ToString()));
     }
   }
   return fitted.is_negative() && type.is_unsigned ? Decimal() : fitted;
 }
 
-std::optional<Decimal> IntToDecimal(const Function& call, const Int& bits) {
-  return DecimalToDecimal(call, Decimal(CastArgument(call, bits)));
+std::optional<Decimal> CastIntAsDecimal(const Function& call, const Int& bits) {
+  return CastDecimalAsDecimal(call, Decimal(CastArgument(call, bits)));
 }
 
-std::optional<Decimal> RealToDecimal(const Function& call, const double& real) {
-  const std::string text = PlainDigits(call.is_in_union() && real < 0 ? 0 : real);
+std::optional<Decimal> CastRealAsDecimal(const Function& call, const double& real) {
+  const std::string text = FormatFixedPoint(call.is_in_union() && real < 0 ? 0 : real);
   const Decimal::Outcome parsed = Decimal::Parse(text);
-  if (parsed.loss == Decimal::Loss::kOverflow) call.context().NoteOverflow("DECIMAL", text);
-  return DecimalToDecimal(call, parsed.value);
+  if (parsed.loss == Decimal::Loss::kOverflow) call.context().HandleOverflow("DECIMAL", text);
+  return CastDecimalAsDecimal(call, parsed.value);
 }
 
-std::optional<Decimal> TextToDecimal(const Function& call, const Text& given) {
-  const std::string_view text = WithoutBlanks(given);
+std::optional<Decimal> CastStringAsDecimal(const Function& call, const StringRef& given) {
+  const std::string_view text = TrimWhitespace(given);
   const Decimal::Outcome parsed = Decimal::Parse(text);
   if (parsed.loss == Decimal::Loss::kOverflow) {
-    call.context().NoteLoss(SqlError::OutOfRange("DECIMAL", text));
+    call.context().HandleTruncation(SqlError::OutOfRange("DECIMAL", text));
   }
   if (parsed.loss == Decimal::Loss::kTruncated) {
-    call.context().NoteLoss(SqlError::Truncated("DECIMAL", text));
+    call.context().HandleTruncation(SqlError::Truncated("DECIMAL", text));
   }
-  return DecimalToDecimal(call, parsed.value);
+  return CastDecimalAsDecimal(call, parsed.value);
 }
 
 template <class T>
-std::optional<Decimal> TemporalToDecimal(const Function& call, const T& value) {
-  return DecimalToDecimal(call, NumberOf(call, value));
+std::optional<Decimal> CastTemporalAsDecimal(const Function& call, const T& value) {
+  return CastDecimalAsDecimal(call, NumberOf(call, value));
 }
 
-// --- To a text.
+// --- Casts to a string.
 
-std::optional<Text> TextToText(const Function& call, const Text& text) {
+std::optional<StringRef> CastStringAsString(const Function& call, const StringRef& text) {
   const FieldType& type = call.type();
   if (type.length < 0) return text;
   const auto length = static_cast<std::size_t>(type.length);
   const bool is_binary = type.is_binary;
   if (text.size() <= length) {
     if (!is_binary || type.sql != SqlType::kChar) return text;
-    const std::span<char> padded = call.context().texts().Allocate(length);
+    const std::span<char> padded = call.context().arena().Allocate(length);
     if (padded.size() < length) return std::nullopt;
     std::fill(std::ranges::copy(text, padded.begin()).out, padded.end(), '\0');
-    return Text(padded.data(), padded.size());
+    return StringRef(padded.data(), padded.size());
   }
-  Text rest = is_binary ? text.substr(length) : text;
-  for (std::size_t i = 0; !is_binary && i < length && !rest.empty(); ++i) TakeCharacter(&rest);
-  const bool loses_only_blanks =
-      !is_binary && type.sql == SqlType::kChar && rest.find_first_not_of(" \t\n\r") == Text::npos;
-  if (!rest.empty() && !loses_only_blanks) {
-    call.context().NoteLoss(
+  StringRef rest = is_binary ? text.substr(length) : text;
+  for (std::size_t i = 0; !is_binary && i < length && !rest.empty(); ++i) ConsumeCharacter(&rest);
+  const bool truncates_only_whitespace = !is_binary && type.sql == SqlType::kChar &&
+                                         rest.find_first_not_of(" \t\n\r") == StringRef::npos;
+  if (!rest.empty() && !truncates_only_whitespace) {
+    call.context().HandleTruncation(
         {.code = 1406, .message = fmt::format("Data Too Long, field len {}", length)});
   }
   return text.substr(0, text.size() - rest.size());
 }
 
-std::optional<Text> MadeText(const Function& call, const std::string& text) {
-  return TextToText(call, call.context().Keep(text));
+// Copies `text` into the batch's arena, and truncates or pads it for the call's result type.
+std::optional<StringRef> ProduceString(const Function& call, const std::string& text) {
+  return CastStringAsString(call, call.context().CopyString(text));
 }
 
-std::optional<Text> IntToText(const Function& call, const Int& bits) {
+std::optional<StringRef> CastIntAsString(const Function& call, const Int& bits) {
   const FieldType& from = call.argument_type(0);
-  if (from.sql == SqlType::kYear && bits == 0) return MadeText(call, "0000");
-  return MadeText(call, Decimal(Widen(bits, from)).ToString());
+  if (from.sql == SqlType::kYear && bits == 0) return ProduceString(call, "0000");
+  return ProduceString(call, Decimal(Widen(bits, from)).ToString());
 }
 
-std::optional<Text> RealToText(const Function& call, const double& real) {
+std::optional<StringRef> CastRealAsString(const Function& call, const double& real) {
   const bool is_float = call.argument_type(0).sql == SqlType::kFloat && std::abs(real) <= FLT_MAX;
-  return MadeText(call, is_float ? PlainDigits(static_cast<float>(real)) : PlainDigits(real));
+  return ProduceString(
+      call, is_float ? FormatFixedPoint(static_cast<float>(real)) : FormatFixedPoint(real));
 }
 
 template <class T>
-std::optional<Text> PrintedText(const Function& call, const T& value) {
-  return MadeText(call, value.ToString());
+std::optional<StringRef> CastPrintableAsString(const Function& call, const T& value) {
+  return ProduceString(call, value.ToString());
 }
 
-std::optional<Text> DurationToText(const Function& call, const Duration& duration) {
-  return MadeText(call, DurationToString(duration, call.argument_type(0).scale));
+std::optional<StringRef> CastDurationAsString(const Function& call, const Duration& duration) {
+  return ProduceString(call, DurationToString(duration, call.argument_type(0).scale));
 }
 
-// --- To a date. What is none becomes NULL.
+// --- Casts to a datetime. An invalid datetime becomes NULL.
 
 bool FitsType(const Function& call, const Civil& civil) {
   const Session& session = call.context().session();
@@ -302,96 +308,101 @@ bool FitsType(const Function& call, const Civil& civil) {
   const bool has_zero = civil.month == 0 || civil.day == 0;
   if (call.type().sql != SqlType::kTimestamp) return !has_zero || session.allows_zero_in_date();
   const auto at = [](const Civil& utc) { return DateTime(utc, SqlType::kDateTime, 0); };
-  const DateTime moment = at(session.zone.ToUtc(civil));
-  return !has_zero && civil.year > 0 && moment >= at({1970, 1, 1, 0, 0, 1, 0}) &&
-         moment < at({2038, 1, 19, 3, 14, 8, 0});
+  const DateTime utc_time = at(session.zone.ToUtc(civil));
+  return !has_zero && civil.year > 0 && utc_time >= at({1970, 1, 1, 0, 0, 1, 0}) &&
+         utc_time < at({2038, 1, 19, 3, 14, 8, 0});
 }
 
-// `shown` gives the argument as text.
-template <class Shown>
-std::optional<DateTime> TimeOf(const Function& call, const std::optional<Civil>& civil,
-                               const Shown& shown) {
+// Returns `civil` as the call's result type, or reports it as invalid. `format_argument` returns
+// the argument as a string, for the message.
+template <class FormatArgument>
+std::optional<DateTime> ProduceDateTime(const Function& call, const std::optional<Civil>& civil,
+                                        const FormatArgument& format_argument) {
   if (!civil || !FitsType(call, *civil)) {
-    return call.context().NoteLoss(SqlError::WrongTime(shown()));
+    return call.context().HandleTruncation(SqlError::WrongTime(format_argument()));
   }
   return DateTime(*civil, call.type().sql, call.type().scale);
 }
 
-std::optional<DateTime> IntToTime(const Function& call, const Int& number) {
+std::optional<DateTime> CastIntAsTime(const Function& call, const Int& number) {
   if (call.argument_type(0).sql == SqlType::kYear) {
     return DateTime({.year = static_cast<int>(std::clamp<Int>(number, 0, 9999))},
                     number == 0 ? SqlType::kDate : SqlType::kDateTime, 0);
   }
   if (number == 0) return DateTime(Civil(), call.type().sql, 0);
-  return TimeOf(call, ParseCivil(number), [&] { return std::to_string(number); });
+  return ProduceDateTime(call, ParseCivil(number), [&] { return std::to_string(number); });
 }
 
-std::optional<DateTime> DecimalToTime(const Function& call, const Decimal& number) {
-  // As TiDB has it, what is about zero has no fraction.
+std::optional<DateTime> CastDecimalAsTime(const Function& call, const Decimal& number) {
+  // As in TiDB, a value close to zero becomes the zero datetime without fractional seconds.
   if (!number.is_negative() && number.scale() > 0 && number.Truncated(1).is_zero()) {
     return DateTime(Civil(), call.type().sql, 0);
   }
-  return TimeOf(call, ParseCivil(number, call.type().scale), [&] { return number.ToString(); });
+  return ProduceDateTime(call, ParseCivil(number, call.type().scale),
+                         [&] { return number.ToString(); });
 }
 
-std::optional<DateTime> RealToTime(const Function& call, const double& real) {
+std::optional<DateTime> CastRealAsTime(const Function& call, const double& real) {
   if (real == 0) return DateTime();
-  return DecimalToTime(call, Decimal::Parse(PlainDigits(real)).value);
+  return CastDecimalAsTime(call, Decimal::Parse(FormatFixedPoint(real)).value);
 }
 
-std::optional<DateTime> TextToTime(const Function& call, const Text& text) {
+std::optional<DateTime> CastStringAsTime(const Function& call, const StringRef& text) {
   const Session& session = call.context().session();
   const std::optional<ParsedCivil> parsed = ParseCivil(text, call.type().scale, session.zone);
-  if (parsed && parsed->has_rest) call.context().Warn(SqlError::Truncated("datetime", text));
-  const std::optional<DateTime> time =
-      TimeOf(call, parsed ? std::optional(parsed->civil) : std::nullopt, [&] { return text; });
+  if (parsed && parsed->has_trailing_input)
+    call.context().Warn(SqlError::Truncated("datetime", text));
+  const std::optional<DateTime> time = ProduceDateTime(
+      call, parsed ? std::optional(parsed->civil) : std::nullopt, [&] { return text; });
   if (!time || !time->is_zero() || !session.forbids_zero_date()) return time;
-  return call.context().NoteLoss(SqlError::WrongTime(text));
+  return call.context().HandleTruncation(SqlError::WrongTime(text));
 }
 
-std::optional<DateTime> TimeToTime(const Function& call, const DateTime& time) {
+std::optional<DateTime> CastTimeAsTime(const Function& call, const DateTime& time) {
   const FieldType& type = call.type();
-  if (time.is_zero()) return DateTime(Civil(), type.sql, time.digits());
+  if (time.is_zero()) return DateTime(Civil(), type.sql, time.fsp());
   const std::optional<Civil> civil =
       type.sql == SqlType::kDate ? time.civil() : time.civil().Rounded(type.scale);
   if (!civil) return call.context().Fail(SqlError::WrongTime(time.ToString()));
   if (time.type() == type.sql) return DateTime(*civil, type.sql, type.scale);
-  return TimeOf(call, civil, [&] { return time.ToString(); });
+  return ProduceDateTime(call, civil, [&] { return time.ToString(); });
 }
 
-std::optional<Duration> DurationToDuration(const Function& call, const Duration& duration) {
+std::optional<Duration> CastDurationAsDuration(const Function& call, const Duration& duration) {
   return RoundDuration(duration, call.type().scale);
 }
 
 template <auto... kCasts>
 void AddEachCast(Signatures* all) {
   const auto add = [all]<class F>() {
-    all->Add<F>(CastSignature(*F::Argument(0, 1), KindOf<typename F::Value>()), "cast");
+    all->Add<F>(CastSignature(*F::ArgumentType(0, 1), EvalTypeOf<typename F::Value>()), "cast");
   };
   (add.template operator()<Unary<kCasts>>(), ...);
 }
 
 }  // namespace
 
-int CastSignature(Kind from, Kind to) {
-  // In the order of Kind. The protocol has texts before decimals, but only among the targets.
+int CastSignature(EvalType from, EvalType to) {
+  // Both arrays are in the order of EvalType. Among target types, but not among source types, the
+  // protocol numbers strings before decimals.
   constexpr std::array kFirst = {tipb::CastIntAsInt,     tipb::CastRealAsInt,
                                  tipb::CastDecimalAsInt, tipb::CastStringAsInt,
                                  tipb::CastTimeAsInt,    tipb::CastDurationAsInt};
-  constexpr std::array kFurther = {0, 1, 3, 2, 4, 5};
-  return kFirst[static_cast<std::size_t>(from)] + kFurther[static_cast<std::size_t>(to)];
+  constexpr std::array kTargetOffset = {0, 1, 3, 2, 4, 5};
+  return kFirst[static_cast<std::size_t>(from)] + kTargetOffset[static_cast<std::size_t>(to)];
 }
 
 void AddCasts(Signatures* all) {
-  AddEachCast<IntToInt, RealToInt, DecimalToInt, TextToInt, TimeToInt, DurationToInt>(all);
-  AddEachCast<IntToReal, RealToReal, DecimalToReal, TextToReal, TemporalToReal<DateTime>,
-              TemporalToReal<Duration>>(all);
-  AddEachCast<IntToDecimal, RealToDecimal, DecimalToDecimal, TextToDecimal,
-              TemporalToDecimal<DateTime>, TemporalToDecimal<Duration>>(all);
-  AddEachCast<IntToText, RealToText, PrintedText<Decimal>, TextToText, PrintedText<DateTime>,
-              DurationToText>(all);
-  AddEachCast<IntToTime, RealToTime, DecimalToTime, TextToTime, TimeToTime, DurationToDuration>(
-      all);
+  AddEachCast<CastIntAsInt, CastRealAsInt, CastDecimalAsInt, CastStringAsInt, CastTimeAsInt,
+              CastDurationAsInt>(all);
+  AddEachCast<CastIntAsReal, CastRealAsReal, CastDecimalAsReal, CastStringAsReal,
+              CastTemporalAsReal<DateTime>, CastTemporalAsReal<Duration>>(all);
+  AddEachCast<CastIntAsDecimal, CastRealAsDecimal, CastDecimalAsDecimal, CastStringAsDecimal,
+              CastTemporalAsDecimal<DateTime>, CastTemporalAsDecimal<Duration>>(all);
+  AddEachCast<CastIntAsString, CastRealAsString, CastPrintableAsString<Decimal>, CastStringAsString,
+              CastPrintableAsString<DateTime>, CastDurationAsString>(all);
+  AddEachCast<CastIntAsTime, CastRealAsTime, CastDecimalAsTime, CastStringAsTime, CastTimeAsTime,
+              CastDurationAsDuration>(all);
 }
 
 }  // namespace rutile::cop

@@ -1,4 +1,4 @@
-// = <> < <= > >= <=> and IN.
+// The comparison functions: =, <>, <, <=, >, >=, <=> and IN.
 #include <algorithm>
 #include <compare>
 
@@ -7,35 +7,37 @@
 namespace rutile::cop {
 namespace {
 
-// Of the first argument and another. Integers may differ in sign.
+// Compares a value of the first argument with one of the argument at `index`. Integers may differ
+// in signedness.
 template <class T>
-std::partial_ordering Order(const Function& call, const T& a, const T& b, std::size_t place = 1) {
+std::partial_ordering CompareArguments(const Function& call, const T& a, const T& b,
+                                       std::size_t index = 1) {
   if constexpr (std::is_same_v<T, Int>) {
-    return Widen(a, call.argument_type(0)) <=> Widen(b, call.argument_type(place));
+    return Widen(a, call.argument_type(0)) <=> Widen(b, call.argument_type(index));
   } else {
     return CompareValues(a, b, call.type());
   }
 }
 
-// By the outcomes for which it holds.
+// A comparison operator, defined by the orderings for which it is true.
 template <bool kLess, bool kEqual, bool kGreater>
 struct Relation {
   template <class T>
   static std::optional<Int> Holds(const Function& call, const T& a, const T& b) {
-    const std::partial_ordering order = Order(call, a, b);
-    return Truth((kLess && std::is_lt(order)) || (kEqual && std::is_eq(order)) ||
-                 (kGreater && std::is_gt(order)));
+    const std::partial_ordering order = CompareArguments(call, a, b);
+    return BoolToInt((kLess && std::is_lt(order)) || (kEqual && std::is_eq(order)) ||
+                     (kGreater && std::is_gt(order)));
   }
   template <class T>
   using Of = Binary<&Holds<T>>;
 };
 
-// What the functions here have in common that take values of one kind and tell a truth.
+// The base of functions that take values of type `T` and return a boolean.
 template <class T>
 class Predicate : public Function {
  public:
   using Value = Int;
-  static constexpr bool kCollates = std::is_same_v<T, Text>;
+  static constexpr bool kUsesCollation = std::is_same_v<T, StringRef>;
   using Function::Function;
 };
 
@@ -43,8 +45,8 @@ template <class T>
 class NullSafeEqual final : public Predicate<T> {
  public:
   using Predicate<T>::Predicate;
-  static std::optional<Kind> Argument(std::size_t /*place*/, std::size_t count) {
-    return count == 2 ? std::optional(KindOf<T>()) : std::nullopt;
+  static std::optional<EvalType> ArgumentType(std::size_t /*index*/, std::size_t count) {
+    return count == 2 ? std::optional(EvalTypeOf<T>()) : std::nullopt;
   }
 
  private:
@@ -52,40 +54,42 @@ class NullSafeEqual final : public Predicate<T> {
     const Column& a = this->arguments()[0]->Evaluate(batch, rows);
     const Column& b = this->arguments()[1]->Evaluate(batch, rows);
     for (const std::uint32_t row : rows) {
-      const bool is_equal = a.is_null(row) || b.is_null(row)
-                                ? a.is_null(row) == b.is_null(row)
-                                : std::is_eq(Order(*this, a.values<T>()[row], b.values<T>()[row]));
-      result.Set(row, Truth(is_equal));
+      const bool is_equal =
+          a.is_null(row) || b.is_null(row)
+              ? a.is_null(row) == b.is_null(row)
+              : std::is_eq(CompareArguments(*this, a.values<T>()[row], b.values<T>()[row]));
+      result.Set(row, BoolToInt(is_equal));
     }
   }
 };
 
-// A list may have thousands of constants, so these are sorted and searched.
+// Implements IN. A list may have thousands of constants, so they are sorted once and
+// binary-searched. Other list elements are evaluated only for the rows without a match so far.
 template <class T>
 class In final : public Predicate<T> {
  public:
   explicit In(Call call) : Predicate<T>(std::move(call)) {
-    for (std::size_t place = 1; place < this->arguments().size(); ++place) {
-      const Column* constant = this->arguments()[place]->constant();
+    for (std::size_t index = 1; index < this->arguments().size(); ++index) {
+      const Column* constant = this->arguments()[index]->constant();
       if (constant == nullptr) {
-        others_.push_back(place);
+        non_constants_.push_back(index);
       } else if (constant->is_null(0)) {
-        lists_null_ = true;
+        has_null_constant_ = true;
       } else {
-        constants_.push_back(KeyOf(constant->values<T>()[0], place));
+        constants_.push_back(KeyOf(constant->values<T>()[0], index));
       }
     }
     std::ranges::stable_sort(constants_, Less());
   }
-  static std::optional<Kind> Argument(std::size_t /*place*/, std::size_t count) {
-    return count >= 2 ? std::optional(KindOf<T>()) : std::nullopt;
+  static std::optional<EvalType> ArgumentType(std::size_t /*index*/, std::size_t count) {
+    return count >= 2 ? std::optional(EvalTypeOf<T>()) : std::nullopt;
   }
 
  private:
-  using Key = std::conditional_t<std::is_same_v<T, Int>, Wide, T>;
+  using Key = std::conditional_t<std::is_same_v<T, Int>, Int128, T>;
 
-  Key KeyOf(const T& value, std::size_t place) const {
-    if constexpr (std::is_same_v<T, Int>) return Widen(value, this->argument_type(place));
+  Key KeyOf(const T& value, std::size_t index) const {
+    if constexpr (std::is_same_v<T, Int>) return Widen(value, this->argument_type(index));
     return value;
   }
   auto Less() const {
@@ -95,50 +99,51 @@ class In final : public Predicate<T> {
   }
 
   void Compute(const Batch& batch, Rows rows, Column& result) override {
-    const Column& sought = this->arguments()[0]->Evaluate(batch, rows);
-    const std::vector<T>& values = sought.values<T>();
-    open_.clear();
+    const Column& needle = this->arguments()[0]->Evaluate(batch, rows);
+    const std::vector<T>& values = needle.values<T>();
+    pending_rows_.clear();
     for (const std::uint32_t row : rows) {
-      if (sought.is_null(row)) {
+      if (needle.is_null(row)) {
         result.SetNull(row);
       } else if (std::ranges::binary_search(constants_, KeyOf(values[row], 0), Less())) {
-        result.Set(row, Truth(true));
+        result.Set(row, BoolToInt(true));
       } else {
-        result.Set(row, lists_null_ ? std::nullopt : std::optional(Truth(false)));
-        open_.push_back(row);
+        result.Set(row, has_null_constant_ ? std::nullopt : std::optional(BoolToInt(false)));
+        pending_rows_.push_back(row);
       }
     }
-    for (const std::size_t place : others_) {
-      const Column& listed = this->arguments()[place]->Evaluate(batch, open_);
-      std::erase_if(open_, [&](std::uint32_t row) {
+    for (const std::size_t index : non_constants_) {
+      const Column& listed = this->arguments()[index]->Evaluate(batch, pending_rows_);
+      std::erase_if(pending_rows_, [&](std::uint32_t row) {
         if (listed.is_null(row)) {
           result.SetNull(row);
           return false;
         }
-        if (std::is_neq(Order(*this, values[row], listed.values<T>()[row], place))) return false;
-        result.Set(row, Truth(true));
+        if (std::is_neq(CompareArguments(*this, values[row], listed.values<T>()[row], index)))
+          return false;
+        result.Set(row, BoolToInt(true));
         return true;
       });
     }
   }
 
   std::vector<Key> constants_;
-  bool lists_null_ = false;
-  std::vector<std::size_t> others_;  // Places of arguments.
-  std::vector<std::uint32_t> open_;  // Rows that are not found yet.
+  bool has_null_constant_ = false;
+  std::vector<std::size_t> non_constants_;   // The indexes of the other list elements.
+  std::vector<std::uint32_t> pending_rows_;  // The rows without a match so far.
 };
 
 }  // namespace
 
 void AddComparisons(Signatures* all) {
-  all->AddForAllKinds<Relation<true, false, false>::Of>(tipb::LTInt, "lt");
-  all->AddForAllKinds<Relation<true, true, false>::Of>(tipb::LEInt, "le");
-  all->AddForAllKinds<Relation<false, false, true>::Of>(tipb::GTInt, "gt");
-  all->AddForAllKinds<Relation<false, true, true>::Of>(tipb::GEInt, "ge");
-  all->AddForAllKinds<Relation<false, true, false>::Of>(tipb::EQInt, "eq");
-  all->AddForAllKinds<Relation<true, false, true>::Of>(tipb::NEInt, "ne");
-  all->AddForAllKinds<NullSafeEqual>(tipb::NullEQInt, "nulleq");
-  all->AddForAllKinds<In>(tipb::InInt, "in");
+  all->AddForAllEvalTypes<Relation<true, false, false>::Of>(tipb::LTInt, "lt");
+  all->AddForAllEvalTypes<Relation<true, true, false>::Of>(tipb::LEInt, "le");
+  all->AddForAllEvalTypes<Relation<false, false, true>::Of>(tipb::GTInt, "gt");
+  all->AddForAllEvalTypes<Relation<false, true, true>::Of>(tipb::GEInt, "ge");
+  all->AddForAllEvalTypes<Relation<false, true, false>::Of>(tipb::EQInt, "eq");
+  all->AddForAllEvalTypes<Relation<true, false, true>::Of>(tipb::NEInt, "ne");
+  all->AddForAllEvalTypes<NullSafeEqual>(tipb::NullEQInt, "nulleq");
+  all->AddForAllEvalTypes<In>(tipb::InInt, "in");
 }
 
 }  // namespace rutile::cop

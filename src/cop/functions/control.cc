@@ -1,62 +1,66 @@
-// IF, CASE, IFNULL and COALESCE. Each argument is computed only for the rows that get to it.
+// The control flow functions: IF, CASE, IFNULL and COALESCE. Each argument is evaluated only for
+// the rows that reach it.
 #include "cop/expr/signatures.h"
 
 namespace rutile::cop {
 namespace {
 
-// Conditions and values in turn, and perhaps a last value for all other rows.
+// Implements IF and CASE. The arguments alternate between conditions and values, and may end with
+// an ELSE value.
 template <class T>
 class Case final : public Function {
  public:
   using Value = T;
   using Function::Function;
-  static std::optional<Kind> Argument(std::size_t place, std::size_t count) {
+  static std::optional<EvalType> ArgumentType(std::size_t index, std::size_t count) {
     if (count == 0) return std::nullopt;
-    return place % 2 == 0 && place + 1 < count ? Kind::kInt : KindOf<T>();
+    return index % 2 == 0 && index + 1 < count ? EvalType::kInt : EvalTypeOf<T>();
   }
 
  private:
   void Compute(const Batch& batch, Rows rows, Column& result) override {
-    open_.assign(rows.begin(), rows.end());
-    std::size_t place = 0;
-    for (; place + 1 < arguments().size(); place += 2) {
-      const Column& condition = arguments()[place]->Evaluate(batch, open_);
+    pending_rows_.assign(rows.begin(), rows.end());
+    std::size_t index = 0;
+    for (; index + 1 < arguments().size(); index += 2) {
+      const Column& condition = arguments()[index]->Evaluate(batch, pending_rows_);
       chosen_.clear();
-      std::erase_if(open_, [&](std::uint32_t row) {
+      std::erase_if(pending_rows_, [&](std::uint32_t row) {
         const bool holds = !condition.is_null(row) && condition.values<Int>()[row] != 0;
         if (holds) chosen_.push_back(row);
         return holds;
       });
-      Take(*arguments()[place + 1], batch, chosen_, result);
+      EvaluateBranch(*arguments()[index + 1], batch, chosen_, result);
     }
-    if (place < arguments().size()) return Take(*arguments()[place], batch, open_, result);
-    for (const std::uint32_t row : open_) result.SetNull(row);
+    if (index < arguments().size())
+      return EvaluateBranch(*arguments()[index], batch, pending_rows_, result);
+    for (const std::uint32_t row : pending_rows_) result.SetNull(row);
   }
 
-  static void Take(Expression& from, const Batch& batch, Rows rows, Column& result) {
+  static void EvaluateBranch(Expression& from, const Batch& batch, Rows rows, Column& result) {
     const Column& values = from.Evaluate(batch, rows);
     for (const std::uint32_t row : rows) result.SetFrom(row, values, row);
   }
 
-  std::vector<std::uint32_t> open_;
+  std::vector<std::uint32_t> pending_rows_;
   std::vector<std::uint32_t> chosen_;
 };
 
+// Returns the first argument that is not NULL.
 template <class T>
 class IfNull : public Function {
  public:
   using Value = T;
   using Function::Function;
-  static std::optional<Kind> Argument(std::size_t /*place*/, std::size_t count) {
-    return count > 0 ? std::optional(KindOf<T>()) : std::nullopt;
+  static std::optional<EvalType> ArgumentType(std::size_t /*index*/, std::size_t count) {
+    return count > 0 ? std::optional(EvalTypeOf<T>()) : std::nullopt;
   }
 
  protected:
   void Compute(const Batch& batch, Rows rows, Column& result) override {
-    open_.assign(rows.begin(), rows.end());
+    pending_rows_.assign(rows.begin(), rows.end());
     for (const ExpressionPtr& argument : arguments()) {
-      const Column& values = argument->Evaluate(batch, open_);
-      std::erase_if(open_, [&](std::uint32_t row) {
+      const Column& values = argument->Evaluate(batch, pending_rows_);
+      std::erase_if(pending_rows_, [&](std::uint32_t row) {
         result.SetFrom(row, values, row);
         return !values.is_null(row);
       });
@@ -64,10 +68,10 @@ class IfNull : public Function {
   }
 
  private:
-  std::vector<std::uint32_t> open_;
+  std::vector<std::uint32_t> pending_rows_;
 };
 
-// Likewise, but all dates get the same digits of a second.
+// Like IfNull, but datetime results get the fractional seconds precision of the result type.
 template <class T>
 class Coalesce final : public IfNull<T> {
  public:
@@ -90,10 +94,10 @@ class Coalesce final : public IfNull<T> {
 }  // namespace
 
 void AddControl(Signatures* all) {
-  all->AddForAllKinds<Case>(tipb::IfInt, "if");
-  all->AddForAllKinds<Case>(tipb::CaseWhenInt, "case");
-  all->AddForAllKinds<IfNull>(tipb::IfNullInt, "ifnull");
-  all->AddForAllKinds<Coalesce>(tipb::CoalesceInt, "coalesce");
+  all->AddForAllEvalTypes<Case>(tipb::IfInt, "if");
+  all->AddForAllEvalTypes<Case>(tipb::CaseWhenInt, "case");
+  all->AddForAllEvalTypes<IfNull>(tipb::IfNullInt, "ifnull");
+  all->AddForAllEvalTypes<Coalesce>(tipb::CoalesceInt, "coalesce");
 }
 
 }  // namespace rutile::cop

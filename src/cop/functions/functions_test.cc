@@ -1,5 +1,5 @@
-// tests/tidb compares each signature with TiDB's. These are the rules that hold without one at
-// hand.
+// tests/tidb compares each signature with TiDB's implementation. These tests check the rules that
+// need no running TiDB.
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
@@ -17,7 +17,7 @@ using ::testing::Not;
 std::string ValueOf(const tipb::Expr& expr, std::uint64_t flags = kFlagsOfSelect) {
   tipb::DAGRequest plan = ScanOfRows(1);
   plan.set_flags(flags);
-  *AddStep(&plan, tipb::TypeProjection)->mutable_projection()->add_exprs() = expr;
+  *AddExecutor(&plan, tipb::TypeProjection)->mutable_projection()->add_exprs() = expr;
   return Select(plan, {{RowKey(1), RowOf(0, "")}});
 }
 
@@ -28,9 +28,9 @@ tipb::FieldType Collated(int collation) {
 }
 
 TEST(Functions, IntegersOverflowByTheSignOfTheirResult) {
-  const tipb::Expr greatest = IntConstant(-1, UnsignedType());
+  const tipb::Expr max_value = IntConstant(-1, UnsignedType());
   EXPECT_EQ(ValueOf(Apply(tipb::PlusInt, {IntConstant(INT64_MAX), IntConstant(1)})), "error 1690");
-  EXPECT_EQ(ValueOf(Apply(tipb::PlusInt, {greatest, IntConstant(-1)}, UnsignedType())),
+  EXPECT_EQ(ValueOf(Apply(tipb::PlusInt, {max_value, IntConstant(-1)}, UnsignedType())),
             "18446744073709551614 ");
   EXPECT_EQ(ValueOf(Apply(tipb::MinusInt, {IntConstant(0, UnsignedType()), IntConstant(1)},
                           UnsignedType())),
@@ -38,12 +38,12 @@ TEST(Functions, IntegersOverflowByTheSignOfTheirResult) {
   EXPECT_EQ(ValueOf(Apply(tipb::MinusInt, {IntConstant(0), IntConstant(INT64_MIN)})), "error 1690");
   EXPECT_EQ(ValueOf(Apply(tipb::IntDivideInt, {IntConstant(INT64_MIN), IntConstant(-1)})),
             "error 1690");
-  EXPECT_EQ(ValueOf(Apply(tipb::LTInt, {IntConstant(-1), greatest})), "1 ");
-  EXPECT_EQ(ValueOf(Apply(tipb::InInt, {IntConstant(-1), greatest})), "0 ");
+  EXPECT_EQ(ValueOf(Apply(tipb::LTInt, {IntConstant(-1), max_value})), "1 ");
+  EXPECT_EQ(ValueOf(Apply(tipb::InInt, {IntConstant(-1), max_value})), "0 ");
 }
 
-TEST(Functions, ALossIsAWarningOrAnErrorAsTheStatementSays) {
-  const tipb::Expr cast = Apply(tipb::CastStringAsInt, {TextConstant("12 monkeys")});
+TEST(Functions, TruncationIsAWarningOrAnErrorDependingOnTheFlags) {
+  const tipb::Expr cast = Apply(tipb::CastStringAsInt, {StringConstant("12 monkeys")});
   EXPECT_EQ(ValueOf(cast), "12 warning 1292 ");
   EXPECT_EQ(ValueOf(cast, 0), "error 1292");
   EXPECT_EQ(ValueOf(cast, 1), "12 ");
@@ -68,17 +68,17 @@ TEST(Functions, AnyValueButZeroIsTrue) {
                  TypeOf(SqlType::kDecimal, 15, 4));
   };
   const auto duration = [](std::int64_t nanos) {
-    return Node(tipb::MysqlDuration, TypeOf(SqlType::kDuration), SortedInt(nanos));
+    return Node(tipb::MysqlDuration, TypeOf(SqlType::kDuration), ComparableInt(nanos));
   };
   const auto date = [](std::int64_t packed) {
-    return Node(tipb::MysqlTime, TypeOf(SqlType::kDateTime), SortedInt(packed ^ INT64_MIN));
+    return Node(tipb::MysqlTime, TypeOf(SqlType::kDateTime), ComparableInt(packed ^ INT64_MIN));
   };
   const std::vector<std::pair<tipb::Expr, bool>> cases = {{quotient("1"), true},
                                                           {quotient("-1"), true},
                                                           {quotient("0"), false},
                                                           {DecimalConstant("0.4"), true},
-                                                          {TextConstant("0.4"), true},
-                                                          {TextConstant("0.0"), false},
+                                                          {StringConstant("0.4"), true},
+                                                          {StringConstant("0.0"), false},
                                                           {duration(1000), true},
                                                           {duration(0), false},
                                                           {date(1), true},
@@ -87,7 +87,7 @@ TEST(Functions, AnyValueButZeroIsTrue) {
     SCOPED_TRACE(value.DebugString());
     const std::string truth = holds ? "1 " : "0 ";
     tipb::DAGRequest plan = ScanOfRows(1);
-    *AddStep(&plan, tipb::TypeSelection)->mutable_selection()->add_conditions() = value;
+    *AddExecutor(&plan, tipb::TypeSelection)->mutable_selection()->add_conditions() = value;
     EXPECT_EQ(Select(plan, {{RowKey(1), RowOf(0, "")}}), holds ? "1 " : "");
     EXPECT_EQ(ValueOf(Apply(tipb::LogicalAnd, {IntConstant(1), value})), truth);
     EXPECT_EQ(ValueOf(Apply(tipb::LogicalOr, {value, IntConstant(0)})), truth);
@@ -100,7 +100,7 @@ TEST(Functions, AnyValueButZeroIsTrue) {
 TEST(Functions, AreSummedAsTiDBWouldSumThem) {
   const auto sum = [](const tipb::Expr& argument) {
     tipb::DAGRequest plan = ScanOfRows(1);
-    *AddStep(&plan, tipb::TypeAggregation)->mutable_aggregation()->add_agg_func() =
+    *AddExecutor(&plan, tipb::TypeAggregation)->mutable_aggregation()->add_agg_func() =
         Node(tipb::Sum, TypeOf(SqlType::kDouble), "", {argument});
     return Select(plan, {{RowKey(0), RowOf(2, "")}, {RowKey(1), RowOf(2, "")}});
   };
@@ -108,7 +108,7 @@ TEST(Functions, AreSummedAsTiDBWouldSumThem) {
   for (const char* name : {"10", "20"}) size.mutable_field_type()->add_elems(name);
   for (const int choice : {tipb::IfString, tipb::CaseWhenString}) {
     EXPECT_EQ(
-        sum(Apply(choice, {ColumnAt(0), size, TextConstant("0.5")}, TypeOf(SqlType::kVarString))),
+        sum(Apply(choice, {ColumnAt(0), size, StringConstant("0.5")}, TypeOf(SqlType::kVarString))),
         "2.500000 ");
   }
   EXPECT_EQ(sum(Apply(tipb::CastIntAsReal, {IntConstant(20'261'227)}, TypeOf(SqlType::kFloat))),
@@ -123,9 +123,10 @@ TEST(Functions, NullIsUnknown) {
   EXPECT_EQ(ValueOf(Apply(tipb::NullEQString, {NullConstant(), NullConstant()})), "1 ");
 }
 
-TEST(Functions, TextsCompareByTheCollationOfTheCall) {
+TEST(Functions, StringsCompareByTheCollationOfTheCall) {
   const auto equal = [](const char* a, const char* b, int collation) {
-    return ValueOf(Apply(tipb::EQString, {TextConstant(a), TextConstant(b)}, Collated(collation)));
+    return ValueOf(
+        Apply(tipb::EQString, {StringConstant(a), StringConstant(b)}, Collated(collation)));
   };
   EXPECT_EQ(equal("a", "a ", -63), "0 ");
   EXPECT_EQ(equal("a", "a ", kBinCollation), "1 ");
@@ -143,8 +144,8 @@ TEST(Functions, LikeCountsCharactersOrBytes) {
   EXPECT_FALSE(Collation(kBinCollation).Matches("a ", "a", '\\'));
 }
 
-TEST(Functions, WhatIsNotServedIsNamed) {
-  EXPECT_THAT(ValueOf(Apply(tipb::UpperUTF8, {TextConstant("a")})),
+TEST(Functions, ErrorsNameTheUnsupportedFunction) {
+  EXPECT_THAT(ValueOf(Apply(tipb::UpperUTF8, {StringConstant("a")})),
               HasSubstr("UpperUTF8 is not supported"));
   EXPECT_THAT(ValueOf(Apply(987654, {})), HasSubstr("987654 is not supported"));
   EXPECT_THAT(ValueOf(Apply(tipb::PlusInt, {IntConstant(1)})),
@@ -152,30 +153,30 @@ TEST(Functions, WhatIsNotServedIsNamed) {
   EXPECT_THAT(ValueOf(ColumnAt(3)), HasSubstr("beyond the 3"));
 }
 
-// Those that are added by numbers, too.
-TEST(Signatures, HaveTheKindsThatTheirNamesSay) {
+// This also covers the signatures whose ids are computed from an offset.
+TEST(Signatures, HaveTheEvalTypesInTheirNames) {
   constexpr std::array kNames = {"Int", "Real", "Decimal", "String", "Time", "Duration"};
-  const auto name_of = [&](Kind kind) {
-    return std::string(kNames[static_cast<std::size_t>(kind)]);
+  const auto name_of = [&](EvalType eval_type) {
+    return std::string(kNames[static_cast<std::size_t>(eval_type)]);
   };
-  EXPECT_GE(Signatures::Served().all().size(), 155U);
-  for (const auto& [id, signature] : Signatures::Served().all()) {
+  EXPECT_GE(Signatures::Supported().all().size(), 155U);
+  for (const auto& [id, signature] : Signatures::Supported().all()) {
     const std::string& name = tipb::ScalarFuncSig_Name(id);
     if (signature.function == "cast") {
       EXPECT_EQ(name,
                 "Cast" + name_of(*signature.argument(0, 1)) + "As" + name_of(signature.result));
-    } else if (std::ranges::any_of(kNames, [&](const char* kind) {
-                 return name.find(kind) != std::string::npos;
+    } else if (std::ranges::any_of(kNames, [&](const char* eval_type) {
+                 return name.find(eval_type) != std::string::npos;
                })) {
-      const std::optional<Kind> last =
+      const std::optional<EvalType> last =
           signature.argument(1, 2) ? signature.argument(1, 2) : signature.argument(0, 1);
       EXPECT_THAT(name, HasSubstr(name_of(*last)));
     }
   }
 }
 
-TEST(Pushdown, ListsWhatIsNotServedAndNothingElse) {
-  const std::vector<std::string> listed = UnservedPushdowns(false);
+TEST(Pushdown, ListsExactlyTheUnsupportedFunctions) {
+  const std::vector<std::string> listed = UnsupportedPushdowns(false);
   for (const char* entry : {"upper", "date_add", "eq.eqjson", "cast.castjsonasstring",
                             "cast.caststringasduration", "not.unarynotjson"}) {
     EXPECT_THAT(listed, Contains(entry));
@@ -183,7 +184,7 @@ TEST(Pushdown, ListsWhatIsNotServedAndNothingElse) {
   for (const char* entry : {"eq", "cast", "like", "eq.eqstring", "min"}) {
     EXPECT_THAT(listed, Not(Contains(entry)));
   }
-  EXPECT_THAT(UnservedPushdowns(true),
+  EXPECT_THAT(UnsupportedPushdowns(true),
               ::testing::IsSupersetOf({"eq.eqstring", "in.instring", "like.likesig", "min"}));
 }
 

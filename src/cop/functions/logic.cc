@@ -1,4 +1,4 @@
-// AND, OR, XOR, NOT, IS NULL, IS TRUE, IS FALSE, and the operators on bits.
+// The logical functions (AND, OR, XOR, NOT, IS NULL, IS TRUE, IS FALSE) and the bitwise operators.
 #include <functional>
 
 #include "cop/expr/signatures.h"
@@ -6,45 +6,46 @@
 namespace rutile::cop {
 namespace {
 
-// AND is decided by an argument that is false, OR by one that is true. The second argument is
-// computed only where the first has not decided.
+// Implements AND, which a false argument decides, and OR, which a true argument decides. The second
+// argument is evaluated only for the rows that the first has not decided.
 template <bool kDeciding>
-class Junction final : public Function {
+class ShortCircuit final : public Function {
  public:
   using Value = Int;
   using Function::Function;
-  static std::optional<Kind> Argument(std::size_t /*place*/, std::size_t count) {
-    return count == 2 ? std::optional(Kind::kInt) : std::nullopt;
+  static std::optional<EvalType> ArgumentType(std::size_t /*index*/, std::size_t count) {
+    return count == 2 ? std::optional(EvalType::kInt) : std::nullopt;
   }
 
  private:
   void Compute(const Batch& batch, Rows rows, Column& result) override {
-    open_.assign(rows.begin(), rows.end());
-    for (const std::uint32_t row : rows) result.Set(row, Truth(!kDeciding));
+    pending_rows_.assign(rows.begin(), rows.end());
+    for (const std::uint32_t row : rows) result.Set(row, BoolToInt(!kDeciding));
     for (const ExpressionPtr& argument : arguments()) {
-      const Column& truths = argument->Evaluate(batch, open_);
-      std::erase_if(open_, [&](std::uint32_t row) {
+      const Column& truths = argument->Evaluate(batch, pending_rows_);
+      std::erase_if(pending_rows_, [&](std::uint32_t row) {
         const bool decides = !truths.is_null(row) && (truths.values<Int>()[row] != 0) == kDeciding;
-        if (decides) result.Set(row, Truth(kDeciding));
+        if (decides) result.Set(row, BoolToInt(kDeciding));
         if (truths.is_null(row)) result.SetNull(row);
         return decides;
       });
     }
   }
 
-  std::vector<std::uint32_t> open_;
+  std::vector<std::uint32_t> pending_rows_;
 };
 
-// What a test says of NULL, of zero, and of any other value.
-enum class Says : std::uint8_t { kNo, kYes, kNull };
+// A result in SQL's three-valued logic.
+enum class Ternary : std::uint8_t { kFalse, kTrue, kNull };
 
-template <class T, Says kOfNull, Says kOfZero, Says kOfOthers>
-class Test final : public Function {
+// A predicate that is defined by its results for NULL, for zero and for any other value.
+template <class T, Ternary kIfNull, Ternary kIfZero, Ternary kIfNonzero>
+class UnaryPredicate final : public Function {
  public:
   using Value = Int;
   using Function::Function;
-  static std::optional<Kind> Argument(std::size_t /*place*/, std::size_t count) {
-    return count == 1 ? std::optional(KindOf<T>()) : std::nullopt;
+  static std::optional<EvalType> ArgumentType(std::size_t /*index*/, std::size_t count) {
+    return count == 1 ? std::optional(EvalTypeOf<T>()) : std::nullopt;
   }
 
  private:
@@ -52,31 +53,32 @@ class Test final : public Function {
     const Column& in = arguments()[0]->Evaluate(batch, rows);
     const std::vector<T>& values = in.values<T>();
     for (const std::uint32_t row : rows) {
-      Says says = kOfNull;
-      if (!in.is_null(row)) says = kOfOthers;
-      if (kOfZero != kOfOthers && !in.is_null(row) && values[row] == T()) says = kOfZero;
-      result.Set(row,
-                 says == Says::kNull ? std::nullopt : std::optional(Truth(says == Says::kYes)));
+      Ternary outcome = kIfNull;
+      if (!in.is_null(row)) outcome = kIfNonzero;
+      if (kIfZero != kIfNonzero && !in.is_null(row) && values[row] == T()) outcome = kIfZero;
+      result.Set(row, outcome == Ternary::kNull
+                          ? std::nullopt
+                          : std::optional(BoolToInt(outcome == Ternary::kTrue)));
     }
   }
 };
 
 template <class T>
-using IsNull = Test<T, Says::kYes, Says::kNo, Says::kNo>;
+using IsNull = UnaryPredicate<T, Ternary::kTrue, Ternary::kFalse, Ternary::kFalse>;
 
-// Of an integer, a real and a decimal, which are numbered in this order.
-template <Says kOfNull, Says kOfZero, Says kOfOthers>
-void AddTests(int of_int, std::string_view function, Signatures* all) {
-  all->Add<Test<Int, kOfNull, kOfZero, kOfOthers>>(of_int, function);
-  all->Add<Test<double, kOfNull, kOfZero, kOfOthers>>(of_int + 1, function);
-  all->Add<Test<Decimal, kOfNull, kOfZero, kOfOthers>>(of_int + 2, function);
+// Registers a predicate for integers, reals and decimals, whose signature ids are consecutive.
+template <Ternary kIfNull, Ternary kIfZero, Ternary kIfNonzero>
+void AddNumericPredicates(int int_signature, std::string_view function, Signatures* all) {
+  all->Add<UnaryPredicate<Int, kIfNull, kIfZero, kIfNonzero>>(int_signature, function);
+  all->Add<UnaryPredicate<double, kIfNull, kIfZero, kIfNonzero>>(int_signature + 1, function);
+  all->Add<UnaryPredicate<Decimal, kIfNull, kIfZero, kIfNonzero>>(int_signature + 2, function);
 }
 
 template <class T>
-using Not = Test<T, Says::kNull, Says::kYes, Says::kNo>;
+using Not = UnaryPredicate<T, Ternary::kNull, Ternary::kTrue, Ternary::kFalse>;
 
 std::optional<Int> Xor(const Function& /*call*/, const Int& a, const Int& b) {
-  return Truth((a != 0) != (b != 0));
+  return BoolToInt((a != 0) != (b != 0));
 }
 
 template <class Operator>
@@ -96,8 +98,8 @@ std::optional<Int> Shift(const Function& /*call*/, const Int& bits, const Int& b
 }  // namespace
 
 void AddLogic(Signatures* all) {
-  all->Add<Junction<false>>(tipb::LogicalAnd, "and");
-  all->Add<Junction<true>>(tipb::LogicalOr, "or");
+  all->Add<ShortCircuit<false>>(tipb::LogicalAnd, "and");
+  all->Add<ShortCircuit<true>>(tipb::LogicalOr, "or");
   all->Add<Binary<Xor>>(tipb::LogicalXor, "xor");
   all->Add<Not<Int>>(tipb::UnaryNotInt, "not");
   all->Add<Not<double>>(tipb::UnaryNotReal, "not");
@@ -106,13 +108,17 @@ void AddLogic(Signatures* all) {
   all->Add<IsNull<Int>>(tipb::IntIsNull, "isnull");
   all->Add<IsNull<double>>(tipb::RealIsNull, "isnull");
   all->Add<IsNull<Decimal>>(tipb::DecimalIsNull, "isnull");
-  all->Add<IsNull<Text>>(tipb::StringIsNull, "isnull");
+  all->Add<IsNull<StringRef>>(tipb::StringIsNull, "isnull");
   all->Add<IsNull<DateTime>>(tipb::TimeIsNull, "isnull");
   all->Add<IsNull<Duration>>(tipb::DurationIsNull, "isnull");
-  AddTests<Says::kNo, Says::kNo, Says::kYes>(tipb::IntIsTrue, "istrue", all);
-  AddTests<Says::kNull, Says::kNo, Says::kYes>(tipb::IntIsTrueWithNull, "istrue_with_null", all);
-  AddTests<Says::kNo, Says::kYes, Says::kNo>(tipb::IntIsFalse, "isfalse", all);
-  AddTests<Says::kNull, Says::kYes, Says::kNo>(tipb::IntIsFalseWithNull, "isfalse", all);
+  AddNumericPredicates<Ternary::kFalse, Ternary::kFalse, Ternary::kTrue>(tipb::IntIsTrue, "istrue",
+                                                                         all);
+  AddNumericPredicates<Ternary::kNull, Ternary::kFalse, Ternary::kTrue>(tipb::IntIsTrueWithNull,
+                                                                        "istrue_with_null", all);
+  AddNumericPredicates<Ternary::kFalse, Ternary::kTrue, Ternary::kFalse>(tipb::IntIsFalse,
+                                                                         "isfalse", all);
+  AddNumericPredicates<Ternary::kNull, Ternary::kTrue, Ternary::kFalse>(tipb::IntIsFalseWithNull,
+                                                                        "isfalse", all);
 
   all->Add<Binary<Bitwise<std::bit_and<>>>>(tipb::BitAndSig, "bitand");
   all->Add<Binary<Bitwise<std::bit_or<>>>>(tipb::BitOrSig, "bitor");

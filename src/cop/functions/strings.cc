@@ -1,4 +1,5 @@
-// LIKE, and the functions with which ADMIN CHECK TABLE takes the fingerprint of a row.
+// The string functions: LIKE, and those that ADMIN CHECK TABLE uses to compute the checksum of a
+// row.
 #include <zlib.h>
 
 #include <algorithm>
@@ -11,15 +12,15 @@
 namespace rutile::cop {
 namespace {
 
-// Of a text, a pattern, and the character that escapes.
+// Implements LIKE. The arguments are a string, a pattern and the escape character.
 class Like final : public Function {
  public:
   using Value = Int;
-  static constexpr bool kCollates = true;
+  static constexpr bool kUsesCollation = true;
   using Function::Function;
-  static std::optional<Kind> Argument(std::size_t place, std::size_t count) {
+  static std::optional<EvalType> ArgumentType(std::size_t index, std::size_t count) {
     if (count != 3) return std::nullopt;
-    return place == 2 ? Kind::kInt : Kind::kString;
+    return index == 2 ? EvalType::kInt : EvalType::kString;
   }
 
  private:
@@ -33,71 +34,72 @@ class Like final : public Function {
         result.SetNull(row);
         continue;
       }
-      result.Set(row, Truth(type().collation.Matches(
-                          text.values<Text>()[row], pattern.values<Text>()[row],
+      result.Set(row, BoolToInt(type().collation.Matches(
+                          text.values<StringRef>()[row], pattern.values<StringRef>()[row],
                           static_cast<char>(escape.values<Int>()[row]), may_continue)));
     }
   }
 };
 
-// Of a separator and texts, of which those are left out that are NULL.
-class Join final : public Function {
+// Implements CONCAT_WS. The arguments are a separator and strings; NULL strings are skipped.
+class ConcatWs final : public Function {
  public:
-  using Value = Text;
+  using Value = StringRef;
   using Function::Function;
-  static std::optional<Kind> Argument(std::size_t /*place*/, std::size_t count) {
-    return count >= 2 ? std::optional(Kind::kString) : std::nullopt;
+  static std::optional<EvalType> ArgumentType(std::size_t /*index*/, std::size_t count) {
+    return count >= 2 ? std::optional(EvalType::kString) : std::nullopt;
   }
 
  private:
   void Compute(const Batch& batch, Rows rows, Column& result) override {
     const Column& separator = arguments()[0]->Evaluate(batch, rows);
     std::vector<const Column*> parts;
-    for (std::size_t place = 1; place < arguments().size(); ++place) {
-      parts.push_back(&arguments()[place]->Evaluate(batch, rows));
+    for (std::size_t index = 1; index < arguments().size(); ++index) {
+      parts.push_back(&arguments()[index]->Evaluate(batch, rows));
     }
     for (const std::uint32_t row : rows) {
-      result.Set(row, separator.is_null(row) ? std::nullopt
-                                             : JoinRow(separator.values<Text>()[row], parts, row));
+      result.Set(row, separator.is_null(row)
+                          ? std::nullopt
+                          : ConcatRow(separator.values<StringRef>()[row], parts, row));
     }
   }
 
-  std::optional<Text> JoinRow(Text separator, const std::vector<const Column*>& parts,
-                              std::uint32_t row) const {
+  std::optional<StringRef> ConcatRow(StringRef separator, const std::vector<const Column*>& parts,
+                                     std::uint32_t row) const {
     const auto for_each_piece = [&](const auto& visit) {
-      Text between;
+      StringRef between;
       for (const Column* part : parts) {
         if (part->is_null(row)) continue;
         visit(std::exchange(between, separator));
-        visit(part->values<Text>()[row]);
+        visit(part->values<StringRef>()[row]);
       }
     };
     std::size_t size = 0;
-    for_each_piece([&](Text piece) { size += piece.size(); });
-    const std::span<char> joined = context().texts().Allocate(size);
+    for_each_piece([&](StringRef piece) { size += piece.size(); });
+    const std::span<char> joined = context().arena().Allocate(size);
     if (joined.size() < size) return std::nullopt;
     char* end = joined.data();
-    for_each_piece([&](Text piece) { end = std::copy(piece.begin(), piece.end(), end); });
-    return Text(joined.data(), size);
+    for_each_piece([&](StringRef piece) { end = std::copy(piece.begin(), piece.end(), end); });
+    return StringRef(joined.data(), size);
   }
 };
 
-std::optional<Text> Md5Of(const Function& call, const Text& text) {
+std::optional<StringRef> Md5Of(const Function& call, const StringRef& text) {
   const Result<std::string> digest = crypto::Md5(text);
-  if (digest.ok()) return call.context().Keep(digest.value());
+  if (digest.ok()) return call.context().CopyString(digest.value());
   call.context().Abort(digest.status());
   return std::nullopt;
 }
 
-std::optional<Int> Crc32Of(const Function& /*call*/, const Text& text) {
-  return static_cast<Int>(::crc32_z(0, crypto::Unsigned(text), text.size()));
+std::optional<Int> Crc32Of(const Function& /*call*/, const StringRef& text) {
+  return static_cast<Int>(::crc32_z(0, crypto::AsUnsigned(text), text.size()));
 }
 
 }  // namespace
 
 void AddStrings(Signatures* all) {
   all->Add<Like>(tipb::LikeSig, "like");
-  all->Add<Join>(tipb::ConcatWS, "concat_ws");
+  all->Add<ConcatWs>(tipb::ConcatWS, "concat_ws");
   all->Add<Unary<Md5Of>>(tipb::MD5, "md5");
   all->Add<Unary<Crc32Of>>(tipb::CRC32, "crc32");
 }

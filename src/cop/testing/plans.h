@@ -12,14 +12,15 @@
 #include "cop/request_handler.h"
 #include "proto/tipb.pb.h"
 
-// Plans and rows as TiDB makes them, for tests.
+// Test helpers that build DAG requests and rows as TiDB does, and run request handlers on them.
 namespace rutile::cop::testing {
 
 inline constexpr int kBinCollation = -46;
 inline constexpr int kGeneralCollation = -45;
-inline constexpr std::uint64_t kFlagsOfSelect = 2 | 32 | 64 | 128 | 256;  // Losses are warnings.
+// The flags that TiDB sends for a SELECT. They make truncation a warning.
+inline constexpr std::uint64_t kFlagsOfSelect = 2 | 32 | 64 | 128 | 256;
 
-class StillClock final : public Clock {
+class FrozenClock final : public Clock {
  public:
   Instant Now() const override { return {}; }
   std::uint64_t WallMillis() const override { return 0; }
@@ -28,7 +29,7 @@ class StillClock final : public Clock {
 // Returns resources that no test runs out of.
 inline Resources AmpleResources() {
   static MemoryBudget memory(SIZE_MAX / 2);
-  static const StillClock clock;
+  static const FrozenClock clock;
   return {.memory = memory, .clock = clock};
 }
 
@@ -47,7 +48,7 @@ inline tipb::FieldType UnsignedType() {
   return type;
 }
 
-inline std::string SortedInt(std::int64_t value) {
+inline std::string ComparableInt(std::int64_t value) {
   std::string bytes;
   codec::PutBigEndian64(&bytes, static_cast<std::uint64_t>(value) ^ std::uint64_t{1} << 63);
   return bytes;
@@ -66,10 +67,10 @@ inline tipb::Expr Node(tipb::ExprType what, const tipb::FieldType& type,
 
 inline tipb::Expr IntConstant(std::int64_t value,
                               const tipb::FieldType& type = TypeOf(SqlType::kBigInt)) {
-  return Node(tipb::Int64, type, SortedInt(value));
+  return Node(tipb::Int64, type, ComparableInt(value));
 }
 
-inline tipb::Expr TextConstant(const std::string& text) {
+inline tipb::Expr StringConstant(const std::string& text) {
   return Node(tipb::String, TypeOf(SqlType::kVarString), text);
 }
 
@@ -81,8 +82,8 @@ inline tipb::Expr DecimalConstant(const std::string& text) {
 
 inline tipb::Expr NullConstant() { return Node(tipb::Null, TypeOf(SqlType::kBigInt)); }
 
-inline tipb::Expr ColumnAt(std::int64_t place, SqlType sql = SqlType::kBigInt) {
-  return Node(tipb::ColumnRef, TypeOf(sql), SortedInt(place));
+inline tipb::Expr ColumnAt(std::int64_t index, SqlType sql = SqlType::kBigInt) {
+  return Node(tipb::ColumnRef, TypeOf(sql), ComparableInt(index));
 }
 
 inline tipb::Expr Apply(int signature, std::initializer_list<tipb::Expr> arguments,
@@ -103,10 +104,10 @@ inline tipb::ColumnInfo ColumnOf(std::int64_t id, SqlType sql, int collation = k
 }
 
 inline std::string RowKey(std::int64_t handle, std::int64_t table = 7) {
-  return std::string("t").append(SortedInt(table)).append("_r").append(SortedInt(handle));
+  return std::string("t").append(ComparableInt(table)).append("_r").append(ComparableInt(handle));
 }
 
-// Of the second format, with the columns 1 and 2: an integer and a text.
+// Returns a row in format v2 with an integer in column 1 and a string in column 2.
 inline std::string RowOf(std::int64_t number, const std::string& text) {
   std::string row("\x80\0\2\0\0\0\1\2\x08\0", 10);
   row.push_back(static_cast<char>(8 + text.size()));
@@ -115,7 +116,8 @@ inline std::string RowOf(std::int64_t number, const std::string& text) {
   return row + text;
 }
 
-// Scans the handle and those two columns, and answers with the first so many of what comes out.
+// Returns a plan that scans the handle and the two columns of RowOf(), and outputs the first
+// `outputs` columns of its last executor.
 inline tipb::DAGRequest ScanOfRows(std::uint32_t outputs = 3) {
   tipb::DAGRequest plan;
   plan.set_flags(kFlagsOfSelect);
@@ -127,41 +129,42 @@ inline tipb::DAGRequest ScanOfRows(std::uint32_t outputs = 3) {
   return plan;
 }
 
-inline tipb::Executor* AddStep(tipb::DAGRequest* plan, tipb::ExecType type) {
-  tipb::Executor* step = plan->add_executors();
-  step->set_tp(type);
-  return step;
+inline tipb::Executor* AddExecutor(tipb::DAGRequest* plan, tipb::ExecType type) {
+  tipb::Executor* executor = plan->add_executors();
+  executor->set_tp(type);
+  return executor;
 }
 
 using Pairs = std::vector<std::pair<std::string, std::string>>;
 
-// Runs a job as a Query does, without an engine. The pairs are committed at 100, 101 and so on.
-inline Result<std::string> Feed(Result<JobPtr> made, const Pairs& pairs) {
+// Runs a handler as Query does, without an engine. The pairs have the commit timestamps 100, 101
+// and so on.
+inline Result<std::string> RunHandler(Result<RequestHandlerPtr> made, const Pairs& pairs) {
   RUTILE_RETURN_IF_ERROR(made.status());
-  Job& job = *made.value();
-  for (std::size_t next = 0; next < pairs.size() && job.wanted() > 0;) {
+  RequestHandler& handler = *made.value();
+  for (std::size_t next = 0; next < pairs.size() && handler.wanted_rows() > 0;) {
     std::size_t bytes = 0;
-    for (std::size_t left = job.wanted();
-         left > 0 && bytes < job.wanted_bytes() && next < pairs.size(); --left, ++next) {
+    for (std::size_t left = handler.wanted_rows();
+         left > 0 && bytes < handler.wanted_bytes() && next < pairs.size(); --left, ++next) {
       bytes += pairs[next].first.size() + pairs[next].second.size();
-      job.Take(pairs[next].first, pairs[next].second, mvcc::Timestamp(100 + next));
+      handler.Consume(pairs[next].first, pairs[next].second, mvcc::Timestamp(100 + next));
     }
-    RUTILE_RETURN_IF_ERROR(job.EndBatch());
+    RUTILE_RETURN_IF_ERROR(handler.EndBatch());
   }
-  return job.Finish();
+  return handler.Finish();
 }
 
-inline std::string ShowDatum(std::string_view datum) {
-  if (const std::optional<std::int64_t> number = IntOfDatum(datum)) {
-    const bool is_unsigned = datum.front() == static_cast<char>(DatumFlag::kUnsigned);
+inline std::string FormatDatum(std::string_view datum) {
+  if (const std::optional<std::int64_t> number = DecodeIntDatum(datum)) {
+    const bool is_unsigned = datum.front() == static_cast<char>(DatumFlag::kUvarint);
     return is_unsigned ? std::to_string(static_cast<std::uint64_t>(*number))
                        : std::to_string(*number);
   }
   std::string_view body = datum.substr(1);
   switch (static_cast<DatumFlag>(datum.front())) {
     case DatumFlag::kNull: return "NULL";
-    case DatumFlag::kDecimal: return TakeDecimal(&body)->ToString();
-    case DatumFlag::kReal: return std::to_string(DecodeSortedReal(body.data()));
+    case DatumFlag::kDecimal: return ConsumeDecimal(&body)->ToString();
+    case DatumFlag::kReal: return std::to_string(DecodeComparableReal(body.data()));
     default: {
       codec::Reader reader(body);
       reader.Varint();
@@ -170,16 +173,17 @@ inline std::string ShowDatum(std::string_view datum) {
   }
 }
 
-// The values of a plain answer with a space after each; then its warnings or its error, by code.
-inline std::string ShowAnswer(const Result<std::string>& answer) {
+// Formats a response in the default encoding: each value followed by a space, and then the warning
+// codes. For a failed request, returns only the error.
+inline std::string FormatResponse(const Result<std::string>& answer) {
   if (!answer.ok()) return answer.status().ToString();
   tipb::SelectResponse response;
-  if (!response.ParseFromString(answer.value())) return "no answer";
+  if (!response.ParseFromString(answer.value())) return "invalid response";
   if (response.has_error()) return "error " + std::to_string(response.error().code());
   std::string shown;
   for (const tipb::Chunk& chunk : response.chunks()) {
     for (std::string_view rest = chunk.rows_data(); !rest.empty();) {
-      shown.append(ShowDatum(TakeDatum(&rest).value())).append(" ");
+      shown.append(FormatDatum(ConsumeDatum(&rest).value())).append(" ");
     }
   }
   for (const tipb::Error& warning : response.warnings()) {
@@ -188,12 +192,12 @@ inline std::string ShowAnswer(const Result<std::string>& answer) {
   return shown;
 }
 
-inline Result<std::string> AnswerTo(const tipb::DAGRequest& plan, const Pairs& pairs) {
-  return Feed(MakeSelectJob(plan.SerializeAsString(), AmpleResources()), pairs);
+inline Result<std::string> RunDag(const tipb::DAGRequest& plan, const Pairs& pairs) {
+  return RunHandler(MakeDagHandler(plan.SerializeAsString(), AmpleResources()), pairs);
 }
 
 inline std::string Select(const tipb::DAGRequest& plan, const Pairs& pairs) {
-  return ShowAnswer(AnswerTo(plan, pairs));
+  return FormatResponse(RunDag(plan, pairs));
 }
 
 }  // namespace rutile::cop::testing

@@ -10,42 +10,46 @@
 
 namespace rutile::cop {
 
-// How texts compare. One that is not served compares bytes: ask before that decides an answer.
+// A MySQL collation, which defines how strings compare. An unsupported collation compares bytes, so
+// call CheckSupported() before a comparison can affect a result. An immutable value type.
 class Collation {
  public:
   Collation() = default;
-  // MySQL's number, negated by a TiDB that heeds collations. One that does not compares bytes.
+  // `id` is MySQL's collation id, which TiDB negates if its new collation framework is enabled.
+  // Without that framework, all collations compare bytes.
   explicit Collation(int id);
 
-  bool is_served() const { return rule_ != Rule::kUnknown; }
-  // Else kUnimplemented, with what to do.
-  Status CheckServed() const;
-  // A sort key is the text itself, but for spaces at its end.
-  bool keeps_text() const { return rule_ == Rule::kBytes || rule_ == Rule::kPadded; }
+  bool is_supported() const { return mode_ != Mode::kUnknown; }
+  // Returns kUnimplemented, with advice for the user, if the collation is not supported.
+  Status CheckSupported() const;
+  // Returns whether a string's sort key is the string itself, except for trailing spaces.
+  bool sort_key_is_value() const { return mode_ == Mode::kBytes || mode_ == Mode::kPadded; }
 
   std::strong_ordering Compare(std::string_view a, std::string_view b) const;
-  // Appends what is the same for texts that compare as equal.
-  void PutKey(std::string_view text, std::string* out) const;
-  // SQL's LIKE. Its time can grow with the product of both lengths, so it calls `may_continue` now
-  // and then, if there is one, and gives up when that returns false.
+  // Appends the sort key of `text`, which is identical for strings that compare equal.
+  void AppendSortKey(std::string_view text, std::string* out) const;
+  // Implements SQL's LIKE. Its time can grow with the product of both lengths, so it periodically
+  // calls `may_continue`, if that is set, and gives up when it returns false.
   bool Matches(std::string_view text, std::string_view pattern, char escape,
                const std::function<bool()>& may_continue = {}) const;
 
  private:
-  enum class Rule : std::uint8_t { kBytes, kPadded, kGeneral, kUnknown };
+  // kPadded compares bytes but ignores trailing spaces. kGeneral also ignores case and accents.
+  enum class Mode : std::uint8_t { kBytes, kPadded, kGeneral, kUnknown };
 
-  std::uint32_t TakeWeight(std::string_view* text) const;
+  // Removes the first character from `text` and returns its weight.
+  std::uint32_t ConsumeWeight(std::string_view* text) const;
 
   int id_ = 0;
-  Rule rule_ = Rule::kBytes;
-  bool is_binary_ = true;  // Its values are bytes, not characters.
+  Mode mode_ = Mode::kBytes;
+  bool is_binary_ = true;  // If true, strings consist of bytes instead of characters.
 };
 
-// Takes a character of UTF-8 from the front of a text that is not empty. A byte that begins none
-// is U+FFFD.
-std::uint32_t TakeCharacter(std::string_view* text);
+// Removes the first UTF-8 character from `text` and returns its code point. An invalid byte is
+// returned as U+FFFD. REQUIRES: `text` is not empty.
+std::uint32_t ConsumeCharacter(std::string_view* text);
 
-// Of a character under utf8mb4_general_ci.
+// Returns the weight of a code point in utf8mb4_general_ci.
 std::uint16_t GeneralWeight(std::uint32_t character);
 
 }  // namespace rutile::cop

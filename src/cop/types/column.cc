@@ -14,7 +14,7 @@ void PutValueKey(std::int64_t value, const FieldType& /*type*/, std::string* out
 }
 
 void PutValueKey(double value, const FieldType& /*type*/, std::string* out) {
-  codec::PutFixed64(out, std::bit_cast<std::uint64_t>(value == 0 ? 0 : value));  // Not -0.
+  codec::PutFixed64(out, std::bit_cast<std::uint64_t>(value == 0 ? 0 : value));  // Normalizes -0.
 }
 
 void PutValueKey(const Decimal& value, const FieldType& /*type*/, std::string* out) {
@@ -24,10 +24,10 @@ void PutValueKey(const Decimal& value, const FieldType& /*type*/, std::string* o
   codec::PutBytes(out, text);
 }
 
-void PutValueKey(Text value, const FieldType& type, std::string* out) {
+void PutValueKey(StringRef value, const FieldType& type, std::string* out) {
   const std::size_t size_at = out->size();
   codec::PutFixed32(out, 0);
-  (type.is_opaque() ? Collation() : type.collation).PutKey(value, out);
+  (type.is_opaque() ? Collation() : type.collation).AppendSortKey(value, out);
   codec::EncodeFixed32(&(*out)[size_at], static_cast<std::uint32_t>(out->size() - size_at));
 }
 
@@ -56,21 +56,21 @@ std::span<char> Arena::Allocate(std::size_t bytes) {
   return allocated;
 }
 
-std::string_view Arena::Keep(std::string_view bytes) {
+std::string_view Arena::CopyString(std::string_view bytes) {
   const std::span<char> kept = Allocate(bytes.size());
   if (kept.empty()) return {};
   std::memcpy(kept.data(), bytes.data(), bytes.size());
   return {kept.data(), kept.size()};
 }
 
-Column::Column(Kind kind) {
-  switch (kind) {
-    case Kind::kInt: break;
-    case Kind::kReal: values_.emplace<std::vector<double>>(); break;
-    case Kind::kDecimal: values_.emplace<std::vector<Decimal>>(); break;
-    case Kind::kString: values_.emplace<std::vector<Text>>(); break;
-    case Kind::kTime: values_.emplace<std::vector<DateTime>>(); break;
-    case Kind::kDuration: values_.emplace<std::vector<Duration>>(); break;
+Column::Column(EvalType eval_type) {
+  switch (eval_type) {
+    case EvalType::kInt: break;
+    case EvalType::kReal: values_.emplace<std::vector<double>>(); break;
+    case EvalType::kDecimal: values_.emplace<std::vector<Decimal>>(); break;
+    case EvalType::kString: values_.emplace<std::vector<StringRef>>(); break;
+    case EvalType::kDateTime: values_.emplace<std::vector<DateTime>>(); break;
+    case EvalType::kDuration: values_.emplace<std::vector<Duration>>(); break;
   }
 }
 
@@ -79,19 +79,19 @@ void Column::Resize(std::size_t rows) {
   std::visit([rows](auto& values) { values.resize(rows); }, values_);
 }
 
-std::size_t CellBytes(Kind kind) {
-  return Column(kind).WithValues([]<class T>(const std::vector<T>&) { return sizeof(T) + 1; });
+std::size_t CellBytes(EvalType eval_type) {
+  return Column(eval_type).WithValues([]<class T>(const std::vector<T>&) { return sizeof(T) + 1; });
 }
 
 std::size_t RowBytes(std::span<const FieldType> types) {
   std::size_t bytes = 0;
-  for (const FieldType& type : types) bytes += CellBytes(type.kind);
+  for (const FieldType& type : types) bytes += CellBytes(type.eval_type);
   return bytes;
 }
 
 std::size_t LongestString(const Column& column, Rows rows) {
-  if (column.kind() != Kind::kString) return 0;
-  const std::vector<Text>& values = column.values<Text>();
+  if (column.eval_type() != EvalType::kString) return 0;
+  const std::vector<StringRef>& values = column.values<StringRef>();
   std::size_t longest = 0;
   for (const std::uint32_t row : rows) {
     if (!column.is_null(row)) longest = std::max(longest, values[row].size());
@@ -101,8 +101,8 @@ std::size_t LongestString(const Column& column, Rows rows) {
 
 void Column::SetFrom(std::size_t row, const Column& other, std::size_t other_row, Arena* arena) {
   if (other.is_null(other_row)) return SetNull(row);
-  if (arena != nullptr && kind() == Kind::kString) {
-    return Set(row, arena->Keep(other.values<Text>()[other_row]));
+  if (arena != nullptr && eval_type() == EvalType::kString) {
+    return Set(row, arena->CopyString(other.values<StringRef>()[other_row]));
   }
   other.WithValues([&](const auto& values) { Set(row, values[other_row]); });
 }
@@ -126,14 +126,14 @@ void PutGroupKey(const Column& column, std::size_t row, const FieldType& type, s
   column.WithValues([&](const auto& values) { PutValueKey(values[row], type, out); });
 }
 
-// A vector that doubles takes three times its size while it moves.
-Table::Table(std::span<const FieldType> types, MemoryBudget& budget)
-    : texts(budget), row_bytes_(3 * RowBytes(types) + 2 * sizeof(std::uint32_t)), cells_(budget) {
+// A vector takes three times its size while it reallocates.
+RowBuffer::RowBuffer(std::span<const FieldType> types, MemoryBudget& budget)
+    : arena(budget), row_bytes_(3 * RowBytes(types) + 2 * sizeof(std::uint32_t)), cells_(budget) {
   columns.reserve(types.size());
-  for (const FieldType& type : types) columns.emplace_back(type.kind);
+  for (const FieldType& type : types) columns.emplace_back(type.eval_type);
 }
 
-Rows FirstRows(std::size_t count, std::vector<std::uint32_t>* numbers) {
+Rows SelectAllRows(std::size_t count, std::vector<std::uint32_t>* numbers) {
   while (numbers->size() < count) numbers->push_back(static_cast<std::uint32_t>(numbers->size()));
   return {numbers->data(), count};
 }

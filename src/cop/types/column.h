@@ -19,14 +19,15 @@
 
 namespace rutile::cop {
 
-// Holds the bytes of strings until it is cleared. They stay where they are when it moves.
+// A bump allocator for the bytes of strings, charged to a memory budget. Allocations are valid
+// until Clear(), even if the arena is moved. Not thread-safe.
 class Arena {
  public:
   explicit Arena(MemoryBudget& budget) : memory_(budget) {}
 
-  // These return nothing if the budget refuses.
+  // These two functions return an empty result if the budget rejects the memory.
   std::span<char> Allocate(std::size_t bytes);
-  std::string_view Keep(std::string_view bytes);
+  std::string_view CopyString(std::string_view bytes);
   void Clear() { *this = Arena(memory_.budget()); }
   std::size_t bytes() const { return memory_.bytes(); }
 
@@ -36,21 +37,22 @@ class Arena {
   std::span<char> free_;
 };
 
-// An unsigned integer has the same bits as the std::int64_t that holds it.
-using Text = std::string_view;
+// A SQL string value. It does not own its bytes, which are usually in an Arena.
+using StringRef = std::string_view;
 
-// The values of one column or expression, for many rows. Texts lie in somebody's Arena.
+// A vector of nullable values of one EvalType: one column or expression for many rows. An unsigned
+// integer is stored as the std::int64_t with the same bits. Strings are not owned. Not thread-safe.
 class Column {
  public:
-  explicit Column(Kind kind);
+  explicit Column(EvalType eval_type);
 
-  Kind kind() const { return static_cast<Kind>(values_.index()); }
+  EvalType eval_type() const { return static_cast<EvalType>(values_.index()); }
   std::size_t size() const { return nulls_.size(); }
-  // Further rows are NULL.
+  // Added rows are NULL.
   void Resize(std::size_t rows);
 
   bool is_null(std::size_t row) const { return nulls_[row] != 0; }
-  // T is of its kind. The place of a NULL holds anything.
+  // REQUIRES: `T` is the C++ type of eval_type(). The value of a NULL row is unspecified.
   template <class T>
   const std::vector<T>& values() const {
     return std::get<std::vector<T>>(values_);
@@ -71,86 +73,91 @@ class Column {
   void Set(std::size_t row, const std::optional<T>& value) {
     value ? Set(row, *value) : SetNull(row);
   }
-  // To a value of another of its kind. A text is copied to `arena` if there is one.
+  // Copies a value from a column of the same EvalType. If `arena` is set, also copies a string's
+  // bytes into it.
   void SetFrom(std::size_t row, const Column& other, std::size_t other_row, Arena* arena = nullptr);
   void Append(const Column& other, std::size_t other_row, Arena* arena);
 
  private:
   std::vector<std::uint8_t> nulls_;
   std::variant<std::vector<std::int64_t>, std::vector<double>, std::vector<Decimal>,
-               std::vector<Text>, std::vector<DateTime>, std::vector<Duration>>
+               std::vector<StringRef>, std::vector<DateTime>, std::vector<Duration>>
       values_;
 };
 
-// Returns the memory that one row takes in a column of this kind, without the bytes of a string.
-std::size_t CellBytes(Kind kind);
-// Returns the same for a row of such columns.
+// Returns the memory of one row in a column of this type, excluding the bytes of a string.
+std::size_t CellBytes(EvalType eval_type);
+// Returns the sum of CellBytes() for columns of these types.
 std::size_t RowBytes(std::span<const FieldType> types);
 
 template <class T>
-constexpr Kind KindOf() {
-  if constexpr (std::is_same_v<T, std::int64_t>) return Kind::kInt;
-  if constexpr (std::is_same_v<T, double>) return Kind::kReal;
-  if constexpr (std::is_same_v<T, Decimal>) return Kind::kDecimal;
-  if constexpr (std::is_same_v<T, Text>) return Kind::kString;
-  if constexpr (std::is_same_v<T, DateTime>) return Kind::kTime;
-  return Kind::kDuration;
+constexpr EvalType EvalTypeOf() {
+  if constexpr (std::is_same_v<T, std::int64_t>) return EvalType::kInt;
+  if constexpr (std::is_same_v<T, double>) return EvalType::kReal;
+  if constexpr (std::is_same_v<T, Decimal>) return EvalType::kDecimal;
+  if constexpr (std::is_same_v<T, StringRef>) return EvalType::kString;
+  if constexpr (std::is_same_v<T, DateTime>) return EvalType::kDateTime;
+  return EvalType::kDuration;
 }
 
-inline Wide Widen(std::int64_t bits, const FieldType& type) {
-  return type.is_unsigned ? Wide{static_cast<std::uint64_t>(bits)} : Wide{bits};
+// Returns the value of an integer's bits, according to the signedness of `type`.
+inline Int128 Widen(std::int64_t bits, const FieldType& type) {
+  return type.is_unsigned ? Int128{static_cast<std::uint64_t>(bits)} : Int128{bits};
 }
 
-// Of two values of one type, which has an order.
+// Compares two values of `type`. REQUIRES: type.has_order().
 template <class T>
 std::partial_ordering CompareValues(const T& a, const T& b, const FieldType& type) {
   if constexpr (std::is_same_v<T, std::int64_t>) {
     return Widen(a, type) <=> Widen(b, type);
-  } else if constexpr (std::is_same_v<T, Text>) {
+  } else if constexpr (std::is_same_v<T, StringRef>) {
     return type.collation.Compare(a, b);
   } else {
     return a <=> b;
   }
 }
-// NULL comes first.
+// Compares two cells of `type`. NULL sorts first.
 std::partial_ordering CompareRows(const Column& a, std::size_t a_row, const Column& b,
                                   std::size_t b_row, const FieldType& type);
-// Appends what is the same for values that are equal, and begins no other's key.
+// Appends a key that is identical for equal values and is never a prefix of another value's key.
 void PutGroupKey(const Column& column, std::size_t row, const FieldType& type, std::string* out);
 
+// A selection vector: the indexes of the selected rows of a batch.
 using Rows = std::span<const std::uint32_t>;
 
-// Returns the size of the longest string in these rows, or zero for a column of another kind.
+// Returns the size of the longest string in these rows, or zero for a column of another type.
 std::size_t LongestString(const Column& column, Rows rows);
 // Returns an upper bound of what PutGroupKey() appends for a value whose string has `bytes` bytes.
 inline std::size_t MaxGroupKeyBytes(std::size_t bytes) { return 2 * bytes + 128; }
 
-// Columns of `size` rows, of which those in `rows` count. It owns nothing.
+// A batch of `size` rows in columnar form, of which only those in `rows` are selected. It does not
+// own its columns.
 struct Batch {
   std::vector<const Column*> columns = {};
   std::size_t size = 0;
   Rows rows = {};
 };
 
-// Rows that outlive the batches that they are from.
-class Table {
+// Owns copies of rows, with their strings, so that they can outlive their batches. Not thread-safe.
+class RowBuffer {
  public:
-  Table(std::span<const FieldType> types, MemoryBudget& budget);
+  RowBuffer(std::span<const FieldType> types, MemoryBudget& budget);
 
-  // Reserves memory for one more row in each column, and for its place in a sort order. Returns
-  // false if the budget refuses.
+  // Reserves memory for one more row in each column, and for its index in a sort order. Returns
+  // false if the budget rejects it.
   bool ReserveRow() { return cells_.Grow(row_bytes_); }
-  std::size_t bytes() const { return cells_.bytes() + texts.bytes(); }
+  std::size_t bytes() const { return cells_.bytes() + arena.bytes(); }
 
   std::vector<Column> columns;
-  Arena texts;
+  Arena arena;
 
  private:
   std::size_t row_bytes_;
   Reservation cells_;
 };
 
-// 0, 1, 2 and so on. Valid until `numbers` changes.
-Rows FirstRows(std::size_t count, std::vector<std::uint32_t>* numbers);
+// Returns the selection 0, 1, ..., count - 1. It is backed by `numbers`, and is valid until that
+// changes.
+Rows SelectAllRows(std::size_t count, std::vector<std::uint32_t>* numbers);
 
 }  // namespace rutile::cop

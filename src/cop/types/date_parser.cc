@@ -17,7 +17,7 @@ bool IsDigit(char c) { return c >= '0' && c <= '9'; }
 bool IsPunctuation(char c) { return std::ispunct(static_cast<unsigned char>(c)) != 0; }
 bool IsSpace(char c) { return std::isspace(static_cast<unsigned char>(c)) != 0; }
 
-// Of digits only. Anything else gives what no field can be.
+// Parses a string of digits. Any other input gives a value that is out of range for every field.
 int FieldValue(std::string_view digits) {
   int value = 0;
   const auto [end, error] = std::from_chars(digits.data(), digits.data() + digits.size(), value);
@@ -32,14 +32,15 @@ std::string_view WithoutTrailingPunctuation(std::string_view text) {
   return text;
 }
 
-// What a text is made of, before it is known what the parts mean.
+// The tokens of a datetime string, before they are interpreted.
 struct DateParts {
   std::vector<std::string_view> fields = {};
   std::string_view fraction = {};
   std::string_view offset = {};  // "Z", "+08", "+0800" or "+08:00".
-  bool has_rest = false;
+  bool has_trailing_input = false;
 
-  // A fraction and an offset can only follow the seconds. Before, they are further fields.
+  // A fraction and an offset can only follow the seconds. Anywhere earlier, they count as further
+  // fields.
   bool is_complete() const {
     return fields.size() >= kAllFields || (fields.size() == 1 && fields[0].size() > 4);
   }
@@ -65,7 +66,7 @@ std::vector<std::string_view> SplitFields(std::string_view text) {
   if (text.empty() || !IsDigit(text.front())) return {};
   while (!text.empty()) {
     std::size_t end = std::min(text.find_first_not_of(kDigitCharacters), text.size());
-    if (end + 1 == text.size()) ++end;  // A last character separates nothing.
+    if (end + 1 == text.size()) ++end;  // The last character is never a separator.
     // One surplus field is enough to tell that there are too many. A string may have millions.
     if (fields.size() <= kAllFields) fields.push_back(text.substr(0, end));
     text.remove_prefix(end);
@@ -86,7 +87,7 @@ DateParts SplitDate(std::string_view text) {
   if (last != text.rend() && *last == '.') {
     const std::string_view rest = text.substr(static_cast<std::size_t>(text.rend() - last));
     parts.fraction = rest.substr(0, rest.find_first_not_of(kDigitCharacters));
-    parts.has_rest = parts.fraction.size() < rest.size();
+    parts.has_trailing_input = parts.fraction.size() < rest.size();
     text = WithoutTrailingPunctuation(text.substr(0, text.size() - rest.size()));
   }
   while (!text.empty() && IsSpace(text.back())) text.remove_suffix(1);
@@ -104,46 +105,48 @@ DateParts SplitDate(std::string_view text) {
   return parts;
 }
 
-// Cuts digits without anything between them into fields. False: no date has so many.
-bool CutRun(DateParts* parts) {
+// Splits a run of digits without separators into fields. Returns false if no format has that
+// length.
+bool SplitDigitRun(DateParts* parts) {
   std::string_view run = parts->fields.front();
   if (run.size() < 5 || run.size() > 14 || run.size() == 13) return false;
   const std::size_t digits = run.size();
   parts->fields = {run.substr(0, digits == 8 || digits == 14 ? 4 : 2)};
   run.remove_prefix(parts->fields.front().size());
-  const auto cut = [parts](std::string_view rest) {
+  const auto split_pairs = [parts](std::string_view rest) {
     for (; !rest.empty() && parts->fields.size() < kAllFields;
          rest.remove_prefix(parts->fields.back().size())) {
       parts->fields.push_back(rest.substr(0, 2));
     }
   };
-  cut(run);
+  split_pairs(run);
   if (!IsDigit(parts->fields.back().back())) {
     parts->fields.back().remove_suffix(1);
   }
-  // What looks like a fraction goes on where the run has ended.
+  // If fields are still missing, the apparent fraction supplies them.
   if (parts->fields.size() < kAllFields) {
     const std::string_view more = std::exchange(parts->fraction, {});
-    if (digits != 7) cut(more);
+    if (digits != 7) split_pairs(more);
   }
   return true;
 }
 
-std::optional<Civil> WithFraction(Civil civil, std::string_view fraction, int digits) {
-  const auto kept = static_cast<std::size_t>(digits);
+// Adds the digits of `fraction` to `civil` as microseconds, rounded to `fsp` digits.
+std::optional<Civil> WithFraction(Civil civil, std::string_view fraction, int fsp) {
+  const auto kept = static_cast<std::size_t>(fsp);
   std::string micros(fraction.substr(0, kept));
   micros.resize(6, '0');
   civil.microsecond = FieldValue(micros);
   if (fraction.size() <= kept || fraction[kept] < '5') return civil;
-  // Just below the next step, to which rounding then takes it.
+  // To round up, set the value just below the next unit, and let Rounded() carry.
   micros.replace(kept, std::string::npos, 6 - kept, '9');
   civil.microsecond = FieldValue(micros) + (kept == 6 ? 1 : 0);
   if (civil.microsecond >= 999'999 && (civil.month == 0 || civil.day == 0) && kept < 6) return {};
-  return civil.Rounded(digits);
+  return civil.Rounded(fsp);
 }
 
-std::optional<Civil> MovedToZone(const Civil& civil, std::string_view offset,
-                                 const TimeZone& zone) {
+std::optional<Civil> ConvertToZone(const Civil& civil, std::string_view offset,
+                                   const TimeZone& zone) {
   if (civil.month == 0 || civil.day == 0) return std::nullopt;
   if (offset == "Z") return zone.FromUtc(civil);
   const int minutes = offset.size() > 3 ? FieldValue(offset.substr(offset.size() - 2)) : 0;
@@ -161,10 +164,11 @@ std::optional<Civil> IfValid(const std::optional<Civil>& civil) {
 
 std::optional<Civil> ParseCivil(std::int64_t number) {
   if (number == 0) return Civil();
-  constexpr std::int64_t kClock = 1'000'000;
-  if (number < 101 || (number > 9999'12'31 && number < 1'01 * kClock)) return std::nullopt;
-  if (number <= 9999'12'31) number *= kClock;
-  const std::int64_t date = number / kClock;
+  constexpr std::int64_t kTimeOfDayFactor = 1'000'000;
+  if (number < 101 || (number > 9999'12'31 && number < 1'01 * kTimeOfDayFactor))
+    return std::nullopt;
+  if (number <= 9999'12'31) number *= kTimeOfDayFactor;
+  const std::int64_t date = number / kTimeOfDayFactor;
   if (date > 9999'99'99) return std::nullopt;
   Civil civil{.year = static_cast<int>(date / 10'000),
               .month = static_cast<int>(date / 100 % 100),
@@ -177,19 +181,19 @@ std::optional<Civil> ParseCivil(std::int64_t number) {
   return IfValid(civil);
 }
 
-std::optional<Civil> ParseCivil(const Decimal& number, int digits) {
-  if (number.is_negative() || number.WholeDigits() > 14) return std::nullopt;
+std::optional<Civil> ParseCivil(const Decimal& number, int fsp) {
+  if (number.is_negative() || number.IntegerDigits() > 14) return std::nullopt;
   const std::optional<Civil> civil = ParseCivil(static_cast<std::int64_t>(number.ToInteger()));
   const std::string text = number.ToString();
-  const bool has_clock = number.WholeDigits() > 8 || number.WholeDigits() == 0;
-  if (!civil || !has_clock || number.scale() == 0) return civil;
-  return IfValid(WithFraction(*civil, std::string_view(text).substr(text.find('.') + 1), digits));
+  const bool has_time_of_day = number.IntegerDigits() > 8 || number.IntegerDigits() == 0;
+  if (!civil || !has_time_of_day || number.scale() == 0) return civil;
+  return IfValid(WithFraction(*civil, std::string_view(text).substr(text.find('.') + 1), fsp));
 }
 
-std::optional<ParsedCivil> ParseCivil(std::string_view text, int digits, const TimeZone& zone) {
+std::optional<ParsedCivil> ParseCivil(std::string_view text, int fsp, const TimeZone& zone) {
   DateParts parts = SplitDate(text);
   const bool is_run = parts.fields.size() == 1;
-  if ((is_run && !CutRun(&parts)) || parts.fields.size() < kDateFields) return std::nullopt;
+  if ((is_run && !SplitDigitRun(&parts)) || parts.fields.size() < kDateFields) return std::nullopt;
   std::array<int, kAllFields> values = {};
   for (std::size_t i = 0; i < std::min(parts.fields.size(), kAllFields); ++i) {
     values[i] = FieldValue(parts.fields[i]);
@@ -202,14 +206,15 @@ std::optional<ParsedCivil> ParseCivil(std::string_view text, int digits, const T
                                              .hour = values[3],
                                              .minute = values[4],
                                              .second = values[5]});
-  if (civil) civil = IfValid(WithFraction(*civil, parts.fraction, digits));
+  if (civil) civil = IfValid(WithFraction(*civil, parts.fraction, fsp));
   if (civil && !parts.offset.empty()) {
     if (parts.fields.size() < kAllFields) return std::nullopt;
-    civil = IfValid(MovedToZone(*civil, parts.offset, zone));
+    civil = IfValid(ConvertToZone(*civil, parts.offset, zone));
   }
   if (!civil) return std::nullopt;
-  return ParsedCivil{.civil = *civil,
-                     .has_rest = parts.has_rest || parts.fields.size() > kAllFields};
+  return ParsedCivil{
+      .civil = *civil,
+      .has_trailing_input = parts.has_trailing_input || parts.fields.size() > kAllFields};
 }
 
 }  // namespace rutile::cop

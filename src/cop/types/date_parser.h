@@ -9,20 +9,20 @@
 
 namespace rutile::cop {
 
-// MySQL's many ways to write a moment. The result is valid, though month and day may be zero.
-// Nothing: it is none.
+// Parsers for MySQL's many datetime formats. A result is valid, although its month and day may be
+// zero. Invalid input gives nullopt.
 
-// 20261226, 261226, 20261226053000 or 261226053000.
+// Parses a number such as 20261226, 261226, 20261226053000 or 261226053000.
 std::optional<Civil> ParseCivil(std::int64_t number);
-// Likewise, with a fraction of which so many digits are kept.
-std::optional<Civil> ParseCivil(const Decimal& number, int digits);
+// Parses such a number with fractional seconds, which are rounded to `fsp` digits.
+std::optional<Civil> ParseCivil(const Decimal& number, int fsp);
 
 struct ParsedCivil {
   Civil civil = {};
-  bool has_rest = false;  // Something behind it was passed over.
+  bool has_trailing_input = false;  // True if input after the datetime was ignored.
 };
-// Fields with any punctuation between them, or none; then perhaps a fraction, and an offset from
-// which it is moved to `zone`.
-std::optional<ParsedCivil> ParseCivil(std::string_view text, int digits, const TimeZone& zone);
+// Parses fields that are separated by any punctuation, or not at all. They may be followed by
+// fractional seconds, and by a UTC offset from which the result is converted to `zone`.
+std::optional<ParsedCivil> ParseCivil(std::string_view text, int fsp, const TimeZone& zone);
 
 }  // namespace rutile::cop

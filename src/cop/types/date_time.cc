@@ -11,11 +11,11 @@ namespace {
 
 constexpr int kMicroDigits = 6;
 constexpr int kMicros = 1'000'000;
-constexpr std::uint64_t kDateMark = 0b1110;  // In place of digits and type.
+constexpr std::uint64_t kDateTag = 0b1110;  // A DATE has this in place of the fsp and the type bit.
 
-int UnitOfDigits(int digits) {
+int UnitOfDigits(int fsp) {
   constexpr std::array kUnits = {1'000'000, 100'000, 10'000, 1'000, 100, 10, 1};
-  return kUnits[static_cast<std::size_t>(digits)];
+  return kUnits[static_cast<std::size_t>(fsp)];
 }
 
 int BitsAt(std::uint64_t bits, int shift, int width) {
@@ -24,17 +24,17 @@ int BitsAt(std::uint64_t bits, int shift, int width) {
 
 std::uint64_t Shifted(int field, int shift) { return static_cast<std::uint64_t>(field) << shift; }
 
-std::string ClockText(const Civil& clock, int digits) {
+std::string FormatTimeOfDay(const Civil& clock, int fsp) {
   std::array<char, 64> text = {};
   const int size = std::snprintf(text.data(), text.size(), "%02d:%02d:%02d.%06d", clock.hour,
                                  clock.minute, clock.second, clock.microsecond);
-  return {text.data(), static_cast<std::size_t>(size - kMicroDigits + (digits == 0 ? -1 : digits))};
+  return {text.data(), static_cast<std::size_t>(size - kMicroDigits + (fsp == 0 ? -1 : fsp))};
 }
 
-Decimal ClockNumber(Wide date, const Civil& clock, int digits) {
-  const Wide whole =
-      date * kMicros + Wide{clock.hour} * 10'000 + Wide{clock.minute} * 100 + clock.second;
-  return Decimal((whole * kMicros + clock.microsecond) / UnitOfDigits(digits), digits);
+Decimal ClockNumber(Int128 date, const Civil& clock, int fsp) {
+  const Int128 whole =
+      date * kMicros + Int128{clock.hour} * 10'000 + Int128{clock.minute} * 100 + clock.second;
+  return Decimal((whole * kMicros + clock.microsecond) / UnitOfDigits(fsp), fsp);
 }
 
 Civil ClockOf(Duration duration) {
@@ -67,8 +67,8 @@ Civil Civil::Plus(std::int64_t seconds) const {
           .microsecond = microsecond};
 }
 
-std::optional<Civil> Civil::Rounded(int digits) const {
-  const int unit = UnitOfDigits(digits);
+std::optional<Civil> Civil::Rounded(int fsp) const {
+  const int unit = UnitOfDigits(fsp);
   Civil rounded = *this;
   rounded.microsecond = (microsecond + unit / 2) / unit * unit;
   if (rounded.microsecond < kMicros) return rounded;
@@ -82,18 +82,17 @@ std::optional<Civil> Civil::Rounded(int digits) const {
   return rounded;
 }
 
-DateTime::DateTime(const Civil& civil, SqlType type, int digits)
+DateTime::DateTime(const Civil& civil, SqlType type, int fsp)
     : bits_(Shifted(civil.year, 50) | Shifted(civil.month, 46) | Shifted(civil.day, 41)) {
   if (type == SqlType::kDate) {
-    bits_ |= kDateMark;
+    bits_ |= kDateTag;
     return;
   }
   bits_ |= Shifted(civil.hour, 36) | Shifted(civil.minute, 30) | Shifted(civil.second, 24) |
-           Shifted(civil.microsecond, 4) | Shifted(digits, 1) |
-           (type == SqlType::kTimestamp ? 1 : 0);
+           Shifted(civil.microsecond, 4) | Shifted(fsp, 1) | (type == SqlType::kTimestamp ? 1 : 0);
 }
 
-DateTime DateTime::Unpack(std::uint64_t packed, SqlType type, int digits) {
+DateTime DateTime::Unpack(std::uint64_t packed, SqlType type, int fsp) {
   const int months = BitsAt(packed, 46, 17);
   return DateTime({.year = months / 13,
                    .month = months % 13,
@@ -102,7 +101,7 @@ DateTime DateTime::Unpack(std::uint64_t packed, SqlType type, int digits) {
                    .minute = BitsAt(packed, 30, 6),
                    .second = BitsAt(packed, 24, 6),
                    .microsecond = BitsAt(packed, 0, 20)},
-                  type, digits);
+                  type, fsp);
 }
 
 std::uint64_t DateTime::Pack() const {
@@ -122,39 +121,40 @@ Civil DateTime::civil() const {
 }
 
 SqlType DateTime::type() const {
-  if ((bits_ & 0b1111) == kDateMark) return SqlType::kDate;
+  if ((bits_ & 0b1111) == kDateTag) return SqlType::kDate;
   return (bits_ & 1) != 0 ? SqlType::kTimestamp : SqlType::kDateTime;
 }
 
-int DateTime::digits() const { return type() == SqlType::kDate ? 0 : BitsAt(bits_, 1, 3); }
+int DateTime::fsp() const { return type() == SqlType::kDate ? 0 : BitsAt(bits_, 1, 3); }
 
 std::string DateTime::ToString() const {
   const Civil at = civil();
   std::array<char, 64> date = {};
   std::snprintf(date.data(), date.size(), "%04d-%02d-%02d", at.year, at.month, at.day);
   if (type() == SqlType::kDate) return date.data();
-  return std::string(date.data()).append(" ").append(ClockText(at, digits()));
+  return std::string(date.data()).append(" ").append(FormatTimeOfDay(at, fsp()));
 }
 
 Decimal DateTime::ToNumber() const {
   if (is_zero()) return {};
   const Civil at = civil();
   const int date = at.year * 10'000 + at.month * 100 + at.day;
-  return type() == SqlType::kDate ? Decimal(date) : ClockNumber(date, at, digits());
+  return type() == SqlType::kDate ? Decimal(date) : ClockNumber(date, at, fsp());
 }
 
-Duration RoundDuration(Duration duration, int digits) {
-  const Duration unit = Microseconds(UnitOfDigits(digits));
+Duration RoundDuration(Duration duration, int fsp) {
+  const Duration unit = Microseconds(UnitOfDigits(fsp));
   const Duration raised = std::min(duration, Duration::max() - unit) + unit / 2;
   return std::max(raised, Duration::min() + unit) - (raised % unit + unit) % unit;
 }
 
-std::string DurationToString(Duration duration, int digits) {
-  return std::string(duration < Duration() ? "-" : "").append(ClockText(ClockOf(duration), digits));
+std::string DurationToString(Duration duration, int fsp) {
+  return std::string(duration < Duration() ? "-" : "")
+      .append(FormatTimeOfDay(ClockOf(duration), fsp));
 }
 
-Decimal DurationToNumber(Duration duration, int digits) {
-  const Decimal number = ClockNumber(0, ClockOf(duration), digits);
+Decimal DurationToNumber(Duration duration, int fsp) {
+  const Decimal number = ClockNumber(0, ClockOf(duration), fsp);
   return duration < Duration() ? -number : number;
 }
 

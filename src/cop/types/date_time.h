@@ -11,7 +11,8 @@
 
 namespace rutile::cop {
 
-// What a calendar and a clock show. MySQL lets month and day be zero.
+// A civil time: the calendar and clock fields, without a time zone. MySQL allows a zero month and
+// day.
 struct Civil {
   int year = 0;
   int month = 0;
@@ -21,48 +22,52 @@ struct Civil {
   int second = 0;
   int microsecond = 0;
 
-  // All fields are in range, and the month has such a day.
+  // Returns whether all fields are in range and the day exists in the month.
   bool IsValid() const;
-  // Requires a month and a day.
+  // REQUIRES: the month and the day are not zero.
   Civil Plus(std::int64_t seconds) const;
-  // With so many digits of the second. Nothing where that leads to a day that there is not.
-  std::optional<Civil> Rounded(int digits) const;
+  // Rounds to `fsp` fractional digits. Returns nullopt if that would carry into the next day of a
+  // date with a zero month or day.
+  std::optional<Civil> Rounded(int fsp) const;
 };
 
-// A DATE, DATETIME or TIMESTAMP in the zone of the session, in the eight bytes that chunks have.
+// A DATE, DATETIME or TIMESTAMP value in the session's time zone. It has the eight-byte layout that
+// TiDB uses in chunks, which includes the type and the fractional seconds precision (fsp).
 class DateTime {
  public:
   DateTime() = default;
-  // Each field must fit its bits, as valid ones do. A DATE loses the time of day.
-  DateTime(const Civil& civil, SqlType type, int digits);
-  // From and to the number that rows and keys have.
-  static DateTime Unpack(std::uint64_t packed, SqlType type, int digits);
+  // REQUIRES: each field fits its bits, as in any valid time. A DATE drops the time of day.
+  DateTime(const Civil& civil, SqlType type, int fsp);
+  // These two functions convert from and to the packed integer that rows and keys store.
+  static DateTime Unpack(std::uint64_t packed, SqlType type, int fsp);
   std::uint64_t Pack() const;
 
   std::uint64_t bits() const { return bits_; }
-  bool is_zero() const { return moment() == 0; }
+  bool is_zero() const { return time_bits() == 0; }
   Civil civil() const;
   SqlType type() const;
-  int digits() const;  // Of the fraction of a second.
+  int fsp() const;  // The number of fractional digits of a second.
 
   std::string ToString() const;
-  Decimal ToNumber() const;  // As 20261226053000.5
+  Decimal ToNumber() const;  // Returns a number such as 20261226053000.5.
 
   friend std::strong_ordering operator<=>(DateTime a, DateTime b) {
-    return a.moment() <=> b.moment();
+    return a.time_bits() <=> b.time_bits();
   }
-  friend bool operator==(DateTime a, DateTime b) { return a.moment() == b.moment(); }
+  friend bool operator==(DateTime a, DateTime b) { return a.time_bits() == b.time_bits(); }
 
  private:
-  std::uint64_t moment() const { return bits_ >> 4; }
+  // Returns the bits without the type and the fsp.
+  std::uint64_t time_bits() const { return bits_ >> 4; }
 
   std::uint64_t bits_ = 0;
 };
 
-// Halves go up, as TiDB has it: also those of a negative one.
-Duration RoundDuration(Duration duration, int digits);
-// Of a TIME: as "-838:59:59.5", and as -8385959.5.
-std::string DurationToString(Duration duration, int digits);
-Decimal DurationToNumber(Duration duration, int digits);
+// Rounds a TIME to `fsp` fractional digits. As in TiDB, ties round toward positive infinity, even
+// for a negative value.
+Duration RoundDuration(Duration duration, int fsp);
+// These two functions convert a TIME to the forms "-838:59:59.5" and -8385959.5.
+std::string DurationToString(Duration duration, int fsp);
+Decimal DurationToNumber(Duration duration, int fsp);
 
 }  // namespace rutile::cop

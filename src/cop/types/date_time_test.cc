@@ -9,16 +9,16 @@
 namespace rutile::cop {
 namespace {
 
-std::string Shown(const Civil& civil, int digits = 0) {
-  return DateTime(civil, SqlType::kDateTime, digits).ToString();
+std::string FormatCivil(const Civil& civil, int fsp = 0) {
+  return DateTime(civil, SqlType::kDateTime, fsp).ToString();
 }
 
-std::string Parsed(std::string_view text, int digits = 0) {
-  const std::optional<ParsedCivil> parsed = ParseCivil(text, digits, TimeZone());
-  return parsed ? Shown(parsed->civil, digits) : "none";
+std::string Parsed(std::string_view text, int fsp = 0) {
+  const std::optional<ParsedCivil> parsed = ParseCivil(text, fsp, TimeZone());
+  return parsed ? FormatCivil(parsed->civil, fsp) : "none";
 }
 
-TEST(Dates, AreWrittenInManyWays) {
+TEST(Dates, AreParsedFromManyFormats) {
   for (const char* text :
        {"2026-12-26 05:30:00", "26/12/26 5.30.0", "20261226053000", "261226053000",
         " 2026-12-26T05:30 ", "2026-12-26 13:30:00+08:00", "2026-12-26 05:29:59.5Z"}) {
@@ -27,10 +27,10 @@ TEST(Dates, AreWrittenInManyWays) {
   EXPECT_EQ(Parsed("700101"), "1970-01-01 00:00:00");
   EXPECT_EQ(Parsed("2026-12-31 23:59:59.9999995", 6), "2027-01-01 00:00:00.000000");
   EXPECT_EQ(Parsed("2026-00-10"), "2026-00-10 00:00:00");
-  EXPECT_EQ(Shown(*ParseCivil(691231)), "2069-12-31 00:00:00");
+  EXPECT_EQ(FormatCivil(*ParseCivil(691231)), "2069-12-31 00:00:00");
 }
 
-TEST(Dates, ThatThereAreNotAreRefused) {
+TEST(Dates, InvalidOnesAreRejected) {
   for (const char* text :
        {"", "soon", "2026-02-29", "2026-13-01", "2026-12-26 24:00:00", "2026-12",
         "9999-12-31 23:59:59.5", "2026-12-26 05:30:00+15:00", "99999999999999999999-1-1"}) {
@@ -42,7 +42,7 @@ TEST(Dates, ThatThereAreNotAreRefused) {
   }
 }
 
-TEST(Dates, HaveTheBitsOfRowsAndChunks) {
+TEST(Dates, MatchThePackedAndChunkLayouts) {
   const DateTime time({2010, 10, 10, 10, 11, 11, 0}, SqlType::kDateTime, 0);
   EXPECT_EQ(time.Pack(), ((std::uint64_t{2010 * 13 + 10} << 5 | 10) << 17 | 10 << 12 | 11 << 6 | 11)
                              << 24);
@@ -56,11 +56,11 @@ TEST(Dates, HaveTheBitsOfRowsAndChunks) {
 
 TEST(TimeZones, FollowDaylightSavingTime) {
   const TimeZone berlin = TimeZone::Load("Europe/Berlin", 0).value();
-  EXPECT_EQ(Shown(berlin.FromUtc({2026, 3, 29, 0, 59, 59, 0})), "2026-03-29 01:59:59");
-  EXPECT_EQ(Shown(berlin.FromUtc({2026, 3, 29, 1, 0, 0, 0})), "2026-03-29 03:00:00");
-  EXPECT_EQ(Shown(berlin.ToUtc({2026, 7, 1, 1, 0, 0, 0})), "2026-06-30 23:00:00");
-  EXPECT_EQ(Shown(berlin.FromUtc({})), "0000-00-00 00:00:00");
-  EXPECT_EQ(Shown(TimeZone::Load("", -1800).value().FromUtc({2026, 1, 1, 0, 0, 0, 0})),
+  EXPECT_EQ(FormatCivil(berlin.FromUtc({2026, 3, 29, 0, 59, 59, 0})), "2026-03-29 01:59:59");
+  EXPECT_EQ(FormatCivil(berlin.FromUtc({2026, 3, 29, 1, 0, 0, 0})), "2026-03-29 03:00:00");
+  EXPECT_EQ(FormatCivil(berlin.ToUtc({2026, 7, 1, 1, 0, 0, 0})), "2026-06-30 23:00:00");
+  EXPECT_EQ(FormatCivil(berlin.FromUtc({})), "0000-00-00 00:00:00");
+  EXPECT_EQ(FormatCivil(TimeZone::Load("", -1800).value().FromUtc({2026, 1, 1, 0, 0, 0, 0})),
             "2025-12-31 23:30:00");
 }
 
@@ -71,7 +71,7 @@ TEST(TimeZones, AreLookedUpByALimitedNumberOfNames) {
   EXPECT_TRUE(limit.Admit("b"));
 }
 
-TEST(TimeZones, AreNamesAndNoPaths) {
+TEST(TimeZones, AcceptNamesButNotPaths) {
   EXPECT_THAT(std::string(TimeZone::Load("Moon/Tranquility", 0).status().message()),
               ::testing::HasSubstr("Moon/Tranquility"));
   for (const char* name : {"/usr/share/zoneinfo/UTC", "../zoneinfo/UTC", "file:UTC", "Etc//UTC"}) {

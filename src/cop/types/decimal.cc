@@ -9,9 +9,9 @@
 namespace rutile::cop {
 namespace {
 
-constexpr int kAllDigits = Decimal::kWords * Decimal::kWordDigits;
+constexpr int kMaxDigits = Decimal::kWords * Decimal::kWordDigits;
 constexpr int kLimbBits = 64;
-// 10^n for what a limb holds.
+// The powers of ten that fit in one limb.
 constexpr std::array<std::uint64_t, 20> kLimbPowers = [] {
   std::array<std::uint64_t, 20> powers = {1};
   for (std::size_t i = 1; i < powers.size(); ++i) powers[i] = powers[i - 1] * 10;
@@ -24,8 +24,8 @@ mpz_class PowerOfTen(int exponent) {
   return power;
 }
 
-// The coefficient that it has at `scale`, which is not below its own.
-mpz_class BigOf(const Decimal& number, int scale) {
+// Returns the coefficient of `number` at `scale`. REQUIRES: `scale` is at least number.scale().
+mpz_class ToMpz(const Decimal& number, int scale) {
   mpz_class big;
   const Decimal::Limbs& limbs = number.magnitude();
   mpz_import(big.get_mpz_t(), limbs.size(), -1, sizeof limbs[0], 0, 0, limbs.data());
@@ -34,21 +34,21 @@ mpz_class BigOf(const Decimal& number, int scale) {
   return big;
 }
 
-mpz_class BigOf(const Decimal& number) { return BigOf(number, number.scale()); }
+mpz_class ToMpz(const Decimal& number) { return ToMpz(number, number.scale()); }
 
 int DigitsOf(const mpz_class& big) {
   if (big == 0) return 0;
-  // Exact, or one too many.
+  // GMP's count is exact or one too high.
   const auto digits = static_cast<int>(mpz_sizeinbase(big.get_mpz_t(), 10));
   return abs(big) < PowerOfTen(digits - 1) ? digits - 1 : digits;
 }
 
-// coefficient / 10^scale, as far as it fits.
+// Converts coefficient / 10^scale to a Decimal, truncating or saturating it if it does not fit.
 Decimal::Outcome Fit(mpz_class coefficient, int scale) {
   const int whole_words = WordsOf(std::max(DigitsOf(coefficient) - scale, 0));
   if (whole_words > Decimal::kWords) {
-    const Decimal greatest = Decimal::Greatest(kAllDigits, 0);
-    return {.value = coefficient < 0 ? -greatest : greatest, .loss = Decimal::Loss::kOverflow};
+    const Decimal max_value = Decimal::MaxValue(kMaxDigits, 0);
+    return {.value = coefficient < 0 ? -max_value : max_value, .loss = Decimal::Loss::kOverflow};
   }
   const int kept = std::min(scale, (Decimal::kWords - whole_words) * Decimal::kWordDigits);
   if (kept < scale) coefficient /= PowerOfTen(scale - kept);
@@ -63,24 +63,26 @@ bool FitsOneLimb(const Decimal& number) {
   return (limbs[1] | limbs[2] | limbs[3] | limbs[4]) == 0;
 }
 
-std::string_view TakeDigits(std::string_view* text) {
+std::string_view ConsumeDigits(std::string_view* text) {
   const std::string_view digits = text->substr(0, text->find_first_not_of("0123456789"));
   text->remove_prefix(digits.size());
   return digits;
 }
 
-bool TakeMinus(std::string_view* text) {
+// Removes a leading sign, if there is one. Returns whether it was a minus.
+bool ConsumeSign(std::string_view* text) {
   const bool is_minus = text->starts_with('-');
   if (is_minus || text->starts_with('+')) text->remove_prefix(1);
   return is_minus;
 }
 
-// Zero if there is none. One that is far too large to matter comes as a smaller one.
-int TakeExponent(std::string_view* text) {
+// Removes and returns an exponent, or returns zero if there is none. Its magnitude is capped at
+// 1000, which is already far out of range.
+int ConsumeExponent(std::string_view* text) {
   if (!text->starts_with('e') && !text->starts_with('E')) return 0;
   std::string_view rest = text->substr(1);
-  const bool is_minus = TakeMinus(&rest);
-  const std::string_view digits = TakeDigits(&rest);
+  const bool is_minus = ConsumeSign(&rest);
+  const std::string_view digits = ConsumeDigits(&rest);
   if (digits.empty()) return 0;
   *text = rest;
   int exponent = 0;
@@ -90,11 +92,11 @@ int TakeExponent(std::string_view* text) {
 
 }  // namespace
 
-Decimal::Decimal(Wide coefficient, int scale)
+Decimal::Decimal(Int128 coefficient, int scale)
     : is_negative_(coefficient < 0),
       scale_(static_cast<std::uint8_t>(scale)),
-      shown_scale_(scale_) {
-  const Wide magnitude = is_negative_ ? -coefficient : coefficient;
+      result_scale_(scale_) {
+  const Int128 magnitude = is_negative_ ? -coefficient : coefficient;
   magnitude_[0] = static_cast<std::uint64_t>(magnitude);
   magnitude_[1] = static_cast<std::uint64_t>(magnitude >> kLimbBits);
 }
@@ -103,23 +105,23 @@ Decimal::Decimal(const Limbs& magnitude, bool is_negative, int scale)
     : magnitude_(magnitude),
       is_negative_(is_negative && !is_zero()),
       scale_(static_cast<std::uint8_t>(scale)),
-      shown_scale_(scale_) {}
+      result_scale_(scale_) {}
 
 Decimal::Outcome Decimal::Parse(std::string_view text) {
-  const bool is_minus = TakeMinus(&text);
-  std::string_view whole = TakeDigits(&text);
+  const bool is_minus = ConsumeSign(&text);
+  std::string_view whole = ConsumeDigits(&text);
   std::string_view fraction;
   if (text.starts_with('.')) {
     text.remove_prefix(1);
-    fraction = TakeDigits(&text);
+    fraction = ConsumeDigits(&text);
   }
   if (whole.empty() && fraction.empty()) return {.loss = Loss::kTruncated};
-  // A text may be megabytes long. What is cut off here could not be kept anyway.
-  constexpr std::size_t kMostDigits = 2000;
+  // The input may be megabytes long. The digits that are dropped here could not be kept anyway.
+  constexpr std::size_t kMaxParsedDigits = 2000;
   whole.remove_prefix(std::min(whole.find_first_not_of('0'), whole.size()));
-  fraction = fraction.substr(0, kMostDigits);
-  mpz_class coefficient("0" + std::string(whole.substr(0, kMostDigits)).append(fraction), 10);
-  const int scale = static_cast<int>(fraction.size()) - TakeExponent(&text);
+  fraction = fraction.substr(0, kMaxParsedDigits);
+  mpz_class coefficient("0" + std::string(whole.substr(0, kMaxParsedDigits)).append(fraction), 10);
+  const int scale = static_cast<int>(fraction.size()) - ConsumeExponent(&text);
   if (scale < 0) coefficient *= PowerOfTen(-scale);
   if (is_minus) coefficient = -coefficient;
   Outcome outcome = Fit(coefficient, std::max(scale, 0));
@@ -127,27 +129,27 @@ Decimal::Outcome Decimal::Parse(std::string_view text) {
   return outcome;
 }
 
-Decimal Decimal::Greatest(int digits, int scale) {
-  return Fit(PowerOfTen(std::min(digits, kAllDigits)) - 1, scale).value;
+Decimal Decimal::MaxValue(int digits, int scale) {
+  return Fit(PowerOfTen(std::min(digits, kMaxDigits)) - 1, scale).value;
 }
 
-std::optional<Wide> Decimal::Narrow() const {
+std::optional<Int128> Decimal::TryToInt128() const {
   if ((magnitude_[1] >> 60 | magnitude_[2] | magnitude_[3] | magnitude_[4]) != 0) return {};
-  const Wide magnitude = Wide{magnitude_[1]} << kLimbBits | magnitude_[0];
+  const Int128 magnitude = Int128{magnitude_[1]} << kLimbBits | magnitude_[0];
   return is_negative_ ? -magnitude : magnitude;
 }
 
-int Decimal::WholeDigits() const {
+int Decimal::IntegerDigits() const {
   const int digits = FitsOneLimb(*this)
                          ? static_cast<int>(std::ranges::upper_bound(kLimbPowers, magnitude_[0]) -
                                             kLimbPowers.begin())
-                         : DigitsOf(BigOf(*this));
+                         : DigitsOf(ToMpz(*this));
   return std::max(digits - scale_, 0);
 }
 
-Decimal Decimal::Showing(int scale) const {
+Decimal Decimal::WithResultScale(int scale) const {
   Decimal shown = *this;
-  shown.shown_scale_ = static_cast<std::uint8_t>(scale);
+  shown.result_scale_ = static_cast<std::uint8_t>(scale);
   return shown;
 }
 
@@ -158,20 +160,22 @@ Decimal Decimal::operator-() const {
 }
 
 Decimal::Outcome Decimal::Add(const Decimal& a, const Decimal& b) {
-  const int shown = std::max(a.shown_scale_, b.shown_scale_);
+  const int shown = std::max(a.result_scale_, b.result_scale_);
   const int scale = std::max(a.scale_, b.scale_);
-  const std::optional<Wide> x = (a.scale_ == scale ? a : a.Truncated(scale)).Narrow();
-  const std::optional<Wide> y = (b.scale_ == scale ? b : b.Truncated(scale)).Narrow();
-  if (x && y && scale <= kMaxScale) return {.value = Decimal(*x + *y, scale).Showing(shown)};
-  const Outcome sum = Fit(BigOf(a, scale) + BigOf(b, scale), scale);
-  return {.value = sum.value.Showing(shown), .loss = sum.loss};
+  const std::optional<Int128> x = (a.scale_ == scale ? a : a.Truncated(scale)).TryToInt128();
+  const std::optional<Int128> y = (b.scale_ == scale ? b : b.Truncated(scale)).TryToInt128();
+  if (x && y && scale <= kMaxScale)
+    return {.value = Decimal(*x + *y, scale).WithResultScale(shown)};
+  const Outcome sum = Fit(ToMpz(a, scale) + ToMpz(b, scale), scale);
+  return {.value = sum.value.WithResultScale(shown), .loss = sum.loss};
 }
 
-Decimal::Loss Decimal::Increase(const Decimal& by) {
-  const bool is_alike =
-      scale_ == by.scale_ && shown_scale_ == by.shown_scale_ && is_negative_ == by.is_negative_;
-  if (is_alike && FitsOneLimb(by) && magnitude_[0] + by.magnitude_[0] >= magnitude_[0] &&
-      FitsOneLimb(*this) && scale_ <= kMaxScale) {
+Decimal::Loss Decimal::AddInPlace(const Decimal& by) {
+  const bool has_same_scale_and_sign =
+      scale_ == by.scale_ && result_scale_ == by.result_scale_ && is_negative_ == by.is_negative_;
+  if (has_same_scale_and_sign && FitsOneLimb(by) &&
+      magnitude_[0] + by.magnitude_[0] >= magnitude_[0] && FitsOneLimb(*this) &&
+      scale_ <= kMaxScale) {
     magnitude_[0] += by.magnitude_[0];
     return Loss::kNone;
   }
@@ -181,48 +185,48 @@ Decimal::Loss Decimal::Increase(const Decimal& by) {
 }
 
 Decimal::Outcome Decimal::Multiply(const Decimal& a, const Decimal& b) {
-  const int shown = std::min(a.shown_scale_ + b.shown_scale_, kMaxScale);
+  const int shown = std::min(a.result_scale_ + b.result_scale_, kMaxScale);
   const int scale = a.scale_ + b.scale_;
-  const std::optional<Wide> x = a.Narrow();
-  const std::optional<Wide> y = b.Narrow();
+  const std::optional<Int128> x = a.TryToInt128();
+  const std::optional<Int128> y = b.TryToInt128();
   if (x && y && scale <= kMaxScale && FitsOneLimb(a) && FitsOneLimb(b) &&
       b.magnitude_[0] >> 62 == 0) {
-    return {.value = Decimal(*x * *y, scale).Showing(shown)};
+    return {.value = Decimal(*x * *y, scale).WithResultScale(shown)};
   }
-  const Outcome product = Fit(BigOf(a) * BigOf(b), scale);
+  const Outcome product = Fit(ToMpz(a) * ToMpz(b), scale);
   const int kept = std::min<int>(product.value.scale_, kMaxScale + 1);
-  return {.value = product.value.Truncated(kept).Showing(shown), .loss = product.loss};
+  return {.value = product.value.Truncated(kept).WithResultScale(shown), .loss = product.loss};
 }
 
-Decimal::Outcome Decimal::Divide(const Decimal& a, const Decimal& b, int more_digits) {
-  const int shown = std::min(a.shown_scale_ + more_digits, kMaxScale);
+Decimal::Outcome Decimal::Divide(const Decimal& a, const Decimal& b, int scale_increment) {
+  const int shown = std::min(a.result_scale_ + scale_increment, kMaxScale);
   if (a.is_zero()) return {.value = Decimal(0, shown)};
-  // Whole words, which both operands fill up first.
-  const int words =
-      std::max(WordsOf(a.scale_) + WordsOf(b.scale_), WordsOf(a.scale_ + b.scale_ + more_digits));
+  // As in MySQL, each operand's fraction is first padded to whole words.
+  const int words = std::max(WordsOf(a.scale_) + WordsOf(b.scale_),
+                             WordsOf(a.scale_ + b.scale_ + scale_increment));
   const int scale = words * kWordDigits;
-  const Outcome quotient = Fit(BigOf(a, scale + b.scale_) / BigOf(b), scale);
-  return {.value = quotient.value.Showing(shown), .loss = quotient.loss};
+  const Outcome quotient = Fit(ToMpz(a, scale + b.scale_) / ToMpz(b), scale);
+  return {.value = quotient.value.WithResultScale(shown), .loss = quotient.loss};
 }
 
 Decimal Decimal::Remainder(const Decimal& a, const Decimal& b) {
   const int scale = std::max(a.scale_, b.scale_);
-  return Fit(BigOf(a, scale) % BigOf(b, scale), scale)
-      .value.Showing(std::max(a.shown_scale_, b.shown_scale_));
+  return Fit(ToMpz(a, scale) % ToMpz(b, scale), scale)
+      .value.WithResultScale(std::max(a.result_scale_, b.result_scale_));
 }
 
 Decimal Decimal::Rescaled(int scale, bool rounds) const {
-  if (scale == scale_) return Showing(scale);
+  if (scale == scale_) return WithResultScale(scale);
   const auto shift = static_cast<std::size_t>(std::abs(scale - scale_));
   if (FitsOneLimb(*this) && shift < kLimbPowers.size() - 1 && scale <= kMaxScale) {
-    const Wide unit = kLimbPowers[shift];
-    const Wide own = magnitude_[0];
-    const Wide magnitude = scale > scale_ ? own * unit : (own + (rounds ? unit / 2 : 0)) / unit;
+    const Int128 unit = kLimbPowers[shift];
+    const Int128 own = magnitude_[0];
+    const Int128 magnitude = scale > scale_ ? own * unit : (own + (rounds ? unit / 2 : 0)) / unit;
     return Decimal(is_negative_ ? -magnitude : magnitude, scale);
   }
-  if (scale > scale_) return Fit(BigOf(*this, scale), scale).value;
+  if (scale > scale_) return Fit(ToMpz(*this, scale), scale).value;
   const mpz_class unit = PowerOfTen(scale_ - scale);
-  mpz_class coefficient = BigOf(*this);
+  mpz_class coefficient = ToMpz(*this);
   if (rounds) coefficient += unit / (is_negative_ ? -2 : 2);
   return Fit(coefficient / unit, scale).value;
 }
@@ -230,13 +234,13 @@ Decimal Decimal::Rescaled(int scale, bool rounds) const {
 Decimal Decimal::Rounded(int scale) const { return Rescaled(scale, /*rounds=*/true); }
 Decimal Decimal::Truncated(int scale) const { return Rescaled(scale, /*rounds=*/false); }
 
-Wide Decimal::ToInteger() const {
-  constexpr Wide kBeyond = Wide{1} << 100;
-  return Truncated(0).Narrow().value_or(is_negative_ ? -kBeyond : kBeyond);
+Int128 Decimal::ToInteger() const {
+  constexpr Int128 kOutOfRange = Int128{1} << 100;
+  return Truncated(0).TryToInt128().value_or(is_negative_ ? -kOutOfRange : kOutOfRange);
 }
 
 double Decimal::ToDouble() const {
-  const std::string text = Rounded(shown_scale_).ToString();
+  const std::string text = Rounded(result_scale_).ToString();
   double value = 0;
   std::from_chars(text.data(), text.data() + text.size(), value);
   return value;
@@ -244,7 +248,7 @@ double Decimal::ToDouble() const {
 
 std::string Decimal::ToString() const {
   std::string text =
-      FitsOneLimb(*this) ? std::to_string(magnitude_[0]) : mpz_class(abs(BigOf(*this))).get_str();
+      FitsOneLimb(*this) ? std::to_string(magnitude_[0]) : mpz_class(abs(ToMpz(*this))).get_str();
   if (text.size() <= scale_) text.insert(0, scale_ + 1U - text.size(), '0');
   if (scale_ > 0) text.insert(text.size() - scale_, 1, '.');
   if (is_negative_) text.insert(0, 1, '-');
@@ -254,11 +258,11 @@ std::string Decimal::ToString() const {
 std::strong_ordering operator<=>(const Decimal& a, const Decimal& b) {
   const int scale = std::max(a.scale_, b.scale_);
   if (scale <= Decimal::kMaxScale) {
-    const std::optional<Wide> x = a.Truncated(scale).Narrow();
-    const std::optional<Wide> y = b.Truncated(scale).Narrow();
+    const std::optional<Int128> x = a.Truncated(scale).TryToInt128();
+    const std::optional<Int128> y = b.Truncated(scale).TryToInt128();
     if (x && y) return *x <=> *y;
   }
-  return cmp(BigOf(a, scale), BigOf(b, scale)) <=> 0;
+  return cmp(ToMpz(a, scale), ToMpz(b, scale)) <=> 0;
 }
 
 }  // namespace rutile::cop

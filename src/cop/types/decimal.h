@@ -9,31 +9,33 @@
 
 namespace rutile::cop {
 
-// Holds every signed and unsigned integer of SQL, and their sums.
-__extension__ using Wide = __int128;
+// Holds every signed and unsigned SQL integer, and sums of them.
+__extension__ using Int128 = __int128;
 
-// SQL's DECIMAL: a whole number and how many of its digits stand behind the point.
+// A SQL DECIMAL value, stored as an integer coefficient and a scale (the number of fractional
+// digits). Small values use 128-bit arithmetic, and others use GMP.
 //
-// The limits are MySQL's, which keeps nine words of nine digits, each on one side of the point. A
-// result that needs more loses digits at the end, or overflows and becomes the greatest there is.
+// The limits are those of MySQL, which keeps nine words of nine digits, each word entirely before
+// or after the point. A result that needs more loses its last fractional digits, or overflows and
+// saturates.
 class Decimal {
  public:
   static constexpr int kWordDigits = 9;
   static constexpr int kWords = 9;
-  static constexpr int kMaxScale = 30;  // Of a column.
+  static constexpr int kMaxScale = 30;  // The largest scale of a column.
   enum class Loss : std::uint8_t { kNone, kTruncated, kOverflow };
-  using Limbs = std::array<std::uint64_t, 5>;  // The lowest first.
+  using Limbs = std::array<std::uint64_t, 5>;  // The least significant limb is first.
   struct Outcome;
 
   Decimal() = default;
-  // coefficient / 10^scale.
-  explicit Decimal(Wide coefficient, int scale = 0);
+  // Constructs the value coefficient / 10^scale.
+  explicit Decimal(Int128 coefficient, int scale = 0);
   Decimal(const Limbs& magnitude, bool is_negative, int scale);
-  // Of the longest beginning that is a number, with or without an exponent. kTruncated: more
-  // follows.
+  // Parses the longest prefix that is a number, with or without an exponent. Reports kTruncated if
+  // more input follows.
   static Outcome Parse(std::string_view text);
-  // All digits nines.
-  static Decimal Greatest(int digits, int scale);
+  // Returns the largest value with this precision and scale.
+  static Decimal MaxValue(int digits, int scale);
 
   bool is_zero() const {
     return (magnitude_[0] | magnitude_[1] | magnitude_[2] | magnitude_[3] | magnitude_[4]) == 0;
@@ -41,24 +43,28 @@ class Decimal {
   bool is_negative() const { return is_negative_; }
   const Limbs& magnitude() const { return magnitude_; }
   int scale() const { return scale_; }
-  // A quotient keeps more digits for further steps than it shows.
-  int shown_scale() const { return shown_scale_; }
-  int WholeDigits() const;
+  // Returns the scale for display (MySQL's result_frac). A quotient keeps more digits than that for
+  // further computation.
+  int result_scale() const { return result_scale_; }
+  int IntegerDigits() const;
 
   Decimal operator-() const;
   static Outcome Add(const Decimal& a, const Decimal& b);
   static Outcome Multiply(const Decimal& a, const Decimal& b);
-  // The same, in place, and faster for the usual: two that are small and have the same scale.
-  Loss Increase(const Decimal& by);
-  // These two require that `b` is not zero. A quotient shows `more_digits` more than `a`.
-  static Outcome Divide(const Decimal& a, const Decimal& b, int more_digits);
+  // Like Add(), but in place, and faster in the common case of small values with the same scale.
+  Loss AddInPlace(const Decimal& by);
+  // These two functions require that `b` is not zero. The result scale of a quotient is that of `a`
+  // plus `scale_increment`.
+  static Outcome Divide(const Decimal& a, const Decimal& b, int scale_increment);
   static Decimal Remainder(const Decimal& a, const Decimal& b);
-  // With so many digits behind the point, as far as there is room; halves go away from zero.
+  // These two functions change the scale, as far as the size limit allows. Rounded() rounds ties
+  // away from zero.
   Decimal Rounded(int scale) const;
   Decimal Truncated(int scale) const;
 
-  // Without the fraction. What has more than 64 bits comes as something that still has.
-  Wide ToInteger() const;
+  // Truncates the fraction. A value outside the 64-bit range gives some result that is also outside
+  // it.
+  Int128 ToInteger() const;
   double ToDouble() const;
   std::string ToString() const;
 
@@ -66,23 +72,24 @@ class Decimal {
   friend bool operator==(const Decimal& a, const Decimal& b) { return std::is_eq(a <=> b); }
 
  private:
-  // The coefficient, where it leaves room for a sum.
-  std::optional<Wide> Narrow() const;
+  // Returns the coefficient if it is small enough that a sum of two cannot overflow an Int128.
+  std::optional<Int128> TryToInt128() const;
   Decimal Rescaled(int scale, bool rounds) const;
-  Decimal Showing(int scale) const;
+  Decimal WithResultScale(int scale) const;
 
   Limbs magnitude_ = {};
-  bool is_negative_ = false;  // Never of zero.
+  bool is_negative_ = false;  // Invariant: false for zero.
   std::uint8_t scale_ = 0;
-  std::uint8_t shown_scale_ = 0;
+  std::uint8_t result_scale_ = 0;
 };
 
+// The result of an operation, and whether it was truncated or has overflowed.
 struct Decimal::Outcome {
   Decimal value = {};
   Loss loss = Loss::kNone;
 };
 
-// How many words so many digits take.
+// Returns the number of words needed for `digits` digits.
 constexpr int WordsOf(int digits) {
   return (digits + Decimal::kWordDigits - 1) / Decimal::kWordDigits;
 }

@@ -23,7 +23,7 @@ Decimal AnyDecimal(Random& random) {
   return Dec(text);
 }
 
-TEST(Decimals, AreReadFromTheLongestBeginningThatIsANumber) {
+TEST(Decimals, AreParsedFromTheLongestNumericPrefix) {
   EXPECT_EQ(Dec("-012.340").ToString(), "-12.340");
   EXPECT_EQ(Dec("+.5e2").ToString(), "50");
   EXPECT_EQ(Dec("15e-3").ToString(), "0.015");
@@ -44,16 +44,16 @@ TEST(Decimals, RoundHalvesAwayFromZero) {
   EXPECT_EQ(Dec("1.5").Rounded(4).ToString(), "1.5000");
 }
 
-TEST(Decimals, AQuotientKeepsWholeWordsAndShowsLess) {
+TEST(Decimals, AQuotientKeepsMoreDigitsThanItsResultScale) {
   const Decimal third = Decimal::Divide(Dec("1"), Dec("3"), 4).value;
   EXPECT_EQ(third.ToString(), "0.333333333");
-  EXPECT_EQ(third.shown_scale(), 4);
+  EXPECT_EQ(third.result_scale(), 4);
   EXPECT_EQ(Decimal::Divide(Dec("1.0"), Dec("-3.0"), 4).value.ToString(), "-0.333333333333333333");
   EXPECT_EQ(Decimal::Remainder(Dec("-7.5"), Dec("2")).ToString(), "-1.5");
 }
 
-// TiDB drops digits of the operands here, and answers zero.
-TEST(Decimals, AResultOfMoreThan81DigitsLosesOnlyItsLast) {
+// TiDB drops digits of the operands here, and returns zero.
+TEST(Decimals, AResultOfMoreThan81DigitsLosesOnlyItsLastDigits) {
   const Decimal large = Dec("1" + std::string(44, '0') + "." + std::string(20, '0'));
   const Decimal::Outcome product = Decimal::Multiply(large, Dec("0.00000000000000000001"));
   EXPECT_EQ(product.value, Dec("1e24"));
@@ -69,7 +69,7 @@ TEST(Decimals, SmallAndLargeOnesObeyTheSameLaws) {
     const Decimal difference = Decimal::Add(a, -b).value;
     EXPECT_EQ(Decimal::Add(difference, b).value, a);
     Decimal twice = a;
-    EXPECT_EQ(twice.Increase(a), Decimal::Loss::kNone);
+    EXPECT_EQ(twice.AddInPlace(a), Decimal::Loss::kNone);
     EXPECT_EQ(twice, Decimal::Multiply(a, Decimal(2)).value);
     EXPECT_EQ(a < b, difference.is_negative());
     EXPECT_EQ(Dec(a.ToString()).ToString(), a.ToString());
@@ -79,7 +79,7 @@ TEST(Decimals, SmallAndLargeOnesObeyTheSameLaws) {
   }
 }
 
-TEST(DecimalFormats, HaveTheseBytes) {
+TEST(DecimalFormats, HaveGoldenBytes) {
   std::string stored, chunk;
   PutDecimal(Dec("1234567890.1234"), 10, &stored);
   PutDecimal(Dec("-1234567890.1234"), 10, &stored);
@@ -94,7 +94,7 @@ TEST(DecimalFormats, HaveTheseBytes) {
                 std::string(56, '0'));
 }
 
-TEST(DecimalFormats, StoredOnesComeBackAndSortAsTheirNumbers) {
+TEST(DecimalFormats, BinaryFormatRoundTripsAndIsMemcomparable) {
   SeededRandom random(2);
   for (int i = 0; i < 2000; ++i) {
     const Decimal a = AnyDecimal(random).Rounded(20), b = AnyDecimal(random).Rounded(20);
@@ -102,14 +102,14 @@ TEST(DecimalFormats, StoredOnesComeBackAndSortAsTheirNumbers) {
     PutDecimal(a, 40, &of_a);
     PutDecimal(b, 40, &of_b);
     EXPECT_EQ(a < b, of_a < of_b);
-    std::string_view whole = of_a, cut = whole.substr(0, whole.size() - 1);
-    EXPECT_EQ(TakeDecimal(&whole)->ToString(), a.ToString());
-    EXPECT_FALSE(TakeDecimal(&cut));
+    std::string_view whole = of_a, truncated = whole.substr(0, whole.size() - 1);
+    EXPECT_EQ(ConsumeDecimal(&whole)->ToString(), a.ToString());
+    EXPECT_FALSE(ConsumeDecimal(&truncated));
     const Decimal any = AnyDecimal(random);
     std::string narrow;
     PutDecimal(any, 0, &narrow);
     whole = narrow;
-    EXPECT_EQ(TakeDecimal(&whole)->ToString(), any.ToString());
+    EXPECT_EQ(ConsumeDecimal(&whole)->ToString(), any.ToString());
     EXPECT_EQ(whole, "");
   }
 }

@@ -15,50 +15,51 @@ namespace {
 constexpr std::uint32_t kNotNullFlag = 1U << 0;
 constexpr std::uint32_t kUnsignedFlag = 1U << 5;
 
-std::optional<Kind> KindOfSqlType(int number) {
-  // Beside the named ones: integers of 1 to 4 bytes; NULL, VARCHAR and four sizes of BLOB.
+std::optional<EvalType> EvalTypeOfSqlType(int number) {
+  // The codes that SqlType does not name are integers of 1 to 4 bytes, NULL, VARCHAR and four sizes
+  // of BLOB.
   constexpr std::array kInts = {1, 2, 3, 8, 9, 13, 16, 247, 248};
   constexpr std::array kStrings = {6, 15, 225, 245, 249, 250, 251, 252, 253, 254};
-  if (std::ranges::count(kInts, number) > 0) return Kind::kInt;
-  if (std::ranges::count(kStrings, number) > 0) return Kind::kString;
+  if (std::ranges::count(kInts, number) > 0) return EvalType::kInt;
+  if (std::ranges::count(kStrings, number) > 0) return EvalType::kString;
   if (number < 0 || number > UINT8_MAX) return std::nullopt;
   switch (static_cast<SqlType>(number)) {
     case SqlType::kFloat:
-    case SqlType::kDouble: return Kind::kReal;
-    case SqlType::kDecimal: return Kind::kDecimal;
+    case SqlType::kDouble: return EvalType::kReal;
+    case SqlType::kDecimal: return EvalType::kDecimal;
     case SqlType::kDate:
     case SqlType::kDateTime:
-    case SqlType::kTimestamp: return Kind::kTime;
-    case SqlType::kDuration: return Kind::kDuration;
+    case SqlType::kTimestamp: return EvalType::kDateTime;
+    case SqlType::kDuration: return EvalType::kDuration;
     default: return std::nullopt;
   }
 }
 
 template <class Proto>
 Result<FieldType> TypeOfProto(const Proto& proto, int length, int collation) {
-  const std::optional<Kind> kind = KindOfSqlType(proto.tp());
-  if (!kind) {
+  const std::optional<EvalType> eval_type = EvalTypeOfSqlType(proto.tp());
+  if (!eval_type) {
     return Status(Code::kUnimplemented, fmt::format("type {} is not supported", proto.tp()));
   }
   const auto flags = static_cast<std::uint32_t>(proto.flag());
-  constexpr int kMostFractionDigits = 6;
-  constexpr int kMostScale = 81;
-  const bool is_temporal = kind == Kind::kTime || kind == Kind::kDuration;
-  FieldType type{.sql = static_cast<SqlType>(proto.tp()),
-                 .kind = *kind,
-                 .is_unsigned = (flags & kUnsignedFlag) != 0,
-                 .is_not_null = (flags & kNotNullFlag) != 0,
-                 .length = std::max(length, FieldType::kUnspecified),
-                 .scale = is_temporal
-                              ? std::clamp(proto.decimal(), 0, kMostFractionDigits)
-                              : std::clamp(proto.decimal(), FieldType::kUnspecified, kMostScale),
-                 .collation = Collation(collation)};
+  constexpr int kMaxFsp = 6;
+  constexpr int kMaxFieldScale = 81;
+  const bool is_temporal = eval_type == EvalType::kDateTime || eval_type == EvalType::kDuration;
+  FieldType type{
+      .sql = static_cast<SqlType>(proto.tp()),
+      .eval_type = *eval_type,
+      .is_unsigned = (flags & kUnsignedFlag) != 0,
+      .is_not_null = (flags & kNotNullFlag) != 0,
+      .length = std::max(length, FieldType::kUnspecified),
+      .scale = is_temporal ? std::clamp(proto.decimal(), 0, kMaxFsp)
+                           : std::clamp(proto.decimal(), FieldType::kUnspecified, kMaxFieldScale),
+      .collation = Collation(collation)};
   if (type.sql == SqlType::kEnum || type.sql == SqlType::kSet) {
     FieldType::Members members{.names = {proto.elems().begin(), proto.elems().end()}};
     for (const std::string& name : members.names) {
-      members.max_text_bytes = type.sql == SqlType::kEnum
-                                   ? std::max(members.max_text_bytes, name.size())
-                                   : members.max_text_bytes + name.size() + 1;
+      members.max_string_bytes = type.sql == SqlType::kEnum
+                                     ? std::max(members.max_string_bytes, name.size())
+                                     : members.max_string_bytes + name.size() + 1;
     }
     type.members = std::make_shared<const FieldType::Members>(std::move(members));
   }
@@ -77,16 +78,16 @@ Result<FieldType> FieldType::Of(const tipb::ColumnInfo& column) {
   return TypeOfProto(column, column.columnlen(), column.collation());
 }
 
-FieldType FieldType::Of(Kind kind) {
+FieldType FieldType::Of(EvalType eval_type) {
   constexpr std::array kWidest = {SqlType::kBigInt,    SqlType::kDouble,   SqlType::kDecimal,
                                   SqlType::kVarString, SqlType::kDateTime, SqlType::kDuration};
-  const bool is_temporal = kind == Kind::kTime || kind == Kind::kDuration;
-  return {.sql = kWidest[static_cast<std::size_t>(kind)],
-          .kind = kind,
+  const bool is_temporal = eval_type == EvalType::kDateTime || eval_type == EvalType::kDuration;
+  return {.sql = kWidest[static_cast<std::size_t>(eval_type)],
+          .eval_type = eval_type,
           .scale = is_temporal ? 6 : kUnspecified};
 }
 
-std::string FieldType::TextOf(std::uint64_t number) const {
+std::string FieldType::HybridToString(std::uint64_t number) const {
   std::string text;
   if (sql == SqlType::kBit) {
     for (int byte = length < 0 ? 8 : (std::min(length, 64) + 7) / 8; byte-- > 0;) {

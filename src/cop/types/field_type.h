@@ -16,10 +16,11 @@ class FieldType;
 
 namespace rutile::cop {
 
-// How values are held, and computed with. In the order of Column's alternatives.
-enum class Kind : std::uint8_t { kInt, kReal, kDecimal, kString, kTime, kDuration };
+// How values are represented in memory and evaluated. Each SQL type maps to one EvalType. The order
+// matches the alternatives of Column's variant.
+enum class EvalType : std::uint8_t { kInt, kReal, kDecimal, kString, kDateTime, kDuration };
 
-// MySQL's numbers, of the types that need telling apart from others of their kind.
+// MySQL's type codes. Only the types that need special handling within their EvalType are named.
 enum class SqlType : std::uint8_t {
   kFloat = 4,
   kDouble = 5,
@@ -39,47 +40,48 @@ enum class SqlType : std::uint8_t {
   kChar = 254,
 };
 
-// The type of a column or an expression. ENUM, SET and BIT are held as their numbers.
+// The SQL type of a column or an expression. ENUM, SET and BIT values are represented as integers.
 struct FieldType {
   static constexpr int kUnspecified = -1;
   struct Members {
     std::vector<std::string> names = {};
-    // No value of the type has a longer text.
-    std::size_t max_text_bytes = 0;
+    // An upper bound of the length of any value as a string.
+    std::size_t max_string_bytes = 0;
   };
 
   SqlType sql = SqlType::kBigInt;
-  Kind kind = Kind::kInt;
+  EvalType eval_type = EvalType::kInt;
   bool is_unsigned = false;
   bool is_not_null = false;
-  bool is_binary = false;     // Of a text: its length counts bytes.
-  int length = kUnspecified;  // Digits, characters or bits.
-  int scale = kUnspecified;   // Digits behind the point, also of seconds.
+  bool is_binary = false;     // For a string, `length` then counts bytes.
+  int length = kUnspecified;  // In digits, characters or bits.
+  int scale = kUnspecified;   // The fractional digits of a number or of the seconds.
   Collation collation = {};
   // The members of an ENUM or a SET, or null. Copies of the type share them.
   std::shared_ptr<const Members> members = {};
 
-  // kUnimplemented for a type that is not known.
+  // These two functions return kUnimplemented for an unknown type.
   static Result<FieldType> Of(const tipb::FieldType& type);
   static Result<FieldType> Of(const tipb::ColumnInfo& column);
-  // The widest.
-  static FieldType Of(Kind kind);
+  // Returns the widest SQL type of `eval_type`.
+  static FieldType Of(EvalType eval_type);
 
-  // Whether it has a number and a text.
+  // Returns whether values have both a numeric and a string form.
   bool is_hybrid() const {
     return sql == SqlType::kEnum || sql == SqlType::kSet || sql == SqlType::kBit;
   }
-  // Such values are only carried, as bytes.
+  // Returns whether values are only passed through as bytes, and never interpreted.
   bool is_opaque() const { return sql == SqlType::kJson || sql == SqlType::kVector; }
+  // Returns whether the coprocessor can compare values of this type.
   bool has_order() const {
-    return kind != Kind::kString || (!is_opaque() && collation.is_served());
+    return eval_type != EvalType::kString || (!is_opaque() && collation.is_supported());
   }
-  // Of a hybrid's number.
-  std::string TextOf(std::uint64_t number) const;
-  // Returns an upper bound of the size of TextOf(), or zero if the type is not a hybrid.
-  std::size_t max_text_bytes() const {
+  // Returns the string form of a hybrid type's numeric value.
+  std::string HybridToString(std::uint64_t number) const;
+  // Returns an upper bound of the size of HybridToString(), or zero if the type is not a hybrid.
+  std::size_t max_string_bytes() const {
     if (sql == SqlType::kBit) return sizeof(std::uint64_t);
-    return members == nullptr ? 0 : members->max_text_bytes;
+    return members == nullptr ? 0 : members->max_string_bytes;
   }
 };
 

@@ -1,5 +1,5 @@
-// The weights of utf8mb4_general_ci, as WEIGHT_STRING() tells them. Roughly: a letter weighs as
-// much as its capital without accents.
+// The weights of utf8mb4_general_ci, as WEIGHT_STRING() reports them. Roughly, a letter has the
+// weight of its uppercase form without accents.
 #include <array>
 #include <cstdint>
 #include <numeric>
@@ -11,19 +11,19 @@ namespace rutile::cop {
 namespace {
 
 enum RunKind : std::uint8_t {
-  kSame,       // All have the weight.
-  kRising,     // Each has one more than the one before.
-  kAlternate,  // Likewise, but only every second character is meant.
+  kSame,       // All characters have the same weight.
+  kRising,     // The weight increases by one with each character.
+  kAlternate,  // Like kRising, but applies only to every second character.
 };
 
 struct WeightRun {
   std::uint16_t first;
   std::uint16_t last;
-  std::uint16_t weight;  // Of the first.
+  std::uint16_t weight;  // The weight of `first`.
   RunKind kind;
 };
 
-// The characters that do not weigh as much as their own number.
+// The characters whose weight differs from their code point.
 constexpr auto kWeightRuns = std::to_array<WeightRun>({
     {0x0061, 0x007A, 0x0041, kRising},    {0x00B5, 0x00B5, 0x039C, kRising},
     {0x00C0, 0x00C5, 0x0041, kSame},      {0x00C7, 0x00C7, 0x0043, kRising},
@@ -183,8 +183,8 @@ std::vector<std::uint16_t> ListWeights() {
 
 std::uint16_t GeneralWeight(std::uint32_t character) {
   static const std::vector<std::uint16_t> weights = ListWeights();
-  constexpr std::uint16_t kOfAllOthers = 0xFFFD;
-  return character < weights.size() ? weights[character] : kOfAllOthers;
+  constexpr std::uint16_t kSupplementaryWeight = 0xFFFD;
+  return character < weights.size() ? weights[character] : kSupplementaryWeight;
 }
 
 }  // namespace rutile::cop

@@ -9,11 +9,11 @@
 namespace rutile::cop {
 namespace {
 
-// The library would take a path to any file, and it caches each spelling of a path for good.
+// cctz would accept a path to any file, and it permanently caches each spelling of a path.
 bool IsZoneName(const std::string& name) {
-  constexpr std::size_t kLongest = 64;
-  return name.size() <= kLongest && name.front() != '/' && name.find("//") == std::string::npos &&
-         std::ranges::all_of(name, [](unsigned char c) {
+  constexpr std::size_t kMaxNameBytes = 64;
+  return name.size() <= kMaxNameBytes && name.front() != '/' &&
+         name.find("//") == std::string::npos && std::ranges::all_of(name, [](unsigned char c) {
            return std::isalnum(c) != 0 || c == '/' || c == '_' || c == '+' || c == '-';
          });
 }
@@ -64,15 +64,16 @@ Result<TimeZone> TimeZone::Load(const std::string& name, std::int64_t offset) {
 Civil TimeZone::FromUtc(const Civil& utc) const {
   if (utc.month == 0 || utc.day == 0) return utc;
   if (named_ == nullptr) return utc.Plus(offset_);
-  const cctz::time_point<cctz::seconds> moment(cctz::seconds(SecondOf(utc) - cctz::civil_second()));
-  return utc.Plus(named_->lookup(moment).offset);
+  const cctz::time_point<cctz::seconds> instant(
+      cctz::seconds(SecondOf(utc) - cctz::civil_second()));
+  return utc.Plus(named_->lookup(instant).offset);
 }
 
 Civil TimeZone::ToUtc(const Civil& local) const {
   if (local.month == 0 || local.day == 0) return local;
   if (named_ == nullptr) return local.Plus(-offset_);
-  const std::int64_t moment = cctz::convert(SecondOf(local), *named_).time_since_epoch().count();
-  return local.Plus(moment - (SecondOf(local) - cctz::civil_second()));
+  const std::int64_t instant = cctz::convert(SecondOf(local), *named_).time_since_epoch().count();
+  return local.Plus(instant - (SecondOf(local) - cctz::civil_second()));
 }
 
 }  // namespace rutile::cop

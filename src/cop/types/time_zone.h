@@ -16,13 +16,13 @@ class time_zone;
 
 namespace rutile::cop {
 
-// Limits how many different zone names are looked up. The library caches the result for each name
-// until the process ends, also where there is no such zone. Thread-safe.
+// Limits how many different zone names are looked up. The cctz library caches the result for each
+// name until the process exits, even if there is no such zone. Thread-safe.
 class ZoneNameLimit {
  public:
   explicit ZoneNameLimit(std::size_t max_names) : max_names_(max_names) {}
 
-  // Returns whether the name was admitted before, or there is room for it.
+  // Returns true if the name was admitted before or the limit has not been reached.
   bool Admit(const std::string& name);
 
  private:
@@ -31,16 +31,17 @@ class ZoneNameLimit {
   std::set<std::string> names_ GUARDED_BY(mutex_);
 };
 
-// The zone of a session. A TIMESTAMP is stored in UTC, and computed with in this.
+// A session's time zone. A TIMESTAMP is stored in UTC and evaluated in this zone. An immutable
+// value type.
 class TimeZone {
  public:
   TimeZone() = default;  // UTC.
-  // By a name of the system's database of zones, which is read once; "System" is this machine's
-  // zone. Without a name, so many seconds east of UTC.
+  // Loads the zone `name` from the system's time zone database, which is cached. "System" is this
+  // machine's zone. If `name` is empty, the zone is `offset` seconds east of UTC.
   static Result<TimeZone> Load(const std::string& name, std::int64_t offset);
 
   bool is_utc() const { return named_ == nullptr && offset_ == 0; }
-  // A date without month or day stays as it is.
+  // These two functions return a date with a zero month or day unchanged.
   Civil FromUtc(const Civil& utc) const;
   Civil ToUtc(const Civil& local) const;
 

@@ -12,16 +12,17 @@
 namespace rutile::engine {
 namespace {
 
+// Simulates damaged SSTs on top of an intact engine. See WithDamagedSsts().
 class DamagedEngine final : public ForwardingEngine {
  public:
-  DamagedEngine(std::unique_ptr<KvEngine> engine, std::shared_ptr<DamagedRanges> ssts)
+  DamagedEngine(std::unique_ptr<KvEngine> engine, std::shared_ptr<DamagedSsts> ssts)
       : ForwardingEngine(std::move(engine)), ssts_(std::move(ssts)) {}
 
   std::unique_ptr<const Snapshot> GetSnapshot() const override {
     return std::make_unique<DamagedSnapshot>(ForwardingEngine::GetSnapshot(), *this);
   }
 
-  Result<std::optional<std::string>> Get(Family family, std::string_view key) const override {
+  Result<std::optional<std::string>> Get(ColumnFamily family, std::string_view key) const override {
     RUTILE_RETURN_IF_ERROR(CheckKey(family, key));
     return ForwardingEngine::Get(family, key);
   }
@@ -51,26 +52,26 @@ class DamagedEngine final : public ForwardingEngine {
   }
 
   Status DropDamaged(const Damage& damage) override {
-    const auto is_it = [&](const DamagedSst& sst) {
+    const auto matches = [&](const DamagedSst& sst) {
       return sst.family == damage.family && sst.first == damage.first && sst.last == damage.last;
     };
-    if (std::ranges::none_of(*ssts_, is_it)) return {};
+    if (std::ranges::none_of(*ssts_, matches)) return {};
     WriteBatch batch;
     batch.DeleteRange(damage.family, damage.first, damage.last + '\0');
     batch.Put(damage.family, damage.last, "a value that the dropped SST had deleted");
     RUTILE_RETURN_IF_ERROR(ForwardingEngine::Write(batch));
     RUTILE_RETURN_IF_ERROR(Flush());
-    std::erase_if(*ssts_, is_it);
+    std::erase_if(*ssts_, matches);
     return {};
   }
 
-  Status Discard(Family family, const std::string& begin, const std::string& end) override {
+  Status Discard(ColumnFamily family, const std::string& begin, const std::string& end) override {
     RUTILE_RETURN_IF_ERROR(DropFiles(family, begin, end));
     return KvEngine::Discard(family, begin, end);  // NOLINT(bugprone-parent-virtual-call)
   }
 
-  Status DropFiles(Family family, const std::string& begin, const std::string& end) override {
-    for (const DamagedSst& sst : DamagedRanges(*ssts_)) {
+  Status DropFiles(ColumnFamily family, const std::string& begin, const std::string& end) override {
+    for (const DamagedSst& sst : DamagedSsts(*ssts_)) {
       const bool is_inside = begin <= sst.first && (end.empty() || sst.last < end);
       if (sst.family != family || sst.is_level0 || !is_inside) continue;
       RUTILE_RETURN_IF_ERROR(DropDamaged({sst.family, sst.first, sst.last, sst.what}));
@@ -84,11 +85,12 @@ class DamagedEngine final : public ForwardingEngine {
     DamagedSnapshot(std::unique_ptr<const Snapshot> base, const DamagedEngine& engine)
         : base_(std::move(base)), engine_(engine) {}
 
-    Result<std::optional<std::string>> Get(Family family, std::string_view key) const override {
+    Result<std::optional<std::string>> Get(ColumnFamily family,
+                                           std::string_view key) const override {
       RUTILE_RETURN_IF_ERROR(engine_.CheckKey(family, key));
       return base_->Get(family, key);
     }
-    std::unique_ptr<Iterator> NewIterator(Family family, Bounds bounds) const override {
+    std::unique_ptr<Iterator> NewIterator(ColumnFamily family, Bounds bounds) const override {
       std::unique_ptr<Iterator> iterator = base_->NewIterator(family, bounds);
       if (engine_.ssts_->empty()) return iterator;
       return engine_.Guard(/*for_scans=*/true)
@@ -104,7 +106,7 @@ class DamagedEngine final : public ForwardingEngine {
     const DamagedEngine& engine_;
   };
 
-  Status CheckKey(Family family, std::string_view key) const {
+  Status CheckKey(ColumnFamily family, std::string_view key) const {
     return ssts_->empty() ? Status() : Guard(/*for_scans=*/false).CheckKey(family, key);
   }
 
@@ -123,7 +125,7 @@ class DamagedEngine final : public ForwardingEngine {
                       [this](const UnreadableRange& range) { suspects_.insert(range.what); });
   }
 
-  const std::shared_ptr<DamagedRanges> ssts_;
+  const std::shared_ptr<DamagedSsts> ssts_;
   // The names of the SSTs on which a read has failed.
   mutable std::set<std::string> suspects_;
   // Holds an SST's name once for each call of FindDamage() that has missed it.
@@ -133,7 +135,7 @@ class DamagedEngine final : public ForwardingEngine {
 }  // namespace
 
 Result<std::unique_ptr<KvEngine>> WithDamagedSsts(std::unique_ptr<KvEngine> engine,
-                                                  std::shared_ptr<DamagedRanges> damage) {
+                                                  std::shared_ptr<DamagedSsts> damage) {
   return TrackLostRanges(std::make_unique<DamagedEngine>(std::move(engine), std::move(damage)));
 }
 

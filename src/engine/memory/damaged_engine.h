@@ -11,7 +11,7 @@ namespace rutile::engine {
 
 // A damaged SST on a simulated disk.
 struct DamagedSst {
-  Family family = Family::kDefault;
+  ColumnFamily family = ColumnFamily::kDefault;
   // The SST's smallest and largest key. They may belong to different regions.
   std::string first = {};
   std::string last = {};
@@ -28,12 +28,12 @@ struct DamagedSst {
 };
 
 // The damage on a simulated disk. It outlives the process.
-using DamagedRanges = std::vector<DamagedSst>;
+using DamagedSsts = std::vector<DamagedSst>;
 
 // Wraps `engine` so that it behaves as the RocksDB engine does with the SSTs in `damage`. Reads and
 // range deletions that reach a damaged block fail. Dropping an SST loses keys in its range and
 // brings back a deleted one, and lost ranges are tracked. Not thread-safe.
 Result<std::unique_ptr<KvEngine>> WithDamagedSsts(std::unique_ptr<KvEngine> engine,
-                                                  std::shared_ptr<DamagedRanges> damage);
+                                                  std::shared_ptr<DamagedSsts> damage);
 
 }  // namespace rutile::engine

@@ -12,7 +12,7 @@ constexpr std::string_view kMagic = "RUTILKVI";
 constexpr std::uint32_t kVersion = 1;
 constexpr std::size_t kChecksumBytes = 8;
 
-void AppendFamily(std::string* out, const SortedMap& map) {
+void AppendColumnFamily(std::string* out, const SortedMap& map) {
   codec::PutVarint(out, map.size());
   for (const auto* record = map.FirstAtLeast({}); record != nullptr;
        record = map.FirstAbove(record->key)) {
@@ -27,7 +27,7 @@ std::string EncodeImage(const Contents& contents) {
   std::string out(kMagic);
   codec::PutFixed32(&out, kVersion);
   codec::PutFixed64(&out, contents.sequence);
-  for (const SortedMap& map : contents.families) AppendFamily(&out, map);
+  for (const SortedMap& map : contents.families) AppendColumnFamily(&out, map);
   codec::PutFixed64(&out, codec::Crc64(out));
   return out;
 }
@@ -40,12 +40,12 @@ Result<Contents> DecodeImage(std::string_view image) {
   const std::uint32_t version = header.Fixed32();
   if (header.ok() && version > kVersion) {
     return Status(Code::kFailedPrecondition,
-                  fmt::format("an image of version {}; this build reads up to {}: use the build "
-                              "that wrote it, or a newer one",
+                  fmt::format("the image has format version {}, but this build reads only up to "
+                              "version {}; use the build that wrote it, or a newer one",
                               version, kVersion));
   }
   if (!header.ok() || header.rest().size() < kChecksumBytes) {
-    return Status(Code::kCorruption, "the image is cut off");
+    return Status(Code::kCorruption, "the image is truncated");
   }
   const std::size_t body_bytes = image.size() - kChecksumBytes;
   if (codec::DecodeFixed64(image.data() + body_bytes) !=
@@ -61,7 +61,7 @@ Result<Contents> DecodeImage(std::string_view image) {
       map = map.Put(std::move(key), std::string(reader.Bytes()));
     }
   }
-  if (!reader.Done()) return Status(Code::kCorruption, "the image's records do not add up");
+  if (!reader.Done()) return Status(Code::kCorruption, "the image's records are malformed");
   return contents;
 }
 

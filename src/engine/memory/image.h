@@ -11,18 +11,21 @@
 
 namespace rutile::engine {
 
-// All that an engine holds at one moment. Copying is cheap.
+// The complete state of the memory engine at one point in time. Copying is cheap.
 struct Contents {
-  std::array<SortedMap, kAllFamilies.size()> families = {};
-  std::uint64_t sequence = 0;  // Of the last write in it.
+  std::array<SortedMap, kAllColumnFamilies.size()> families = {};
+  std::uint64_t sequence = 0;  // The sequence number of the last write that it includes.
 
-  SortedMap& of(Family family) { return families[static_cast<std::size_t>(family)]; }
-  const SortedMap& of(Family family) const { return families[static_cast<std::size_t>(family)]; }
+  SortedMap& of(ColumnFamily family) { return families[static_cast<std::size_t>(family)]; }
+  const SortedMap& of(ColumnFamily family) const {
+    return families[static_cast<std::size_t>(family)];
+  }
 };
 
-// The stored form of Contents; docs/formats/engine-image.md.
+// Serializes `contents` in the format of docs/formats/engine-image.md.
 std::string EncodeImage(const Contents& contents);
-// kCorruption when the bytes do not verify, kFailedPrecondition when a newer build wrote them.
+// Returns kCorruption if the image is damaged, and kFailedPrecondition if a newer version of Rutile
+// wrote it.
 Result<Contents> DecodeImage(std::string_view image);
 
 }  // namespace rutile::engine

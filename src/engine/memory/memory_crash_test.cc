@@ -1,4 +1,4 @@
-// The in-memory engine on a disk that loses power.
+// Tests the memory engine on a simulated disk that loses power.
 
 #include <gtest/gtest.h>
 
@@ -17,12 +17,12 @@ using testing::Model;
 
 WriteBatch BatchOf(const std::string& value) {
   WriteBatch batch;
-  for (const Family family : kAllFamilies) batch.Put(family, "key", value);
-  batch.Put(Family::kDefault, "key of " + value, std::string(2000, 'x'));
+  for (const ColumnFamily family : kAllColumnFamilies) batch.Put(family, "key", value);
+  batch.Put(ColumnFamily::kDefault, "key of " + value, std::string(2000, 'x'));
   return batch;
 }
 
-// Power goes during the n-th change that a flush makes to the disk, for every n there is.
+// Cuts the power during each of the disk operations of a flush in turn.
 TEST(MemoryEngineCrash, PowerCutDuringFlushLeavesTheOldImageOrTheNew) {
   const std::uint64_t first = FromEnvironment("RUTILE_SEED", 1);
   const std::uint64_t seeds = 30 * FromEnvironment("RUTILE_TEST_SCALE", 1);
@@ -58,12 +58,12 @@ TEST(MemoryEngineCrash, PowerCutDuringFlushLeavesTheOldImageOrTheNew) {
   EXPECT_TRUE(new_seen);
 }
 
-TEST(MemoryEngineCrash, FlipOfAnyBitIsFound) {
+TEST(MemoryEngineCrash, AnyFlippedBitIsDetected) {
   sim::World world(1);
   sim::SimFileSystem disk(world);
   auto engine = OpenMemoryEngine(disk, "kv").value();
   WriteBatch batch;
-  batch.Put(Family::kLock, "key", "value");
+  batch.Put(ColumnFamily::kLock, "key", "value");
   ASSERT_TRUE(engine->Write(batch).ok());
   ASSERT_TRUE(engine->Flush().ok());
   engine.reset();

@@ -7,9 +7,9 @@
 #include "base/check.h"
 #include "base/diagnostics/buggify.h"
 #include "base/mutex.h"
+#include "engine/compaction_filter.h"
 #include "engine/memory/image.h"
 #include "engine/memory/memory_sst.h"
-#include "engine/compaction_filter.h"
 
 namespace rutile::engine {
 namespace {
@@ -62,11 +62,12 @@ class MemoryIterator final : public Iterator {
 
   const SortedMap map_;
   const Bounds bounds_;
-  const SortedMap::Record* record_ = nullptr;  // In map_.
+  const SortedMap::Record* record_ = nullptr;  // Points into map_, or is null.
 };
 
-// Of who would have to pass more deleted keys than he may. None are kept here, so chance decides.
-class EndedIterator final : public Iterator {
+// An iterator that fails as if it had exceeded Bounds::max_skipped. This engine keeps no
+// tombstones, so a buggify point decides when that happens.
+class SkipLimitIterator final : public Iterator {
  public:
   bool Valid() const override { return false; }
   void Seek(std::string_view /*key*/) override {}
@@ -76,7 +77,7 @@ class EndedIterator final : public Iterator {
   std::string_view key() const override { return {}; }
   std::string_view value() const override { return {}; }
   Status status() const override {
-    return Status(Code::kDeadlineExceeded, "too many deleted keys on the way");
+    return Status(Code::kDeadlineExceeded, "the iterator skipped too many deleted keys");
   }
 };
 
@@ -86,12 +87,12 @@ class MemoryVersionCursor final : public Cursor {
 
   void Seek(std::string_view key) override {
     RUTILE_CHECK(key.size() >= kVersionBytes);
-    versions_of_ = key.substr(0, key.size() - kVersionBytes);
+    user_key_ = key.substr(0, key.size() - kVersionBytes);
     writes_.Seek(key);
   }
   bool Valid() const override {
-    return writes_.Valid() && writes_.key().size() == versions_of_.size() + kVersionBytes &&
-           writes_.key().starts_with(versions_of_);
+    return writes_.Valid() && writes_.key().size() == user_key_.size() + kVersionBytes &&
+           writes_.key().starts_with(user_key_);
   }
   void Next() override {
     RUTILE_CHECK(Valid());
@@ -109,7 +110,7 @@ class MemoryVersionCursor final : public Cursor {
 
  private:
   MemoryIterator writes_;
-  std::string versions_of_;
+  std::string user_key_;  // The key of the last Seek(), without its version suffix.
 };
 
 std::optional<std::string> ValueOf(const SortedMap& map, std::string_view key) {
@@ -117,7 +118,7 @@ std::optional<std::string> ValueOf(const SortedMap& map, std::string_view key) {
   return record == nullptr ? std::nullopt : std::optional(record->value);
 }
 
-// The sequences of the snapshots that are open.
+// Tracks the sequence numbers of the open snapshots. Thread-safe.
 class OpenSnapshots {
  public:
   void Add(std::uint64_t sequence) {
@@ -132,7 +133,7 @@ class OpenSnapshots {
     MutexLock lock(mutex_);
     return sequences_.size();
   }
-  // Of the oldest; nothing: there is none.
+  // Returns the sequence number of the oldest snapshot, or nullopt if none is open.
   std::optional<std::uint64_t> oldest() const {
     MutexLock lock(mutex_);
     return sequences_.empty() ? std::nullopt : std::optional(*sequences_.begin());
@@ -145,7 +146,7 @@ class OpenSnapshots {
 
 class MemorySnapshot final : public Snapshot {
  public:
-  // `open` has the engine's snapshots and outlives this one.
+  // `open` tracks the engine's snapshots and must outlive this one.
   MemorySnapshot(Contents contents, OpenSnapshots& open)
       : contents_(std::move(contents)), open_(open) {
     open_.Add(contents_.sequence);
@@ -154,19 +155,19 @@ class MemorySnapshot final : public Snapshot {
   MemorySnapshot(const MemorySnapshot&) = delete;
   MemorySnapshot& operator=(const MemorySnapshot&) = delete;
 
-  Result<std::optional<std::string>> Get(Family family, std::string_view key) const override {
+  Result<std::optional<std::string>> Get(ColumnFamily family, std::string_view key) const override {
     return ValueOf(contents_.of(family), key);
   }
 
-  std::unique_ptr<Iterator> NewIterator(Family family, Bounds bounds) const override {
+  std::unique_ptr<Iterator> NewIterator(ColumnFamily family, Bounds bounds) const override {
     if (bounds.max_skipped != 0 && RUTILE_BUGGIFY("buggify engine: many deleted keys")) {
-      return std::make_unique<EndedIterator>();
+      return std::make_unique<SkipLimitIterator>();
     }
     return std::make_unique<MemoryIterator>(contents_.of(family), std::move(bounds));
   }
 
   std::unique_ptr<Cursor> NewVersionCursor() const override {
-    return std::make_unique<MemoryVersionCursor>(contents_.of(Family::kWrite));
+    return std::make_unique<MemoryVersionCursor>(contents_.of(ColumnFamily::kWrite));
   }
 
  private:
@@ -174,6 +175,8 @@ class MemorySnapshot final : public Snapshot {
   OpenSnapshots& open_;
 };
 
+// Keeps two versions of the data as persistent maps: the current contents and those of the image on
+// disk. Thread-safe. See OpenMemoryEngine().
 class MemoryEngine final : public KvEngine {
  public:
   MemoryEngine(FileSystem& files, std::string directory, Contents contents)
@@ -203,38 +206,38 @@ class MemoryEngine final : public KvEngine {
   }
 
   std::unique_ptr<const Snapshot> GetSnapshot() const override {
-    return std::make_unique<MemorySnapshot>(Now(), open_snapshots_);
+    return std::make_unique<MemorySnapshot>(CurrentContents(), open_snapshots_);
   }
 
-  Result<std::optional<std::string>> Get(Family family, std::string_view key) const override {
-    return ValueOf(Now(family), key);
+  Result<std::optional<std::string>> Get(ColumnFamily family, std::string_view key) const override {
+    return ValueOf(CurrentContents(family), key);
   }
 
   Status Flush() override {
     // Held while the image is written, so that an older image never replaces a newer one. Only
     // other flushes wait for it.
     MutexLock flushing(flush_mutex_);
-    Contents now;
+    Contents current_contents;
     {
       MutexLock lock(mutex_);
       if (!failure_.ok()) return failure_;
       if (durable_.sequence == contents_.sequence) return {};
-      now = contents_;
+      current_contents = contents_;
     }
-    RUTILE_RETURN_IF_ERROR(WriteImage(now));
+    RUTILE_RETURN_IF_ERROR(WriteImage(current_contents));
     MutexLock lock(mutex_);
-    durable_ = std::move(now);
+    durable_ = std::move(current_contents);
     return {};
   }
 
-  Result<std::unique_ptr<TableWriter>> NewTable(const Table& table) override {
-    return NewMemoryTable(files_, table);
+  Result<std::unique_ptr<SstWriter>> NewSstWriter(const SstFile& sst) override {
+    return NewMemorySstWriter(files_, sst);
   }
 
-  Status Ingest(const std::vector<Table>& tables) override {
-    std::vector<SortedMap> read;
-    for (const Table& table : tables) {
-      RUTILE_ASSIGN_OR_RETURN(read.emplace_back(), ReadMemoryTable(files_, table));
+  Status Ingest(const std::vector<SstFile>& ssts) override {
+    std::vector<SortedMap> records;
+    for (const SstFile& sst : ssts) {
+      RUTILE_ASSIGN_OR_RETURN(records.emplace_back(), ReadMemorySst(files_, sst));
     }
     MutexLock flushing(flush_mutex_);
     Contents durable;
@@ -243,29 +246,31 @@ class MemoryEngine final : public KvEngine {
       if (!failure_.ok()) return failure_;
       durable = durable_;
     }
-    for (std::size_t i = 0; i < tables.size(); ++i) Add(read[i], &durable.of(tables[i].family));
+    for (std::size_t i = 0; i < ssts.size(); ++i)
+      AddRecords(records[i], &durable.of(ssts[i].family));
     RUTILE_RETURN_IF_ERROR(WriteImage(durable));
     MutexLock lock(mutex_);
     durable_ = std::move(durable);
-    for (std::size_t i = 0; i < tables.size(); ++i) Add(read[i], &contents_.of(tables[i].family));
+    for (std::size_t i = 0; i < ssts.size(); ++i)
+      AddRecords(records[i], &contents_.of(ssts[i].family));
     ++contents_.sequence;
     return {};
   }
 
-  void SetFilter(std::shared_ptr<RecordFilter> filter) override {
+  void SetCompactionFilter(std::shared_ptr<CompactionFilter> filter) override {
     MutexLock lock(mutex_);
     filter_ = std::move(filter);
   }
 
-  // There is one file, written as a whole.
-  void SetBorders(std::shared_ptr<const Borders> /*borders*/) override {}
+  // Boundaries have no effect, because all data is in one file.
+  void SetBoundaries(std::shared_ptr<const KeyBoundaries> /*boundaries*/) override {}
 
-  // Of what is in memory alone, written after the last flush, nothing is rewritten. An image that
-  // cannot be written leaves all as it was.
-  Status Compact(Family family, const Bounds& bounds) override {
+  // Filters only the records that have been flushed. If the image cannot be written, nothing
+  // changes.
+  Status Compact(ColumnFamily family, const Bounds& bounds) override {
     MutexLock flushing(flush_mutex_);
     Contents durable;
-    std::shared_ptr<RecordFilter> filter;
+    std::shared_ptr<CompactionFilter> filter;
     {
       MutexLock lock(mutex_);
       if (!failure_.ok()) return failure_;
@@ -273,16 +278,16 @@ class MemoryEngine final : public KvEngine {
       filter = filter_;
     }
     if (filter == nullptr) return {};
-    const std::uint64_t seen =
+    const std::uint64_t stable_sequence =
         std::min(durable.sequence, open_snapshots_.oldest().value_or(durable.sequence));
-    const std::unique_ptr<RecordFilter::Walk> walk = filter->Begin(family, seen);
-    if (walk == nullptr) return {};
+    const std::unique_ptr<CompactionFilter::Pass> pass = filter->BeginPass(family, stable_sequence);
+    if (pass == nullptr) return {};
     const SortedMap before = durable.of(family);
     std::vector<const SortedMap::Record*> dropped;
     for (const auto* record = before.FirstAtLeast(bounds.lower);
          record != nullptr && (bounds.upper.empty() || record->key < bounds.upper);
          record = before.FirstAbove(record->key)) {
-      if (walk->Drops(record->key, record->value)) dropped.push_back(record);
+      if (pass->ShouldDrop(record->key, record->value)) dropped.push_back(record);
     }
     if (dropped.empty()) return {};
     for (const SortedMap::Record* record : dropped) {
@@ -295,46 +300,46 @@ class MemoryEngine final : public KvEngine {
     SortedMap& map = contents_.of(family);
     for (const SortedMap::Record* record : dropped) {
       const SortedMap::Record* current = map.Find(record->key);
-      // Not what was written there since.
+      // Keep the record if it was overwritten after the last flush.
       if (current != nullptr && current->value == record->value) map = map.Delete(record->key);
     }
     return {};
   }
 
-  std::uint64_t WrittenSequence() const override { return Now().sequence; }
+  std::uint64_t WrittenSequence() const override { return CurrentContents().sequence; }
 
   std::uint64_t DurableSequence() const override {
     MutexLock lock(mutex_);
     return durable_.sequence;
   }
 
-  std::uint64_t ApproximateBytes(Family family, const Bounds& bounds) const override {
-    return Now(family).BytesBetween(bounds.lower, bounds.upper);
+  std::uint64_t ApproximateBytes(ColumnFamily family, const Bounds& bounds) const override {
+    return CurrentContents(family).BytesBetween(bounds.lower, bounds.upper);
   }
 
   std::vector<std::pair<std::string, std::uint64_t>> Statistics() const override {
-    const Contents now = Now();
-    std::vector<std::pair<std::string, std::uint64_t>> numbers = {
-        {"written_sequence", now.sequence},
+    const Contents current_contents = CurrentContents();
+    std::vector<std::pair<std::string, std::uint64_t>> statistics = {
+        {"written_sequence", current_contents.sequence},
         {"durable_sequence", DurableSequence()},
         {"open_snapshots", open_snapshots_.size()}};
-    for (const Family family : kAllFamilies) {
+    for (const ColumnFamily family : kAllColumnFamilies) {
       const std::string name(ToString(family));
-      numbers.emplace_back(name + "_keys", now.of(family).size());
-      numbers.emplace_back(name + "_bytes", now.of(family).bytes());
+      statistics.emplace_back(name + "_keys", current_contents.of(family).size());
+      statistics.emplace_back(name + "_bytes", current_contents.of(family).bytes());
     }
-    return numbers;
+    return statistics;
   }
 
  private:
-  static void Add(const SortedMap& table, SortedMap* family) {
-    for (const auto* record = table.FirstAtLeast({}); record != nullptr;
-         record = table.FirstAbove(record->key)) {
+  static void AddRecords(const SortedMap& sst, SortedMap* family) {
+    for (const auto* record = sst.FirstAtLeast({}); record != nullptr;
+         record = sst.FirstAbove(record->key)) {
       *family = family->Put(record->key, record->value);
     }
   }
 
-  // Every later write fails after an error.
+  // Replaces the image on disk. After an error, every later write fails.
   Status WriteImage(const Contents& contents) REQUIRES(flush_mutex_) {
     Status written = WriteFileAtomically(files_, directory_, kImageName, EncodeImage(contents));
     if (written.ok()) return {};
@@ -343,29 +348,30 @@ class MemoryEngine final : public KvEngine {
     return failure_;
   }
 
-  Contents Now() const {
+  Contents CurrentContents() const {
     MutexLock lock(mutex_);
     return contents_;
   }
 
-  SortedMap Now(Family family) const {
+  SortedMap CurrentContents(ColumnFamily family) const {
     MutexLock lock(mutex_);
     return contents_.of(family);
   }
 
-  // Constant after construction.
+  // These are constant after construction.
   FileSystem& files_;
   const std::string directory_;
 
   mutable OpenSnapshots open_snapshots_;
 
-  Mutex flush_mutex_;  // Taken before mutex_.
+  Mutex flush_mutex_;  // It is acquired before mutex_.
 
   mutable Mutex mutex_;
   Contents contents_ GUARDED_BY(mutex_);
-  Contents durable_ GUARDED_BY(mutex_);  // As in the image.
-  std::shared_ptr<RecordFilter> filter_ GUARDED_BY(mutex_);
-  Status failure_ GUARDED_BY(mutex_);  // The first one; every later write and flush returns it.
+  Contents durable_ GUARDED_BY(mutex_);  // The contents of the image on disk.
+  std::shared_ptr<CompactionFilter> filter_ GUARDED_BY(mutex_);
+  // The first error. Every later write and flush returns it.
+  Status failure_ GUARDED_BY(mutex_);
 };
 
 }  // namespace

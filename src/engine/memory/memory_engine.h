@@ -9,14 +9,18 @@
 
 namespace rutile::engine {
 
-// The deterministic twin of the engine on RocksDB: everything in memory, and a file in `directory`
-// (below the root of `files`, created when missing) that Flush() replaces by an image of all
-// families. Opening reads the image, so a crash goes back to the last Flush() that was OK, or that
-// failed after its image had become durable.
+// Opens the deterministic in-memory engine, which replaces RocksDB in simulations.
 //
-// Nothing is rewritten but by Compact(). A snapshot keeps what it saw even then, which RocksDB's
-// does not. It costs as much as copying four pointers; Flush() writes all the data there is.
-// `files` must outlive the engine.
+// Flush() atomically replaces one file in `directory` with an image of all column families, and
+// opening reads that image. A crash therefore goes back to the last Flush() that succeeded, or that
+// failed after its image had become durable. Flush() writes all the data, whereas a snapshot only
+// copies four pointers.
+//
+// There are no background compactions: only Compact() runs the compaction filter. Unlike in
+// RocksDB, a snapshot still sees the records that the filter drops.
+//
+// `directory` is relative to the root of `files` and is created if missing. `files` must outlive
+// the engine.
 Result<std::unique_ptr<KvEngine>> OpenMemoryEngine(FileSystem& files, std::string directory);
 
 }  // namespace rutile::engine

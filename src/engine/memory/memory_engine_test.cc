@@ -11,7 +11,7 @@
 namespace rutile::engine {
 namespace {
 
-// Files whose writing can be made to fail.
+// A file system whose Create() fails while `fails` is set.
 class FailingFiles final : public FileSystem {
  public:
   explicit FailingFiles(FileSystem& base) : base_(base) {}
@@ -50,12 +50,13 @@ class FailingFiles final : public FileSystem {
 Contents Example() {
   Contents contents;
   contents.sequence = 7;
-  contents.of(Family::kDefault) = contents.of(Family::kDefault).Put("a", "1").Put("b", "");
-  contents.of(Family::kMeta) = contents.of(Family::kMeta).Put("m", "xy");
+  contents.of(ColumnFamily::kDefault) =
+      contents.of(ColumnFamily::kDefault).Put("a", "1").Put("b", "");
+  contents.of(ColumnFamily::kMeta) = contents.of(ColumnFamily::kMeta).Put("m", "xy");
   return contents;
 }
 
-TEST(EngineImage, BytesAreThoseOfTheFormatPage) {
+TEST(EngineImage, MatchesTheDocumentedFormat) {
   const std::string image = EncodeImage(Example());
   const std::string body(
       "RUTILKVI"
@@ -91,7 +92,7 @@ TEST(EngineImage, DamageAnywhereIsFound) {
   }
 }
 
-TEST(EngineImage, NewerVersionIsNotCalledDamage) {
+TEST(EngineImage, ANewerVersionIsNotReportedAsCorruption) {
   std::string image = EncodeImage(Example());
   image[8] = 2;
   EXPECT_EQ(DecodeImage(image).status().code(), Code::kFailedPrecondition);
@@ -118,7 +119,7 @@ TEST(SortedMap, ShapeDoesNotDependOnTheOrderOfInsertion) {
   EXPECT_EQ(a, d);
 }
 
-TEST(SortedMap, OldCopiesKeepWhatTheyHad) {
+TEST(SortedMap, ModificationsDoNotAffectOldCopies) {
   const SortedMap one = SortedMap().Put("a", "1").Put("b", "2");
   const SortedMap two = one.Put("a", "3").Delete("b").Put("c", "4");
   EXPECT_EQ(one.Find("a")->value, "1");
@@ -135,7 +136,7 @@ TEST(MemoryEngine, FailedFlushStopsAllWriting) {
   FailingFiles files(base);
   const auto engine = OpenMemoryEngine(files, "kv").value();
   WriteBatch batch;
-  batch.Put(Family::kDefault, "a", "1");
+  batch.Put(ColumnFamily::kDefault, "a", "1");
   ASSERT_TRUE(engine->Write(batch).ok());
   ASSERT_TRUE(engine->Flush().ok());
   ASSERT_TRUE(engine->Write(batch).ok());
@@ -146,7 +147,7 @@ TEST(MemoryEngine, FailedFlushStopsAllWriting) {
   EXPECT_EQ(engine->Write(batch).ToString(), failed.ToString());
   EXPECT_EQ(engine->Flush().ToString(), failed.ToString());
   EXPECT_LT(engine->DurableSequence(), engine->WrittenSequence());
-  EXPECT_EQ(engine->Get(Family::kDefault, "a").value(), "1");
+  EXPECT_EQ(engine->Get(ColumnFamily::kDefault, "a").value(), "1");
 }
 
 TEST(MemoryEngine, SnapshotMustNotOutliveIt) {
@@ -161,7 +162,7 @@ TEST(MemoryEngine, SnapshotMustNotOutliveIt) {
       "a snapshot outlives its engine");
 }
 
-TEST(MemoryEngine, DamagedImageIsNamed) {
+TEST(MemoryEngine, TheErrorNamesTheDamagedImage) {
   testing::TemporaryDirectory directory;
   posix::PosixFileSystem files(directory.path());
   ASSERT_TRUE(files.CreateDirectories("kv").ok());

@@ -9,9 +9,10 @@
 
 namespace rutile::engine {
 
-// The tables of the engine in memory: images with one family in them.
-Result<std::unique_ptr<TableWriter>> NewMemoryTable(FileSystem& files, const Table& table);
-// kCorruption when the file does not verify.
-Result<SortedMap> ReadMemoryTable(FileSystem& files, const Table& table);
+// Creates an external SST for the memory engine. It is an image in which only one column family has
+// records.
+Result<std::unique_ptr<SstWriter>> NewMemorySstWriter(FileSystem& files, const SstFile& sst);
+// Reads an SST that NewMemorySstWriter() wrote. Returns kCorruption if the file is damaged.
+Result<SortedMap> ReadMemorySst(FileSystem& files, const SstFile& sst);
 
 }  // namespace rutile::engine

@@ -4,34 +4,36 @@
 
 namespace rutile::engine {
 
-// A node of the treap: keys left of it are smaller, right of it greater, and no child goes before
-// its parent.
+// A node of the treap. Keys in the left subtree are smaller, keys in the right subtree are greater,
+// and no child outranks its parent.
 struct SortedMap::Node {
   std::shared_ptr<const Record> record = {};
   std::uint64_t priority = 0;
   Link left = {};
   Link right = {};
-  // Of the subtree.
+  // These are totals for the subtree, including this node.
   std::size_t size = 0;
   std::uint64_t bytes = 0;
 
   const std::string& key() const { return record->key; }
   std::uint64_t own_bytes() const { return record->key.size() + record->value.size(); }
-  // Whether this one is the parent of the two. Ties go to the smaller key, so that the shape
-  // remains a function of the contents.
-  bool GoesBefore(const Node& other) const {
+  // Returns whether this node belongs above `other`. The smaller key wins a tie, so that the shape
+  // still depends only on the contents.
+  bool Outranks(const Node& other) const {
     return priority != other.priority ? priority > other.priority : key() < other.key();
   }
 };
 
+// The result of splitting a tree at a key.
 struct SortedMap::Halves {
-  Link below;     // Keys < the key.
-  Link at_least;  // Keys >= the key.
+  Link below;     // Holds the keys less than the split key.
+  Link at_least;  // Holds the remaining keys.
 };
 
 namespace {
 
-// FNV-1a, mixed, for its low bits alone would follow the key's last bytes too closely.
+// Returns FNV-1a with a final mixing step. Without it, the low bits would correlate with the last
+// bytes of the key.
 std::uint64_t Priority(std::string_view key) {
   std::uint64_t hash = 0xCBF29CE484222325u;
   for (const char byte : key) {
@@ -43,7 +45,7 @@ std::uint64_t Priority(std::string_view key) {
 
 }  // namespace
 
-SortedMap::Link SortedMap::Make(const Node& from, Link left, Link right) {
+SortedMap::Link SortedMap::MakeNode(const Node& from, Link left, Link right) {
   auto node = std::make_shared<Node>();
   node->record = from.record;
   node->priority = from.priority;
@@ -58,29 +60,29 @@ SortedMap::Halves SortedMap::Split(const Link& node, std::string_view key) {
   if (!node) return {};
   if (node->key() < key) {
     Halves right = Split(node->right, key);
-    return {Make(*node, node->left, std::move(right.below)), std::move(right.at_least)};
+    return {MakeNode(*node, node->left, std::move(right.below)), std::move(right.at_least)};
   }
   Halves left = Split(node->left, key);
-  return {std::move(left.below), Make(*node, std::move(left.at_least), node->right)};
+  return {std::move(left.below), MakeNode(*node, std::move(left.at_least), node->right)};
 }
 
 SortedMap::Link SortedMap::Merge(const Link& left, const Link& right) {
   if (!left) return right;
   if (!right) return left;
-  if (left->GoesBefore(*right)) return Make(*left, left->left, Merge(left->right, right));
-  return Make(*right, Merge(left, right->left), right->right);
+  if (left->Outranks(*right)) return MakeNode(*left, left->left, Merge(left->right, right));
+  return MakeNode(*right, Merge(left, right->left), right->right);
 }
 
 SortedMap::Link SortedMap::Insert(const Link& node, const Node& added) {
-  if (!node) return Make(added, nullptr, nullptr);
-  if (node->key() == added.key()) return Make(added, node->left, node->right);
-  if (added.GoesBefore(*node)) {
-    // The key cannot be further down: it would have the same priority there.
+  if (!node) return MakeNode(added, nullptr, nullptr);
+  if (node->key() == added.key()) return MakeNode(added, node->left, node->right);
+  if (added.Outranks(*node)) {
+    // The key cannot exist further down, because it would have the same priority there.
     Halves halves = Split(node, added.key());
-    return Make(added, std::move(halves.below), std::move(halves.at_least));
+    return MakeNode(added, std::move(halves.below), std::move(halves.at_least));
   }
-  if (added.key() < node->key()) return Make(*node, Insert(node->left, added), node->right);
-  return Make(*node, node->left, Insert(node->right, added));
+  if (added.key() < node->key()) return MakeNode(*node, Insert(node->left, added), node->right);
+  return MakeNode(*node, node->left, Insert(node->right, added));
 }
 
 SortedMap::Link SortedMap::Remove(const Link& node, std::string_view key) {
@@ -88,10 +90,10 @@ SortedMap::Link SortedMap::Remove(const Link& node, std::string_view key) {
   if (node->key() == key) return Merge(node->left, node->right);
   if (key < node->key()) {
     Link left = Remove(node->left, key);
-    return left == node->left ? node : Make(*node, std::move(left), node->right);
+    return left == node->left ? node : MakeNode(*node, std::move(left), node->right);
   }
   Link right = Remove(node->right, key);
-  return right == node->right ? node : Make(*node, node->left, std::move(right));
+  return right == node->right ? node : MakeNode(*node, node->left, std::move(right));
 }
 
 SortedMap SortedMap::Put(std::string key, std::string value) const {

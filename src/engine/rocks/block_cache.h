@@ -9,7 +9,7 @@ class Cache;
 
 namespace rutile::engine {
 
-// A cache of blocks whose size can change while an engine uses it. Safe from any thread.
+// A RocksDB block cache that can be resized while an engine uses it. Thread-safe.
 class BlockCache {
  public:
   explicit BlockCache(std::size_t bytes);

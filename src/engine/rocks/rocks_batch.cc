@@ -20,16 +20,17 @@ bool IsPutWithin(const Change& change, const Change& range) {
          change.key >= range.key && (range.value.empty() || change.key < range.value);
 }
 
-// Key by key: see rocks_range_tombstones.h. `earlier` are the changes of the same batch before `range`.
-Status ConvertRange(const RocksFamily& family, std::span<const Change> earlier, const Change& range,
-                    rocksdb::WriteBatch* converted) {
+// Expands `range` into point deletions; rocks_range_tombstones.h explains why. `earlier` are the
+// changes that precede `range` in the same batch.
+Status ConvertRange(const RocksColumnFamily& family, std::span<const Change> earlier,
+                    const Change& range, rocksdb::WriteBatch* converted) {
   if (!range.value.empty() && range.value <= range.key) return {};
   const rocksdb::Slice upper(range.value);
   rocksdb::ReadOptions options;
   options.total_order_seek = true;
   options.fill_cache = false;
   if (!range.value.empty()) options.iterate_upper_bound = &upper;
-  const std::unique_ptr<rocksdb::Iterator> iterator = NewWalk(family, options);
+  const std::unique_ptr<rocksdb::Iterator> iterator = NewCheckedIterator(family, options);
   rocksdb::Status status;
   for (iterator->Seek(range.key); iterator->Valid() && status.ok(); iterator->Next()) {
     status = converted->Delete(family.handle, iterator->key());
@@ -40,20 +41,20 @@ Status ConvertRange(const RocksFamily& family, std::span<const Change> earlier, 
       status = converted->Delete(family.handle, change.key);
     }
   }
-  return family.StatusOf(status);
+  return family.ToReadStatus(status);
 }
 
-// The changes in the order of keys, each key once: RocksDB finds the place of a key faster from
-// that of the one before it, and nobody sees what is overwritten in the same batch. Requires that
-// no range is deleted, for which the order counts.
-std::vector<const Change*> InKeyOrder(std::span<const Change> changes) {
+// Returns the last change of each key, sorted by key. RocksDB inserts sorted keys faster, because
+// it searches from the previous position, and a value that is overwritten in the same batch is
+// never visible. `changes` must contain no range deletion, whose effect depends on the order.
+std::vector<const Change*> SortAndDeduplicate(std::span<const Change> changes) {
   std::vector<const Change*> sorted;
   sorted.reserve(changes.size());
   for (const Change& change : changes) sorted.push_back(&change);
   std::stable_sort(sorted.begin(), sorted.end(), [](const Change* a, const Change* b) {
     return std::tie(a->family, a->key) < std::tie(b->family, b->key);
   });
-  // Of each key the last one.
+  // Keep only the last change of each key.
   const auto last = std::unique(
       sorted.rbegin(), sorted.rend(),
       [](const Change* a, const Change* b) { return a->family == b->family && a->key == b->key; });
@@ -61,12 +62,12 @@ std::vector<const Change*> InKeyOrder(std::span<const Change> changes) {
   return sorted;
 }
 
-Status ConvertInOrder(const WriteBatch& batch, const RocksFamilies& families,
+Status ConvertInOrder(const WriteBatch& batch, const RocksColumnFamilies& families,
                       rocksdb::WriteBatch* converted) {
   const std::span<const Change> changes(batch.changes());
   for (std::size_t i = 0; i < changes.size(); ++i) {
     const Change& change = changes[i];
-    const RocksFamily family = families.Of(change.family);
+    const RocksColumnFamily family = families.Of(change.family);
     rocksdb::Status status;
     switch (change.kind) {
       case WriteBatch::Kind::kPut:
@@ -84,14 +85,14 @@ Status ConvertInOrder(const WriteBatch& batch, const RocksFamilies& families,
 
 }  // namespace
 
-Status ConvertBatch(const WriteBatch& batch, const RocksFamilies& families,
+Status ConvertBatch(const WriteBatch& batch, const RocksColumnFamilies& families,
                     rocksdb::WriteBatch* converted) {
   const bool has_range = std::any_of(
       batch.changes().begin(), batch.changes().end(),
       [](const Change& change) { return change.kind == WriteBatch::Kind::kDeleteRange; });
   if (has_range) return ConvertInOrder(batch, families, converted);
-  for (const Change* change : InKeyOrder(batch.changes())) {
-    const RocksFamily family = families.Of(change->family);
+  for (const Change* change : SortAndDeduplicate(batch.changes())) {
+    const RocksColumnFamily family = families.Of(change->family);
     const rocksdb::Status status = change->kind == WriteBatch::Kind::kPut
                                        ? converted->Put(family.handle, change->key, change->value)
                                        : converted->Delete(family.handle, change->key);

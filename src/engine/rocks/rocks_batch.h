@@ -10,9 +10,9 @@ class WriteBatch;
 
 namespace rutile::engine {
 
-// Appends `batch` to `converted`, in order. Reads the database for a DeleteRange, which therefore
-// must not run beside another thread's writes into its range.
-Status ConvertBatch(const WriteBatch& batch, const RocksFamilies& families,
+// Appends the changes of `batch` to `converted`, with the same overall effect. A DeleteRange is
+// expanded by reading the database, so no other thread may write to that range concurrently.
+Status ConvertBatch(const WriteBatch& batch, const RocksColumnFamilies& families,
                     rocksdb::WriteBatch* converted);
 
 }  // namespace rutile::engine

@@ -14,21 +14,23 @@ class SstPartitionerFactory;
 
 namespace rutile::engine {
 
-// Where compactions find the engine's borders. Any thread.
-class RocksBorders {
+// Holds the engine's current KeyBoundaries for its compactions. They can be replaced while
+// compactions run. Thread-safe.
+class RocksBoundaries {
  public:
-  void Set(std::shared_ptr<const Borders> borders);
-  // None before Set().
+  void Set(std::shared_ptr<const KeyBoundaries> boundaries);
+  // See KeyBoundaries::Between(). Returns no keys before Set() is called.
   std::vector<std::string> Between(std::string_view first, std::string_view last) const;
 
  private:
   mutable Mutex mutex_;
-  std::shared_ptr<const Borders> borders_ GUARDED_BY(mutex_);
+  std::shared_ptr<const KeyBoundaries> boundaries_ GUARDED_BY(mutex_);
 };
 
-// Ends the files that a compaction writes at borders. RocksDB puts an ingested file above all whose
-// keys reach from one side of it to the other, and then has to rewrite it.
-std::shared_ptr<rocksdb::SstPartitionerFactory> NewRocksPartitioners(
-    std::shared_ptr<const RocksBorders> borders);
+// Returns a factory of partitioners that split the output of a compaction at the boundaries.
+// Without them, an SST could span the key range of a file that is ingested later. RocksDB would
+// place the ingested file above that SST, and then have to rewrite it.
+std::shared_ptr<rocksdb::SstPartitionerFactory> NewRocksPartitionerFactory(
+    std::shared_ptr<const RocksBoundaries> boundaries);
 
 }  // namespace rutile::engine

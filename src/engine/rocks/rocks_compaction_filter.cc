@@ -8,68 +8,69 @@
 namespace rutile::engine {
 namespace {
 
-// One thread's, for one compaction.
-class OneCompaction final : public rocksdb::CompactionFilter {
+// Adapts a filter pass to RocksDB's interface. It serves one compaction on one thread.
+class PassAdapter final : public rocksdb::CompactionFilter {
  public:
-  explicit OneCompaction(std::unique_ptr<RecordFilter::Walk> walk) : walk_(std::move(walk)) {}
+  explicit PassAdapter(std::unique_ptr<engine::CompactionFilter::Pass> pass)
+      : pass_(std::move(pass)) {}
 
-  // What is dropped leaves a deletion with its own sequence for as long as lower levels may have
-  // something of the key: nothing older comes back, nothing newer is hidden. Snapshots are not
-  // looked at, which is why the walk knows how old they are.
+  // RocksDB replaces a dropped record with a tombstone that has the same sequence number, and keeps
+  // that while lower levels may contain the key. So no older value reappears and no newer one is
+  // hidden. RocksDB ignores snapshots here, which is why the pass is given the stable sequence.
   bool Filter(int /*level*/, const rocksdb::Slice& key, const rocksdb::Slice& value,
               std::string* /*new_value*/, bool* /*value_changed*/) const override {
-    return walk_->Drops({key.data(), key.size()}, {value.data(), value.size()});
+    return pass_->ShouldDrop({key.data(), key.size()}, {value.data(), value.size()});
   }
   const char* Name() const override { return "rutile.records"; }
 
  private:
-  const std::unique_ptr<RecordFilter::Walk> walk_;
+  const std::unique_ptr<engine::CompactionFilter::Pass> pass_;
 };
 
 class Factory final : public rocksdb::CompactionFilterFactory {
  public:
-  Factory(Family family, std::shared_ptr<const RocksFilterSlot> slot)
+  Factory(ColumnFamily family, std::shared_ptr<const RocksFilterSlot> slot)
       : family_(family), slot_(std::move(slot)) {}
 
   std::unique_ptr<rocksdb::CompactionFilter> CreateCompactionFilter(
       const rocksdb::CompactionFilter::Context& /*context*/) override {
-    std::unique_ptr<RecordFilter::Walk> walk = slot_->Begin(family_);
-    if (walk == nullptr) return nullptr;
-    return std::make_unique<OneCompaction>(std::move(walk));
+    std::unique_ptr<CompactionFilter::Pass> pass = slot_->BeginPass(family_);
+    if (pass == nullptr) return nullptr;
+    return std::make_unique<PassAdapter>(std::move(pass));
   }
   const char* Name() const override { return "rutile.records"; }
 
  private:
-  const Family family_;
+  const ColumnFamily family_;
   const std::shared_ptr<const RocksFilterSlot> slot_;
 };
 
 }  // namespace
 
-void RocksFilterSlot::Open(std::function<std::uint64_t()> seen) {
+void RocksFilterSlot::Enable(std::function<std::uint64_t()> stable_sequence) {
   MutexLock lock(mutex_);
-  seen_ = std::move(seen);
+  stable_sequence_ = std::move(stable_sequence);
 }
 
-void RocksFilterSlot::Set(std::shared_ptr<RecordFilter> filter) {
+void RocksFilterSlot::Set(std::shared_ptr<CompactionFilter> filter) {
   MutexLock lock(mutex_);
   filter_ = std::move(filter);
 }
 
-std::unique_ptr<RecordFilter::Walk> RocksFilterSlot::Begin(Family family) const {
-  std::function<std::uint64_t()> seen;
-  std::shared_ptr<RecordFilter> filter;
+std::unique_ptr<CompactionFilter::Pass> RocksFilterSlot::BeginPass(ColumnFamily family) const {
+  std::function<std::uint64_t()> stable_sequence;
+  std::shared_ptr<CompactionFilter> filter;
   {
     MutexLock lock(mutex_);
-    seen = seen_;
+    stable_sequence = stable_sequence_;
     filter = filter_;
   }
-  if (seen == nullptr || filter == nullptr) return nullptr;
-  return filter->Begin(family, seen());
+  if (stable_sequence == nullptr || filter == nullptr) return nullptr;
+  return filter->BeginPass(family, stable_sequence());
 }
 
 std::shared_ptr<rocksdb::CompactionFilterFactory> NewRocksFilterFactory(
-    Family family, std::shared_ptr<const RocksFilterSlot> slot) {
+    ColumnFamily family, std::shared_ptr<const RocksFilterSlot> slot) {
   return std::make_shared<Factory>(family, std::move(slot));
 }
 

@@ -5,8 +5,8 @@
 #include <memory>
 
 #include "base/mutex.h"
-#include "engine/kv_engine.h"
 #include "engine/compaction_filter.h"
+#include "engine/kv_engine.h"
 
 namespace rocksdb {
 class CompactionFilterFactory;
@@ -14,23 +14,25 @@ class CompactionFilterFactory;
 
 namespace rutile::engine {
 
-// Where the families' compactions find the engine's filter, which comes and goes. Any thread.
+// Holds the engine's current CompactionFilter, which can be set and removed while compactions run.
+// All column families share it. Thread-safe.
 class RocksFilterSlot {
  public:
-  // `seen`: see RecordFilter::Begin. Before there is one no filter is asked.
-  void Open(std::function<std::uint64_t()> seen);
-  void Set(std::shared_ptr<RecordFilter> filter);
-  // Null: all records stay.
-  std::unique_ptr<RecordFilter::Walk> Begin(Family family) const;
+  // Sets the function that supplies the argument of CompactionFilter::BeginPass(). No filter is
+  // consulted before this call.
+  void Enable(std::function<std::uint64_t()> stable_sequence);
+  void Set(std::shared_ptr<CompactionFilter> filter);
+  // Starts filtering one compaction, or returns null if all records are kept.
+  std::unique_ptr<CompactionFilter::Pass> BeginPass(ColumnFamily family) const;
 
  private:
   mutable Mutex mutex_;
-  std::function<std::uint64_t()> seen_ GUARDED_BY(mutex_);
-  std::shared_ptr<RecordFilter> filter_ GUARDED_BY(mutex_);
+  std::function<std::uint64_t()> stable_sequence_ GUARDED_BY(mutex_);
+  std::shared_ptr<CompactionFilter> filter_ GUARDED_BY(mutex_);
 };
 
-// Of the compactions of one family.
+// Returns the factory that RocksDB calls for each compaction of `family`.
 std::shared_ptr<rocksdb::CompactionFilterFactory> NewRocksFilterFactory(
-    Family family, std::shared_ptr<const RocksFilterSlot> slot);
+    ColumnFamily family, std::shared_ptr<const RocksFilterSlot> slot);
 
 }  // namespace rutile::engine

@@ -9,11 +9,12 @@
 namespace rutile::engine {
 namespace {
 
+// Encrypts and decrypts one file with a stream cipher.
 class CipherStream final : public rocksdb::BlockAccessCipherStream {
  public:
   explicit CipherStream(crypto::FileCipher cipher) : cipher_(std::move(cipher)) {}
 
-  // RocksDB counts from the beginning of the header.
+  // RocksDB's offsets include the file's encryption header.
   rocksdb::Status Encrypt(std::uint64_t offset, char* data, std::size_t size) override {
     cipher_.ApplyStream(offset - crypto::Keyring::kHeaderBytes, {data, size});
     return {};
@@ -23,7 +24,7 @@ class CipherStream final : public rocksdb::BlockAccessCipherStream {
   }
 
  private:
-  // What the two above would use if they went block by block.
+  // The interface requires these block-wise methods, but Encrypt() and Decrypt() do not use them.
   std::size_t BlockSize() override { return 1; }
   void AllocateScratch(std::string& /*scratch*/) override {}
   rocksdb::Status EncryptBlock(std::uint64_t block, char* data, char* /*scratch*/) override {
@@ -36,6 +37,7 @@ class CipherStream final : public rocksdb::BlockAccessCipherStream {
   const crypto::FileCipher cipher_;
 };
 
+// Creates the encryption header of each new file, and finds the cipher of an existing one.
 class KeyringProvider final : public rocksdb::EncryptionProvider {
  public:
   explicit KeyringProvider(const crypto::Keyring& keyring) : keyring_(keyring) {}
@@ -56,7 +58,7 @@ class KeyringProvider final : public rocksdb::EncryptionProvider {
       std::unique_ptr<rocksdb::BlockAccessCipherStream>* result) override {
     auto cipher = keyring_.CipherOf(prefix.ToStringView());
     if (!cipher.ok()) return rocksdb::Status::Corruption(path, cipher.status().message());
-    // Without a header the file was never synced, or is damaged: its checksums tell which.
+    // A file without a header was never synced or is damaged. RocksDB's checksums detect which.
     if (!cipher.value()) cipher = keyring_.CipherOf(keyring_.NewHeader());
     *result = std::make_unique<CipherStream>(*std::move(cipher).value());
     return {};

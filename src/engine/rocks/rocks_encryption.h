@@ -10,8 +10,8 @@ class Env;
 
 namespace rutile::engine {
 
-// For RocksOptions::env: the process's files, each encrypted as one that is written once.
-// `keyring` outlives it.
+// Returns an Env for RocksOptions::env that encrypts the files of the default file system. Each
+// file can be written only once. `keyring` must outlive the Env.
 std::shared_ptr<rocksdb::Env> NewEncryptedRocksEnv(const crypto::Keyring& keyring);
 
 }  // namespace rutile::engine

@@ -31,17 +31,17 @@ namespace {
 
 // Runs `read`. If it meets a damaged meta SST, restores that from its copy and runs it again.
 template <class Read>
-auto WithMetaRepair(const RocksFamilies& families, Family family, Read read) {
+auto WithMetaRepair(const RocksColumnFamilies& families, ColumnFamily family, Read read) {
   auto result = read();
-  if (result.ok() || family != Family::kMeta) return result;
+  if (result.ok() || family != ColumnFamily::kMeta) return result;
   families.meta_copies.RestoreAll();
   return read();
 }
 
 class RocksSnapshot final : public Snapshot {
  public:
-  // `families` and `open`, which counts the engine's snapshots, are the engine's.
-  RocksSnapshot(const RocksFamilies& families, std::atomic<std::uint64_t>& open)
+  // `families` and `open`, the count of open snapshots, belong to the engine.
+  RocksSnapshot(const RocksColumnFamilies& families, std::atomic<std::uint64_t>& open)
       : families_(families), open_(open), snapshot_(families.db.GetSnapshot()) {
     open_.fetch_add(1, std::memory_order_relaxed);
   }
@@ -52,42 +52,45 @@ class RocksSnapshot final : public Snapshot {
   RocksSnapshot(const RocksSnapshot&) = delete;
   RocksSnapshot& operator=(const RocksSnapshot&) = delete;
 
-  Result<std::optional<std::string>> Get(Family family, std::string_view key) const override {
+  Result<std::optional<std::string>> Get(ColumnFamily family, std::string_view key) const override {
     return WithMetaRepair(families_, family,
                           [&] { return GetFromRocks(families_.Of(family), snapshot_, key); });
   }
 
-  std::unique_ptr<Iterator> NewIterator(Family family, Bounds bounds) const override {
+  std::unique_ptr<Iterator> NewIterator(ColumnFamily family, Bounds bounds) const override {
     return NewRocksIterator(families_.Of(family), snapshot_, std::move(bounds));
   }
 
   std::unique_ptr<Cursor> NewVersionCursor() const override {
-    return NewRocksVersionCursor(families_.Of(Family::kWrite), snapshot_);
+    return NewRocksVersionCursor(families_.Of(ColumnFamily::kWrite), snapshot_);
   }
 
  private:
-  const RocksFamilies& families_;
+  const RocksColumnFamilies& families_;
   std::atomic<std::uint64_t>& open_;
   const rocksdb::Snapshot* const snapshot_;
 };
 
-using Numbers = std::vector<std::pair<std::string, std::uint64_t>>;
+using NamedValues = std::vector<std::pair<std::string, std::uint64_t>>;
 
+// Implements KvEngine on a RocksDB database. Its helpers track durability and errors (RocksHealth),
+// handle a full disk (RocksSpace) and find damaged SSTs (RocksScrubber). See KvEngine for the
+// threading rules.
 class RocksEngine final : public KvEngine {
  public:
-  // `env` is made from `base_env`, which outlives the engine.
+  // `env` wraps `base_env`, which must outlive the engine.
   RocksEngine(std::string directory, rocksdb::Env& base_env, std::unique_ptr<rocksdb::Env> env,
               std::unique_ptr<rocksdb::DB> db, const RocksHandles& handles,
               std::shared_ptr<RocksHealth> health, std::shared_ptr<RocksSuspects> suspects,
               std::shared_ptr<RocksSpace> space, std::shared_ptr<RocksFilterSlot> filter,
-              std::shared_ptr<RocksBorders> borders,
+              std::shared_ptr<RocksBoundaries> boundaries,
               std::shared_ptr<const RocksMetaCopies> meta_copies,
               std::shared_ptr<RocksSstDropper> dropper)
       : health_(std::move(health)),
         suspects_(std::move(suspects)),
         space_(std::move(space)),
         filter_(std::move(filter)),
-        borders_(std::move(borders)),
+        boundaries_(std::move(boundaries)),
         meta_copies_(std::move(meta_copies)),
         dropper_(std::move(dropper)),
         base_env_(base_env),
@@ -99,24 +102,24 @@ class RocksEngine final : public KvEngine {
                   .suspects = *suspects_,
                   .meta_copies = *meta_copies_},
         scrub_(families_, *dropper_),
-        old_ranges_(std::in_place, families_) {
-    // Without a log, what was found on disk is all there is.
+        range_tombstone_remover_(std::in_place, families_) {
+    // There is no WAL to replay, so everything that the database contains is durable.
     health_->RaiseDurable(db_->GetLatestSequenceNumber());
-    filter_->Open([this] { return SeenByAll(); });
+    filter_->Enable([this] { return StableSequence(); });
     scrub_.VerifyMeta();
   }
 
   ~RocksEngine() override {
     RUTILE_CHECK(open_snapshots_ == 0, "a snapshot outlives its engine");
-    space_->EndWaiting();
+    space_->DisableWaiting();
     rocksdb::CancelAllBackgroundWork(db_.get(), /*wait=*/true);
-    old_ranges_.reset();
+    range_tombstone_remover_.reset();
     for (rocksdb::ColumnFamilyHandle* handle : families_.handles) {
-      // Fails only for a handle of another database.
+      // This fails only for a handle of another database.
       const rocksdb::Status destroyed = db_->DestroyColumnFamilyHandle(handle);
       RUTILE_CHECK(destroyed.ok(), destroyed.ToString());
     }
-    // Files were only read since the last flush or are not needed: an error here loses nothing.
+    // An error here loses nothing: since the last flush, files were only read or are not needed.
     db_->Close().PermitUncheckedError();
   }
 
@@ -126,13 +129,13 @@ class RocksEngine final : public KvEngine {
   Status Write(const WriteBatch& batch) override {
     RUTILE_RETURN_IF_ERROR(health_->Check());
     if (batch.empty()) return {};
-    // What RocksDB adds to each change: kind, family and two lengths.
+    // RocksDB adds a type, a column family id and two lengths to each change.
     constexpr std::size_t kRecordBytes = 12;
     rocksdb::WriteBatch converted(batch.size_bytes() + kRecordBytes * (batch.changes().size() + 1));
-    // What fails here is a read, and nothing is written yet.
+    // An error here is a read error. Nothing has been written yet, so the engine stays usable.
     RUTILE_RETURN_IF_ERROR(ConvertBatch(batch, families_, &converted));
     if (converted.Count() == 0) return {};
-    StopCounting();
+    DisablePerfCounters();
     rocksdb::WriteOptions options;
     options.disableWAL = true;
     Status status = FromRocks(db_->Write(options, &converted), families_.directory);
@@ -143,7 +146,7 @@ class RocksEngine final : public KvEngine {
     return std::make_unique<RocksSnapshot>(families_, open_snapshots_);
   }
 
-  Result<std::optional<std::string>> Get(Family family, std::string_view key) const override {
+  Result<std::optional<std::string>> Get(ColumnFamily family, std::string_view key) const override {
     return WithMetaRepair(families_, family,
                           [&] { return GetFromRocks(Of(family), nullptr, key); });
   }
@@ -154,26 +157,27 @@ class RocksEngine final : public KvEngine {
     if (DurableSequence() >= written) return {};
     rocksdb::FlushOptions options;
     options.wait = true;
-    options.allow_write_stall = true;  // The caller wants it now.
+    options.allow_write_stall = true;  // Do not delay the flush to avoid a write stall.
     const rocksdb::Status flushed =
         db_->Flush(options, {families_.handles.begin(), families_.handles.end()});
     if (!flushed.ok()) return health_->Fail(FromRocks(flushed, families_.directory));
-    // The listener has said so already, unless the last of the writes left nothing to store.
+    // The listener has already recorded this, unless the last writes left nothing to store.
     health_->RaiseDurable(written);
     return {};
   }
 
   void StartFlush() override {
-    // While one is under way, another would only make writes wait.
-    std::uint64_t sealed = 0;
+    // While a flush is in progress, another one would only stall writes.
+    std::uint64_t immutable_memtables = 0;
     for (rocksdb::ColumnFamilyHandle* handle : families_.handles) {
-      sealed += Number(handle, rocksdb::DB::Properties::kNumImmutableMemTable);
+      immutable_memtables +=
+          GetIntPropertyOrZero(handle, rocksdb::DB::Properties::kNumImmutableMemTable);
     }
-    if (sealed > 0 || DurableSequence() >= WrittenSequence()) return;
+    if (immutable_memtables > 0 || DurableSequence() >= WrittenSequence()) return;
     rocksdb::FlushOptions options;
     options.wait = false;
     options.allow_write_stall = true;
-    // The listener hears of what fails.
+    // The listener records a failure.
     db_->Flush(options, {families_.handles.begin(), families_.handles.end()})
         .PermitUncheckedError();
   }
@@ -182,27 +186,30 @@ class RocksEngine final : public KvEngine {
 
   std::uint64_t DurableSequence() const override { return health_->durable(); }
 
-  Result<std::unique_ptr<TableWriter>> NewTable(const Table& table) override {
-    return NewRocksTable(Of(table.family), base_env_, table.path);
+  Result<std::unique_ptr<SstWriter>> NewSstWriter(const SstFile& sst) override {
+    return NewRocksSstWriter(Of(sst.family), base_env_, sst.path);
   }
 
-  Status Ingest(const std::vector<Table>& tables) override {
+  Status Ingest(const std::vector<SstFile>& ssts) override {
     RUTILE_RETURN_IF_ERROR(health_->Check());
-    return IngestIntoRocks(families_, tables);
+    return IngestIntoRocks(families_, ssts);
   }
 
-  void SetFilter(std::shared_ptr<RecordFilter> filter) override { filter_->Set(std::move(filter)); }
-
-  void SetBorders(std::shared_ptr<const Borders> borders) override {
-    borders_->Set(std::move(borders));
+  void SetCompactionFilter(std::shared_ptr<CompactionFilter> filter) override {
+    filter_->Set(std::move(filter));
   }
 
-  // Nobody may write meanwhile: versions before 8.1 leave what comes to an empty family out of the
-  // flush with which this begins, and count it as durable.
-  Status Compact(Family family, const Bounds& bounds) override {
+  void SetBoundaries(std::shared_ptr<const KeyBoundaries> boundaries) override {
+    boundaries_->Set(std::move(boundaries));
+  }
+
+  // No writes may run concurrently. A manual compaction begins with a flush, and RocksDB before 8.1
+  // leaves concurrent writes to an empty column family out of that flush but counts them as
+  // durable.
+  Status Compact(ColumnFamily family, const Bounds& bounds) override {
     RUTILE_RETURN_IF_ERROR(health_->Check());
     rocksdb::CompactRangeOptions options;
-    // Also what no compaction would touch, being as low as it gets.
+    // Include the bottommost level, which would otherwise not be rewritten.
     options.bottommost_level_compaction = rocksdb::BottommostLevelCompaction::kForce;
     options.exclusive_manual_compaction = false;
     const rocksdb::Slice lower(bounds.lower);
@@ -219,23 +226,23 @@ class RocksEngine final : public KvEngine {
     return scrub_.Drop(sst);
   }
 
-  Status Discard(Family family, const std::string& begin, const std::string& end) override {
+  Status Discard(ColumnFamily family, const std::string& begin, const std::string& end) override {
     RUTILE_RETURN_IF_ERROR(DropFiles(family, begin, end));
     return WithMetaRepair(families_, family, [&] { return KvEngine::Discard(family, begin, end); });
   }
 
-  Status DropFiles(Family family, const std::string& begin, const std::string& end) override {
+  Status DropFiles(ColumnFamily family, const std::string& begin, const std::string& end) override {
     RUTILE_RETURN_IF_ERROR(health_->Check());
-    return DropTables(Of(family), begin, end);
+    return DropSstsInRange(Of(family), begin, end);
   }
 
   bool HasSnapshotBefore(std::uint64_t sequence) const override {
-    const std::uint64_t oldest =
-        Number(families_.handles.front(), rocksdb::DB::Properties::kOldestSnapshotSequence);
+    const std::uint64_t oldest = GetIntPropertyOrZero(
+        families_.handles.front(), rocksdb::DB::Properties::kOldestSnapshotSequence);
     return oldest != 0 && oldest < sequence;
   }
 
-  std::uint64_t ApproximateBytes(Family family, const Bounds& bounds) const override {
+  std::uint64_t ApproximateBytes(ColumnFamily family, const Bounds& bounds) const override {
     std::string upper = bounds.upper;
     if (upper.empty()) {
       Result<std::optional<std::string>> last = LastKeyInRocks(Of(family));
@@ -253,88 +260,95 @@ class RocksEngine final : public KvEngine {
     return status.ok() ? bytes : 0;
   }
 
-  Numbers Statistics() const override {
+  NamedValues Statistics() const override {
     using P = rocksdb::DB::Properties;
-    Numbers numbers = {{"written_sequence", WrittenSequence()},
-                       {"durable_sequence", DurableSequence()},
-                       {"open_snapshots", open_snapshots_.load(std::memory_order_relaxed)},
-                       {"scrub_passes", scrub_.passes()},
-                       {"failed", health_->Check().ok() ? 0u : 1u},
-                       {"may_have_range_deletions", families_.may_have_ranges ? 1u : 0u}};
-    const auto of_all = [&](const char* name, const std::string& property) {
+    NamedValues statistics = {
+        {"written_sequence", WrittenSequence()},
+        {"durable_sequence", DurableSequence()},
+        {"open_snapshots", open_snapshots_.load(std::memory_order_relaxed)},
+        {"scrub_passes", scrub_.passes()},
+        {"failed", health_->Check().ok() ? 0u : 1u},
+        {"may_have_range_deletions", families_.may_have_range_tombstones ? 1u : 0u}};
+    const auto add_sum_over_cfs = [&](const char* name, const std::string& property) {
       std::uint64_t sum = 0;
-      for (rocksdb::ColumnFamilyHandle* handle : families_.handles) sum += Number(handle, property);
-      numbers.emplace_back(name, sum);
+      for (rocksdb::ColumnFamilyHandle* handle : families_.handles)
+        sum += GetIntPropertyOrZero(handle, property);
+      statistics.emplace_back(name, sum);
     };
-    of_all("memtable_bytes", P::kCurSizeAllMemTables);
-    of_all("immutable_memtables", P::kNumImmutableMemTable);
-    of_all("pending_compaction_bytes", P::kEstimatePendingCompactionBytes);
-    of_all("table_reader_bytes", P::kEstimateTableReadersMem);
-    of_all("table_file_bytes", P::kTotalSstFilesSize);
-    const auto of_one = [&](const char* name, const std::string& property) {
-      numbers.emplace_back(name, Number(families_.handles.front(), property));
+    add_sum_over_cfs("memtable_bytes", P::kCurSizeAllMemTables);
+    add_sum_over_cfs("immutable_memtables", P::kNumImmutableMemTable);
+    add_sum_over_cfs("pending_compaction_bytes", P::kEstimatePendingCompactionBytes);
+    add_sum_over_cfs("table_reader_bytes", P::kEstimateTableReadersMem);
+    add_sum_over_cfs("table_file_bytes", P::kTotalSstFilesSize);
+    const auto add_db_wide = [&](const char* name, const std::string& property) {
+      statistics.emplace_back(name, GetIntPropertyOrZero(families_.handles.front(), property));
     };
-    of_one("block_cache_bytes", P::kBlockCacheUsage);
-    of_one("block_cache_pinned_bytes", P::kBlockCachePinnedUsage);
-    of_one("block_cache_capacity_bytes", P::kBlockCacheCapacity);
-    of_one("running_flushes", P::kNumRunningFlushes);
-    of_one("running_compactions", P::kNumRunningCompactions);
-    of_one("writes_stopped", P::kIsWriteStopped);
-    of_one("delayed_write_bytes_per_second", P::kActualDelayedWriteRate);
-    AppendFamilies(&numbers);
-    return numbers;
+    add_db_wide("block_cache_bytes", P::kBlockCacheUsage);
+    add_db_wide("block_cache_pinned_bytes", P::kBlockCachePinnedUsage);
+    add_db_wide("block_cache_capacity_bytes", P::kBlockCacheCapacity);
+    add_db_wide("running_flushes", P::kNumRunningFlushes);
+    add_db_wide("running_compactions", P::kNumRunningCompactions);
+    add_db_wide("writes_stopped", P::kIsWriteStopped);
+    add_db_wide("delayed_write_bytes_per_second", P::kActualDelayedWriteRate);
+    AppendColumnFamilyStatistics(&statistics);
+    return statistics;
   }
 
  private:
-  RocksFamily Of(Family family) const { return families_.Of(family); }
+  RocksColumnFamily Of(ColumnFamily family) const { return families_.Of(family); }
 
-  std::uint64_t Number(rocksdb::ColumnFamilyHandle* handle, const std::string& property) const {
+  std::uint64_t GetIntPropertyOrZero(rocksdb::ColumnFamilyHandle* handle,
+                                     const std::string& property) const {
     std::uint64_t number = 0;
     return db_->GetIntProperty(handle, property, &number) ? number : 0;
   }
 
-  // Up to where all is durable, and seen by every snapshot. In this order: a snapshot that is taken
-  // in between is of what was durable before it.
-  std::uint64_t SeenByAll() const {
+  // Returns the highest sequence number that is durable and visible to every snapshot. The order of
+  // the two reads matters: a snapshot that is taken between them includes everything that was
+  // durable at the first read.
+  std::uint64_t StableSequence() const {
     const std::uint64_t durable = DurableSequence();
-    const std::uint64_t oldest =
-        Number(families_.handles.front(), rocksdb::DB::Properties::kOldestSnapshotSequence);
+    const std::uint64_t oldest = GetIntPropertyOrZero(
+        families_.handles.front(), rocksdb::DB::Properties::kOldestSnapshotSequence);
     return oldest == 0 ? durable : std::min(durable, oldest);
   }
 
-  void AppendFamilies(Numbers* numbers) const {
+  void AppendColumnFamilyStatistics(NamedValues* statistics) const {
     using P = rocksdb::DB::Properties;
-    for (const Family family : kAllFamilies) {
+    for (const ColumnFamily family : kAllColumnFamilies) {
       const std::string name(ToString(family));
       rocksdb::ColumnFamilyHandle* handle = Of(family).handle;
-      numbers->emplace_back(name + "_keys_estimate", Number(handle, P::kEstimateNumKeys));
+      statistics->emplace_back(name + "_keys_estimate",
+                               GetIntPropertyOrZero(handle, P::kEstimateNumKeys));
       for (int level = 0; level < db_->NumberLevels(handle); ++level) {
         const std::string number = std::to_string(level);
         std::string files;
         if (!db_->GetProperty(handle, P::kNumFilesAtLevelPrefix + number, &files)) continue;
         std::string level_name = name;
         level_name.append("_level").append(number).append("_files");
-        numbers->emplace_back(std::move(level_name), std::stoull(files));
+        statistics->emplace_back(std::move(level_name), std::stoull(files));
       }
     }
   }
 
-  // Constant after construction.
-  const std::shared_ptr<RocksHealth> health_;      // Shared with the listener, which RocksDB owns.
-  const std::shared_ptr<RocksSuspects> suspects_;  // Likewise.
+  // These are constant after construction. RocksDB's listener shares the first three, and the
+  // column family options share the filter and the boundaries.
+  const std::shared_ptr<RocksHealth> health_;
+  const std::shared_ptr<RocksSuspects> suspects_;
   const std::shared_ptr<RocksSpace> space_;
-  const std::shared_ptr<RocksFilterSlot> filter_;  // Shared with the families' options.
-  const std::shared_ptr<RocksBorders> borders_;    // Likewise.
+  const std::shared_ptr<RocksFilterSlot> filter_;
+  const std::shared_ptr<RocksBoundaries> boundaries_;
   const std::shared_ptr<const RocksMetaCopies> meta_copies_;
   const std::shared_ptr<RocksSstDropper> dropper_;
   rocksdb::Env& base_env_;
-  const std::unique_ptr<rocksdb::Env> env_;  // Outlives db_.
+  const std::unique_ptr<rocksdb::Env> env_;  // It must outlive db_.
   const std::unique_ptr<rocksdb::DB> db_;
-  RocksFamilies families_;
-  RocksScrub scrub_;
-  std::optional<OldRangesRemover> old_ranges_;  // Ends before all of these.
+  RocksColumnFamilies families_;
+  RocksScrubber scrub_;
+  // It is stopped before the members above are destroyed.
+  std::optional<RangeTombstoneRemover> range_tombstone_remover_;
 
-  // A count for checks and for people: it orders nothing.
+  // This count is used only for checks and statistics, so relaxed ordering is enough.
   mutable std::atomic<std::uint64_t> open_snapshots_ = 0;
 };
 
@@ -349,10 +363,11 @@ Result<std::unique_ptr<KvEngine>> OpenRocksEngine(const RocksOptions& options) {
     const rocksdb::Status status =
         rocksdb::GetOptionsFromString({}, settings, options.overrides, &settings);
     if (!status.ok()) {
-      return Status(Code::kInvalidArgument, "settings of RocksDB: " + status.ToString());
+      return Status(Code::kInvalidArgument, "invalid RocksDB options: " + status.ToString());
     }
   }
-  const auto space = std::make_shared<RocksSpace>(options.kept_free_bytes, options.hurry);
+  const auto space =
+      std::make_shared<RocksSpace>(options.reserved_free_bytes, options.fail_on_no_space);
   rocksdb::Env& base_env = *settings.env;
   std::unique_ptr<rocksdb::Env> env =
       rocksdb::NewCompositeEnv(NewSpaceFileSystem(settings.env->GetFileSystem(), space));
@@ -365,23 +380,25 @@ Result<std::unique_ptr<KvEngine>> OpenRocksEngine(const RocksOptions& options) {
                                                 *env->GetFileSystem(), options.directory));
 
   std::vector<rocksdb::ColumnFamilyDescriptor> families;
-  families.reserve(kAllFamilies.size());
+  families.reserve(kAllColumnFamilies.size());
   const auto filter = std::make_shared<RocksFilterSlot>();
-  const auto borders = std::make_shared<RocksBorders>();
-  for (const Family family : kAllFamilies) {
-    rocksdb::ColumnFamilyOptions of_family(settings);
-    ConfigureFamily(family, &of_family);
-    of_family.compaction_filter_factory = NewRocksFilterFactory(family, filter);
-    if (family != Family::kMeta) of_family.sst_partitioner_factory = NewRocksPartitioners(borders);
-    families.emplace_back(std::string(ToString(family)), of_family);
+  const auto boundaries = std::make_shared<RocksBoundaries>();
+  for (const ColumnFamily family : kAllColumnFamilies) {
+    rocksdb::ColumnFamilyOptions cf_options(settings);
+    ConfigureColumnFamily(family, &cf_options);
+    cf_options.compaction_filter_factory = NewRocksFilterFactory(family, filter);
+    if (family != ColumnFamily::kMeta)
+      cf_options.sst_partitioner_factory = NewRocksPartitionerFactory(boundaries);
+    families.emplace_back(std::string(ToString(family)), cf_options);
   }
-  // RocksDB would make it, but complains first that it is not there. What fails here fails there.
+  // RocksDB would create the directory too, but first logs that it is missing. If this call fails,
+  // Open() reports the same error.
   settings.env->CreateDirIfMissing(options.directory).PermitUncheckedError();
   std::vector<rocksdb::ColumnFamilyHandle*> opened;
   rocksdb::DB* db = nullptr;
   rocksdb::Status status = rocksdb::DB::Open(settings, options.directory, families, &opened, &db);
   if (IsDamage(status)) {
-    // One table file that does not open is no reason to be without all others.
+    // One unreadable SST must not make all the others inaccessible.
     settings.paranoid_checks = false;
     status = rocksdb::DB::Open(settings, options.directory, families, &opened, &db);
   }
@@ -389,10 +406,10 @@ Result<std::unique_ptr<KvEngine>> OpenRocksEngine(const RocksOptions& options) {
   RocksHandles handles;
   RUTILE_CHECK(opened.size() == handles.size());
   std::copy(opened.begin(), opened.end(), handles.begin());
-  space->BeginWaiting();
+  space->EnableWaiting();
   return TrackLostRanges(std::make_unique<RocksEngine>(
       options.directory, base_env, std::move(env), std::unique_ptr<rocksdb::DB>(db), handles,
-      std::move(health), std::move(suspects), space, filter, borders, meta_copies, dropper));
+      std::move(health), std::move(suspects), space, filter, boundaries, meta_copies, dropper));
 }
 
 }  // namespace rutile::engine

@@ -18,49 +18,54 @@ class Env;
 namespace rutile::engine {
 
 struct RocksOptions {
-  // A path of the process, created when missing. RocksDB works on files of its own accord, not
-  // through env's FileSystem.
+  // The database directory, which is created if missing. It is an operating system path, because
+  // RocksDB does not access files through FileSystem.
   std::string directory = {};
-  // Blocks of files, their indexes and filters. Filled as they are read.
+  // The size of the cache for data, index and filter blocks. It fills on demand.
   std::size_t block_cache_bytes = std::size_t{64} << 20;
-  const BlockCache* block_cache = nullptr;  // Instead, for who changes its size later.
-  // What one family may gather in memory before all are flushed. Beyond three times as much in
-  // all families together, flushing starts too; a full one being written, memory is up to twice
-  // that. Finding the place of a key in it is half of what applying costs, and grows as the buffer
-  // outgrows the processor's caches: measured, 16 MiB against 64 saves 15 % of a put.
+  // If set, this cache is used instead, so that the caller can resize it later.
+  const BlockCache* block_cache = nullptr;
+  // The memtable size of one column family at which all column families are flushed. A flush also
+  // starts when all memtables together reach three times this size. While a flush runs, memory use
+  // can be twice that.
+  //
+  // Memtable insertion is half the cost of applying a write, and gets slower as the memtable
+  // outgrows the CPU caches: a put was measured to be 15% cheaper with 16 MiB than with 64 MiB.
   std::size_t write_buffer_bytes = std::size_t{16} << 20;
-  // Threads that flush and compact.
+  // The number of flush and compaction threads.
   int background_jobs = 3;
-  // Of table files; a read from another one has to open it first. The rest of the process needs
-  // descriptors too: posix::ShareFiles says how many there are.
+  // The number of SSTs that are kept open. A read from any other SST has to open it first. The rest
+  // of the process needs descriptors too; posix::DivideFileLimit() computes the engine's share.
   int max_open_files = 512;
-  // Compactions fail, and are tried again, rather than leave less of the disk free than this: the
-  // last of it is for flushes and for others.
-  std::uint64_t kept_free_bytes = std::uint64_t{64} << 20;
-  // While true, a flush that finds no space fails instead of waiting: for a process that is about
-  // to end. Null: never. Outlives the engine.
-  const std::atomic<bool>* hurry = nullptr;
-  // For measurements: "name=value;..." as RocksDB calls its settings, instead of what they are
-  // here.
+  // A compaction fails and is retried later rather than leave less free space than this. The
+  // reserve is for flushes and for other users of the disk.
+  std::uint64_t reserved_free_bytes = std::uint64_t{64} << 20;
+  // While this is true, a flush that finds no free space fails instead of waiting, for example
+  // because the process is shutting down. Null means that flushes always wait. It must outlive the
+  // engine.
+  const std::atomic<bool>* fail_on_no_space = nullptr;
+  // RocksDB options in the form "name=value;...", which override Rutile's. They are meant for
+  // benchmarks.
   std::string overrides = {};
-  // Of RocksDB's warnings and errors; null: nobody hears them. Outlives the engine.
+  // Receives RocksDB's warnings and errors; null discards them. It must outlive the engine.
   Logger* logger = nullptr;
-  // Where the files are; the process's own file system when null. Must outlive the engine.
+  // The Env through which RocksDB accesses files, or null for the default one. It must outlive the
+  // engine.
   rocksdb::Env* env = nullptr;
 };
 
-// The engine on RocksDB. Starts RocksDB's threads; closing does not flush.
+// Opens the RocksDB engine and starts RocksDB's threads. Closing the engine does not flush.
 //
-// RocksDB's log is off for every write, and one flush takes the memory of all families and becomes
-// visible on disk in one step: a crash goes back to the end of the last such flush. Flushes happen
-// by themselves when buffers are full.
+// RocksDB's WAL is disabled, and each flush covers all column families atomically, so a crash goes
+// back to the last completed flush. Flushes start automatically when memtables are full.
 //
-// A DeleteRange is carried out as a deletion of each key: see engine::DeleteRange() for many of
-// them.
+// A DeleteRange is executed as one point deletion for each key. Use engine::DeleteRange() for large
+// ranges.
 //
-// After an error in the background (flush or compaction) every write fails, as after one that a
-// write itself met: nothing is retried. Reads go on. A disk without space is no error: flushes wait
-// for room, writes for flushes once the buffers are full, and compactions are tried again.
+// After a failed write, flush or compaction, every write fails and nothing is retried, but reads
+// keep working. There are two exceptions. On a full disk, flushes wait for free space, writes wait
+// for flushes once the memtables are full, and compactions are retried. A compaction that meets a
+// damaged SST leaves it for FindDamage() to report.
 Result<std::unique_ptr<KvEngine>> OpenRocksEngine(const RocksOptions& options);
 
 }  // namespace rutile::engine

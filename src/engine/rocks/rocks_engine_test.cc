@@ -1,4 +1,5 @@
-// What only the engine on RocksDB has to show: processes killed at any moment, failing disks.
+// Tests that are specific to the RocksDB engine: processes that are killed at any point, and
+// failing disks.
 
 #include "engine/rocks/rocks_engine.h"
 
@@ -34,16 +35,16 @@ RocksOptions TinyBuffers(const std::string& directory) {
 
 // --- Killed processes
 
-// The n-th batch of a process that will be killed: some changes, and n in every family.
+// Returns the writer's n-th batch: some random changes, and the value n in every column family.
 WriteBatch NumberedBatch(std::uint64_t n) {
   SeededRandom random(n);
   WriteBatch batch = testing::RandomBatch(random, 6);
-  batch.Put(Family::kDefault, "bulk" + std::to_string(n % 50), std::string(500, 'x'));
-  for (const Family family : kAllFamilies) batch.Put(family, "last", std::to_string(n));
+  batch.Put(ColumnFamily::kDefault, "bulk" + std::to_string(n % 50), std::string(500, 'x'));
+  for (const ColumnFamily family : kAllColumnFamilies) batch.Put(family, "last", std::to_string(n));
   return batch;
 }
 
-// What the process says after each batch.
+// The writer process sends this to the test after each batch.
 struct Report {
   std::uint64_t n = 0;
   std::uint64_t written = 0;
@@ -53,10 +54,10 @@ struct Report {
 constexpr char kDirectoryVariable[] = "RUTILE_ENGINE_CRASH_DIRECTORY";
 constexpr int kReportDescriptor = 9;
 
-// Not a test: what the killed process runs. It ends when it is killed.
+// This is not a test but the body of the writer process, which runs until it is killed.
 TEST(RocksCrash, DISABLED_Writer) {
   const char* directory = std::getenv(kDirectoryVariable);
-  ASSERT_NE(directory, nullptr) << "started by another test only";
+  ASSERT_NE(directory, nullptr) << "only another test may start this one";
   const auto engine = OpenRocksEngine(TinyBuffers(directory)).value();
   for (std::uint64_t n = 1;; ++n) {
     ASSERT_TRUE(engine->Write(NumberedBatch(n)).ok());
@@ -69,7 +70,7 @@ TEST(RocksCrash, DISABLED_Writer) {
   }
 }
 
-// A process of this program that runs the writer above. A fork would do without RocksDB's threads.
+// Runs the writer above in a new process of this binary. A plain fork would lack RocksDB's threads.
 class Writer {
  public:
   explicit Writer(const std::string& directory) {
@@ -81,11 +82,11 @@ class Writer {
     posix_spawn_file_actions_adddup2(&actions, ends[1], kReportDescriptor);
     posix_spawn_file_actions_addopen(&actions, STDOUT_FILENO, "/dev/null", O_WRONLY, 0);
     setenv(kDirectoryVariable, directory.c_str(), 1);
-    std::string program = "/proc/self/exe";
+    std::string binary = "/proc/self/exe";
     std::string filter = "--gtest_filter=RocksCrash.DISABLED_Writer";
     std::string disabled = "--gtest_also_run_disabled_tests";
-    char* arguments[] = {program.data(), filter.data(), disabled.data(), nullptr};
-    RUTILE_CHECK(posix_spawn(&process_, program.c_str(), &actions, nullptr, arguments, environ) ==
+    char* arguments[] = {binary.data(), filter.data(), disabled.data(), nullptr};
+    RUTILE_CHECK(posix_spawn(&process_, binary.c_str(), &actions, nullptr, arguments, environ) ==
                  0);
     posix_spawn_file_actions_destroy(&actions);
     close(ends[1]);
@@ -94,7 +95,7 @@ class Writer {
   Writer(const Writer&) = delete;
   Writer& operator=(const Writer&) = delete;
 
-  // Kills it after `batches` reports and returns all that it could say.
+  // Kills the process after `batches` reports, and returns all the reports that it sent.
   std::vector<Report> KillAfter(std::uint64_t batches) {
     std::vector<Report> reports;
     Report report;
@@ -104,7 +105,8 @@ class Writer {
     }
     int status = 0;
     waitpid(process_, &status, 0);
-    RUTILE_CHECK(WIFSIGNALED(status) && WTERMSIG(status) == SIGKILL, "the writer failed by itself");
+    RUTILE_CHECK(WIFSIGNALED(status) && WTERMSIG(status) == SIGKILL,
+                 "the writer exited before it was killed");
     return reports;
   }
 
@@ -113,23 +115,23 @@ class Writer {
   pid_t process_ = -1;
 };
 
-TEST(RocksCrash, KilledProcessLeavesTheStateAfterOneBatchNotBeforeTheDurableOne) {
+TEST(RocksCrash, AKilledProcessRecoversWholeBatchesAndAllDurableOnes) {
   SeededRandom random(FromEnvironment("RUTILE_SEED", 1));
   const std::uint64_t rounds = 3 * FromEnvironment("RUTILE_TEST_SCALE", 1);
   for (std::uint64_t round = 0; round < rounds; ++round) {
     TemporaryDirectory directory;
     const std::vector<Report> reports = Writer(directory.path()).KillAfter(50 + random.Below(2500));
-    std::uint64_t durable = 0;  // The last batch that was said to be so.
+    std::uint64_t durable = 0;  // The last batch that was reported as durable.
     for (const Report& report : reports) {
       ASSERT_LE(report.durable, report.written);
       for (; durable < report.n && reports[durable].written <= report.durable; ++durable) {
       }
     }
     const auto engine = OpenRocksEngine(TinyBuffers(directory.path())).value();
-    const auto last = engine->Get(Family::kMeta, "last").value();
+    const auto last = engine->Get(ColumnFamily::kMeta, "last").value();
     const std::uint64_t found = last ? std::stoull(*last) : 0;
     EXPECT_GE(found, durable);
-    // One more may have been written than reported.
+    // The process may have written one more batch than it reported.
     EXPECT_LE(found, reports.back().n + 1);
     Model expected;
     for (std::uint64_t n = 1; n <= found; ++n) expected.Apply(NumberedBatch(n));
@@ -139,7 +141,7 @@ TEST(RocksCrash, KilledProcessLeavesTheStateAfterOneBatchNotBeforeTheDurableOne)
 
 // --- Failing disks
 
-// Table files whose writing fails from a given moment on.
+// An Env that injects `fault` into the writes and syncs of SSTs.
 class FailingEnv final : public rocksdb::EnvWrapper {
  public:
   FailingEnv() : EnvWrapper(rocksdb::Env::Default()) {}
@@ -147,7 +149,7 @@ class FailingEnv final : public rocksdb::EnvWrapper {
   enum class Fault : std::uint8_t { kNone, kNoSpace, kSync };
   std::atomic<Fault> fault = Fault::kNone;
 
-  // RocksDB rests for a second after an error.
+  // Skips the pause of one second that RocksDB makes after an error.
   void SleepForMicroseconds(int /*micros*/) override {}
 
   rocksdb::Status NewWritableFile(const std::string& name,
@@ -188,16 +190,18 @@ class FailingEnv final : public rocksdb::EnvWrapper {
 
 WriteBatch OnePut() {
   WriteBatch batch;
-  batch.Put(Family::kDefault, "a", std::string(1000, 'x'));
+  batch.Put(ColumnFamily::kDefault, "a", std::string(1000, 'x'));
   return batch;
 }
 
-TEST(RocksFailure, WhoIsInAHurryIsToldOfAFullDiskAndWritesNoMore) {
+TEST(RocksFailure, WithFailOnNoSpaceAFullDiskStopsAllWrites) {
   TemporaryDirectory directory;
   FailingEnv env;
-  const std::atomic<bool> hurry = true;
+  const std::atomic<bool> fail_on_no_space = true;
   const auto engine =
-      OpenRocksEngine({.directory = directory.path(), .hurry = &hurry, .env = &env}).value();
+      OpenRocksEngine(
+          {.directory = directory.path(), .fail_on_no_space = &fail_on_no_space, .env = &env})
+          .value();
   ASSERT_TRUE(engine->Write(OnePut()).ok());
   env.fault = FailingEnv::Fault::kNoSpace;
   const Status failed = engine->Flush();
@@ -208,7 +212,7 @@ TEST(RocksFailure, WhoIsInAHurryIsToldOfAFullDiskAndWritesNoMore) {
   EXPECT_EQ(engine->Write(OnePut()).code(), Code::kResourceExhausted);
   EXPECT_EQ(engine->Flush().code(), Code::kResourceExhausted);
   EXPECT_LT(engine->DurableSequence(), engine->WrittenSequence());
-  EXPECT_TRUE(engine->Get(Family::kDefault, "a").value().has_value());
+  EXPECT_TRUE(engine->Get(ColumnFamily::kDefault, "a").value().has_value());
   EXPECT_THAT(engine->Statistics(), ::testing::Contains(::testing::Pair("failed", 1)));
 }
 
@@ -221,7 +225,7 @@ TEST(RocksFailure, FailedSyncInTheBackgroundStopsWritingAndIsNotRetried) {
   const std::uint64_t durable = engine->DurableSequence();
   env.fault = FailingEnv::Fault::kSync;
   Status status;
-  // Buffers fill and are flushed by RocksDB's threads; writing ends by itself.
+  // The memtables fill up, a background flush fails, and writes then start to fail.
   for (int i = 0; i < 100'000 && status.ok(); ++i) status = engine->Write(OnePut());
   EXPECT_EQ(status.code(), Code::kIoError);
   env.fault = FailingEnv::Fault::kNone;
@@ -230,7 +234,7 @@ TEST(RocksFailure, FailedSyncInTheBackgroundStopsWritingAndIsNotRetried) {
   EXPECT_EQ(engine->DurableSequence(), durable);
 }
 
-TEST(RocksFailure, SecondProcessOrEngineIsTurnedAway) {
+TEST(RocksFailure, ASecondEngineInTheSameDirectoryIsRejected) {
   TemporaryDirectory directory;
   const auto engine = OpenRocksEngine({.directory = directory.path()}).value();
   const Status second = OpenRocksEngine({.directory = directory.path()}).status();
@@ -238,41 +242,41 @@ TEST(RocksFailure, SecondProcessOrEngineIsTurnedAway) {
   EXPECT_THAT(second.ToString(), HasSubstr(directory.path()));
 }
 
-TEST(RocksFailure, DirectoryThatCannotBeMadeIsNamed) {
+TEST(RocksFailure, TheErrorNamesADirectoryThatCannotBeCreated) {
   EXPECT_THAT(OpenRocksEngine({.directory = "/proc/no such place"}).status().ToString(),
               HasSubstr("/proc/no such place"));
 }
 
-TEST(RocksRead, AWalkPassesAsManyDeletedKeysAsItMay) {
+TEST(RocksRead, AnIteratorSkipsAtMostMaxSkippedTombstones) {
   TemporaryDirectory directory;
   const auto engine = OpenRocksEngine({.directory = directory.path()}).value();
   constexpr int kDeleted = 1000;
   WriteBatch puts, deletions;
   for (int i = 0; i < kDeleted; ++i) {
     const std::string key = "b" + std::to_string(kDeleted + i);
-    puts.Put(Family::kDefault, key, "v");
-    deletions.Delete(Family::kDefault, key);
+    puts.Put(ColumnFamily::kDefault, key, "v");
+    deletions.Delete(ColumnFamily::kDefault, key);
   }
-  puts.Put(Family::kDefault, "a", "first");
-  puts.Put(Family::kDefault, "c", "last");
+  puts.Put(ColumnFamily::kDefault, "a", "first");
+  puts.Put(ColumnFamily::kDefault, "c", "last");
   ASSERT_TRUE(engine->Write(puts).ok());
   ASSERT_TRUE(engine->Write(deletions).ok());
   const auto snapshot = engine->GetSnapshot();
 
   for (const bool forward : {true, false}) {
     SCOPED_TRACE(forward);
-    const auto hurried = snapshot->NewIterator(Family::kDefault, {.max_skipped = 100});
-    forward ? hurried->Seek("") : hurried->SeekBefore("");
-    ASSERT_TRUE(hurried->Valid());
-    forward ? hurried->Next() : hurried->Prev();
-    EXPECT_FALSE(hurried->Valid());
-    EXPECT_EQ(hurried->status().code(), Code::kDeadlineExceeded);
+    const auto limited = snapshot->NewIterator(ColumnFamily::kDefault, {.max_skipped = 100});
+    forward ? limited->Seek("") : limited->SeekBefore("");
+    ASSERT_TRUE(limited->Valid());
+    forward ? limited->Next() : limited->Prev();
+    EXPECT_FALSE(limited->Valid());
+    EXPECT_EQ(limited->status().code(), Code::kDeadlineExceeded);
 
-    const auto patient = snapshot->NewIterator(Family::kDefault, {});
-    forward ? patient->Seek("") : patient->SeekBefore("");
-    forward ? patient->Next() : patient->Prev();
-    ASSERT_TRUE(patient->Valid());
-    EXPECT_EQ(patient->value(), forward ? "last" : "first");
+    const auto unlimited = snapshot->NewIterator(ColumnFamily::kDefault, {});
+    forward ? unlimited->Seek("") : unlimited->SeekBefore("");
+    forward ? unlimited->Next() : unlimited->Prev();
+    ASSERT_TRUE(unlimited->Valid());
+    EXPECT_EQ(unlimited->value(), forward ? "last" : "first");
   }
 }
 

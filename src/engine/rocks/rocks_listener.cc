@@ -18,6 +18,7 @@ namespace {
 using rocksdb::BackgroundErrorReason;
 using rocksdb::TableFileCreationReason;
 
+// RocksDB calls this listener concurrently from its flush and compaction threads.
 class RocksListener final : public rocksdb::EventListener {
  public:
   RocksListener(std::shared_ptr<RocksHealth> health, std::shared_ptr<RocksSuspects> suspects,
@@ -31,12 +32,13 @@ class RocksListener final : public rocksdb::EventListener {
         files_(files),
         directory_(std::move(directory)) {}
 
-  // Called for each family of an atomic flush, after all of them have become durable together. The
-  // memory they had was sealed for all at one sequence, and an earlier flush is never overtaken by
-  // a later one: whatever was written up to the greatest sequence in any of the files is durable.
+  // RocksDB calls this for each column family of an atomic flush, after all of them have become
+  // durable together. Their memtables were switched at the same sequence number, and flushes
+  // complete in order. So every write up to the largest sequence number in any of the SSTs is
+  // durable.
   void OnFlushCompleted(rocksdb::DB* /*db*/, const rocksdb::FlushJobInfo& info) override {
     health_->RaiseDurable(info.largest_seqno);
-    if (info.table_properties.num_deletions > 0) space_->OnDeletions();
+    if (info.table_properties.num_deletions > 0) space_->OnTombstonesFlushed();
   }
 
   void OnFlushBegin(rocksdb::DB* /*db*/, const rocksdb::FlushJobInfo& /*info*/) override {
@@ -44,7 +46,7 @@ class RocksListener final : public rocksdb::EventListener {
   }
 
   void OnCompactionBegin(rocksdb::DB* /*db*/, const rocksdb::CompactionJobInfo& info) override {
-    // This is the compaction's thread. It keeps its full share, or writes would outrun it.
+    // This runs on the compaction's thread. It keeps its full CPU share, or writes would outrun it.
     posix::RunInBackground(/*nice=*/0);
     std::uint64_t bytes = 0;
     for (const std::string& path : info.input_files) {
@@ -65,7 +67,7 @@ class RocksListener final : public rocksdb::EventListener {
 
   // RocksDB calls this before the SST becomes part of the database.
   void OnTableFileCreated(const rocksdb::TableFileCreationInfo& info) override {
-    const bool is_meta = info.cf_name == engine::ToString(Family::kMeta);
+    const bool is_meta = info.cf_name == engine::ToString(ColumnFamily::kMeta);
     if (is_meta && info.status.ok() && info.file_size > 0) meta_copies_->Save(info.file_path);
   }
   void OnTableFileDeleted(const rocksdb::TableFileDeletionInfo& info) override {
@@ -75,14 +77,14 @@ class RocksListener final : public rocksdb::EventListener {
   void OnBackgroundError(BackgroundErrorReason reason, rocksdb::Status* error) override {
     if (error->ok()) return;
     if (reason == BackgroundErrorReason::kCompaction &&
-        (LacksSomething(*error) || IsDamage(*error))) {
-      // Forgotten: RocksDB tries again by itself, and writes do not fail meanwhile.
-      suspects_->Note(*error);
+        (IsResourceExhausted(*error) || IsDamage(*error))) {
+      // Clear the error, so that RocksDB retries the compaction and writes keep working.
+      suspects_->Record(*error);
       *error = rocksdb::Status::OK();
       return;
     }
     static_cast<void>(
-        health_->Fail(FromRocks(*error, directory_).WithContext("in the background")));
+        health_->Fail(FromRocks(*error, directory_).WithContext("background flush or compaction")));
   }
 
  private:

@@ -15,7 +15,8 @@ class RocksMetaCopies;
 class RocksSpace;
 class RocksSuspects;
 
-// Passes on what RocksDB's threads do to the engine in `directory`. `files` outlives it.
+// Returns the listener that reports RocksDB's flushes, compactions and background errors to the
+// helpers of the engine in `directory`. `files` must outlive the listener.
 std::shared_ptr<rocksdb::EventListener> NewRocksListener(
     std::shared_ptr<RocksHealth> health, std::shared_ptr<RocksSuspects> suspects,
     std::shared_ptr<RocksSpace> space, std::shared_ptr<const RocksMetaCopies> meta_copies,

@@ -10,11 +10,12 @@ class Logger;
 
 namespace rutile::engine {
 
-// What RocksDB has to say, as lines of `logger`, which outlives it; null: nowhere. RocksDB's own
-// way is a file beside the data, and the process ends when that cannot be written.
+// Returns a RocksDB logger that forwards to `logger`, which must outlive it. If `logger` is null,
+// messages are discarded. This replaces RocksDB's LOG file in the data directory, because the
+// process aborts when that file cannot be written.
 //
-// Warnings and errors keep their level, but each kind comes at most once a minute. All else is only
-// worth something to who looks for a bug: kDebug.
+// Warnings and errors keep their level, but each kind is logged at most once a minute. All other
+// messages are logged at kDebug.
 std::shared_ptr<rocksdb::Logger> NewRocksLog(Logger* logger);
 
 }  // namespace rutile::engine

@@ -13,146 +13,150 @@
 namespace rutile::engine {
 namespace {
 
-// Between attempts, twice as long each time: the files may be in a compaction already, or the disk
-// full.
-constexpr std::chrono::milliseconds kFirstPause(100);
-constexpr std::chrono::milliseconds kLongestPause(30'000);
+// The delay between attempts doubles each time. An attempt can fail because the SSTs are already
+// being compacted or because the disk is full.
+constexpr std::chrono::milliseconds kInitialBackoff(100);
+constexpr std::chrono::milliseconds kMaxBackoff(30'000);
 
-// One iterator heeds range deletions, another one does not and tells of every error. What only the
-// second one has must be deleted: else the first could not read it, if only for a moment.
-class GuardedWalk final : public rocksdb::Iterator {
+// Moves two iterators in step. `visible_` honors range tombstones but may skip keys silently.
+// `unfiltered_` ignores them and reports every error. A key that only `unfiltered_` sees must be
+// deleted, which a point lookup verifies. Otherwise `visible_` skipped it after a read error,
+// possibly a transient one.
+class CrossCheckedIterator final : public rocksdb::Iterator {
  public:
-  GuardedWalk(const RocksFamily& family, const rocksdb::ReadOptions& options)
+  CrossCheckedIterator(const RocksColumnFamily& family, const rocksdb::ReadOptions& options)
       : family_(family), options_(options) {
     if (options_.snapshot == nullptr) {
       options_.snapshot = own_snapshot_.emplace(&family.db).snapshot();
     }
-    heeding_.reset(family.db.NewIterator(options_, family.handle));
+    visible_.reset(family.db.NewIterator(options_, family.handle));
     rocksdb::ReadOptions ignoring = options_;
     ignoring.ignore_range_deletions = true;
-    all_.reset(family.db.NewIterator(ignoring, family.handle));
+    unfiltered_.reset(family.db.NewIterator(ignoring, family.handle));
   }
 
-  bool Valid() const override { return status().ok() && heeding_->Valid(); }
-  rocksdb::Slice key() const override { return heeding_->key(); }
-  rocksdb::Slice value() const override { return heeding_->value(); }
+  bool Valid() const override { return status().ok() && visible_->Valid(); }
+  rocksdb::Slice key() const override { return visible_->key(); }
+  rocksdb::Slice value() const override { return visible_->value(); }
   rocksdb::Status status() const override {
-    if (!left_out_.ok()) return left_out_;
-    return all_->status().ok() ? heeding_->status() : all_->status();
+    if (!skip_error_.ok()) return skip_error_;
+    return unfiltered_->status().ok() ? visible_->status() : unfiltered_->status();
   }
 
   void SeekToFirst() override {
-    left_out_ = {};
-    all_->SeekToFirst();
-    heeding_->SeekToFirst();
+    skip_error_ = {};
+    unfiltered_->SeekToFirst();
+    visible_->SeekToFirst();
     FollowForward();
   }
   void SeekToLast() override {
-    left_out_ = {};
-    all_->SeekToLast();
-    heeding_->SeekToLast();
-    FollowBack();
+    skip_error_ = {};
+    unfiltered_->SeekToLast();
+    visible_->SeekToLast();
+    FollowBackward();
   }
   void Seek(const rocksdb::Slice& target) override {
-    left_out_ = {};
-    all_->Seek(target);
-    heeding_->Seek(target);
+    skip_error_ = {};
+    unfiltered_->Seek(target);
+    visible_->Seek(target);
     FollowForward();
   }
   void SeekForPrev(const rocksdb::Slice& target) override {
-    left_out_ = {};
-    all_->SeekForPrev(target);
-    heeding_->SeekForPrev(target);
-    FollowBack();
+    skip_error_ = {};
+    unfiltered_->SeekForPrev(target);
+    visible_->SeekForPrev(target);
+    FollowBackward();
   }
-  // Where it is valid, both are at the same key.
+  // While this iterator is valid, both underlying iterators are at the same key.
   void Next() override {
-    all_->Next();
-    heeding_->Next();
+    unfiltered_->Next();
+    visible_->Next();
     FollowForward();
   }
   void Prev() override {
-    all_->Prev();
-    heeding_->Prev();
-    FollowBack();
+    unfiltered_->Prev();
+    visible_->Prev();
+    FollowBackward();
   }
 
  private:
   void FollowForward() {
-    while (IsBehind([](int order) { return order < 0; })) all_->Next();
+    while (IsBehind([](int order) { return order < 0; })) unfiltered_->Next();
   }
-  void FollowBack() {
-    while (IsBehind([](int order) { return order > 0; })) all_->Prev();
+  void FollowBackward() {
+    while (IsBehind([](int order) { return order > 0; })) unfiltered_->Prev();
   }
 
-  // Whether `all_` is at a key that `heeding_` has passed by, which is deleted.
+  // Returns whether `unfiltered_` is at a deleted key that `visible_` has skipped. If the skipped
+  // key is not deleted, sets `skip_error_` and returns false.
   template <class IsBefore>
   bool IsBehind(IsBefore is_before) {
-    // One that has given up has not passed by anything.
-    if (!status().ok() || !all_->Valid()) return false;
-    if (heeding_->Valid() && !is_before(all_->key().compare(heeding_->key()))) return false;
+    // An iterator that has failed has not skipped anything.
+    if (!status().ok() || !unfiltered_->Valid()) return false;
+    if (visible_->Valid() && !is_before(unfiltered_->key().compare(visible_->key()))) return false;
     rocksdb::PinnableSlice value;
-    left_out_ = family_.db.Get(options_, family_.handle, all_->key(), &value);
-    if (left_out_.ok()) {
-      left_out_ = rocksdb::Status::IOError("a file could not be read for a moment");
-    } else if (left_out_.IsNotFound()) {
-      left_out_ = {};
+    skip_error_ = family_.db.Get(options_, family_.handle, unfiltered_->key(), &value);
+    if (skip_error_.ok()) {
+      skip_error_ =
+          rocksdb::Status::IOError("an iterator skipped a key after a transient read error");
+    } else if (skip_error_.IsNotFound()) {
+      skip_error_ = {};
     }
-    return left_out_.ok();
+    return skip_error_.ok();
   }
 
-  const RocksFamily family_;
+  const RocksColumnFamily family_;
   rocksdb::ReadOptions options_;
   std::optional<rocksdb::ManagedSnapshot> own_snapshot_;
-  std::unique_ptr<rocksdb::Iterator> heeding_;
-  std::unique_ptr<rocksdb::Iterator> all_;
-  rocksdb::Status left_out_;  // Why something is missing since the last Seek.
+  std::unique_ptr<rocksdb::Iterator> visible_;
+  std::unique_ptr<rocksdb::Iterator> unfiltered_;
+  rocksdb::Status skip_error_;  // Set if a key was wrongly skipped since the last seek.
 };
 
 }  // namespace
 
-std::unique_ptr<rocksdb::Iterator> NewGuardedWalk(const RocksFamily& family,
-                                                  const rocksdb::ReadOptions& options) {
-  return std::make_unique<GuardedWalk>(family, options);
+std::unique_ptr<rocksdb::Iterator> NewCrossCheckedIterator(const RocksColumnFamily& family,
+                                                           const rocksdb::ReadOptions& options) {
+  return std::make_unique<CrossCheckedIterator>(family, options);
 }
 
-OldRangesRemover::OldRangesRemover(RocksFamilies& families)
+RangeTombstoneRemover::RangeTombstoneRemover(RocksColumnFamilies& families)
     : families_(families), thread_([this] { Run(); }) {}
 
-OldRangesRemover::~OldRangesRemover() {
+RangeTombstoneRemover::~RangeTombstoneRemover() {
   {
     const std::lock_guard lock(mutex_);
-    ends_ = true;
+    is_stopping_ = true;
   }
-  end_.notify_all();
+  stop_requested_.notify_all();
   thread_.join();
 }
 
-void OldRangesRemover::Run() {
-  for (auto pause = kFirstPause;; pause = std::min(2 * pause, kLongestPause)) {
+void RangeTombstoneRemover::Run() {
+  for (auto backoff = kInitialBackoff;; backoff = std::min(2 * backoff, kMaxBackoff)) {
     bool done = true;
     for (rocksdb::ColumnFamilyHandle* family : families_.handles) {
-      if (ends_) return;
+      if (is_stopping_) return;
       done = RemoveFrom(family) && done;
     }
     if (done) {
-      families_.may_have_ranges.store(false, std::memory_order_release);
+      families_.may_have_range_tombstones.store(false, std::memory_order_release);
       return;
     }
-    if (!Pause(pause)) return;
+    if (!WaitUnlessStopped(backoff)) return;
   }
 }
 
-bool OldRangesRemover::RemoveFrom(rocksdb::ColumnFamilyHandle* family) {
+bool RangeTombstoneRemover::RemoveFrom(rocksdb::ColumnFamilyHandle* family) {
   rocksdb::TablePropertiesCollection found;
   if (!families_.db.GetPropertiesOfAllTables(family, &found).ok()) return false;
   bool clean = true;
   for (const auto& [file, properties] : found) {
     if (properties->num_range_deletions == 0) continue;
     clean = false;
-    if (ends_) return false;
-    // Down to the lowest level, below which there is nothing that the range would have to hide.
-    // What becomes of it is seen at the next look: a snapshot may still need it.
+    if (is_stopping_) return false;
+    // Compact to the bottommost level, where a range tombstone has nothing left to cover. The next
+    // attempt checks the result, because a snapshot may still need the tombstone.
     families_.db
         .CompactFiles(rocksdb::CompactionOptions(), family, {file},
                       families_.db.NumberLevels(family) - 1)
@@ -161,9 +165,9 @@ bool OldRangesRemover::RemoveFrom(rocksdb::ColumnFamilyHandle* family) {
   return clean;
 }
 
-bool OldRangesRemover::Pause(std::chrono::milliseconds time) {
+bool RangeTombstoneRemover::WaitUnlessStopped(std::chrono::milliseconds time) {
   std::unique_lock lock(mutex_);
-  return !end_.wait_for(lock, time, [this] { return ends_.load(); });
+  return !stop_requested_.wait_for(lock, time, [this] { return is_stopping_.load(); });
 }
 
 }  // namespace rutile::engine

@@ -11,35 +11,38 @@
 
 namespace rutile::engine {
 
-// Range deletions are a trap: where a file has any, RocksDB before 8.7 may skip all that a level
-// has left when it cannot read the next file, and say nothing. So we write none. These are for the
-// files of earlier versions, which did.
+// Rutile writes no range tombstones, because of a bug in RocksDB before 8.7: if an SST contains
+// one, an iterator that cannot read the next file may skip the rest of the level without reporting
+// an error. This file handles the SSTs of earlier Rutile versions, which did write range
+// tombstones.
 
-// A walk that heeds range deletions, and fails where it would leave out anything else.
-std::unique_ptr<rocksdb::Iterator> NewGuardedWalk(const RocksFamily& family,
-                                                  const rocksdb::ReadOptions& options);
+// Returns an iterator that honors range tombstones, and fails instead of skipping any live key.
+std::unique_ptr<rocksdb::Iterator> NewCrossCheckedIterator(const RocksColumnFamily& family,
+                                                           const rocksdb::ReadOptions& options);
 
-// Looks through the files on a thread of its own, and rewrites those that have range deletions.
-class OldRangesRemover {
+// Removes the range tombstones from a database. On its own thread, it compacts the SSTs that
+// contain any, and retries with backoff until none is left. The destructor stops the thread.
+class RangeTombstoneRemover {
  public:
-  // Says in `families`, which outlive it, when there are none any more.
-  explicit OldRangesRemover(RocksFamilies& families);
-  ~OldRangesRemover();
-  OldRangesRemover(const OldRangesRemover&) = delete;
-  OldRangesRemover& operator=(const OldRangesRemover&) = delete;
+  // Clears `families.may_have_range_tombstones` when it has finished. `families` must outlive this
+  // object.
+  explicit RangeTombstoneRemover(RocksColumnFamilies& families);
+  ~RangeTombstoneRemover();
+  RangeTombstoneRemover(const RangeTombstoneRemover&) = delete;
+  RangeTombstoneRemover& operator=(const RangeTombstoneRemover&) = delete;
 
  private:
   void Run();
-  // False: not all of it could be done now.
+  // Compacts the SSTs that have range tombstones. Returns true only if it found none.
   bool RemoveFrom(rocksdb::ColumnFamilyHandle* family);
-  // False: it is to end.
-  bool Pause(std::chrono::milliseconds time);
+  // Sleeps for `time`. Returns false if the remover is stopping.
+  bool WaitUnlessStopped(std::chrono::milliseconds time);
 
-  RocksFamilies& families_;
-  std::atomic<bool> ends_ = false;
+  RocksColumnFamilies& families_;
+  std::atomic<bool> is_stopping_ = false;
   std::mutex mutex_;
-  std::condition_variable end_;
-  std::thread thread_;  // The last member: it uses the others.
+  std::condition_variable stop_requested_;
+  std::thread thread_;  // It is declared last because it uses the other members.
 };
 
 }  // namespace rutile::engine

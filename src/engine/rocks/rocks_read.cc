@@ -13,7 +13,7 @@
 namespace rutile::engine {
 namespace {
 
-// What RocksDB's iterators have in common, however they are made: a Cursor or an Iterator.
+// Adapts a rocksdb::Iterator to the Cursor interface. `Base` is Cursor or Iterator.
 template <class Base>
 class RocksCursor : public Base {
  public:
@@ -34,20 +34,20 @@ class RocksCursor : public Base {
     return iterator_->value().ToStringView();
   }
 
-  Status status() const override { return family_.StatusOf(iterator_->status()); }
+  Status status() const override { return family_.ToReadStatus(iterator_->status()); }
 
  protected:
-  RocksCursor(const RocksFamily& family, const rocksdb::ReadOptions& options)
-      : family_(family), iterator_(NewWalk(family, options)) {}
+  RocksCursor(const RocksColumnFamily& family, const rocksdb::ReadOptions& options)
+      : family_(family), iterator_(NewCheckedIterator(family, options)) {}
 
   rocksdb::Iterator& iterator() { return *iterator_; }
 
  private:
-  const RocksFamily family_;
+  const RocksColumnFamily family_;
   const std::unique_ptr<rocksdb::Iterator> iterator_;
 };
 
-// RocksDB keeps pointers to the bounds.
+// Owns the bounds of an iterator, because RocksDB keeps only pointers to them.
 struct RocksBounds {
   explicit RocksBounds(Bounds from)
       : bounds(std::move(from)), lower(bounds.lower), upper(bounds.upper) {}
@@ -70,19 +70,20 @@ struct RocksBounds {
   const rocksdb::Slice upper;
 };
 
+// RocksBounds is the first base class, so that the bounds outlive RocksDB's iterator.
 class RocksIterator final : private RocksBounds, public RocksCursor<Iterator> {
  public:
-  RocksIterator(const RocksFamily& family, const rocksdb::Snapshot* snapshot, Bounds within)
+  RocksIterator(const RocksColumnFamily& family, const rocksdb::Snapshot* snapshot, Bounds within)
       : RocksBounds(std::move(within)),
         RocksCursor(family, Options(snapshot)),
-        reversed_(!bounds.upper.empty() && bounds.upper <= bounds.lower) {}
+        is_empty_range_(!bounds.upper.empty() && bounds.upper <= bounds.lower) {}
 
   void Seek(std::string_view key) override {
-    if (!reversed_) iterator().Seek(key < bounds.lower ? lower : rocksdb::Slice(key));
+    if (!is_empty_range_) iterator().Seek(key < bounds.lower ? lower : rocksdb::Slice(key));
   }
 
   void SeekBefore(std::string_view key) override {
-    if (reversed_) return;
+    if (is_empty_range_) return;
     if (key.empty() || (!bounds.upper.empty() && bounds.upper <= key)) {
       iterator().SeekToLast();
       return;
@@ -97,7 +98,7 @@ class RocksIterator final : private RocksBounds, public RocksCursor<Iterator> {
   }
 
  private:
-  const bool reversed_;  // Nothing can lie between the bounds.
+  const bool is_empty_range_;  // No key can lie between the bounds.
 };
 
 rocksdb::ReadOptions OptionsForVersions(const rocksdb::Snapshot* snapshot) {
@@ -109,7 +110,7 @@ rocksdb::ReadOptions OptionsForVersions(const rocksdb::Snapshot* snapshot) {
 
 class RocksVersionCursor final : public RocksCursor<Cursor> {
  public:
-  RocksVersionCursor(const RocksFamily& writes, const rocksdb::Snapshot* snapshot)
+  RocksVersionCursor(const RocksColumnFamily& writes, const rocksdb::Snapshot* snapshot)
       : RocksCursor(writes, OptionsForVersions(snapshot)) {}
 
   void Seek(std::string_view key) override {
@@ -120,48 +121,48 @@ class RocksVersionCursor final : public RocksCursor<Cursor> {
 
 }  // namespace
 
-Status RocksFamily::StatusOf(const rocksdb::Status& status) const {
-  suspects.Note(status);
+Status RocksColumnFamily::ToReadStatus(const rocksdb::Status& status) const {
+  suspects.Record(status);
   Status ours = FromRocks(status, directory);
-  // Also a sector that the disk cannot read.
+  // An I/O error from an unreadable sector counts as corruption too.
   return IsDamage(status) ? Status(Code::kCorruption, ours.message()) : std::move(ours);
 }
 
-std::unique_ptr<rocksdb::Iterator> NewWalk(const RocksFamily& family,
-                                           rocksdb::ReadOptions options) {
-  if (family.may_have_ranges) return NewGuardedWalk(family, options);
+std::unique_ptr<rocksdb::Iterator> NewCheckedIterator(const RocksColumnFamily& family,
+                                                      rocksdb::ReadOptions options) {
+  if (family.may_have_range_tombstones) return NewCrossCheckedIterator(family, options);
   options.ignore_range_deletions = true;
-  StopCounting();
+  DisablePerfCounters();
   return std::unique_ptr<rocksdb::Iterator>(family.db.NewIterator(options, family.handle));
 }
 
-void StopCounting() { rocksdb::SetPerfLevel(rocksdb::PerfLevel::kDisable); }
+void DisablePerfCounters() { rocksdb::SetPerfLevel(rocksdb::PerfLevel::kDisable); }
 
-Result<std::optional<std::string>> GetFromRocks(const RocksFamily& family,
+Result<std::optional<std::string>> GetFromRocks(const RocksColumnFamily& family,
                                                 const rocksdb::Snapshot* snapshot,
                                                 std::string_view key) {
-  StopCounting();
+  DisablePerfCounters();
   rocksdb::ReadOptions options;
   options.snapshot = snapshot;
-  // Pinned in the block cache or the write buffer: copied once, into the answer.
+  // The value stays pinned in the block cache or memtable, so it is copied only once.
   rocksdb::PinnableSlice value;
   const rocksdb::Status status = family.db.Get(options, family.handle, key, &value);
   if (status.IsNotFound()) return std::optional<std::string>();
-  if (!status.ok()) return family.StatusOf(status);
+  if (!status.ok()) return family.ToReadStatus(status);
   return std::optional<std::string>(std::in_place, value.data(), value.size());
 }
 
-std::unique_ptr<Iterator> NewRocksIterator(const RocksFamily& family,
+std::unique_ptr<Iterator> NewRocksIterator(const RocksColumnFamily& family,
                                            const rocksdb::Snapshot* snapshot, Bounds bounds) {
   return std::make_unique<RocksIterator>(family, snapshot, std::move(bounds));
 }
 
-std::unique_ptr<Cursor> NewRocksVersionCursor(const RocksFamily& writes,
+std::unique_ptr<Cursor> NewRocksVersionCursor(const RocksColumnFamily& writes,
                                               const rocksdb::Snapshot* snapshot) {
   return std::make_unique<RocksVersionCursor>(writes, snapshot);
 }
 
-Result<std::optional<std::string>> LastKeyInRocks(const RocksFamily& family) {
+Result<std::optional<std::string>> LastKeyInRocks(const RocksColumnFamily& family) {
   const std::unique_ptr<Iterator> iterator = NewRocksIterator(family, nullptr, {});
   iterator->SeekBefore({});
   if (iterator->Valid()) return std::optional<std::string>(iterator->key());

@@ -24,30 +24,32 @@ namespace rutile::engine {
 class RocksMetaCopies;
 class RocksSuspects;
 
-// One family of an open database: what reading needs. All of it outlives it.
-struct RocksFamily {
-  // How a read has ended, in our words.
-  Status StatusOf(const rocksdb::Status& status) const;
+// Everything that is needed to read one column family of an open database. It is cheap to copy, and
+// the objects that it refers to must outlive it.
+struct RocksColumnFamily {
+  // Converts the outcome of a read. If it indicates damage, records the SST as a suspect and
+  // returns kCorruption.
+  Status ToReadStatus(const rocksdb::Status& status) const;
 
   rocksdb::DB& db;
   rocksdb::ColumnFamilyHandle* handle = nullptr;
-  const std::string& directory;  // For messages.
+  const std::string& directory;  // It is used in error messages.
   RocksSuspects& suspects;
-  // Whether files may have range deletions: see rocks_range_tombstones.h.
-  bool may_have_ranges = true;
+  // Whether SSTs may contain range tombstones; see rocks_range_tombstones.h.
+  bool may_have_range_tombstones = true;
 };
 
-// By Family's number.
-using RocksHandles = std::array<rocksdb::ColumnFamilyHandle*, kAllFamilies.size()>;
+// The handles are indexed by the value of ColumnFamily.
+using RocksHandles = std::array<rocksdb::ColumnFamilyHandle*, kAllColumnFamilies.size()>;
 
-// All families of an open database, which outlives it.
-struct RocksFamilies {
-  RocksFamily Of(Family family) const {
+// All column families of an open database, which must outlive this object. Thread-safe.
+struct RocksColumnFamilies {
+  RocksColumnFamily Of(ColumnFamily family) const {
     return {.db = db,
             .handle = handles[static_cast<std::size_t>(family)],
             .directory = directory,
             .suspects = suspects,
-            .may_have_ranges = may_have_ranges.load(std::memory_order_acquire)};
+            .may_have_range_tombstones = may_have_range_tombstones.load(std::memory_order_acquire)};
   }
 
   rocksdb::DB& db;
@@ -55,26 +57,31 @@ struct RocksFamilies {
   const std::string directory;
   RocksSuspects& suspects;
   const RocksMetaCopies& meta_copies;
-  std::atomic<bool> may_have_ranges = true;
+  // It is cleared once no SST contains a range tombstone, and never set again.
+  std::atomic<bool> may_have_range_tombstones = true;
 };
 
-// A walk that fails where it cannot read all. Use no other.
-std::unique_ptr<rocksdb::Iterator> NewWalk(const RocksFamily& family, rocksdb::ReadOptions options);
+// Returns an iterator that fails on a read error instead of silently skipping keys. Always use this
+// instead of DB::NewIterator().
+std::unique_ptr<rocksdb::Iterator> NewCheckedIterator(const RocksColumnFamily& family,
+                                                      rocksdb::ReadOptions options);
 
-// These read `snapshot`, or, when it is null, this moment.
-Result<std::optional<std::string>> GetFromRocks(const RocksFamily& family,
+// These read from `snapshot`, or the latest state if it is null.
+Result<std::optional<std::string>> GetFromRocks(const RocksColumnFamily& family,
                                                 const rocksdb::Snapshot* snapshot,
                                                 std::string_view key);
-std::unique_ptr<Iterator> NewRocksIterator(const RocksFamily& family,
+std::unique_ptr<Iterator> NewRocksIterator(const RocksColumnFamily& family,
                                            const rocksdb::Snapshot* snapshot, Bounds bounds);
-// Snapshot::NewVersionCursor(); `writes` is kWrite, which ConfigureFamily() prepares for it.
-std::unique_ptr<Cursor> NewRocksVersionCursor(const RocksFamily& writes,
+// Implements Snapshot::NewVersionCursor(). `writes` must be kWrite, for which
+// ConfigureColumnFamily() sets the prefix extractor.
+std::unique_ptr<Cursor> NewRocksVersionCursor(const RocksColumnFamily& writes,
                                               const rocksdb::Snapshot* snapshot);
 
-// The greatest key of the family; nothing when it is empty.
-Result<std::optional<std::string>> LastKeyInRocks(const RocksFamily& family);
+// Returns the greatest key of the column family, or nullopt if it is empty.
+Result<std::optional<std::string>> LastKeyInRocks(const RocksColumnFamily& family);
 
-// RocksDB counts each comparison of a thread unless told not to, and nobody reads that.
-void StopCounting();
+// Turns off RocksDB's perf counters for the calling thread. By default they count every key
+// comparison, and Rutile never reads them.
+void DisablePerfCounters();
 
 }  // namespace rutile::engine

@@ -18,8 +18,8 @@
 namespace rutile::engine {
 namespace {
 
-// The first that there is: RocksDB may have been built without any given algorithm.
-rocksdb::CompressionType FirstOf(std::initializer_list<rocksdb::CompressionType> wanted) {
+// Returns the first supported compression type. RocksDB may have been built without any of them.
+rocksdb::CompressionType FirstSupported(std::initializer_list<rocksdb::CompressionType> wanted) {
   const std::vector<rocksdb::CompressionType> known = rocksdb::GetSupportedCompressions();
   for (const rocksdb::CompressionType one : wanted) {
     if (std::find(known.begin(), known.end(), one) != known.end()) return one;
@@ -27,11 +27,12 @@ rocksdb::CompressionType FirstOf(std::initializer_list<rocksdb::CompressionType>
   return rocksdb::kNoCompression;
 }
 
-// What of a key in kWrite its versions have in common. With this in its filters, a file that has no
-// version of a key is passed by; without, whoever looks for one reads a block of every level.
-class KeyOfVersion final : public rocksdb::SliceTransform {
+// The prefix extractor of kWrite, which strips the version suffix from a key. With these prefixes
+// in the Bloom filters, a seek skips the SSTs that have no version of the key. Without them, it
+// reads a block from every level.
+class VersionPrefixExtractor final : public rocksdb::SliceTransform {
  public:
-  // Stands in files: other bytes need another name.
+  // The name is stored in SSTs. If the transform changes, the name must change too.
   const char* Name() const override { return "rutile.KeyOfVersion"; }
   rocksdb::Slice Transform(const rocksdb::Slice& key) const override {
     return {key.data(), key.size() - std::min(key.size(), kVersionBytes)};
@@ -40,55 +41,56 @@ class KeyOfVersion final : public rocksdb::SliceTransform {
 };
 
 void ConfigureDurability(rocksdb::Options* out) {
-  // Without a log, families flushed one by one would come back at different moments.
+  // Without a WAL, column families that are flushed separately would recover to different points.
   out->atomic_flush = true;
-  // Whoever closes decides whether to flush. What would happen here by itself is a flush whose
-  // failure nobody sees.
+  // The caller decides whether to flush before closing. The failure of an automatic flush at
+  // shutdown would go unnoticed.
   out->avoid_flush_during_shutdown = true;
-  // After a failed write nothing is known about the file: see RocksHealth.
+  // Never resume after a failed write, because the state of the file is unknown. See RocksHealth.
   out->max_bgerror_resume_count = 0;
 }
 
 void ConfigureCompactions(rocksdb::Options* out) {
   out->compaction_style = rocksdb::kCompactionStyleLevel;
   out->level_compaction_dynamic_level_bytes = true;
-  // A compaction needs room for all that it writes before it gives any back. Small ones find it on
-  // a disk that is nearly full too, and write no more in all.
+  // A compaction needs space for all its output before it frees its inputs. Small compactions still
+  // fit on a nearly full disk, and they do not increase write amplification.
   out->max_bytes_for_level_base = std::uint64_t{64} << 20;
   out->target_file_size_base = std::uint64_t{16} << 20;
   out->max_compaction_bytes = std::uint64_t{128} << 20;
-  // One read for many blocks; by default there is one for each.
+  // Read many blocks at a time. The default is one read for each block.
   out->compaction_readahead_size = std::size_t{2} << 20;
-  // Garbage that is left to compactions also goes from files that nothing else rewrites.
+  // This lets the GC compaction filter also reach SSTs that would otherwise never be compacted.
   out->periodic_compaction_seconds = std::uint64_t{30} * 24 * 60 * 60;
-  // A stop for want of compactions may never end in versions before 8.7, if the file that should be
-  // compacted was just passed by. So writes are slowed down, and not stopped.
+  // Before RocksDB 8.7, a write stop for pending compactions may never end if the picker has just
+  // skipped the file that needs compacting. So writes are only slowed down, never stopped.
   out->hard_pending_compaction_bytes_limit = 0;
-  // Compactions look for files full of deletions. What they go by is read from 20 files at most.
+  // Compactions use these statistics to prefer SSTs with many tombstones. Loading them reads at
+  // most 20 files.
   out->skip_stats_update_on_db_open = false;
 }
 
-void ConfigureTables(const RocksOptions& options, rocksdb::Options* out) {
+void ConfigureSstFormat(const RocksOptions& options, rocksdb::Options* out) {
   rocksdb::BlockBasedTableOptions table;
   table.block_cache = options.block_cache != nullptr ? options.block_cache->get()
                                                      : BlockCache(options.block_cache_bytes).get();
   table.block_size = std::size_t{8} << 10;
   table.format_version = 5;
-  // One key in a hundred that is absent costs a read of its block.
+  // With 10 bits per key, about 1% of the lookups of absent keys read a block.
   table.filter_policy.reset(rocksdb::NewBloomFilterPolicy(10));
-  // Indexes and filters count against the cache, so that memory does not grow with the data. In
-  // small parts: else, with data that are many times the cache, each read brings in all of a
-  // file's.
+  // Indexes and filters are charged to the block cache, so that memory does not grow with the data.
+  // They are partitioned; otherwise, with data much larger than the cache, each read would load a
+  // whole SST's index and filter.
   table.cache_index_and_filter_blocks = true;
   table.index_type = rocksdb::BlockBasedTableOptions::kTwoLevelIndexSearch;
   table.partition_filters = true;
   table.pin_l0_filter_and_index_blocks_in_cache = true;
   out->table_factory.reset(rocksdb::NewBlockBasedTableFactory(table));
-  out->compression = FirstOf({rocksdb::kLZ4Compression});
-  // Nine tenths of the data are in the lowest level, and are written least often: a third less to
-  // keep and to read is worth some microseconds more for a read that comes from a file.
-  out->bottommost_compression = FirstOf({rocksdb::kZSTD, rocksdb::kLZ4Compression});
-  // Blocks of this size come out as small as at higher levels, and faster.
+  out->compression = FirstSupported({rocksdb::kLZ4Compression});
+  // The bottommost level holds 90% of the data and is rewritten least often. Storing and reading a
+  // third less there is worth a few more microseconds for an uncached read.
+  out->bottommost_compression = FirstSupported({rocksdb::kZSTD, rocksdb::kLZ4Compression});
+  // At this block size, level 1 compresses as well as higher levels, and it is faster.
   out->bottommost_compression_opts.level = 1;
   out->bottommost_compression_opts.enabled = true;
 }
@@ -100,7 +102,7 @@ void ConfigureRocks(const RocksOptions& options, rocksdb::Options* out) {
   out->create_if_missing = true;
   out->create_missing_column_families = true;
   ConfigureDurability(out);
-  ConfigureTables(options, out);
+  ConfigureSstFormat(options, out);
   ConfigureCompactions(out);
 
   out->write_buffer_size = options.write_buffer_bytes;
@@ -108,47 +110,47 @@ void ConfigureRocks(const RocksOptions& options, rocksdb::Options* out) {
   out->max_write_buffer_number = 4;
   out->max_background_jobs = options.background_jobs;
   out->max_open_files = options.max_open_files;
-  // Writes out files as they grow, instead of all at the sync, and no faster than the disk takes
-  // it: else the syncs of the log wait behind all that a compaction has written.
+  // Sync SSTs incrementally as they grow, and write no faster than the disk accepts. Otherwise the
+  // syncs of the Raft log would wait behind a compaction's whole output.
   out->bytes_per_sync = std::size_t{1} << 20;
   out->strict_bytes_per_sync = true;
   out->allow_mmap_reads = false;
   out->allow_mmap_writes = false;
-  // What a file may come to need would be missing elsewhere, and btrfs never gives the rest back.
+  // Preallocated space would be unavailable to other files, and btrfs never frees the unused part.
   out->allow_fallocate = false;
 
   out->info_log = NewRocksLog(options.logger);
-  // Nobody reads its periodic reports.
+  // Rutile does not use RocksDB's periodic statistics dumps.
   out->stats_dump_period_sec = 0;
   out->stats_persist_period_sec = 0;
 }
 
-void ConfigureFamily(Family family, rocksdb::ColumnFamilyOptions* out) {
-  if (family == Family::kDefault || family == Family::kWrite) {
-    // So many deletions in a row are of a range. They go down to their data without waiting for
-    // further writes to push them there.
+void ConfigureColumnFamily(ColumnFamily family, rocksdb::ColumnFamilyOptions* out) {
+  if (family == ColumnFamily::kDefault || family == ColumnFamily::kWrite) {
+    // This many consecutive tombstones come from a range deletion. Such an SST is marked for
+    // compaction, so that the tombstones reach their data without waiting for further writes.
     constexpr std::size_t kDeletionsInARow = 256;
     out->table_properties_collector_factories.push_back(
         rocksdb::NewCompactOnDeletionCollectorFactory(kDeletionsInARow, kDeletionsInARow - 2));
   }
-  if (family == Family::kDefault || family == Family::kLock) {
-    // Most keys that are read were not written just now, and to search for them in the write buffer
-    // takes as long as to find them in a cached block.
+  if (family == ColumnFamily::kDefault || family == ColumnFamily::kLock) {
+    // Most keys that are read were not written recently, and searching the memtable for one takes
+    // as long as finding it in a cached block. A memtable Bloom filter avoids that search.
     out->memtable_whole_key_filtering = true;
     out->memtable_prefix_bloom_size_ratio = 0.01;
   }
   auto table = *out->table_factory->GetOptions<rocksdb::BlockBasedTableOptions>();
-  if (family == Family::kDefault) {
-    // With values in between, each key that a search passes in a block misses the processor's
-    // cache.
+  if (family == ColumnFamily::kDefault) {
+    // Values lie between the keys of a block, so each key that a search visits is a CPU cache miss.
+    // The hash index and a short restart interval reduce the number of such keys.
     table.data_block_index_type = rocksdb::BlockBasedTableOptions::kDataBlockBinaryAndHash;
     table.block_restart_interval = 4;
   }
-  if (family == Family::kWrite) {
-    out->prefix_extractor = std::make_shared<KeyOfVersion>();
-    // Filters have each key once, with all of its versions, instead of each version.
+  if (family == ColumnFamily::kWrite) {
+    out->prefix_extractor = std::make_shared<VersionPrefixExtractor>();
+    // The filters contain one prefix for each key instead of one entry for each version.
     table.whole_key_filtering = false;
-    // Seeking backward by a prefix loses keys where filters are in parts.
+    // A backward prefix seek misses keys if filters are partitioned.
     table.partition_filters = false;
   }
   out->table_factory.reset(rocksdb::NewBlockBasedTableFactory(table));

@@ -9,10 +9,10 @@ struct Options;
 
 namespace rutile::engine {
 
-// Fills in all of RocksDB's options that the engine does not leave at their defaults.
+// Sets all RocksDB options for which the engine does not use the default.
 void ConfigureRocks(const RocksOptions& options, rocksdb::Options* out);
 
-// What one family has otherwise than all others.
-void ConfigureFamily(Family family, rocksdb::ColumnFamilyOptions* out);
+// Adjusts the options that differ between column families.
+void ConfigureColumnFamily(ColumnFamily family, rocksdb::ColumnFamilyOptions* out);
 
 }  // namespace rutile::engine

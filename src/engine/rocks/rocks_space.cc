@@ -22,34 +22,38 @@ using rocksdb::IODebugContext;
 using rocksdb::IOOptions;
 using rocksdb::IOStatus;
 
-constexpr auto kLookAgain = std::chrono::milliseconds(100);
-// After a failure RocksDB rests for a second: at worst a compaction is tried every ten minutes.
-constexpr int kMostRefusals = 600;
-// When so much has come free, it is tried at once.
-constexpr std::uint64_t kWorthATry = std::uint64_t{16} << 20;
-// Flushes leave this for what the file system itself needs, and for RocksDB's list of its files.
+constexpr auto kPollInterval = std::chrono::milliseconds(100);
+// The maximum backoff, as the number of compactions that are rejected between two attempts. RocksDB
+// pauses for a second after each failure, so at worst a compaction is attempted every ten minutes.
+constexpr int kMaxRejections = 600;
+// Once this much space has been freed since the last attempt, a compaction is retried immediately.
+constexpr std::uint64_t kRetryThresholdBytes = std::uint64_t{16} << 20;
+// Flushes leave this much free for the file system's metadata and for RocksDB's MANIFEST.
 constexpr std::uint64_t kMarginBytes = std::uint64_t{1} << 20;
 
-// For whom a file is written.
-enum class Use : std::uint8_t { kFlush, kCompaction, kSettings, kOther };
+// The purpose of a file, which decides how it handles a full disk.
+enum class FileKind : std::uint8_t { kFlush, kCompaction, kOptions, kOther };
 
-Use UseOf(std::string_view path) {
-  if (path.ends_with(".sst")) return Use::kFlush;
-  return path.find("/OPTIONS-") == std::string_view::npos ? Use::kOther : Use::kSettings;
+// Classifies a file that is not the output of a compaction, so any SST counts as a flush.
+FileKind FileKindOf(std::string_view path) {
+  if (path.ends_with(".sst")) return FileKind::kFlush;
+  return path.find("/OPTIONS-") == std::string_view::npos ? FileKind::kOther : FileKind::kOptions;
 }
 
-// RocksDB writes its settings beside the data, only for people, and holds writes up meanwhile.
-bool Waits(Use use) { return use == Use::kFlush || use == Use::kOther; }
+// The OPTIONS file does not wait for space: it is only informational, and RocksDB blocks writes
+// while it saves the file.
+bool WaitsForSpace(FileKind kind) { return kind == FileKind::kFlush || kind == FileKind::kOther; }
 
-// Written by position: what was written in part can be written again.
+// A writable file that checks for free space before each write, and waits if its kind allows that.
+// It uses positioned writes, so that a partial write can be repeated.
 class SpaceFile final : public rocksdb::FSWritableFileOwnerWrapper {
  public:
   SpaceFile(std::unique_ptr<FSWritableFile>&& file, rocksdb::FileSystem& files, std::string path,
-            Use use, RocksSpace& space)
+            FileKind kind, RocksSpace& space)
       : FSWritableFileOwnerWrapper(std::move(file)),
         files_(files),
         path_(std::move(path)),
-        use_(use),
+        kind_(kind),
         space_(space) {}
 
   IOStatus Append(const rocksdb::Slice& data, const IOOptions& options,
@@ -68,32 +72,34 @@ class SpaceFile final : public rocksdb::FSWritableFileOwnerWrapper {
   IOStatus PositionedAppend(const rocksdb::Slice& data, std::uint64_t offset,
                             const IOOptions& options, IODebugContext* debug) override {
     while (true) {
-      IOStatus status = HasRoomFor(data.size())
+      IOStatus status = HasSpaceFor(data.size())
                             ? AsNoSpace(FSWritableFileOwnerWrapper::PositionedAppend(
                                   data, offset, options, debug))
-                            : IOStatus::NoSpace("too little space is left for " + path_);
+                            : IOStatus::NoSpace("not enough free space for " + path_);
       if (status.ok()) size_ = offset + data.size();
       if (!status.IsNoSpace()) return status;
-      if (use_ == Use::kCompaction) space_.OnTooLittle();
-      if (!Waits(use_) || !space_.may_wait()) return status;
-      std::this_thread::sleep_for(kLookAgain);
+      if (kind_ == FileKind::kCompaction) space_.OnCompactionOutOfSpace();
+      if (!WaitsForSpace(kind_) || !space_.may_wait()) return status;
+      std::this_thread::sleep_for(kPollInterval);
     }
   }
 
  private:
-  bool HasRoomFor(std::uint64_t bytes) const {
-    if (use_ == Use::kOther || use_ == Use::kSettings) return true;
-    const std::uint64_t left = use_ == Use::kCompaction ? space_.kept_bytes() : 0;
-    return FreeSpace(files_, path_) >= bytes + std::max(left, kMarginBytes);
+  bool HasSpaceFor(std::uint64_t bytes) const {
+    if (kind_ == FileKind::kOther || kind_ == FileKind::kOptions) return true;
+    const std::uint64_t reserved = kind_ == FileKind::kCompaction ? space_.reserved_bytes() : 0;
+    return FreeSpace(files_, path_) >= bytes + std::max(reserved, kMarginBytes);
   }
 
-  rocksdb::FileSystem& files_;  // It and `space_` outlive the file.
+  rocksdb::FileSystem& files_;  // The file system and `space_` outlive the file.
   const std::string path_;
-  const Use use_;
+  const FileKind kind_;
   RocksSpace& space_;
   std::uint64_t size_ = 0;
 };
 
+// Wraps each new file in a SpaceFile, and rejects the outputs of postponed compactions.
+// Thread-safe.
 class SpaceFileSystem final : public rocksdb::FileSystemWrapper {
  public:
   SpaceFileSystem(const std::shared_ptr<rocksdb::FileSystem>& base,
@@ -114,31 +120,33 @@ class SpaceFileSystem final : public rocksdb::FileSystemWrapper {
 
   IOStatus NewWritableFile(const std::string& path, const FileOptions& options,
                            std::unique_ptr<FSWritableFile>* file, IODebugContext* debug) override {
-    const RocksSpace::Output output = space_->TakeOutput(path);
-    if (output == RocksSpace::Output::kRefused) {
-      return IOStatus::NoSpace("a compaction did not fit before and is put off: " + path);
+    const RocksSpace::Output output = space_->ClaimOutput(path);
+    if (output == RocksSpace::Output::kRejected) {
+      return IOStatus::NoSpace("compaction postponed because an earlier one ran out of space: " +
+                               path);
     }
-    const Use use = output == RocksSpace::Output::kAdmitted ? Use::kCompaction : UseOf(path);
+    const FileKind kind =
+        output == RocksSpace::Output::kAdmitted ? FileKind::kCompaction : FileKindOf(path);
     IOStatus status = AsNoSpace(FileSystemWrapper::NewWritableFile(path, options, file, debug));
-    while (status.IsNoSpace() && Waits(use) && space_->may_wait()) {
-      std::this_thread::sleep_for(kLookAgain);
+    while (status.IsNoSpace() && WaitsForSpace(kind) && space_->may_wait()) {
+      std::this_thread::sleep_for(kPollInterval);
       status = AsNoSpace(FileSystemWrapper::NewWritableFile(path, options, file, debug));
     }
     if (status.ok()) {
-      *file = std::make_unique<SpaceFile>(std::move(*file), *this, path, use, *space_);
-      if (use == Use::kFlush) SetUnread(path, true);
+      *file = std::make_unique<SpaceFile>(std::move(*file), *this, path, kind, *space_);
+      if (kind == FileKind::kFlush) SetUnread(path, true);
     }
     return status;
   }
 
-  // A flush looks at what it has written, before anybody else can, and must not fail for want of a
-  // descriptor. Readers and compactions may.
+  // A flush opens its output to verify it, and must not fail for lack of a file descriptor. The
+  // first open of a flushed SST therefore waits for one. Opens by readers and compactions may fail.
   IOStatus NewRandomAccessFile(const std::string& path, const FileOptions& options,
                                std::unique_ptr<rocksdb::FSRandomAccessFile>* file,
                                IODebugContext* debug) override {
     IOStatus status = FileSystemWrapper::NewRandomAccessFile(path, options, file, debug);
     while (AsNoSpace(status).IsNoSpace() && IsUnread(path) && space_->may_wait()) {
-      std::this_thread::sleep_for(kLookAgain);
+      std::this_thread::sleep_for(kPollInterval);
       status = FileSystemWrapper::NewRandomAccessFile(path, options, file, debug);
     }
     if (status.ok()) SetUnread(path, false);
@@ -157,45 +165,46 @@ class SpaceFileSystem final : public rocksdb::FileSystemWrapper {
 
   const std::shared_ptr<RocksSpace> space_;
   mutable Mutex mutex_;
-  std::set<std::string> unread_ GUARDED_BY(mutex_);  // Written by flushes.
+  // The SSTs that flushes have written and that have not been opened for reading yet.
+  std::set<std::string> unread_ GUARDED_BY(mutex_);
 };
 
 }  // namespace
 
 void RocksSpace::BeginCompaction(int job, std::uint64_t bytes, std::uint64_t free_bytes) {
   MutexLock lock(mutex_);
-  if (free_bytes >= kept_bytes_ + bytes) return;
-  if (refusals_ > 0 && free_bytes < free_then_ + kWorthATry) {
-    --refusals_;
-    refused_.insert(job);
+  if (free_bytes >= reserved_bytes_ + bytes) return;
+  if (rejections_left_ > 0 && free_bytes < free_at_last_attempt_ + kRetryThresholdBytes) {
+    --rejections_left_;
+    rejected_jobs_.insert(job);
     return;
   }
-  free_then_ = free_bytes;
+  free_at_last_attempt_ = free_bytes;
 }
 
 void RocksSpace::EndCompaction(int job) {
   MutexLock lock(mutex_);
-  refused_.erase(job);
+  rejected_jobs_.erase(job);
 }
 
-void RocksSpace::OnDeletions() {
+void RocksSpace::OnTombstonesFlushed() {
   MutexLock lock(mutex_);
-  refusals_ = 0;
-  next_refusals_ = kFewestRefusals;
+  rejections_left_ = 0;
+  next_rejections_ = kMinRejections;
 }
 
-void RocksSpace::OnTooLittle() {
+void RocksSpace::OnCompactionOutOfSpace() {
   MutexLock lock(mutex_);
-  refusals_ = next_refusals_;
-  next_refusals_ = std::min(2 * next_refusals_, kMostRefusals);
+  rejections_left_ = next_rejections_;
+  next_rejections_ = std::min(2 * next_rejections_, kMaxRejections);
 }
 
 void RocksSpace::AddOutput(int job, const std::string& path) {
   MutexLock lock(mutex_);
-  outputs_[path] = refused_.contains(job) ? Output::kRefused : Output::kAdmitted;
+  outputs_[path] = rejected_jobs_.contains(job) ? Output::kRejected : Output::kAdmitted;
 }
 
-RocksSpace::Output RocksSpace::TakeOutput(const std::string& path) {
+RocksSpace::Output RocksSpace::ClaimOutput(const std::string& path) {
   MutexLock lock(mutex_);
   const auto found = outputs_.find(path);
   if (found == outputs_.end()) return Output::kNone;

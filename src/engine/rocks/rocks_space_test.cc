@@ -1,4 +1,5 @@
-// Disks that are full, for everybody or for compactions, and what the engine says of it.
+// Tests how the engine behaves, and what it logs, when the disk is full for all writers or only for
+// compactions.
 
 #include "engine/rocks/rocks_space.h"
 
@@ -28,8 +29,8 @@ using testing::TemporaryDirectory;
 
 constexpr std::uint64_t kPlenty = std::uint64_t{1} << 40;
 
-// What is logged, as "WARN message".
-class Lines final : public LogSink {
+// Collects log lines in the form "WARN message".
+class CapturingSink final : public LogSink {
  public:
   void Write(LogLevel level, std::string_view /*file*/, int /*line*/, std::string_view message,
              std::initializer_list<LogField> /*fields*/) override {
@@ -46,14 +47,14 @@ class Lines final : public LogSink {
   std::vector<std::string> lines_ GUARDED_BY(mutex_);
 };
 
-// A file system that has as much space as it is told.
+// A file system whose free space and descriptors the test controls.
 class LimitedSpace final : public rocksdb::FileSystemWrapper {
  public:
   LimitedSpace() : FileSystemWrapper(rocksdb::FileSystem::Default()) {}
   const char* Name() const override { return "LimitedSpace"; }
   rocksdb::IOStatus GetFreeSpace(const std::string&, const rocksdb::IOOptions&, std::uint64_t* free,
                                  rocksdb::IODebugContext*) override {
-    ++asked;
+    ++attempts;
     *free = bytes;
     return rocksdb::IOStatus::OK();
   }
@@ -72,12 +73,13 @@ class LimitedSpace final : public rocksdb::FileSystemWrapper {
   }
 
   std::atomic<std::uint64_t> bytes{kPlenty};
-  std::atomic<int> asked{0};
-  std::atomic<bool> may_write{true}, may_read{true};  // Else there is no descriptor for it.
+  std::atomic<int> attempts{0};  // Counts free space queries and failed opens.
+  // While one of these is false, the corresponding open fails with EMFILE.
+  std::atomic<bool> may_write{true}, may_read{true};
 
  private:
   rocksdb::IOStatus NoDescriptor() {
-    ++asked;
+    ++attempts;
     return rocksdb::IOStatus::IOError("While open a file", std::strerror(EMFILE));
   }
 };
@@ -87,23 +89,23 @@ class FullDisk : public ::testing::Test {
   FullDisk() {
     engine_ = OpenRocksEngine({.directory = directory_.path(),
                                .write_buffer_bytes = 64 << 10,
-                               .kept_free_bytes = 2 << 20,
-                               .hurry = &hurry_,
+                               .reserved_free_bytes = 2 << 20,
+                               .fail_on_no_space = &fail_on_no_space_,
                                .logger = &logger_,
                                .env = env_.get()})
                   .value();
   }
   void Write(const std::string& key, std::size_t bytes = 10) {
     WriteBatch batch;
-    batch.Put(Family::kDefault, key, std::string(bytes, 'v'));
+    batch.Put(ColumnFamily::kDefault, key, std::string(bytes, 'v'));
     ASSERT_TRUE(engine_->Write(batch).ok());
   }
-  // Returns once a flush has met the lack of space.
-  void AwaitWaiting() const {
-    const int before = space_->asked;
-    while (space_->asked < before + 2) std::this_thread::yield();
+  // Returns once a flush is waiting for space or for a descriptor.
+  void AwaitBlockedFlush() const {
+    const int before = space_->attempts;
+    while (space_->attempts < before + 2) std::this_thread::yield();
   }
-  bool SaidThat(const std::string& text) const {
+  bool WasLogged(const std::string& text) const {
     return ::testing::Value(lines_.lines(), Contains(HasSubstr(text)));
   }
   std::uint64_t Statistic(const std::string& name) const {
@@ -116,20 +118,20 @@ class FullDisk : public ::testing::Test {
   TemporaryDirectory directory_;
   const std::shared_ptr<LimitedSpace> space_ = std::make_shared<LimitedSpace>();
   const std::unique_ptr<rocksdb::Env> env_ = rocksdb::NewCompositeEnv(space_);
-  std::atomic<bool> hurry_ = false;
-  Lines lines_;
+  std::atomic<bool> fail_on_no_space_ = false;
+  CapturingSink lines_;
   Logger logger_{lines_, LogLevel::kInfo};
   std::unique_ptr<KvEngine> engine_;
 };
 
-TEST_F(FullDisk, AFlushWaitsForRoomAndThenSucceeds) {
+TEST_F(FullDisk, AFlushWaitsForFreeSpaceAndThenSucceeds) {
   Write("key");
   space_->bytes = 1000;
   Status flushed(Code::kInternal, "not yet");
   std::thread flusher([&] { flushed = engine_->Flush(); });
-  AwaitWaiting();
+  AwaitBlockedFlush();
   EXPECT_LT(engine_->DurableSequence(), engine_->WrittenSequence());
-  Write("key");  // Nothing has failed.
+  Write("key");  // The engine still accepts writes.
   space_->bytes = kPlenty;
   flusher.join();
   EXPECT_TRUE(flushed.ok()) << flushed.ToString();
@@ -143,7 +145,7 @@ TEST_F(FullDisk, AFlushWaitsForDescriptors) {
     *may = false;
     Status flushed(Code::kInternal, "not yet");
     std::thread flusher([&] { flushed = engine_->Flush(); });
-    AwaitWaiting();
+    AwaitBlockedFlush();
     *may = true;
     flusher.join();
     EXPECT_TRUE(flushed.ok()) << flushed.ToString();
@@ -151,27 +153,27 @@ TEST_F(FullDisk, AFlushWaitsForDescriptors) {
   EXPECT_EQ(engine_->DurableSequence(), engine_->WrittenSequence());
 }
 
-TEST_F(FullDisk, ACompactionWithoutDescriptorsCostsNothing) {
+TEST_F(FullDisk, ACompactionWithoutDescriptorsDoesNotStopTheEngine) {
   for (int i = 0; i < 2; ++i) {
     Write("a", 1000);
     ASSERT_TRUE(engine_->Flush().ok());
   }
   space_->may_write = false;
-  EXPECT_FALSE(engine_->Compact(Family::kDefault, {}).ok());
+  EXPECT_FALSE(engine_->Compact(ColumnFamily::kDefault, {}).ok());
   space_->may_write = true;
   Write("a");
   EXPECT_TRUE(engine_->Flush().ok());
-  EXPECT_TRUE(engine_->Compact(Family::kDefault, {}).ok());
+  EXPECT_TRUE(engine_->Compact(ColumnFamily::kDefault, {}).ok());
 }
 
-TEST_F(FullDisk, ACompactionFailsBeforeItTakesTheLastAndIsTriedAgain) {
-  space_->bytes = (1 << 20) + (1 << 19);  // Enough for flushes.
+TEST_F(FullDisk, ACompactionFailsBeforeUsingTheReserveAndIsRetried) {
+  space_->bytes = (1 << 20) + (1 << 19);  // This is enough for flushes.
   for (int i = 0; i < 5; ++i) {
     Write("a", 1000);
     Write("z", 1000);
     ASSERT_TRUE(engine_->Flush().ok());
   }
-  while (!SaidThat("No space")) std::this_thread::yield();
+  while (!WasLogged("No space")) std::this_thread::yield();
   Write("a");
   EXPECT_TRUE(engine_->Flush().ok());
   EXPECT_GE(Statistic("default_level0_files"), 4u);
@@ -179,38 +181,39 @@ TEST_F(FullDisk, ACompactionFailsBeforeItTakesTheLastAndIsTriedAgain) {
 
   space_->bytes = kPlenty;
   while (Statistic("default_level0_files") > 0) std::this_thread::yield();
-  EXPECT_EQ(engine_->Get(Family::kDefault, "a").value()->size(), 10u);
+  EXPECT_EQ(engine_->Get(ColumnFamily::kDefault, "a").value()->size(), 10u);
 }
 
-TEST_F(FullDisk, AFlushThatWaitsEndsWithTheProcess) {
+TEST_F(FullDisk, AWaitingFlushFailsAtShutdown) {
   Write("key");
   space_->bytes = 1000;
   Status flushed;
   std::thread flusher([&] { flushed = engine_->Flush(); });
-  AwaitWaiting();
-  hurry_ = true;
+  AwaitBlockedFlush();
+  fail_on_no_space_ = true;
   flusher.join();
   EXPECT_EQ(flushed.code(), Code::kResourceExhausted) << flushed.ToString();
 }
 
 TEST_F(FullDisk, ClosingDoesNotWait) {
   space_->bytes = 1000;
-  for (int i = 0; i < 100; ++i) Write(std::to_string(i), 1000);  // A buffer; too few to wait.
-  AwaitWaiting();
+  // Fill one memtable, which starts a flush but does not stall writes.
+  for (int i = 0; i < 100; ++i) Write(std::to_string(i), 1000);
+  AwaitBlockedFlush();
   engine_.reset();
 }
 
-TEST_F(FullDisk, AFlushThatIsOnlyBegunMakesDurableToo) {
+TEST_F(FullDisk, StartFlushEventuallyMakesWritesDurable) {
   Write("key");
   engine_->StartFlush();
   while (engine_->DurableSequence() < engine_->WrittenSequence()) std::this_thread::yield();
 }
 
-TEST_F(FullDisk, RocksWritesNoLogOfItsOwn) {
+TEST_F(FullDisk, RocksDbWritesNoLogFile) {
   EXPECT_FALSE(std::ifstream(directory_.path() + "/LOG").good());
 }
 
-TEST(RocksSpace, WhatTheSystemKeepsForItselfIsNotFree) {
+TEST(RocksSpace, ReservedBlocksDoNotCountAsFreeSpace) {
   TemporaryDirectory directory;
   const auto base = std::make_shared<LimitedSpace>();
   base->bytes = ~std::uint64_t{0};
@@ -220,7 +223,7 @@ TEST(RocksSpace, WhatTheSystemKeepsForItselfIsNotFree) {
   EXPECT_LT(free, ~std::uint64_t{0});
 }
 
-TEST(RocksSpace, ACompactionThatNeedNotFitIsTriedEverMoreSeldom) {
+TEST(RocksSpace, ACompactionThatMayNotFitIsRetriedWithBackoff) {
   constexpr std::uint64_t kMib = 1 << 20;
   RocksSpace space(64 * kMib, nullptr);
   int job = 0;
@@ -228,34 +231,34 @@ TEST(RocksSpace, ACompactionThatNeedNotFitIsTriedEverMoreSeldom) {
     space.BeginCompaction(++job, bytes, free);
     space.AddOutput(job, "1.sst");
     space.EndCompaction(job);
-    return space.TakeOutput("1.sst") == RocksSpace::Output::kAdmitted;
+    return space.ClaimOutput("1.sst") == RocksSpace::Output::kAdmitted;
   };
-  // How many are refused after a failure.
-  const auto refusals = [&] {
-    space.OnTooLittle();
-    int refused = 0;
-    while (!is_tried(200 * kMib, 100 * kMib)) ++refused;
-    return refused;
+  // Returns how many compactions are rejected after a failure.
+  const auto count_rejections = [&] {
+    space.OnCompactionOutOfSpace();
+    int rejected = 0;
+    while (!is_tried(200 * kMib, 100 * kMib)) ++rejected;
+    return rejected;
   };
   EXPECT_TRUE(is_tried(200 * kMib, 100 * kMib));
-  const int first = refusals();
+  const int first = count_rejections();
   EXPECT_GT(first, 0);
-  EXPECT_GT(refusals(), first);
-  EXPECT_GT(refusals(), first);
+  EXPECT_GT(count_rejections(), first);
+  EXPECT_GT(count_rejections(), first);
 
-  space.OnTooLittle();
+  space.OnCompactionOutOfSpace();
   EXPECT_FALSE(is_tried(200 * kMib, 100 * kMib));
-  EXPECT_TRUE(is_tried(36 * kMib, 100 * kMib)) << "it fits for certain";
+  EXPECT_TRUE(is_tried(36 * kMib, 100 * kMib)) << "it is certain to fit";
   EXPECT_FALSE(is_tried(200 * kMib, 100 * kMib));
   EXPECT_TRUE(is_tried(200 * kMib, 150 * kMib)) << "there is more space than before";
-  space.OnTooLittle();
-  space.OnDeletions();
+  space.OnCompactionOutOfSpace();
+  space.OnTombstonesFlushed();
   EXPECT_TRUE(is_tried(200 * kMib, 100 * kMib));
-  EXPECT_EQ(refusals(), first);
-  EXPECT_EQ(space.TakeOutput("of a flush"), RocksSpace::Output::kNone);
+  EXPECT_EQ(count_rejections(), first);
+  EXPECT_EQ(space.ClaimOutput("of a flush"), RocksSpace::Output::kNone);
 }
 
-TEST(RocksSpace, AUsedUpQuotaIsLackOfSpace) {
+TEST(RocksSpace, AnExceededQuotaCountsAsNoSpace) {
   using rocksdb::IOStatus;
   const IOStatus quota = IOStatus::IOError("While appending to file: f", std::strerror(EDQUOT));
   EXPECT_TRUE(AsNoSpace(quota).IsNoSpace());
@@ -264,27 +267,27 @@ TEST(RocksSpace, AUsedUpQuotaIsLackOfSpace) {
   EXPECT_EQ(FromRocks(quota, "kv").code(), Code::kResourceExhausted);
 }
 
-TEST(RocksOrphans, OnlyTablesThatNobodyKnowsGo) {
+TEST(RocksOrphans, OnlyUnreferencedSstsAreDeleted) {
   TemporaryDirectory directory;
-  EXPECT_FALSE(RemoveOrphanedTables(directory.path() + "/none").ok());
+  EXPECT_FALSE(RemoveOrphanedSsts(directory.path() + "/none").ok());
   auto engine = OpenRocksEngine({.directory = directory.path()}).value();
   WriteBatch batch;
-  batch.Put(Family::kWrite, "key", "value");
+  batch.Put(ColumnFamily::kWrite, "key", "value");
   ASSERT_TRUE(engine->Write(batch).ok());
   ASSERT_TRUE(engine->Flush().ok());
   engine.reset();
-  EXPECT_EQ(RemoveOrphanedTables(directory.path()).value(), 0u);
+  EXPECT_EQ(RemoveOrphanedSsts(directory.path()).value(), 0u);
 
   const std::string orphan = directory.path() + "/000001.sst";
   std::ofstream(orphan) << "torn";
-  EXPECT_EQ(RemoveOrphanedTables(directory.path()).value(), 4u);
+  EXPECT_EQ(RemoveOrphanedSsts(directory.path()).value(), 4u);
   EXPECT_FALSE(std::ifstream(orphan).good());
   engine = OpenRocksEngine({.directory = directory.path()}).value();
-  EXPECT_EQ(engine->Get(Family::kWrite, "key").value(), "value");
+  EXPECT_EQ(engine->Get(ColumnFamily::kWrite, "key").value(), "value");
 }
 
-TEST(RocksLog, SaysWhatAnOperatorNeedsAndNothingTwice) {
-  Lines lines;
+TEST(RocksLog, ForwardsWarningsAndErrorsWithoutRepeats) {
+  CapturingSink lines;
   Logger logger(lines, LogLevel::kInfo);
   const auto log = NewRocksLog(&logger);
   for (int i = 0; i < 2; ++i) {
@@ -294,11 +297,11 @@ TEST(RocksLog, SaysWhatAnOperatorNeedsAndNothingTwice) {
     rocksdb::Warn(log, "Compaction error: %s", "No space left on device");
     rocksdb::Error(log, "waiting after %s", "No space left on device");
   }
-  const std::vector<std::string> said = lines.lines();
-  ASSERT_EQ(said.size(), 3u);
-  EXPECT_EQ(said[2], "WARN RocksDB: Compaction error: No space left on device");
-  EXPECT_EQ(said[0], "WARN RocksDB: [default] stalls 0");
-  EXPECT_THAT(said[1], HasSubstr("ERROR RocksDB: fails xxx"));
+  const std::vector<std::string> logged = lines.lines();
+  ASSERT_EQ(logged.size(), 3u);
+  EXPECT_EQ(logged[2], "WARN RocksDB: Compaction error: No space left on device");
+  EXPECT_EQ(logged[0], "WARN RocksDB: [default] stalls 0");
+  EXPECT_THAT(logged[1], HasSubstr("ERROR RocksDB: fails xxx"));
 
   logger.SetLevel(LogLevel::kDebug);
   rocksdb::Info(log, "flushed");

@@ -19,15 +19,16 @@
 namespace rutile::engine {
 namespace {
 
-constexpr char kGiven[] = ".given";
+constexpr char kLinkSuffix[] = ".given";
 
 std::string AbsolutePath(const std::string& directory, const std::string& path) {
   return std::filesystem::path(directory).parent_path() / path;
 }
 
-// Whether the values look compressed or encrypted: all bytes are about equally frequent.
-bool IsNoise(const std::vector<std::pair<std::string, std::string>>& records) {
-  constexpr double kBitsOfNoise = 7.8;
+// Returns whether the records look compressed or encrypted, that is, whether all byte values are
+// about equally frequent.
+bool LooksIncompressible(const std::vector<std::pair<std::string, std::string>>& records) {
+  constexpr double kMinEntropyBits = 7.8;
   std::array<double, 256> counts = {};
   double all = 0;
   for (const auto& [key, value] : records) {
@@ -38,36 +39,37 @@ bool IsNoise(const std::vector<std::pair<std::string, std::string>>& records) {
   for (const double count : counts) {
     if (count > 0) bits -= count / all * std::log2(count / all);
   }
-  return bits >= kBitsOfNoise;
+  return bits >= kMinEntropyBits;
 }
 
-// Begins its file when it has seen enough records to choose a compression.
-class RocksTableWriter final : public TableWriter {
+// Buffers the first records as a sample, and opens the file once it can choose a compression.
+class RocksSstWriter final : public SstWriter {
  public:
-  RocksTableWriter(rocksdb::Options options, const RocksFamily& family, std::string path)
+  RocksSstWriter(rocksdb::Options options, const RocksColumnFamily& family, std::string path)
       : options_(std::move(options)), family_(family), path_(std::move(path)) {}
 
   Status Put(std::string_view key, std::string_view value) override {
     if (writer_) return FromRocks(writer_->Put(key, value), family_.directory);
     sample_.emplace_back(key, value);
     sample_bytes_ += key.size() + value.size();
-    return sample_bytes_ < kSampleBytes ? Status() : Begin();
+    return sample_bytes_ < kSampleBytes ? Status() : OpenAndWriteSample();
   }
   Status Finish() override {
-    if (!writer_) RUTILE_RETURN_IF_ERROR(Begin());
+    if (!writer_) RUTILE_RETURN_IF_ERROR(OpenAndWriteSample());
     return FromRocks(writer_->Finish(), family_.directory);
   }
 
  private:
   static constexpr std::size_t kSampleBytes = std::size_t{32} << 10;
-  // A sync of the log may have to wait for one of these.
+  // The size of one write. A sync of the Raft log may have to wait for one such write.
   static constexpr std::size_t kWriteBytes = std::size_t{256} << 10;
 
-  Status Begin() {
-    // The lowest level's compression would take a fifth of a snapshot's time and gain nothing.
-    if (IsNoise(sample_)) options_.bottommost_compression = rocksdb::kDisableCompressionOption;
-    // Past the system's cache where the file system allows it: there these bytes would take the
-    // place of what clients read, and cost more than writing them does.
+  Status OpenAndWriteSample() {
+    // The bottommost level's compression would take a fifth of a snapshot's time and gain nothing.
+    if (LooksIncompressible(sample_))
+      options_.bottommost_compression = rocksdb::kDisableCompressionOption;
+    // Use direct I/O if the file system supports it. In the page cache, these bytes would evict
+    // data that clients read, and caching them costs more than writing them.
     if (!Open(/*is_direct=*/true).ok()) RUTILE_RETURN_IF_ERROR(Open(/*is_direct=*/false));
     for (const auto& [key, value] : std::exchange(sample_, {})) {
       RUTILE_RETURN_IF_ERROR(Put(key, value));
@@ -84,7 +86,7 @@ class RocksTableWriter final : public TableWriter {
   }
 
   rocksdb::Options options_;
-  const RocksFamily family_;
+  const RocksColumnFamily family_;
   const std::string path_;
   std::vector<std::pair<std::string, std::string>> sample_;
   std::size_t sample_bytes_ = 0;
@@ -93,32 +95,33 @@ class RocksTableWriter final : public TableWriter {
 
 }  // namespace
 
-Result<std::unique_ptr<TableWriter>> NewRocksTable(const RocksFamily& family, rocksdb::Env& env,
-                                                   const std::string& path) {
+Result<std::unique_ptr<SstWriter>> NewRocksSstWriter(const RocksColumnFamily& family,
+                                                     rocksdb::Env& env, const std::string& path) {
   rocksdb::Options options = family.db.GetOptions(family.handle);
   options.env = &env;
-  return std::unique_ptr<TableWriter>(std::make_unique<RocksTableWriter>(
+  return std::unique_ptr<SstWriter>(std::make_unique<RocksSstWriter>(
       std::move(options), family, AbsolutePath(family.directory, path)));
 }
 
-// RocksDB takes what it is given away. Another name of the same bytes spares copying them.
-Status IngestIntoRocks(const RocksFamilies& families, const std::vector<Table>& tables) {
-  const auto path_of = [&](const Table& table) {
-    return AbsolutePath(families.directory, table.path);
+// RocksDB deletes the files that it ingests by moving. Giving it hard links keeps the originals
+// without copying them. If a link cannot be created, RocksDB copies the files.
+Status IngestIntoRocks(const RocksColumnFamilies& families, const std::vector<SstFile>& ssts) {
+  const auto path_of = [&](const SstFile& sst) {
+    return AbsolutePath(families.directory, sst.path);
   };
   rocksdb::Env& env = *families.db.GetEnv();
-  const bool have_names = std::ranges::all_of(tables, [&](const Table& table) {
-    const std::string name = path_of(table) + kGiven;
-    // Perhaps there is one since a crash.
-    if (env.FileExists(name).ok()) env.DeleteFile(name).PermitUncheckedError();
-    return env.LinkFile(path_of(table), name).ok();
+  const bool are_linked = std::ranges::all_of(ssts, [&](const SstFile& sst) {
+    const std::string link_path = path_of(sst) + kLinkSuffix;
+    // A crash may have left the link behind.
+    if (env.FileExists(link_path).ok()) env.DeleteFile(link_path).PermitUncheckedError();
+    return env.LinkFile(path_of(sst), link_path).ok();
   });
-  std::map<Family, rocksdb::IngestExternalFileArg> arguments;
-  for (const Table& table : tables) {
-    rocksdb::IngestExternalFileArg& argument = arguments[table.family];
-    argument.column_family = families.Of(table.family).handle;
-    argument.external_files.push_back(path_of(table) + (have_names ? kGiven : ""));
-    argument.options.move_files = have_names;
+  std::map<ColumnFamily, rocksdb::IngestExternalFileArg> arguments;
+  for (const SstFile& sst : ssts) {
+    rocksdb::IngestExternalFileArg& argument = arguments[sst.family];
+    argument.column_family = families.Of(sst.family).handle;
+    argument.external_files.push_back(path_of(sst) + (are_linked ? kLinkSuffix : ""));
+    argument.options.move_files = are_linked;
     argument.options.write_global_seqno = false;
   }
   std::vector<rocksdb::IngestExternalFileArg> all;

@@ -14,12 +14,14 @@ class Env;
 
 namespace rutile::engine {
 
-// KvEngine's tables, in the format of RocksDB's own files. Their paths begin where the database's
-// directory lies.
+// These functions write and ingest external SSTs in RocksDB's format. Paths are relative to the
+// parent of the database directory.
 
-// `env` has no part in how the database waits for space: a table that does not fit fails.
-Result<std::unique_ptr<TableWriter>> NewRocksTable(const RocksFamily& family, rocksdb::Env& env,
-                                                   const std::string& path);
-Status IngestIntoRocks(const RocksFamilies& families, const std::vector<Table>& tables);
+// `env` must not be the database's own Env, which waits for free space: an external SST that does
+// not fit fails.
+Result<std::unique_ptr<SstWriter>> NewRocksSstWriter(const RocksColumnFamily& family,
+                                                     rocksdb::Env& env, const std::string& path);
+// Implements KvEngine::Ingest().
+Status IngestIntoRocks(const RocksColumnFamilies& families, const std::vector<SstFile>& ssts);
 
 }  // namespace rutile::engine

@@ -22,15 +22,14 @@ Code CodeOf(const rocksdb::Status& status) {
   return Code::kInternal;
 }
 
-// All that RocksDB tells of an error that it does not know is its text.
+// RocksDB exposes an errno that it does not recognize only as text in the message.
 bool HasCause(const rocksdb::Status& status, int error) {
   return status.IsIOError() && status.ToString().ends_with(std::strerror(error));
 }
 
-bool IsQuota(const rocksdb::Status& status) { return HasCause(status, EDQUOT); }
+bool IsQuotaExceeded(const rocksdb::Status& status) { return HasCause(status, EDQUOT); }
 
-// Of the process or the machine, not of the disk.
-bool LacksOthers(const rocksdb::Status& status) {
+bool IsOutOfDescriptorsOrMemory(const rocksdb::Status& status) {
   return HasCause(status, EMFILE) || HasCause(status, ENFILE) || HasCause(status, ENOMEM);
 }
 
@@ -39,13 +38,13 @@ bool LacksOthers(const rocksdb::Status& status) {
 Status FromRocks(const rocksdb::Status& status, std::string_view directory) {
   if (status.ok()) return {};
   const std::string where(directory);
-  if (status.IsNoSpace() && LacksOthers(status)) {
-    return Status(Code::kResourceExhausted, "RocksDB in " + where +
-                                                " lacks descriptors or memory: raise the limits of "
-                                                "this process (" +
-                                                status.ToString() + ")");
+  if (status.IsNoSpace() && IsOutOfDescriptorsOrMemory(status)) {
+    return Status(Code::kResourceExhausted,
+                  "RocksDB in " + where +
+                      " ran out of file descriptors or memory: raise the limits of this process (" +
+                      status.ToString() + ")");
   }
-  if (status.IsNoSpace() || IsQuota(status)) {
+  if (status.IsNoSpace() || IsQuotaExceeded(status)) {
     return Status(Code::kResourceExhausted,
                   "no space left on the disk of " + where +
                       ": free some space or enlarge the disk, then start the node again (" +
@@ -54,8 +53,8 @@ Status FromRocks(const rocksdb::Status& status, std::string_view directory) {
   return Status(CodeOf(status), "RocksDB in " + where + ": " + status.ToString());
 }
 
-bool LacksSomething(const rocksdb::Status& status) {
-  return status.IsNoSpace() || IsQuota(status) || LacksOthers(status);
+bool IsResourceExhausted(const rocksdb::Status& status) {
+  return status.IsNoSpace() || IsQuotaExceeded(status) || IsOutOfDescriptorsOrMemory(status);
 }
 
 bool IsDamage(const rocksdb::Status& status) {
@@ -64,7 +63,7 @@ bool IsDamage(const rocksdb::Status& status) {
 }
 
 rocksdb::IOStatus AsNoSpace(rocksdb::IOStatus status) {
-  if (status.IsNoSpace() || !LacksSomething(status)) return status;
+  if (status.IsNoSpace() || !IsResourceExhausted(status)) return status;
   return rocksdb::IOStatus::NoSpace(status.ToString());
 }
 

@@ -11,16 +11,18 @@ class Status;
 
 namespace rutile::engine {
 
-// RocksDB's outcome in our words. `directory` is named in what an operator has to act on.
+// Converts a RocksDB status. An error message names `directory`, so that an operator knows where to
+// act.
 Status FromRocks(const rocksdb::Status& status, std::string_view directory);
 
-// Whether it is for want of something that may come: space, descriptors, memory.
-bool LacksSomething(const rocksdb::Status& status);
-// Whether something on disk cannot be read, today or tomorrow.
+// Returns whether the error is a lack of space, descriptors or memory, which may be temporary.
+bool IsResourceExhausted(const rocksdb::Status& status);
+// Returns whether the error means that data on disk is permanently unreadable.
 bool IsDamage(const rocksdb::Status& status);
 
-// A used-up quota is lack of space, and who lacks descriptors or memory waits for them likewise;
-// RocksDB has them as I/O errors like any other. Others stay as they are.
+// Converts an exceeded quota or a lack of descriptors or memory to NoSpace, so that the caller
+// waits as it does for a full disk. RocksDB reports these as generic I/O errors. Any other status
+// is returned unchanged.
 rocksdb::IOStatus AsNoSpace(rocksdb::IOStatus status);
 
 }  // namespace rutile::engine

@@ -8,9 +8,9 @@
 #include "env/posix/posix_files.h"
 
 #if defined(__SANITIZE_THREAD__)
-// The sanitizer cannot see the atomics of a library that was built without it, and takes what they
-// order for races. Our own threads and callbacks remain checked wherever RocksDB is not on the
-// stack.
+// ThreadSanitizer cannot see the atomics of an uninstrumented library, and reports the accesses
+// that they order as races. Rutile's threads and callbacks are still checked wherever RocksDB is
+// not on the stack.
 extern "C" const char* __tsan_default_suppressions();
 extern "C" const char* __tsan_default_suppressions() { return "race:librocksdb.so\n"; }
 #endif
@@ -24,7 +24,7 @@ TemporaryDirectory::TemporaryDirectory() {
 }
 
 TemporaryDirectory::~TemporaryDirectory() {
-  std::error_code ignored;  // Left-over files are a nuisance, not a failure.
+  std::error_code ignored;  // Leftover files do not fail a test.
   std::filesystem::remove_all(path_, ignored);
 }
 
@@ -71,9 +71,9 @@ void EngineUnderTest::Open() {
   engine_ = std::move(opened).value();
 }
 
-std::uint64_t FromEnvironment(const char* name, std::uint64_t otherwise) {
+std::uint64_t FromEnvironment(const char* name, std::uint64_t default_value) {
   const char* text = std::getenv(name);
-  return text == nullptr ? otherwise : std::strtoull(text, nullptr, 10);
+  return text == nullptr ? default_value : std::strtoull(text, nullptr, 10);
 }
 
 }  // namespace rutile::engine::testing

@@ -13,7 +13,7 @@
 
 namespace rutile::engine::testing {
 
-// A directory of its own, gone with the object.
+// A temporary directory that is deleted with this object.
 class TemporaryDirectory {
  public:
   TemporaryDirectory();
@@ -30,12 +30,12 @@ class TemporaryDirectory {
 enum class EngineKind : std::uint8_t {
   kMemory,
   kRocks,
-  kRocksWithTinyBuffers,  // Flushes by itself all the time.
+  kRocksWithTinyBuffers,  // Its memtables are so small that it flushes constantly.
   kRocksEncrypted,
 };
 std::string ToString(EngineKind kind);
 
-// One engine of the kind in a directory of its own; opened and closed at will.
+// An engine of the given kind in its own temporary directory, which a test can reopen at any time.
 class EngineUnderTest {
  public:
   explicit EngineUnderTest(EngineKind kind);
@@ -43,8 +43,9 @@ class EngineUnderTest {
 
   KvEngine& operator*() { return *engine_; }
   KvEngine* operator->() { return engine_.get(); }
-  // Closes without flushing, as a crash would, and opens what is left.
+  // Closes the engine without flushing, as a crash would, and opens it again.
   void Reopen();
+  // Writes `batch` and aborts if that fails.
   void Write(const WriteBatch& batch);
 
  private:
@@ -58,7 +59,8 @@ class EngineUnderTest {
   std::unique_ptr<KvEngine> engine_;
 };
 
-// From the environment's variable of that name.
-std::uint64_t FromEnvironment(const char* name, std::uint64_t otherwise);
+// Returns the numeric value of the environment variable `name`, or `default_value` if it is not
+// set.
+std::uint64_t FromEnvironment(const char* name, std::uint64_t default_value);
 
 }  // namespace rutile::engine::testing

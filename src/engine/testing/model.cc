@@ -23,7 +23,7 @@ void Model::Apply(const WriteBatch& batch) {
 
 Model Dump(const Snapshot& snapshot) {
   Model model;
-  for (const Family family : kAllFamilies) {
+  for (const ColumnFamily family : kAllColumnFamilies) {
     const std::unique_ptr<Iterator> iterator = snapshot.NewIterator(family, {});
     for (iterator->Seek(""); iterator->Valid(); iterator->Next()) {
       model.of(family).emplace(iterator->key(), iterator->value());
@@ -50,7 +50,7 @@ std::string RandomKey(Random& random) {
 WriteBatch RandomBatch(Random& random, std::uint64_t changes) {
   WriteBatch batch;
   for (std::uint64_t left = random.Below(changes + 1); left > 0; --left) {
-    const Family family = kAllFamilies[random.Below(kAllFamilies.size())];
+    const ColumnFamily family = kAllColumnFamilies[random.Below(kAllColumnFamilies.size())];
     const std::uint64_t kind = random.Below(20);
     if (kind < 13) {
       batch.Put(family, RandomKey(random), std::to_string(random.Below(1000)));
@@ -65,37 +65,37 @@ WriteBatch RandomBatch(Random& random, std::uint64_t changes) {
 
 namespace {
 
-// The part of a map between two bounds, with a place in it. The engine's iterator, spelled out.
-class PlainWalk {
+// The reference model of an Iterator. It works on a copy of the entries within the bounds.
+class ModelIterator {
  public:
-  PlainWalk(const Map& map, const Bounds& bounds) {
+  ModelIterator(const Map& map, const Bounds& bounds) {
     for (const auto& [key, value] : map) {
       if (key >= bounds.lower && (bounds.upper.empty() || key < bounds.upper)) {
         visible_.emplace(key, value);
       }
     }
-    place_ = visible_.end();
+    position_ = visible_.end();
   }
 
-  bool Valid() const { return place_ != visible_.end(); }
-  void Seek(const std::string& key) { place_ = visible_.lower_bound(key); }
+  bool Valid() const { return position_ != visible_.end(); }
+  void Seek(const std::string& key) { position_ = visible_.lower_bound(key); }
   void SeekBefore(const std::string& key) {
-    place_ = key.empty() ? visible_.end() : visible_.lower_bound(key);
+    position_ = key.empty() ? visible_.end() : visible_.lower_bound(key);
     Prev();
   }
-  void Next() { ++place_; }
-  void Prev() { place_ = place_ == visible_.begin() ? visible_.end() : std::prev(place_); }
+  void Next() { ++position_; }
+  void Prev() { position_ = position_ == visible_.begin() ? visible_.end() : std::prev(position_); }
 
-  std::string Here() const {
-    return Valid() ? fmt::format("'{}'='{}'", place_->first, place_->second) : "nothing";
+  std::string DescribePosition() const {
+    return Valid() ? fmt::format("'{}'='{}'", position_->first, position_->second) : "nothing";
   }
 
  private:
   Map visible_;
-  Map::const_iterator place_;
+  Map::const_iterator position_;
 };
 
-std::string Here(const Iterator& iterator) {
+std::string DescribePosition(const Iterator& iterator) {
   if (!iterator.status().ok()) return iterator.status().ToString();
   if (!iterator.Valid()) return "nothing";
   return fmt::format("'{}'='{}'", iterator.key(), iterator.value());
@@ -103,34 +103,35 @@ std::string Here(const Iterator& iterator) {
 
 }  // namespace
 
-std::string CompareWalk(Random& random, const Snapshot& snapshot, const Model& model) {
-  const Family family = kAllFamilies[random.Below(kAllFamilies.size())];
+std::string CompareIteration(Random& random, const Snapshot& snapshot, const Model& model) {
+  const ColumnFamily family = kAllColumnFamilies[random.Below(kAllColumnFamilies.size())];
   const Bounds bounds = {.lower = RandomKey(random), .upper = RandomKey(random)};
-  PlainWalk plain(model.of(family), bounds);
+  ModelIterator reference(model.of(family), bounds);
   const std::unique_ptr<Iterator> iterator = snapshot.NewIterator(family, bounds);
   std::string path = fmt::format("{} ['{}', '{}')", ToString(family), bounds.lower, bounds.upper);
   for (std::uint64_t left = 1 + random.Below(12); left > 0; --left) {
-    const std::uint64_t move = plain.Valid() ? random.Below(10) : random.Below(2);
+    const std::uint64_t move = reference.Valid() ? random.Below(10) : random.Below(2);
     const std::string key = RandomKey(random);
     if (move == 0) {
       path += fmt::format(" Seek('{}')", key);
-      plain.Seek(key);
+      reference.Seek(key);
       iterator->Seek(key);
     } else if (move == 1) {
       path += fmt::format(" SeekBefore('{}')", key);
-      plain.SeekBefore(key);
+      reference.SeekBefore(key);
       iterator->SeekBefore(key);
     } else if (move < 6) {
       path += " Next";
-      plain.Next();
+      reference.Next();
       iterator->Next();
     } else {
       path += " Prev";
-      plain.Prev();
+      reference.Prev();
       iterator->Prev();
     }
-    if (Here(*iterator) != plain.Here()) {
-      return fmt::format("{}: engine at {}, model at {}", path, Here(*iterator), plain.Here());
+    if (DescribePosition(*iterator) != reference.DescribePosition()) {
+      return fmt::format("{}: engine at {}, model at {}", path, DescribePosition(*iterator),
+                         reference.DescribePosition());
     }
   }
   return "";

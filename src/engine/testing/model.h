@@ -9,31 +9,32 @@
 
 namespace rutile::engine::testing {
 
-// What an engine must contain, as plainly as it can be said.
+// The reference model of an engine: one std::map for each column family.
 struct Model {
-  std::array<std::map<std::string, std::string>, kAllFamilies.size()> families = {};
+  std::array<std::map<std::string, std::string>, kAllColumnFamilies.size()> families = {};
 
-  std::map<std::string, std::string>& of(Family family) {
+  std::map<std::string, std::string>& of(ColumnFamily family) {
     return families[static_cast<std::size_t>(family)];
   }
-  const std::map<std::string, std::string>& of(Family family) const {
+  const std::map<std::string, std::string>& of(ColumnFamily family) const {
     return families[static_cast<std::size_t>(family)];
   }
   void Apply(const WriteBatch& batch);
   friend bool operator==(const Model&, const Model&) = default;
 };
 
-// All that the snapshot shows, read forwards.
+// Returns the complete contents, read with forward scans.
 Model Dump(const Snapshot& snapshot);
 Model Dump(const KvEngine& engine);
 
-// Short keys over few bytes, 0x00 and 0xff among them, so that they often meet; sometimes empty.
+// Returns a short, possibly empty key over a small alphabet that includes 0x00 and 0xff, so that
+// keys often collide.
 std::string RandomKey(Random& random);
-// Up to `changes` of all kinds in all families.
+// Returns a batch of up to `changes` random changes of any kind in any column family.
 WriteBatch RandomBatch(Random& random, std::uint64_t changes);
 
-// Moves an iterator of `snapshot` at random within random bounds, beside a walk over `model`.
-// Returns what differed, or nothing.
-std::string CompareWalk(Random& random, const Snapshot& snapshot, const Model& model);
+// Makes the same random moves, within random bounds, on an iterator of `snapshot` and on `model`.
+// Returns a description of the first difference, or an empty string.
+std::string CompareIteration(Random& random, const Snapshot& snapshot, const Model& model);
 
 }  // namespace rutile::engine::testing

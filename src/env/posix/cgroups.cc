@@ -7,36 +7,36 @@
 
 namespace rutile::posix {
 
-std::string OwnGroups() {
+std::string ReadOwnCgroups() {
   std::ifstream file("/proc/self/cgroup");
   return {std::istreambuf_iterator<char>(file), {}};
 }
 
-std::uint64_t LeastOfGroups(const std::string& groups, const std::string& root,
-                            const std::string& controller, const GroupLimit& limit_in) {
-  std::uint64_t least = 0;
+std::uint64_t MinCgroupLimit(const std::string& groups, const std::string& root,
+                             const std::string& controller, const CgroupLimitReader& read_limit) {
+  std::uint64_t min_limit = 0;
   std::istringstream lines(groups);
   for (std::string line; std::getline(lines, line);) {
-    // "0::/a/b", or of the first version "7:cpu,cpuacct:/a/b".
+    // A line looks like "0::/a/b" in cgroup v2, and like "7:cpu,cpuacct:/a/b" in v1.
     const std::size_t first = line.find(':');
     const std::size_t second = line.find(':', first + 1);
     if (first == std::string::npos || second == std::string::npos) continue;
-    const std::string kinds = line.substr(first + 1, second - first - 1);
-    const bool is_first_version = !kinds.empty();
-    if (is_first_version && ("," + kinds + ",").find("," + controller + ",") == std::string::npos) {
+    const std::string controllers = line.substr(first + 1, second - first - 1);
+    const bool is_v1 = !controllers.empty();
+    if (is_v1 && ("," + controllers + ",").find("," + controller + ",") == std::string::npos) {
       continue;
     }
-    const std::string base = is_first_version ? std::string(root).append("/" + controller) : root;
-    // In a container the path may be the host's: then its own group is at the root.
+    const std::string base = is_v1 ? std::string(root).append("/" + controller) : root;
+    // In a container, the path may be the host's. The container's own cgroup is then at the root.
     std::string path = line.substr(second + 1);
     while (true) {
-      const std::uint64_t limit = limit_in(base + path, is_first_version);
-      if (limit != 0) least = least == 0 ? limit : std::min(least, limit);
+      const std::uint64_t limit = read_limit(base + path, is_v1);
+      if (limit != 0) min_limit = min_limit == 0 ? limit : std::min(min_limit, limit);
       if (path.empty()) break;
       path.resize(path.rfind('/') == std::string::npos ? 0 : path.rfind('/'));
     }
   }
-  return least;
+  return min_limit;
 }
 
 }  // namespace rutile::posix

@@ -6,15 +6,16 @@
 
 namespace rutile::posix {
 
-// The text of /proc/self/cgroup, and where the groups are mounted.
-std::string OwnGroups();
-inline constexpr const char* kGroupsRoot = "/sys/fs/cgroup";
+// Returns the contents of /proc/self/cgroup.
+std::string ReadOwnCgroups();
+inline constexpr const char* kCgroupRoot = "/sys/fs/cgroup";
 
-// The least limit that is not zero, of a process's groups and those above them; zero: there is
-// none. `controller`: "memory", "cpu". `limit_in` reads one from a group's folder, of the first
-// version of control groups or of the second.
-using GroupLimit = std::function<std::uint64_t(const std::string& folder, bool is_first_version)>;
-std::uint64_t LeastOfGroups(const std::string& groups, const std::string& root,
-                            const std::string& controller, const GroupLimit& limit_in);
+// Reads a limit from the directory of one cgroup (v1 or v2). Returns zero if there is no limit.
+using CgroupLimitReader = std::function<std::uint64_t(const std::string& directory, bool is_v1)>;
+// Returns the smallest limit among a process's cgroups and their ancestors, or zero if none has a
+// limit. `groups` is the contents of /proc/self/cgroup, `root` is the cgroup mount point, and
+// `controller` is a name such as "memory" or "cpu".
+std::uint64_t MinCgroupLimit(const std::string& groups, const std::string& root,
+                             const std::string& controller, const CgroupLimitReader& read_limit);
 
 }  // namespace rutile::posix

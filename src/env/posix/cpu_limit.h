@@ -5,11 +5,12 @@
 
 namespace rutile::posix {
 
-// Processors that this process can keep busy: those that it may run on, or fewer if a control group
-// gives it less time. At least one.
-std::size_t ProcessorLimit();
+// Returns the number of CPUs that this process can keep busy: those in its affinity mask, or fewer
+// if a cgroup limits its CPU time. The result is at least one.
+std::size_t CpuLimit();
 
-// The least that any of the groups of /proc/self/cgroup allows, rounded up. As for LimitOfGroups().
-std::size_t ProcessorsOfGroups(const std::string& groups, const std::string& root);
+// Returns the smallest cgroup CPU quota, rounded up to whole CPUs, or zero if there is none. See
+// MinCgroupLimit() for the arguments.
+std::size_t CgroupCpuLimit(const std::string& groups, const std::string& root);
 
 }  // namespace rutile::posix

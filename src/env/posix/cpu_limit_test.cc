@@ -8,24 +8,24 @@
 namespace rutile::posix {
 namespace {
 
-TEST(ProcessorLimit, IsTheLeastOfAllGroupsRoundedUp) {
+TEST(CpuLimit, IsTheSmallestCgroupQuotaRoundedUp) {
   const rutile::testing::TemporaryDirectory root;
   PosixFileSystem files(root.path());
-  const auto write = [&](const std::string& folder, const char* name, const char* text) {
-    ASSERT_TRUE(files.CreateDirectories(folder).ok());
-    ASSERT_TRUE(files.Create(folder + "/" + name).value()->WriteAt(0, text).ok());
+  const auto write = [&](const std::string& directory, const char* name, const char* text) {
+    ASSERT_TRUE(files.CreateDirectories(directory).ok());
+    ASSERT_TRUE(files.Create(directory + "/" + name).value()->WriteAt(0, text).ok());
   };
   write("pods/one", "cpu.max", "max 100000\n");
-  EXPECT_EQ(0u, ProcessorsOfGroups("0::/pods/one\n", root.path()));
+  EXPECT_EQ(0u, CgroupCpuLimit("0::/pods/one\n", root.path()));
   write("pods", "cpu.max", "250000 100000\n");
-  EXPECT_EQ(3u, ProcessorsOfGroups("0::/pods/one\n", root.path()));
+  EXPECT_EQ(3u, CgroupCpuLimit("0::/pods/one\n", root.path()));
 
   write("cpu/old", "cpu.cfs_period_us", "100000\n");
   write("cpu/old", "cpu.cfs_quota_us", "-1\n");
-  EXPECT_EQ(0u, ProcessorsOfGroups("4:cpu,cpuacct:/old\n", root.path()));
+  EXPECT_EQ(0u, CgroupCpuLimit("4:cpu,cpuacct:/old\n", root.path()));
   write("cpu/old", "cpu.cfs_quota_us", "50000\n");
-  EXPECT_EQ(1u, ProcessorsOfGroups("4:cpu,cpuacct:/old\n", root.path()));
-  EXPECT_EQ(0u, ProcessorsOfGroups("3:cpuset:/old\n", root.path()));
+  EXPECT_EQ(1u, CgroupCpuLimit("4:cpu,cpuacct:/old\n", root.path()));
+  EXPECT_EQ(0u, CgroupCpuLimit("3:cpuset:/old\n", root.path()));
 }
 
 }  // namespace

@@ -22,16 +22,17 @@ namespace rutile::posix {
 
 namespace {
 
-// How often a round takes up what its tasks have posted before it flushes and looks at sockets
-// again: long enough for work that goes back and forth between parts of one node.
+// How many times a round runs newly posted tasks before it flushes and polls the sockets again.
+// This is enough for work that goes back and forth between the components of one node.
 constexpr int kMaxPasses = 16;
 constexpr std::size_t kMaxEvents = 256;
-// The longest sleep without a timer; nothing depends on it.
+// The longest sleep when no timer is set. Correctness does not depend on it.
 constexpr int kLongSleepMillis = 60'000;
 constexpr EventLoop::WatchId kWakeId = 0;
 
 }  // namespace
 
+// The implementation of EventLoop. Poster() shares it, so it can outlive the EventLoop.
 class EventLoop::Loop {
  public:
   explicit Loop(const std::string& name)
@@ -58,22 +59,22 @@ class EventLoop::Loop {
     Wake(lock);
   }
 
-  // An exception of this executor's tasks must not reach an exception boundary of the caller.
+  // This is noexcept so that an exception from a task cannot reach a handler of the caller.
   void Dispatch(Task task) noexcept {
     std::unique_lock lock(mutex_);
     if (stopping_) return DestroyUnlocked(std::move(task), lock);
     ready_.push_back(std::move(task));
     if (IsOwner()) return;
-    if (lent_ || !sleeping_ || woken_ || ready_.size() > 1) return Wake(lock);
-    // The thread sleeps and stays asleep: the caller's takes its place for one round.
-    lent_ = true;
+    if (caller_is_running_ || !sleeping_ || woken_ || ready_.size() > 1) return Wake(lock);
+    // The loop's thread stays asleep, and the calling thread runs one round in its place.
+    caller_is_running_ = true;
     lock.unlock();
     Loop* const outer = std::exchange(owned_, this);
     RunRound();
     owned_ = outer;
     lock.lock();
-    lent_ = false;
-    if (waits_for_lender_) returned_.notify_one();
+    caller_is_running_ = false;
+    if (waits_for_caller_) caller_finished_.notify_one();
     if (!ready_.empty() || !dirty_.empty() || stopping_ || IsTimerEarlierThanSleep()) Wake(lock);
   }
 
@@ -85,7 +86,7 @@ class EventLoop::Loop {
     if (IsTimerEarlierThanSleep()) Wake(lock);
   }
 
-  bool HasEnded() {
+  bool IsShutDown() {
     const std::lock_guard lock(mutex_);
     return stopping_;
   }
@@ -97,7 +98,7 @@ class EventLoop::Loop {
       Wake(lock);
     }
     if (thread_.joinable()) thread_.join();
-    // Destroying a task may run code that posts; such tasks are refused by now.
+    // Destroying a task may run code that posts, but such tasks are now rejected.
     std::vector<Task> ready;
     std::multimap<Instant, Task> timers;
     std::vector<std::shared_ptr<Flusher>> dirty;
@@ -145,18 +146,20 @@ class EventLoop::Loop {
     return sleeping_ && !timers_.empty() && timers_.begin()->first < sleeps_until_;
   }
 
-  // Ends the thread's sleep, unless somebody runs in its place, who will look for himself.
+  // Wakes the loop's thread, unless a caller of Dispatch() is running a round. That caller checks
+  // for more work when it finishes.
   void Wake(std::unique_lock<std::mutex>& lock) {
-    if (!sleeping_ || woken_ || lent_) return;
+    if (!sleeping_ || woken_ || caller_is_running_) return;
     woken_ = true;
     lock.unlock();
     const std::uint64_t one = 1;
-    // Cannot fail: the counter is far from full, and is only read by a thread that has woken.
+    // The write cannot fail, because the eventfd counter is far from overflowing. The loop's thread
+    // resets it when it wakes.
     [[maybe_unused]] const ssize_t written = ::write(wake_, &one, sizeof one);
   }
 
-  // Appends what is due to `ready_`, and says for how many milliseconds the thread may sleep.
-  int MoveDue() {
+  // Appends the due timers to `ready_`, and returns how many milliseconds the thread may sleep.
+  int EnqueueDueTimers() {
     sleeps_until_ = Instant::max();
     if (!timers_.empty()) {
       const Instant now = PosixClock().Now();
@@ -176,14 +179,14 @@ class EventLoop::Loop {
   void Run() {
     std::unique_lock lock(mutex_);
     while (!stopping_) {
-      const int wait = MoveDue();
+      const int wait = EnqueueDueTimers();
       sleeping_ = wait > 0;
       lock.unlock();
       const int count = ::epoll_wait(epoll_, events_.data(), kMaxEvents, wait);
       lock.lock();
-      waits_for_lender_ = true;
-      returned_.wait(lock, [this] { return !lent_; });
-      waits_for_lender_ = false;
+      waits_for_caller_ = true;
+      caller_finished_.wait(lock, [this] { return !caller_is_running_; });
+      waits_for_caller_ = false;
       sleeping_ = false;
       woken_ = false;
       lock.unlock();
@@ -193,7 +196,7 @@ class EventLoop::Loop {
       owned_ = nullptr;
       lock.lock();
     }
-    returned_.wait(lock, [this] { return !lent_; });
+    caller_finished_.wait(lock, [this] { return !caller_is_running_; });
   }
 
   void HandleEvent(const epoll_event& event) {
@@ -202,13 +205,14 @@ class EventLoop::Loop {
       [[maybe_unused]] const ssize_t size = ::read(wake_, &count, sizeof count);
       return;
     }
-    // Whoever watched may be gone since the event was fetched.
-    const WatchId id = event.data.u64;  // A copy: the system packs it where no reference may point.
+    // The watcher may have been removed since the event was fetched.
+    // Copy the id, because epoll_event is packed and a reference to it would be misaligned.
+    const WatchId id = event.data.u64;
     const auto found = watchers_.find(id);
     if (found != watchers_.end()) found->second->OnEvents(event.events);
   }
 
-  // Runs tasks and flushes. Owner.
+  // Runs the queued tasks and then the flushers. Only the owner may call it.
   void RunRound() {
     std::vector<Task> batch;
     for (int pass = 0; pass < kMaxPasses; ++pass) {
@@ -229,26 +233,27 @@ class EventLoop::Loop {
   }
 
   // NOLINTNEXTLINE(cppcoreguidelines-avoid-non-const-global-variables): one for each thread.
-  static thread_local Loop* owned_;  // By the thread that asks.
+  static thread_local Loop* owned_;  // The loop that the current thread owns, or null.
 
   const int epoll_;
-  const int wake_;
+  const int wake_;  // An eventfd that interrupts epoll_wait().
   std::mutex mutex_;
-  std::condition_variable returned_;
-  std::vector<Task> ready_;              // Guarded by mutex_, as is all until stopping_.
-  std::multimap<Instant, Task> timers_;  // By due time; of one moment in their order.
+  std::condition_variable caller_finished_;
+  // mutex_ guards the fields from here to stopping_.
+  std::vector<Task> ready_;
+  std::multimap<Instant, Task> timers_;  // Timers with equal due times keep their order.
   Instant sleeps_until_ = Instant::max();
-  bool sleeping_ = false;          // The thread waits, or is about to.
-  bool woken_ = false;             // It was called.
-  bool lent_ = false;              // A caller of Dispatch runs a round in its place.
-  bool waits_for_lender_ = false;  // The thread has woken meanwhile.
+  bool sleeping_ = false;           // The loop's thread is in epoll_wait(), or about to call it.
+  bool woken_ = false;              // wake_ has been signaled during this sleep.
+  bool caller_is_running_ = false;  // A caller of Dispatch() is running a round.
+  bool waits_for_caller_ = false;   // The loop's thread has woken and waits for that round.
   bool stopping_ = false;
-  // The owner's.
+  // Only the owner accesses these three fields.
   std::map<WatchId, Watcher*> watchers_;
   WatchId next_watch_ = kWakeId + 1;
-  std::vector<std::shared_ptr<Flusher>> dirty_;
-  std::array<epoll_event, kMaxEvents> events_ = {};  // The thread's.
-  std::thread thread_;                               // Last: it uses all of the above.
+  std::vector<std::shared_ptr<Flusher>> dirty_;      // The flushers to run at the end of the round.
+  std::array<epoll_event, kMaxEvents> events_ = {};  // Only the loop's thread uses it.
+  std::thread thread_;  // It is declared last because it uses the other members.
 };
 
 // NOLINTNEXTLINE(cppcoreguidelines-avoid-non-const-global-variables): one for each thread.
@@ -263,7 +268,7 @@ std::function<void(Task)> EventLoop::Poster() const {
 void EventLoop::Dispatch(Task task) { loop_->Dispatch(std::move(task)); }
 void EventLoop::PostAfter(Duration delay, Task task) { loop_->PostAfter(delay, std::move(task)); }
 bool EventLoop::IsOwner() const { return loop_->IsOwner(); }
-bool EventLoop::HasEnded() const { return loop_->HasEnded(); }
+bool EventLoop::IsShutDown() const { return loop_->IsShutDown(); }
 void EventLoop::Shutdown() { loop_->Shutdown(); }
 EventLoop::WatchId EventLoop::Watch(int fd, Watcher* watcher) { return loop_->Watch(fd, watcher); }
 void EventLoop::Unwatch(int fd, WatchId id) { loop_->Unwatch(fd, id); }

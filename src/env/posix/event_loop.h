@@ -11,65 +11,67 @@
 
 namespace rutile::posix {
 
-// An executor whose thread also waits for sockets: what arrives on them, the work that follows from
-// it and what is written in answer are one round of one thread, without a hand-off between them.
+// An executor whose thread also polls sockets with epoll. Reading a request, processing it and
+// writing the response all happen in one round on one thread, without a thread switch.
 //
-// A round handles the events of sockets, then the tasks that have gathered and those that they
-// post, then flushes: everything that a round wants to write to one socket goes out in one system
-// call.
+// A round handles socket events, then runs the queued tasks and those that they post, and finally
+// runs the flushers. So everything that a round writes to one socket goes out in one system call.
 //
-// The loop's "owner" is its thread or, while that sleeps, a caller of Dispatch, who runs a round in
-// its place. Calls that say "owner" are made from within a task, an event or a flush of this loop.
+// The loop's "owner" is the thread that is running a round: the loop's own thread or, while that
+// sleeps, a caller of Dispatch(). Owner-only methods must be called from a task, an event handler
+// or a flusher of this loop.
 class EventLoop final : public Executor {
  public:
-  // Somebody who waits for a file descriptor.
+  // Receives the events of one file descriptor.
   class Watcher {
    public:
     virtual ~Watcher() = default;
-    // `events` as from epoll_wait(2), edge-triggered. Owner.
+    // The owner calls this with edge-triggered `events` from epoll_wait(2).
     virtual void OnEvents(std::uint32_t events) = 0;
-    // The loop has ended and forgets the watcher. In the call of Shutdown, as owner.
+    // Reports that the loop has stopped and has dropped the watcher. It runs inside Shutdown(),
+    // whose caller acts as the owner.
     virtual void OnShutdown() = 0;
   };
-  // Somebody who gathers what is to be written.
+  // Buffers output during a round and writes it at the end.
   class Flusher {
    public:
     virtual ~Flusher() = default;
-    // Owner, at the end of the round.
+    // The owner calls this at the end of the round.
     virtual void Flush() = 0;
   };
-  // Of one Watch.
+  // Identifies one call of Watch().
   using WatchId = std::uint64_t;
 
-  // `name` is shown by the operating system: up to 15 characters.
+  // `name` is the thread's name in the operating system, and is truncated to 15 characters.
   explicit EventLoop(const std::string& name);
-  // Shuts down.
+  // Calls Shutdown().
   ~EventLoop() override;
 
-  // --- Any thread.
+  // --- Any thread may call these.
 
   void Post(Task task) override;
   void Dispatch(Task task) override;
   void PostAfter(Duration delay, Task task) override;
-  // Posts as Post does; may be used when the loop is gone, and then destroys the tasks.
+  // Returns a function that calls Post(). It may outlive the loop, and then destroys the tasks
+  // without running them.
   std::function<void(Task)> Poster() const;
-  // Whether the caller is the owner.
+  // Returns whether the calling thread is the owner.
   bool IsOwner() const;
 
-  // Whether Shutdown was called.
-  bool HasEnded() const;
+  // Returns whether Shutdown() has been called.
+  bool IsShutDown() const;
 
-  // Waits for the round that is running, destroys all tasks that are left, and later ones as they
-  // come, and tells those who watch. Not from the owner. Idempotent.
+  // Waits for the current round, destroys all remaining and future tasks, and notifies the
+  // watchers. The owner must not call it. Idempotent.
   void Shutdown();
 
-  // --- Owner.
+  // --- Only the owner may call these.
 
-  // Watches `fd` for reading, writing and hanging up. The watcher must live until Unwatch, which
-  // comes before the descriptor is closed.
+  // Watches `fd` for readability, writability and hangup. The watcher must live until Unwatch(),
+  // which must be called before the descriptor is closed.
   WatchId Watch(int fd, Watcher* watcher);
   void Unwatch(int fd, WatchId id);
-  // Flushes `flusher` once at the end of this round. The caller keeps from asking twice.
+  // Flushes `flusher` at the end of this round. The caller must avoid scheduling it twice.
   void FlushLater(std::shared_ptr<Flusher> flusher);
 
  private:

@@ -1,4 +1,4 @@
-// What an event loop owes beyond the contract of executors; the thread sanitizer runs it.
+// Tests what EventLoop guarantees beyond the Executor contract. It also runs under ThreadSanitizer.
 
 #include "env/posix/event_loop.h"
 
@@ -26,12 +26,12 @@ using testing::Latch;
 
 const std::thread::id caller_of_test = std::this_thread::get_id();
 
-// Two ends of one connection.
-struct Pair {
-  Pair() {
+// The two ends of one connection.
+struct SocketPair {
+  SocketPair() {
     RUTILE_CHECK(::socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, ends.data()) == 0, "socket");
   }
-  ~Pair() {
+  ~SocketPair() {
     for (const int end : ends) ::close(end);
   }
   void Write(const std::string& bytes) const {
@@ -40,7 +40,7 @@ struct Pair {
   std::array<int, 2> ends = {};
 };
 
-// Reads all there is whenever it is told to.
+// Drains a socket whenever it becomes readable, and counts the bytes.
 class Reader final : public EventLoop::Watcher {
  public:
   Reader(EventLoop& loop, int fd) : loop_(loop), fd_(fd) {}
@@ -80,9 +80,9 @@ void RunAsOwner(EventLoop& loop, const std::function<void()>& step) {
   done.Wait();
 }
 
-TEST(EventLoop, WhatArrivesIsHeardUntilUnwatched) {
+TEST(EventLoop, AWatcherGetsEventsUntilUnwatched) {
   EventLoop loop("test");
-  Pair pair;
+  SocketPair pair;
   Reader reader(loop, pair.ends[0]);
   RunAsOwner(loop, [&] { reader.Watch(); });
   std::size_t sent = 0;
@@ -99,18 +99,18 @@ TEST(EventLoop, WhatArrivesIsHeardUntilUnwatched) {
   EXPECT_FALSE(reader.was_shut_down());
 }
 
-TEST(EventLoop, ShutdownTellsThoseWhoWatch) {
+TEST(EventLoop, ShutdownNotifiesWatchers) {
   EventLoop loop("test");
-  Pair pair;
+  SocketPair pair;
   Reader reader(loop, pair.ends[0]);
   RunAsOwner(loop, [&] { reader.Watch(); });
-  EXPECT_FALSE(loop.HasEnded());
+  EXPECT_FALSE(loop.IsShutDown());
   loop.Shutdown();
-  EXPECT_TRUE(loop.HasEnded());
+  EXPECT_TRUE(loop.IsShutDown());
   EXPECT_TRUE(reader.was_shut_down());
 }
 
-// Tasks, and what they post, come before the flush that they ask for, which comes once.
+// A flusher runs once, after the tasks of its round and the tasks that they post.
 TEST(EventLoop, ARoundFlushesAfterItsTasks) {
   class Recorder final : public EventLoop::Flusher {
    public:
@@ -137,11 +137,11 @@ TEST(EventLoop, ARoundFlushesAfterItsTasks) {
   EXPECT_EQ(steps, (std::vector<std::string>{"task", "posted by the task", "flush"}));
 }
 
-// Whoever lends its thread does the flush as well, and hears no event of a socket.
+// A caller of Dispatch() that runs a round also runs its flushers, but handles no socket events.
 TEST(EventLoop, AnIdleLoopRunsADispatchedRoundOnTheCallersThread) {
-  class Whose final : public EventLoop::Flusher {
+  class ThreadRecorder final : public EventLoop::Flusher {
    public:
-    explicit Whose(Latch* done) : done_(done) {}
+    explicit ThreadRecorder(Latch* done) : done_(done) {}
     void Flush() override {
       thread = std::this_thread::get_id();
       done_->CountDown();
@@ -152,11 +152,11 @@ TEST(EventLoop, AnIdleLoopRunsADispatchedRoundOnTheCallersThread) {
     Latch* const done_;
   };
   EventLoop loop("test");
-  // The thread may be on its way to sleep for a moment: then the task is posted.
-  bool lent = false;
-  for (int i = 0; i < 10'000 && !lent; ++i) {
+  // If the loop's thread is not asleep yet, the task is queued instead, so retry.
+  bool ran_inline = false;
+  for (int i = 0; i < 10'000 && !ran_inline; ++i) {
     Latch done(1);
-    const auto flusher = std::make_shared<Whose>(&done);
+    const auto flusher = std::make_shared<ThreadRecorder>(&done);
     std::thread::id task_ran_on;
     loop.Dispatch([&] {
       EXPECT_TRUE(loop.IsOwner());
@@ -165,20 +165,20 @@ TEST(EventLoop, AnIdleLoopRunsADispatchedRoundOnTheCallersThread) {
     });
     done.Wait();
     EXPECT_EQ(task_ran_on, flusher->thread);
-    lent = flusher->thread == caller_of_test;
+    ran_inline = flusher->thread == caller_of_test;
   }
-  EXPECT_TRUE(lent);
+  EXPECT_TRUE(ran_inline);
   EXPECT_FALSE(loop.IsOwner());
 }
 
-TEST(EventLoop, PostedDispatchedAndArrivedThingsNeverOverlap) {
+TEST(EventLoop, TasksAndSocketEventsNeverOverlap) {
   constexpr int kThreads = 4, kTasks = 2000;
   EventLoop loop("test");
-  Pair pair;
+  SocketPair pair;
   Reader reader(loop, pair.ends[0]);
   RunAsOwner(loop, [&] { reader.Watch(); });
   Latch done(kThreads * kTasks);
-  std::vector<std::vector<int>> ran(kThreads);  // Only as owner.
+  std::vector<std::vector<int>> ran(kThreads);  // Only the owner accesses it.
   int inside = 0;
   std::vector<std::thread> callers;
   for (std::size_t t = 0; t < kThreads; ++t) {
@@ -208,7 +208,7 @@ TEST(EventLoop, PostedDispatchedAndArrivedThingsNeverOverlap) {
   for (const std::vector<int>& order : ran) EXPECT_EQ(order.size(), std::size_t{kTasks});
 }
 
-TEST(EventLoop, WhoPostsToALoopThatIsGoneDoesNoHarm) {
+TEST(EventLoop, PostingToADestroyedLoopIsSafe) {
   auto loop = std::make_unique<EventLoop>("test");
   const std::function<void(Task)> post = loop->Poster();
   Latch ran(1);
@@ -216,11 +216,11 @@ TEST(EventLoop, WhoPostsToALoopThatIsGoneDoesNoHarm) {
   ran.Wait();
   loop = nullptr;
   const auto kept = std::make_shared<int>();
-  post([kept] { FAIL() << "there is nobody to run it"; });
-  EXPECT_EQ(kept.use_count(), 1) << "it was not destroyed";
+  post([kept] { FAIL() << "a destroyed loop must not run the task"; });
+  EXPECT_EQ(kept.use_count(), 1) << "the task was not destroyed";
 }
 
-TEST(EventLoop, ATimerThatComesDueWhileAThreadIsLentStillRuns) {
+TEST(EventLoop, ATimerThatComesDueDuringAnInlineDispatchStillRuns) {
   EventLoop loop("test");
   Latch fired(200);
   for (int i = 0; i < 200; ++i) {

@@ -10,18 +10,21 @@
 namespace rutile::posix {
 namespace {
 
-// Tables that the engine keeps open: a read from another one has to open it first. At least so many
-// (some 8 GB), of a high limit this part, and no more than are terabytes.
-constexpr std::size_t kLeastOfEngine = 512;
-constexpr std::size_t kPartOfEngine = 25;
-constexpr std::size_t kMostOfEngine = 40'000;
-// Segments of the log, snapshots, connections to other nodes, loops, pages of status.
-constexpr std::size_t kOthers = 256;
-constexpr std::size_t kLeast = 256;
-// With less, a few hundred clients or some ten gigabytes of data are at the limit.
-constexpr std::size_t kPlenty = 4096;
-// Some systems know no limit; nobody needs more than this.
-constexpr std::size_t kMost = std::size_t{1} << 24;
+// These determine how many SSTs the engine keeps open; a read from any other SST has to open it
+// first. The engine gets 1/25 of the open-file limit, clamped between kMinEngineFiles (about 8 GB
+// of data) and kMaxEngineFiles (terabytes), and never more than a quarter of the limit.
+constexpr std::size_t kMinEngineFiles = 512;
+constexpr std::size_t kEngineShareDivisor = 25;
+constexpr std::size_t kMaxEngineFiles = 40'000;
+// These descriptors are for WAL segments, snapshots, connections to other nodes, event loops and
+// status pages.
+constexpr std::size_t kOtherFiles = 256;
+// A node requires an open-file limit of at least this.
+constexpr std::size_t kMinLimit = 256;
+// Below this, a few hundred clients or some tens of gigabytes of data reach the limit.
+constexpr std::size_t kRecommendedLimit = 4096;
+// Some systems have no limit, and no node needs more than this.
+constexpr std::size_t kMaxLimit = std::size_t{1} << 24;
 
 }  // namespace
 
@@ -31,22 +34,23 @@ Result<std::size_t> RaiseFileLimit() {
     return Status(Code::kIoError, std::string("getrlimit: ") + std::strerror(errno));
   }
   const rlimit raised{.rlim_cur = limit.rlim_max, .rlim_max = limit.rlim_max};
-  // What was allowed before stays allowed if this is refused.
+  // If the call fails, the previous limit stays in effect.
   if (::setrlimit(RLIMIT_NOFILE, &raised) == 0) limit = raised;
-  return static_cast<std::size_t>(std::min<rlim_t>(limit.rlim_cur, kMost));
+  return static_cast<std::size_t>(std::min<rlim_t>(limit.rlim_cur, kMaxLimit));
 }
 
-Result<FileShares> ShareFiles(std::size_t limit) {
-  if (limit < kLeast) {
+Result<FileShares> DivideFileLimit(std::size_t limit) {
+  if (limit < kMinLimit) {
     return Status(Code::kResourceExhausted,
-                  "a node needs " + std::to_string(kLeast) + " open files, and may have " +
+                  "a node needs " + std::to_string(kMinLimit) + " open files, but the limit is " +
                       std::to_string(limit) + "; raise the limit (ulimit -n, LimitNOFILE)");
   }
-  const std::size_t engine =
-      std::min(limit / 4, std::clamp(limit / kPartOfEngine, kLeastOfEngine, kMostOfEngine));
-  const std::size_t others = std::min(kOthers, limit / 4);
-  return FileShares{
-      .engine = engine, .connections = limit - engine - others, .is_low = limit < kPlenty};
+  const std::size_t engine = std::min(
+      limit / 4, std::clamp(limit / kEngineShareDivisor, kMinEngineFiles, kMaxEngineFiles));
+  const std::size_t others = std::min(kOtherFiles, limit / 4);
+  return FileShares{.engine = engine,
+                    .connections = limit - engine - others,
+                    .is_low = limit < kRecommendedLimit};
 }
 
 }  // namespace rutile::posix

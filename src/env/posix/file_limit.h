@@ -6,20 +6,20 @@
 
 namespace rutile::posix {
 
-// How many files this process may have open, connections among them, after it has raised its limit
-// as far as it may (the hard limit of getrlimit(2)).
+// Raises the limit on open files (including sockets) to the hard limit of getrlimit(2) if possible,
+// and returns the resulting limit.
 Result<std::size_t> RaiseFileLimit();
 
-// Who of a node may have how many files open.
+// How many file descriptors each part of a node may use.
 struct FileShares {
   std::size_t engine = 0;
-  std::size_t connections = 0;  // Of clients and of other nodes.
-  bool is_low = false;          // It works, but an operator should know.
+  std::size_t connections = 0;  // This covers connections from clients and from other nodes.
+  bool is_low = false;          // The limit is usable, but the operator should be warned.
 };
 
-// Divides `limit` so that the node's own files are always there: whoever cannot open a file of the
-// log has to stop. Connections get what is left. kResourceExhausted when that is not enough to be
-// of use.
-Result<FileShares> ShareFiles(std::size_t limit);
+// Divides `limit` so that the node can always open its own files, because a node that cannot open a
+// WAL file has to stop. Connections get the remainder. Returns kResourceExhausted if `limit` is too
+// low to be usable.
+Result<FileShares> DivideFileLimit(std::size_t limit);
 
 }  // namespace rutile::posix

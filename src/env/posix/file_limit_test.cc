@@ -11,7 +11,7 @@ namespace {
 
 using ::testing::HasSubstr;
 
-TEST(FileLimit, IsRaisedAsFarAsItMay) {
+TEST(FileLimit, IsRaisedToTheHardLimit) {
   rlimit before{};
   ASSERT_EQ(::getrlimit(RLIMIT_NOFILE, &before), 0);
   rlimit low = before;
@@ -28,20 +28,20 @@ TEST(FileLimit, IsRaisedAsFarAsItMay) {
 
 TEST(FileLimit, TheNodesOwnFilesComeFirst) {
   for (const std::size_t limit : {256u, 1024u, 20'000u, 1'048'576u}) {
-    const FileShares shares = ShareFiles(limit).value();
-    // The log and the connections to other nodes.
+    const FileShares shares = DivideFileLimit(limit).value();
+    // The remainder is for the WAL and the connections to other nodes.
     EXPECT_GE(limit - shares.engine - shares.connections, std::min<std::size_t>(limit / 4, 256));
     EXPECT_GE(shares.engine, std::min<std::size_t>(limit / 4, 512));
     EXPECT_GE(shares.connections, limit / 2);
     EXPECT_EQ(shares.is_low, limit <= 1024);
   }
-  EXPECT_GE(ShareFiles(20'000).value().connections, 18'900u);
-  // More tables than that are opened again and again.
-  EXPECT_EQ(ShareFiles(1'000'000).value().engine, 40'000u);
+  EXPECT_GE(DivideFileLimit(20'000).value().connections, 18'900u);
+  // SSTs beyond this number are reopened on demand.
+  EXPECT_EQ(DivideFileLimit(1'000'000).value().engine, 40'000u);
 }
 
-TEST(FileLimit, TooFewAreRefusedWithWhatToDo) {
-  const Result<FileShares> shares = ShareFiles(100);
+TEST(FileLimit, ATooLowLimitIsRejectedWithAdvice) {
+  const Result<FileShares> shares = DivideFileLimit(100);
   ASSERT_EQ(shares.status().code(), Code::kResourceExhausted);
   EXPECT_THAT(shares.status().ToString(), HasSubstr("ulimit -n"));
 }

@@ -10,10 +10,10 @@
 
 namespace rutile::posix {
 
-std::uint64_t LimitOfGroups(const std::string& groups, const std::string& root) {
-  return LeastOfGroups(groups, root, "memory", [](const std::string& folder, bool is_first) {
-    std::uint64_t limit = 0;  // Stays so without a file, and for "max".
-    std::ifstream(folder + (is_first ? "/memory.limit_in_bytes" : "/memory.max")) >> limit;
+std::uint64_t CgroupMemoryLimit(const std::string& groups, const std::string& root) {
+  return MinCgroupLimit(groups, root, "memory", [](const std::string& directory, bool is_v1) {
+    std::uint64_t limit = 0;  // It stays zero if the file is missing or contains "max".
+    std::ifstream(directory + (is_v1 ? "/memory.limit_in_bytes" : "/memory.max")) >> limit;
     return limit;
   });
 }
@@ -21,7 +21,7 @@ std::uint64_t LimitOfGroups(const std::string& groups, const std::string& root) 
 std::uint64_t MemoryLimit() {
   const std::uint64_t machine = static_cast<std::uint64_t>(::sysconf(_SC_PHYS_PAGES)) *
                                 static_cast<std::uint64_t>(::sysconf(_SC_PAGE_SIZE));
-  const std::uint64_t limit = LimitOfGroups(OwnGroups(), kGroupsRoot);
+  const std::uint64_t limit = CgroupMemoryLimit(ReadOwnCgroups(), kCgroupRoot);
   std::uint64_t memory = limit == 0 ? machine : std::min(machine, limit);
   for (const auto resource : {RLIMIT_DATA, RLIMIT_AS}) {
     rlimit own{};

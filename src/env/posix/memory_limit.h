@@ -5,12 +5,12 @@
 
 namespace rutile::posix {
 
-// Bytes that this process may use: what the machine has, or less if a control group or a
-// resource limit (RLIMIT_DATA, RLIMIT_AS) allows less.
+// Returns the bytes of memory that this process may use: the machine's physical memory, or less if
+// a cgroup or a resource limit (RLIMIT_DATA, RLIMIT_AS) is lower.
 std::uint64_t MemoryLimit();
 
-// The least that any of the groups of /proc/self/cgroup allows, whose text `groups` is; `root` is
-// where they are mounted. Zero: none sets a limit.
-std::uint64_t LimitOfGroups(const std::string& groups, const std::string& root);
+// Returns the smallest cgroup memory limit in bytes, or zero if there is none. `groups` is the
+// contents of /proc/self/cgroup, and `root` is the cgroup mount point.
+std::uint64_t CgroupMemoryLimit(const std::string& groups, const std::string& root);
 
 }  // namespace rutile::posix

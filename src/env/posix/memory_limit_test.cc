@@ -19,14 +19,14 @@ class MemoryLimitTest : public ::testing::Test {
     std::ofstream(file) << text << "\n";
   }
   std::uint64_t Limit(const std::string& groups) const {
-    return LimitOfGroups(groups, root_.string());
+    return CgroupMemoryLimit(groups, root_.string());
   }
 
   const std::filesystem::path root_ =
       std::filesystem::temp_directory_path() / ("memory-limit-" + std::to_string(::getpid()));
 };
 
-TEST_F(MemoryLimitTest, IsTheLeastOfAllGroupsAbove) {
+TEST_F(MemoryLimitTest, IsTheSmallestLimitOfTheCgroupAndItsAncestors) {
   Write("a/b/memory.max", "max");
   Write("a/memory.max", "5000");
   EXPECT_EQ(Limit("0::/a/b\n"), 5000u);
@@ -35,17 +35,17 @@ TEST_F(MemoryLimitTest, IsTheLeastOfAllGroupsAbove) {
   EXPECT_EQ(Limit("0::/\n"), 0u);
 }
 
-TEST_F(MemoryLimitTest, OfTheFirstVersionOfGroups) {
+TEST_F(MemoryLimitTest, SupportsCgroupV1) {
   Write("memory/x/memory.limit_in_bytes", "7000");
   EXPECT_EQ(Limit("3:cpu,cpuacct:/x\n2:memory:/x\n0::/\n"), 7000u);
 }
 
-TEST_F(MemoryLimitTest, InAContainerIsThatOfTheRoot) {
+TEST_F(MemoryLimitTest, UsesTheRootCgroupInAContainer) {
   Write("memory.max", "9000");
   EXPECT_EQ(Limit("0::/docker/of-the-host\n"), 9000u);
 }
 
-TEST_F(MemoryLimitTest, WithoutGroupsIsTheMachines) {
+TEST_F(MemoryLimitTest, IsThePhysicalMemoryWithoutCgroups) {
   EXPECT_EQ(Limit(""), 0u);
   EXPECT_EQ(Limit("nonsense\n"), 0u);
   EXPECT_GT(MemoryLimit(), std::uint64_t{64} << 20);

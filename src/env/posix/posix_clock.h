@@ -7,24 +7,24 @@
 
 namespace rutile::posix {
 
-// CLOCK_MONOTONIC and CLOCK_REALTIME. Now() stands still while the machine sleeps, as the system's
-// own timers do: for threads that wait, and for what is measured.
+// A clock based on CLOCK_MONOTONIC and CLOCK_REALTIME. Like the system's timers, Now() stops while
+// the machine is suspended. Use it for timed waits and for measurements.
 class PosixClock final : public Clock {
  public:
   Instant Now() const override;
   std::uint64_t WallMillis() const override;
 };
 
-// The same with CLOCK_BOOTTIME, which goes on while the machine sleeps: for all that others count
-// on meanwhile, as leases, times to live and deadlines. Its instants do not compare with
-// PosixClock's.
+// Like PosixClock, but based on CLOCK_BOOTTIME, which keeps running while the machine is suspended.
+// Use it for durations that other machines measure too, such as leases, TTLs and deadlines. Its
+// instants are not comparable with those of PosixClock.
 class BootClock final : public Clock {
  public:
   Instant Now() const override;
   std::uint64_t WallMillis() const override { return PosixClock().WallMillis(); }
 };
 
-// A seed from the kernel's random source.
+// Returns a seed from the kernel's random source.
 std::uint64_t RandomSeed();
 
 }  // namespace rutile::posix

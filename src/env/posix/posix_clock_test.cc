@@ -24,34 +24,34 @@ TEST(PosixClock, DoesNotGoBack) {
   EXPECT_NE(RandomSeed(), RandomSeed());
 }
 
-// What `check` says in a process whose machine has slept for a day: in a namespace in which
-// CLOCK_BOOTTIME is a day ahead. Nothing: this process may not make one.
-std::optional<bool> AfterADaysSleep(bool (*check)()) {
-  constexpr int kNo = 1, kMayNot = 2;
+// Runs `check` as if the machine had been suspended for a day, in a time namespace whose
+// CLOCK_BOOTTIME is a day ahead. Returns nullopt if this process may not create such a namespace.
+std::optional<bool> CheckAfterADaySuspended(bool (*check)()) {
+  constexpr int kFailed = 1, kNotPermitted = 2;
   const auto child = [](auto run) {
     const pid_t pid = ::fork();
     if (pid == 0) ::_exit(run());
     int state = 0;
     EXPECT_EQ(::waitpid(pid, &state, 0), pid);
-    return WIFEXITED(state) ? WEXITSTATUS(state) : kNo;
+    return WIFEXITED(state) ? WEXITSTATUS(state) : kFailed;
   };
-  // Its offsets hold for the children of who makes it.
+  // A time namespace's offsets apply only to the children of the process that creates it.
   const int code = child([&] {
     constexpr std::string_view kOffset = "boottime 86400 0";
-    if (::unshare(CLONE_NEWTIME) != 0) return kMayNot;
+    if (::unshare(CLONE_NEWTIME) != 0) return kNotPermitted;
     const int offsets = ::open("/proc/self/timens_offsets", O_WRONLY);
-    if (::write(offsets, kOffset.data(), kOffset.size()) < 0) return kMayNot;
-    return child([&] { return check() ? 0 : kNo; });
+    if (::write(offsets, kOffset.data(), kOffset.size()) < 0) return kNotPermitted;
+    return child([&] { return check() ? 0 : kFailed; });
   });
-  if (code == kMayNot) return std::nullopt;
+  if (code == kNotPermitted) return std::nullopt;
   return code == 0;
 }
 
-TEST(BootClock, GoesOnWhileTheMachineSleeps) {
-  const std::optional<bool> goes_on =
-      AfterADaysSleep([] { return BootClock().Now() - PosixClock().Now() > Seconds(86'000); });
-  if (!goes_on) GTEST_SKIP() << "this needs a time namespace";
-  EXPECT_TRUE(*goes_on);
+TEST(BootClock, KeepsRunningWhileTheMachineIsSuspended) {
+  const std::optional<bool> keeps_running = CheckAfterADaySuspended(
+      [] { return BootClock().Now() - PosixClock().Now() > Seconds(86'000); });
+  if (!keeps_running) GTEST_SKIP() << "this needs a time namespace";
+  EXPECT_TRUE(*keeps_running);
 }
 
 }  // namespace

@@ -36,14 +36,15 @@ Code CodeOf(int error) {
 const char* Advice(int error) {
   switch (error) {
     case ENOSPC: return "; free space on this disk or move the directory to a larger one";
-    case EDQUOT: return "; raise the quota of this user or directory, or delete what counts to it";
-    case EMFILE: return "; raise the limit of open files (ulimit -n)";
-    case ENFILE: return "; raise the system's limit of open files (sysctl fs.file-max)";
-    case ENOMEM: return "; the system has no memory left for it";
+    case EDQUOT:
+      return "; raise the quota of this user or directory, or delete files that count toward it";
+    case EMFILE: return "; raise the limit on open files (ulimit -n)";
+    case ENFILE: return "; raise the system's limit on open files (sysctl fs.file-max)";
+    case ENOMEM: return "; the system is out of memory";
     case EACCES:
-    case EPERM: return "; give the user that runs this process the right to it";
-    case EROFS: return "; the file system is mounted read-only, look at the kernel's log";
-    case EIO: return "; the disk is failing, look at the kernel's log";
+    case EPERM: return "; give the user that runs this process permission to access it";
+    case EROFS: return "; the file system is mounted read-only, check the kernel log";
+    case EIO: return "; the disk is failing, check the kernel log";
     default: return "";
   }
 }
@@ -83,12 +84,13 @@ Status SyncFullDirectory(const std::string& full) {
   RUTILE_ASSIGN_OR_RETURN(const Descriptor descriptor,
                           OpenDescriptor(full, O_RDONLY | O_DIRECTORY));
   if (::fsync(descriptor.get()) == 0) return {};
-  // Not even where space is lacking may this be repeated, so it must not look as if it might.
+  // A failed fsync must never be retried, even after ENOSPC, so the error code must not look
+  // retryable.
   const Status failed = Error("fsync", full, errno);
   return Status(Code::kIoError, failed.message());
 }
 
-// Of a path without a slash at its end.
+// Returns the parent directory. `full` must not end with a slash.
 std::string ParentOf(const std::string& full) {
   const std::size_t slash = full.rfind('/');
   if (slash == std::string::npos) return ".";
@@ -153,7 +155,8 @@ class PosixFile final : public File {
   }
 
   Status Sync() override {
-    // No retry, not even on EINTR: a second call may report success for what the first one lost.
+    // Never retry, not even on EINTR: a second call may report success for data that the first one
+    // lost.
     if (::fdatasync(descriptor_.get()) != 0) return Error("fdatasync", path_, errno);
     return {};
   }
@@ -174,15 +177,16 @@ class PosixLock final : public DirectoryLock {
 }  // namespace
 
 Result<std::unique_ptr<File>> PosixFileSystem::Open(const std::string& path) {
-  RUTILE_ASSIGN_OR_RETURN(Descriptor descriptor,
-                          OpenDescriptor(Full(path), access_ == Access::kRead ? O_RDONLY : O_RDWR));
-  return std::unique_ptr<File>(new PosixFile(std::move(descriptor), Full(path)));
+  RUTILE_ASSIGN_OR_RETURN(
+      Descriptor descriptor,
+      OpenDescriptor(FullPath(path), access_ == Access::kRead ? O_RDONLY : O_RDWR));
+  return std::unique_ptr<File>(new PosixFile(std::move(descriptor), FullPath(path)));
 }
 
 Result<std::unique_ptr<File>> PosixFileSystem::Create(const std::string& path) {
   RUTILE_ASSIGN_OR_RETURN(Descriptor descriptor,
-                          OpenDescriptor(Full(path), O_RDWR | O_CREAT | O_TRUNC));
-  return std::unique_ptr<File>(new PosixFile(std::move(descriptor), Full(path)));
+                          OpenDescriptor(FullPath(path), O_RDWR | O_CREAT | O_TRUNC));
+  return std::unique_ptr<File>(new PosixFile(std::move(descriptor), FullPath(path)));
 }
 
 Result<std::string> PosixFileSystem::ReadAll(const std::string& path) {
@@ -192,60 +196,61 @@ Result<std::string> PosixFileSystem::ReadAll(const std::string& path) {
 }
 
 Status PosixFileSystem::Rename(const std::string& from, const std::string& to) {
-  if (::rename(Full(from).c_str(), Full(to).c_str()) != 0) {
-    return Error("rename", Full(from) + " to " + Full(to), errno);
+  if (::rename(FullPath(from).c_str(), FullPath(to).c_str()) != 0) {
+    return Error("rename", FullPath(from) + " to " + FullPath(to), errno);
   }
   return {};
 }
 
 Status PosixFileSystem::Remove(const std::string& path) {
-  if (::unlink(Full(path).c_str()) != 0) return Error("remove", Full(path), errno);
+  if (::unlink(FullPath(path).c_str()) != 0) return Error("remove", FullPath(path), errno);
   return {};
 }
 
 bool PosixFileSystem::Exists(const std::string& path) {
-  return ::access(Full(path).c_str(), F_OK) == 0;
+  return ::access(FullPath(path).c_str(), F_OK) == 0;
 }
 
 Result<std::vector<std::string>> PosixFileSystem::List(const std::string& directory) {
-  const std::unique_ptr<DIR, int (*)(DIR*)> stream(::opendir(Full(directory).c_str()), ::closedir);
-  if (stream == nullptr) return Error("list", Full(directory), errno);
+  const std::unique_ptr<DIR, int (*)(DIR*)> stream(::opendir(FullPath(directory).c_str()),
+                                                   ::closedir);
+  if (stream == nullptr) return Error("list", FullPath(directory), errno);
   std::vector<std::string> names;
   while (true) {
-    // At the end there is no entry, and after an error neither: only this tells which it is.
+    // readdir() returns null both at the end and on an error. Only errno distinguishes the two.
     errno = 0;
     const dirent* const entry = ::readdir(stream.get());
     if (entry == nullptr) break;
     const std::string name = entry->d_name;
     if (name != "." && name != "..") names.push_back(name);
   }
-  if (errno != 0) return Error("list", Full(directory), errno);
+  if (errno != 0) return Error("list", FullPath(directory), errno);
   std::sort(names.begin(), names.end());
   return names;
 }
 
 Status PosixFileSystem::CreateDirectories(const std::string& path) {
-  const std::string full = Full(path);
+  const std::string full = FullPath(path);
   for (std::size_t end = full.find('/', 1);; end = full.find('/', end + 1)) {
-    const std::string part = full.substr(0, end);
+    const std::string prefix = full.substr(0, end);
     const bool is_last = end == std::string::npos;
-    const bool is_new = ::mkdir(part.c_str(), 0755) == 0;
-    if (!is_new && errno != EEXIST) return Error("create directory", part, errno);
-    if (is_new || is_last) RUTILE_RETURN_IF_ERROR(SyncFullDirectory(ParentOf(part)));
+    const bool is_new = ::mkdir(prefix.c_str(), 0755) == 0;
+    if (!is_new && errno != EEXIST) return Error("create directory", prefix, errno);
+    if (is_new || is_last) RUTILE_RETURN_IF_ERROR(SyncFullDirectory(ParentOf(prefix)));
     if (is_last) return {};
   }
 }
 
 Status PosixFileSystem::SyncDirectory(const std::string& directory) {
-  return SyncFullDirectory(Full(directory));
+  return SyncFullDirectory(FullPath(directory));
 }
 
 Result<std::unique_ptr<DirectoryLock>> PosixFileSystem::Lock(const std::string& path) {
-  const std::string full = Full(path);
+  const std::string full = FullPath(path);
   Result<Descriptor> opened = OpenDescriptor(full, O_RDWR | O_CREAT);
-  const bool may_only_read =
+  const bool is_read_only =
       access_ == Access::kRead && opened.status().code() == Code::kFailedPrecondition;
-  if (may_only_read) {
+  if (is_read_only) {
     opened = OpenDescriptor(full, O_RDONLY);
     if (opened.status().code() == Code::kNotFound) {
       return std::unique_ptr<DirectoryLock>(new PosixLock(Descriptor(-1)));
@@ -260,9 +265,9 @@ Result<std::unique_ptr<DirectoryLock>> PosixFileSystem::Lock(const std::string& 
     return Status(Code::kAlreadyExists,
                   root_ + " is in use by process " +
                       (n > 0 ? std::string(holder, static_cast<std::size_t>(n)) : "(unknown)") +
-                      "; stop that process or give another data directory");
+                      "; stop that process or use another data directory");
   }
-  if (may_only_read) return std::unique_ptr<DirectoryLock>(new PosixLock(std::move(descriptor)));
+  if (is_read_only) return std::unique_ptr<DirectoryLock>(new PosixLock(std::move(descriptor)));
   const std::string pid = std::to_string(::getpid());
   if (::ftruncate(descriptor.get(), 0) != 0 ||
       ::pwrite(descriptor.get(), pid.data(), pid.size(), 0) != static_cast<ssize_t>(pid.size())) {
@@ -272,7 +277,7 @@ Result<std::unique_ptr<DirectoryLock>> PosixFileSystem::Lock(const std::string& 
 }
 
 Result<std::uint64_t> PosixFileSystem::FreeBytesIn(const std::string& directory) {
-  const std::string full = Full(directory);
+  const std::string full = FullPath(directory);
   struct statvfs info {};
   if (::statvfs(full.c_str(), &info) != 0) return Error("statvfs", full, errno);
   return std::uint64_t{info.f_bavail} * info.f_frsize;

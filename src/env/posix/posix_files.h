@@ -10,16 +10,15 @@
 
 namespace rutile::posix {
 
-// The files below one directory of the machine. Messages name the full path, what the system said
-// and, where there is something to do about it, what.
+// A FileSystem on a real directory. Error messages give the full path, the system's error and,
+// where possible, advice on fixing it. Thread-safe.
 class PosixFileSystem final : public FileSystem {
  public:
-  // kRead opens files without asking for the right to write them, so that it works where there is
-  // none: whoever only looks at a directory.
-  enum class Access : std::uint8_t { kChange, kRead };
+  // kRead opens files read-only, so that inspection tools work without write permission.
+  enum class Access : std::uint8_t { kReadWrite, kRead };
 
-  // Paths are taken below `root`, which need not exist yet.
-  explicit PosixFileSystem(std::string root, Access access = Access::kChange)
+  // Paths are relative to `root`, which need not exist yet.
+  explicit PosixFileSystem(std::string root, Access access = Access::kReadWrite)
       : root_(std::move(root)), access_(access) {}
 
   Result<std::unique_ptr<File>> Open(const std::string& path) override;
@@ -31,15 +30,16 @@ class PosixFileSystem final : public FileSystem {
   Result<std::vector<std::string>> List(const std::string& directory) override;
   Status CreateDirectories(const std::string& path) override;
   Status SyncDirectory(const std::string& directory) override;
-  // With kRead, where nothing can be written: the lock does not name this process, and is none
-  // where there is no file to lock, since no process can run on such a directory.
+  // With kRead on a directory that is not writable, the lock file does not get this process's id.
+  // If there is no lock file either, the lock does nothing, because no node can run in such a
+  // directory.
   Result<std::unique_ptr<DirectoryLock>> Lock(const std::string& path) override;
   Result<std::uint64_t> FreeBytesIn(const std::string& directory) override;
 
   const std::string& root() const { return root_; }
 
  private:
-  std::string Full(const std::string& path) const { return root_ + "/" + path; }
+  std::string FullPath(const std::string& path) const { return root_ + "/" + path; }
 
   const std::string root_;
   const Access access_;

@@ -13,12 +13,12 @@
 
 namespace {
 
-// After so many entries a directory cannot be read any further; below zero: all can.
+// readdir() fails after this many entries. A negative value disables the fault.
 int entries_until_error = -1;
 
 }  // namespace
 
-// In place of the C library's, since no real directory fails when a test wants it.
+// Replaces the C library's readdir(), because a real directory cannot be made to fail on demand.
 extern "C" dirent* readdir(DIR* stream) {
   if (entries_until_error == 0) {
     errno = EIO;
@@ -57,7 +57,7 @@ TEST(PosixFiles, TooManyOpenFilesSaysWhatToDo) {
   EXPECT_THAT(std::string(status.message()), HasSubstr("ulimit -n"));
 }
 
-TEST(PosixFiles, FreeBytesAreThoseOfTheDiskThatTheDirectoryIsOn) {
+TEST(PosixFiles, FreeBytesInUsesTheDirectorysDisk) {
   const testing::TemporaryDirectory directory;
   PosixFileSystem files(directory.path());
   ASSERT_EQ(::symlink("/proc", (directory.path() + "/elsewhere").c_str()), 0);
@@ -65,7 +65,7 @@ TEST(PosixFiles, FreeBytesAreThoseOfTheDiskThatTheDirectoryIsOn) {
   EXPECT_EQ(files.FreeBytesIn("elsewhere").value(), 0u);
 }
 
-TEST(PosixFiles, TheRootIsMadeWhenNeeded) {
+TEST(PosixFiles, TheRootIsCreatedWhenNeeded) {
   const testing::TemporaryDirectory directory;
   PosixFileSystem files(directory.path() + "/not/yet");
   EXPECT_FALSE(files.Exists("."));
@@ -86,7 +86,7 @@ TEST(PosixFiles, ADirectoryIsListedWholeOrNotAtAll) {
   const testing::TemporaryDirectory directory;
   PosixFileSystem files(directory.path());
   for (const char* const name : {"a", "b", "c"}) ASSERT_TRUE(files.Create(name).ok());
-  for (int entries = 0; entries <= 5; ++entries) {  // With those of the directory and its parent.
+  for (int entries = 0; entries <= 5; ++entries) {  // The five include "." and "..".
     entries_until_error = entries;
     const Status status = files.List(".").status();
     entries_until_error = -1;
@@ -98,7 +98,7 @@ TEST(PosixFiles, ADirectoryIsListedWholeOrNotAtAll) {
   EXPECT_EQ(files.List(".").value(), (std::vector<std::string>{"a", "b", "c"}));
 }
 
-// Runs `body` in a process of its own and returns its exit code.
+// Runs `body` in a child process and returns its exit code.
 template <class Body>
 int InAnotherProcess(Body body) {
   const pid_t child = ::fork();
@@ -128,7 +128,7 @@ TEST(PosixFiles, ADeadProcessHoldsNoLock) {
   EXPECT_EQ(InAnotherProcess([&] {
               auto lock = files.Lock("LOCK");
               const bool locked = lock.ok();
-              // Leaves without releasing, as a crash does.
+              // Exit without releasing the lock, as a crash would.
               if (locked) static_cast<void>(std::move(lock).value().release());
               return locked ? 0 : 1;
             }),

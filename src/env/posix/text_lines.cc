@@ -10,12 +10,12 @@
 namespace rutile::posix {
 namespace {
 
-// More than any line with a pair has: what is longer is no text of lines.
-constexpr std::size_t kLongestLine = std::size_t{1} << 30;
-constexpr std::string_view kUtf8Mark = "\xEF\xBB\xBF";
-constexpr std::string_view kUtf16LittleMark = "\xFF\xFE";
-constexpr std::string_view kUtf16BigMark = "\xFE\xFF";
-constexpr std::string_view kUtf32LittleMark("\xFF\xFE\0\0", 4);
+// This exceeds the length of any line with a key-value pair. Input with a longer line is not text.
+constexpr std::size_t kMaxLineBytes = std::size_t{1} << 30;
+constexpr std::string_view kUtf8Bom = "\xEF\xBB\xBF";
+constexpr std::string_view kUtf16LeBom = "\xFF\xFE";
+constexpr std::string_view kUtf16BeBom = "\xFE\xFF";
+constexpr std::string_view kUtf32LeBom("\xFF\xFE\0\0", 4);
 
 void AppendUtf8(char32_t c, std::string* out) {
   const auto byte = [out](char32_t value) { out->push_back(static_cast<char>(value)); };
@@ -36,7 +36,7 @@ void AppendUtf8(char32_t c, std::string* out) {
 }  // namespace
 
 bool LooksLikeUtf16(std::string_view line) {
-  if (line.size() < 4) return false;  // A letter and a space.
+  if (line.size() < 4) return false;  // Detection needs at least two characters.
   const std::size_t zeros = line[0] == '\0' ? 0 : 1;
   for (std::size_t i = 0; i < line.size(); ++i) {
     if ((line[i] == '\0') != (i % 2 == zeros)) return false;
@@ -45,7 +45,7 @@ bool LooksLikeUtf16(std::string_view line) {
 }
 
 TextLines::TextLines(std::string path, int fd, LoneCr lone_cr)
-    : path_(std::move(path)), fd_(fd), lone_cr_(lone_cr), first_(::lseek(fd, 0, SEEK_CUR)) {}
+    : path_(std::move(path)), fd_(fd), lone_cr_(lone_cr), start_offset_(::lseek(fd, 0, SEEK_CUR)) {}
 
 TextLines::~TextLines() {
   if (fd_ != STDIN_FILENO) ::close(fd_);
@@ -60,28 +60,28 @@ Result<std::unique_ptr<TextLines>> TextLines::Open(const std::string& path, Lone
   return std::unique_ptr<TextLines>(new TextLines(path, fd, lone_cr));
 }
 
-std::string TextLines::Where() const { return path_ + ":" + std::to_string(number_); }
+std::string TextLines::Where() const { return path_ + ":" + std::to_string(line_number_); }
 
-Status TextLines::Refuse(const std::string& why) const {
+Status TextLines::ErrorAtLine(const std::string& why) const {
   return Status(Code::kInvalidArgument, Where() + ": " + why);
 }
 
 bool TextLines::Rewind() {
-  if (first_ < 0 || ::lseek(fd_, first_, SEEK_SET) != first_) return false;
+  if (start_offset_ < 0 || ::lseek(fd_, start_offset_, SEEK_SET) != start_offset_) return false;
   buffer_.clear();
-  at_ = 0;
+  position_ = 0;
   is_at_end_ = false;
-  ends_ = Ends::kUnknown;
-  number_ = 0;
+  line_ending_ = LineEnding::kUnknown;
+  line_number_ = 0;
   return true;
 }
 
 Result<bool> TextLines::Fill() {
   constexpr std::size_t kChunk = std::size_t{256} << 10;
-  buffer_.erase(0, std::exchange(at_, 0));
-  if (buffer_.size() > kLongestLine) {
-    return Refuse("more than " + std::to_string(kLongestLine >> 20) +
-                  " MiB without the end of a line; this is no text");
+  buffer_.erase(0, std::exchange(position_, 0));
+  if (buffer_.size() > kMaxLineBytes) {
+    return ErrorAtLine("more than " + std::to_string(kMaxLineBytes >> 20) +
+                       " MiB without a line ending; this is not a text file");
   }
   const std::size_t before = buffer_.size();
   buffer_.resize(before + kChunk);
@@ -98,40 +98,41 @@ Result<bool> TextLines::Fill() {
   return !is_at_end_;
 }
 
-Result<std::size_t> TextLines::FindEnd() {
-  const char end = ends_ == Ends::kCr ? '\r' : '\n';
+Result<std::size_t> TextLines::FindLineEnd() {
+  const char end = line_ending_ == LineEnding::kCr ? '\r' : '\n';
   std::size_t searched = 0;
   while (true) {
-    const std::size_t found = buffer_.find(end, at_ + searched);
+    const std::size_t found = buffer_.find(end, position_ + searched);
     if (found != std::string::npos) return found;
     if (is_at_end_) return buffer_.size();
-    searched = buffer_.size() - at_;
+    searched = buffer_.size() - position_;
     RUTILE_RETURN_IF_ERROR(Fill().status());
   }
 }
 
-Status TextLines::Begin() {
-  number_ = 1;
-  RUTILE_RETURN_IF_ERROR(FindEnd().status());
+Status TextLines::DetectEncoding() {
+  line_number_ = 1;
+  RUTILE_RETURN_IF_ERROR(FindLineEnd().status());
   const std::string_view text = buffer_;
-  if (text.starts_with(kUtf8Mark)) {
-    at_ = kUtf8Mark.size();
-  } else if (text.starts_with(kUtf32LittleMark)) {
-    return Refuse("the text is in UTF-32; save it in UTF-8");
-  } else if (text.starts_with(kUtf16LittleMark) || text.starts_with(kUtf16BigMark)) {
-    RUTILE_RETURN_IF_ERROR(DecodeUtf16(text.starts_with(kUtf16LittleMark)));
+  if (text.starts_with(kUtf8Bom)) {
+    position_ = kUtf8Bom.size();
+  } else if (text.starts_with(kUtf32LeBom)) {
+    return ErrorAtLine("the text is in UTF-32; save it in UTF-8");
+  } else if (text.starts_with(kUtf16LeBom) || text.starts_with(kUtf16BeBom)) {
+    RUTILE_RETURN_IF_ERROR(DecodeUtf16(text.starts_with(kUtf16LeBom)));
   } else if (LooksLikeUtf16(text.substr(0, text.find('\n')))) {
-    return Refuse("the text seems to be in UTF-16 without a byte-order mark; save it in UTF-8");
+    return ErrorAtLine(
+        "the text seems to be in UTF-16 without a byte-order mark; save it in UTF-8");
   }
-  RUTILE_ASSIGN_OR_RETURN(const std::size_t end, FindEnd());
+  RUTILE_ASSIGN_OR_RETURN(const std::size_t end, FindLineEnd());
   const bool has_lf = end < buffer_.size();
-  if (!has_lf && buffer_.find('\r', at_) != std::string::npos) ends_ = Ends::kCr;
-  number_ = 0;
+  if (!has_lf && buffer_.find('\r', position_) != std::string::npos) line_ending_ = LineEnding::kCr;
+  line_number_ = 0;
   return {};
 }
 
 Status TextLines::DecodeUtf16(bool is_little_endian) {
-  constexpr const char* kBroken = "the text is not whole UTF-16; save it in UTF-8";
+  constexpr const char* kInvalidUtf16 = "the text is not valid UTF-16; save it in UTF-8";
   while (!is_at_end_) RUTILE_RETURN_IF_ERROR(Fill().status());
   std::string text;
   const auto unit = [&](std::size_t i) {
@@ -139,34 +140,35 @@ Status TextLines::DecodeUtf16(bool is_little_endian) {
     const auto second = static_cast<unsigned char>(buffer_[i + 1]);
     return static_cast<char32_t>(is_little_endian ? second << 8 | first : first << 8 | second);
   };
-  if (buffer_.size() % 2 != 0) return Refuse(kBroken);
-  for (std::size_t i = kUtf16LittleMark.size(); i < buffer_.size(); i += 2) {
+  if (buffer_.size() % 2 != 0) return ErrorAtLine(kInvalidUtf16);
+  for (std::size_t i = kUtf16LeBom.size(); i < buffer_.size(); i += 2) {
     char32_t c = unit(i);
-    if (c >= 0xD800 && c < 0xE000) {  // One of two that are one character.
+    if (c >= 0xD800 && c < 0xE000) {  // This must start a surrogate pair.
       const char32_t low = i + 2 < buffer_.size() && c < 0xDC00 ? unit(i + 2) : 0;
-      if (low < 0xDC00 || low >= 0xE000) return Refuse(kBroken);
+      if (low < 0xDC00 || low >= 0xE000) return ErrorAtLine(kInvalidUtf16);
       c = 0x10000 + ((c - 0xD800) << 10) + (low - 0xDC00);
       i += 2;
     }
-    if (c == '\n') ++number_;
+    if (c == '\n') ++line_number_;
     AppendUtf8(c, &text);
   }
   buffer_ = std::move(text);
-  at_ = 0;
+  position_ = 0;
   return {};
 }
 
 Status TextLines::TrimCr(bool has_lf, std::string* line) {
   const bool has_cr = line->ends_with('\r');
   if (lone_cr_ == LoneCr::kIsAnError && (has_lf || has_cr)) {
-    if (ends_ == Ends::kUnknown) ends_ = has_cr ? Ends::kCrLf : Ends::kLf;
-    if (has_cr != (ends_ == Ends::kCrLf)) {
+    if (line_ending_ == LineEnding::kUnknown)
+      line_ending_ = has_cr ? LineEnding::kCrLf : LineEnding::kLf;
+    if (has_cr != (line_ending_ == LineEnding::kCrLf)) {
       std::string why = has_cr ? "the line ends with CR LF, those before with LF"
                                : "the line ends with LF, those before with CR LF";
       why +=
-          ": does the CR belong to the text? Save all lines alike, or write such bytes as "
-          "\\x0d with --format escaped";
-      return Refuse(why);
+          ", so it is unclear whether the CR is data; use the same line ending throughout, or "
+          "write such bytes as \\x0d with --format escaped";
+      return ErrorAtLine(why);
     }
   }
   if (has_cr) line->pop_back();
@@ -174,16 +176,17 @@ Status TextLines::TrimCr(bool has_lf, std::string* line) {
 }
 
 Result<std::optional<std::string>> TextLines::Next() {
-  if (number_ == 0) RUTILE_RETURN_IF_ERROR(Begin());
-  ++number_;
-  RUTILE_ASSIGN_OR_RETURN(const std::size_t end, FindEnd());
+  if (line_number_ == 0) RUTILE_RETURN_IF_ERROR(DetectEncoding());
+  ++line_number_;
+  RUTILE_ASSIGN_OR_RETURN(const std::size_t end, FindLineEnd());
   const bool has_end = end < buffer_.size();
-  if (!has_end && at_ == buffer_.size()) return std::optional<std::string>();
-  std::string line = buffer_.substr(at_, end - at_);
-  at_ = has_end ? end + 1 : end;
-  if (ends_ != Ends::kCr) RUTILE_RETURN_IF_ERROR(TrimCr(has_end, &line));
-  if (line.starts_with(kUtf8Mark)) {
-    return Refuse("a byte-order mark within the text, as where files were put together; remove it");
+  if (!has_end && position_ == buffer_.size()) return std::optional<std::string>();
+  std::string line = buffer_.substr(position_, end - position_);
+  position_ = has_end ? end + 1 : end;
+  if (line_ending_ != LineEnding::kCr) RUTILE_RETURN_IF_ERROR(TrimCr(has_end, &line));
+  if (line.starts_with(kUtf8Bom)) {
+    return ErrorAtLine(
+        "a byte-order mark inside the text, probably from concatenated files; remove it");
   }
   return std::optional<std::string>(std::move(line));
 }

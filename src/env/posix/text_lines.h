@@ -11,60 +11,64 @@
 
 namespace rutile::posix {
 
-// Whether every second byte is zero, as an editor without a mark makes of letters in UTF-16.
+// Returns whether every second byte is zero, as in ASCII text that was saved as UTF-16 without a
+// byte-order mark (BOM).
 bool LooksLikeUtf16(std::string_view line);
 
-// The lines of a text as people save it: in UTF-8, or in UTF-16 that begins with its byte-order
-// mark; with the line ends of Unix (LF), of Windows (CR LF) or of the old Macintosh (CR), the last
-// one or not. What it gives are the bytes of the same text in UTF-8 without a mark.
+// Reads a text file line by line, in any of the forms that editors produce: UTF-8, or UTF-16 with a
+// BOM, and with LF, CR LF or CR line endings. The last line needs no line ending. Lines are
+// returned in UTF-8 without the BOM.
 //
-// Not for a user at a terminal: the first line is known when it has ended with LF.
+// It is not suitable for interactive input, because it detects the format only after the first LF.
+// Not thread-safe.
 class TextLines {
  public:
-  // What a CR before an LF is when the lines before have none.
+  // How to treat a file that mixes LF and CR LF line endings.
   enum class LoneCr : std::uint8_t {
-    kIsAnError,  // It may belong to the text or to the line end: nobody can tell.
-    kEndsLine,   // In what has no such byte but at its line ends.
+    kIsAnError,  // The CR is ambiguous: it may be data or part of the line ending.
+    kEndsLine,   // The format never has a CR in its data, so the CR is removed.
   };
 
-  // `path` may be "-", standard input. kInvalidArgument if it cannot be read, as of all that
-  // follows.
+  // Opens `path`, or standard input if it is "-". This and all other methods return
+  // kInvalidArgument if the input cannot be read.
   static Result<std::unique_ptr<TextLines>> Open(const std::string& path, LoneCr lone_cr);
   ~TextLines();
   TextLines(const TextLines&) = delete;
   TextLines& operator=(const TextLines&) = delete;
 
-  // The next line, without its end; nothing: there are no more.
+  // Returns the next line without its line ending, or nullopt at the end of the input.
   Result<std::optional<std::string>> Next();
-  // The last line that Next() gave or refused, as "path:number".
+  // Returns "path:number" for the last line that Next() returned or rejected.
   std::string Where() const;
-  // Back to the first line. False: what was read is gone, as that of a pipe is.
+  // Goes back to the first line. Returns false if the input is not seekable, such as a pipe.
   bool Rewind();
 
  private:
-  enum class Ends : std::uint8_t { kUnknown, kLf, kCrLf, kCr };
+  enum class LineEnding : std::uint8_t { kUnknown, kLf, kCrLf, kCr };
 
   TextLines(std::string path, int fd, LoneCr lone_cr);
-  // Takes in what there is; false at the end.
+  // Reads more input into the buffer. Returns false at the end of the input.
   Result<bool> Fill();
-  // Where in `buffer_` the line at `at_` ends; its size, if that is the end of the text.
-  Result<std::size_t> FindEnd();
-  // Looks at the first bytes, and has the text in UTF-8 afterwards.
-  Status Begin();
+  // Returns the index in `buffer_` at which the current line ends, or the buffer's size at the end
+  // of the input.
+  Result<std::size_t> FindLineEnd();
+  // Inspects the first line to detect the encoding and CR line endings. Converts UTF-16 to UTF-8.
+  Status DetectEncoding();
   Status DecodeUtf16(bool is_little_endian);
-  // Takes the CR off the line if it belongs to its end.
+  // Removes a trailing CR if it is part of the line ending.
   Status TrimCr(bool has_lf, std::string* line);
-  Status Refuse(const std::string& why) const;
+  Status ErrorAtLine(const std::string& why) const;
 
   const std::string path_;
   const int fd_;
   const LoneCr lone_cr_;
-  const std::int64_t first_;  // Where the file was when it was opened; negative: it cannot go back.
+  // The file offset when the input was opened. It is negative if the input is not seekable.
+  const std::int64_t start_offset_;
   std::string buffer_ = {};
-  std::size_t at_ = 0;  // In the buffer: what comes next.
+  std::size_t position_ = 0;  // The index of the next unread byte in buffer_.
   bool is_at_end_ = false;
-  Ends ends_ = Ends::kUnknown;
-  std::uint64_t number_ = 0;
+  LineEnding line_ending_ = LineEnding::kUnknown;
+  std::uint64_t line_number_ = 0;
 };
 
 }  // namespace rutile::posix

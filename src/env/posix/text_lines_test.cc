@@ -29,12 +29,12 @@ class TextLinesTest : public ::testing::Test {
     std::fclose(file);
     return path_;
   }
-  // The lines, and behind them the message of what ended them if that is not the text's end.
+  // Returns the lines of `text`, followed by the error message if reading failed.
   std::vector<std::string> Lines(std::string_view text, LoneCr lone_cr = LoneCr::kIsAnError) {
     const auto lines = TextLines::Open(Save(text), lone_cr);
-    return Rest(*lines.value());
+    return ReadRemaining(*lines.value());
   }
-  std::vector<std::string> Rest(TextLines& lines) {
+  std::vector<std::string> ReadRemaining(TextLines& lines) {
     std::vector<std::string> found;
     while (true) {
       const auto line = lines.Next();
@@ -43,7 +43,7 @@ class TextLinesTest : public ::testing::Test {
       found.push_back(*line.value());
     }
   }
-  // As `iconv -t UTF-16` has it, of characters below 0x10000.
+  // Serializes UTF-16 code units in the given byte order.
   static std::string Utf16(std::u16string_view text, bool is_little_endian) {
     std::string out;
     for (const char16_t c : text) {
@@ -57,7 +57,7 @@ class TextLinesTest : public ::testing::Test {
   char path_[32] = "/tmp/text-lines-test-XXXXXX";
 };
 
-TEST_F(TextLinesTest, TheLineEndsOfAllSystems) {
+TEST_F(TextLinesTest, SupportsAllLineEndings) {
   const auto expected = ElementsAre("a 1", "", "b 2");
   for (const std::string_view text : {"a 1\n\nb 2\n", "a 1\n\nb 2", "a 1\r\n\r\nb 2\r\n",
                                       "a 1\r\n\r\nb 2", "a 1\r\rb 2\r", "a 1\r\rb 2",
@@ -71,9 +71,9 @@ TEST_F(TextLinesTest, TheLineEndsOfAllSystems) {
   EXPECT_THAT(Lines("a 1\r"), ElementsAre("a 1"));
 }
 
-TEST_F(TextLinesTest, Utf16WithItsMark) {
+TEST_F(TextLinesTest, Utf16NeedsAByteOrderMark) {
   for (const bool is_little_endian : {true, false}) {
-    // U+4E0A has the byte of a line end, and the last character needs two units.
+    // U+4E0A contains an LF byte, and the last character is a surrogate pair.
     const std::string text =
         Utf16(u"\uFEFFgr\u00FC\u00DFe \u4E0A\r\nb \U0001F600", is_little_endian);
     EXPECT_THAT(Lines(text), ElementsAre("gr\u00FC\u00DFe \u4E0A", "b \U0001F600"));
@@ -85,7 +85,7 @@ TEST_F(TextLinesTest, Utf16WithItsMark) {
   EXPECT_THAT(Lines(std::string("\xFF\xFE\0\0a\0\0\0", 8)), ElementsAre(HasSubstr("UTF-32")));
 }
 
-TEST_F(TextLinesTest, WhatCanBeReadInTwoWaysIsRefusedWithItsLine) {
+TEST_F(TextLinesTest, AmbiguousInputIsRejectedWithItsLineNumber) {
   EXPECT_THAT(Lines("a 1\nb 2\r\nc 3\n"),
               ElementsAre("a 1", HasSubstr(":2: the line ends with CR LF")));
   EXPECT_THAT(Lines("a 1\r\nb 2\nc 3\n"),
@@ -94,11 +94,11 @@ TEST_F(TextLinesTest, WhatCanBeReadInTwoWaysIsRefusedWithItsLine) {
   EXPECT_THAT(Lines("a 1\n\xEF\xBB\xBF"
                     "b 2\n"),
               ElementsAre("a 1", HasSubstr(":2: a byte-order mark")));
-  // Within a line it is a byte like others.
+  // A CR within a line is ordinary data.
   EXPECT_THAT(Lines("a 1\r2\nb 2\n"), ElementsAre("a 1\r2", "b 2"));
 }
 
-TEST_F(TextLinesTest, LongTextsAndBackToTheBeginning) {
+TEST_F(TextLinesTest, ReadsAndRewindsLongFiles) {
   std::string text;
   std::vector<std::string> expected;
   for (int i = 0; i < 3000; ++i) {
@@ -106,19 +106,19 @@ TEST_F(TextLinesTest, LongTextsAndBackToTheBeginning) {
     text += expected.back() + "\r\n";
   }
   const auto lines = TextLines::Open(Save(text), LoneCr::kIsAnError);
-  EXPECT_EQ(Rest(*lines.value()), expected);
+  EXPECT_EQ(ReadRemaining(*lines.value()), expected);
   ASSERT_TRUE(lines.value()->Rewind());
-  EXPECT_EQ(Rest(*lines.value()), expected);
+  EXPECT_EQ(ReadRemaining(*lines.value()), expected);
 }
 
 TEST_F(TextLinesTest, FilesThatCannotBeRead) {
   EXPECT_FALSE(TextLines::Open("/no/such/file", LoneCr::kEndsLine).ok());
   const auto directory = TextLines::Open("/tmp", LoneCr::kEndsLine);
-  EXPECT_THAT(Rest(*directory.value()),
+  EXPECT_THAT(ReadRemaining(*directory.value()),
               ElementsAre(HasSubstr("/tmp: the file cannot be read: Is a directory")));
 }
 
-TEST_F(TextLinesTest, TextsAreReadWhole) {
+TEST_F(TextLinesTest, ReadTextNormalizesTheWholeFile) {
   EXPECT_EQ(ReadText(Save("\xEF\xBB\xBFname = 1\r\n\r\ndata = 2")).value(),
             "name = 1\n\ndata = 2\n");
 }

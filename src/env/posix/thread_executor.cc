@@ -29,27 +29,27 @@ class ThreadExecutor::Loop {
     std::unique_lock lock(mutex_);
     if (stopping_) return DestroyUnlocked(std::move(task), lock);
     ready_.push_back(std::move(task));
-    // Whoever lends its thread calls this one when it is done.
-    if (!lent_) Wake(lock);
+    // A caller of Dispatch() that is running a task wakes the thread when it finishes.
+    if (!caller_is_running_) Wake(lock);
   }
 
-  // An exception of this executor's tasks must not reach an exception boundary of the caller.
+  // This is noexcept so that an exception from a task cannot reach a handler of the caller.
   void Dispatch(Task task) noexcept {
     std::unique_lock lock(mutex_);
     if (stopping_) return DestroyUnlocked(std::move(task), lock);
-    if (lent_ || !sleeping_ || !ready_.empty()) {
+    if (caller_is_running_ || !sleeping_ || !ready_.empty()) {
       ready_.push_back(std::move(task));
-      if (!lent_) Wake(lock);
+      if (!caller_is_running_) Wake(lock);
       return;
     }
-    // The thread sleeps and stays asleep: the caller's takes its place for one task.
-    lent_ = true;
+    // The executor's thread stays asleep, and the calling thread runs one task in its place.
+    caller_is_running_ = true;
     lock.unlock();
     task();
     task = nullptr;
     lock.lock();
-    lent_ = false;
-    if (!ready_.empty() || stopping_ || waits_for_lender_) Wake(lock);
+    caller_is_running_ = false;
+    if (!ready_.empty() || stopping_ || waits_for_caller_) Wake(lock);
   }
 
   void PostAfter(Duration delay, Task task) {
@@ -58,7 +58,7 @@ class ThreadExecutor::Loop {
     if (stopping_) return DestroyUnlocked(std::move(task), lock);
     timers_.push_back({due, next_sequence_++, std::move(task)});
     std::push_heap(timers_.begin(), timers_.end(), Later);
-    // A sleeper need only know of a timer that is due before the one it sleeps for.
+    // The thread needs waking only if the new timer is the earliest.
     if (timers_.front().due == due) Wake(lock);
   }
 
@@ -69,7 +69,7 @@ class ThreadExecutor::Loop {
       Wake(lock);
     }
     if (thread_.joinable()) thread_.join();
-    // Destroying a task may run code that posts; such tasks are refused by now.
+    // Destroying a task may run code that posts, but such tasks are now rejected.
     std::vector<Task> ready;
     std::vector<Timer> timers;
     {
@@ -82,7 +82,7 @@ class ThreadExecutor::Loop {
  private:
   struct Timer {
     Instant due;
-    std::uint64_t sequence;  // Timers of one moment keep their order.
+    std::uint64_t sequence;  // It keeps timers with equal due times in order.
     Task task;
   };
   static bool Later(const Timer& a, const Timer& b) {
@@ -101,8 +101,8 @@ class ThreadExecutor::Loop {
     wake_.notify_one();
   }
 
-  // Moves what is due to the end of `ready_`. Returns when the next timer is due.
-  std::optional<Instant> MoveDue() {
+  // Appends the due timers to `ready_`, and returns the due time of the next one.
+  std::optional<Instant> EnqueueDueTimers() {
     const Instant now = PosixClock().Now();
     while (!timers_.empty() && timers_.front().due <= now) {
       std::pop_heap(timers_.begin(), timers_.end(), Later);
@@ -116,18 +116,18 @@ class ThreadExecutor::Loop {
   void Run() {
     std::vector<Task> batch;
     std::unique_lock lock(mutex_);
-    while (!stopping_ || lent_) {
-      const std::optional<Instant> next = timers_.empty() ? std::nullopt : MoveDue();
-      if (ready_.empty() || lent_) {
+    while (!stopping_ || caller_is_running_) {
+      const std::optional<Instant> next = timers_.empty() ? std::nullopt : EnqueueDueTimers();
+      if (ready_.empty() || caller_is_running_) {
         sleeping_ = true;
-        waits_for_lender_ = lent_;
-        if (next && !lent_) {
+        waits_for_caller_ = caller_is_running_;
+        if (next && !caller_is_running_) {
           wake_.wait_for(lock, *next - PosixClock().Now(), [this] { return !sleeping_; });
         } else {
           wake_.wait(lock, [this] { return !sleeping_; });
         }
         sleeping_ = false;
-        waits_for_lender_ = false;
+        waits_for_caller_ = false;
         continue;
       }
       batch.swap(ready_);
@@ -143,14 +143,15 @@ class ThreadExecutor::Loop {
 
   std::mutex mutex_;
   std::condition_variable wake_;
-  std::vector<Task> ready_;    // Guarded by mutex_, as is all that follows.
-  std::vector<Timer> timers_;  // A heap; the earliest in front.
+  // mutex_ guards the fields from here to stopping_.
+  std::vector<Task> ready_;
+  std::vector<Timer> timers_;  // A heap with the earliest timer at the front.
   std::uint64_t next_sequence_ = 0;
-  bool sleeping_ = false;          // The thread waits, and nobody has called it yet.
-  bool lent_ = false;              // A caller of Dispatch runs a task in the thread's place.
-  bool waits_for_lender_ = false;  // The thread has woken meanwhile, and went back to sleep.
+  bool sleeping_ = false;           // The thread is waiting and has not been notified yet.
+  bool caller_is_running_ = false;  // A caller of Dispatch() is running a task.
+  bool waits_for_caller_ = false;   // The thread woke during that task and sleeps until it ends.
   bool stopping_ = false;
-  std::thread thread_;  // Last: it uses all of the above.
+  std::thread thread_;  // It is declared last because it uses the other members.
 };
 
 ThreadExecutor::ThreadExecutor(const std::string& name, int nice)

@@ -10,23 +10,22 @@
 
 namespace rutile::posix {
 
-// One thread that runs tasks. It takes all that have gathered at once, and a Post to a thread that
-// is awake costs no system call: waking a sleeping thread is what hand-offs cost.
+// An executor with its own thread, which takes all queued tasks as one batch. Posting to a thread
+// that is awake needs no system call; the main cost of a thread switch is waking a sleeping thread.
 class ThreadExecutor final : public Executor {
  public:
-  // `name` is shown by the operating system: up to 15 characters. `nice`, up to 19: how far others
-  // come first where there is too little processor for all.
+  // `name` is the thread's name in the operating system, and is truncated to 15 characters. A
+  // `nice` value from 1 to 19 lowers the thread's priority when the CPUs are busy.
   explicit ThreadExecutor(const std::string& name, int nice = 0);
-  // Shuts down.
+  // Calls Shutdown().
   ~ThreadExecutor() override;
 
   void Post(Task task) override;
   void Dispatch(Task task) override;
   void PostAfter(Duration delay, Task task) override;
 
-  // Waits for the task that is running, here or in a caller of Dispatch, and destroys the rest
-  // without running them. Tasks posted later are destroyed too. Not from the executor's own thread.
-  // Idempotent.
+  // Waits for the running task, even if a caller of Dispatch() runs it, and destroys all remaining
+  // and future tasks without running them. The executor's own thread must not call it. Idempotent.
   void Shutdown();
 
  private:

@@ -21,8 +21,9 @@ struct SchedulingAttributes {
   std::uint64_t period_ns = 0;
 };
 
-// Since Linux 6.12 a thread with a shorter time slice preempts one with a longer slice. With nice
-// alone it would wait for the slice to end: milliseconds, at each of a write's many hand-offs.
+// Since Linux 6.12, a thread with a shorter time slice preempts one with a longer slice. With nice
+// alone, a waking thread would wait milliseconds for the slice to end, at each of a write's many
+// thread switches.
 constexpr std::uint64_t kLongSliceNs = 20'000'000;
 
 }  // namespace

@@ -2,9 +2,10 @@
 
 namespace rutile::posix {
 
-// The calling thread does work that no client waits for. Any other thread that wakes may take its
-// processor at once, and it never takes theirs. It cannot starve: `nice`, from 0 to 19, sets its
-// share of a busy machine. A system that refuses this leaves the thread as it is.
+// Marks the calling thread as doing background work that no client waits for. Other threads preempt
+// it immediately when they wake, and it never preempts them. It cannot starve: `nice`, from 0 to
+// 19, sets its CPU share on a busy machine. If the system rejects the request, the thread is
+// unchanged.
 void RunInBackground(int nice);
 
 }  // namespace rutile::posix

@@ -1,4 +1,4 @@
-// What only real threads show; the thread sanitizer runs it.
+// Tests ThreadExecutor with real concurrency. It also runs under ThreadSanitizer.
 
 #include <gtest/gtest.h>
 
@@ -19,7 +19,7 @@ const std::thread::id starter = std::this_thread::get_id();
 TEST(ThreadExecutor, PostsFromManyThreadsKeepEachThreadsOrder) {
   constexpr int kThreads = 4, kTasks = 2000;
   Latch done(kThreads * kTasks);
-  std::vector<std::vector<int>> ran(kThreads);  // Only from the executor.
+  std::vector<std::vector<int>> ran(kThreads);  // Only the executor's tasks access it.
   ThreadExecutor executor("test");
   std::vector<std::thread> posters;
   for (std::size_t t = 0; t < kThreads; ++t) {
@@ -44,7 +44,7 @@ TEST(ThreadExecutor, PostsFromManyThreadsKeepEachThreadsOrder) {
 TEST(ThreadExecutor, DispatchedAndPostedTasksNeverOverlapAndKeepEachThreadsOrder) {
   constexpr int kThreads = 4, kTasks = 2000;
   Latch done(kThreads * kTasks);
-  std::vector<std::vector<int>> ran(kThreads);  // Only from the executor, whoever lends its thread.
+  std::vector<std::vector<int>> ran(kThreads);  // Only the executor's tasks access it.
   int inside = 0;
   ThreadExecutor executor("test");
   std::vector<std::thread> callers;
@@ -62,7 +62,7 @@ TEST(ThreadExecutor, DispatchedAndPostedTasksNeverOverlapAndKeepEachThreadsOrder
         } else if (i % 3 == 1) {
           executor.Dispatch(std::move(task));
         } else {
-          // From within a dispatched task the same executor is busy: it goes behind.
+          // The executor is busy during a dispatched task, so a nested dispatch is queued.
           executor.Dispatch([&executor, task = std::move(task)]() mutable {
             executor.Dispatch(std::move(task));
           });
@@ -78,20 +78,20 @@ TEST(ThreadExecutor, DispatchedAndPostedTasksNeverOverlapAndKeepEachThreadsOrder
 
 TEST(ThreadExecutor, AnIdleExecutorRunsADispatchedTaskOnTheCallersThread) {
   ThreadExecutor executor("test");
-  // The thread may be on its way to sleep for a moment: then the task is posted.
-  bool lent = false;
-  for (int i = 0; i < 10'000 && !lent; ++i) {
+  // If the executor's thread is not asleep yet, the task is queued instead, so retry.
+  bool ran_inline = false;
+  for (int i = 0; i < 10'000 && !ran_inline; ++i) {
     Latch ran(1);
     executor.Dispatch([&] {
-      lent = std::this_thread::get_id() == starter;
+      ran_inline = std::this_thread::get_id() == starter;
       ran.CountDown();
     });
     ran.Wait();
   }
-  EXPECT_TRUE(lent);
+  EXPECT_TRUE(ran_inline);
 }
 
-TEST(ThreadExecutor, ATimerThatComesDueWhileAThreadIsLentStillRuns) {
+TEST(ThreadExecutor, ATimerThatComesDueDuringAnInlineDispatchStillRuns) {
   ThreadExecutor executor("test");
   Latch fired(200);
   for (int i = 0; i < 200; ++i) {
@@ -106,16 +106,16 @@ TEST(ThreadExecutor, ATimerThatComesDueWhileAThreadIsLentStillRuns) {
 }
 
 TEST(ThreadExecutor, ShutdownWaitsForTheRunningTask) {
-  Latch started(1), go_on(1);
+  Latch started(1), resume(1);
   bool finished = false;
   ThreadExecutor executor("test");
   executor.Post([&] {
     started.CountDown();
-    go_on.Wait();
+    resume.Wait();
     finished = true;
   });
   started.Wait();
-  std::thread helper([&] { go_on.CountDown(); });
+  std::thread helper([&] { resume.CountDown(); });
   executor.Shutdown();
   EXPECT_TRUE(finished);
   helper.join();

@@ -6,11 +6,11 @@
 
 namespace rutile::sim {
 
-// The process's end of the network. Outlives its connection to it, because a dying process may
-// still send.
-class Machine::Gate final : public Transport {
+// The transport of one process. It stays valid after it is disconnected from the network, because a
+// dying process may still send messages.
+class Machine::ProcessTransport final : public Transport {
  public:
-  explicit Gate(std::unique_ptr<Transport> inner) : inner_(std::move(inner)) {}
+  explicit ProcessTransport(std::unique_ptr<Transport> inner) : inner_(std::move(inner)) {}
 
   void Start(Receiver receiver) override {
     if (inner_ != nullptr) inner_->Start(std::move(receiver));
@@ -42,13 +42,13 @@ void Machine::Boot() {
   is_running_ = true;
   ++boots_;
   random_ = std::make_unique<SeededRandom>(world_.NewRandom());
-  gate_ = std::make_unique<Gate>(network_.NewTransport(store_));
+  transport_ = std::make_unique<ProcessTransport>(network_.NewTransport(store_));
 }
 
 void Machine::StopProcess() {
   RUTILE_CHECK(is_running_);
   is_running_ = false;
-  gate_->Close();
+  transport_->Close();
   for (const auto& executor : executors_) executor->Shutdown();
 }
 
@@ -63,8 +63,8 @@ void Machine::CutPower(Loss loss) {
 }
 
 Transport& Machine::transport() {
-  RUTILE_CHECK(gate_ != nullptr);
-  return *gate_;
+  RUTILE_CHECK(transport_ != nullptr);
+  return *transport_;
 }
 
 Random& Machine::random() {

@@ -15,12 +15,14 @@
 
 namespace rutile::sim {
 
-// One machine of a world: clocks and a disk that last, and what one process after another has of
-// its own: a transport, executors, a source of chance.
+// One simulated machine. Its clock and disk persist across restarts, whereas each process has its
+// own transport, executors and random generator.
 //
-// The order in which a process dies: Kill() or CutPower(), then whoever put the process together
-// destroys it (its files fail, its executors and its transport do nothing any more), then Boot()
-// for the next one. Call them from outside of the process's own tasks.
+// To restart a process, first call Kill() or CutPower(). Its files then fail, and its executors and
+// transport do nothing. Next destroy the objects that make up the process, and then call Boot(). Do
+// not call these methods from the process's own tasks.
+//
+// Not thread-safe: it is used on the thread that runs the world.
 class Machine {
  public:
   struct Options {
@@ -34,32 +36,33 @@ class Machine {
   Machine(const Machine&) = delete;
   Machine& operator=(const Machine&) = delete;
 
-  // Begins a process. Requires that none runs, and that what used the last one's executors is gone.
+  // Starts a process. None may be running, and all users of the previous one's executors must have
+  // been destroyed.
   void Boot();
-  // Ends it, as SIGKILL does.
+  // Kills the process, as SIGKILL does.
   void Kill();
-  // Ends it by a power cut; the disk loses what was not synced.
+  // Kills the process by a power failure, in which the disk may lose unsynced data.
   void CutPower(Loss loss = Loss::kAny);
   bool is_running() const { return is_running_; }
-  // How often a process was begun.
+  // Returns how many processes have been started.
   std::uint64_t boots() const { return boots_; }
 
   StoreId store() const { return store_; }
   SimClock& clock() { return clock_; }
   SimFileSystem& disk() { return disk_; }
 
-  // Of the process. Executors live until the next Boot().
+  // These belong to the current process and live until the next Boot().
   Transport& transport();
   Random& random();
   SimExecutor& NewExecutor(std::string name);
-  // All of the process's executors, in the order in which they were made.
+  // Returns the process's executors in creation order.
   const std::vector<std::unique_ptr<SimExecutor>>& executors() const { return executors_; }
-  // As a stopped process (SIGSTOP), or a machine that is too busy.
+  // Pauses all executors, as SIGSTOP or an overloaded machine would.
   void Pause();
   void Resume();
 
  private:
-  class Gate;
+  class ProcessTransport;
 
   void StopProcess();
 
@@ -73,7 +76,7 @@ class Machine {
   bool is_running_ = false;
   std::uint64_t boots_ = 0;
   std::unique_ptr<SeededRandom> random_;
-  std::unique_ptr<Gate> gate_;
+  std::unique_ptr<ProcessTransport> transport_;
   std::vector<std::unique_ptr<SimExecutor>> executors_;
 };
 

@@ -10,21 +10,23 @@
 namespace rutile::sim {
 namespace {
 
-constexpr Duration kLongestSleep = Seconds(1);
+// The longest world time for which a timer waits before it checks the clock again.
+constexpr Duration kMaxSleep = Seconds(1);
 
 }  // namespace
 
+// The task queue and the timers of a SimExecutor. Scheduled events share ownership of it.
 struct SimExecutor::State : std::enable_shared_from_this<State> {
   State(World& the_world, const SimClock& the_clock, std::string the_name,
         const Options& the_options)
       : world(the_world), clock(the_clock), name(std::move(the_name)), options(the_options) {}
 
-  // Makes sure that an event is under way when there is something to run.
+  // Schedules an event for the next task, if one can run and none is scheduled yet.
   void Schedule() {
     if (scheduled || running || paused || ready.empty()) return;
     scheduled = true;
     const Duration wait = busy_until > world.Now() ? busy_until - world.Now() : Duration(0);
-    world.After(wait + slowness + world.Between(options.min_dispatch, options.max_dispatch),
+    world.After(wait + task_delay + world.Between(options.min_dispatch, options.max_dispatch),
                 [self = shared_from_this()] { self->RunOne(); });
   }
 
@@ -33,7 +35,9 @@ struct SimExecutor::State : std::enable_shared_from_this<State> {
     if (paused || ready.empty()) return;
     Task task = std::move(ready.front());
     ready.pop_front();
-    running = true;  // What the task posts here waits for the end of the time that it takes.
+    // Tasks that this task posts to the same executor are not scheduled until it has ended, which
+    // includes the time that it spends in World::ConsumeTime().
+    running = true;
     task();
     task = nullptr;
     running = false;
@@ -47,7 +51,7 @@ struct SimExecutor::State : std::enable_shared_from_this<State> {
     Schedule();
   }
 
-  // Adds the task once `wait` has gone by in the world and the clock shows `due`.
+  // Queues the task once `wait` has passed in world time and the clock has reached `due`.
   void AddAfter(Duration wait, Instant due, Task task) {
     if (stopped) return;
     const std::uint64_t id = next_timer++;
@@ -56,13 +60,13 @@ struct SimExecutor::State : std::enable_shared_from_this<State> {
   }
 
   void Arm(Duration wait, Instant due, std::uint64_t id) {
-    // A clock that nearly stands still may run again: it is looked at now and then.
-    world.After(std::min(wait, kLongestSleep), [self = shared_from_this(), due, id] {
+    // Check the clock periodically, because one that has nearly stopped may speed up again.
+    world.After(std::min(wait, kMaxSleep), [self = shared_from_this(), due, id] {
       const auto timer = self->timers.find(id);
       if (timer == self->timers.end()) return;
-      // The clock may have become slower meanwhile.
+      // The clock may have slowed down since the timer was armed.
       if (const Instant now = self->clock.Now(); now < due) {
-        return self->Arm(self->clock.InWorld(due - now) + Duration(1), due, id);
+        return self->Arm(self->clock.ToWorldDuration(due - now) + Duration(1), due, id);
       }
       Task task = std::move(timer->second);
       self->timers.erase(timer);
@@ -75,11 +79,12 @@ struct SimExecutor::State : std::enable_shared_from_this<State> {
   const std::string name;
   const Options options;
   std::deque<Task> ready;
-  std::map<std::uint64_t, Task> timers;  // By order of posting. Here, so that Shutdown finds them.
+  // The pending timers, in posting order. They are kept here so that Shutdown() can destroy them.
+  std::map<std::uint64_t, Task> timers;
   std::uint64_t next_timer = 0;
-  Duration slowness = {};
-  Duration busy_until = {};
-  bool scheduled = false;
+  Duration task_delay = {};
+  Duration busy_until = {};  // The world time at which the last task ended.
+  bool scheduled = false;    // A RunOne() event is pending in the world.
   bool running = false;
   bool paused = false;
   bool stopped = false;
@@ -95,8 +100,9 @@ SimExecutor::SimExecutor(World& world, const SimClock& clock, std::string name,
 SimExecutor::~SimExecutor() { Shutdown(); }
 
 void SimExecutor::Post(Task task) {
-  // What an event posts after it has taken up time arrives only then; others may be quicker.
-  if (state_->world.taken() > Duration(0)) {
+  // If the running event has consumed time, the task arrives only after that time, and tasks from
+  // other events may overtake it.
+  if (state_->world.consumed_time() > Duration(0)) {
     state_->AddAfter(Duration(0), Instant::min(), std::move(task));
   } else {
     state_->Add(std::move(task));
@@ -105,8 +111,8 @@ void SimExecutor::Post(Task task) {
 
 void SimExecutor::PostAfter(Duration delay, Task task) {
   delay = std::max(delay, Duration(0));
-  // One nanosecond for what the division may have rounded away.
-  state_->AddAfter(state_->clock.InWorld(delay) + Duration(1), state_->clock.Now() + delay,
+  // The extra nanosecond compensates for rounding in the conversion.
+  state_->AddAfter(state_->clock.ToWorldDuration(delay) + Duration(1), state_->clock.Now() + delay,
                    std::move(task));
 }
 
@@ -117,11 +123,12 @@ void SimExecutor::Resume() {
   state_->Schedule();
 }
 
-void SimExecutor::SetSlowness(Duration per_task) { state_->slowness = per_task; }
+void SimExecutor::SetTaskDelay(Duration per_task) { state_->task_delay = per_task; }
 
 void SimExecutor::Shutdown() {
   state_->stopped = true;
-  // Destroying a task may run code that posts: refused by now, but not while a queue is walked.
+  // Destroying a task may run code that posts. Such tasks are now rejected, and the containers are
+  // moved out first so that none is accessed while it is being destroyed.
   const std::deque<Task> ready = std::exchange(state_->ready, {});
   const std::map<std::uint64_t, Task> timers = std::exchange(state_->timers, {});
 }

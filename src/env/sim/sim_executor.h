@@ -12,13 +12,16 @@
 
 namespace rutile::sim {
 
-// A logical thread of a machine: a queue on the world's one thread. One task is one event, so tasks
-// of different executors interleave at every border of a task; while a task takes up time
-// (World::Take) the executor is busy and others go on.
+// A simulated thread: a task queue that runs on the world's single thread. Each task is one event,
+// so tasks of different executors can interleave at every task boundary. While a task consumes time
+// (World::ConsumeTime), its executor is busy and the others keep running.
+//
+// Not thread-safe: it is used on the thread that runs the world.
 class SimExecutor final : public Executor {
  public:
   struct Options {
-    // From when a task could run until it does, drawn anew for each: scheduling of threads.
+    // The range of the scheduling delay between a task becoming runnable and starting. It is drawn
+    // separately for each task.
     Duration min_dispatch = {};
     Duration max_dispatch = Microseconds(20);
   };
@@ -26,7 +29,7 @@ class SimExecutor final : public Executor {
   // `clock` measures the delays of timers.
   SimExecutor(World& world, const SimClock& clock, std::string name);
   SimExecutor(World& world, const SimClock& clock, std::string name, const Options& options);
-  // Shuts down.
+  // Calls Shutdown().
   ~SimExecutor() override;
   SimExecutor(const SimExecutor&) = delete;
   SimExecutor& operator=(const SimExecutor&) = delete;
@@ -34,13 +37,13 @@ class SimExecutor final : public Executor {
   void Post(Task task) override;
   void PostAfter(Duration delay, Task task) override;
 
-  // As the thread would be stopped by a scheduler, a debugger or a long fault of a page: tasks and
-  // timers gather, and run after Resume. The task that is running is not affected.
+  // Stops running tasks, as a scheduler, a debugger or a slow page fault would. Tasks and timers
+  // queue up and run after Resume(). A running task is not affected.
   void Pause();
   void Resume();
-  // Every task begins this much later from now on.
-  void SetSlowness(Duration per_task);
-  // Destroys all tasks without running them, and later ones as they are posted. Idempotent.
+  // Delays the start of every later task by `per_task`.
+  void SetTaskDelay(Duration per_task);
+  // Destroys all queued and future tasks without running them. Idempotent.
   void Shutdown();
 
   const std::string& name() const;
@@ -48,7 +51,7 @@ class SimExecutor final : public Executor {
 
  private:
   struct State;
-  // Events of the world share it: the executor may be gone when they come.
+  // Scheduled events share the state, because they may run after the executor is destroyed.
   std::shared_ptr<State> state_;
 };
 

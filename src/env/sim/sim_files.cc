@@ -8,8 +8,8 @@
 namespace rutile::sim {
 namespace {
 
-// "a/b" of "./a//b"; empty for the root.
-std::string Normal(const std::string& path) {
+// Turns "./a//b" into "a/b". The root is the empty string.
+std::string NormalizePath(const std::string& path) {
   std::string out;
   for (std::size_t at = 0; at <= path.size();) {
     const std::size_t end = std::min(path.find('/', at), path.size());
@@ -42,7 +42,7 @@ class SimFileSystem::SimFile final : public File {
   }
   Status ReadInto(std::uint64_t offset, std::size_t size, std::string* out) const override {
     RUTILE_RETURN_IF_ERROR(CheckAlive("read"));
-    RUTILE_RETURN_IF_ERROR(disk_.Begin(Operation::kRead, "read", path_));
+    RUTILE_RETURN_IF_ERROR(disk_.BeginOperation(Operation::kRead, "read", path_));
     const std::string& contents = inode_->contents();
     out->clear();
     if (offset < contents.size()) out->assign(contents, offset, size);
@@ -62,7 +62,7 @@ class SimFileSystem::SimFile final : public File {
   }
   Status Reserve(std::uint64_t size) override {
     RUTILE_RETURN_IF_ERROR(CheckAlive("allocate"));
-    return disk_.ReserveRoom(*inode_, path_, size);
+    return disk_.ReserveSpace(*inode_, path_, size);
   }
   Status Sync() override {
     RUTILE_RETURN_IF_ERROR(CheckAlive("fdatasync"));
@@ -72,7 +72,7 @@ class SimFileSystem::SimFile final : public File {
  private:
   Status CheckAlive(std::string_view what) const {
     if (process_ == disk_.process_) return {};
-    return Error(Code::kIoError, what, path_, "its process is gone");
+    return Error(Code::kIoError, what, path_, "the process that opened the file has exited");
   }
 
   SimFileSystem& disk_;
@@ -110,14 +110,15 @@ SimFileSystem::Latency& SimFileSystem::LatencyOf(Operation operation) {
   RUTILE_UNREACHABLE();
 }
 
-Status SimFileSystem::Begin(Operation operation, std::string_view what, const std::string& path) {
+Status SimFileSystem::BeginOperation(Operation operation, std::string_view what,
+                                     const std::string& path) {
   if (const Duration stall = faults_.stalled_until() - world_.Now(); stall > Duration(0)) {
-    world_.Take(stall);
+    world_.ConsumeTime(stall);
   }
   const Latency& latency = LatencyOf(operation);
   if (latency.max > Duration(0)) {
     const std::int64_t factor = faults_.LatencyFactor(operation, world_.Now());
-    world_.Take(factor * world_.Between(latency.min, latency.max));
+    world_.ConsumeTime(factor * world_.Between(latency.min, latency.max));
   }
   if (!has_power_) return Error(Code::kIoError, what, path, "the power is off");
   if (faults_.ShouldFail(operation, random_)) {
@@ -129,11 +130,11 @@ Status SimFileSystem::Begin(Operation operation, std::string_view what, const st
 Status SimFileSystem::BeginChange(Operation operation, std::string_view what,
                                   const std::string& path, std::string_view detail) {
   interrupted_ = false;
-  const Status status = Begin(operation, what, path);
+  const Status status = BeginOperation(operation, what, path);
   std::string line = std::string(what) + " " + (path.empty() ? "." : path);
   if (!detail.empty()) line.append(" ").append(detail);
   if (!status.ok()) line += " failed";
-  world_.Note(line);
+  world_.AddToTrace(line);
   if (observer_) observer_(line);
   RUTILE_RETURN_IF_ERROR(status);
   ++changes_;
@@ -150,7 +151,7 @@ Status SimFileSystem::WriteInode(SimInode& inode, const std::string& path, std::
   Status status = BeginChange(Operation::kWrite, "write", path,
                               std::to_string(offset) + "+" + std::to_string(data.size()));
   if (!status.ok()) {
-    // Nobody knows how far it got.
+    // A failed write may have written any prefix of the data.
     if (has_power_ || interrupted_) {
       inode.Write(offset, data.substr(0, random_.Below(data.size() + 1)));
       used_.reset();
@@ -158,46 +159,46 @@ Status SimFileSystem::WriteInode(SimInode& inode, const std::string& path, std::
     return status;
   }
   const std::uint64_t size = inode.contents().size();
-  const std::uint64_t room = free_bytes();
-  // What is written once more is copied on some disks.
+  const std::uint64_t available = free_bytes();
+  // On a copy-on-write disk, overwritten bytes need free space too.
   const std::uint64_t written = std::min(inode.written_end(), offset + data.size());
   const std::uint64_t copied = options_.copies_on_write && written > offset ? written - offset : 0;
-  std::uint64_t most = room;
-  if (copied <= room) {
-    const std::uint64_t last = size + room - copied;
-    most = last > offset ? last - offset : 0;
+  std::uint64_t max_bytes = available;
+  if (copied <= available) {
+    const std::uint64_t last = size + available - copied;
+    max_bytes = last > offset ? last - offset : 0;
   }
-  const bool fits = data.size() <= most;
-  data = data.substr(0, most);
+  const bool fits = data.size() <= max_bytes;
+  data = data.substr(0, max_bytes);
   inode.Write(offset, data);
   if (const std::uint64_t grown = inode.contents().size() - size; grown > 0) {
     const auto named = names_.find(path);
     if (named != names_.end() && named->second.get() == &inode) {
       *used_ += grown;
     } else {
-      used_.reset();  // It was renamed, or removed: then it does not count.
+      used_.reset();  // The file was renamed, or removed and no longer counts.
     }
   }
   if (fits) return {};
-  return LackOfSpace("write", path);
+  return FailWithNoSpace("write", path);
 }
 
-Status SimFileSystem::LackOfSpace(std::string_view what, const std::string& path) {
+Status SimFileSystem::FailWithNoSpace(std::string_view what, const std::string& path) {
   exceeded_capacity_ = options_.capacity_bytes;
   return Error(Code::kResourceExhausted, what, path,
                options_.has_quota ? "Disk quota exceeded" : "No space left on device");
 }
 
-// What was reserved is not kept for the file: in a simulation one event follows another, and who
-// writes next may take it. That is harsher than a real disk.
-Status SimFileSystem::ReserveRoom(const SimInode& inode, const std::string& path,
-                                  std::uint64_t size) {
-  RUTILE_RETURN_IF_ERROR(Begin(Operation::kWrite, "allocate", path));
+// Only checks that the space is free. It is not set aside for the file, so the next writer may use
+// it. This is harsher than a real disk.
+Status SimFileSystem::ReserveSpace(const SimInode& inode, const std::string& path,
+                                   std::uint64_t size) {
+  RUTILE_RETURN_IF_ERROR(BeginOperation(Operation::kWrite, "allocate", path));
   if (size <= inode.contents().size() + free_bytes()) return {};
-  return LackOfSpace("allocate", path);
+  return FailWithNoSpace("allocate", path);
 }
 
-Status SimFileSystem::TakeDescriptor(std::string_view what, const std::string& path) {
+Status SimFileSystem::CheckDescriptorAvailable(std::string_view what, const std::string& path) {
   if (faults_.TryTakeDescriptor(world_.Now())) return {};
   return Error(Code::kResourceExhausted, what, path, "Too many open files");
 }
@@ -243,10 +244,10 @@ void SimFileSystem::ChangeNames(NameChange change) {
   name_changes_.push_back(std::move(change));
 }
 
-Result<std::unique_ptr<File>> SimFileSystem::Open(const std::string& given) {
-  const std::string path = Normal(given);
-  RUTILE_RETURN_IF_ERROR(TakeDescriptor("open", path));
-  RUTILE_RETURN_IF_ERROR(Begin(Operation::kRead, "open", path));
+Result<std::unique_ptr<File>> SimFileSystem::Open(const std::string& raw_path) {
+  const std::string path = NormalizePath(raw_path);
+  RUTILE_RETURN_IF_ERROR(CheckDescriptorAvailable("open", path));
+  RUTILE_RETURN_IF_ERROR(BeginOperation(Operation::kRead, "open", path));
   const auto found = names_.find(path);
   if (found != names_.end()) {
     return std::unique_ptr<File>(new SimFile(*this, found->second, path));
@@ -257,15 +258,15 @@ Result<std::unique_ptr<File>> SimFileSystem::Open(const std::string& given) {
   return Error(Code::kNotFound, "open", path, "No such file or directory");
 }
 
-Result<std::unique_ptr<File>> SimFileSystem::Create(const std::string& given) {
-  const std::string path = Normal(given);
-  RUTILE_RETURN_IF_ERROR(TakeDescriptor("create", path));
+Result<std::unique_ptr<File>> SimFileSystem::Create(const std::string& raw_path) {
+  const std::string path = NormalizePath(raw_path);
+  RUTILE_RETURN_IF_ERROR(CheckDescriptorAvailable("create", path));
   RUTILE_RETURN_IF_ERROR(CheckParent("create", path));
   if (path.empty() || directories_.contains(path)) {
     return Error(Code::kIoError, "create", path, "Is a directory");
   }
   Status status = BeginChange(Operation::kWrite, "create", path);
-  // As O_TRUNC does: the file that is there is emptied, not replaced by another.
+  // Like O_TRUNC, this truncates an existing file instead of replacing its inode.
   std::shared_ptr<SimInode> inode;
   if (const auto found = names_.find(path); found != names_.end()) inode = found->second;
   if (status.ok() || interrupted_) {
@@ -287,9 +288,9 @@ Result<std::string> SimFileSystem::ReadAll(const std::string& path) {
   return file->ReadAt(0, size);
 }
 
-Status SimFileSystem::Rename(const std::string& given_from, const std::string& given_to) {
-  const std::string from = Normal(given_from);
-  const std::string to = Normal(given_to);
+Status SimFileSystem::Rename(const std::string& raw_from, const std::string& raw_to) {
+  const std::string from = NormalizePath(raw_from);
+  const std::string to = NormalizePath(raw_to);
   RUTILE_RETURN_IF_ERROR(CheckParent("rename", to));
   const auto found = names_.find(from);
   if (found == names_.end()) {
@@ -297,13 +298,13 @@ Status SimFileSystem::Rename(const std::string& given_from, const std::string& g
   }
   const std::shared_ptr<SimInode> inode = found->second;
   Status status = BeginChange(Operation::kWrite, "rename", from, to);
-  // A power cut finds the change made or not; both are left open by not syncing it.
+  // An interrupted rename stays unsynced, so the power failure may keep it or lose it.
   if ((status.ok() || interrupted_) && from != to) ChangeNames({{from, nullptr}, {to, inode}});
   return status;
 }
 
-Status SimFileSystem::Remove(const std::string& given) {
-  const std::string path = Normal(given);
+Status SimFileSystem::Remove(const std::string& raw_path) {
+  const std::string path = NormalizePath(raw_path);
   if (!names_.contains(path)) {
     const bool is_directory = directories_.contains(path);
     return Error(is_directory ? Code::kIoError : Code::kNotFound, "remove", path,
@@ -314,15 +315,15 @@ Status SimFileSystem::Remove(const std::string& given) {
   return status;
 }
 
-bool SimFileSystem::Exists(const std::string& given) {
-  const std::string path = Normal(given);
+bool SimFileSystem::Exists(const std::string& raw_path) {
+  const std::string path = NormalizePath(raw_path);
   return path.empty() || names_.contains(path) || directories_.contains(path);
 }
 
-Result<std::vector<std::string>> SimFileSystem::List(const std::string& given) {
-  const std::string directory = Normal(given);
-  RUTILE_RETURN_IF_ERROR(TakeDescriptor("list", directory));
-  RUTILE_RETURN_IF_ERROR(Begin(Operation::kList, "list", directory));
+Result<std::vector<std::string>> SimFileSystem::List(const std::string& raw_path) {
+  const std::string directory = NormalizePath(raw_path);
+  RUTILE_RETURN_IF_ERROR(CheckDescriptorAvailable("list", directory));
+  RUTILE_RETURN_IF_ERROR(BeginOperation(Operation::kList, "list", directory));
   if (!directory.empty() && !directories_.contains(directory)) {
     return Error(Code::kNotFound, "list", directory, "No such file or directory");
   }
@@ -337,8 +338,8 @@ Result<std::vector<std::string>> SimFileSystem::List(const std::string& given) {
   return found;
 }
 
-Status SimFileSystem::CreateDirectories(const std::string& given) {
-  const std::string path = Normal(given);
+Status SimFileSystem::CreateDirectories(const std::string& raw_path) {
+  const std::string path = NormalizePath(raw_path);
   if (path.empty() || directories_.contains(path)) return {};
   RUTILE_RETURN_IF_ERROR(BeginChange(Operation::kWrite, "create-directory", path));
   for (std::string part = path; !part.empty(); part = ParentOf(part)) {
@@ -350,46 +351,47 @@ Status SimFileSystem::CreateDirectories(const std::string& given) {
   return {};
 }
 
-Status SimFileSystem::SyncDirectory(const std::string& given) {
-  const std::string directory = Normal(given);
+Status SimFileSystem::SyncDirectory(const std::string& raw_path) {
+  const std::string directory = NormalizePath(raw_path);
   if (!directory.empty() && !directories_.contains(directory)) {
     return Error(Code::kNotFound, "sync directory", directory, "No such file or directory");
   }
-  RUTILE_RETURN_IF_ERROR(TakeDescriptor("sync directory", directory));
+  RUTILE_RETURN_IF_ERROR(CheckDescriptorAvailable("sync directory", directory));
   RUTILE_RETURN_IF_ERROR(BeginChange(Operation::kSync, "sync-directory", directory));
-  // From the last change back: with a renaming from elsewhere goes what was done to that name.
+  // Go backward through the changes: syncing a rename from another directory also makes the earlier
+  // changes to its source path durable.
   std::set<std::string> paths;
-  std::vector<NameChange> durable, left;
+  std::vector<NameChange> durable, pending;
   for (auto change = name_changes_.rbegin(); change != name_changes_.rend(); ++change) {
-    const bool concerned = std::any_of(change->begin(), change->end(), [&](const auto& entry) {
+    const bool is_affected = std::any_of(change->begin(), change->end(), [&](const auto& entry) {
       return ParentOf(entry.first) == directory || paths.contains(entry.first);
     });
-    if (concerned) {
+    if (is_affected) {
       for (const auto& [path, inode] : *change) paths.insert(path);
     }
-    (concerned ? durable : left).push_back(std::move(*change));
+    (is_affected ? durable : pending).push_back(std::move(*change));
   }
   for (auto change = durable.rbegin(); change != durable.rend(); ++change) {
     Apply(*change, &durable_names_);
   }
-  name_changes_.assign(std::make_move_iterator(left.rbegin()),
-                       std::make_move_iterator(left.rend()));
+  name_changes_.assign(std::make_move_iterator(pending.rbegin()),
+                       std::make_move_iterator(pending.rend()));
   return {};
 }
 
-Result<std::unique_ptr<DirectoryLock>> SimFileSystem::Lock(const std::string& given) {
-  const std::string path = Normal(given);
+Result<std::unique_ptr<DirectoryLock>> SimFileSystem::Lock(const std::string& raw_path) {
+  const std::string path = NormalizePath(raw_path);
   if (locks_.contains(path)) {
     return Status(Code::kAlreadyExists, path + " is in use by process " + std::to_string(process_) +
-                                            "; stop that process or give another data directory");
+                                            "; stop that process or use another data directory");
   }
   if (!names_.contains(path)) RUTILE_RETURN_IF_ERROR(Create(path).status());
   locks_.insert(path);
   return std::unique_ptr<DirectoryLock>(new SimLock(*this, path));
 }
 
-Result<std::uint64_t> SimFileSystem::FreeBytesIn(const std::string& given) {
-  const std::string directory = Normal(given);
+Result<std::uint64_t> SimFileSystem::FreeBytesIn(const std::string& raw_path) {
+  const std::string directory = NormalizePath(raw_path);
   if (!directory.empty() && !directories_.contains(directory)) {
     return Error(Code::kNotFound, "statvfs", directory, "No such file or directory");
   }
@@ -405,7 +407,7 @@ void SimFileSystem::KillProcess() {
 void SimFileSystem::CutPower(Loss loss) {
   KillProcess();
   if (loss == Loss::kAny) loss = static_cast<Loss>(random_.Below(4));
-  world_.Note("power-cut");
+  world_.AddToTrace("power-cut");
   const std::size_t prefix = random_.Below(name_changes_.size() + 1);
   for (std::size_t i = 0; i < name_changes_.size(); ++i) {
     const bool kept = loss == Loss::kNone || (loss == Loss::kSuffix && i < prefix) ||
@@ -442,7 +444,7 @@ void SimFileSystem::SetLatency(Operation operation, const Latency& latency) {
 
 void SimFileSystem::StallFor(Duration span) { faults_.StallUntil(world_.Now() + span); }
 
-void SimFileSystem::TakeDescriptorsFor(Duration span) {
+void SimFileSystem::ExhaustDescriptorsFor(Duration span) {
   faults_.ExhaustDescriptorsUntil(world_.Now() + span);
 }
 
@@ -466,18 +468,18 @@ std::vector<std::string> SimFileSystem::Paths() const {
 }
 
 std::uint64_t SimFileSystem::SizeOf(const std::string& path) const {
-  const auto found = names_.find(Normal(path));
+  const auto found = names_.find(NormalizePath(path));
   return found == names_.end() ? 0 : found->second->contents().size();
 }
 
 std::string_view SimFileSystem::ContentsOf(const std::string& path) const {
-  const auto found = names_.find(Normal(path));
+  const auto found = names_.find(NormalizePath(path));
   RUTILE_CHECK(found != names_.end(), path);
   return found->second->contents();
 }
 
 void SimFileSystem::FlipBit(const std::string& path, std::uint64_t bit) {
-  const auto found = names_.find(Normal(path));
+  const auto found = names_.find(NormalizePath(path));
   RUTILE_CHECK(found != names_.end(), path);
   found->second->FlipBit(bit);
 }

@@ -20,28 +20,31 @@
 
 namespace rutile::sim {
 
-// The disk of one machine. It outlives the processes that run there; after KillProcess or CutPower
-// the same object is what the next process finds.
+// The simulated disk of one machine. It outlives the machine's processes: after KillProcess() or
+// CutPower(), the next process uses the same object.
 //
-// What may go wrong, and nothing else does:
-//   - a power cut loses any sectors written since the file's last Sync, whatever their order, and
-//     any creation, renaming and removal since the last SyncDirectory of the directory concerned;
-//   - a write, a read, the listing of a directory or a sync fails when told to; after a failed sync
-//     what was not synced is on disk or lost for good, and no later sync will tell;
-//   - the disk is full, or a quota is used up, of which FreeBytes knows nothing; a write that does
-//     not fit is done in part. If the disk copies on write, overwriting takes room, too. With a
-//     quota, a sync that fails says that it is for that, as it may be where files lie elsewhere;
-//   - no descriptor is left, so that nothing can be opened;
-//   - it is slow, or stalls;
-//   - a bit flips.
-// A sector is never torn, what was synced stays, and a renaming is done whole or not at all.
-// Directories are durable when they are made.
+// It models exactly these faults:
+//   - A power failure loses any subset of the sectors written since a file's last Sync(), and of
+//     the creations, renames and removals since their directory's last SyncDirectory().
+//   - A write, read, directory listing or sync fails on request. After a failed sync, each unsynced
+//     write is either on disk or permanently lost, and no later sync reports the loss.
+//   - The disk is full, or a quota is exceeded, which FreeBytes() does not show. A write that does
+//     not fit is applied partially. On a copy-on-write disk, overwriting needs free space too. With
+//     a quota, a failed sync reports an exceeded quota, as a network file system may.
+//   - No file descriptor is available, so nothing can be opened.
+//   - The disk is slow or stalls.
+//   - A bit flips.
 //
-// An operation takes its time (World::Take), but what it does it does at once. So a power cut by an
-// event of the world never falls into an operation; FailPowerAfter is how to cut there.
+// A sector is never torn, synced data is never lost, and a rename is atomic. A new directory is
+// durable immediately.
+//
+// An operation consumes time (World::ConsumeTime) but takes effect instantly, so a power failure
+// from another event never interrupts one. Use FailPowerAfter() for that.
+//
+// Not thread-safe: it is used on the thread that runs the world.
 class SimFileSystem final : public FileSystem {
  public:
-  // A time drawn anew for each operation, uniform in [min, max].
+  // Each operation's latency is drawn uniformly from [min, max].
   struct Latency {
     Duration min = {};
     Duration max = {};
@@ -49,13 +52,13 @@ class SimFileSystem final : public FileSystem {
   struct Options {
     std::size_t sector_bytes = 512;
     std::uint64_t capacity_bytes = std::uint64_t{1} << 40;
-    // What there is of `capacity_bytes` is a quota on a disk with more.
+    // If true, `capacity_bytes` is a quota on a larger disk.
     bool has_quota = false;
-    // As btrfs and ZFS do: old blocks are free only when the new ones are written.
+    // If true, old blocks are freed only after the new ones are written, as on btrfs and ZFS.
     bool copies_on_write = false;
     Latency read = {};
     Latency write = {};
-    Latency sync = {};  // Of files and of directories.
+    Latency sync = {};  // It applies to both files and directories.
   };
   using Operation = DiskOperation;
 
@@ -77,64 +80,66 @@ class SimFileSystem final : public FileSystem {
   Result<std::unique_ptr<DirectoryLock>> Lock(const std::string& path) override;
   Result<std::uint64_t> FreeBytesIn(const std::string& directory) override;
 
-  // --- What befalls the disk.
+  // --- Fault injection.
 
-  // The process is gone, the machine is not: its locks are released, its files fail, and what it
-  // wrote is there, synced or not.
+  // Simulates the death of the process but not of the machine. Its locks are released and its open
+  // files fail, but everything that it wrote remains, whether synced or not.
   void KillProcess();
-  // The machine loses power and gets it back. Includes KillProcess.
+  // Simulates a power failure and a reboot. This includes KillProcess().
   void CutPower(Loss loss = Loss::kAny);
-  // The power goes during the `changes`-th change (write, truncation, creation, renaming, removal,
-  // sync) from now: it fails, and so does all that follows, until CutPower. `notify` runs then,
-  // from within the operation.
+  // Makes the power fail during the `changes`-th change from now (a write, truncation, creation,
+  // rename, removal or sync). That operation and all later ones fail until CutPower() is called.
+  // `notify` runs inside the interrupted operation.
   void FailPowerAfter(std::uint64_t changes, std::function<void()> notify = nullptr);
   bool has_power() const { return has_power_; }
-  // How many changes there have been.
+  // Returns the number of changes so far.
   std::uint64_t changes() const { return changes_; }
 
-  // The next `count` operations of this kind fail, if this process does so many.
+  // Makes the next `count` operations of this kind fail. The count is reset when the process dies.
   void FailNext(Operation operation, std::uint64_t count = 1);
-  // Each operation of this kind fails with this probability.
+  // Makes each operation of this kind fail with the given probability.
   void SetFailureRate(Operation operation, std::uint32_t per_million);
   void SetCapacity(std::uint64_t bytes) { options_.capacity_bytes = bytes; }
   std::uint64_t capacity_bytes() const { return options_.capacity_bytes; }
-  // What it was when a write last found no space, which its caller may hear of much later: zero if
-  // none has.
+  // Returns the capacity at the time a write last ran out of space, or zero if none has. The writer
+  // may see the error much later, when the capacity has changed.
   std::uint64_t exceeded_capacity_bytes() const { return exceeded_capacity_; }
-  // What else a disk may be; see Options.
-  void SetKind(bool has_quota, bool copies_on_write) {
+  // Changes the two Options fields with these names.
+  void SetSpaceModel(bool has_quota, bool copies_on_write) {
     options_.has_quota = has_quota;
     options_.copies_on_write = copies_on_write;
   }
-  // The process has no descriptor left for the next `span`: what needs one fails.
-  void TakeDescriptorsFor(Duration span);
-  void GiveDescriptorsBack() { faults_.RestoreDescriptors(); }
-  // Whether anything has ever failed for that.
+  // Makes every operation that needs a file descriptor fail for the next `span`.
+  void ExhaustDescriptorsFor(Duration span);
+  void RestoreDescriptors() { faults_.RestoreDescriptors(); }
+  // Returns whether an operation has ever failed for lack of a descriptor.
   bool has_lacked_descriptors() const { return faults_.has_lacked_descriptors(); }
   void SetLatency(Operation operation, const Latency& latency);
-  // From now on syncs report success and do nothing, as those of a disk with a cache that it does
-  // not own up to. No software survives it: for trying out those who should notice.
-  void LieAboutSyncs() { faults_.IgnoreSyncs(); }
-  // Every operation of the next `span` returns only at its end.
+  // Makes later file syncs report success without persisting anything, like a disk with a hidden
+  // volatile cache. No software can survive this; it is for testing that the checkers notice.
+  void IgnoreSyncs() { faults_.IgnoreSyncs(); }
+  // Blocks every operation that starts within the next `span` until the end of that span.
   void StallFor(Duration span);
   void EndStall() { faults_.EndStall(); }
-  // For `span` what of this kind takes time takes `factor` times as long, instead of what was said
-  // before. An operation that begins later does not, whatever it is a part of: a task that has many
-  // is not slow to its end.
+  // Multiplies the latency of this kind of operation by `factor` for the next `span`, replacing any
+  // earlier slowdown. An operation that starts later has normal latency, even if its task started
+  // during the slowdown.
   void SlowFor(Operation operation, std::int64_t factor, Duration span);
-  void EndSlowness() { faults_.EndSlowdowns(); }
-  // Another disk is put in, with nothing on it. Call it while no process runs.
+  void EndSlowdowns() { faults_.EndSlowdowns(); }
+  // Replaces the disk with an empty one. No process may be running.
   void Wipe();
-  // All files, in order.
+  // Returns the paths of all files in sorted order.
   std::vector<std::string> Paths() const;
   std::uint64_t SizeOf(const std::string& path) const;
-  // What a process would read; valid until the file changes. Requires the file to be there.
+  // Returns the contents that a process would read. The file must exist, and the view is valid
+  // until it changes.
   std::string_view ContentsOf(const std::string& path) const;
-  // Damages what lies on disk, cached or not. Requires the file to be that long.
+  // Flips a bit both on disk and in the page cache. The bit must be within the file.
   void FlipBit(const std::string& path, std::uint64_t bit);
 
-  // Is told every change, as in "write wal/1.log 0+512", "sync-directory wal", "sync wal/1.log
-  // failed": a protocol for durability is reviewed as this text.
+  // Sets a callback that receives a line for each change, such as "write wal/1.log 0+512",
+  // "sync-directory wal" or "sync wal/1.log failed". Tests use these lines to check the order of
+  // writes and syncs.
   void SetObserver(std::function<void(std::string_view)> observer);
   std::uint64_t used_bytes() const;
   std::uint64_t free_bytes() const;
@@ -143,22 +148,23 @@ class SimFileSystem final : public FileSystem {
   class SimFile;
   class SimLock;
   using Names = std::map<std::string, std::shared_ptr<SimInode>>;
-  // Entries of directories that change together; an empty pointer removes one.
+  // Directory entries that change atomically. A null inode removes the entry.
   using NameChange = Names;
 
   Latency& LatencyOf(Operation operation);
-  // Takes the time of an operation, then says whether it is to be done at all.
-  Status Begin(Operation operation, std::string_view what, const std::string& path);
-  // The same for a change, which it tells the observer; `detail` follows the path.
+  // Consumes the operation's latency, and returns an error if the operation must fail.
+  Status BeginOperation(Operation operation, std::string_view what, const std::string& path);
+  // Like BeginOperation(), but also counts the change and reports it to the observer, with `detail`
+  // after the path.
   Status BeginChange(Operation operation, std::string_view what, const std::string& path,
                      std::string_view detail = {});
   Status WriteInode(SimInode& inode, const std::string& path, std::uint64_t offset,
                     std::string_view data);
   Status SyncInode(SimInode& inode, const std::string& path);
-  Status ReserveRoom(const SimInode& inode, const std::string& path, std::uint64_t size);
-  Status LackOfSpace(std::string_view what, const std::string& path);
-  // Whether there is a descriptor for what `what` does.
-  Status TakeDescriptor(std::string_view what, const std::string& path);
+  Status ReserveSpace(const SimInode& inode, const std::string& path, std::uint64_t size);
+  Status FailWithNoSpace(std::string_view what, const std::string& path);
+  // Fails if no descriptor is available. `what` names the operation in the error.
+  Status CheckDescriptorAvailable(std::string_view what, const std::string& path);
   Status CheckParent(std::string_view what, const std::string& path) const;
   static void Apply(const NameChange& change, Names* names);
   void ChangeNames(NameChange change);
@@ -168,20 +174,22 @@ class SimFileSystem final : public FileSystem {
   Options options_;
   std::function<void(std::string_view)> observer_;
 
-  Names names_;
-  // Bytes of all files with a name. Nothing: to be counted anew.
+  Names names_;  // The files that processes see, by path.
+  // Caches the total size of all files in names_. If it is unset, used_bytes() recomputes it.
   mutable std::optional<std::uint64_t> used_;
   std::uint64_t exceeded_capacity_ = 0;
-  Names durable_names_;
-  std::vector<NameChange> name_changes_;  // Lead from durable_names_ to names_.
-  std::set<std::string> directories_;     // The root is not among them.
+  Names durable_names_;  // The directory entries that are certain to survive a power failure.
+  // The unsynced changes. Applying them to durable_names_ in order gives names_.
+  std::vector<NameChange> name_changes_;
+  std::set<std::string> directories_;  // It does not include the root.
   std::set<std::string> locks_;
 
-  std::uint64_t process_ = 1;  // Files and locks of an earlier process are dead.
+  // Identifies the current process. The files and locks of earlier processes are invalid.
+  std::uint64_t process_ = 1;
   std::uint64_t changes_ = 0;
   bool has_power_ = true;
-  bool interrupted_ = false;  // The last change begun is the one during which the power failed.
-  std::optional<std::uint64_t> power_fails_at_;
+  bool interrupted_ = false;                     // The power failed during the latest change.
+  std::optional<std::uint64_t> power_fails_at_;  // The value of changes_ at which the power fails.
   std::function<void()> on_power_failure_;
   DiskFaults faults_;
 };

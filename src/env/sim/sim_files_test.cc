@@ -24,7 +24,7 @@ class SimFilesTest : public ::testing::Test {
   SimFileSystem disk_{world_};
 };
 
-TEST_F(SimFilesTest, WhatIsSyncedSurvivesEveryPowerCut) {
+TEST_F(SimFilesTest, SyncedDataSurvivesEveryPowerCut) {
   CreateDurable("f", "precious");
   for (const Loss loss : kLosses) {
     disk_.CutPower(loss);
@@ -32,9 +32,9 @@ TEST_F(SimFilesTest, WhatIsSyncedSurvivesEveryPowerCut) {
   }
 }
 
-TEST_F(SimFilesTest, WhatIsNotSyncedMayBeLostInAnyCombinationOfSectors) {
+TEST_F(SimFilesTest, AnySubsetOfUnsyncedSectorsMayBeLost) {
   const std::string old(4 * kSector, 'o');
-  std::map<std::string, int> seen;  // One letter a sector.
+  std::map<std::string, int> seen;  // The key has one letter for each sector.
   for (int round = 0; round < 400; ++round) {
     const std::unique_ptr<File> file = CreateDurable("f", old);
     EXPECT_TRUE(file->WriteAt(0, std::string(4 * kSector, 'n')).ok());
@@ -43,16 +43,16 @@ TEST_F(SimFilesTest, WhatIsNotSyncedMayBeLostInAnyCombinationOfSectors) {
     ASSERT_EQ(left.size(), old.size());
     std::string letters;
     for (std::size_t at = 0; at < left.size(); at += kSector) {
-      // Sectors are whole.
+      // A sector is never torn.
       ASSERT_EQ(left.substr(at, kSector), std::string(kSector, left[at]));
       letters += left[at];
     }
     ++seen[letters];
   }
-  EXPECT_EQ(seen.size(), 16u);  // All of them.
+  EXPECT_EQ(seen.size(), 16u);  // Every combination occurs.
 }
 
-TEST_F(SimFilesTest, AWriteInTheMiddleOfSectorsTearsAtTheirBorders) {
+TEST_F(SimFilesTest, AnUnalignedWriteTearsAtSectorBoundaries) {
   std::map<std::string, int> seen;
   for (int round = 0; round < 100; ++round) {
     const std::unique_ptr<File> file = CreateDurable("f", std::string(2 * kSector, '.'));
@@ -64,7 +64,7 @@ TEST_F(SimFilesTest, AWriteInTheMiddleOfSectorsTearsAtTheirBorders) {
   EXPECT_TRUE(seen.contains("a.") && seen.contains(".b"));
 }
 
-TEST_F(SimFilesTest, LossOfTheEndKeepsTheOrderOfWrites) {
+TEST_F(SimFilesTest, SuffixLossKeepsTheOrderOfWrites) {
   for (int round = 0; round < 200; ++round) {
     const std::unique_ptr<File> file = CreateDurable("f", std::string(8, '.'));
     for (std::size_t i = 0; i < 8; ++i) EXPECT_TRUE(file->WriteAt(i, "x").ok());
@@ -147,9 +147,9 @@ TEST_F(SimFilesTest, AMoveBetweenDirectoriesIsOneChange) {
   }
 }
 
-// Opens a file, replaces it with the protocol, and cuts the power during every one of its steps.
-// Says what was left over all runs.
-std::map<std::string, int> CutDuring(const std::function<Status(FileSystem&)>& protocol) {
+// Runs `protocol`, which replaces a file, many times and cuts the power during each of its steps.
+// Returns how often each outcome was found afterwards.
+std::map<std::string, int> CutPowerAtEachStep(const std::function<Status(FileSystem&)>& protocol) {
   std::map<std::string, int> left;
   for (std::uint64_t seed = 0; seed < 60; ++seed) {
     for (std::uint64_t step = 1; step <= 7; ++step) {
@@ -162,7 +162,7 @@ std::map<std::string, int> CutDuring(const std::function<Status(FileSystem&)>& p
       disk.CutPower();
       const auto contents = disk.ReadAll("f");
       ++left[contents.ok() ? contents.value() : contents.status().ToString()];
-      // What was acknowledged is there.
+      // An acknowledged replacement must be durable.
       if (status.ok()) {
         EXPECT_EQ(contents.value(), "new");
       }
@@ -172,26 +172,26 @@ std::map<std::string, int> CutDuring(const std::function<Status(FileSystem&)>& p
 }
 
 TEST(SimFiles, AtomicReplacementSurvivesACutAtEveryStep) {
-  const auto left =
-      CutDuring([](FileSystem& files) { return WriteFileAtomically(files, ".", "f", "new"); });
+  const auto left = CutPowerAtEachStep(
+      [](FileSystem& files) { return WriteFileAtomically(files, ".", "f", "new"); });
   EXPECT_EQ(left.size(), 2u);
   EXPECT_TRUE(left.contains("old") && left.contains("new"));
 }
 
-// The disk is worth something only if it catches those who forget.
-TEST(SimFiles, AForgottenSyncIsFoundOut) {
-  const auto left = CutDuring([](FileSystem& files) -> Status {
+// The simulated disk is useful only if it exposes a missing sync.
+TEST(SimFiles, AMissingSyncIsDetected) {
+  const auto left = CutPowerAtEachStep([](FileSystem& files) -> Status {
     RUTILE_ASSIGN_OR_RETURN(const std::unique_ptr<File> file, files.Create("t"));
     RUTILE_RETURN_IF_ERROR(file->WriteAt(0, "new"));
     RUTILE_RETURN_IF_ERROR(files.SyncDirectory("."));
     RUTILE_RETURN_IF_ERROR(files.Rename("t", "f"));
-    RUTILE_RETURN_IF_ERROR(file->Sync());  // Too late.
+    RUTILE_RETURN_IF_ERROR(file->Sync());  // This sync comes too late.
     return files.SyncDirectory(".");
   });
   EXPECT_TRUE(left.contains(""));
 }
 
-TEST(SimFiles, TheProtocolReadsAsText) {
+TEST(SimFiles, TheObserverReceivesEachChange) {
   World world(1);
   SimFileSystem disk(world);
   std::vector<std::string> lines;
@@ -201,12 +201,12 @@ TEST(SimFiles, TheProtocolReadsAsText) {
                                              "rename f.new f", "sync-directory ."}));
 }
 
-TEST_F(SimFilesTest, AfterTheCutNothingChangesTheDisk) {
+TEST_F(SimFilesTest, NothingChangesTheDiskAfterAPowerFailure) {
   const std::unique_ptr<File> file = CreateDurable("f", "old");
-  bool told = false;
-  disk_.FailPowerAfter(1, [&] { told = true; });
+  bool notified = false;
+  disk_.FailPowerAfter(1, [&] { notified = true; });
   EXPECT_FALSE(disk_.Create("g").ok());
-  EXPECT_TRUE(told);
+  EXPECT_TRUE(notified);
   EXPECT_FALSE(file->WriteAt(0, "new").ok());
   EXPECT_FALSE(file->Sync().ok());
   EXPECT_FALSE(disk_.Remove("f").ok());
@@ -215,7 +215,7 @@ TEST_F(SimFilesTest, AfterTheCutNothingChangesTheDisk) {
   EXPECT_EQ(disk_.ReadAll("f").value(), "old");
 }
 
-TEST_F(SimFilesTest, AFailedSyncIsNotMadeGoodByTheNext) {
+TEST_F(SimFilesTest, ARetriedSyncDoesNotRecoverLostWrites) {
   bool lost = false;
   for (int round = 0; round < 50 && !lost; ++round) {
     const std::unique_ptr<File> file = CreateDurable("f", "old");
@@ -230,16 +230,16 @@ TEST_F(SimFilesTest, AFailedSyncIsNotMadeGoodByTheNext) {
   EXPECT_TRUE(lost);
 }
 
-TEST_F(SimFilesTest, ALyingDiskLosesWhatItPromised) {
+TEST_F(SimFilesTest, ADiskThatIgnoresSyncsLosesSyncedData) {
   const std::unique_ptr<File> file = CreateDurable("f", "old");
-  disk_.LieAboutSyncs();
+  disk_.IgnoreSyncs();
   EXPECT_TRUE(file->WriteAt(0, "new").ok());
   EXPECT_TRUE(file->Sync().ok());
   disk_.CutPower(Loss::kAll);
   EXPECT_EQ(disk_.ReadAll("f").value(), "old");
 }
 
-TEST_F(SimFilesTest, FailuresAreOfTheKindAskedFor) {
+TEST_F(SimFilesTest, FailuresAffectOnlyTheRequestedOperation) {
   const std::unique_ptr<File> file = CreateDurable("f", "abc");
   disk_.FailNext(SimFileSystem::Operation::kRead, 2);
   EXPECT_EQ(file->ReadAt(0, 1).status().code(), Code::kIoError);
@@ -257,11 +257,11 @@ TEST_F(SimFilesTest, FailuresAreOfTheKindAskedFor) {
   EXPECT_TRUE(disk_.Create("g").ok());
 }
 
-TEST_F(SimFilesTest, AFullDiskTakesWhatFits) {
+TEST_F(SimFilesTest, AFullDiskAppliesAPartialWrite) {
   const std::unique_ptr<File> file = CreateDurable("f", "12345");
   disk_.SetCapacity(8);
   EXPECT_EQ(disk_.FreeBytes().value(), 3u);
-  EXPECT_TRUE(file->WriteAt(0, "ABCDE").ok());  // Overwriting needs no room.
+  EXPECT_TRUE(file->WriteAt(0, "ABCDE").ok());  // Overwriting needs no free space.
   EXPECT_EQ(disk_.exceeded_capacity_bytes(), 0u);
   EXPECT_EQ(file->WriteAt(4, "efghij").code(), Code::kResourceExhausted);
   EXPECT_EQ(disk_.exceeded_capacity_bytes(), 8u);
@@ -271,9 +271,9 @@ TEST_F(SimFilesTest, AFullDiskTakesWhatFits) {
   EXPECT_EQ(disk_.FreeBytes().value(), 8u);
 }
 
-TEST_F(SimFilesTest, AQuotaIsFoundOutByWriting) {
+TEST_F(SimFilesTest, AQuotaIsDetectedOnlyByWriting) {
   const std::unique_ptr<File> file = CreateDurable("f", "12345");
-  disk_.SetKind(/*has_quota=*/true, /*copies_on_write=*/false);
+  disk_.SetSpaceModel(/*has_quota=*/true, /*copies_on_write=*/false);
   disk_.SetCapacity(8);
   EXPECT_GT(disk_.FreeBytes().value(), 1000u);
   EXPECT_TRUE(file->Reserve(8).ok());
@@ -283,12 +283,12 @@ TEST_F(SimFilesTest, AQuotaIsFoundOutByWriting) {
   EXPECT_THAT(status.ToString(), ::testing::HasSubstr("quota"));
 }
 
-TEST_F(SimFilesTest, CopyingOnWriteTakesRoom) {
+TEST_F(SimFilesTest, CopyOnWriteNeedsFreeSpace) {
   const std::unique_ptr<File> file = CreateDurable("f", "12345");
-  disk_.SetKind(/*has_quota=*/false, /*copies_on_write=*/true);
+  disk_.SetSpaceModel(/*has_quota=*/false, /*copies_on_write=*/true);
   disk_.SetCapacity(7);
   EXPECT_TRUE(file->WriteAt(0, "ab").ok());
-  EXPECT_TRUE(file->WriteAt(2, "cd").ok()) << "the old ones are free again";
+  EXPECT_TRUE(file->WriteAt(2, "cd").ok()) << "the old blocks are free again";
   EXPECT_EQ(file->WriteAt(0, "ABCD").code(), Code::kResourceExhausted);
   EXPECT_EQ(disk_.ReadAll("f").value(), "ABcd5");
   EXPECT_EQ(file->WriteAt(4, "EFG").code(), Code::kResourceExhausted);
@@ -300,12 +300,12 @@ TEST_F(SimFilesTest, CopyingOnWriteTakesRoom) {
 
 TEST_F(SimFilesTest, WithoutDescriptorsNothingIsOpened) {
   const std::unique_ptr<File> file = CreateDurable("f", "12345");
-  disk_.TakeDescriptorsFor(Seconds(1));
+  disk_.ExhaustDescriptorsFor(Seconds(1));
   EXPECT_EQ(disk_.Open("f").status().code(), Code::kResourceExhausted);
   EXPECT_EQ(disk_.Create("g").status().code(), Code::kResourceExhausted);
   EXPECT_EQ(disk_.List(".").status().code(), Code::kResourceExhausted);
   EXPECT_EQ(disk_.SyncDirectory(".").code(), Code::kResourceExhausted);
-  EXPECT_TRUE(file->WriteAt(0, "abcde").ok()) << "what is open stays open";
+  EXPECT_TRUE(file->WriteAt(0, "abcde").ok()) << "open files keep working";
   EXPECT_TRUE(file->Sync().ok());
   EXPECT_TRUE(disk_.Rename("f", "h").ok());
   world_.RunFor(Seconds(1));
@@ -326,7 +326,7 @@ TEST_F(SimFilesTest, UsedBytesAreThoseOfAllFilesWithAName) {
   const std::unique_ptr<File> other = CreateDurable("g", "123");
   EXPECT_TRUE(disk_.Rename("f", "g").ok());
   EXPECT_EQ(expect(), 7u);
-  EXPECT_TRUE(file->WriteAt(7, "e").ok());  // By its old name.
+  EXPECT_TRUE(file->WriteAt(7, "e").ok());  // The file was opened under its old name.
   EXPECT_TRUE(other->WriteAt(3, "456789").ok());
   EXPECT_EQ(expect(), 8u);
   EXPECT_TRUE(file->Truncate(2).ok());
@@ -351,7 +351,7 @@ TEST_F(SimFilesTest, AKilledProcessLosesItsHandlesAndNothingElse) {
   EXPECT_EQ(disk_.ReadAll("f").value(), "new");
   const auto next = disk_.Lock("LOCK");
   EXPECT_TRUE(next.ok());
-  lock = nullptr;  // The dead process's lock is not the living one's.
+  lock = nullptr;  // Destroying the dead process's lock must not release the new one.
   EXPECT_EQ(disk_.Lock("LOCK").status().code(), Code::kAlreadyExists);
   disk_.CutPower(Loss::kAll);
   EXPECT_EQ(disk_.ReadAll("f").value(), "old");
@@ -361,14 +361,14 @@ TEST_F(SimFilesTest, OperationsTakeTheirTime) {
   disk_.SetLatency(SimFileSystem::Operation::kSync, {Milliseconds(2), Milliseconds(2)});
   disk_.SetLatency(SimFileSystem::Operation::kWrite, {Milliseconds(1), Milliseconds(1)});
   const Duration before = world_.Now();
-  const std::unique_ptr<File> file = CreateDurable("f", "x");  // 2 changes and 2 syncs.
+  const std::unique_ptr<File> file = CreateDurable("f", "x");  // This makes 2 changes and 2 syncs.
   EXPECT_EQ(world_.Now() - before, Milliseconds(6));
   disk_.StallFor(Seconds(3));
   EXPECT_TRUE(file->WriteAt(0, "y").ok());
   EXPECT_EQ(world_.Now() - before, Milliseconds(6) + Seconds(3) + Milliseconds(1));
 }
 
-TEST_F(SimFilesTest, AnOperationThatBeginsAfterASlowTimeIsNotSlow) {
+TEST_F(SimFilesTest, AnOperationThatBeginsAfterASlowdownIsNotSlow) {
   disk_.SetLatency(SimFileSystem::Operation::kSync, {Milliseconds(10), Milliseconds(10)});
   const std::unique_ptr<File> file = disk_.Create("f").value();
   disk_.SlowFor(SimFileSystem::Operation::kSync, 100, Milliseconds(1500));
@@ -379,10 +379,10 @@ TEST_F(SimFilesTest, AnOperationThatBeginsAfterASlowTimeIsNotSlow) {
     taken = world_.Now() - begin;
   });
   world_.RunFor(Seconds(10));
-  // Two begin in the slow time, and the others in the same task behind it.
+  // Two syncs start during the slowdown. The other two start after it, although in the same task.
   EXPECT_EQ(taken, Milliseconds(2020));
   disk_.SlowFor(SimFileSystem::Operation::kSync, 100, Seconds(9));
-  disk_.EndSlowness();
+  disk_.EndSlowdowns();
   const Duration begin = world_.Now();
   EXPECT_TRUE(file->Sync().ok());
   EXPECT_EQ(world_.Now() - begin, Milliseconds(10));

@@ -55,7 +55,7 @@ void SimInode::FailSync(Random& random) {
   for (const Change& change : changes_) {
     if (random.OneIn(2)) Apply(change, &durable_);
   }
-  is_torn_ |= !changes_.empty();
+  has_failed_sync_ |= !changes_.empty();
   changes_.clear();
 }
 
@@ -69,15 +69,15 @@ void SimInode::CutPower(Loss loss, Random& random) {
                                                      : 0;
   for (std::size_t i = 0; i < whole; ++i) Apply(changes_[i], &durable_);
   for (std::size_t i = whole; i < partly; ++i) ApplyPartly(changes_[i], random);
-  // Megabytes, mostly of files that nobody writes to any more.
-  if (!changes_.empty() || is_torn_) contents_ = durable_;
+  // Skip the copy if nothing differs. Files can be megabytes long, and most are no longer written.
+  if (!changes_.empty() || has_failed_sync_) contents_ = durable_;
   changes_.clear();
-  is_torn_ = false;
+  has_failed_sync_ = false;
 }
 
 void SimInode::FlipBit(std::uint64_t bit) {
   RUTILE_CHECK(bit / 8 < contents_.size());
-  // In every version of the byte, so that no power cut heals it.
+  // Flip the bit in every version of the byte, so that no power failure undoes the damage.
   const std::uint64_t at = bit / 8;
   const auto flip = [&](std::string* bytes, std::uint64_t begin) {
     if (at < begin || at - begin >= bytes->size()) return;

@@ -9,38 +9,40 @@
 
 namespace rutile::sim {
 
-// What a power cut leaves of what was not synced. The last one is drawn to be one of the others.
+// How much unsynced data a power failure loses.
 enum class Loss : std::uint8_t {
-  kNone,     // The cache was written back in time.
-  kAll,      // Nothing of it.
-  kSuffix,   // The first few changes, and a part of the next one.
-  kScatter,  // Any of its sectors: a disk writes in the order that suits it.
-  kAny,
+  kNone,     // Nothing is lost: the page cache was written back in time.
+  kAll,      // All unsynced changes are lost.
+  kSuffix,   // A prefix of the changes survives, with part of the next one.
+  kScatter,  // Any subset of the sectors survives, because a disk reorders writes.
+  kAny,      // One of the above is chosen at random.
 };
 
-// The contents of one file: as processes see them, and what of it a power cut would leave.
+// The contents of one simulated file. It keeps the version that processes see, the durable version,
+// and the unsynced changes between the two. Not thread-safe.
 class SimInode {
  public:
   explicit SimInode(std::size_t sector_bytes) : sector_bytes_(sector_bytes) {}
 
   const std::string& contents() const { return contents_; }
-  // Nothing has been written from here on: a truncation may have made the file longer.
+  // Returns the end of the written data. The file is longer if a truncation has extended it.
   std::uint64_t written_end() const { return written_end_; }
 
   void Write(std::uint64_t offset, std::string_view data);
   void Truncate(std::uint64_t size);
-  // All changes so far are durable.
+  // Makes all changes so far durable.
   void Sync();
-  // A sync that failed: some changes reach the disk, the others never will, although processes go
-  // on seeing them and the next sync succeeds. That is what Linux does with pages that it could not
-  // write (Rebello et al., "Can Applications Recover from fsync Failures?", 2020).
+  // Simulates a failed sync. Some changes reach the disk and the others never will, although
+  // processes still see them and the next sync succeeds. Linux treats pages that it could not write
+  // this way (Rebello et al., "Can Applications Recover from fsync Failures?", 2020).
   void FailSync(Random& random);
+  // Resets the file to what survives a power failure. `loss` must not be kAny.
   void CutPower(Loss loss, Random& random);
-  // Damages what lies on the disk. Requires bit / 8 < contents().size().
+  // Flips a bit both on disk and in the page cache. Requires bit / 8 < contents().size().
   void FlipBit(std::uint64_t bit);
 
  private:
-  // One write, or one truncation to `offset`, that a power cut may undo.
+  // A write, or a truncation to `offset`, that a power failure may undo.
   struct Change {
     std::uint64_t offset = 0;
     std::string data = {};
@@ -48,16 +50,16 @@ class SimInode {
   };
 
   static void Apply(const Change& change, std::string* contents);
-  // The sectors of a write that a draw keeps.
+  // Makes a random subset of the change's sectors durable.
   void ApplyPartly(const Change& change, Random& random);
 
   const std::size_t sector_bytes_;
   std::string contents_;
   std::string durable_;
   std::uint64_t written_end_ = 0;
-  std::vector<Change> changes_;  // That a power cut may undo, in order.
-  // A sync has failed, so that contents_ and durable_ may differ without a change that says so.
-  bool is_torn_ = false;
+  std::vector<Change> changes_;  // The unsynced changes, in order.
+  // Set after a failed sync, when contents_ and durable_ may differ even if changes_ is empty.
+  bool has_failed_sync_ = false;
 };
 
 }  // namespace rutile::sim

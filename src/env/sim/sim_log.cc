@@ -7,13 +7,13 @@ namespace rutile::sim {
 void SimLogSink::Write(LogLevel level, std::string_view file, int line, std::string_view message,
                        std::initializer_list<LogField> fields) {
   const std::string text = FormatLogLine(0, level, file, line, message, fields);
-  world_.Note(message);
-  if (!take_) return;
+  world_.AddToTrace(message);
+  if (!on_line_) return;
   char stamp[64];
   std::snprintf(stamp, sizeof(stamp), "[%12.6fs] [store %s] ", ToSeconds(world_.Now()),
                 ToString(store_).c_str());
-  // Behind the date, which would be 1970's.
-  take_(stamp + text.substr(text.find("] ") + 2));
+  // Skip the formatted date, which would be in 1970.
+  on_line_(stamp + text.substr(text.find("] ") + 2));
 }
 
 }  // namespace rutile::sim

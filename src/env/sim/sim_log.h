@@ -11,14 +11,14 @@
 
 namespace rutile::sim {
 
-// Log lines of one store, in the form of the unified format, stamped with the world's time since it
-// began and with the store: lines of a whole cluster are read side by side. They count into the
-// world's trace.
+// The log sink of one simulated store. It writes the unified log format, but prefixes each line
+// with the world's time and the store id, so that the logs of a whole cluster can be interleaved.
+// Each message is also added to the world's trace hash.
 class SimLogSink final : public LogSink {
  public:
-  // `take` gets each line; without it lines are only noted.
-  SimLogSink(World& world, StoreId store, std::function<void(const std::string&)> take = nullptr)
-      : world_(world), store_(store), take_(std::move(take)) {}
+  // `on_line` receives each line. If it is null, messages only affect the trace hash.
+  SimLogSink(World& world, StoreId store, std::function<void(const std::string&)> on_line = nullptr)
+      : world_(world), store_(store), on_line_(std::move(on_line)) {}
 
   void Write(LogLevel level, std::string_view file, int line, std::string_view message,
              std::initializer_list<LogField> fields) override;
@@ -26,7 +26,7 @@ class SimLogSink final : public LogSink {
  private:
   World& world_;
   const StoreId store_;
-  const std::function<void(const std::string&)> take_;
+  const std::function<void(const std::string&)> on_line_;
 };
 
 }  // namespace rutile::sim

@@ -23,7 +23,7 @@ class SimNetwork::SimTransport final : public Transport {
     network_.Send(store_, to, std::move(message));
   }
 
-  // False before Start: a process that does not listen yet.
+  // Returns false before Start(), when the process is not listening yet.
   bool Deliver(StoreId from, std::string_view message) {
     if (!receiver_) return false;
     receiver_(from, message);
@@ -64,16 +64,17 @@ void SimNetwork::Send(StoreId from, StoreId to, std::string message) {
     return;
   }
   const auto shared = std::make_shared<const std::string>(std::move(message));
-  Launch(path, shared);
-  if (happens(options.duplicate_per_million)) Launch(path, shared);
+  ScheduleDelivery(path, shared);
+  if (happens(options.duplicate_per_million)) ScheduleDelivery(path, shared);
   if (options.echo > Duration(0)) {
     world_.After(options.echo, [this, path, shared] {
-      if (!links_[path].is_cut) Launch(path, shared);
+      if (!links_[path].is_cut) ScheduleDelivery(path, shared);
     });
   }
 }
 
-void SimNetwork::Launch(const Path& path, const std::shared_ptr<const std::string>& message) {
+void SimNetwork::ScheduleDelivery(const Path& path,
+                                  const std::shared_ptr<const std::string>& message) {
   const LinkOptions& options = OptionsOf(path);
   Link& link = links_[path];
   const auto width = static_cast<std::uint64_t>((options.max_delay - options.min_delay).count());
@@ -86,17 +87,18 @@ void SimNetwork::Launch(const Path& path, const std::shared_ptr<const std::strin
   if (options.in_order) arrival = std::max(arrival, link.last_arrival);
   link.last_arrival = std::max(arrival, link.last_arrival);
   link.queued_bytes += message->size();
-  world_.After(arrival - world_.Now(), [this, path, arriving = Waiting{message, link.cuts}] {
-    Link& reached = links_[path];
-    if (reached.is_held) {
-      reached.waiting.push_back(arriving);
-    } else {
-      Arrive(path, arriving);
-    }
-  });
+  world_.After(arrival - world_.Now(),
+               [this, path, arriving = InFlightMessage{message, link.cuts}] {
+                 Link& reached = links_[path];
+                 if (reached.is_held) {
+                   reached.waiting.push_back(arriving);
+                 } else {
+                   Arrive(path, arriving);
+                 }
+               });
 }
 
-void SimNetwork::Arrive(const Path& path, const Waiting& arriving) {
+void SimNetwork::Arrive(const Path& path, const InFlightMessage& arriving) {
   Link& link = links_[path];
   link.queued_bytes -= arriving.message->size();
   const auto to = transports_.find(path.second);
@@ -106,7 +108,7 @@ void SimNetwork::Arrive(const Path& path, const Waiting& arriving) {
     return;
   }
   ++counts_.delivered;
-  world_.Note(*arriving.message);
+  world_.AddToTrace(*arriving.message);
 }
 
 void SimNetwork::Hold(StoreId from, StoreId to) { links_[Path(from, to)].is_held = true; }
@@ -115,7 +117,7 @@ void SimNetwork::Release(StoreId from, StoreId to) {
   const Path path(from, to);
   Link& link = links_[path];
   link.is_held = false;
-  for (Waiting& arriving : std::exchange(link.waiting, {})) {
+  for (InFlightMessage& arriving : std::exchange(link.waiting, {})) {
     world_.After(Duration(0),
                  [this, path, arriving = std::move(arriving)] { Arrive(path, arriving); });
   }

@@ -17,25 +17,27 @@
 
 namespace rutile::sim {
 
-// How messages fare on the way from one store to another.
+// The latency and faults of the link from one store to another.
 struct LinkOptions {
   Duration min_delay = Microseconds(50);
   Duration max_delay = Microseconds(500);
   std::uint32_t loss_per_million = 0;
   std::uint32_t duplicate_per_million = 0;
-  // So many are much later than the others, by up to `max_tail`.
+  // This fraction of the messages gets an extra delay of up to `max_tail`.
   std::uint32_t tail_per_million = 0;
   Duration max_tail = {};
-  // Messages arrive in the order in which they were sent, as on one connection; without it each
-  // has a delay of its own.
+  // If true, messages arrive in the order in which they were sent, as on one TCP connection.
+  // Otherwise their delays are independent.
   bool in_order = true;
-  std::size_t max_queued_bytes = std::size_t{64} << 20;  // What is beyond is dropped.
-  // Above zero: every message arrives once more, so much later, in the same order.
+  std::size_t max_queued_bytes = std::size_t{64} << 20;  // Messages beyond this are dropped.
+  // If positive, every message is delivered a second time this much later, in the same order.
   Duration echo = {};
 };
 
-// The network between the stores of a world. Links are one-way: a store may hear and not be heard.
-// The network outlives its transports.
+// The simulated network between the stores of a world. Links are one-way, so a partition can be
+// asymmetric. The network must outlive its transports.
+//
+// Not thread-safe: it is used on the thread that runs the world.
 class SimNetwork {
  public:
   explicit SimNetwork(World& world) : SimNetwork(world, LinkOptions()) {}
@@ -44,51 +46,52 @@ class SimNetwork {
   SimNetwork(const SimNetwork&) = delete;
   SimNetwork& operator=(const SimNetwork&) = delete;
 
-  // The transport of a process. While it lives it is where messages to `store` go; there is one at
-  // a time. What is on its way outlives the sender's process, and reaches the receiver's next one.
+  // Returns the transport that receives the messages for `store` as long as it lives. A store has
+  // at most one at a time. A message in flight outlives the sending process, and can reach the
+  // receiver's next process.
   std::unique_ptr<Transport> NewTransport(StoreId store);
 
   void SetLink(StoreId from, StoreId to, const LinkOptions& options);
   void SetAllLinks(const LinkOptions& options);
 
-  // Loses what is sent from now on, and what is on its way.
+  // Drops the link's messages in flight, and all later ones until Heal().
   void Cut(StoreId from, StoreId to);
   void Heal(StoreId from, StoreId to);
-  // Both directions between each store of `a` and each of `b`.
+  // Cuts both directions between each store of `a` and each store of `b`.
   void Partition(const std::set<StoreId>& a, const std::set<StoreId>& b);
   void HealAll();
 
-  // What arrives from now on waits at the receiver's door until Release, and then arrives in one
-  // burst, at whoever listens there by then.
+  // Buffers the link's arriving messages until Release(), which delivers them in one burst to the
+  // process that is then running on the receiving store.
   void Hold(StoreId from, StoreId to);
   void Release(StoreId from, StoreId to);
 
   struct Counts {
     std::uint64_t sent = 0;
-    std::uint64_t delivered = 0;  // Duplicates included.
-    std::uint64_t lost = 0;       // For whatever reason.
+    std::uint64_t delivered = 0;  // This includes duplicates.
+    std::uint64_t lost = 0;       // This counts losses from any cause.
   };
   const Counts& counts() const { return counts_; }
 
  private:
   class SimTransport;
-  using Path = std::pair<StoreId, StoreId>;  // From, to.
-  struct Waiting {
+  using Path = std::pair<StoreId, StoreId>;  // The sender and the receiver.
+  struct InFlightMessage {
     std::shared_ptr<const std::string> message;
-    std::uint64_t cuts = 0;  // Of the link when the message was sent.
+    std::uint64_t cuts = 0;  // The link's cut count when the message was sent.
   };
   struct Link {
     std::size_t queued_bytes = 0;
     Duration last_arrival = {};
-    std::uint64_t cuts = 0;  // A message sent before the last cut is lost.
+    std::uint64_t cuts = 0;  // Counts the cuts. A message sent before the last one is lost.
     bool is_cut = false;
     bool is_held = false;
-    std::vector<Waiting> waiting = {};  // While it is held.
+    std::vector<InFlightMessage> waiting = {};  // The messages that arrived during Hold().
   };
 
   void Send(StoreId from, StoreId to, std::string message);
-  void Launch(const Path& path, const std::shared_ptr<const std::string>& message);
-  void Arrive(const Path& path, const Waiting& arriving);
+  void ScheduleDelivery(const Path& path, const std::shared_ptr<const std::string>& message);
+  void Arrive(const Path& path, const InFlightMessage& arriving);
   const LinkOptions& OptionsOf(const Path& path) const;
 
   World& world_;

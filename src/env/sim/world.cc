@@ -17,10 +17,10 @@ void World::After(Duration delay, Task event) {
   std::push_heap(queue_.begin(), queue_.end(), Later);
 }
 
-void World::Take(Duration span) {
+void World::ConsumeTime(Duration span) {
   RUTILE_CHECK(span >= Duration(0));
   if (in_event_) {
-    taken_ += span;
+    consumed_time_ += span;
   } else {
     RunFor(span);
   }
@@ -34,13 +34,14 @@ bool World::Step() {
   queue_.pop_back();
   now_ = event.at;
   ++events_;
-  Note(static_cast<std::uint64_t>(now_.count()));
-  Note(event.sequence);
+  AddToTrace(static_cast<std::uint64_t>(now_.count()));
+  AddToTrace(event.sequence);
   in_event_ = true;
   event.task();
-  event.task = nullptr;  // What it holds may do something on its way out: still part of the event.
+  // Destructors of the captured values may have effects, which still belong to this event.
+  event.task = nullptr;
   in_event_ = false;
-  taken_ = {};
+  consumed_time_ = {};
   if (observer_) observer_();
   return true;
 }
@@ -69,17 +70,17 @@ Duration World::Between(Duration low, Duration high) {
   return low + Duration(static_cast<Duration::rep>(random_.Below(width + 1)));
 }
 
-void World::Note(std::uint64_t value) {
+void World::AddToTrace(std::uint64_t value) {
   trace_hash_ = (trace_hash_ ^ value) * 0x9E3779B97F4A7C15u;
   trace_hash_ ^= trace_hash_ >> 32;
 }
 
-void World::Note(std::string_view bytes) {
+void World::AddToTrace(std::string_view bytes) {
   std::uint64_t hash = 0xCBF29CE484222325u;  // FNV-1a.
   for (const char byte : bytes) {
     hash = (hash ^ static_cast<unsigned char>(byte)) * 0x100000001B3u;
   }
-  Note(hash ^ bytes.size());
+  AddToTrace(hash ^ bytes.size());
 }
 
 }  // namespace rutile::sim

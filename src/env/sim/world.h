@@ -12,53 +12,57 @@
 
 namespace rutile::sim {
 
-// Virtual time and everything that will happen in it. What takes seconds in the world takes
-// microseconds here, and the same seed makes the same things happen in the same order.
+// The deterministic discrete-event scheduler of a simulation. It holds the virtual time and a queue
+// of future events. Simulated seconds take microseconds, and the same seed produces the same events
+// in the same order.
 //
-// One thread: everything of a world is used from the thread that runs it. The world outlives its
-// clocks, disks, networks and executors.
+// Not thread-safe: a world and all its components are used on the thread that runs it. The world
+// must outlive its clocks, disks, networks and executors.
 class World {
  public:
   explicit World(std::uint64_t seed) : random_(seed) {}
   World(const World&) = delete;
   World& operator=(const World&) = delete;
 
-  // Time since the world began. Within an event it moves on as the event takes up time.
-  Duration Now() const { return now_ + taken_; }
+  // Returns the virtual time since the start. Within an event, ConsumeTime() advances it.
+  Duration Now() const { return now_ + consumed_time_; }
 
-  // Runs `event` at `delay` from now; events of one moment run in the order of these calls.
-  // Requires delay >= 0.
+  // Schedules `event` to run after `delay`, which must not be negative. Events with the same time
+  // run in the order in which they were scheduled.
   void After(Duration delay, Task event);
 
-  // The running event takes up `span`: a disk that is slow, a computation. What the event does
-  // posts or sends afterwards leaves that much later. What it writes to shared memory or to a disk
-  // is seen at once. Without a running event the world itself moves on.
-  void Take(Duration span);
-  // How much of its time the running event has taken up.
-  Duration taken() const { return taken_; }
+  // Makes the running event last `span` longer, to model a slow disk or a computation. Tasks and
+  // messages that the event posts or sends afterwards leave that much later, but its writes to
+  // shared memory or to a disk are visible immediately. Outside an event, this is the same as
+  // RunFor().
+  void ConsumeTime(Duration span);
+  // Returns how much time the running event has consumed so far.
+  Duration consumed_time() const { return consumed_time_; }
 
-  // Runs the next event. False when nothing is left to happen.
+  // Runs the next event. Returns false if there is none.
   bool Step();
-  // Runs all events of the next `span` and stands at its end.
+  // Runs all events that are due within `span`, and advances the time by `span`.
   void RunFor(Duration span);
-  // Runs until `done` (asked before each event) or until `limit` has gone by; says whether `done`.
+  // Runs events until `done` returns true or `limit` has passed, and returns whether `done` did. It
+  // is checked before each event.
   bool RunUntil(const std::function<bool()>& done, Duration limit);
 
-  // Chance of the world itself: of network, disks and faults. Whoever has a life of his own takes a
-  // generator of his own, so that a change in one place does not reshuffle everything.
+  // Returns the world's own generator, for the network, disks and faults. An independent component
+  // should get its own from NewRandom(), so that a change in one component does not alter the
+  // random numbers of all the others.
   Random& random() { return random_; }
   SeededRandom NewRandom() { return SeededRandom(random_.Next()); }
-  // Uniform in [low, high].
+  // Returns a uniformly random duration in [low, high].
   Duration Between(Duration low, Duration high);
 
-  // A hash of all that has happened and of all that was noted. Two runs that differ in it differ;
-  // two that agree are the same run for all practical purposes.
+  // Returns a hash of all events so far and of all values passed to AddToTrace(). For practical
+  // purposes, two runs are identical exactly if their hashes are equal.
   std::uint64_t trace_hash() const { return trace_hash_; }
-  void Note(std::uint64_t value);
-  void Note(std::string_view bytes);
+  void AddToTrace(std::uint64_t value);
+  void AddToTrace(std::string_view bytes);
   std::uint64_t events() const { return events_; }
 
-  // Is called after each event, and must neither take time nor add events: for looking on.
+  // Sets a callback that runs after each event. It must not consume time or schedule events.
   void SetObserver(std::function<void()> observer) { observer_ = std::move(observer); }
 
  private:
@@ -70,13 +74,13 @@ class World {
   static bool Later(const Event& a, const Event& b);
 
   SeededRandom random_;
-  Duration now_ = {};
-  Duration taken_ = {};
+  Duration now_ = {};  // The start time of the running event, if there is one.
+  Duration consumed_time_ = {};
   bool in_event_ = false;
   std::uint64_t next_sequence_ = 0;
   std::uint64_t events_ = 0;
   std::uint64_t trace_hash_ = 0x9AE16A3B2F90404Fu;
-  std::vector<Event> queue_;  // A heap; the earliest in front.
+  std::vector<Event> queue_;  // A heap with the earliest event at the front.
   std::function<void()> observer_;
 };
 

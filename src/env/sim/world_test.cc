@@ -53,7 +53,7 @@ TEST(SimClock, RunsAtItsOwnRate) {
   EXPECT_EQ(fast.Now(), before);
   world.RunFor(Seconds(10));
   EXPECT_EQ(fast.Now() - before, Seconds(9));
-  EXPECT_EQ(fast.InWorld(Seconds(9)), Seconds(10));
+  EXPECT_EQ(fast.ToWorldDuration(Seconds(9)), Seconds(10));
 }
 
 TEST(SimClock, WallTimeMayJumpAndMonotonicTimeNot) {
@@ -67,13 +67,13 @@ TEST(SimClock, WallTimeMayJumpAndMonotonicTimeNot) {
   EXPECT_EQ(clock.WallMillis(), SimClock::kWallStartMillis - 998);
 }
 
-// A disk call may have read the clock at its end, which lies ahead.
+// A slow disk operation may already have read the clock at its end, which is in the world's future.
 TEST(SimClock, DoesNotGoBackWhenItsRateChangesDuringAnEvent) {
   World world(1);
   SimClock clock(world, {.drift_ppm = 500'000});
   Instant ahead;
   world.After(Duration(0), [&] {
-    world.Take(Seconds(1));
+    world.ConsumeTime(Seconds(1));
     ahead = clock.Now();
   });
   world.After(Milliseconds(10), [&] { clock.SetDrift(-500'000); });
@@ -92,18 +92,18 @@ class SimExecutorTest : public ::testing::Test {
   SimExecutor quick_{world_, clock_, "quick", {.max_dispatch = Duration(0)}};
 };
 
-// A blocking call on one executor holds up that executor and what it posts, and nobody else.
-TEST_F(SimExecutorTest, TimeThatATaskTakesIsItsOwn) {
+// A blocking call delays its own executor and the tasks that it posts afterwards, but nothing else.
+TEST_F(SimExecutorTest, ABlockingTaskDelaysOnlyItsOwnExecutor) {
   std::vector<std::pair<std::string, Duration>> ran;
-  const auto note = [&](const std::string& what) { ran.emplace_back(what, world_.Now()); };
+  const auto record = [&](const std::string& what) { ran.emplace_back(what, world_.Now()); };
   slow_.Post([&] {
-    quick_.Post([&] { note("posted before"); });
-    world_.Take(Milliseconds(5));
-    quick_.Post([&] { note("posted after"); });
+    quick_.Post([&] { record("posted before"); });
+    world_.ConsumeTime(Milliseconds(5));
+    quick_.Post([&] { record("posted after"); });
     EXPECT_EQ(clock_.Now() - Instant(Seconds(1000)), Milliseconds(5));
   });
-  slow_.Post([&] { note("next on slow"); });
-  world_.After(Milliseconds(1), [&] { quick_.Post([&] { note("meanwhile"); }); });
+  slow_.Post([&] { record("next on slow"); });
+  world_.After(Milliseconds(1), [&] { quick_.Post([&] { record("meanwhile"); }); });
   world_.RunFor(Milliseconds(10));
   EXPECT_EQ(ran,
             (std::vector<std::pair<std::string, Duration>>{{"posted before", Duration(0)},
@@ -112,19 +112,19 @@ TEST_F(SimExecutorTest, TimeThatATaskTakesIsItsOwn) {
                                                            {"posted after", Milliseconds(5)}}));
 }
 
-TEST_F(SimExecutorTest, WhatATaskPostsToItsOwnExecutorWaitsForItsEnd) {
+TEST_F(SimExecutorTest, ATaskPostedToTheSameExecutorWaitsForThePoster) {
   std::vector<Duration> ran;
   slow_.Post([&] {
     slow_.Post([&] { ran.push_back(world_.Now()); });
-    world_.Take(Milliseconds(5));
+    world_.ConsumeTime(Milliseconds(5));
     slow_.Post([&] { ran.push_back(world_.Now()); });
-    world_.Take(Milliseconds(5));
+    world_.ConsumeTime(Milliseconds(5));
   });
   world_.RunFor(Milliseconds(20));
   EXPECT_EQ(ran, (std::vector<Duration>{Milliseconds(10), Milliseconds(10)}));
 }
 
-TEST_F(SimExecutorTest, PausedOnesGatherAndGoOn) {
+TEST_F(SimExecutorTest, APausedExecutorQueuesTasksUntilResumed) {
   int ran = 0;
   slow_.PostAfter(Milliseconds(1), [&] { ++ran; });
   slow_.Post([&] { ++ran; });
@@ -137,7 +137,7 @@ TEST_F(SimExecutorTest, PausedOnesGatherAndGoOn) {
   EXPECT_EQ(ran, 2);
 }
 
-TEST_F(SimExecutorTest, TimersGoByTheClockEvenIfItChanges) {
+TEST_F(SimExecutorTest, TimersFollowTheClockWhenItsRateChanges) {
   const Instant start = clock_.Now();
   Instant ran;
   slow_.PostAfter(Milliseconds(10), [&] { ran = clock_.Now(); });
@@ -149,20 +149,20 @@ TEST_F(SimExecutorTest, TimersGoByTheClockEvenIfItChanges) {
   EXPECT_GE(ran - start, Milliseconds(10));
 }
 
-TEST_F(SimExecutorTest, SlowOnesRunFewerTasks) {
-  slow_.SetSlowness(Milliseconds(3));
+TEST_F(SimExecutorTest, ASlowExecutorRunsFewerTasks) {
+  slow_.SetTaskDelay(Milliseconds(3));
   int ran = 0;
   for (int i = 0; i < 10; ++i) slow_.Post([&] { ++ran; });
   world_.RunFor(Milliseconds(16));
   EXPECT_EQ(ran, 5);
 }
 
-TEST_F(SimExecutorTest, WhatIsOnItsWayIsDestroyedWithTheRest) {
+TEST_F(SimExecutorTest, ShutdownAlsoDestroysTasksInFlight) {
   auto held = std::make_shared<int>(1);
   const std::weak_ptr<int> watch = held;
   bool ran = false;
   world_.After(Duration(0), [&, held = std::move(held)]() mutable {
-    world_.Take(Milliseconds(5));
+    world_.ConsumeTime(Milliseconds(5));
     quick_.Post([&, held = std::move(held)] { ran = true; });
   });
   world_.RunFor(Milliseconds(1));
@@ -181,7 +181,7 @@ class NetworkTest : public ::testing::Test {
   void Connect(std::uint64_t i) {
     transports_[i] = network_.NewTransport(StoreId(i + 1));
     transports_[i]->Start([this, i](StoreId from, std::string_view message) {
-      heard_[i].push_back(ToString(from) + ":" + std::string(message));
+      received_[i].push_back(ToString(from) + ":" + std::string(message));
     });
   }
   void Send(std::uint64_t from, std::uint64_t to, const std::string& message) {
@@ -191,15 +191,15 @@ class NetworkTest : public ::testing::Test {
   World world_{1};
   SimNetwork network_{world_};
   std::unique_ptr<Transport> transports_[3];
-  std::vector<std::string> heard_[3];
+  std::vector<std::string> received_[3];
 };
 
 TEST_F(NetworkTest, MessagesArriveInOrderByDefault) {
   for (int i = 0; i < 100; ++i) Send(1, 2, std::to_string(i));
   world_.RunFor(Seconds(1));
-  ASSERT_EQ(heard_[1].size(), 100u);
-  for (std::size_t i = 0; i < 100; ++i) EXPECT_EQ(heard_[1][i], "1:" + std::to_string(i));
-  EXPECT_TRUE(heard_[2].empty());
+  ASSERT_EQ(received_[1].size(), 100u);
+  for (std::size_t i = 0; i < 100; ++i) EXPECT_EQ(received_[1][i], "1:" + std::to_string(i));
+  EXPECT_TRUE(received_[2].empty());
 }
 
 TEST_F(NetworkTest, LossDuplicationAndReorderingHappen) {
@@ -209,28 +209,28 @@ TEST_F(NetworkTest, LossDuplicationAndReorderingHappen) {
                         .in_order = false});
   for (int i = 0; i < 1000; ++i) Send(1, 2, std::to_string(1000 + i));
   world_.RunFor(Seconds(1));
-  std::vector<std::string> heard = heard_[1];
-  EXPECT_FALSE(std::is_sorted(heard.begin(), heard.end()));
-  std::sort(heard.begin(), heard.end());
-  const auto unique = std::unique(heard.begin(), heard.end()) - heard.begin();
+  std::vector<std::string> received = received_[1];
+  EXPECT_FALSE(std::is_sorted(received.begin(), received.end()));
+  std::sort(received.begin(), received.end());
+  const auto unique = std::unique(received.begin(), received.end()) - received.begin();
   EXPECT_NEAR(static_cast<double>(unique), 800, 80);
-  EXPECT_NEAR(static_cast<double>(heard.size()), 960, 100);
-  EXPECT_EQ(network_.counts().delivered, heard.size());
+  EXPECT_NEAR(static_cast<double>(received.size()), 960, 100);
+  EXPECT_EQ(network_.counts().delivered, received.size());
   EXPECT_EQ(network_.counts().sent, 1000u);
 }
 
-TEST_F(NetworkTest, CutsAreOneWayAndLoseWhatIsUnderWay) {
+TEST_F(NetworkTest, CutsAreOneWayAndDropMessagesInFlight) {
   Send(1, 2, "under way");
   network_.Cut(StoreId(1), StoreId(2));
   Send(1, 2, "cut");
   Send(2, 1, "other way");
   world_.RunFor(Seconds(1));
-  EXPECT_TRUE(heard_[1].empty());
-  EXPECT_EQ(heard_[0], std::vector<std::string>{"2:other way"});
+  EXPECT_TRUE(received_[1].empty());
+  EXPECT_EQ(received_[0], std::vector<std::string>{"2:other way"});
   network_.Heal(StoreId(1), StoreId(2));
   Send(1, 2, "healed");
   world_.RunFor(Seconds(1));
-  EXPECT_EQ(heard_[1], std::vector<std::string>{"1:healed"});
+  EXPECT_EQ(received_[1], std::vector<std::string>{"1:healed"});
   EXPECT_EQ(network_.counts().lost, 2u);
 }
 
@@ -240,12 +240,12 @@ TEST_F(NetworkTest, PartitionsSeparateGroups) {
   Send(2, 1, "b");
   Send(2, 3, "c");
   world_.RunFor(Seconds(1));
-  EXPECT_TRUE(heard_[0].empty() && heard_[1].empty());
-  EXPECT_EQ(heard_[2], std::vector<std::string>{"2:c"});
+  EXPECT_TRUE(received_[0].empty() && received_[1].empty());
+  EXPECT_EQ(received_[2], std::vector<std::string>{"2:c"});
   network_.HealAll();
   Send(1, 2, "d");
   world_.RunFor(Seconds(1));
-  EXPECT_EQ(heard_[1], std::vector<std::string>{"1:d"});
+  EXPECT_EQ(received_[1], std::vector<std::string>{"1:d"});
 }
 
 TEST_F(NetworkTest, LinksDifferAndAreBounded) {
@@ -253,13 +253,13 @@ TEST_F(NetworkTest, LinksDifferAndAreBounded) {
                    {.min_delay = Seconds(2), .max_delay = Seconds(2), .max_queued_bytes = 10});
   Send(1, 2, "12345");
   Send(1, 2, "12345");
-  Send(1, 2, "x");  // Does not fit any more.
+  Send(1, 2, "x");  // This exceeds max_queued_bytes.
   Send(1, 3, "quick");
   world_.RunFor(Seconds(1));
-  EXPECT_EQ(heard_[2].size(), 1u);
-  EXPECT_TRUE(heard_[1].empty());
+  EXPECT_EQ(received_[2].size(), 1u);
+  EXPECT_TRUE(received_[1].empty());
   world_.RunFor(Seconds(1));
-  EXPECT_EQ(heard_[1].size(), 2u);
+  EXPECT_EQ(received_[1].size(), 2u);
 }
 
 TEST_F(NetworkTest, MessagesOutliveTheirSenderAndFindTheNextReceiver) {
@@ -268,13 +268,13 @@ TEST_F(NetworkTest, MessagesOutliveTheirSenderAndFindTheNextReceiver) {
   transports_[1] = nullptr;
   Connect(1);
   world_.RunFor(Seconds(1));
-  EXPECT_EQ(heard_[1], std::vector<std::string>{"1:last words"});
+  EXPECT_EQ(received_[1], std::vector<std::string>{"1:last words"});
   Send(2, 1, "nobody there");
   world_.RunFor(Seconds(1));
   EXPECT_EQ(network_.counts().lost, 1u);
 }
 
-TEST(Machine, AProcessDiesAndAnotherFindsTheDisk) {
+TEST(Machine, DurableFilesSurviveARestartButTasksDoNot) {
   World world(1);
   SimNetwork network(world);
   Machine machine(world, network, StoreId(1), {});
@@ -287,7 +287,7 @@ TEST(Machine, AProcessDiesAndAnotherFindsTheDisk) {
   ASSERT_TRUE(machine.disk().Create("g").ok());
   machine.CutPower(Loss::kAll);
   machine.transport().Send(StoreId(1), "a dying process may send");
-  executor.Post([&] { ran = true; });  // And post.
+  executor.Post([&] { ran = true; });  // It may also post.
   world.RunFor(Seconds(1));
   EXPECT_FALSE(ran);
   machine.Boot();
@@ -309,8 +309,9 @@ TEST(SimLogSink, StampsTimeAndStore) {
                                                 "\\[a=b\\]"));
 }
 
-// Machines that talk, write, stall, and lose power. What they do depends on everything that is
-// drawn, so that two runs that part anywhere part for good.
+// Simulates machines that exchange messages, write, sync and lose power, and returns the trace
+// hash. Their behavior depends on every random number, so two runs that diverge never converge
+// again.
 std::uint64_t TraceOfRun(std::uint64_t seed) {
   World world(seed);
   SimNetwork network(world, {.loss_per_million = 50'000, .duplicate_per_million = 50'000});
@@ -347,13 +348,13 @@ std::uint64_t TraceOfRun(std::uint64_t seed) {
   world.RunFor(Seconds(1));
   EXPECT_GT(world.events(), 500u);
   for (const auto& machine : machines) {
-    world.Note(machine->disk().ReadAll("log").value());
+    world.AddToTrace(machine->disk().ReadAll("log").value());
   }
   return world.trace_hash();
 }
 
-// If this fails, nothing else that a simulation says can be reproduced. Look for iteration over an
-// unordered container, a pointer used as a key, a clock or a thread.
+// If this fails, no simulation result is reproducible. Look for iteration over an unordered
+// container, a pointer used as a key, a real clock or a thread.
 TEST(World, SameSeedSameRun) {
   for (std::uint64_t seed = 0; seed < 20; ++seed) {
     ASSERT_EQ(TraceOfRun(seed), TraceOfRun(seed)) << seed;

@@ -5,7 +5,7 @@
 
 namespace rutile::testing {
 
-// Counts down to zero. Safe from any thread.
+// A countdown latch. Thread-safe.
 class Latch {
  public:
   explicit Latch(int count) : count_(count) {}
@@ -19,7 +19,7 @@ class Latch {
     const std::lock_guard lock(mutex_);
     return count_ <= 0;
   }
-  // Blocks until zero.
+  // Blocks until the count reaches zero.
   void Wait() {
     std::unique_lock lock(mutex_);
     changed_.wait(lock, [this] { return count_ <= 0; });

@@ -10,7 +10,7 @@
 
 namespace rutile::testing {
 
-// A new directory on the machine's disk, removed with all that is in it on destruction.
+// A temporary directory on the real disk, which is deleted with its contents on destruction.
 class TemporaryDirectory {
  public:
   TemporaryDirectory() { RUTILE_CHECK(::mkdtemp(path_.data()) != nullptr, path_); }

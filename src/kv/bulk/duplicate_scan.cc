@@ -25,10 +25,10 @@ void DuplicateScan::NextPage(TxnDone<DuplicatePage> done) {
   store_.Read(header, [self = shared_from_this(), read = PageRead(), done = std::move(done)](
                           const store::ReadView* view, const store::RegionError* error) mutable {
     if (view == nullptr) return done(*error);
-    // The first turn runs on a thread that serves all clients.
-    if (view->turn->is_first()) return view->turn->GoOn();
-    std::optional<TxnReply<DuplicatePage>> reply = self->TakeTurn(*view, read);
-    if (!reply) return view->turn->GoOn();
+    // The first time slice runs on a thread that serves all clients, so it does no work.
+    if (view->time_slice->is_first()) return view->time_slice->Yield();
+    std::optional<TxnReply<DuplicatePage>> reply = self->ReadTimeSlice(*view, read);
+    if (!reply) return view->time_slice->Yield();
     done(*std::move(reply));
   });
 }
@@ -36,20 +36,21 @@ void DuplicateScan::NextPage(TxnDone<DuplicatePage> done) {
 std::optional<TxnReply<DuplicatePage>> DuplicateScan::Open(const store::ReadView& view,
                                                            PageRead& read) {
   if (auto error = KeyOutside(view.region, range_.lower)) return *std::move(error);
-  const Result<RegionMarks> marks = MarksOf(view);
-  if (!marks.ok()) return marks.status();
-  if (auto error = RefusedBy(marks.value().flashback, view.region.id, {})) return *std::move(error);
+  const Result<RegionMetadata> metadata = ReadRegionMetadata(view);
+  if (!metadata.ok()) return metadata.status();
+  if (auto error = CheckFlashback(metadata.value().flashback, view.region.id, {}))
+    return *std::move(error);
   header_.epoch = view.region.epoch;
   engine::Bounds bounds = store::BoundsOf(view);
   if (!range_.upper.empty()) bounds.upper = std::min(bounds.upper, mvcc::LockKey(range_.upper));
   if (position_ >= bounds.upper) return DuplicatePage{.is_last = true};
-  read.writes = view.snapshot.NewIterator(engine::Family::kWrite, std::move(bounds));
+  read.writes = view.snapshot.NewIterator(engine::ColumnFamily::kWrite, std::move(bounds));
   read.writes->Seek(position_);
   return std::nullopt;
 }
 
-std::optional<TxnReply<DuplicatePage>> DuplicateScan::TakeTurn(const store::ReadView& view,
-                                                               PageRead& read) {
+std::optional<TxnReply<DuplicatePage>> DuplicateScan::ReadTimeSlice(const store::ReadView& view,
+                                                                    PageRead& read) {
   if (read.writes == nullptr) {
     if (auto reply = Open(view, read)) return reply;
   }
@@ -59,16 +60,16 @@ std::optional<TxnReply<DuplicatePage>> DuplicateScan::TakeTurn(const store::Read
       position_ = writes.key();
       return std::move(read.page);
     }
-    if (view.turn->IsOver()) return std::nullopt;
-    view.turn->Step(writes.key().size() + writes.value().size());
+    if (view.time_slice->IsExhausted()) return std::nullopt;
+    view.time_slice->CountRecord(writes.key().size() + writes.value().size());
     Result<std::optional<mvcc::Duplicate>> found = finder_.Step(view.snapshot, writes);
     if (!found.ok()) return found.status();
     if (!found.value()) continue;
     const mvcc::Duplicate& added = read.page.duplicates.emplace_back(*std::move(found).value());
     const std::size_t bytes = sizeof added + added.key.size() + added.value.size();
     read.page.bytes += bytes;
-    view.turn->LookUp(added.value.size());
-    view.turn->Keep(bytes);
+    view.time_slice->CountLookup(added.value.size());
+    view.time_slice->CountResponseBytes(bytes);
   }
   if (Status status = writes.status(); !status.ok()) return status;
   read.page.is_last = true;

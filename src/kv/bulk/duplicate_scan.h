@@ -55,8 +55,8 @@ class DuplicateScan : public std::enable_shared_from_this<DuplicateScan> {
     DuplicatePage page = {};
   };
 
-  // Returns nothing if the page needs another turn.
-  std::optional<TxnReply<DuplicatePage>> TakeTurn(const store::ReadView& view, PageRead& read);
+  // Returns nullopt if the page needs another time slice.
+  std::optional<TxnReply<DuplicatePage>> ReadTimeSlice(const store::ReadView& view, PageRead& read);
   // Opens the iterator at `position_`, or returns why the region cannot be read.
   std::optional<TxnReply<DuplicatePage>> Open(const store::ReadView& view, PageRead& read);
 

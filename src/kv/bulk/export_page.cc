@@ -19,17 +19,18 @@ std::size_t PageWriter::Add(const pairs::Pair& pair) {
   const pairs::Fingerprint fingerprint = pairs::Fingerprint::Of(record, request_.seed);
   const auto found = std::ranges::lower_bound(request_.known, fingerprint);
   if (found == request_.known.end() || *found != fingerprint) return record.size();
-  const auto place = static_cast<std::size_t>(found - request_.known.begin());
-  page_.kept[place / 8] = static_cast<char>(page_.kept[place / 8] | 1 << place % 8);
+  const auto index = static_cast<std::size_t>(found - request_.known.begin());
+  page_.kept[index / 8] = static_cast<char>(page_.kept[index / 8] | 1 << index % 8);
   page_.kept_bytes += record.size();
   page_.pairs.resize(before);
   return 0;
 }
 
-void PageWriter::EndWith(const store::Region& region, bool is_encoded) {
+void PageWriter::FinishRegion(const store::Region& region, bool is_encoded) {
   if (region.end_key.empty()) return;
-  std::string behind = is_encoded ? codec::FirstMemcomparableFrom(region.end_key) : region.end_key;
-  if (range().Contains(behind)) page_.next = std::move(behind);
+  std::string next_key =
+      is_encoded ? codec::MemcomparableLowerBound(region.end_key) : region.end_key;
+  if (range().Contains(next_key)) page_.next = std::move(next_key);
 }
 
 }  // namespace rutile::kv

@@ -11,7 +11,7 @@ class ImportsTest : public testing::TxnStores {
  protected:
   static constexpr int kPairs = 60;
 
-  // Of the store as it runs now.
+  // Creates an Imports for the current process of store `i`.
   std::shared_ptr<Imports> ImportsOf(std::size_t i) {
     return std::make_shared<Imports>(store(i), processes_[i].machine->NewExecutor("import"),
                                      options_);
@@ -20,12 +20,12 @@ class ImportsTest : public testing::TxnStores {
     return std::to_string(number).append(number % 7 == 0 ? 400 : 0, '.');
   }
   static bool Stage(Imports& imports, mvcc::Timestamp commit) {
-    std::unique_ptr<Imports::Load> load = imports.Begin(kRegion);
-    if (load == nullptr) return false;
+    std::unique_ptr<Imports::StagedImport> staged = imports.Begin(kRegion);
+    if (staged == nullptr) return false;
     for (int i = 0; i < kPairs; ++i)
-      EXPECT_TRUE(load->Add(Key(std::to_string(i)), ValueOf(i), commit).ok());
-    EXPECT_TRUE(load->Add(Key("old"), std::nullopt, commit).ok());
-    imports.Keep("id", std::move(load));
+      EXPECT_TRUE(staged->Add(Key(std::to_string(i)), ValueOf(i), commit).ok());
+    EXPECT_TRUE(staged->Add(Key("old"), std::nullopt, commit).ok());
+    imports.Retain("id", std::move(staged));
     return true;
   }
   static std::shared_ptr<std::optional<TxnReply<Ingested>>> BeginIngest(Imports& imports) {
@@ -44,7 +44,7 @@ class ImportsTest : public testing::TxnStores {
     EXPECT_EQ(Read(Key("old"), Now()), "absent");
   }
 
-  Imports::Options options_ = {.part_bytes = 500};
+  Imports::Options options_ = {.batch_bytes = 500};
 };
 
 TEST_F(ImportsTest, PairsAppearAtTheirTimestampWhenTheyAreIngested) {
@@ -61,16 +61,16 @@ TEST_F(ImportsTest, PairsAppearAtTheirTimestampWhenTheyAreIngested) {
   EXPECT_EQ(imports->waiting_bytes(), 0U);
 }
 
-TEST_F(ImportsTest, AFollowerKeepsNothingAndNamesTheLeader) {
+TEST_F(ImportsTest, AFollowerStagesNothingAndReturnsNotLeader) {
   const auto imports = ImportsOf((leader_ + 1) % kStores);
   EXPECT_FALSE(Stage(*imports, Now()));
   EXPECT_TRUE(
       std::holds_alternative<store::NotLeader>(std::get<store::RegionError>(Ingest(*imports))));
 }
 
-TEST_F(ImportsTest, WhatWaitsIsLimitedInBytesAndInTime) {
+TEST_F(ImportsTest, StagedImportsAreLimitedInSizeAndExpire) {
   options_.max_bytes = 10'000;
-  options_.life = Seconds(5);
+  options_.ttl = Seconds(5);
   const auto imports = ImportsOf(leader_);
   ASSERT_TRUE(Stage(*imports, Now()));
   EXPECT_EQ(imports->Begin(kRegion)->Add("k", std::string(5000, '.'), Now()).code(),
@@ -82,7 +82,7 @@ TEST_F(ImportsTest, WhatWaitsIsLimitedInBytesAndInTime) {
 
 // An import is kept again when its client resends it, and when ingestion meets ServerIsBusy.
 TEST_F(ImportsTest, AnImportThatIsKeptAgainOutlivesItsFirstTimer) {
-  options_.life = Seconds(5);
+  options_.ttl = Seconds(5);
   const auto imports = ImportsOf(leader_);
   Write({Key("old")}, "there");
   ASSERT_TRUE(Stage(*imports, Now()));
@@ -93,8 +93,8 @@ TEST_F(ImportsTest, AnImportThatIsKeptAgainOutlivesItsFirstTimer) {
   ExpectAllPairs();
 }
 
-// As TiDB does it: after any failure it finds the leader and sends the load again.
-TEST_F(ImportsTest, ALoadThatIsSentAgainAfterFaultsIsThereOnceOnAllReplicas) {
+// Like TiDB, the test finds the leader and resends the import after any failure.
+TEST_F(ImportsTest, AnImportResentAfterFaultsIsAppliedOnceOnAllReplicas) {
   int repeated = 0;
   for (std::uint64_t seed = 1; seed <= 30; ++seed) {
     SeededRandom random(seed);
@@ -110,7 +110,7 @@ TEST_F(ImportsTest, ALoadThatIsSentAgainAfterFaultsIsThereOnceOnAllReplicas) {
     }
     leader_ = AwaitLeaderOf(0);
     ExpectAllPairs();
-    const std::vector<std::size_t> records = CountOf(engine::Family::kWrite);
+    const std::vector<std::size_t> records = CountOf(engine::ColumnFamily::kWrite);
     EXPECT_EQ(records, std::vector<std::size_t>(kStores, seed * (kPairs + 1))) << "seed " << seed;
   }
   EXPECT_GT(repeated, 0);

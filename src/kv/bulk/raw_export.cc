@@ -23,36 +23,36 @@ RawExport::RawExport(const engine::Snapshot& snapshot, const store::Region& regi
   engine::Bounds bounds = store::BoundsOf(region);
   bounds.upper = std::min(bounds.upper, codec::DataEndKey(stored(writer_.range().upper)));
   bounds.is_bulk = true;
-  iterator_ = snapshot.NewIterator(engine::Family::kDefault, std::move(bounds));
+  iterator_ = snapshot.NewIterator(engine::ColumnFamily::kDefault, std::move(bounds));
   iterator_->Seek(codec::DataKey(stored(writer_.range().lower)));
 }
 
-Result<bool> RawExport::IsOfTransaction(std::string_view engine_key) {
+Result<bool> RawExport::IsTransactional(std::string_view engine_key) {
   std::string_view rest = codec::UserKey(engine_key);
-  if (!codec::TakeMemcomparable(&rest) || rest.size() != engine::kVersionBytes) return false;
+  if (!codec::DecodeMemcomparable(&rest) || rest.size() != engine::kVersionBytes) return false;
   const std::string_view lock_key = engine_key.substr(0, engine_key.size() - rest.size());
   if (versions_ == nullptr) versions_ = snapshot_.NewVersionCursor();
   versions_->Seek(mvcc::VersionOfLockKey(lock_key, mvcc::kMaxTimestamp));
   if (versions_->Valid()) return true;
   RUTILE_RETURN_IF_ERROR(versions_->status());
-  RUTILE_ASSIGN_OR_RETURN(const auto lock, snapshot_.Get(engine::Family::kLock, lock_key));
-  // Without any record it may be one that collection has left.
+  RUTILE_ASSIGN_OR_RETURN(const auto lock, snapshot_.Get(engine::ColumnFamily::kLock, lock_key));
+  // Without a write record or a lock, it may still be a transactional value that GC left behind.
   return lock.has_value() || !DecodeRawValue(iterator_->value()).ok();
 }
 
-Result<bool> RawExport::Go(store::ReadTurn& turn) {
+Result<bool> RawExport::FillPage(store::TimeSlice& time_slice) {
   std::optional<std::string> decoded;
   for (; iterator_->Valid(); iterator_->Next()) {
-    if (turn.IsOver()) return false;
-    turn.Step(iterator_->key().size() + iterator_->value().size());
+    if (time_slice.IsExhausted()) return false;
+    time_slice.CountRecord(iterator_->key().size() + iterator_->value().size());
     std::string_view key = codec::UserKey(iterator_->key());
     if (is_encoded_) {
-      decoded = codec::TakeMemcomparable(&key);
-      if (!decoded) return Status(Code::kCorruption, "a raw key is not in its comparable form");
+      decoded = codec::DecodeMemcomparable(&key);
+      if (!decoded) return Status(Code::kCorruption, "a raw key is not memcomparable-encoded");
       key = *decoded;
     } else {
-      RUTILE_ASSIGN_OR_RETURN(const bool is_of_transaction, IsOfTransaction(iterator_->key()));
-      if (is_of_transaction) continue;
+      RUTILE_ASSIGN_OR_RETURN(const bool is_transactional, IsTransactional(iterator_->key()));
+      if (is_transactional) continue;
     }
     if (writer_.is_full()) {
       page().next = key;
@@ -63,7 +63,7 @@ Result<bool> RawExport::Go(store::ReadTurn& turn) {
     writer_.Add({.key = key, .value = raw.value, .time = raw.expires_at});
   }
   RUTILE_RETURN_IF_ERROR(iterator_->status());
-  writer_.EndWith(region_, is_encoded_);
+  writer_.FinishRegion(region_, is_encoded_);
   return true;
 }
 

@@ -11,22 +11,23 @@
 
 namespace rutile::kv {
 
-// Fills one page with the raw keys of a region that have not expired, in turns.
+// Fills one export page with the unexpired raw keys of a region, over one or more time slices.
 //
 // Not thread-safe. The snapshot and the region outlive it.
 class RawExport {
  public:
-  // `is_encoded`: raw keys are stored in their comparable form.
+  // `is_encoded` says whether raw keys are stored in memcomparable form, as in API V2.
   RawExport(const engine::Snapshot& snapshot, const store::Region& region, ExportRequest request,
             bool is_encoded, std::uint64_t now_seconds);
 
-  // True when the page is complete.
-  Result<bool> Go(store::ReadTurn& turn);
+  // Reads for one time slice and returns whether the page is complete.
+  Result<bool> FillPage(store::TimeSlice& time_slice);
   ExportPage& page() { return writer_.page(); }
 
  private:
-  // In API version V1 the long values of transactions lie between raw keys.
-  Result<bool> IsOfTransaction(std::string_view engine_key);
+  // Returns whether the current entry is the long value of a transaction. In API V1, these share
+  // the default CF with raw keys.
+  Result<bool> IsTransactional(std::string_view engine_key);
 
   const engine::Snapshot& snapshot_;
   const store::Region& region_;
@@ -34,7 +35,7 @@ class RawExport {
   const std::uint64_t now_seconds_;
   PageWriter writer_;
   std::unique_ptr<engine::Iterator> iterator_;
-  std::unique_ptr<engine::Cursor> versions_;  // Made when first needed.
+  std::unique_ptr<engine::Cursor> versions_;  // Created on first use.
 };
 
 }  // namespace rutile::kv

@@ -8,147 +8,161 @@
 
 namespace rutile::kv {
 
-struct RawCuts::Pinning {
-  std::shared_ptr<Cut> cut = {};
+// The state of one Pin() call.
+struct RawSnapshots::Pinning {
+  std::shared_ptr<Entry> entry = {};
   PinDone done = {};
-  std::size_t left = 0;  // Regions that have not caught up yet.
-  std::vector<store::GateState> caught_up = {};
+  std::size_t remaining = 0;  // Regions that have not caught up yet.
+  std::vector<store::LeaseState> caught_up = {};
 };
 
-struct RawCuts::Exporting {
-  std::shared_ptr<const Cut> cut;  // Outlives the walk.
-  RawExport walk;
+// The state of one Export() call.
+struct RawSnapshots::Exporting {
+  std::shared_ptr<const Entry> entry;  // It must outlive the exporter.
+  RawExport exporter;
   PageDone done;
 };
 
-Result<std::shared_ptr<RawCuts::Cut>> RawCuts::Use(std::uint64_t id) {
-  const auto found = cuts_.find(id);
-  if (found == cuts_.end()) {
+Result<std::shared_ptr<RawSnapshots::Entry>> RawSnapshots::FindAndTouch(std::uint64_t id) {
+  const auto found = snapshots_.find(id);
+  if (found == snapshots_.end()) {
     return Status(Code::kNotFound,
-                  "the node does not keep the raw keys of this backup's moment any more");
+                  "the raw key snapshot of this backup has expired or was dropped on this node");
   }
-  found->second->used = parts_.clock.Now();
+  found->second->last_used = deps_.clock.Now();
   return found->second;
 }
 
-void RawCuts::EndHold(Cut& cut) {
-  if (std::exchange(cut.holds, false)) parts_.writes.End();
+void RawSnapshots::EndHold(Entry& entry) {
+  if (std::exchange(entry.holds_writes, false)) deps_.writes.End();
 }
 
-void RawCuts::Drop(std::uint64_t id) {
-  const auto dropped = cuts_.extract(id);
+void RawSnapshots::Drop(std::uint64_t id) {
+  const auto dropped = snapshots_.extract(id);
   if (!dropped.empty()) EndHold(*dropped.mapped());
 }
 
-void RawCuts::DropWhenUnused(std::uint64_t id, Duration after) {
-  parts_.executor.PostAfter(after, [this, id] {
-    const auto found = cuts_.find(id);
-    if (found == cuts_.end()) return;
-    const Duration left = found->second->used + options_.life - parts_.clock.Now();
-    if (found->second->holds || left <= Duration()) return Drop(id);
-    DropWhenUnused(id, left);
+void RawSnapshots::DropWhenUnused(std::uint64_t id, Duration after) {
+  deps_.executor.PostAfter(after, [this, id] {
+    const auto found = snapshots_.find(id);
+    if (found == snapshots_.end()) return;
+    const Duration remaining = found->second->last_used + options_.ttl - deps_.clock.Now();
+    if (found->second->holds_writes || remaining <= Duration()) return Drop(id);
+    DropWhenUnused(id, remaining);
   });
 }
 
-void RawCuts::Hold(std::uint64_t id, StatusDone done) {
-  parts_.executor.Post([this, id, done = std::move(done)]() mutable {
-    if (cuts_.contains(id)) return done(Status(Code::kAlreadyExists, "the cut has begun before"));
-    if (cuts_.size() >= options_.most) {
-      // Most likely of a backup that was killed, and it keeps the most space.
-      Drop(std::ranges::min_element(cuts_, {}, [](const auto& one) {
-             return one.second->used;
+void RawSnapshots::Hold(std::uint64_t id, StatusDone done) {
+  deps_.executor.Post([this, id, done = std::move(done)]() mutable {
+    if (snapshots_.contains(id))
+      return done(Status(Code::kAlreadyExists, "the raw key snapshot has already been started"));
+    if (snapshots_.size() >= options_.max_snapshots) {
+      // The least recently used snapshot probably belongs to a killed backup, and it pins the most
+      // disk space.
+      Drop(std::ranges::min_element(snapshots_, {}, [](const auto& one) {
+             return one.second->last_used;
            })->first);
     }
-    auto cut = std::make_shared<Cut>();
-    cut->regions = parts_.store.LedGates();
-    parts_.writes.Begin();
-    cuts_.emplace(id, std::move(cut));
-    DropWhenUnused(id, options_.longest_hold);
+    auto entry = std::make_shared<Entry>();
+    entry->regions = deps_.store.ListLeaderLeaseStates();
+    deps_.writes.Begin();
+    snapshots_.emplace(id, std::move(entry));
+    DropWhenUnused(id, options_.max_hold);
     done({});
   });
 }
 
-void RawCuts::Pin(std::uint64_t id, PinDone done) {
-  parts_.executor.Post([this, id, done = std::move(done)]() mutable {
-    const Result<std::shared_ptr<Cut>> cut = Use(id);
-    if (!cut.ok()) return done(cut.status());
-    const std::vector<store::GateState> led = cut.value()->regions;
+void RawSnapshots::Pin(std::uint64_t id, PinDone done) {
+  deps_.executor.Post([this, id, done = std::move(done)]() mutable {
+    const Result<std::shared_ptr<Entry>> entry = FindAndTouch(id);
+    if (!entry.ok()) return done(entry.status());
+    const std::vector<store::LeaseState> led = entry.value()->regions;
     const auto pinning = std::make_shared<Pinning>(
-        Pinning{.cut = cut.value(), .done = std::move(done), .left = led.size() + 1});
-    for (const store::GateState& gate : led) {
-      parts_.store.CatchUp(gate.region->id, [this, pinning, gate](const auto& error) {
-        parts_.executor.Post([this, pinning, gate, has_failed = error.has_value()] {
-          if (!has_failed) pinning->caught_up.push_back(gate);
-          if (--pinning->left == 0) TakeSnapshot(*pinning);
+        Pinning{.entry = entry.value(), .done = std::move(done), .remaining = led.size() + 1});
+    for (const store::LeaseState& lease_state : led) {
+      deps_.store.CatchUp(lease_state.region->id, [this, pinning, lease_state](const auto& error) {
+        deps_.executor.Post([this, pinning, lease_state, has_failed = error.has_value()] {
+          if (!has_failed) pinning->caught_up.push_back(lease_state);
+          if (--pinning->remaining == 0) TakeSnapshot(*pinning);
         });
       });
     }
-    if (--pinning->left == 0) TakeSnapshot(*pinning);
+    if (--pinning->remaining == 0) TakeSnapshot(*pinning);
   });
 }
 
-void RawCuts::TakeSnapshot(Pinning& pinning) {
-  Cut& cut = *pinning.cut;
-  if (!cut.holds) return pinning.done(Status(Code::kNotFound, "writes could not wait any longer"));
-  cut.snapshot = parts_.engine.GetSnapshot();
-  EndHold(cut);
-  // Under another leader, or as a part of another region, keys may have taken writes meanwhile.
-  std::erase_if(pinning.caught_up, [&](const store::GateState& held) {
-    const std::optional<store::GateState> now = parts_.store.Gate(held.region->id);
-    return !now || !now->is_leader || !now->whole || now->generation != held.generation ||
-           now->region->frozen || now->region->epoch.version != held.region->epoch.version;
+void RawSnapshots::TakeSnapshot(Pinning& pinning) {
+  Entry& entry = *pinning.entry;
+  if (!entry.holds_writes)
+    return pinning.done(
+        Status(Code::kNotFound, "the write hold expired before the raw key snapshot was taken"));
+  entry.snapshot = deps_.engine.GetSnapshot();
+  EndHold(entry);
+  // If the leader has changed, or the region has split or merged, its keys may have been written
+  // during the hold.
+  std::erase_if(pinning.caught_up, [&](const store::LeaseState& held) {
+    const std::optional<store::LeaseState> now = deps_.store.GetLeaseState(held.region->id);
+    return !now || !now->is_leader || !now->has_consistent_data ||
+           now->generation != held.generation || now->region->pending_merge ||
+           now->region->epoch.version != held.region->epoch.version;
   });
-  cut.regions = std::move(pinning.caught_up);
-  std::ranges::sort(cut.regions, [](const store::GateState& a, const store::GateState& b) {
+  entry.regions = std::move(pinning.caught_up);
+  std::ranges::sort(entry.regions, [](const store::LeaseState& a, const store::LeaseState& b) {
     return a.region->start_key < b.region->start_key;
   });
-  std::vector<KeyRange> borders;
-  borders.reserve(cut.regions.size());
-  for (const store::GateState& gate : cut.regions) {
-    borders.push_back({.lower = gate.region->start_key, .upper = gate.region->end_key});
+  std::vector<KeyRange> covered;
+  covered.reserve(entry.regions.size());
+  for (const store::LeaseState& lease_state : entry.regions) {
+    covered.push_back(
+        {.lower = lease_state.region->start_key, .upper = lease_state.region->end_key});
   }
-  pinning.done(std::move(borders));
+  pinning.done(std::move(covered));
 }
 
-void RawCuts::Keep(std::uint64_t id, StatusDone done) {
-  parts_.executor.Post([this, id, done = std::move(done)]() mutable { done(Use(id).status()); });
+void RawSnapshots::KeepAlive(std::uint64_t id, StatusDone done) {
+  deps_.executor.Post(
+      [this, id, done = std::move(done)]() mutable { done(FindAndTouch(id).status()); });
 }
 
-void RawCuts::Release(std::uint64_t id, StatusDone done) {
-  parts_.executor.Post([this, id, done = std::move(done)]() mutable {
+void RawSnapshots::Release(std::uint64_t id, StatusDone done) {
+  deps_.executor.Post([this, id, done = std::move(done)]() mutable {
     Drop(id);
     done({});
   });
 }
 
-void RawCuts::Export(std::uint64_t id, ExportRequest request, PageDone done) {
-  parts_.executor.Post([this, id, request = std::move(request), done = std::move(done)]() mutable {
-    const Result<std::shared_ptr<Cut>> found = Use(id);
+void RawSnapshots::Export(std::uint64_t id, ExportRequest request, PageDone done) {
+  deps_.executor.Post([this, id, request = std::move(request), done = std::move(done)]() mutable {
+    const Result<std::shared_ptr<Entry>> found = FindAndTouch(id);
     if (!found.ok()) return done(found.status());
-    const Cut& cut = *found.value();
+    const Entry& entry = *found.value();
     const std::string& lower = request.range.lower;
-    const std::string place = options_.is_encoded ? codec::EncodeMemcomparable(lower) : lower;
-    const auto behind = std::ranges::partition_point(
-        cut.regions, [&](const store::GateState& gate) { return gate.region->start_key <= place; });
-    if (cut.snapshot == nullptr || behind == cut.regions.begin() ||
-        !std::prev(behind)->region->Contains(place)) {
-      return done(Status(Code::kInvalidArgument, "the node's part of the cut lacks this key"));
+    const std::string stored_key = options_.is_encoded ? codec::EncodeMemcomparable(lower) : lower;
+    const auto after_key =
+        std::ranges::partition_point(entry.regions, [&](const store::LeaseState& lease_state) {
+          return lease_state.region->start_key <= stored_key;
+        });
+    if (entry.snapshot == nullptr || after_key == entry.regions.begin() ||
+        !std::prev(after_key)->region->Contains(stored_key)) {
+      return done(Status(Code::kInvalidArgument,
+                         "this node's raw key snapshot does not cover the requested key"));
     }
-    TakeTurn(std::unique_ptr<Exporting>(
+    ExportTimeSlice(std::unique_ptr<Exporting>(
         new Exporting{found.value(),
-                      RawExport(*cut.snapshot, *std::prev(behind)->region, std::move(request),
-                                options_.is_encoded, parts_.clock.WallMillis() / 1000),
+                      RawExport(*entry.snapshot, *std::prev(after_key)->region, std::move(request),
+                                options_.is_encoded, deps_.clock.WallMillis() / 1000),
                       std::move(done)}));
   });
 }
 
-void RawCuts::TakeTurn(std::unique_ptr<Exporting> exporting) {
-  store::ReadTurn turn({}, store::ReadTurn::Kind::kFurther);
-  const Result<bool> is_complete = exporting->walk.Go(turn);
+void RawSnapshots::ExportTimeSlice(std::unique_ptr<Exporting> exporting) {
+  store::TimeSlice time_slice({}, store::TimeSlice::Kind::kSubsequent);
+  const Result<bool> is_complete = exporting->exporter.FillPage(time_slice);
   if (!is_complete.ok()) return exporting->done(is_complete.status());
-  if (is_complete.value()) return exporting->done(std::move(exporting->walk.page()));
-  parts_.executor.Post(
-      [this, exporting = std::move(exporting)]() mutable { TakeTurn(std::move(exporting)); });
+  if (is_complete.value()) return exporting->done(std::move(exporting->exporter.page()));
+  deps_.executor.Post([this, exporting = std::move(exporting)]() mutable {
+    ExportTimeSlice(std::move(exporting));
+  });
 }
 
 }  // namespace rutile::kv

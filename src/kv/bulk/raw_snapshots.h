@@ -14,63 +14,73 @@
 
 namespace rutile::kv {
 
-// One moment of the raw keys of all regions, for a backup. They have no versions, so all stores
-// first hold new writes back, and when all do, each takes a snapshot and lets them go on.
+// Keeps this store's share of cluster-wide snapshots of raw keys, for backups.
 //
-// If a cut has a write, it has all that were acknowledged before that one began. For the write
-// passed its store before the hold there, so the others were acknowledged before any snapshot.
+// Raw keys have no MVCC versions, so a snapshot takes two phases. First every store holds back new
+// writes (Hold). Once all do, each takes an engine snapshot and resumes writes (Pin).
 //
-// Safe from any thread. All happens on the executor, and `done` runs there.
-class RawCuts {
+// If a snapshot contains a write W, it also contains every write that was acknowledged before W
+// began. W passed its store before the hold there, so those writes were acknowledged before any
+// store took its engine snapshot.
+//
+// Thread-safe. All work runs on the executor, and so does `done`.
+class RawSnapshots {
  public:
   struct Options {
-    Duration longest_hold = Seconds(1);
-    Duration life = Seconds(600);  // Of a cut that nobody uses.
-    std::size_t most = 4;
-    bool is_encoded = false;  // See RawExport.
+    Duration max_hold = Seconds(1);  // Writes resume after this time, even without Pin().
+    Duration ttl = Seconds(600);     // An unused snapshot is dropped after this time.
+    std::size_t max_snapshots = 4;   // Beyond this, the least recently used is dropped.
+    bool is_encoded = false;         // See RawExport.
   };
-  // All outlive it, and run none of its tasks after it is gone.
-  struct Parts {
+  // All of these outlive the object, and run none of its tasks after it is destroyed.
+  struct Deps {
     store::Store& store;
     const engine::KvEngine& engine;
     WriteHold& writes;
     Executor& executor;
-    const Clock& clock;  // By which values expire.
+    const Clock& clock;  // The clock that decides whether a value has expired.
   };
   using StatusDone = UniqueFunction<void(Status)>;
   using PinDone = UniqueFunction<void(Result<std::vector<KeyRange>>)>;
   using PageDone = UniqueFunction<void(Result<ExportPage>)>;
 
-  RawCuts(const Options& options, Parts parts) : options_(options), parts_(parts) {}
+  RawSnapshots(const Options& options, Deps deps) : options_(options), deps_(deps) {}
 
-  // Others answer kNotFound for a cut that is not here, or no more.
+  // Starts the snapshot `id` by holding back raw writes. Pin(), KeepAlive() and Export() fail with
+  // kNotFound for a snapshot that was never started here or has been dropped.
   void Hold(std::uint64_t id, StatusDone done);
-  // Hands on the borders of the regions that it keeps: those led here since Hold().
+  // Takes the engine snapshot and resumes writes. `done` gets the key ranges of the regions that
+  // the snapshot covers, which are those that this store has led continuously since Hold().
   void Pin(std::uint64_t id, PinDone done);
-  void Keep(std::uint64_t id, StatusDone done);
+  // Restarts the snapshot's time to live.
+  void KeepAlive(std::uint64_t id, StatusDone done);
+  // Drops the snapshot, if it exists.
   void Release(std::uint64_t id, StatusDone done);
+  // Reads one page from a pinned snapshot.
   void Export(std::uint64_t id, ExportRequest request, PageDone done);
 
  private:
-  struct Cut {
-    bool holds = true;
-    Instant used = {};
-    std::vector<store::GateState> regions = {};  // In the order of keys, once it is pinned.
+  // The state of one snapshot.
+  struct Entry {
+    bool holds_writes = true;
+    Instant last_used = {};
+    // The regions that were led at Hold(). After Pin(), the covered regions in key order.
+    std::vector<store::LeaseState> regions = {};
     std::unique_ptr<const engine::Snapshot> snapshot = {};
   };
   struct Pinning;
   struct Exporting;
 
-  Result<std::shared_ptr<Cut>> Use(std::uint64_t id);
-  void EndHold(Cut& cut);
+  Result<std::shared_ptr<Entry>> FindAndTouch(std::uint64_t id);
+  void EndHold(Entry& entry);
   void Drop(std::uint64_t id);
   void DropWhenUnused(std::uint64_t id, Duration after);
   void TakeSnapshot(Pinning& pinning);
-  void TakeTurn(std::unique_ptr<Exporting> exporting);
+  void ExportTimeSlice(std::unique_ptr<Exporting> exporting);
 
   const Options options_;
-  const Parts parts_;
-  std::map<std::uint64_t, std::shared_ptr<Cut>> cuts_;
+  const Deps deps_;
+  std::map<std::uint64_t, std::shared_ptr<Entry>> snapshots_;
 };
 
 }  // namespace rutile::kv

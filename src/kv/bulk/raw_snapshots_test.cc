@@ -9,38 +9,41 @@
 namespace rutile::kv {
 namespace {
 
-class RawCutsTest : public testing::RawStores {
+class RawSnapshotsTest : public testing::RawStores {
  protected:
-  static constexpr std::uint64_t kCut = 7;
+  static constexpr std::uint64_t kSnapshotId = 7;
 
   void SetUp() override {
     testing::RawStores::SetUp();
     if (IsSkipped()) return;
     MustPut("a", "before");
-    cuts_.emplace(RawCuts::Options(),
-                  RawCuts::Parts{.store = store(leader_),
-                                 .engine = *processes_[leader_].engine,
-                                 .writes = raw().hold(),
-                                 .executor = processes_[leader_].machine->NewExecutor("cuts"),
-                                 .clock = clock(leader_)});
+    snapshots_.emplace(
+        RawSnapshots::Options(),
+        RawSnapshots::Deps{.store = store(leader_),
+                           .engine = *processes_[leader_].engine,
+                           .writes = raw().hold(),
+                           .executor = processes_[leader_].machine->NewExecutor("cuts"),
+                           .clock = clock(leader_)});
   }
   template <class T, class Call>
   T Wait(const Call& call) {
-    std::optional<T> answer;
-    call([&](T given) { answer = std::move(given); });
-    EXPECT_TRUE(world_.RunUntil([&] { return answer.has_value(); }, Seconds(10)));
-    return *std::move(answer);
+    std::optional<T> response;
+    call([&](T given) { response = std::move(given); });
+    EXPECT_TRUE(world_.RunUntil([&] { return response.has_value(); }, Seconds(10)));
+    return *std::move(response);
   }
   void Hold() {
-    ASSERT_TRUE(Wait<Status>([&](auto done) { cuts_->Hold(kCut, done); }).ok());
+    ASSERT_TRUE(Wait<Status>([&](auto done) { snapshots_->Hold(kSnapshotId, done); }).ok());
   }
   Result<std::vector<KeyRange>> Pin() {
-    return Wait<Result<std::vector<KeyRange>>>([&](auto done) { cuts_->Pin(kCut, done); });
+    return Wait<Result<std::vector<KeyRange>>>(
+        [&](auto done) { snapshots_->Pin(kSnapshotId, done); });
   }
   Result<ExportPage> Page(ExportRequest request) {
-    return Wait<Result<ExportPage>>([&](auto done) { cuts_->Export(kCut, request, done); });
+    return Wait<Result<ExportPage>>(
+        [&](auto done) { snapshots_->Export(kSnapshotId, request, done); });
   }
-  // All pages of one pair each.
+  // Exports the whole snapshot in pages of one pair each.
   std::string Exported() {
     std::string text;
     for (std::optional<std::string> next = ""; next;) {
@@ -54,28 +57,28 @@ class RawCutsTest : public testing::RawStores {
     return text;
   }
 
-  std::optional<RawCuts> cuts_;
+  std::optional<RawSnapshots> snapshots_;
 };
 
-TEST_F(RawCutsTest, AWriteThatComesDuringTheHoldWaitsAndIsNotInTheCut) {
+TEST_F(RawSnapshotsTest, AWriteDuringTheHoldWaitsAndIsNotInTheSnapshot) {
   MustPut("b", "before");
   Hold();
-  const auto answer = std::make_shared<Answer<Done>>();
-  raw().Put(Header(), {{"a", "after"}, {"c", "after"}}, Into(answer));
+  const auto response = std::make_shared<PendingReply<Done>>();
+  raw().Put(Header(), {{"a", "after"}, {"c", "after"}}, Into(response));
   world_.RunFor(Milliseconds(500));
-  EXPECT_FALSE(answer->reply.has_value());
+  EXPECT_FALSE(response->reply.has_value());
   EXPECT_EQ(std::vector{KeyRange()}, Pin().value());
-  EXPECT_EQ("none", ErrorOf(Await(answer)));
+  EXPECT_EQ("none", ErrorOf(Await(response)));
   EXPECT_EQ("a=before b=before ", Exported());
 }
 
-TEST_F(RawCutsTest, WritesGoOnWhenTheBackupDiesDuringTheHold) {
+TEST_F(RawSnapshotsTest, WritesResumeWhenTheBackupDiesDuringTheHold) {
   Hold();
   MustPut("a", "after");
   EXPECT_EQ(Code::kNotFound, Pin().status().code());
 }
 
-TEST_F(RawCutsTest, ARegionThatWasLedElsewhereMeanwhileIsNotKept) {
+TEST_F(RawSnapshotsTest, ARegionWhoseLeaderChangedDuringTheHoldIsNotCovered) {
   Hold();
   const std::size_t other = (leader_ + 1) % kStores;
   for (const auto& [from, to] : {std::pair(leader_, other), std::pair(other, leader_)}) {
@@ -86,7 +89,7 @@ TEST_F(RawCutsTest, ARegionThatWasLedElsewhereMeanwhileIsNotKept) {
   EXPECT_THAT(Pin().value(), ::testing::IsEmpty());
 }
 
-TEST_F(RawCutsTest, ACutThatNobodyUsesGoes) {
+TEST_F(RawSnapshotsTest, AnUnusedSnapshotExpires) {
   Hold();
   ASSERT_TRUE(Pin().ok());
   world_.RunFor(Seconds(400));
@@ -95,11 +98,11 @@ TEST_F(RawCutsTest, ACutThatNobodyUsesGoes) {
   EXPECT_THAT(Exported(), ::testing::HasSubstr("NotFound"));
 }
 
-TEST_F(RawCutsTest, ExpiredKeysAndValuesOfTransactionsAreLeftOut) {
+TEST_F(RawSnapshotsTest, ExpiredKeysAndValuesOfTransactionsAreLeftOut) {
   MustPut("brief", "v", /*ttl_seconds=*/1);
   engine::WriteBatch batch;
-  batch.Put(engine::Family::kDefault, mvcc::VersionKey("t", mvcc::Timestamp(1)), {'v', '\0'});
-  batch.Put(engine::Family::kWrite, mvcc::VersionKey("t", mvcc::Timestamp(2)), "P");
+  batch.Put(engine::ColumnFamily::kDefault, mvcc::VersionKey("t", mvcc::Timestamp(1)), {'v', '\0'});
+  batch.Put(engine::ColumnFamily::kWrite, mvcc::VersionKey("t", mvcc::Timestamp(2)), "P");
   ASSERT_TRUE(processes_[leader_].engine->Write(batch).ok());
   world_.RunFor(Seconds(3));
   Hold();
@@ -107,7 +110,7 @@ TEST_F(RawCutsTest, ExpiredKeysAndValuesOfTransactionsAreLeftOut) {
   EXPECT_EQ("a=before ", Exported());
 }
 
-TEST_F(RawCutsTest, KnownPairsAreOnlyTickedOff) {
+TEST_F(RawSnapshotsTest, KnownPairsAreReportedOnlyInTheBitmap) {
   MustPut("b", "new");
   Hold();
   ASSERT_TRUE(Pin().ok());

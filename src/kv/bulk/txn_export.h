@@ -5,24 +5,26 @@
 #include "kv/bulk/export_page.h"
 #include "kv/txn/txn_kv.h"
 
-// Transactional keys for backups. These are reads like a scan, with its errors; all their work is
-// done on the executor for long reads.
+// These functions export transactional keys for backups. They are reads like a scan and return the
+// same errors. All their work runs on the executor for long reads.
 namespace rutile::kv {
 
-// The pairs as a reader sees them.
-void ExportState(TxnKv& kv, const store::RequestHeader& header, ExportRequest request,
-                 mvcc::View view, TxnDone<ExportPage> done);
+// Exports one page of the pairs that are visible to `view`.
+void ExportSnapshot(TxnKv& kv, const store::RequestHeader& header, ExportRequest request,
+                    mvcc::View view, TxnDone<ExportPage> done);
 
+// A log backup's request for one page of committed changes.
 struct CommitsRequest {
   ExportRequest keys = {};
-  mvcc::Timestamp since = {};
-  mvcc::Timestamp first_at = {};  // Not zero: of the first key only those up to this one.
-  // The mark of a page with the same range that went up to `since`. If the region has applied
-  // nothing since then it has no commits, and is not looked at.
+  mvcc::Timestamp since = {};  // The exclusive lower bound of commit_ts.
+  // If it is not zero, only the versions of the first key at or below it are exported.
+  mvcc::Timestamp first_at = {};
+  // The change token of a page with the same range that ended at `since`. If the region has applied
+  // nothing since that page, it has no new commits and is not scanned.
   std::string unchanged_since = {};
 };
-// Each put and deletion after `since` and up to the view's timestamp: by key, the newest first.
-// kNotFound if some may have been collected.
+// Exports one page of the puts and deletions committed after `since` and up to the view's
+// timestamp, in key order and newest first. Fails with kNotFound if GC may have removed some.
 void ExportCommits(TxnKv& kv, const store::RequestHeader& header, CommitsRequest request,
                    mvcc::View view, TxnDone<ExportPage> done);
 

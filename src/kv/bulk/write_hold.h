@@ -9,11 +9,14 @@
 
 namespace rutile::kv {
 
-// Lets writes wait for a moment. Safe from any thread; costs one load while nobody holds.
+// Briefly holds back raw writes while a backup takes its snapshot (see RawSnapshots).
+//
+// Thread-safe. While there is no hold, a write costs one atomic load.
 class WriteHold {
  public:
+  // Starts a hold. Holds may overlap.
   void Begin() { ++holders_; }
-  // Once for each Begin(). The last one runs what has waited, in its order.
+  // Ends one hold. Ending the last one runs the deferred writes in arrival order.
   void End() {
     std::vector<Task> due;
     {
@@ -23,8 +26,9 @@ class WriteHold {
     for (Task& task : due) task();
   }
 
+  // Runs `write` immediately, or defers it until no hold remains.
   template <class Write>
-  void Pass(Write write) {
+  void RunOrDefer(Write write) {
     if (holders_ > 0) {
       MutexLock lock(mutex_);
       if (holders_ > 0) return waiting_.push_back(Task(std::move(write)));

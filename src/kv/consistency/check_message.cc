@@ -5,10 +5,10 @@
 namespace rutile::kv {
 namespace {
 
-enum class ComparisonKind : std::uint8_t { kQuery = 1, kReply = 2, kVerdict = 3 };
+enum class CheckMessageKind : std::uint8_t { kQuery = 1, kReply = 2, kVerdict = 3 };
 
 template <class Message>
-std::string BeginComparison(ComparisonKind kind, const Message& message) {
+std::string EncodeCheckHeader(CheckMessageKind kind, const Message& message) {
   std::string out;
   codec::PutFixed8(&out, static_cast<std::uint8_t>(kind));
   codec::PutVarint(&out, message.region.value());
@@ -27,7 +27,7 @@ DataPosition ReadPosition(codec::Reader& reader) {
 }
 
 std::string EncodeOne(const SliceQuery& query) {
-  std::string out = BeginComparison(ComparisonKind::kQuery, query);
+  std::string out = EncodeCheckHeader(CheckMessageKind::kQuery, query);
   codec::PutVarint(&out, query.number);
   codec::PutVarint(&out, query.at.value());
   PutPosition(&out, query.from);
@@ -38,7 +38,7 @@ std::string EncodeOne(const SliceQuery& query) {
 }
 
 std::string EncodeOne(const SliceReply& reply) {
-  std::string out = BeginComparison(ComparisonKind::kReply, reply);
+  std::string out = EncodeCheckHeader(CheckMessageKind::kReply, reply);
   codec::PutVarint(&out, reply.number);
   codec::PutVarint(&out, reply.at.value());
   codec::PutFixed64(&out, reply.found.hash);
@@ -50,24 +50,24 @@ std::string EncodeOne(const SliceReply& reply) {
 }
 
 std::string EncodeOne(const SliceVerdict& verdict) {
-  std::string out = BeginComparison(ComparisonKind::kVerdict, verdict);
+  std::string out = EncodeCheckHeader(CheckMessageKind::kVerdict, verdict);
   codec::PutVarint(&out, verdict.at.value());
   return out;
 }
 
 }  // namespace
 
-std::string Encode(const ComparisonMessage& message) {
+std::string Encode(const ConsistencyCheckMessage& message) {
   return std::visit([](const auto& one) { return EncodeOne(one); }, message);
 }
 
-Result<ComparisonMessage> DecodeComparisonMessage(std::string_view bytes) {
+Result<ConsistencyCheckMessage> DecodeConsistencyCheckMessage(std::string_view bytes) {
   codec::Reader reader(bytes);
-  ComparisonMessage message;
-  const auto kind = static_cast<ComparisonKind>(reader.Fixed8());
+  ConsistencyCheckMessage message;
+  const auto kind = static_cast<CheckMessageKind>(reader.Fixed8());
   const RegionId region(reader.Varint());
   const PeerId peer(reader.Varint());
-  if (kind == ComparisonKind::kQuery) {
+  if (kind == CheckMessageKind::kQuery) {
     SliceQuery query{.region = region, .peer = peer, .number = reader.Varint()};
     query.at = Index(reader.Varint());
     query.from = ReadPosition(reader);
@@ -75,7 +75,7 @@ Result<ComparisonMessage> DecodeComparisonMessage(std::string_view bytes) {
     query.agreed = Index(reader.Varint());
     query.method = reader.Varint();
     message = std::move(query);
-  } else if (kind == ComparisonKind::kReply) {
+  } else if (kind == CheckMessageKind::kReply) {
     SliceReply reply{.region = region, .peer = peer, .number = reader.Varint()};
     reply.at = Index(reader.Varint());
     reply.found.hash = reader.Fixed64();
@@ -84,13 +84,13 @@ Result<ComparisonMessage> DecodeComparisonMessage(std::string_view bytes) {
     reply.found.next = ReadPosition(reader);
     reply.is_copy = reader.Fixed8() != 0;
     message = std::move(reply);
-  } else if (kind == ComparisonKind::kVerdict) {
+  } else if (kind == CheckMessageKind::kVerdict) {
     message = SliceVerdict{.region = region, .peer = peer, .at = Index(reader.Varint())};
   } else {
-    return Status(Code::kCorruption, "a message about other replicas' data of an unknown kind");
+    return Status(Code::kCorruption, "consistency check message of an unknown kind");
   }
   if (!reader.Done()) {
-    return Status(Code::kCorruption, "the bytes are not a message about other replicas' data");
+    return Status(Code::kCorruption, "malformed consistency check message");
   }
   return message;
 }

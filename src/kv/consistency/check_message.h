@@ -11,14 +11,14 @@
 
 namespace rutile::kv {
 
-// The channel of the datagrams below (store::Datagram).
-inline constexpr std::uint8_t kComparisonChannel = 5;
+// The store::Datagram channel of consistency check messages.
+inline constexpr std::uint8_t kConsistencyCheckChannel = 5;
 
-// How DataHasher does it. Who does it another way gives no answer.
+// The version of DataHasher's algorithm. A store with another version does not reply.
 inline constexpr std::uint64_t kDataHashMethod = 1;
 
-// The leader's store asks `peer`: what do you have behind `from`, when all is applied up to `at`?
-// The answer has the same number.
+// The leader's request to `peer` for the hash of the slice that starts at `from`, computed when the
+// peer has applied exactly index `at`. The reply carries the same `number`.
 struct SliceQuery {
   RegionId region = {};
   PeerId peer = {};
@@ -26,28 +26,30 @@ struct SliceQuery {
   Index at = {};
   DataPosition from = {};
   std::uint64_t slice_bytes = 0;
-  Index agreed = {};  // Where this was applied, all replicas had the same.
+  Index agreed = {};  // The applied index at which all replicas last matched.
   std::uint64_t method = kDataHashMethod;
 };
+// A replica's response to a SliceQuery.
 struct SliceReply {
   RegionId region = {};
   PeerId peer = {};
   std::uint64_t number = 0;
   Index at = {};
   DataHash found = {};
-  // Since all had the same it has got its data from another replica: it is no second witness.
+  // Whether the replica has installed a snapshot since all replicas last matched. Its data is then
+  // a copy of another replica's, so it does not count as an independent witness.
   bool is_copy = false;
 };
-// Most replicas agreed at `at`, and `peer` had something else.
+// Notifies `peer` that its data differed from the majority's at applied index `at`.
 struct SliceVerdict {
   RegionId region = {};
   PeerId peer = {};
   Index at = {};
 };
-using ComparisonMessage = std::variant<SliceQuery, SliceReply, SliceVerdict>;
+using ConsistencyCheckMessage = std::variant<SliceQuery, SliceReply, SliceVerdict>;
 
-// docs/formats/peer-message.md.
-std::string Encode(const ComparisonMessage& message);
-Result<ComparisonMessage> DecodeComparisonMessage(std::string_view bytes);
+// The format is described in docs/formats/peer-message.md.
+std::string Encode(const ConsistencyCheckMessage& message);
+Result<ConsistencyCheckMessage> DecodeConsistencyCheckMessage(std::string_view bytes);
 
 }  // namespace rutile::kv

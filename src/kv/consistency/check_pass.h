@@ -12,45 +12,49 @@
 
 namespace rutile::kv {
 
-// What the replicas of a region say of its data, slice by slice, and what follows from it at the
-// end. A plain value.
+// Tracks the consistency check of one region: it compares the replicas' hashes slice by slice, and
+// decides at the end of each pass which replica, if any, is wrong.
 //
-// To give a replica its data anew is to destroy what it has. So nobody is told to before all of the
-// data were compared, and then only if a single replica differed: of two that have lost something
-// in different places, each may have what the other lacks.
-class ComparisonPass {
+// Rebuilding a replica destroys its data. So a replica is named only after all data has been
+// compared, and only if no other replica differed: if two replicas have lost different records,
+// each may have what the other lacks.
+//
+// It is a plain value and not thread-safe.
+class ConsistencyCheckPass {
  public:
-  struct Answer {
+  struct Reply {
     DataHash found = {};
     bool is_copy = false;  // See SliceReply.
   };
-  using Answers = std::map<PeerId, Answer>;
+  using Replies = std::map<PeerId, Reply>;
   struct Finding {
-    bool differs = false;  // At two moments.
-    // At the end of a pass:
-    std::optional<PeerId> odd = {};  // The only one that has other data than most.
-    bool is_disputed = false;        // There are differences, and nobody knows who is right.
+    bool differs = false;  // The same replicas differed in two consecutive checks of the slice.
+    // The next two are set only at the end of a pass.
+    std::optional<PeerId> divergent = {};  // The only replica that differs from the majority.
+    bool is_disputed = false;              // Replicas differ, and it is unclear which are right.
   };
 
-  // Where the next slice begins.
+  // Returns the position at which the next slice starts.
   const DataPosition& next() const { return next_; }
-  // Somebody differs, or so it seems: best looked at again at once.
+  // Returns whether an unconfirmed mismatch exists, so that the slice should be rechecked soon.
   bool is_suspicious() const { return !suspected_.empty(); }
-  // The last pass without a difference began when this was applied; zero: there was none.
+  // Returns the applied index at the start of the last pass without a mismatch, or zero if there
+  // was none.
   Index agreed() const { return agreed_; }
 
-  // Of that slice, when `at` was applied, by those who have answered.
-  Finding Add(const store::Region& region, Index at, const Answers& answers);
+  // Records the hashes of the slice at next(), computed at applied index `at` by the replicas that
+  // replied.
+  Finding Add(const store::Region& region, Index at, const Replies& replies);
 
  private:
   Finding Advance(const DataPosition& next);
 
   DataPosition next_;
-  std::vector<PeerId> suspected_;  // Who had something else at the last look.
-  std::set<PeerId> odd_;           // In this pass.
-  bool is_disputed_ = false;       // Likewise.
-  bool is_complete_ = true;        // All have always answered.
-  Index began_;
+  std::vector<PeerId> suspected_;  // The replicas that differed in the last check.
+  std::set<PeerId> divergent_;     // The replicas confirmed to differ in this pass.
+  bool is_disputed_ = false;       // A mismatch in this pass had no majority.
+  bool is_complete_ = true;        // Every replica has replied for every slice of this pass.
+  Index began_;                    // The applied index at the start of this pass.
   Index agreed_;
 };
 

@@ -22,105 +22,114 @@
 
 namespace rutile::kv {
 
-// Finds replicas that have other data than they should, although all that is on disk can be read: a
-// fault of memory, of a disk that lost a write and said nothing, or of this program.
+// Runs the consistency check, which finds replicas whose data is readable but wrong. Causes include
+// faulty memory, a disk that silently lost a write, and bugs.
 //
-// The store that leads a region asks its replicas for a hash of a slice of their data, each at the
-// moment when the same entries are applied, one slice every few seconds. If one is found to differ
-// from most (ComparisonPass), its store is told, and has it get its data anew
-// (Store::OnDifference).
+// Every few seconds, the store that leads a region asks all its replicas to hash one slice of their
+// data at the same applied index. This is a round, and the rounds that cover a whole region are a
+// pass. If one replica differs from the majority (see ConsistencyCheckPass), its store is sent a
+// verdict and rebuilds it (Store::OnConsistencyCheckFailed()).
 //
 // A majority is right only if it shares the replica's history. Earlier releases derived the cluster
-// id from the --cluster list, so nodes that were emptied and founded the cluster again pass for its
-// peers. In such a cluster a replica gives way only if it has been seen to agree with the others.
+// id from the --cluster list, so nodes that were wiped and bootstrapped the cluster again look like
+// the replica's peers. In such a cluster, a replica is rebuilt only if it has matched the others
+// before.
 //
-// Runs on one executor.
-class ReplicaComparison final : public store::StoreWatcher,
-                                public std::enable_shared_from_this<ReplicaComparison> {
+// It runs on one executor, except where noted.
+class ConsistencyChecker final : public store::StoreWatcher,
+                                 public std::enable_shared_from_this<ConsistencyChecker> {
  public:
   struct Options {
-    Duration interval = Seconds(5);  // Zero: never.
+    Duration interval = Seconds(5);  // The time between slices. Zero disables the check.
     std::size_t slice_bytes = std::size_t{16} << 20;
-    std::size_t turn_bytes = std::size_t{1} << 20;  // Others use the executor too.
-    Duration patience = Seconds(20);                // With replicas that do not answer.
-    // Returns whether no other founding can have this cluster's id. Any thread.
+    // The number of bytes that one task hashes before it yields the shared executor.
+    std::size_t time_slice_bytes = std::size_t{1} << 20;
+    Duration timeout = Seconds(20);  // How long a round waits for replies.
+    // Returns whether this cluster's id is unique to its bootstrap. Any thread may call it.
     std::function<bool()> has_unique_cluster_id = [] { return true; };
   };
-  struct Parts {
-    store::Store& store;  // Outlives this.
+  struct Deps {
+    store::Store& store;  // It outlives the checker.
     Executor& executor;
     const Clock& clock;
     Logger& logger;
   };
   struct Totals {
-    std::uint64_t bytes = 0;  // Which replicas agree on, each time that they were compared.
-    std::uint64_t differences = 0;
+    std::uint64_t bytes = 0;        // Bytes found equal, summed over all checks.
+    std::uint64_t differences = 0;  // Confirmed mismatches.
   };
 
-  // Owned by a shared_ptr.
-  ReplicaComparison(const Parts& parts, const Options& options)
-      : parts_(parts), options_(options) {}
+  // Create it with std::make_shared.
+  ConsistencyChecker(const Deps& deps, const Options& options) : deps_(deps), options_(options) {}
 
   void Start();
   Totals totals() const { return {.bytes = bytes_.load(), .differences = differences_.load()}; }
 
-  // Reports the replicas here that differ from the others and were kept. Any thread.
+  // Reports the local replicas that differ from the others but were not rebuilt. Thread-safe.
   std::vector<Problem> Problems() const;
 
-  // StoreWatcher.
+  // These implement StoreWatcher.
   void OnRegionChanged(RegionId /*region*/) override {}
   void OnDatagram(StoreId from, const store::Datagram& datagram) override;
 
  private:
+  // The check of one slice, while it waits for replies.
   struct Round {
     std::uint64_t number = 0;
     store::Region region = {};
     PeerId self = {};
-    Instant until = {};
-    Index at = {};
-    ComparisonPass::Answers answers = {};
+    Instant until = {};  // The deadline for replies.
+    Index at = {};       // The applied index at which the replicas hashed the slice.
+    ConsistencyCheckPass::Replies replies = {};
   };
 
-  void Step();
-  void Begin(const store::GateState& gate);
-  // On the replica's executor.
-  void Ask(const Round& round, const SliceQuery& query);
-  void Answer(StoreId from, const SliceQuery& query);
-  void Hash(StoreId to, SliceReply reply, std::shared_ptr<DataHasher> hasher);
+  // Finishes a round that has timed out, and starts one for the next region that is due.
+  void Tick();
+  void Begin(const store::LeaseState& lease_state);
+  // Runs on the replica's executor.
+  void SendQueries(const Round& round, const SliceQuery& query);
+  void OnQuery(StoreId from, const SliceQuery& query);
+  void HashSlice(StoreId to, SliceReply reply, std::shared_ptr<DataHasher> hasher);
   void OnReply(const SliceReply& reply);
-  void Judge();
-  void EarnRest(RegionId region, std::uint64_t bytes, bool ends_pass);
-  void Tell(const store::Peer& peer, const SliceVerdict& verdict);
-  void NoteAgreement(const SliceQuery& query);
+  void FinishRound();
+  void AddCooldown(RegionId region, std::uint64_t bytes, bool ends_pass);
+  void SendVerdict(const store::Peer& peer, const SliceVerdict& verdict);
+  // Records from a leader's query when all replicas of the region last matched.
+  void RecordAgreement(const SliceQuery& query);
+  // Returns whether the local replica has matched the others in its current key range.
   bool HasAgreed(RegionId region) const;
-  void TakeVerdict(const SliceVerdict& verdict);
+  void OnVerdict(const SliceVerdict& verdict);
 
-  const Parts parts_;
+  const Deps deps_;
   const Options options_;
 
   std::uint64_t next_number_ = 1;
-  RegionId last_ = {};  // Which was compared.
+  RegionId last_ = {};  // The region that was checked or skipped last.
   std::optional<Round> round_;
-  std::map<RegionId, ComparisonPass> passes_;  // Of regions that are, or were, led here.
-  // A small store would read the same data again and again: a region rests after each pass, the
-  // longer the more it has.
-  struct Rest {
-    Duration earned = {};
-    Instant until = {};
+  // The progress of the pass over each region that this store leads or has led.
+  std::map<RegionId, ConsistencyCheckPass> passes_;
+  // A region is not checked for a while after each pass, in proportion to its size. Otherwise a
+  // small store would read the same data continuously.
+  struct Cooldown {
+    Duration accrued = {};  // The pause that the current pass has accumulated so far.
+    Instant until = {};     // The region is not checked before this time.
   };
-  std::map<RegionId, Rest> rests_;
-  // By region: when all replicas had the same, as their leaders say.
+  std::map<RegionId, Cooldown> cooldowns_;
+  // For each region, the applied index at which all replicas last matched, according to its
+  // leaders.
   std::map<RegionId, Index> agreed_;
-  // By region: its epoch's version, and the first comparison at that version. An earlier agreement
-  // says nothing about keys that a merge has added.
+  // A region's epoch version, and the applied index of the first check at that version. An earlier
+  // match says nothing about keys that a merge has added.
   struct RangeSince {
     std::uint64_t version = 0;
     Index at = {};
   };
   std::map<RegionId, RangeSince> ranges_;
-  std::map<PeerId, Instant> told_;
+  // When each peer was last sent a verdict. It is used to rate-limit rebuilds.
+  std::map<PeerId, Instant> verdict_sent_at_;
   mutable Mutex mutex_;
-  std::map<RegionId, PeerId> kept_ GUARDED_BY(mutex_);  // See Problems().
+  // The local replicas that differ from the majority but were not rebuilt; see Problems().
+  std::map<RegionId, PeerId> divergent_replicas_ GUARDED_BY(mutex_);
   std::atomic<std::uint64_t> bytes_ = 0;
   std::atomic<std::uint64_t> differences_ = 0;
 };

@@ -1,4 +1,4 @@
-// Replicas that differ although all that is on disk can be read.
+// Tests the consistency check on replicas whose data is readable but differs.
 
 #include "kv/consistency/consistency_checker.h"
 
@@ -23,20 +23,20 @@
 namespace rutile::kv {
 namespace {
 
-class ReplicasThatDiffer : public store::testing::SimulatedStores {
+class ConsistencyCheckerTest : public store::testing::SimulatedStores {
  protected:
-  void Compare(bool has_unique_cluster_id = true) {
+  void StartCheckers(bool has_unique_cluster_id = true) {
     for (std::size_t i = 0; i < kStores; ++i) {
-      comparisons_[i] = std::make_shared<ReplicaComparison>(
-          ReplicaComparison::Parts{.store = store(i),
+      checkers_[i] = std::make_shared<ConsistencyChecker>(
+          ConsistencyChecker::Deps{.store = store(i),
                                    .executor = processes_[i].machine->NewExecutor("comparison"),
                                    .clock = processes_[i].machine->clock(),
                                    .logger = logger_},
-          ReplicaComparison::Options{
-              .slice_bytes = 200, .turn_bytes = 100, .has_unique_cluster_id = [=] {
+          ConsistencyChecker::Options{
+              .slice_bytes = 200, .time_slice_bytes = 100, .has_unique_cluster_id = [=] {
                 return has_unique_cluster_id;
               }});
-      comparisons_[i]->Start();
+      checkers_[i]->Start();
     }
   }
   void PutSome(int count) {
@@ -49,35 +49,35 @@ class ReplicasThatDiffer : public store::testing::SimulatedStores {
     }
   }
   std::string KeyOfPut(int put) const { return codec::DataKey(KeyOf(0) + std::to_string(put)); }
-  // As a disk that has lost a write, and says nothing.
+  // Simulates a disk that has silently lost a write.
   void Lose(std::size_t i, int put) {
     engine::WriteBatch batch;
-    batch.Delete(engine::Family::kDefault, KeyOfPut(put));
+    batch.Delete(engine::ColumnFamily::kDefault, KeyOfPut(put));
     ASSERT_TRUE(processes_[i].engine->Write(batch).ok());
   }
   bool Has(std::size_t i, int put) {
-    const auto found = processes_[i].engine->Get(engine::Family::kDefault, KeyOfPut(put));
+    const auto found = processes_[i].engine->Get(engine::ColumnFamily::kDefault, KeyOfPut(put));
     return found.ok() && found.value().has_value();
   }
   std::uint64_t Differences() const {
     std::uint64_t all = 0;
-    for (const auto& one : comparisons_) all += one->totals().differences;
+    for (const auto& one : checkers_) all += one->totals().differences;
     return all;
   }
 
-  std::shared_ptr<ReplicaComparison> comparisons_[kStores];
+  std::shared_ptr<ConsistencyChecker> checkers_[kStores];
   int puts_ = 0;
 };
 
-TEST_F(ReplicasThatDiffer, AFollowerGetsItsDataAnew) {
+TEST_F(ConsistencyCheckerTest, ADivergentFollowerIsRebuilt) {
   Begin(1);
   PutSome(20);
-  Compare();
+  StartCheckers();
   const std::size_t leader = AwaitLeaderOf(0);
   const std::size_t follower = (leader + 1) % kStores;
   world_.RunFor(Seconds(60));
   EXPECT_EQ(Differences(), 0u);
-  EXPECT_GT(comparisons_[leader]->totals().bytes, 20u * 50u);
+  EXPECT_GT(checkers_[leader]->totals().bytes, 20u * 50u);
   Lose(follower, 17);
   EXPECT_TRUE(world_.RunUntil([&] { return Has(follower, 17); }, Seconds(200)));
   EXPECT_GT(Differences(), 0u);
@@ -85,18 +85,18 @@ TEST_F(ReplicasThatDiffer, AFollowerGetsItsDataAnew) {
   EXPECT_EQ(AwaitLeaderOf(0), leader);
 }
 
-TEST_F(ReplicasThatDiffer, ALeaderToo) {
+TEST_F(ConsistencyCheckerTest, ADivergentLeaderIsRebuilt) {
   Begin(1);
   PutSome(5);
-  Compare();
+  StartCheckers();
   const std::size_t leader = AwaitLeaderOf(0);
   Lose(leader, 3);
   EXPECT_TRUE(world_.RunUntil([&] { return Has(leader, 3); }, Seconds(200)));
 }
 
-// Two nodes that were emptied and founded the cluster again agree with each other, and lack what
-// the third has.
-TEST_F(ReplicasThatDiffer, WithADerivedClusterIdAReplicaThatNeverAgreedIsKept) {
+// Two nodes that were wiped and bootstrapped the cluster again match each other, but lack the data
+// of the third.
+TEST_F(ConsistencyCheckerTest, WithADerivedClusterIdAReplicaThatNeverAgreedIsKept) {
   Begin(1);
   PutSome(5);
   world_.RunFor(Seconds(1));
@@ -104,33 +104,33 @@ TEST_F(ReplicasThatDiffer, WithADerivedClusterIdAReplicaThatNeverAgreedIsKept) {
   const std::size_t survivor = (leader + 1) % kStores;
   Lose(leader, 3);
   Lose((leader + 2) % kStores, 3);
-  Compare(/*has_unique_cluster_id=*/false);
+  StartCheckers(/*has_unique_cluster_id=*/false);
   world_.RunFor(Seconds(400));
   EXPECT_TRUE(Has(survivor, 3));
-  ASSERT_EQ(comparisons_[survivor]->Problems().size(), 1u);
-  EXPECT_EQ(comparisons_[survivor]->Problems().front().kind, "history_conflict");
-  EXPECT_TRUE(comparisons_[leader]->Problems().empty());
+  ASSERT_EQ(checkers_[survivor]->Problems().size(), 1u);
+  EXPECT_EQ(checkers_[survivor]->Problems().front().kind, "history_conflict");
+  EXPECT_TRUE(checkers_[leader]->Problems().empty());
 
   Lose(survivor, 3);
   EXPECT_TRUE(
-      world_.RunUntil([&] { return comparisons_[survivor]->Problems().empty(); }, Seconds(200)));
+      world_.RunUntil([&] { return checkers_[survivor]->Problems().empty(); }, Seconds(200)));
 }
 
-TEST_F(ReplicasThatDiffer, WithADerivedClusterIdAReplicaThatHasAgreedIsRepaired) {
+TEST_F(ConsistencyCheckerTest, WithADerivedClusterIdAReplicaThatHasAgreedIsRepaired) {
   Begin(1);
   PutSome(5);
-  Compare(/*has_unique_cluster_id=*/false);
+  StartCheckers(/*has_unique_cluster_id=*/false);
   world_.RunFor(Seconds(60));
   const std::size_t follower = (AwaitLeaderOf(0) + 1) % kStores;
   Lose(follower, 3);
   EXPECT_TRUE(world_.RunUntil([&] { return Has(follower, 3); }, Seconds(200)));
 }
 
-// Each has what the other lacks.
-TEST_F(ReplicasThatDiffer, TwoThatDifferAreLeftAlone) {
+// Each of the two has a record that the other lacks.
+TEST_F(ConsistencyCheckerTest, TwoThatDifferAreLeftAlone) {
   Begin(1);
   PutSome(20);
-  Compare();
+  StartCheckers();
   const std::size_t leader = AwaitLeaderOf(0);
   const std::size_t follower = (leader + 1) % kStores;
   Lose(leader, 2);
@@ -141,55 +141,55 @@ TEST_F(ReplicasThatDiffer, TwoThatDifferAreLeftAlone) {
   EXPECT_FALSE(Has(follower, 17));
 }
 
-// Its data and those that it was given are the same by birth.
-TEST_F(ReplicasThatDiffer, ACopyIsNoSecondWitness) {
+// A replica that was rebuilt from the leader matches it trivially.
+TEST_F(ConsistencyCheckerTest, ACopyIsNotASecondWitness) {
   Begin(1);
   PutSome(5);
   const std::size_t leader = AwaitLeaderOf(0);
   const std::size_t copy = (leader + 1) % kStores;
   const std::size_t other = (leader + 2) % kStores;
   Lose(leader, 3);
-  processes_[copy].damage->push_back({.family = engine::Family::kDefault,
+  processes_[copy].damage->push_back({.family = engine::ColumnFamily::kDefault,
                                       .first = KeyOfPut(1),
                                       .last = KeyOfPut(1),
                                       .what = "a bad block"});
   ASSERT_TRUE(world_.RunUntil([&] { return !Has(copy, 3) && Has(copy, 1); }, Seconds(60)));
-  Compare();
+  StartCheckers();
   world_.RunFor(Seconds(200));
   EXPECT_GT(Differences(), 0u);
   EXPECT_TRUE(Has(other, 3));
 }
 
-TEST_F(ReplicasThatDiffer, WritesMeanwhileAreNoDifference) {
+TEST_F(ConsistencyCheckerTest, ConcurrentWritesCauseNoMismatch) {
   Begin(1);
-  Compare();
+  StartCheckers();
   for (int i = 0; i < 60; ++i) {
     PutSome(10);
     world_.RunFor(Milliseconds(500));
   }
   EXPECT_EQ(Differences(), 0u);
-  EXPECT_GT(comparisons_[AwaitLeaderOf(0)]->totals().bytes, 0u);
+  EXPECT_GT(checkers_[AwaitLeaderOf(0)]->totals().bytes, 0u);
 }
 
-// An engine with the records of one region, and its compactions.
+// An engine with the records of one region, and its compaction filter.
 struct OneReplica {
   void Write(const engine::WriteBatch& batch) { engine.Write(batch); }
   DataHash HashFrom(const DataPosition& from, std::size_t slice_bytes) {
     const std::string begin = codec::DataKey(""), end = codec::DataEndKey("");
-    DataHasher hasher(
-        store::kFirstUserRegion,
-        {.snapshot = engine->GetSnapshot(),
-         .ranges = {{engine::Family::kDefault, begin, end}, {engine::Family::kWrite, begin, end}}},
-        from, slice_bytes);
+    DataHasher hasher(store::kFirstUserRegion,
+                      {.snapshot = engine->GetSnapshot(),
+                       .ranges = {{engine::ColumnFamily::kDefault, begin, end},
+                                  {engine::ColumnFamily::kWrite, begin, end}}},
+                      from, slice_bytes);
     while (true) {
-      const auto found = hasher.GoOn(50);
+      const auto found = hasher.Resume(50);
       EXPECT_TRUE(found.ok());
       if (found.value()) return *found.value();
     }
   }
 
   engine::testing::EngineUnderTest engine{engine::testing::EngineKind::kMemory};
-  std::shared_ptr<GarbageFilter> filter = std::make_shared<GarbageFilter>(*engine);
+  std::shared_ptr<GcCompactionFilter> filter = std::make_shared<GcCompactionFilter>(*engine);
 };
 
 engine::WriteBatch RandomRecords(SeededRandom& random) {
@@ -200,44 +200,46 @@ engine::WriteBatch RandomRecords(SeededRandom& random) {
     constexpr mvcc::Write::Kind kKinds[] = {mvcc::Write::Kind::kPut, mvcc::Write::Kind::kDelete,
                                             mvcc::Write::Kind::kLock, mvcc::Write::Kind::kRollback};
     mvcc::Write write{.kind = kKinds[random.Next() % 4],
-                      .start = mvcc::Timestamp(commit.value() - 1)};
+                      .start_ts = mvcc::Timestamp(commit.value() - 1)};
     if (write.kind == mvcc::Write::Kind::kPut) write.short_value = "value " + ToString(commit);
-    batch.Put(engine::Family::kWrite, mvcc::VersionKey(key, commit), mvcc::EncodeWrite(write));
+    batch.Put(engine::ColumnFamily::kWrite, mvcc::VersionKey(key, commit),
+              mvcc::EncodeWrite(write));
   }
   const mvcc::Timestamp safe_point(random.Next() % 100);
-  batch.Put(engine::Family::kMeta, codec::SafePointKey(store::kFirstUserRegion),
-            EncodeMarks({.safe_point = safe_point}));
+  batch.Put(engine::ColumnFamily::kMeta, codec::SafePointKey(store::kFirstUserRegion),
+            EncodeRegionMetadata({.safe_point = safe_point}));
   return batch;
 }
 
-// What compactions have left out here and not there is no difference, wherever slices end.
-TEST(DataHasher, PassesByGarbage) {
+// Versions that compaction has dropped on only one replica cause no mismatch, wherever slices end.
+TEST(DataHasher, IgnoresObsoleteVersions) {
   std::uint64_t dropped = 0;
   for (std::uint64_t seed = 1; seed <= 40; ++seed) {
     SeededRandom random(seed);
     const engine::WriteBatch records = RandomRecords(random);
-    OneReplica lazy, tidy;
-    lazy.Write(records);
-    tidy.Write(records);
-    tidy.engine->SetFilter(tidy.filter);
+    OneReplica uncompacted, compacted;
+    uncompacted.Write(records);
+    compacted.Write(records);
+    compacted.engine->SetCompactionFilter(compacted.filter);
     store::Region region{.id = store::kFirstUserRegion,
                          .peers = {{.id = PeerId(1), .store = StoreId(1)}}};
-    tidy.filter->Learn(region);
-    ASSERT_TRUE(tidy.engine->Flush().ok());
-    ASSERT_TRUE(tidy.engine->Compact(engine::Family::kWrite, {}).ok());
-    tidy.engine->SetFilter(nullptr);
-    dropped += tidy.filter->dropped();
+    compacted.filter->OnRegionPresent(region);
+    ASSERT_TRUE(compacted.engine->Flush().ok());
+    ASSERT_TRUE(compacted.engine->Compact(engine::ColumnFamily::kWrite, {}).ok());
+    compacted.engine->SetCompactionFilter(nullptr);
+    dropped += compacted.filter->dropped();
     DataPosition at;
     do {
       const std::size_t slice_bytes = 1 + random.Next() % 300;
-      const DataHash one = lazy.HashFrom(at, slice_bytes);
-      ASSERT_EQ(one, tidy.HashFrom(at, slice_bytes)) << "seed " << seed;
+      const DataHash one = uncompacted.HashFrom(at, slice_bytes);
+      ASSERT_EQ(one, compacted.HashFrom(at, slice_bytes)) << "seed " << seed;
       at = one.next;
     } while (at != DataPosition());
     engine::WriteBatch loss;
-    loss.Put(engine::Family::kWrite, mvcc::VersionKey("e", mvcc::Timestamp(200)), "");
-    tidy.Write(loss);
-    EXPECT_NE(lazy.HashFrom({}, 100'000), tidy.HashFrom({}, 100'000)) << "seed " << seed;
+    loss.Put(engine::ColumnFamily::kWrite, mvcc::VersionKey("e", mvcc::Timestamp(200)), "");
+    compacted.Write(loss);
+    EXPECT_NE(uncompacted.HashFrom({}, 100'000), compacted.HashFrom({}, 100'000))
+        << "seed " << seed;
   }
   EXPECT_GT(dropped, 100u);
 }

@@ -16,60 +16,67 @@
 
 namespace rutile::kv {
 
-// Which records all replicas of a region have that have applied the same entries: all but garbage
-// that compactions have left out on some and not yet on others (GarbageFilter).
+// Selects the records that all replicas of a region have at the same applied index. It excludes the
+// old versions that GcCompactionFilter may have dropped on some replicas but not yet on others.
+//
+// Not thread-safe.
 class SharedRecords {
  public:
-  // The safe point of the region, where they are read.
+  // `safe_point` is the region's safe point in the snapshot that is being read.
   explicit SharedRecords(mvcc::Timestamp safe_point) : safe_point_(safe_point) {}
 
-  // Of the family kWrite, in the order of keys. The first is not in the midst of a key's versions.
+  // Returns whether every replica has this record. Pass the records of the write CF in key order,
+  // starting with the newest version of a key.
   bool Has(std::string_view key, std::string_view value);
 
  private:
   const mvcc::Timestamp safe_point_;
-  std::string of_;  // The key whose records come.
-  mvcc::GarbageSieve sieve_{{}};
+  std::string lock_key_;  // The key whose versions are being passed.
+  mvcc::GcClassifier classifier_{{}};
 };
 
-// A place between two records of a region, in the order of its ranges and keys.
+// A position between two records of a region, ordered by data range and then by key.
 struct DataPosition {
-  std::size_t range = 0;
-  std::string key = {};  // Empty: the range's beginning.
+  std::size_t range = 0;  // An index into the region's data ranges.
+  std::string key = {};   // Empty means the start of the range.
 
   friend bool operator==(const DataPosition&, const DataPosition&) = default;
 };
 
-// What two replicas compare instead of their data.
+// The digest of one slice, which replicas compare instead of their data.
 struct DataHash {
   std::uint64_t hash = 0;
   std::uint64_t records = 0;
   std::uint64_t bytes = 0;
-  DataPosition next = {};  // Behind all of it. The beginning: it was the rest.
+  // The position after the slice. It is the start of the region if this was the last slice.
+  DataPosition next = {};
 
   friend bool operator==(const DataHash&, const DataHash&) = default;
 };
 
-// Hashes a slice of what replicas share. From the same data and position all come to the same end.
+// Incrementally hashes one slice of the records that all replicas share (see SharedRecords). Given
+// the same data and start position, every replica ends the slice at the same position.
+//
+// Not thread-safe.
 class DataHasher {
  public:
-  // The slice ends with the first key by which it has `slice_bytes`.
+  // The slice ends with the key at which it reaches `slice_bytes`.
   DataHasher(RegionId region, store::ApplyQueue::View view, DataPosition from,
              std::size_t slice_bytes);
 
-  // Reads about so much more. Nothing: there is more in the slice.
-  Result<std::optional<DataHash>> GoOn(std::size_t bytes);
+  // Reads about `bytes` more. Returns the hash, or nullopt if the slice is not finished yet.
+  Result<std::optional<DataHash>> Resume(std::size_t bytes);
 
  private:
-  const store::DataRange& range() const { return view_.ranges[found_.next.range]; }
+  const store::DataRange& range() const { return view_.ranges[result_.next.range]; }
   void Add(std::string_view key, std::string_view value);
 
   const RegionId region_;
   const store::ApplyQueue::View view_;
   const std::size_t slice_bytes_;
-  DataHash found_;
+  DataHash result_;
   std::optional<SharedRecords> records_;
-  std::unique_ptr<engine::Iterator> iterator_;  // Null: at the beginning of what is next.
+  std::unique_ptr<engine::Iterator> iterator_;  // Null until the current range is opened.
 };
 
 }  // namespace rutile::kv

@@ -9,56 +9,60 @@
 
 #include "base/ids.h"
 #include "base/mutex.h"
-#include "engine/kv_engine.h"
 #include "engine/compaction_filter.h"
+#include "engine/kv_engine.h"
 #include "mvcc/types.h"
 #include "store/data_watcher.h"
 #include "store/region/region.h"
 
 namespace rutile::kv {
 
-// Leaves garbage out of what the engine rewrites, on each replica by itself: old versions cost no
-// log and no pass over a region then, where compactions come by anyway.
+// The compaction filter for MVCC GC. It drops obsolete versions from the write CF while the engine
+// compacts it, on each replica independently. Where compactions run anyway, GC then needs no Raft
+// log entries and no scan of the region.
 //
-// What a region's safe point makes garbage is so on every replica, so it may be missing on one and
-// not on another without anybody seeing a difference: readers below the safe point are refused, and
-// for all others it is hidden. From this follows what does not go this way:
-//   - a deletion that is the newest version, since what it hides may lie where this walk does not
-//     come by: the region's leader removes it with all that it hides (RegionCollection);
-//   - what has a value in another family: the two could not go together.
+// A version that a region's safe point makes obsolete is invisible on every replica: reads below
+// the safe point are rejected, and for all other reads a newer version hides it. So replicas may
+// drop it at different times. Two kinds of records are left to the region's leader (see RegionGc):
+//   - A delete record that is the newest version, because the versions it hides may be in files
+//     outside this compaction. The leader removes it together with them.
+//   - A version whose value is in the default CF, because the filter cannot remove both atomically.
 //
-// A safe point counts when it is durable, or a crash would leave a region that lacks what its safe
-// point does not excuse; and when all open snapshots show it, since whoever reads from an older one
-// has looked at the older one.
+// A safe point takes effect only when it is durable, or a crash could leave a region with versions
+// missing above its safe point. It must also be visible in all open snapshots, because a reader
+// checks the safe point of its own snapshot.
 //
-// Any thread.
-class GarbageFilter final : public engine::RecordFilter,
-                            public store::DataWatcher,
-                            public std::enable_shared_from_this<GarbageFilter> {
+// Thread-safe.
+class GcCompactionFilter final : public engine::CompactionFilter,
+                                 public store::DataWatcher,
+                                 public std::enable_shared_from_this<GcCompactionFilter> {
  public:
-  // The engine, whose filter this is, outlives it and its walks. Owned by a shared_ptr.
-  explicit GarbageFilter(const engine::KvEngine& engine) : engine_(engine) {}
+  // The engine in which the filter is installed outlives the filter and its passes. Create it with
+  // std::make_shared.
+  explicit GcCompactionFilter(const engine::KvEngine& engine) : engine_(engine) {}
 
-  // DataWatcher. Marks never go back.
-  void Learn(const store::Region& region) override;
-  void Forget(RegionId region) override;
+  // These implement DataWatcher. A region's safe point never decreases.
+  void OnRegionPresent(const store::Region& region) override;
+  void OnRegionRemoved(RegionId region) override;
 
-  std::unique_ptr<Walk> Begin(engine::Family family, std::uint64_t seen) override;
+  std::unique_ptr<Pass> BeginPass(engine::ColumnFamily family, std::uint64_t seen) override;
 
-  // How many records were left out since the process began.
+  // Returns the number of records dropped since the process started.
   std::uint64_t dropped() const { return dropped_.load(std::memory_order_relaxed); }
 
  private:
-  class RegionWalk;
-  struct Raised {
+  class FilterPass;
+  // A safe point, and an engine sequence number at which it had been written.
+  struct SafePointUpdate {
     std::uint64_t sequence = 0;
     mvcc::Timestamp safe_point = {};
   };
-  struct Known {
+  struct RegionState {
     engine::Bounds within = {};
-    std::vector<Raised> raised = {};  // In order; the first is the one that counts, or will.
+    // In ascending order. The first one is in effect, or will be next.
+    std::vector<SafePointUpdate> updates = {};
   };
-  // A region whose safe point counts.
+  // The key range of a region whose safe point is in effect.
   struct Range {
     engine::Bounds within = {};
     mvcc::Timestamp safe_point = {};
@@ -67,7 +71,7 @@ class GarbageFilter final : public engine::RecordFilter,
   const engine::KvEngine& engine_;
 
   mutable Mutex mutex_;
-  std::map<RegionId, Known> regions_ GUARDED_BY(mutex_);
+  std::map<RegionId, RegionState> regions_ GUARDED_BY(mutex_);
 
   std::atomic<std::uint64_t> dropped_ = 0;
 };

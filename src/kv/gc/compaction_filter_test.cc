@@ -1,5 +1,5 @@
-// What compactions leave out, on one engine, and over stores of a simulated world some of which
-// leave out what others still have.
+// Tests the GC compaction filter on a single engine, and on simulated stores of which only some
+// have compacted.
 
 #include "kv/gc/compaction_filter.h"
 
@@ -26,7 +26,7 @@
 namespace rutile::kv {
 namespace {
 
-using engine::Family;
+using engine::ColumnFamily;
 using engine::testing::EngineKind;
 using mvcc::Reader;
 using mvcc::Timestamp;
@@ -41,45 +41,45 @@ store::Region TheRegion() {
   return region;
 }
 
-class GarbageFilterTest : public ::testing::TestWithParam<EngineKind> {
+class GcCompactionFilterTest : public ::testing::TestWithParam<EngineKind> {
  protected:
-  GarbageFilterTest() { engine_->SetFilter(filter_); }
-  void TearDown() override { engine_->SetFilter(nullptr); }
+  GcCompactionFilterTest() { engine_->SetCompactionFilter(filter_); }
+  void TearDown() override { engine_->SetCompactionFilter(nullptr); }
 
   void Put(const std::string& key, std::uint64_t commit, const Write& write) {
     engine::WriteBatch batch;
     if (write.kind == WriteKind::kPut && !write.short_value) {
-      batch.Put(Family::kDefault, mvcc::VersionKey(key, write.start),
-                "long " + ToString(write.start));
+      batch.Put(ColumnFamily::kDefault, mvcc::VersionKey(key, write.start_ts),
+                "long " + ToString(write.start_ts));
     }
-    batch.Put(Family::kWrite, mvcc::VersionKey(key, Timestamp(commit)), EncodeWrite(write));
+    batch.Put(ColumnFamily::kWrite, mvcc::VersionKey(key, Timestamp(commit)), EncodeWrite(write));
     engine_.Write(batch);
   }
-  // Of a transaction that began right before it.
+  // Writes the record of a transaction that started just before `commit`.
   void Put(const std::string& key, std::uint64_t commit, WriteKind kind,
            std::optional<std::string> value = {}) {
     const std::uint64_t start = kind == WriteKind::kRollback ? commit : commit - 1;
-    Put(key, commit, {.kind = kind, .start = Timestamp(start), .short_value = std::move(value)});
+    Put(key, commit, {.kind = kind, .start_ts = Timestamp(start), .short_value = std::move(value)});
   }
   void Raise(std::uint64_t safe_point, const store::Region& region = TheRegion()) {
     engine::WriteBatch batch;
-    batch.Put(Family::kMeta, codec::SafePointKey(region.id),
-              EncodeMarks({.safe_point = Timestamp(safe_point)}));
+    batch.Put(ColumnFamily::kMeta, codec::SafePointKey(region.id),
+              EncodeRegionMetadata({.safe_point = Timestamp(safe_point)}));
     engine_.Write(batch);
-    filter_->Learn(region);
+    filter_->OnRegionPresent(region);
   }
   void Compact(const engine::Bounds& bounds = {}) {
-    ASSERT_TRUE(engine_->Compact(Family::kWrite, bounds).ok());
+    ASSERT_TRUE(engine_->Compact(ColumnFamily::kWrite, bounds).ok());
   }
   void FlushAndCompact() {
     ASSERT_TRUE(engine_->Flush().ok());
     Compact();
   }
-  // As "key@commit".
+  // Returns the records of the write CF as "key@commit".
   std::vector<std::string> Records() {
     std::vector<std::string> records;
     const auto snapshot = engine_->GetSnapshot();
-    const auto iterator = snapshot->NewIterator(Family::kWrite, {});
+    const auto iterator = snapshot->NewIterator(ColumnFamily::kWrite, {});
     for (iterator->Seek(""); iterator->Valid(); iterator->Next()) {
       const auto parts = mvcc::SplitVersionKey(iterator->key());
       records.push_back(mvcc::UserKeyOf(parts->lock_key).value() + "@" +
@@ -89,14 +89,15 @@ class GarbageFilterTest : public ::testing::TestWithParam<EngineKind> {
   }
 
   engine::testing::EngineUnderTest engine_{GetParam()};
-  const std::shared_ptr<GarbageFilter> filter_ = std::make_shared<GarbageFilter>(*engine_);
+  const std::shared_ptr<GcCompactionFilter> filter_ =
+      std::make_shared<GcCompactionFilter>(*engine_);
 };
 
-INSTANTIATE_TEST_SUITE_P(Engines, GarbageFilterTest,
+INSTANTIATE_TEST_SUITE_P(Engines, GcCompactionFilterTest,
                          ::testing::Values(EngineKind::kMemory, EngineKind::kRocks),
                          [](const auto& kind) { return ToString(kind.param); });
 
-TEST_P(GarbageFilterTest, LeavesOutWhatIsHidden) {
+TEST_P(GcCompactionFilterTest, DropsObsoleteVersions) {
   Put("a", 10, WriteKind::kPut, "1");
   Put("a", 20, WriteKind::kPut, "2");
   Put("a", 30, WriteKind::kPut, "3");
@@ -109,13 +110,13 @@ TEST_P(GarbageFilterTest, LeavesOutWhatIsHidden) {
   FlushAndCompact();
   EXPECT_THAT(Records(), ElementsAre("a@30", "a@20", "b@10"));
   EXPECT_EQ(filter_->dropped(), 3u);
-  filter_->Forget(store::kFirstUserRegion);
+  filter_->OnRegionRemoved(store::kFirstUserRegion);
   Put("a", 24, WriteKind::kPut, "4");
   FlushAndCompact();
-  EXPECT_EQ(Records().size(), 4u) << "the region is not here any more";
+  EXPECT_EQ(Records().size(), 4u) << "the region has been removed";
 }
 
-TEST_P(GarbageFilterTest, LeavesWhatOthersHaveToRemove) {
+TEST_P(GcCompactionFilterTest, KeepsNewestDeletesLongValuesAndLockedKeys) {
   Put("deletion", 10, WriteKind::kPut, "1");
   Put("deletion", 20, WriteKind::kDelete);
   Put("long", 10, WriteKind::kPut);
@@ -123,8 +124,8 @@ TEST_P(GarbageFilterTest, LeavesWhatOthersHaveToRemove) {
   Put("locked", 10, WriteKind::kPut, "1");
   Put("locked", 20, WriteKind::kPut, "2");
   engine::WriteBatch batch;
-  batch.Put(Family::kLock, mvcc::LockKey("locked"),
-            mvcc::EncodeLock({.primary = "locked", .start = Timestamp(25)}));
+  batch.Put(ColumnFamily::kLock, mvcc::LockKey("locked"),
+            mvcc::EncodeLock({.primary = "locked", .start_ts = Timestamp(25)}));
   engine_.Write(batch);
   Raise(30);
   FlushAndCompact();
@@ -132,15 +133,15 @@ TEST_P(GarbageFilterTest, LeavesWhatOthersHaveToRemove) {
               ElementsAre("deletion@20", "locked@20", "locked@10", "long@20", "long@10"));
 }
 
-TEST_P(GarbageFilterTest, LeavesOutWhatThoseLeaveWhoShareAKey) {
+TEST_P(GcCompactionFilterTest, DropsLockRecordsUnlessASharedLockHolderIsOld) {
   engine::WriteBatch locks;
   const auto share = [&locks](const std::string& key, std::uint64_t first, std::uint64_t second) {
     mvcc::Lock lock{.kind = mvcc::Lock::Kind::kShared};
     for (const std::uint64_t start : {first, second}) {
       lock.holders.push_back(
-          {.kind = mvcc::Lock::Kind::kPessimistic, .primary = key, .start = Timestamp(start)});
+          {.kind = mvcc::Lock::Kind::kPessimistic, .primary = key, .start_ts = Timestamp(start)});
     }
-    locks.Put(Family::kLock, mvcc::LockKey(key), mvcc::EncodeLock(lock));
+    locks.Put(ColumnFamily::kLock, mvcc::LockKey(key), mvcc::EncodeLock(lock));
   };
   for (const char* key : {"a", "b"}) {
     Put(key, 10, WriteKind::kPut, "1");
@@ -151,10 +152,11 @@ TEST_P(GarbageFilterTest, LeavesOutWhatThoseLeaveWhoShareAKey) {
   engine_.Write(locks);
   Raise(30);
   FlushAndCompact();
-  EXPECT_THAT(Records(), ElementsAre("a@10", "b@20", "b@10")) << "one who shares b is not over";
+  EXPECT_THAT(Records(), ElementsAre("a@10", "b@20", "b@10"))
+      << "a holder of b started below the safe point";
 }
 
-TEST_P(GarbageFilterTest, KnowsWhereARegionEnds) {
+TEST_P(GcCompactionFilterTest, StaysWithinTheRegion) {
   for (const char* key : {"a", "b", "c"}) {
     Put(key, 10, WriteKind::kPut, "1");
     Put(key, 20, WriteKind::kPut, "2");
@@ -167,8 +169,8 @@ TEST_P(GarbageFilterTest, KnowsWhereARegionEnds) {
   EXPECT_THAT(Records(), ElementsAre("a@20", "a@10", "b@20", "c@20", "c@10"));
 }
 
-// Whoever reads from a snapshot has asked that snapshot for the safe point.
-TEST_P(GarbageFilterTest, LeavesWhatASnapshotMayNeed) {
+// A reader checks the safe point of its own snapshot, which may be older.
+TEST_P(GcCompactionFilterTest, KeepsVersionsThatAnOpenSnapshotMayNeed) {
   Put("a", 10, WriteKind::kPut, "1");
   Put("a", 20, WriteKind::kPut, "2");
   ASSERT_TRUE(engine_->Flush().ok());
@@ -177,21 +179,22 @@ TEST_P(GarbageFilterTest, LeavesWhatASnapshotMayNeed) {
   FlushAndCompact();
   EXPECT_EQ(Records().size(), 2u);
   const auto found = Reader(*snapshot).Get("a", {.at = Timestamp(15)}).value();
-  EXPECT_EQ(std::get<std::optional<mvcc::Found>>(found)->value, "1");
+  EXPECT_EQ(std::get<std::optional<mvcc::FoundValue>>(found)->value, "1");
   snapshot.reset();
   Put("b", 10, WriteKind::kPut, "1");
   FlushAndCompact();
   EXPECT_THAT(Records(), ElementsAre("a@20", "b@10"));
 }
 
-// (RocksDB flushes before it compacts at somebody's word.)
-class GarbageFilterInMemory : public GarbageFilterTest {};
+// These tests cannot use RocksDB, which flushes before a manual compaction.
+class GcCompactionFilterInMemory : public GcCompactionFilterTest {};
 
-INSTANTIATE_TEST_SUITE_P(Engines, GarbageFilterInMemory, ::testing::Values(EngineKind::kMemory),
+INSTANTIATE_TEST_SUITE_P(Engines, GcCompactionFilterInMemory,
+                         ::testing::Values(EngineKind::kMemory),
                          [](const auto& kind) { return ToString(kind.param); });
 
-// After a crash the region would have the old safe point, and lack what readers above that see.
-TEST_P(GarbageFilterInMemory, WaitsForTheSafePointToBeDurable) {
+// Otherwise a crash would restore the old safe point, and reads above it would miss versions.
+TEST_P(GcCompactionFilterInMemory, WaitsForTheSafePointToBeDurable) {
   Put("a", 10, WriteKind::kPut, "1");
   Put("a", 20, WriteKind::kPut, "2");
   ASSERT_TRUE(engine_->Flush().ok());
@@ -203,16 +206,16 @@ TEST_P(GarbageFilterInMemory, WaitsForTheSafePointToBeDurable) {
   EXPECT_EQ(Records().size(), 1u);
 }
 
-class FilterOfStores : public testing::TxnStores {
+class GcCompactionFilterOnStores : public testing::TxnStores {
  protected:
   void Collect(bool only_raises) {
     bool done = false;
-    RegionCollection::Run(
+    RegionGc::Run(
         store(leader_), kv_[leader_]->scheduler(),
         processes_[leader_].machine->NewExecutor("garbage"),
-        {.region = Header().region, .safe_point = safe_point_, .only_raises = only_raises}, {},
-        [&](const RegionCollection::Ending& ending) {
-          EXPECT_TRUE(std::holds_alternative<TxnScheduler::Finished>(ending.how));
+        {.region = Header().region, .safe_point = safe_point_, .safe_point_only = only_raises}, {},
+        [&](const RegionGc::Completion& completion) {
+          EXPECT_TRUE(std::holds_alternative<TxnScheduler::Finished>(completion.result));
           done = true;
         });
     ASSERT_TRUE(world_.RunUntil([&] { return done; }, Seconds(10)));
@@ -220,14 +223,14 @@ class FilterOfStores : public testing::TxnStores {
   }
   void FlushAndCompact(std::size_t i) {
     ASSERT_TRUE(processes_[i].engine->Flush().ok());
-    ASSERT_TRUE(processes_[i].engine->Compact(Family::kWrite, {}).ok());
+    ASSERT_TRUE(processes_[i].engine->Compact(ColumnFamily::kWrite, {}).ok());
   }
-  std::vector<std::size_t> Records() { return CountOf(Family::kWrite); }
+  std::vector<std::size_t> Records() { return CountOf(ColumnFamily::kWrite); }
 
   Timestamp safe_point_;
 };
 
-TEST_F(FilterOfStores, EachReplicaLeavesOutItsOwn) {
+TEST_F(GcCompactionFilterOnStores, EachReplicaDropsVersionsIndependently) {
   for (int i = 0; i < 5; ++i) Write({Key("a")}, std::to_string(i));
   safe_point_ = Now();
   Collect(/*only_raises=*/true);
@@ -239,8 +242,9 @@ TEST_F(FilterOfStores, EachReplicaLeavesOutItsOwn) {
   }
 }
 
-// The leader does not know of what its compactions have left out and others have.
-TEST_F(FilterOfStores, ADeletionGoesWithAllThatItHidesAnywhere) {
+// The leader cannot see the versions that its compactions have dropped and that other replicas
+// still have.
+TEST_F(GcCompactionFilterOnStores, ADeleteIsRemovedWithItsOlderVersionsOnAllReplicas) {
   for (int i = 0; i < 5; ++i) Write({Key("a"), Key("b")}, std::to_string(i));
   Delete(Key("a"));
   safe_point_ = Now();
@@ -257,8 +261,8 @@ TEST_F(FilterOfStores, ADeletionGoesWithAllThatItHidesAnywhere) {
   EXPECT_EQ("4", Read(Key("b"), safe_point_));
 }
 
-// By what its engine has: nobody tells it again.
-TEST_F(FilterOfStores, ARestartKnowsTheSafePoint) {
+// The filter reads the safe point from the engine, since no command announces it again.
+TEST_F(GcCompactionFilterOnStores, TheSafePointSurvivesARestart) {
   for (int i = 0; i < 5; ++i) Write({Key("a")}, std::to_string(i));
   safe_point_ = Now();
   Collect(/*only_raises=*/true);

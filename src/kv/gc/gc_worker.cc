@@ -9,134 +9,139 @@
 
 namespace rutile::kv {
 
-void GarbageCollector::Start() {
-  if (options_.interval > Duration()) parts_.executor.Post([this] { Look(); });
+void GcWorker::Start() {
+  if (options_.interval > Duration()) deps_.executor.Post([this] { Poll(); });
 }
 
-GarbageCollector::Totals GarbageCollector::totals() const {
+GcWorker::Totals GcWorker::totals() const {
   MutexLock lock(mutex_);
   return totals_;
 }
 
-std::optional<std::uint64_t> GarbageCollector::Fresh(RegionId region, const Done& done) const {
-  const std::optional<std::uint64_t> changed = parts_.store.RecordsChanged(region);
-  // (A replica that was made anew counts from the beginning.)
-  if (!done.pass || !changed || *changed < done.pass->changed) return std::nullopt;
-  return *changed - done.pass->changed + done.pass->above;
+std::optional<std::uint64_t> GcWorker::CountCandidates(RegionId region,
+                                                       const RegionState& state) const {
+  const std::optional<std::uint64_t> changed = deps_.store.RecordsChanged(region);
+  // A rebuilt replica restarts its counter from zero.
+  if (!state.pass || !changed || *changed < state.pass->changed) return std::nullopt;
+  return *changed - state.pass->changed + state.pass->above;
 }
 
-void GarbageCollector::Hear() {
-  const Instant now = parts_.clock.Now();
-  const mvcc::Timestamp known = parts_.safe_point();
-  if (known > (heard_.empty() ? safe_point_ : heard_.back().safe_point)) {
-    heard_.push_back({.safe_point = known, .at = now});
+void GcWorker::UpdateSafePoint() {
+  const Instant now = deps_.clock.Now();
+  const mvcc::Timestamp known = deps_.safe_point();
+  if (known >
+      (pending_safe_points_.empty() ? safe_point_ : pending_safe_points_.back().safe_point)) {
+    pending_safe_points_.push_back({.safe_point = known, .at = now});
   }
-  while (!heard_.empty() && now - heard_.front().at >= options_.notice) {
-    safe_point_ = heard_.front().safe_point;
-    heard_.pop_front();
+  while (!pending_safe_points_.empty() &&
+         now - pending_safe_points_.front().at >= options_.safe_point_delay) {
+    safe_point_ = pending_safe_points_.front().safe_point;
+    pending_safe_points_.pop_front();
   }
 }
 
-void GarbageCollector::Look() {
-  Hear();
-  const std::pair seen(safe_point_, safe_point_.IsZero() ? 0 : parts_.store.changes());
-  if (std::exchange(seen_, seen) == seen && totals().waiting == 0) {
-    return parts_.executor.PostAfter(options_.interval, [this] { Look(); });
+void GcWorker::Poll() {
+  UpdateSafePoint();
+  const std::pair polled(safe_point_, safe_point_.IsZero() ? 0 : deps_.store.changes());
+  if (std::exchange(last_polled_, polled) == polled && totals().waiting == 0) {
+    return deps_.executor.PostAfter(options_.interval, [this] { Poll(); });
   }
   std::size_t waiting = 0;
   std::uint64_t unchanged = 0;
-  std::map<RegionId, Done> done;
-  for (const store::GateState& gate : parts_.store.Gates()) {
-    const RegionId region = gate.region->id;
+  std::map<RegionId, RegionState> states;
+  for (const store::LeaseState& lease_state : deps_.store.ListLeaseStates()) {
+    const RegionId region = lease_state.region->id;
     if (region < store::kFirstUserRegion) continue;
-    const auto known = done_.find(region);
-    Done& of_region = done[region];
-    if (known != done_.end()) of_region = known->second;
-    if (of_region.merges != gate.region->merges) of_region = {.merges = gate.region->merges};
-    if (!gate.is_leader || of_region.reached >= safe_point_) continue;
-    if (Fresh(region, of_region) == 0) {
-      of_region.reached = safe_point_;
+    const auto known = regions_.find(region);
+    RegionState& region_state = states[region];
+    if (known != regions_.end()) region_state = known->second;
+    if (region_state.merges != lease_state.region->merges)
+      region_state = {.merges = lease_state.region->merges};
+    if (!lease_state.is_leader || region_state.reached >= safe_point_) continue;
+    if (CountCandidates(region, region_state) == 0) {
+      region_state.reached = safe_point_;
       ++unchanged;
       continue;
     }
     ++waiting;
-    if (!given_up_.contains(region)) found_.push_back(region);
+    if (!failed_.contains(region)) queue_.push_back(region);
   }
-  done_ = std::move(done);  // Without the regions that have gone.
+  regions_ = std::move(states);  // This drops the regions that were removed.
   {
     MutexLock lock(mutex_);
     totals_.safe_point = safe_point_;
     totals_.waiting = waiting;
-    totals_.spared += unchanged;
+    totals_.skipped += unchanged;
   }
-  if (!found_.empty()) return Next();
-  given_up_.clear();
-  parts_.executor.PostAfter(options_.interval, [this] { Look(); });
+  if (!queue_.empty()) return CollectNext();
+  failed_.clear();
+  deps_.executor.PostAfter(options_.interval, [this] { Poll(); });
 }
 
-void GarbageCollector::Next() {
-  if (found_.empty()) return Look();
-  const RegionId region = found_.front();
-  found_.pop_front();
+void GcWorker::CollectNext() {
+  if (queue_.empty()) return Poll();
+  const RegionId region = queue_.front();
+  queue_.pop_front();
   Collect(region);
 }
 
-void GarbageCollector::Collect(RegionId region) {
-  RegionCollection::Options options = options_.region;
-  options.remove_records = std::min(options.remove_records, batch_);
-  const Done& done = done_[region];
-  const std::optional<std::uint64_t> fresh = Fresh(region, done);
-  const RegionCollection::Order order{
+void GcWorker::Collect(RegionId region) {
+  RegionGc::Options options = options_.region;
+  options.remove_records = std::min(options.remove_records, batch_records_);
+  const RegionState& state = regions_[region];
+  const std::optional<std::uint64_t> candidates = CountCandidates(region, state);
+  const RegionGc::Request request{
       .region = region,
       .safe_point = safe_point_,
-      .only_raises = fresh && *fresh * options_.share < done.pass->records};
-  RUTILE_SOMETIMES(order.only_raises, "store: a region is not gone through for little garbage");
-  const std::uint64_t changed = parts_.store.RecordsChanged(region).value_or(0);
-  RegionCollection::Run(parts_.store, parts_.scheduler, parts_.executor, order, options,
-                        [this, order, changed](const RegionCollection::Ending& ending) {
-                          OnEnd(order, changed, ending);
-                        });
+      .safe_point_only = candidates && *candidates * options_.scan_one_in < state.pass->records};
+  RUTILE_SOMETIMES(request.safe_point_only,
+                   "store: GC skips the scan of a region with few changes");
+  const std::uint64_t changed = deps_.store.RecordsChanged(region).value_or(0);
+  RegionGc::Run(deps_.store, deps_.scheduler, deps_.executor, request, options,
+                [this, request, changed](const RegionGc::Completion& completion) {
+                  OnRegionFinished(request, changed, completion);
+                });
 }
 
-void GarbageCollector::OnEnd(const RegionCollection::Order& order, std::uint64_t changed,
-                             const RegionCollection::Ending& ending) {
-  const RegionId region = order.region;
-  const bool finished = std::holds_alternative<TxnScheduler::Finished>(ending.how);
-  RUTILE_SOMETIMES(!finished, "store: a region's collection of garbage is given up");
-  const auto* broken = std::get_if<Status>(&ending.how);
-  // Of what is broken another look would find the same: until the safe point moves it is no use.
-  const bool is_over = finished || broken != nullptr;
+void GcWorker::OnRegionFinished(const RegionGc::Request& request, std::uint64_t changed,
+                                const RegionGc::Completion& completion) {
+  const RegionId region = request.region;
+  const bool finished = std::holds_alternative<TxnScheduler::Finished>(completion.result);
+  RUTILE_SOMETIMES(!finished, "store: GC of a region is aborted");
+  const auto* failure = std::get_if<Status>(&completion.result);
+  // A Status error would recur, so the region is not retried until the safe point advances.
+  const bool is_over = finished || failure != nullptr;
   {
     MutexLock lock(mutex_);
-    totals_.records += ending.progress.removed;
-    totals_.looked_at += ending.progress.looked_at;
-    ++(!finished ? totals_.failures : order.only_raises ? totals_.spared : totals_.regions);
+    totals_.records += completion.progress.removed;
+    totals_.scanned += completion.progress.scanned;
+    ++(!finished ? totals_.failures : request.safe_point_only ? totals_.skipped : totals_.regions);
     if (is_over) --totals_.waiting;
   }
-  if (broken != nullptr) {
-    RUTILE_LOG(parts_.logger, kError, "garbage of a region cannot be collected",
-               {"region", ToString(region)}, {"why", broken->ToString()});
+  if (failure != nullptr) {
+    RUTILE_LOG(deps_.logger, kError, "GC of a region failed", {"region", ToString(region)},
+               {"why", failure->ToString()});
   }
   if (is_over) {
-    Done& done = done_[region];
-    done.reached = order.safe_point;
-    if (!finished) done.pass.reset();
-    if (finished && !order.only_raises) {
-      done.pass = {.changed = changed + ending.progress.removed,
-                   .records = ending.progress.looked_at - ending.progress.removed,
-                   .above = ending.progress.above};
+    RegionState& state = regions_[region];
+    state.reached = request.safe_point;
+    if (!finished) state.pass.reset();
+    if (finished && !request.safe_point_only) {
+      state.pass = {.changed = changed + completion.progress.removed,
+                    .records = completion.progress.scanned - completion.progress.removed,
+                    .above = completion.progress.above};
     }
-    batch_ = options_.region.remove_records;
+    batch_records_ = options_.region.remove_records;
   } else {
-    given_up_.insert(region);
-    // Whoever is short of memory may take less at a time.
-    const auto* error = std::get_if<store::RegionError>(&ending.how);
-    const bool is_short =
+    failed_.insert(region);
+    // A smaller command may fit where memory is short.
+    const auto* error = std::get_if<store::RegionError>(&completion.result);
+    const bool is_overloaded =
         error != nullptr && (std::holds_alternative<store::ServerIsBusy>(*error) ||
                              std::holds_alternative<store::RaftEntryTooLarge>(*error));
-    if (is_short) batch_ = std::max<std::size_t>(batch_ / 2, 1);
+    if (is_overloaded) batch_records_ = std::max<std::size_t>(batch_records_ / 2, 1);
   }
-  Next();
+  CollectNext();
 }
 
 }  // namespace rutile::kv

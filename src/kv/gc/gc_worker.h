@@ -20,103 +20,116 @@
 
 namespace rutile::kv {
 
-// Collects the garbage of transactions: removes, from the regions that this store leads, what no
-// transaction can see that starts at or above the safe point. One region at a time, some records at
-// a time, by commands of the region.
+// Runs MVCC GC on the regions that this store leads. It removes the versions that no transaction
+// with a start_ts at or above the safe point can see, one region at a time and in batches, through
+// each region's Raft log (see RegionGc).
 //
-// A region is gone through only when enough has become old in it: what was not below the safe point
-// the last time, and what was written since, is all that can be garbage or hide some. Where that is
-// little (Options::share), the region's safe point is raised and no more, and what compactions meet
-// goes by the way (GarbageFilter).
+// A region is scanned only if enough of it may have become obsolete. Only records that were not
+// below the safe point at the last scan, or were written since, can be obsolete or make others so.
+// If these are few (Options::scan_one_in), the worker only raises the region's safe point and
+// leaves the rest to compactions (see GcCompactionFilter).
 //
-// The safe point is somebody else's to choose: all transactions below it are over, on all stores.
-// Clients look at it too, now and then, and give up in good order what they read below it. So that
-// they are not refused before they know, it counts here some time after this node has heard of it
-// (Options::notice).
+// The worker does not choose the safe point. It relies on all transactions below it having ended,
+// on all stores. Clients poll the safe point too, and abort their older reads cleanly. So that they
+// learn of it before a store rejects them, the worker uses a new safe point only after a delay
+// (Options::safe_point_delay).
 //
-// Start() once. Runs on `executor`, and like the scheduler is destroyed after that has stopped.
-class GarbageCollector {
+// Call Start() once. It runs on `executor` and, like the scheduler, must be destroyed after that
+// has stopped. totals() is thread-safe.
+class GcWorker {
  public:
   struct Options {
-    Duration interval = Seconds(1);  // Between looks at the safe point; zero: nothing is collected.
-    Duration notice = {};            // From when a safe point is heard of until it counts.
-    // A region is gone through when one in so many of its records can have become old.
-    std::uint64_t share = 20;
-    RegionCollection::Options region = {};
+    // The time between polls of the safe point. Zero disables GC.
+    Duration interval = Seconds(1);
+    // The time from learning a safe point until it is used.
+    Duration safe_point_delay = {};
+    // A region is scanned if at least one in this many of its records may have become obsolete.
+    std::uint64_t scan_one_in = 20;
+    RegionGc::Options region = {};
   };
-  struct Parts {
+  struct Deps {
     store::Store& store;
     TxnScheduler& scheduler;
     Executor& executor;
     const Clock& clock;
     Logger& logger;
-    // What this node knows of it, which may be old. Never goes back.
+    // Returns the safe point known to this node. It may be stale, but never decreases.
     std::function<mvcc::Timestamp()> safe_point = {};
   };
-  // Since the process began.
+  // Statistics since the process started.
   struct Totals {
-    mvcc::Timestamp safe_point = {};  // In use.
-    std::uint64_t records = 0;        // Removed.
-    std::uint64_t looked_at = 0;      // Records.
-    std::uint64_t regions = 0;        // Gone through to the end.
-    std::uint64_t spared = 0;         // Not gone through: nothing, or little, had become old.
-    std::uint64_t failures = 0;       // Regions given up in the middle, to be begun again.
-    std::size_t waiting = 0;          // Regions led here that are not done up to the safe point.
+    mvcc::Timestamp safe_point = {};  // The safe point in use.
+    std::uint64_t records = 0;        // Write records removed.
+    std::uint64_t scanned = 0;        // Write records scanned.
+    std::uint64_t regions = 0;        // Regions scanned to their end.
+    std::uint64_t skipped = 0;        // Regions not scanned, because little had changed.
+    std::uint64_t failures = 0;       // Region runs that failed and will be repeated.
+    std::size_t waiting = 0;          // Led regions that GC has yet to bring to the safe point.
   };
 
-  GarbageCollector(Parts parts, Options options)
-      : parts_(std::move(parts)), options_(options), batch_(options.region.remove_records) {}
+  GcWorker(Deps deps, Options options)
+      : deps_(std::move(deps)), options_(options), batch_records_(options.region.remove_records) {}
 
   void Start();
-  void SetNotice(Duration notice) { options_.notice = notice; }  // On the executor.
+  // Call it on the executor.
+  void SetSafePointDelay(Duration safe_point_delay) {
+    options_.safe_point_delay = safe_point_delay;
+  }
   Totals totals() const;
 
  private:
-  // A region that was gone through, from here.
+  // The result of a complete scan of a region by this store.
   struct Pass {
-    std::uint64_t changed = 0;  // Store::RecordsChanged() when it began, and what it removed.
-    std::size_t records = 0;    // In the region afterwards,
-    std::size_t above = 0;      // and of those what was at the safe point or above.
+    // Store::RecordsChanged() at the start of the scan, plus the records that the scan removed.
+    std::uint64_t changed = 0;
+    std::size_t records = 0;  // The records left in the region.
+    std::size_t above = 0;    // Those of them at or above the safe point.
   };
-  struct Done {
-    mvcc::Timestamp reached = {};
-    std::optional<Pass> pass = {};  // The last.
-    // Of the region then: nothing is known of what it has absorbed since.
+  // The GC progress of one region on this store.
+  struct RegionState {
+    mvcc::Timestamp reached = {};   // The last safe point that was handled.
+    std::optional<Pass> pass = {};  // The last complete scan.
+    // The region's merge count at that time. A later merge adds unknown data and resets the state.
     std::uint64_t merges = 0;
   };
 
-  struct Heard {
+  // A safe point that is not in use yet, and when it was learned.
+  struct PendingSafePoint {
     mvcc::Timestamp safe_point = {};
     Instant at = {};
   };
 
-  // Looks at the safe point, and moves to the one that was heard of long enough ago.
-  void Hear();
-  // How many records can have become old since the region was gone through; nothing: any.
-  std::optional<std::uint64_t> Fresh(RegionId region, const Done& done) const;
-  // Looks for regions to collect in; without one, later again.
-  void Look();
-  // The next of those that were found.
-  void Next();
+  // Reads the node's safe point, and advances `safe_point_` to the newest one whose delay has
+  // passed.
+  void UpdateSafePoint();
+  // Returns how many records may have become obsolete since the last scan, or nullopt if that is
+  // unknown.
+  std::optional<std::uint64_t> CountCandidates(RegionId region, const RegionState& state) const;
+  // Queues the regions that need GC and starts on the first. If there is none, it polls again
+  // later.
+  void Poll();
+  // Starts on the next queued region, or polls if the queue is empty.
+  void CollectNext();
   void Collect(RegionId region);
-  // `changed`: Store::RecordsChanged() when it began.
-  void OnEnd(const RegionCollection::Order& order, std::uint64_t changed,
-             const RegionCollection::Ending& ending);
+  // `changed` is Store::RecordsChanged() at the start of the run.
+  void OnRegionFinished(const RegionGc::Request& request, std::uint64_t changed,
+                        const RegionGc::Completion& completion);
 
-  Parts parts_;
+  Deps deps_;
   Options options_;
-  // On the executor, as what follows: the safe point as of the last look, and the regions that were
-  // found then and are not begun.
+  // The fields from here to `batch_records_` are used only on the executor.
+  //
+  // The safe point in use, as of the last poll.
   mvcc::Timestamp safe_point_;
-  std::deque<Heard>
-      heard_;  // That do not count yet; rising. One for each look of the notice's time.
-  // That, and Store::changes(): while both stay, another look at all regions finds nothing new.
-  std::pair<mvcc::Timestamp, std::uint64_t> seen_ = {};
-  std::deque<RegionId> found_;
-  // What this store has collected in each region that is here.
-  std::map<RegionId, Done> done_;
-  std::set<RegionId> given_up_;  // Since the last pause.
-  std::size_t batch_;            // Records that are removed at a time.
+  std::deque<PendingSafePoint> pending_safe_points_;  // Ascending, at most one per poll.
+  // The safe point and Store::changes() at the last poll. While both are unchanged, another pass
+  // over all regions would find nothing new.
+  std::pair<mvcc::Timestamp, std::uint64_t> last_polled_ = {};
+  std::deque<RegionId> queue_;  // Regions found by the last poll and not yet started.
+  // The progress of every data region that has a replica on this store.
+  std::map<RegionId, RegionState> regions_;
+  std::set<RegionId> failed_;  // Not retried until the worker has paused.
+  std::size_t batch_records_;  // Records per removal command. It shrinks under memory pressure.
 
   mutable Mutex mutex_;
   Totals totals_ GUARDED_BY(mutex_);

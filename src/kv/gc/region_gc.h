@@ -19,69 +19,71 @@
 
 namespace rutile::kv {
 
-// Collects the garbage of one region: raises its safe point, from when on compactions leave garbage
-// out (GarbageFilter); and unless that is all that is wanted, looks through its records, some at a
-// time, and has removed what is garbage among them.
+// Runs GC on one region. It first raises the region's safe point, which lets compactions drop
+// obsolete versions (see GcCompactionFilter). Unless only that is requested, it then scans the
+// write CF in batches and removes the obsolete versions through the Raft log.
 //
-// Removals are commands of transactions, with the keys' latches: a rollback that found an old
-// record and marks it would otherwise bring it back. Nothing needs to be looked at again under the
-// latch: what is garbage stays so, since nobody who starts below the safe point is let in any more.
+// Removals run on the TxnScheduler under the latches of their keys. Otherwise a rollback that has
+// read an old record and adds its rollback flag could write it back. Nothing is rechecked under the
+// latch: an obsolete version stays obsolete, because transactions that started below the safe point
+// are rejected.
 //
-// Owns itself until `done` has run, once, on the executor. Everything else outlives that.
-class RegionCollection : public std::enable_shared_from_this<RegionCollection> {
+// It owns itself until `done` has run, once, on the executor. The arguments of Run() must outlive
+// that.
+class RegionGc : public std::enable_shared_from_this<RegionGc> {
  public:
   struct Options {
-    std::size_t look_records = 4096;   // At once.
-    std::size_t remove_records = 512;  // By one command.
-    Duration pause = Milliseconds(1);  // After what was looked at is removed.
+    std::size_t scan_records = 4096;   // Records scanned per batch.
+    std::size_t remove_records = 512;  // Records removed per Raft command.
+    Duration pause = Milliseconds(1);  // The delay between two scan batches.
   };
-  struct Order {
+  struct Request {
     RegionId region = {};
     mvcc::Timestamp safe_point = {};
-    bool only_raises = false;
+    bool safe_point_only = false;  // Raise the safe point without scanning.
   };
   struct Progress {
-    std::size_t looked_at = 0;  // Records,
-    std::size_t above = 0;      // and of those what is at the safe point or above.
+    std::size_t scanned = 0;  // Write records scanned.
+    std::size_t above = 0;    // Scanned records at or above the safe point.
     std::size_t removed = 0;
   };
-  struct Ending {
+  struct Completion {
     Progress progress = {};
-    // Finished: through to the region's end.
-    TxnScheduler::Ending how = TxnScheduler::Finished();
+    // It is Finished if GC reached the end of the region.
+    TxnScheduler::Completion result = TxnScheduler::Finished();
   };
-  using Done = UniqueFunction<void(const Ending&)>;
+  using Done = UniqueFunction<void(const Completion&)>;
 
-  static void Run(store::Store& store, TxnScheduler& scheduler, Executor& executor, Order order,
+  static void Run(store::Store& store, TxnScheduler& scheduler, Executor& executor, Request request,
                   Options options, Done done);
 
  private:
-  RegionCollection(store::Store& store, TxnScheduler& scheduler, Executor& executor, Order order,
-                   Options options, Done done)
+  RegionGc(store::Store& store, TxnScheduler& scheduler, Executor& executor, Request request,
+           Options options, Done done)
       : store_(store),
         scheduler_(scheduler),
         executor_(executor),
-        header_({.region = order.region}),
-        order_(order),
+        header_({.region = request.region}),
+        request_(request),
         options_(options),
         done_(std::move(done)) {}
 
   void RaiseSafePoint();
-  void Look();
-  void OnFound(mvcc::GarbageFound found);
-  void Remove();
-  void End(TxnScheduler::Ending how);
+  void ScanNextBatch();
+  void OnFound(mvcc::GcScanResult found);
+  void RemoveNextBatch();
+  void Finish(TxnScheduler::Completion result);
 
   store::Store& store_;
   TxnScheduler& scheduler_;
   Executor& executor_;
   const store::RequestHeader header_;
-  const Order order_;
+  const Request request_;
   const Options options_;
   Done done_;
-  std::string next_;  // Keys below are done with.
+  std::string next_;  // The key at which the next scan batch starts.
   bool at_end_ = false;
-  std::vector<mvcc::KeyGarbage> found_;  // The last is removed first.
+  std::vector<mvcc::KeyGarbage> found_;  // Removed from the back.
   Progress progress_;
 };
 

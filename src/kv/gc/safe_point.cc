@@ -10,29 +10,30 @@ namespace rutile::kv {
 
 namespace {
 
-Result<RegionMarks> LoadMarks(const store::ReadView& view) {
+Result<RegionMetadata> LoadRegionMetadata(const store::ReadView& view) {
   RUTILE_ASSIGN_OR_RETURN(
       const std::optional<std::string> bytes,
-      view.snapshot.Get(engine::Family::kMeta, codec::SafePointKey(view.region.id)));
-  if (!bytes) return RegionMarks();
-  return DecodeMarks(*bytes);
+      view.snapshot.Get(engine::ColumnFamily::kMeta, codec::SafePointKey(view.region.id)));
+  if (!bytes) return RegionMetadata();
+  return DecodeRegionMetadata(*bytes);
 }
 
 }  // namespace
 
-Result<RegionMarks> MarksOf(const store::ReadView& view) {
-  if (view.marks == nullptr) return LoadMarks(view);
-  if (const auto known = view.marks->Find(view.marks_version)) {
-    return *static_cast<const RegionMarks*>(known.get());
+Result<RegionMetadata> ReadRegionMetadata(const store::ReadView& view) {
+  if (view.metadata_cache == nullptr) return LoadRegionMetadata(view);
+  if (const auto cached = view.metadata_cache->Find(view.metadata_version)) {
+    return *static_cast<const RegionMetadata*>(cached.get());
   }
-  RUTILE_ASSIGN_OR_RETURN(const RegionMarks marks, LoadMarks(view));
-  view.marks->Remember(view.marks_version, std::make_shared<const RegionMarks>(marks));
-  return marks;
+  RUTILE_ASSIGN_OR_RETURN(const RegionMetadata metadata, LoadRegionMetadata(view));
+  view.metadata_cache->Remember(view.metadata_version,
+                                std::make_shared<const RegionMetadata>(metadata));
+  return metadata;
 }
 
 Result<mvcc::Timestamp> SafePointOf(const store::ReadView& view) {
-  RUTILE_ASSIGN_OR_RETURN(const RegionMarks marks, MarksOf(view));
-  return marks.safe_point;
+  RUTILE_ASSIGN_OR_RETURN(const RegionMetadata metadata, ReadRegionMetadata(view));
+  return metadata.safe_point;
 }
 
 }  // namespace rutile::kv

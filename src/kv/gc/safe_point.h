@@ -7,13 +7,14 @@
 
 namespace rutile::kv {
 
-// Up to where garbage may have been collected in a region. It is replicated with the region's data
-// and raised before anything is removed, so whoever sees that something is gone sees this, too.
-// Transactions that started below find no complete data, and may not lock anything.
+// A region's safe point is the timestamp up to which GC may have removed old versions from it. It
+// is replicated with the region's data and raised before anything is removed, so a snapshot that
+// lacks a version also shows the safe point that covers it. A transaction that started below the
+// safe point may see incomplete data, and must not take locks.
 
-// What a reader sees of it, and of what stands beside it. Zero: nothing was ever removed.
-// kCorruption for what is none.
-Result<RegionMarks> MarksOf(const store::ReadView& view);
+// These return the region's metadata, or only its safe point, as of the view's snapshot. A safe
+// point of zero means that GC has never removed anything. A malformed record yields kCorruption.
+Result<RegionMetadata> ReadRegionMetadata(const store::ReadView& view);
 Result<mvcc::Timestamp> SafePointOf(const store::ReadView& view);
 
 }  // namespace rutile::kv

@@ -6,8 +6,9 @@
 
 namespace rutile::kv {
 
-std::vector<DeadlockVerdict> DeadlockJudge::OnReport(StoreId from, const DeadlockReport& report,
-                                                     Term term, Instant now) {
+std::vector<DeadlockVerdict> DeadlockDetectorLeader::OnReport(StoreId from,
+                                                              const DeadlockReport& report,
+                                                              Term term, Instant now) {
   std::vector<DeadlockVerdict> verdicts;
   MutexLock lock(mutex_);
   if (term != term_) {
@@ -15,9 +16,9 @@ std::vector<DeadlockVerdict> DeadlockJudge::OnReport(StoreId from, const Deadloc
     for (const auto& [store, reporter] : reporters_) detector_.RemoveStore(store);
     reporters_.clear();
   }
-  ForgetTheSilent(now);
+  ExpireReporters(now);
   if (!Accept(from, report, now)) return verdicts;
-  if (report.is_all) detector_.RemoveStore(from);
+  if (report.is_full) detector_.RemoveStore(from);
   for (const WaitId id : report.ended) detector_.Remove({.store = from, .number = id.value()});
   for (auto at = report.waits.begin(); at != report.waits.end();) {
     const WaitId id = at->first;
@@ -26,28 +27,28 @@ std::vector<DeadlockVerdict> DeadlockJudge::OnReport(StoreId from, const Deadloc
     auto deadlock = detector_.Add({.store = from, .number = id.value()}, std::move(waits), now);
     if (deadlock) verdicts.push_back({.id = id, .deadlock = *std::move(deadlock)});
   }
-  RUTILE_SOMETIMES(!verdicts.empty(), "store: a deadlock between stores is found");
+  RUTILE_SOMETIMES(!verdicts.empty(), "store: a deadlock across stores is detected");
   return verdicts;
 }
 
-bool DeadlockJudge::Accept(StoreId from, const DeadlockReport& report, Instant now) {
+bool DeadlockDetectorLeader::Accept(StoreId from, const DeadlockReport& report, Instant now) {
   const auto known = reporters_.find(from);
   if (known == reporters_.end()) {
-    if (!report.is_all) return false;
-    reporters_[from] = {.number = report.number, .heard = now};
+    if (!report.is_full) return false;
+    reporters_[from] = {.number = report.number, .reported_at = now};
     return true;
   }
   const std::uint64_t last = known->second.number;
-  // After a gap the next one with everything counts again.
-  const bool counts = report.is_all ? report.number > last : report.number == last + 1;
-  RUTILE_SOMETIMES(!counts, "store: a report of waits is late, or another is missing");
-  if (counts) known->second = {.number = report.number, .heard = now};
-  return counts;
+  // After a gap in the numbers, only a full report is accepted.
+  const bool is_accepted = report.is_full ? report.number > last : report.number == last + 1;
+  RUTILE_SOMETIMES(!is_accepted, "store: a lock wait report arrives out of sequence");
+  if (is_accepted) known->second = {.number = report.number, .reported_at = now};
+  return is_accepted;
 }
 
-void DeadlockJudge::ForgetTheSilent(Instant now) {
+void DeadlockDetectorLeader::ExpireReporters(Instant now) {
   for (auto at = reporters_.begin(); at != reporters_.end();) {
-    if (now - at->second.heard < options_.timeout) {
+    if (now - at->second.reported_at < options_.timeout) {
       ++at;
       continue;
     }

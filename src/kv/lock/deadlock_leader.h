@@ -13,33 +13,38 @@
 
 namespace rutile::kv {
 
-// Looks for deadlocks between waits on different stores: of the one that leads a group which all
-// know. What he knows he was told in this office; whoever finds that the office has moved tells the
-// new one everything.
+// The cluster-wide deadlock detector, which finds cycles of lock waits that span stores. It is
+// active on the store that leads a designated Raft group, normally the placement group, and builds
+// its wait-for graph from the reports of all stores.
 //
-// Safe from any thread.
-class DeadlockJudge {
+// Its state is valid for one term. After a change of leader, stores resend all their waits.
+//
+// Thread-safe.
+class DeadlockDetectorLeader {
  public:
   struct Options {
     std::size_t max_waits = 100'000;
-    Duration timeout = Seconds(3);  // Who has not reported for so long has no waits any more.
+    // The waits of a store are dropped when it has not reported for this long.
+    Duration timeout = Seconds(3);
   };
 
-  explicit DeadlockJudge(Options options) : options_(options), detector_(options.max_waits) {}
+  explicit DeadlockDetectorLeader(Options options)
+      : options_(options), detector_(options.max_waits) {}
 
-  // `term` is that of the office. Returns who of `from` must not wait.
+  // Applies a store's report, and returns the waits of that store that would close a cycle. `term`
+  // is the current term of the designated group.
   std::vector<DeadlockVerdict> OnReport(StoreId from, const DeadlockReport& report, Term term,
                                         Instant now);
 
  private:
   struct Reporter {
-    std::uint64_t number = 0;  // Of its last report.
-    Instant heard = {};
+    std::uint64_t number = 0;  // The number of its last accepted report.
+    Instant reported_at = {};
   };
 
-  // Whether the report is the next one that counts.
+  // Returns whether the report is in sequence, and if so records its number.
   bool Accept(StoreId from, const DeadlockReport& report, Instant now) REQUIRES(mutex_);
-  void ForgetTheSilent(Instant now) REQUIRES(mutex_);
+  void ExpireReporters(Instant now) REQUIRES(mutex_);
 
   const Options options_;
   Mutex mutex_;

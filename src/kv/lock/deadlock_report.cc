@@ -7,11 +7,11 @@ namespace {
 
 enum class ReportKind : std::uint8_t { kReport = 1, kVerdict = 2 };
 
-// So that no message is large; one with a single wait may be larger.
-constexpr std::size_t kPieceBytes = std::size_t{128} << 10;
+// The approximate size limit of one report. A single wait may exceed it.
+constexpr std::size_t kMaxReportBytes = std::size_t{128} << 10;
 
-Status NotAMessage() {
-  return Status(Code::kCorruption, "the bytes are not a message about deadlocks");
+Status MalformedDeadlockMessage() {
+  return Status(Code::kCorruption, "malformed deadlock detection message");
 }
 
 void PutWait(std::string* out, const txn::WaitFor& wait) {
@@ -35,7 +35,7 @@ txn::WaitFor ReadWait(codec::Reader& reader) {
 DeadlockReport ReadReport(codec::Reader& reader) {
   DeadlockReport report;
   report.number = reader.Varint();
-  report.is_all = reader.Fixed8() != 0;
+  report.is_full = reader.Fixed8() != 0;
   for (std::uint64_t left = reader.Varint(); left > 0 && reader.ok(); --left) {
     const WaitId id(reader.Varint());
     report.waits.emplace_back(id, ReadWait(reader));
@@ -62,7 +62,7 @@ DeadlockVerdict ReadVerdict(codec::Reader& reader) {
 std::string Encode(const DeadlockReport& report) {
   std::string out(1, static_cast<char>(ReportKind::kReport));
   codec::PutVarint(&out, report.number);
-  out.push_back(report.is_all ? '\1' : '\0');
+  out.push_back(report.is_full ? '\1' : '\0');
   codec::PutVarint(&out, report.waits.size());
   for (const auto& [id, wait] : report.waits) {
     codec::PutVarint(&out, id.value());
@@ -90,18 +90,19 @@ Result<DeadlockMessage> DecodeDeadlockMessage(std::string_view bytes) {
   switch (static_cast<ReportKind>(reader.Fixed8())) {
     case ReportKind::kReport: message = ReadReport(reader); break;
     case ReportKind::kVerdict: message = ReadVerdict(reader); break;
-    default: return NotAMessage();
+    default: return MalformedDeadlockMessage();
   }
-  if (!reader.Done()) return NotAMessage();
+  if (!reader.Done()) return MalformedDeadlockMessage();
   return message;
 }
 
-std::optional<txn::Deadlock> WaitReporter::Note(WaitId id, const std::vector<txn::WaitFor>& waits,
-                                                Instant now) {
+std::optional<txn::Deadlock> WaitReporter::RecordWait(WaitId id,
+                                                      const std::vector<txn::WaitFor>& waits,
+                                                      Instant now) {
   const auto known = waits_.find(id);
   if (known != waits_.end() && known->second == waits) return std::nullopt;
   if (auto deadlock = detector_.Add({.store = self_, .number = id.value()}, waits, now)) {
-    Forget(id);
+    RemoveWait(id);
     return deadlock;
   }
   waits_[id] = waits;
@@ -109,26 +110,26 @@ std::optional<txn::Deadlock> WaitReporter::Note(WaitId id, const std::vector<txn
   return std::nullopt;
 }
 
-void WaitReporter::Forget(WaitId id) {
+void WaitReporter::RemoveWait(WaitId id) {
   if (waits_.erase(id) == 0) return;
   detector_.Remove({.store = self_, .number = id.value()});
   changed_.insert(id);
 }
 
-std::vector<DeadlockReport> WaitReporter::Take(StoreId judge, Term term, bool all) {
+std::vector<DeadlockReport> WaitReporter::TakeReports(StoreId leader, Term term, bool full) {
   std::vector<DeadlockReport> reports;
-  const std::pair<StoreId, Term> to(judge, term);
-  if (to != told_) all = true;
-  told_ = to;
-  if (all) {
+  const std::pair<StoreId, Term> to(leader, term);
+  if (to != last_recipient_) full = true;
+  last_recipient_ = to;
+  if (full) {
     changed_.clear();
     for (const auto& [id, waits] : waits_) changed_.insert(id);
   }
-  if (!all && changed_.empty()) return reports;
-  reports.push_back({.number = ++number_, .is_all = all});
+  if (!full && changed_.empty()) return reports;
+  reports.push_back({.number = ++number_, .is_full = full});
   std::size_t bytes = 0;
   for (const WaitId id : changed_) {
-    if (bytes > kPieceBytes) {
+    if (bytes > kMaxReportBytes) {
       reports.push_back({.number = ++number_});
       bytes = 0;
     }

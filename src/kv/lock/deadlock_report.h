@@ -20,58 +20,59 @@
 
 namespace rutile::kv {
 
-// The channel of the datagrams below (store::Datagram).
+// The store::Datagram channel of deadlock detection messages.
 inline constexpr std::uint8_t kDeadlockChannel = 3;
 
-// What a store tells the one that looks for deadlocks, the judge: which of its waits have begun,
-// or are for somebody else now, and which have ended. One that is for several holders of a key is
-// there once for each, one after the other. Reports are numbered without gaps; one with `is_all`
-// starts anew.
+// A store's report to the deadlock detector leader. Reports are numbered without gaps.
 struct DeadlockReport {
   std::uint64_t number = 0;
-  bool is_all = false;
+  bool is_full = false;  // It replaces all earlier reports of the store.
+  // The waits that have started or whose holders have changed. A wait for several holders of a
+  // shared lock has one element per holder, and these are adjacent.
   std::vector<std::pair<WaitId, txn::WaitFor>> waits = {};
   std::vector<WaitId> ended = {};
 };
-// What the judge answers: the wait would never end.
+// The detector leader's notification that a wait closes a cycle and must fail.
 struct DeadlockVerdict {
   WaitId id = {};
   txn::Deadlock deadlock = {};
 };
 using DeadlockMessage = std::variant<DeadlockReport, DeadlockVerdict>;
 
-// docs/formats/peer-message.md.
+// The format is described in docs/formats/peer-message.md.
 std::string Encode(const DeadlockReport& report);
 std::string Encode(const DeadlockVerdict& verdict);
 Result<DeadlockMessage> DecodeDeadlockMessage(std::string_view bytes);
 
-// The waits of one store: finds the circles among them, and says what the judge is to be told. A
-// plain value.
+// Tracks the lock waits of one store. It detects local deadlocks, and produces the reports for the
+// deadlock detector leader. It is a plain value and not thread-safe.
 class WaitReporter {
  public:
-  // `first_number`: above those of earlier processes of this store, if that can be had; otherwise
-  // the judge listens again when he has not heard of the store for a while.
+  // `first_number` should exceed the report numbers of this store's earlier processes. If it does
+  // not, the leader ignores the reports until its state for this store has timed out.
   WaitReporter(StoreId self, std::size_t max_waits, std::uint64_t first_number)
       : self_(self), detector_(max_waits), number_(first_number) {}
 
-  // The wait has begun, or is for others now: one of `waits` for each, and at least one. A circle:
-  // it must not wait.
-  std::optional<txn::Deadlock> Note(WaitId id, const std::vector<txn::WaitFor>& waits, Instant now);
-  // It waits no more, or for nobody.
-  void Forget(WaitId id);
-  bool has_news() const { return !changed_.empty(); }
+  // Records a new wait, or new holders for an existing one. `waits` has one element per holder and
+  // must not be empty. If the wait would close a cycle, it is removed and the deadlock is returned.
+  std::optional<txn::Deadlock> RecordWait(WaitId id, const std::vector<txn::WaitFor>& waits,
+                                          Instant now);
+  // Removes a wait that has ended or whose key has no holder.
+  void RemoveWait(WaitId id);
+  bool has_changes() const { return !changed_.empty(); }
 
-  // What is new since the last call for this judge in this office of his; all that there is for
-  // another one, and with `all`. In pieces that a message can hold.
-  std::vector<DeadlockReport> Take(StoreId judge, Term term, bool all);
+  // Returns the changes since the last call, divided into reports that each fit a message. It
+  // reports all waits if `full` is set, or if the leader or its term has changed.
+  std::vector<DeadlockReport> TakeReports(StoreId leader, Term term, bool full);
 
  private:
   const StoreId self_;
   txn::DeadlockDetector detector_;
   std::map<WaitId, std::vector<txn::WaitFor>> waits_;
-  std::set<WaitId> changed_;  // Told as they are now: as ended where they are not there.
-  std::uint64_t number_;
-  std::pair<StoreId, Term> told_;
+  // The waits to report next. One that is not in `waits_` is reported as ended.
+  std::set<WaitId> changed_;
+  std::uint64_t number_;  // The number of the last report.
+  std::pair<StoreId, Term> last_recipient_;
 };
 
 }  // namespace rutile::kv

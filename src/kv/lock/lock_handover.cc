@@ -12,33 +12,33 @@
 namespace rutile::kv {
 namespace {
 
-// Longer than any command has its keys while all is well.
-constexpr Duration kPatience = Seconds(1);
-// By then the office has been handed over, or will not be.
-constexpr Duration kTransfer = Seconds(5);
+// This is longer than any command holds its latches on a healthy store.
+constexpr Duration kPersistTimeout = Seconds(1);
+// After this time, the leader transfer has either completed or failed.
+constexpr Duration kTransferTimeout = Seconds(5);
 
 }  // namespace
 
-void HandLocksOver(store::Store& store, TxnScheduler& scheduler, Executor& executor,
-                   RegionId region, Task then) {
-  const std::optional<store::GateState> gate = store.Gate(region);
-  if (!gate || !gate->is_leader) return then();
-  const Term term = gate->term;
+void PersistMemoryLocks(store::Store& store, TxnScheduler& scheduler, Executor& executor,
+                        RegionId region, Task then) {
+  const std::optional<store::LeaseState> lease_state = store.GetLeaseState(region);
+  if (!lease_state || !lease_state->is_leader) return then();
+  const Term term = lease_state->term;
   std::vector<std::string> keys = scheduler.memory_locks().Close(region, term);
-  executor.PostAfter(kPatience + kTransfer,
+  executor.PostAfter(kPersistTimeout + kTransferTimeout,
                      [&scheduler, region, term] { scheduler.memory_locks().Reopen(region, term); });
   if (keys.empty()) return then();
-  RUTILE_SOMETIMES(true, "store: locks in memory are handed over");
+  RUTILE_SOMETIMES(true, "store: in-memory locks are persisted before a handover");
   scheduler.Run(
-      {.region = region, .term = term, .time_limit = kPatience}, std::move(keys),
+      {.region = region, .term = term, .time_limit = kPersistTimeout}, std::move(keys),
       [](mvcc::Reader& reader) -> Result<TxnScheduler::Plan> {
         TxnScheduler::Plan plan;
         for (const auto& [key, lock] : reader.in_memory()) {
-          plan.changes.Put(engine::Family::kLock, mvcc::LockKey(key), mvcc::EncodeLock(lock));
+          plan.changes.Put(engine::ColumnFamily::kLock, mvcc::LockKey(key), mvcc::EncodeLock(lock));
         }
         return plan;
       },
-      [then = std::move(then)](const TxnScheduler::Ending&) mutable { then(); });
+      [then = std::move(then)](const TxnScheduler::Completion&) mutable { then(); });
 }
 
 }  // namespace rutile::kv

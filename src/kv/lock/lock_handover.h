@@ -8,13 +8,13 @@
 
 namespace rutile::kv {
 
-// To be called before the region's leader here hands its office over: has the locks that stand in
-// its memory written to the log, so that whoever leads next has them, and then runs `then`; also
-// where they cannot be written, at the latest after a second. For some seconds no more locks are
-// taken in memory.
+// Writes the region's in-memory pessimistic locks to the Raft log, so that they survive a leader
+// transfer, split or merge, and then runs `then`. Call it on the leader before such an operation.
+// `then` also runs if the locks cannot be written, after at most a second. For a few seconds, new
+// locks bypass memory and go to the log.
 //
-// All but the executor outlive this and what it has begun.
-void HandLocksOver(store::Store& store, TxnScheduler& scheduler, Executor& executor,
-                   RegionId region, Task then);
+// The store and the scheduler must outlive the call and the work that it starts.
+void PersistMemoryLocks(store::Store& store, TxnScheduler& scheduler, Executor& executor,
+                        RegionId region, Task then);
 
 }  // namespace rutile::kv

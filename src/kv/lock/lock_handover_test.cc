@@ -1,5 +1,4 @@
-// Pessimistic locks that stand in their leader's memory, and what becomes of them, over stores of a
-// simulated world.
+// Tests in-memory pessimistic locks and leader changes on simulated stores.
 
 #include "kv/lock/lock_handover.h"
 
@@ -19,7 +18,7 @@ class MemoryLocksTest : public testing::LockClients {
  protected:
   TxnScheduler& scheduler() { return kv().scheduler(); }
   std::size_t held() { return scheduler().memory_locks().size(); }
-  // All that was ever proposed in the region.
+  // Returns the last index of the region's log on the leader.
   Index LastIndex() {
     for (const store::ReplicaStatus& one : Replicas(leader_)) {
       if (one.region.id == kRegion) return one.last;
@@ -34,26 +33,26 @@ class MemoryLocksTest : public testing::LockClients {
     }
     return keys;
   }
-  std::string Locks(const std::string& key, Timestamp start) {
-    return Await(Ask(Key(key), start, {.wait_ms = -1}));
+  std::string TryLock(const std::string& key, Timestamp start) {
+    return Await(RequestLock(Key(key), start, {.wait_ms = -1}));
   }
-  // Another store leads, and nobody has asked for what the old leader had in memory.
-  void LoseLeader() { Move(/*hands_over=*/false); }
-  void Move(bool hands_over) {
+  // Transfers leadership without persisting the old leader's in-memory locks.
+  void LoseLeader() { TransferLeader(/*persists_locks=*/false); }
+  void TransferLeader(bool persists_locks) {
     const std::size_t old = leader_, next = (leader_ + 1) % kStores;
     const auto transfer = [this, old, next] {
       store(old).TransferLeadership(kRegion, PeerOf(0, next));
     };
-    if (hands_over) {
-      HandLocksOver(store(old), scheduler(), processes_[old].machine->NewExecutor("handover"),
-                    kRegion, transfer);
+    if (persists_locks) {
+      PersistMemoryLocks(store(old), scheduler(), processes_[old].machine->NewExecutor("handover"),
+                         kRegion, transfer);
     } else {
       transfer();
     }
     EXPECT_TRUE(world_.RunUntil(
         [&] {
-          const auto gate = store(next).Gate(kRegion);
-          return gate && gate->is_leader;
+          const auto lease_state = store(next).GetLeaseState(kRegion);
+          return lease_state && lease_state->is_leader;
         },
         Seconds(10)));
     leader_ = AwaitLeaderOf(0);
@@ -61,39 +60,39 @@ class MemoryLocksTest : public testing::LockClients {
   }
   txn::PrewriteOutcome Prewrite(const std::string& key, Timestamp start) {
     txn::PrewriteRequest prewrite = Puts({Key(key)}, "new", start);
-    prewrite.for_update = start;
+    prewrite.for_update_ts = start;
     prewrite.mutations.front().check = txn::Mutation::Check::kLocked;
     return Must(Await(&TxnKv::Prewrite, std::move(prewrite)));
   }
 };
 
-TEST_F(MemoryLocksTest, TakingALockAndGivingItUpCostsNoEntry) {
+TEST_F(MemoryLocksTest, LockingAndUnlockingWriteNoLogEntry) {
   Write({Key("a")}, "1");
   const Index before = LastIndex();
   const Timestamp first = Now(), second = Now();
-  EXPECT_EQ("locked, 1", Locks("a", first));
-  EXPECT_EQ("locked by " + ToString(first), Locks("a", second));
-  GiveUp(Key("a"), first);
-  EXPECT_EQ("locked, 1", Locks("a", second));
+  EXPECT_EQ("locked, 1", TryLock("a", first));
+  EXPECT_EQ("locked by " + ToString(first), TryLock("a", second));
+  ReleaseLock(Key("a"), first);
+  EXPECT_EQ("locked, 1", TryLock("a", second));
   EXPECT_EQ(1u, held());
   EXPECT_EQ(before, LastIndex());
 }
 
-TEST_F(MemoryLocksTest, WhatIsPrewrittenStandsInTheLogAndNotInMemory) {
+TEST_F(MemoryLocksTest, APrewriteMovesTheLockFromMemoryToTheLog) {
   const Timestamp first = Now();
-  EXPECT_EQ("locked, absent", Locks("a", first));
+  EXPECT_EQ("locked, absent", TryLock("a", first));
   EXPECT_THAT(Prewrite("a", first).outcome.errors, IsEmpty());
   EXPECT_EQ(0u, held());
   EXPECT_THAT(LockedKeys(), ElementsAre("a"));
   Must(Await(&TxnKv::Commit,
-             txn::CommitRequest{.keys = {Key("a")}, .start = first, .commit = Now()}));
+             txn::CommitRequest{.keys = {Key("a")}, .start_ts = first, .commit_ts = Now()}));
   EXPECT_EQ("new", Read(Key("a"), Now()));
 }
 
-TEST_F(MemoryLocksTest, WhoLooksForLocksFindsThoseInMemoryAmongTheOthers) {
+TEST_F(MemoryLocksTest, ALockScanIncludesInMemoryLocks) {
   const Timestamp first = Now(), second = Now();
-  EXPECT_EQ("locked, absent", Locks("a", first));
-  EXPECT_EQ("locked, absent", Locks("c", second));
+  EXPECT_EQ("locked, absent", TryLock("a", first));
+  EXPECT_EQ("locked, absent", TryLock("c", second));
   Must(Await(&TxnKv::Prewrite, Puts({Key("b")}, "x", Now())));
   EXPECT_EQ(2u, held());
   EXPECT_THAT(LockedKeys(), ElementsAre("a", "b", "c"));
@@ -102,19 +101,19 @@ TEST_F(MemoryLocksTest, WhoLooksForLocksFindsThoseInMemoryAmongTheOthers) {
   EXPECT_THAT(LockedKeys({.latest = first}), ElementsAre("a"));
 }
 
-TEST_F(MemoryLocksTest, OneThatIsLostIsNotMissedWhereNobodyHasBeenAtTheKey) {
+TEST_F(MemoryLocksTest, ALostLockIsHarmlessIfTheKeyIsUnchanged) {
   Write({Key("a")}, "1");
   const Timestamp first = Now();
-  EXPECT_EQ("locked, 1", Locks("a", first));
+  EXPECT_EQ("locked, 1", TryLock("a", first));
   LoseLeader();
   EXPECT_THAT(LockedKeys(), IsEmpty());
   EXPECT_THAT(Prewrite("a", first).outcome.errors, IsEmpty());
 }
 
-TEST_F(MemoryLocksTest, OneThatIsLostIsMissedWhereSomebodyElseHasWritten) {
+TEST_F(MemoryLocksTest, ALostLockFailsThePrewriteIfTheKeyWasWritten) {
   Write({Key("a")}, "1");
   const Timestamp first = Now();
-  EXPECT_EQ("locked, 1", Locks("a", first));
+  EXPECT_EQ("locked, 1", TryLock("a", first));
   LoseLeader();
   Write({Key("a")}, "2");
   const txn::PrewriteOutcome result = Prewrite("a", first);
@@ -122,83 +121,84 @@ TEST_F(MemoryLocksTest, OneThatIsLostIsMissedWhereSomebodyElseHasWritten) {
   EXPECT_TRUE(std::holds_alternative<txn::PessimisticLockNotFound>(result.outcome.errors.front()));
 }
 
-TEST_F(MemoryLocksTest, WhoWaitsForOneThatIsLostLooksAgainWhoeverLeads) {
+TEST_F(MemoryLocksTest, AWaiterForALostLockRetriesOnTheNewLeader) {
   const Timestamp first = Now(), second = Now();
-  EXPECT_EQ("locked, absent", Locks("a", first));
-  const Answer waits = Ask(Key("a"), second);
+  EXPECT_EQ("locked, absent", TryLock("a", first));
+  const PendingResponse waits = RequestLock(Key("a"), second);
   EXPECT_EQ("waits", Await(waits, Milliseconds(50)));
   LoseLeader();
   EXPECT_THAT(Await(waits), ::testing::HasSubstr("not the leader"));
-  EXPECT_EQ("locked, absent", Locks("a", second));
+  EXPECT_EQ("locked, absent", TryLock("a", second));
 }
 
-TEST_F(MemoryLocksTest, WhoeverIsHandedTheOfficeHasTheLocks) {
+TEST_F(MemoryLocksTest, PersistedLocksSurviveALeaderTransfer) {
   const Timestamp first = Now(), second = Now();
-  EXPECT_EQ("locked, absent", Locks("a", first));
-  EXPECT_EQ("locked, absent", Locks("b", first));
-  Move(/*hands_over=*/true);
+  EXPECT_EQ("locked, absent", TryLock("a", first));
+  EXPECT_EQ("locked, absent", TryLock("b", first));
+  TransferLeader(/*persists_locks=*/true);
   EXPECT_THAT(LockedKeys(), ElementsAre("a", "b"));
-  EXPECT_EQ("locked by " + ToString(first), Locks("b", second));
+  EXPECT_EQ("locked by " + ToString(first), TryLock("b", second));
   Commit(Key("a"), "1", first);
-  GiveUp(Key("b"), first);
-  EXPECT_EQ("locked, absent", Locks("b", second));
+  ReleaseLock(Key("b"), first);
+  EXPECT_EQ("locked, absent", TryLock("b", second));
 }
 
-TEST_F(MemoryLocksTest, WhileTheOfficeIsHandedOverLocksGoToTheLog) {
-  bool handed = false;
-  HandLocksOver(store(leader_), scheduler(), processes_[leader_].machine->NewExecutor("handover"),
-                kRegion, [&] { handed = true; });
-  EXPECT_TRUE(handed) << "there are none";
+TEST_F(MemoryLocksTest, LocksGoToTheLogDuringALeaderTransfer) {
+  bool is_done = false;
+  PersistMemoryLocks(store(leader_), scheduler(),
+                     processes_[leader_].machine->NewExecutor("handover"), kRegion,
+                     [&] { is_done = true; });
+  EXPECT_TRUE(is_done) << "there are no locks to persist";
   const Timestamp first = Now();
-  EXPECT_EQ("locked, absent", Locks("a", first));
+  EXPECT_EQ("locked, absent", TryLock("a", first));
   EXPECT_EQ(0u, held());
   EXPECT_THAT(LockedKeys(), ElementsAre("a"));
   world_.RunFor(Seconds(7));
-  EXPECT_EQ("locked, absent", Locks("b", first));
-  EXPECT_EQ(1u, held()) << "the office was not handed over";
+  EXPECT_EQ("locked, absent", TryLock("b", first));
+  EXPECT_EQ(1u, held()) << "no transfer took place";
 }
 
-TEST_F(MemoryLocksTest, OneThatOthersWereToldOfIsWrittenDown) {
+TEST_F(MemoryLocksTest, AHeartbeatPersistsTheLock) {
   const Timestamp first = Now();
-  EXPECT_EQ("locked, absent", Locks("a", first));
+  EXPECT_EQ("locked, absent", TryLock("a", first));
   Must(Await(&TxnKv::Heartbeat,
-             txn::HeartbeatRequest{.primary = Key("a"), .start = first, .ttl_ms = 60'000}));
+             txn::HeartbeatRequest{.primary = Key("a"), .start_ts = first, .ttl_ms = 60'000}));
   EXPECT_EQ(0u, held());
   LoseLeader();
   EXPECT_THAT(LockedKeys(), ElementsAre("a"));
 }
 
-TEST_F(MemoryLocksTest, OneStatementThatMeetsALockInTheLogIsInTheLog) {
+TEST_F(MemoryLocksTest, ARequestThatTouchesAStoredLockGoesToTheLog) {
   const Timestamp first = Now();
-  EXPECT_EQ("locked, absent", Locks("a", first));
-  Move(/*hands_over=*/true);
+  EXPECT_EQ("locked, absent", TryLock("a", first));
+  TransferLeader(/*persists_locks=*/true);
   LockRequest request{.lock = {.keys = {{.key = Key("a")}, {.key = Key("b")}},
                                .primary = Key("a"),
-                               .start = first,
-                               .for_update = Now(),
+                               .start_ts = first,
+                               .for_update_ts = Now(),
                                .ttl_ms = 10'000}};
   EXPECT_THAT(Must(Await(&TxnKv::PessimisticLock, std::move(request))).outcome.errors, IsEmpty());
   EXPECT_EQ(0u, held());
   EXPECT_THAT(LockedKeys(), ElementsAre("a", "b"));
 }
 
-TEST_F(MemoryLocksTest, WithoutRoomAllGoToTheLog) {
+TEST_F(MemoryLocksTest, WithAZeroQuotaAllLocksGoToTheLog) {
   limits_.scheduler.memory_locks.max_region_bytes = 0;
   for (std::size_t i = 0; i < kStores; ++i) Serve(i);
   const Timestamp first = Now();
-  EXPECT_EQ("locked, absent", Locks("a", first));
+  EXPECT_EQ("locked, absent", TryLock("a", first));
   EXPECT_EQ(0u, held());
   LoseLeader();
   EXPECT_THAT(LockedKeys(), ElementsAre("a"));
 }
 
-// The leader has its timestamp before anybody asks for a commit that it is to choose.
+// A new leader syncs max_ts before the first request needs it.
 TEST_F(MemoryLocksTest, ANewLeaderChoosesCommitTimestampsFromTheStart) {
   world_.RunFor(Milliseconds(50));
-  EXPECT_FALSE(Must(Await(&TxnKv::Prewrite, OnePhase({Key("a")}, "1"))).one_phase_commit.IsZero());
+  EXPECT_FALSE(Must(Await(&TxnKv::Prewrite, OnePhase({Key("a")}, "1"))).one_pc_commit_ts.IsZero());
   LoseLeader();
   world_.RunFor(Milliseconds(50));
-  EXPECT_FALSE(Must(Await(&TxnKv::Prewrite, OnePhase({Key("a")}, "2"))).one_phase_commit.IsZero());
+  EXPECT_FALSE(Must(Await(&TxnKv::Prewrite, OnePhase({Key("a")}, "2"))).one_pc_commit_ts.IsZero());
 }
 
 }  // namespace

@@ -7,9 +7,9 @@
 namespace rutile::kv {
 
 KeyHolders KeyHolders::Of(const mvcc::Lock& lock) {
-  if (lock.kind != mvcc::Lock::Kind::kShared) return {.starts = {lock.start}};
+  if (lock.kind != mvcc::Lock::Kind::kShared) return {.starts = {lock.start_ts}};
   KeyHolders holders{.is_open = !lock.is_closed};
-  for (const mvcc::Lock& holder : lock.holders) holders.starts.push_back(holder.start);
+  for (const mvcc::Lock& holder : lock.holders) holders.starts.push_back(holder.start_ts);
   return holders;
 }
 
@@ -17,7 +17,7 @@ bool KeyHolders::Has(txn::Timestamp start) const { return std::ranges::count(sta
 
 std::vector<WaitId> LockWaits::Add(WaitId id, Wait wait, KeyHolders holders) {
   const auto [added, is_new] = waits_.emplace(id, std::move(wait));
-  RUTILE_CHECK(is_new, "wait " + ToString(id) + " is there already");
+  RUTILE_CHECK(is_new, "wait " + ToString(id) + " is already queued");
   const std::string& key = added->second.key;
   Queue& queue = queues_[key];
   queue.waiters.emplace(added->second.start, id);
@@ -58,7 +58,7 @@ std::optional<WaitId> LockWaits::NextOf(const Queue& queue) {
   const std::vector<txn::Timestamp>& holders = queue.holders.starts;
   if (holders.empty() || queue.holders.is_open) return queue.waiters.begin()->second;
   if (holders.size() > 1) return std::nullopt;
-  // Who shared the key with others that are gone, and wants it alone.
+  // The last holder of a shared lock may be waiting to upgrade it to an exclusive lock.
   const auto own = queue.waiters.lower_bound({holders.front(), WaitId()});
   if (own == queue.waiters.end() || own->first != holders.front()) return std::nullopt;
   return own->second;

@@ -14,45 +14,47 @@
 
 namespace rutile::kv {
 
-// One request that waits for a lock. Ids rise in the order of arrival.
+// Identifies a request that waits for a lock. Ids increase in arrival order.
 using WaitId = StrongId<struct WaitIdTag>;
 
-// Who has a key, as far as is known.
+// The transactions that are known to hold the lock of a key.
 struct KeyHolders {
-  std::vector<txn::Timestamp> starts = {};  // None: nobody.
-  bool is_open = false;                     // Others who share it may have it, too.
+  std::vector<txn::Timestamp> starts = {};  // Their start_ts. Empty if the key is unlocked.
+  bool is_open = false;                     // The lock is shared and accepts more holders.
 
-  // Of a lock record.
+  // Returns the holders of a lock record.
   static KeyHolders Of(const mvcc::Lock& lock);
   bool Has(txn::Timestamp start) const;
   friend bool operator==(const KeyHolders&, const KeyHolders&) = default;
 };
 
-// Who waits for which key of one store, and who has the key. A plain value; nothing here blocks.
+// The lock wait queues of one store: for each key, its waiters and its current holders.
 //
-// When a key is given up, one waiter is to try: the one whose transaction is oldest, of those of
-// one transaction the first to come. Whoever then has the key, the others wait for him; but while
-// others may join those who have it the next one tries, to do so or to put an end to it.
+// When a key is released, one waiter is woken: that of the oldest transaction, and within a
+// transaction the earliest. The others then wait for the next holder. While a shared lock is open,
+// the next waiter is woken too, so that it can either join the lock or close it.
+//
+// It is a plain value and not thread-safe. No method blocks.
 class LockWaits {
  public:
   struct Wait {
     std::string key = {};
-    txn::Timestamp start = {};  // Of the transaction that waits.
+    txn::Timestamp start = {};  // The start_ts of the waiting transaction.
   };
 
-  // Requires an id that does not wait. Returns for whom `holders` are new: the one that is added,
-  // or all who wait for the key.
+  // Adds a waiter, whose id must not be queued yet. Returns the waiters whose holders have changed:
+  // the new one, or all waiters of the key if `holders` differs from what was known.
   std::vector<WaitId> Add(WaitId id, Wait wait, KeyHolders holders);
-  // False: it does not wait.
+  // Returns false if `id` is not waiting.
   bool Remove(WaitId id);
-  // Who waits; null for one that does not.
+  // Returns null if `id` is not waiting.
   const Wait* Find(WaitId id) const;
 
   bool HasWaiters(const std::string& key) const { return queues_.contains(key); }
   KeyHolders HoldersOf(const std::string& key) const;
-  // Returns for whom they are new: nobody, or all who wait for the key.
+  // Returns all waiters of the key if its holders have changed, and none otherwise.
   std::vector<WaitId> SetHolders(const std::string& key, KeyHolders holders);
-  // Takes out the one that is to try, unless somebody is in the way of all.
+  // Removes and returns the waiter to wake next, or nullopt if the holders block all waiters.
   std::optional<WaitId> TakeNext(const std::string& key);
 
   std::size_t size() const { return waits_.size(); }
@@ -60,7 +62,7 @@ class LockWaits {
  private:
   struct Queue {
     KeyHolders holders = {};
-    // Not empty. Oldest transactions first, then by arrival.
+    // It is never empty, and ordered by start_ts and then by arrival.
     std::set<std::pair<txn::Timestamp, WaitId>> waiters = {};
   };
   static std::optional<WaitId> NextOf(const Queue& queue);

@@ -15,8 +15,9 @@
 namespace rutile::kv {
 namespace {
 
-// What a request would wait for: nothing if it fails for another reason too.
-const txn::KeyIsLocked* LockInTheWay(const txn::Outcome& outcome) {
+// Returns the lock that the request would wait for, or null if it has no error or also fails for
+// another reason.
+const txn::KeyIsLocked* BlockingLock(const txn::Outcome& outcome) {
   const auto is_locked = [](const txn::KeyError& error) {
     return std::holds_alternative<txn::KeyIsLocked>(error);
   };
@@ -24,28 +25,28 @@ const txn::KeyIsLocked* LockInTheWay(const txn::Outcome& outcome) {
   return &std::get<txn::KeyIsLocked>(outcome.errors.front());
 }
 
-// Who has the key that a request has met locked. If it shares the key itself it must still do so
-// when the others have gone.
+// Returns the holders of the lock that blocked a request. If the request upgrades its own shared
+// lock, it is changed to require that this lock still exists when the other holders are gone.
 KeyHolders HoldersOf(const txn::KeyIsLocked& locked, txn::PessimisticLockRequest* request) {
   KeyHolders holders = KeyHolders::Of(locked.lock);
-  if (locked.lock.upgrader != request->start) return holders;
-  holders.starts.push_back(request->start);
+  if (locked.lock.upgrader != request->start_ts) return holders;
+  holders.starts.push_back(request->start_ts);
   std::ranges::sort(holders.starts);
   for (auto& key : request->keys) {
-    if (key.key == locked.key) key.must_have_share = true;
+    if (key.key == locked.key) key.must_hold_shared_lock = true;
   }
   return holders;
 }
 
-// Returns the answer that makes a woken waiter's client retry its statement.
+// Returns the response that makes a woken waiter's client retry its statement.
 txn::PessimisticLockOutcome RetryAfterWait(const txn::PessimisticLockRequest& request,
                                            const std::string& key, txn::Timestamp blocker) {
   txn::PessimisticLockOutcome result;
   result.outcome.errors.emplace_back(
       txn::WriteConflict{.key = key,
                          .primary = request.primary,
-                         .start = request.start,
-                         .other_start = blocker,
+                         .start_ts = request.start_ts,
+                         .conflict_start_ts = blocker,
                          .reason = txn::WriteConflict::Reason::kPessimisticRetry});
   return result;
 }
@@ -63,7 +64,7 @@ PessimisticLocks::PessimisticLocks(store::Store& store, TxnScheduler& scheduler,
       reporter_(store.id(), options.max_waiters,
                 static_cast<std::uint64_t>(ToMilliseconds(store.clock().Now().time_since_epoch()))
                     << 20),
-      judge_(options.judge) {}
+      detector_leader_(options.detector) {}
 
 void PessimisticLocks::Lock(const store::RequestHeader& header, LockRequest request, Done done) {
   WaitId id;
@@ -83,8 +84,8 @@ void PessimisticLocks::Run(const PendingPtr& pending, std::string woken_for) {
   store::RequestHeader header = pending->header;
   const std::optional<Duration> time_left = TimeLeft(*pending);
   if (!time_left) {
-    std::exchange(pending->done, {})(store::RegionError(store::TimeIsUp()));
-    return WakeSoon(std::move(woken_for));
+    std::exchange(pending->done, {})(store::RegionError(store::DeadlineExceededError()));
+    return WakeNextAfterDelay(std::move(woken_for));
   }
   header.time_limit = *time_left;
   if (RUTILE_BUGGIFY("buggify store: locks in memory are lost")) {
@@ -92,47 +93,47 @@ void PessimisticLocks::Run(const PendingPtr& pending, std::string woken_for) {
     OnLocksRemoved(header.region);
   }
   const auto attempt = std::make_shared<Attempt>();
-  // Before the snapshot: what changes after it is noticed when the request is to wait.
-  const Office office = OfficeIn(pending->header.region);
+  // Read this before the snapshot is taken, so that EnqueueIfBlocked() notices any later change.
+  const LeaderState leader_state = LeaderStateOf(pending->header.region);
   scheduler_.Run(
       header, txn::KeysOf(pending->request.lock),
-      [this, pending, attempt, office,
+      [this, pending, attempt, leader_state,
        woken_for](mvcc::Reader& reader) -> Result<TxnScheduler::Plan> {
-        // What is told of the keys was read at that timestamp. Whoever writes one of them waits for
-        // its latch.
-        concurrency_.RaiseMaxTs(pending->request.lock.for_update);
+        // The response contains what was read at for_update_ts, so this counts as a read. Writers
+        // of these keys wait for the latches.
+        concurrency_.RaiseMaxTs(pending->request.lock.for_update_ts);
         RUTILE_ASSIGN_OR_RETURN(attempt->result,
                                 txn::PessimisticLock(reader, pending->request.lock));
         if (!woken_for.empty() && !pending->request.lock.allow_lock_with_conflict &&
             attempt->result.outcome.errors.empty()) {
           attempt->result = RetryAfterWait(pending->request.lock, woken_for, pending->blocker);
         }
-        Park(pending, office, attempt.get());
-        // Only for the sake of who waits are others kept from joining those who share a key.
+        EnqueueIfBlocked(pending, leader_state, attempt.get());
+        // A shared lock is closed to new holders only if the request actually waits.
         engine::WriteBatch& changes =
             attempt->is_waiting ? attempt->result.closing : attempt->result.outcome.changes;
-        attempt->notices = Concerning(changes);
+        attempt->lock_changes = FindLockChanges(changes);
         return TxnScheduler::Plan{.changes = std::exchange(changes, {}),
                                   .may_stay_in_memory = true};
       },
-      [this, pending, attempt, woken_for](TxnScheduler::Ending ending) {
-        if (!attempt->is_waiting) End(pending, *attempt, std::move(ending));
-        WakeSoon(woken_for);
+      [this, pending, attempt, woken_for](TxnScheduler::Completion completion) {
+        if (!attempt->is_waiting) Respond(pending, *attempt, std::move(completion));
+        WakeNextAfterDelay(woken_for);
       },
-      [this, attempt] { Tell(attempt->notices); });
+      [this, attempt] { NotifyWaiters(attempt->lock_changes); });
 }
 
-void PessimisticLocks::WakeSoon(std::string key) {
+void PessimisticLocks::WakeNextAfterDelay(std::string key) {
   if (key.empty()) return;
   executor_.PostAfter(options_.wake_delay, [this, key = std::move(key)] { WakeNext(key); });
 }
 
-void PessimisticLocks::End(const PendingPtr& pending, Attempt& attempt,
-                           TxnScheduler::Ending ending) {
+void PessimisticLocks::Respond(const PendingPtr& pending, Attempt& attempt,
+                               TxnScheduler::Completion completion) {
   Done done = std::move(pending->done);
-  if (auto* error = std::get_if<store::RegionError>(&ending)) return done(std::move(*error));
-  if (auto* status = std::get_if<Status>(&ending)) return done(std::move(*status));
-  if (attempt.is_refused) {
+  if (auto* error = std::get_if<store::RegionError>(&completion)) return done(std::move(*error));
+  if (auto* status = std::get_if<Status>(&completion)) return done(std::move(*status));
+  if (attempt.is_rejected) {
     return done(store::RegionError(store::ServerIsBusy{
         .reason = fmt::format("too many requests wait for locks: {}", options_.max_waiters),
         .backoff = store::kBusyBackoff}));
@@ -140,41 +141,43 @@ void PessimisticLocks::End(const PendingPtr& pending, Attempt& attempt,
   done(std::move(attempt.result));
 }
 
-void PessimisticLocks::Park(const PendingPtr& pending, const Office& office, Attempt* attempt) {
-  const txn::KeyIsLocked* locked = LockInTheWay(attempt->result.outcome);
+void PessimisticLocks::EnqueueIfBlocked(const PendingPtr& pending, const LeaderState& leader_state,
+                                        Attempt* attempt) {
+  const txn::KeyIsLocked* locked = BlockingLock(attempt->result.outcome);
   if (locked == nullptr || pending->request.wait_ms < 0) return;
   KeyHolders holders = HoldersOf(*locked, &pending->request.lock);
   bool needs_timer = false;
-  std::vector<Circle> circles;
+  std::vector<Victim> victims;
   {
     MutexLock lock(mutex_);
-    if (pending->is_late) return;
-    attempt->is_refused = waits_.size() >= options_.max_waiters;
-    if (attempt->is_refused) return;
+    if (pending->has_timed_out) return;
+    attempt->is_rejected = waits_.size() >= options_.max_waiters;
+    if (attempt->is_rejected) return;
     attempt->is_waiting = true;
-    pending->office = office;
+    pending->leader_state = leader_state;
     pending->blocker = KeyHolders::Of(locked->lock).starts.front();
     needs_timer = !std::exchange(pending->has_timer, true);
-    parked_.emplace(pending->id, pending);
-    NoteWaits(waits_.Add(pending->id, {.key = locked->key, .start = pending->request.lock.start},
-                         std::move(holders)),
-              &circles);
+    waiters_.emplace(pending->id, pending);
+    RecordWaits(
+        waits_.Add(pending->id, {.key = locked->key, .start = pending->request.lock.start_ts},
+                   std::move(holders)),
+        &victims);
   }
-  Settle(std::move(circles));
+  FailVictimsAndReport(std::move(victims));
   if (needs_timer) {
     const Duration limit = TimeLeft(*pending).value_or(Duration(1));
-    const Duration wait = WaitOf(pending->request);
+    const Duration wait = WaitTimeoutOf(pending->request);
     executor_.PostAfter(limit == Duration::zero() ? wait : std::min(wait, limit),
                         [this, pending] { OnTimeout(pending); });
   }
-  // What has changed since was told while it did not wait yet.
-  if (OfficeIn(pending->header.region) != office) Wake(pending->id);
+  // A change since the attempt started was announced before the request was queued.
+  if (LeaderStateOf(pending->header.region) != leader_state) Wake(pending->id);
 }
 
 void PessimisticLocks::OnTimeout(const PendingPtr& pending) {
   {
     MutexLock lock(mutex_);
-    pending->is_late = true;
+    pending->has_timed_out = true;
   }
   Wake(pending->id);
 }
@@ -183,9 +186,9 @@ void PessimisticLocks::Wake(WaitId id) {
   PendingPtr woken;
   {
     MutexLock lock(mutex_);
-    woken = Take(id);
+    woken = RemoveWaiter(id);
   }
-  if (woken != nullptr) Settle({});
+  if (woken != nullptr) FailVictimsAndReport({});
   Resume(std::move(woken), "");
 }
 
@@ -195,21 +198,21 @@ void PessimisticLocks::WakeNext(const std::string& key) {
     MutexLock lock(mutex_);
     woken = TakeNext(key);
   }
-  if (woken != nullptr) Settle({});
+  if (woken != nullptr) FailVictimsAndReport({});
   Resume(std::move(woken), key);
 }
 
-PessimisticLocks::PendingPtr PessimisticLocks::Take(WaitId id) {
+PessimisticLocks::PendingPtr PessimisticLocks::RemoveWaiter(WaitId id) {
   if (!waits_.Remove(id)) return nullptr;
-  reporter_.Forget(id);
-  return std::move(parked_.extract(id).mapped());
+  reporter_.RemoveWait(id);
+  return std::move(waiters_.extract(id).mapped());
 }
 
 PessimisticLocks::PendingPtr PessimisticLocks::TakeNext(const std::string& key) {
   const std::optional<WaitId> next = waits_.TakeNext(key);
   if (!next) return nullptr;
-  reporter_.Forget(*next);
-  return std::move(parked_.extract(*next).mapped());
+  reporter_.RemoveWait(*next);
+  return std::move(waiters_.extract(*next).mapped());
 }
 
 void PessimisticLocks::Resume(PendingPtr pending, std::string woken_for) {
@@ -219,78 +222,82 @@ void PessimisticLocks::Resume(PendingPtr pending, std::string woken_for) {
   });
 }
 
-std::vector<PessimisticLocks::Notice> PessimisticLocks::Concerning(
+std::vector<PessimisticLocks::LockChange> PessimisticLocks::FindLockChanges(
     const engine::WriteBatch& changes) const {
-  std::vector<Notice> notices;
+  std::vector<LockChange> lock_changes;
   MutexLock lock(mutex_);
-  if (waits_.size() == 0) return notices;
+  if (waits_.size() == 0) return lock_changes;
   for (const auto& change : changes.changes()) {
-    if (change.family != engine::Family::kLock) continue;
+    if (change.family != engine::ColumnFamily::kLock) continue;
     Result<std::string> key = mvcc::UserKeyOf(change.key);
     if (!key.ok() || !waits_.HasWaiters(key.value())) continue;
-    Notice notice{.key = std::move(key).value()};
+    LockChange lock_change{.key = std::move(key).value()};
     if (change.kind == engine::WriteBatch::Kind::kPut) {
       const Result<mvcc::Lock> record = mvcc::DecodeLock(change.value);
-      if (record.ok()) notice.holders = KeyHolders::Of(record.value());
+      if (record.ok()) lock_change.holders = KeyHolders::Of(record.value());
     }
-    notices.push_back(std::move(notice));
+    lock_changes.push_back(std::move(lock_change));
   }
-  return notices;
+  return lock_changes;
 }
 
-void PessimisticLocks::Tell(const std::vector<Notice>& notices) {
-  for (const Notice& notice : notices) {
+void PessimisticLocks::NotifyWaiters(const std::vector<LockChange>& lock_changes) {
+  for (const LockChange& lock_change : lock_changes) {
     PendingPtr woken;
-    std::vector<Circle> circles;
+    std::vector<Victim> victims;
     {
       MutexLock lock(mutex_);
-      NoteWaits(waits_.SetHolders(notice.key, notice.holders), &circles);
-      woken = TakeNext(notice.key);
+      RecordWaits(waits_.SetHolders(lock_change.key, lock_change.holders), &victims);
+      woken = TakeNext(lock_change.key);
     }
-    Settle(std::move(circles));
-    RUTILE_SOMETIMES(woken != nullptr, "store: a lock that somebody waits for is given up");
-    Resume(std::move(woken), notice.key);
+    FailVictimsAndReport(std::move(victims));
+    RUTILE_SOMETIMES(woken != nullptr, "store: a lock with waiters is released");
+    Resume(std::move(woken), lock_change.key);
   }
 }
 
 void PessimisticLocks::OnLocksRemoved(RegionId region) {
-  // Who has looked before that and does not wait yet notices when it is about to.
+  // A request that has already read the locks but is not queued yet notices this counter when it is
+  // queued.
   ++removals_;
   OnRegionChanged(region);
 }
 
 void PessimisticLocks::OnRegionChanged(RegionId region) {
-  const Office office = OfficeIn(region);
-  scheduler_.memory_locks().DropBefore(region, office.term);
-  if (!office.is_leader) scheduler_.memory_locks().Drop(region);
-  std::vector<PendingPtr> moved;
+  const LeaderState leader_state = LeaderStateOf(region);
+  scheduler_.memory_locks().DropBefore(region, leader_state.term);
+  if (!leader_state.is_leader) scheduler_.memory_locks().Drop(region);
+  std::vector<PendingPtr> affected;
   {
     MutexLock lock(mutex_);
-    for (const auto& [id, pending] : parked_) {
-      if (pending->header.region == region && pending->office != office) moved.push_back(pending);
+    for (const auto& [id, pending] : waiters_) {
+      if (pending->header.region == region && pending->leader_state != leader_state)
+        affected.push_back(pending);
     }
-    for (const PendingPtr& pending : moved) Take(pending->id);
+    for (const PendingPtr& pending : affected) RemoveWaiter(pending->id);
   }
-  RUTILE_SOMETIMES(!moved.empty(), "store: a region changes while somebody waits for a lock");
-  const bool is_news = region == options_.judges || !moved.empty();
-  for (PendingPtr& pending : moved) Resume(std::move(pending), "");
-  if (is_news) Settle({});
+  RUTILE_SOMETIMES(!affected.empty(), "store: a region changes while requests wait for its locks");
+  const bool needs_report = region == options_.detector_region || !affected.empty();
+  for (PendingPtr& pending : affected) Resume(std::move(pending), "");
+  if (needs_report) FailVictimsAndReport({});
 }
 
 // --- Deadlocks.
 
-void PessimisticLocks::NoteWaits(const std::vector<WaitId>& ids, std::vector<Circle>* circles) {
+void PessimisticLocks::RecordWaits(const std::vector<WaitId>& ids, std::vector<Victim>* victims) {
   for (const WaitId id : ids) {
-    std::optional<txn::Deadlock> deadlock = NoteWait(id);
-    if (deadlock) circles->push_back({.pending = Take(id), .deadlock = *std::move(deadlock)});
+    std::optional<txn::Deadlock> deadlock = RecordWait(id);
+    if (deadlock)
+      victims->push_back({.pending = RemoveWaiter(id), .deadlock = *std::move(deadlock)});
   }
 }
 
-std::optional<txn::Deadlock> PessimisticLocks::NoteWait(WaitId id) {
+std::optional<txn::Deadlock> PessimisticLocks::RecordWait(WaitId id) {
   const std::vector<txn::WaitFor> waits = WaitsOf(id);
-  if (!waits.empty()) return reporter_.Note(id, waits, store_.clock().Now());
-  // Nobody has the key, or another request of the transaction has got it: no wait for long.
-  reporter_.Forget(id);
+  if (!waits.empty()) return reporter_.RecordWait(id, waits, store_.clock().Now());
+  // The key is unlocked, or another request of the same transaction holds it, so the wait will be
+  // short.
+  reporter_.RemoveWait(id);
   return std::nullopt;
 }
 
@@ -304,15 +311,15 @@ std::vector<txn::WaitFor> PessimisticLocks::WaitsOf(WaitId id) const {
                      .holder = holder,
                      .key = wait.key,
                      .key_hash = key_hash,
-                     .tag = parked_.at(id)->request.tag});
+                     .tag = waiters_.at(id)->request.tag});
   }
   return waits;
 }
 
-void PessimisticLocks::Settle(std::vector<Circle> circles) {
-  for (Circle& circle : circles) {
-    RUTILE_SOMETIMES(true, "store: who would wait for itself is told so");
-    executor_.Post([pending = std::move(circle.pending), deadlock = std::move(circle.deadlock)] {
+void PessimisticLocks::FailVictimsAndReport(std::vector<Victim> victims) {
+  for (Victim& victim : victims) {
+    RUTILE_SOMETIMES(true, "store: a lock request fails with a deadlock");
+    executor_.Post([pending = std::move(victim.pending), deadlock = std::move(victim.deadlock)] {
       txn::PessimisticLockOutcome result;
       result.outcome.errors.emplace_back(deadlock);
       pending->done(std::move(result));
@@ -320,48 +327,53 @@ void PessimisticLocks::Settle(std::vector<Circle> circles) {
   }
   {
     MutexLock lock(mutex_);
-    const bool is_idle = waits_.size() == 0 && !reporter_.has_news();
-    if (is_idle || std::exchange(reports_soon_, true)) return;
+    const bool is_idle = waits_.size() == 0 && !reporter_.has_changes();
+    if (is_idle || std::exchange(is_report_scheduled_, true)) return;
   }
   executor_.Post([this] {
     {
       MutexLock lock(mutex_);
-      reports_soon_ = false;
+      is_report_scheduled_ = false;
     }
     Report(false);
   });
 }
 
-void PessimisticLocks::Report(bool all) {
+void PessimisticLocks::Report(bool full) {
   bool starts = false;
   {
     MutexLock lock(mutex_);
-    starts = waits_.size() > 0 && !std::exchange(reports_again_, true);
+    starts = waits_.size() > 0 && !std::exchange(has_report_timer_, true);
   }
-  if (starts) executor_.PostAfter(options_.report_every, [this] { ReportAgain(); });
-  const std::optional<store::GateState> gate = store_.Gate(options_.judges);
-  if (!gate) return;
-  const auto is_judge = [&](const store::Peer& peer) { return peer.id == gate->leader; };
-  const auto judge = std::ranges::find_if(gate->region->peers, is_judge);
-  if (judge == gate->region->peers.end()) return;
+  if (starts) executor_.PostAfter(options_.report_interval, [this] { OnReportTimer(); });
+  const std::optional<store::LeaseState> lease_state =
+      store_.GetLeaseState(options_.detector_region);
+  if (!lease_state) return;
+  const auto is_leader_peer = [&](const store::Peer& peer) {
+    return peer.id == lease_state->leader;
+  };
+  const auto leader_peer = std::ranges::find_if(lease_state->region->peers, is_leader_peer);
+  if (leader_peer == lease_state->region->peers.end()) return;
   std::vector<DeadlockReport> reports;
   {
     MutexLock lock(mutex_);
-    reports = reporter_.Take(judge->store, gate->term, all);
+    reports = reporter_.TakeReports(leader_peer->store, lease_state->term, full);
   }
   for (const DeadlockReport& report : reports) {
-    if (judge->store == store_.id()) {
-      OnVerdicts(judge_.OnReport(store_.id(), report, gate->term, store_.clock().Now()));
+    if (leader_peer->store == store_.id()) {
+      OnVerdicts(
+          detector_leader_.OnReport(store_.id(), report, lease_state->term, store_.clock().Now()));
     } else {
-      store_.SendDatagram(judge->store, {.channel = kDeadlockChannel, .payload = Encode(report)});
+      store_.SendDatagram(leader_peer->store,
+                          {.channel = kDeadlockChannel, .payload = Encode(report)});
     }
   }
 }
 
-void PessimisticLocks::ReportAgain() {
+void PessimisticLocks::OnReportTimer() {
   {
     MutexLock lock(mutex_);
-    reports_again_ = false;
+    has_report_timer_ = false;
   }
   Report(true);
 }
@@ -373,43 +385,46 @@ void PessimisticLocks::OnDatagram(StoreId from, const store::Datagram& datagram)
   if (auto* verdict = std::get_if<DeadlockVerdict>(&message.value())) {
     return OnVerdicts({std::move(*verdict)});
   }
-  const std::optional<store::GateState> gate = store_.Gate(options_.judges);
-  if (!gate || !gate->is_leader) return;  // The reporter hears of another soon.
+  const std::optional<store::LeaseState> lease_state =
+      store_.GetLeaseState(options_.detector_region);
+  if (!lease_state || !lease_state->is_leader)
+    return;  // The sender will soon learn of the new leader.
   const auto& report = std::get<DeadlockReport>(message.value());
   for (const DeadlockVerdict& verdict :
-       judge_.OnReport(from, report, gate->term, store_.clock().Now())) {
+       detector_leader_.OnReport(from, report, lease_state->term, store_.clock().Now())) {
     store_.SendDatagram(from, {.channel = kDeadlockChannel, .payload = Encode(verdict)});
   }
 }
 
 void PessimisticLocks::OnVerdicts(std::vector<DeadlockVerdict> verdicts) {
-  std::vector<Circle> circles;
+  std::vector<Victim> victims;
   {
     MutexLock lock(mutex_);
     for (DeadlockVerdict& verdict : verdicts) {
-      // It may wait for somebody else by now.
+      // The wait may have ended, or its holders may have changed, since the report.
       const LockWaits::Wait* wait = waits_.Find(verdict.id);
-      const txn::Deadlock& told = verdict.deadlock;
-      if (wait == nullptr || wait->key != told.key ||
-          !waits_.HoldersOf(told.key).Has(told.holder)) {
+      const txn::Deadlock& reported = verdict.deadlock;
+      if (wait == nullptr || wait->key != reported.key ||
+          !waits_.HoldersOf(reported.key).Has(reported.holder)) {
         continue;
       }
-      circles.push_back({.pending = Take(verdict.id), .deadlock = std::move(verdict.deadlock)});
+      victims.push_back(
+          {.pending = RemoveWaiter(verdict.id), .deadlock = std::move(verdict.deadlock)});
     }
   }
-  if (!circles.empty()) Settle(std::move(circles));
+  if (!victims.empty()) FailVictimsAndReport(std::move(victims));
 }
 
-PessimisticLocks::Office PessimisticLocks::OfficeIn(RegionId region) const {
-  const std::optional<store::GateState> gate = store_.Gate(region);
-  if (!gate) return {};
-  return {.term = gate->term,
-          .is_leader = gate->is_leader,
-          .epoch = gate->region->epoch,
+PessimisticLocks::LeaderState PessimisticLocks::LeaderStateOf(RegionId region) const {
+  const std::optional<store::LeaseState> lease_state = store_.GetLeaseState(region);
+  if (!lease_state) return {};
+  return {.term = lease_state->term,
+          .is_leader = lease_state->is_leader,
+          .epoch = lease_state->region->epoch,
           .removals = removals_};
 }
 
-Duration PessimisticLocks::WaitOf(const LockRequest& request) const {
+Duration PessimisticLocks::WaitTimeoutOf(const LockRequest& request) const {
   if (request.wait_ms == 0) return std::min(options_.default_wait, options_.max_wait);
   return std::min(Milliseconds(request.wait_ms), options_.max_wait);
 }
@@ -426,8 +441,8 @@ std::vector<PessimisticLocks::WaitInfo> PessimisticLocks::Waits() const {
   const Instant now = store_.clock().Now();
   std::vector<WaitInfo> waits;
   MutexLock lock(mutex_);
-  waits.reserve(parked_.size());
-  for (const auto& [id, pending] : parked_) {
+  waits.reserve(waiters_.size());
+  for (const auto& [id, pending] : waiters_) {
     for (txn::WaitFor& wait : WaitsOf(id)) {
       waits.push_back({.wait = std::move(wait), .waited = now - pending->since});
     }

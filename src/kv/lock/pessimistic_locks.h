@@ -30,153 +30,164 @@ namespace rutile::kv {
 // A request for pessimistic locks.
 struct LockRequest {
   txn::PessimisticLockRequest lock = {};
-  // How long to wait for keys that others have. Below zero: not at all; zero: the default.
+  // How long to wait for keys that other transactions have locked. A negative value means not at
+  // all, and zero means the default.
   std::int64_t wait_ms = 0;
-  std::string tag = {};  // For the chain of a deadlock: txn::WaitFor.
+  std::string tag = {};  // Reported in a deadlock's wait chain. See txn::WaitFor.
 };
 
-// Carries out requests for pessimistic locks: who comes to a key that somebody else has waits until
-// that is given up by way of this store, and then looks again. As in TiKV, a waiter that is woken
-// by the release takes the key only with `allow_lock_with_conflict`. Any other gets a write
-// conflict, even if nothing was committed, and its client retries. A waiter whose time is up gets
-// the answer that a new request would get.
+// Executes pessimistic lock requests and manages their waits, like TiKV's lock manager.
 //
-// Who would have for itself what others share keeps further ones from joining them.
+// A request that finds a key locked waits until a command on this store releases the lock, and then
+// tries again. As in TiKV, a waiter that is woken by the release takes the key only with
+// `allow_lock_with_conflict`. Any other gets a write conflict, even if nothing was committed, and
+// its client retries. A waiter whose wait times out gets the response that a new request would get.
+// A request whose header has a time limit fails when that expires, whatever it is waiting for.
 //
-// Of those who wait for one key one at a time looks (see LockWaits): it has the key then, or its
-// client begins its statement anew and comes back for it. The next one looks when the key is given
-// up again, or when nobody has it after a while. When this store loses its office, or the region
-// changes, all of the region look, and are told what anybody would be told.
+// A request that waits for an exclusive lock closes a shared lock to further holders.
 //
-// Who would wait for itself by way of others is told so (txn::Deadlock): at once where all of them
-// wait on this store, else by the store that leads the placement group, to which all stores tell
-// their waits.
+// The waiters of a key are woken one at a time (see LockWaits). The woken one either takes the key,
+// or its client retries the statement and comes back for it. The next one is woken when the key is
+// released again, or if it is still unlocked after a delay. When this store loses leadership or the
+// region changes, all waiters of the region try again and get the response that a new request would
+// get.
 //
-// A request whose header limits its time is refused when that is up, whatever it waits for.
+// A request that would close a cycle of waits fails with txn::Deadlock. A cycle within this store
+// is detected immediately. Others are detected by the leader of the placement group, to which all
+// stores report their waits (see DeadlockDetectorLeader).
 //
-// Nothing is missed: who is to wait is queued while it has its keys' latches, in which whoever
-// gives a key up comes later.
+// No wakeup is lost: a waiter is queued while it holds the latches of its keys, and a command that
+// releases one of them needs the same latch.
 //
-// Safe from any thread.
+// Thread-safe.
 class PessimisticLocks final : public store::Store::Watcher {
  public:
   struct Options {
-    std::size_t max_waiters = 10'000;  // Then the store is busy.
+    std::size_t max_waiters = 10'000;  // Beyond this, requests get ServerIsBusy.
     Duration default_wait = Seconds(1);
     Duration max_wait = Seconds(1);
-    // For how long the client of a waiter that was woken and did not take the key has it to itself.
+    // How long a key is reserved for the retry of a waiter that was woken but did not take it.
     Duration wake_delay = Milliseconds(20);
-    // The group whose leader looks for deadlocks between stores, and how often he is told of all
-    // waits, also of those that he has heard of.
-    RegionId judges = store::kPlacementRegion;
-    Duration report_every = Seconds(1);
-    DeadlockJudge::Options judge = {};
+    // The Raft group whose leader detects deadlocks across stores.
+    RegionId detector_region = store::kPlacementRegion;
+    // The time between full reports to that leader.
+    Duration report_interval = Seconds(1);
+    DeadlockDetectorLeader::Options detector = {};
   };
   using Reply = std::variant<txn::PessimisticLockOutcome, store::RegionError, Status>;
   using Done = UniqueFunction<void(Reply)>;
 
-  // Terms as for TxnScheduler, which outlives this, as does the concurrency manager.
+  // The requirements are those of TxnScheduler. The scheduler and the concurrency manager outlive
+  // the object.
   PessimisticLocks(store::Store& store, TxnScheduler& scheduler,
                    txn::ConcurrencyManager& concurrency, Executor& executor, Options options);
 
-  // `done` runs once. Requires keys that the store accepts.
+  // Locks the request's keys, which must already be validated. `done` runs exactly once.
   void Lock(const store::RequestHeader& header, LockRequest request, Done done);
 
-  // A change of a lock that somebody waits for.
-  struct Notice {
+  // A change to a lock that has waiters.
+  struct LockChange {
     std::string key = {};
-    KeyHolders holders = {};  // None: the lock is gone.
+    KeyHolders holders = {};  // Empty if the lock was released.
   };
-  // Those in what a command is about to write. To be asked while it has its keys' latches, and told
-  // when the changes are applied and it has them still.
-  std::vector<Notice> Concerning(const engine::WriteBatch& changes) const;
-  void Tell(const std::vector<Notice>& notices);
-  // Locks of the region went without anybody having had their keys' latches: all of the region who
-  // wait look again. To be told when they are gone.
+  // Returns the changes to locks with waiters in a command's write batch. Call it while the command
+  // holds its latches. Pass the result to NotifyWaiters() after the batch is applied and before the
+  // latches are released.
+  std::vector<LockChange> FindLockChanges(const engine::WriteBatch& changes) const;
+  void NotifyWaiters(const std::vector<LockChange>& lock_changes);
+  // Wakes all waiters of the region. Call it after removing locks without holding their latches.
   void OnLocksRemoved(RegionId region);
 
+  // Returns the number of waiting requests.
   std::size_t waiting() const;
-  // Who waits here, for whom and since when, in the order of arrival. For people.
+  // Describes one wait, for diagnostics. Waits() lists them in arrival order.
   struct WaitInfo {
     txn::WaitFor wait = {};
     Duration waited = {};
   };
   std::vector<WaitInfo> Waits() const;
 
-  // Store::Watcher.
+  // These implement Store::Watcher.
   void OnRegionChanged(RegionId region) override;
   void OnDatagram(StoreId from, const store::Datagram& datagram) override;
 
  private:
-  // What a wait rests on: while it is so, every change of a lock comes by here.
-  struct Office {
+  // The state on which a wait depends. While it is unchanged, this object sees every change to the
+  // region's locks.
+  struct LeaderState {
     Term term = {};
     bool is_leader = false;
     std::optional<store::RegionEpoch> epoch = {};
-    std::uint64_t removals = 0;
+    std::uint64_t removals = 0;  // The value of `removals_`.
 
-    friend bool operator==(const Office&, const Office&) = default;
+    friend bool operator==(const LeaderState&, const LeaderState&) = default;
   };
-  // A request that is not answered. Its other fields are whoever's carries it on: one at a time.
+  // A request that has not been answered yet. Except where noted, its fields belong to the one task
+  // that is currently processing it.
   struct Pending {
     const WaitId id;
     const store::RequestHeader header;
     LockRequest request;
     Done done;
-    bool has_timer = false;  // Under the mutex, as the next.
-    bool is_late = false;    // It looks once more and does not wait.
-    Office office = {};      // As of when it last looked.
-    Instant since = {};      // Of its arrival.
+    bool has_timer = false;  // Guarded by the mutex.
+    // Guarded by the mutex. If it is set, the request tries once more and does not wait.
+    bool has_timed_out = false;
+    LeaderState leader_state = {};  // As of its last attempt.
+    Instant since = {};             // Its arrival time.
     // The transaction whose lock the request last waited for.
     txn::Timestamp blocker = {};
   };
   using PendingPtr = std::shared_ptr<Pending>;
-  // One look at the keys.
+  // One attempt to lock the request's keys.
   struct Attempt {
     txn::PessimisticLockOutcome result = {};
-    std::vector<Notice> notices = {};
+    std::vector<LockChange> lock_changes = {};
     bool is_waiting = false;
-    bool is_refused = false;  // Too many wait.
+    bool is_rejected = false;  // There are too many waiters.
   };
 
-  // Takes the request to the scheduler. `woken_for` is the key that it waited for, if it did.
+  // Runs an attempt on the scheduler. `woken_for` is the key whose release woke the request, or
+  // empty.
   void Run(const PendingPtr& pending, std::string woken_for);
-  void End(const PendingPtr& pending, Attempt& attempt, TxnScheduler::Ending ending);
-  // Whether the request is to wait, and then lets it.
-  void Park(const PendingPtr& pending, const Office& office, Attempt* attempt);
+  void Respond(const PendingPtr& pending, Attempt& attempt, TxnScheduler::Completion completion);
+  // Queues the request if the attempt was blocked by a lock and the request may wait.
+  void EnqueueIfBlocked(const PendingPtr& pending, const LeaderState& leader_state,
+                        Attempt* attempt);
   void OnTimeout(const PendingPtr& pending);
-  // If it waits it looks again.
+  // Retries the request if it is waiting.
   void Wake(WaitId id);
   void WakeNext(const std::string& key);
-  // Others wait for the key that somebody was woken for. By then it should have found him.
-  void WakeSoon(std::string key);
-  // Those that no longer wait: null for one that did not.
-  PendingPtr Take(WaitId id) REQUIRES(mutex_);
+  // Wakes the next waiter of `key` after `wake_delay`, unless the key has been locked by then.
+  void WakeNextAfterDelay(std::string key);
+  // These dequeue a waiter and return it, or null if there is none.
+  PendingPtr RemoveWaiter(WaitId id) REQUIRES(mutex_);
   PendingPtr TakeNext(const std::string& key) REQUIRES(mutex_);
-  // Has it look again, on the executor.
+  // Retries a dequeued request on the executor. It does nothing for null.
   void Resume(PendingPtr pending, std::string woken_for);
   // --- Deadlocks.
 
-  // A request that would never have its key.
-  struct Circle {
+  // A request that must fail because its wait closes a cycle.
+  struct Victim {
     PendingPtr pending = {};
     txn::Deadlock deadlock = {};
   };
-  // Tells the reporter for whom requests wait now: those who share a key are several. One that
-  // closes a circle waits no more.
-  void NoteWaits(const std::vector<WaitId>& ids, std::vector<Circle>* circles) REQUIRES(mutex_);
-  std::optional<txn::Deadlock> NoteWait(WaitId id) REQUIRES(mutex_);
+  // Passes the current holders of these waits to the reporter. A request that closes a cycle is
+  // dequeued and added to `victims`.
+  void RecordWaits(const std::vector<WaitId>& ids, std::vector<Victim>* victims) REQUIRES(mutex_);
+  std::optional<txn::Deadlock> RecordWait(WaitId id) REQUIRES(mutex_);
+  // Returns the edges of the wait-for graph for one request, one for each holder of its key.
   std::vector<txn::WaitFor> WaitsOf(WaitId id) const REQUIRES(mutex_);
-  // Answers those in circles, and has the judge told of the others.
-  void Settle(std::vector<Circle> circles);
+  // Fails the victims with their deadlock errors, and schedules a report of the changed waits.
+  void FailVictimsAndReport(std::vector<Victim> victims);
   void OnVerdicts(std::vector<DeadlockVerdict> verdicts);
-  // Tells the judge what is new, or everything.
-  void Report(bool all);
-  void ReportAgain();
+  // Sends the changed waits, or all waits, to the deadlock detector leader.
+  void Report(bool full);
+  void OnReportTimer();
 
-  Office OfficeIn(RegionId region) const;
-  Duration WaitOf(const LockRequest& request) const;
-  // What is left of its time; zero: it has no limit. Nothing: it is up.
+  LeaderState LeaderStateOf(RegionId region) const;
+  Duration WaitTimeoutOf(const LockRequest& request) const;
+  // Returns the remaining time of the request, zero if it has no limit, or nullopt if it has
+  // expired.
   std::optional<Duration> TimeLeft(const Pending& pending) const;
 
   store::Store& store_;
@@ -184,16 +195,16 @@ class PessimisticLocks final : public store::Store::Watcher {
   txn::ConcurrencyManager& concurrency_;
   Executor& executor_;
   const Options options_;
-  std::atomic<std::uint64_t> removals_ = 0;  // Calls of OnLocksRemoved.
+  std::atomic<std::uint64_t> removals_ = 0;  // The number of calls to OnLocksRemoved().
 
   mutable Mutex mutex_;
   LockWaits waits_ GUARDED_BY(mutex_);
-  std::map<WaitId, PendingPtr> parked_ GUARDED_BY(mutex_);  // Those in waits_.
+  std::map<WaitId, PendingPtr> waiters_ GUARDED_BY(mutex_);  // It has the same ids as `waits_`.
   std::uint64_t last_id_ GUARDED_BY(mutex_) = 0;
   WaitReporter reporter_ GUARDED_BY(mutex_);
-  bool reports_soon_ GUARDED_BY(mutex_) = false;
-  bool reports_again_ GUARDED_BY(mutex_) = false;  // While somebody waits.
-  DeadlockJudge judge_;
+  bool is_report_scheduled_ GUARDED_BY(mutex_) = false;
+  bool has_report_timer_ GUARDED_BY(mutex_) = false;  // The timer runs while there are waiters.
+  DeadlockDetectorLeader detector_leader_;
 };
 
 }  // namespace rutile::kv

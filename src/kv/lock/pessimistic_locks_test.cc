@@ -1,4 +1,4 @@
-// Waiting for locks, over stores of a simulated world.
+// Tests lock waits on simulated stores.
 
 #include "kv/lock/pessimistic_locks.h"
 
@@ -16,84 +16,88 @@ using ::testing::HasSubstr;
 
 class PessimisticLocksTest : public testing::LockClients {
  protected:
-  // Asks with one transaction after the other, and lets each arrive.
-  std::vector<Answer> AskInTurn(const std::vector<Timestamp>& starts, const Asking& asking) {
-    std::vector<Answer> answers;
+  // Sends one lock request per transaction, and lets each arrive before the next.
+  std::vector<PendingResponse> LockInOrder(const std::vector<Timestamp>& starts,
+                                           const LockOptions& lock_options) {
+    std::vector<PendingResponse> responses;
     for (const Timestamp start : starts) {
-      answers.push_back(Ask(Key("a"), start, asking));
+      responses.push_back(RequestLock(Key("a"), start, lock_options));
       world_.RunFor(Milliseconds(10));
     }
-    return answers;
+    return responses;
   }
 };
 
-TEST_F(PessimisticLocksTest, AFreeKeyIsLockedAtOnceAndAHeldOneIsWaitedFor) {
+TEST_F(PessimisticLocksTest, AFreeKeyIsLockedImmediatelyAndAHeldOneIsWaitedFor) {
   Write({Key("a")}, "1");
   const Timestamp first = Now(), second = Now();
-  EXPECT_EQ("locked, 1", Await(Ask(Key("a"), first)));
-  const Answer waits = Ask(Key("a"), second);
+  EXPECT_EQ("locked, 1", Await(RequestLock(Key("a"), first)));
+  const PendingResponse waits = RequestLock(Key("a"), second);
   EXPECT_EQ("waits", Await(waits, Milliseconds(500)));
   EXPECT_EQ(1u, kv().locks().waiting());
-  GiveUp(Key("a"), first);
+  ReleaseLock(Key("a"), first);
   EXPECT_EQ("retry", Await(waits, Milliseconds(100)));
   EXPECT_EQ(0u, kv().locks().waiting());
   EXPECT_THAT(Must(Await(&TxnKv::ScanLocks, mvcc::LockScan())), ::testing::IsEmpty());
-  EXPECT_EQ("locked, 1", Await(Ask(Key("a"), second), Milliseconds(100)));
+  EXPECT_EQ("locked, 1", Await(RequestLock(Key("a"), second), Milliseconds(100)));
 }
 
 TEST_F(PessimisticLocksTest, AForUpdateTimestampBeforeTheStartIsCheckedForConflicts) {
   const Timestamp before_write = Now();
   Write({Key("a")}, "1");
   const Timestamp after_write = Now(), start = Now();
-  EXPECT_EQ("retry", Await(Ask(Key("a"), start, {.for_update = before_write})));
-  EXPECT_EQ("locked, 1", Await(Ask(Key("a"), start, {.for_update = after_write})));
+  EXPECT_EQ("retry", Await(RequestLock(Key("a"), start, {.for_update = before_write})));
+  EXPECT_EQ("locked, 1", Await(RequestLock(Key("a"), start, {.for_update = after_write})));
   Commit(Key("a"), "2", start);
   EXPECT_EQ("2", Read(Key("a"), Now()));
 }
 
 TEST_F(PessimisticLocksTest, AfterACommitTheStatementIsRetried) {
   const Timestamp first = Now(), second = Now();
-  EXPECT_EQ("locked, absent", Await(Ask(Key("a"), first)));
-  const Answer waits = Ask(Key("a"), second);
+  EXPECT_EQ("locked, absent", Await(RequestLock(Key("a"), first)));
+  const PendingResponse waits = RequestLock(Key("a"), second);
   Commit(Key("a"), "1", first);
   EXPECT_EQ("retry", Await(waits, Milliseconds(100)));
-  EXPECT_EQ("locked, 1", Await(Ask(Key("a"), second), Milliseconds(100)));
+  EXPECT_EQ("locked, 1", Await(RequestLock(Key("a"), second), Milliseconds(100)));
 }
 
-TEST_F(PessimisticLocksTest, AfterACommitTheKeyIsLockedWithConflictByWhoAskedForThat) {
+TEST_F(PessimisticLocksTest, AfterACommitAWaiterMayLockWithConflict) {
   const Timestamp first = Now(), second = Now();
-  EXPECT_EQ("locked, absent", Await(Ask(Key("a"), first)));
-  const Answer waits = Ask(Key("a"), second, {.with_conflict = true});
+  EXPECT_EQ("locked, absent", Await(RequestLock(Key("a"), first)));
+  const PendingResponse waits = RequestLock(Key("a"), second, {.with_conflict = true});
   Commit(Key("a"), "1", first);
   EXPECT_EQ("locked, 1, with conflict", Await(waits, Milliseconds(100)));
 }
 
-TEST_F(PessimisticLocksTest, EveryWayToGiveUpALockWakes) {
-  const auto wakes = [&](const std::string& key, auto give_up) {
+TEST_F(PessimisticLocksTest, EveryWayOfReleasingALockWakesItsWaiter) {
+  const auto wakes = [&](const std::string& key, auto release) {
     const Timestamp first = Now(), second = Now();
-    EXPECT_EQ("locked, absent", Await(Ask(key, first)));
-    const Answer waits = Ask(key, second);
+    EXPECT_EQ("locked, absent", Await(RequestLock(key, first)));
+    const PendingResponse waits = RequestLock(key, second);
     EXPECT_EQ("waits", Await(waits, Milliseconds(100)));
-    give_up(first);
+    release(first);
     EXPECT_EQ("retry", Await(waits, Milliseconds(100))) << key;
   };
   wakes(Key("rollback"), [&](Timestamp start) {
-    Must(Await(&TxnKv::Rollback, txn::RollbackRequest{.keys = {Key("rollback")}, .start = start}));
+    Must(Await(&TxnKv::Rollback,
+               txn::RollbackRequest{.keys = {Key("rollback")}, .start_ts = start}));
   });
   wakes(Key("resolve"), [&](Timestamp start) {
-    Must(Await(&TxnKv::Resolve, txn::ResolveRequest{.keys = {Key("resolve")}, .start = start}));
+    Must(Await(&TxnKv::Resolve, txn::ResolveRequest{.keys = {Key("resolve")}, .start_ts = start}));
   });
   wakes(Key("status"), [&](Timestamp start) {
     Await(&TxnKv::CheckStatus,
-          txn::StatusRequest{.primary = Key("status"), .start = start, .now = mvcc::kMaxTimestamp});
+          txn::StatusRequest{
+              .primary = Key("status"), .start_ts = start, .current_ts = mvcc::kMaxTimestamp});
   });
 }
 
-TEST_F(PessimisticLocksTest, WhoWaitsHasTheKeyWhenItsRangeIsRemoved) {
+TEST_F(PessimisticLocksTest, AWaiterGetsTheKeyWhenItsRangeIsDeleted) {
   const Timestamp first = Now(), second = Now();
-  EXPECT_EQ("locked, absent", Await(Ask(Key("a"), first)));
-  EXPECT_EQ("locked, absent", Await(Ask(Key("x"), first)));
-  const Answer waits = Ask(Key("a"), second), elsewhere = Ask(Key("x"), second);
+  EXPECT_EQ("locked, absent", Await(RequestLock(Key("a"), first)));
+  EXPECT_EQ("locked, absent", Await(RequestLock(Key("x"), first)));
+  const PendingResponse waits = RequestLock(Key("a"), second),
+                        elsewhere = RequestLock(Key("x"), second);
   EXPECT_EQ("waits", Await(waits, Milliseconds(100)));
   kv().DeleteRange(Header(), Key("a"), Key("b"), false, [](const TxnReply<RangeRemoved>&) {});
   EXPECT_EQ("locked, absent", Await(waits, Milliseconds(100)));
@@ -101,26 +105,27 @@ TEST_F(PessimisticLocksTest, WhoWaitsHasTheKeyWhenItsRangeIsRemoved) {
   EXPECT_EQ(1u, kv().locks().waiting());
 }
 
-// Wherever the removal comes while somebody is about to wait: it is not waited for the lock's end.
-TEST_F(PessimisticLocksTest, ARangeThatIsRemovedWhileSomebodyBeginsToWaitIsNotMissed) {
+// Whenever the deletion happens relative to the start of the wait, the request must not wait until
+// its timeout.
+TEST_F(PessimisticLocksTest, ARangeDeletionThatRacesWithANewWaiterWakesIt) {
   for (int delay = 0; delay < 20; ++delay) {
     const std::string key = Key("k" + std::to_string(delay));
     const Timestamp first = Now(), second = Now();
-    EXPECT_EQ("locked, absent", Await(Ask(key, first)));
+    EXPECT_EQ("locked, absent", Await(RequestLock(key, first)));
     kv().DeleteRange(Header(), key, key + "~", false, [](const TxnReply<RangeRemoved>&) {});
     world_.RunFor(Microseconds(100) * delay);
-    EXPECT_EQ("locked, absent", Await(Ask(key, second), Milliseconds(500))) << delay;
+    EXPECT_EQ("locked, absent", Await(RequestLock(key, second), Milliseconds(500))) << delay;
   }
 }
 
-TEST_F(PessimisticLocksTest, WhoHasWaitedLongEnoughIsToldOfTheLock) {
+TEST_F(PessimisticLocksTest, AWaiterThatTimesOutGetsKeyIsLocked) {
   const Timestamp first = Now(), second = Now();
-  EXPECT_EQ("locked, absent", Await(Ask(Key("a"), first)));
+  EXPECT_EQ("locked, absent", Await(RequestLock(Key("a"), first)));
   const std::string locked = "locked by " + ToString(first);
-  EXPECT_EQ(locked, Await(Ask(Key("a"), second, {.wait_ms = -1}), Milliseconds(50)));
-  const Answer soon = Ask(Key("a"), second, {.wait_ms = 300});
-  const Answer by_default = Ask(Key("a"), second);
-  const Answer capped = Ask(Key("a"), second, {.wait_ms = 60'000});
+  EXPECT_EQ(locked, Await(RequestLock(Key("a"), second, {.wait_ms = -1}), Milliseconds(50)));
+  const PendingResponse soon = RequestLock(Key("a"), second, {.wait_ms = 300});
+  const PendingResponse by_default = RequestLock(Key("a"), second);
+  const PendingResponse capped = RequestLock(Key("a"), second, {.wait_ms = 60'000});
   EXPECT_EQ("waits", Await(soon, Milliseconds(290)));
   EXPECT_EQ(locked, Await(soon, Milliseconds(50)));
   EXPECT_EQ("waits", Await(by_default, Milliseconds(600)));
@@ -131,93 +136,95 @@ TEST_F(PessimisticLocksTest, WhoHasWaitedLongEnoughIsToldOfTheLock) {
 
 TEST_F(PessimisticLocksTest, TheOldestTransactionIsFirstAndTheOthersWaitForIt) {
   const Timestamp holder = Now(), old = Now(), middle = Now(), young = Now();
-  EXPECT_EQ("locked, absent", Await(Ask(Key("a"), holder)));
-  const std::vector<Answer> answers = AskInTurn({young, old, middle}, {.with_conflict = true});
-  GiveUp(Key("a"), holder);
-  EXPECT_EQ("locked, absent", Await(answers[1], Milliseconds(50)));
-  EXPECT_EQ("waits", Await(answers[2], Milliseconds(200)));
-  GiveUp(Key("a"), old);
-  EXPECT_EQ("locked, absent", Await(answers[2], Milliseconds(50)));
-  EXPECT_EQ("waits", Await(answers[0], Milliseconds(200)));
-  GiveUp(Key("a"), middle);
-  EXPECT_EQ("locked, absent", Await(answers[0], Milliseconds(50)));
+  EXPECT_EQ("locked, absent", Await(RequestLock(Key("a"), holder)));
+  const std::vector<PendingResponse> responses =
+      LockInOrder({young, old, middle}, {.with_conflict = true});
+  ReleaseLock(Key("a"), holder);
+  EXPECT_EQ("locked, absent", Await(responses[1], Milliseconds(50)));
+  EXPECT_EQ("waits", Await(responses[2], Milliseconds(200)));
+  ReleaseLock(Key("a"), old);
+  EXPECT_EQ("locked, absent", Await(responses[2], Milliseconds(50)));
+  EXPECT_EQ("waits", Await(responses[0], Milliseconds(200)));
+  ReleaseLock(Key("a"), middle);
+  EXPECT_EQ("locked, absent", Await(responses[0], Milliseconds(50)));
 }
 
-// The client of the first one may come back for the key; if it does not, the next one looks.
+// The first waiter's client may come back for the key. If it does not, the next waiter is woken.
 TEST_F(PessimisticLocksTest, AfterACommitTheOthersAreWokenOneByOne) {
   const Timestamp holder = Now(), old = Now(), young = Now();
-  EXPECT_EQ("locked, absent", Await(Ask(Key("a"), holder)));
-  const std::vector<Answer> answers = AskInTurn({young, old}, {});
+  EXPECT_EQ("locked, absent", Await(RequestLock(Key("a"), holder)));
+  const std::vector<PendingResponse> responses = LockInOrder({young, old}, {});
   Commit(Key("a"), "1", holder);
-  EXPECT_EQ("retry", Await(answers[1], Milliseconds(50)));
-  EXPECT_FALSE(answers[0]->has_value());
-  EXPECT_EQ("retry", Await(answers[0], Milliseconds(50)));
+  EXPECT_EQ("retry", Await(responses[1], Milliseconds(50)));
+  EXPECT_FALSE(responses[0]->has_value());
+  EXPECT_EQ("retry", Await(responses[0], Milliseconds(50)));
 }
 
-TEST_F(PessimisticLocksTest, TheOthersGoOnWaitingForTheOneThatComesBack) {
+TEST_F(PessimisticLocksTest, TheOthersKeepWaitingIfTheWokenClientReturns) {
   const Timestamp holder = Now(), old = Now(), young = Now();
-  EXPECT_EQ("locked, absent", Await(Ask(Key("a"), holder)));
-  const std::vector<Answer> answers = AskInTurn({young, old}, {});
+  EXPECT_EQ("locked, absent", Await(RequestLock(Key("a"), holder)));
+  const std::vector<PendingResponse> responses = LockInOrder({young, old}, {});
   Commit(Key("a"), "1", holder);
-  EXPECT_EQ("retry", Await(answers[1], Milliseconds(50)));
-  EXPECT_EQ("locked, 1", Await(Ask(Key("a"), old), Milliseconds(50)));
-  EXPECT_EQ("waits", Await(answers[0], Milliseconds(300)));
+  EXPECT_EQ("retry", Await(responses[1], Milliseconds(50)));
+  EXPECT_EQ("locked, 1", Await(RequestLock(Key("a"), old), Milliseconds(50)));
+  EXPECT_EQ("waits", Await(responses[0], Milliseconds(300)));
   Commit(Key("a"), "2", old);
-  EXPECT_EQ("retry", Await(answers[0], Milliseconds(50)));
+  EXPECT_EQ("retry", Await(responses[0], Milliseconds(50)));
 }
 
 TEST_F(PessimisticLocksTest, AStoreWithTooManyWaitersIsBusy) {
   limits_.locks.max_waiters = 1;
   Serve(leader_);
   const Timestamp first = Now();
-  EXPECT_EQ("locked, absent", Await(Ask(Key("a"), first)));
-  const Answer waits = Ask(Key("a"), Now());
-  EXPECT_THAT(Await(Ask(Key("a"), Now()), Milliseconds(50)), HasSubstr("too many requests wait"));
+  EXPECT_EQ("locked, absent", Await(RequestLock(Key("a"), first)));
+  const PendingResponse waits = RequestLock(Key("a"), Now());
+  EXPECT_THAT(Await(RequestLock(Key("a"), Now()), Milliseconds(50)),
+              HasSubstr("too many requests wait"));
   EXPECT_EQ("waits", Await(waits, Milliseconds(50)));
-  GiveUp(Key("a"), first);
+  ReleaseLock(Key("a"), first);
   EXPECT_EQ("retry", Await(waits, Milliseconds(50)));
 }
 
-TEST_F(PessimisticLocksTest, WhoWaitsIsToldThatTheLeaderIsAnother) {
+TEST_F(PessimisticLocksTest, AWaiterGetsNotLeaderAfterALeaderTransfer) {
   const Timestamp first = Now(), second = Now();
-  EXPECT_EQ("locked, absent", Await(Ask(Key("a"), first)));
-  const Answer waits = Ask(Key("a"), second);
+  EXPECT_EQ("locked, absent", Await(RequestLock(Key("a"), first)));
+  const PendingResponse waits = RequestLock(Key("a"), second);
   EXPECT_EQ("waits", Await(waits, Milliseconds(100)));
   const std::size_t next = (leader_ + 1) % kStores;
-  HandLocksOver(
+  PersistMemoryLocks(
       store(leader_), kv().scheduler(), processes_[leader_].machine->NewExecutor("hand"), kRegion,
       [this, next, old = leader_] { store(old).TransferLeadership(kRegion, PeerOf(0, next)); });
   EXPECT_THAT(Await(waits, Milliseconds(500)), HasSubstr("not the leader"));
   EXPECT_EQ(0u, kv().locks().waiting());
-  // The lock is where it was.
+  // The lock has survived the transfer.
   world_.RunFor(Seconds(1));
   leader_ = next;
-  const Answer again = Ask(Key("a"), second);
+  const PendingResponse again = RequestLock(Key("a"), second);
   EXPECT_EQ("waits", Await(again, Milliseconds(100)));
-  GiveUp(Key("a"), first);
+  ReleaseLock(Key("a"), first);
   EXPECT_EQ("retry", Await(again, Milliseconds(50)));
 }
 
-TEST_F(PessimisticLocksTest, OneThatCannotHaveAllItsKeysWaitsForTheFirstThatIsHeld) {
+TEST_F(PessimisticLocksTest, AMultiKeyRequestWaitsForItsFirstLockedKey) {
   const Timestamp first = Now(), second = Now(), third = Now();
-  EXPECT_EQ("locked, absent", Await(Ask(Key("b"), first)));
-  EXPECT_EQ("locked, absent", Await(Ask(Key("c"), second)));
-  Answer answer = std::make_shared<std::optional<std::string>>();
+  EXPECT_EQ("locked, absent", Await(RequestLock(Key("b"), first)));
+  EXPECT_EQ("locked, absent", Await(RequestLock(Key("c"), second)));
+  PendingResponse response = std::make_shared<std::optional<std::string>>();
   kv().PessimisticLock(Header(),
                        {.lock = {.keys = {{.key = Key("a")}, {.key = Key("b")}, {.key = Key("c")}},
                                  .primary = Key("a"),
-                                 .start = third,
-                                 .for_update = third,
+                                 .start_ts = third,
+                                 .for_update_ts = third,
                                  .ttl_ms = 1000}},
-                       [answer](PessimisticLocks::Reply reply) { *answer = Show(reply); });
-  EXPECT_EQ("waits", Await(answer, Milliseconds(100)));
-  GiveUp(Key("b"), first);
-  EXPECT_EQ("waits", Await(answer, Milliseconds(100)));
-  // What it does not have it does not keep from others.
-  EXPECT_EQ("locked, absent", Await(Ask(Key("b"), first), Milliseconds(50)));
-  GiveUp(Key("b"), first);
-  GiveUp(Key("c"), second);
-  EXPECT_EQ("retry", Await(answer, Milliseconds(100)));
+                       [response](PessimisticLocks::Reply reply) { *response = Show(reply); });
+  EXPECT_EQ("waits", Await(response, Milliseconds(100)));
+  ReleaseLock(Key("b"), first);
+  EXPECT_EQ("waits", Await(response, Milliseconds(100)));
+  // A waiting request holds none of its keys, so others can lock them.
+  EXPECT_EQ("locked, absent", Await(RequestLock(Key("b"), first), Milliseconds(50)));
+  ReleaseLock(Key("b"), first);
+  ReleaseLock(Key("c"), second);
+  EXPECT_EQ("retry", Await(response, Milliseconds(100)));
 }
 
 }  // namespace

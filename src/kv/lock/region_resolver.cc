@@ -9,31 +9,31 @@
 namespace rutile::kv {
 namespace {
 
-// Locks that are looked for at once, and the most keys that one command brings to their end.
+// The number of locks per scan, and so the maximum number of keys that one command resolves.
 constexpr std::size_t kBatchLocks = 256;
 
 }  // namespace
 
-void RegionResolver::Run(TxnKv& kv, const store::RequestHeader& header, Fates fates,
-                         TxnDone<txn::Outcome> done, Reach reach) {
-  if (fates.empty()) return done(txn::Outcome());
+void RegionResolver::Run(TxnKv& kv, const store::RequestHeader& header, TxnStatuses statuses,
+                         TxnDone<txn::Outcome> done, KeyFilter filter) {
+  if (statuses.empty()) return done(txn::Outcome());
   const std::shared_ptr<RegionResolver> self(
-      new RegionResolver(kv, header, std::move(fates), std::move(done), std::move(reach)));
-  self->Look();
+      new RegionResolver(kv, header, std::move(statuses), std::move(done), std::move(filter)));
+  self->ScanNextBatch();
 }
 
 void RegionResolver::RollBackPessimistic(TxnKv& kv, const store::RequestHeader& header,
                                          mvcc::Timestamp start, mvcc::Timestamp for_update,
-                                         TxnDone<txn::Outcome> done, Reach reach) {
+                                         TxnDone<txn::Outcome> done, KeyFilter filter) {
   const std::shared_ptr<RegionResolver> self(new RegionResolver(
-      kv, header, {{start, mvcc::Timestamp()}}, std::move(done), std::move(reach)));
+      kv, header, {{start, mvcc::Timestamp()}}, std::move(done), std::move(filter)));
   self->pessimistic_up_to_ = for_update;
-  self->Look();
+  self->ScanNextBatch();
 }
 
-void RegionResolver::Look() {
+void RegionResolver::ScanNextBatch() {
   mvcc::LockScan scan{.lower = next_, .limit = kBatchLocks};
-  for (const auto& [start, commit] : fates_) scan.starts.insert(scan.starts.end(), start);
+  for (const auto& [start, commit] : statuses_) scan.starts.insert(scan.starts.end(), start);
   kv_.ScanLocks(header_, std::move(scan),
                 [self = shared_from_this()](TxnReply<std::vector<mvcc::KeyIsLocked>> reply) {
                   if (auto* error = std::get_if<store::RegionError>(&reply)) {
@@ -48,20 +48,20 @@ void RegionResolver::Look() {
 
 void RegionResolver::OnLocks(const std::vector<mvcc::KeyIsLocked>& locks) {
   at_end_ = locks.size() < kBatchLocks;
-  RUTILE_SOMETIMES(!at_end_, "store: more locks are resolved than are looked for at once");
+  RUTILE_SOMETIMES(!at_end_, "store: resolving a region's locks takes more than one batch");
   if (!at_end_) next_ = locks.back().key + '\0';
   for (const mvcc::KeyIsLocked& locked : locks) {
     const bool is_pessimistic = locked.lock.kind == mvcc::Lock::Kind::kPessimistic;
     if (pessimistic_up_to_ && !is_pessimistic) continue;
-    if (reach_ && !reach_(locked.key)) continue;
-    found_[locked.lock.start].push_back(locked.key);
+    if (filter_ && !filter_(locked.key)) continue;
+    found_[locked.lock.start_ts].push_back(locked.key);
   }
   ResolveNext();
 }
 
 void RegionResolver::ResolveNext() {
   if (found_.empty()) {
-    if (!at_end_) return Look();
+    if (!at_end_) return ScanNextBatch();
     return done_(txn::Outcome());
   }
   auto one = found_.extract(found_.begin());
@@ -71,12 +71,14 @@ void RegionResolver::ResolveNext() {
   std::vector<std::string>& keys = one.mapped();
   if (pessimistic_up_to_) {
     return kv_.PessimisticRollback(
-        header_, {.keys = std::move(keys), .start = one.key(), .for_update = *pessimistic_up_to_},
+        header_,
+        {.keys = std::move(keys), .start_ts = one.key(), .for_update_ts = *pessimistic_up_to_},
         std::move(done));
   }
-  kv_.Resolve(header_,
-              {.keys = std::move(keys), .start = one.key(), .commit = fates_.at(one.key())},
-              std::move(done));
+  kv_.Resolve(
+      header_,
+      {.keys = std::move(keys), .start_ts = one.key(), .commit_ts = statuses_.at(one.key())},
+      std::move(done));
 }
 
 void RegionResolver::OnResolved(TxnReply<txn::Outcome> reply) {

@@ -15,53 +15,57 @@
 
 namespace rutile::kv {
 
-// Transactions whose fate is known: their commit timestamps, or zero for who was rolled back.
-using Fates = std::map<mvcc::Timestamp, mvcc::Timestamp>;
+// Maps the start_ts of finished transactions to their commit_ts, which is zero for a rollback.
+using TxnStatuses = std::map<mvcc::Timestamp, mvcc::Timestamp>;
 
-// Brings all locks that transactions have in a region to their end: looks for some, resolves them,
-// and goes on behind them, so that it neither holds many nor works for long at once.
+// Resolves all locks that the given transactions have in a region. It alternates between scanning a
+// batch of locks and resolving them, which bounds its memory and the duration of each step.
 //
-// Owns itself until `done` has run, once. `kv` outlives that.
+// It owns itself until `done` has run, once. `kv` must outlive that. Only one step runs at a time,
+// on the thread that completed the previous one.
 class RegionResolver : public std::enable_shared_from_this<RegionResolver> {
  public:
-  // Whether a key is one to be touched. Null: all are.
-  using Reach = std::function<bool(std::string_view key)>;
+  // Returns whether a key may be touched. A null filter allows all keys.
+  using KeyFilter = std::function<bool(std::string_view key)>;
 
-  // With errors it ended early: a commit that cannot be.
-  static void Run(TxnKv& kv, const store::RequestHeader& header, Fates fates,
-                  TxnDone<txn::Outcome> done, Reach reach = {});
-  // Gives up the pessimistic locks that one transaction has in a region, up to those of its
-  // statement at `for_update`. Other locks of it stay.
+  // Commits or rolls back the locks according to `statuses`. If the outcome has errors, it stopped
+  // early at a commit that is impossible.
+  static void Run(TxnKv& kv, const store::RequestHeader& header, TxnStatuses statuses,
+                  TxnDone<txn::Outcome> done, KeyFilter filter = {});
+  // Releases one transaction's pessimistic locks in the region whose for_update_ts is at most
+  // `for_update`. Its other locks remain.
   static void RollBackPessimistic(TxnKv& kv, const store::RequestHeader& header,
                                   mvcc::Timestamp start, mvcc::Timestamp for_update,
-                                  TxnDone<txn::Outcome> done, Reach reach = {});
+                                  TxnDone<txn::Outcome> done, KeyFilter filter = {});
 
  private:
-  // Of one transaction, in the order of their keys.
-  using KeysOf = std::map<mvcc::Timestamp, std::vector<std::string>>;
+  // Maps a transaction's start_ts to its locked keys, in key order.
+  using KeysByTxn = std::map<mvcc::Timestamp, std::vector<std::string>>;
 
-  RegionResolver(TxnKv& kv, const store::RequestHeader& header, Fates fates,
-                 TxnDone<txn::Outcome> done, Reach reach)
+  RegionResolver(TxnKv& kv, const store::RequestHeader& header, TxnStatuses statuses,
+                 TxnDone<txn::Outcome> done, KeyFilter filter)
       : kv_(kv),
         header_(header),
-        fates_(std::move(fates)),
-        reach_(std::move(reach)),
+        statuses_(std::move(statuses)),
+        filter_(std::move(filter)),
         done_(std::move(done)) {}
 
-  void Look();
+  void ScanNextBatch();
   void OnLocks(const std::vector<mvcc::KeyIsLocked>& locks);
   void ResolveNext();
   void OnResolved(TxnReply<txn::Outcome> reply);
 
   TxnKv& kv_;
   const store::RequestHeader header_;
-  const Fates fates_;
-  const Reach reach_;
-  std::optional<mvcc::Timestamp> pessimistic_up_to_ = {};  // Else all locks, to their fates.
+  const TxnStatuses statuses_;
+  const KeyFilter filter_;
+  // If it is set, only pessimistic locks up to this for_update_ts are rolled back. Otherwise all
+  // locks are resolved.
+  std::optional<mvcc::Timestamp> pessimistic_up_to_ = {};
   TxnDone<txn::Outcome> done_;
-  std::string next_;  // Locks below are done with.
+  std::string next_;  // The key at which the next scan starts.
   bool at_end_ = false;
-  KeysOf found_;
+  KeysByTxn found_;
 };
 
 }  // namespace rutile::kv

@@ -1,4 +1,4 @@
-// Keys that several transactions have at the same time, over stores of a simulated world.
+// Tests shared pessimistic locks on simulated stores.
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -18,14 +18,14 @@ using ::testing::SizeIs;
 
 class SharedLocksTest : public testing::LockClients {
  protected:
-  Answer Share(const std::string& key, Timestamp start, std::int64_t wait_ms = 0) {
-    return Ask(Key(key), start, {.wait_ms = wait_ms, .is_shared = true});
+  PendingResponse LockShared(const std::string& key, Timestamp start, std::int64_t wait_ms = 0) {
+    return RequestLock(Key(key), start, {.wait_ms = wait_ms, .is_shared = true});
   }
-  // Without waiting.
-  std::string Want(const std::string& key, Timestamp start) {
-    return Await(Ask(Key(key), start, {.wait_ms = -1}));
+  // Requests an exclusive lock without waiting.
+  std::string TryLockExclusive(const std::string& key, Timestamp start) {
+    return Await(RequestLock(Key(key), start, {.wait_ms = -1}));
   }
-  std::string Together(Timestamp one, Timestamp other) {
+  std::string LockedByBoth(Timestamp one, Timestamp other) {
     return "locked by " + ToString(one) + " and " + ToString(other);
   }
   std::vector<mvcc::KeyIsLocked> Locks() {
@@ -33,128 +33,132 @@ class SharedLocksTest : public testing::LockClients {
   }
 };
 
-TEST_F(SharedLocksTest, WhoWantsAKeyAloneWaitsForAllWhoShareIt) {
+TEST_F(SharedLocksTest, AnExclusiveLockWaitsForAllSharedHolders) {
   Write({Key("a")}, "1");
-  const Timestamp first = Now(), second = Now(), alone = Now(), late = Now();
-  EXPECT_EQ("locked, 1", Await(Share("a", first)));
-  EXPECT_EQ("locked, 1", Await(Share("a", second)));
-  EXPECT_EQ(Together(first, second), Want("a", alone));
-  const Answer waits = Ask(Key("a"), alone);
+  const Timestamp first = Now(), second = Now(), exclusive = Now(), late = Now();
+  EXPECT_EQ("locked, 1", Await(LockShared("a", first)));
+  EXPECT_EQ("locked, 1", Await(LockShared("a", second)));
+  EXPECT_EQ(LockedByBoth(first, second), TryLockExclusive("a", exclusive));
+  const PendingResponse waits = RequestLock(Key("a"), exclusive);
   EXPECT_EQ("waits", Await(waits, Milliseconds(100)));
-  // Nobody joins from then on, so that the wait has an end.
-  EXPECT_EQ(Together(first, second), Await(Share("a", late, -1)));
-  GiveUp(Key("a"), first);
+  // From now on no holder may join, so that the wait ends eventually.
+  EXPECT_EQ(LockedByBoth(first, second), Await(LockShared("a", late, -1)));
+  ReleaseLock(Key("a"), first);
   EXPECT_EQ("waits", Await(waits, Milliseconds(100)));
-  GiveUp(Key("a"), second);
+  ReleaseLock(Key("a"), second);
   EXPECT_EQ("retry", Await(waits, Milliseconds(100)));
 }
 
-// It fails at once, for another reason than the shared key.
-TEST_F(SharedLocksTest, WhoDoesNotWaitKeepsNobodyFromJoining) {
-  const Timestamp first = Now(), alone = Now();
-  EXPECT_EQ("locked, absent", Await(Share("a", first)));
+// The request fails immediately, for a reason other than the shared lock.
+TEST_F(SharedLocksTest, ARequestThatDoesNotWaitDoesNotCloseTheLock) {
+  const Timestamp first = Now(), exclusive = Now();
+  EXPECT_EQ("locked, absent", Await(LockShared("a", first)));
   Write({Key("b")}, "1");
-  const Answer answer = std::make_shared<std::optional<std::string>>();
-  kv().PessimisticLock(Header(),
-                       {.lock = {.keys = {{.key = Key("b")}, {.key = Key("a")}},
-                                 .primary = Key("b"),
-                                 .start = alone,
-                                 .for_update = alone,
-                                 .ttl_ms = 1000}},
-                       [answer](const PessimisticLocks::Reply& reply) { *answer = Show(reply); });
-  EXPECT_EQ("retry", Await(answer));
-  EXPECT_EQ("locked, absent", Await(Share("a", Now(), -1)));
+  const PendingResponse response = std::make_shared<std::optional<std::string>>();
+  kv().PessimisticLock(
+      Header(),
+      {.lock = {.keys = {{.key = Key("b")}, {.key = Key("a")}},
+                .primary = Key("b"),
+                .start_ts = exclusive,
+                .for_update_ts = exclusive,
+                .ttl_ms = 1000}},
+      [response](const PessimisticLocks::Reply& reply) { *response = Show(reply); });
+  EXPECT_EQ("retry", Await(response));
+  EXPECT_EQ("locked, absent", Await(LockShared("a", Now(), -1)));
 }
 
-TEST_F(SharedLocksTest, TheNextOneWaitsWhereAsManyShareAKeyAsMay) {
+TEST_F(SharedLocksTest, ARequestWaitsAtTheHolderLimit) {
   std::vector<Timestamp> starts;
-  for (std::size_t i = 0; i < txn::kMostSharers; ++i) {
+  for (std::size_t i = 0; i < txn::kMaxSharedLockHolders; ++i) {
     starts.push_back(Now());
-    ASSERT_EQ("locked, absent", Await(Share("a", starts.back())));
+    ASSERT_EQ("locked, absent", Await(LockShared("a", starts.back())));
   }
-  const Answer next = Share("a", Now());
+  const PendingResponse next = LockShared("a", Now());
   EXPECT_EQ("waits", Await(next, Milliseconds(50)));
-  GiveUp(Key("a"), starts.front());
+  ReleaseLock(Key("a"), starts.front());
   EXPECT_EQ("retry", Await(next, Milliseconds(100)));
 }
 
-TEST_F(SharedLocksTest, AllWhoWaitToShareAKeyAreWokenAndCanShareIt) {
-  const Timestamp alone = Now(), first = Now(), second = Now(), third = Now();
-  EXPECT_EQ("locked, absent", Await(Ask(Key("a"), alone)));
-  const std::vector<Answer> answers = {Share("a", first), Share("a", second), Share("a", third)};
-  for (const Answer& answer : answers) EXPECT_EQ("waits", Await(answer, Milliseconds(50)));
-  GiveUp(Key("a"), alone);
-  for (const Answer& answer : answers) EXPECT_EQ("retry", Await(answer, Milliseconds(100)));
+TEST_F(SharedLocksTest, AllSharedWaitersAreWokenAndCanLock) {
+  const Timestamp exclusive = Now(), first = Now(), second = Now(), third = Now();
+  EXPECT_EQ("locked, absent", Await(RequestLock(Key("a"), exclusive)));
+  const std::vector<PendingResponse> responses = {LockShared("a", first), LockShared("a", second),
+                                                  LockShared("a", third)};
+  for (const PendingResponse& response : responses)
+    EXPECT_EQ("waits", Await(response, Milliseconds(50)));
+  ReleaseLock(Key("a"), exclusive);
+  for (const PendingResponse& response : responses)
+    EXPECT_EQ("retry", Await(response, Milliseconds(100)));
   for (const Timestamp start : {first, second, third}) {
-    EXPECT_EQ("locked, absent", Await(Share("a", start, -1)));
+    EXPECT_EQ("locked, absent", Await(LockShared("a", start, -1)));
   }
   EXPECT_THAT(Locks(), SizeIs(3));
 }
 
-TEST_F(SharedLocksTest, WhoSharesAKeyHasItAloneWhenTheOthersHaveGone) {
+TEST_F(SharedLocksTest, AHolderCanUpgradeWhenTheOthersAreGone) {
   const Timestamp first = Now(), second = Now();
-  EXPECT_EQ("locked, absent", Await(Share("a", first)));
-  EXPECT_EQ("locked, absent", Await(Share("a", second)));
-  const Answer waits = Ask(Key("a"), first);
+  EXPECT_EQ("locked, absent", Await(LockShared("a", first)));
+  EXPECT_EQ("locked, absent", Await(LockShared("a", second)));
+  const PendingResponse waits = RequestLock(Key("a"), first);
   EXPECT_EQ("waits", Await(waits, Milliseconds(100)));
-  EXPECT_EQ("second upgrader", Await(Ask(Key("a"), second)));
-  GiveUp(Key("a"), second);
+  EXPECT_EQ("second upgrader", Await(RequestLock(Key("a"), second)));
+  ReleaseLock(Key("a"), second);
   EXPECT_EQ("retry", Await(waits, Milliseconds(100)));
-  EXPECT_EQ("locked, absent", Want("a", first));
-  EXPECT_EQ("locked by " + ToString(first), Await(Share("a", second, -1)));
+  EXPECT_EQ("locked, absent", TryLockExclusive("a", first));
+  EXPECT_EQ("locked by " + ToString(first), Await(LockShared("a", second, -1)));
 }
 
-TEST_F(SharedLocksTest, WhoLosesHisPartWhileHeWaitsIsToldSo) {
+TEST_F(SharedLocksTest, AnUpgraderThatLosesItsSharedLockGetsAnError) {
   const Timestamp first = Now(), second = Now();
-  EXPECT_EQ("locked, absent", Await(Share("a", first)));
-  EXPECT_EQ("locked, absent", Await(Share("a", second)));
-  const Answer waits = Ask(Key("a"), first);
+  EXPECT_EQ("locked, absent", Await(LockShared("a", first)));
+  EXPECT_EQ("locked, absent", Await(LockShared("a", second)));
+  const PendingResponse waits = RequestLock(Key("a"), first);
   EXPECT_EQ("waits", Await(waits, Milliseconds(100)));
-  GiveUp(Key("a"), first);
-  GiveUp(Key("a"), second);
+  ReleaseLock(Key("a"), first);
+  ReleaseLock(Key("a"), second);
   EXPECT_EQ("share lost", Await(waits, Milliseconds(100)));
 }
 
-TEST_F(SharedLocksTest, ACircleLeadsThroughAnyOfThoseWhoShareAKey) {
-  for (const std::size_t in_circle : {0u, 1u}) {
-    const std::string key = "a" + std::to_string(in_circle),
-                      other = "b" + std::to_string(in_circle);
+TEST_F(SharedLocksTest, ADeadlockCanInvolveAnyHolder) {
+  for (const std::size_t in_cycle : {0u, 1u}) {
+    const std::string key = "a" + std::to_string(in_cycle), other = "b" + std::to_string(in_cycle);
     const Timestamp sharing[] = {Now(), Now()};
-    const Timestamp alone = Now();
-    for (const Timestamp start : sharing) EXPECT_EQ("locked, absent", Await(Share(key, start)));
-    EXPECT_EQ("locked, absent", Await(Ask(Key(other), alone)));
-    const Answer waits = Ask(Key(key), alone);
+    const Timestamp exclusive = Now();
+    for (const Timestamp start : sharing)
+      EXPECT_EQ("locked, absent", Await(LockShared(key, start)));
+    EXPECT_EQ("locked, absent", Await(RequestLock(Key(other), exclusive)));
+    const PendingResponse waits = RequestLock(Key(key), exclusive);
     EXPECT_EQ("waits", Await(waits, Milliseconds(50)));
-    EXPECT_THAT(kv().locks().Waits(), SizeIs(2)) << "for each of them";
-    EXPECT_EQ("deadlock of 2", Await(Ask(Key(other), sharing[in_circle]), Milliseconds(50)));
-    for (const Timestamp start : sharing) GiveUp(Key(key), start);
+    EXPECT_THAT(kv().locks().Waits(), SizeIs(2)) << "one wait per holder";
+    EXPECT_EQ("deadlock of 2", Await(RequestLock(Key(other), sharing[in_cycle]), Milliseconds(50)));
+    for (const Timestamp start : sharing) ReleaseLock(Key(key), start);
     EXPECT_EQ("retry", Await(waits, Milliseconds(50)));
   }
 }
 
-// Others stand in their leader's memory alone.
-TEST_F(SharedLocksTest, TheyStandInTheLogAndOutliveTheirLeader) {
+// Exclusive pessimistic locks, in contrast, are kept only in the leader's memory.
+TEST_F(SharedLocksTest, SharedLocksArePersistedAndSurviveTheLeader) {
   const Timestamp first = Now(), second = Now();
-  EXPECT_EQ("locked, absent", Await(Share("a", first)));
-  EXPECT_EQ("locked, absent", Await(Share("a", second)));
+  EXPECT_EQ("locked, absent", Await(LockShared("a", first)));
+  EXPECT_EQ("locked, absent", Await(LockShared("a", second)));
   EXPECT_EQ(0u, kv().scheduler().memory_locks().size());
   Stop(leader_);
   const std::size_t old = leader_;
   leader_ = AwaitLeaderOf(0);
-  EXPECT_EQ(Together(first, second), Want("a", Now()));
+  EXPECT_EQ(LockedByBoth(first, second), TryLockExclusive("a", Now()));
   Restart(old);
   for (std::size_t i = 0; i < kStores; ++i) Stop(i);
   for (std::size_t i = 0; i < kStores; ++i) Restart(i);
   leader_ = AwaitLeaderOf(0);
-  EXPECT_EQ(Together(first, second), Want("a", Now()));
+  EXPECT_EQ(LockedByBoth(first, second), TryLockExclusive("a", Now()));
 
   txn::PrewriteRequest prewrite = Puts({Key("a")}, "", first);
-  prewrite.for_update = first;
+  prewrite.for_update_ts = first;
   prewrite.mutations.front().kind = txn::Mutation::Kind::kSharedLock;
   EXPECT_THAT(Must(Await(&TxnKv::Prewrite, std::move(prewrite))).outcome.errors, IsEmpty());
   Must(Await(&TxnKv::Commit,
-             txn::CommitRequest{.keys = {Key("a")}, .start = first, .commit = Now()}));
-  EXPECT_EQ("locked by " + ToString(second), Want("a", Now()));
+             txn::CommitRequest{.keys = {Key("a")}, .start_ts = first, .commit_ts = Now()}));
+  EXPECT_EQ("locked by " + ToString(second), TryLockExclusive("a", Now()));
 }
 
 }  // namespace

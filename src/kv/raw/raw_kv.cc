@@ -10,17 +10,17 @@
 namespace rutile::kv {
 namespace {
 
-constexpr engine::Family kFamily = engine::Family::kDefault;
-// Of all times that a value may end at: it never comes.
-constexpr std::uint64_t kLastSecond = UINT64_MAX;
+constexpr engine::ColumnFamily kFamily = engine::ColumnFamily::kDefault;
+// The largest expiry, which is never reached. Longer TTLs saturate to it.
+constexpr std::uint64_t kMaxExpiry = UINT64_MAX;
 
 std::optional<store::RegionError> NotInRegion(const store::Region& region, std::string_view key) {
   if (region.Contains(key)) return std::nullopt;
-  return store::NotIn(region, std::string(key));
+  return store::KeyNotInRegionError(region, std::string(key));
 }
 
-// The part of `range` that lies in the region, as a forward range of engine keys; nothing when the
-// range does not begin in the region.
+// Returns the part of `range` that lies in the region, as ascending bounds of engine keys, or
+// nullopt if the range does not start in the region.
 std::optional<engine::Bounds> Clip(const store::Region& region, const RawRange& range,
                                    bool reverse) {
   std::string_view lower = range.start;
@@ -41,126 +41,128 @@ Status CheckRange(const RawRange& range, bool reverse) {
   const std::string& high = reverse ? range.start : range.end;
   if (high.empty() || low < high) return {};
   return Status(Code::kInvalidArgument,
-                low == high ? "the range is empty: both borders are the same"
-                            : "the range is reversed: its lower border lies above its upper one");
+                low == high ? "the range is empty: its start and end keys are equal"
+                            : "the range is reversed: its lower bound is above its upper bound");
 }
 
-// How a range is walked.
-struct Way {
+// The settings of a RawRangeScanner.
+struct RawScanMode {
   bool reverse = false;
-  bool is_encoded = false;  // The keys are.
+  bool is_encoded = false;  // Stored keys are memcomparable-encoded.
   std::uint64_t now_seconds = 0;
 };
 
-// The user's key in a stored one.
-Result<std::string> Shown(std::string_view stored, bool is_encoded) {
+// Returns the user key of a stored key.
+Result<std::string> DecodeRawKey(std::string_view stored, bool is_encoded) {
   if (!is_encoded) return std::string(stored);
   std::string_view rest = stored;
-  std::optional<std::string> key = codec::TakeMemcomparable(&rest);
+  std::optional<std::string> key = codec::DecodeMemcomparable(&rest);
   if (key && rest.empty()) return *std::move(key);
   return Status(Code::kCorruption,
-                fmt::format("a raw key of {} bytes is not in its comparable form; this node's data "
-                            "is damaged: have it rebuilt from the other replicas",
+                fmt::format("a raw key of {} bytes is not memcomparable-encoded; this node's data "
+                            "is corrupt: rebuild it from the other replicas",
                             stored.size()));
 }
 
-// Walks over the live pairs of ranges, one range after the other, in as many turns as it takes.
-class RangeWalk {
+// Iterates over the unexpired pairs of several ranges in order, over one or more time slices. Not
+// thread-safe.
+class RawRangeScanner {
  public:
-  // `limit`: pairs of each range.
-  RangeWalk(std::vector<RawRange> ranges, std::uint64_t limit, const Way& way)
-      : ranges_(std::move(ranges)), limit_(limit), way_(way) {}
+  // `limit` is the maximum number of pairs per range.
+  RawRangeScanner(std::vector<RawRange> ranges, std::uint64_t limit, const RawScanMode& mode)
+      : ranges_(std::move(ranges)), limit_(limit), mode_(mode) {}
 
-  // Calls `visit(key, value)` for each pair. Nothing: there is more, for another turn. After the
-  // first one, everything is visited again.
+  // Calls `visit(key, value)` for each pair. Returns nullopt if it needs another time slice. If the
+  // first slice is not enough, the scan restarts, so the caller must discard what was visited.
   template <class Visit>
-  std::optional<RawReply<Done>> Go(const store::ReadView& view, Visit visit) {
-    std::optional<RawReply<Done>> ending = GoOn(view, visit);
-    if (!ending && view.turn->is_first()) {
+  std::optional<RawReply<Done>> ScanSome(const store::ReadView& view, Visit visit) {
+    std::optional<RawReply<Done>> result = ScanRanges(view, visit);
+    if (!result && view.time_slice->is_first()) {
       iterator_ = nullptr;
       next_ = 0;
     }
-    return ending;
+    return result;
   }
 
  private:
   template <class Visit>
-  std::optional<RawReply<Done>> GoOn(const store::ReadView& view, Visit& visit) {
+  std::optional<RawReply<Done>> ScanRanges(const store::ReadView& view, Visit& visit) {
     for (; next_ < ranges_.size(); ++next_, iterator_ = nullptr) {
-      if (view.turn->IsOver()) return std::nullopt;
+      if (view.time_slice->IsExhausted()) return std::nullopt;
       if (iterator_ == nullptr) {
-        std::optional<engine::Bounds> bounds = Clip(view.region, ranges_[next_], way_.reverse);
-        if (!bounds) return store::RegionError(store::NotIn(view.region, ranges_[next_].start));
-        view.turn->NoteKey(ranges_[next_].start);
-        Begin(view, *std::move(bounds));
+        std::optional<engine::Bounds> bounds = Clip(view.region, ranges_[next_], mode_.reverse);
+        if (!bounds)
+          return store::RegionError(store::KeyNotInRegionError(view.region, ranges_[next_].start));
+        view.time_slice->RecordKey(ranges_[next_].start);
+        OpenRange(view, *std::move(bounds));
       }
-      while (left_ > 0 && iterator_->Valid()) {
-        if (view.turn->IsOver()) return std::nullopt;
+      while (remaining_ > 0 && iterator_->Valid()) {
+        if (view.time_slice->IsExhausted()) return std::nullopt;
         if (Status status = VisitOne(view, visit); !status.ok()) return status;
       }
-      if (left_ == 0 || iterator_->status().ok()) continue;
-      if (store::ReadTurn::HasSkippedTooMany(iterator_->status())) return std::nullopt;
+      if (remaining_ == 0 || iterator_->status().ok()) continue;
+      if (store::TimeSlice::HasSkippedTooMany(iterator_->status())) return std::nullopt;
       return iterator_->status();
     }
     return Done();
   }
 
-  void Begin(const store::ReadView& view, engine::Bounds bounds) {
-    left_ = limit_;
-    bounds.max_skipped = view.turn->max_skipped();
-    bounds.is_bulk = !view.turn->is_first();
+  void OpenRange(const store::ReadView& view, engine::Bounds bounds) {
+    remaining_ = limit_;
+    bounds.max_skipped = view.time_slice->max_skipped();
+    bounds.is_bulk = !view.time_slice->is_first();
     iterator_ = view.snapshot.NewIterator(kFamily, std::move(bounds));
-    if (left_ == 0) return;
-    way_.reverse ? iterator_->SeekBefore({}) : iterator_->Seek({});
-    view.turn->LookUp(0);
+    if (remaining_ == 0) return;
+    mode_.reverse ? iterator_->SeekBefore({}) : iterator_->Seek({});
+    view.time_slice->CountLookup(0);
   }
 
-  // Of what the iterator stands on, and moves it on if that was not the last.
+  // Visits the current entry and advances the iterator, unless the limit has been reached.
   template <class Visit>
   Status VisitOne(const store::ReadView& view, Visit& visit) {
-    view.turn->Step(iterator_->key().size() + iterator_->value().size());
+    view.time_slice->CountRecord(iterator_->key().size() + iterator_->value().size());
     RUTILE_ASSIGN_OR_RETURN(const RawValue raw, DecodeRawValue(iterator_->value()));
-    if (raw.IsLive(way_.now_seconds)) {
+    if (raw.IsLive(mode_.now_seconds)) {
       RUTILE_ASSIGN_OR_RETURN(std::string key,
-                              Shown(codec::UserKey(iterator_->key()), way_.is_encoded));
+                              DecodeRawKey(codec::UserKey(iterator_->key()), mode_.is_encoded));
       visit(std::move(key), raw.value);
-      if (--left_ == 0) return {};
+      if (--remaining_ == 0) return {};
     }
-    way_.reverse ? iterator_->Prev() : iterator_->Next();
+    mode_.reverse ? iterator_->Prev() : iterator_->Next();
     return {};
   }
 
   std::vector<RawRange> ranges_;
   std::uint64_t limit_;
-  Way way_;
-  std::size_t next_ = 0;  // The range that is being walked over.
-  std::uint64_t left_ = 0;
-  std::unique_ptr<engine::Iterator> iterator_;  // Null: at the beginning of the range.
+  RawScanMode mode_;
+  std::size_t next_ = 0;                        // The index of the current range.
+  std::uint64_t remaining_ = 0;                 // Pairs that the current range may still return.
+  std::unique_ptr<engine::Iterator> iterator_;  // Null until the current range is opened.
 };
 
-// Why a walk ended early, if so.
+// Returns the error that ended a scan, if any.
 template <class T>
-std::optional<RawReply<T>> ErrorOf(RawReply<Done> ending) {
-  if (auto* error = std::get_if<store::RegionError>(&ending)) return std::move(*error);
-  if (auto* status = std::get_if<Status>(&ending)) return std::move(*status);
+std::optional<RawReply<T>> ErrorOf(RawReply<Done> result) {
+  if (auto* error = std::get_if<store::RegionError>(&result)) return std::move(*error);
+  if (auto* status = std::get_if<Status>(&result)) return std::move(*status);
   return std::nullopt;
 }
 
-// Whole seconds until then; one at least, since zero stands for ever.
+// Returns the whole seconds until `expires_at`, but at least one, because zero means no expiry.
 std::uint64_t SecondsUntil(std::uint64_t expires_at, std::uint64_t now_millis) {
   const std::uint64_t now = now_millis / 1000;
   return expires_at > now ? expires_at - now : 1;
 }
 
-// What a pair costs in memory beside its bytes.
+// The memory that a pair takes besides its key and value.
 constexpr std::size_t kPairBytes = sizeof(KeyValue);
 
-// The live value of a key.
+// Returns the key's value unless it is absent or expired. The result points into `*stored`.
 Result<std::optional<RawValue>> Find(const store::ReadView& view, std::string_view key,
                                      std::uint64_t now_seconds, std::string* stored) {
   RUTILE_ASSIGN_OR_RETURN(std::optional<std::string> found,
                           view.snapshot.Get(kFamily, codec::DataKey(key)));
-  view.turn->NoteKey(key);
+  view.time_slice->RecordKey(key);
   if (!found) return std::optional<RawValue>();
   *stored = std::move(*found);
   RUTILE_ASSIGN_OR_RETURN(const RawValue raw, DecodeRawValue(*stored));
@@ -192,14 +194,14 @@ Status RawKv::CheckValue(std::string_view key, std::string_view value) const {
   return {};
 }
 
-std::string RawKv::Stored(std::string key) const {
+std::string RawKv::EncodeForStorage(std::string key) const {
   return IsEncoded() && !key.empty() ? codec::EncodeMemcomparable(key) : std::move(key);
 }
 
-std::vector<RawRange> RawKv::Stored(std::vector<RawRange> ranges) const {
+std::vector<RawRange> RawKv::EncodeForStorage(std::vector<RawRange> ranges) const {
   for (RawRange& range : ranges) {
-    range.start = Stored(std::move(range.start));
-    range.end = Stored(std::move(range.end));
+    range.start = EncodeForStorage(std::move(range.start));
+    range.end = EncodeForStorage(std::move(range.end));
   }
   return ranges;
 }
@@ -210,41 +212,44 @@ void RawKv::Read(const store::RequestHeader& header, RawDone<T> done, F read) {
                           const store::ReadView* view, const store::RegionError* error) mutable {
     if (view == nullptr) return done(*error);
     std::optional<RawReply<T>> reply = read(*view);
-    if (!reply) return view->turn->GoOn();
-    done(store::OrComeAgain(view->region, *std::move(reply)));
+    if (!reply) return view->time_slice->Yield();
+    done(store::MakeDamageRetryable(view->region, *std::move(reply)));
   });
 }
 
 template <class T>
-void RawKv::Refuse(const store::RequestHeader& header, Status why, RawDone<T> done) {
+void RawKv::Reject(const store::RequestHeader& header, Status reason, RawDone<T> done) {
   Read<T>(header, std::move(done),
-          [why = std::move(why)](const store::ReadView&) -> RawReply<T> { return why; });
+          [reason = std::move(reason)](const store::ReadView&) -> RawReply<T> { return reason; });
 }
 
 std::uint64_t RawKv::ExpiryOf(std::uint64_t ttl_seconds) const {
   if (ttl_seconds == 0) return 0;
   const std::uint64_t now = clock_.WallMillis() / 1000;
-  return ttl_seconds > kLastSecond - now ? kLastSecond : now + ttl_seconds;
+  return ttl_seconds > kMaxExpiry - now ? kMaxExpiry : now + ttl_seconds;
 }
 
 void RawKv::Get(const store::RequestHeader& header, std::string key,
                 RawDone<std::optional<std::string>> done) {
   using Reply = RawReply<std::optional<std::string>>;
   if (Status status = CheckKey(key); !status.ok()) {
-    return Refuse(header, std::move(status), std::move(done));
+    return Reject(header, std::move(status), std::move(done));
   }
-  Read<std::optional<std::string>>(
-      header, std::move(done),
-      [key = Stored(std::move(key)), now = NowSeconds()](const store::ReadView& view) -> Reply {
-        if (auto error = NotInRegion(view.region, key)) return std::move(*error);
-        std::string stored;
-        Result<std::optional<RawValue>> found = Find(view, key, now, &stored);
-        if (!found.ok()) return found.status();
-        if (!found.value()) return std::optional<std::string>();
-        view.turn->Step(stored.size());
-        stored.resize(found.value()->value.size());  // The value is the front of what is stored.
-        return std::optional(std::move(stored));
-      });
+  Read<std::optional<std::string>>(header, std::move(done),
+                                   [key = EncodeForStorage(std::move(key)),
+                                    now = NowSeconds()](const store::ReadView& view) -> Reply {
+                                     if (auto error = NotInRegion(view.region, key))
+                                       return std::move(*error);
+                                     std::string stored;
+                                     Result<std::optional<RawValue>> found =
+                                         Find(view, key, now, &stored);
+                                     if (!found.ok()) return found.status();
+                                     if (!found.value()) return std::optional<std::string>();
+                                     view.time_slice->CountRecord(stored.size());
+                                     // The user's value is a prefix of the stored one.
+                                     stored.resize(found.value()->value.size());
+                                     return std::optional(std::move(stored));
+                                   });
 }
 
 void RawKv::BatchGet(const store::RequestHeader& header, std::vector<std::string> keys,
@@ -252,37 +257,36 @@ void RawKv::BatchGet(const store::RequestHeader& header, std::vector<std::string
   using Reply = RawReply<std::vector<KeyValue>>;
   for (const std::string& key : keys) {
     if (Status status = CheckKey(key); !status.ok()) {
-      return Refuse(header, std::move(status), std::move(done));
+      return Reject(header, std::move(status), std::move(done));
     }
   }
-  Read<std::vector<KeyValue>>(header, std::move(done),
-                              [this, keys = std::move(keys), now = NowSeconds(),
-                               next = std::size_t{0}, pairs = std::vector<KeyValue>()](
-                                  const store::ReadView& view) mutable -> std::optional<Reply> {
-                                for (; next < keys.size(); ++next) {
-                                  if (view.turn->IsOver()) return std::nullopt;
-                                  std::string& key = keys[next];
-                                  const std::string at = Stored(key);
-                                  if (auto error = NotInRegion(view.region, at))
-                                    return std::move(*error);
-                                  std::string stored;
-                                  Result<std::optional<RawValue>> found =
-                                      Find(view, at, now, &stored);
-                                  if (!found.ok()) return found.status();
-                                  view.turn->LookUp(stored.size());
-                                  if (!found.value()) continue;
-                                  stored.resize(found.value()->value.size());
-                                  view.turn->Keep(kPairBytes + key.size() + stored.size());
-                                  pairs.push_back({std::move(key), std::move(stored)});
-                                }
-                                return std::move(pairs);
-                              });
+  Read<std::vector<KeyValue>>(
+      header, std::move(done),
+      [this, keys = std::move(keys), now = NowSeconds(), next = std::size_t{0},
+       pairs =
+           std::vector<KeyValue>()](const store::ReadView& view) mutable -> std::optional<Reply> {
+        for (; next < keys.size(); ++next) {
+          if (view.time_slice->IsExhausted()) return std::nullopt;
+          std::string& key = keys[next];
+          const std::string at = EncodeForStorage(key);
+          if (auto error = NotInRegion(view.region, at)) return std::move(*error);
+          std::string stored;
+          Result<std::optional<RawValue>> found = Find(view, at, now, &stored);
+          if (!found.ok()) return found.status();
+          view.time_slice->CountLookup(stored.size());
+          if (!found.value()) continue;
+          stored.resize(found.value()->value.size());
+          view.time_slice->CountResponseBytes(kPairBytes + key.size() + stored.size());
+          pairs.push_back({std::move(key), std::move(stored)});
+        }
+        return std::move(pairs);
+      });
 }
 
 void RawKv::Propose(const store::RequestHeader& header, store::Command command,
                     store::WriteDone done) {
   // NOLINTNEXTLINE(clang-analyzer-cplusplus.NewDeleteLeaks): the hold owns it until it has run.
-  hold_.Pass([this, header, command = std::move(command), done = std::move(done)]() mutable {
+  hold_.RunOrDefer([this, header, command = std::move(command), done = std::move(done)]() mutable {
     store_.Write(header, std::move(command), std::move(done));
   });
 }
@@ -305,11 +309,11 @@ void RawKv::Put(const store::RequestHeader& header, std::vector<RawPair> pairs,
   mutations.reserve(pairs.size());
   for (RawPair& pair : pairs) {
     if (Status status = CheckValue(pair.key, pair.value); !status.ok()) {
-      return Refuse(header, std::move(status), std::move(done));
+      return Reject(header, std::move(status), std::move(done));
     }
     mutations.push_back({.kind = store::Mutation::Kind::kPut,
                          .family = kFamily,
-                         .key = Stored(std::move(pair.key)),
+                         .key = EncodeForStorage(std::move(pair.key)),
                          .value = EncodeRawValue(pair.value, ExpiryOf(pair.ttl_seconds))});
   }
   if (mutations.empty()) return done(Done{});
@@ -322,10 +326,11 @@ void RawKv::Delete(const store::RequestHeader& header, std::vector<std::string> 
   mutations.reserve(keys.size());
   for (std::string& key : keys) {
     if (Status status = CheckKey(key); !status.ok()) {
-      return Refuse(header, std::move(status), std::move(done));
+      return Reject(header, std::move(status), std::move(done));
     }
-    mutations.push_back(
-        {.kind = store::Mutation::Kind::kDelete, .family = kFamily, .key = Stored(std::move(key))});
+    mutations.push_back({.kind = store::Mutation::Kind::kDelete,
+                         .family = kFamily,
+                         .key = EncodeForStorage(std::move(key))});
   }
   if (mutations.empty()) return done(Done{});
   Write(header, std::move(mutations), std::move(done));
@@ -334,13 +339,13 @@ void RawKv::Delete(const store::RequestHeader& header, std::vector<std::string> 
 void RawKv::DeleteRange(const store::RequestHeader& header, std::string start, std::string end,
                         RawDone<Done> done) {
   if (Status status = CheckRange({start, end}, false); !status.ok()) {
-    return Refuse(header, std::move(status), std::move(done));
+    return Reject(header, std::move(status), std::move(done));
   }
   Write(header,
         {{.kind = store::Mutation::Kind::kDeleteRange,
           .family = kFamily,
-          .key = Stored(std::move(start)),
-          .value = Stored(std::move(end))}},
+          .key = EncodeForStorage(std::move(start)),
+          .value = EncodeForStorage(std::move(end))}},
         std::move(done));
 }
 
@@ -348,43 +353,46 @@ void RawKv::Scan(const store::RequestHeader& header, std::vector<RawRange> range
                  RawScanOptions options, RawDone<std::vector<KeyValue>> done) {
   using Reply = RawReply<std::vector<KeyValue>>;
   if (options.limit > limits_.max_scan_limit) {
-    return Refuse(header,
-                  Status(Code::kInvalidArgument,
-                         "a scan of " + std::to_string(options.limit) + " pairs, the limit is " +
-                             std::to_string(limits_.max_scan_limit) + " (option max-scan-limit)"),
-                  std::move(done));
+    return Reject(
+        header,
+        Status(Code::kInvalidArgument,
+               "the scan requests " + std::to_string(options.limit) + " pairs, the limit is " +
+                   std::to_string(limits_.max_scan_limit) + " (option max-scan-limit)"),
+        std::move(done));
   }
-  // A reversed range holds nothing. Scans say so by their answer: clients look for no error in it.
+  // A reversed range yields no pairs instead of an error, because clients do not check scan
+  // responses for errors.
   std::erase_if(ranges,
                 [&](const RawRange& range) { return !CheckRange(range, options.reverse).ok(); });
-  const Way way{.reverse = options.reverse, .is_encoded = IsEncoded(), .now_seconds = NowSeconds()};
-  Read<std::vector<KeyValue>>(header, std::move(done),
-                              [walk = RangeWalk(Stored(std::move(ranges)), options.limit, way),
-                               key_only = options.key_only, pairs = std::vector<KeyValue>()](
-                                  const store::ReadView& view) mutable -> std::optional<Reply> {
-                                std::optional<RawReply<Done>> ending =
-                                    walk.Go(view, [&](std::string key, std::string_view value) {
-                                      if (key_only) value = {};
-                                      view.turn->Keep(kPairBytes + key.size() + value.size());
-                                      pairs.push_back({std::move(key), std::string(value)});
-                                    });
-                                if (!ending) {
-                                  if (view.turn->is_first()) pairs.clear();
-                                  return std::nullopt;
-                                }
-                                if (auto error = ErrorOf<std::vector<KeyValue>>(*std::move(ending)))
-                                  return error;
-                                return std::move(pairs);
-                              });
+  const RawScanMode mode{
+      .reverse = options.reverse, .is_encoded = IsEncoded(), .now_seconds = NowSeconds()};
+  Read<std::vector<KeyValue>>(
+      header, std::move(done),
+      [scanner = RawRangeScanner(EncodeForStorage(std::move(ranges)), options.limit, mode),
+       key_only = options.key_only, pairs = std::vector<KeyValue>()](
+          const store::ReadView& view) mutable -> std::optional<Reply> {
+        std::optional<RawReply<Done>> result =
+            scanner.ScanSome(view, [&](std::string key, std::string_view value) {
+              if (key_only) value = {};
+              view.time_slice->CountResponseBytes(kPairBytes + key.size() + value.size());
+              pairs.push_back({std::move(key), std::string(value)});
+            });
+        if (!result) {
+          if (view.time_slice->is_first()) pairs.clear();
+          return std::nullopt;
+        }
+        if (auto error = ErrorOf<std::vector<KeyValue>>(*std::move(result))) return error;
+        return std::move(pairs);
+      });
 }
 
 void RawKv::GetTtl(const store::RequestHeader& header, std::string key, RawDone<RawTtl> done) {
   using Reply = RawReply<RawTtl>;
   if (Status status = CheckKey(key); !status.ok()) {
-    return Refuse(header, std::move(status), std::move(done));
+    return Reject(header, std::move(status), std::move(done));
   }
   Read<RawTtl>(header, std::move(done),
-               [key = Stored(std::move(key)),
+               [key = EncodeForStorage(std::move(key)),
                 now = clock_.WallMillis()](const store::ReadView& view) -> Reply {
                  if (auto error = NotInRegion(view.region, key)) return std::move(*error);
                  std::string stored;
@@ -401,12 +409,12 @@ void RawKv::CompareAndSwap(const store::RequestHeader& header, RawCompareAndSwap
                            RawDone<store::CommandResult> done) {
   Status status =
       request.delete_key ? CheckKey(request.key) : CheckValue(request.key, request.value);
-  if (!status.ok()) return Refuse(header, std::move(status), std::move(done));
+  if (!status.ok()) return Reject(header, std::move(status), std::move(done));
   store::Command command{.epoch = {}, .now_seconds = NowSeconds(), .mutations = {}};
   command.mutations.push_back(
       {.kind = store::Mutation::Kind::kCompareAndSwap,
        .family = kFamily,
-       .key = Stored(std::move(request.key)),
+       .key = EncodeForStorage(std::move(request.key)),
        .value = EncodeRawValue(request.value, ExpiryOf(request.ttl_seconds)),
        .expected = std::move(request.expected),
        .swap_deletes = request.delete_key});
@@ -423,25 +431,25 @@ void RawKv::Checksum(const store::RequestHeader& header, std::vector<RawRange> r
   using Reply = RawReply<RawChecksum>;
   for (const RawRange& range : ranges) {
     if (Status status = CheckRange(range, false); !status.ok()) {
-      return Refuse(header, std::move(status), std::move(done));
+      return Reject(header, std::move(status), std::move(done));
     }
   }
-  const Way way{.is_encoded = IsEncoded(), .now_seconds = NowSeconds()};
+  const RawScanMode mode{.is_encoded = IsEncoded(), .now_seconds = NowSeconds()};
   Read<RawChecksum>(
       header, std::move(done),
-      [walk = RangeWalk(Stored(std::move(ranges)), UINT64_MAX, way),
+      [scanner = RawRangeScanner(EncodeForStorage(std::move(ranges)), UINT64_MAX, mode),
        sum = RawChecksum()](const store::ReadView& view) mutable -> std::optional<Reply> {
-        std::optional<RawReply<Done>> ending =
-            walk.Go(view, [&](const std::string& key, std::string_view value) {
+        std::optional<RawReply<Done>> result =
+            scanner.ScanSome(view, [&](const std::string& key, std::string_view value) {
               sum.crc64_xor ^= codec::Crc64(value, codec::Crc64(key));
               ++sum.pairs;
               sum.bytes += key.size() + value.size();
             });
-        if (!ending) {
-          if (view.turn->is_first()) sum = {};
+        if (!result) {
+          if (view.time_slice->is_first()) sum = {};
           return std::nullopt;
         }
-        if (auto error = ErrorOf<RawChecksum>(*std::move(ending))) return error;
+        if (auto error = ErrorOf<RawChecksum>(*std::move(result))) return error;
         return sum;
       });
 }

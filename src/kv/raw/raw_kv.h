@@ -20,16 +20,16 @@
 
 namespace rutile::kv {
 
-// What the raw calls accept; configuration of the node.
+// The node's limits on raw requests.
 struct RawLimits {
   Live<std::size_t> max_key_bytes = std::size_t{8} << 10;
   Live<std::size_t> max_value_bytes = std::size_t{6} << 20;
   Live<bool> allow_empty_values = true;
-  Live<std::uint32_t> max_scan_limit = 100'000;  // Pairs of one scan.
+  Live<std::uint32_t> max_scan_limit = 100'000;  // Pairs per scan.
 };
 
-// The answer to a raw call: a T, a region error, or a Status whose message is for the user (a bad
-// argument, or stored bytes that do not verify).
+// The reply to a raw call: a result, a region error, or a Status whose message is meant for the
+// user (an invalid argument, or corrupt stored data).
 template <class T>
 using RawReply = std::variant<T, store::RegionError, Status>;
 template <class T>
@@ -43,12 +43,11 @@ struct KeyValue {
 struct RawPair {
   std::string key = {};
   std::string value = {};
-  std::uint64_t ttl_seconds = 0;  // 0: for ever.
+  std::uint64_t ttl_seconds = 0;  // Zero means that it never expires.
 };
 
-// A range of a scan. Forward: [start, end). Reverse: from below `start` down to `end`, both as the
-// protocol has them: start is the exclusive upper, end the inclusive lower border. Empty: no
-// border.
+// The range of a scan, as the protocol defines it. A forward scan covers [start, end), and a
+// reverse scan covers [end, start) in descending order. An empty boundary means unbounded.
 struct RawRange {
   std::string start = {};
   std::string end = {};
@@ -62,7 +61,7 @@ struct RawScanOptions {
 
 struct RawCompareAndSwap {
   std::string key = {};
-  std::optional<std::string> expected = {};  // Nothing: the key must be absent.
+  std::optional<std::string> expected = {};  // nullopt means that the key must be absent.
   std::string value = {};
   std::uint64_t ttl_seconds = 0;
   bool delete_key = false;
@@ -70,48 +69,49 @@ struct RawCompareAndSwap {
 
 struct RawTtl {
   bool found = false;
-  std::uint64_t seconds = 0;  // 0: for ever.
+  std::uint64_t seconds = 0;  // Zero means that it never expires.
 };
 
 struct RawChecksum {
-  std::uint64_t crc64_xor = 0;  // Over CRC-64/XZ of key and value of each pair.
+  std::uint64_t crc64_xor = 0;  // The XOR of each pair's CRC-64/XZ of key and value.
   std::uint64_t pairs = 0;
-  std::uint64_t bytes = 0;  // Of keys and values.
+  std::uint64_t bytes = 0;  // The total size of keys and values.
 };
 
+// The result of a call that returns no data.
 struct Done {};
 
-// The raw calls of one store: keys and values without transactions. Checks arguments, encodes
-// values and turns calls into commands and reads of the region that the header names. Linearizable
-// for each key; the empty one is a key like others. As in TiKV, a time to live counts from the
-// start of the current second. Expired values are absent; they are removed when they are next
+// The raw (non-transactional) API of one store. It validates arguments, encodes values, and turns
+// each call into a command or a read of the region that the header names. Operations are
+// linearizable per key, and the empty key is a valid key. As in TiKV, a TTL counts from the start
+// of the current second. An expired value reads as absent, and is removed when its key is next
 // overwritten or deleted.
 //
-// Keys of API version V2 stand in the engine and in the log in their memory-comparable form, which
-// is also that of region borders. Callers see keys as clients send them, and have checked that
-// those of V2 are raw ones, borders of ranges included.
+// In API V2, keys are memcomparable-encoded in the engine and the Raft log, like region boundaries.
+// Callers pass and receive keys as clients send them. In V2 they must have checked that all keys
+// and range boundaries are in raw mode.
 //
-// Safe from any thread; `done` runs exactly once, possibly before the call returns.
+// Thread-safe. `done` runs exactly once, possibly before the call returns.
 class RawKv {
  public:
-  // Both outlive the object.
+  // The store and the clock outlive the object.
   RawKv(store::Store& store, const Clock& clock, const RawLimits& limits,
         codec::ApiVersion api = codec::ApiVersion::kV1)
       : store_(store), clock_(clock), limits_(limits), api_(api) {}
 
   void Get(const store::RequestHeader& header, std::string key,
            RawDone<std::optional<std::string>> done);
-  // Only the keys that are present, in the order asked for.
+  // Returns the keys that exist, in request order.
   void BatchGet(const store::RequestHeader& header, std::vector<std::string> keys,
                 RawDone<std::vector<KeyValue>> done);
   void Put(const store::RequestHeader& header, std::vector<RawPair> pairs, RawDone<Done> done);
   void Delete(const store::RequestHeader& header, std::vector<std::string> keys,
               RawDone<Done> done);
-  // [start, end) in one region.
+  // Deletes [start, end), which must lie in the region.
   void DeleteRange(const store::RequestHeader& header, std::string start, std::string end,
                    RawDone<Done> done);
-  // Each range up to options.limit pairs, clipped to the region, one after the other. A reversed
-  // range holds nothing.
+  // Scans the ranges in order, each clipped to the region and limited to `options.limit` pairs. A
+  // range whose boundaries are in the wrong order is empty.
   void Scan(const store::RequestHeader& header, std::vector<RawRange> ranges,
             RawScanOptions options, RawDone<std::vector<KeyValue>> done);
   void GetTtl(const store::RequestHeader& header, std::string key, RawDone<RawTtl> done);
@@ -121,30 +121,30 @@ class RawKv {
                 RawDone<RawChecksum> done);
 
   void SetLimits(const RawLimits& limits) { limits_ = limits; }
-  // All writes pass it.
+  // Returns the hold through which all raw writes pass.
   WriteHold& hold() { return hold_; }
 
  private:
   Status CheckKey(std::string_view key) const;
   Status CheckValue(std::string_view key, std::string_view value) const;
   std::uint64_t NowSeconds() const { return clock_.WallMillis() / 1000; }
-  // When a value ends that lives for so long from now: with a second of the clock, and not early.
+  // Returns the expiry, in Unix seconds, of a value written now, or zero for a TTL of zero.
   std::uint64_t ExpiryOf(std::uint64_t ttl_seconds) const;
   bool IsEncoded() const { return api_ == codec::ApiVersion::kV2; }
-  // The key as it is stored; of an open border, that.
-  std::string Stored(std::string key) const;
-  std::vector<RawRange> Stored(std::vector<RawRange> ranges) const;
+  // Returns keys in the form in which they are stored. An empty (unbounded) boundary stays empty.
+  std::string EncodeForStorage(std::string key) const;
+  std::vector<RawRange> EncodeForStorage(std::vector<RawRange> ranges) const;
   void Write(const store::RequestHeader& header, std::vector<store::Mutation> mutations,
              RawDone<Done> done);
   void Propose(const store::RequestHeader& header, store::Command command, store::WriteDone done);
-  // Runs `read` on a view and hands on what it returns. One that may take long returns an optional
-  // reply: nothing when its turn is over, and then it is run again.
+  // Runs `read(view)` and passes its reply to `done`. A `read` that may take long returns an
+  // optional reply. If that is nullopt, its time slice is over and it runs again.
   template <class T, class F>
   void Read(const store::RequestHeader& header, RawDone<T> done, F read);
-  // Says what is wrong with a request where the region would have been served. What the region has
-  // to say comes first: client-java takes whatever is no region error for the answer of a leader.
+  // Fails an invalid request with `reason`, unless there is a region error. That takes precedence,
+  // because client-java treats any response without a region error as coming from the leader.
   template <class T>
-  void Refuse(const store::RequestHeader& header, Status why, RawDone<T> done);
+  void Reject(const store::RequestHeader& header, Status reason, RawDone<T> done);
 
   store::Store& store_;
   const Clock& clock_;

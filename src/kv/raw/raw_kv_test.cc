@@ -19,28 +19,28 @@ namespace {
 
 using ::testing::StartsWith;
 
-constexpr std::uint64_t kLongest = std::numeric_limits<std::uint64_t>::max();
+constexpr std::uint64_t kMaxTtl = std::numeric_limits<std::uint64_t>::max();
 
 class RawKvTest : public testing::RawStores {
  protected:
-  // Lets the leader's wall clock show so many milliseconds after a full second, and then stand.
+  // Freezes the leader's wall clock at `millis` after a full second.
   void FreezeAt(std::uint64_t millis) {
     sim::SimClock& wall = clock(leader_);
-    wall.ThawWall();
+    wall.ResumeWallClock();
     SetWall(wall.WallMillis() / 1000 * 1000 + 1000 + millis);
   }
   void Advance(std::uint64_t millis) { SetWall(clock(leader_).WallMillis() + millis); }
   void SetWall(std::uint64_t millis) {
     sim::SimClock& wall = clock(leader_);
-    wall.ThawWall();
+    wall.ResumeWallClock();
     wall.JumpWall(static_cast<std::int64_t>(millis - wall.WallMillis()));
-    wall.FreezeWall();
+    wall.StopWallClock();
   }
-  // Seconds; -1: the key is absent.
+  // Returns the TTL in seconds, or -1 if the key is absent.
   std::int64_t TtlOf(const std::string& key) {
-    const auto answer = std::make_shared<Answer<RawTtl>>();
-    raw().GetTtl(Header(), key, Into(answer));
-    const auto ttl = std::get<RawTtl>(Await(answer));
+    const auto response = std::make_shared<PendingReply<RawTtl>>();
+    raw().GetTtl(Header(), key, Into(response));
+    const auto ttl = std::get<RawTtl>(Await(response));
     return ttl.found ? static_cast<std::int64_t>(ttl.seconds) : -1;
   }
 };
@@ -53,15 +53,15 @@ TEST_F(RawKvTest, ATimeToLiveCountsFromTheStartOfTheSecond) {
     EXPECT_EQ(2, TtlOf("k"));
     Advance(1999 - begin);
     EXPECT_EQ("v", Get("k"));
-    EXPECT_EQ(1, TtlOf("k")) << "zero would be for ever";
+    EXPECT_EQ(1, TtlOf("k")) << "zero would mean no expiry";
     Advance(1);
     EXPECT_EQ("absent", Get("k"));
     EXPECT_EQ(-1, TtlOf("k"));
   }
 }
 
-TEST_F(RawKvTest, TheLongestTimeToLiveIsForEver) {
-  for (const std::uint64_t ttl : {kLongest, kLongest - 1, std::uint64_t{1} << 63}) {
+TEST_F(RawKvTest, TheLongestTimeToLiveDoesNotOverflow) {
+  for (const std::uint64_t ttl : {kMaxTtl, kMaxTtl - 1, std::uint64_t{1} << 63}) {
     SCOPED_TRACE(ttl);
     MustPut("k", "v", ttl);
     Advance(std::uint64_t{1000} * 60 * 60 * 24 * 365 * 100);
@@ -69,35 +69,36 @@ TEST_F(RawKvTest, TheLongestTimeToLiveIsForEver) {
     EXPECT_NE(-1, TtlOf("k"));
     EXPECT_NE(0, TtlOf("k"));
   }
-  const auto answer = std::make_shared<Answer<store::CommandResult>>();
-  raw().CompareAndSwap(
-      Header(), {.key = "k", .expected = "v", .value = "w", .ttl_seconds = kLongest}, Into(answer));
-  EXPECT_TRUE(std::get<store::CommandResult>(Await(answer)).swapped);
+  const auto response = std::make_shared<PendingReply<store::CommandResult>>();
+  raw().CompareAndSwap(Header(),
+                       {.key = "k", .expected = "v", .value = "w", .ttl_seconds = kMaxTtl},
+                       Into(response));
+  EXPECT_TRUE(std::get<store::CommandResult>(Await(response)).swapped);
   EXPECT_EQ("w", Get("k"));
 }
 
-TEST_F(RawKvTest, EmptyKeysAndValuesAreLikeOthers) {
+TEST_F(RawKvTest, EmptyKeysAndValuesAreValid) {
   EXPECT_EQ("absent", Get(""));
   MustPut("", "");
   MustPut("a", "");
   EXPECT_EQ("", Get(""));
   EXPECT_THAT(Show(Await(Scan({{"", ""}}, {.limit = 9}))), ::testing::ElementsAre("=", "a="));
   EXPECT_EQ(0, TtlOf(""));
-  const auto deleted = std::make_shared<Answer<Done>>();
+  const auto deleted = std::make_shared<PendingReply<Done>>();
   raw().Delete(Header(), {""}, Into(deleted));
   EXPECT_EQ("none", ErrorOf(Await(deleted)));
   EXPECT_EQ("absent", Get(""));
   EXPECT_EQ("", Get("a"));
 }
 
-// What each call answers to a request that is wrong in itself.
-class RawRefusals : public RawKvTest {
+// Collects the error that each call returns for an invalid request.
+class InvalidRawRequests : public RawKvTest {
  protected:
   template <class T, class Call>
   std::string ErrorFrom(Call call) {
-    const auto answer = std::make_shared<Answer<T>>();
-    call(Into(answer));
-    return ErrorOf(Await(answer));
+    const auto response = std::make_shared<PendingReply<T>>();
+    call(Into(response));
+    return ErrorOf(Await(response));
   }
 
   std::vector<std::string> ErrorsOf(std::size_t store) {
@@ -130,9 +131,9 @@ class RawRefusals : public RawKvTest {
   }
 };
 
-// client-java looks for the leader with a request of which it only asks whether the answer has a
+// client-java probes for the leader with a request, and checks only whether the response has a
 // region error.
-TEST_F(RawRefusals, WhereTheRegionIsComesBeforeWhatIsWrongWithTheRequest) {
+TEST_F(InvalidRawRequests, ARegionErrorTakesPrecedence) {
   for (std::size_t i = 0; i < kStores; ++i) {
     SCOPED_TRACE(i);
     const std::string expected = i == leader_ ? "InvalidArgument" : "peer is not the leader";

@@ -24,7 +24,7 @@ Result<RawValue> DecodeRawValue(std::string_view bytes) {
   bytes.remove_suffix(1);
   if (flags > kHasExpiry) return Status(Code::kCorruption, "raw value: unknown flags");
   if (flags == 0) return RawValue{bytes, 0};
-  if (bytes.size() < 8) return Status(Code::kCorruption, "raw value: no room for its expiry");
+  if (bytes.size() < 8) return Status(Code::kCorruption, "raw value: too short for its expiry");
   const std::uint64_t expires_at = codec::DecodeFixed64(bytes.data() + bytes.size() - 8);
   bytes.remove_suffix(8);
   return RawValue{bytes, expires_at};

@@ -9,14 +9,14 @@
 
 namespace rutile::kv {
 
-// A raw value as the engine holds it: a user's value and when it ends.
+// A raw value as the engine stores it: the user's value and its expiry.
 //
 //   value bytes | expiry, u64 little-endian seconds since 1970 (only if flag 1) | flags, u8
 //
 // See docs/formats/raw-value.md.
 struct RawValue {
   std::string_view value = {};
-  std::uint64_t expires_at = 0;  // Seconds since 1970; 0: never.
+  std::uint64_t expires_at = 0;  // Unix seconds. Zero means that it never expires.
 
   bool IsLive(std::uint64_t now_seconds) const {
     return expires_at == 0 || now_seconds < expires_at;
@@ -24,7 +24,7 @@ struct RawValue {
 };
 
 std::string EncodeRawValue(std::string_view value, std::uint64_t expires_at);
-// The view points into `bytes`.
+// The returned value points into `bytes`.
 Result<RawValue> DecodeRawValue(std::string_view bytes);
 
 }  // namespace rutile::kv

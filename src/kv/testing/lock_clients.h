@@ -12,48 +12,52 @@
 
 namespace rutile::kv::testing {
 
-// Clients that ask for pessimistic locks, and do not wait for the answer.
+// A fixture that sends pessimistic lock requests without waiting for their responses.
 class LockClients : public TxnStores {
  protected:
-  // What is asked for beside the key.
-  struct Asking {
+  // The options of a lock request.
+  struct LockOptions {
     std::int64_t wait_ms = 0;
-    mvcc::Timestamp for_update = {};  // Zero: now.
+    mvcc::Timestamp for_update = {};  // Zero means the current timestamp.
     bool with_conflict = false;
     std::uint64_t region = 0;
     bool is_shared = false;
   };
-  // The answer of a request; nothing before it comes.
-  using Answer = std::shared_ptr<std::optional<std::string>>;
+  // The response to a request, as a string. It is empty until the response arrives.
+  using PendingResponse = std::shared_ptr<std::optional<std::string>>;
 
-  Answer Ask(const std::string& key, mvcc::Timestamp start, Asking asking) {
-    return AskOf(kv(), key, start, asking);
+  PendingResponse RequestLock(const std::string& key, mvcc::Timestamp start,
+                              LockOptions lock_options) {
+    return RequestLockOn(kv(), key, start, lock_options);
   }
-  Answer Ask(const std::string& key, mvcc::Timestamp start) { return Ask(key, start, Asking()); }
-  Answer AskOf(TxnKv& kv, const std::string& key, mvcc::Timestamp start, Asking asking) {
-    LockRequest request{.lock = {.keys = {{.key = key, .is_shared = asking.is_shared}},
+  PendingResponse RequestLock(const std::string& key, mvcc::Timestamp start) {
+    return RequestLock(key, start, LockOptions());
+  }
+  PendingResponse RequestLockOn(TxnKv& kv, const std::string& key, mvcc::Timestamp start,
+                                LockOptions lock_options) {
+    LockRequest request{.lock = {.keys = {{.key = key, .is_shared = lock_options.is_shared}},
                                  .primary = key,
-                                 .start = start,
-                                 .for_update = asking.for_update,
+                                 .start_ts = start,
+                                 .for_update_ts = lock_options.for_update,
                                  .ttl_ms = 10'000,
                                  .return_values = true,
-                                 .allow_lock_with_conflict = asking.with_conflict},
-                        .wait_ms = asking.wait_ms};
-    if (asking.for_update.IsZero()) request.lock.for_update = Now();
-    auto answer = std::make_shared<std::optional<std::string>>();
-    kv.PessimisticLock({.region = RegionOf(asking.region)}, std::move(request),
-                       [answer](const PessimisticLocks::Reply& reply) {
-                         EXPECT_FALSE(answer->has_value()) << "answered twice";
-                         *answer = Show(reply);
+                                 .allow_lock_with_conflict = lock_options.with_conflict},
+                        .wait_ms = lock_options.wait_ms};
+    if (lock_options.for_update.IsZero()) request.lock.for_update_ts = Now();
+    auto response = std::make_shared<std::optional<std::string>>();
+    kv.PessimisticLock({.region = RegionOf(lock_options.region)}, std::move(request),
+                       [response](const PessimisticLocks::Reply& reply) {
+                         EXPECT_FALSE(response->has_value()) << "answered twice";
+                         *response = Show(reply);
                        });
-    return answer;
+    return response;
   }
-  // The answer if it comes in `within`.
-  std::string Await(const Answer& answer, Duration within) {
-    world_.RunUntil([&] { return answer->has_value(); }, within);
-    return answer->value_or("waits");
+  // Returns the response, or "waits" if it does not arrive within the given time.
+  std::string Await(const PendingResponse& response, Duration within) {
+    world_.RunUntil([&] { return response->has_value(); }, within);
+    return response->value_or("waits");
   }
-  std::string Await(const Answer& answer) { return Await(answer, Seconds(10)); }
+  std::string Await(const PendingResponse& response) { return Await(response, Seconds(10)); }
   using TxnStores::Await;
 
   static std::string Show(const PessimisticLocks::Reply& reply) {
@@ -88,14 +92,16 @@ class LockClients : public TxnStores {
   // Prewrites and commits a key that the transaction has locked.
   void Commit(const std::string& key, const std::string& value, mvcc::Timestamp start) {
     txn::PrewriteRequest prewrite = Puts({key}, value, start);
-    prewrite.for_update = start;
+    prewrite.for_update_ts = start;
     prewrite.mutations.front().check = txn::Mutation::Check::kLocked;
     EXPECT_TRUE(Must(Await(&TxnKv::Prewrite, std::move(prewrite))).outcome.errors.empty());
-    txn::CommitRequest commit{.keys = {key}, .start = start, .commit = Now()};
+    txn::CommitRequest commit{.keys = {key}, .start_ts = start, .commit_ts = Now()};
     EXPECT_TRUE(Must(Await(&TxnKv::Commit, std::move(commit))).errors.empty());
   }
-  void GiveUp(const std::string& key, mvcc::Timestamp start) {
-    txn::PessimisticRollbackRequest request{.keys = {key}, .start = start, .for_update = Now()};
+  // Releases the transaction's pessimistic lock on the key.
+  void ReleaseLock(const std::string& key, mvcc::Timestamp start) {
+    txn::PessimisticRollbackRequest request{
+        .keys = {key}, .start_ts = start, .for_update_ts = Now()};
     Must(Await(&TxnKv::PessimisticRollback, std::move(request)));
   }
 };

@@ -14,7 +14,7 @@
 
 namespace rutile::kv::testing {
 
-// Three stores with their raw calls, and one region of all keys.
+// A fixture with three simulated stores, their raw APIs, and one region that covers all keys.
 class RawStores : public store::testing::SimulatedStores {
  protected:
   void SetUp() override {
@@ -26,29 +26,29 @@ class RawStores : public store::testing::SimulatedStores {
     }
     leader_ = AwaitLeaderOf(0);
   }
-  std::string BorderOf(std::uint64_t /*number*/) const override { return ""; }
+  std::string StartKeyOf(std::uint64_t /*number*/) const override { return ""; }
 
   RawKv& raw() { return *raw_[leader_]; }
   sim::SimClock& clock(std::size_t i) { return processes_[i].machine->clock(); }
   static store::RequestHeader Header() { return {.region = RegionOf(0)}; }
 
-  // An answer that may come later.
+  // Holds a reply that arrives asynchronously.
   template <class T>
-  struct Answer {
+  struct PendingReply {
     std::optional<RawReply<T>> reply = {};
   };
-  // What to give a call that wants somebody to answer.
+  // Returns a callback that stores its reply in the given holder.
   template <class T>
-  static RawDone<T> Into(const std::shared_ptr<Answer<T>>& answer) {
-    return [answer](RawReply<T> reply) {
-      EXPECT_FALSE(answer->reply.has_value()) << "answered twice";
-      answer->reply = std::move(reply);
+  static RawDone<T> Into(const std::shared_ptr<PendingReply<T>>& response) {
+    return [response](RawReply<T> reply) {
+      EXPECT_FALSE(response->reply.has_value()) << "answered twice";
+      response->reply = std::move(reply);
     };
   }
   template <class T>
-  RawReply<T> Await(const std::shared_ptr<Answer<T>>& answer) {
-    EXPECT_TRUE(world_.RunUntil([&] { return answer->reply.has_value(); }, Seconds(10)));
-    return *answer->reply;
+  RawReply<T> Await(const std::shared_ptr<PendingReply<T>>& response) {
+    EXPECT_TRUE(world_.RunUntil([&] { return response->reply.has_value(); }, Seconds(10)));
+    return *response->reply;
   }
   template <class T>
   static std::string ErrorOf(const RawReply<T>& reply) {
@@ -58,23 +58,23 @@ class RawStores : public store::testing::SimulatedStores {
   }
 
   RawReply<Done> Put(std::vector<RawPair> pairs) {
-    const auto answer = std::make_shared<Answer<Done>>();
-    raw().Put(Header(), std::move(pairs), Into(answer));
-    return Await(answer);
+    const auto response = std::make_shared<PendingReply<Done>>();
+    raw().Put(Header(), std::move(pairs), Into(response));
+    return Await(response);
   }
   void MustPut(std::string key, std::string value, std::uint64_t ttl_seconds = 0) {
     EXPECT_EQ("none", ErrorOf(Put({{std::move(key), std::move(value), ttl_seconds}})));
   }
-  // The value, "absent" or why it is not known.
+  // Returns the value, "absent", or the error.
   std::string Get(std::string key) {
-    const auto answer = std::make_shared<Answer<std::optional<std::string>>>();
-    raw().Get(Header(), std::move(key), Into(answer));
-    const auto reply = Await(answer);
+    const auto response = std::make_shared<PendingReply<std::optional<std::string>>>();
+    raw().Get(Header(), std::move(key), Into(response));
+    const auto reply = Await(response);
     const auto* value = std::get_if<std::optional<std::string>>(&reply);
     return value == nullptr ? ErrorOf(reply) : value->value_or("absent");
   }
 
-  // As "key=value", or why there are none.
+  // Returns the pairs as "key=value", or the error.
   static std::vector<std::string> Show(const RawReply<std::vector<KeyValue>>& reply) {
     const auto* pairs = std::get_if<std::vector<KeyValue>>(&reply);
     if (pairs == nullptr) return {ErrorOf(reply)};
@@ -82,12 +82,12 @@ class RawStores : public store::testing::SimulatedStores {
     for (const KeyValue& pair : *pairs) shown.push_back(pair.key + "=" + pair.value);
     return shown;
   }
-  std::shared_ptr<Answer<std::vector<KeyValue>>> Scan(
+  std::shared_ptr<PendingReply<std::vector<KeyValue>>> Scan(
       std::vector<RawRange> ranges, RawScanOptions options,
       const store::RequestHeader& header = Header()) {
-    auto answer = std::make_shared<Answer<std::vector<KeyValue>>>();
-    raw().Scan(header, std::move(ranges), options, Into(answer));
-    return answer;
+    auto response = std::make_shared<PendingReply<std::vector<KeyValue>>>();
+    raw().Scan(header, std::move(ranges), options, Into(response));
+    return response;
   }
 
   std::unique_ptr<RawKv> raw_[kStores];

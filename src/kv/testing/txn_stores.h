@@ -23,7 +23,7 @@
 
 namespace rutile::kv::testing {
 
-// Three stores with their transactional calls, and one region, or so many as `regions_` says.
+// A fixture with three simulated stores, their transactional APIs, and `regions_` regions.
 class TxnStores : public store::testing::SimulatedStores {
  protected:
   static constexpr RegionId kRegion{kFirstRegion};
@@ -35,10 +35,10 @@ class TxnStores : public store::testing::SimulatedStores {
     for (std::size_t i = 0; i < kStores; ++i) Serve(i);
     leader_ = AwaitLeaderOf(0);
   }
-  std::string BorderOf(std::uint64_t number) const override {
+  std::string StartKeyOf(std::uint64_t number) const override {
     return codec::EncodeMemcomparable(KeyOf(number));
   }
-  // The scheduler of a store that is gone has lost its commands with it.
+  // Creates a new TxnKv for store `i`. The commands of the previous one are lost.
   void Serve(std::size_t i) {
     Executor& oracle = processes_[i].machine->NewExecutor("oracle");
     kv_[i] = std::make_unique<TxnKv>(
@@ -60,26 +60,26 @@ class TxnStores : public store::testing::SimulatedStores {
 
   TxnKv& kv() { return *kv_[leader_]; }
   static store::RequestHeader Header() { return {.region = kRegion}; }
-  // Of the region that a key of KeyOf() with a suffix is in.
+  // Returns the header for the region of a key that consists of KeyOf() and a suffix.
   static store::RequestHeader HeaderOf(const std::string& key) {
     return {.region = RegionOf(std::stoull(key.substr(0, 8)))};
   }
   static std::string Key(const std::string& suffix) { return KeyOf(0) + suffix; }
-  // Milliseconds of the simulated clock, and a count.
+  // Returns a new timestamp, made of the simulated clock's milliseconds and a counter.
   mvcc::Timestamp Now() {
     const auto millis = static_cast<std::uint64_t>(ToMilliseconds(world_.Now()));
     return mvcc::Timestamp(((millis + 1) << mvcc::kLogicalBits) + ++count_);
   }
 
-  // Waits for the answer.
+  // Makes a call on the leader and waits for its reply.
   template <class T, class Request>
   TxnReply<T> Await(void (TxnKv::*call)(const store::RequestHeader&, Request, TxnDone<T>),
                     Request request, const store::RequestHeader& header = Header()) {
-    auto answer = std::make_shared<std::optional<TxnReply<T>>>();
+    auto response = std::make_shared<std::optional<TxnReply<T>>>();
     (kv().*call)(header, std::move(request),
-                 [answer](TxnReply<T> reply) { *answer = std::move(reply); });
-    EXPECT_TRUE(world_.RunUntil([&] { return answer->has_value(); }, Seconds(10)));
-    return **std::move(answer);
+                 [response](TxnReply<T> reply) { *response = std::move(reply); });
+    EXPECT_TRUE(world_.RunUntil([&] { return response->has_value(); }, Seconds(10)));
+    return **std::move(response);
   }
   template <class T>
   T Must(TxnReply<T> reply) {
@@ -91,13 +91,13 @@ class TxnStores : public store::testing::SimulatedStores {
   }
   static txn::PrewriteRequest Puts(const std::vector<std::string>& keys, const std::string& value,
                                    mvcc::Timestamp start) {
-    txn::PrewriteRequest request{.primary = keys.front(), .start = start, .ttl_ms = 3000};
+    txn::PrewriteRequest request{.primary = keys.front(), .start_ts = start, .ttl_ms = 3000};
     for (const std::string& key : keys) request.mutations.push_back({.key = key, .value = value});
     return request;
   }
   txn::PrewriteRequest OnePhase(const std::vector<std::string>& keys, const std::string& value) {
     txn::PrewriteRequest request = Puts(keys, value, Now());
-    request.try_one_phase = true;
+    request.try_one_pc = true;
     return request;
   }
   txn::PrewriteRequest Async(const std::vector<std::string>& keys, const std::string& value) {
@@ -111,20 +111,21 @@ class TxnStores : public store::testing::SimulatedStores {
     EXPECT_THAT(Must(Await(&TxnKv::Prewrite, Puts(keys, value, start))).outcome.errors,
                 ::testing::IsEmpty());
     EXPECT_THAT(Must(Await(&TxnKv::Commit,
-                           txn::CommitRequest{.keys = keys, .start = start, .commit = Now()}))
+                           txn::CommitRequest{.keys = keys, .start_ts = start, .commit_ts = Now()}))
                     .errors,
                 ::testing::IsEmpty());
   }
   void Delete(const std::string& key) {
     const mvcc::Timestamp start = Now();
-    txn::PrewriteRequest request{.primary = key, .start = start, .ttl_ms = 3000};
+    txn::PrewriteRequest request{.primary = key, .start_ts = start, .ttl_ms = 3000};
     request.mutations.push_back({.kind = txn::Mutation::Kind::kDelete, .key = key});
     EXPECT_THAT(Must(Await(&TxnKv::Prewrite, std::move(request))).outcome.errors,
                 ::testing::IsEmpty());
-    Must(Await(&TxnKv::Commit, txn::CommitRequest{.keys = {key}, .start = start, .commit = Now()}));
+    Must(Await(&TxnKv::Commit,
+               txn::CommitRequest{.keys = {key}, .start_ts = start, .commit_ts = Now()}));
   }
-  // What each store's engine has.
-  std::vector<std::size_t> CountOf(engine::Family family) {
+  // Returns the number of records in the column family, for each store.
+  std::vector<std::size_t> CountOf(engine::ColumnFamily family) {
     std::vector<std::size_t> counts;
     for (std::size_t i = 0; i < kStores; ++i) {
       std::size_t& count = counts.emplace_back();
@@ -136,19 +137,19 @@ class TxnStores : public store::testing::SimulatedStores {
   }
   std::string Read(const std::string& key, mvcc::Timestamp at,
                    const store::RequestHeader& header = Header()) {
-    std::optional<TxnReply<mvcc::ReadAnswer>> answer;
-    kv().Get(header, key, {.at = at}, [&](auto reply) { answer = std::move(reply); });
-    world_.RunUntil([&] { return answer.has_value(); }, Seconds(10));
-    if (!answer) return "no answer";
-    if (auto* status = std::get_if<Status>(&*answer)) return status->ToString();
-    if (auto* error = std::get_if<store::RegionError>(&*answer)) return ToString(*error);
-    auto& read = std::get<mvcc::ReadAnswer>(*answer);
+    std::optional<TxnReply<mvcc::ReadResult>> response;
+    kv().Get(header, key, {.at = at}, [&](auto reply) { response = std::move(reply); });
+    world_.RunUntil([&] { return response.has_value(); }, Seconds(10));
+    if (!response) return "no answer";
+    if (auto* status = std::get_if<Status>(&*response)) return status->ToString();
+    if (auto* error = std::get_if<store::RegionError>(&*response)) return ToString(*error);
+    auto& read = std::get<mvcc::ReadResult>(*response);
     if (auto* locked = std::get_if<mvcc::KeyIsLocked>(&read)) return "locked: " + locked->key;
-    const auto& found = std::get<std::optional<mvcc::Found>>(read);
+    const auto& found = std::get<std::optional<mvcc::FoundValue>>(read);
     return found ? found->value : "absent";
   }
 
-  // What a call answers with items, as "suffix=value", "suffix locked" or why there are none.
+  // Returns the items as "suffix=value" or "suffix locked", or the error.
   static std::vector<std::string> Show(const TxnReply<TxnKv::Items>& reply) {
     if (auto* status = std::get_if<Status>(&reply)) return {status->ToString()};
     if (auto* error = std::get_if<store::RegionError>(&reply)) return {ToString(*error)};
@@ -162,26 +163,26 @@ class TxnStores : public store::testing::SimulatedStores {
     return shown;
   }
   TxnReply<TxnKv::Items> Scan(TxnScan scan) {
-    std::optional<TxnReply<TxnKv::Items>> answer;
+    std::optional<TxnReply<TxnKv::Items>> response;
     kv().Scan(Header(), std::move(scan), {.at = Now()},
-              [&](TxnReply<TxnKv::Items> reply) { answer = std::move(reply); });
-    EXPECT_TRUE(world_.RunUntil([&] { return answer.has_value(); }, Seconds(10)));
-    return *std::move(answer);
+              [&](TxnReply<TxnKv::Items> reply) { response = std::move(reply); });
+    EXPECT_TRUE(world_.RunUntil([&] { return response.has_value(); }, Seconds(10)));
+    return *std::move(response);
   }
-  // A pair and a lock of other regions, on both sides, where the engine of the leader has them.
+  // Writes a pair and a lock on either side of the region, directly into the leader's engine.
   void SurroundRegion() {
     engine::WriteBatch batch;
     for (const std::string& key : {std::string("0000000!"), KeyOf(1)}) {
-      batch.Put(engine::Family::kWrite, mvcc::VersionKey(key, mvcc::Timestamp(2)),
-                mvcc::EncodeWrite({.start = mvcc::Timestamp(1), .short_value = "theirs"}));
-      batch.Put(engine::Family::kLock, mvcc::LockKey(key + "a"),
-                mvcc::EncodeLock({.primary = key, .start = mvcc::Timestamp(3)}));
+      batch.Put(engine::ColumnFamily::kWrite, mvcc::VersionKey(key, mvcc::Timestamp(2)),
+                mvcc::EncodeWrite({.start_ts = mvcc::Timestamp(1), .short_value = "theirs"}));
+      batch.Put(engine::ColumnFamily::kLock, mvcc::LockKey(key + "a"),
+                mvcc::EncodeLock({.primary = key, .start_ts = mvcc::Timestamp(3)}));
     }
     ASSERT_TRUE(processes_[leader_].engine->Write(batch).ok());
   }
 
-  // A store of three dies, one time in so many; one that is dead comes back; or the leadership of a
-  // region moves.
+  // Injects one random fault. It restarts a stopped store, stops a store with a probability of one
+  // in `death_one_in` if all are running, or transfers the region's leadership.
   void Disturb(Random& random, std::uint64_t death_one_in, std::uint64_t region = 0) {
     const std::size_t i = random.Below(kStores);
     if (kv_[i] == nullptr) {
@@ -199,7 +200,7 @@ class TxnStores : public store::testing::SimulatedStores {
     }
     world_.RunFor(Seconds(5));
   }
-  // All locks of the first region are resolved, by whoever leads it now.
+  // Resolves all locks of the first region on its current leader.
   void ResolveAllLocks(const std::string& first_key = Key("")) {
     leader_ = AwaitLeaderOf(0);
     const auto locks = std::get<std::vector<mvcc::KeyIsLocked>>(
@@ -207,13 +208,13 @@ class TxnStores : public store::testing::SimulatedStores {
     for (const mvcc::KeyIsLocked& lock : locks) {
       const auto status = std::get<txn::StatusOutcome>(
           Await(&TxnKv::CheckStatus, txn::StatusRequest{.primary = lock.lock.primary,
-                                                        .start = lock.lock.start,
-                                                        .now = Now(),
+                                                        .start_ts = lock.lock.start_ts,
+                                                        .current_ts = Now(),
                                                         .rollback_if_absent = true}));
       ASSERT_FALSE(status.status.lock);
       Must(Await(&TxnKv::Resolve, txn::ResolveRequest{.keys = {lock.key},
-                                                      .start = lock.lock.start,
-                                                      .commit = status.status.commit}));
+                                                      .start_ts = lock.lock.start_ts,
+                                                      .commit_ts = status.status.commit_ts}));
     }
   }
 

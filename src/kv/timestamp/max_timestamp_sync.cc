@@ -5,49 +5,49 @@
 namespace rutile::kv {
 
 void MaxTimestampSync::OnRegionChanged(RegionId region) {
-  if (region < store::kFirstUserRegion) return;  // Nobody reads at timestamps there.
-  const std::optional<store::GateState> gate = store_.Gate(region);
-  if (gate && gate->is_leader) Covers(*gate);
+  if (region < store::kFirstUserRegion) return;  // System regions have no timestamped reads.
+  const std::optional<store::LeaseState> lease_state = store_.GetLeaseState(region);
+  if (lease_state && lease_state->is_leader) EnsureSynced(*lease_state);
 }
 
-bool MaxTimestampSync::Covers(const store::GateState& gate) {
+bool MaxTimestampSync::EnsureSynced(const store::LeaseState& lease_state) {
   if (!source_) return false;
-  const RegionId region = gate.region->id;
-  const Reign reign = ReignOf(gate);
+  const RegionId region = lease_state.region->id;
+  const Leadership leadership = LeadershipOf(lease_state);
   {
     MutexLock lock(mutex_);
     State& state = regions_[region];
-    if (state.reign > reign) return false;
-    if (state.reign < reign) state = {.reign = reign};
-    if (state.is_covered || state.is_asked) return state.is_covered;
-    state.is_asked = true;
+    if (state.leadership > leadership) return false;
+    if (state.leadership < leadership) state = {.leadership = leadership};
+    if (state.is_synced || state.is_in_flight) return state.is_synced;
+    state.is_in_flight = true;
   }
-  source_([this, region, reign](const Result<mvcc::Timestamp>& timestamp) {
-    OnTimestamp(region, reign, timestamp);
+  source_([this, region, leadership](const Result<mvcc::Timestamp>& timestamp) {
+    OnTimestamp(region, leadership, timestamp);
   });
-  return IsCovered(gate);
+  return IsSynced(lease_state);
 }
 
-bool MaxTimestampSync::IsCovered(const store::GateState& gate) const {
+bool MaxTimestampSync::IsSynced(const store::LeaseState& lease_state) const {
   MutexLock lock(mutex_);
-  const auto found = regions_.find(gate.region->id);
-  return found != regions_.end() && found->second.reign == ReignOf(gate) &&
-         found->second.is_covered;
+  const auto found = regions_.find(lease_state.region->id);
+  return found != regions_.end() && found->second.leadership == LeadershipOf(lease_state) &&
+         found->second.is_synced;
 }
 
-MaxTimestampSync::Reign MaxTimestampSync::ReignOf(const store::GateState& gate) {
-  return {gate.term, gate.region->merges};
+MaxTimestampSync::Leadership MaxTimestampSync::LeadershipOf(const store::LeaseState& lease_state) {
+  return {lease_state.term, lease_state.region->merges};
 }
 
-void MaxTimestampSync::OnTimestamp(RegionId region, Reign reign,
+void MaxTimestampSync::OnTimestamp(RegionId region, Leadership leadership,
                                    const Result<mvcc::Timestamp>& timestamp) {
   if (timestamp.ok()) concurrency_.RaiseMaxTs(timestamp.value());
   MutexLock lock(mutex_);
   State& state = regions_[region];
-  if (state.reign != reign) return;
-  // Without one the next who asks tries again.
-  state.is_asked = false;
-  state.is_covered = timestamp.ok();
+  if (state.leadership != leadership) return;
+  // After a failure, the next call of EnsureSynced() retries.
+  state.is_in_flight = false;
+  state.is_synced = timestamp.ok();
 }
 
 }  // namespace rutile::kv

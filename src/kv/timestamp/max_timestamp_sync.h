@@ -13,50 +13,55 @@
 
 namespace rutile::kv {
 
-// Asks for a timestamp that is fresh: above all that anybody was given before the call. `done` runs
-// once, on any thread, possibly before the call returns.
+// A TimestampSource requests a fresh timestamp from the TSO, which is above all that were issued
+// before the call. `done` runs once, on any thread, possibly before the call returns.
 using TimestampDone = UniqueFunction<void(Result<mvcc::Timestamp>)>;
 using TimestampSource = std::function<void(TimestampDone done)>;
 
-// In which terms of which regions this store's max_ts covers the reads of former leaders. They are
-// over when a later term begins here, and each was at a timestamp that was given out before: a
-// fresh one, asked for after the beginning, is above them all. It is asked for as soon as the store
-// is told that it leads, and again by those who need it as long as there is none.
+// Synchronizes max_ts with the TSO when this store becomes the leader of a region.
+//
+// A new leader does not know which reads earlier leaders have served. But those reads ended before
+// its term began, and used timestamps that had been issued by then. So a timestamp requested after
+// that point is above all of them. It is requested as soon as the store learns that it leads. If
+// that fails, the next caller that needs it requests it again.
 //
 // Thread-safe.
 class MaxTimestampSync final : public store::Store::Watcher {
  public:
-  // Store and manager outlive this. `source` calls nothing back after this is gone; without one, no
-  // term is ever covered.
+  // The store and the manager outlive the object, and `source` does not call back after it is
+  // destroyed. Without a source, no region is ever synced.
   MaxTimestampSync(store::Store& store, txn::ConcurrencyManager& concurrency,
                    TimestampSource source)
       : store_(store), concurrency_(concurrency), source_(std::move(source)) {}
 
-  // Store::Watcher.
+  // This implements Store::Watcher.
   void OnRegionChanged(RegionId region) override;
 
-  // Whether max_ts covers all reads of the region that were served in earlier terms, or by regions
-  // that it has absorbed. If not, sees to it, and will say so once a timestamp has come. Requires
-  // that this store leads.
-  bool Covers(const store::GateState& gate);
-  bool IsCovered(const store::GateState& gate) const;  // Likewise, and sees to nothing.
+  // Returns whether max_ts covers all reads of the region that were served in earlier terms, or by
+  // regions merged into it. If not, it starts a sync, and returns true once the timestamp has
+  // arrived. This store must lead the region.
+  bool EnsureSynced(const store::LeaseState& lease_state);
+  // Like EnsureSynced(), but it does not start a sync.
+  bool IsSynced(const store::LeaseState& lease_state) const;
 
  private:
-  using Reign = std::pair<Term, std::uint64_t>;  // And the region's merges.
+  // The term and the region's merge count. A change of either requires a new sync.
+  using Leadership = std::pair<Term, std::uint64_t>;
   struct State {
-    Reign reign = {};  // The latest that was asked about.
-    bool is_covered = false;
-    bool is_asked = false;
+    Leadership leadership = {};  // The newest one seen.
+    bool is_synced = false;
+    bool is_in_flight = false;
   };
-  static Reign ReignOf(const store::GateState& gate);
-  void OnTimestamp(RegionId region, Reign reign, const Result<mvcc::Timestamp>& timestamp);
+  static Leadership LeadershipOf(const store::LeaseState& lease_state);
+  void OnTimestamp(RegionId region, Leadership leadership,
+                   const Result<mvcc::Timestamp>& timestamp);
 
   store::Store& store_;
   txn::ConcurrencyManager& concurrency_;
   const TimestampSource source_;
 
   mutable Mutex mutex_;
-  std::map<RegionId, State> regions_ GUARDED_BY(mutex_);  // That this store has led.
+  std::map<RegionId, State> regions_ GUARDED_BY(mutex_);  // The regions that this store has led.
 };
 
 }  // namespace rutile::kv

@@ -33,13 +33,13 @@ bool MaxTsLimit::Allows(mvcc::Timestamp timestamp) {
 }
 
 void MaxTsLimit::Verify(mvcc::Timestamp timestamp, Done done) {
-  bool has_room = false;
+  bool is_queued = false;
   {
     MutexLock lock(mutex_);
-    has_room = waiters_.size() < options_.max_waiters;
-    if (has_room) waiters_.push_back({.timestamp = timestamp, .done = std::exchange(done, {})});
+    is_queued = waiters_.size() < options_.max_waiters;
+    if (is_queued) waiters_.push_back({.timestamp = timestamp, .done = std::exchange(done, {})});
   }
-  if (has_room) return StartRefresh();
+  if (is_queued) return StartRefresh();
   done(Status(Code::kUnavailable, fmt::format("too many requests wait for the timestamp oracle: {}",
                                               options_.max_waiters)));
 }

@@ -65,7 +65,8 @@ class MaxTsLimit {
   };
 
   void Observe(mvcc::Timestamp fresh);
-  // Returns what the limit would be if the oracle had advanced with the clock since it was heard.
+  // Returns what the limit would be if the oracle had advanced with the clock since its last
+  // response.
   std::uint64_t EstimateLimit() const REQUIRES(mutex_);
   void RaiseLimit(std::uint64_t limit) REQUIRES(mutex_);
   // Asks the oracle, unless a request is already in flight.

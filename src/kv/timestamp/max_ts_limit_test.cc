@@ -45,7 +45,7 @@ class MaxTsLimitTest : public ::testing::Test {
         MaxTsLimit::Options{.max_waiters = 2});
   }
 
-  // Returns a timestamp so many seconds after an arbitrary origin, unrelated to the wall clock.
+  // Returns a timestamp `seconds` after an arbitrary origin, unrelated to the wall clock.
   static Timestamp At(std::uint64_t seconds) {
     return PlusSeconds(Timestamp(std::uint64_t{1} << 60), seconds);
   }
@@ -127,7 +127,7 @@ TEST_F(MaxTsLimitTest, WithoutTheOracleTheLimitFollowsTheMonotonicClock) {
   EXPECT_THAT(*implausible, HasSubstr("Unavailable: cannot check timestamp"));
 }
 
-TEST_F(MaxTsLimitTest, AStoreThatHasNeverHeardTheOracleAsksClientsToRetry) {
+TEST_F(MaxTsLimitTest, AStoreThatHasNeverReachedTheOracleAsksClientsToRetry) {
   const Verdict verdict = Verify(At(0));
   AnswerWith(Unreachable());
   EXPECT_THAT(*verdict, HasSubstr("Unavailable"));
@@ -151,12 +151,12 @@ TEST_F(MaxTsLimitTest, AFollowersTimestampIsComparedWithAnEstimate) {
   EXPECT_TRUE(limit_->AllowsFromFollower(At(3600)));
 }
 
-TEST_F(MaxTsLimitTest, ReadAdmissionAnswersNeitherGarbageNorAFutureTimestamp) {
+TEST_F(MaxTsLimitTest, ReadAdmissionRejectsMalformedInputAndFutureTimestamps) {
   Observe(At(0));
   txn::ConcurrencyManager concurrency;
   TxnReadAdmission admission(concurrency, *limit_);
   const auto admit = [&](Timestamp at) {
-    return admission.Admit(RegionId(2), Encode(ReadQuestion{.at = at}));
+    return admission.Admit(RegionId(2), Encode(ReadIndexContext{.at = at}));
   };
   EXPECT_EQ("", admission.Admit(RegionId(2), "nonsense"));
   EXPECT_EQ("", admit(At(3600)));
@@ -183,11 +183,11 @@ class ClientTimestamps : public testing::LockClients {
     return error.value_or("no answer");
   }
 
-  // Checks that no store would commit in the future, and that a commit is visible at once.
+  // Checks that no store would commit in the future, and that a commit is visible immediately.
   void ExpectCommitsAreVisible() {
     for (const auto& one : kv_) EXPECT_LT(one->concurrency().max_ts(), Now());
     const auto outcome = Must(Await(&TxnKv::Prewrite, OnePhase({Key("later")}, "1")));
-    EXPECT_FALSE(outcome.one_phase_commit.IsZero());
+    EXPECT_FALSE(outcome.one_pc_commit_ts.IsZero());
     EXPECT_EQ("1", Read(Key("later"), Now()));
   }
   Timestamp Tomorrow() { return PlusSeconds(Now(), 86'400); }
@@ -220,15 +220,18 @@ TEST_F(ClientTimestamps, ReadsFarAheadOfTheOracleAreRejected) {
 
 TEST_F(ClientTimestamps, LocksFarAheadOfTheOracleAreRejected) {
   using Prewrite = txn::PrewriteRequest;
-  for (const auto field : {&Prewrite::start, &Prewrite::for_update, &Prewrite::min_commit}) {
+  for (const auto field :
+       {&Prewrite::start_ts, &Prewrite::for_update_ts, &Prewrite::min_commit_ts}) {
     Prewrite request = OnePhase({Key("a")}, "1");
     request.*field = Tomorrow();
     EXPECT_THAT(ErrorOf<txn::PrewriteOutcome>(&TxnKv::Prewrite, request), HasSubstr(kTooFarAhead));
   }
   using Lock = txn::PessimisticLockRequest;
-  for (const auto field : {&Lock::start, &Lock::for_update, &Lock::min_commit}) {
-    Lock lock{
-        .keys = {{.key = Key("a")}}, .primary = Key("a"), .start = Now(), .for_update = Now()};
+  for (const auto field : {&Lock::start_ts, &Lock::for_update_ts, &Lock::min_commit_ts}) {
+    Lock lock{.keys = {{.key = Key("a")}},
+              .primary = Key("a"),
+              .start_ts = Now(),
+              .for_update_ts = Now()};
     lock.*field = Tomorrow();
     EXPECT_THAT(
         ErrorOf<txn::PessimisticLockOutcome>(&TxnKv::PessimisticLock, LockRequest{.lock = lock}),
@@ -240,17 +243,17 @@ TEST_F(ClientTimestamps, LocksFarAheadOfTheOracleAreRejected) {
 
 TEST_F(ClientTimestamps, StatusChecksFarAheadOfTheOracleAreRejected) {
   using Check = txn::StatusRequest;
-  for (const auto field : {&Check::start, &Check::caller, &Check::now}) {
-    Check request{.primary = Key("a"), .start = Now()};
+  for (const auto field : {&Check::start_ts, &Check::caller_start_ts, &Check::current_ts}) {
+    Check request{.primary = Key("a"), .start_ts = Now()};
     request.*field = Tomorrow();
     EXPECT_THAT(ErrorOf<txn::StatusOutcome>(&TxnKv::CheckStatus, request), HasSubstr(kTooFarAhead));
   }
-  EXPECT_THAT(ErrorOf<txn::Outcome>(&TxnKv::Cleanup,
-                                    txn::RollbackRequest{.keys = {Key("a")}, .start = Tomorrow()}),
+  EXPECT_THAT(ErrorOf<txn::Outcome>(&TxnKv::Cleanup, txn::RollbackRequest{.keys = {Key("a")},
+                                                                          .start_ts = Tomorrow()}),
               HasSubstr(kTooFarAhead));
   EXPECT_THAT(ErrorOf<txn::SecondaryLocksOutcome>(
                   &TxnKv::CheckSecondaryLocks,
-                  txn::SecondaryLocksRequest{.keys = {Key("a")}, .start = Tomorrow()}),
+                  txn::SecondaryLocksRequest{.keys = {Key("a")}, .start_ts = Tomorrow()}),
               HasSubstr(kTooFarAhead));
   ExpectCommitsAreVisible();
 }
@@ -261,19 +264,22 @@ TEST_F(ClientTimestamps, CommitTimestampsFarAheadOfTheOracleAreRejected) {
   for (const Timestamp commit : {Tomorrow(), mvcc::kMaxTimestamp}) {
     EXPECT_THAT(ErrorOf<txn::Outcome>(
                     &TxnKv::Commit,
-                    txn::CommitRequest{.keys = {Key("a")}, .start = start, .commit = commit}),
+                    txn::CommitRequest{.keys = {Key("a")}, .start_ts = start, .commit_ts = commit}),
                 HasSubstr(kTooFarAhead));
     EXPECT_THAT(
         ErrorOf<txn::HeartbeatOutcome>(
             &TxnKv::Heartbeat,
-            txn::HeartbeatRequest{.primary = Key("a"), .start = start, .min_commit = commit}),
+            txn::HeartbeatRequest{.primary = Key("a"), .start_ts = start, .min_commit_ts = commit}),
         HasSubstr(kTooFarAhead));
     txn::PrewriteRequest one_phase = OnePhase({Key("b")}, "1");
-    one_phase.min_commit = commit;
+    one_phase.min_commit_ts = commit;
     EXPECT_THAT(ErrorOf<txn::PrewriteOutcome>(&TxnKv::Prewrite, one_phase),
                 HasSubstr(kTooFarAhead));
-    const RegionFlashback::Request flashback{
-        .lower = Key(""), .upper = Key("z"), .version = version, .start = start, .commit = commit};
+    const RegionFlashback::Request flashback{.lower = Key(""),
+                                             .upper = Key("z"),
+                                             .version = version,
+                                             .start_ts = start,
+                                             .commit_ts = commit};
     EXPECT_THAT(ErrorOf<FlashbackDone>(&TxnKv::Flashback, flashback), HasSubstr(kTooFarAhead));
   }
   ExpectCommitsAreVisible();
@@ -282,11 +288,12 @@ TEST_F(ClientTimestamps, CommitTimestampsFarAheadOfTheOracleAreRejected) {
 TEST_F(ClientTimestamps, TheLatestTimestampIsServedAndRaisesNothing) {
   Write({Key("a")}, "1");
   EXPECT_EQ("1", Read(Key("a"), mvcc::kMaxTimestamp));
-  EXPECT_EQ("ok", ErrorOf<txn::StatusOutcome>(&TxnKv::CheckStatus,
-                                              txn::StatusRequest{.primary = Key("a"),
-                                                                 .start = Now(),
-                                                                 .caller = mvcc::kMaxTimestamp,
-                                                                 .now = mvcc::kMaxTimestamp}));
+  EXPECT_EQ("ok",
+            ErrorOf<txn::StatusOutcome>(&TxnKv::CheckStatus,
+                                        txn::StatusRequest{.primary = Key("a"),
+                                                           .start_ts = Now(),
+                                                           .caller_start_ts = mvcc::kMaxTimestamp,
+                                                           .current_ts = mvcc::kMaxTimestamp}));
   ExpectCommitsAreVisible();
 }
 
@@ -318,16 +325,17 @@ TEST_F(ClientTimestamps, AStoreCutOffFromTheOracleServesThePresentOnly) {
 
 TEST_F(ClientTimestamps, AStatusCheckMakesALatePrewriteFallBackToTwoPhases) {
   txn::PrewriteRequest late = Async({Key("a"), Key("b")}, "1");
-  late.max_commit = PlusSeconds(late.start, 1);
+  late.max_commit_ts = PlusSeconds(late.start_ts, 1);
   txn::PrewriteRequest first = late;
   first.mutations.pop_back();
   late.mutations.erase(late.mutations.begin());
   world_.RunFor(Milliseconds(100));
-  EXPECT_FALSE(Must(Await(&TxnKv::Prewrite, first)).min_commit.IsZero());
+  EXPECT_FALSE(Must(Await(&TxnKv::Prewrite, first)).min_commit_ts.IsZero());
   world_.RunFor(Seconds(4));
-  Must(Await(&TxnKv::CheckStatus,
-             txn::StatusRequest{.primary = Key("a"), .start = late.start, .now = Now()}));
-  EXPECT_TRUE(Must(Await(&TxnKv::Prewrite, late)).min_commit.IsZero());
+  Must(Await(
+      &TxnKv::CheckStatus,
+      txn::StatusRequest{.primary = Key("a"), .start_ts = late.start_ts, .current_ts = Now()}));
+  EXPECT_TRUE(Must(Await(&TxnKv::Prewrite, late)).min_commit_ts.IsZero());
 }
 
 }  // namespace

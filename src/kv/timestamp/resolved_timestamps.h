@@ -14,53 +14,57 @@
 
 namespace rutile::kv {
 
-// Up to which timestamp a replica here knows all that is, and will ever be, committed in its
-// region: reads at or below need not ask anybody, and are served even where nobody leads.
+// Tracks the resolved timestamp of each local replica: the timestamp up to which the replica has
+// every commit that its region will ever have. A stale read at or below it is served locally, even
+// if the region has no leader.
 //
-// Such a timestamp is found on demand. A fresh one is asked for and told to the leader as that of a
-// read of the whole region: what it lets commit from then on without a timestamp of the oracle's
-// comes above, and what commits by one takes it later, when it has been prewritten. What was
-// prewritten before is among the locks, in the leader's memory or in the engine at the moment of
-// the read; the least timestamp at which one of these may yet be committed is the bound. Of a
-// pipelined transaction, whose locks stay for long, its client tells.
+// It is advanced on demand. The replica gets a fresh timestamp from the TSO and sends it to the
+// leader as a read of the whole region. From then on, async commit and 1PC choose higher commit
+// timestamps, and a 2PC transaction that prewrites later gets a higher one from the TSO. A
+// transaction that prewrote earlier has locks, in the leader's memory or in the read's snapshot.
+// The resolved timestamp stays below the lowest timestamp at which any of these can commit. For a
+// pipelined transaction, whose locks are long-lived, its client broadcasts that timestamp (see
+// txn::StatusCache).
 //
 // Thread-safe.
 class ResolvedTimestamps {
  public:
-  // Store and manager outlive this. `source` as for MaxTimestampSync.
+  // The store and the manager outlive the object. `source` is as for MaxTimestampSync.
   ResolvedTimestamps(store::Store& store, txn::ConcurrencyManager& concurrency,
                      TimestampSource source)
       : store_(store), concurrency_(concurrency), source_(std::move(source)) {}
 
-  // Whether the replica here has all that is committed up to `at`, in the region as the header's
-  // epoch knows it. If not, sees to it that it soon may.
-  bool Covers(const store::RequestHeader& header, mvcc::Timestamp at);
+  // Returns whether `at` is resolved for the region at the header's epoch. If not, it starts
+  // advancing the resolved timestamp.
+  bool IsResolved(const store::RequestHeader& header, mvcc::Timestamp at);
 
-  // Up to where that is known of the region as it is here; zero: not at all. Sees to it that it is
-  // known of a later one soon, once a second at most.
-  mvcc::Timestamp Known(const store::Region& region);
+  // Returns the region's resolved timestamp, or zero if it has none at this epoch. It also starts
+  // advancing it, at most once per second.
+  mvcc::Timestamp GetAndAdvance(const store::Region& region);
 
   txn::StatusCache& statuses() { return state_->statuses; }
 
  private:
   struct Resolved {
-    std::uint64_t version = 0;  // Of the region's borders.
+    std::uint64_t version = 0;  // The region's epoch version for which `at` is valid.
     mvcc::Timestamp at = {};
-    bool is_asked = false;
-    Instant asked_at = {};  // By Known().
+    bool is_in_flight = false;
+    Instant refreshed_at = {};  // When GetAndAdvance() last started to advance it.
   };
   struct State {
     Mutex mutex;
     std::map<RegionId, Resolved> regions GUARDED_BY(mutex);
     txn::StatusCache statuses = txn::StatusCache();
   };
-  void Ask(const store::RequestHeader& header, mvcc::Timestamp at);
-  static void OnAnswer(State& state, RegionId region, const std::optional<Resolved>& found);
+  // Reads the region's locks at the fresh timestamp `at`, and records the resolved timestamp.
+  void Resolve(const store::RequestHeader& header, mvcc::Timestamp at);
+  static void OnResolved(State& state, RegionId region, const std::optional<Resolved>& found);
 
   store::Store& store_;
   txn::ConcurrencyManager& concurrency_;
   const TimestampSource source_;
-  const std::shared_ptr<State> state_ = std::make_shared<State>();  // Reads may outlast this.
+  // It is shared with reads in progress, which may outlive this object.
+  const std::shared_ptr<State> state_ = std::make_shared<State>();
 };
 
 }  // namespace rutile::kv

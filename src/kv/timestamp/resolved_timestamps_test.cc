@@ -1,4 +1,4 @@
-// Stale reads of transactions: which are served without asking anybody.
+// Tests which stale reads a follower serves without contacting the leader.
 
 #include "kv/timestamp/resolved_timestamps.h"
 
@@ -24,57 +24,58 @@ class StaleReads : public testing::TxnStores {
     header.from_follower = header.stale = true;
     return header;
   }
-  std::size_t there() const { return (leader_ + 1) % kStores; }
-  // Of a follower; nothing if it does not answer at once.
-  std::optional<std::string> ReadAtOnce(const std::string& key, Timestamp at) {
+  std::size_t follower_index() const { return (leader_ + 1) % kStores; }
+  // Reads on a follower, and returns nullopt if it does not respond immediately.
+  std::optional<std::string> ReadLocally(const std::string& key, Timestamp at) {
     std::optional<std::string> read;
-    kv_[there()]->Get(Stale(), key, {.at = at}, [&](const TxnReply<mvcc::ReadAnswer>& reply) {
-      const auto* answer = std::get_if<mvcc::ReadAnswer>(&reply);
-      if (answer == nullptr) return;
-      const auto* found = std::get_if<std::optional<mvcc::Found>>(answer);
-      read = found == nullptr ? "locked" : *found ? (*found)->value : "absent";
-    });
+    kv_[follower_index()]->Get(
+        Stale(), key, {.at = at}, [&](const TxnReply<mvcc::ReadResult>& reply) {
+          const auto* response = std::get_if<mvcc::ReadResult>(&reply);
+          if (response == nullptr) return;
+          const auto* found = std::get_if<std::optional<mvcc::FoundValue>>(response);
+          read = found == nullptr ? "locked" : *found ? (*found)->value : "absent";
+        });
     const std::optional<std::string> result = read;
-    world_.RunFor(Milliseconds(500));  // It must not answer into what is gone.
+    world_.RunFor(Milliseconds(500));  // A late response must arrive while `read` still exists.
     return result;
   }
-  // A follower asks, if it has reason to, and has its answer.
+  // Makes the follower advance its resolved timestamp, and waits for that.
   void Resolve() {
-    ReadAtOnce(Key("none"), Now());
+    ReadLocally(Key("none"), Now());
     world_.RunFor(Milliseconds(500));
   }
 };
 
-TEST_F(StaleReads, AreServedAtOnceBelowWhatIsResolved) {
+TEST_F(StaleReads, AreServedLocallyBelowTheResolvedTimestamp) {
   Write({Key("a")}, "1");
   const Timestamp first = Now();
   Write({Key("a")}, "2");
-  EXPECT_EQ(std::nullopt, ReadAtOnce(Key("a"), first)) << "nothing was asked for yet";
+  EXPECT_EQ(std::nullopt, ReadLocally(Key("a"), first)) << "nothing is resolved yet";
   Resolve();
-  EXPECT_EQ("1", ReadAtOnce(Key("a"), first));
-  EXPECT_EQ(std::nullopt, ReadAtOnce(Key("a"), Now()));
+  EXPECT_EQ("1", ReadLocally(Key("a"), first));
+  EXPECT_EQ(std::nullopt, ReadLocally(Key("a"), Now()));
 }
 
 TEST_F(StaleReads, NeedNoLeader) {
   Write({Key("a")}, "1");
   const Timestamp before = Now();
   Resolve();
-  const std::size_t follower = there();
+  const std::size_t follower = follower_index();
   for (std::size_t i = 0; i < kStores; ++i) {
     if (i != follower) Stop(i);
   }
   world_.RunFor(Seconds(5));
-  EXPECT_EQ("1", ReadAtOnce(Key("a"), before));
-  EXPECT_EQ(std::nullopt, ReadAtOnce(Key("a"), Now()));
+  EXPECT_EQ("1", ReadLocally(Key("a"), before));
+  EXPECT_EQ(std::nullopt, ReadLocally(Key("a"), Now()));
 }
 
-// Clients ask every store for this all the time, whether or not anybody reads what is stale.
-TEST_F(StaleReads, WhatIsAskedForThemDoesNotMakeTheLeadersReadersWait) {
+// Clients poll every store for its resolved timestamp, whether or not they use stale reads.
+TEST_F(StaleReads, ResolvingDoesNotDelayReadsOnTheLeader) {
   Write({Key("a")}, "1");
   Resolve();
   processes_[leader_].apply->Pause();
   kv_[leader_]->Prewrite(Header(), Puts({Key("b")}, "x", Now()), [](const auto&) {});
-  world_.RunFor(Milliseconds(100));  // It is committed, and not applied here.
+  world_.RunFor(Milliseconds(100));  // The prewrite is committed but not applied here.
   bool is_answered = false;
   kv_[leader_]->Get(Header(), Key("a"), {.at = Now()}, [&](const auto&) { is_answered = true; });
   EXPECT_TRUE(is_answered);
@@ -82,103 +83,103 @@ TEST_F(StaleReads, WhatIsAskedForThemDoesNotMakeTheLeadersReadersWait) {
   world_.RunFor(Milliseconds(500));
 }
 
-TEST_F(StaleReads, WaitForTransactionsThatAreUnderWay) {
+TEST_F(StaleReads, WaitForTransactionsInProgress) {
   Write({Key("a")}, "1");
   const Timestamp before = Now(), start = Now();
   Must(Await(&TxnKv::Prewrite, Puts({Key("a")}, "2", start)));
   const Timestamp between = Now();
   Resolve();
-  EXPECT_EQ("1", ReadAtOnce(Key("a"), before));
-  EXPECT_EQ(std::nullopt, ReadAtOnce(Key("a"), between)) << "it may be committed there";
-  EXPECT_EQ(std::nullopt, ReadAtOnce(Key("b"), between));
+  EXPECT_EQ("1", ReadLocally(Key("a"), before));
+  EXPECT_EQ(std::nullopt, ReadLocally(Key("a"), between)) << "it may be committed there";
+  EXPECT_EQ(std::nullopt, ReadLocally(Key("b"), between));
   const Timestamp commit = Now();
   Must(Await(&TxnKv::Commit,
-             txn::CommitRequest{.keys = {Key("a")}, .start = start, .commit = commit}));
+             txn::CommitRequest{.keys = {Key("a")}, .start_ts = start, .commit_ts = commit}));
   Resolve();
-  EXPECT_EQ("1", ReadAtOnce(Key("a"), between));
-  EXPECT_EQ("2", ReadAtOnce(Key("a"), commit));
+  EXPECT_EQ("1", ReadLocally(Key("a"), between));
+  EXPECT_EQ("2", ReadLocally(Key("a"), commit));
 }
 
-// Locks that nobody reads below a timestamp that is known already.
-TEST_F(StaleReads, DoNotWaitForWhatIsCommittedLater) {
+// A lock with a later min_commit_ts, or one that writes no value, does not block the read.
+TEST_F(StaleReads, DoNotWaitForLocksThatCommitLater) {
   Write({Key("a")}, "1");
   txn::PrewriteRequest request = Puts({Key("a")}, "2", Now());
   const Timestamp between = Now();
-  request.min_commit = Now();
+  request.min_commit_ts = Now();
   Must(Await(&TxnKv::Prewrite, request));
   txn::PrewriteRequest only_locks = Puts({Key("b")}, "", Now());
   only_locks.mutations.front().kind = txn::Mutation::Kind::kLock;
   Must(Await(&TxnKv::Prewrite, only_locks));
   Resolve();
-  EXPECT_EQ("1", ReadAtOnce(Key("a"), between));
-  EXPECT_EQ(std::nullopt, ReadAtOnce(Key("a"), request.min_commit));
+  EXPECT_EQ("1", ReadLocally(Key("a"), between));
+  EXPECT_EQ(std::nullopt, ReadLocally(Key("a"), request.min_commit_ts));
 }
 
-// A pipelined transaction works for long, and tells how far it is.
-TEST_F(StaleReads, DoNotWaitForPipelinedTransactionsThatTellHowFarTheyAre) {
+// A pipelined transaction runs for a long time, and broadcasts its min_commit_ts.
+TEST_F(StaleReads, UseTheBroadcastMinCommitTsOfPipelinedTransactions) {
   Write({Key("a")}, "1");
   Write({Key("b")}, "1");
   txn::PrewriteRequest flush = Puts({Key("a")}, "2", Now());
   flush.generation = 1;
   Must(Await(&TxnKv::Prewrite, flush));
-  const Timestamp between = Now(), told = Now(), after = Now();
+  const Timestamp between = Now(), reported = Now(), after = Now();
   Resolve();
-  EXPECT_EQ(std::nullopt, ReadAtOnce(Key("b"), between));
-  kv_[there()]->statuses().Tell(flush.start, told);
+  EXPECT_EQ(std::nullopt, ReadLocally(Key("b"), between));
+  kv_[follower_index()]->statuses().Update(flush.start_ts, reported);
   Resolve();
-  EXPECT_EQ("1", ReadAtOnce(Key("b"), between));
-  EXPECT_EQ("locked", ReadAtOnce(Key("a"), between)) << "its primary lock is to be asked";
-  EXPECT_EQ(std::nullopt, ReadAtOnce(Key("b"), told));
-  kv_[there()]->statuses().Tell(flush.start, after);
+  EXPECT_EQ("1", ReadLocally(Key("b"), between));
+  EXPECT_EQ("locked", ReadLocally(Key("a"), between)) << "the client must check the primary lock";
+  EXPECT_EQ(std::nullopt, ReadLocally(Key("b"), reported));
+  kv_[follower_index()]->statuses().Update(flush.start_ts, after);
   Resolve();
-  EXPECT_EQ("1", ReadAtOnce(Key("b"), told));
-  EXPECT_EQ(std::nullopt, ReadAtOnce(Key("b"), after));
+  EXPECT_EQ("1", ReadLocally(Key("b"), reported));
+  EXPECT_EQ(std::nullopt, ReadLocally(Key("b"), after));
 }
 
-// Only they have their primary lock say so as well.
-TEST_F(StaleReads, WaitForOtherTransactionsWhateverIsTold) {
+// Only pipelined transactions also record the broadcast timestamp in their primary lock.
+TEST_F(StaleReads, IgnoreTheBroadcastMinCommitTsOfOtherTransactions) {
   Write({Key("b")}, "1");
   const txn::PrewriteRequest request = Puts({Key("a")}, "2", Now());
   Must(Await(&TxnKv::Prewrite, request));
   const Timestamp between = Now();
-  kv_[there()]->statuses().Tell(request.start, Now());
+  kv_[follower_index()]->statuses().Update(request.start_ts, Now());
   Resolve();
-  EXPECT_EQ(std::nullopt, ReadAtOnce(Key("b"), between));
+  EXPECT_EQ(std::nullopt, ReadLocally(Key("b"), between));
 }
 
-// What the leader has in memory is under way, whether or not a follower has it already.
-TEST_F(StaleReads, WaitForWhatTheLeaderHasInMemory) {
+// A transaction with in-memory locks on the leader is in progress, even if a follower has applied
+// it.
+TEST_F(StaleReads, WaitForTheLeadersInMemoryLocks) {
   const txn::PrewriteRequest request = OnePhase({Key("a")}, "1");
   processes_[leader_].apply->Pause();
   kv().Prewrite(Header(), request, [](const auto&) {});
   world_.RunFor(Milliseconds(200));
   const Timestamp now = Now();
   Resolve();
-  EXPECT_EQ(std::nullopt, ReadAtOnce(Key("b"), now));
+  EXPECT_EQ(std::nullopt, ReadLocally(Key("b"), now));
   processes_[leader_].apply->Resume();
   world_.RunFor(Seconds(1));
   Resolve();
-  EXPECT_EQ("absent", ReadAtOnce(Key("b"), now));
-  EXPECT_EQ("1", ReadAtOnce(Key("a"), now));
+  EXPECT_EQ("absent", ReadLocally(Key("b"), now));
+  EXPECT_EQ("1", ReadLocally(Key("a"), now));
 }
 
-// Asking for it is a read: what is committed later, at a timestamp that the leader chooses, comes
-// above it.
-TEST_F(StaleReads, NothingIsCommittedBelowWhatIsResolved) {
+// Resolving counts as a read, so the leader chooses later commit timestamps above it.
+TEST_F(StaleReads, NothingCommitsBelowTheResolvedTimestamp) {
   const txn::PrewriteRequest request = OnePhase({Key("a")}, "1");
   const Timestamp before = Now();
   Resolve();
-  EXPECT_GT(Must(Await(&TxnKv::Prewrite, request)).one_phase_commit, before);
+  EXPECT_GT(Must(Await(&TxnKv::Prewrite, request)).one_pc_commit_ts, before);
 }
 
-// Who asks for a region as it was is told so.
-TEST_F(StaleReads, KnowTheirRegion) {
+// A request with a wrong epoch gets a region error.
+TEST_F(StaleReads, CheckTheRegionEpoch) {
   Resolve();
   const Timestamp at = Now();
   Resolve();
   store::RequestHeader header = Stale();
   header.epoch->version = 7;
-  const std::size_t leader = std::exchange(leader_, there());
+  const std::size_t leader = std::exchange(leader_, follower_index());
   EXPECT_THAT(Read(Key("a"), at, header), ::testing::HasSubstr("epoch"));
   leader_ = leader;
 }

@@ -43,7 +43,7 @@ class TimestampVerifier {
 
   // Runs `(handler->*call)(header, args..., done)` once `timestamp` is confirmed. Otherwise `done`
   // gets a Status if the timestamp is too far ahead, ServerIsBusy if that cannot be decided now, or
-  // TimeIsUp if the request has no time left.
+  // DeadlineExceededError if the request has no time left.
   template <class T, class Handler, class Call, class... Args>
   void VerifyAndRetry(mvcc::Timestamp timestamp, TxnDone<T> done, Handler* handler, Call call,
                       const store::RequestHeader& header, Args... args) {
@@ -58,7 +58,7 @@ class TimestampVerifier {
       if (deadline) {
         retry.time_limit = *deadline - clock_.Now();
         if (retry.time_limit <= Duration::zero()) {
-          return done(store::RegionError(store::TimeIsUp()));
+          return done(store::RegionError(store::DeadlineExceededError()));
         }
       }
       (handler->*call)(retry, std::move(args)..., std::move(done));

@@ -59,7 +59,7 @@ TEST_F(TimestampVerifierTest, ACallWithoutATimeLimitDoesNotGetOne) {
 
 TEST_F(TimestampVerifierTest, ACallThatTimedOutIsNotRetried) {
   const auto error = std::get<store::RegionError>(Call(Milliseconds(500), kAhead));
-  EXPECT_EQ(std::get<store::ServerIsBusy>(error).reason, store::TimeIsUp().reason);
+  EXPECT_EQ(std::get<store::ServerIsBusy>(error).reason, store::DeadlineExceededError().reason);
 }
 
 TEST_F(TimestampVerifierTest, ATimestampAheadOfTheOracleIsRejected) {

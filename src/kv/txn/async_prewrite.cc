@@ -13,11 +13,11 @@ Locks LocksOf(const txn::PrewriteRequest& request) {
   Locks locks;
   for (const txn::Mutation& mutation : request.mutations) {
     mvcc::Lock lock = {.primary = request.primary,
-                       .start = request.start,
+                       .start_ts = request.start_ts,
                        .ttl_ms = request.ttl_ms,
-                       .transaction_keys = request.transaction_keys,
-                       .min_commit = std::max(request.start.Next(), request.min_commit),
-                       .is_async_commit = request.use_async_commit && !request.try_one_phase};
+                       .txn_size = request.txn_size,
+                       .min_commit_ts = std::max(request.start_ts.Next(), request.min_commit_ts),
+                       .is_async_commit = request.use_async_commit && !request.try_one_pc};
     if (lock.is_async_commit && mutation.key == request.primary) {
       lock.secondaries = request.secondaries;
     }
@@ -44,11 +44,11 @@ Result<txn::PrewriteOutcome> PrewriteAboveMaxTs(txn::ConcurrencyManager& concurr
   txn::KeyLocks held = concurrency.Lock(LocksOf(request));
   const mvcc::Timestamp max_ts = concurrency.max_ts();
   RUTILE_ASSIGN_OR_RETURN(txn::PrewriteOutcome result, txn::Prewrite(reader, request, max_ts));
-  const mvcc::Timestamp commit = std::max(result.min_commit, result.one_phase_commit);
+  const mvcc::Timestamp commit = std::max(result.min_commit_ts, result.one_pc_commit_ts);
   // A 2PC transaction needs no in-memory locks: it gets its commit timestamp from the oracle later,
   // above that of every earlier read.
   if (!commit.IsZero() && !result.outcome.changes.empty()) {
-    held.SetMinCommit(commit);
+    held.SetMinCommitTs(commit);
     *locks = std::move(held);
   }
   return result;

@@ -34,13 +34,13 @@ class AsyncPrewriteTest : public ::testing::Test {
   txn::KeyLocks held_;
   txn::PrewriteRequest request_ = {.mutations = {{.key = "a", .value = "1"}},
                                    .primary = "a",
-                                   .start = Timestamp(10),
+                                   .start_ts = Timestamp(10),
                                    .use_async_commit = true};
 };
 
 TEST_F(AsyncPrewriteTest, ItCommitsAboveEarlierReadsAndBlocksLaterOnes) {
   concurrency_.RaiseMaxTs(Timestamp(50));
-  EXPECT_EQ(Prewrite().min_commit, Timestamp(51));
+  EXPECT_EQ(Prewrite().min_commit_ts, Timestamp(51));
   EXPECT_THAT(LocksBlocking(Timestamp(50)), IsEmpty());
   EXPECT_THAT(LocksBlocking(Timestamp(51)), SizeIs(1));
   held_.Release();
@@ -49,9 +49,9 @@ TEST_F(AsyncPrewriteTest, ItCommitsAboveEarlierReadsAndBlocksLaterOnes) {
 
 TEST_F(AsyncPrewriteTest, AFallbackToTwoPhasesKeepsNoLocksInMemory) {
   concurrency_.RaiseMaxTs(Timestamp(50));
-  request_.max_commit = Timestamp(40);
+  request_.max_commit_ts = Timestamp(40);
   const txn::PrewriteOutcome result = Prewrite();
-  EXPECT_TRUE(result.min_commit.IsZero());
+  EXPECT_TRUE(result.min_commit_ts.IsZero());
   EXPECT_FALSE(result.outcome.changes.empty());
   EXPECT_EQ(concurrency_.locked_keys(), 0u);
 }

@@ -30,11 +30,11 @@ class MeteredSnapshot final : public engine::Snapshot {
   MeteredSnapshot(const engine::Snapshot& snapshot, const Limits& limits)
       : snapshot_(snapshot), limits_(limits) {}
 
-  Result<std::optional<std::string>> Get(engine::Family family,
+  Result<std::optional<std::string>> Get(engine::ColumnFamily family,
                                          std::string_view key) const override {
     Result<std::optional<std::string>> found = snapshot_.Get(family, key);
     if (!found.ok() || !found.value()) return found;
-    const bool is_lock = family == engine::Family::kLock;
+    const bool is_lock = family == engine::ColumnFamily::kLock;
     const std::size_t limit = is_lock ? limits_.lock_bytes : limits_.value_bytes;
     std::size_t& used = is_lock ? lock_bytes_ : value_bytes_;
     used += found.value()->size();
@@ -43,7 +43,7 @@ class MeteredSnapshot final : public engine::Snapshot {
                                               " bytes of " + (is_lock ? "locks" : "values") +
                                               "; send fewer keys at once");
   }
-  std::unique_ptr<engine::Iterator> NewIterator(engine::Family family,
+  std::unique_ptr<engine::Iterator> NewIterator(engine::ColumnFamily family,
                                                 engine::Bounds bounds) const override {
     return snapshot_.NewIterator(family, std::move(bounds));
   }

@@ -37,12 +37,13 @@ void RangeCommands::DestroyRange(std::string_view start, std::string_view end,
   Status status = validator_.CheckRange(start, end);
   // An unbounded range is most likely a mistake.
   if (start.empty() || end.empty()) {
-    status = Status(Code::kInvalidArgument, "a range to destroy needs both of its borders");
+    status =
+        Status(Code::kInvalidArgument, "a range to destroy needs both a start key and an end key");
   }
   if (!status.ok()) return done(std::move(status));
   const KeyRange range{.lower = codec::EncodeMemcomparable(start),
                        .upper = codec::EncodeMemcomparable(end)};
-  const Result<std::vector<RegionRange>> parts = SplitByLedRegions(store_.Gates(), range);
+  const Result<std::vector<RegionRange>> parts = SplitByLedRegions(store_.ListLeaseStates(), range);
   if (!parts.ok()) return done(parts.status());
   // The extra part ends below, so that the reply is also sent if this store leads no region.
   const auto removal = std::make_shared<RangeRemoval>(parts.value().size() + 1, std::move(done));
@@ -62,7 +63,7 @@ void RangeCommands::Remove(const store::RequestHeader& header, const KeyRange& r
                  if (auto* error = std::get_if<store::RegionError>(&outcome)) {
                    return done(std::move(*error));
                  }
-                 scheduler_.memory_locks().DropSome(region, [&](const std::string& key) {
+                 scheduler_.memory_locks().DropIf(region, [&](const std::string& key) {
                    return range.Contains(codec::EncodeMemcomparable(key));
                  });
                  locks->OnLocksRemoved(region);
@@ -86,17 +87,17 @@ void RangeCommands::RunFlashback(const store::RequestHeader& header, FlashbackPh
   if (Status status = validator_.CheckRange(request.lower, request.upper); !status.ok()) {
     return done(std::move(status));
   }
-  const mvcc::Timestamp highest = std::max(request.start, request.commit);
+  const mvcc::Timestamp highest = std::max(request.start_ts, request.commit_ts);
   if (!verifier_.Allows(highest)) {
     return verifier_.VerifyAndRetry(highest, std::move(done), this, &RangeCommands::RunFlashback,
                                     header, phase, std::move(request));
   }
   phase({.store = store_, .scheduler = scheduler_, .locks = *locks_, .executor = executor_}, header,
-        std::move(request), [done = std::move(done)](TxnScheduler::Ending ending) mutable {
-          if (auto* error = std::get_if<store::RegionError>(&ending)) {
+        std::move(request), [done = std::move(done)](TxnScheduler::Completion completion) mutable {
+          if (auto* error = std::get_if<store::RegionError>(&completion)) {
             return done(std::move(*error));
           }
-          if (auto* status = std::get_if<Status>(&ending)) return done(std::move(*status));
+          if (auto* status = std::get_if<Status>(&completion)) return done(std::move(*status));
           done(FlashbackDone{});
         });
 }

@@ -60,7 +60,7 @@ class RangeCommands {
                  TxnDone<FlashbackDone> done);
 
  private:
-  using FlashbackPhase = void (*)(RegionFlashback::Parts, const store::RequestHeader&,
+  using FlashbackPhase = void (*)(RegionFlashback::Deps, const store::RequestHeader&,
                                   RegionFlashback::Request, RegionFlashback::Done);
 
   // Deletes `range`, which lies in the region and is encoded like region boundaries.

@@ -10,7 +10,7 @@ std::optional<store::RegionError> RangeOutside(const store::Region& region, cons
       (region.end_key.empty() || (!range.upper.empty() && range.upper <= region.end_key))) {
     return std::nullopt;
   }
-  return store::NotIn(region, range.lower);
+  return store::KeyNotInRegionError(region, range.lower);
 }
 
 std::optional<KeyRange> Overlap(const store::Region& region, const KeyRange& range) {
@@ -23,8 +23,9 @@ std::optional<KeyRange> Overlap(const store::Region& region, const KeyRange& ran
 
 store::Command RemovalCommand(const KeyRange& range) {
   store::Command command;
-  for (const engine::Family family :
-       {engine::Family::kLock, engine::Family::kWrite, engine::Family::kDefault}) {
+  for (const engine::ColumnFamily family :
+       {engine::ColumnFamily::kLock, engine::ColumnFamily::kWrite,
+        engine::ColumnFamily::kDefault}) {
     command.mutations.push_back({.kind = store::Mutation::Kind::kDeleteRange,
                                  .family = family,
                                  .key = range.lower,
@@ -33,10 +34,10 @@ store::Command RemovalCommand(const KeyRange& range) {
   return command;
 }
 
-Result<std::vector<RegionRange>> SplitByLedRegions(const std::vector<store::GateState>& replicas,
+Result<std::vector<RegionRange>> SplitByLedRegions(const std::vector<store::LeaseState>& replicas,
                                                    const KeyRange& range) {
   std::vector<RegionRange> parts;
-  for (const store::GateState& replica : replicas) {
+  for (const store::LeaseState& replica : replicas) {
     const store::Region& region = *replica.region;
     std::optional<KeyRange> part = Overlap(region, range);
     if (region.id == store::kPlacementRegion || !part) continue;

@@ -12,7 +12,7 @@
 #include "store/apply/command.h"
 #include "store/store.h"
 
-// The parts of removing a range of transactional keys. Ranges are encoded like region boundaries.
+// Helpers for removing a range of transactional keys. Ranges are encoded like region boundaries.
 namespace rutile::kv {
 
 // Returns an error unless the whole range lies in the region.
@@ -30,10 +30,10 @@ struct RegionRange {
 // Returns the parts of `range` in the regions that this store leads, given the state of its
 // replicas. It fails if an overlapping region has no known leader, because then no store might
 // remove that part.
-Result<std::vector<RegionRange>> SplitByLedRegions(const std::vector<store::GateState>& replicas,
+Result<std::vector<RegionRange>> SplitByLedRegions(const std::vector<store::LeaseState>& replicas,
                                                    const KeyRange& range);
 
-// Collects the results of a removal that spans regions, and answers after the last. Thread-safe.
+// Collects the results of a removal that spans regions, and replies after the last. Thread-safe.
 class RangeRemoval {
  public:
   RangeRemoval(std::size_t parts, TxnDone<RangeRemoved> done)

@@ -11,7 +11,7 @@ namespace {
 
 using ::testing::HasSubstr;
 
-store::GateState ReplicaOf(RegionId region, const KeyRange& range, bool is_leader) {
+store::LeaseState ReplicaOf(RegionId region, const KeyRange& range, bool is_leader) {
   return {.region = std::make_shared<store::Region>(
               store::Region{.id = region, .start_key = range.lower, .end_key = range.upper}),
           .is_leader = is_leader,
@@ -41,7 +41,7 @@ TEST(RangeRemoval, ARangeIsClippedToTheDataRegionsThatTheStoreLeads) {
 }
 
 TEST(RangeRemoval, ALeaderlessRegionFailsOnlyTheRangesThatOverlapIt) {
-  store::GateState leaderless = ReplicaOf(RegionId(2), {"c", "e"}, false);
+  store::LeaseState leaderless = ReplicaOf(RegionId(2), {"c", "e"}, false);
   leaderless.leader = {};
   EXPECT_EQ(SplitByLedRegions({leaderless}, {"a", "d"}).status().code(), Code::kUnavailable);
   EXPECT_TRUE(SplitByLedRegions({leaderless}, {"a", "c"}).ok());

@@ -1,4 +1,4 @@
-// Reads of transactions that followers serve: what the leader must know of them, and they of it.
+// Tests transactional follower reads, and what the follower and the leader exchange for them.
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -18,38 +18,39 @@ using ::testing::ElementsAre;
 using ::testing::HasSubstr;
 using ::testing::IsEmpty;
 
-TEST(ReadAdmission, FormsOfQuestionsAndAnswers) {
-  const ReadQuestion question{.at = Timestamp(7), .lower = "a", .upper = std::string("b\0", 2)};
-  const std::string bytes = Encode(question);
-  const Result<ReadQuestion> decoded = DecodeReadQuestion(bytes);
+TEST(ReadAdmission, ContextsAndRepliesRoundTrip) {
+  const ReadIndexContext context{.at = Timestamp(7), .lower = "a", .upper = std::string("b\0", 2)};
+  const std::string bytes = Encode(context);
+  const Result<ReadIndexContext> decoded = DecodeReadIndexContext(bytes);
   ASSERT_TRUE(decoded.ok());
-  EXPECT_EQ(question.at, decoded.value().at);
-  EXPECT_EQ(question.lower, decoded.value().lower);
-  EXPECT_EQ(question.upper, decoded.value().upper);
+  EXPECT_EQ(context.at, decoded.value().at);
+  EXPECT_EQ(context.lower, decoded.value().lower);
+  EXPECT_EQ(context.upper, decoded.value().upper);
 
   const txn::ConcurrencyManager::Locks locks = {
-      {"k", {.primary = "p", .start = Timestamp(3), .ttl_ms = 5, .min_commit = Timestamp(4)}}};
-  const std::string answer = EncodeLocks(locks);
-  EXPECT_EQ(locks, DecodeLocks(answer).value());
-  EXPECT_FALSE(EncodeLocks({}).empty()) << "it says that there is none";
+      {"k",
+       {.primary = "p", .start_ts = Timestamp(3), .ttl_ms = 5, .min_commit_ts = Timestamp(4)}}};
+  const std::string response = EncodeLocks(locks);
+  EXPECT_EQ(locks, DecodeLocks(response).value());
+  EXPECT_FALSE(EncodeLocks({}).empty()) << "an empty reply would mean a failure";
 
   for (std::size_t n = 0; n < bytes.size(); ++n) {
-    EXPECT_FALSE(DecodeReadQuestion(bytes.substr(0, n)).ok()) << n;
+    EXPECT_FALSE(DecodeReadIndexContext(bytes.substr(0, n)).ok()) << n;
   }
-  for (std::size_t n = 0; n < answer.size(); ++n) {
-    EXPECT_FALSE(DecodeLocks(answer.substr(0, n)).ok()) << n;
+  for (std::size_t n = 0; n < response.size(); ++n) {
+    EXPECT_FALSE(DecodeLocks(response.substr(0, n)).ok()) << n;
   }
-  EXPECT_FALSE(DecodeReadQuestion(bytes + "x").ok());
-  EXPECT_FALSE(DecodeLocks(answer + "x").ok());
+  EXPECT_FALSE(DecodeReadIndexContext(bytes + "x").ok());
+  EXPECT_FALSE(DecodeLocks(response + "x").ok());
 }
 
-TEST(ReadAdmission, Lists) {
+TEST(ReadAdmission, ListsRoundTrip) {
   for (const std::vector<std::string>& items :
        {std::vector<std::string>{}, {""}, {"a", "", "bc"}, {std::string(300, 'x')}}) {
-    EXPECT_EQ(items, store::ReadList(store::WriteList(items)));
+    EXPECT_EQ(items, store::DecodeStringList(store::EncodeStringList(items)));
   }
-  const std::string two = store::WriteList({"a", "bcd"});
-  EXPECT_THAT(store::ReadList(two.substr(0, two.size() - 1)), IsEmpty());
+  const std::string two = store::EncodeStringList({"a", "bcd"});
+  EXPECT_THAT(store::DecodeStringList(two.substr(0, two.size() - 1)), IsEmpty());
 }
 
 class FollowerReads : public testing::TxnStores {
@@ -60,9 +61,9 @@ class FollowerReads : public testing::TxnStores {
     return header;
   }
   TxnKv& follower() { return *kv_[(leader_ + 1) % kStores]; }
-  // As whoever asks the follower.
-  std::string ReadThere(const std::string& key, Timestamp at,
-                        const store::RequestHeader& header = FromFollower()) {
+  // Reads as a client of the follower.
+  std::string ReadOnFollower(const std::string& key, Timestamp at,
+                             const store::RequestHeader& header = FromFollower()) {
     const std::size_t leader = std::exchange(leader_, (leader_ + 1) % kStores);
     std::string read = Read(key, at, header);
     leader_ = leader;
@@ -70,45 +71,46 @@ class FollowerReads : public testing::TxnStores {
   }
 };
 
-TEST_F(FollowerReads, SeeWhatIsCommittedAndOnlyWhereTheyAreAskedFor) {
+TEST_F(FollowerReads, SeeCommittedDataAndRequireTheHeaderFlag) {
   Write({Key("a")}, "1");
   const Timestamp between = Now();
   Write({Key("a")}, "2");
-  EXPECT_EQ("1", ReadThere(Key("a"), between));
-  EXPECT_EQ("2", ReadThere(Key("a"), Now()));
-  EXPECT_EQ("2", ReadThere(Key("a"), mvcc::kMaxTimestamp));
-  EXPECT_EQ("absent", ReadThere(Key("b"), Now()));
-  EXPECT_THAT(ReadThere(Key("a"), Now(), Header()), HasSubstr("not the leader"));
+  EXPECT_EQ("1", ReadOnFollower(Key("a"), between));
+  EXPECT_EQ("2", ReadOnFollower(Key("a"), Now()));
+  EXPECT_EQ("2", ReadOnFollower(Key("a"), mvcc::kMaxTimestamp));
+  EXPECT_EQ("absent", ReadOnFollower(Key("b"), Now()));
+  EXPECT_THAT(ReadOnFollower(Key("a"), Now(), Header()), HasSubstr("not the leader"));
 }
 
 TEST_F(FollowerReads, ALeaderCommitsAboveWhatAFollowerHasRead) {
   const txn::PrewriteRequest request = OnePhase({Key("a")}, "1");
   const Timestamp read = Now();
-  EXPECT_EQ("absent", ReadThere(Key("a"), read));
-  EXPECT_EQ(read.Next(), Must(Await(&TxnKv::Prewrite, request)).one_phase_commit);
-  // Likewise for what reads many keys.
+  EXPECT_EQ("absent", ReadOnFollower(Key("a"), read));
+  EXPECT_EQ(read.Next(), Must(Await(&TxnKv::Prewrite, request)).one_pc_commit_ts);
+  // Batch gets and scans raise the leader's max_ts too.
   const txn::PrewriteRequest second = OnePhase({Key("b")}, "1");
   const txn::PrewriteRequest third = OnePhase({Key("c")}, "1");
-  std::size_t answers = 0;
+  std::size_t responses = 0;
   const auto count = [&](const TxnReply<TxnKv::Items>& reply) {
     ASSERT_TRUE(std::holds_alternative<TxnKv::Items>(reply));
-    ++answers;
+    ++responses;
   };
   const Timestamp got = Now();
   follower().BatchGet(FromFollower(), {Key("b"), Key("a")}, {.at = got}, count);
-  ASSERT_TRUE(world_.RunUntil([&] { return answers == 1; }, Seconds(10)));
-  EXPECT_EQ(got.Next(), Must(Await(&TxnKv::Prewrite, second)).one_phase_commit);
+  ASSERT_TRUE(world_.RunUntil([&] { return responses == 1; }, Seconds(10)));
+  EXPECT_EQ(got.Next(), Must(Await(&TxnKv::Prewrite, second)).one_pc_commit_ts);
   const Timestamp scanned = Now();
   follower().Scan(FromFollower(), {.start = Key(""), .limit = 10}, {.at = scanned}, count);
-  ASSERT_TRUE(world_.RunUntil([&] { return answers == 2; }, Seconds(10)));
-  EXPECT_EQ(scanned.Next(), Must(Await(&TxnKv::Prewrite, third)).one_phase_commit);
+  ASSERT_TRUE(world_.RunUntil([&] { return responses == 2; }, Seconds(10)));
+  EXPECT_EQ(scanned.Next(), Must(Await(&TxnKv::Prewrite, third)).one_pc_commit_ts);
 }
 
-// The leader's apply stands still: what it commits is known to followers, and locked in its memory.
-TEST_F(FollowerReads, MeetWhatIsLockedInTheLeadersMemory) {
+// The leader's apply is paused, so followers have the commit while the leader still has its
+// in-memory locks.
+TEST_F(FollowerReads, SeeTheLeadersInMemoryLocks) {
   Write({Key("a"), Key("b")}, "0");
   const Timestamp before = Now();
-  EXPECT_EQ("0", ReadThere(Key("b"), before));
+  EXPECT_EQ("0", ReadOnFollower(Key("b"), before));
   const txn::PrewriteRequest request = OnePhase({Key("b"), Key("c")}, "1");
   processes_[leader_].apply->Pause();
   bool done = false;
@@ -116,46 +118,46 @@ TEST_F(FollowerReads, MeetWhatIsLockedInTheLeadersMemory) {
   world_.RunFor(Milliseconds(200));
   ASSERT_FALSE(done);
   const Timestamp now = Now();
-  EXPECT_EQ("0", ReadThere(Key("b"), before));
-  EXPECT_EQ("0", ReadThere(Key("a"), now));
-  EXPECT_EQ("locked: " + Key("b"), ReadThere(Key("b"), now));
-  EXPECT_EQ("locked: " + Key("c"), ReadThere(Key("c"), now));
+  EXPECT_EQ("0", ReadOnFollower(Key("b"), before));
+  EXPECT_EQ("0", ReadOnFollower(Key("a"), now));
+  EXPECT_EQ("locked: " + Key("b"), ReadOnFollower(Key("b"), now));
+  EXPECT_EQ("locked: " + Key("c"), ReadOnFollower(Key("c"), now));
 
   std::vector<std::string> seen;
-  const auto note = [&](const TxnReply<TxnKv::Items>& reply) { seen = Show(reply); };
+  const auto record = [&](const TxnReply<TxnKv::Items>& reply) { seen = Show(reply); };
   const auto await = [&] {
     EXPECT_TRUE(world_.RunUntil([&] { return !seen.empty(); }, Seconds(10)));
     return std::exchange(seen, {});
   };
-  follower().Scan(FromFollower(), {.start = Key(""), .limit = 9}, {.at = now}, note);
+  follower().Scan(FromFollower(), {.start = Key(""), .limit = 9}, {.at = now}, record);
   EXPECT_THAT(await(), ElementsAre("a=0", "b locked", "c locked"));
   follower().Scan(FromFollower(), {.start = Key("c"), .limit = 1, .reverse = true}, {.at = now},
-                  note);
+                  record);
   EXPECT_THAT(await(), ElementsAre("b locked"));
-  follower().BatchGet(FromFollower(), {Key("c"), Key("a")}, {.at = now}, note);
+  follower().BatchGet(FromFollower(), {Key("c"), Key("a")}, {.at = now}, record);
   EXPECT_THAT(await(), ElementsAre("c locked", "a=0"));
   follower().BatchGet(FromFollower(), {Key("b"), Key("a")},
-                      {.at = now, .bypassed = {request.start}}, note);
-  EXPECT_THAT(await(), ElementsAre("b=1", "a=0")) << "who knows better passes it";
+                      {.at = now, .bypassed = {request.start_ts}}, record);
+  EXPECT_THAT(await(), ElementsAre("b=1", "a=0")) << "a bypassed lock does not block";
 
   processes_[leader_].apply->Resume();
   world_.RunFor(Seconds(1));
   EXPECT_TRUE(done);
-  EXPECT_EQ("1", ReadThere(Key("b"), now));
+  EXPECT_EQ("1", ReadOnFollower(Key("b"), now));
 }
 
-// Whoever was asked as a follower may lead by the time at which it takes the question up.
-TEST_F(FollowerReads, GoOnThroughChangesOfLeaders) {
+// A follower may have become the leader by the time it processes the read.
+TEST_F(FollowerReads, WorkAcrossLeaderChanges) {
   Write({Key("a")}, "1");
   for (int i = 0; i < 12; ++i) {
     const std::size_t next = (leader_ + 1) % kStores;
     store(leader_).TransferLeadership(kRegion, PeerOf(0, next));
     world_.RunFor(Milliseconds(i));
-    const std::string read = ReadThere(Key("a"), Now());
+    const std::string read = ReadOnFollower(Key("a"), Now());
     EXPECT_TRUE(read == "1" || read.find("not the leader") != std::string::npos) << read;
     ASSERT_TRUE(world_.RunUntil([&] { return LeaderOf(0) == next; }, Seconds(10)));
     leader_ = next;
-    EXPECT_EQ("1", ReadThere(Key("a"), Now()));
+    EXPECT_EQ("1", ReadOnFollower(Key("a"), Now()));
   }
 }
 

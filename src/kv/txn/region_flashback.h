@@ -20,67 +20,69 @@
 
 namespace rutile::kv {
 
-// Brings the keys of a region back to what they were at a version, by writing that once more. Two
-// steps, of which each may be asked for again until it has succeeded:
+// Restores the keys of a region to their values at an earlier version, by writing those values
+// again at a new timestamp. It has two phases, and each may be retried until it succeeds:
 //
-//   - Prepare() puts the region into the state of a flashback, by a command of its log: whatever is
-//     applied later and is not the flashback's changes nothing, and nobody reads from the
-//     flashback's start on. Then all locks of the range are rolled back.
-//   - Run() writes what the keys had, bit by bit, and takes the state away.
+//   - Prepare() puts the region into the flashback state with a Raft command. From then on,
+//     commands that do not belong to the flashback are rejected when they are applied, and so are
+//     reads at or above the flashback's start_ts. It then rolls back all locks in the range.
+//   - Run() writes the old values in batches and ends the flashback state.
 //
-// Who asks sees to it that no transaction that committed at or below the version has locks left in
-// the range: these are rolled back like all. The version must not be below the safe point.
+// The caller must first resolve the locks of transactions that committed at or below the version,
+// because Prepare() would roll them back too. The version must not be below the safe point.
 //
-// Owns itself until `done` has run, once. The parts outlive that.
+// It owns itself until `done` has run, once, and its dependencies must outlive that. Only one step
+// runs at a time, on the executor or on a thread of the store.
 class RegionFlashback : public std::enable_shared_from_this<RegionFlashback> {
  public:
-  struct Parts {
+  struct Deps {
     store::Store& store;
     TxnScheduler& scheduler;
     PessimisticLocks& locks;
     Executor& executor;
   };
   struct Request {
-    std::string lower = {};  // User keys; what lies outside of the region is left out.
-    std::string upper = {};  // Exclusive; empty: no bound.
-    mvcc::Timestamp version = {};
-    mvcc::Timestamp start = {};
-    mvcc::Timestamp commit = {};  // Run() only.
+    std::string lower = {};        // User keys. The range is clipped to the region.
+    std::string upper = {};        // Exclusive. Empty means unbounded.
+    mvcc::Timestamp version = {};  // The timestamp to restore.
+    mvcc::Timestamp start_ts = {};
+    mvcc::Timestamp commit_ts = {};  // Only Run() uses it.
   };
-  using Ending = TxnScheduler::Ending;
-  using Done = UniqueFunction<void(Ending)>;
+  using Completion = TxnScheduler::Completion;
+  using Done = UniqueFunction<void(Completion)>;
 
-  static void Prepare(Parts parts, const store::RequestHeader& header, Request request, Done done);
-  static void Run(Parts parts, const store::RequestHeader& header, Request request, Done done);
+  static void Prepare(Deps deps, const store::RequestHeader& header, Request request, Done done);
+  static void Run(Deps deps, const store::RequestHeader& header, Request request, Done done);
 
  private:
-  RegionFlashback(Parts parts, const store::RequestHeader& header, Request request, Done done)
-      : parts_(parts), header_(header), request_(std::move(request)), done_(std::move(done)) {
+  RegionFlashback(Deps deps, const store::RequestHeader& header, Request request, Done done)
+      : deps_(deps), header_(header), request_(std::move(request)), done_(std::move(done)) {
     header_.from_follower = false;
   }
 
-  // Runs `look` on a view of the region; it returns why the flashback ends there, if it does.
-  using Look =
-      std::function<std::optional<Ending>(const store::ReadView& view, const RegionMarks& marks)>;
-  void Read(Look look, Task then);
-  // Brings the region into the next stage.
-  void Enter(FlashbackState::Stage stage, UniqueFunction<void()> then);
-  Status Check(const RegionMarks& marks) const;
-  // Of all that Run() is asked for.
+  // Read() runs `step` on a view of the region. If `step` returns a result, the flashback ends with
+  // it. Otherwise `then` runs on the executor.
+  using ReadStep = std::function<std::optional<Completion>(const store::ReadView& view,
+                                                           const RegionMetadata& metadata)>;
+  void Read(ReadStep step, Task then);
+  // Replicates the new stage, and then runs `then` on the executor.
+  void SetStage(FlashbackState::Stage stage, UniqueFunction<void()> then);
+  Status Validate(const RegionMetadata& metadata) const;
+  // Returns a hash of the arguments of Run(), which identifies a retry.
   std::uint64_t Digest() const;
 
   void RollBackLocks();
   void OnLocks(std::vector<std::string> keys);
-  void WriteOld();
-  void OnKeys();
+  void FindChangedKeys();
+  void RestoreKeys();
 
-  const Parts parts_;
+  const Deps deps_;
   store::RequestHeader header_;
   const Request request_;
   Done done_;
-  std::string next_ = request_.lower;   // Keys below are done with.
-  bool at_end_ = false;                 // Behind `keys_` there are no more.
-  std::vector<std::string> keys_ = {};  // Found, and not done.
+  std::string next_ = request_.lower;   // The key at which the next scan starts.
+  bool at_end_ = false;                 // No changed keys follow `keys_`.
+  std::vector<std::string> keys_ = {};  // Changed keys that are not restored yet.
 };
 
 }  // namespace rutile::kv

@@ -1,4 +1,4 @@
-// Requests that may not wait for long, over stores of a simulated world.
+// Tests the time limits of requests on simulated stores.
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -18,23 +18,23 @@ class TimeLimitTest : public testing::LockClients {
   static store::RequestHeader Within(Duration limit) {
     return {.region = kRegion, .time_limit = limit};
   }
-  Answer PrewriteWithin(Duration limit, Timestamp start) {
-    auto answer = std::make_shared<std::optional<std::string>>();
+  PendingResponse PrewriteWithin(Duration limit, Timestamp start) {
+    auto response = std::make_shared<std::optional<std::string>>();
     kv().Prewrite(Within(limit), Puts({Key("a")}, "x", start),
-                  [answer](const TxnReply<txn::PrewriteOutcome>& reply) {
-                    EXPECT_FALSE(answer->has_value()) << "answered twice";
+                  [response](const TxnReply<txn::PrewriteOutcome>& reply) {
+                    EXPECT_FALSE(response->has_value()) << "answered twice";
                     if (const auto* error = std::get_if<store::RegionError>(&reply)) {
-                      *answer = ToString(*error);
+                      *response = ToString(*error);
                     } else if (const auto* status = std::get_if<Status>(&reply)) {
-                      *answer = status->ToString();
+                      *response = status->ToString();
                     } else {
                       const auto& outcome = std::get<txn::PrewriteOutcome>(reply).outcome;
-                      *answer = outcome.errors.empty() ? "ok" : Show(outcome.errors.front());
+                      *response = outcome.errors.empty() ? "ok" : Show(outcome.errors.front());
                     }
                   });
-    return answer;
+    return response;
   }
-  // What the leader sends reaches nobody; it leads for about a second more.
+  // Partitions the leader from the other stores. It remains leader for about another second.
   void CutLeaderOff() {
     std::set<StoreId> others;
     for (std::size_t i = 0; i < kStores; ++i) {
@@ -44,17 +44,17 @@ class TimeLimitTest : public testing::LockClients {
   }
 };
 
-TEST_F(TimeLimitTest, ACommandDoesNotWaitForALatchForLonger) {
+TEST_F(TimeLimitTest, ACommandTimesOutWaitingForALatch) {
   CutLeaderOff();
   const Timestamp first = Now();
-  const Answer has_the_key = PrewriteWithin({}, first);
-  const Answer waits = PrewriteWithin(Milliseconds(200), Now());
-  const Answer behind = PrewriteWithin(Seconds(60), Now());
+  const PendingResponse has_the_key = PrewriteWithin({}, first);
+  const PendingResponse waits = PrewriteWithin(Milliseconds(200), Now());
+  const PendingResponse behind = PrewriteWithin(Seconds(60), Now());
   EXPECT_EQ(2u, kv().scheduler().waiting());
   EXPECT_EQ("waits", Await(waits, Milliseconds(190)));
   EXPECT_EQ(kTimeIsUp, Await(waits, Milliseconds(20)));
-  EXPECT_EQ(1u, kv().scheduler().waiting()) << "it has given up its place";
-  // Those behind it are not kept waiting for it.
+  EXPECT_EQ(1u, kv().scheduler().waiting()) << "it has left the queue";
+  // The expired command does not block those queued behind it.
   network_.HealAll();
   EXPECT_EQ("ok", Await(has_the_key, Milliseconds(500)));
   EXPECT_EQ("locked by " + ToString(first), Await(behind, Milliseconds(500)));
@@ -62,37 +62,37 @@ TEST_F(TimeLimitTest, ACommandDoesNotWaitForALatchForLonger) {
   EXPECT_EQ(0u, kv().scheduler().waiting());
 }
 
-TEST_F(TimeLimitTest, WhatIsProposedIsCarriedToItsEnd) {
+TEST_F(TimeLimitTest, AProposedCommandRunsToCompletion) {
   CutLeaderOff();
-  const Answer answer = PrewriteWithin(Milliseconds(100), Now());
-  EXPECT_EQ("waits", Await(answer, Milliseconds(300)));
+  const PendingResponse response = PrewriteWithin(Milliseconds(100), Now());
+  EXPECT_EQ("waits", Await(response, Milliseconds(300)));
   network_.HealAll();
-  EXPECT_EQ("ok", Await(answer, Milliseconds(500)));
+  EXPECT_EQ("ok", Await(response, Milliseconds(500)));
 }
 
-TEST_F(TimeLimitTest, AWaiterForALockIsRefusedWhenItsTimeIsUp) {
+TEST_F(TimeLimitTest, ALockWaiterFailsAtItsDeadline) {
   const Timestamp first = Now();
-  EXPECT_EQ("locked, absent", Await(Ask(Key("a"), first)));
+  EXPECT_EQ("locked, absent", Await(RequestLock(Key("a"), first)));
   const auto ask_within = [&](Duration limit) {
     LockRequest request{.lock = {.keys = {{.key = Key("a")}},
                                  .primary = Key("a"),
-                                 .start = Now(),
-                                 .for_update = Now(),
+                                 .start_ts = Now(),
+                                 .for_update_ts = Now(),
                                  .ttl_ms = 10'000,
                                  .return_values = true}};
-    auto answer = std::make_shared<std::optional<std::string>>();
+    auto response = std::make_shared<std::optional<std::string>>();
     kv().PessimisticLock(Within(limit), std::move(request),
-                         [answer](const PessimisticLocks::Reply& reply) {
-                           EXPECT_FALSE(answer->has_value()) << "answered twice";
-                           *answer = Show(reply);
+                         [response](const PessimisticLocks::Reply& reply) {
+                           EXPECT_FALSE(response->has_value()) << "answered twice";
+                           *response = Show(reply);
                          });
-    return answer;
+    return response;
   };
-  const Answer soon = ask_within(Milliseconds(300)), later = ask_within(Seconds(5));
+  const PendingResponse soon = ask_within(Milliseconds(300)), later = ask_within(Seconds(5));
   EXPECT_EQ("waits", Await(soon, Milliseconds(290)));
   EXPECT_EQ(kTimeIsUp, Await(soon, Milliseconds(20)));
   EXPECT_EQ(1u, kv().locks().waiting());
-  GiveUp(Key("a"), first);
+  ReleaseLock(Key("a"), first);
   EXPECT_EQ("retry", Await(later, Milliseconds(100)));
 }
 
@@ -102,9 +102,9 @@ class TimeLimitOfReadsTest : public TimeLimitTest {
     options_.lease_reads = false;
     TimeLimitTest::SetUp();
   }
-  // What a read and a command are answered of which the leader learns only now whether it leads.
-  void ReadWithin(Duration limit, std::string* read, Answer* command) {
-    kv().Get(Within(limit), Key("a"), {.at = Now()}, [read](TxnReply<mvcc::ReadAnswer> reply) {
+  // Starts a read and a command, which both must wait for the leader to confirm its leadership.
+  void ReadWithin(Duration limit, std::string* read, PendingResponse* command) {
+    kv().Get(Within(limit), Key("a"), {.at = Now()}, [read](TxnReply<mvcc::ReadResult> reply) {
       const auto* error = std::get_if<store::RegionError>(&reply);
       *read = error == nullptr ? "read" : ToString(*error);
     });
@@ -112,10 +112,10 @@ class TimeLimitOfReadsTest : public TimeLimitTest {
   }
 };
 
-TEST_F(TimeLimitOfReadsTest, NoRoundOfTheGroupIsWaitedForForLonger) {
+TEST_F(TimeLimitOfReadsTest, ARequestTimesOutIfTheReadIndexTakesTooLong) {
   CutLeaderOff();
   std::string short_read, long_read;
-  Answer short_command, long_command;
+  PendingResponse short_command, long_command;
   ReadWithin(Milliseconds(100), &short_read, &short_command);
   world_.RunFor(Milliseconds(300));
   network_.HealAll();

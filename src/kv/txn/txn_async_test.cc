@@ -1,5 +1,5 @@
-// Commits whose timestamp a store chooses, asynchronous ones and those in one phase: which readers
-// they meet, and clients of all kinds while leaders change.
+// Tests async commit and 1PC, where the store chooses the commit timestamp: how they interact with
+// reads, and a random mix of clients while leaders change.
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -34,53 +34,53 @@ class TxnAsyncTest : public testing::TxnStores {
   }
 };
 
-// That the key exists is told to who inserts it, as of its start: no commit may come below that.
-TEST_F(TxnAsyncTest, ACommitIsAboveWhoWasToldThatTheKeyExists) {
+// An insert learns that the key exists as of its start_ts, so no later commit may go below that.
+TEST_F(TxnAsyncTest, ACommitIsAboveAnEarlierExistenceCheck) {
   Must(Await(&TxnKv::Prewrite, OnePhase({Key("a")}, "1")));
   txn::PrewriteRequest removal = OnePhase({Key("a")}, "");
   removal.mutations[0].kind = txn::Mutation::Kind::kDelete;
   txn::PrewriteRequest insert = Puts({Key("a")}, "2", Now());
   insert.mutations[0].kind = txn::Mutation::Kind::kInsert;
-  const auto told = Must(Await(&TxnKv::Prewrite, insert));
-  EXPECT_EQ(1u, told.outcome.errors.size());
-  EXPECT_GT(Must(Await(&TxnKv::Prewrite, removal)).one_phase_commit, insert.start);
+  const auto returned = Must(Await(&TxnKv::Prewrite, insert));
+  EXPECT_EQ(1u, returned.outcome.errors.size());
+  EXPECT_GT(Must(Await(&TxnKv::Prewrite, removal)).one_pc_commit_ts, insert.start_ts);
 }
 
-TEST_F(TxnAsyncTest, ACommitInOnePhaseIsAboveEveryReadAndVisibleAtOnce) {
+TEST_F(TxnAsyncTest, AOnePhaseCommitIsAboveEveryReadAndVisibleImmediately) {
   const txn::PrewriteRequest request = OnePhase({Key("a"), Key("b")}, "1");
   const Timestamp later = Now();
   EXPECT_EQ("absent", Read(Key("b"), later));
   const auto result = Must(Await(&TxnKv::Prewrite, request));
-  EXPECT_EQ(later.Next(), result.one_phase_commit);
+  EXPECT_EQ(later.Next(), result.one_pc_commit_ts);
   EXPECT_EQ("absent", Read(Key("b"), later));
   EXPECT_EQ("1", Read(Key("b"), later.Next()));
   EXPECT_EQ(0u, kv().concurrency().locked_keys());
-  // It was heard of already.
-  EXPECT_EQ(later.Next(), Must(Await(&TxnKv::Prewrite, request)).one_phase_commit);
+  // A retry gets the same commit timestamp.
+  EXPECT_EQ(later.Next(), Must(Await(&TxnKv::Prewrite, request)).one_pc_commit_ts);
 }
 
-TEST_F(TxnAsyncTest, AReadAtTheMaximumKeepsNobodyFromCommitting) {
+TEST_F(TxnAsyncTest, AReadAtTheMaximumTimestampDoesNotRaiseMaxTs) {
   EXPECT_EQ("absent", Read(Key("a"), mvcc::kMaxTimestamp));
   const auto result = Must(Await(&TxnKv::Prewrite, OnePhase({Key("a")}, "1")));
-  EXPECT_NE(Timestamp(), result.one_phase_commit);
-  EXPECT_LE(result.one_phase_commit, Now());
+  EXPECT_NE(Timestamp(), result.one_pc_commit_ts);
+  EXPECT_LE(result.one_pc_commit_ts, Now());
 }
 
 TEST_F(TxnAsyncTest, ScansAndReadsOfManyKeysCountAsReads) {
   const txn::PrewriteRequest first = OnePhase({Key("a")}, "1"), second = OnePhase({Key("b")}, "1");
   const Timestamp scanned = Now();
   kv().Scan(Header(), {.start = Key(""), .limit = 10}, {.at = scanned}, [](const auto&) {});
-  EXPECT_EQ(scanned.Next(), Must(Await(&TxnKv::Prewrite, first)).one_phase_commit);
+  EXPECT_EQ(scanned.Next(), Must(Await(&TxnKv::Prewrite, first)).one_pc_commit_ts);
   const Timestamp got = Now();
   kv().BatchGet(Header(), {Key("b")}, {.at = got}, [](const auto&) {});
-  EXPECT_EQ(got.Next(), Must(Await(&TxnKv::Prewrite, second)).one_phase_commit);
+  EXPECT_EQ(got.Next(), Must(Await(&TxnKv::Prewrite, second)).one_pc_commit_ts);
 }
 
-// Whoever collects garbage must not have a commit come below what it has looked through.
-TEST_F(TxnAsyncTest, ALookForLocksCountsAsARead) {
+// GC relies on no transaction committing below the timestamp of its lock scan.
+TEST_F(TxnAsyncTest, ALockScanCountsAsARead) {
   const txn::PrewriteRequest first = OnePhase({Key("a")}, "1"), second = OnePhase({Key("b")}, "2");
   std::vector<std::string> seen;
-  const auto look = [&](Timestamp latest) {
+  const auto scan_locks = [&](Timestamp latest) {
     seen.clear();
     kv().ScanLocks(Header(), {.upper = Key("c"), .latest = latest},
                    [&](const TxnReply<std::vector<mvcc::KeyIsLocked>>& reply) {
@@ -90,31 +90,32 @@ TEST_F(TxnAsyncTest, ALookForLocksCountsAsARead) {
                    });
     return seen;
   };
-  const Timestamp looked = Now();
-  EXPECT_THAT(look(looked), IsEmpty());
-  EXPECT_EQ(looked.Next(), Must(Await(&TxnKv::Prewrite, first)).one_phase_commit);
-  // Likewise where the changes are on their way, with a timestamp that was chosen before.
+  const Timestamp scanned_at = Now();
+  EXPECT_THAT(scan_locks(scanned_at), IsEmpty());
+  EXPECT_EQ(scanned_at.Next(), Must(Await(&TxnKv::Prewrite, first)).one_pc_commit_ts);
+  // This also holds for a prewrite in flight, whose commit timestamp is already chosen.
   kv().Prewrite(Header(), second, [](const auto&) {});
-  EXPECT_THAT(look(looked), IsEmpty()) << "it will be committed later";
-  EXPECT_THAT(look(Now()), ElementsAre(Key("b")));
-  EXPECT_THAT(look(mvcc::kMaxTimestamp), IsEmpty()) << "no time, no promise";
+  EXPECT_THAT(scan_locks(scanned_at), IsEmpty()) << "it will be committed later";
+  EXPECT_THAT(scan_locks(Now()), ElementsAre(Key("b")));
+  EXPECT_THAT(scan_locks(mvcc::kMaxTimestamp), IsEmpty())
+      << "an unbounded scan ignores prewrites in flight";
   world_.RunFor(Seconds(1));
-  EXPECT_THAT(look(Now()), IsEmpty());
+  EXPECT_THAT(scan_locks(Now()), IsEmpty());
 }
 
-// While the changes are on their way to the log nothing of them is in the engine.
-TEST_F(TxnAsyncTest, ReadersMeetWhatIsNotAppliedYet) {
+// While a prewrite is being replicated, the engine has none of its changes.
+TEST_F(TxnAsyncTest, ReadersSeeTheLocksOfUnappliedPrewrites) {
   Write({Key("a"), Key("b"), Key("d")}, "0");
   const txn::PrewriteRequest one_phase = OnePhase({Key("b"), Key("c")}, "1");
   txn::PrewriteRequest async = Async({Key("e"), Key("f")}, "1");
-  async.mutations.pop_back();  // The other one has yet to come.
+  async.mutations.pop_back();  // The other key has not been prewritten yet.
   const Timestamp before = Now();
   EXPECT_EQ("0", Read(Key("b"), before));
-  std::size_t answers = 0;
+  std::size_t responses = 0;
   for (const auto& request : {one_phase, async}) {
-    kv().Prewrite(Header(), request, [&](const TxnReply<txn::PrewriteOutcome>&) { ++answers; });
+    kv().Prewrite(Header(), request, [&](const TxnReply<txn::PrewriteOutcome>&) { ++responses; });
   }
-  ASSERT_EQ(0u, answers);
+  ASSERT_EQ(0u, responses);
   const Timestamp now = Now();
   EXPECT_EQ(3u, kv().concurrency().locked_keys());
   EXPECT_EQ("0", Read(Key("b"), before));
@@ -122,9 +123,9 @@ TEST_F(TxnAsyncTest, ReadersMeetWhatIsNotAppliedYet) {
   EXPECT_EQ("locked: " + Key("c"), Read(Key("c"), now));
 
   std::vector<std::string> seen;
-  const auto note = [&](const TxnReply<TxnKv::Items>& reply) { seen = Show(reply); };
+  const auto record = [&](const TxnReply<TxnKv::Items>& reply) { seen = Show(reply); };
   const auto scan = [&](TxnScan what, Timestamp at) {
-    kv().Scan(Header(), std::move(what), {.at = at}, note);
+    kv().Scan(Header(), std::move(what), {.at = at}, record);
     return seen;
   };
   EXPECT_THAT(scan({.start = Key("a"), .end = Key("f"), .limit = 9}, now),
@@ -137,49 +138,51 @@ TEST_F(TxnAsyncTest, ReadersMeetWhatIsNotAppliedYet) {
               ElementsAre("e locked", "d=0", "c locked"));
   EXPECT_THAT(scan({.limit = 9, .reverse = true}, now),
               ElementsAre("e locked", "d=0", "c locked", "b locked", "a=0"));
-  kv().BatchGet(Header(), {Key("d"), Key("c"), Key("a")}, {.at = now}, note);
+  kv().BatchGet(Header(), {Key("d"), Key("c"), Key("a")}, {.at = now}, record);
   EXPECT_THAT(seen, ElementsAre("d=0", "c locked", "a=0"));
-  // Who knows better than to wait for one passes it.
-  kv().BatchGet(Header(), {Key("c"), Key("e")}, {.at = now, .bypassed = {one_phase.start}}, note);
+  // A reader that bypasses a transaction ignores its in-memory locks.
+  kv().BatchGet(Header(), {Key("c"), Key("e")}, {.at = now, .bypassed = {one_phase.start_ts}},
+                record);
   EXPECT_THAT(seen, ElementsAre("e locked"));
 
   world_.RunFor(Seconds(1));
-  EXPECT_EQ(2u, answers);
+  EXPECT_EQ(2u, responses);
   EXPECT_EQ(0u, kv().concurrency().locked_keys());
   EXPECT_EQ("1", Read(Key("b"), now));
   EXPECT_EQ("locked: " + Key("e"), Read(Key("e"), now));
 }
 
-TEST_F(TxnAsyncTest, WhatIsRefusedLeavesNoLockInMemory) {
+TEST_F(TxnAsyncTest, AFailureOrFallbackLeavesNoLockInMemory) {
   Must(Await(&TxnKv::Prewrite, Puts({Key("b")}, "1", Now())));
   const auto result = Must(Await(&TxnKv::Prewrite, OnePhase({Key("a"), Key("b")}, "2")));
   ASSERT_EQ(1u, result.outcome.errors.size());
   EXPECT_EQ(0u, kv().concurrency().locked_keys());
   txn::PrewriteRequest late = OnePhase({Key("c")}, "1");
-  late.max_commit = late.start.Next();
+  late.max_commit_ts = late.start_ts.Next();
   EXPECT_EQ("absent", Read(Key("c"), Now()));
-  EXPECT_EQ(Timestamp(), Must(Await(&TxnKv::Prewrite, late)).one_phase_commit);
+  EXPECT_EQ(Timestamp(), Must(Await(&TxnKv::Prewrite, late)).one_pc_commit_ts);
   EXPECT_EQ(0u, kv().concurrency().locked_keys());
   EXPECT_EQ("locked: " + Key("c"), Read(Key("c"), Now()));
 }
 
-// It does not know what was read on the store that led before.
+// The new leader does not know which reads the previous one has served.
 TEST_F(TxnAsyncTest, ALeaderWithoutAFreshTimestampTakesTwoPhases) {
   has_oracle_ = false;
   Lead((leader_ + 1) % kStores);
-  EXPECT_EQ(Timestamp(), Must(Await(&TxnKv::Prewrite, OnePhase({Key("a")}, "1"))).one_phase_commit);
-  EXPECT_EQ(Timestamp(), Must(Await(&TxnKv::Prewrite, Async({Key("b")}, "1"))).min_commit);
+  EXPECT_EQ(Timestamp(), Must(Await(&TxnKv::Prewrite, OnePhase({Key("a")}, "1"))).one_pc_commit_ts);
+  EXPECT_EQ(Timestamp(), Must(Await(&TxnKv::Prewrite, Async({Key("b")}, "1"))).min_commit_ts);
   has_oracle_ = true;
-  // The next one asks, and those after the answer have it.
-  EXPECT_EQ(Timestamp(), Must(Await(&TxnKv::Prewrite, OnePhase({Key("c")}, "1"))).one_phase_commit);
+  // The next prewrite starts the sync, and those after its completion can use 1PC.
+  EXPECT_EQ(Timestamp(), Must(Await(&TxnKv::Prewrite, OnePhase({Key("c")}, "1"))).one_pc_commit_ts);
   world_.RunFor(Milliseconds(50));
-  EXPECT_NE(Timestamp(), Must(Await(&TxnKv::Prewrite, OnePhase({Key("d")}, "1"))).one_phase_commit);
-  // Locks that stand say what they said.
+  EXPECT_NE(Timestamp(), Must(Await(&TxnKv::Prewrite, OnePhase({Key("d")}, "1"))).one_pc_commit_ts);
+  // A retry of an existing async-commit lock returns the same min_commit_ts, even on a new leader.
   const txn::PrewriteRequest async = Async({Key("e")}, "1");
-  const Timestamp told = Must(Await(&TxnKv::Prewrite, async)).min_commit;
-  EXPECT_NE(Timestamp(), told);
+  const Timestamp returned = Must(Await(&TxnKv::Prewrite, async)).min_commit_ts;
+  EXPECT_NE(Timestamp(), returned);
 
-  // A read whose transaction began long before the write's, on the store that leads then.
+  // The current leader serves a read above the start_ts of `old`, which then commits on the next
+  // leader.
   const std::size_t first = leader_, second = (first + 1) % kStores;
   const txn::PrewriteRequest old = OnePhase({Key("f")}, "1");
   const Timestamp read = Now();
@@ -187,25 +190,26 @@ TEST_F(TxnAsyncTest, ALeaderWithoutAFreshTimestampTakesTwoPhases) {
   has_oracle_ = false;
   Lead(second);
   EXPECT_LT(kv().concurrency().max_ts(), read);
-  EXPECT_EQ(told, Must(Await(&TxnKv::Prewrite, async)).min_commit);
-  EXPECT_EQ(Timestamp(), Must(Await(&TxnKv::Prewrite, OnePhase({Key("g")}, "1"))).one_phase_commit);
+  EXPECT_EQ(returned, Must(Await(&TxnKv::Prewrite, async)).min_commit_ts);
+  EXPECT_EQ(Timestamp(), Must(Await(&TxnKv::Prewrite, OnePhase({Key("g")}, "1"))).one_pc_commit_ts);
   has_oracle_ = true;
-  // It is asked for by whoever needs it.
-  EXPECT_EQ(Timestamp(), Must(Await(&TxnKv::Prewrite, OnePhase({Key("i")}, "1"))).one_phase_commit);
+  // The first prewrite that needs the sync starts it.
+  EXPECT_EQ(Timestamp(), Must(Await(&TxnKv::Prewrite, OnePhase({Key("i")}, "1"))).one_pc_commit_ts);
   world_.RunFor(Milliseconds(50));
-  EXPECT_GT(Must(Await(&TxnKv::Prewrite, old)).one_phase_commit, read);
-  // Each term anew.
+  EXPECT_GT(Must(Await(&TxnKv::Prewrite, old)).one_pc_commit_ts, read);
+  // Every term needs its own sync.
   has_oracle_ = false;
   Lead(first);
-  EXPECT_EQ(Timestamp(), Must(Await(&TxnKv::Prewrite, OnePhase({Key("h")}, "1"))).one_phase_commit);
+  EXPECT_EQ(Timestamp(), Must(Await(&TxnKv::Prewrite, OnePhase({Key("h")}, "1"))).one_pc_commit_ts);
 }
 
-// Readers and writers of two regions, of all protocols, which die at any step, while stores die and
-// leaders move. Whoever meets a lock ends its transaction as all its keys say.
+// Runs readers and writers of all commit protocols on two regions. Clients die at any step, while
+// stores crash and leaders move. A client that finds a lock resolves its transaction from the state
+// of all its keys.
 class AsyncClients : public TxnAsyncTest {
  protected:
   static constexpr std::uint64_t kRegions = 2;
-  static constexpr int kKeys = 3;  // Of each region.
+  static constexpr int kKeys = 3;  // Per region.
   enum class Protocol : std::uint8_t { kTwoPhases, kAsync, kOnePhase };
 
   AsyncClients() { regions_ = kRegions; }
@@ -214,7 +218,7 @@ class AsyncClients : public TxnAsyncTest {
     bool is_reader = false;
     std::uint64_t generation = 0;
     Protocol protocol = Protocol::kTwoPhases;
-    Timestamp start = {};                // Of a reader: where it reads.
+    Timestamp start = {};                // For a reader, its read timestamp.
     std::vector<std::string> keys = {};  // The first is the primary.
     Timestamp commit = {};
     bool fell_back = false;
@@ -231,7 +235,7 @@ class AsyncClients : public TxnAsyncTest {
     Timestamp commit = {};
   };
 
-  // --- Requests. Each step asks one thing of one store, mostly of the one that leads.
+  // --- Requests. Each step sends one request to one store, usually the leader.
 
   TxnKv* StoreOf(const store::RequestHeader& header) {
     const auto leader = LeaderOf(header.region.value() - kFirstRegion);
@@ -240,15 +244,15 @@ class AsyncClients : public TxnAsyncTest {
   }
 
   template <class T, class Request, class Then>
-  void Ask(Client& client, void (TxnKv::*call)(const store::RequestHeader&, Request, TxnDone<T>),
-           const std::string& key, Request request, Then then,
-           std::function<void()> otherwise = nullptr) {
-    if (!otherwise) otherwise = [this, &client] { Again(client); };
+  void Send(Client& client, void (TxnKv::*call)(const store::RequestHeader&, Request, TxnDone<T>),
+            const std::string& key, Request request, Then then,
+            std::function<void()> otherwise = nullptr) {
+    if (!otherwise) otherwise = [this, &client] { StartTransaction(client); };
     const std::uint64_t generation = ++client.generation;
     const auto fail = [this, &client, generation, otherwise] {
       if (client.generation != generation) return;
       ++client.generation;
-      // Not at once: what is refused now is refused in a moment.
+      // Back off, because an immediate retry would be rejected too.
       world_.After(Milliseconds(5), otherwise);
     };
     world_.After(Milliseconds(400), fail);
@@ -256,13 +260,13 @@ class AsyncClients : public TxnAsyncTest {
     if (kv == nullptr) return fail();
     (kv->*call)(HeaderOf(key), std::move(request),
                 [&client, generation, then, fail](TxnReply<T> reply) {
-                  T* answer = std::get_if<T>(&reply);
-                  if (answer == nullptr) return fail();
-                  if (client.generation == generation) then(std::move(*answer));
+                  T* response = std::get_if<T>(&reply);
+                  if (response == nullptr) return fail();
+                  if (client.generation == generation) then(std::move(*response));
                 });
   }
 
-  void Again(Client& client) {
+  void StartTransaction(Client& client) {
     const std::uint64_t generation = ++client.generation;
     if (stopping_) return;
     const auto pause = Milliseconds(1 + static_cast<std::int64_t>(random_.Below(20)));
@@ -278,7 +282,7 @@ class AsyncClients : public TxnAsyncTest {
 
   // --- Readers.
 
-  // Every second may be served by whoever is asked, and half of these by what is there.
+  // Half of the reads are follower reads, and half of those are stale reads.
   store::RequestHeader HeaderOfRead(const std::string& key) {
     store::RequestHeader header = HeaderOf(key);
     header.from_follower = random_.OneIn(2);
@@ -300,9 +304,9 @@ class AsyncClients : public TxnAsyncTest {
   }
 
   template <class F>
-  void Later(Client& client, std::uint64_t most_ms, F then) {
+  void Later(Client& client, std::uint64_t max_ms, F then) {
     const std::uint64_t generation = ++client.generation;
-    const auto pause = Milliseconds(static_cast<std::int64_t>(random_.Below(most_ms + 1)));
+    const auto pause = Milliseconds(static_cast<std::int64_t>(random_.Below(max_ms + 1)));
     world_.After(pause, [&client, generation, then] {
       if (client.generation == generation) then();
     });
@@ -312,44 +316,44 @@ class AsyncClients : public TxnAsyncTest {
     const std::uint64_t generation = ++client.generation;
     const store::RequestHeader header = HeaderOfRead(key);
     TxnKv* const kv = StoreOf(header);
-    if (kv == nullptr) return Again(client);
+    if (kv == nullptr) return StartTransaction(client);
     world_.After(Milliseconds(400), [this, &client, generation] {
-      if (client.generation == generation) Again(client);
+      if (client.generation == generation) StartTransaction(client);
     });
     kv->Get(
         header, key, {.at = client.start},
-        [this, &client, generation, key](TxnReply<mvcc::ReadAnswer> reply) {
+        [this, &client, generation, key](TxnReply<mvcc::ReadResult> reply) {
           if (client.generation != generation) return;
-          auto* answer = std::get_if<mvcc::ReadAnswer>(&reply);
-          if (answer == nullptr) return Again(client);
-          if (const auto* locked = std::get_if<mvcc::KeyIsLocked>(answer)) {
-            return Settle(client, *locked);
+          auto* response = std::get_if<mvcc::ReadResult>(&reply);
+          if (response == nullptr) return StartTransaction(client);
+          if (const auto* locked = std::get_if<mvcc::KeyIsLocked>(response)) {
+            return ResolveLock(client, *locked);
           }
-          const auto& found = std::get<std::optional<mvcc::Found>>(*answer);
+          const auto& found = std::get<std::optional<mvcc::FoundValue>>(*response);
           seen_.push_back({key, client.start, found ? std::optional(found->value) : std::nullopt});
-          Again(client);
+          StartTransaction(client);
         });
   }
 
-  // All keys of the region of `key`.
+  // Scans all keys of the region of `key`.
   void ScanAll(Client& client, const std::string& key) {
     const std::uint64_t generation = ++client.generation;
     const store::RequestHeader header = HeaderOfRead(key);
     TxnKv* const kv = StoreOf(header);
-    if (kv == nullptr) return Again(client);
+    if (kv == nullptr) return StartTransaction(client);
     world_.After(Milliseconds(400), [this, &client, generation] {
-      if (client.generation == generation) Again(client);
+      if (client.generation == generation) StartTransaction(client);
     });
     const std::string begin = key.substr(0, 8);
     kv->Scan(header, {.start = begin, .limit = 100}, {.at = client.start},
              [this, &client, generation, begin](TxnReply<TxnKv::Items> reply) {
                if (client.generation != generation) return;
                const auto* items = std::get_if<TxnKv::Items>(&reply);
-               if (items == nullptr) return Again(client);
-               TakeScan(client, begin, *items);
+               if (items == nullptr) return StartTransaction(client);
+               OnScanResult(client, begin, *items);
              });
   }
-  void TakeScan(Client& client, const std::string& begin, const TxnKv::Items& items) {
+  void OnScanResult(Client& client, const std::string& begin, const TxnKv::Items& items) {
     std::map<std::string, std::optional<std::string>> values;
     for (int i = 0; i < kKeys; ++i) values[begin + static_cast<char>('a' + i)];
     std::optional<mvcc::KeyIsLocked> locked;
@@ -362,8 +366,8 @@ class AsyncClients : public TxnAsyncTest {
       }
     }
     for (auto& [key, value] : values) seen_.push_back({key, client.start, std::move(value)});
-    if (locked) return Settle(client, *locked);
-    Again(client);
+    if (locked) return ResolveLock(client, *locked);
+    StartTransaction(client);
   }
 
   // --- Writers.
@@ -383,19 +387,19 @@ class AsyncClients : public TxnAsyncTest {
       });
     }
     std::swap(client.keys.front(), client.keys[random_.Below(client.keys.size())]);
-    // It has read something, and thinks.
+    // Simulate the time that the transaction spends before it commits.
     Later(client, random_.OneIn(2) ? 10 : 500, [this, &client] {
       PrewriteFrom(client, std::vector<std::string>(client.keys.rbegin(), client.keys.rend()));
     });
   }
 
-  // Region by region.
+  // Prewrites the keys in `left`, one region at a time.
   void PrewriteFrom(Client& client, std::vector<std::string> left) {
     if (left.empty()) return AllPrewritten(client);
     txn::PrewriteRequest request{
-        .primary = client.keys.front(), .start = client.start, .ttl_ms = 200};
+        .primary = client.keys.front(), .start_ts = client.start, .ttl_ms = 200};
     request.use_async_commit = client.protocol == Protocol::kAsync;
-    request.try_one_phase = client.protocol == Protocol::kOnePhase;
+    request.try_one_pc = client.protocol == Protocol::kOnePhase;
     if (request.use_async_commit) {
       request.secondaries.assign(client.keys.begin() + 1, client.keys.end());
     }
@@ -408,24 +412,24 @@ class AsyncClients : public TxnAsyncTest {
         rest.push_back(one);
       }
     }
-    Ask(
+    Send(
         client, &TxnKv::Prewrite, key, request,
         [this, &client, rest](const txn::PrewriteOutcome& result) {
           if (!result.outcome.errors.empty()) {
             const auto* locked = std::get_if<mvcc::KeyIsLocked>(&result.outcome.errors.front());
-            return locked != nullptr ? Settle(client, *locked) : Again(client);
+            return locked != nullptr ? ResolveLock(client, *locked) : StartTransaction(client);
           }
-          if (client.protocol == Protocol::kOnePhase) client.commit = result.one_phase_commit;
+          if (client.protocol == Protocol::kOnePhase) client.commit = result.one_pc_commit_ts;
           if (client.protocol == Protocol::kAsync) {
-            if (result.min_commit.IsZero()) client.fell_back = true;
-            client.commit = std::max(client.commit, result.min_commit);
+            if (result.min_commit_ts.IsZero()) client.fell_back = true;
+            client.commit = std::max(client.commit, result.min_commit_ts);
           }
-          if (random_.OneIn(12)) return Again(client);  // Dies.
+          if (random_.OneIn(12)) return StartTransaction(client);  // The client dies.
           PrewriteFrom(client, rest);
         },
         [this, &client, left] {
-          // Asks again what it has no answer to, now and then.
-          if (++client.retries > 5 || stopping_) return Again(client);
+          // Retry a prewrite that got no response, up to five times.
+          if (++client.retries > 5 || stopping_) return StartTransaction(client);
           PrewriteFrom(client, left);
         });
   }
@@ -435,89 +439,96 @@ class AsyncClients : public TxnAsyncTest {
     if (is_committed) {
       acknowledged_.push_back({client.keys, client.start, client.commit});
       ++chosen_[client.protocol == Protocol::kOnePhase];
-      if (client.protocol == Protocol::kOnePhase) return Again(client);
+      if (client.protocol == Protocol::kOnePhase) return StartTransaction(client);
     } else {
       client.commit = Now();
     }
-    if (random_.OneIn(8)) return Again(client);  // Dies, and leaves its locks.
+    if (random_.OneIn(8)) return StartTransaction(client);  // The client dies and leaves its locks.
     CommitFrom(client, 0, is_committed);
   }
 
   void CommitFrom(Client& client, std::size_t next, bool is_committed) {
-    if (next == client.keys.size()) return Again(client);
+    if (next == client.keys.size()) return StartTransaction(client);
     const std::string key = client.keys[next];
-    Ask(client, &TxnKv::Commit, key,
-        txn::CommitRequest{.keys = {key}, .start = client.start, .commit = client.commit},
-        [this, &client, next, is_committed](const txn::Outcome& outcome) {
-          if (!outcome.errors.empty()) {
-            EXPECT_TRUE(next == 0 && !is_committed) << "a committed transaction lost a lock";
-            return Again(client);
-          }
-          if (!is_committed) acknowledged_.push_back({client.keys, client.start, client.commit});
-          if (random_.OneIn(3)) return Again(client);  // Somebody else finds the other locks.
-          CommitFrom(client, next + 1, true);
-        });
+    Send(client, &TxnKv::Commit, key,
+         txn::CommitRequest{.keys = {key}, .start_ts = client.start, .commit_ts = client.commit},
+         [this, &client, next, is_committed](const txn::Outcome& outcome) {
+           if (!outcome.errors.empty()) {
+             EXPECT_TRUE(next == 0 && !is_committed) << "a committed transaction lost a lock";
+             return StartTransaction(client);
+           }
+           if (!is_committed) acknowledged_.push_back({client.keys, client.start, client.commit});
+           // Another client resolves the other locks.
+           if (random_.OneIn(3)) return StartTransaction(client);
+           CommitFrom(client, next + 1, true);
+         });
   }
 
-  // --- Whoever meets a lock.
+  // --- Lock resolution.
 
-  void Settle(Client& client, const mvcc::KeyIsLocked& locked) { AskStatus(client, locked, false); }
-  void AskStatus(Client& client, const mvcc::KeyIsLocked& locked, bool force) {
-    Ask(client, &TxnKv::CheckStatus, locked.lock.primary,
-        txn::StatusRequest{.primary = locked.lock.primary,
-                           .start = locked.lock.start,
-                           .caller = client.start,
-                           .now = Now(),
-                           .rollback_if_absent = true,
-                           .force_sync_commit = force},
-        [this, &client, locked, force](const txn::StatusOutcome& result) {
-          if (!result.outcome.errors.empty()) return Again(client);
-          const std::optional<mvcc::Lock>& lock = result.status.lock;
-          if (!lock) {
-            return End(client, locked.lock.start, result.status.commit, {locked.key});
-          }
-          if (!lock->is_async_commit || force || !lock->IsExpired(Now())) return Again(client);
-          AskSecondaries(client, *lock, lock->secondaries, lock->min_commit);
-        });
+  void ResolveLock(Client& client, const mvcc::KeyIsLocked& locked) {
+    CheckPrimary(client, locked, false);
+  }
+  void CheckPrimary(Client& client, const mvcc::KeyIsLocked& locked, bool force) {
+    Send(client, &TxnKv::CheckStatus, locked.lock.primary,
+         txn::StatusRequest{.primary = locked.lock.primary,
+                            .start_ts = locked.lock.start_ts,
+                            .caller_start_ts = client.start,
+                            .current_ts = Now(),
+                            .rollback_if_absent = true,
+                            .force_sync_commit = force},
+         [this, &client, locked, force](const txn::StatusOutcome& result) {
+           if (!result.outcome.errors.empty()) return StartTransaction(client);
+           const std::optional<mvcc::Lock>& lock = result.status.lock;
+           if (!lock) {
+             return ResolveKeys(client, locked.lock.start_ts, result.status.commit_ts,
+                                {locked.key});
+           }
+           if (!lock->is_async_commit || force || !lock->IsExpired(Now()))
+             return StartTransaction(client);
+           CheckSecondaries(client, *lock, lock->secondaries, lock->min_commit_ts);
+         });
   }
 
-  // `commit`: the highest that is told so far.
-  void AskSecondaries(Client& client, const mvcc::Lock& primary, std::vector<std::string> left,
-                      Timestamp commit) {
+  // `commit` is the highest min_commit_ts seen so far.
+  void CheckSecondaries(Client& client, const mvcc::Lock& primary, std::vector<std::string> left,
+                        Timestamp commit) {
     std::vector<std::string> all = primary.secondaries;
     all.push_back(primary.primary);
-    if (left.empty()) return End(client, primary.start, commit, all);
+    if (left.empty()) return ResolveKeys(client, primary.start_ts, commit, all);
     const std::string key = left.back();
     left.pop_back();
-    Ask(client, &TxnKv::CheckSecondaryLocks, key,
-        txn::SecondaryLocksRequest{.keys = {key}, .start = primary.start},
-        [this, &client, primary, left, commit, all](const txn::SecondaryLocksOutcome& result) {
-          if (result.locks.empty()) return End(client, primary.start, result.commit, all);
-          const mvcc::Lock& lock = result.locks.front().lock;
-          if (!lock.is_async_commit) {
-            return AskStatus(client, {.key = primary.primary, .lock = primary}, true);
-          }
-          AskSecondaries(client, primary, left, std::max(commit, lock.min_commit));
-        });
+    Send(client, &TxnKv::CheckSecondaryLocks, key,
+         txn::SecondaryLocksRequest{.keys = {key}, .start_ts = primary.start_ts},
+         [this, &client, primary, left, commit, all](const txn::SecondaryLocksOutcome& result) {
+           if (result.locks.empty())
+             return ResolveKeys(client, primary.start_ts, result.commit_ts, all);
+           const mvcc::Lock& lock = result.locks.front().lock;
+           if (!lock.is_async_commit) {
+             return CheckPrimary(client, {.key = primary.primary, .lock = primary}, true);
+           }
+           CheckSecondaries(client, primary, left, std::max(commit, lock.min_commit_ts));
+         });
   }
 
-  // In any order, as far as it lives.
-  void End(Client& client, Timestamp start, Timestamp commit, std::vector<std::string> keys) {
-    if (keys.empty() || random_.OneIn(20)) return Again(client);
+  // Resolves the keys in random order, unless the client dies first.
+  void ResolveKeys(Client& client, Timestamp start, Timestamp commit,
+                   std::vector<std::string> keys) {
+    if (keys.empty() || random_.OneIn(20)) return StartTransaction(client);
     std::swap(keys.back(), keys[random_.Below(keys.size())]);
     const std::string key = keys.back();
     keys.pop_back();
-    Ask(client, &TxnKv::Resolve, key,
-        txn::ResolveRequest{.keys = {key}, .start = start, .commit = commit},
-        [this, &client, start, commit, keys](const txn::Outcome& outcome) {
-          EXPECT_THAT(outcome.errors, IsEmpty());
-          End(client, start, commit, keys);
-        });
+    Send(client, &TxnKv::Resolve, key,
+         txn::ResolveRequest{.keys = {key}, .start_ts = start, .commit_ts = commit},
+         [this, &client, start, commit, keys](const txn::Outcome& outcome) {
+           EXPECT_THAT(outcome.errors, IsEmpty());
+           ResolveKeys(client, start, commit, keys);
+         });
   }
 
-  // --- The world.
+  // --- Running and checking.
 
-  // Whatever is locked is ended by one more client, which lives.
+  // Resolves all remaining locks with one more client.
   void Finish() {
     stopping_ = true;
     RestartAll();
@@ -529,13 +540,14 @@ class AsyncClients : public TxnAsyncTest {
                                       {.region = RegionOf(region)}));
         if (locks.empty()) break;
         ASSERT_LT(round, 199) << locks.front().key << " stays locked";
-        Settle(last, locks.front());
+        ResolveLock(last, locks.front());
         world_.RunFor(Milliseconds(300));
       }
     }
   }
 
-  // What is read in the end at a timestamp is what was read there before.
+  // Checks that every read returns the same result when repeated at its timestamp, and that every
+  // acknowledged commit is visible.
   void Check() {
     std::map<std::pair<std::string, Timestamp>, std::string> again;
     const auto value = [&](const std::string& key, Timestamp at) {
@@ -544,7 +556,7 @@ class AsyncClients : public TxnAsyncTest {
     };
     for (const Seen& read : seen_) {
       ASSERT_EQ(value(read.key, read.at), read.value.value_or("absent"))
-          << read.key << " was read otherwise at " << ToString(read.at);
+          << read.key << " returned a different value at " << ToString(read.at);
     }
     for (const Acknowledged& one : acknowledged_) {
       for (const std::string& key : one.keys) {
@@ -560,7 +572,7 @@ class AsyncClients : public TxnAsyncTest {
     acknowledged_.clear();
     for (std::size_t i = 0; i < 9; ++i) {
       clients_.push_back({.is_reader = i % 3 == 0});
-      Again(clients_.back());
+      StartTransaction(clients_.back());
     }
     for (int i = 0; i < 40; ++i) {
       world_.RunFor(Milliseconds(50 + static_cast<std::int64_t>(random_.Below(400))));
@@ -573,10 +585,10 @@ class AsyncClients : public TxnAsyncTest {
 
   SeededRandom random_{1};
   bool stopping_ = false;
-  std::deque<Client> clients_;  // What they have asked may be answered late.
+  std::deque<Client> clients_;  // Never shrinks, because responses may arrive late.
   std::vector<Seen> seen_;
   std::vector<Acknowledged> acknowledged_;
-  std::array<std::size_t, 2> chosen_ = {};  // Commits: asynchronous, in one phase.
+  std::array<std::size_t, 2> chosen_ = {};  // The numbers of async and 1PC commits.
   std::size_t read_ = 0;
 };
 

@@ -32,25 +32,26 @@ std::vector<std::string> KeysOf(const Request& request) {
   }
 }
 
-bool LooksForValues(const txn::PrewriteRequest& request) {
+bool HasExistenceCheck(const txn::PrewriteRequest& request) {
   return std::ranges::any_of(request.mutations, [](const txn::Mutation& mutation) {
     return mutation.kind == txn::Mutation::Kind::kInsert ||
            mutation.kind == txn::Mutation::Kind::kCheckNotExists;
   });
 }
 
-// Wraps `done` to reply Undetermined if `*is_forgotten` is set, which means that GC may have
+// Wraps `done` to reply Undetermined if `*may_be_collected` is set, which means that GC may have
 // removed the records of an earlier attempt. The client must not conclude that this attempt failed.
 template <class T>
-TxnDone<T> UnlessForgotten(const char* what, std::shared_ptr<const bool> is_forgotten,
-                           TxnDone<T> done) {
-  return [what, is_forgotten = std::move(is_forgotten),
+TxnDone<T> UndeterminedIfCollected(const char* what, std::shared_ptr<const bool> may_be_collected,
+                                   TxnDone<T> done) {
+  return [what, may_be_collected = std::move(may_be_collected),
           done = std::move(done)](TxnReply<T> reply) mutable {
-    RUTILE_SOMETIMES(*is_forgotten, "store: what became of a transaction is not known any more");
-    if (!*is_forgotten) return done(std::move(reply));
+    RUTILE_SOMETIMES(*may_be_collected,
+                     "store: GC has made the outcome of a retried command undetermined");
+    if (!*may_be_collected) return done(std::move(reply));
     done(store::RegionError(store::Undetermined{
-        .reason = std::string(what) + " was asked for before, and what it may have written lies "
-                                      "below the safe point of garbage collection"}));
+        .reason = std::string(what) + " may have been attempted before, and GC may have removed "
+                                      "its records because they are below the safe point"}));
   };
 }
 
@@ -77,8 +78,8 @@ void TxnCommands::Schedule(const store::RequestHeader& header, Request request, 
   std::vector<std::string> keys = KeysOf(request);
   if (Status status = validator_.CheckKeys(keys); !status.ok()) return done(std::move(status));
   struct Execution {
-    T answer = {};
-    std::vector<PessimisticLocks::Notice> notices = {};  // These wake lock waiters.
+    T result = {};
+    std::vector<PessimisticLocks::LockChange> lock_changes = {};  // These wake lock waiters.
   };
   const auto execution = std::make_shared<Execution>();
   // Every command except a prewrite helps to finish a transaction, so it may use the
@@ -91,18 +92,19 @@ void TxnCommands::Schedule(const store::RequestHeader& header, Request request, 
       [this, execution, act = std::move(act),
        request = std::move(request)](mvcc::Reader& reader) -> Result<TxnScheduler::Plan> {
         TxnScheduler::Plan plan;
-        RUTILE_ASSIGN_OR_RETURN(execution->answer, act(reader, request, &plan.locks));
-        plan.changes = std::exchange(OutcomeOf(execution->answer).changes, {});
-        execution->notices = locks_->Concerning(plan.changes);
+        RUTILE_ASSIGN_OR_RETURN(execution->result, act(reader, request, &plan.locks));
+        plan.changes = std::exchange(OutcomeOf(execution->result).changes, {});
+        execution->lock_changes = locks_->FindLockChanges(plan.changes);
         plan.may_stay_in_memory = std::is_same_v<Request, txn::PessimisticRollbackRequest>;
         return plan;
       },
-      [execution, done = std::move(done)](TxnScheduler::Ending ending) mutable {
-        if (auto* error = std::get_if<store::RegionError>(&ending)) return done(std::move(*error));
-        if (auto* status = std::get_if<Status>(&ending)) return done(std::move(*status));
-        done(std::move(execution->answer));
+      [execution, done = std::move(done)](TxnScheduler::Completion completion) mutable {
+        if (auto* error = std::get_if<store::RegionError>(&completion))
+          return done(std::move(*error));
+        if (auto* status = std::get_if<Status>(&completion)) return done(std::move(*status));
+        done(std::move(execution->result));
       },
-      [this, execution] { locks_->Tell(execution->notices); });
+      [this, execution] { locks_->NotifyWaiters(execution->lock_changes); });
 }
 
 template <class T, class Request>
@@ -110,8 +112,8 @@ void TxnCommands::Schedule(const store::RequestHeader& header, Request request,
                            Action<T, Request> act, TxnDone<T> done) {
   Schedule<T>(
       header, std::move(request),
-      [act](mvcc::Reader& reader, const Request& asked, txn::KeyLocks*) {
-        return act(reader, asked);
+      [act](mvcc::Reader& reader, const Request& original, txn::KeyLocks*) {
+        return act(reader, original);
       },
       std::move(done));
 }
@@ -124,37 +126,37 @@ void TxnCommands::Prewrite(const store::RequestHeader& header, txn::PrewriteRequ
     }
   }
   const mvcc::Timestamp highest =
-      std::max(HighestTimestamp({request.start, request.for_update}), request.min_commit);
+      std::max(HighestTimestamp({request.start_ts, request.for_update_ts}), request.min_commit_ts);
   if (!verifier_.Allows(highest)) {
     return verifier_.VerifyAndRetry(highest, std::move(done), this, &TxnCommands::Prewrite, header,
                                     std::move(request));
   }
-  const bool chooses_commit = request.use_async_commit || request.try_one_phase;
+  const bool chooses_commit = request.use_async_commit || request.try_one_pc;
   // With async commit or 1PC, an earlier attempt may have committed the transaction. See Commit().
   const bool may_be_committed = chooses_commit && header.is_retry;
-  const auto is_forgotten = std::make_shared<bool>(false);
+  const auto may_be_collected = std::make_shared<bool>(false);
   Schedule<txn::PrewriteOutcome>(
       header, std::move(request),
-      [this, chooses_commit, may_be_committed, is_forgotten, region = header.region](
-          mvcc::Reader& reader, const txn::PrewriteRequest& asked, txn::KeyLocks* locks) {
-        *is_forgotten =
-            may_be_committed && !mvcc::CheckNotCollected(asked.start, reader.safe_point()).ok();
+      [this, chooses_commit, may_be_committed, may_be_collected, region = header.region](
+          mvcc::Reader& reader, const txn::PrewriteRequest& original, txn::KeyLocks* locks) {
+        *may_be_collected =
+            may_be_committed && !mvcc::CheckSafePoint(original.start_ts, reader.safe_point()).ok();
         // An existence check is a read, so it raises max_ts. The latch keeps writers out.
-        if (LooksForValues(asked)) {
-          concurrency_.RaiseMaxTs(std::max(asked.start, asked.for_update));
+        if (HasExistenceCheck(original)) {
+          concurrency_.RaiseMaxTs(std::max(original.start_ts, original.for_update_ts));
         }
-        if (!chooses_commit || !CanChooseCommitTs(region)) return txn::Prewrite(reader, asked);
-        return PrewriteAboveMaxTs(concurrency_, reader, asked, locks);
+        if (!chooses_commit || !CanChooseCommitTs(region)) return txn::Prewrite(reader, original);
+        return PrewriteAboveMaxTs(concurrency_, reader, original, locks);
       },
-      UnlessForgotten("the prewrite", is_forgotten, std::move(done)));
+      UndeterminedIfCollected("the prewrite", may_be_collected, std::move(done)));
 }
 
 bool TxnCommands::CanChooseCommitTs(RegionId region) {
   // If the term has changed since the command took its snapshot, the command proposes nothing.
-  const std::optional<store::GateState> gate = store_.Gate(region);
-  const bool is_covered = gate && gate->is_leader && sync_->Covers(*gate);
-  RUTILE_SOMETIMES(!is_covered, "store: a new leader does not choose commit timestamps yet");
-  return is_covered;
+  const std::optional<store::LeaseState> lease_state = store_.GetLeaseState(region);
+  const bool is_synced = lease_state && lease_state->is_leader && sync_->EnsureSynced(*lease_state);
+  RUTILE_SOMETIMES(!is_synced, "store: a new leader falls back to 2PC until max_ts is synced");
+  return is_synced;
 }
 
 void TxnCommands::PessimisticLock(const store::RequestHeader& header, LockRequest request,
@@ -164,7 +166,7 @@ void TxnCommands::PessimisticLock(const store::RequestHeader& header, LockReques
   }
   const txn::PessimisticLockRequest& lock = request.lock;
   const mvcc::Timestamp highest =
-      std::max(HighestTimestamp({lock.start, lock.for_update}), lock.min_commit);
+      std::max(HighestTimestamp({lock.start_ts, lock.for_update_ts}), lock.min_commit_ts);
   if (!verifier_.Allows(highest)) {
     return verifier_.VerifyAndRetry(highest, std::move(done), this, &TxnCommands::PessimisticLock,
                                     header, std::move(request));
@@ -180,25 +182,25 @@ void TxnCommands::PessimisticRollback(const store::RequestHeader& header,
 
 void TxnCommands::Commit(const store::RequestHeader& header, txn::CommitRequest request,
                          TxnDone<txn::Outcome> done) {
-  if (const mvcc::Timestamp commit = request.commit; !verifier_.Allows(commit)) {
+  if (const mvcc::Timestamp commit = request.commit_ts; !verifier_.Allows(commit)) {
     return verifier_.VerifyAndRetry(commit, std::move(done), this, &TxnCommands::Commit, header,
                                     std::move(request));
   }
   // An earlier attempt may have committed, and GC may have removed its record since, because it was
   // a deletion or was overwritten. The outcome is then unknown.
-  const auto is_forgotten = std::make_shared<bool>(false);
+  const auto may_be_collected = std::make_shared<bool>(false);
   Schedule<txn::Outcome>(
       header, std::move(request),
-      [is_forgotten](mvcc::Reader& reader, const txn::CommitRequest& asked,
-                     txn::KeyLocks*) -> Result<txn::Outcome> {
-        RUTILE_ASSIGN_OR_RETURN(txn::Outcome outcome, txn::Commit(reader, asked));
-        *is_forgotten = asked.commit <= reader.safe_point() &&
-                        std::ranges::any_of(outcome.errors, [](const txn::KeyError& error) {
-                          return std::holds_alternative<txn::LockNotFound>(error);
-                        });
+      [may_be_collected](mvcc::Reader& reader, const txn::CommitRequest& original,
+                         txn::KeyLocks*) -> Result<txn::Outcome> {
+        RUTILE_ASSIGN_OR_RETURN(txn::Outcome outcome, txn::Commit(reader, original));
+        *may_be_collected = original.commit_ts <= reader.safe_point() &&
+                            std::ranges::any_of(outcome.errors, [](const txn::KeyError& error) {
+                              return std::holds_alternative<txn::LockNotFound>(error);
+                            });
         return outcome;
       },
-      UnlessForgotten("the commit", is_forgotten, std::move(done)));
+      UndeterminedIfCollected("the commit", may_be_collected, std::move(done)));
 }
 
 void TxnCommands::Rollback(const store::RequestHeader& header, txn::RollbackRequest request,
@@ -208,7 +210,7 @@ void TxnCommands::Rollback(const store::RequestHeader& header, txn::RollbackRequ
 
 void TxnCommands::Cleanup(const store::RequestHeader& header, txn::RollbackRequest request,
                           TxnDone<txn::Outcome> done) {
-  const mvcc::Timestamp highest = HighestTimestamp({request.start});
+  const mvcc::Timestamp highest = HighestTimestamp({request.start_ts});
   if (!verifier_.Allows(highest)) {
     return verifier_.VerifyAndRetry(highest, std::move(done), this, &TxnCommands::Cleanup, header,
                                     std::move(request));
@@ -224,7 +226,8 @@ void TxnCommands::Resolve(const store::RequestHeader& header, txn::ResolveReques
 
 void TxnCommands::CheckStatus(const store::RequestHeader& header, txn::StatusRequest request,
                               TxnDone<txn::StatusOutcome> done) {
-  const mvcc::Timestamp highest = HighestTimestamp({request.start, request.caller, request.now});
+  const mvcc::Timestamp highest =
+      HighestTimestamp({request.start_ts, request.caller_start_ts, request.current_ts});
   if (!verifier_.Allows(highest)) {
     return verifier_.VerifyAndRetry(highest, std::move(done), this, &TxnCommands::CheckStatus,
                                     header, std::move(request));
@@ -238,7 +241,7 @@ void TxnCommands::CheckStatus(const store::RequestHeader& header, txn::StatusReq
 void TxnCommands::CheckSecondaryLocks(const store::RequestHeader& header,
                                       txn::SecondaryLocksRequest request,
                                       TxnDone<txn::SecondaryLocksOutcome> done) {
-  const mvcc::Timestamp highest = HighestTimestamp({request.start});
+  const mvcc::Timestamp highest = HighestTimestamp({request.start_ts});
   if (!verifier_.Allows(highest)) {
     return verifier_.VerifyAndRetry(highest, std::move(done), this,
                                     &TxnCommands::CheckSecondaryLocks, header, std::move(request));
@@ -249,7 +252,7 @@ void TxnCommands::CheckSecondaryLocks(const store::RequestHeader& header,
 
 void TxnCommands::Heartbeat(const store::RequestHeader& header, txn::HeartbeatRequest request,
                             TxnDone<txn::HeartbeatOutcome> done) {
-  if (const mvcc::Timestamp commit = request.min_commit; !verifier_.Allows(commit)) {
+  if (const mvcc::Timestamp commit = request.min_commit_ts; !verifier_.Allows(commit)) {
     return verifier_.VerifyAndRetry(commit, std::move(done), this, &TxnCommands::Heartbeat, header,
                                     std::move(request));
   }

@@ -61,7 +61,7 @@ class TxnKv {
   // --- Reads. See TxnReads.
 
   void Get(const store::RequestHeader& header, std::string key, mvcc::View view,
-           TxnDone<mvcc::ReadAnswer> done) {
+           TxnDone<mvcc::ReadResult> done) {
     reads_.Get(header, std::move(key), std::move(view), std::move(done));
   }
   void BatchGet(const store::RequestHeader& header, std::vector<std::string> keys, mvcc::View view,
@@ -92,8 +92,8 @@ class TxnKv {
                     TxnDone<std::optional<InspectedKey>> done) {
     reads_.InspectFirst(header, start, std::move(done));
   }
-  mvcc::Timestamp ResolvedIn(std::string_view start, std::string_view end) {
-    return reads_.ResolvedIn(start, end);
+  mvcc::Timestamp MinResolvedTs(std::string_view start, std::string_view end) {
+    return reads_.MinResolvedTs(start, end);
   }
   txn::StatusCache& statuses() { return reads_.statuses(); }
 

@@ -1,5 +1,5 @@
-// Transactions over stores of a simulated world: their calls, and clients that count together while
-// leaders change.
+// Tests the transactional API on simulated stores: single calls, and clients that increment shared
+// counters while leaders change.
 
 #include "kv/txn/txn_kv.h"
 
@@ -27,7 +27,7 @@ using ::testing::IsEmpty;
 
 using TxnKvTest = testing::TxnStores;
 
-TEST_F(TxnKvTest, WhatIsCommittedIsReadAtItsTimestamp) {
+TEST_F(TxnKvTest, ACommitIsVisibleFromItsTimestamp) {
   const Timestamp before = Now();
   Write({Key("a"), Key("b")}, "1");
   const Timestamp between = Now();
@@ -68,7 +68,7 @@ TEST_F(TxnKvTest, AReverseScanShowsTheLastFirst) {
   EXPECT_THAT(Show(Scan({.start = Key("e"), .reverse = true})), IsEmpty());
 }
 
-TEST_F(TxnKvTest, AScanKeepsToItsRegion) {
+TEST_F(TxnKvTest, AScanStaysWithinItsRegion) {
   Write({Key(""), Key("z")}, "1");
   SurroundRegion();
   const auto both = ElementsAre("=1", "z=1");
@@ -78,7 +78,7 @@ TEST_F(TxnKvTest, AScanKeepsToItsRegion) {
   EXPECT_THAT(Show(Scan({.limit = 10, .reverse = true})), reversed);
   EXPECT_THAT(Show(Scan({.start = KeyOf(1), .limit = 10, .reverse = true})), reversed);
   EXPECT_THAT(Show(Scan({.start = KeyOf(1), .end = "0", .limit = 10, .reverse = true})), reversed);
-  // Its lower bound lies above the region: that of another has the keys.
+  // The lower bound is above the region, so all keys of the range belong to other regions.
   EXPECT_THAT(Show(Scan({.end = KeyOf(2), .limit = 10, .reverse = true})), IsEmpty());
 }
 
@@ -87,7 +87,7 @@ TEST_F(TxnKvTest, AScanThatDoesNotBeginInItsRegionIsRefused) {
   EXPECT_THAT(Show(Scan({.limit = 1})), refused);
   EXPECT_THAT(Show(Scan({.start = KeyOf(1), .limit = 1})), refused);
   EXPECT_THAT(Show(Scan({.start = KeyOf(1) + "a", .limit = 1, .reverse = true})), refused);
-  // What lies below its first key is in another.
+  // The keys below the region's first key belong to another region.
   EXPECT_THAT(Show(Scan({.start = Key(""), .limit = 1, .reverse = true})), refused);
 }
 
@@ -101,25 +101,27 @@ TEST_F(TxnKvTest, ASampleHasTheFirstAndEveryNthPairAndAllLocks) {
               ElementsAre("a=1", "c locked", "e=1"));
   EXPECT_THAT(Show(Scan({.limit = 10, .reverse = true, .sample_step = 2})),
               ElementsAre("f=1", "d=1", "c locked", "a=1"));
-  // The limit is of what is shown.
+  // The limit applies to the returned items.
   EXPECT_THAT(Show(Scan({.start = Key("a"), .limit = 3, .sample_step = 2})),
               ElementsAre("a=1", "c locked", "d=1"));
 }
 
-TEST_F(TxnKvTest, AReadSaysWhenItsValueWasCommitted) {
+TEST_F(TxnKvTest, AReadReturnsTheCommitTimestamp) {
   const Timestamp start = Now();
   Must(Await(&TxnKv::Prewrite, Puts({Key("a"), Key("b")}, "1", start)));
   const Timestamp commit = Now();
-  Must(Await(&TxnKv::Commit,
-             txn::CommitRequest{.keys = {Key("a"), Key("b")}, .start = start, .commit = commit}));
+  Must(Await(
+      &TxnKv::Commit,
+      txn::CommitRequest{.keys = {Key("a"), Key("b")}, .start_ts = start, .commit_ts = commit}));
   std::vector<std::optional<Timestamp>> commits;
-  kv().Get(Header(), Key("a"), {.at = Now()}, [&](TxnReply<mvcc::ReadAnswer> reply) {
-    const auto& found = std::get<std::optional<mvcc::Found>>(std::get<mvcc::ReadAnswer>(reply));
-    commits.push_back(found ? std::optional(found->commit) : std::nullopt);
+  kv().Get(Header(), Key("a"), {.at = Now()}, [&](TxnReply<mvcc::ReadResult> reply) {
+    const auto& found =
+        std::get<std::optional<mvcc::FoundValue>>(std::get<mvcc::ReadResult>(reply));
+    commits.push_back(found ? std::optional(found->commit_ts) : std::nullopt);
   });
   const auto items = [&](const TxnReply<TxnKv::Items>& reply) {
     for (const auto& item : std::get<TxnKv::Items>(reply)) {
-      commits.push_back(std::get<mvcc::Scanner::Pair>(item).commit);
+      commits.push_back(std::get<mvcc::Scanner::Pair>(item).commit_ts);
     }
   };
   kv().BatchGet(Header(), {Key("b"), Key("x")}, {.at = Now()}, items);
@@ -132,20 +134,20 @@ TEST_F(TxnKvTest, AReadSaysWhenItsValueWasCommitted) {
 class DeleteRangeTest : public testing::TxnStores {
  protected:
   std::string Delete(const std::string& start, const std::string& end, bool notify_only = false) {
-    std::optional<TxnReply<RangeRemoved>> answer;
+    std::optional<TxnReply<RangeRemoved>> response;
     kv().DeleteRange(Header(), start, end, notify_only,
-                     [&](TxnReply<RangeRemoved> reply) { answer = std::move(reply); });
-    EXPECT_TRUE(world_.RunUntil([&] { return answer.has_value(); }, Seconds(10)));
-    if (auto* status = std::get_if<Status>(&*answer)) return status->ToString();
-    if (auto* error = std::get_if<store::RegionError>(&*answer)) return ToString(*error);
+                     [&](TxnReply<RangeRemoved> reply) { response = std::move(reply); });
+    EXPECT_TRUE(world_.RunUntil([&] { return response.has_value(); }, Seconds(10)));
+    if (auto* status = std::get_if<Status>(&*response)) return status->ToString();
+    if (auto* error = std::get_if<store::RegionError>(&*response)) return ToString(*error);
     return "removed";
   }
-  // Records of all families that a store has.
+  // Returns the number of records in all column families of store `i`.
   std::size_t RecordsOn(std::size_t i) {
     std::size_t count = 0;
     const auto snapshot = processes_[i].engine->GetSnapshot();
-    for (const auto family :
-         {engine::Family::kLock, engine::Family::kWrite, engine::Family::kDefault}) {
+    for (const auto family : {engine::ColumnFamily::kLock, engine::ColumnFamily::kWrite,
+                              engine::ColumnFamily::kDefault}) {
       const auto iterator = snapshot->NewIterator(family, {});
       for (iterator->Seek(""); iterator->Valid(); iterator->Next()) ++count;
     }
@@ -153,7 +155,7 @@ class DeleteRangeTest : public testing::TxnStores {
   }
 };
 
-TEST_F(DeleteRangeTest, AllRecordsOfTheRangeGoFromAllReplicas) {
+TEST_F(DeleteRangeTest, AllRecordsOfTheRangeAreRemovedFromAllReplicas) {
   const std::string large(mvcc::kShortValueMaxBytes + 1, 'x');
   Write({Key("a"), Key("b"), Key("c"), Key("d")}, large);
   Write({Key("b")}, "2");
@@ -164,12 +166,13 @@ TEST_F(DeleteRangeTest, AllRecordsOfTheRangeGoFromAllReplicas) {
   EXPECT_EQ(large, Read(Key("a"), Now()));
   EXPECT_EQ("locked: " + Key("d"), Read(Key("d"), Now()));
   world_.RunFor(Seconds(1));
-  // A write and a value of "a" and of "d", and the lock of "d" with its value.
+  // Six records remain: a write and a value each for "a" and "d", and the lock of "d" with its
+  // value.
   for (std::size_t i = 0; i < kStores; ++i) EXPECT_EQ(6u, RecordsOn(i)) << i;
 }
 
-// What locks of the dead kept from writers is theirs again.
-TEST_F(DeleteRangeTest, AKeyOfTheRangeIsWrittenAnew) {
+// The deletion also removes abandoned locks that blocked writers.
+TEST_F(DeleteRangeTest, ADeletedKeyCanBeWrittenAgain) {
   Must(Await(&TxnKv::Prewrite, Puts({Key("a")}, "1", Now())));
   EXPECT_EQ("removed", Delete(Key("a"), Key("b")));
   Write({Key("a")}, "2");
@@ -193,7 +196,7 @@ TEST_F(DeleteRangeTest, TheRangeLiesInTheRegion) {
   EXPECT_EQ("absent", Read(Key("a"), Now()));
 }
 
-TEST_F(DeleteRangeTest, NothingGoesWhenItIsOnlyAnnounced) {
+TEST_F(DeleteRangeTest, NotifyOnlyDeletesNothing) {
   Write({Key("a")}, "1");
   EXPECT_EQ("removed", Delete(Key("a"), Key("b"), true));
   EXPECT_EQ("1", Read(Key("a"), Now()));
@@ -205,29 +208,29 @@ class InspectTest : public testing::TxnStores {
     limits_.inspect = {.records = 6, .bytes = 1000};
     TxnStores::SetUp();
   }
-  // How many records a key has, or why that is not told.
+  // Returns a summary of the key's records, or the error.
   std::string Count(const std::string& key) {
     const auto reply = Await<mvcc::KeyRecords>(&TxnKv::Inspect, key);
     const auto* records = std::get_if<mvcc::KeyRecords>(&reply);
-    if (records == nullptr) return Why(reply);
+    if (records == nullptr) return ErrorOf(reply);
     return std::to_string(records->writes.size()) + " writes, " +
            std::to_string(records->values.size()) + " values" + (records->lock ? ", locked" : "");
   }
-  // The first key of a transaction.
+  // Returns the first key of the transaction, "none", or the error.
   std::string First(Timestamp start) {
     const auto reply = Await<std::optional<InspectedKey>>(&TxnKv::InspectFirst, start);
     const auto* found = std::get_if<std::optional<InspectedKey>>(&reply);
-    if (found == nullptr) return Why(reply);
+    if (found == nullptr) return ErrorOf(reply);
     return *found ? (*found)->key : "none";
   }
   template <class T>
-  static std::string Why(const TxnReply<T>& reply) {
+  static std::string ErrorOf(const TxnReply<T>& reply) {
     const auto* error = std::get_if<store::RegionError>(&reply);
     return error != nullptr ? ToString(*error) : std::get<Status>(reply).ToString();
   }
 };
 
-TEST_F(InspectTest, ALookIsAtOneKeyOfTheRegionAndHasABound) {
+TEST_F(InspectTest, InspectsOneKeyOfTheRegionWithinLimits) {
   const std::string large(mvcc::kShortValueMaxBytes + 1, 'x');
   Write({Key("a"), Key("aa")}, large);
   Write({Key("a")}, "2");
@@ -243,23 +246,23 @@ TEST_F(InspectTest, ALookIsAtOneKeyOfTheRegionAndHasABound) {
   EXPECT_THAT(Count(Key("d")), HasSubstr("more than 1000 bytes"));
 }
 
-TEST_F(InspectTest, TheFirstKeyOfATransactionIsLookedForInTheRegionOnly) {
+TEST_F(InspectTest, TheFirstKeyOfATransactionIsSearchedOnlyInTheRegion) {
   const Timestamp locked = Now(), rolled_back = Now();
   Write({Key("b")}, "1");
   Must(Await(&TxnKv::Prewrite, Puts({Key("c"), Key("d")}, "2", locked)));
-  Must(Await(&TxnKv::Rollback, txn::RollbackRequest{.keys = {Key("e")}, .start = rolled_back}));
+  Must(Await(&TxnKv::Rollback, txn::RollbackRequest{.keys = {Key("e")}, .start_ts = rolled_back}));
   SurroundRegion();
   EXPECT_EQ(Key("c"), First(locked));
   EXPECT_EQ(Key("e"), First(rolled_back));
-  // Those of others.
+  // These transactions have records only in neighboring regions.
   EXPECT_EQ("none", First(Timestamp(1)));
   EXPECT_EQ("none", First(Timestamp(3)));
   for (int i = 0; i < 5; ++i) Write({Key("f")}, "1");
   EXPECT_THAT(First(Timestamp(1)), HasSubstr("more than 6 records"));
 }
 
-// Each sees what the one before it has left, though all were asked for at once.
-TEST_F(TxnKvTest, CommandsOfOneKeyComeOneAfterTheOther) {
+// Each command sees the result of the previous one, although all were submitted concurrently.
+TEST_F(TxnKvTest, CommandsOnOneKeyAreSerialized) {
   constexpr std::size_t kWriters = 50;
   std::size_t locked = 0, prewritten = 0;
   for (std::size_t i = 0; i < kWriters; ++i) {
@@ -277,28 +280,28 @@ TEST_F(TxnKvTest, CommandsOfOneKeyComeOneAfterTheOther) {
   EXPECT_EQ(0u, kv().scheduler().waiting());
 }
 
-TEST_F(TxnKvTest, RefusesWhatItCannotTake) {
-  const auto why = [](const auto& reply) {
+TEST_F(TxnKvTest, RejectsInvalidRequests) {
+  const auto error_of = [](const auto& reply) {
     return std::holds_alternative<Status>(reply) ? std::string(std::get<Status>(reply).message())
                                                  : "";
   };
-  EXPECT_THAT(why(Await(&TxnKv::Prewrite, Puts({""}, "x", Now()))), HasSubstr("key is empty"));
-  EXPECT_THAT(why(Await(&TxnKv::Prewrite, Puts({Key(std::string(9000, 'k'))}, "x", Now()))),
+  EXPECT_THAT(error_of(Await(&TxnKv::Prewrite, Puts({""}, "x", Now()))), HasSubstr("key is empty"));
+  EXPECT_THAT(error_of(Await(&TxnKv::Prewrite, Puts({Key(std::string(9000, 'k'))}, "x", Now()))),
               HasSubstr("max-key-bytes"));
-  EXPECT_THAT(why(Await(&TxnKv::Prewrite, Puts({Key("a")}, std::string(7 << 20, 'v'), Now()))),
+  EXPECT_THAT(error_of(Await(&TxnKv::Prewrite, Puts({Key("a")}, std::string(7 << 20, 'v'), Now()))),
               HasSubstr("max-value-bytes"));
-  EXPECT_THAT(why(Await(&TxnKv::Prewrite, Puts({Key("a"), Key("a")}, "x", Now()))),
+  EXPECT_THAT(error_of(Await(&TxnKv::Prewrite, Puts({Key("a"), Key("a")}, "x", Now()))),
               HasSubstr("twice"));
-  EXPECT_THAT(why(Await(&TxnKv::Commit,
-                        txn::CommitRequest{
-                            .keys = {Key("a")}, .start = Timestamp(9), .commit = Timestamp(9)})),
+  EXPECT_THAT(error_of(Await(&TxnKv::Commit, txn::CommitRequest{.keys = {Key("a")},
+                                                                .start_ts = Timestamp(9),
+                                                                .commit_ts = Timestamp(9)})),
               HasSubstr("not after its start"));
   EXPECT_THAT(Read(Key("a"), Timestamp()), HasSubstr("timestamp zero"));
-  // In the region of another.
+  // This key is in another region.
   EXPECT_THAT(Read(KeyOf(1), Now()), HasSubstr("not in region"));
   const auto outside = Await(&TxnKv::Prewrite, Puts({KeyOf(1)}, "x", Now()));
   EXPECT_TRUE(std::holds_alternative<store::KeyNotInRegion>(std::get<store::RegionError>(outside)));
-  // Nothing has come of any of it.
+  // None of these requests had any effect.
   EXPECT_EQ("absent", Read(Key("a"), Now()));
 }
 
@@ -316,11 +319,11 @@ TEST_F(TxnKvTest, AStoreWithTooManyCommandsIsBusy) {
   EXPECT_THAT(served, ElementsAre(false, true, true));
 }
 
-TEST_F(TxnKvTest, OfALowPriorityFewerCommandsAreTakenInAndOfAHighOneMore) {
+TEST_F(TxnKvTest, TheCommandLimitDependsOnPriority) {
   limits_.scheduler.max_commands = 8;
   Serve(leader_);
-  // All of the same key, so that they wait for each other.
-  const auto taken_in = [&](store::Priority priority, const std::string& key) {
+  // All commands use the same key, so that they wait for each other.
+  const auto count_admitted = [&](store::Priority priority, const std::string& key) {
     store::RequestHeader header = Header();
     header.priority = priority;
     int served = 0, answered = 0;
@@ -334,14 +337,14 @@ TEST_F(TxnKvTest, OfALowPriorityFewerCommandsAreTakenInAndOfAHighOneMore) {
     EXPECT_TRUE(world_.RunUntil([&] { return answered == 12; }, Seconds(10)));
     return served;
   };
-  EXPECT_EQ(taken_in(store::Priority::kLow, "a"), 4);
-  EXPECT_EQ(taken_in(store::Priority::kNormal, "b"), 8);
-  EXPECT_EQ(taken_in(store::Priority::kHigh, "c"), 9);
+  EXPECT_EQ(count_admitted(store::Priority::kLow, "a"), 4);
+  EXPECT_EQ(count_admitted(store::Priority::kNormal, "b"), 8);
+  EXPECT_EQ(count_admitted(store::Priority::kHigh, "c"), 9);
 }
 
-// What a leader has looked at is of no use to one of a later term, even on the same store: somebody
-// else has led in between, and has not heard of this one's latches.
-TEST_F(TxnKvTest, WhatWasSeenInAnEarlierTermIsNotProposed) {
+// A snapshot from an earlier term is invalid even on the same store, because another store has led
+// in between without knowing this one's latches.
+TEST_F(TxnKvTest, ChangesFromASnapshotOfAnEarlierTermAreNotProposed) {
   const std::size_t first = leader_, second = (first + 1) % kStores;
   const auto lead = [&](std::size_t i) {
     store(leader_).TransferLeadership(kRegion, PeerOf(0, i));
@@ -350,7 +353,7 @@ TEST_F(TxnKvTest, WhatWasSeenInAnEarlierTermIsNotProposed) {
     leader_ = i;
   };
   TxnScheduler scheduler(store(first), processes_[first].machine->NewExecutor("other"), {});
-  std::optional<TxnScheduler::Ending> ending;
+  std::optional<TxnScheduler::Completion> completion;
   scheduler.Run(
       Header(), {Key("a")},
       [&](mvcc::Reader& reader) {
@@ -360,20 +363,20 @@ TEST_F(TxnKvTest, WhatWasSeenInAnEarlierTermIsNotProposed) {
         Write({Key("a")}, "theirs");
         lead(first);
         engine::WriteBatch changes;
-        changes.Put(engine::Family::kLock, mvcc::LockKey(Key("a")),
-                    mvcc::EncodeLock({.primary = Key("a"), .start = Timestamp(1)}));
+        changes.Put(engine::ColumnFamily::kLock, mvcc::LockKey(Key("a")),
+                    mvcc::EncodeLock({.primary = Key("a"), .start_ts = Timestamp(1)}));
         return Result<TxnScheduler::Plan>({.changes = std::move(changes)});
       },
-      [&](TxnScheduler::Ending end) { ending = std::move(end); });
-  ASSERT_TRUE(world_.RunUntil([&] { return ending.has_value(); }, Seconds(10)));
-  const auto* error = std::get_if<store::RegionError>(&*ending);
+      [&](TxnScheduler::Completion end) { completion = std::move(end); });
+  ASSERT_TRUE(world_.RunUntil([&] { return completion.has_value(); }, Seconds(10)));
+  const auto* error = std::get_if<store::RegionError>(&*completion);
   ASSERT_NE(error, nullptr);
   EXPECT_TRUE(std::holds_alternative<store::StaleCommand>(*error)) << ToString(*error);
   EXPECT_EQ("theirs", Read(Key("a"), Now()));
 }
 
 TEST_F(TxnKvTest, AProposalOfAnotherTermIsRefused) {
-  const Term term = store(leader_).Gate(kRegion)->term;
+  const Term term = store(leader_).GetLeaseState(kRegion)->term;
   store::RequestHeader header = Header();
   header.term = Term(term.value() - 1);
   const auto reply = Await(&TxnKv::Prewrite, Puts({Key("a")}, "x", Now()), header);
@@ -381,45 +384,46 @@ TEST_F(TxnKvTest, AProposalOfAnotherTermIsRefused) {
   EXPECT_EQ("absent", Read(Key("a"), Now()));
 }
 
-// Clients that add one to a counter and mark that they did, in one transaction, while stores die
-// and leaders move: no addition is lost, made twice or made in half.
+// Clients increment a counter and write a marker key in one transaction, while stores crash and
+// leaders move. No increment may be lost, repeated or partially applied.
 class Counters : public TxnKvTest {
  protected:
   static constexpr std::size_t kClients = 6;
 
   struct Client {
-    std::size_t store = 0;  // Which one it asks.
+    std::size_t store = 0;  // The store that it sends requests to.
     Timestamp start = {};
     std::string counter = {};
     std::string mark = {};
     std::uint64_t generation = 0;
   };
 
-  // What the client waits for next; after a while it gives up, as if the answer were lost.
-  std::uint64_t Expect(Client& client) {
+  // Starts the timeout of the client's next request and returns its generation. After the timeout
+  // the client starts over, as if the response were lost.
+  std::uint64_t StartTimeout(Client& client) {
     const std::uint64_t generation = ++client.generation;
     world_.After(Milliseconds(400), [this, &client, generation] {
-      if (client.generation == generation) Again(client);
+      if (client.generation == generation) StartTransaction(client);
     });
     return generation;
   }
 
-  // Each step asks one thing of one store.
+  // Sends one request to the client's store.
   template <class T, class Request, class Then>
-  void Ask(Client& client, void (TxnKv::*call)(const store::RequestHeader&, Request, TxnDone<T>),
-           Request request, Then then) {
-    const std::uint64_t generation = Expect(client);
+  void Send(Client& client, void (TxnKv::*call)(const store::RequestHeader&, Request, TxnDone<T>),
+            Request request, Then then) {
+    const std::uint64_t generation = StartTimeout(client);
     TxnKv* const kv = kv_[client.store].get();
     if (kv == nullptr) return;
     (kv->*call)(Header(), std::move(request), [this, &client, generation, then](TxnReply<T> reply) {
       if (client.generation != generation) return;
-      if (T* answer = std::get_if<T>(&reply)) return then(std::move(*answer));
-      Again(client);
+      if (T* response = std::get_if<T>(&reply)) return then(std::move(*response));
+      StartTransaction(client);
     });
   }
 
-  // Begins a new transaction, by way of some store.
-  void Again(Client& client) {
+  // Starts a new transaction on some store.
+  void StartTransaction(Client& client) {
     ++client.generation;
     client.store = random_.Below(kStores);
     if (stopping_) return;
@@ -432,67 +436,72 @@ class Counters : public TxnKvTest {
     client.counter = Key("counter-" + std::to_string(random_.Below(2)));
     client.mark = Key("mark-" + std::to_string(client.start.value()));
     TxnKv* const kv = kv_[client.store].get();
-    if (kv == nullptr) return Again(client);
-    const std::uint64_t generation = Expect(client);
+    if (kv == nullptr) return StartTransaction(client);
+    const std::uint64_t generation = StartTimeout(client);
     kv->Get(Header(), client.counter, {.at = client.start},
-            [this, &client, generation](TxnReply<mvcc::ReadAnswer> reply) {
+            [this, &client, generation](TxnReply<mvcc::ReadResult> reply) {
               if (client.generation != generation) return;
-              auto* answer = std::get_if<mvcc::ReadAnswer>(&reply);
-              if (answer == nullptr) return Again(client);
-              if (auto* locked = std::get_if<mvcc::KeyIsLocked>(answer)) {
-                return Settle(client, *locked);
+              auto* response = std::get_if<mvcc::ReadResult>(&reply);
+              if (response == nullptr) return StartTransaction(client);
+              if (auto* locked = std::get_if<mvcc::KeyIsLocked>(response)) {
+                return ResolveLock(client, *locked);
               }
-              const auto& found = std::get<std::optional<mvcc::Found>>(*answer);
+              const auto& found = std::get<std::optional<mvcc::FoundValue>>(*response);
               Prewrite(client, found ? std::stoull(found->value) : 0);
             });
   }
 
   void Prewrite(Client& client, std::uint64_t count) {
-    txn::PrewriteRequest request{.primary = client.counter, .start = client.start, .ttl_ms = 200};
+    txn::PrewriteRequest request{
+        .primary = client.counter, .start_ts = client.start, .ttl_ms = 200};
     request.mutations.push_back({.key = client.counter, .value = std::to_string(count + 1)});
     request.mutations.push_back({.key = client.mark, .value = client.counter});
     if (random_.OneIn(10)) std::swap(request.mutations[0], request.mutations[1]);
-    Ask(client, &TxnKv::Prewrite, std::move(request),
-        [this, &client](const txn::PrewriteOutcome& result) {
-          const std::vector<txn::KeyError>& errors = result.outcome.errors;
-          if (!errors.empty()) {
-            if (const auto* locked = std::get_if<mvcc::KeyIsLocked>(&errors.front())) {
-              return Settle(client, *locked);
-            }
-            return Again(client);
-          }
-          if (random_.OneIn(8)) return Again(client);  // Dies, and leaves its locks.
-          const Timestamp commit = Now();
-          Ask(client, &TxnKv::Commit,
-              txn::CommitRequest{.keys = {client.counter}, .start = client.start, .commit = commit},
-              [this, &client, commit](const txn::Outcome& committed) {
-                if (!committed.errors.empty()) return Again(client);
-                acknowledged_.insert(client.mark);
-                // Somebody else finds the other lock, mostly.
-                if (!random_.OneIn(3)) return Again(client);
-                Ask(client, &TxnKv::Commit,
-                    txn::CommitRequest{
-                        .keys = {client.mark}, .start = client.start, .commit = commit},
-                    [this, &client](const txn::Outcome&) { Again(client); });
-              });
-        });
+    Send(client, &TxnKv::Prewrite, std::move(request),
+         [this, &client](const txn::PrewriteOutcome& result) {
+           const std::vector<txn::KeyError>& errors = result.outcome.errors;
+           if (!errors.empty()) {
+             if (const auto* locked = std::get_if<mvcc::KeyIsLocked>(&errors.front())) {
+               return ResolveLock(client, *locked);
+             }
+             return StartTransaction(client);
+           }
+           // The client dies and leaves its locks.
+           if (random_.OneIn(8)) return StartTransaction(client);
+           const Timestamp commit = Now();
+           Send(client, &TxnKv::Commit,
+                txn::CommitRequest{
+                    .keys = {client.counter}, .start_ts = client.start, .commit_ts = commit},
+                [this, &client, commit](const txn::Outcome& committed) {
+                  if (!committed.errors.empty()) return StartTransaction(client);
+                  acknowledged_.insert(client.mark);
+                  // Usually another client has to resolve the secondary lock.
+                  if (!random_.OneIn(3)) return StartTransaction(client);
+                  Send(client, &TxnKv::Commit,
+                       txn::CommitRequest{
+                           .keys = {client.mark}, .start_ts = client.start, .commit_ts = commit},
+                       [this, &client](const txn::Outcome&) { StartTransaction(client); });
+                });
+         });
   }
 
-  // What stands in the way is decided at its primary, and brought to its end.
-  void Settle(Client& client, const mvcc::KeyIsLocked& locked) {
-    Ask(client, &TxnKv::CheckStatus,
-        txn::StatusRequest{.primary = locked.lock.primary,
-                           .start = locked.lock.start,
-                           .caller = client.start,
-                           .now = Now(),
-                           .rollback_if_absent = true},
-        [this, &client, locked](const txn::StatusOutcome& result) {
-          if (!result.outcome.errors.empty() || result.status.lock) return Again(client);
-          Ask(client, &TxnKv::Resolve,
-              txn::ResolveRequest{
-                  .keys = {locked.key}, .start = locked.lock.start, .commit = result.status.commit},
-              [this, &client](const txn::Outcome&) { Again(client); });
-        });
+  // Checks the status of the blocking transaction at its primary key, and resolves the lock.
+  void ResolveLock(Client& client, const mvcc::KeyIsLocked& locked) {
+    Send(client, &TxnKv::CheckStatus,
+         txn::StatusRequest{.primary = locked.lock.primary,
+                            .start_ts = locked.lock.start_ts,
+                            .caller_start_ts = client.start,
+                            .current_ts = Now(),
+                            .rollback_if_absent = true},
+         [this, &client, locked](const txn::StatusOutcome& result) {
+           if (!result.outcome.errors.empty() || result.status.lock)
+             return StartTransaction(client);
+           Send(client, &TxnKv::Resolve,
+                txn::ResolveRequest{.keys = {locked.key},
+                                    .start_ts = locked.lock.start_ts,
+                                    .commit_ts = result.status.commit_ts},
+                [this, &client](const txn::Outcome&) { StartTransaction(client); });
+         });
   }
 
   SeededRandom random_{1};
@@ -505,7 +514,7 @@ TEST_F(Counters, NothingIsLostWhileLeadersChange) {
   for (std::uint64_t seed = 1; seed <= 2; ++seed) {
     random_ = SeededRandom(seed);
     stopping_ = false;
-    for (Client& client : clients_) Again(client);
+    for (Client& client : clients_) StartTransaction(client);
     for (int i = 0; i < 15; ++i) {
       world_.RunFor(Milliseconds(100 + static_cast<std::int64_t>(random_.Below(1000))));
       Disturb(random_, 3);

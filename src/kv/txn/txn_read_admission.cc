@@ -15,22 +15,22 @@ using Locks = txn::ConcurrencyManager::Locks;
 
 }  // namespace
 
-std::string Encode(const ReadQuestion& question) {
+std::string Encode(const ReadIndexContext& context) {
   std::string out;
-  codec::PutVarint(&out, question.at.value());
-  codec::PutBytes(&out, question.lower);
-  codec::PutBytes(&out, question.upper);
+  codec::PutVarint(&out, context.at.value());
+  codec::PutBytes(&out, context.lower);
+  codec::PutBytes(&out, context.upper);
   return out;
 }
 
-Result<ReadQuestion> DecodeReadQuestion(std::string_view bytes) {
+Result<ReadIndexContext> DecodeReadIndexContext(std::string_view bytes) {
   codec::Reader reader(bytes);
-  ReadQuestion question;
-  question.at = mvcc::Timestamp(reader.Varint());
-  question.lower = reader.Bytes();
-  question.upper = reader.Bytes();
-  if (!reader.Done()) return Status(Code::kCorruption, "not a question of a reader");
-  return question;
+  ReadIndexContext context;
+  context.at = mvcc::Timestamp(reader.Varint());
+  context.lower = reader.Bytes();
+  context.upper = reader.Bytes();
+  if (!reader.Done()) return Status(Code::kCorruption, "malformed read index context");
+  return context;
 }
 
 std::string EncodeLocks(const Locks& locks) {
@@ -51,24 +51,25 @@ Result<Locks> DecodeLocks(std::string_view bytes) {
     RUTILE_ASSIGN_OR_RETURN(mvcc::Lock lock, mvcc::DecodeLock(reader.Bytes()));
     locks.emplace(std::move(key), std::move(lock));
   }
-  if (!reader.Done()) return Status(Code::kCorruption, "not an answer to a reader's question");
+  if (!reader.Done()) return Status(Code::kCorruption, "malformed locks in a read index response");
   return locks;
 }
 
 Status AddLocksOfLeader(const store::ReadView& data, const mvcc::View& view, Locks& locks) {
-  if (data.answer.empty()) return {};
-  RUTILE_ASSIGN_OR_RETURN(const Locks at_leader, DecodeLocks(data.answer));
-  RUTILE_SOMETIMES(!at_leader.empty(), "store: a follower's read meets a lock in leader's memory");
+  if (data.admission_response.empty()) return {};
+  RUTILE_ASSIGN_OR_RETURN(const Locks at_leader, DecodeLocks(data.admission_response));
+  RUTILE_SOMETIMES(!at_leader.empty(),
+                   "store: a follower read is blocked by an in-memory lock of the leader");
   for (const auto& [key, lock] : at_leader) {
     if (mvcc::Blocks(lock, view)) locks.insert_or_assign(key, lock);
   }
   return {};
 }
 
-std::string TxnReadAdmission::Admit(RegionId, std::string_view question) {
-  const Result<ReadQuestion> asked = DecodeReadQuestion(question);
-  if (!asked.ok()) return {};
-  const auto& [at, lower, upper] = asked.value();
+std::string TxnReadAdmission::Admit(RegionId, std::string_view context) {
+  const Result<ReadIndexContext> decoded = DecodeReadIndexContext(context);
+  if (!decoded.ok()) return {};
+  const auto& [at, lower, upper] = decoded.value();
   if (at != mvcc::kMaxTimestamp && !limit_.AllowsFromFollower(at)) return {};
   return EncodeLocks(concurrency_.AdmitScan({.at = at}, lower, upper, SIZE_MAX));
 }

@@ -12,31 +12,35 @@
 
 namespace rutile::kv {
 
-// That keys are read at a timestamp by somebody whom the leader would not know of, when it chooses
-// the commit timestamp of a transaction.
-struct ReadQuestion {
-  mvcc::Timestamp at = {};
+// The timestamp and key range that a follower read sends with its read index request. The leader
+// needs them to choose commit timestamps above the read.
+struct ReadIndexContext {
+  mvcc::Timestamp at = {};  // The read timestamp.
   std::string lower = {};
-  std::string upper = {};  // Exclusive; empty: the end of all keys.
+  std::string upper = {};  // Exclusive. Empty means unbounded.
 };
-std::string Encode(const ReadQuestion& question);
-Result<ReadQuestion> DecodeReadQuestion(std::string_view bytes);
+std::string Encode(const ReadIndexContext& context);
+Result<ReadIndexContext> DecodeReadIndexContext(std::string_view bytes);
 
-// The answer: what is locked in the leader's memory in that range, for a reader at that timestamp.
+// These encode the leader's reply: its in-memory locks in the range that block a read at that
+// timestamp.
 std::string EncodeLocks(const txn::ConcurrencyManager::Locks& locks);
 Result<txn::ConcurrencyManager::Locks> DecodeLocks(std::string_view bytes);
 
-// Adds the locks of the leader's answer that block the reader. On a leader there is no answer.
+// Adds the locks from the leader's reply that block `view`. A read on the leader has no such reply.
 Status AddLocksOfLeader(const store::ReadView& data, const mvcc::View& view,
                         txn::ConcurrencyManager::Locks& locks);
 
-// Answers questions of readers as if they read here: see ConcurrencyManager. A question with a
-// timestamp beyond the limit gets no answer, which fails the read. Both arguments outlive this.
+// Handles the read index contexts of followers on the leader. It treats each like a local read: it
+// raises max_ts and returns the blocking in-memory locks (see ConcurrencyManager). A malformed
+// context, or a timestamp that MaxTsLimit rejects, gets an empty reply, which fails the read.
+//
+// Thread-safe. Both constructor arguments outlive the object.
 class TxnReadAdmission final : public store::ReadAdmission {
  public:
   TxnReadAdmission(txn::ConcurrencyManager& concurrency, MaxTsLimit& limit)
       : concurrency_(concurrency), limit_(limit) {}
-  std::string Admit(RegionId region, std::string_view question) override;
+  std::string Admit(RegionId region, std::string_view context) override;
 
  private:
   txn::ConcurrencyManager& concurrency_;

@@ -28,11 +28,12 @@ std::optional<mvcc::KeyIsLocked> FindLock(const Locks& locks, const std::string&
 // Returns what a follower read sends with its read index request, or an empty string if only the
 // leader may serve the read. `range()` returns the user keys that are read.
 template <class F>
-std::string QuestionOf(const store::RequestHeader& header, const mvcc::View& view, F range) {
+std::string ReadIndexContextOf(const store::RequestHeader& header, const mvcc::View& view,
+                               F range) {
   if (!header.from_follower) return {};
   KeyRange keys = range();
-  return Encode(
-      ReadQuestion{.at = view.at, .lower = std::move(keys.lower), .upper = std::move(keys.upper)});
+  return Encode(ReadIndexContext{
+      .at = view.at, .lower = std::move(keys.lower), .upper = std::move(keys.upper)});
 }
 
 KeyRange RangeOf(const std::vector<std::string>& keys) {
@@ -57,7 +58,7 @@ TxnReads::TxnReads(const Deps& deps, const mvcc::InspectLimits& inspect_limits)
       verifier_(deps.store.clock(), deps.ts_limit),
       resolved_(deps.store, deps.concurrency, deps.ts_limit.ObservedSource()),
       admission_(std::make_shared<TxnReadAdmission>(deps.concurrency, deps.ts_limit)) {
-  store_.AdmitReadsBy(admission_);
+  store_.SetReadAdmission(admission_);
 }
 
 template <class T, class F>
@@ -71,68 +72,70 @@ void TxnReads::ReadAtLeader(const store::RequestHeader& header, mvcc::Timestamp 
 }
 
 template <class T, class F>
-void TxnReads::Read(const store::RequestHeader& header, mvcc::View view, std::string question,
+void TxnReads::Read(const store::RequestHeader& header, mvcc::View view, std::string context,
                     Locks locks, TxnDone<T> done, F read) {
   const std::optional<Instant> deadline = DeadlineOf(header, store_.clock());
-  const bool is_resolved = header.stale && resolved_.Covers(header, view.at);
+  const bool is_resolved = header.stale && resolved_.IsResolved(header, view.at);
   store::Reader reader = [&clock = store_.clock(), deadline, view = std::move(view),
                           locks = std::move(locks), done = std::move(done), read = std::move(read)](
                              const store::ReadView* data, const store::RegionError* error) mutable {
     if (data == nullptr) return done(*error);
-    if (deadline && clock.Now() >= *deadline) return done(store::RegionError(store::TimeIsUp()));
-    const Result<RegionMarks> marks = MarksOf(*data);
-    if (!marks.ok()) return done(store::OrComeAgain(data->region, TxnReply<T>(marks.status())));
-    if (!marks.value().flashback.admits_read(view.at)) {
-      return done(*RefusedBy(marks.value().flashback, data->region.id, {}));
+    if (deadline && clock.Now() >= *deadline)
+      return done(store::RegionError(store::DeadlineExceededError()));
+    const Result<RegionMetadata> metadata = ReadRegionMetadata(*data);
+    if (!metadata.ok())
+      return done(store::MakeDamageRetryable(data->region, TxnReply<T>(metadata.status())));
+    if (!metadata.value().flashback.admits_read(view.at)) {
+      return done(*CheckFlashback(metadata.value().flashback, data->region.id, {}));
     }
-    Status status = mvcc::CheckNotCollected(view.at, marks.value().safe_point);
+    Status status = mvcc::CheckSafePoint(view.at, metadata.value().safe_point);
     if (status.ok()) status = AddLocksOfLeader(*data, view, locks);
     if (!status.ok()) return done(std::move(status));
     std::optional<TxnReply<T>> reply = read(*data, view, locks);
-    if (!reply) return data->turn->GoOn();
-    done(store::OrComeAgain(data->region, *std::move(reply)));
+    if (!reply) return data->time_slice->Yield();
+    done(store::MakeDamageRetryable(data->region, *std::move(reply)));
   };
-  if (is_resolved && store_.ReadHere(header, reader)) {
-    RUTILE_SOMETIMES(true, "store: a stale read is served without asking");
+  if (is_resolved && store_.ReadApplied(header, reader)) {
+    RUTILE_SOMETIMES(true, "store: a stale read is served locally");
     return;
   }
-  store_.Read(header, std::move(reader), std::move(question));
+  store_.Read(header, std::move(reader), std::move(context));
 }
 
 template <class T>
-void TxnReads::Refuse(const store::RequestHeader& header, Status why, TxnDone<T> done) {
-  store_.Read(header, [why = std::move(why), done = std::move(done)](
+void TxnReads::Reject(const store::RequestHeader& header, Status reason, TxnDone<T> done) {
+  store_.Read(header, [reason = std::move(reason), done = std::move(done)](
                           const store::ReadView* data, const store::RegionError* error) mutable {
     if (data == nullptr) return done(*error);
-    done(std::move(why));
+    done(std::move(reason));
   });
 }
 
 void TxnReads::Get(const store::RequestHeader& header, std::string key, mvcc::View view,
-                   TxnDone<mvcc::ReadAnswer> done) {
+                   TxnDone<mvcc::ReadResult> done) {
   Status status = validator_.CheckKey(key);
   if (status.ok()) status = CheckTimestamp(view);
-  if (!status.ok()) return Refuse(header, std::move(status), std::move(done));
+  if (!status.ok()) return Reject(header, std::move(status), std::move(done));
   if (const mvcc::Timestamp at = HighestTimestamp({view.at}); !verifier_.Allows(at)) {
     return verifier_.VerifyAndRetry(at, std::move(done), this, &TxnReads::Get, header,
                                     std::move(key), std::move(view));
   }
-  using Reply = TxnReply<mvcc::ReadAnswer>;
+  using Reply = TxnReply<mvcc::ReadResult>;
   Locks locks = concurrency_.AdmitRead(view, {key});
-  std::string question =
-      QuestionOf(header, view, [&] { return KeyRange{.lower = key, .upper = key + '\0'}; });
-  Read<mvcc::ReadAnswer>(
-      header, std::move(view), std::move(question), std::move(locks), std::move(done),
-      [key = std::move(key)](const store::ReadView& data, const mvcc::View& as,
-                             const Locks& met) -> Reply {
+  std::string context =
+      ReadIndexContextOf(header, view, [&] { return KeyRange{.lower = key, .upper = key + '\0'}; });
+  Read<mvcc::ReadResult>(
+      header, std::move(view), std::move(context), std::move(locks), std::move(done),
+      [key = std::move(key)](const store::ReadView& data, const mvcc::View& read_view,
+                             const Locks& memory_locks) -> Reply {
         if (auto error = KeyOutside(data.region, key)) return *std::move(error);
-        if (auto locked = FindLock(met, key)) return mvcc::ReadAnswer(*std::move(locked));
-        Result<mvcc::ReadAnswer> answer = mvcc::Reader(data.snapshot).Get(key, as);
-        if (!answer.ok()) return answer.status();
-        const auto* found = std::get_if<std::optional<mvcc::Found>>(&answer.value());
-        if (found != nullptr && *found) data.turn->Step((*found)->value.size());
-        NoteKey(data, key);
-        return std::move(answer).value();
+        if (auto locked = FindLock(memory_locks, key)) return mvcc::ReadResult(*std::move(locked));
+        Result<mvcc::ReadResult> result = mvcc::Reader(data.snapshot).Get(key, read_view);
+        if (!result.ok()) return result.status();
+        const auto* found = std::get_if<std::optional<mvcc::FoundValue>>(&result.value());
+        if (found != nullptr && *found) data.time_slice->CountRecord((*found)->value.size());
+        SampleTxnKey(data, key);
+        return std::move(result).value();
       });
 }
 
@@ -140,52 +143,53 @@ void TxnReads::BatchGet(const store::RequestHeader& header, std::vector<std::str
                         mvcc::View view, TxnDone<TxnItems> done) {
   Status status = validator_.CheckKeys(keys);
   if (status.ok()) status = CheckTimestamp(view);
-  if (!status.ok()) return Refuse(header, std::move(status), std::move(done));
+  if (!status.ok()) return Reject(header, std::move(status), std::move(done));
   if (const mvcc::Timestamp at = HighestTimestamp({view.at}); !verifier_.Allows(at)) {
     return verifier_.VerifyAndRetry(at, std::move(done), this, &TxnReads::BatchGet, header,
                                     std::move(keys), std::move(view));
   }
   using Reply = TxnReply<TxnItems>;
   Locks locks = concurrency_.AdmitRead(view, keys);
-  std::string question = QuestionOf(header, view, [&] { return RangeOf(keys); });
-  Read<TxnItems>(header, std::move(view), std::move(question), std::move(locks), std::move(done),
-                 [keys = std::move(keys), next = std::size_t{0}, items = TxnItems()](
-                     const store::ReadView& data, const mvcc::View& as,
-                     const Locks& met) mutable -> std::optional<Reply> {
-                   mvcc::Reader reader(data.snapshot);
-                   for (; next < keys.size(); ++next) {
-                     if (data.turn->IsOver()) return std::nullopt;
-                     const std::string& key = keys[next];
-                     if (auto error = KeyOutside(data.region, key)) return *std::move(error);
-                     if (auto locked = FindLock(met, key)) {
-                       items.emplace_back(*std::move(locked));
-                       CountItem(items.back(), *data.turn);
-                       continue;
-                     }
-                     data.turn->LookUp(0);
-                     NoteKey(data, key);
-                     Result<mvcc::ReadAnswer> answer = reader.Get(key, as);
-                     if (!answer.ok()) return answer.status();
-                     if (auto* locked = std::get_if<mvcc::KeyIsLocked>(&answer.value())) {
-                       items.emplace_back(std::move(*locked));
-                       CountItem(items.back(), *data.turn);
-                       continue;
-                     }
-                     auto& found = std::get<std::optional<mvcc::Found>>(answer.value());
-                     if (!found) continue;
-                     items.emplace_back(mvcc::Scanner::Pair{
-                         .key = key, .value = std::move(found->value), .commit = found->commit});
-                     CountItem(items.back(), *data.turn);
-                   }
-                   return std::move(items);
-                 });
+  std::string context = ReadIndexContextOf(header, view, [&] { return RangeOf(keys); });
+  Read<TxnItems>(
+      header, std::move(view), std::move(context), std::move(locks), std::move(done),
+      [keys = std::move(keys), next = std::size_t{0}, items = TxnItems()](
+          const store::ReadView& data, const mvcc::View& read_view,
+          const Locks& memory_locks) mutable -> std::optional<Reply> {
+        mvcc::Reader reader(data.snapshot);
+        for (; next < keys.size(); ++next) {
+          if (data.time_slice->IsExhausted()) return std::nullopt;
+          const std::string& key = keys[next];
+          if (auto error = KeyOutside(data.region, key)) return *std::move(error);
+          if (auto locked = FindLock(memory_locks, key)) {
+            items.emplace_back(*std::move(locked));
+            CountItem(items.back(), *data.time_slice);
+            continue;
+          }
+          data.time_slice->CountLookup(0);
+          SampleTxnKey(data, key);
+          Result<mvcc::ReadResult> result = reader.Get(key, read_view);
+          if (!result.ok()) return result.status();
+          if (auto* locked = std::get_if<mvcc::KeyIsLocked>(&result.value())) {
+            items.emplace_back(std::move(*locked));
+            CountItem(items.back(), *data.time_slice);
+            continue;
+          }
+          auto& found = std::get<std::optional<mvcc::FoundValue>>(result.value());
+          if (!found) continue;
+          items.emplace_back(mvcc::Scanner::Pair{
+              .key = key, .value = std::move(found->value), .commit_ts = found->commit_ts});
+          CountItem(items.back(), *data.time_slice);
+        }
+        return std::move(items);
+      });
 }
 
 void TxnReads::Scan(const store::RequestHeader& header, TxnScan scan, mvcc::View view,
                     TxnDone<TxnItems> done) {
   Status status = validator_.CheckScanLimit(scan.limit);
   if (status.ok()) status = CheckTimestamp(view);
-  if (!status.ok()) return Refuse(header, std::move(status), std::move(done));
+  if (!status.ok()) return Reject(header, std::move(status), std::move(done));
   if (const mvcc::Timestamp at = HighestTimestamp({view.at}); !verifier_.Allows(at)) {
     return verifier_.VerifyAndRetry(at, std::move(done), this, &TxnReads::Scan, header,
                                     std::move(scan), std::move(view));
@@ -194,35 +198,36 @@ void TxnReads::Scan(const store::RequestHeader& header, TxnScan scan, mvcc::View
   // order.
   Locks locks = scan.reverse ? concurrency_.AdmitScan(view, scan.end, scan.start, SIZE_MAX)
                              : concurrency_.AdmitScan(view, scan.start, scan.end, scan.limit);
-  std::string question = QuestionOf(header, view, [&] {
+  std::string context = ReadIndexContextOf(header, view, [&] {
     return KeyRange{.lower = scan.reverse ? scan.end : scan.start,
                     .upper = scan.reverse ? scan.start : scan.end};
   });
-  Read<TxnItems>(header, std::move(view), std::move(question), std::move(locks), std::move(done),
-                 [walk = TxnWalk(std::move(scan))](const store::ReadView& data,
-                                                   const mvcc::View& as, const Locks& met) mutable {
-                   return walk.Go(data, as, met);
+  Read<TxnItems>(header, std::move(view), std::move(context), std::move(locks), std::move(done),
+                 [scanner = TxnScanner(std::move(scan))](const store::ReadView& data,
+                                                         const mvcc::View& read_view,
+                                                         const Locks& memory_locks) mutable {
+                   return scanner.ScanSome(data, read_view, memory_locks);
                  });
 }
 
 void TxnReads::Walk(const store::RequestHeader& header, const KeyRange& range, mvcc::View view,
                     Walker walker, TxnDone<Walked> done) {
   if (Status status = CheckTimestamp(view); !status.ok()) {
-    return Refuse(header, std::move(status), std::move(done));
+    return Reject(header, std::move(status), std::move(done));
   }
   if (const mvcc::Timestamp at = HighestTimestamp({view.at}); !verifier_.Allows(at)) {
     return verifier_.VerifyAndRetry(at, std::move(done), this, &TxnReads::Walk, header, range,
                                     std::move(view), std::move(walker));
   }
   Locks locks = concurrency_.AdmitScan(view, range.lower, range.upper, SIZE_MAX);
-  std::string question = QuestionOf(
+  std::string context = ReadIndexContextOf(
       header, view, [&] { return KeyRange{.lower = range.lower, .upper = range.upper}; });
-  Read<Walked>(header, std::move(view), std::move(question), std::move(locks), std::move(done),
+  Read<Walked>(header, std::move(view), std::move(context), std::move(locks), std::move(done),
                [first = range.lower, walker = std::move(walker)](
-                   const store::ReadView& data, const mvcc::View& as,
-                   const Locks& met) mutable -> std::optional<TxnReply<Walked>> {
+                   const store::ReadView& data, const mvcc::View& read_view,
+                   const Locks& memory_locks) mutable -> std::optional<TxnReply<Walked>> {
                  if (auto error = KeyOutside(data.region, first)) return *std::move(error);
-                 const Result<bool> is_done = walker(data, as, met);
+                 const Result<bool> is_done = walker(data, read_view, memory_locks);
                  if (!is_done.ok()) return is_done.status();
                  if (!is_done.value()) return std::nullopt;
                  return Walked{};
@@ -236,7 +241,7 @@ void TxnReads::ScanLocks(const store::RequestHeader& header, mvcc::LockScan scan
   constexpr std::size_t kMaxGcLockPage = 1024;
   if (Status status = validator_.CheckScanLimit(scan.limit);
       !status.ok() && scan.limit > kMaxGcLockPage) {
-    return Refuse(header, std::move(status), std::move(done));
+    return Reject(header, std::move(status), std::move(done));
   }
   if (const mvcc::Timestamp at = HighestTimestamp({scan.latest}); !verifier_.Allows(at)) {
     return verifier_.VerifyAndRetry(at, std::move(done), this, &TxnReads::ScanLocks, header,
@@ -253,8 +258,8 @@ void TxnReads::ScanLocks(const store::RequestHeader& header, mvcc::LockScan scan
   }
   // These locks are also collected before the snapshot is taken, so one that is persisted in
   // between is in the snapshot.
-  if (const std::optional<store::GateState> gate = store_.Gate(header.region)) {
-    in_memory.merge(pessimistic_locks_.Scan(header.region, gate->term, scan));
+  if (const std::optional<store::LeaseState> lease_state = store_.GetLeaseState(header.region)) {
+    in_memory.merge(pessimistic_locks_.Scan(header.region, lease_state->term, scan));
   }
   const std::size_t limit = scan.limit;
   ReadAtLeader<std::vector<mvcc::KeyIsLocked>>(
@@ -266,13 +271,14 @@ void TxnReads::ScanLocks(const store::RequestHeader& header, mvcc::LockScan scan
         if (!scan.lower.empty()) {
           if (auto error = KeyOutside(region, scan.lower)) return *std::move(error);
         }
-        auto found = mvcc::ScanSomeLocks(data.snapshot, scan, store::BoundsOf(data),
-                                         data.turn->records_left());
-        if (!found.ok() && store::ReadTurn::HasSkippedTooMany(found.status())) return std::nullopt;
+        auto found = mvcc::ScanLocksPage(data.snapshot, scan, store::BoundsOf(data),
+                                         data.time_slice->records_left());
+        if (!found.ok() && store::TimeSlice::HasSkippedTooMany(found.status())) return std::nullopt;
         if (!found.ok()) return found.status();
         scan.limit -= found.value().locks.size();
         for (mvcc::KeyIsLocked& lock : found.value().locks) {
-          data.turn->Keep(sizeof(lock) + lock.key.size() + HeapBytesOf(lock.lock));
+          data.time_slice->CountResponseBytes(sizeof(lock) + lock.key.size() +
+                                              HeapBytesOf(lock.lock));
           locks.push_back(std::move(lock));
         }
         scan.lower = std::move(found.value().next);
@@ -286,7 +292,7 @@ void TxnReads::GetFlushed(const store::RequestHeader& header, std::vector<std::s
                           mvcc::Timestamp start, TxnDone<std::vector<FlushedKey>> done) {
   Status status = validator_.CheckKeys(keys);
   if (status.ok()) status = CheckTimestamp({.at = start});
-  if (!status.ok()) return Refuse(header, std::move(status), std::move(done));
+  if (!status.ok()) return Reject(header, std::move(status), std::move(done));
   using Reply = TxnReply<std::vector<FlushedKey>>;
   ReadAtLeader<std::vector<FlushedKey>>(
       header, start, std::move(done),
@@ -294,21 +300,21 @@ void TxnReads::GetFlushed(const store::RequestHeader& header, std::vector<std::s
           const store::ReadView& data) mutable -> std::optional<Reply> {
         mvcc::Reader reader(data.snapshot);
         for (; next < keys.size(); ++next) {
-          if (data.turn->IsOver()) return std::nullopt;
+          if (data.time_slice->IsExhausted()) return std::nullopt;
           const std::string& key = keys[next];
           if (auto error = KeyOutside(data.region, key)) return *std::move(error);
-          data.turn->LookUp(0);
+          data.time_slice->CountLookup(0);
           Result<std::optional<mvcc::Lock>> lock = reader.LoadLock(key);
           if (!lock.ok()) return lock.status();
-          if (!lock.value() || lock.value()->start != start) continue;
+          if (!lock.value() || lock.value()->start_ts != start) continue;
           const mvcc::Lock::Kind kind = lock.value()->kind;
           if (kind != mvcc::Lock::Kind::kPut && kind != mvcc::Lock::Kind::kDelete) continue;
           Result<std::optional<std::string>> value = reader.LoadValue(key, *lock.value());
           if (!value.ok()) return value.status();
           found.push_back({.key = key, .value = std::move(value).value()});
           const std::size_t bytes = found.back().value ? found.back().value->size() : 0;
-          data.turn->Step(bytes);
-          data.turn->Keep(sizeof(FlushedKey) + key.size() + bytes);
+          data.time_slice->CountRecord(bytes);
+          data.time_slice->CountResponseBytes(sizeof(FlushedKey) + key.size() + bytes);
         }
         return std::move(found);
       });
@@ -317,18 +323,18 @@ void TxnReads::GetFlushed(const store::RequestHeader& header, std::vector<std::s
 void TxnReads::Inspect(const store::RequestHeader& header, std::string key,
                        TxnDone<mvcc::KeyRecords> done) {
   if (Status status = validator_.CheckKey(key); !status.ok()) {
-    return Refuse(header, std::move(status), std::move(done));
+    return Reject(header, std::move(status), std::move(done));
   }
   using Reply = TxnReply<mvcc::KeyRecords>;
-  auto look = [key = std::move(key), limits = inspect_limits_,
-               is_first = true](const store::ReadView& data) mutable -> std::optional<Reply> {
+  auto inspect = [key = std::move(key), limits = inspect_limits_,
+                  is_first = true](const store::ReadView& data) mutable -> std::optional<Reply> {
     if (auto error = KeyOutside(data.region, key)) return *std::move(error);
     if (std::exchange(is_first, false)) return std::nullopt;
-    Result<mvcc::KeyRecords> found = mvcc::RecordsOf(data.snapshot, key, limits);
+    Result<mvcc::KeyRecords> found = mvcc::LoadKeyRecords(data.snapshot, key, limits);
     if (!found.ok()) return found.status();
     return std::move(found).value();
   };
-  ReadAtLeader<mvcc::KeyRecords>(header, mvcc::kMaxTimestamp, std::move(done), std::move(look));
+  ReadAtLeader<mvcc::KeyRecords>(header, mvcc::kMaxTimestamp, std::move(done), std::move(inspect));
 }
 
 void TxnReads::InspectFirst(const store::RequestHeader& header, mvcc::Timestamp start,
@@ -342,10 +348,11 @@ void TxnReads::InspectFirst(const store::RequestHeader& header, mvcc::Timestamp 
       [start, limits = inspect_limits_,
        is_first = true](const store::ReadView& data) mutable -> std::optional<Reply> {
         if (std::exchange(is_first, false)) return std::nullopt;
-        auto key = mvcc::FirstKeyOf(data.snapshot, start, store::BoundsOf(data.region), limits);
+        auto key =
+            mvcc::FindKeyByStartTs(data.snapshot, start, store::BoundsOf(data.region), limits);
         if (!key.ok()) return key.status();
         if (!key.value()) return Reply(std::optional<InspectedKey>());
-        Result<mvcc::KeyRecords> found = mvcc::RecordsOf(data.snapshot, *key.value(), limits);
+        Result<mvcc::KeyRecords> found = mvcc::LoadKeyRecords(data.snapshot, *key.value(), limits);
         if (!found.ok()) return found.status();
         return Reply(std::optional(
             InspectedKey{.key = *std::move(key).value(), .records = std::move(found).value()}));
@@ -362,14 +369,14 @@ void TxnReads::CheckRemovable(const store::RequestHeader& header, KeyRange range
       });
 }
 
-mvcc::Timestamp TxnReads::ResolvedIn(std::string_view start, std::string_view end) {
+mvcc::Timestamp TxnReads::MinResolvedTs(std::string_view start, std::string_view end) {
   const KeyRange range{.lower = start.empty() ? "" : codec::EncodeMemcomparable(start),
                        .upper = end.empty() ? "" : codec::EncodeMemcomparable(end)};
   std::optional<mvcc::Timestamp> lowest;
-  for (const store::GateState& gate : store_.Gates()) {
-    const store::Region& region = *gate.region;
+  for (const store::LeaseState& lease_state : store_.ListLeaseStates()) {
+    const store::Region& region = *lease_state.region;
     if (region.id == store::kPlacementRegion || !Overlap(region, range)) continue;
-    const mvcc::Timestamp resolved = resolved_.Known(region);
+    const mvcc::Timestamp resolved = resolved_.GetAndAdvance(region);
     lowest = std::min(lowest.value_or(resolved), resolved);
   }
   return lowest.value_or(mvcc::Timestamp());

@@ -29,8 +29,8 @@ namespace rutile::kv {
 //
 // A read at a timestamp first raises max_ts and collects the in-memory locks that block it, and
 // only then takes its snapshot; ConcurrencyManager explains why this order matters. The read fails
-// if its timestamp is below the region's GC safe point. A long read continues in several turns on
-// the same snapshot.
+// if its timestamp is below the region's GC safe point. A long read continues over several time
+// slices on the same snapshot.
 //
 // Get, BatchGet, Scan and Walk also run on followers if the header allows it. A follower read sends
 // its timestamp and key range with its read index request, and the leader replies with its
@@ -48,8 +48,8 @@ class TxnReads {
     MaxTsLimit& ts_limit;
     const txn::MemoryLocks& pessimistic_locks;
   };
-  // Reads for one turn and returns whether it has finished. It must treat `locks`, the in-memory
-  // locks in its range, like locks in the snapshot.
+  // Reads for one time slice and returns whether it has finished. It must treat `locks`, the
+  // in-memory locks in its range, like locks in the snapshot.
   using Walker = UniqueFunction<Result<bool>(const store::ReadView& data, const mvcc::View& view,
                                              const mvcc::LockMap& locks)>;
 
@@ -59,7 +59,7 @@ class TxnReads {
   // --- Snapshot reads.
 
   void Get(const store::RequestHeader& header, std::string key, mvcc::View view,
-           TxnDone<mvcc::ReadAnswer> done);
+           TxnDone<mvcc::ReadResult> done);
   // Returns the keys that exist or are locked, in request order.
   void BatchGet(const store::RequestHeader& header, std::vector<std::string> keys, mvcc::View view,
                 TxnDone<TxnItems> done);
@@ -67,7 +67,7 @@ class TxnReads {
   void Scan(const store::RequestHeader& header, TxnScan scan, mvcc::View view,
             TxnDone<TxnItems> done);
   // Reads a range that starts in the region with an iterator that the caller supplies, as the
-  // coprocessor does. It calls `walker` once per turn until it returns true.
+  // coprocessor does. It calls `walker` once per time slice until it returns true.
   void Walk(const store::RequestHeader& header, const KeyRange& range, mvcc::View view,
             Walker walker, TxnDone<Walked> done);
 
@@ -83,8 +83,8 @@ class TxnReads {
   void GetFlushed(const store::RequestHeader& header, std::vector<std::string> keys,
                   mvcc::Timestamp start, TxnDone<std::vector<FlushedKey>> done);
   // Returns the MVCC records of a key, up to the inspect limits, for debugging. It has no timestamp
-  // and no lock blocks it. It may take a fraction of a second, so it skips its first turn, which
-  // runs on the caller's thread.
+  // and no lock blocks it. It may take a fraction of a second, so it skips its first time slice,
+  // which runs on the caller's thread.
   void Inspect(const store::RequestHeader& header, std::string key, TxnDone<mvcc::KeyRecords> done);
   // Like Inspect(), for the first key in the region that has a record of the transaction `start`.
   void InspectFirst(const store::RequestHeader& header, mvcc::Timestamp start,
@@ -99,25 +99,26 @@ class TxnReads {
   // Returns the lowest resolved timestamp of this store's replicas that overlap [start, end), or
   // zero if there is no such replica or one has none yet. An empty `end` is unbounded. It also
   // starts advancing these timestamps, so a later call returns a higher one.
-  mvcc::Timestamp ResolvedIn(std::string_view start, std::string_view end);
+  mvcc::Timestamp MinResolvedTs(std::string_view start, std::string_view end);
   // Returns the status cache of pipelined transactions, which keeps their long-lived locks from
   // holding back the resolved timestamp.
   txn::StatusCache& statuses() { return resolved_.statuses(); }
 
  private:
   // Runs `read(data, view, locks)` on a snapshot that has every commit visible to `view`, and
-  // passes its reply to `done`. A `read` that returns nullopt runs again in the next turn. `locks`
-  // are this store's in-memory locks. A follower adds those of the leader's reply to `question`.
+  // passes its reply to `done`. A `read` that returns nullopt runs again in the next time slice.
+  // `locks` are this store's in-memory locks. A follower adds those of the leader's reply to
+  // `context`.
   template <class T, class F>
-  void Read(const store::RequestHeader& header, mvcc::View view, std::string question,
+  void Read(const store::RequestHeader& header, mvcc::View view, std::string context,
             txn::ConcurrencyManager::Locks locks, TxnDone<T> done, F read);
   // Like Read(), but it runs `read(data)`, only on the leader and without in-memory locks.
   template <class T, class F>
   void ReadAtLeader(const store::RequestHeader& header, mvcc::Timestamp at, TxnDone<T> done,
                     F read);
-  // Fails an invalid read with `why`, unless there is a region error, which takes precedence.
+  // Fails an invalid read with `reason`, unless there is a region error, which takes precedence.
   template <class T>
-  void Refuse(const store::RequestHeader& header, Status why, TxnDone<T> done);
+  void Reject(const store::RequestHeader& header, Status reason, TxnDone<T> done);
 
   store::Store& store_;
   const TxnValidator& validator_;

@@ -16,16 +16,16 @@ namespace {
 
 using Locks = txn::ConcurrencyManager::Locks;
 
-// Why a scan down from `upper` does not begin in the region: the keys right below it are another's.
-// An empty one is the region's end.
+// Returns an error if a reverse scan from `upper` does not start in the region, because the keys
+// just below it belong to another. An empty `upper` means the region's end.
 std::optional<store::RegionError> UpperOutside(const store::Region& region,
                                                const std::string& upper) {
   if (upper.empty()) return std::nullopt;
-  const std::string border = codec::EncodeMemcomparable(upper);
-  if (border > region.start_key && (region.end_key.empty() || border <= region.end_key)) {
+  const std::string boundary = codec::EncodeMemcomparable(upper);
+  if (boundary > region.start_key && (region.end_key.empty() || boundary <= region.end_key)) {
     return std::nullopt;
   }
-  return store::NotIn(region, upper);
+  return store::KeyNotInRegionError(region, upper);
 }
 
 std::unique_ptr<mvcc::Scanner> NewScanner(const store::ReadView& data, const TxnScan& scan,
@@ -47,8 +47,8 @@ const std::string& KeyOf(const mvcc::Scanner::Item& item) {
   return pair != nullptr ? pair->key : std::get<mvcc::KeyIsLocked>(item).key;
 }
 
-// The locks in memory that are the region's, among what the engine has in a scan: each takes the
-// place of what its key has there.
+// Merges the in-memory locks that lie in the region into the items of a scan. Each lock replaces
+// the item with the same key.
 TxnItems WithLocks(const store::Region& region, const TxnScan& scan, TxnItems items,
                    const Locks& locks) {
   TxnItems in_memory, all;
@@ -57,7 +57,7 @@ TxnItems WithLocks(const store::Region& region, const TxnScan& scan, TxnItems it
     in_memory.emplace_back(mvcc::KeyIsLocked{.key = key, .lock = lock});
   }
   if (scan.reverse) std::reverse(in_memory.begin(), in_memory.end());
-  // Of two with the same key the first one is taken.
+  // For equal keys, set_union takes the element of the first range.
   std::set_union(std::make_move_iterator(in_memory.begin()),
                  std::make_move_iterator(in_memory.end()), std::make_move_iterator(items.begin()),
                  std::make_move_iterator(items.end()), std::back_inserter(all),
@@ -70,17 +70,17 @@ TxnItems WithLocks(const store::Region& region, const TxnScan& scan, TxnItems it
 
 }  // namespace
 
-std::optional<TxnReply<TxnItems>> TxnWalk::Go(const store::ReadView& data, const mvcc::View& view,
-                                              const Locks& locks) {
+std::optional<TxnReply<TxnItems>> TxnScanner::ScanSome(const store::ReadView& data,
+                                                       const mvcc::View& view, const Locks& locks) {
   auto error =
       scan_.reverse ? UpperOutside(data.region, scan_.start) : KeyOutside(data.region, scan_.start);
   if (error) return *std::move(error);
-  NoteKey(data, scan_.start);
+  SampleTxnKey(data, scan_.start);
   if (scanner_ == nullptr) scanner_ = NewScanner(data, scan_, view);
-  const Result<bool> is_all = GoOn(*data.turn);
-  if (!is_all.ok()) return is_all.status();
-  if (!is_all.value()) {
-    if (data.turn->is_first()) {
+  const Result<bool> is_complete = FillItems(*data.time_slice);
+  if (!is_complete.ok()) return is_complete.status();
+  if (!is_complete.value()) {
+    if (data.time_slice->is_first()) {
       scanner_ = nullptr;
       items_.clear();
     }
@@ -90,16 +90,16 @@ std::optional<TxnReply<TxnItems>> TxnWalk::Go(const store::ReadView& data, const
   return WithLocks(data.region, scan_, std::move(items_), locks);
 }
 
-Result<bool> TxnWalk::GoOn(store::ReadTurn& turn) {
-  scanner_->Allow(turn.records_left());
+Result<bool> TxnScanner::FillItems(store::TimeSlice& time_slice) {
+  scanner_->SetKeyBudget(time_slice.records_left());
   while (items_.size() < scan_.limit) {
-    if (turn.IsOver()) return false;
+    if (time_slice.IsExhausted()) return false;
     Result<std::optional<mvcc::Scanner::Item>> next = scanner_->Next();
-    if (!next.ok() && store::ReadTurn::HasSkippedTooMany(next.status())) return false;
+    if (!next.ok() && store::TimeSlice::HasSkippedTooMany(next.status())) return false;
     if (!next.ok()) return next.status();
     if (!next.value()) return !scanner_->has_paused();
     items_.push_back(*std::move(next).value());
-    CountItem(items_.back(), turn);
+    CountItem(items_.back(), time_slice);
   }
   return true;
 }
@@ -111,13 +111,13 @@ std::size_t HeapBytesOf(const mvcc::Lock& lock) {
   return bytes;
 }
 
-void CountItem(const mvcc::Scanner::Item& item, store::ReadTurn& turn) {
+void CountItem(const mvcc::Scanner::Item& item, store::TimeSlice& time_slice) {
   const auto* pair = std::get_if<mvcc::Scanner::Pair>(&item);
   const std::size_t bytes =
       KeyOf(item).size() +
       (pair != nullptr ? pair->value.size() : HeapBytesOf(std::get<mvcc::KeyIsLocked>(item).lock));
-  turn.Step(bytes);
-  turn.Keep(sizeof(item) + bytes);
+  time_slice.CountRecord(bytes);
+  time_slice.CountResponseBytes(sizeof(item) + bytes);
 }
 
 std::vector<mvcc::KeyIsLocked> MergeLocks(const store::Region& region,

@@ -13,22 +13,25 @@
 
 namespace rutile::kv {
 
-// A scan of a transaction, in as many turns as it takes. Of one view: the engine's pairs and locks,
-// and the locks in memory, each of which takes the place of what its key has in the engine.
-class TxnWalk {
+// Executes a transactional scan of one snapshot, over one or more time slices. It merges the
+// engine's pairs and locks with the in-memory locks, each of which replaces the engine's item for
+// its key.
+//
+// Not thread-safe.
+class TxnScanner {
  public:
-  explicit TxnWalk(TxnScan scan) : scan_(std::move(scan)) {}
+  explicit TxnScanner(TxnScan scan) : scan_(std::move(scan)) {}
 
-  // Nothing: there is more, for another turn.
-  std::optional<TxnReply<TxnItems>> Go(const store::ReadView& data, const mvcc::View& view,
-                                       const txn::ConcurrencyManager::Locks& locks);
+  // Scans for one time slice. Returns nullopt if it needs another.
+  std::optional<TxnReply<TxnItems>> ScanSome(const store::ReadView& data, const mvcc::View& view,
+                                             const txn::ConcurrencyManager::Locks& locks);
 
  private:
-  // Adds what the scanner has, as far as the turn goes. False: there is more.
-  Result<bool> GoOn(store::ReadTurn& turn);
+  // Appends items until the time slice ends. Returns whether the scan is complete.
+  Result<bool> FillItems(store::TimeSlice& time_slice);
 
   TxnScan scan_;
-  std::unique_ptr<mvcc::Scanner> scanner_;  // Null: nothing is kept of an earlier turn.
+  std::unique_ptr<mvcc::Scanner> scanner_;  // Null if the scan has to start from the beginning.
   TxnItems items_;
 };
 
@@ -36,8 +39,8 @@ class TxnWalk {
 // megabytes of secondary keys.
 std::size_t HeapBytesOf(const mvcc::Lock& lock);
 
-// Counts what a turn has added to its answer.
-void CountItem(const mvcc::Scanner::Item& item, store::ReadTurn& turn);
+// Charges an item of the response to the time slice and to the response's size.
+void CountItem(const mvcc::Scanner::Item& item, store::TimeSlice& time_slice);
 
 // Merges the result of a lock scan with the in-memory locks that lie in the region, in key order.
 // A stored lock hides the in-memory lock of the same key. The result has at most `limit` locks,

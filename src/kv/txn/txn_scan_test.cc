@@ -13,12 +13,13 @@ namespace {
 
 using ::testing::ElementsAre;
 
-mvcc::Lock LockStartedAt(std::uint64_t start) { return {.start = mvcc::Timestamp(start)}; }
+mvcc::Lock LockStartedAt(std::uint64_t start) { return {.start_ts = mvcc::Timestamp(start)}; }
 
 std::vector<std::string> KeysAndStarts(const std::vector<mvcc::KeyIsLocked>& locks) {
   std::vector<std::string> shown;
   shown.reserve(locks.size());
-  for (const auto& one : locks) shown.push_back(one.key + std::to_string(one.lock.start.value()));
+  for (const auto& one : locks)
+    shown.push_back(one.key + std::to_string(one.lock.start_ts.value()));
   return shown;
 }
 

@@ -18,10 +18,11 @@
 namespace rutile::kv {
 namespace {
 
-constexpr Duration kStandstill = Seconds(3);
+// How long the buggify point in Evaluate() delays a proposal.
+constexpr Duration kInjectedProposalDelay = Seconds(3);
 
-// Keys of the engine become those of commands, which name users' keys: here that is the comparable
-// form, and what follows it.
+// Converts a change of an engine key to a mutation. Mutations use keys without the data prefix,
+// which here are the memcomparable key and any timestamp suffix.
 store::Mutation ToMutation(const engine::WriteBatch::Change& change) {
   using Kind = engine::WriteBatch::Kind;
   store::Mutation mutation{.family = change.family, .key = std::string(codec::UserKey(change.key))};
@@ -45,7 +46,7 @@ std::optional<Instant> DeadlineOf(const store::RequestHeader& header, const Cloc
 
 std::optional<store::RegionError> KeyOutside(const store::Region& region, const std::string& key) {
   if (region.Contains(codec::EncodeMemcomparable(key))) return std::nullopt;
-  return store::NotIn(region, key);
+  return store::KeyNotInRegionError(region, key);
 }
 
 void TxnScheduler::Run(const store::RequestHeader& header, std::vector<std::string> keys,
@@ -61,25 +62,25 @@ void TxnScheduler::Run(const store::RequestHeader& header, std::vector<std::stri
   const std::optional<Admitted> admitted = Admit(command);
   if (!admitted) {
     return command.done(store::RegionError(store::ServerIsBusy{
-        .reason =
-            fmt::format("too many commands of transactions are under way: {}", RoomFor(header)),
+        .reason = fmt::format("too many transactional commands are in progress: {}",
+                              CommandLimitFor(header)),
         .backoff = store::kBusyBackoff}));
   }
-  RUTILE_SOMETIMES(!admitted->has_keys, "store: a transaction's command waits for another");
-  if (admitted->has_keys) return Begin(admitted->id);
+  RUTILE_SOMETIMES(!admitted->has_latches, "store: a transactional command waits for a latch");
+  if (admitted->has_latches) return Execute(admitted->id);
   if (header.time_limit > Duration::zero()) {
-    executor_.PostAfter(header.time_limit, [this, id = admitted->id] { GiveUp(id); });
+    executor_.PostAfter(header.time_limit, [this, id = admitted->id] { OnLatchTimeout(id); });
   }
 }
 
 std::optional<TxnScheduler::Admitted> TxnScheduler::Admit(Command& command) {
   const AbortOnException guard("acquiring latches");
   MutexLock lock(mutex_);
-  if (commands_.size() >= RoomFor(command.header)) return std::nullopt;
+  if (commands_.size() >= CommandLimitFor(command.header)) return std::nullopt;
   const txn::CommandId id(++last_id_);
-  const bool has_keys = latches_.Acquire(id, command.keys);
+  const bool has_latches = latches_.Acquire(id, command.keys);
   commands_.emplace(id, std::move(command));
-  return Admitted{.id = id, .has_keys = has_keys};
+  return Admitted{.id = id, .has_latches = has_latches};
 }
 
 TxnScheduler::Command& TxnScheduler::Find(txn::CommandId id) {
@@ -87,46 +88,47 @@ TxnScheduler::Command& TxnScheduler::Find(txn::CommandId id) {
   return commands_.at(id);
 }
 
-void TxnScheduler::BeginSoon(const std::vector<txn::CommandId>& commands) {
-  // Not from here: a queue of commands that all end at once would be as deep as it is long.
+void TxnScheduler::PostExecute(const std::vector<txn::CommandId>& commands) {
+  // Post them instead of calling them, or a queue of commands that each finish immediately would
+  // recurse as deep as it is long.
   for (const txn::CommandId id : commands) {
-    executor_.Post([this, id] { Begin(id); });
+    executor_.Post([this, id] { Execute(id); });
   }
 }
 
-void TxnScheduler::GiveUp(txn::CommandId id) {
+void TxnScheduler::OnLatchTimeout(txn::CommandId id) {
   Command command;
   std::vector<txn::CommandId> next;
   {
     MutexLock lock(mutex_);
     const auto found = commands_.find(id);
-    if (found == commands_.end() || !found->second.waits_for_keys) return;
+    if (found == commands_.end() || !found->second.waits_for_latches) return;
     command = std::move(found->second);
     commands_.erase(found);
     next = latches_.Release(id);
   }
-  BeginSoon(next);
-  command.done(store::RegionError(store::TimeIsUp()));
+  PostExecute(next);
+  command.done(store::RegionError(store::DeadlineExceededError()));
 }
 
-bool TxnScheduler::IsLate(const Command& command) const {
+bool TxnScheduler::IsExpired(const Command& command) const {
   return command.deadline && store_.clock().Now() >= *command.deadline;
 }
 
-void TxnScheduler::Begin(txn::CommandId id) {
+void TxnScheduler::Execute(txn::CommandId id) {
   {
     MutexLock lock(mutex_);
     const auto found = commands_.find(id);
     if (found == commands_.end()) return;
-    found->second.waits_for_keys = false;
+    found->second.waits_for_latches = false;
   }
   Command& command = Find(id);
   if (const auto& trace = command.header.trace) {
     trace->Enter(RequestTrace::Stage::kWork, store_.clock().Now());
   }
-  // Before the snapshot: see the class.
-  const std::optional<store::GateState> gate = store_.Gate(command.header.region);
-  if (gate && command.header.term.IsZero()) command.header.term = gate->term;
+  // Record the term before the snapshot is taken. The class comment explains why.
+  const std::optional<store::LeaseState> lease_state = store_.GetLeaseState(command.header.region);
+  if (lease_state && command.header.term.IsZero()) command.header.term = lease_state->term;
   store::RequestHeader header = command.header;
   header.from_follower = false;
   store_.Read(header, [this, id](const store::ReadView* view, const store::RegionError* error) {
@@ -146,36 +148,39 @@ void TxnScheduler::Begin(txn::CommandId id) {
 
 void TxnScheduler::Evaluate(txn::CommandId id, const store::ReadView& view) {
   Command& command = Find(id);
-  if (IsLate(command)) return Finish(id, store::TimeIsUp());
+  if (IsExpired(command)) return Finish(id, store::DeadlineExceededError());
   for (const std::string& key : command.keys) {
     if (std::optional<store::RegionError> error = KeyOutside(view.region, key)) {
       return Finish(id, *std::move(error));
     }
   }
-  // The keys are the region's for as long as its descriptor is this one.
+  // The keys belong to the region only as long as it has this epoch.
   command.header.epoch = view.region.epoch;
-  const Result<RegionMarks> marks = MarksOf(view);
-  if (!marks.ok()) return Finish(id, store::OrComeAgain(view.region, Ending(marks.status())));
-  // Looked at again where it is applied. Here nobody is told anything that is not true any more.
-  if (auto error = RefusedBy(marks.value().flashback, view.region.id, command.flashback)) {
+  const Result<RegionMetadata> metadata = ReadRegionMetadata(view);
+  if (!metadata.ok())
+    return Finish(id, store::MakeDamageRetryable(view.region, Completion(metadata.status())));
+  // The state machine checks this again at apply time. This check keeps the command from returning
+  // results that the flashback has invalidated.
+  if (auto error = CheckFlashback(metadata.value().flashback, view.region.id, command.flashback)) {
     return Finish(id, *std::move(error));
   }
   const RegionId region = view.region.id;
   const Term term = command.header.term;
   const MeteredSnapshot snapshot(view.snapshot, {});
-  mvcc::Reader reader(snapshot, marks.value().safe_point,
+  mvcc::Reader reader(snapshot, metadata.value().safe_point,
                       memory_locks_.Find(region, term, command.keys));
   Result<Plan> plan = command.action(reader);
-  if (!plan.ok()) return Finish(id, store::OrComeAgain(view.region, Ending(plan.status())));
+  if (!plan.ok())
+    return Finish(id, store::MakeDamageRetryable(view.region, Completion(plan.status())));
   if (plan.value().changes.empty()) return Finish(id, Finished{});
   if (StaysInMemory(command, reader, plan.value())) return Finish(id, Finished{});
-  command.written_over = memory_locks_.Concerned(region, term, plan.value().changes);
+  command.replaced_memory_locks = memory_locks_.AffectedKeys(region, term, plan.value().changes);
   command.locks = std::move(plan.value().locks);
   if (RUTILE_BUGGIFY("buggify store: a transaction's command stands still before its proposal")) {
-    // For long enough that others can lead meanwhile.
-    executor_.PostAfter(kStandstill, [this, id, changes = std::move(plan.value().changes)] {
-      Propose(id, changes);
-    });
+    // The delay is long enough for another store to become leader.
+    executor_.PostAfter(
+        kInjectedProposalDelay,
+        [this, id, changes = std::move(plan.value().changes)] { Propose(id, changes); });
     return;
   }
   Propose(id, plan.value().changes);
@@ -186,8 +191,8 @@ bool TxnScheduler::StaysInMemory(const Command& command, const mvcc::Reader& rea
   if (!plan.may_stay_in_memory) return false;
   const AbortOnException guard("changing the locks in memory");
   const store::RequestHeader& header = command.header;
-  const bool stays = !reader.has_met_stored_lock() &&
-                     memory_locks_.Apply(header.region, header.term, plan.changes);
+  const bool stays =
+      !reader.found_stored_lock() && memory_locks_.Apply(header.region, header.term, plan.changes);
   ++(stays ? in_memory_ : in_log_);
   RUTILE_SOMETIMES(stays, "store: a pessimistic lock is taken in memory");
   return stays;
@@ -198,59 +203,62 @@ void TxnScheduler::Propose(txn::CommandId id, const engine::WriteBatch& changes)
   store::Command proposal;
   proposal.mutations.reserve(changes.changes().size() + 1);
   if (!command.flashback.IsZero()) {
-    proposal.mutations.push_back({.kind = store::Mutation::Kind::kOfFlashback,
+    proposal.mutations.push_back({.kind = store::Mutation::Kind::kFlashbackWrite,
                                   .key = codec::EncodeMemcomparable(command.keys.front()),
-                                  .value = EncodeMark(command.flashback)});
+                                  .value = EncodeCommandTimestamp(command.flashback)});
   }
   for (const auto& change : changes.changes()) proposal.mutations.push_back(ToMutation(change));
   const store::RequestHeader header = command.header;
   store_.Write(
       header, std::move(proposal),
       [this, id](store::WriteOutcome outcome) {
-        Ending ending = Finished{};
-        if (auto* error = std::get_if<store::RegionError>(&outcome)) ending = std::move(*error);
-        if (Done done = TakeUndecided(id)) return done(std::move(ending));
-        const auto* error = std::get_if<store::RegionError>(&ending);
+        Completion completion = Finished{};
+        if (auto* error = std::get_if<store::RegionError>(&outcome)) completion = std::move(*error);
+        if (Done done = TakeUndeterminedCallback(id)) return done(std::move(completion));
+        const auto* error = std::get_if<store::RegionError>(&completion);
         RUTILE_SOMETIMES(
             error != nullptr && std::holds_alternative<store::StaleCommand>(*error),
             "store: the term changed between a transaction's snapshot and its proposal");
-        Finish(id, std::move(ending));
+        Finish(id, std::move(completion));
       },
-      [this, id] { LetGo(id); });
+      [this, id] { OnLeadershipLost(id); });
 }
 
-void TxnScheduler::LetGo(txn::CommandId id) {
+void TxnScheduler::OnLeadershipLost(txn::CommandId id) {
   std::vector<txn::CommandId> next;
-  // This store leads no more in the term of the changes, and reads for nobody before it has applied
-  // all that became of them. Whoever waits for their keys is told so, or looks in a later term.
+  // This store no longer leads in the term of the proposal, and serves no reads until it has
+  // applied the proposal's outcome. A command that waits for these latches either gets a region
+  // error or reads in a later term.
   Find(id).locks.Release();
   {
     MutexLock lock(mutex_);
-    undecided_.emplace(id, std::move(commands_.extract(id).mapped().done));
+    undetermined_.emplace(id, std::move(commands_.extract(id).mapped().done));
     next = latches_.Release(id);
   }
-  BeginSoon(next);
+  PostExecute(next);
 }
 
-TxnScheduler::Done TxnScheduler::TakeUndecided(txn::CommandId id) {
+TxnScheduler::Done TxnScheduler::TakeUndeterminedCallback(txn::CommandId id) {
   MutexLock lock(mutex_);
-  if (undecided_.empty()) return {};
-  auto found = undecided_.extract(id);
+  if (undetermined_.empty()) return {};
+  auto found = undetermined_.extract(id);
   return found.empty() ? Done() : std::move(found.mapped());
 }
 
-void TxnScheduler::Finish(txn::CommandId id, Ending ending) {
+void TxnScheduler::Finish(txn::CommandId id, Completion completion) {
   Command& command = Find(id);
-  if (std::holds_alternative<Finished>(ending)) {
+  if (std::holds_alternative<Finished>(completion)) {
     const AbortOnException guard("finishing a transactional command");
-    memory_locks_.Forget(command.header.region, command.header.term, command.written_over);
+    memory_locks_.RemoveKeys(command.header.region, command.header.term,
+                             command.replaced_memory_locks);
     if (command.finished) command.finished();
   }
   if (const auto& trace = command.header.trace) {
-    // A request that is not answered now waits for a lock.
+    // A request that gets no response now is waiting for a lock.
     trace->Enter(RequestTrace::Stage::kKeys, store_.clock().Now());
   }
-  // The next command that gets the keys may lock them, too.
+  // Release the in-memory locks before the latches, because the next command may lock the same
+  // keys.
   command.locks.Release();
   Done done = std::move(command.done);
   std::vector<txn::CommandId> next;
@@ -259,8 +267,8 @@ void TxnScheduler::Finish(txn::CommandId id, Ending ending) {
     commands_.erase(id);
     next = latches_.Release(id);
   }
-  BeginSoon(next);
-  done(std::move(ending));
+  PostExecute(next);
+  done(std::move(completion));
 }
 
 std::size_t TxnScheduler::waiting() const {
@@ -268,8 +276,8 @@ std::size_t TxnScheduler::waiting() const {
   return latches_.waiting();
 }
 
-void NoteKey(const store::ReadView& view, const std::string& key) {
-  if (view.turn->wants_key()) view.turn->NoteKey(codec::EncodeMemcomparable(key));
+void SampleTxnKey(const store::ReadView& view, const std::string& key) {
+  if (view.time_slice->wants_key()) view.time_slice->RecordKey(codec::EncodeMemcomparable(key));
 }
 
 }  // namespace rutile::kv

@@ -23,69 +23,74 @@
 
 namespace rutile::kv {
 
-// Carries out what transactions write: an action looks at a snapshot and says what is to change,
-// and that is proposed to the region. While it does, no other action has the same keys, so what it
-// saw of them is still true when its changes are applied:
+// Schedules the transactional write commands of one store, like TiKV's transaction scheduler. A
+// command's action reads a snapshot and returns changes, which the scheduler proposes to the
+// region. What the action has read about its keys is still true when the changes are applied:
 //
-//   - on this store latches keep actions apart, from the snapshot to the end of the proposal;
-//   - another store can have led meanwhile only in a later term, and a proposal of an action goes
-//     into the log in the term in which its snapshot was taken or not at all. The first snapshot of
-//     a later term holds all that earlier ones have proposed.
+//   - On this store, latches serialize commands that share a key, from the snapshot until the
+//     proposal completes.
+//   - Another store can lead only in a later term, and a proposal enters the log in the term of its
+//     snapshot or not at all. The first snapshot of a later term contains everything that earlier
+//     terms have committed.
 //
-// A command that has waited for its keys or for its snapshot for longer than its header allows is
-// refused, and takes no effect. Once its changes are proposed it is carried to its end, also where
-// the store loses its office: then its keys are free at once, and `done` runs when the log has
-// decided.
+// A command that waits for its latches or its snapshot beyond the header's time limit is rejected
+// and has no effect. Once its changes are proposed, it runs to completion. If the store loses
+// leadership meanwhile, the latches are released immediately, and `done` runs when the log has
+// decided the outcome.
 //
-// Safe from any thread. Actions that need not wait run on the caller's thread or on one of the
-// store, the others on `executor`.
+// Thread-safe. An action that need not wait for latches runs on the caller's thread or on a thread
+// of the store. The others are started on `executor`.
 class TxnScheduler {
  public:
   struct Options {
-    // Under way and waiting; then the store is busy. As it is for the priority: see LimitFor().
+    // The limit on running and waiting commands, beyond which requests get ServerIsBusy. It is
+    // scaled by the request's priority (see store::LimitFor()).
     std::size_t max_commands = 10'000;
     txn::MemoryLocks::Options memory_locks = {};
   };
+  // The result of an action.
   struct Plan {
-    engine::WriteBatch changes = {};  // Empty: there is nothing to write, whatever that means.
-    txn::KeyLocks locks = {};         // Kept until the changes are applied, or will not be.
-    // They do nothing that anybody but the transaction's own client was told of: pessimistic locks
-    // among them need not be written (see MemoryLocks).
+    engine::WriteBatch changes = {};  // If it is empty, nothing is proposed.
+    txn::KeyLocks locks = {};         // Held until the changes are applied or have failed.
+    // Whether only the transaction's own client depends on the changes, so that pessimistic locks
+    // among them may stay in memory (see MemoryLocks).
     bool may_stay_in_memory = false;
   };
-  // A function of what the reader shows. A Status ends the command.
+  // Computes a command's changes, only from what the reader shows. An error fails the command.
   using Action = UniqueFunction<Result<Plan>(mvcc::Reader& reader)>;
-  // How a command has ended: its changes are applied, or there were none; or why not. Of the region
-  // errors only Undetermined leaves that open.
+  // Finished means that the command's changes are applied, or that it had none. After an error
+  // nothing was applied, except that the region error Undetermined leaves this open.
   struct Finished {};
-  using Ending = std::variant<Finished, store::RegionError, Status>;
-  using Done = UniqueFunction<void(Ending)>;
+  using Completion = std::variant<Finished, store::RegionError, Status>;
+  using Done = UniqueFunction<void(Completion)>;
 
-  // The store and the executor outlive the scheduler, and run none of its tasks after it is gone.
+  // The store and the executor outlive the scheduler, and run none of its tasks after it is
+  // destroyed.
   TxnScheduler(store::Store& store, Executor& executor, Options options)
       : store_(store),
         executor_(executor),
         options_(options),
         memory_locks_(options.memory_locks) {}
 
-  // `keys` are all that the action reads or changes: users', each in the region. `done` runs once.
-  // `finished`, if there is one, runs before it when the command has Finished, and before any other
-  // command has one of its keys.
-  // `flashback`, if it is not zero, is the start of the one that the command is of.
+  // Runs `action` under the latches of `keys`, the user keys that it reads or writes. They must all
+  // be in the region. `done` runs once. If the command succeeds, the optional `finished` runs
+  // before `done` and before the latches are released. `flashback` is the start_ts of the flashback
+  // that the command belongs to, or zero.
   void Run(const store::RequestHeader& header, std::vector<std::string> keys, Action action,
            Done done, Task finished = {}, mvcc::Timestamp flashback = {});
 
-  // In terms of the leader here; an action's reader has those of its keys.
+  // Returns the in-memory pessimistic locks, which are valid for one term of a local leader. An
+  // action's reader includes those of its keys.
   txn::MemoryLocks& memory_locks() { return memory_locks_; }
   const txn::MemoryLocks& memory_locks() const { return memory_locks_; }
-  // Plans that were carried out in memory, and those that might have been and were proposed.
+  // Counts the plans that were allowed to stay in memory, by whether they did or were proposed.
   struct MemoryLockTotals {
     std::uint64_t in_memory = 0;
     std::uint64_t in_log = 0;
   };
   MemoryLockTotals memory_lock_totals() const { return {in_memory_.load(), in_log_.load()}; }
 
-  // Commands that wait for another to be done with a key.
+  // Returns the number of commands that wait for a latch.
   std::size_t waiting() const;
 
  private:
@@ -95,40 +100,42 @@ class TxnScheduler {
     Action action = {};
     Done done = {};
     txn::KeyLocks locks = {};
-    std::vector<std::string> written_over = {};  // Locks in memory that the changes end.
+    // The keys whose in-memory pessimistic locks the changes replace or remove.
+    std::vector<std::string> replaced_memory_locks = {};
     Task finished = {};
     mvcc::Timestamp flashback = {};
     std::optional<Instant> deadline = {};
-    bool waits_for_keys = true;  // Under the mutex.
+    bool waits_for_latches = true;  // Guarded by the mutex.
   };
 
   struct Admitted {
     txn::CommandId id = {};
-    bool has_keys = false;  // Else it will be begun when it has.
+    bool has_latches = false;  // If not, it is started when it gets them.
   };
-  // For how many commands there is room when one of this header comes.
-  std::size_t RoomFor(const store::RequestHeader& header) const {
+  // Returns the limit on commands for a request of this header's priority.
+  std::size_t CommandLimitFor(const store::RequestHeader& header) const {
     return store::LimitFor(header.priority, options_.max_commands);
   }
-  // Takes the command in, if there is room.
+  // Registers the command and requests its latches. Returns nullopt if the limit is reached.
   std::optional<Admitted> Admit(Command& command);
   Command& Find(txn::CommandId id);
-  // It has its keys, unless it has given up.
-  void Begin(txn::CommandId id);
-  // Its time is up: if it still waits for its keys, it waits no more.
-  void GiveUp(txn::CommandId id);
-  bool IsLate(const Command& command) const;
-  void BeginSoon(const std::vector<txn::CommandId>& commands);
+  // Takes the snapshot for a command that has its latches. It does nothing if the command has timed
+  // out.
+  void Execute(txn::CommandId id);
+  // Fails the command if it is still waiting for its latches.
+  void OnLatchTimeout(txn::CommandId id);
+  bool IsExpired(const Command& command) const;
+  void PostExecute(const std::vector<txn::CommandId>& commands);
   void Evaluate(txn::CommandId id, const store::ReadView& view);
-  // Whether the plan is carried out without the log.
+  // Applies the plan to the in-memory locks if possible, and returns whether it did.
   bool StaysInMemory(const Command& command, const mvcc::Reader& reader, const Plan& plan);
   void Propose(txn::CommandId id, const engine::WriteBatch& changes);
-  void Finish(txn::CommandId id, Ending ending);
-  // The office in which it was proposed is lost, and nobody knows yet what becomes of it: others
-  // may have its keys.
-  void LetGo(txn::CommandId id);
-  // Who is to be told, if it was let go; else nobody.
-  Done TakeUndecided(txn::CommandId id);
+  void Finish(txn::CommandId id, Completion completion);
+  // Releases the latches of a proposed command whose outcome is not known yet, because the store
+  // has lost leadership. The command's callback moves to `undetermined_`.
+  void OnLeadershipLost(txn::CommandId id);
+  // Removes and returns the command's callback from `undetermined_`, or an empty one.
+  Done TakeUndeterminedCallback(txn::CommandId id);
 
   store::Store& store_;
   Executor& executor_;
@@ -139,19 +146,22 @@ class TxnScheduler {
 
   mutable Mutex mutex_;
   txn::Latches latches_ GUARDED_BY(mutex_);
-  // A command is only touched by whoever carries it on; the map by all.
+  // The mutex guards the map. A command's fields belong to the task that is currently processing
+  // it.
   std::map<txn::CommandId, Command> commands_ GUARDED_BY(mutex_);
-  // Those that were let go. As many as the store admits writes.
-  std::map<txn::CommandId, Done> undecided_ GUARDED_BY(mutex_);
+  // The callbacks of commands whose store has lost leadership. The store's write admission bounds
+  // their number.
+  std::map<txn::CommandId, Done> undetermined_ GUARDED_BY(mutex_);
   std::uint64_t last_id_ GUARDED_BY(mutex_) = 0;
 };
 
-// When the time of a request that has just come is up; nothing: never.
+// Returns the deadline of a request that arrives now, or nullopt if it has no time limit.
 std::optional<Instant> DeadlineOf(const store::RequestHeader& header, const Clock& clock);
-// Why a transactional key does not belong to the region, whose borders are in comparable form.
+// Returns an error unless the region, whose boundaries are memcomparable-encoded, contains the
+// transactional user key.
 std::optional<store::RegionError> KeyOutside(const store::Region& region, const std::string& key);
 
-// See store::ReadTurn::NoteKey(); for a key of transactions.
-void NoteKey(const store::ReadView& view, const std::string& key);
+// Records a transactional user key for load sampling, in its encoded form.
+void SampleTxnKey(const store::ReadView& view, const std::string& key);
 
 }  // namespace rutile::kv

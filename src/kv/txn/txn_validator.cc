@@ -30,14 +30,14 @@ Status TxnValidator::CheckRange(std::string_view start, std::string_view end) co
   }
   if (end.empty() || start < end) return {};
   return Status(Code::kInvalidArgument,
-                start == end ? "the range is empty: both borders are the same"
-                             : "the range is reversed: its lower border lies above its upper one");
+                start == end ? "the range is empty: its start and end keys are equal"
+                             : "the range is reversed: its lower bound is above its upper bound");
 }
 
 Status TxnValidator::CheckScanLimit(std::uint64_t limit) const {
   if (limit <= limits_.max_scan_limit) return {};
   return Status(Code::kInvalidArgument,
-                "a scan of " + std::to_string(limit) + " keys, the limit is " +
+                "the scan requests " + std::to_string(limit) + " keys, the limit is " +
                     std::to_string(limits_.max_scan_limit) + " (option max-scan-limit)");
 }
 

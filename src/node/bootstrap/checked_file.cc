@@ -31,7 +31,7 @@ Status CheckedFile::Save(FileSystem& files, std::string_view body) const {
 }
 
 Status CheckedFile::Damaged() const {
-  return Status(Code::kCorruption, std::string(name) + " does not verify");
+  return Status(Code::kCorruption, std::string(name) + " is corrupt");
 }
 
 }  // namespace rutile::node

@@ -16,12 +16,12 @@ struct CheckedFile {
   std::string_view magic = {};
   std::uint32_t format = 1;
 
-  // Returns the body. Fails with kNotFound if there is no file, with kCorruption if it does not
-  // verify, and with kFailedPrecondition if a newer release wrote it.
+  // Returns the body. Fails with kNotFound if there is no file, with kCorruption if its magic line
+  // or checksum is wrong, and with kFailedPrecondition if a newer release wrote it.
   Result<std::string> Load(FileSystem& files) const;
   // Replaces the file atomically and durably.
   Status Save(FileSystem& files, std::string_view body) const;
-  // The error for a body that cannot be decoded.
+  // Returns the error for a body that cannot be decoded.
   Status Damaged() const;
 };
 

@@ -14,38 +14,41 @@
 
 namespace rutile::node {
 
-// Reports nodes of other foundings that this node runs into, in the log and as problems. A conflict
-// ends when it has not been noted for a few seconds. Thread-safe.
+// Reports nodes of separately founded clusters that this node encounters, in the log and as health
+// problems. A conflict ends when it has not been recorded again for kLifetime. Thread-safe.
 class ClusterConflicts {
  public:
   static constexpr Duration kLifetime = Seconds(5);
   static constexpr const char* kProblemKind = "cluster_conflict";
+  // The advice to the operator on how to resolve a conflict.
   static constexpr const char* kSteps =
       "the two clusters were founded separately and exchange no data. Find out which one has the "
       "data you need by giving a command only the endpoints of one. Stop the nodes of the other, "
       "mount their original volumes or empty their data directories, and start them again. If the "
-      "cluster you keep has lost its majority for good, run `rutile recover`";
+      "cluster you keep has lost its majority permanently, run `rutile recover`";
 
   // `cluster` and `name` are this node's. The references outlive the object.
   ClusterConflicts(ClusterId cluster, std::string name, const Clock& clock, Logger& logger)
       : cluster_(cluster), name_(std::move(name)), clock_(clock), logger_(logger) {}
 
-  // The node at the address of `member` belongs to cluster `other`.
-  void NoteMember(ClusterId other, const placement::Member& member);
-  // A node of cluster `other` takes this one for a member. `sender` is its end of the connection.
-  void NoteSender(ClusterId other, const std::string& sender);
+  // Records that the node at the address of `member` belongs to cluster `other`.
+  void RecordMember(ClusterId other, const placement::Member& member);
+  // Records that a node of cluster `other` treats this node as a member. `sender` is the remote
+  // address of its connection.
+  void RecordSender(ClusterId other, const std::string& sender);
 
   std::vector<Problem> Problems() const;
 
  private:
   struct Conflict {
     std::string what = {};
-    Instant noted = {};
+    Instant last_seen = {};
   };
-  // The other cluster, and the member whose address it has. Zero stands for senders.
+  // The other cluster, and the member whose address it occupies. The store id is zero for conflicts
+  // from RecordSender().
   using Key = std::pair<ClusterId, StoreId>;
 
-  void Note(const Key& key, const std::string& what);
+  void Record(const Key& key, const std::string& what);
 
   const ClusterId cluster_;
   const std::string name_;

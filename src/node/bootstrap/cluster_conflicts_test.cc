@@ -22,9 +22,9 @@ class ClusterConflictsTest : public ::testing::Test, public Clock, public LogSin
   const placement::Member member_{.store = StoreId(2), .name = "n2", .address = "b:1"};
 };
 
-TEST_F(ClusterConflictsTest, AConflictIsLoggedOnceAndLastsWhileItIsNoted) {
+TEST_F(ClusterConflictsTest, AConflictIsLoggedOnceAndLastsWhileItRecurs) {
   for (int i = 0; i < 20; ++i) {
-    conflicts_.NoteMember(ClusterId(8), member_);
+    conflicts_.RecordMember(ClusterId(8), member_);
     now_ += Seconds(1);
   }
   EXPECT_EQ(lines_, 1);
@@ -36,10 +36,10 @@ TEST_F(ClusterConflictsTest, AConflictIsLoggedOnceAndLastsWhileItIsNoted) {
 }
 
 TEST_F(ClusterConflictsTest, ASenderIsReportedUnlessAMemberOfItsClusterIs) {
-  conflicts_.NoteSender(ClusterId(8), "10.0.0.2:40000");
+  conflicts_.RecordSender(ClusterId(8), "10.0.0.2:40000");
   ASSERT_EQ(conflicts_.Problems().size(), 1u);
-  EXPECT_THAT(conflicts_.Problems().front().what, ::testing::HasSubstr("on 10.0.0.2 takes"));
-  conflicts_.NoteMember(ClusterId(8), member_);
+  EXPECT_THAT(conflicts_.Problems().front().what, ::testing::HasSubstr("on 10.0.0.2 treats"));
+  conflicts_.RecordMember(ClusterId(8), member_);
   ASSERT_EQ(conflicts_.Problems().size(), 1u);
   EXPECT_THAT(conflicts_.Problems().front().what, ::testing::HasSubstr("node n2"));
 }

@@ -13,35 +13,39 @@
 
 namespace rutile::node {
 
-// The nodes that a cluster begins with, or those that a running cluster is known to have. All
-// founders are given the same list, and the ids of stores, regions and peers follow from it.
+// The initial nodes of a cluster, or the known nodes of a running one. All founders (the initial
+// nodes) get the same list, and derive the ids of the first stores, regions and peers from it.
 struct ClusterSpec {
   std::vector<placement::Member> members = {};  // Sorted by name; stores are numbered from 1.
   // Parse() derives this from the list, and earlier releases used that value as the cluster's id.
   // A node replaces it with the random id that the founders agree on; see Founder.
   ClusterId id = {};
-  // That of a cluster which began with this list when addresses of IPv6 had no brackets yet.
-  ClusterId earlier_id = {};
-  // How many of the members, in their order, the region of keys begins on; zero: all.
+  // The id that earlier releases derived from this list, when IPv6 addresses had no brackets.
+  ClusterId legacy_id = {};
+  // The first user region starts with replicas on the first `replicas` members. Zero means all.
   std::size_t replicas = 0;
   codec::ApiVersion api = codec::ApiVersion::kV1;
-  bool begins = true;  // Else nothing follows from the list.
+  // False if `members` are the known nodes of a running cluster. No ids or regions are derived from
+  // such a list.
+  bool is_initial = true;
 
-  // "n1=host:port,n2=host:port,...". `token` tells clusters with the same list apart.
+  // Parses "n1=host:port,n2=host:port,...". `token` distinguishes clusters with the same list.
   static Result<ClusterSpec> Parse(std::string_view list, std::string_view token,
                                    std::size_t replicas = 0,
                                    codec::ApiVersion api = codec::ApiVersion::kV1);
-  // One node on its own.
+  // Returns the spec of a single-node cluster.
   static ClusterSpec Single(const std::string& name, const std::string& address,
                             std::string_view token, codec::ApiVersion api = codec::ApiVersion::kV1);
 
+  // Returns the spec of a running cluster that is known to have `nodes`.
   static ClusterSpec Known(ClusterId id, codec::ApiVersion api,
                            std::vector<placement::Member> nodes);
 
+  // These return null if there is no such member.
   const placement::Member* Find(std::string_view name) const;
   const placement::Member* Find(StoreId store) const;
-  // The placement group, with a peer on every member, and one region that holds all keys. None of a
-  // cluster that has begun.
+  // Returns the placement group, with a peer on every member, and one region that covers all keys.
+  // Returns nothing unless `is_initial` is set.
   std::vector<store::Region> InitialRegions() const;
 };
 

@@ -16,19 +16,19 @@ namespace {
 
 using ::testing::HasSubstr;
 
-std::string Refusal(std::string_view list) {
+std::string ParseError(std::string_view list) {
   const Result<ClusterSpec> spec = ClusterSpec::Parse(list, "t");
   return spec.ok() ? "none" : std::string(spec.status().message());
 }
 
-TEST(ClusterSpec, SpaceBetweenMembersDoesNotCount) {
+TEST(ClusterSpec, WhitespaceBetweenMembersIsIgnored) {
   const ClusterSpec spec = ClusterSpec::Parse("n1=a:1,n2=b:1", "t").value();
   for (const char* list : {"n1=a:1, n2=b:1", " n1=a:1,\n  n2=b:1\n", "n2=b:1 ,n1=a:1"}) {
     EXPECT_EQ(ClusterSpec::Parse(list, "t").value().id, spec.id) << list;
   }
 }
 
-TEST(ClusterSpec, WhatNobodyCanDialOrTellApartIsRefused) {
+TEST(ClusterSpec, InvalidAndDuplicateEntriesAreRejected) {
   for (const auto& [list, why] : {
            std::pair("n1=fd00::11:20160", "brackets"),
            std::pair("n1=http://h:1", "URL"),
@@ -38,13 +38,13 @@ TEST(ClusterSpec, WhatNobodyCanDialOrTellApartIsRefused) {
            std::pair("n1=h:1,n2=H:1", "this address is listed twice"),
            std::pair("n1=h:1,n2=h.:01", "this address is listed twice"),
        }) {
-    EXPECT_THAT(Refusal(list), HasSubstr(why)) << list;
+    EXPECT_THAT(ParseError(list), HasSubstr(why)) << list;
   }
-  EXPECT_EQ(Refusal("n1=[fd00::11]:20160,n2=[fd00::12]:20160"), "none");
+  EXPECT_EQ(ParseError("n1=[fd00::11]:20160,n2=[fd00::12]:20160"), "none");
 }
 
-// An address of IPv6 had no brackets in the list that the directory began with.
-TEST(ClusterSpec, ADirectoryOfAListWithoutBracketsOpens) {
+// Earlier releases derived the cluster id from IPv6 addresses without brackets.
+TEST(ClusterSpec, ADirectoryWithALegacyIpv6ClusterIdOpens) {
   testing::TemporaryDirectory directory;
   posix::PosixFileSystem files(directory.path());
   const Identity identity{.cluster = ClusterId(codec::Crc64("t\nn1=fd00::1:9\nn2=fd00::2:9")),

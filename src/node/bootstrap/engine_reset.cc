@@ -38,12 +38,12 @@ Status MoveEngineAside(FileSystem& files) {
 Status CheckEngineMetadata(engine::KvEngine& engine) {
   const std::unique_ptr<const engine::Snapshot> snapshot = engine.GetSnapshot();
   const std::unique_ptr<engine::Iterator> iterator =
-      snapshot->NewIterator(engine::Family::kMeta, {});
+      snapshot->NewIterator(engine::ColumnFamily::kMeta, {});
   iterator->Seek("");
   while (iterator->Valid()) iterator->Next();
   RUTILE_RETURN_IF_ERROR(iterator->status());
   for (const engine::Damage& sst : engine.FindDamage()) {
-    if (sst.family == engine::Family::kMeta) return Status(Code::kCorruption, sst.what);
+    if (sst.family == engine::ColumnFamily::kMeta) return Status(Code::kCorruption, sst.what);
   }
   return {};
 }

@@ -23,14 +23,14 @@ struct OpenedEngine {
   store::EngineHistory history = store::EngineHistory::kComplete;
 };
 
-// Opens the engine with `open`. If its metadata are damaged, resets it if `has_peers`, and fails
-// otherwise. Blocking.
+// Opens the engine with `open`. If the engine's metadata is corrupt, this resets the engine when
+// `has_peers` is set, and fails otherwise. Blocks.
 Result<OpenedEngine> OpenOrResetEngine(
     FileSystem& files, const std::function<Result<std::unique_ptr<engine::KvEngine>>()>& open,
     bool has_peers, Logger& logger);
 
 // Deletes the files in kv/damaged and ends the reset once `store` has rebuilt or removed every
-// replica. That happens on `executor`, whose tasks the other arguments outlive.
+// replica. It polls on `executor`. The other arguments must outlive that executor's tasks.
 void FinishEngineResetLater(const store::Store& store, FileSystem& files, Executor& executor,
                             Logger& logger);
 

@@ -10,10 +10,12 @@ using Wait = FoundingStep::Wait;
 
 // A ballot is a round times this, plus the proposer's store id. A list has at most seven nodes.
 constexpr std::uint64_t kBallotsPerRound = 8;
-// The founder with the lowest store id proposes. The others step in if it has failed for so long.
-constexpr Duration kProposerPatience = Seconds(2);
+// The founder with the lowest store id proposes. The others step in if it has not succeeded within
+// this time.
+constexpr Duration kProposerTimeout = Seconds(2);
 constexpr std::uint64_t kMaxBallotBackoffMs = 500;
-// A member names a dead leader until its election timeout has passed.
+// A leader must be reported for this long, because a member still reports a dead leader until its
+// election timeout has passed.
 constexpr Duration kStableLeader = Seconds(2);
 
 FoundingStep WaitFor(Wait wait) { return {.wait = wait}; }
@@ -74,8 +76,8 @@ FoundingStep Founder::EnterCluster(Instant now, const FoundingReplies& replies) 
   if (is_listed && !ListsDirectory(*founding, self_, replies.founders.at(self_).directory)) {
     is_taken = true;
   }
-  // Any two sets of so many other nodes intersect, and each includes a node of every majority that
-  // this store can have been part of.
+  // Any two sets of this many other nodes intersect, and each includes a node of every majority
+  // that this store can have been part of.
   const bool is_confirmed = confirmations >= (nodes + 1) / 2;
   if (!is_taken && (is_listed || is_unused || is_confirmed)) {
     return {.kind = FoundingStep::Kind::kStart, .cluster = cluster, .founding = founding};
@@ -97,7 +99,7 @@ FoundingStep Founder::FoundCluster(Instant now, const Founders& founders) {
   const bool are_all_here = founders.size() == count_;
   const bool cluster_exists =
       std::ranges::any_of(founders, [](const auto& one) { return one.second.has_seen_cluster; });
-  // Only if every founder is empty again has the cluster been given up.
+  // An existing cluster counts as abandoned only if every founder is empty again.
   if ((cluster_exists && !are_all_here) || !IsMajority(founders.size())) {
     majority_since_.reset();
     return WaitFor(cluster_exists ? Wait::kMembers : Wait::kFounders);
@@ -117,7 +119,7 @@ FoundingStep Founder::FoundCluster(Instant now, const Founders& founders) {
   }
   if (!majority_since_) majority_since_ = now;
   const Duration delay = (are_all_here ? Duration() : kGracePeriod) +
-                         (founders.begin()->first == self_ ? Duration() : kProposerPatience);
+                         (founders.begin()->first == self_ ? Duration() : kProposerTimeout);
   if (now < *majority_since_ + delay || now < next_ballot_at_) return {};
   next_ballot_at_ =
       now + Milliseconds(static_cast<std::int64_t>(random_.Below(kMaxBallotBackoffMs)));

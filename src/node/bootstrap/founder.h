@@ -13,21 +13,22 @@
 
 namespace rutile::node {
 
-// What the founders of a cluster agree on before any of them opens its store.
+// What the founders of a cluster, the nodes in its initial --cluster list, agree on before any of
+// them opens its store.
 struct Founding {
   ClusterId cluster = {};  // Random.
-  // The data directory of each founder that was present. No other directory may run that store.
+  // The data directory id of each founder that was present. No other directory may run that store.
   std::map<StoreId, std::uint64_t> directories = {};
 
   friend bool operator==(const Founding&, const Founding&) = default;
 };
 
-// What an empty founder asks of the nodes in its list.
+// The request that a founder with an empty data directory sends to the nodes in its list.
 struct FoundingRequest {
   // Zero only asks for the state. Otherwise this is a Paxos prepare, or with `proposal` an accept.
   std::uint64_t ballot = 0;
   std::optional<Founding> proposal = {};
-  // If not zero, members of this cluster reserve the asker's store id for its directory.
+  // If not zero, members of this cluster reserve the requester's store id for its directory.
   ClusterId claim = {};
 };
 
@@ -37,17 +38,19 @@ struct FounderVotes {
   std::uint64_t promised = 0;
   std::uint64_t accepted_ballot = 0;
   std::optional<Founding> accepted = {};
-  bool has_seen_cluster = false;  // A member of an existing cluster has answered it.
+  bool has_seen_cluster = false;  // A member of an existing cluster has replied to it.
 
+  // Applies a prepare or an accept, unless a higher ballot has been promised.
   void Vote(const FoundingRequest& request);
 
   friend bool operator==(const FounderVotes&, const FounderVotes&) = default;
 };
 
-// What a member knows about the store id of the founder that asks.
+// What a member knows about the store id of the requesting founder: whether it is in use, and by
+// the requester's data directory or by another.
 enum class StoreUse : std::uint8_t { kUnknown = 0, kUnused = 1, kByAsker = 2, kByOther = 3 };
 
-// The answer of a node that already belongs to a cluster founded with this list.
+// The reply of a node that already belongs to a cluster founded with this list.
 struct MemberView {
   ClusterId cluster = {};
   std::string address = {};
@@ -59,7 +62,7 @@ struct MemberView {
   bool is_unused = false;
 };
 
-// The answers to one request, including the asker's own votes.
+// The replies to one request, including the requester's own votes.
 struct FoundingReplies {
   std::map<StoreId, FounderVotes> founders = {};
   std::vector<MemberView> members = {};
@@ -72,14 +75,14 @@ struct FoundingStep {
     kStart,  // Open the store as a member of `cluster`, under the store id from the list.
     kJoin,   // Join `cluster` through the member at `address`, under a new store id.
   };
-  // Why it has to ask again.
+  // Why the founder has to send another request.
   enum class Wait : std::uint8_t {
     kNone,           // The protocol is making progress.
-    kFounders,       // Fewer than a majority of the founders answer.
-    kMembers,        // The cluster exists, but none of its members answers.
-    kConfirmations,  // Too few members answer to show that this store id is unused.
-    kLeader,         // This store id is used up, and the cluster cannot hand out another one.
-    kConflict,       // Members of different foundings answer.
+    kFounders,       // Fewer than a majority of the founders respond.
+    kMembers,        // The cluster exists, but none of its members responds.
+    kConfirmations,  // Too few members respond to show that this store id is unused.
+    kLeader,         // This store id is taken, and the cluster cannot allocate another one.
+    kConflict,       // Members of separately founded clusters respond.
   };
 
   Kind kind = Kind::kAsk;
@@ -123,10 +126,10 @@ class Founder {
   const StoreId self_;
   const std::size_t count_;
   Random& random_;
-  FoundingRequest asked_;
-  std::optional<Instant> majority_since_;
-  std::optional<Instant> leader_since_;
-  Instant next_ballot_at_ = {};
+  FoundingRequest asked_;                  // The request of the previous step.
+  std::optional<Instant> majority_since_;  // Since when a majority of the founders has responded.
+  std::optional<Instant> leader_since_;  // Since when some member has reported a placement leader.
+  Instant next_ballot_at_ = {};          // The end of the random backoff between ballots.
 };
 
 }  // namespace rutile::node

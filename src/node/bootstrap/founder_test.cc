@@ -26,7 +26,7 @@ class FoundingWorld {
     // These are lost in a crash.
     std::unique_ptr<Founder> founder = {};
     FoundingStep step = {};
-    std::optional<std::vector<std::size_t>> to_ask = {};  // Nothing: no round is under way.
+    std::optional<std::vector<std::size_t>> to_ask = {};  // Absent between rounds.
     FoundingReplies replies = {};
   };
 
@@ -115,7 +115,7 @@ class FoundingWorld {
                     .founding = asked.outcome->founding,
                     .node_count = hosts.size(),
                     .has_leader = HasMajority(asked.outcome->cluster)};
-    // A replacement is modelled as a node that knows nothing about earlier stores.
+    // A replacement is modeled as a node that knows nothing about earlier stores.
     if (HasStarted(to)) {
       if (asker.step.request.claim == view.cluster) {
         asked.reserved.try_emplace(store, asker.votes.directory);
@@ -158,7 +158,7 @@ TEST(Founder, FoundersThatAreAllPresentDoNotWaitForTheGracePeriod) {
   EXPECT_EQ(world.Clusters().size(), 1u);
 }
 
-TEST(Founder, EachFoundingHasAnotherId) {
+TEST(Founder, EachFoundingHasADifferentId) {
   std::set<ClusterId> ids;
   for (std::uint64_t seed = 1; seed <= 10; ++seed) {
     FoundingWorld world(3, seed);

@@ -10,8 +10,8 @@
 
 namespace rutile::node {
 
-// How a data directory came to its cluster: the file FOUNDING. Directories of earlier releases and
-// of nodes that were started with --join have none.
+// The contents of the file FOUNDING, which records how a data directory entered its cluster.
+// Directories of earlier releases and of nodes that were started with --join have none.
 struct FoundingRecord {
   ClusterId list = {};  // ClusterSpec::id of the --cluster list that it was first started with.
   StoreId store = {};   // Its store id in that list.
@@ -24,7 +24,7 @@ struct FoundingRecord {
   friend bool operator==(const FoundingRecord&, const FoundingRecord&) = default;
 };
 
-// Errors are those of CheckedFile.
+// Load and Save fail with the errors of CheckedFile.
 Result<FoundingRecord> LoadFoundingRecord(FileSystem& files);
 Status SaveFoundingRecord(FileSystem& files, const FoundingRecord& record);
 // Succeeds if there is no such file.

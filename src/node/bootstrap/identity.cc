@@ -16,19 +16,20 @@ namespace {
 constexpr const char* kFileName = "IDENTITY";
 constexpr std::string_view kMagic = "rutile-data\n";
 
-// The oldest format that can say all of it.
+// Returns the oldest format that can represent `identity`.
 std::uint32_t FormatOf(const Identity& identity) {
   if (identity.api != codec::ApiVersion::kV1) return 3;
   return identity.log_streams == 1 ? 1 : 2;
 }
 
-// Where the directory has data, and of how many streams its log is.
+// What FindData() found in a data directory.
 struct DataFound {
-  std::string file = {};  // Empty: it has none.
+  std::string file = {};  // The path of one data file, or empty if there is none.
   std::size_t log_streams = 1;
 };
 
-// Nothing if the directory is empty or missing. A disk of its own has lost+found from the start.
+// Returns an empty string if the directory is empty or missing. It ignores lost+found, which a
+// freshly formatted volume already has.
 Result<std::string> FirstFile(FileSystem& files, const std::string& directory) {
   const Result<std::vector<std::string>> names = files.List(directory);
   if (names.status().code() == Code::kNotFound) return std::string();
@@ -39,13 +40,13 @@ Result<std::string> FirstFile(FileSystem& files, const std::string& directory) {
 }
 
 Result<DataFound> FindData(FileSystem& files) {
-  constexpr std::size_t kMostStreams = 64;  // More than a node may have.
+  constexpr std::size_t kMaxStreams = 64;  // This is more than a node may have.
   DataFound found;
   for (const char* directory : {"kv", "snapshot"}) {
     RUTILE_ASSIGN_OR_RETURN(std::string file, FirstFile(files, directory));
     if (!file.empty()) found.file = std::move(file);
   }
-  for (std::size_t i = 0; i < kMostStreams; ++i) {
+  for (std::size_t i = 0; i < kMaxStreams; ++i) {
     RUTILE_ASSIGN_OR_RETURN(std::string file,
                             FirstFile(files, wal::StreamDirectory(wal::Options().directory, i)));
     if (file.empty()) continue;
@@ -54,12 +55,12 @@ Result<DataFound> FindData(FileSystem& files) {
   return found;
 }
 
-// Of a directory that is used for the first time.
+// Returns the identity for a directory that is used for the first time.
 Result<Identity> NewIdentity(const ClusterSpec& spec, const std::string& name) {
   const placement::Member* member = spec.Find(name);
   if (member == nullptr) {
     return Status(Code::kInvalidArgument,
-                  "--name " + name + ": the cluster's list has no node of that name");
+                  "--name " + name + ": --cluster has no node of that name");
   }
   return Identity{
       .cluster = spec.id, .store = member->store, .name = name, .log_streams = 1, .api = spec.api};
@@ -70,17 +71,16 @@ Result<Identity> NewIdentity(const ClusterSpec& spec, const std::string& name) {
 Result<Identity> LoadIdentity(FileSystem& files) {
   RUTILE_ASSIGN_OR_RETURN(const std::string bytes, files.ReadAll(kFileName));
   const auto damaged = [](const std::string& what) {
-    return Status(Code::kCorruption,
-                  std::string(kFileName) + ": " + what +
-                      "; restore the file from a backup of this directory, or write it "
-                      "anew with `rutile serve --restore-identity`");
+    return Status(Code::kCorruption, std::string(kFileName) + ": " + what +
+                                         "; restore the file from a backup of this directory, or "
+                                         "recreate it with `rutile serve --restore-identity`");
   };
   if (!std::string_view(bytes).starts_with(kMagic) || bytes.size() < kMagic.size() + 8) {
     return damaged("this is not an identity file");
   }
   codec::Reader reader(std::string_view(bytes).substr(kMagic.size()));
   const std::uint32_t checksum = reader.Fixed32();
-  if (codec::Crc32c(reader.rest()) != checksum) return damaged("it does not verify");
+  if (codec::Crc32c(reader.rest()) != checksum) return damaged("checksum mismatch");
   const std::uint32_t format = reader.Fixed32();
   if (format > kDataFormat) {
     return Status(Code::kFailedPrecondition,
@@ -95,9 +95,9 @@ Result<Identity> LoadIdentity(FileSystem& files) {
   if (format > 1) identity.log_streams = reader.Varint();
   const std::uint8_t api = format > 2 ? reader.Fixed8() : 1;
   if (!reader.Done()) return damaged("wrong length");
-  if (api < 1 || api > 2) return damaged("it names no API version");
+  if (api < 1 || api > 2) return damaged("invalid API version");
   identity.api = static_cast<codec::ApiVersion>(api);
-  if (identity.log_streams == 0) return damaged("it knows no log");
+  if (identity.log_streams == 0) return damaged("the number of WAL streams is zero");
   return identity;
 }
 
@@ -116,14 +116,14 @@ Status SaveIdentity(FileSystem& files, const Identity& identity) {
 }
 
 Status CheckIsEmpty(FileSystem& files) {
-  // A node writes nothing before its identity is on disk: these data had one.
+  // A node writes no data before its identity is durable, so any data here once had an identity.
   RUTILE_ASSIGN_OR_RETURN(const DataFound data, FindData(files));
   if (data.file.empty()) return {};
   return Status(Code::kFailedPrecondition,
                 "the data directory holds data (" + data.file + ") but has lost its file " +
                     kFileName +
-                    ", which says whose they are; restore the file from a backup of this "
-                    "directory, or write it anew with `rutile serve --restore-identity`; a new "
+                    ", which names the node that owns the data; restore the file from a backup of "
+                    "this directory, or recreate it with `rutile serve --restore-identity`; a new "
                     "node needs an empty --data");
 }
 
@@ -143,7 +143,7 @@ Result<Identity> EstablishIdentity(FileSystem& files, const ClusterSpec& spec,
         Code::kFailedPrecondition,
         "the data directory belongs to node " + identity.name + " (store " +
             ToString(identity.store) + "), this is " + name + " (store " + ToString(wanted.store) +
-            "); give --data of the right node" +
+            "); set --data to this node's directory" +
             (identity.name == name ? ". If this directory was first started alone or with another "
                                      "--cluster list, it holds another cluster (" +
                                          ToString(identity.cluster) +
@@ -157,13 +157,14 @@ Result<Identity> EstablishIdentity(FileSystem& files, const ClusterSpec& spec,
                       std::string(ToString(spec.api)) + "; start it with --api-version " + held +
                       ", or give another --data for a new cluster");
   }
-  // A node on its own gets another token at every start; its directory knows better.
-  const bool is_of_cluster = identity.cluster == spec.id || identity.cluster == spec.earlier_id;
-  if (spec.members.size() > 1 && !is_of_cluster) {
+  // The cluster id of a single node is not derived from its options, so the saved id is accepted.
+  const bool is_same_cluster = identity.cluster == spec.id || identity.cluster == spec.legacy_id;
+  if (spec.members.size() > 1 && !is_same_cluster) {
     return Status(Code::kFailedPrecondition,
                   "the data directory belongs to cluster " + ToString(identity.cluster) +
                       ", --cluster describes cluster " + ToString(spec.id) +
-                      "; give the list and token that the cluster began with, or another --data");
+                      "; use the --cluster list and token that the cluster was created with, or "
+                      "another --data");
   }
   return identity;
 }
@@ -176,7 +177,7 @@ Status CheckOwner(const Identity& identity, const ClusterSpec& spec, PeerId repl
     return Status(Code::kFailedPrecondition,
                   "the data directory has the log of node " + member->name + ", and an " +
                       kFileName + " of node " + identity.name +
-                      "; give --data of the right node, " + "or remove " + kFileName +
+                      "; set --data to this node's directory, or remove " + kFileName +
                       " and restore that of " + member->name +
                       " (`rutile serve --restore-identity`)");
   }
@@ -189,16 +190,15 @@ Result<Identity> RestoreIdentity(FileSystem& files, const ClusterSpec& spec,
   const Result<Identity> present = LoadIdentity(files);
   if (present.ok()) {
     return Status(Code::kFailedPrecondition,
-                  std::string(kFileName) + " is there and whole, of node " + present.value().name +
-                      "; start the node without --restore-identity");
+                  std::string(kFileName) + " is intact and belongs to node " +
+                      present.value().name + "; start the node without --restore-identity");
   }
   const Code code = present.status().code();
   if (code != Code::kNotFound && code != Code::kCorruption) return present.status();
   RUTILE_ASSIGN_OR_RETURN(const DataFound data, FindData(files));
   if (data.file.empty()) {
     return Status(Code::kFailedPrecondition,
-                  "the data directory holds no data of any node; start a new one without "
-                  "--restore-identity");
+                  "the data directory holds no data; start a new node without --restore-identity");
   }
   identity.log_streams = data.log_streams;
   RUTILE_RETURN_IF_ERROR(SaveIdentity(files, identity));

@@ -12,42 +12,45 @@
 
 namespace rutile::node {
 
-// Whose data a directory holds. Written when the directory is first used, and compared at every
-// start, so that a node never runs on another's data or on a format it does not know.
+// The contents of the file IDENTITY, which says which node a data directory belongs to. It is
+// written when the directory is first used and checked at every start, so that a node never runs on
+// another node's data or on a format that it does not know.
 struct Identity {
   ClusterId cluster = {};
   StoreId store = {};
   std::string name = {};
-  std::size_t log_streams = 1;  // Which together are the node's log.
+  std::size_t log_streams = 1;  // The number of streams in the node's WAL.
   codec::ApiVersion api = codec::ApiVersion::kV1;
 
   friend bool operator==(const Identity&, const Identity&) = default;
 };
 
-// The newest format of the data directory that this version knows. A directory with a log of one
-// stream has format 1, with which earlier versions may go on; one with several has format 2, and
-// one with keys of API version V2 has format 3.
+// The newest data directory format that this version supports. A directory with one WAL stream has
+// format 1, which earlier versions can still open. One with several streams has format 2, and one
+// with API V2 keys has format 3.
 inline constexpr std::uint32_t kDataFormat = 3;
 
-// Reads the identity of the directory; kNotFound when it is not in use yet.
+// Reads the directory's identity. Fails with kNotFound if the directory is not in use yet.
 Result<Identity> LoadIdentity(FileSystem& files);
-// Makes the directory `identity`'s, durably and in one step.
+// Writes the directory's identity atomically and durably.
 Status SaveIdentity(FileSystem& files, const Identity& identity);
 
-// The identity under which `name` takes part in `spec`: the directory's if it has one and it fits;
-// a new one if nobody's data are there. kFailedPrecondition says what does not fit and what to do.
+// Returns the identity of node `name` in `spec`. That is the saved identity if there is one and it
+// matches, or a newly saved one if the directory holds no data. Otherwise this fails with
+// kFailedPrecondition, and the message names the mismatch and the remedy.
 Result<Identity> EstablishIdentity(FileSystem& files, const ClusterSpec& spec,
                                    const std::string& name);
 
-// Whether nobody's data are in the directory, so that a new node can have it.
+// Fails unless the directory holds no data, so that a new node can use it.
 Status CheckIsEmpty(FileSystem& files);
 
-// Whether the log in the directory is that of the node that its identity names. `replica` is one in
-// it: those that the cluster began with have never been on another node.
+// Fails if the WAL belongs to a different node than `identity` names. `replica` is a peer found in
+// the WAL. Only the cluster's initial peers can be checked, because `spec` fixes their stores.
 Status CheckOwner(const Identity& identity, const ClusterSpec& spec, PeerId replica);
 
-// Gives a directory with data back the identity that it has lost, as that of `name` in `spec`. Only
-// an operator knows whether it is. kFailedPrecondition where none is missing.
+// Rewrites a lost or corrupt IDENTITY as that of node `name` in `spec`. Only the operator can know
+// that the data is really that node's. Fails with kFailedPrecondition if the identity is intact or
+// the directory holds no data.
 Result<Identity> RestoreIdentity(FileSystem& files, const ClusterSpec& spec,
                                  const std::string& name);
 

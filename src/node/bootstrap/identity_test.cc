@@ -23,7 +23,7 @@ ClusterSpec SpecOf(ApiVersion api) {
 
 class IdentityTest : public ::testing::Test {
  protected:
-  // As the file says.
+  // Returns the format number in the file IDENTITY.
   std::uint32_t Format() {
     const std::string bytes = files_.ReadAll("IDENTITY").value();
     return static_cast<unsigned char>(bytes.at(std::string("rutile-data\n").size() + 4));
@@ -33,7 +33,7 @@ class IdentityTest : public ::testing::Test {
   posix::PosixFileSystem files_{directory_.path()};
 };
 
-TEST_F(IdentityTest, WhatWasSavedIsLoaded) {
+TEST_F(IdentityTest, SaveAndLoadRoundTrip) {
   for (const ApiVersion api : {ApiVersion::kV1, ApiVersion::kV2}) {
     for (const std::size_t streams : {std::size_t{1}, std::size_t{3}}) {
       const Identity identity{.cluster = ClusterId(7),
@@ -64,7 +64,7 @@ TEST_F(IdentityTest, ADirectoryKeepsItsApiVersion) {
   EXPECT_THAT(std::string(refused.message()), HasSubstr("start it with --api-version v2"));
 }
 
-TEST_F(IdentityTest, ANodeOnItsOwnKeepsItsApiVersion) {
+TEST_F(IdentityTest, ASingleNodeKeepsItsApiVersion) {
   const auto spec = [](const char* token, ApiVersion api) {
     return ClusterSpec::Single("n1", "a:1", token, api);
   };
@@ -74,7 +74,7 @@ TEST_F(IdentityTest, ANodeOnItsOwnKeepsItsApiVersion) {
 }
 
 TEST_F(IdentityTest, ADirectoryWithoutDataIsNew) {
-  // Disks of their own, and what a crash in the very first start leaves.
+  // Separate volumes and a crash during the very first start leave these behind.
   for (const char* path : {"kv/lost+found", "wal.1/lost+found", "snapshot"}) {
     ASSERT_TRUE(files_.CreateDirectories(path).ok());
   }
@@ -84,7 +84,7 @@ TEST_F(IdentityTest, ADirectoryWithoutDataIsNew) {
   EXPECT_TRUE(EstablishIdentity(files_, SpecOf(ApiVersion::kV1), "n1").ok());
 }
 
-TEST_F(IdentityTest, DataThatLostTheirIdentityAreNobodysUntilItIsRestored) {
+TEST_F(IdentityTest, DataWithoutAnIdentityIsRejectedUntilItIsRestored) {
   const ClusterSpec spec = SpecOf(ApiVersion::kV1);
   for (const std::string directory : {"kv", "snapshot", "wal", "wal.2"}) {
     ASSERT_TRUE(files_.CreateDirectories(directory).ok());
@@ -98,14 +98,14 @@ TEST_F(IdentityTest, DataThatLostTheirIdentityAreNobodysUntilItIsRestored) {
     const Identity restored = RestoreIdentity(files_, spec, "n2").value();
     EXPECT_EQ(restored.log_streams, directory == "wal.2" ? 3u : 1u);
     EXPECT_EQ(EstablishIdentity(files_, spec, "n2").value(), restored);
-    // One that is whole stays.
+    // An intact identity is not overwritten.
     EXPECT_EQ(RestoreIdentity(files_, spec, "n1").status().code(), Code::kFailedPrecondition);
     EXPECT_EQ(LoadIdentity(files_).value(), restored);
     ASSERT_TRUE(files_.Remove("IDENTITY").ok());
   }
 }
 
-TEST_F(IdentityTest, ALogOfAnotherNodeIsNotTakenForThisOnes) {
+TEST_F(IdentityTest, TheWalOfAnotherNodeIsRejected) {
   const ClusterSpec spec = SpecOf(ApiVersion::kV1);
   const Identity second = EstablishIdentity(files_, spec, "n2").value();
   for (const store::Region& region : spec.InitialRegions()) {
@@ -113,11 +113,11 @@ TEST_F(IdentityTest, ALogOfAnotherNodeIsNotTakenForThisOnes) {
     EXPECT_THAT(std::string(CheckOwner(second, spec, region.peers[2].id).message()),
                 HasSubstr("the log of node n3, and an IDENTITY of node n2"));
   }
-  // One that was rebuilt later.
+  // A peer that was created later can be on any node.
   EXPECT_TRUE(CheckOwner(second, spec, PeerId(5000)).ok());
 }
 
-TEST_F(IdentityTest, ADamagedOneCanBeRestored) {
+TEST_F(IdentityTest, ACorruptIdentityCanBeRestored) {
   ASSERT_TRUE(files_.CreateDirectories("wal").ok());
   ASSERT_TRUE(files_.Create("wal/file").ok());
   ASSERT_TRUE(files_.Create("IDENTITY").ok());
@@ -126,7 +126,7 @@ TEST_F(IdentityTest, ADamagedOneCanBeRestored) {
   EXPECT_EQ(RestoreIdentity(files_, SpecOf(ApiVersion::kV1), "n1").value().name, "n1");
 }
 
-// So that nodes which were told different versions do not form one cluster.
+// Nodes that were started with different API versions must not form one cluster.
 TEST(ClusterSpec, TheApiVersionIsPartOfTheClustersId) {
   EXPECT_NE(SpecOf(ApiVersion::kV1).id, SpecOf(ApiVersion::kV2).id);
   EXPECT_EQ(SpecOf(ApiVersion::kV1).id, ClusterSpec::Parse(kList, "t").value().id);

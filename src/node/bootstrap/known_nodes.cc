@@ -20,7 +20,7 @@ Result<KnownNodes> LoadKnownNodes(FileSystem& files) {
   RUTILE_ASSIGN_OR_RETURN(const std::string bytes, files.ReadAll(kNodesFile));
   const Status damaged(Code::kCorruption,
                        std::string(kNodesFile) +
-                           " does not verify; remove the file and start the node with --join and "
+                           " is corrupt; remove the file and start the node with --join and "
                            "the address of any other node");
   if (!std::string_view(bytes).starts_with(kNodesMagic)) return damaged;
   codec::Reader reader(std::string_view(bytes).substr(kNodesMagic.size()));
@@ -29,7 +29,7 @@ Result<KnownNodes> LoadKnownNodes(FileSystem& files) {
   if (reader.Fixed32() != kNodesFormat) {
     return Status(Code::kFailedPrecondition,
                   std::string(kNodesFile) +
-                      " has a format of a newer version; start that version, or a later one");
+                      " has the format of a newer version; start that version, or a later one");
   }
   KnownNodes known;
   known.is_removed = reader.Fixed8() != 0;

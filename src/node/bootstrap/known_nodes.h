@@ -8,18 +8,18 @@
 
 namespace rutile::node {
 
-// What a node remembers of its cluster beside its identity, so that it can start again without
-// being told: the file NODES. Earlier versions do not look at it.
+// The contents of the file NODES: the cluster's members as this node last saw them, so that it can
+// restart without --cluster or --join. Earlier versions ignore the file.
 struct KnownNodes {
-  std::vector<placement::Member> nodes = {};  // All of them, itself among them.
-  bool is_removed = false;                    // It is none of them any more.
+  std::vector<placement::Member> nodes = {};  // All members, including this node.
+  bool is_removed = false;                    // This node was removed from the cluster.
 
   friend bool operator==(const KnownNodes&, const KnownNodes&) = default;
 };
 
-// kNotFound: the directory is new, or of an earlier version.
+// Fails with kNotFound if the directory is new or was written by an earlier version.
 Result<KnownNodes> LoadKnownNodes(FileSystem& files);
-// Durably and in one step.
+// Replaces the file atomically and durably.
 Status SaveKnownNodes(FileSystem& files, const KnownNodes& known);
 
 }  // namespace rutile::node

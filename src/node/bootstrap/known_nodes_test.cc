@@ -16,7 +16,7 @@ class KnownNodesTest : public ::testing::Test {
   posix::PosixFileSystem files_{directory_.path()};
 };
 
-TEST_F(KnownNodesTest, ComeBackAsTheyWere) {
+TEST_F(KnownNodesTest, SaveAndLoadRoundTrip) {
   EXPECT_EQ(LoadKnownNodes(files_).status().code(), Code::kNotFound);
   const KnownNodes known{
       .nodes = {{StoreId(1), "n1", "10.0.0.1:20160"}, {StoreId(1004), "n4", "[fd00::4]:20160"}},
@@ -25,7 +25,7 @@ TEST_F(KnownNodesTest, ComeBackAsTheyWere) {
   EXPECT_EQ(LoadKnownNodes(files_).value(), known);
 }
 
-TEST_F(KnownNodesTest, OfWhichSomethingIsMissingAreRefused) {
+TEST_F(KnownNodesTest, ATruncatedFileIsRejected) {
   ASSERT_TRUE(SaveKnownNodes(files_, {.nodes = {{StoreId(1), "n1", "a:1"}}}).ok());
   const std::string whole = files_.ReadAll("NODES").value();
   for (std::size_t size = 0; size < whole.size(); ++size) {

@@ -9,19 +9,19 @@
 
 namespace rutile::node {
 
-// A point in the life of a data directory.
+// A point in the history of a data directory. A "run" is one start of the node on that directory.
 struct RunMark {
   std::uint64_t run = 0;       // A random id of one start of the node.
-  std::uint64_t sequence = 0;  // Rises across all runs. Zero: the store has not been opened yet.
+  std::uint64_t sequence = 0;  // It increases across all runs. Zero means never opened.
 
   friend bool operator==(const RunMark&, const RunMark&) = default;
 };
 
 // The recent runs of one data directory, each with the last sequence number that it reached.
 //
-// Other nodes remember the latest mark that a store has shown them. A directory whose history does
+// Other nodes remember the latest mark that a store has sent them. A directory whose history does
 // not cover that mark is a copy that was taken earlier, and lacks what the store has acknowledged
-// since.
+// since. Not thread-safe.
 class RunHistory {
  public:
   static constexpr std::size_t kMaxRuns = 16;

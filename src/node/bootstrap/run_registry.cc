@@ -12,7 +12,7 @@ namespace {
 constexpr CheckedFile kRunsFile{.name = "RUNS", .magic = "rutile-runs\n"};
 // A store has two streams to each other store, so its introductions can overtake each other.
 constexpr std::uint64_t kMaxReordering = 5;
-// As many nodes as can ever have joined a cluster.
+// This exceeds the number of nodes that can ever have joined a cluster.
 constexpr std::size_t kMaxRememberedStores = 10'000;
 
 }  // namespace

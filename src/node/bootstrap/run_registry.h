@@ -30,7 +30,7 @@ struct RunRecord {
   friend bool operator==(const RunRecord&, const RunRecord&) = default;
 };
 
-// Errors are those of CheckedFile.
+// Load and Save fail with the errors of CheckedFile.
 Result<RunRecord> LoadRunRecord(FileSystem& files);
 Status SaveRunRecord(FileSystem& files, const RunRecord& record);
 bool HasRunRecord(FileSystem& files);
@@ -44,10 +44,10 @@ Result<RunRecord> LoadOrBeginRunRecord(FileSystem& files, const Identity& identi
 
 // Keeps a running node's RunRecord, and recognizes stale copies of other nodes' directories.
 //
-// A node shows other nodes its history in an "introduction", and only after that history is
-// durable. So the true directory always covers every mark that anybody has seen of it.
+// A node sends its history to other nodes in an "introduction", and only after that history is
+// durable. So the original directory always covers every mark that any node has seen of it.
 //
-// Save() blocks, and only one thread at a time may call it. All else is safe from any thread.
+// Save() blocks, and only one thread at a time may call it. The other methods are thread-safe.
 class RunRegistry {
  public:
   // `files` outlives the object. `run` is a random id of this process.
@@ -59,12 +59,15 @@ class RunRegistry {
 
   // Null until there is a durable history. The pointer changes whenever the contents do.
   std::shared_ptr<const std::string> introduction() const;
-  // Takes the introduction of another store. Fails with kFailedPrecondition if it is a stale copy.
+  // Checks and records the introduction of another store. Fails with kFailedPrecondition if that
+  // store runs on a stale copy.
   Status Admit(StoreId store, std::string_view introduction);
   // Reserves a store id for a founder's directory, unless a mark of that store is known.
   void Reserve(StoreId store, std::uint64_t directory);
 
+  // Returns the latest mark of another store, if one is known.
   std::optional<RunMark> LastSeen(StoreId store) const;
+  // Returns whether this node's own history covers `mark`.
   bool Covers(const RunMark& mark) const;
   bool has_random_id() const;
 
@@ -74,8 +77,8 @@ class RunRegistry {
   FileSystem& files_;
   const std::uint64_t run_;
   mutable Mutex mutex_;
-  RunRecord record_ GUARDED_BY(mutex_);  // Its history is durable.
-  bool is_dirty_ GUARDED_BY(mutex_) = false;
+  RunRecord record_ GUARDED_BY(mutex_);       // Its history is durable.
+  bool is_dirty_ GUARDED_BY(mutex_) = false;  // `record_` has unsaved changes.
   std::shared_ptr<const std::string> introduction_ GUARDED_BY(mutex_);
 };
 

@@ -96,7 +96,7 @@ TEST(RunRegistry, AnOvertakenIntroductionIsAdmittedButARolledBackProcessIsNot) {
   EXPECT_EQ(peer.registry->Admit(StoreId(1), first.substr(0, 4)).code(), Code::kInvalidArgument);
 }
 
-TEST(RunRegistry, ADamagedFileDoesNotCostTheNode) {
+TEST(RunRegistry, ACorruptFileDoesNotMakeTheNodeStale) {
   RunningStore store(1), peer(2);
   store.Advance(3);
   ASSERT_TRUE(peer.Meet(store).ok());
@@ -130,7 +130,7 @@ TEST(IdentityFiles, RunsHasTheDocumentedBytes) {
   RunningStore store(1);
   store.registry->Reserve(StoreId(2), 9);
   store.Advance(1);
-  // What follows the magic line and the checksum.
+  // The expected bytes follow the magic line and the checksum.
   EXPECT_EQ(HexOf(store.Copy().substr(std::string("rutile-runs\n").size() + 4)),
             "01000000"
             "070000000000000001016e00"

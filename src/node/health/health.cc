@@ -38,14 +38,14 @@ std::string QuoteBoundary(const std::string& key, const char* if_empty) {
   return key.empty() ? if_empty : "\"" + Printable(key) + "\"";
 }
 
-// Answers questions about the nodes of one input.
+// Looks up the nodes of one HealthInput, with their liveness and their reports.
 class NodeDirectory {
  public:
   explicit NodeDirectory(const HealthInput& input) : input_(input) {
     for (const NodeHealthView& node : input.nodes) {
-      if (node.status.state == placement::StoreState::kGone) continue;
+      if (node.status.state == placement::StoreState::kTombstone) continue;
       members_[node.status.info.id] = &node;
-      if (node.status.state != placement::StoreState::kLeaving) ++staying_;
+      if (node.status.state != placement::StoreState::kDecommissioning) ++staying_;
     }
   }
 
@@ -58,11 +58,11 @@ class NodeDirectory {
     const auto found = members_.find(store);
     return found == members_.end() ? nullptr : found->second;
   }
-  // A node that has never been heard has been silent for as long as this process has run.
+  // A node that has never sent a heartbeat counts as disconnected since this process started.
   bool IsUp(StoreId store) const {
     const NodeHealthView* node = Find(store);
-    return node != nullptr && (store == input_.self ||
-                               node->status.silent_for.value_or(input_.uptime) <= kNodeDownAfter);
+    return node != nullptr && (store == input_.self || node->status.heartbeat_age.value_or(
+                                                           input_.uptime) <= kNodeDownAfter);
   }
   // Returns the node's report if it is up and the report is recent, and otherwise null.
   const HealthReport* FreshReport(StoreId store) const {
@@ -73,8 +73,8 @@ class NodeDirectory {
   // Returns whether the node runs a release that sends no health reports.
   bool IsOldRelease(StoreId store) const {
     const NodeHealthView* node = Find(store);
-    return node != nullptr && store != input_.self && node->status.silent_for &&
-           !node->status.news.reports_health;
+    return node != nullptr && store != input_.self && node->status.heartbeat_age &&
+           !node->status.heartbeat.reports_health;
   }
   std::size_t CountUp(const std::vector<StoreId>& stores) const {
     return static_cast<std::size_t>(
@@ -143,6 +143,8 @@ class ReadinessCheck {
   }
 
  private:
+  // Describes an overdue defect of this node's replicas, or a recent one too if `counts_recent` is
+  // set. Returns an empty string if there is none.
   std::string FindOwnDefect(bool counts_recent) const {
     for (const auto& [store, node] : nodes_.members()) {
       const HealthReport* report = nodes_.FreshReport(store);
@@ -169,11 +171,12 @@ class ReadinessCheck {
     // the regions are redundant again. Without three nodes they never will be.
     const bool can_be_redundant =
         input_.replicas >= kMinRedundantVoters && nodes_.staying() >= kMinRedundantVoters;
-    // Right after a start, a node that has not been heard yet counts as up, which is no proof.
+    // Right after a start, IsUp() is also true for nodes that have sent no heartbeat yet. Those
+    // must not count here.
     const auto up =
         static_cast<std::size_t>(std::ranges::count_if(layout.voters, [this](StoreId store) {
           return store == input_.self ||
-                 (nodes_.IsUp(store) && nodes_.Find(store)->status.silent_for);
+                 (nodes_.IsUp(store) && nodes_.Find(store)->status.heartbeat_age);
         }));
     const bool survives_a_loss = up > 0 && (up - 1) * 2 > layout.voters.size();
     if (!can_be_redundant || survives_a_loss) return {};
@@ -184,7 +187,7 @@ class ReadinessCheck {
     return name + " would not survive the loss of another node";
   }
 
-  // Returns whether `leader` has looked at its followers since this process started.
+  // Returns whether `leader` has surveyed its followers since this process started.
   bool IsConfirmedBy(StoreId leader) const {
     if (leader == input_.self) return true;
     if (!nodes_.IsUp(leader)) return false;
@@ -246,24 +249,24 @@ class ProblemCollector {
     const placement::StoreStatus& status = node.status;
     const std::string& name = status.info.name;
     if (!nodes_.IsUp(status.info.id)) {
-      const bool is_leaving = status.state == placement::StoreState::kLeaving;
-      return Add(problem_kind::kNodeDown, "node " + name + " is silent",
-                 is_leaving ? "wait until its replicas are replaced and it is removed"
-                            : "start it, or check the network to " + status.info.address +
-                                  "; if it is lost, run `rutile node remove " + name + "`",
+      const bool is_decommissioning = status.state == placement::StoreState::kDecommissioning;
+      return Add(problem_kind::kNodeDown, "node " + name + " is disconnected",
+                 is_decommissioning ? "wait until its replicas are replaced and it is removed"
+                                    : "start it, or check the network to " + status.info.address +
+                                          "; if it is lost, run `rutile node remove " + name + "`",
                  name);
     }
-    if (status.news.is_stopping) {
+    if (status.heartbeat.is_stopping) {
       Add(problem_kind::kNodeDown, "node " + name + " is stopping", "start it again", name);
     }
     CheckReport(node);
     // Only the first release sends no process id, and it sends no free space either.
-    const bool has_no_space = status.news.process != 0 && status.news.free_mib == 0;
+    const bool has_no_space = status.heartbeat.process != 0 && status.heartbeat.free_mib == 0;
     if (has_no_space && !HasProblem(name, problem_kind::kDiskFull)) {
       Add(problem_kind::kDiskFull, "the disk of node " + name + " is full",
           "give it more space, or delete data", name);
     }
-    if (status.clock_off_by) Add({ClockProblem(name, *status.clock_off_by), name});
+    if (status.clock_skew) Add({ClockProblem(name, *status.clock_skew), name});
   }
 
   void CheckReport(const NodeHealthView& node) {
@@ -316,7 +319,7 @@ class ProblemCollector {
         if (finding.overdue.count == 0 || !nodes_.IsUp(finding.store)) continue;
         RegionSample& regions =
             finding.kind == Kind::kNoLeader ? leaderless : by_store[{finding.store, finding.kind}];
-        regions.Unite(finding.overdue);
+        regions.Merge(finding.overdue);
       }
     }
     for (const auto& [key, regions] : by_store) {
@@ -356,7 +359,7 @@ class ProblemCollector {
         without_quorum.Add(regions);
         nodes_.CollectDown(layout.voters, &down);
       } else if (!nodes_.IsUp(layout.leader)) {
-        leaderless_.Unite(regions);
+        leaderless_.Merge(regions);
       }
     }
     if (without_quorum.count > 0) {
@@ -380,21 +383,21 @@ class ProblemCollector {
 
   void CheckReplication(const SurveyResult& survey) {
     const std::uint64_t wanted = WantedReplicas(input_);
-    RegionSample short_regions;
-    std::size_t fewest = wanted, most = 0;
+    RegionSample under_replicated;
+    std::size_t min_up = wanted, max_up = 0;
     std::set<StoreId> down;
     for (const auto& [layout, regions] : survey.layouts) {
       const std::size_t up = nodes_.CountUp(layout.voters);
       if (up >= wanted || !nodes_.HasQuorum(layout)) continue;
-      short_regions.Add(regions);
-      fewest = std::min(fewest, up);
-      most = std::max(most, up);
+      under_replicated.Add(regions);
+      min_up = std::min(min_up, up);
+      max_up = std::max(max_up, up);
       nodes_.CollectDown(layout.voters, &down);
     }
-    if (short_regions.count == 0) return;
+    if (under_replicated.count == 0) return;
     std::erase_if(down, [this](StoreId store) {
       const NodeHealthView* node = nodes_.Find(store);
-      return node == nullptr || node->status.state == placement::StoreState::kLeaving;
+      return node == nullptr || node->status.state == placement::StoreState::kDecommissioning;
     });
     std::string action = "wait until the missing replicas are created; see `rutile node list`";
     if (nodes_.staying() < wanted) {
@@ -403,12 +406,13 @@ class ProblemCollector {
           "lower the number (`rutile node replicas`)",
           wanted, nodes_.staying());
     } else if (!down.empty()) {
-      action = "start " + nodes_.Names(down) +
-               "; the replicas of a node that stays down are replaced if another node has room";
+      action =
+          "start " + nodes_.Names(down) +
+          "; the replicas of a node that stays down are replaced if another node has free space";
     }
     Add(problem_kind::kUnderReplicated,
-        fmt::format("{}only {}{} of {} replicas", RegionsHave(short_regions), fewest,
-                    most > fewest ? fmt::format(" to {}", most) : "", wanted),
+        fmt::format("{}only {}{} of {} replicas", RegionsHave(under_replicated), min_up,
+                    max_up > min_up ? fmt::format(" to {}", max_up) : "", wanted),
         std::move(action));
   }
 
@@ -493,7 +497,7 @@ HealthProblem DescribeFinding(Finding::Kind kind, const RegionSample& regions,
                       "a majority of the replicas must be working and able to reach each other");
     case Finding::Kind::kStaleRoute:
       return describe(problem_kind::kKeysUnrouted,
-                      "the routes do not lead to the leader of " + NameRegions(regions) +
+                      "the routes do not point to the leader of " + NameRegions(regions) +
                           ", as node " + node + " sees it",
                       "start the nodes that are down; after a loss of nodes, see `rutile recover`");
     case Finding::Kind::kMissing:
@@ -520,7 +524,7 @@ Problem ClockProblem(const std::string& node, Duration offset) {
   return {.kind = problem_kind::kClockOff,
           .what = fmt::format("the clock of node {} is {}.{} s{} the others'", node, tenths / 10,
                               tenths % 10, offset > Duration() ? " ahead of" : " behind"),
-          .action = "set it right, by NTP for example"};
+          .action = "synchronize the clock, for example with NTP"};
 }
 
 }  // namespace rutile::node

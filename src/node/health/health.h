@@ -56,8 +56,8 @@ inline constexpr auto kUnhealthy = std::to_array<const char*>(
 struct NodeHealthView {
   placement::StoreStatus status = {};
   std::optional<HealthReport> report = {};  // The latest one.
-  // An upper bound on the age of what the report says. It is absent if the report does not show
-  // that its sender has heard from this process.
+  // An upper bound on the age of the report's contents. It is absent if the report does not show
+  // that its sender has received a report from this process.
   std::optional<Duration> report_age = {};
   // Whether the survey behind the report's findings began after this process had started.
   bool has_surveyed_us = false;

@@ -17,14 +17,14 @@ constexpr std::size_t kPageSize = 128;
 // because that is when the state of many regions changes.
 constexpr std::size_t kLargePageSize = 1024;
 constexpr Duration kLargePagesFor = Seconds(600);
-// A node that has started waits for passes of its own and of its leaders, so at first they follow
-// each other at once.
+// A starting node waits for its own passes and those of its leaders, so for this long passes run
+// back to back.
 constexpr Duration kFrequentPassesFor = Seconds(10);
 
-RegionLayout PlacementLayout(const std::optional<store::GateState>& gate) {
-  if (!gate) return {};
-  const store::Peer* leader = gate->region->FindPeer(gate->leader);
-  return RegionLayout::Of(*gate->region, leader == nullptr ? StoreId() : leader->store);
+RegionLayout PlacementLayout(const std::optional<store::LeaseState>& lease) {
+  if (!lease) return {};
+  const store::Peer* leader = lease->region->FindPeer(lease->leader);
+  return RegionLayout::Of(*lease->region, leader == nullptr ? StoreId() : leader->store);
 }
 
 NodeHealthView& OwnView(HealthInput& input) {
@@ -37,25 +37,25 @@ NodeHealthView& OwnView(HealthInput& input) {
 // The replicas of one page. Each fills its own slot on its own executor.
 struct HealthMonitor::Page {
   std::size_t limit = 0;
-  std::vector<store::GateState> gates;
+  std::vector<store::LeaseState> leases;
   std::vector<std::optional<store::ReplicaStatus>> replicas;
   std::atomic<std::size_t> outstanding = 0;
 };
 
-HealthMonitor::HealthMonitor(const Parts& parts)
-    : parts_(parts),
-      process_(parts.process | 1),
-      started_(parts.clock.Now()),
-      survey_(parts.store.id()),
+HealthMonitor::HealthMonitor(const Deps& deps)
+    : deps_(deps),
+      process_(deps.process | 1),
+      started_(deps.clock.Now()),
+      survey_(deps.store.id()),
       progressed_at_(started_) {}
 
 void HealthMonitor::Start() {
-  parts_.executor.Post([this] { Tick(); });
+  deps_.executor.Post([this] { Tick(); });
 }
 
 void HealthMonitor::Tick() {
-  parts_.executor.PostAfter(kHealthReportInterval, [this] { Tick(); });
-  // A pass publishes when it finishes. A long one must not keep the node silent.
+  deps_.executor.PostAfter(kHealthReportInterval, [this] { Tick(); });
+  // A pass publishes when it finishes. A long pass must not delay the periodic report.
   cursor_ ? Publish() : BeginPass();
 }
 
@@ -72,54 +72,54 @@ void HealthMonitor::BeginPass() {
 }
 
 void HealthMonitor::RequestPage() {
-  const std::optional<Duration> start = YoungestStart();
+  const std::optional<Duration> start = TimeSinceLatestStart();
   const auto page = std::make_shared<Page>();
   const bool is_eventful =
       (start && *start < kLargePagesFor) ||
-      (unhealthy_since_ && parts_.clock.Now() - *unhealthy_since_ < kLargePagesFor);
+      (unhealthy_since_ && deps_.clock.Now() - *unhealthy_since_ < kLargePagesFor);
   page->limit = is_eventful ? kLargePageSize : kPageSize;
   if (cursor_->replicas_after) {
-    page->gates = parts_.store.Gates(*cursor_->replicas_after, page->limit);
+    page->leases = deps_.store.ListLeaseStates(*cursor_->replicas_after, page->limit);
   }
-  if (page->gates.empty()) return SurveyPage(*page);
-  page->replicas.resize(page->gates.size());
-  page->outstanding = page->gates.size();
-  for (std::size_t i = 0; i < page->gates.size(); ++i) {
-    parts_.store.CollectStatus(page->gates[i].region->id,
-                               [this, page, i](std::optional<store::ReplicaStatus> status) {
-                                 page->replicas[i] = std::move(status);
-                                 if (--page->outstanding == 0)
-                                   parts_.executor.Post([this, page] { SurveyPage(*page); });
-                               });
+  if (page->leases.empty()) return SurveyPage(*page);
+  page->replicas.resize(page->leases.size());
+  page->outstanding = page->leases.size();
+  for (std::size_t i = 0; i < page->leases.size(); ++i) {
+    deps_.store.CollectStatus(page->leases[i].region->id,
+                              [this, page, i](std::optional<store::ReplicaStatus> status) {
+                                page->replicas[i] = std::move(status);
+                                if (--page->outstanding == 0)
+                                  deps_.executor.Post([this, page] { SurveyPage(*page); });
+                              });
   }
 }
 
 void HealthMonitor::SurveyPage(const Page& page) {
-  const Instant now = parts_.clock.Now();
-  for (std::size_t i = 0; i < page.gates.size(); ++i) {
+  const Instant now = deps_.clock.Now();
+  for (std::size_t i = 0; i < page.leases.size(); ++i) {
     if (!page.replicas[i]) continue;
-    cursor_->data_bytes += parts_.placement.regions().BytesOf(page.gates[i].region->id);
+    cursor_->data_bytes += deps_.placement.regions().BytesOf(page.leases[i].region->id);
     const store::ReplicaStatus& replica = *page.replicas[i];
-    survey_.AddReplica(replica, page.gates[i].whole,
-                       parts_.placement.regions().FindRoute(replica.region.start_key), now);
+    survey_.AddReplica(replica, page.leases[i].has_consistent_data,
+                       deps_.placement.regions().FindRoute(replica.region.start_key), now);
   }
   cursor_->replicas_after.reset();
-  if (page.gates.size() == page.limit) cursor_->replicas_after = page.gates.back().region->id;
+  if (page.leases.size() == page.limit) cursor_->replicas_after = page.leases.back().region->id;
   if (cursor_->routes_from) SurveyRoutes(page.limit);
   {
     MutexLock lock(mutex_);
     progressed_at_ = now;
   }
   if (!cursor_->replicas_after && !cursor_->routes_from) return FinishPass();
-  parts_.executor.PostAfter(kPageInterval, [this] { RequestPage(); });
+  deps_.executor.PostAfter(kPageInterval, [this] { RequestPage(); });
 }
 
 void HealthMonitor::SurveyRoutes(std::size_t limit) {
   const std::vector<placement::Route> routes =
-      parts_.placement.regions().ScanRoutes(*cursor_->routes_from, "", limit);
-  const Instant now = parts_.clock.Now();
+      deps_.placement.regions().ScanRoutes(*cursor_->routes_from, "", limit);
+  const Instant now = deps_.clock.Now();
   for (const placement::Route& route : routes) {
-    survey_.AddRoute(route, parts_.store.Gate(route.region.id), now);
+    survey_.AddRoute(route, deps_.store.GetLeaseState(route.region.id), now);
   }
   cursor_->routes_from.reset();
   if (routes.size() == limit && !routes.back().region.end_key.empty()) {
@@ -128,8 +128,8 @@ void HealthMonitor::SurveyRoutes(std::size_t limit) {
 }
 
 void HealthMonitor::FinishPass() {
-  const std::optional<store::GateState> gate = parts_.store.Gate(store::kPlacementRegion);
-  if (!gate || gate->region->IsWaiting()) survey_.AddMissingPlacement(parts_.clock.Now());
+  const std::optional<store::LeaseState> lease = deps_.store.GetLeaseState(store::kPlacementRegion);
+  if (!lease || lease->region->IsUninitialized()) survey_.AddMissingPlacement(deps_.clock.Now());
   auto result = std::make_shared<const SurveyResult>(survey_.FinishPass());
   surveyed_processes_ = std::move(cursor_->processes);
   data_bytes_ = cursor_->data_bytes;
@@ -139,16 +139,16 @@ void HealthMonitor::FinishPass() {
     result_.swap(result);
   }
   Publish();
-  const std::optional<Duration> start = YoungestStart();
+  const std::optional<Duration> start = TimeSinceLatestStart();
   if (!start || *start >= kFrequentPassesFor || std::exchange(is_pass_scheduled_, true)) return;
-  parts_.executor.PostAfter(kPageInterval, [this] {
+  deps_.executor.PostAfter(kPageInterval, [this] {
     is_pass_scheduled_ = false;
     BeginPass();
   });
 }
 
-std::optional<Duration> HealthMonitor::YoungestStart() const {
-  const Instant now = parts_.clock.Now();
+std::optional<Duration> HealthMonitor::TimeSinceLatestStart() const {
+  const Instant now = deps_.clock.Now();
   std::optional<Duration> youngest;
   MutexLock lock(mutex_);
   if (readiness_ == Readiness::kStarting) youngest = now - started_;
@@ -160,12 +160,12 @@ std::optional<Duration> HealthMonitor::YoungestStart() const {
 }
 
 void HealthMonitor::Publish() {
-  HealthInput input = Gather();
+  HealthInput input = GatherInput();
   const Health health = EvaluateHealth(input);
   if (health.healthy()) {
     unhealthy_since_.reset();
   } else if (!unhealthy_since_) {
-    unhealthy_since_ = parts_.clock.Now();
+    unhealthy_since_ = deps_.clock.Now();
   }
   HealthReport report = *std::move(OwnView(input).report);
   const Readiness before = report.readiness;
@@ -182,15 +182,15 @@ void HealthMonitor::Publish() {
   }
   if (report.readiness != before) {
     RUTILE_LOG(
-        parts_.logger, kInfo, health.ready() ? "node is ready" : "node is not ready",
+        deps_.logger, kInfo, health.ready() ? "node is ready" : "node is not ready",
         {"reason", health.ready() ? "its replicas are up to date" : report.not_ready_reason});
   }
   for (const NodeHealthView& node : input.nodes) {
     const StoreId store = node.status.info.id;
-    if (store == input.self || node.status.state == placement::StoreState::kGone) continue;
+    if (store == input.self || node.status.state == placement::StoreState::kTombstone) continue;
     report.echo = node.report ? node.report->sent : HealthReport::Stamp();
     report.surveyed_process = surveyed_processes_[store];
-    parts_.store.SendDatagram(store, {.channel = kChannel, .payload = Encode(report)});
+    deps_.store.SendDatagram(store, {.channel = kChannel, .payload = Encode(report)});
   }
 }
 
@@ -204,19 +204,19 @@ void HealthMonitor::OnReport(StoreId from, std::string_view payload) {
     if (is_same_process && report->sent.uptime < received.report.sent.uptime) return;
     received.report = *std::move(report);
     if (is_same_process) return;
-    received.process_since = parts_.clock.Now();
+    received.process_since = deps_.clock.Now();
   }
-  parts_.executor.Post([this] { BeginPass(); });
+  deps_.executor.Post([this] { BeginPass(); });
 }
 
 std::vector<Problem> HealthMonitor::OwnProblems(const HealthInput& input) const {
-  const std::optional<placement::Member> self = parts_.placement.FindNode(input.self);
+  const std::optional<placement::Member> self = deps_.placement.FindNode(input.self);
   const std::string name = self ? self->name : ToString(input.self);
-  std::vector<Problem> problems = parts_.problems.All();
-  const std::uint64_t free = parts_.store.disk().free_bytes();
-  const schedule::Picture::Store space{.capacity_mib = (free + data_bytes_) >> 20,
-                                       .free_mib = free >> 20};
-  if (const std::string reason = parts_.store.disk().reason(); !reason.empty()) {
+  std::vector<Problem> problems = deps_.problems.All();
+  const std::uint64_t free = deps_.store.disk().free_bytes();
+  const schedule::ClusterView::Store space{.capacity_mib = (free + data_bytes_) >> 20,
+                                           .free_mib = free >> 20};
+  if (const std::string reason = deps_.store.disk().reason(); !reason.empty()) {
     problems.push_back(DiskFullProblem(name, reason));
   } else if (space.IsFull()) {
     problems.push_back(
@@ -225,7 +225,7 @@ std::vector<Problem> HealthMonitor::OwnProblems(const HealthInput& input) const 
          .what = "the disk of node " + name + " is more than 85 % full and gets no new replicas",
          .action = "give it more space, or add a node"});
   }
-  for (const std::string& damage : parts_.store.damage()) {
+  for (const std::string& damage : deps_.store.damage()) {
     problems.push_back(DamageProblem(name, damage));
     // No other node can take over from a single node, which still serves its undamaged data.
     if (input.nodes.size() == 1) problems.back().severity = Problem::Severity::kUnhealthy;
@@ -233,20 +233,21 @@ std::vector<Problem> HealthMonitor::OwnProblems(const HealthInput& input) const 
   return problems;
 }
 
-HealthInput HealthMonitor::Gather() const {
-  const Instant now = parts_.clock.Now();
-  const bool is_chosen = parts_.is_replicas_chosen ||
-                         parts_.placement.View()->values.Find(kReplicasChosenKey) != nullptr;
-  HealthInput input{.self = parts_.store.id(),
-                    .uptime = now - started_,
-                    .replicas = parts_.placement.replicas(),
-                    .is_replicas_default = !is_chosen,
-                    .placement = PlacementLayout(parts_.store.Gate(store::kPlacementRegion))};
+HealthInput HealthMonitor::GatherInput() const {
+  const Instant now = deps_.clock.Now();
+  const bool is_chosen =
+      deps_.is_replicas_chosen || deps_.placement.View()->etcd.Find(kReplicasChosenKey) != nullptr;
+  HealthInput input{
+      .self = deps_.store.id(),
+      .uptime = now - started_,
+      .replicas = deps_.placement.replicas(),
+      .is_replicas_default = !is_chosen,
+      .placement = PlacementLayout(deps_.store.GetLeaseState(store::kPlacementRegion))};
   HealthReport own{.sent = {.process = process_, .uptime = input.uptime}};
-  for (placement::StoreStatus& status : parts_.placement.Stores(/*with_gone=*/true)) {
+  for (placement::StoreStatus& status : deps_.placement.Stores(/*with_tombstones=*/true)) {
     const bool is_other_member =
-        status.info.id != input.self && status.state != placement::StoreState::kGone;
-    if (is_other_member && status.silent_for.value_or(input.uptime) > kNodeDownAfter) {
+        status.info.id != input.self && status.state != placement::StoreState::kTombstone;
+    if (is_other_member && status.heartbeat_age.value_or(input.uptime) > kNodeDownAfter) {
       own.unheard.push_back(status.info.id);
     }
     input.nodes.push_back({.status = std::move(status)});
@@ -272,10 +273,10 @@ HealthInput HealthMonitor::Gather() const {
   return input;
 }
 
-Health HealthMonitor::Evaluate() const { return EvaluateHealth(Gather()); }
+Health HealthMonitor::Evaluate() const { return EvaluateHealth(GatherInput()); }
 
 std::string HealthMonitor::NotReadyReason() const {
-  const Instant now = parts_.clock.Now();
+  const Instant now = deps_.clock.Now();
   MutexLock lock(mutex_);
   // The executor that would notice this may be the one that is stuck.
   if (now - progressed_at_ > kMaxReportAge) return "its replicas do not respond";

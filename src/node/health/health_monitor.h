@@ -25,10 +25,9 @@ namespace rutile::node {
 
 // Gathers the input of EvaluateHealth() on one node.
 //
-// It surveys the node's replicas and routes in pages, which bounds the work on the executors of
-// regions and wakes no hibernating region. It sends the findings to all other nodes and keeps
-// theirs, so every node can judge the whole cluster without asking anyone, even when placement has
-// no leader.
+// It surveys the node's replicas and routes in pages, which bounds the work on the region executors
+// and wakes no hibernated region. It sends the findings to all other nodes and keeps theirs, so
+// every node can evaluate the whole cluster locally, even when placement has no leader.
 //
 // Thread-safe. No method blocks.
 class HealthMonitor {
@@ -38,20 +37,21 @@ class HealthMonitor {
   // The operator has chosen the number of replicas if placement has a value with this key.
   static constexpr char kReplicasChosenKey[] = "/rutile/replicas_chosen";
 
-  struct Parts {
+  struct Deps {
     store::Store& store;
     const placement::Placement& placement;
     const ProblemRegistry& problems;
     Executor& executor;
     const Clock& clock;
     Logger& logger;
-    std::uint64_t process = 0;        // A random number.
+    std::uint64_t process = 0;        // A random id of this process.
     bool is_replicas_chosen = false;  // The cluster was founded with --replicas.
   };
-  // The parts outlive the monitor, and the monitor outlives the executor's tasks.
-  explicit HealthMonitor(const Parts& parts);
+  // The dependencies outlive the monitor, and the monitor outlives the executor's tasks.
+  explicit HealthMonitor(const Deps& deps);
 
   void Start();
+  // Handles a health report that store `from` sent on kChannel.
   void OnReport(StoreId from, std::string_view payload);
 
   // Evaluates what the node knows now.
@@ -62,10 +62,10 @@ class HealthMonitor {
  private:
   struct Received {
     HealthReport report = {};
-    Instant process_since = {};  // When the sender's process was first heard.
+    Instant process_since = {};  // When the first report of the sender's process arrived.
   };
   struct Page;
-  // The position of the pass that is under way. A cursor is absent when it has reached the end.
+  // The position of the pass in progress. Each cursor is absent once it has reached the end.
   struct Cursor {
     std::optional<RegionId> replicas_after = RegionId();
     std::optional<std::string> routes_from = std::string();
@@ -80,18 +80,19 @@ class HealthMonitor {
   void SurveyRoutes(std::size_t limit);
   void FinishPass();
   void Publish();
-  // Returns for how long the most recently started node that is not ready yet has been known.
-  std::optional<Duration> YoungestStart() const;
+  // Returns how long ago the newest node that is still starting was first seen, if there is one.
+  std::optional<Duration> TimeSinceLatestStart() const;
   std::vector<Problem> OwnProblems(const HealthInput& input) const;
-  HealthInput Gather() const;
+  HealthInput GatherInput() const;
 
-  const Parts parts_;
+  const Deps deps_;
   const std::uint64_t process_;
   const Instant started_;
 
   // These are used only on the executor.
   RegionSurvey survey_;
   std::optional<Cursor> cursor_;
+  // The process id of each other store when the last finished pass began.
   std::map<StoreId, std::uint64_t> surveyed_processes_;
   std::optional<Instant> unhealthy_since_;
   bool is_pass_scheduled_ = false;
@@ -100,6 +101,7 @@ class HealthMonitor {
 
   mutable Mutex mutex_;
   std::shared_ptr<const SurveyResult> result_ GUARDED_BY(mutex_);
+  // When the survey last finished a page.
   Instant progressed_at_ GUARDED_BY(mutex_);
   std::map<StoreId, Received> received_ GUARDED_BY(mutex_);
   Readiness readiness_ GUARDED_BY(mutex_) = Readiness::kStarting;

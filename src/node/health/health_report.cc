@@ -16,8 +16,8 @@ void PutMillis(std::string* out, Duration duration) {
   codec::PutVarint(out, static_cast<std::uint64_t>(ToMilliseconds(duration)));
 }
 
-Duration TakeMillis(codec::Reader& reader) {
-  // About 35 years. Sums of such durations do not overflow.
+Duration ReadMillis(codec::Reader& reader) {
+  // This is about 35 years, so sums of such durations do not overflow.
   constexpr std::uint64_t kMaxMillis = std::uint64_t{1} << 40;
   return Milliseconds(static_cast<std::int64_t>(std::min(reader.Varint(), kMaxMillis)));
 }
@@ -27,35 +27,35 @@ void PutStamp(std::string* out, const HealthReport::Stamp& stamp) {
   PutMillis(out, stamp.uptime);
 }
 
-HealthReport::Stamp TakeStamp(codec::Reader& reader) {
-  return {.process = reader.Varint(), .uptime = TakeMillis(reader)};
+HealthReport::Stamp ReadStamp(codec::Reader& reader) {
+  return {.process = reader.Varint(), .uptime = ReadMillis(reader)};
 }
 
-std::string TakeText(codec::Reader& reader) {
+std::string ReadPrintable(codec::Reader& reader) {
   return Printable(reader.Bytes(), HealthReport::kMaxTextBytes);
 }
 
-// Takes an enumerator. A value that this version does not know counts as `last`.
+// Reads an enumerator. A value that this version does not know counts as `last`.
 template <class Enum>
-Enum TakeEnum(codec::Reader& reader, Enum last) {
+Enum ReadEnum(codec::Reader& reader, Enum last) {
   return static_cast<Enum>(std::min(reader.Fixed8(), static_cast<std::uint8_t>(last)));
 }
 
-// Takes a count, and calls `take_item` that many times or until the input ends.
-template <class TakeItem>
-void TakeList(codec::Reader& reader, TakeItem take_item) {
-  for (std::uint64_t left = reader.Varint(); left > 0 && reader.ok(); --left) take_item();
+// Reads a count, and calls `read_item` that many times or until the input ends.
+template <class ReadItem>
+void ReadList(codec::Reader& reader, ReadItem read_item) {
+  for (std::uint64_t left = reader.Varint(); left > 0 && reader.ok(); --left) read_item();
 }
 
 }  // namespace
 
 void RegionSample::Add(const RegionSample& other) {
   const std::uint64_t sum = count + other.count;
-  Unite(other);
+  Merge(other);
   count = sum;
 }
 
-void RegionSample::Unite(const RegionSample& other) {
+void RegionSample::Merge(const RegionSample& other) {
   for (const RegionId id : other.ids) {
     const auto place = std::ranges::lower_bound(ids, id);
     if (place == ids.end() || *place != id) ids.insert(place, id);
@@ -99,25 +99,25 @@ std::string Encode(const HealthReport& report) {
 std::optional<HealthReport> DecodeHealthReport(std::string_view bytes) {
   codec::Reader reader(bytes);
   if (reader.Fixed8() != kHealthReportFormat) return std::nullopt;
-  HealthReport report{.sent = TakeStamp(reader),
-                      .echo = TakeStamp(reader),
+  HealthReport report{.sent = ReadStamp(reader),
+                      .echo = ReadStamp(reader),
                       .surveyed_process = reader.Varint(),
-                      .survey_idle = TakeMillis(reader),
-                      .readiness = TakeEnum(reader, Readiness::kNotReady),
-                      .not_ready_reason = TakeText(reader)};
-  TakeList(reader, [&] { report.unheard.emplace_back(reader.Varint()); });
-  TakeList(reader, [&] {
-    Finding finding{.kind = TakeEnum(reader, Finding::Kind::kBehind),
+                      .survey_idle = ReadMillis(reader),
+                      .readiness = ReadEnum(reader, Readiness::kNotReady),
+                      .not_ready_reason = ReadPrintable(reader)};
+  ReadList(reader, [&] { report.unheard.emplace_back(reader.Varint()); });
+  ReadList(reader, [&] {
+    Finding finding{.kind = ReadEnum(reader, Finding::Kind::kBehind),
                     .store = StoreId(reader.Varint()),
                     .overdue = {.count = reader.Varint()}};
-    TakeList(reader, [&] { finding.overdue.Unite({.ids = {RegionId(reader.Varint())}}); });
+    ReadList(reader, [&] { finding.overdue.Merge({.ids = {RegionId(reader.Varint())}}); });
     report.findings.push_back(std::move(finding));
   });
-  TakeList(reader, [&] {
+  ReadList(reader, [&] {
     Problem problem{.kind = Printable(reader.Bytes()),
-                    .severity = TakeEnum(reader, Problem::Severity::kNotReady),
-                    .what = TakeText(reader),
-                    .action = TakeText(reader)};
+                    .severity = ReadEnum(reader, Problem::Severity::kNotReady),
+                    .what = ReadPrintable(reader),
+                    .action = ReadPrintable(reader)};
     if (report.problems.size() < HealthReport::kMaxProblems) {
       report.problems.push_back(std::move(problem));
     }

@@ -21,10 +21,10 @@ struct RegionSample {
   std::vector<RegionId> ids = {};  // The lowest ones, sorted.
 
   void Add(RegionId region) { Add({.count = 1, .ids = {region}}); }
-  // Adds other regions.
+  // Adds regions that are not in this sample yet.
   void Add(const RegionSample& other);
   // Adds another node's view of what may be the same regions. The count is then a lower bound.
-  void Unite(const RegionSample& other);
+  void Merge(const RegionSample& other);
 
   friend bool operator==(const RegionSample&, const RegionSample&) = default;
 };
@@ -36,9 +36,9 @@ struct Finding {
     kNoLeader = 0,    // The replica knows no leader.
     kStaleRoute = 1,  // The route and the replica disagree about the leader or the key range.
     kMissing = 2,     // The route has a voter on the store, but the store has no data for it.
-    kPoisoned = 3,
-    kImpaired = 4,
-    kBehind = 5,  // The replica does not answer its leader, or lags in replication or apply.
+    kPoisoned = 3,    // The replica has stopped after an internal error.
+    kImpaired = 4,    // The replica's disk has lost entries that it had acknowledged.
+    kBehind = 5,      // The replica does not answer its leader, or lags in replication or apply.
   };
 
   Kind kind = Kind::kNoLeader;
@@ -82,14 +82,14 @@ struct HealthReport {
   std::string not_ready_reason = {};
   std::vector<StoreId> unheard = {};  // The stores from which the sender receives nothing.
   std::vector<Finding> findings = {};
-  std::vector<Problem> problems = {};  // What the sender's components report.
+  std::vector<Problem> problems = {};  // The problems that the sender's components report.
 
   friend bool operator==(const HealthReport&, const HealthReport&) = default;
 };
 
-// Keeps the kMaxProblems most severe problems.
+// Encodes `report`, keeping only its kMaxProblems most severe problems.
 std::string Encode(const HealthReport& report);
-// Returns nothing for malformed bytes. Texts are made printable and cut to kMaxTextBytes.
+// Returns nothing for malformed bytes. Strings are made printable and limited to kMaxTextBytes.
 std::optional<HealthReport> DecodeHealthReport(std::string_view bytes);
 
 }  // namespace rutile::node

@@ -19,7 +19,7 @@ HealthReport SampleReport() {
           .problems = {{.kind = "k", .what = "w", .action = "x"}}};
 }
 
-TEST(HealthReport, HasTheseBytes) {
+TEST(HealthReport, HasTheDocumentedEncoding) {
   const std::string bytes =
       "\x01\x07\x64\x09\x32\x09\x03\x02\x01r\x01\x04\x01\x05\x02\x1e\x02\x05\x06"
       "\x01\x01k\x01\x01w\x01x";
@@ -47,7 +47,7 @@ TEST(RegionSample, CountsAllRegionsAndKeepsTheLowestIds) {
   EXPECT_EQ(sample.ids.size(), RegionSample::kMaxIds);
   EXPECT_EQ(sample.ids.front(), RegionId(1));
   const RegionSample same = sample;
-  sample.Unite(same);
+  sample.Merge(same);
   EXPECT_EQ(sample, same);
 }
 

@@ -33,10 +33,10 @@ class HealthTest : public ::testing::Test {
     for (std::uint64_t n = 1; n <= nodes; ++n) {
       NodeHealthView& node = input_.nodes.emplace_back();
       node.status.info = {.id = StoreId(n), .name = "n" + std::to_string(n)};
-      node.status.silent_for = Seconds(1);
-      node.status.news.process = n;
-      node.status.news.reports_health = true;
-      node.status.news.free_mib = 1000;
+      node.status.heartbeat_age = Seconds(1);
+      node.status.heartbeat.process = n;
+      node.status.heartbeat.reports_health = true;
+      node.status.heartbeat.free_mib = 1000;
       node.report = {.sent = {.process = n, .uptime = Seconds(100)},
                      .readiness = Readiness::kReady};
       node.report_age = Seconds(1);
@@ -46,7 +46,7 @@ class HealthTest : public ::testing::Test {
     survey_.layouts[Layout(voters)].Add(RegionId(2));
   }
   NodeHealthView& View(std::size_t n) { return input_.nodes[n - 1]; }
-  void Find(std::size_t by, Kind kind, std::uint64_t store, bool is_overdue) {
+  void AddFinding(std::size_t by, Kind kind, std::uint64_t store, bool is_overdue) {
     Finding& finding = View(by).report->findings.emplace_back(Finding{kind, StoreId(store)});
     if (is_overdue) finding.overdue.Add(RegionId(2));
   }
@@ -95,7 +95,7 @@ TEST_F(HealthTest, TwoNodesWithOneCopyAreReadyButNotHealthy) {
 
 TEST_F(HealthTest, TheLastReplicaAfterARecoveryIsNotHealthy) {
   Build(3, {1});
-  View(2).status.state = View(3).status.state = placement::StoreState::kGone;
+  View(2).status.state = View(3).status.state = placement::StoreState::kTombstone;
   EXPECT_THAT(Kinds(), ElementsAre("under_replicated"));
   EXPECT_TRUE(Evaluate().ready());
 }
@@ -108,8 +108,8 @@ TEST_F(HealthTest, FiveReplicasNeedFiveNodes) {
 }
 
 TEST_F(HealthTest, ASurvivorIsReadyWhileOneNodeIsDown) {
-  View(3).status.silent_for = Seconds(6);
-  Find(2, Kind::kBehind, 3, /*is_overdue=*/true);
+  View(3).status.heartbeat_age = Seconds(6);
+  AddFinding(2, Kind::kBehind, 3, /*is_overdue=*/true);
   EXPECT_THAT(Kinds(), ElementsAre("node_down", "under_replicated"));
   EXPECT_TRUE(Evaluate().ready());
   Restart();
@@ -117,7 +117,7 @@ TEST_F(HealthTest, ASurvivorIsReadyWhileOneNodeIsDown) {
 }
 
 TEST_F(HealthTest, ANodeWithoutAMajorityIsNotReady) {
-  View(2).status.silent_for = View(3).status.silent_for = Seconds(6);
+  View(2).status.heartbeat_age = View(3).status.heartbeat_age = Seconds(6);
   EXPECT_THAT(Kinds(),
               ElementsAre("node_down", "node_down", "placement_unavailable", "region_unavailable"));
   EXPECT_THAT(Text(), HasSubstr("start n2, n3; if that is impossible, see `rutile recover`"));
@@ -142,9 +142,9 @@ TEST_F(HealthTest, OnlyOverdueFindingsCount) {
                           Kind::kImpaired, Kind::kBehind}) {
     for (const std::size_t node : {1u, 3u}) {
       Build(3, {1, 2, 3});
-      Find(node, kind, node, /*is_overdue=*/false);
+      AddFinding(node, kind, node, /*is_overdue=*/false);
       EXPECT_EQ(Evaluate(), Health());
-      Find(node, kind, node, /*is_overdue=*/true);
+      AddFinding(node, kind, node, /*is_overdue=*/true);
       EXPECT_EQ(Kinds().size(), 1u);
       EXPECT_EQ(Evaluate().ready(), node != 1 || kind == Kind::kStaleRoute);
     }
@@ -152,7 +152,7 @@ TEST_F(HealthTest, OnlyOverdueFindingsCount) {
 }
 
 TEST_F(HealthTest, PlacementWithoutALeaderIsAProblemOfItsOwn) {
-  Find(3, Kind::kNoLeader, 3, /*is_overdue=*/false);
+  AddFinding(3, Kind::kNoLeader, 3, /*is_overdue=*/false);
   View(3).report->findings[0].overdue.Add(store::kPlacementRegion);
   EXPECT_THAT(Kinds(), ElementsAre("placement_unavailable"));
 }
@@ -162,7 +162,7 @@ TEST_F(HealthTest, AStartingNodeWaitsUntilItsLeadersConfirmThatItHasCaughtUp) {
   View(2).has_surveyed_us = false;
   EXPECT_THAT(Kinds(), ElementsAre("node_starting"));
   View(2).has_surveyed_us = true;
-  Find(2, Kind::kBehind, 1, /*is_overdue=*/false);
+  AddFinding(2, Kind::kBehind, 1, /*is_overdue=*/false);
   EXPECT_FALSE(Evaluate().ready());
   View(2).report->findings.clear();
   EXPECT_TRUE(Evaluate().ready());
@@ -171,7 +171,7 @@ TEST_F(HealthTest, AStartingNodeWaitsUntilItsLeadersConfirmThatItHasCaughtUp) {
 TEST_F(HealthTest, AnUnrelatedProblemDoesNotHideThatANodeIsStarting) {
   Restart();
   View(2).has_surveyed_us = false;
-  View(1).status.clock_off_by = Seconds(2);
+  View(1).status.clock_skew = Seconds(2);
   EXPECT_THAT(Kinds(), ElementsAre("clock_off", "node_starting"));
 }
 
@@ -179,10 +179,10 @@ TEST_F(HealthTest, AReplacementIsNotReadyBeforeTheRegionsAreRedundant) {
   Build(4, {2, 3, 4});
   Restart();
   EXPECT_TRUE(Evaluate().ready());
-  View(4).status.state = placement::StoreState::kLeaving;
-  View(4).status.silent_for = Seconds(60);
+  View(4).status.state = placement::StoreState::kDecommissioning;
+  View(4).status.heartbeat_age = Seconds(60);
   EXPECT_THAT(Evaluate().not_ready_reason, HasSubstr("would not survive the loss of another"));
-  View(4).status.silent_for.reset();
+  View(4).status.heartbeat_age.reset();
   input_.uptime = Seconds(1);
   EXPECT_FALSE(Evaluate().ready()) << "The replaced node has never been heard.";
   // After a recovery, two voters are not enough even if this node is one of them.
@@ -204,7 +204,7 @@ TEST_F(HealthTest, StaleKnowledgeIsNeverHealthy) {
 }
 
 TEST_F(HealthTest, ADiskWithoutFreeBytesIsFull) {
-  View(3).status.news.free_mib = 0;
+  View(3).status.heartbeat.free_mib = 0;
   EXPECT_THAT(Kinds(), ElementsAre("disk_full"));
   View(3).report->problems = {DiskFullProblem("n3", "why")};
   EXPECT_THAT(Kinds(), ElementsAre("disk_full"));
@@ -222,7 +222,7 @@ TEST_F(HealthTest, ReportedProblemsCountByTheirSeverity) {
 }
 
 TEST_F(HealthTest, AnEarlierReleaseIsOnlyAWarningAndGetsTimeToSendItsLog) {
-  View(2).status.news.reports_health = false;
+  View(2).status.heartbeat.reports_health = false;
   View(2).report.reset();
   View(2).report_age.reset();
   EXPECT_THAT(Kinds(), ElementsAre("old_version"));
@@ -233,8 +233,8 @@ TEST_F(HealthTest, AnEarlierReleaseIsOnlyAWarningAndGetsTimeToSendItsLog) {
   EXPECT_FALSE(Evaluate().ready());
 }
 
-TEST_F(HealthTest, SurvivesItsJson) {
-  View(3).status.clock_off_by = Milliseconds(-2500);
+TEST_F(HealthTest, JsonRoundTrip) {
+  View(3).status.clock_skew = Milliseconds(-2500);
   EXPECT_THAT(Text(), HasSubstr("the clock of node n3 is 2.5 s behind"));
   EXPECT_EQ(ParseHealthJson(Text()), Evaluate());
   EXPECT_FALSE(ParseHealthJson("{}"));

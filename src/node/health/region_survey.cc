@@ -5,15 +5,16 @@
 namespace rutile::node {
 namespace {
 
-// A smaller lag is normal under load, and is judged only by whether it is made up in time.
+// A smaller lag is normal under load, and counts only if the replica does not catch up in time.
 constexpr std::uint64_t kMaxOrdinaryLag = 1000;
 
+// Returns whether `peer` is a voter once any membership change in progress has completed.
 bool WillVote(const store::Peer* peer) {
   return peer != nullptr &&
          (peer->role == store::PeerRole::kVoter || peer->role == store::PeerRole::kIncomingVoter);
 }
 
-// Returns whether the cluster has moved on without this replica, which has not been told yet.
+// Returns whether the replica was removed or its range was taken over, without it knowing yet.
 bool IsSuperseded(const store::ReplicaStatus& replica,
                   const std::optional<placement::Route>& route) {
   if (!route || !route->leader) return false;
@@ -33,11 +34,11 @@ RegionLayout RegionLayout::Of(const store::Region& region, StoreId leader) {
   return layout;
 }
 
-void RegionSurvey::AddReplica(const store::ReplicaStatus& replica, bool is_whole,
+void RegionSurvey::AddReplica(const store::ReplicaStatus& replica, bool has_consistent_data,
                               const std::optional<placement::Route>& route, Instant now) {
   using Kind = Finding::Kind;
   const RegionId id = replica.region.id;
-  // These two never occur in ordinary operation, so they are overdue at once.
+  // These two defects never occur in ordinary operation, so they are overdue immediately.
   if (!replica.poisoned.empty()) {
     return AddDefect(Kind::kPoisoned, self_, id, now - kGracePeriod, now);
   }
@@ -51,7 +52,7 @@ void RegionSurvey::AddReplica(const store::ReplicaStatus& replica, bool is_whole
   if (!is_placement && !is_leader && (!WillVote(peer) || IsSuperseded(replica, route))) return;
 
   if (replica.leader.IsZero()) return AddDefect(Kind::kNoLeader, self_, id, now, now);
-  if (!is_whole) return AddDefect(Kind::kBehind, self_, id, now, now);
+  if (!has_consistent_data) return AddDefect(Kind::kBehind, self_, id, now, now);
   CheckProgress(id, *peer, std::min(replica.applied, replica.durable), replica.committed, now);
   if (!is_leader) return;
   CheckFollowers(replica, now);
@@ -92,12 +93,12 @@ void RegionSurvey::CheckProgress(RegionId region, const store::Peer& peer, Index
   const bool keeps_up = has_goal && !was_missed;
   if (!keeps_up && wanted.value() - reached.value() > kMaxOrdinaryLag) {
     // The replica is not known to have caught up, but the grace period starts with the new goal.
-    overdue_.try_emplace({Finding::Kind::kBehind, peer.store});
+    findings_.try_emplace({Finding::Kind::kBehind, peer.store});
   }
 }
 
 void RegionSurvey::AddRoute(const placement::Route& route,
-                            const std::optional<store::GateState>& gate, Instant now) {
+                            const std::optional<store::LeaseState>& lease, Instant now) {
   const store::Region& region = route.region;
   // A route without a leader is only what the node assumed when it started.
   if (!route.leader || !routed_to_) return;
@@ -108,14 +109,14 @@ void RegionSurvey::AddRoute(const placement::Route& route,
 
   const store::Peer* peer = region.PeerOn(self_);
   if (!WillVote(peer)) return;
-  if (!gate || gate->is_retired || gate->self != peer->id || gate->region->IsWaiting()) {
+  if (!lease || lease->is_retired || lease->self != peer->id || lease->region->IsUninitialized()) {
     return AddDefect(Finding::Kind::kMissing, self_, region.id, now, now);
   }
   // AddReplica() reports a replica without a leader.
-  if (route.leader->store != self_ || gate->leader.IsZero()) return;
-  const bool matches = gate->is_leader && gate->region->start_key == region.start_key &&
-                       gate->region->end_key == region.end_key &&
-                       gate->region->epoch == region.epoch;
+  if (route.leader->store != self_ || lease->leader.IsZero()) return;
+  const bool matches = lease->is_leader && lease->region->start_key == region.start_key &&
+                       lease->region->end_key == region.end_key &&
+                       lease->region->epoch == region.epoch;
   if (!matches) AddDefect(Finding::Kind::kStaleRoute, self_, region.id, now, now);
 }
 
@@ -129,7 +130,7 @@ void RegionSurvey::AddDefect(Finding::Kind kind, StoreId store, RegionId region,
   if (const auto before = previous_.defects.find(key); before != previous_.defects.end()) {
     since = std::min(since, before->second);
   }
-  RegionSample& overdue = overdue_[{kind, store}];
+  RegionSample& overdue = findings_[{kind, store}];
   const auto [defect, is_new] = current_.defects.try_emplace(key, since);
   const bool is_counted = !is_new && now - defect->second >= kGracePeriod;
   defect->second = std::min(defect->second, since);
@@ -145,11 +146,11 @@ void RegionSurvey::AddUnrouted(const std::string& start, const std::string& end)
 SurveyResult RegionSurvey::FinishPass() {
   if (routed_to_) AddUnrouted(*routed_to_, "");
   routed_to_ = "";
-  for (auto& [key, regions] : overdue_) {
+  for (auto& [key, regions] : findings_) {
     result_.findings.push_back(
         {.kind = key.first, .store = key.second, .overdue = std::move(regions)});
   }
-  overdue_.clear();
+  findings_.clear();
   previous_ = std::exchange(current_, {});
   return std::exchange(result_, {});
 }

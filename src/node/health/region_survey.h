@@ -29,7 +29,7 @@ struct RegionLayout {
 // The result of one pass over a node's replicas and its route table.
 struct SurveyResult {
   std::vector<Finding> findings = {};
-  std::map<RegionLayout, RegionSample> layouts = {};  // The routed regions, grouped.
+  std::map<RegionLayout, RegionSample> layouts = {};  // The routed regions, grouped by layout.
   // The number of key ranges that no leader has reported, and the first of them.
   std::uint64_t unrouted_ranges = 0;
   std::string unrouted_start = {};
@@ -51,11 +51,13 @@ class RegionSurvey {
 
   explicit RegionSurvey(StoreId self) : self_(self) {}
 
-  // `route` is the route of the replica's start key. `is_whole` is that of its gate.
-  void AddReplica(const store::ReplicaStatus& replica, bool is_whole,
+  // `route` is the route of the replica's start key. `has_consistent_data` comes from the replica's
+  // LeaseState.
+  void AddReplica(const store::ReplicaStatus& replica, bool has_consistent_data,
                   const std::optional<placement::Route>& route, Instant now);
-  // Routes come in key order. `gate` is that of the route's region on this store.
-  void AddRoute(const placement::Route& route, const std::optional<store::GateState>& gate,
+  // Routes must be added in key order. `lease` is the lease state of the route's region on this
+  // store, if the store has a replica.
+  void AddRoute(const placement::Route& route, const std::optional<store::LeaseState>& lease,
                 Instant now);
   // Reports that this store has no data of the placement group.
   void AddMissingPlacement(Instant now);
@@ -77,6 +79,8 @@ class RegionSurvey {
   };
 
   void CheckFollowers(const store::ReplicaStatus& leader, Instant now);
+  // Records the replica as behind if it has missed the goal from an earlier pass. Otherwise sets
+  // `wanted` as its next goal, unless it has reached that already.
   void CheckProgress(RegionId region, const store::Peer& peer, Index reached, Index wanted,
                      Instant now);
   // Records a defect that began at `since`, unless the previous pass knows an earlier time.
@@ -86,7 +90,9 @@ class RegionSurvey {
   const StoreId self_;
   Pass previous_;
   Pass current_;
-  std::map<std::pair<Finding::Kind, StoreId>, RegionSample> overdue_;
+  // The findings of the current pass, each with its overdue regions. An empty sample means that the
+  // defect was found but is not overdue in any region.
+  std::map<std::pair<Finding::Kind, StoreId>, RegionSample> findings_;
   SurveyResult result_;
   // The end of the routes of this pass so far. It is absent once they reach the last key.
   std::optional<std::string> routed_to_ = std::string();

@@ -34,15 +34,15 @@ class RegionSurveyTest : public ::testing::Test {
   // Runs a pass one second after the previous one.
   SurveyResult Pass() {
     now_ += Seconds(1);
-    std::optional<store::GateState> gate;
+    std::optional<store::LeaseState> lease;
     if (has_replica_) {
       survey_.AddReplica(replica_, /*is_whole=*/true, routes_.front(), now_);
-      gate = {.region = std::make_shared<store::Region>(replica_.region),
-              .self = replica_.self,
-              .is_leader = replica_.role == raft::Role::kLeader,
-              .leader = replica_.leader};
+      lease = {.region = std::make_shared<store::Region>(replica_.region),
+               .self = replica_.self,
+               .is_leader = replica_.role == raft::Role::kLeader,
+               .leader = replica_.leader};
     }
-    for (const placement::Route& route : routes_) survey_.AddRoute(route, gate, now_);
+    for (const placement::Route& route : routes_) survey_.AddRoute(route, lease, now_);
     return survey_.FinishPass();
   }
   std::vector<Finding> FindingsAfterGrace() {
@@ -85,7 +85,7 @@ TEST_F(RegionSurveyTest, AnElectionIsOverdueOnlyIfItLasts) {
   EXPECT_EQ(FindingsAfterGrace(), Overdue(Kind::kNoLeader, 1));
 }
 
-TEST_F(RegionSurveyTest, PoisonedAndImpairedReplicasAreOverdueAtOnce) {
+TEST_F(RegionSurveyTest, PoisonedAndImpairedReplicasAreOverdueImmediately) {
   replica_.impaired_until = Index(200);
   EXPECT_EQ(Pass().findings, Overdue(Kind::kImpaired, 1));
   replica_.poisoned = "why";
@@ -117,7 +117,7 @@ TEST_F(RegionSurveyTest, AFollowerThatStaysTenSecondsBehindIsAlwaysBehind) {
   }
 }
 
-TEST_F(RegionSurveyTest, ASilentVoterIsBehindButALearnerIsNot) {
+TEST_F(RegionSurveyTest, AnInactiveVoterIsBehindButALearnerIsNot) {
   replica_.peers[2].lately_active = false;
   EXPECT_EQ(FindingsAfterGrace(), Overdue(Kind::kBehind, 3));
   replica_.region.peers[2].role = store::PeerRole::kLearner;
@@ -143,7 +143,7 @@ TEST_F(RegionSurveyTest, ARemovedReplicaNeedsNoLeader) {
 }
 
 // This is what a recovery leaves behind if its replica has missed a split.
-TEST_F(RegionSurveyTest, ALeaderThatTheRoutesDoNotLeadToIsFound) {
+TEST_F(RegionSurveyTest, ARouteThatNamesAnotherLeaderIsStale) {
   routes_[0].region.epoch.version = 2;
   routes_[0].leader = replica_.region.peers[1];
   EXPECT_EQ(FindingsAfterGrace(), Overdue(Kind::kStaleRoute, 1));

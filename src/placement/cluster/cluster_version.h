@@ -2,19 +2,20 @@
 
 #include <cstdint>
 
-// How much of what is written every node of the cluster can read. A cluster begins with the first,
-// and placement raises it as soon as all nodes know more and none holds it back. Until then nothing
-// is written that needs more, so each node can go back to the program that it had.
+// The cluster version is a feature gate: it says which data formats every node can read. A cluster
+// starts at kFirst, and placement raises the version as soon as all nodes support a higher one and
+// none is pinned with --cluster-version. Until then nothing is written in a newer format, so each
+// node can be downgraded to its previous binary.
 namespace rutile::placement::cluster_version {
 
 inline constexpr std::uint64_t kFirst = 1;
-// Regions that are split, revisions of placement's values, and locks that transactions share.
+// Adds region splits, etcd revisions, and shared pessimistic locks.
 inline constexpr std::uint64_t kSplits = 2;
-// Replicas that placement moves, and nodes that join and leave.
+// Adds replica moves by placement, and adding and decommissioning nodes.
 inline constexpr std::uint64_t kMoves = 3;
-// Leases by nodes, and regions that merge.
+// Adds leases based on store liveness, and region merges.
 inline constexpr std::uint64_t kManyRegions = 4;
-// Settings of the cluster, and its users.
+// Adds cluster-wide settings and users.
 inline constexpr std::uint64_t kSettings = 5;
 inline constexpr std::uint64_t kNewest = kSettings;
 

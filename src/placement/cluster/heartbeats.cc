@@ -26,8 +26,9 @@ void Heartbeats::ReportSoon(RegionId region) {
 }
 
 void Heartbeats::SendRound(bool is_regular) {
-  const std::vector<store::GateState> replicas = SelectRegions(is_regular);
-  // The store heartbeat goes first. A report without one marks its sender as an old release.
+  const std::vector<store::LeaseState> replicas = SelectRegions(is_regular);
+  // The store heartbeat goes first, because receivers assume that a store that sends only region
+  // reports runs the first release.
   SendStoreHeartbeat();
   for (const std::string& payload : EncodeRegionReports(self(), replicas)) {
     HandleRegionReport(payload);
@@ -35,25 +36,26 @@ void Heartbeats::SendRound(bool is_regular) {
   }
 }
 
-std::vector<store::GateState> Heartbeats::SelectRegions(bool is_regular) {
+std::vector<store::LeaseState> Heartbeats::SelectRegions(bool is_regular) {
   std::set<RegionId> changed;
   {
     MutexLock lock(mutex_);
     is_round_scheduled_ = false;
-    changed = changed_regions_.Take(is_regular);
+    changed = changed_regions_.TakeDue(is_regular);
   }
-  // A restart of a node of the first release cannot be detected, so it gets all regions each time.
+  // At the first cluster version, a node may send no store heartbeats, so its restart cannot be
+  // detected. Every round therefore reports all regions.
   if (deps_.group.View()->cluster_version == cluster_version::kFirst) {
-    return deps_.store.Gates(RegionId(), SIZE_MAX);
+    return deps_.store.ListLeaseStates(RegionId(), SIZE_MAX);
   }
-  std::vector<store::GateState> replicas;
+  std::vector<store::LeaseState> replicas;
   if (is_regular) {
-    const std::size_t share = ToldRegions::ShareOf(deps_.store.CountReplicas());
-    replicas = deps_.store.Gates(rotation_cursor_, share);
+    const std::size_t share = RegionHeartbeatQueue::RotatingShare(deps_.store.CountReplicas());
+    replicas = deps_.store.ListLeaseStates(rotation_cursor_, share);
     rotation_cursor_ = replicas.size() < share ? RegionId() : replicas.back().region->id;
   }
   for (const RegionId region : changed) {
-    if (auto replica = deps_.store.Gate(region)) replicas.push_back(*std::move(replica));
+    if (auto replica = deps_.store.GetLeaseState(region)) replicas.push_back(*std::move(replica));
   }
   return replicas;
 }
@@ -68,7 +70,7 @@ void Heartbeats::SetLoad(const NodeLoad& load) {
   load_ = load;
 }
 
-void Heartbeats::SayStopping() {
+void Heartbeats::AnnounceShutdown() {
   {
     MutexLock lock(mutex_);
     is_stopping_ = true;
@@ -76,16 +78,16 @@ void Heartbeats::SayStopping() {
   deps_.executor.Post([this] { SendStoreHeartbeat(); });
 }
 
-NodeNews Heartbeats::NextStoreHeartbeat() {
-  NodeNews heartbeat{.store = self().id,
-                     .wall_ms = deps_.clock.MachineWallMillis(),
-                     .cluster_version = options_.cluster_version,
-                     .process = process_,
-                     .reports_health = true,
-                     .zone = options_.zone,
-                     .replicas = deps_.store.CountReplicas(),
-                     .is_encrypted = options_.is_encrypted,
-                     .accepts_order_terms = true};
+StoreHeartbeat Heartbeats::NextStoreHeartbeat() {
+  StoreHeartbeat heartbeat{.store = self().id,
+                           .wall_ms = deps_.clock.MachineWallMillis(),
+                           .cluster_version = options_.cluster_version,
+                           .process = process_,
+                           .reports_health = true,
+                           .zone = options_.zone,
+                           .replicas = deps_.store.CountReplicas(),
+                           .is_encrypted = options_.is_encrypted,
+                           .accepts_fenced_steps = true};
   deps_.store.DescribeDisk(&heartbeat);
   {
     MutexLock lock(mutex_);
@@ -101,12 +103,12 @@ NodeNews Heartbeats::NextStoreHeartbeat() {
 }
 
 void Heartbeats::SendStoreHeartbeat() {
-  const NodeNews heartbeat = NextStoreHeartbeat();
+  const StoreHeartbeat heartbeat = NextStoreHeartbeat();
   HandleStoreHeartbeat(heartbeat);
   SendToOthers(Encode(heartbeat));
 }
 
-void Heartbeats::TellSizes(const RegionNumbers& kib) {
+void Heartbeats::ReportSizes(const RegionNumbers& kib) {
   // Earlier releases understand only MiB. In later ones the second message replaces the first.
   RegionNumbers mib = kib;
   for (auto& [region, size] : mib) size >>= 10;
@@ -114,11 +116,12 @@ void Heartbeats::TellSizes(const RegionNumbers& kib) {
   SendStats(RegionStats::Kind::kSizeKib, kib);
 }
 
-void Heartbeats::TellLoads(const RegionNumbers& requests) {
+void Heartbeats::ReportLoads(const RegionNumbers& requests) {
   SendStats(RegionStats::Kind::kLoad, requests);
 }
 
 void Heartbeats::Scatter(const std::vector<RegionId>& regions) {
+  // If there are no more nodes than replicas per region, there is nowhere to move a replica.
   if (deps_.membership.nodes().size() <= deps_.membership.replicas()) return;
   RegionNumbers values;
   for (const RegionId region : regions) values[region] = 1;
@@ -132,13 +135,13 @@ void Heartbeats::SendStats(RegionStats::Kind kind, const RegionNumbers& values) 
   SendToOthers(payload);
 }
 
-void Heartbeats::TellRemoved(StoreId store) {
+void Heartbeats::NotifyRemoved(StoreId store) {
   deps_.store.Send(store, std::string(kRemovalNotice));
 }
 
 void Heartbeats::SendFullReport(StoreId to) {
   deps_.store.Send(to, Encode(NextStoreHeartbeat()));
-  for (std::string& payload : EncodeRegionReports(self(), deps_.store.LedGates())) {
+  for (std::string& payload : EncodeRegionReports(self(), deps_.store.ListLeaderLeaseStates())) {
     deps_.store.Send(to, std::move(payload));
   }
 }
@@ -153,7 +156,7 @@ void Heartbeats::SendToOthers(const std::string& payload) {
 
 void Heartbeats::OnReport(std::string_view payload) {
   // A store heartbeat carries the time, so it must not wait for the executor.
-  if (const std::optional<NodeNews> heartbeat = DecodeNodeNews(payload)) {
+  if (const std::optional<StoreHeartbeat> heartbeat = DecodeStoreHeartbeat(payload)) {
     return HandleStoreHeartbeat(*heartbeat);
   }
   if (HandleStats(payload)) return;
@@ -161,7 +164,7 @@ void Heartbeats::OnReport(std::string_view payload) {
   deps_.executor.Post([this, owned = std::string(payload)] { HandleRegionReport(owned); });
 }
 
-void Heartbeats::HandleStoreHeartbeat(const NodeNews& heartbeat) {
+void Heartbeats::HandleStoreHeartbeat(const StoreHeartbeat& heartbeat) {
   const Instant now = deps_.clock.Now();
   const bool is_own = heartbeat.store == self().id;
   deps_.clock_sync.OnHeartbeat(heartbeat, is_own, now);
@@ -183,8 +186,9 @@ void Heartbeats::HandleRegionReport(std::string_view payload) {
   if (!report) return;
   const StoreInfo& sender = report->sender;
   deps_.membership.LearnAddress(sender.id, sender.address);
-  if (deps_.group.View()->StateOf(sender.id) == StoreState::kGone) return TellRemoved(sender.id);
-  // In this order, a reader that sees the store as up also sees its routes.
+  if (deps_.group.View()->StateOf(sender.id) == StoreState::kTombstone)
+    return NotifyRemoved(sender.id);
+  // Update the routes first, so that a reader that sees the store as up also sees its routes.
   deps_.regions.UpdateRoutes(std::move(report->routes));
   deps_.stores.OnRegionReport(sender, now);
   if (report->is_complete) RegisterStore(sender);

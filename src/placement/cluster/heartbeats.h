@@ -29,8 +29,9 @@ namespace rutile::placement {
 // Unlike TiKV, which reports only to PD's leader, every node sends its heartbeats to all nodes, so
 // any member can answer route lookups and a new leader has nothing to learn. Each round consists of
 // a store heartbeat and a report with the regions that have changed and a rotating share of the
-// others. A node that has restarted or reconnected gets all regions at once. Incoming heartbeats,
-// including this node's own, update the StoreTracker, the RegionDirectory and the ClockSync.
+// others. A node that has restarted or reconnected gets all regions immediately. Incoming
+// heartbeats, including this node's own, update the StoreTracker, the RegionDirectory and the
+// ClockSync.
 //
 // Thread-safe, except for Broadcast(). Nothing blocks.
 class Heartbeats {
@@ -40,17 +41,18 @@ class Heartbeats {
    public:
     virtual ~LocalStore() = default;
     // These four are the methods of store::Store with the same names.
-    virtual std::optional<store::GateState> Gate(RegionId region) const = 0;
-    virtual std::vector<store::GateState> Gates(RegionId after, std::size_t limit) const = 0;
-    virtual std::vector<store::GateState> LedGates() const = 0;
+    virtual std::optional<store::LeaseState> GetLeaseState(RegionId region) const = 0;
+    virtual std::vector<store::LeaseState> ListLeaseStates(RegionId after,
+                                                           std::size_t limit) const = 0;
+    virtual std::vector<store::LeaseState> ListLeaderLeaseStates() const = 0;
     virtual std::size_t CountReplicas() const = 0;
     // Sets the fields of `heartbeat` that describe the disk.
-    virtual void DescribeDisk(NodeNews* heartbeat) const = 0;
+    virtual void DescribeDisk(StoreHeartbeat* heartbeat) const = 0;
     // Sends a message on kChannel. It may be lost.
     virtual void Send(StoreId to, std::string payload) = 0;
   };
 
-  // The constant fields of the store heartbeat; see NodeNews.
+  // The constant fields of the store heartbeat; see StoreHeartbeat.
   struct Options {
     std::string zone = {};
     bool is_encrypted = false;
@@ -83,30 +85,30 @@ class Heartbeats {
   // These set fields of all later store heartbeats.
   void SetStatusAddress(std::string address);
   void SetLoad(const NodeLoad& load);
-  // Announces at once that this node is shutting down.
-  void SayStopping();
+  // Announces immediately that this node is shutting down.
+  void AnnounceShutdown();
 
   // These send all nodes the sizes, or the requests per second, of regions that are led here.
-  void TellSizes(const RegionNumbers& kib);
-  void TellLoads(const RegionNumbers& requests);
+  void ReportSizes(const RegionNumbers& kib);
+  void ReportLoads(const RegionNumbers& requests);
   // Asks the scheduler, wherever it runs, to spread the regions' replicas over random stores.
   void Scatter(const std::vector<RegionId>& regions);
-  // Notifies a store that it is a tombstone, which makes its node stop for good.
-  void TellRemoved(StoreId store);
+  // Notifies a store that it is a tombstone, which makes its node stop permanently.
+  void NotifyRemoved(StoreId store);
 
   // Handles a message that has arrived on kChannel. Unknown kinds of messages are ignored.
   void OnReport(std::string_view payload);
 
  private:
   void SendRound(bool is_regular);
-  std::vector<store::GateState> SelectRegions(bool is_regular);
-  NodeNews NextStoreHeartbeat();
+  std::vector<store::LeaseState> SelectRegions(bool is_regular);
+  StoreHeartbeat NextStoreHeartbeat();
   void SendStoreHeartbeat();
   void SendStats(RegionStats::Kind kind, const RegionNumbers& values);
   void SendFullReport(StoreId to);
   void SendToOthers(const std::string& payload);
 
-  void HandleStoreHeartbeat(const NodeNews& heartbeat);
+  void HandleStoreHeartbeat(const StoreHeartbeat& heartbeat);
   // Returns false if `payload` is another kind of message.
   bool HandleStats(std::string_view payload);
   void HandleRegionReport(std::string_view payload);
@@ -117,13 +119,13 @@ class Heartbeats {
 
   const Options options_;
   const Deps deps_;
-  const std::uint64_t process_;  // See NodeNews::process.
+  const std::uint64_t process_;  // See StoreHeartbeat::process.
 
   // The next rotating share starts after this region. It is used only on the executor.
   RegionId rotation_cursor_ = {};
 
   Mutex mutex_;
-  ToldRegions changed_regions_ GUARDED_BY(mutex_);
+  RegionHeartbeatQueue changed_regions_ GUARDED_BY(mutex_);
   // True from ReportSoon() until the next round, so that a burst of changes posts only one task.
   bool is_round_scheduled_ GUARDED_BY(mutex_) = false;
   std::string status_address_ GUARDED_BY(mutex_);

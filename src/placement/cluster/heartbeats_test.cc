@@ -9,18 +9,20 @@ namespace {
 
 // A store that leads region 2 and records what it sends.
 struct RecordingStore final : Heartbeats::LocalStore {
-  std::optional<store::GateState> Gate(RegionId) const override { return replica; }
-  std::vector<store::GateState> Gates(RegionId, std::size_t) const override { return {replica}; }
-  std::vector<store::GateState> LedGates() const override { return {replica}; }
+  std::optional<store::LeaseState> GetLeaseState(RegionId) const override { return replica; }
+  std::vector<store::LeaseState> ListLeaseStates(RegionId, std::size_t) const override {
+    return {replica};
+  }
+  std::vector<store::LeaseState> ListLeaderLeaseStates() const override { return {replica}; }
   std::size_t CountReplicas() const override { return 1; }
-  void DescribeDisk(NodeNews* heartbeat) const override { heartbeat->free_mib = 42; }
+  void DescribeDisk(StoreHeartbeat* heartbeat) const override { heartbeat->free_mib = 42; }
   void Send(StoreId to, std::string payload) override { sent.emplace_back(to, std::move(payload)); }
 
-  store::GateState replica = {.region = std::make_shared<const store::Region>(store::Region{
-                                  .id = RegionId(2), .peers = {{PeerId(21), StoreId(1)}}}),
-                              .self = PeerId(21),
-                              .term = Term(1),
-                              .is_leader = true};
+  store::LeaseState replica = {.region = std::make_shared<const store::Region>(store::Region{
+                                   .id = RegionId(2), .peers = {{PeerId(21), StoreId(1)}}}),
+                               .self = PeerId(21),
+                               .term = Term(1),
+                               .is_leader = true};
   std::vector<std::pair<StoreId, std::string>> sent;
 };
 
@@ -50,10 +52,10 @@ TEST_F(HeartbeatsTest, StoreHeartbeatsPrecedeRegionReports) {
 TEST_F(HeartbeatsTest, NodeReceivesItsOwnHeartbeats) {
   heartbeats_.Broadcast();
   EXPECT_EQ(regions_.FindRoute("key")->leader->id, PeerId(21));
-  const NodeNews own = stores_.Stores(/*with_gone=*/false).at(0).news;
+  const StoreHeartbeat own = stores_.Stores(/*with_tombstones=*/false).at(0).heartbeat;
   EXPECT_EQ(own.zone, "z");
   EXPECT_EQ(own.free_mib, 42U);
-  EXPECT_EQ(own.leader_time, (NodeNews::LeaderTime{Term(1), clock_.WallMillis()}));
+  EXPECT_EQ(own.leader_time, (StoreHeartbeat::LeaderTime{Term(1), clock_.WallMillis()}));
 }
 
 TEST_F(HeartbeatsTest, BurstOfChangesCausesOneRound) {
@@ -64,7 +66,7 @@ TEST_F(HeartbeatsTest, BurstOfChangesCausesOneRound) {
 }
 
 TEST_F(HeartbeatsTest, RestartedNodeGetsOneFullReport) {
-  const std::string heartbeat = Encode(NodeNews{.store = StoreId(3), .process = 8});
+  const std::string heartbeat = Encode(StoreHeartbeat{.store = StoreId(3), .process = 8});
   heartbeats_.OnReport(heartbeat);
   heartbeats_.OnReport(heartbeat);
   executor_.RunAll();
@@ -82,7 +84,7 @@ TEST_F(HeartbeatsTest, LeaderRegistersAStoreOnce) {
 }
 
 TEST_F(HeartbeatsTest, ReportOfATombstoneIsAnsweredWithARemovalNotice) {
-  group_.Apply(SetStoreState{StoreId(3), StoreState::kGone});
+  group_.Apply(SetStoreState{StoreId(3), StoreState::kTombstone});
   heartbeats_.OnReport(EncodeRegionReports(InfoOf(3), {}).at(0));
   executor_.RunAll();
   EXPECT_EQ(TakeSent(), "3:4");

@@ -51,7 +51,7 @@ std::vector<StoreInfo> Membership::ListStores(const State& state, bool with_tomb
   }
   std::vector<StoreInfo> stores;
   for (auto& [id, info] : all) {
-    if (state.StateOf(id) == StoreState::kGone && !with_tombstones) continue;
+    if (state.StateOf(id) == StoreState::kTombstone && !with_tombstones) continue;
     stores.push_back(Resolve(state, std::move(info)));
   }
   return stores;
@@ -66,10 +66,10 @@ std::vector<Member> Membership::nodes() const {
 }
 
 std::vector<Member> Membership::members() const {
-  const std::optional<store::GateState> gate = group_.Gate();
-  if (!gate || gate->region->IsWaiting()) return nodes();
+  const std::optional<store::LeaseState> replica = group_.GetLeaseState();
+  if (!replica || replica->region->IsUninitialized()) return nodes();
   std::vector<Member> members;
-  for (const store::Peer& peer : gate->region->peers) {
+  for (const store::Peer& peer : replica->region->peers) {
     if (peer.role != store::PeerRole::kVoter && peer.role != store::PeerRole::kIncomingVoter) {
       continue;
     }
@@ -86,7 +86,7 @@ std::uint64_t Membership::replicas() const {
 }
 
 bool Membership::NotifyChanges() {
-  if (group_.View()->StateOf(self().id) == StoreState::kGone || is_marked_removed_) {
+  if (group_.View()->StateOf(self().id) == StoreState::kTombstone || is_marked_removed_) {
     if (!std::exchange(has_notified_removal_, true)) options_.on_removed();
     return false;
   }

@@ -56,7 +56,7 @@ class Membership {
   // Returns the replication factor.
   std::uint64_t replicas() const;
 
-  // Finds tombstones too.
+  // Returns the node of a store, even if it is a tombstone.
   std::optional<Member> FindNode(StoreId store) const;
   // Returns the stores with their latest addresses and unique names, sorted by id.
   std::vector<StoreInfo> ListStores(const State& state, bool with_tombstones) const;

@@ -11,7 +11,7 @@ using MembershipTest = PlacementFixture;
 
 TEST_F(MembershipTest, NodesAreTheInitialAndRegisteredOnesWithoutTombstones) {
   group_.Apply(PutStore{InfoOf(4)});
-  group_.Apply(SetStoreState{StoreId(2), StoreState::kGone});
+  group_.Apply(SetStoreState{StoreId(2), StoreState::kTombstone});
   EXPECT_THAT(membership_.nodes(), ::testing::ElementsAre(MemberOf(1), MemberOf(3), MemberOf(4)));
   EXPECT_EQ(membership_.FindNode(StoreId(2)), MemberOf(2));
 }
@@ -36,7 +36,7 @@ TEST_F(MembershipTest, NotifiesOnlyOfChanges) {
 }
 
 TEST_F(MembershipTest, NotifiesOfRemovalOnce) {
-  group_.Apply(SetStoreState{StoreId(1), StoreState::kGone});
+  group_.Apply(SetStoreState{StoreId(1), StoreState::kTombstone});
   EXPECT_FALSE(membership_.NotifyChanges());
   EXPECT_FALSE(membership_.NotifyChanges());
   EXPECT_EQ(removal_notifications_, 1);

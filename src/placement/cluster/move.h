@@ -10,7 +10,8 @@ namespace rutile::placement {
 // The highest replication factor that a cluster can be configured with.
 inline constexpr std::size_t kMaxReplicas = 7;
 
-// What a scheduling operator does to a region. The values are stored on disk as part of a Move.
+// The action that a scheduling operator performs on a region. The values are stored on disk as part
+// of a Move.
 enum class OperatorKind : std::uint8_t {
   kAdd = 0,
   kReplace = 1,

@@ -8,24 +8,26 @@
 
 namespace rutile::placement {
 
-// Regions, each of which is forgotten some time after it was last noted. The owner guards it.
+// A set of regions, each of which expires `retention` after it was last recorded.
+//
+// Not thread-safe.
 class RecentRegions {
  public:
-  explicit RecentRegions(Duration memory) : memory_(memory) {}
+  explicit RecentRegions(Duration retention) : retention_(retention) {}
 
-  void Note(RegionId region, Instant now) { until_[region] = now + memory_; }
+  void Record(RegionId region, Instant now) { expiry_[region] = now + retention_; }
   void Expire(Instant now) {
-    std::erase_if(until_, [now](const auto& one) { return one.second <= now; });
+    std::erase_if(expiry_, [now](const auto& entry) { return entry.second <= now; });
   }
   std::set<RegionId> All() const {
     std::set<RegionId> all;
-    for (const auto& [region, until] : until_) all.insert(all.end(), region);
+    for (const auto& [region, expiry] : expiry_) all.insert(all.end(), region);
     return all;
   }
 
  private:
-  const Duration memory_;
-  std::map<RegionId, Instant> until_;
+  const Duration retention_;
+  std::map<RegionId, Instant> expiry_;
 };
 
 }  // namespace rutile::placement

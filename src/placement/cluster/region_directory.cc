@@ -9,7 +9,7 @@ namespace rutile::placement {
 namespace {
 
 // Two regions below this load together have less than half the load at which a region is split.
-constexpr std::uint64_t kTooHotToMerge = kRequestsAProcessor / 8;
+constexpr std::uint64_t kTooHotToMerge = kRequestsPerCpu / 8;
 
 std::uint32_t NumberOf(const RegionNumbers& numbers, RegionId region) {
   const auto found = numbers.find(region);
@@ -20,7 +20,7 @@ std::uint32_t NumberOf(const RegionNumbers& numbers, RegionId region) {
 
 void RegionDirectory::UpdateRoutes(std::vector<Route> routes) {
   MutexLock lock(mutex_);
-  for (Route& route : routes) routes_.Report(std::move(route));
+  for (Route& route : routes) routes_.Update(std::move(route));
 }
 
 void RegionDirectory::UpdateStats(const RegionStats& stats, Instant now) {
@@ -30,9 +30,9 @@ void RegionDirectory::UpdateStats(const RegionStats& stats, Instant now) {
   RegionNumbers& numbers = is_size ? sizes_kib_ : loads_;
   for (const auto& [region, reported] : stats.values) {
     const std::uint64_t value = is_mib ? reported << 10 : reported;
-    if (stats.kind == RegionStats::Kind::kLoad && value >= kTooHotToMerge) hot_.Note(region, now);
+    if (stats.kind == RegionStats::Kind::kLoad && value >= kTooHotToMerge) hot_.Record(region, now);
     if (stats.kind == RegionStats::Kind::kScatter) {
-      to_scatter_.Note(region, now);
+      to_scatter_.Record(region, now);
     } else if (value == 0) {
       numbers.erase(region);
     } else {
@@ -96,7 +96,7 @@ std::set<RegionId> RegionDirectory::ToScatter() const {
   return to_scatter_.All();
 }
 
-std::set<RegionId> RegionDirectory::BusyOfLate() const {
+std::set<RegionId> RegionDirectory::RecentlyHot() const {
   MutexLock lock(mutex_);
   return hot_.All();
 }

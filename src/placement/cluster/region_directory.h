@@ -16,7 +16,7 @@
 
 namespace rutile::placement {
 
-// What this node knows about the regions of the cluster: their routes, sizes and loads.
+// Holds this node's view of the cluster's regions: their routes, sizes and loads.
 //
 // It is built from the heartbeats of the regions' leaders and is not persisted. Its answers may be
 // stale, which costs a client a retry, because stores check the epoch of every request.
@@ -27,7 +27,7 @@ class RegionDirectory {
   // Adds the routes that are not older than what is known.
   void UpdateRoutes(std::vector<Route> routes);
   void UpdateStats(const RegionStats& stats, Instant now);
-  // Drops the regions from ToScatter() and BusyOfLate() whose time is over.
+  // Drops the expired entries of ToScatter() and RecentlyHot().
   void Expire(Instant now);
 
   // These are the lookups of RouteTable.
@@ -43,10 +43,10 @@ class RegionDirectory {
   std::uint32_t SizeOf(RegionId region) const;
   std::uint32_t LoadOf(RegionId region) const;
 
-  // Returns the regions that were to be scattered in the last two minutes.
+  // Returns the regions for which a scatter was requested in the last two minutes.
   std::set<RegionId> ToScatter() const;
   // Returns the regions that were too hot to merge at some time in the last half hour.
-  std::set<RegionId> BusyOfLate() const;
+  std::set<RegionId> RecentlyHot() const;
 
  private:
   // Drops the entries of regions that no longer exist, once there are many of them.

@@ -21,9 +21,9 @@ TEST(RegionDirectory, RemembersAHotRegionForHalfAnHour) {
                       Instant());
   regions.UpdateStats({RegionStats::Kind::kLoad, {{RegionId(2), 0}}}, Instant());
   regions.Expire(Instant(Seconds(1799)));
-  EXPECT_THAT(regions.BusyOfLate(), ::testing::ElementsAre(RegionId(2)));
+  EXPECT_THAT(regions.RecentlyHot(), ::testing::ElementsAre(RegionId(2)));
   regions.Expire(Instant(Seconds(1800)));
-  EXPECT_TRUE(regions.BusyOfLate().empty());
+  EXPECT_TRUE(regions.RecentlyHot().empty());
 }
 
 TEST(RegionDirectory, PrunesTheStatsOfRegionsWithoutARoute) {

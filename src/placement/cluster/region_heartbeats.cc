@@ -6,19 +6,21 @@
 
 namespace rutile::placement {
 
-std::size_t ToldRegions::ShareOf(std::size_t replicas) {
-  // All in half a minute; of many thousands in two minutes, or an idle node would do little else.
-  constexpr std::size_t kShares = 30, kLeast = 30, kMost = 200, kMostShares = 120;
-  return std::max(std::clamp(replicas / kShares, kLeast, kMost), replicas / kMostShares);
+std::size_t RegionHeartbeatQueue::RotatingShare(std::size_t replicas) {
+  // A rotation normally takes 30 rounds of one second. With many thousands of replicas it takes up
+  // to 120, because an idle node would otherwise spend most of its CPU time on reports.
+  constexpr std::size_t kTargetRounds = 30, kMinShare = 30, kMaxShare = 200, kMaxRounds = 120;
+  return std::max(std::clamp(replicas / kTargetRounds, kMinShare, kMaxShare),
+                  replicas / kMaxRounds);
 }
 
-std::set<RegionId> ToldRegions::Take(bool is_regular) {
-  std::set<RegionId> due = untold_;
-  for (auto next = repeats_.begin(); is_regular && next != repeats_.end();) {
+std::set<RegionId> RegionHeartbeatQueue::TakeDue(bool is_regular) {
+  std::set<RegionId> due = unreported_;
+  for (auto next = repeats_left_.begin(); is_regular && next != repeats_left_.end();) {
     due.insert(next->first);
-    next = --next->second == 0 ? repeats_.erase(next) : std::next(next);
+    next = --next->second == 0 ? repeats_left_.erase(next) : std::next(next);
   }
-  for (const RegionId region : std::exchange(untold_, {})) repeats_[region] = kRepeats - 1;
+  for (const RegionId region : std::exchange(unreported_, {})) repeats_left_[region] = kRepeats - 1;
   return due;
 }
 

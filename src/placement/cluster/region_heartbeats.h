@@ -8,25 +8,29 @@
 
 namespace rutile::placement {
 
-// Which of its regions a store tells placement's members, who keep what they were told: those that
-// have changed lately, and a share of the others. A report may be lost, so each change is in
-// several.
+// Chooses the regions for a store's next region report.
+//
+// Receivers keep what they have learned, so a report contains only the regions that have changed
+// recently and a rotating share of the others. Reports can be lost, so each change is sent several
+// times.
 //
 // Not thread-safe.
-class ToldRegions {
+class RegionHeartbeatQueue {
  public:
-  // Each is in so many reports after a change.
+  // The number of reports that contain a region after it has changed.
   static constexpr int kRepeats = 3;
-  // How many of so many replicas have their turn in a regular report, changed or not.
-  static std::size_t ShareOf(std::size_t replicas);
+  // Returns how many of a store's `replicas` each regular report covers, whether or not they have
+  // changed.
+  static std::size_t RotatingShare(std::size_t replicas);
 
-  void OnChanged(RegionId region) { untold_.insert(region); }
-  // What has changed since the last call. `is_regular`: and what is to be repeated.
-  std::set<RegionId> Take(bool is_regular);
+  void OnChanged(RegionId region) { unreported_.insert(region); }
+  // Returns the regions that have changed since the last call. For a regular report, it adds the
+  // earlier changes that are still being repeated.
+  std::set<RegionId> TakeDue(bool is_regular);
 
  private:
-  std::set<RegionId> untold_;
-  std::map<RegionId, int> repeats_;  // That are left.
+  std::set<RegionId> unreported_;
+  std::map<RegionId, int> repeats_left_;  // The number of further reports for each region.
 };
 
 }  // namespace rutile::placement

@@ -6,22 +6,22 @@
 namespace rutile::placement {
 namespace {
 
-TEST(ToldRegions, WhatHasChangedIsToldAtOnceAndNotForEver) {
-  ToldRegions told;
-  told.OnChanged(RegionId(7));
-  EXPECT_THAT(told.Take(/*is_regular=*/false), testing::ElementsAre(RegionId(7)));
-  EXPECT_THAT(told.Take(/*is_regular=*/false), testing::IsEmpty())
-      << "it would be lost with the first";
-  for (int i = 1; i < ToldRegions::kRepeats; ++i) {
-    EXPECT_THAT(told.Take(/*is_regular=*/true), testing::ElementsAre(RegionId(7)));
+TEST(RegionHeartbeatQueue, ChangeIsReportedImmediatelyAndRepeatedAFewTimes) {
+  RegionHeartbeatQueue queue;
+  queue.OnChanged(RegionId(7));
+  EXPECT_THAT(queue.TakeDue(/*is_regular=*/false), testing::ElementsAre(RegionId(7)));
+  EXPECT_THAT(queue.TakeDue(/*is_regular=*/false), testing::IsEmpty())
+      << "an immediate repeat would be lost along with the first report";
+  for (int i = 1; i < RegionHeartbeatQueue::kRepeats; ++i) {
+    EXPECT_THAT(queue.TakeDue(/*is_regular=*/true), testing::ElementsAre(RegionId(7)));
   }
-  EXPECT_THAT(told.Take(/*is_regular=*/true), testing::IsEmpty());
+  EXPECT_THAT(queue.TakeDue(/*is_regular=*/true), testing::IsEmpty());
 }
 
-TEST(ToldRegions, EveryRegionHasItsTurnWithinTwoMinutes) {
-  EXPECT_EQ(ToldRegions::ShareOf(5), 30u);
-  EXPECT_EQ(ToldRegions::ShareOf(3000), 100u);
-  EXPECT_EQ(ToldRegions::ShareOf(120'000), 1000u);
+TEST(RegionHeartbeatQueue, EveryRegionIsReportedWithinTwoMinutes) {
+  EXPECT_EQ(RegionHeartbeatQueue::RotatingShare(5), 30u);
+  EXPECT_EQ(RegionHeartbeatQueue::RotatingShare(3000), 100u);
+  EXPECT_EQ(RegionHeartbeatQueue::RotatingShare(120'000), 1000u);
 }
 
 }  // namespace

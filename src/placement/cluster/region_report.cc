@@ -10,12 +10,12 @@ constexpr std::uint8_t kReportFormat = 1;
 }  // namespace
 
 std::vector<std::string> EncodeRegionReports(const StoreInfo& sender,
-                                             const std::vector<store::GateState>& replicas) {
+                                             const std::vector<store::LeaseState>& replicas) {
   std::string header;
   codec::PutFixed8(&header, kReportFormat);
   header += EncodeStore(sender);
   std::vector<std::string> reports = {header};
-  for (const store::GateState& replica : replicas) {
+  for (const store::LeaseState& replica : replicas) {
     if (!replica.is_leader || replica.region->id < store::kFirstUserRegion) continue;
     if (reports.back().size() >= RegionReport::kTargetBytes) reports.push_back(header);
     codec::PutBytes(&reports.back(), store::EncodeRegion(*replica.region));

@@ -15,9 +15,9 @@
 #include "placement/state.h"
 #include "store/read/read_delegate.h"
 
-// The messages in which a store describes its regions to other nodes. They share a channel with the
-// store heartbeat (store_heartbeat.h) and are told apart by their first byte.
-// docs/formats/peer-message.md gives the encoding.
+// The messages in which a store describes its regions to other nodes. They share a channel with
+// StoreHeartbeat and are distinguished by their first byte. docs/formats/peer-message.md gives the
+// encoding.
 namespace rutile::placement {
 
 // A batch of region heartbeats: the regions that the sender leads, or some of them.
@@ -34,7 +34,7 @@ struct RegionReport {
 // Encodes the user regions among `replicas` that `sender` leads. It returns at least one report,
 // because a report also shows that its sender is up.
 std::vector<std::string> EncodeRegionReports(const StoreInfo& sender,
-                                             const std::vector<store::GateState>& replicas);
+                                             const std::vector<store::LeaseState>& replicas);
 // Returns nullopt if `bytes` is another kind of message or its header is malformed.
 std::optional<RegionReport> DecodeRegionReport(std::string_view bytes, Instant received_at);
 

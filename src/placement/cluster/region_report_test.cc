@@ -5,7 +5,7 @@
 namespace rutile::placement {
 namespace {
 
-store::GateState ReplicaOf(std::uint64_t region, bool is_leader) {
+store::LeaseState ReplicaOf(std::uint64_t region, bool is_leader) {
   return {.region = std::make_shared<const store::Region>(
               store::Region{.id = RegionId(region), .peers = {{PeerId(9), StoreId(1)}}}),
           .self = PeerId(9),

@@ -45,20 +45,20 @@ std::vector<Command> ReplacementCommands(const StoreInfo& successor,
                                          const std::set<StoreId>& replaced) {
   // AddStore would reject the duplicate name or address.
   std::vector<Command> commands = {
-      SetStoreState{.store = successor.id, .state = StoreState::kFilling}, PutStore{successor}};
+      SetStoreState{.store = successor.id, .state = StoreState::kPreparing}, PutStore{successor}};
   for (const StoreId store : replaced) {
-    commands.emplace_back(SetStoreState{.store = store, .state = StoreState::kLeaving});
+    commands.emplace_back(SetStoreState{.store = store, .state = StoreState::kDecommissioning});
   }
   return commands;
 }
 
 std::optional<StoreId> FindSuccessor(const State& state, const StoreInfo& store) {
-  if (state.StateOf(store.id) != StoreState::kLeaving) return std::nullopt;
+  if (state.StateOf(store.id) != StoreState::kDecommissioning) return std::nullopt;
   std::optional<StoreId> successor;
   for (const auto& [id, other] : state.stores) {
     const StoreState other_state = state.StateOf(id);
-    if (other_state == StoreState::kGone) continue;
-    if (other_state == StoreState::kLeaving && id <= store.id) continue;
+    if (other_state == StoreState::kTombstone) continue;
+    if (other_state == StoreState::kDecommissioning && id <= store.id) continue;
     if (other.name == store.name) return id;
     if (other.address == store.address) successor = id;
   }

@@ -10,10 +10,11 @@
 #include "placement/command.h"
 #include "store/region/region.h"
 
-// An empty node that joins with the name or address of a store whose process is gone replaces that
-// store. It never takes over the store's id, because it has neither its data nor its votes. It gets
-// a new id, and the old store is decommissioned by ordinary membership changes. Until that is
-// finished both stores are in placement's state, and the old disk can still come back.
+// An empty node that joins with the name or address of a store whose process no longer runs
+// replaces that store. It never takes over the store's id, because it has neither its data nor its
+// votes. It gets a new id, and the old store is decommissioned by ordinary membership changes.
+// Until that is finished both stores are in placement's state, and the old disk can still come
+// back.
 namespace rutile::placement {
 
 // Returns the commands that register `successor` and decommission `replaced`. They must be executed

@@ -33,7 +33,7 @@ TEST(Replacement, NeedsALiveMajorityWithoutTheOldStore) {
   EXPECT_THAT(waiting.ToString(), ::testing::HasSubstr("region 7"));
 }
 
-TEST(Replacement, IsRefusedWhereTheOldStoreIsIndispensable) {
+TEST(Replacement, IsRejectedIfAQuorumNeedsTheOldStore) {
   const std::set<StoreId> live = {StoreId(1), StoreId(2)};
   for (const store::Region& region :
        {RegionOnStores(7, {{3, PeerRole::kVoter}}),
@@ -59,15 +59,15 @@ TEST(Replacement, OnlyTheStoreThatIsDecommissionedLosesItsName) {
   const StoreInfo old{.id = StoreId(3), .name = "n3", .address = "a:1"};
   const StoreInfo fresh{.id = StoreId(1000), .name = "n3", .address = "b:1"};
   State state{.stores = {{old.id, old}, {fresh.id, fresh}},
-              .store_states = {{old.id, StoreState::kLeaving}}};
+              .store_states = {{old.id, StoreState::kDecommissioning}}};
   EXPECT_EQ("n3.replaced-3", UniqueName(state, old));
   EXPECT_EQ("n3", UniqueName(state, fresh));
 
-  state.store_states = {{fresh.id, StoreState::kLeaving}};
+  state.store_states = {{fresh.id, StoreState::kDecommissioning}};
   EXPECT_EQ("n3", UniqueName(state, old));
   EXPECT_EQ("n3.replaced-1000", UniqueName(state, fresh));
 
-  state.store_states = {{old.id, StoreState::kLeaving}, {fresh.id, StoreState::kGone}};
+  state.store_states = {{old.id, StoreState::kDecommissioning}, {fresh.id, StoreState::kTombstone}};
   EXPECT_EQ("n3", UniqueName(state, old));
 }
 
@@ -75,7 +75,7 @@ TEST(Replacement, AStoreThatLostOnlyItsAddressKeepsItsName) {
   const StoreInfo old{.id = StoreId(3), .name = "n3", .address = "a:1"};
   const StoreInfo fresh{.id = StoreId(1000), .name = "n4", .address = "a:1"};
   const State state{.stores = {{old.id, old}, {fresh.id, fresh}},
-                    .store_states = {{old.id, StoreState::kLeaving}}};
+                    .store_states = {{old.id, StoreState::kDecommissioning}}};
   EXPECT_EQ(fresh.id, FindSuccessor(state, old));
   EXPECT_EQ("n3", UniqueName(state, old));
 }

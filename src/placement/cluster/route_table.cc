@@ -12,8 +12,8 @@ bool Overlap(const store::Region& a, const store::Region& b) {
          (b.end_key.empty() || a.start_key < b.end_key);
 }
 
-// Whether `a` tells of a later time than `b`, both of overlapping ranges.
-bool Newer(const Route& a, const Route& b) {
+// Returns whether `a` is more recent than `b`. REQUIRES: their key ranges overlap.
+bool IsNewer(const Route& a, const Route& b) {
   if (a.region.epoch.version != b.region.epoch.version) {
     return a.region.epoch.version > b.region.epoch.version;
   }
@@ -37,7 +37,7 @@ void RouteTable::Erase(Routes::iterator route) {
   by_start_.erase(route);
 }
 
-bool RouteTable::Report(Route route) {
+bool RouteTable::Update(Route route) {
   const store::Region& region = route.region;
   auto first = by_start_.upper_bound(region.start_key);
   if (first != by_start_.begin()) --first;
@@ -47,7 +47,7 @@ bool RouteTable::Report(Route route) {
       if (it->first >= region.start_key) break;
       continue;
     }
-    if (!Newer(route, it->second)) {
+    if (!IsNewer(route, it->second)) {
       const Route& known = it->second;
       const bool is_same = known.region.id == region.id && known.region.epoch == region.epoch &&
                            known.term == route.term;
@@ -56,23 +56,23 @@ bool RouteTable::Report(Route route) {
     }
     replaced.push_back(it);
   }
-  std::vector<Route> left;
+  std::vector<Route> remainders;
   route.split_at = route.at;
   for (const auto it : replaced) {
     const store::Region& old = it->second.region;
     const bool is_unsplit = old.epoch.version == region.epoch.version || old.merges < region.merges;
     if (old.id == region.id && is_unsplit) route.split_at = it->second.split_at;
     if (old.start_key < region.start_key) {
-      left.push_back(it->second);
-      left.back().region.end_key = region.start_key;
+      remainders.push_back(it->second);
+      remainders.back().region.end_key = region.start_key;
     }
     if (!region.end_key.empty() && (old.end_key.empty() || region.end_key < old.end_key)) {
-      left.push_back(it->second);
-      left.back().region.start_key = region.end_key;
+      remainders.push_back(it->second);
+      remainders.back().region.start_key = region.end_key;
     }
     Erase(it);
   }
-  for (Route& rest : left) Insert(std::move(rest));
+  for (Route& remainder : remainders) Insert(std::move(remainder));
   Insert(std::move(route));
   return true;
 }

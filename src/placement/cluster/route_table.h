@@ -15,34 +15,39 @@
 
 namespace rutile::placement {
 
-// Where a region is, as far as its leader has said.
+// A region and its leader, according to the leader's last heartbeat.
 struct Route {
   store::Region region = {};
-  std::optional<store::Peer> leader = {};  // Nothing: nobody has claimed it yet.
-  Term term = {};                          // In which `leader` led.
-  Instant at = {};                         // When that was last heard.
-  Instant split_at = {};  // When it was first heard of after its last split; the table keeps it.
+  std::optional<store::Peer> leader = {};  // It is absent until a leader has reported.
+  Term term = {};                          // The term in which `leader` has reported.
+  Instant at = {};                         // When the last heartbeat was received.
+  // When the region was first reported after its last split. RouteTable sets it.
+  Instant split_at = {};
 
   friend bool operator==(const Route&, const Route&) = default;
 };
 
-// The map from keys to regions, learned from reports that may come late, twice and out of order. A
-// pure value; the owner guards it.
+// Maps keys to regions. It is built from region heartbeats, which may be late, duplicated or
+// reordered.
 //
-// A key that had a region always has one. Where a part of a region is reported before the others,
-// they keep the old one, with the borders that are left of it: whoever asks there is told what has
-// become of it.
+// Once a key has a route, it always has one. If one child of a split is reported before the others,
+// the remaining keys keep the parent's route, trimmed to their range. A client that follows such a
+// stale route learns the new regions from the store's error.
+//
+// Not thread-safe.
 class RouteTable {
  public:
-  // Takes a report in. Returns false when it is older than what is known here of any of its keys.
-  bool Report(Route route);
+  // Inserts `route`, replacing or trimming the routes that it overlaps. Returns false if it is not
+  // newer than all of them. A repeated report only refreshes Route::at.
+  bool Update(Route route);
 
-  // The route of the region that holds `key`; of the one before that; of a region.
+  // These return the route of the region that contains `key`, of the region before that one, and of
+  // the region with a given id.
   std::optional<Route> Find(std::string_view key) const;
   std::optional<Route> FindBefore(std::string_view key) const;
   std::optional<Route> Find(RegionId region) const;
-  // Routes from the one that holds `start` on, in the order of keys, until `limit` (0: all) are
-  // found or `end` (empty: none) is reached.
+  // Returns up to `limit` routes in key order, from the one that contains `start` until `end`. A
+  // zero limit or an empty `end` means no bound.
   std::vector<Route> Scan(std::string_view start, std::string_view end, std::size_t limit) const;
   std::size_t size() const { return by_start_.size(); }
 
@@ -52,7 +57,9 @@ class RouteTable {
   void Erase(Routes::iterator route);
 
   Routes by_start_;
-  std::set<std::pair<RegionId, std::string>> starts_;  // Several, where some keep the old one.
+  // An index by region id. A region has several entries if its stale route was trimmed into several
+  // pieces.
+  std::set<std::pair<RegionId, std::string>> starts_;
 };
 
 }  // namespace rutile::placement

@@ -5,8 +5,8 @@
 namespace rutile::placement {
 namespace {
 
-Route Make(std::uint64_t id, std::string start, std::string end, std::uint64_t version,
-           std::uint64_t term, std::uint64_t leader = 0) {
+Route MakeRoute(std::uint64_t id, std::string start, std::string end, std::uint64_t version,
+                std::uint64_t term, std::uint64_t leader = 0) {
   Route route;
   route.region = {.id = RegionId(id),
                   .start_key = std::move(start),
@@ -21,8 +21,8 @@ Route Make(std::uint64_t id, std::string start, std::string end, std::uint64_t v
 TEST(RouteTable, FindsTheRegionOfAKey) {
   RouteTable table;
   EXPECT_FALSE(table.Find("a"));
-  EXPECT_TRUE(table.Report(Make(2, "", "m", 2, 1)));
-  EXPECT_TRUE(table.Report(Make(3, "m", "", 2, 1)));
+  EXPECT_TRUE(table.Update(MakeRoute(2, "", "m", 2, 1)));
+  EXPECT_TRUE(table.Update(MakeRoute(3, "m", "", 2, 1)));
   EXPECT_EQ(table.Find("")->region.id, RegionId(2));
   EXPECT_EQ(table.Find("l\xff")->region.id, RegionId(2));
   EXPECT_EQ(table.Find("m")->region.id, RegionId(3));
@@ -32,54 +32,55 @@ TEST(RouteTable, FindsTheRegionOfAKey) {
   EXPECT_EQ(table.Find(RegionId(3))->region.start_key, "m");
 }
 
-TEST(RouteTable, ALaterTermSaysWhoLeads) {
+TEST(RouteTable, HigherTermDeterminesTheLeader) {
   RouteTable table;
-  EXPECT_TRUE(table.Report(Make(2, "", "", 1, 5, 1)));
-  EXPECT_FALSE(table.Report(Make(2, "", "", 1, 4, 2))) << "a late report of an old leader";
-  EXPECT_FALSE(table.Report(Make(2, "", "", 1, 5, 1))) << "nothing new";
-  EXPECT_TRUE(table.Report(Make(2, "", "", 1, 6, 2)));
+  EXPECT_TRUE(table.Update(MakeRoute(2, "", "", 1, 5, 1)));
+  EXPECT_FALSE(table.Update(MakeRoute(2, "", "", 1, 4, 2))) << "a late report of an old leader";
+  EXPECT_FALSE(table.Update(MakeRoute(2, "", "", 1, 5, 1))) << "nothing new";
+  EXPECT_TRUE(table.Update(MakeRoute(2, "", "", 1, 6, 2)));
   EXPECT_EQ(table.Find("x")->leader->id, PeerId(2));
 }
 
 TEST(RouteTable, ASplitReplacesWhatItOverlaps) {
   RouteTable table;
-  EXPECT_TRUE(table.Report(Make(2, "", "", 1, 1, 1)));
-  EXPECT_TRUE(table.Report(Make(3, "m", "", 2, 1, 1)));
+  EXPECT_TRUE(table.Update(MakeRoute(2, "", "", 1, 1, 1)));
+  EXPECT_TRUE(table.Update(MakeRoute(3, "m", "", 2, 1, 1)));
   EXPECT_EQ(table.Find("a")->region.id, RegionId(2)) << "the new left half is not yet reported";
   EXPECT_EQ(table.Find("a")->region.end_key, "m");
   EXPECT_EQ(table.Find("a")->region.epoch.version, 1u);
-  EXPECT_FALSE(table.Report(Make(2, "", "", 1, 9, 1))) << "older than the split, whatever the term";
-  EXPECT_TRUE(table.Report(Make(2, "", "m", 2, 1, 1)));
+  EXPECT_FALSE(table.Update(MakeRoute(2, "", "", 1, 9, 1)))
+      << "older than the split, whatever the term";
+  EXPECT_TRUE(table.Update(MakeRoute(2, "", "m", 2, 1, 1)));
   EXPECT_EQ(table.Find("a")->region.id, RegionId(2));
   EXPECT_EQ(table.size(), 2u);
 }
 
-// Splits that are reported in any order, late and twice.
+// Reports of splits arrive in any order, late and duplicated.
 TEST(RouteTable, NeverLeavesAKeyWithoutARegion) {
   SeededRandom random(3);
   for (int run = 0; run < 200; ++run) {
-    std::vector<Route> now = {Make(2, "", "", 1, 1, 1)}, reports = now;
+    std::vector<Route> current = {MakeRoute(2, "", "", 1, 1, 1)}, reports = current;
     for (std::uint64_t id = 3; id < 12; ++id) {
-      Route& whole = now[random.Below(now.size())];
-      const char low = whole.region.start_key.empty() ? 'a' : whole.region.start_key[0];
-      const char high = whole.region.end_key.empty() ? 'z' : whole.region.end_key[0];
+      Route& parent = current[random.Below(current.size())];
+      const char low = parent.region.start_key.empty() ? 'a' : parent.region.start_key[0];
+      const char high = parent.region.end_key.empty() ? 'z' : parent.region.end_key[0];
       if (high - low < 2) continue;
       const std::string key(1, static_cast<char>(low + 1 +
                                                  static_cast<char>(random.Below(
                                                      static_cast<std::uint64_t>(high - low - 1)))));
-      ++whole.region.epoch.version;
-      Route part = whole;
-      part.region.id = RegionId(id);
-      part.region.end_key = key;
-      whole.region.start_key = key;
-      reports.push_back(part);
-      reports.push_back(whole);
-      now.push_back(part);
+      ++parent.region.epoch.version;
+      Route child = parent;
+      child.region.id = RegionId(id);
+      child.region.end_key = key;
+      parent.region.start_key = key;
+      reports.push_back(child);
+      reports.push_back(parent);
+      current.push_back(child);
     }
     RouteTable table;
-    table.Report(reports.front());
+    table.Update(reports.front());
     for (int i = 0; i < 30; ++i) {
-      table.Report(reports[random.Below(reports.size())]);
+      table.Update(reports[random.Below(reports.size())]);
       std::string covered;
       for (const Route& route : table.Scan("", "", 0)) {
         ASSERT_EQ(route.region.start_key, covered);
@@ -88,9 +89,9 @@ TEST(RouteTable, NeverLeavesAKeyWithoutARegion) {
       }
       ASSERT_EQ(covered, "") << "up to the end";
     }
-    for (const Route& route : now) table.Report(route);
-    EXPECT_EQ(table.size(), now.size());
-    for (const Route& route : now) EXPECT_EQ(table.Find(route.region.id), route);
+    for (const Route& route : current) table.Update(route);
+    EXPECT_EQ(table.size(), current.size());
+    for (const Route& route : current) EXPECT_EQ(table.Find(route.region.id), route);
   }
 }
 
@@ -98,8 +99,8 @@ TEST(RouteTable, ScansInOrderOfKeys) {
   RouteTable table;
   for (const char c : std::string("dacb")) {
     const char next = static_cast<char>(c + 1);
-    table.Report(
-        Make(static_cast<std::uint64_t>(c), std::string(1, c), std::string(1, next), 1, 1));
+    table.Update(
+        MakeRoute(static_cast<std::uint64_t>(c), std::string(1, c), std::string(1, next), 1, 1));
   }
   const auto ids = [](const std::vector<Route>& routes) {
     std::string out;

@@ -6,13 +6,14 @@
 namespace rutile::placement {
 namespace {
 
-enum Field : std::uint64_t {
+// The tags of the encoded fields.
+enum HeartbeatField : std::uint64_t {
   kStore = 1,
   kStatusAddress = 2,
   kWallMs = 3,
   kLeaderTerm = 4,
   kLeaderMs = 5,
-  kClusterVersion = 6,
+  kClusterVersionField = 6,
   kProcess = 7,
   kFreeMib = 8,
   kZone = 9,
@@ -20,7 +21,7 @@ enum Field : std::uint64_t {
   kRequests = 11,
   kWriteP99 = 12,
   kIsSlow = 13,
-  kReplicas = 14,
+  kReplicasField = 14,
   kReadP99 = 15,
   kDisk = 16,
   kDiskBlockedSeconds = 17,
@@ -42,82 +43,82 @@ store::DiskCondition ToDiskCondition(std::uint64_t number) {
                                                      : kWorst;
 }
 
-void Put(Field field, std::string_view value, std::string* out) {
+void PutField(HeartbeatField field, std::string_view value, std::string* out) {
   codec::PutVarint(out, field);
   codec::PutBytes(out, value);
 }
 
 }  // namespace
 
-std::string Encode(const NodeNews& news) {
+std::string Encode(const StoreHeartbeat& heartbeat) {
   std::string out;
-  codec::PutFixed8(&out, NodeNews::kFormat);
-  Put(kStore, EncodeNumber(news.store.value()), &out);
-  Put(kStatusAddress, news.status_address, &out);
-  Put(kWallMs, EncodeNumber(news.wall_ms), &out);
-  Put(kClusterVersion, EncodeNumber(news.cluster_version), &out);
-  Put(kProcess, EncodeNumber(news.process), &out);
-  if (news.reports_health) Put(kReportsHealth, EncodeNumber(1), &out);
-  Put(kFreeMib, EncodeNumber(news.free_mib), &out);
-  if (!news.zone.empty()) Put(kZone, news.zone, &out);
-  if (news.is_encrypted) Put(kIsEncrypted, EncodeNumber(1), &out);
-  if (news.is_stopping) Put(kIsStopping, EncodeNumber(1), &out);
-  if (news.is_slow) Put(kIsSlow, EncodeNumber(1), &out);
-  if (news.replicas) Put(kReplicas, EncodeNumber(*news.replicas), &out);
-  if (news.disk != store::DiskCondition::kHealthy) {
-    Put(kDisk, EncodeNumber(static_cast<std::uint64_t>(news.disk)), &out);
-    Put(kDiskBlockedSeconds, EncodeNumber(news.disk_blocked_seconds), &out);
+  codec::PutFixed8(&out, StoreHeartbeat::kFormat);
+  PutField(kStore, EncodeNumber(heartbeat.store.value()), &out);
+  PutField(kStatusAddress, heartbeat.status_address, &out);
+  PutField(kWallMs, EncodeNumber(heartbeat.wall_ms), &out);
+  PutField(kClusterVersionField, EncodeNumber(heartbeat.cluster_version), &out);
+  PutField(kProcess, EncodeNumber(heartbeat.process), &out);
+  if (heartbeat.reports_health) PutField(kReportsHealth, EncodeNumber(1), &out);
+  PutField(kFreeMib, EncodeNumber(heartbeat.free_mib), &out);
+  if (!heartbeat.zone.empty()) PutField(kZone, heartbeat.zone, &out);
+  if (heartbeat.is_encrypted) PutField(kIsEncrypted, EncodeNumber(1), &out);
+  if (heartbeat.is_stopping) PutField(kIsStopping, EncodeNumber(1), &out);
+  if (heartbeat.is_slow) PutField(kIsSlow, EncodeNumber(1), &out);
+  if (heartbeat.replicas) PutField(kReplicasField, EncodeNumber(*heartbeat.replicas), &out);
+  if (heartbeat.disk != store::DiskCondition::kHealthy) {
+    PutField(kDisk, EncodeNumber(static_cast<std::uint64_t>(heartbeat.disk)), &out);
+    PutField(kDiskBlockedSeconds, EncodeNumber(heartbeat.disk_blocked_seconds), &out);
   }
-  if (news.accepts_order_terms) Put(kAcceptsOrderTerms, EncodeNumber(1), &out);
-  if (news.load != NodeLoad()) {
-    Put(kRequests, EncodeNumber(news.load.requests_per_second), &out);
-    Put(kWriteP99, EncodeNumber(news.load.write_p99_us), &out);
-    Put(kReadP99, EncodeNumber(news.load.read_p99_us), &out);
+  if (heartbeat.accepts_fenced_steps) PutField(kAcceptsOrderTerms, EncodeNumber(1), &out);
+  if (heartbeat.load != NodeLoad()) {
+    PutField(kRequests, EncodeNumber(heartbeat.load.requests_per_second), &out);
+    PutField(kWriteP99, EncodeNumber(heartbeat.load.write_p99_us), &out);
+    PutField(kReadP99, EncodeNumber(heartbeat.load.read_p99_us), &out);
   }
-  if (news.leader_time) {
-    Put(kLeaderTerm, EncodeNumber(news.leader_time->term.value()), &out);
-    Put(kLeaderMs, EncodeNumber(news.leader_time->ms), &out);
+  if (heartbeat.leader_time) {
+    PutField(kLeaderTerm, EncodeNumber(heartbeat.leader_time->term.value()), &out);
+    PutField(kLeaderMs, EncodeNumber(heartbeat.leader_time->ms), &out);
   }
   return out;
 }
 
-std::optional<NodeNews> DecodeNodeNews(std::string_view bytes) {
+std::optional<StoreHeartbeat> DecodeStoreHeartbeat(std::string_view bytes) {
   codec::Reader reader(bytes);
-  if (reader.Fixed8() != NodeNews::kFormat) return std::nullopt;
-  NodeNews news;
-  NodeNews::LeaderTime leader;
+  if (reader.Fixed8() != StoreHeartbeat::kFormat) return std::nullopt;
+  StoreHeartbeat heartbeat;
+  StoreHeartbeat::LeaderTime leader;
   while (reader.ok() && !reader.rest().empty()) {
     const std::uint64_t field = reader.Varint();
     const std::string_view value = reader.Bytes();
     codec::Reader number(value);
     switch (field) {
-      case kStore: news.store = StoreId(number.Varint()); break;
-      case kStatusAddress: news.status_address = Printable(value, kMaxAddressBytes); break;
-      case kWallMs: news.wall_ms = number.Varint(); break;
+      case kStore: heartbeat.store = StoreId(number.Varint()); break;
+      case kStatusAddress: heartbeat.status_address = Printable(value, kMaxAddressBytes); break;
+      case kWallMs: heartbeat.wall_ms = number.Varint(); break;
       case kLeaderTerm: leader.term = Term(number.Varint()); break;
       case kLeaderMs: leader.ms = number.Varint(); break;
-      case kClusterVersion: news.cluster_version = number.Varint(); break;
-      case kProcess: news.process = number.Varint(); break;
-      case kReportsHealth: news.reports_health = number.Varint() != 0; break;
-      case kFreeMib: news.free_mib = number.Varint(); break;
+      case kClusterVersionField: heartbeat.cluster_version = number.Varint(); break;
+      case kProcess: heartbeat.process = number.Varint(); break;
+      case kReportsHealth: heartbeat.reports_health = number.Varint() != 0; break;
+      case kFreeMib: heartbeat.free_mib = number.Varint(); break;
       // Nodes of earlier releases do not check their zones.
-      case kZone: news.zone = Printable(value); break;
-      case kRequests: news.load.requests_per_second = number.Varint(); break;
-      case kWriteP99: news.load.write_p99_us = number.Varint(); break;
-      case kReadP99: news.load.read_p99_us = number.Varint(); break;
-      case kIsEncrypted: news.is_encrypted = number.Varint() != 0; break;
-      case kIsSlow: news.is_slow = number.Varint() != 0; break;
-      case kIsStopping: news.is_stopping = number.Varint() != 0; break;
-      case kReplicas: news.replicas = number.Varint(); break;
-      case kDisk: news.disk = ToDiskCondition(number.Varint()); break;
-      case kDiskBlockedSeconds: news.disk_blocked_seconds = number.Varint(); break;
-      case kAcceptsOrderTerms: news.accepts_order_terms = number.Varint() != 0; break;
+      case kZone: heartbeat.zone = Printable(value); break;
+      case kRequests: heartbeat.load.requests_per_second = number.Varint(); break;
+      case kWriteP99: heartbeat.load.write_p99_us = number.Varint(); break;
+      case kReadP99: heartbeat.load.read_p99_us = number.Varint(); break;
+      case kIsEncrypted: heartbeat.is_encrypted = number.Varint() != 0; break;
+      case kIsSlow: heartbeat.is_slow = number.Varint() != 0; break;
+      case kIsStopping: heartbeat.is_stopping = number.Varint() != 0; break;
+      case kReplicasField: heartbeat.replicas = number.Varint(); break;
+      case kDisk: heartbeat.disk = ToDiskCondition(number.Varint()); break;
+      case kDiskBlockedSeconds: heartbeat.disk_blocked_seconds = number.Varint(); break;
+      case kAcceptsOrderTerms: heartbeat.accepts_fenced_steps = number.Varint() != 0; break;
       default: break;
     }
   }
-  if (!reader.ok() || news.store == StoreId()) return std::nullopt;
-  if (leader.term != Term()) news.leader_time = leader;
-  return news;
+  if (!reader.ok() || heartbeat.store == StoreId()) return std::nullopt;
+  if (leader.term != Term()) heartbeat.leader_time = leader;
+  return heartbeat;
 }
 
 }  // namespace rutile::placement

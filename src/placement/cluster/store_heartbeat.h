@@ -12,26 +12,26 @@
 namespace rutile::placement {
 
 // The load that keeps one CPU busy, in simple requests per second.
-inline constexpr std::uint32_t kRequestsAProcessor = 20'000;
+inline constexpr std::uint32_t kRequestsPerCpu = 20'000;
 
-// What clients ask of a node, and how it keeps up.
+// The client traffic and latency of a node.
 struct NodeLoad {
   std::uint64_t requests_per_second = 0;
-  // Within so long 99 of 100 writes that it leads are on the disks of a majority. Zero: none were.
+  // The p99 time until a write that the node leads is durable on a quorum. It is zero if there were
+  // no writes.
   std::uint64_t write_p99_us = 0;
   std::uint64_t read_p99_us = 0;
 
   friend bool operator==(const NodeLoad&, const NodeLoad&) = default;
 };
 
-// What a node tells the members of placement about itself once a second, beside the report of its
-// regions. Nothing of it is stored. Its fields are numbered: another version passes over those that
-// it does not know.
-struct NodeNews {
-  // How the encoded message begins. Reports of regions begin with another byte.
+// The status that a node sends to all nodes once a second, along with its region report. It is not
+// persisted. The encoded fields are tagged, so a receiver skips those that it does not know.
+struct StoreHeartbeat {
+  // The first byte of the encoded message, which distinguishes it from the others on its channel.
   static constexpr std::uint8_t kFormat = 2;
 
-  // Time as placement's leader has it.
+  // The cluster time according to the placement leader of `term`.
   struct LeaderTime {
     Term term = {};
     std::uint64_t ms = 0;
@@ -39,33 +39,35 @@ struct NodeNews {
   };
 
   StoreId store = {};
-  std::string status_address = {};  // host:port of the status over HTTP; empty: there is none.
-  std::uint64_t wall_ms = 0;
-  std::optional<LeaderTime> leader_time = {};
-  // Up to which version of the cluster it takes part.
+  std::string status_address = {};  // The host:port of the HTTP status port, if there is one.
+  std::uint64_t wall_ms = 0;        // The machine's wall clock, in ms since the Unix epoch.
+  std::optional<LeaderTime> leader_time = {};  // Only the placement leader sets it.
+  // The highest cluster version that the node supports.
   std::uint64_t cluster_version = cluster_version::kFirst;
-  // Another number for each process of the node: a new one knows nothing yet. Zero: it does not
-  // say.
+  // Differs for each process of the node, so that receivers can detect a restart and send it all
+  // routes again. It is zero if the sender does not report it.
   std::uint64_t process = 0;
-  bool reports_health = false;  // It sends health reports, which earlier releases do not.
-  std::uint64_t free_mib = 0;   // On its disk.
-  std::string zone = {};        // Where it is; empty: it does not say.
+  bool reports_health = false;  // Earlier releases send no health reports.
+  std::uint64_t free_mib = 0;   // The free space on its disk.
+  std::string zone = {};        // It is empty if the node has no zone label.
   NodeLoad load = {};
-  bool is_slow = false;      // Writes wait for its log for long.
-  bool is_stopping = false;  // It hands over what it leads, and wants nothing to lead.
-  // Of regions of keys, voters or not. Nothing: it does not say.
+  bool is_slow = false;      // Writes wait unusually long for its Raft log.
+  bool is_stopping = false;  // It is shutting down, so it evicts its leaders and accepts none.
+  // The number of its voters and learners in user regions. It is absent if the sender does not
+  // report it.
   std::optional<std::uint64_t> replicas = {};
   bool is_encrypted = false;  // Its data directory is encrypted.
   store::DiskCondition disk = store::DiskCondition::kHealthy;
-  std::uint64_t disk_blocked_seconds = 0;  // For how long IsBlocked(disk) has held.
-  // Earlier releases drop an order that carries the term of placement's leader.
-  bool accepts_order_terms = false;
+  std::uint64_t disk_blocked_seconds = 0;  // How long IsBlocked(disk) has been true.
+  // True if the node can decode an operator step that carries the placement leader's term. Earlier
+  // releases drop such a step.
+  bool accepts_fenced_steps = false;
 
-  friend bool operator==(const NodeNews&, const NodeNews&) = default;
+  friend bool operator==(const StoreHeartbeat&, const StoreHeartbeat&) = default;
 };
 
-std::string Encode(const NodeNews& news);
-// Nothing for what is not such a message.
-std::optional<NodeNews> DecodeNodeNews(std::string_view bytes);
+std::string Encode(const StoreHeartbeat& heartbeat);
+// Returns nullopt if `bytes` is another kind of message or is malformed.
+std::optional<StoreHeartbeat> DecodeStoreHeartbeat(std::string_view bytes);
 
 }  // namespace rutile::placement

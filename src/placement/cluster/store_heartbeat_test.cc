@@ -7,51 +7,53 @@
 namespace rutile::placement {
 namespace {
 
-TEST(NodeNews, AZoneThatIsNotPrintableIsEscaped) {
-  const NodeNews news{.store = StoreId(7), .zone = "z\xFCrich"};
-  EXPECT_EQ(DecodeNodeNews(Encode(news)).value().zone, "z\\xfcrich");
+TEST(StoreHeartbeat, AZoneThatIsNotPrintableIsEscaped) {
+  const StoreHeartbeat heartbeat{.store = StoreId(7), .zone = "z\xFCrich"};
+  EXPECT_EQ(DecodeStoreHeartbeat(Encode(heartbeat)).value().zone, "z\\xfcrich");
 }
 
-TEST(NodeNews, ComesBackAsItWas) {
-  NodeNews news{.store = StoreId(7),
-                .status_address = "10.0.0.1:20180",
-                .wall_ms = 1234567890123,
-                .cluster_version = 2,
-                .process = 5,
-                .free_mib = 6,
-                .zone = "west",
-                .load = {.requests_per_second = 100'000, .write_p99_us = 900, .read_p99_us = 80},
-                .is_slow = true,
-                .is_stopping = true};
-  EXPECT_EQ(DecodeNodeNews(Encode(news)), news);
-  news.leader_time = {.term = Term(3), .ms = 99};
-  EXPECT_EQ(DecodeNodeNews(Encode(news)), news);
+TEST(StoreHeartbeat, RoundTrips) {
+  StoreHeartbeat heartbeat{
+      .store = StoreId(7),
+      .status_address = "10.0.0.1:20180",
+      .wall_ms = 1234567890123,
+      .cluster_version = 2,
+      .process = 5,
+      .free_mib = 6,
+      .zone = "west",
+      .load = {.requests_per_second = 100'000, .write_p99_us = 900, .read_p99_us = 80},
+      .is_slow = true,
+      .is_stopping = true};
+  EXPECT_EQ(DecodeStoreHeartbeat(Encode(heartbeat)), heartbeat);
+  heartbeat.leader_time = {.term = Term(3), .ms = 99};
+  EXPECT_EQ(DecodeStoreHeartbeat(Encode(heartbeat)), heartbeat);
 }
 
-TEST(NodeNews, WhoDoesNotTellAVersionKnowsTheFirst) {
+TEST(StoreHeartbeat, MissingClusterVersionMeansTheFirst) {
   std::string earlier;
-  codec::PutFixed8(&earlier, NodeNews::kFormat);
+  codec::PutFixed8(&earlier, StoreHeartbeat::kFormat);
   codec::PutVarint(&earlier, 1);
   codec::PutBytes(&earlier, "\x07");
-  EXPECT_EQ(DecodeNodeNews(earlier), NodeNews{.store = StoreId(7)});
-  EXPECT_EQ(NodeNews().cluster_version, cluster_version::kFirst);
+  EXPECT_EQ(DecodeStoreHeartbeat(earlier), StoreHeartbeat{.store = StoreId(7)});
+  EXPECT_EQ(StoreHeartbeat().cluster_version, cluster_version::kFirst);
 }
 
-TEST(NodeNews, FieldsOfLaterVersionsArePassedOver) {
-  const NodeNews news{.store = StoreId(7), .wall_ms = 5};
-  std::string later = Encode(news);
+TEST(StoreHeartbeat, UnknownFieldsAreSkipped) {
+  const StoreHeartbeat heartbeat{.store = StoreId(7), .wall_ms = 5};
+  std::string later = Encode(heartbeat);
   codec::PutVarint(&later, 99);
   codec::PutBytes(&later, "what nobody knows yet");
-  EXPECT_EQ(DecodeNodeNews(later), news);
+  EXPECT_EQ(DecodeStoreHeartbeat(later), heartbeat);
 }
 
-TEST(NodeNews, WhatIsCutOffOrSomethingElseIsNone) {
-  const std::string whole = Encode({.store = StoreId(7), .status_address = "a:1", .wall_ms = 500});
-  EXPECT_FALSE(DecodeNodeNews(""));
-  EXPECT_FALSE(DecodeNodeNews("\x01" + whole.substr(1)));
-  for (std::size_t size = 1; size < whole.size(); ++size) {
-    const auto part = DecodeNodeNews(whole.substr(0, size));
-    EXPECT_EQ(part.value_or(NodeNews{.store = StoreId(7)}).store, StoreId(7)) << size;
+TEST(StoreHeartbeat, HandlesTruncatedAndForeignMessages) {
+  const std::string encoded =
+      Encode({.store = StoreId(7), .status_address = "a:1", .wall_ms = 500});
+  EXPECT_FALSE(DecodeStoreHeartbeat(""));
+  EXPECT_FALSE(DecodeStoreHeartbeat("\x01" + encoded.substr(1)));
+  for (std::size_t size = 1; size < encoded.size(); ++size) {
+    const auto truncated = DecodeStoreHeartbeat(encoded.substr(0, size));
+    EXPECT_EQ(truncated.value_or(StoreHeartbeat{.store = StoreId(7)}).store, StoreId(7)) << size;
   }
 }
 

@@ -8,7 +8,7 @@ namespace {
 
 // After a longer gap between its heartbeats, a store may have missed region reports.
 constexpr Duration kMaxHeartbeatGap = Seconds(3);
-// A store sends a heartbeat with every region report. If its reports go on for this long without
+// A store sends a heartbeat with every region report. If its reports continue for this long without
 // one, it was downgraded to a release that has no store heartbeats.
 constexpr Duration kMaxHeartbeatLag = Seconds(5);
 
@@ -17,11 +17,11 @@ constexpr Duration kMaxHeartbeatLag = Seconds(5);
 std::string VersionAgreement::ExplainBelow(std::uint64_t needed) const {
   return "the cluster is held at version " + std::to_string(version) + " by node " + held_by +
          ", and this needs version " + std::to_string(needed) +
-         (is_heard ? ": run the newer program there, without --cluster-version"
-                   : ": that node has not been heard of yet");
+         (is_known ? ": upgrade that node and run it without --cluster-version"
+                   : ": that node has not sent a heartbeat yet");
 }
 
-bool StoreTracker::OnStoreHeartbeat(const NodeNews& heartbeat, Instant now) {
+bool StoreTracker::OnStoreHeartbeat(const StoreHeartbeat& heartbeat, Instant now) {
   MutexLock lock(mutex_);
   const LastHeartbeat previous =
       std::exchange(heartbeats_[heartbeat.store], {.heartbeat = heartbeat, .at = now});
@@ -34,9 +34,9 @@ void StoreTracker::OnRegionReport(const StoreInfo& sender, Instant now) {
   excluded_.erase(sender.id);
 }
 
-std::vector<StoreStatus> StoreTracker::Stores(bool with_gone) const {
+std::vector<StoreStatus> StoreTracker::Stores(bool with_tombstones) const {
   const std::shared_ptr<const State> state = group_.View();
-  std::vector<StoreInfo> stores = membership_.ListStores(*state, with_gone);
+  std::vector<StoreInfo> stores = membership_.ListStores(*state, with_tombstones);
   const Instant now = clock_.Now();
   std::vector<StoreStatus> all;
   all.reserve(stores.size());
@@ -45,12 +45,12 @@ std::vector<StoreStatus> StoreTracker::Stores(bool with_gone) const {
     const StoreId id = info.id;
     StoreStatus status{.info = std::move(info),
                        .state = state->StateOf(id),
-                       .clock_off_by = clock_sync_.SkewOf(id, now)};
+                       .clock_skew = clock_sync_.SkewOf(id, now)};
     if (const auto last = reports_.find(id); last != reports_.end()) {
-      status.silent_for = now - last->second.at;
+      status.heartbeat_age = now - last->second.at;
     }
     if (const auto last = heartbeats_.find(id); last != heartbeats_.end()) {
-      status.news = last->second.heartbeat;
+      status.heartbeat = last->second.heartbeat;
     }
     all.push_back(std::move(status));
   }
@@ -78,7 +78,7 @@ VersionAgreement StoreTracker::AgreedVersion() const {
   MutexLock lock(mutex_);
   for (const auto& [store, report] : reports_) stores.insert(store);
   for (const StoreId store : excluded_) stores.erase(store);
-  std::erase_if(stores, [&](StoreId id) { return state->StateOf(id) == StoreState::kGone; });
+  std::erase_if(stores, [&](StoreId id) { return state->StateOf(id) == StoreState::kTombstone; });
   for (const StoreId store : stores) {
     const auto report = reports_.find(store);
     const auto last = heartbeats_.find(store);
@@ -92,7 +92,7 @@ VersionAgreement StoreTracker::AgreedVersion() const {
     const std::optional<Member> node = membership_.FindNode(store);
     agreed = {.version = version,
               .held_by = node ? node->name : ToString(store),
-              .is_heard = has_heartbeat || has_reported};
+              .is_known = has_heartbeat || has_reported};
   }
   return agreed;
 }

@@ -25,11 +25,12 @@ namespace rutile::placement {
 struct StoreStatus {
   StoreInfo info = {};
   StoreState state = StoreState::kServing;
-  // The age of its last region report. It is absent if there was none since this node started.
-  std::optional<Duration> silent_for = {};
+  // The time since its last region report, which is part of every heartbeat round. It is absent if
+  // there was none since this node started.
+  std::optional<Duration> heartbeat_age = {};
   // How far its wall clock is ahead of the others, if that is beyond the tolerance.
-  std::optional<Duration> clock_off_by = {};
-  NodeNews news = {};  // Its last store heartbeat.
+  std::optional<Duration> clock_skew = {};
+  StoreHeartbeat heartbeat = {};  // Its last store heartbeat.
 };
 
 // The highest cluster version that all stores support.
@@ -38,7 +39,7 @@ struct VersionAgreement {
   // The name of a node that supports no higher version. It is empty if `version` is the newest.
   std::string held_by = {};
   // False if that node has not reported yet, so that its version is only assumed.
-  bool is_heard = true;
+  bool is_known = true;
 
   // Returns the error message for an operation that needs a higher version.
   std::string ExplainBelow(std::uint64_t needed) const;
@@ -57,11 +58,11 @@ class StoreTracker {
 
   // Returns true if the sender may have missed region reports, because it has restarted or was
   // disconnected.
-  bool OnStoreHeartbeat(const NodeNews& heartbeat, Instant now);
+  bool OnStoreHeartbeat(const StoreHeartbeat& heartbeat, Instant now);
   void OnRegionReport(const StoreInfo& sender, Instant now);
 
-  // Returns the stores of the cluster, sorted by id. `with_gone` includes tombstones.
-  std::vector<StoreStatus> Stores(bool with_gone) const;
+  // Returns the stores of the cluster, sorted by id. `with_tombstones` includes tombstones.
+  std::vector<StoreStatus> Stores(bool with_tombstones) const;
   // Returns the stores that have sent this node a region report, whether registered or not.
   std::vector<StoreInfo> Reporters() const;
   std::size_t CountReporters() const;
@@ -77,7 +78,7 @@ class StoreTracker {
     Instant at = {};
   };
   struct LastHeartbeat {
-    NodeNews heartbeat = {};
+    StoreHeartbeat heartbeat = {};
     Instant at = {};
   };
 

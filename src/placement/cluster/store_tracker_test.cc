@@ -9,13 +9,13 @@ namespace {
 
 using StoreTrackerTest = PlacementFixture;
 
-TEST_F(StoreTrackerTest, SilenceCountsFromTheLastRegionReport) {
+TEST_F(StoreTrackerTest, HeartbeatAgeCountsFromTheLastRegionReport) {
   Report(2);
   machine_clock_.Advance(Seconds(4));
-  const std::vector<StoreStatus> stores = stores_.Stores(/*with_gone=*/false);
+  const std::vector<StoreStatus> stores = stores_.Stores(/*with_tombstones=*/false);
   ASSERT_EQ(stores.size(), 3U);
-  EXPECT_EQ(stores[1].silent_for, Seconds(4));
-  EXPECT_EQ(stores[2].silent_for, std::nullopt);
+  EXPECT_EQ(stores[1].heartbeat_age, Seconds(4));
+  EXPECT_EQ(stores[2].heartbeat_age, std::nullopt);
   EXPECT_EQ(stores[2].info, InfoOf(3));
 }
 

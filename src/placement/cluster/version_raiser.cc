@@ -16,7 +16,7 @@ constexpr Duration kStartupGracePeriod = Seconds(10);
 void VersionRaiser::ReachVersion(std::uint64_t version, UniqueFunction<void(Status)> done) {
   if (group_.View()->cluster_version >= version) return done({});
   const VersionAgreement agreed = stores_.AgreedVersion();
-  if (agreed.version < version && agreed.is_heard) {
+  if (agreed.version < version && agreed.is_known) {
     return done(Status(Code::kFailedPrecondition, agreed.ExplainBelow(version)));
   }
   proposer_.Execute(RaiseClusterVersion{version}, [this, version, done = std::move(done)](

@@ -9,19 +9,21 @@
 
 namespace rutile::placement {
 
-// Whether a transaction can change nothing, whatever its comparisons say. ReadTxn answers it.
-bool OnlyReads(const ValueTxn& txn);
-// Requires OnlyReads(txn). Fails if the transaction exceeds ValueBudget::kReadOnly.
-Result<ValueOutcome> ReadTxn(const Values& values, const ValueTxn& txn);
+// Returns whether neither branch of the transaction writes. ReadTxn() can serve such a transaction
+// without a log entry.
+bool IsReadOnly(const EtcdTxn& txn);
+// Runs a read-only transaction. Fails if it exceeds EtcdBudget::kReadOnly. REQUIRES:
+// IsReadOnly(txn).
+Result<EtcdOutcome> ReadTxn(const EtcdStore& etcd, const EtcdTxn& txn);
 
-// Charges `budget` with what applying `txn` to `values` would cost, and stops once it is exceeded.
-void EstimateTxn(const Values& values, const ValueTxn& txn, ValueBudget& budget);
+// Charges `budget` with the cost of applying `txn` to `etcd`, and stops once it is exceeded.
+void EstimateTxn(const EtcdStore& etcd, const EtcdTxn& txn, EtcdBudget& budget);
 
-// Carries a command out, whole or not at all. `at` is its place in the log.
+// Applies the command of the log entry at `log_index` atomically, and adds its writes to `changes`.
 //
 // `results` limits only what is read for the client. If it is exceeded afterwards, the outcome has
-// no result, but the command has changed `values` exactly as it would have without a limit.
-ValueOutcome ApplyTo(Values& values, const ValueCommand& command, Index at,
-                     engine::WriteBatch& changes, ValueBudget& results);
+// no result, but the command has changed `etcd` exactly as it would have without a limit.
+EtcdOutcome ApplyEtcdCommand(EtcdStore& etcd, const EtcdCommand& command, Index log_index,
+                             engine::WriteBatch& changes, EtcdBudget& results);
 
 }  // namespace rutile::placement

@@ -16,40 +16,40 @@ using ::testing::ElementsAre;
 using ::testing::IsEmpty;
 using ::testing::SizeIs;
 
-std::vector<std::string> KeysOf(const ValueResult& result) {
+std::vector<std::string> KeysOf(const EtcdOpResult& result) {
   std::vector<std::string> keys;
-  for (const ValuePtr& pair : result.pairs) keys.push_back(pair->key);
+  for (const EtcdKeyValuePtr& pair : result.kvs) keys.push_back(pair->key);
   return keys;
 }
 
-const ValueKeys kLetters{.key = "a", .end = "zz"};
+const EtcdKeyRange kLetters{.key = "a", .end = "zz"};
 
-CompareValues Is(CompareValues::Target target, const std::string& key, std::int64_t number) {
+EtcdCompare Is(EtcdCompare::Target target, const std::string& key, std::int64_t number) {
   return {.keys = {.key = key}, .target = target, .number = number};
 }
 
-TEST(ValueTxns, TakeTheBranchThatTheirComparisonsSay) {
-  using Target = CompareValues::Target;
-  using Compared = CompareValues::Result;
-  ValueReplica replica;
-  replica.Do(GrantLease{.id = 9, .ttl_seconds = 60});
+TEST(EtcdTxns, ComparisonsSelectTheBranch) {
+  using Target = EtcdCompare::Target;
+  using Compared = EtcdCompare::Result;
+  EtcdReplica replica;
+  replica.Apply(GrantLease{.id = 9, .ttl_seconds = 60});
   replica.Put("a", "m");     // 2
   replica.Put("b", "x", 9);  // 3
   replica.Put("b", "y", 9);  // 4
-  const auto holds = [&](CompareValues compare) {
-    ValueTxn txn;
+  const auto holds = [&](EtcdCompare compare) {
+    EtcdTxn txn;
     txn.compare.push_back(std::move(compare));
-    const ValueOutcome outcome = replica.Do(txn);
+    const EtcdOutcome outcome = replica.Apply(txn);
     EXPECT_EQ(outcome.revision, 4);
     return outcome.result.succeeded;
   };
   EXPECT_TRUE(holds(Is(Target::kVersion, "b", 2)));
-  EXPECT_TRUE(holds(Is(Target::kCreated, "b", 3)));
-  EXPECT_TRUE(holds(Is(Target::kModified, "b", 4)));
+  EXPECT_TRUE(holds(Is(Target::kCreateRevision, "b", 3)));
+  EXPECT_TRUE(holds(Is(Target::kModRevision, "b", 4)));
   EXPECT_TRUE(holds(Is(Target::kLease, "b", 9)));
-  EXPECT_FALSE(holds(Is(Target::kModified, "b", 3)));
-  // Who is not there has zero everywhere, and no value at all.
-  EXPECT_TRUE(holds(Is(Target::kCreated, "nobody", 0)));
+  EXPECT_FALSE(holds(Is(Target::kModRevision, "b", 3)));
+  // A missing key has zero revisions and fails every value comparison.
+  EXPECT_TRUE(holds(Is(Target::kCreateRevision, "nobody", 0)));
   EXPECT_FALSE(holds({.keys = {.key = "nobody"}, .target = Target::kValue}));
   EXPECT_FALSE(holds({.keys = {.key = "nobody"},
                       .result = Compared::kNotEqual,
@@ -58,7 +58,7 @@ TEST(ValueTxns, TakeTheBranchThatTheirComparisonsSay) {
   const auto value = [&](Compared result, const std::string& than) {
     return holds({.keys = kLetters, .result = result, .target = Target::kValue, .value = than});
   };
-  // Of all keys in a range.
+  // A comparison must hold for all keys in its range.
   EXPECT_TRUE(value(Compared::kGreater, "l"));
   EXPECT_FALSE(value(Compared::kGreater, "m"));
   EXPECT_TRUE(value(Compared::kLess, "z"));
@@ -67,14 +67,14 @@ TEST(ValueTxns, TakeTheBranchThatTheirComparisonsSay) {
   EXPECT_FALSE(value(Compared::kEqual, "m"));
 }
 
-TEST(ValueTxns, HaveOneRevision) {
-  ValueReplica replica;
+TEST(EtcdTxns, HaveOneRevision) {
+  EtcdReplica replica;
   replica.Put("old", "1");  // 2
-  ValueTxn txn;
-  txn.success = {WriteValue{.key = "a", .value = "1"}, ReadValues{.keys = kLetters},
-                 DeleteValues{.keys = {.key = "old"}, .wants_previous = true},
-                 WriteValue{.key = "b", .value = "1"}, ReadValues{.keys = kLetters}};
-  const ValueOutcome outcome = replica.Do(txn);
+  EtcdTxn txn;
+  txn.success = {EtcdPutOp{.key = "a", .value = "1"}, EtcdRangeOp{.keys = kLetters},
+                 EtcdDeleteOp{.keys = {.key = "old"}, .prev_kv = true},
+                 EtcdPutOp{.key = "b", .value = "1"}, EtcdRangeOp{.keys = kLetters}};
+  const EtcdOutcome outcome = replica.Apply(txn);
   EXPECT_EQ(outcome.revision, 3);
   ASSERT_THAT(outcome.result.results, SizeIs(5));
   // Each operation sees those before it.
@@ -82,147 +82,148 @@ TEST(ValueTxns, HaveOneRevision) {
   EXPECT_EQ(outcome.result.results[2].count, 1);
   EXPECT_THAT(KeysOf(outcome.result.results[2]), ElementsAre("old"));
   EXPECT_THAT(KeysOf(outcome.result.results[4]), ElementsAre("a", "b"));
-  EXPECT_EQ(replica.values().Find("a")->modified, 3);
-  EXPECT_EQ(replica.values().Find("b")->modified, 3);
+  EXPECT_EQ(replica.etcd().Find("a")->mod_revision, 3);
+  EXPECT_EQ(replica.etcd().Find("b")->mod_revision, 3);
 }
 
-TEST(ValueTxns, AreDoneWholeOrNotAtAll) {
-  ValueReplica replica;
+TEST(EtcdTxns, AreAtomic) {
+  EtcdReplica replica;
   replica.Put("k", "v");
-  const WriteValue good{.key = "good", .value = "v"};
-  const auto refused = [&](ValueOperation bad) {
-    ValueTxn txn;
+  const EtcdPutOp good{.key = "good", .value = "v"};
+  const auto rejected = [&](EtcdOp bad) {
+    EtcdTxn txn;
     txn.success.emplace_back(good);
     txn.success.push_back(std::move(bad));
-    const ValueOutcome outcome = replica.Do(txn);
+    const EtcdOutcome outcome = replica.Apply(txn);
     EXPECT_EQ(outcome.revision, 2);
-    EXPECT_EQ(replica.values().Find("good"), nullptr);
+    EXPECT_EQ(replica.etcd().Find("good"), nullptr);
     return outcome.error;
   };
-  EXPECT_EQ(refused(WriteValue{.key = "k", .lease = 5}), ValueError::kLeaseNotFound);
-  EXPECT_EQ(refused(WriteValue{.key = "x", .keeps_value = true}), ValueError::kKeyNotFound);
-  EXPECT_EQ(refused(ReadValues{.keys = {.key = "k"}, .revision = 3}), ValueError::kFutureRevision);
-  EXPECT_EQ(refused(good), ValueError::kDuplicateKey);
+  EXPECT_EQ(rejected(EtcdPutOp{.key = "k", .lease = 5}), EtcdError::kLeaseNotFound);
+  EXPECT_EQ(rejected(EtcdPutOp{.key = "x", .ignore_value = true}), EtcdError::kKeyNotFound);
+  EXPECT_EQ(rejected(EtcdRangeOp{.keys = {.key = "k"}, .revision = 3}), EtcdError::kFutureRevision);
+  EXPECT_EQ(rejected(good), EtcdError::kDuplicateKey);
   replica.Put("k", "w");
-  replica.Do(CompactValues{.revision = 3});
+  replica.Apply(CompactHistory{.revision = 3});
   EXPECT_EQ(replica
-                .Do([] {
-                  ValueTxn txn;
-                  txn.success.emplace_back(ReadValues{.keys = {.key = "k"}, .revision = 2});
+                .Apply([] {
+                  EtcdTxn txn;
+                  txn.success.emplace_back(EtcdRangeOp{.keys = {.key = "k"}, .revision = 2});
                   return txn;
                 }())
                 .error,
-            ValueError::kCompacted);
+            EtcdError::kCompacted);
 }
 
-TEST(ValueTxns, DecideInnerOnesBeforeTheyWrite) {
-  ValueReplica replica;
-  ValueTxn inner;
-  inner.compare.push_back(Is(CompareValues::Target::kCreated, "a", 0));
-  inner.success.emplace_back(WriteValue{.key = "b", .value = "there was no a"});
-  inner.failure.emplace_back(WriteValue{.key = "b", .value = "there was an a"});
-  ValueTxn outer;
-  outer.success = {WriteValue{.key = "a"}, std::vector<ValueTxn>{inner},
-                   ReadValues{.keys = kLetters}};
-  const ValueOutcome outcome = replica.Do(outer);
+TEST(EtcdTxns, EvaluateNestedComparisonsBeforeWriting) {
+  EtcdReplica replica;
+  EtcdTxn inner;
+  inner.compare.push_back(Is(EtcdCompare::Target::kCreateRevision, "a", 0));
+  inner.success.emplace_back(EtcdPutOp{.key = "b", .value = "there was no a"});
+  inner.failure.emplace_back(EtcdPutOp{.key = "b", .value = "there was an a"});
+  EtcdTxn outer;
+  outer.success = {EtcdPutOp{.key = "a"}, std::vector<EtcdTxn>{inner},
+                   EtcdRangeOp{.keys = kLetters}};
+  const EtcdOutcome outcome = replica.Apply(outer);
   EXPECT_TRUE(outcome.result.results[1].succeeded);
   EXPECT_THAT(KeysOf(outcome.result.results[2]), ElementsAre("a", "b"));
-  EXPECT_EQ(replica.values().Find("b")->value, "there was no a");
+  EXPECT_EQ(replica.etcd().Find("b")->value, "there was no a");
 }
 
-TEST(ValueWrites, KeepWhatTheyAreToldTo) {
-  ValueReplica replica;
-  replica.Do(GrantLease{.id = 9, .ttl_seconds = 60});
+TEST(EtcdPuts, CanKeepTheValueOrTheLease) {
+  EtcdReplica replica;
+  replica.Apply(GrantLease{.id = 9, .ttl_seconds = 60});
   replica.Put("k", "v", 9);
-  const ValueResult written = replica.Run(
-      WriteValue{.key = "k", .value = "w", .keeps_lease = true, .wants_previous = true});
-  EXPECT_EQ(written.pairs.front()->value, "v");
-  EXPECT_EQ(replica.values().Find("k")->lease, 9);
-  replica.Run(WriteValue{.key = "k", .keeps_value = true});
-  EXPECT_EQ(replica.values().Find("k")->value, "w");
-  EXPECT_EQ(replica.values().Find("k")->lease, 0);
+  const EtcdOpResult written =
+      replica.Run(EtcdPutOp{.key = "k", .value = "w", .ignore_lease = true, .prev_kv = true});
+  EXPECT_EQ(written.kvs.front()->value, "v");
+  EXPECT_EQ(replica.etcd().Find("k")->lease, 9);
+  replica.Run(EtcdPutOp{.key = "k", .ignore_value = true});
+  EXPECT_EQ(replica.etcd().Find("k")->value, "w");
+  EXPECT_EQ(replica.etcd().Find("k")->lease, 0);
 }
 
-TEST(ValueReads, AreSortedBoundedAndCut) {
-  using SortBy = ReadValues::SortBy;
-  ValueReplica replica;
+TEST(EtcdRanges, AreSortedFilteredAndLimited) {
+  using SortBy = EtcdRangeOp::SortBy;
+  EtcdReplica replica;
   replica.Put("a", "3");  // 2
   replica.Put("c", "1");  // 3
   replica.Put("b", "2");  // 4
   replica.Put("a", "3");  // 5
-  const auto read = [&](ReadValues how) {
+  const auto read = [&](EtcdRangeOp how) {
     how.keys = kLetters;
     return replica.Run(std::move(how));
   };
-  const auto sorted = [&](SortBy by, ReadValues::Sort sort) {
+  const auto sorted = [&](SortBy by, EtcdRangeOp::Sort sort) {
     return KeysOf(read({.sort = sort, .sort_by = by}));
   };
-  const auto up = ReadValues::Sort::kAscending, down = ReadValues::Sort::kDescending;
+  const auto up = EtcdRangeOp::Sort::kAscending, down = EtcdRangeOp::Sort::kDescending;
   EXPECT_THAT(sorted(SortBy::kKey, down), ElementsAre("c", "b", "a"));
-  EXPECT_THAT(sorted(SortBy::kCreated, up), ElementsAre("a", "c", "b"));
-  EXPECT_THAT(sorted(SortBy::kModified, up), ElementsAre("c", "b", "a"));
+  EXPECT_THAT(sorted(SortBy::kCreateRevision, up), ElementsAre("a", "c", "b"));
+  EXPECT_THAT(sorted(SortBy::kModRevision, up), ElementsAre("c", "b", "a"));
   EXPECT_THAT(sorted(SortBy::kValue, up), ElementsAre("c", "b", "a"));
   EXPECT_THAT(sorted(SortBy::kVersion, down).front(), "a");
-  const ValueResult first = read({.limit = 1, .sort = down, .sort_by = SortBy::kCreated});
+  const EtcdOpResult first = read({.limit = 1, .sort = down, .sort_by = SortBy::kCreateRevision});
   EXPECT_THAT(KeysOf(first), ElementsAre("b"));
   EXPECT_EQ(first.count, 3);
   EXPECT_TRUE(first.more);
   EXPECT_FALSE(read({.limit = 3}).more);
   EXPECT_THAT(KeysOf(read({.limit = 2})), ElementsAre("a", "b"));
-  EXPECT_THAT(KeysOf(read({.max_created = 3})), ElementsAre("a", "c"));
-  EXPECT_THAT(KeysOf(read({.min_modified = 4})), ElementsAre("a", "b"));
-  const ValueResult counted = read({.count_only = true});
+  EXPECT_THAT(KeysOf(read({.max_create_revision = 3})), ElementsAre("a", "c"));
+  EXPECT_THAT(KeysOf(read({.min_mod_revision = 4})), ElementsAre("a", "b"));
+  const EtcdOpResult counted = read({.count_only = true});
   EXPECT_EQ(counted.count, 3);
-  EXPECT_THAT(counted.pairs, IsEmpty());
+  EXPECT_THAT(counted.kvs, IsEmpty());
 }
 
-TEST(ValueReads, NeedNoCommand) {
-  ValueReplica replica;
+TEST(EtcdRanges, NeedNoCommand) {
+  EtcdReplica replica;
   replica.Put("a", "1");
-  ValueTxn txn;
-  txn.compare.push_back(Is(CompareValues::Target::kCreated, "a", 2));
-  txn.success.emplace_back(ReadValues{.keys = kLetters});
-  ASSERT_TRUE(OnlyReads(txn));
-  const ValueOutcome outcome = ReadTxn(replica.values(), txn).value();
+  EtcdTxn txn;
+  txn.compare.push_back(Is(EtcdCompare::Target::kCreateRevision, "a", 2));
+  txn.success.emplace_back(EtcdRangeOp{.keys = kLetters});
+  ASSERT_TRUE(IsReadOnly(txn));
+  const EtcdOutcome outcome = ReadTxn(replica.etcd(), txn).value();
   EXPECT_TRUE(outcome.result.succeeded);
   EXPECT_EQ(outcome.revision, 2);
   EXPECT_THAT(KeysOf(outcome.result.results.front()), ElementsAre("a"));
-  txn.failure.emplace_back(DeleteValues{.keys = kLetters});
-  EXPECT_FALSE(OnlyReads(txn));
+  txn.failure.emplace_back(EtcdDeleteOp{.keys = kLetters});
+  EXPECT_FALSE(IsReadOnly(txn));
 }
 
-TEST(ValueLeases, TakeTheirKeysWithThemInOneRevision) {
-  ValueReplica replica;
-  replica.Do(GrantLease{.id = 9, .ttl_seconds = 60});
+TEST(EtcdLeases, RevocationDeletesTheirKeysInOneRevision) {
+  EtcdReplica replica;
+  replica.Apply(GrantLease{.id = 9, .ttl_seconds = 60});
   replica.Put("a", "1", 9);
   replica.Put("b", "1", 9);
-  replica.Put("b", "2");  // Leaves it.
+  replica.Put("b", "2");  // This detaches the key from the lease.
   replica.Put("c", "1", 9);
-  const Revision before = replica.values().revision();
-  EXPECT_EQ(replica.Do(EndLeases{.leases = {{.id = 9}}}).revision, before + 1);
-  EXPECT_THAT(Pairs(replica.values(), kLetters), ElementsAre("b=2"));
-  EXPECT_EQ(replica.values().FindLease(9), nullptr);
-  EXPECT_EQ(replica.Do(EndLeases{.leases = {{.id = 9}}}).error, ValueError::kLeaseNotFound);
+  const Revision before = replica.etcd().revision();
+  EXPECT_EQ(replica.Apply(RevokeLeases{.leases = {{.id = 9}}}).revision, before + 1);
+  EXPECT_THAT(Pairs(replica.etcd(), kLetters), ElementsAre("b=2"));
+  EXPECT_EQ(replica.etcd().FindLease(9), nullptr);
+  EXPECT_EQ(replica.Apply(RevokeLeases{.leases = {{.id = 9}}}).error, EtcdError::kLeaseNotFound);
 }
 
-TEST(ValueLeases, OneOfTheSameNumberIsAnother) {
-  ValueReplica replica;
-  const std::uint64_t first = replica.Do(GrantLease{.id = 9, .ttl_seconds = 60}).lease.granted_at;
-  EXPECT_EQ(replica.Do(GrantLease{.id = 9, .ttl_seconds = 60}).error, ValueError::kLeaseExists);
-  replica.Do(EndLeases{.leases = {{.id = 9}}});
-  replica.Do(GrantLease{.id = 9, .ttl_seconds = 60});
+TEST(EtcdLeases, ReusedIdIsADifferentLease) {
+  EtcdReplica replica;
+  const std::uint64_t first =
+      replica.Apply(GrantLease{.id = 9, .ttl_seconds = 60}).lease.granted_at;
+  EXPECT_EQ(replica.Apply(GrantLease{.id = 9, .ttl_seconds = 60}).error, EtcdError::kLeaseExists);
+  replica.Apply(RevokeLeases{.leases = {{.id = 9}}});
+  replica.Apply(GrantLease{.id = 9, .ttl_seconds = 60});
   replica.Put("a", "1", 9);
-  replica.Do(EndLeases{.leases = {{.id = 9, .granted_at = first}}});
-  EXPECT_NE(replica.values().Find("a"), nullptr);
+  replica.Apply(RevokeLeases{.leases = {{.id = 9, .granted_at = first}}});
+  EXPECT_NE(replica.etcd().Find("a"), nullptr);
 }
 
-TEST(ValueLeases, GetIdsThatNobodyHas) {
-  ValueReplica replica;
-  const Lease one = replica.Do(GrantLease{.ttl_seconds = 60}).lease;
+TEST(EtcdLeases, GeneratedIdsAreUnused) {
+  EtcdReplica replica;
+  const Lease one = replica.Apply(GrantLease{.ttl_seconds = 60}).lease;
   EXPECT_GT(one.id, 0);
-  // The next one's own number.
-  replica.Do(GrantLease{.id = one.id + 2, .ttl_seconds = 60});
-  const Lease other = replica.Do(GrantLease{.ttl_seconds = 0}).lease;
+  // This takes the id that the next grant would generate.
+  replica.Apply(GrantLease{.id = one.id + 2, .ttl_seconds = 60});
+  const Lease other = replica.Apply(GrantLease{.ttl_seconds = 0}).lease;
   EXPECT_EQ(other.id, one.id + 3);
   EXPECT_EQ(other.ttl_seconds, 2);
 }

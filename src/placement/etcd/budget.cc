@@ -6,24 +6,24 @@
 
 namespace rutile::placement {
 
-bool ValueBudget::ChargeScan(const ValueKeys& keys) {
+bool EtcdBudget::ChargeScan(const EtcdKeyRange& keys) {
   if (!keys.end.empty()) ++used_.scans;
   return !exceeded();
 }
 
-bool ValueBudget::ChargeSteps(std::size_t steps) {
+bool EtcdBudget::ChargeSteps(std::size_t steps) {
   used_.steps += steps;
   return !exceeded();
 }
 
-bool ValueBudget::ChargePair(std::size_t key_bytes, std::size_t value_bytes) {
-  // This is about what an empty pair takes in a response message.
+bool EtcdBudget::ChargePair(std::size_t key_bytes, std::size_t value_bytes) {
+  // The approximate size of an empty key-value pair in a response message.
   constexpr std::size_t kPairOverhead = 128;
   used_.bytes += key_bytes + value_bytes + kPairOverhead;
   return !exceeded();
 }
 
-Status ValueBudget::status() const {
+Status EtcdBudget::status() const {
   if (!exceeded()) return {};
   std::string what = fmt::format("returns or rewrites more than {} bytes", limits_.bytes);
   if (used_.scans > limits_.scans) {

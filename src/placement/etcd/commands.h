@@ -11,120 +11,132 @@
 
 namespace rutile::placement {
 
-// What clients ask of Values, in the terms of etcd's protocol, where each field is explained.
+// The requests and results of the etcd API. They mirror the messages in etcd's rpc.proto, which
+// documents the fields.
 
-struct ReadValues {
+// Corresponds to etcd's RangeRequest.
+struct EtcdRangeOp {
   enum class SortBy : std::uint8_t {
     kKey = 0,
     kVersion = 1,
-    kCreated = 2,
-    kModified = 3,
+    kCreateRevision = 2,
+    kModRevision = 3,
     kValue = 4
   };
   enum class Sort : std::uint8_t { kNone = 0, kAscending = 1, kDescending = 2 };
 
-  ValueKeys keys = {};
-  Revision revision = 0;  // 0 or less: the newest.
+  EtcdKeyRange keys = {};
+  Revision revision = 0;  // Zero or less means the latest revision.
   std::int64_t limit = 0;
   Sort sort = Sort::kNone;
   SortBy sort_by = SortBy::kKey;
   bool count_only = false;
-  // 0: no bound.
-  Revision min_modified = 0;
-  Revision max_modified = 0;
-  Revision min_created = 0;
-  Revision max_created = 0;
+  // These filter the result by revision. Zero means no bound.
+  Revision min_mod_revision = 0;
+  Revision max_mod_revision = 0;
+  Revision min_create_revision = 0;
+  Revision max_create_revision = 0;
 };
-struct WriteValue {
+// Corresponds to etcd's PutRequest.
+struct EtcdPutOp {
   std::string key = {};
   std::string value = {};
   std::int64_t lease = 0;
-  bool keeps_value = false;  // Instead of `value`, and of `lease`: what the key has.
-  bool keeps_lease = false;
-  bool wants_previous = false;
+  bool ignore_value = false;  // Keeps the key's current value instead of writing `value`.
+  bool ignore_lease = false;  // Keeps the key's current lease instead of attaching `lease`.
+  bool prev_kv = false;       // Returns the previous key-value pair.
 };
-struct DeleteValues {
-  ValueKeys keys = {};
-  bool wants_previous = false;
+// Corresponds to etcd's DeleteRangeRequest.
+struct EtcdDeleteOp {
+  EtcdKeyRange keys = {};
+  bool prev_kv = false;
 };
-struct CompareValues {
+// Corresponds to etcd's Compare.
+struct EtcdCompare {
   enum class Result : std::uint8_t { kEqual = 0, kGreater = 1, kLess = 2, kNotEqual = 3 };
   enum class Target : std::uint8_t {
     kVersion = 0,
-    kCreated = 1,
-    kModified = 2,
+    kCreateRevision = 1,
+    kModRevision = 2,
     kValue = 3,
     kLease = 4
   };
 
-  ValueKeys keys = {};  // It must hold for all of them.
+  EtcdKeyRange keys = {};  // The comparison must hold for all of these keys.
   Result result = Result::kEqual;
   Target target = Target::kVersion;
-  std::int64_t number = 0;
-  std::string value = {};  // For Target::kValue.
+  std::int64_t number = 0;  // The operand for all targets but kValue.
+  std::string value = {};   // The operand for Target::kValue.
 };
 
-struct ValueTxn;
-using ValueOperation =
-    std::variant<ReadValues, WriteValue, DeleteValues, std::vector<ValueTxn>>;  // The last: of one.
-// If every comparison holds, `success` is carried out, else `failure`; in one revision.
-struct ValueTxn {
-  std::vector<CompareValues> compare = {};
-  std::vector<ValueOperation> success = {};
-  std::vector<ValueOperation> failure = {};
+struct EtcdTxn;
+// A nested transaction is a vector with one element, because EtcdTxn is incomplete here.
+using EtcdOp = std::variant<EtcdRangeOp, EtcdPutOp, EtcdDeleteOp, std::vector<EtcdTxn>>;
+// Executes `success` if all comparisons hold, and otherwise `failure`. All writes get the same
+// revision.
+struct EtcdTxn {
+  std::vector<EtcdCompare> compare = {};
+  std::vector<EtcdOp> success = {};
+  std::vector<EtcdOp> failure = {};
 };
 
 struct GrantLease {
-  std::int64_t id = 0;  // 0: one that nobody has had.
+  std::int64_t id = 0;  // Zero asks for a generated id.
   std::int64_t ttl_seconds = 0;
 };
-// Ends leases and deletes their keys, each in a revision of its own.
-struct EndLeases {
-  struct One {
+// Revokes leases and deletes their keys, in one revision for each lease.
+struct RevokeLeases {
+  struct LeaseRef {
     std::int64_t id = 0;
-    std::uint64_t granted_at = 0;  // 0: whenever that was.
+    // If it is not zero, the lease is revoked only if its Lease::granted_at matches.
+    std::uint64_t granted_at = 0;
   };
-  std::vector<One> leases = {};
+  std::vector<LeaseRef> leases = {};
 };
-struct CompactValues {
+// Discards the history before `revision`, like etcd's Compact.
+struct CompactHistory {
   Revision revision = 0;
 };
-using ValueCommand = std::variant<ValueTxn, GrantLease, EndLeases, CompactValues>;
+using EtcdCommand = std::variant<EtcdTxn, GrantLease, RevokeLeases, CompactHistory>;
 
-// Why nothing was done. The numbers are stored.
-enum class ValueError : std::uint8_t {
+// The reason why a command had no effect. The numeric values are part of the encoding.
+enum class EtcdError : std::uint8_t {
   kNone = 0,
   kCompacted = 1,
   kFutureRevision = 2,
-  kKeyNotFound = 3,  // Whose value or lease is to be kept.
+  kKeyNotFound = 3,  // `ignore_value` or `ignore_lease` was set for a missing key.
   kLeaseNotFound = 4,
   kLeaseExists = 5,
   kNoSpace = 6,
   kTooManyLeases = 7,
-  kDuplicateKey = 8,  // Written twice in one transaction.
+  kDuplicateKey = 8,  // One transaction writes a key twice.
 };
 
-// Of one operation; of a transaction: `succeeded`, and `results` in the order of its operations.
-struct ValueResult {
-  std::vector<ValuePtr> pairs = {};  // Found; or as they were before, if that was wanted.
-  std::int64_t count = 0;            // In the whole range; or deleted.
-  bool more = false;                 // Than `pairs` has.
-  bool succeeded = false;
-  std::vector<ValueResult> results = {};
+// The result of one operation or transaction.
+struct EtcdOpResult {
+  // The pairs that were read, or the previous ones for `prev_kv`.
+  std::vector<EtcdKeyValuePtr> kvs = {};
+  std::int64_t count = 0;  // The number of keys in the whole range, or of deleted keys.
+  bool more = false;       // True if the limit has left out some pairs.
+  bool succeeded = false;  // True if all comparisons of a transaction held.
+  // One for each operation in a transaction's executed branch.
+  std::vector<EtcdOpResult> results = {};
 };
-struct ValueOutcome {
-  ValueError error = ValueError::kNone;
-  Revision revision = 0;  // After it.
-  Lease lease = {};       // Of GrantLease.
-  ValueResult result = {};
+// The result of an EtcdCommand.
+struct EtcdOutcome {
+  EtcdError error = EtcdError::kNone;
+  Revision revision = 0;  // The store's revision after the command.
+  Lease lease = {};       // The lease that GrantLease has created.
+  EtcdOpResult result = {};
 };
 
-void AppendValueCommand(const ValueCommand& command, std::string* out);
-Result<ValueCommand> DecodeValueCommand(std::string_view bytes);
-std::string EncodeValueOutcome(const ValueOutcome& outcome);
-Result<ValueOutcome> DecodeValueOutcome(std::string_view bytes);
+void AppendEtcdCommand(const EtcdCommand& command, std::string* out);
+Result<EtcdCommand> DecodeEtcdCommand(std::string_view bytes);
+std::string EncodeEtcdOutcome(const EtcdOutcome& outcome);
+Result<EtcdOutcome> DecodeEtcdOutcome(std::string_view bytes);
 
-// Whether a key may be written twice in one run of `txn`, which has one revision for all.
-bool WritesTwice(const ValueTxn& txn);
+// Returns whether some execution of `txn` could write a key twice. That is not allowed, because all
+// its writes share one revision.
+bool HasDuplicateKey(const EtcdTxn& txn);
 
 }  // namespace rutile::placement

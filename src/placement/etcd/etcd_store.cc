@@ -9,47 +9,47 @@
 namespace rutile::placement {
 namespace {
 
-using engine::Family;
+using engine::ColumnFamily;
 
-// docs/formats/placement.md has the bytes.
-constexpr std::string_view kPlainPrefix = "value/";
+// The names of the records in the engine. docs/formats/placement.md gives the encoding.
+constexpr std::string_view kUnversionedPrefix = "value/";
 constexpr std::string_view kVersionPrefix = "version/";
 constexpr std::string_view kLeasePrefix = "lease/";
-constexpr std::string_view kRevisions = "revisions";
+constexpr std::string_view kRevisionsKey = "revisions";
 
 std::uint64_t Unsigned(std::int64_t value) { return static_cast<std::uint64_t>(value); }
 std::int64_t Signed(std::uint64_t value) { return static_cast<std::int64_t>(value); }
 
-std::string PlainKey(std::string_view key) {
-  return codec::PlacementKey(std::string(kPlainPrefix).append(key));
+std::string UnversionedKey(std::string_view key) {
+  return codec::PlacementKey(std::string(kUnversionedPrefix).append(key));
 }
 
-std::string VersionKey(const ValueVersion& version) {
+std::string VersionKey(const EtcdKeyValue& version) {
   std::string name(kVersionPrefix);
-  codec::PutBigEndian64(&name, Unsigned(version.modified));
+  codec::PutBigEndian64(&name, Unsigned(version.mod_revision));
   codec::PutBigEndian64(&name, version.order);
   return codec::PlacementKey(name.append(version.key));
 }
 
-std::string EncodeVersion(const ValueVersion& version) {
+std::string EncodeVersion(const EtcdKeyValue& version) {
   std::string out;
   codec::PutFixed8(&out, version.deleted ? 1 : 0);
-  codec::PutVarint(&out, Unsigned(version.created));
+  codec::PutVarint(&out, Unsigned(version.create_revision));
   codec::PutVarint(&out, Unsigned(version.version));
   codec::PutVarint(&out, Unsigned(version.lease));
   codec::PutBytes(&out, version.value);
   return out;
 }
 
-std::optional<ValueVersion> DecodeVersion(std::string_view name, std::string_view bytes) {
-  ValueVersion version;
+std::optional<EtcdKeyValue> DecodeVersion(std::string_view name, std::string_view bytes) {
+  EtcdKeyValue version;
   codec::Reader key(name);
-  version.modified = Signed(key.BigEndian64());
+  version.mod_revision = Signed(key.BigEndian64());
   version.order = static_cast<std::uint32_t>(key.BigEndian64());
   version.key = key.rest();
   codec::Reader reader(bytes);
   version.deleted = reader.Fixed8() != 0;
-  version.created = Signed(reader.Varint());
+  version.create_revision = Signed(reader.Varint());
   version.version = Signed(reader.Varint());
   version.lease = Signed(reader.Varint());
   version.value = reader.Bytes();
@@ -63,21 +63,21 @@ std::string LeaseKey(std::int64_t id) {
   return codec::PlacementKey(name);
 }
 
-std::size_t SizeOf(const ValueVersion& version) {
-  // The version itself, and its nodes in two trees. Part of what a command means, as the bounds
-  // are.
+std::size_t SizeOf(const EtcdKeyValue& version) {
+  // Accounts for the struct and its nodes in two trees. Like the limits in EtcdStore, it affects
+  // the result of applying a command and must not change.
   constexpr std::size_t kOverhead = 300;
   return version.key.size() + version.value.size() + kOverhead;
 }
 
 }  // namespace
 
-bool ValueKeys::Contains(std::string_view other) const {
+bool EtcdKeyRange::Contains(std::string_view other) const {
   if (end.empty()) return other == key;
   return other >= key && (end == std::string_view("\0", 1) || other < end);
 }
 
-ValueKeys ValueKeys::WithPrefix(std::string_view prefix) {
+EtcdKeyRange EtcdKeyRange::WithPrefix(std::string_view prefix) {
   std::string end(prefix);
   while (!end.empty() && end.back() == '\xff') end.pop_back();
   if (end.empty()) {
@@ -90,76 +90,79 @@ ValueKeys ValueKeys::WithPrefix(std::string_view prefix) {
 
 // --- Reading.
 
-ValuePtr Values::Last(std::string_view key, Revision at) const {
+EtcdKeyValuePtr EtcdStore::LastVersion(std::string_view key, Revision at) const {
   const Revision after = at == kNewest ? at : at + 1;
-  ValuePtr found = versions_.FindBefore(std::tuple(key, after));
+  EtcdKeyValuePtr found = versions_.FindBefore(std::tuple(key, after));
   return found != nullptr && found->key == key ? found : nullptr;
 }
 
-ValuePtr Values::Find(std::string_view key, Revision at) const {
-  ValuePtr found = Last(key, at);
+EtcdKeyValuePtr EtcdStore::Find(std::string_view key, Revision at) const {
+  EtcdKeyValuePtr found = LastVersion(key, at);
   return found != nullptr && !found->deleted ? found : nullptr;
 }
 
-ValuePtr Values::Before(const ValueVersion& version) const {
-  return Find(version.key, version.modified - 1);
+EtcdKeyValuePtr EtcdStore::Previous(const EtcdKeyValue& version) const {
+  return Find(version.key, version.mod_revision - 1);
 }
 
-void Values::Visit(const ValueKeys& keys, Revision at,
-                   const std::function<bool(const ValuePtr&)>& visit) const {
+void EtcdStore::Visit(const EtcdKeyRange& keys, Revision at,
+                      const std::function<bool(const EtcdKeyValuePtr&)>& visit) const {
   if (keys.end.empty()) {
-    if (const ValuePtr found = Find(keys.key, at)) visit(found);
+    if (const EtcdKeyValuePtr found = Find(keys.key, at)) visit(found);
     return;
   }
-  // The versions of a key follow each other: the last one that is old enough counts.
-  ValuePtr last;
-  bool go_on = true;
+  // The versions of a key are adjacent and ascending. The last one at or before `at` is visible.
+  EtcdKeyValuePtr last;
+  bool keep_going = true;
   const auto finish_key = [&] {
-    if (last != nullptr && !last->deleted) go_on = visit(last);
+    if (last != nullptr && !last->deleted) keep_going = visit(last);
     last = nullptr;
   };
   versions_.VisitFrom(std::tuple(std::string_view(keys.key), Revision{0}),
-                      [&](const ValuePtr& version) {
+                      [&](const EtcdKeyValuePtr& version) {
                         if (last != nullptr && last->key != version->key) finish_key();
-                        if (!go_on || !keys.Contains(version->key)) return false;
-                        if (version->modified <= at) last = version;
+                        if (!keep_going || !keys.Contains(version->key)) return false;
+                        if (version->mod_revision <= at) last = version;
                         return true;
                       });
-  if (go_on) finish_key();
+  if (keep_going) finish_key();
 }
 
-void Values::VisitWrites(Revision from, const std::function<bool(const ValuePtr&)>& visit) const {
-  writes_.VisitFrom(std::tuple(from, std::uint32_t{0}, std::string_view()), visit);
+void EtcdStore::VisitHistory(Revision from,
+                             const std::function<bool(const EtcdKeyValuePtr&)>& visit) const {
+  history_.VisitFrom(std::tuple(from, std::uint32_t{0}, std::string_view()), visit);
 }
 
-Values::Iterator Values::find(std::string_view key) const { return {*this, Find(key)}; }
-Values::Iterator Values::end() const { return {*this, nullptr}; }
-Values::Iterator Values::lower_bound(std::string_view key) const {
-  ValuePtr first;
-  Visit({.key = std::string(key), .end = std::string(1, '\0')}, kNewest, [&](const ValuePtr& pair) {
-    first = pair;
-    return false;
-  });
+EtcdStore::Iterator EtcdStore::find(std::string_view key) const { return {*this, Find(key)}; }
+EtcdStore::Iterator EtcdStore::end() const { return {*this, nullptr}; }
+EtcdStore::Iterator EtcdStore::lower_bound(std::string_view key) const {
+  EtcdKeyValuePtr first;
+  Visit({.key = std::string(key), .end = std::string(1, '\0')}, kNewest,
+        [&](const EtcdKeyValuePtr& pair) {
+          first = pair;
+          return false;
+        });
   return {*this, std::move(first)};
 }
 
-void Values::VisitLeases(
+void EtcdStore::VisitLeases(
     const std::function<bool(const std::shared_ptr<const Lease>&)>& visit) const {
   leases_.VisitFrom(std::numeric_limits<std::int64_t>::min(), visit);
 }
 
-void Values::VisitKeysOf(std::int64_t lease,
-                         const std::function<bool(const std::string&)>& visit) const {
+void EtcdStore::VisitLeaseKeys(std::int64_t lease,
+                               const std::function<bool(const std::string&)>& visit) const {
   leased_.VisitFrom(std::tuple(lease, std::string_view()),
                     [&](const std::shared_ptr<const LeasedKey>& leased) {
                       return leased->lease == lease && visit(leased->key);
                     });
 }
 
-// --- Changing.
+// --- Mutations.
 
-void Values::Add(ValueVersion version) {
-  if (const ValuePtr last = Last(version.key, kNewest); last != nullptr && !last->deleted) {
+void EtcdStore::Add(EtcdKeyValue version) {
+  if (const EtcdKeyValuePtr last = LastVersion(version.key, kNewest);
+      last != nullptr && !last->deleted) {
     bytes_ -= SizeOf(*last);
     history_bytes_ += SizeOf(*last);
     if (last->lease != 0) leased_.Erase(std::tuple(last->lease, std::string_view(last->key)));
@@ -168,137 +171,141 @@ void Values::Add(ValueVersion version) {
   if (version.lease != 0) {
     leased_.Insert(std::make_shared<const LeasedKey>(LeasedKey{version.lease, version.key}));
   }
-  const ValuePtr added = std::make_shared<const ValueVersion>(std::move(version));
+  const EtcdKeyValuePtr added = std::make_shared<const EtcdKeyValue>(std::move(version));
   versions_.Insert(added);
-  writes_.Insert(added);
+  history_.Insert(added);
 }
 
-void Values::Write(ValueVersion version, engine::WriteBatch& changes) {
-  version.modified = revision_ + 1;
-  version.order = written_++;
-  changes.Put(Family::kMeta, VersionKey(version), EncodeVersion(version));
+void EtcdStore::Write(EtcdKeyValue version, engine::WriteBatch& changes) {
+  version.mod_revision = revision_ + 1;
+  version.order = pending_writes_++;
+  changes.Put(ColumnFamily::kMeta, VersionKey(version), EncodeVersion(version));
   Add(std::move(version));
 }
 
-void Values::Put(std::string_view key, std::string_view value, std::int64_t lease,
-                 engine::WriteBatch& changes) {
-  const ValuePtr before = Find(key);
+void EtcdStore::Put(std::string_view key, std::string_view value, std::int64_t lease,
+                    engine::WriteBatch& changes) {
+  const EtcdKeyValuePtr before = Find(key);
   Write({.key = std::string(key),
          .value = std::string(value),
-         .created = before == nullptr ? revision_ + 1 : before->created,
+         .create_revision = before == nullptr ? revision_ + 1 : before->create_revision,
          .version = before == nullptr ? 1 : before->version + 1,
          .lease = lease},
         changes);
 }
 
-void Values::Delete(std::string_view key, engine::WriteBatch& changes) {
+void EtcdStore::Delete(std::string_view key, engine::WriteBatch& changes) {
   if (Find(key) != nullptr) Write({.key = std::string(key), .deleted = true}, changes);
 }
 
-void Values::EndRevision(engine::WriteBatch& changes) {
-  if (written_ == 0) return;
-  written_ = 0;
+void EtcdStore::EndRevision(engine::WriteBatch& changes) {
+  if (pending_writes_ == 0) return;
+  pending_writes_ = 0;
   ++revision_;
   while (revision_ - compacted_ > kMaxHistory ||
          (history_bytes_ > kMaxHistoryBytes && compacted_ < revision_)) {
     CompactOnce(changes);
   }
-  StoreRevisions(changes);
+  PersistRevisions(changes);
 }
 
-void Values::Compact(Revision revision, engine::WriteBatch& changes) {
+void EtcdStore::Compact(Revision revision, engine::WriteBatch& changes) {
   while (compacted_ < revision) CompactOnce(changes);
-  StoreRevisions(changes);
+  PersistRevisions(changes);
 }
 
-// Who reads at the next revision or watches from it on needs neither what was written over by then
-// nor deletions before it.
-void Values::CompactOnce(engine::WriteBatch& changes) {
+// Compacts one more revision. Reads and watches from that revision on need neither the versions
+// that were overwritten by then nor earlier tombstones.
+void EtcdStore::CompactOnce(engine::WriteBatch& changes) {
   const Revision next = compacted_ + 1;
-  std::vector<ValuePtr> gone;
-  VisitWrites(compacted_, [&](const ValuePtr& written) {
-    if (written->modified > next) return false;
-    if (written->modified < next) {
-      if (written->deleted) gone.push_back(written);
-    } else if (ValuePtr before = Last(written->key, compacted_);
+  std::vector<EtcdKeyValuePtr> obsolete;
+  VisitHistory(compacted_, [&](const EtcdKeyValuePtr& written) {
+    if (written->mod_revision > next) return false;
+    if (written->mod_revision < next) {
+      if (written->deleted) obsolete.push_back(written);
+    } else if (EtcdKeyValuePtr before = LastVersion(written->key, compacted_);
                before != nullptr && !before->deleted) {
-      gone.push_back(std::move(before));
+      obsolete.push_back(std::move(before));
     }
     return true;
   });
-  for (const ValuePtr& version : gone) Forget(*version, changes);
+  for (const EtcdKeyValuePtr& version : obsolete) DropVersion(*version, changes);
   compacted_ = next;
 }
 
-void Values::Forget(const ValueVersion& version, engine::WriteBatch& changes) {
+void EtcdStore::DropVersion(const EtcdKeyValue& version, engine::WriteBatch& changes) {
   history_bytes_ -= SizeOf(version);
-  changes.Delete(Family::kMeta, VersionKey(version));
+  changes.Delete(ColumnFamily::kMeta, VersionKey(version));
   versions_.Erase(ByKey::Key(version));
-  writes_.Erase(ByRevision::Key(version));
+  history_.Erase(ByRevision::Key(version));
 }
 
-void Values::StoreRevisions(engine::WriteBatch& changes) const {
+void EtcdStore::PersistRevisions(engine::WriteBatch& changes) const {
   std::string value;
   codec::PutVarint(&value, Unsigned(revision_));
   codec::PutVarint(&value, Unsigned(compacted_));
-  changes.Put(Family::kMeta, codec::PlacementKey(kRevisions), std::move(value));
+  changes.Put(ColumnFamily::kMeta, codec::PlacementKey(kRevisionsKey), std::move(value));
 }
 
-void Values::AddLease(const Lease& lease, engine::WriteBatch& changes) {
+void EtcdStore::AddLease(const Lease& lease, engine::WriteBatch& changes) {
   std::string value;
   codec::PutVarint(&value, Unsigned(lease.ttl_seconds));
   codec::PutVarint(&value, lease.granted_at);
-  changes.Put(Family::kMeta, LeaseKey(lease.id), std::move(value));
+  changes.Put(ColumnFamily::kMeta, LeaseKey(lease.id), std::move(value));
   leases_.Insert(std::make_shared<const Lease>(lease));
 }
 
-void Values::RemoveLease(std::int64_t id, engine::WriteBatch& changes) {
-  changes.Delete(Family::kMeta, LeaseKey(id));
+void EtcdStore::RemoveLease(std::int64_t id, engine::WriteBatch& changes) {
+  changes.Delete(ColumnFamily::kMeta, LeaseKey(id));
   leases_.Erase(id);
 }
 
-// --- What earlier versions have written.
+// --- The format of earlier releases, and loading.
 
-void Values::PutPlain(std::string_view key, const std::optional<std::string>& value,
-                      engine::WriteBatch& changes) {
-  if (const ValuePtr before = Find(key)) {
+void EtcdStore::PutUnversioned(std::string_view key, const std::optional<std::string>& value,
+                               engine::WriteBatch& changes) {
+  if (const EtcdKeyValuePtr before = Find(key)) {
     bytes_ -= SizeOf(*before);
     versions_.Erase(ByKey::Key(*before));
-    writes_.Erase(ByRevision::Key(*before));
+    history_.Erase(ByRevision::Key(*before));
   }
   if (value) {
-    changes.Put(Family::kMeta, PlainKey(key), *value);
-    Add({.key = std::string(key), .value = *value, .created = 1, .modified = 1, .version = 1});
+    changes.Put(ColumnFamily::kMeta, UnversionedKey(key), *value);
+    Add({.key = std::string(key),
+         .value = *value,
+         .create_revision = 1,
+         .mod_revision = 1,
+         .version = 1});
   } else {
-    changes.Delete(Family::kMeta, PlainKey(key));
+    changes.Delete(ColumnFamily::kMeta, UnversionedKey(key));
   }
 }
 
-void Values::BeginRevisions(engine::WriteBatch& changes) {
+void EtcdStore::BeginRevisions(engine::WriteBatch& changes) {
   has_revisions_ = true;
-  VisitWrites(0, [&](const ValuePtr& version) {
-    changes.Delete(Family::kMeta, PlainKey(version->key));
-    changes.Put(Family::kMeta, VersionKey(*version), EncodeVersion(*version));
+  VisitHistory(0, [&](const EtcdKeyValuePtr& version) {
+    changes.Delete(ColumnFamily::kMeta, UnversionedKey(version->key));
+    changes.Put(ColumnFamily::kMeta, VersionKey(*version), EncodeVersion(*version));
     return true;
   });
-  StoreRevisions(changes);
+  PersistRevisions(changes);
 }
 
-std::optional<bool> Values::Load(std::string_view name, std::string_view value) {
+std::optional<bool> EtcdStore::Load(std::string_view name, std::string_view value) {
   codec::Reader reader(value);
-  if (name == kRevisions) {
+  if (name == kRevisionsKey) {
     has_revisions_ = true;
     revision_ = Signed(reader.Varint());
     compacted_ = Signed(reader.Varint());
-  } else if (name.starts_with(kPlainPrefix)) {
-    Add({.key = std::string(name.substr(kPlainPrefix.size())),
+  } else if (name.starts_with(kUnversionedPrefix)) {
+    Add({.key = std::string(name.substr(kUnversionedPrefix.size())),
          .value = std::string(value),
-         .created = 1,
-         .modified = 1,
+         .create_revision = 1,
+         .mod_revision = 1,
          .version = 1});
     return true;
   } else if (name.starts_with(kVersionPrefix)) {
-    std::optional<ValueVersion> version = DecodeVersion(name.substr(kVersionPrefix.size()), value);
+    std::optional<EtcdKeyValue> version = DecodeVersion(name.substr(kVersionPrefix.size()), value);
     if (!version) return false;
     Add(std::move(*version));
     return true;

@@ -16,69 +16,79 @@
 
 namespace rutile::placement {
 
-// Counts the writes that placement's values have seen; etcd's, as all below: the first is 2.
+// An etcd revision, which numbers the changes of the store. An empty store is at revision 1.
 using Revision = std::int64_t;
 
-// One key, or a range of them, in the words of etcd's protocol.
-struct ValueKeys {
+// A single key or a key range, with the conventions of etcd's `key` and `range_end`.
+struct EtcdKeyRange {
   std::string key = {};
-  std::string end = {};  // Exclusive. Empty: `key` alone. One zero byte: all keys from `key` on.
+  // The exclusive end. If it is empty, only `key` is selected. A single zero byte selects all keys
+  // from `key` on.
+  std::string end = {};
 
   bool Contains(std::string_view other) const;
-  static ValueKeys WithPrefix(std::string_view prefix);
+  static EtcdKeyRange WithPrefix(std::string_view prefix);
 };
 
-// What a key became with one write.
-struct ValueVersion {
+// One version of a key, like etcd's mvccpb::KeyValue.
+struct EtcdKeyValue {
   std::string key = {};
   std::string value = {};
-  Revision created = 0;      // Of the write that made the key, or made it again.
-  Revision modified = 0;     // Of this write.
-  std::int64_t version = 0;  // Writes since the key was made, this one included.
-  std::int64_t lease = 0;    // The key goes with it; 0: with none.
-  std::uint32_t order = 0;   // Among the keys written in that revision.
-  bool deleted = false;      // `value`, `created`, `version` and `lease` are those of nothing.
+  Revision create_revision = 0;  // The revision at which the key was last created.
+  Revision mod_revision = 0;     // The revision of this write.
+  std::int64_t version = 0;      // The number of writes since creation, including this one.
+  std::int64_t lease = 0;        // The id of the attached lease, or zero.
+  std::uint32_t order = 0;       // The position within its revision (etcd's sub-revision).
+  // True for a tombstone. Its `value`, `create_revision`, `version` and `lease` are empty or zero.
+  bool deleted = false;
 };
-using ValuePtr = std::shared_ptr<const ValueVersion>;
+using EtcdKeyValuePtr = std::shared_ptr<const EtcdKeyValue>;
 
-// Keys that are written with a lease are deleted when it ends.
+// An etcd lease. The keys that are attached to it are deleted when it expires or is revoked.
 struct Lease {
   std::int64_t id = 0;
   std::int64_t ttl_seconds = 0;
-  std::uint64_t granted_at = 0;  // The index in the log: tells it from another with this id.
+  // The log index of the grant. It distinguishes leases that reuse an id.
+  std::uint64_t granted_at = 0;
 };
 
-// Small values that clients keep with placement, with the history of the last kMaxHistory
-// revisions. A copy costs nothing and never changes.
+// The multi-version key-value store behind the etcd API, with the history of up to kMaxHistory
+// revisions.
 //
-// Changes go to the engine with the same call. The last of each revision is EndRevision.
-class Values {
+// All data is in memory, in persistent trees, so a copy is a snapshot that takes constant time.
+// Each mutation also adds its records to a write batch for the engine.
+//
+// Not thread-safe, but any thread may read a copy that is no longer modified.
+class EtcdStore {
  public:
-  // These are part of what a command means: whoever changes one lets replicas of two versions
-  // differ.
+  // These limits affect the result of applying a command. Changing one makes replicas of different
+  // releases diverge.
   static constexpr Revision kMaxHistory = 10'000;
   static constexpr std::size_t kMaxHistoryBytes = 32u << 20;
-  static constexpr std::size_t kMaxBytes = 128u << 20;  // Of what is not history.
+  // Limits the live data, without the history.
+  static constexpr std::size_t kMaxBytes = 128u << 20;
   static constexpr std::size_t kMaxLeases = 100'000;
   static constexpr Revision kNewest = std::numeric_limits<Revision>::max();
 
   Revision revision() const { return revision_; }
-  // Reads and watches begin here or later.
+  // Returns the oldest revision that can still be read or watched.
   Revision compacted() const { return compacted_; }
   std::size_t bytes() const { return bytes_; }
 
-  // Null: there is no such key.
-  ValuePtr Find(std::string_view key, Revision at = kNewest) const;
-  // In the order of the keys, until `visit` returns false.
-  void Visit(const ValueKeys& keys, Revision at,
-             const std::function<bool(const ValuePtr&)>& visit) const;
-  // All writes and deletions from a revision on, in their order, likewise.
-  void VisitWrites(Revision from, const std::function<bool(const ValuePtr&)>& visit) const;
-  // What the key was before that write; null: it was not there, or nobody knows any more.
-  ValuePtr Before(const ValueVersion& version) const;
+  // Returns the key's version at revision `at`, or null if the key did not exist then.
+  EtcdKeyValuePtr Find(std::string_view key, Revision at = kNewest) const;
+  // Calls `visit` for the keys in `keys` at revision `at`, in key order, until it returns false.
+  void Visit(const EtcdKeyRange& keys, Revision at,
+             const std::function<bool(const EtcdKeyValuePtr&)>& visit) const;
+  // Calls `visit` for all puts and deletions from revision `from` on, in the order in which they
+  // were written, until it returns false.
+  void VisitHistory(Revision from, const std::function<bool(const EtcdKeyValuePtr&)>& visit) const;
+  // Returns the version that `version` has replaced, or null if the key did not exist or that
+  // version was compacted.
+  EtcdKeyValuePtr Previous(const EtcdKeyValue& version) const;
 
-  // The newest values as a map of strings has them, for who wants no more. Valid as long as this
-  // object is.
+  // A read-only view of the latest values with the interface of a std::map of strings. An iterator
+  // must not outlive this object.
   class Iterator;
   Iterator find(std::string_view key) const;
   Iterator lower_bound(std::string_view key) const;
@@ -87,42 +97,45 @@ class Values {
   std::shared_ptr<const Lease> FindLease(std::int64_t id) const { return leases_.Find(id); }
   void VisitLeases(const std::function<bool(const std::shared_ptr<const Lease>&)>& visit) const;
   std::size_t lease_count() const { return leases_.size(); }
-  void VisitKeysOf(std::int64_t lease, const std::function<bool(const std::string&)>& visit) const;
+  void VisitLeaseKeys(std::int64_t lease,
+                      const std::function<bool(const std::string&)>& visit) const;
 
-  // --- Changes, by placement's state machine alone.
+  // --- Mutations. Only placement's state machine calls these.
 
-  // In the revision after revision(). A key can be written once in each.
+  // These write at revision() + 1. REQUIRES: each key is written at most once before EndRevision().
   void Put(std::string_view key, std::string_view value, std::int64_t lease,
            engine::WriteBatch& changes);
   void Delete(std::string_view key, engine::WriteBatch& changes);
-  // Nothing happens unless something was written.
+  // Advances the revision and compacts any history beyond the limits. It does nothing if nothing
+  // was written.
   void EndRevision(engine::WriteBatch& changes);
-  // Forgets what only reads before `revision` need. Requires compacted() < revision <= revision().
+  // Drops the versions that only reads before `revision` need. REQUIRES: compacted() < revision <=
+  // revision().
   void Compact(Revision revision, engine::WriteBatch& changes);
   void AddLease(const Lease& lease, engine::WriteBatch& changes);
   void RemoveLease(std::int64_t id, engine::WriteBatch& changes);
 
-  // Earlier versions kept values without revisions. What they have written is of revision 1, and
-  // commands of theirs go on to mean what they meant until the first one of ours comes, so that a
-  // replica that was replaced in between has what the others have.
+  // Earlier releases stored keys without revisions. Such keys count as written at revision 1.
+  // PutValue keeps that format until the first EtcdCommand converts all keys with BeginRevisions().
+  // A replica that was upgraded in the meantime therefore has the same records as the others.
   bool has_revisions() const { return has_revisions_; }
-  void PutPlain(std::string_view key, const std::optional<std::string>& value,
-                engine::WriteBatch& changes);
+  void PutUnversioned(std::string_view key, const std::optional<std::string>& value,
+                      engine::WriteBatch& changes);
   void BeginRevisions(engine::WriteBatch& changes);
 
-  // Takes in a pair of the engine, whose key is `name` below placement's. Nothing: it is not one of
-  // these. False: no version of ours has written it.
+  // Loads one engine record, whose key is `name` without placement's prefix. Returns nullopt if the
+  // record does not belong to this store, and false if it is malformed.
   std::optional<bool> Load(std::string_view name, std::string_view value);
 
  private:
   struct ByKey {
-    static std::tuple<std::string_view, Revision> Key(const ValueVersion& version) {
-      return {version.key, version.modified};
+    static std::tuple<std::string_view, Revision> Key(const EtcdKeyValue& version) {
+      return {version.key, version.mod_revision};
     }
   };
   struct ByRevision {
-    static std::tuple<Revision, std::uint32_t, std::string_view> Key(const ValueVersion& version) {
-      return {version.modified, version.order, version.key};
+    static std::tuple<Revision, std::uint32_t, std::string_view> Key(const EtcdKeyValue& version) {
+      return {version.mod_revision, version.order, version.key};
     }
   };
   struct ById {
@@ -138,42 +151,43 @@ class Values {
     }
   };
 
-  // The last version of `key` up to `at`, deletions included.
-  ValuePtr Last(std::string_view key, Revision at) const;
-  void Add(ValueVersion version);
-  void Write(ValueVersion version, engine::WriteBatch& changes);
-  void Forget(const ValueVersion& version, engine::WriteBatch& changes);
+  // Returns the latest version of `key` at or before `at`, which may be a tombstone.
+  EtcdKeyValuePtr LastVersion(std::string_view key, Revision at) const;
+  void Add(EtcdKeyValue version);
+  void Write(EtcdKeyValue version, engine::WriteBatch& changes);
+  void DropVersion(const EtcdKeyValue& version, engine::WriteBatch& changes);
   void CompactOnce(engine::WriteBatch& changes);
-  void StoreRevisions(engine::WriteBatch& changes) const;
+  void PersistRevisions(engine::WriteBatch& changes) const;
 
   Revision revision_ = 1;
   Revision compacted_ = 1;
-  std::uint32_t written_ = 0;  // In the revision under way.
+  std::uint32_t pending_writes_ = 0;  // The number of writes since the last EndRevision().
   bool has_revisions_ = false;
-  std::size_t bytes_ = 0;
-  std::size_t history_bytes_ = 0;  // Of deletions, and of what was written over.
-  PersistentSet<ValueVersion, ByKey> versions_ = {};
-  PersistentSet<ValueVersion, ByRevision> writes_ = {};  // The same, in another order.
+  std::size_t bytes_ = 0;          // The size of the live versions.
+  std::size_t history_bytes_ = 0;  // The size of tombstones and overwritten versions.
+  PersistentSet<EtcdKeyValue, ByKey> versions_ = {};
+  PersistentSet<EtcdKeyValue, ByRevision> history_ = {};  // The same versions, ordered by revision.
   PersistentSet<Lease, ById> leases_ = {};
-  PersistentSet<LeasedKey, ByLease> leased_ = {};  // Keys that are there.
+  PersistentSet<LeasedKey, ByLease> leased_ = {};  // The live keys that are attached to a lease.
 };
 
-class Values::Iterator {
+// Iterates over the live keys in order. Each increment is a new lookup.
+class EtcdStore::Iterator {
  public:
   struct Pair {
     const std::string& first;
     const std::string& second;
     const Pair* operator->() const { return this; }
   };
-  Iterator(const Values& values, ValuePtr at) : values_(&values), at_(std::move(at)) {}
+  Iterator(const EtcdStore& etcd, EtcdKeyValuePtr at) : etcd_(&etcd), at_(std::move(at)) {}
 
   Pair operator->() const { return {.first = at_->key, .second = at_->value}; }
-  Iterator& operator++() { return *this = values_->lower_bound(at_->key + '\0'); }
+  Iterator& operator++() { return *this = etcd_->lower_bound(at_->key + '\0'); }
   bool operator==(const Iterator& other) const { return at_ == other.at_; }
 
  private:
-  const Values* values_;
-  ValuePtr at_;  // Null: the end.
+  const EtcdStore* etcd_;
+  EtcdKeyValuePtr at_;  // It is null at the end.
 };
 
 }  // namespace rutile::placement

@@ -6,14 +6,14 @@
 namespace rutile::placement {
 namespace {
 
-// More seconds than any clock of ours will see, and few enough to be added to.
-constexpr std::int64_t kForEver = std::int64_t{1} << 32;
+// About 136 years. Capping the TTL keeps a deadline from overflowing.
+constexpr std::int64_t kMaxTtlSeconds = std::int64_t{1} << 32;
 
-Duration TimeOf(const Lease& lease) { return Seconds(std::min(lease.ttl_seconds, kForEver)); }
+Duration TtlOf(const Lease& lease) { return Seconds(std::min(lease.ttl_seconds, kMaxTtlSeconds)); }
 
 }  // namespace
 
-bool LeaseClock::Begin(Term term) {
+bool LeaseClock::BeginTerm(Term term) {
   if (term_ < term) {
     term_ = term;
     entries_.clear();
@@ -21,45 +21,45 @@ bool LeaseClock::Begin(Term term) {
   return term_ == term;
 }
 
-LeaseClock::Entry& LeaseClock::Find(const Lease& lease, Instant now) {
+LeaseClock::Entry& LeaseClock::FindOrStart(const Lease& lease, Instant now) {
   Entry& entry = entries_[lease.id];
   if (entry.granted_at != lease.granted_at) {
-    entry = {.granted_at = lease.granted_at, .until = now + TimeOf(lease)};
+    entry = {.granted_at = lease.granted_at, .deadline = now + TtlOf(lease)};
   }
   return entry;
 }
 
 bool LeaseClock::Renew(const Lease& lease, Instant now) {
-  Entry& entry = Find(lease, now);
-  if (entry.ending) return false;
-  entry.until = std::max(entry.until, now + TimeOf(lease));
+  Entry& entry = FindOrStart(lease, now);
+  if (entry.is_revoking) return false;
+  entry.deadline = std::max(entry.deadline, now + TtlOf(lease));
   return true;
 }
 
-Duration LeaseClock::Left(const Lease& lease, Instant now) {
-  const Entry& entry = Find(lease, now);
-  return entry.ending ? Duration() : std::max(entry.until - now, Duration());
+Duration LeaseClock::Remaining(const Lease& lease, Instant now) {
+  const Entry& entry = FindOrStart(lease, now);
+  return entry.is_revoking ? Duration() : std::max(entry.deadline - now, Duration());
 }
 
-std::vector<EndLeases::One> LeaseClock::TakeEnded(const Values& values, Instant now,
-                                                  std::size_t most) {
-  std::vector<EndLeases::One> over;
+std::vector<RevokeLeases::LeaseRef> LeaseClock::TakeExpired(const EtcdStore& etcd, Instant now,
+                                                            std::size_t limit) {
+  std::vector<RevokeLeases::LeaseRef> expired;
   std::map<std::int64_t, Entry> entries;
-  values.VisitLeases([&](const std::shared_ptr<const Lease>& lease) {
-    Entry& entry = Find(*lease, now);
-    if (entry.until <= now && over.size() < most) {
-      entry.ending = true;
-      over.push_back({.id = lease->id, .granted_at = lease->granted_at});
+  etcd.VisitLeases([&](const std::shared_ptr<const Lease>& lease) {
+    Entry& entry = FindOrStart(*lease, now);
+    if (entry.deadline <= now && expired.size() < limit) {
+      entry.is_revoking = true;
+      expired.push_back({.id = lease->id, .granted_at = lease->granted_at});
     }
     entries.emplace_hint(entries.end(), lease->id, entry);
     return true;
   });
   entries_ = std::move(entries);
-  return over;
+  return expired;
 }
 
-void LeaseClock::EndFailed() {
-  for (auto& [id, entry] : entries_) entry.ending = false;
+void LeaseClock::OnRevokeFailed() {
+  for (auto& [id, entry] : entries_) entry.is_revoking = false;
 }
 
 }  // namespace rutile::placement

@@ -13,32 +13,36 @@
 
 namespace rutile::placement {
 
-// When leases end, as the leader of one term counts. What earlier leaders had counted is not known,
-// so every lease has its whole time again when a term begins: none ends before its time.
+// Tracks the deadlines of etcd leases on the leader of one term.
 //
-// A pure value: `now` is the owner's, from a clock that cannot jump.
+// A new leader does not know the deadlines of its predecessor, so it gives every lease its full TTL
+// again. A lease therefore never expires early.
+//
+// Not thread-safe. The owner passes `now` from a monotonic clock.
 class LeaseClock {
  public:
-  // Forgets all where `term` is later than the last one. False: it is earlier.
-  bool Begin(Term term);
+  // Drops all deadlines if `term` is higher than the current one. Returns false if it is lower.
+  bool BeginTerm(Term term);
 
-  // The lease has its whole time from `now` on. False: it is too late, its end is on its way.
+  // Restarts the lease's TTL at `now`. Returns false if the lease is already being revoked.
   bool Renew(const Lease& lease, Instant now);
-  // Zero when its time is over, or its end is on its way.
-  Duration Left(const Lease& lease, Instant now);
+  // Returns the remaining time, which is zero if the lease has expired or is being revoked.
+  Duration Remaining(const Lease& lease, Instant now);
 
-  // Leases of `values` whose time is over, `most` at once. They cannot be renewed any more, unless
-  // EndFailed() follows. The time of those that are new here begins.
-  std::vector<EndLeases::One> TakeEnded(const Values& values, Instant now, std::size_t most);
-  void EndFailed();
+  // Returns up to `limit` expired leases of `etcd` and marks them as being revoked, so that they
+  // cannot be renewed. It also starts the TTL of leases that it has not seen before.
+  std::vector<RevokeLeases::LeaseRef> TakeExpired(const EtcdStore& etcd, Instant now,
+                                                  std::size_t limit);
+  // Clears these marks after the revocation has failed.
+  void OnRevokeFailed();
 
  private:
   struct Entry {
-    std::uint64_t granted_at = 0;
-    Instant until = {};
-    bool ending = false;
+    std::uint64_t granted_at = 0;  // Distinguishes leases that reuse an id.
+    Instant deadline = {};
+    bool is_revoking = false;
   };
-  Entry& Find(const Lease& lease, Instant now);
+  Entry& FindOrStart(const Lease& lease, Instant now);
 
   Term term_ = {};
   std::map<std::int64_t, Entry> entries_ = {};

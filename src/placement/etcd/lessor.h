@@ -22,7 +22,7 @@ namespace rutile::placement {
 // Thread-safe. Callbacks run without a lock held.
 class Lessor {
  public:
-  // It receives a number of seconds, which is zero if the lease does not exist or is being revoked.
+  // Receives a number of seconds, which is zero if the lease does not exist or is being revoked.
   // Errors are those of Proposer::Execute().
   using Done = UniqueFunction<void(Result<std::int64_t>)>;
 
@@ -37,14 +37,14 @@ class Lessor {
   void GetLeaseTime(std::int64_t id, Done done);
 
   // The leader's side of the two calls above: answers a request that the relay has delivered.
-  void Serve(const LeaderQuestion& question, LeaderRelay::Done done);
+  void Serve(const LeaderRequest& request, LeaderRelay::Done done);
 
   // Proposes to revoke the leases that have expired, if this node is the leader. The owner calls it
   // periodically.
   void RevokeExpired();
 
  private:
-  void AskLeader(LeaderQuestion::Kind kind, std::int64_t id, Done done);
+  void ForwardToLeader(LeaderRequest::Kind kind, std::int64_t id, Done done);
 
   RaftGroup& group_;
   const Leadership& leadership_;

@@ -12,11 +12,11 @@ class LessorTest : public PlacementFixture {
   static constexpr std::int64_t kId = 7;
 
   LessorTest() {
-    group_.Apply(ValueCommand(GrantLease{.id = kId, .ttl_seconds = 10}));
+    group_.Apply(EtcdCommand(GrantLease{.id = kId, .ttl_seconds = 10}));
     lessor_.RevokeExpired();
   }
-  void Serve(const LeaderQuestion& question, LeaderRelay::Done done) override {
-    lessor_.Serve(question, std::move(done));
+  void Serve(const LeaderRequest& request, LeaderRelay::Done done) override {
+    lessor_.Serve(request, std::move(done));
   }
   std::int64_t Renew() {
     std::int64_t seconds = -1;
@@ -47,7 +47,7 @@ TEST_F(LessorTest, ExpiredLeaseIsRevokedOnceAndCannotBeRenewed) {
   EXPECT_EQ(group_.proposals()[0].term, Term(1));
   EXPECT_EQ(Renew(), 0);
   group_.CommitAll();
-  EXPECT_EQ(group_.View()->values.FindLease(kId), nullptr);
+  EXPECT_EQ(group_.View()->etcd.FindLease(kId), nullptr);
 }
 
 TEST_F(LessorTest, FailedRevocationAllowsRenewalAgain) {

@@ -7,11 +7,14 @@
 
 namespace rutile::placement {
 
-// An ordered set whose copies cost nothing and stay as they are: a change makes the few nodes on
-// its way anew and shares all others. A balanced tree by weight; changes and look-ups take as many
-// steps as it is deep, which is the logarithm of its size.
+// A persistent ordered set: copying takes constant time, and changing one copy never affects
+// another.
 //
-// `Order::Key(const T&)` gives what elements are compared by: a value with operator<.
+// It is a weight-balanced tree of immutable nodes. An update copies the nodes on its path and
+// shares all others. Updates and lookups take logarithmic time. Elements are ordered by
+// `Order::Key(const T&)`, which returns a value with operator<.
+//
+// Not thread-safe, but different copies may be used on different threads.
 template <class T, class Order>
 class PersistentSet {
  public:
@@ -19,14 +22,14 @@ class PersistentSet {
 
   std::size_t size() const { return SizeOf(root_); }
 
-  // Takes the place of an element with the same key.
-  void Insert(Element element) { root_ = With(root_, std::move(element)); }
+  // Replaces an existing element with the same key.
+  void Insert(Element element) { root_ = Inserted(root_, std::move(element)); }
   template <class Key>
   void Erase(const Key& key) {
-    root_ = Without(root_, key);
+    root_ = Erased(root_, key);
   }
 
-  // Null: there is none.
+  // Returns null if no element has this key.
   template <class Key>
   Element Find(const Key& key) const {
     const Node* node = root_.get();
@@ -41,7 +44,7 @@ class PersistentSet {
     }
     return nullptr;
   }
-  // The last one before `key`; null: there is none.
+  // Returns the last element before `key`, or null if there is none.
   template <class Key>
   Element FindBefore(const Key& key) const {
     const Node* best = nullptr;
@@ -52,7 +55,7 @@ class PersistentSet {
     }
     return best == nullptr ? nullptr : best->element;
   }
-  // Gives `visit` all elements from `key` on, in order, until it returns false.
+  // Calls `visit` for the elements from `key` on, in order, until it returns false.
   template <class Key, class Visit>
   void VisitFrom(const Key& key, Visit&& visit) const {
     VisitFrom(root_.get(), key, visit);
@@ -67,67 +70,68 @@ class PersistentSet {
     Link right;
     std::size_t size;
   };
-  // A side may be so many times as heavy as the other, and its inner part so many times as its
-  // outer one before it takes two rotations. These two are known to go together.
-  static constexpr std::size_t kLean = 3;
-  static constexpr std::size_t kTwist = 2;
+  // The balance parameters of Adams' trees. A subtree may be up to kDelta times as large as its
+  // sibling. A double rotation is needed if its inner child is at least kRatio times as large as
+  // its outer one. The pair (3, 2) is known to preserve the balance.
+  static constexpr std::size_t kDelta = 3;
+  static constexpr std::size_t kRatio = 2;
 
   static std::size_t SizeOf(const Link& node) { return node == nullptr ? 0 : node->size; }
 
-  static Link Join(Element element, Link left, Link right) {
+  static Link MakeNode(Element element, Link left, Link right) {
     const std::size_t size = SizeOf(left) + SizeOf(right) + 1;
     return std::make_shared<const Node>(
         Node{std::move(element), std::move(left), std::move(right), size});
   }
-  // The same where one element has come to or gone from a side.
+  // Like MakeNode(), but restores the balance after one side has gained or lost one element.
   static Link Balance(Element element, Link left, Link right) {
     const std::size_t a = SizeOf(left), b = SizeOf(right);
-    if (a + b > 1 && b > kLean * a) {
-      if (SizeOf(right->left) < kTwist * SizeOf(right->right)) {
-        return Join(right->element, Join(std::move(element), std::move(left), right->left),
-                    right->right);
+    if (a + b > 1 && b > kDelta * a) {
+      if (SizeOf(right->left) < kRatio * SizeOf(right->right)) {
+        return MakeNode(right->element, MakeNode(std::move(element), std::move(left), right->left),
+                        right->right);
       }
       const Link& inner = right->left;
-      return Join(inner->element, Join(std::move(element), std::move(left), inner->left),
-                  Join(right->element, inner->right, right->right));
+      return MakeNode(inner->element, MakeNode(std::move(element), std::move(left), inner->left),
+                      MakeNode(right->element, inner->right, right->right));
     }
-    if (a + b > 1 && a > kLean * b) {
-      if (SizeOf(left->right) < kTwist * SizeOf(left->left)) {
-        return Join(left->element, left->left,
-                    Join(std::move(element), left->right, std::move(right)));
+    if (a + b > 1 && a > kDelta * b) {
+      if (SizeOf(left->right) < kRatio * SizeOf(left->left)) {
+        return MakeNode(left->element, left->left,
+                        MakeNode(std::move(element), left->right, std::move(right)));
       }
       const Link& inner = left->right;
-      return Join(inner->element, Join(left->element, left->left, inner->left),
-                  Join(std::move(element), inner->right, std::move(right)));
+      return MakeNode(inner->element, MakeNode(left->element, left->left, inner->left),
+                      MakeNode(std::move(element), inner->right, std::move(right)));
     }
-    return Join(std::move(element), std::move(left), std::move(right));
+    return MakeNode(std::move(element), std::move(left), std::move(right));
   }
 
-  static Link With(const Link& node, Element element) {
-    if (node == nullptr) return Join(std::move(element), nullptr, nullptr);
+  static Link Inserted(const Link& node, Element element) {
+    if (node == nullptr) return MakeNode(std::move(element), nullptr, nullptr);
     if (Order::Key(*element) < Order::Key(*node->element)) {
-      return Balance(node->element, With(node->left, std::move(element)), node->right);
+      return Balance(node->element, Inserted(node->left, std::move(element)), node->right);
     }
     if (Order::Key(*node->element) < Order::Key(*element)) {
-      return Balance(node->element, node->left, With(node->right, std::move(element)));
+      return Balance(node->element, node->left, Inserted(node->right, std::move(element)));
     }
-    return Join(std::move(element), node->left, node->right);
+    return MakeNode(std::move(element), node->left, node->right);
   }
 
   template <class Key>
-  static Link Without(const Link& node, const Key& key) {
+  static Link Erased(const Link& node, const Key& key) {
     if (node == nullptr) return nullptr;
     if (key < Order::Key(*node->element)) {
-      return Balance(node->element, Without(node->left, key), node->right);
+      return Balance(node->element, Erased(node->left, key), node->right);
     }
     if (Order::Key(*node->element) < key) {
-      return Balance(node->element, node->left, Without(node->right, key));
+      return Balance(node->element, node->left, Erased(node->right, key));
     }
     if (node->left == nullptr) return node->right;
     if (node->right == nullptr) return node->left;
     const Node* next = node->right.get();
     while (next->left != nullptr) next = next->left.get();
-    return Balance(next->element, node->left, Without(node->right, Order::Key(*next->element)));
+    return Balance(next->element, node->left, Erased(node->right, Order::Key(*next->element)));
   }
 
   template <class Key, class Visit>

@@ -12,10 +12,10 @@
 namespace rutile::placement {
 namespace {
 
-struct Itself {
+struct IdentityOrder {
   static int Key(int element) { return element; }
 };
-using Numbers = PersistentSet<int, Itself>;
+using Numbers = PersistentSet<int, IdentityOrder>;
 
 std::vector<int> From(const Numbers& numbers, int first) {
   std::vector<int> found;
@@ -26,35 +26,35 @@ std::vector<int> From(const Numbers& numbers, int first) {
   return found;
 }
 
-TEST(PersistentSet, IsWhatAStandardSetIs) {
+TEST(PersistentSet, BehavesLikeStdSet) {
   SeededRandom random(1);
   Numbers numbers;
-  std::set<int> twin;
+  std::set<int> model;
   for (int step = 0; step < 20'000; ++step) {
     const int number = static_cast<int>(random.Below(500));
     if (random.OneIn(2)) {
       numbers.Insert(std::make_shared<const int>(number));
-      twin.insert(number);
+      model.insert(number);
     } else {
       numbers.Erase(number);
-      twin.erase(number);
+      model.erase(number);
     }
-    ASSERT_EQ(numbers.size(), twin.size());
+    ASSERT_EQ(numbers.size(), model.size());
     const int probe = static_cast<int>(random.Below(500));
-    ASSERT_EQ(numbers.Find(probe) != nullptr, twin.contains(probe));
-    const auto next = twin.lower_bound(probe);
+    ASSERT_EQ(numbers.Find(probe) != nullptr, model.contains(probe));
+    const auto next = model.lower_bound(probe);
     const std::shared_ptr<const int> before = numbers.FindBefore(probe);
-    ASSERT_EQ(before == nullptr, next == twin.begin());
+    ASSERT_EQ(before == nullptr, next == model.begin());
     if (before != nullptr) {
       ASSERT_EQ(*before, *std::prev(next));
     }
     if (step % 100 == 0) {
-      ASSERT_EQ(From(numbers, probe), std::vector<int>(next, twin.end()));
+      ASSERT_EQ(From(numbers, probe), std::vector<int>(next, model.end()));
     }
   }
 }
 
-TEST(PersistentSet, ACopyStaysAsItWas) {
+TEST(PersistentSet, CopyIsUnaffectedByChanges) {
   Numbers numbers;
   for (int number = 0; number < 100; ++number) numbers.Insert(std::make_shared<const int>(number));
   const Numbers before = numbers;
@@ -63,9 +63,8 @@ TEST(PersistentSet, ACopyStaysAsItWas) {
   EXPECT_EQ(From(before, 0).size(), 100u);
 }
 
-// In the order of the keys, which makes a list of a tree that does not balance: too deep for a
-// walk.
-TEST(PersistentSet, StaysFlatWhateverTheOrder) {
+// Sorted insertions would turn an unbalanced tree into a list, which is too deep for recursion.
+TEST(PersistentSet, StaysBalancedWithSortedInput) {
   Numbers numbers;
   constexpr int kMany = 200'000;
   for (int number = 0; number < kMany; ++number) {

@@ -4,30 +4,30 @@
 
 namespace rutile::placement {
 
-ValueFeed::News ValueFeed::Take(const Values& values, std::size_t enough) {
-  News news{.up_to = std::max(next_ - 1, values.revision())};
-  if (next_ < values.compacted()) {
-    news.compacted = true;
-    return news;
+WatchFeed::Batch WatchFeed::Poll(const EtcdStore& etcd, std::size_t target_bytes) {
+  Batch batch{.up_to = std::max(next_ - 1, etcd.revision())};
+  if (next_ < etcd.compacted()) {
+    batch.compacted = true;
+    return batch;
   }
   std::size_t bytes = 0;
-  values.VisitWrites(next_, [&](const ValuePtr& written) {
-    if (bytes >= enough && written->modified != news.events.back().now->modified) {
-      news.more = true;
-      news.up_to = written->modified - 1;
+  etcd.VisitHistory(next_, [&](const EtcdKeyValuePtr& written) {
+    if (bytes >= target_bytes && written->mod_revision != batch.events.back().kv->mod_revision) {
+      batch.more = true;
+      batch.up_to = written->mod_revision - 1;
       return false;
     }
     if (!options_.keys.Contains(written->key)) return true;
     if (written->deleted ? !options_.deletions : !options_.puts) return true;
-    ValueEvent event{.now = written};
-    if (options_.previous) event.before = values.Before(*written);
+    WatchEvent event{.kv = written};
+    if (options_.prev_kv) event.prev_kv = etcd.Previous(*written);
     bytes += written->key.size() + written->value.size() + 1;
-    if (event.before != nullptr) bytes += event.before->value.size();
-    news.events.push_back(std::move(event));
+    if (event.prev_kv != nullptr) bytes += event.prev_kv->value.size();
+    batch.events.push_back(std::move(event));
     return true;
   });
-  next_ = news.up_to + 1;
-  return news;
+  next_ = batch.up_to + 1;
+  return batch;
 }
 
 }  // namespace rutile::placement

@@ -7,39 +7,45 @@
 
 namespace rutile::placement {
 
-struct ValueEvent {
-  ValuePtr now = {};     // A deletion is a version, too.
-  ValuePtr before = {};  // Null: there was none, it is not known any more, or nobody asked.
+// A put or a deletion, like etcd's mvccpb::Event.
+struct WatchEvent {
+  EtcdKeyValuePtr kv = {};  // For a deletion, it is the tombstone.
+  // It is null if the key did not exist, the version was compacted, or it was not requested.
+  EtcdKeyValuePtr prev_kv = {};
 };
 
-// What happens to some keys, in order and without gaps, at the pace of whoever takes it. It holds
-// nothing: who is slow finds less and less in the history, and in the end that it is compacted.
-class ValueFeed {
+// Delivers the events of one etcd watch, in order and without gaps, at the consumer's pace.
+//
+// It is only a cursor into the store's history and buffers nothing. If a slow consumer falls behind
+// the compacted revision, the feed ends.
+//
+// Not thread-safe.
+class WatchFeed {
  public:
   struct Options {
-    ValueKeys keys = {};
-    Revision from = 0;
+    EtcdKeyRange keys = {};
+    Revision from = 0;  // The first revision to deliver.
     bool puts = true;
     bool deletions = true;
-    bool previous = false;
+    bool prev_kv = false;
   };
-  struct News {
-    std::vector<ValueEvent> events = {};
-    Revision up_to = 0;  // All up to here has been given.
-    bool more = false;   // There is more at once.
-    // Something that was to be given is gone, and the feed is over.
+  struct Batch {
+    std::vector<WatchEvent> events = {};
+    Revision up_to = 0;  // All events up to this revision have been delivered.
+    bool more = false;   // More events are available immediately.
+    // True if undelivered events were compacted, which ends the feed.
     bool compacted = false;
   };
-  explicit ValueFeed(Options options) : options_(std::move(options)), next_(options_.from) {}
+  explicit WatchFeed(Options options) : options_(std::move(options)), next_(options_.from) {}
 
-  // Whole revisions, until they have `enough` bytes.
-  News Take(const Values& values, std::size_t enough);
-  // Whether all up to the newest revision was given.
-  bool IsUpToDate(const Values& values) const { return next_ > values.revision(); }
+  // Returns the next events. It returns whole revisions, and stops once they reach `target_bytes`.
+  Batch Poll(const EtcdStore& etcd, std::size_t target_bytes);
+  // Returns whether all events up to the latest revision have been delivered.
+  bool IsUpToDate(const EtcdStore& etcd) const { return next_ > etcd.revision(); }
 
  private:
   const Options options_;
-  Revision next_;
+  Revision next_;  // The first revision that has not been delivered.
 };
 
 }  // namespace rutile::placement

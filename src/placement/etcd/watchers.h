@@ -9,26 +9,27 @@
 
 namespace rutile::placement {
 
-// Somebody who follows values: told when there may be something new, and looks by itself.
-class ValueWatcher {
+// A consumer of etcd events, such as a watch stream. It is only notified that something may have
+// changed, and reads the store itself.
+class EtcdWatcher {
  public:
-  virtual ~ValueWatcher() = default;
-  // Also now and then when nothing has changed. Must not block.
-  virtual void OnValues() = 0;
-  // The group has had no leader for a while, or this member has lost it: nothing new will be seen
-  // here, though it may be elsewhere.
+  virtual ~EtcdWatcher() = default;
+  // Called after a change, and also periodically without one. It must not block.
+  virtual void OnChange() = 0;
+  // Called when this member has not known a leader for a while. It will see no new events, although
+  // other members may.
   virtual void OnLeaderLost() = 0;
 };
 
-// Wakes watchers on an executor, once for all changes since the last time.
+// Notifies watchers on an executor. Changes that occur before the notification runs are coalesced.
 //
-// Safe from any thread.
-class ValueWatchers {
+// Thread-safe.
+class EtcdWatchers {
  public:
-  explicit ValueWatchers(Executor& executor) : executor_(executor) {}
+  explicit EtcdWatchers(Executor& executor) : executor_(executor) {}
 
-  // `watcher` is told for as long as it lives.
-  void Add(std::weak_ptr<ValueWatcher> watcher);
+  // Registers `watcher` until it is destroyed.
+  void Add(std::weak_ptr<EtcdWatcher> watcher);
   void Wake();
 
   // Wakes the watchers, and reports the loss of the leader to them after each kLeaderlessTimeout
@@ -39,16 +40,16 @@ class ValueWatchers {
   static constexpr Duration kLeaderlessTimeout = Seconds(5);
 
  private:
-  void TellLeaderLost();
-  // Those that live.
-  std::vector<std::shared_ptr<ValueWatcher>> Living();
+  void NotifyLeaderLost();
+  // Returns the watchers that still exist, and drops the others.
+  std::vector<std::shared_ptr<EtcdWatcher>> LiveWatchers();
 
   Executor& executor_;
   // When Tick() last saw a leader or reported its loss. It is zero before the first call.
   Instant leaderless_since_ = {};
   Mutex mutex_;
-  bool waking_ GUARDED_BY(mutex_) = false;
-  std::vector<std::weak_ptr<ValueWatcher>> watchers_ GUARDED_BY(mutex_);
+  bool is_wake_pending_ GUARDED_BY(mutex_) = false;
+  std::vector<std::weak_ptr<EtcdWatcher>> watchers_ GUARDED_BY(mutex_);
 };
 
 }  // namespace rutile::placement

@@ -7,16 +7,16 @@
 namespace rutile::placement {
 namespace {
 
-struct CountingWatcher final : ValueWatcher {
-  void OnValues() override { ++wakeups; }
+struct CountingWatcher final : EtcdWatcher {
+  void OnChange() override { ++wakeups; }
   void OnLeaderLost() override { ++losses; }
   int wakeups = 0;
   int losses = 0;
 };
 
-TEST(ValueWatchers, ReportTheLossOfTheLeaderOnlyAfterTheTimeout) {
+TEST(EtcdWatchers, ReportTheLossOfTheLeaderOnlyAfterTheTimeout) {
   ManualExecutor executor;
-  ValueWatchers watchers(executor);
+  EtcdWatchers watchers(executor);
   const auto watcher = std::make_shared<CountingWatcher>();
   watchers.Add(watcher);
   const Instant start(Seconds(100));

@@ -9,137 +9,141 @@
 namespace rutile::placement {
 namespace {
 
-using Fate = LeaderAnswer::Fate;
+using Outcome = LeaderResponse::Outcome;
 
 constexpr std::uint8_t kRelayFormat = 1;
-enum class RelayMessage : std::uint8_t { kQuestion = 1, kAnswer = 2 };
+enum class RelayMessage : std::uint8_t { kRequest = 1, kResponse = 2 };
 
-// `what`: the kind of a question, the fate of an answer.
-std::string EncodeRelayed(RelayMessage kind, std::uint64_t id, std::uint8_t what,
-                          std::string_view text) {
+// `code` is the kind of a request or the outcome of a response.
+std::string EncodeRelayed(RelayMessage kind, std::uint64_t id, std::uint8_t code,
+                          std::string_view body) {
   std::string out;
   codec::PutFixed8(&out, kRelayFormat);
   codec::PutFixed8(&out, static_cast<std::uint8_t>(kind));
   codec::PutVarint(&out, id);
-  codec::PutFixed8(&out, what);
-  codec::PutBytes(&out, text);
+  codec::PutFixed8(&out, code);
+  codec::PutBytes(&out, body);
   return out;
 }
 
 }  // namespace
 
-Result<std::string> ToResult(LeaderAnswer answer) {
-  switch (answer.fate) {
-    case Fate::kDone: return std::move(answer.text);
-    case Fate::kNotDone:
-    case Fate::kRefused: return Status(Code::kUnavailable, answer.text);
-    case Fate::kUnknown: break;
+Result<std::string> ToResult(LeaderResponse response) {
+  switch (response.outcome) {
+    case Outcome::kDone: return std::move(response.body);
+    case Outcome::kRetryable:
+    case Outcome::kRejected: return Status(Code::kUnavailable, response.body);
+    case Outcome::kUnknown: break;
   }
-  return Status(Code::kDeadlineExceeded, "the outcome is unknown: " + answer.text);
+  return Status(Code::kDeadlineExceeded, "the outcome is unknown: " + response.body);
 }
 
-void LeaderRelay::Ask(LeaderQuestion question, Done done) {
-  Try(std::make_shared<Errand>(Errand{.question = std::move(question),
-                                      .until = parts_.clock.Now() + kPatience,
+void LeaderRelay::Forward(LeaderRequest request, Done done) {
+  Attempt(std::make_shared<Call>(Call{.request = std::move(request),
+                                      .deadline = deps_.clock.Now() + kTimeout,
                                       .done = std::move(done)}));
 }
 
-void LeaderRelay::Try(std::shared_ptr<Errand> errand) {
-  const std::optional<StoreId> leader = parts_.leader();
-  if (leader && *leader != parts_.self) return Send(*leader, errand);
-  // Without a leader, too: the replica here is the first to know of a new one.
-  const LeaderQuestion& question = errand->question;
-  parts_.answer(question, [this, errand = std::move(errand)](LeaderAnswer answer) {
-    Finish(errand, std::move(answer));
+void LeaderRelay::Attempt(std::shared_ptr<Call> call) {
+  const std::optional<StoreId> leader = deps_.leader();
+  if (leader && *leader != deps_.self) return Send(*leader, call);
+  // The request is also tried locally if no leader is known, because the local replica is the first
+  // to learn of a new one.
+  const LeaderRequest& request = call->request;
+  deps_.serve(request, [this, call = std::move(call)](LeaderResponse response) {
+    Finish(call, std::move(response));
   });
 }
 
-void LeaderRelay::Send(StoreId leader, const std::shared_ptr<Errand>& errand) {
-  if (errand->question.payload.size() > kMostBytes) {
-    return Finish(errand, {.fate = Fate::kRefused, .text = "the command is too large"});
+void LeaderRelay::Send(StoreId leader, const std::shared_ptr<Call>& call) {
+  if (call->request.payload.size() > kMaxMessageBytes) {
+    return Finish(call, {.outcome = Outcome::kRejected, .body = "the command is too large"});
   }
   std::uint64_t id = 0;
   {
     MutexLock lock(mutex_);
     id = next_id_++;
-    sent_.emplace(id, Sent{.to = leader, .errand = errand});
+    in_flight_.emplace(id, InFlight{.to = leader, .call = call});
   }
-  const Duration left = std::max(errand->until - parts_.clock.Now(), Duration());
-  parts_.executor.PostAfter(errand->question.repeatable() ? std::min(left, kSilence) : left,
-                            [this, id] { OnSilence(id, "placement's leader is silent"); });
-  parts_.send(leader, EncodeRelayed(RelayMessage::kQuestion, id,
-                                    static_cast<std::uint8_t>(errand->question.kind),
-                                    errand->question.payload));
+  const Duration left = std::max(call->deadline - deps_.clock.Now(), Duration());
+  deps_.executor.PostAfter(call->request.is_idempotent() ? std::min(left, kResponseTimeout) : left,
+                           [this, id] { OnTimeout(id, "the placement leader did not respond"); });
+  deps_.send(leader,
+             EncodeRelayed(RelayMessage::kRequest, id,
+                           static_cast<std::uint8_t>(call->request.kind), call->request.payload));
 }
 
-void LeaderRelay::Finish(const std::shared_ptr<Errand>& errand, LeaderAnswer answer) {
-  if (answer.fate == Fate::kNotDone && parts_.clock.Now() + kPause < errand->until) {
-    return parts_.executor.PostAfter(kPause, [this, errand] { Try(errand); });
+void LeaderRelay::Finish(const std::shared_ptr<Call>& call, LeaderResponse response) {
+  if (response.outcome == Outcome::kRetryable &&
+      deps_.clock.Now() + kRetryBackoff < call->deadline) {
+    return deps_.executor.PostAfter(kRetryBackoff, [this, call] { Attempt(call); });
   }
-  errand->done(std::move(answer));
+  call->done(std::move(response));
 }
 
-void LeaderRelay::OnSilence(std::uint64_t id, const char* why) {
-  bool repeatable = false;
+void LeaderRelay::OnTimeout(std::uint64_t id, const char* reason) {
+  bool is_idempotent = false;
   {
     MutexLock lock(mutex_);
-    const auto found = sent_.find(id);
-    if (found == sent_.end()) return;
-    repeatable = found->second.errand->question.repeatable();
+    const auto found = in_flight_.find(id);
+    if (found == in_flight_.end()) return;
+    is_idempotent = found->second.call->request.is_idempotent();
   }
-  OnAnswer(id, {.fate = repeatable ? Fate::kNotDone : Fate::kUnknown, .text = why});
+  OnResponse(id,
+             {.outcome = is_idempotent ? Outcome::kRetryable : Outcome::kUnknown, .body = reason});
 }
 
 void LeaderRelay::OnLeaderChanged() {
-  const std::optional<StoreId> leader = parts_.leader();
+  const std::optional<StoreId> leader = deps_.leader();
   if (!leader) return;
-  std::vector<std::uint64_t> in_vain, in_doubt;
+  std::vector<std::uint64_t> to_retry, in_doubt;
   {
     MutexLock lock(mutex_);
-    for (const auto& [id, sent] : sent_) {
+    for (const auto& [id, sent] : in_flight_) {
       if (sent.to == *leader) continue;
-      (sent.errand->question.repeatable() ? in_vain : in_doubt).push_back(id);
+      (sent.call->request.is_idempotent() ? to_retry : in_doubt).push_back(id);
     }
   }
-  static constexpr char kWhy[] = "placement's leader has changed";
-  for (const std::uint64_t id : in_vain) OnSilence(id, kWhy);
+  static constexpr char kReason[] = "the placement leader has changed";
+  for (const std::uint64_t id : to_retry) OnTimeout(id, kReason);
   for (const std::uint64_t id : in_doubt) {
-    parts_.executor.PostAfter(kSilence, [this, id] { OnSilence(id, kWhy); });
+    deps_.executor.PostAfter(kResponseTimeout, [this, id] { OnTimeout(id, kReason); });
   }
 }
 
-void LeaderRelay::OnAnswer(std::uint64_t id, LeaderAnswer answer) {
-  std::shared_ptr<Errand> errand;
+void LeaderRelay::OnResponse(std::uint64_t id, LeaderResponse response) {
+  std::shared_ptr<Call> call;
   {
     MutexLock lock(mutex_);
-    const auto found = sent_.find(id);
-    if (found == sent_.end()) return;
-    errand = std::move(found->second.errand);
-    sent_.erase(found);
+    const auto found = in_flight_.find(id);
+    if (found == in_flight_.end()) return;
+    call = std::move(found->second.call);
+    in_flight_.erase(found);
   }
-  Finish(errand, std::move(answer));
+  Finish(call, std::move(response));
 }
 
-bool LeaderRelay::IsRepeated(StoreId from, std::uint64_t id) {
+bool LeaderRelay::IsDuplicate(StoreId from, std::uint64_t id) {
   MutexLock lock(mutex_);
-  if (!taken_.emplace(from, id).second) return true;
-  taken_in_order_.emplace_back(from, id);
-  if (taken_in_order_.size() > kRemembered) {
-    taken_.erase(taken_in_order_.front());
-    taken_in_order_.pop_front();
+  if (!seen_.emplace(from, id).second) return true;
+  seen_in_order_.emplace_back(from, id);
+  if (seen_in_order_.size() > kMaxSeenCommands) {
+    seen_.erase(seen_in_order_.front());
+    seen_in_order_.pop_front();
   }
   return false;
 }
 
-void LeaderRelay::OnQuestion(StoreId from, std::uint64_t id, const LeaderQuestion& question) {
-  if (!question.repeatable() && IsRepeated(from, id)) return;
-  // Not passed on: who asks knows a leader that knows better, or will soon.
-  parts_.answer(question, [this, from, id](LeaderAnswer answer) {
-    if (answer.text.size() > kMostBytes) {
-      answer = {.fate = Fate::kUnknown, .text = "the answer is too large to be passed on"};
+void LeaderRelay::OnRequest(StoreId from, std::uint64_t id, const LeaderRequest& request) {
+  if (!request.is_idempotent() && IsDuplicate(from, id)) return;
+  // The request is never forwarded again. If this node is not the leader, the sender retries once
+  // it knows the new one.
+  deps_.serve(request, [this, from, id](LeaderResponse response) {
+    if (response.body.size() > kMaxMessageBytes) {
+      response = {.outcome = Outcome::kUnknown, .body = "the response is too large to forward"};
     }
-    parts_.send(from, EncodeRelayed(RelayMessage::kAnswer, id,
-                                    static_cast<std::uint8_t>(answer.fate), answer.text));
+    deps_.send(from, EncodeRelayed(RelayMessage::kResponse, id,
+                                   static_cast<std::uint8_t>(response.outcome), response.body));
   });
 }
 
@@ -148,15 +152,15 @@ void LeaderRelay::OnDatagram(StoreId from, std::string_view payload) {
   const std::uint8_t format = reader.Fixed8();
   const auto kind = static_cast<RelayMessage>(reader.Fixed8());
   const std::uint64_t id = reader.Varint();
-  const std::uint8_t what = reader.Fixed8();
-  std::string text(reader.Bytes());
-  if (format != kRelayFormat || !reader.Done()) return;  // From a version of another time.
+  const std::uint8_t code = reader.Fixed8();
+  std::string body(reader.Bytes());
+  if (format != kRelayFormat || !reader.Done()) return;  // It is malformed or from another release.
   switch (kind) {
-    case RelayMessage::kQuestion:
-      return OnQuestion(
-          from, id, {.kind = static_cast<LeaderQuestion::Kind>(what), .payload = std::move(text)});
-    case RelayMessage::kAnswer:
-      return OnAnswer(id, {.fate = static_cast<Fate>(what), .text = std::move(text)});
+    case RelayMessage::kRequest:
+      return OnRequest(
+          from, id, {.kind = static_cast<LeaderRequest::Kind>(code), .payload = std::move(body)});
+    case RelayMessage::kResponse:
+      return OnResponse(id, {.outcome = static_cast<Outcome>(code), .body = std::move(body)});
   }
 }
 

@@ -22,116 +22,128 @@
 
 namespace rutile::placement {
 
-// What only placement's leader can do, asked for by any member.
-struct LeaderQuestion {
+// A request that any member can make, but only the placement leader can serve.
+struct LeaderRequest {
   enum class Kind : std::uint8_t {
-    kExecute = 1,     // A command, as EncodeCommand has it. Answer: its result.
-    kRenewLease = 2,  // Its id, as decimal text. Answer: the seconds it has now, likewise.
-    kLeaseTime = 3,   // The same without renewing it.
+    // The payload is an encoded command, and the response is its result.
+    kExecute = 1,
+    // The payload is a lease id, and the response is the lease's new TTL in seconds. Both are
+    // decimal.
+    kRenewLease = 2,
+    // Like kRenewLease, but only returns the remaining time.
+    kLeaseTime = 3,
   };
   Kind kind = Kind::kExecute;
   std::string payload = {};
 
-  // Nothing is lost if it is carried out twice.
-  bool repeatable() const { return kind != Kind::kExecute; }
+  // Returns whether executing the request twice is harmless.
+  bool is_idempotent() const { return kind != Kind::kExecute; }
 };
-struct LeaderAnswer {
-  enum class Fate : std::uint8_t {
-    kDone = 1,     // `text`: the result.
-    kNotDone = 2,  // And it will not be. Whoever is asked next may do it.
-    kRefused = 3,  // Likewise, and nobody will do it.
-    kUnknown = 4,
+struct LeaderResponse {
+  enum class Outcome : std::uint8_t {
+    kDone = 1,       // `body` is the result.
+    kRetryable = 2,  // It was not executed, but a retry may succeed.
+    kRejected = 3,   // It was not executed, and a retry would fail too.
+    kUnknown = 4,    // It may or may not have been executed.
   };
-  Fate fate = Fate::kUnknown;
-  std::string text = {};
+  Outcome outcome = Outcome::kUnknown;
+  std::string body = {};  // The result, or an error message.
 };
 
-// Returns the answer's result. kUnavailable means that the request was not executed, and
+// Returns the response's result. kUnavailable means that the request was not executed, and
 // kDeadlineExceeded that its outcome is unknown.
-Result<std::string> ToResult(LeaderAnswer answer);
+Result<std::string> ToResult(LeaderResponse response);
 
-// Parses the decimal number in a question or an answer. Returns zero if there is none.
+// Parses the decimal number in a request or a response. Returns zero if there is none.
 template <class T>
-T ParseRelayedNumber(std::string_view text) {
+T ParseRelayedNumber(std::string_view decimal) {
   T number = 0;
-  std::from_chars(text.data(), text.data() + text.size(), number);
+  std::from_chars(decimal.data(), decimal.data() + decimal.size(), number);
   return number;
 }
 
-// Brings questions to placement's leader, wherever it is, and finds the next one while there is
-// none or it has changed. Between nodes they go by datagrams, which may be lost;
-// docs/formats/peer-message.md has the bytes.
+// Forwards requests to the placement leader, and retries while there is no leader or the leader
+// changes.
 //
-// Safe from any thread. Callbacks run on the caller's thread, on the transport's, or on an executor
-// of the node, and without a lock held.
+// Requests to other nodes travel as datagrams, which may be lost or duplicated. A command is
+// retried only if it is known not to have been executed. docs/formats/peer-message.md gives the
+// encoding.
+//
+// Thread-safe. Callbacks run without a lock held, on the caller's thread, a transport thread or an
+// executor of the node.
 class LeaderRelay {
  public:
-  using Done = UniqueFunction<void(LeaderAnswer)>;
-  struct Parts {
+  using Done = UniqueFunction<void(LeaderResponse)>;
+  struct Deps {
     StoreId self = {};
-    // Which store's replica of placement leads, as far as this node knows.
+    // Returns the store of the placement leader, as far as this node knows.
     std::function<std::optional<StoreId>()> leader = {};
-    // By this node's replica; kNotDone where it does not lead.
-    std::function<void(const LeaderQuestion&, Done)> answer = {};
+    // Serves a request locally. It responds with kRetryable if this node is not the leader.
+    std::function<void(const LeaderRequest&, Done)> serve = {};
     std::function<void(StoreId to, std::string payload)> send = {};
     const Clock& clock;
-    Executor& executor;  // For waiting.
-    // Above those of all earlier processes of this node: an answer to one of them is another's.
+    Executor& executor;  // Runs the timeouts and retries.
+    // The first request id. It must be above all ids of earlier processes of this node, so that
+    // late responses to those cannot be mistaken for current ones.
     std::uint64_t first_id = 0;
   };
-  explicit LeaderRelay(Parts parts) : parts_(std::move(parts)), next_id_(parts_.first_id) {}
+  explicit LeaderRelay(Deps deps) : deps_(std::move(deps)), next_id_(deps_.first_id) {}
 
-  // `done` runs once, within kPatience or little more.
-  void Ask(LeaderQuestion question, Done done);
+  // Has the leader serve `request`. `done` runs exactly once, at the latest shortly after kTimeout.
+  void Forward(LeaderRequest request, Done done);
 
-  // This node may have heard of another leader. Who was asked before still tells what became of a
-  // command, if it can: it learns that soon. Nobody else is waited for.
+  // Called when the leader may have changed. Idempotent requests to a former leader are retried
+  // without waiting for it. Commands wait for another kResponseTimeout, because the former leader
+  // usually learns their outcome soon and reports it.
   void OnLeaderChanged();
 
-  // What another node's relay has sent.
+  // Handles a message from another node's relay.
   void OnDatagram(StoreId from, std::string_view payload);
 
   static constexpr std::uint8_t kChannel = 4;
-  static constexpr Duration kPatience = Seconds(5);
-  // For an answer to what can be asked again, or from who does not lead any more.
-  static constexpr Duration kSilence = Seconds(1);
-  static constexpr Duration kPause = Milliseconds(50);
-  // Of a command or an answer that goes to another node: the largest message between two has little
-  // more, and with a larger one all that is on the same way would be lost.
-  static constexpr std::size_t kMostBytes = std::size_t{16} << 20;
+  // The time for one Forward() call, including its retries.
+  static constexpr Duration kTimeout = Seconds(5);
+  // How long to wait for the response to an idempotent request, or for one from a former leader.
+  static constexpr Duration kResponseTimeout = Seconds(1);
+  static constexpr Duration kRetryBackoff = Milliseconds(50);
+  // Limits a command or response that is sent to another node. The transport's limit is only
+  // slightly higher, and exceeding it would lose all other messages on the same connection.
+  static constexpr std::size_t kMaxMessageBytes = std::size_t{16} << 20;
 
  private:
-  struct Errand {
-    LeaderQuestion question = {};
-    Instant until = {};
+  // The state of one Forward() call, shared by its attempts.
+  struct Call {
+    LeaderRequest request = {};
+    Instant deadline = {};
     Done done = {};
   };
 
-  struct Sent {
+  struct InFlight {
     StoreId to = {};
-    std::shared_ptr<Errand> errand = {};
+    std::shared_ptr<Call> call = {};
   };
 
-  void Try(std::shared_ptr<Errand> errand);
-  void Send(StoreId leader, const std::shared_ptr<Errand>& errand);
-  void Finish(const std::shared_ptr<Errand>& errand, LeaderAnswer answer);
-  void OnQuestion(StoreId from, std::uint64_t id, const LeaderQuestion& question);
-  // Whether this command has come before: what goes between nodes may arrive twice.
-  bool IsRepeated(StoreId from, std::uint64_t id);
-  void OnAnswer(std::uint64_t id, LeaderAnswer answer);
-  void OnSilence(std::uint64_t id, const char* why);
+  void Attempt(std::shared_ptr<Call> call);
+  void Send(StoreId leader, const std::shared_ptr<Call>& call);
+  void Finish(const std::shared_ptr<Call>& call, LeaderResponse response);
+  void OnRequest(StoreId from, std::uint64_t id, const LeaderRequest& request);
+  // Records a command and returns whether it was received before. The network can duplicate
+  // messages.
+  bool IsDuplicate(StoreId from, std::uint64_t id);
+  void OnResponse(std::uint64_t id, LeaderResponse response);
+  void OnTimeout(std::uint64_t id, const char* reason);
 
-  const Parts parts_;
+  const Deps deps_;
 
   Mutex mutex_;
   std::uint64_t next_id_ GUARDED_BY(mutex_);
-  // With another node; none for longer than kPatience.
-  std::map<std::uint64_t, Sent> sent_ GUARDED_BY(mutex_);
-  // The last commands that have come from other nodes, kRemembered at most; also in their order.
-  static constexpr std::size_t kRemembered = 10'000;
+  // The requests that wait for another node's response, by id. None stays longer than kTimeout.
+  std::map<std::uint64_t, InFlight> in_flight_ GUARDED_BY(mutex_);
+  // The last kMaxSeenCommands commands from other nodes, as a set and in the order of arrival.
+  static constexpr std::size_t kMaxSeenCommands = 10'000;
   using CommandId = std::pair<StoreId, std::uint64_t>;
-  std::set<CommandId> taken_ GUARDED_BY(mutex_);
-  std::deque<CommandId> taken_in_order_ GUARDED_BY(mutex_);
+  std::set<CommandId> seen_ GUARDED_BY(mutex_);
+  std::deque<CommandId> seen_in_order_ GUARDED_BY(mutex_);
 };
 
 }  // namespace rutile::placement

@@ -18,9 +18,9 @@ namespace {
 
 using ::testing::ElementsAre;
 using ::testing::IsEmpty;
-using Fate = LeaderAnswer::Fate;
+using Outcome = LeaderResponse::Outcome;
 
-// Two relays; what they send waits until the test delivers it.
+// Connects two relays. Their messages are queued until the test delivers them.
 class LeaderRelayTest : public ::testing::Test {
  protected:
   struct Datagram {
@@ -37,18 +37,19 @@ class LeaderRelayTest : public ::testing::Test {
         std::make_unique<sim::Machine>(world_, network_, StoreId(1), sim::Machine::Options{});
     machine_->Boot();
     executor_ = &machine_->NewExecutor("relay");
-    relays_[0] = Open(StoreId(1));
-    relays_[1] = Open(StoreId(2));
+    relays_[0] = NewRelay(StoreId(1));
+    relays_[1] = NewRelay(StoreId(2));
   }
 
-  std::unique_ptr<LeaderRelay> Open(StoreId self) {
-    return std::make_unique<LeaderRelay>(LeaderRelay::Parts{
+  std::unique_ptr<LeaderRelay> NewRelay(StoreId self) {
+    return std::make_unique<LeaderRelay>(LeaderRelay::Deps{
         .self = self,
-        .leader = [this] { return believed_; },
-        .answer =
-            [this, self](const LeaderQuestion& question, LeaderRelay::Done done) {
-              if (self != leads_) return done({.fate = Fate::kNotDone, .text = "not leader"});
-              done({.fate = Fate::kDone, .text = question.payload + " by " + ToString(self)});
+        .leader = [this] { return known_leader_; },
+        .serve =
+            [this, self](const LeaderRequest& request, LeaderRelay::Done done) {
+              if (self != actual_leader_)
+                return done({.outcome = Outcome::kRetryable, .body = "not leader"});
+              done({.outcome = Outcome::kDone, .body = request.payload + " by " + ToString(self)});
             },
         .send =
             [this, self](StoreId to, std::string payload) {
@@ -59,10 +60,11 @@ class LeaderRelayTest : public ::testing::Test {
         .first_id = 100});
   }
 
-  void Ask(LeaderQuestion::Kind kind = LeaderQuestion::Kind::kExecute,
-           const std::string& payload = "it") {
-    relays_[0]->Ask({.kind = kind, .payload = payload}, [this](const LeaderAnswer& answer) {
-      got_.push_back(answer.fate == Fate::kUnknown ? "unknown: " + answer.text : answer.text);
+  void Forward(LeaderRequest::Kind kind = LeaderRequest::Kind::kExecute,
+               const std::string& payload = "it") {
+    relays_[0]->Forward({.kind = kind, .payload = payload}, [this](const LeaderResponse& response) {
+      results_.push_back(response.outcome == Outcome::kUnknown ? "unknown: " + response.body
+                                                               : response.body);
     });
   }
   void Deliver() {
@@ -77,119 +79,119 @@ class LeaderRelayTest : public ::testing::Test {
   sim::SimNetwork network_{world_};
   std::unique_ptr<sim::Machine> machine_;
   Executor* executor_ = nullptr;
-  std::optional<StoreId> believed_ = StoreId(2);
-  StoreId leads_ = StoreId(2);
+  std::optional<StoreId> known_leader_ = StoreId(2);
+  StoreId actual_leader_ = StoreId(2);
   std::array<std::unique_ptr<LeaderRelay>, 2> relays_;
   std::vector<Datagram> sent_;
-  std::vector<std::string> got_;
+  std::vector<std::string> results_;
 };
 
-TEST_F(LeaderRelayTest, TheLeaderIsAskedWhereverItIs) {
-  Ask();
-  EXPECT_THAT(got_, IsEmpty());
+TEST_F(LeaderRelayTest, ReachesALocalOrRemoteLeader) {
+  Forward();
+  EXPECT_THAT(results_, IsEmpty());
   Deliver();
-  EXPECT_THAT(got_, ElementsAre("it by 2"));
-  believed_ = leads_ = StoreId(1);
-  Ask();
+  EXPECT_THAT(results_, ElementsAre("it by 2"));
+  known_leader_ = actual_leader_ = StoreId(1);
+  Forward();
   EXPECT_THAT(sent_, IsEmpty());
-  EXPECT_THAT(got_, ElementsAre("it by 2", "it by 1"));
+  EXPECT_THAT(results_, ElementsAre("it by 2", "it by 1"));
   world_.RunFor(Seconds(10));
-  EXPECT_EQ(got_.size(), 2u);
+  EXPECT_EQ(results_.size(), 2u);
 }
 
-TEST_F(LeaderRelayTest, WhatWasNotDoneIsAskedOfTheNextLeader) {
-  leads_ = StoreId(1);
-  Ask();
-  Deliver();  // "Not me."
-  EXPECT_THAT(got_, IsEmpty());
-  believed_ = leads_;
+TEST_F(LeaderRelayTest, RetryableRequestGoesToTheNextLeader) {
+  actual_leader_ = StoreId(1);
+  Forward();
+  Deliver();  // Store 2 responds that it is not the leader.
+  EXPECT_THAT(results_, IsEmpty());
+  known_leader_ = actual_leader_;
   world_.RunFor(Seconds(1));
-  EXPECT_THAT(got_, ElementsAre("it by 1"));
+  EXPECT_THAT(results_, ElementsAre("it by 1"));
 }
 
-TEST_F(LeaderRelayTest, WithoutALeaderPatienceEnds) {
-  believed_.reset();
-  Ask();
-  world_.RunFor(LeaderRelay::kPatience - Seconds(1));
-  EXPECT_THAT(got_, IsEmpty());
+TEST_F(LeaderRelayTest, TimesOutWithoutALeader) {
+  known_leader_.reset();
+  Forward();
+  world_.RunFor(LeaderRelay::kTimeout - Seconds(1));
+  EXPECT_THAT(results_, IsEmpty());
   world_.RunFor(Seconds(2));
-  EXPECT_THAT(got_, ElementsAre("not leader"));
+  EXPECT_THAT(results_, ElementsAre("not leader"));
 }
 
-// It may have been carried out: whoever asked decides whether it is to be done again.
+// The command may have been executed, so only the caller can decide to repeat it.
 TEST_F(LeaderRelayTest, ACommandIsSentOnce) {
-  Ask();
+  Forward();
   sent_.clear();
   world_.RunFor(Seconds(10));
   EXPECT_THAT(sent_, IsEmpty());
-  ASSERT_EQ(got_.size(), 1u);
-  EXPECT_THAT(got_.front(), ::testing::StartsWith("unknown: "));
+  ASSERT_EQ(results_.size(), 1u);
+  EXPECT_THAT(results_.front(), ::testing::StartsWith("unknown: "));
 }
 
-TEST_F(LeaderRelayTest, NobodyWaitsForALeaderThatIsNoMore) {
-  Ask();
-  Ask(LeaderQuestion::Kind::kRenewLease);
+TEST_F(LeaderRelayTest, StopsWaitingForAFormerLeader) {
+  Forward();
+  Forward(LeaderRequest::Kind::kRenewLease);
   sent_.clear();
-  relays_[0]->OnLeaderChanged();  // It is the same.
-  EXPECT_THAT(got_, IsEmpty());
-  believed_ = leads_ = StoreId(1);
+  relays_[0]->OnLeaderChanged();  // The leader is still the same.
+  EXPECT_THAT(results_, IsEmpty());
+  known_leader_ = actual_leader_ = StoreId(1);
   relays_[0]->OnLeaderChanged();
   world_.RunFor(Milliseconds(100));
-  EXPECT_THAT(got_, ElementsAre("it by 1"));  // The renewal.
-  world_.RunFor(LeaderRelay::kSilence);
-  EXPECT_THAT(got_, ElementsAre("it by 1", "unknown: placement's leader has changed"));
+  EXPECT_THAT(results_, ElementsAre("it by 1"));  // The renewal was retried.
+  world_.RunFor(LeaderRelay::kResponseTimeout);
+  EXPECT_THAT(results_, ElementsAre("it by 1", "unknown: the placement leader has changed"));
 }
 
-// As when an office is handed over: the log tells the last leader as well.
-TEST_F(LeaderRelayTest, ALeaderThatIsNoMoreTellsWhatBecameOfACommand) {
-  Ask();
-  believed_ = StoreId(1);
+// This happens in a leader transfer, where the former leader learns the outcome from the log.
+TEST_F(LeaderRelayTest, FormerLeaderCanStillReportTheOutcome) {
+  Forward();
+  known_leader_ = StoreId(1);
   relays_[0]->OnLeaderChanged();
-  EXPECT_THAT(got_, IsEmpty());
+  EXPECT_THAT(results_, IsEmpty());
   Deliver();
-  EXPECT_THAT(got_, ElementsAre("it by 2"));
+  EXPECT_THAT(results_, ElementsAre("it by 2"));
   world_.RunFor(Seconds(10));
-  EXPECT_EQ(got_.size(), 1u);
+  EXPECT_EQ(results_.size(), 1u);
 }
 
-TEST_F(LeaderRelayTest, ACommandThatComesTwiceIsTakenOnce) {
-  Ask();
-  Ask(LeaderQuestion::Kind::kRenewLease);
-  const std::vector<Datagram> questions = std::exchange(sent_, {});
-  for (int i = 0; i < 2; ++i) relays_[1]->OnDatagram(StoreId(1), questions.front().payload);
+TEST_F(LeaderRelayTest, DuplicateCommandIsExecutedOnce) {
+  Forward();
+  Forward(LeaderRequest::Kind::kRenewLease);
+  const std::vector<Datagram> requests = std::exchange(sent_, {});
+  for (int i = 0; i < 2; ++i) relays_[1]->OnDatagram(StoreId(1), requests.front().payload);
   EXPECT_EQ(sent_.size(), 1u);
-  for (int i = 0; i < 2; ++i) relays_[1]->OnDatagram(StoreId(1), questions.back().payload);
+  for (int i = 0; i < 2; ++i) relays_[1]->OnDatagram(StoreId(1), requests.back().payload);
   EXPECT_EQ(sent_.size(), 3u);
 }
 
-TEST_F(LeaderRelayTest, WhatNoMessageCanHoldIsNotSent) {
-  Ask(LeaderQuestion::Kind::kExecute, std::string(LeaderRelay::kMostBytes + 1, 'x'));
+TEST_F(LeaderRelayTest, OversizedMessagesAreNotSent) {
+  Forward(LeaderRequest::Kind::kExecute, std::string(LeaderRelay::kMaxMessageBytes + 1, 'x'));
   EXPECT_THAT(sent_, IsEmpty());
-  EXPECT_THAT(got_, ElementsAre("the command is too large"));
-  // The answer is a little longer than the question.
-  Ask(LeaderQuestion::Kind::kExecute, std::string(LeaderRelay::kMostBytes, 'x'));
+  EXPECT_THAT(results_, ElementsAre("the command is too large"));
+  // The response is slightly longer than the request.
+  Forward(LeaderRequest::Kind::kExecute, std::string(LeaderRelay::kMaxMessageBytes, 'x'));
   Deliver();
-  EXPECT_THAT(got_.back(), ::testing::StartsWith("unknown: the answer is too large"));
+  EXPECT_THAT(results_.back(), ::testing::StartsWith("unknown: the response is too large"));
 }
 
 TEST_F(LeaderRelayTest, ARenewalIsSentAgain) {
-  Ask(LeaderQuestion::Kind::kRenewLease);
+  Forward(LeaderRequest::Kind::kRenewLease);
   sent_.clear();
-  world_.RunFor(LeaderRelay::kSilence + Seconds(1));
+  world_.RunFor(LeaderRelay::kResponseTimeout + Seconds(1));
   EXPECT_EQ(sent_.size(), 1u);
   Deliver();
-  EXPECT_THAT(got_, ElementsAre("it by 2"));
+  EXPECT_THAT(results_, ElementsAre("it by 2"));
 }
 
-TEST_F(LeaderRelayTest, WhatIsNoMessageIsDropped) {
-  Ask();
-  const std::string request = sent_.front().payload;
+TEST_F(LeaderRelayTest, MalformedMessagesAreDropped) {
+  Forward();
+  const std::string bytes = sent_.front().payload;
   sent_.clear();
-  for (std::size_t size = 0; size < request.size(); ++size) {
-    relays_[1]->OnDatagram(StoreId(1), request.substr(0, size));
+  for (std::size_t size = 0; size < bytes.size(); ++size) {
+    relays_[1]->OnDatagram(StoreId(1), bytes.substr(0, size));
   }
-  relays_[1]->OnDatagram(StoreId(1), "\x01\x09" + request.substr(2));
-  relays_[1]->OnDatagram(StoreId(1), "\x02" + request.substr(1));
+  relays_[1]->OnDatagram(StoreId(1), "\x01\x09" + bytes.substr(2));
+  relays_[1]->OnDatagram(StoreId(1), "\x02" + bytes.substr(1));
   EXPECT_THAT(sent_, IsEmpty());
 }
 

@@ -10,15 +10,16 @@
 namespace rutile::placement {
 namespace {
 
-using Fate = LeaderAnswer::Fate;
+using Outcome = LeaderResponse::Outcome;
 
-Fate FateAfter(const store::RegionError& error) {
+Outcome ToOutcome(const store::RegionError& error) {
   if (std::holds_alternative<store::NotLeader>(error) ||
       std::holds_alternative<store::StaleCommand>(error) ||
       std::holds_alternative<store::ServerIsBusy>(error)) {
-    return Fate::kNotDone;
+    return Outcome::kRetryable;
   }
-  return std::holds_alternative<store::Undetermined>(error) ? Fate::kUnknown : Fate::kRefused;
+  return std::holds_alternative<store::Undetermined>(error) ? Outcome::kUnknown
+                                                            : Outcome::kRejected;
 }
 
 }  // namespace
@@ -29,13 +30,13 @@ void Proposer::Execute(const Command& command, Done done) {
   if (Status status = CheckProposal(*group_.View(), encoded); !status.ok()) {
     return done(std::move(status));
   }
-  relay_.Ask({.kind = LeaderQuestion::Kind::kExecute, .payload = std::move(encoded)},
-             [done = std::move(done)](LeaderAnswer answer) mutable {
-               // This may run on the apply thread, after the command is in the engine.
-               static_cast<void>(CatchExceptions("answering a placement command", [&] {
-                 std::exchange(done, nullptr)(ToResult(std::move(answer)));
-               }));
-             });
+  relay_.Forward({.kind = LeaderRequest::Kind::kExecute, .payload = std::move(encoded)},
+                 [done = std::move(done)](LeaderResponse response) mutable {
+                   // This may run on the apply thread, after the command is in the engine.
+                   static_cast<void>(CatchExceptions("answering a placement command", [&] {
+                     std::exchange(done, nullptr)(ToResult(std::move(response)));
+                   }));
+                 });
 }
 
 void Proposer::ExecuteInTerm(Term term, const Command& command, Done done) {
@@ -48,7 +49,9 @@ void Proposer::ExecuteInTerm(Term term, const Command& command, Done done) {
   }
   Replicate(
       std::move(encoded),
-      [done = std::move(done)](LeaderAnswer answer) mutable { done(ToResult(std::move(answer))); },
+      [done = std::move(done)](LeaderResponse response) mutable {
+        done(ToResult(std::move(response)));
+      },
       term);
 }
 
@@ -62,7 +65,7 @@ void Proposer::NewIds(std::uint64_t count, IdsDone done) {
 void Proposer::Serve(std::string command, LeaderRelay::Done done) {
   // The command may come from an older member, or from a peer that is broken.
   if (const Status status = CheckProposal(*group_.View(), command); !status.ok()) {
-    return done({.fate = Fate::kRefused, .text = std::string(status.message())});
+    return done({.outcome = Outcome::kRejected, .body = std::string(status.message())});
   }
   const std::uint64_t needed = ClusterVersionFor(command);
   if (group_.View()->cluster_version >= needed) {
@@ -72,22 +75,22 @@ void Proposer::Serve(std::string command, LeaderRelay::Done done) {
   if (const VersionAgreement agreed = stores_.AgreedVersion(); agreed.version < needed) {
     // A removal is rejected instead of retried. The caller may be removing several stores, and the
     // next of them may be the one that holds the version back.
-    return done({.fate = removes_store ? Fate::kRefused : Fate::kNotDone,
-                 .text = agreed.ExplainBelow(needed)});
+    return done({.outcome = removes_store ? Outcome::kRejected : Outcome::kRetryable,
+                 .body = agreed.ExplainBelow(needed)});
   }
   std::string raise = EncodeCommand(RaiseClusterVersion{needed});
   if (command == raise) return Replicate(std::move(command), std::move(done));
   Replicate(std::move(raise), [this, command = std::move(command),
-                               done = std::move(done)](LeaderAnswer raised) mutable {
-    if (raised.fate == Fate::kDone) return Replicate(std::move(command), std::move(done));
-    done({.fate = Fate::kNotDone, .text = std::move(raised.text)});
+                               done = std::move(done)](LeaderResponse raised) mutable {
+    if (raised.outcome == Outcome::kDone) return Replicate(std::move(command), std::move(done));
+    done({.outcome = Outcome::kRetryable, .body = std::move(raised.body)});
   });
 }
 
 bool Proposer::ExcludeRemovedStore(std::string_view command) {
   const Result<Command> decoded = DecodeCommand(command);
   const auto* set = decoded.ok() ? std::get_if<SetStoreState>(&decoded.value()) : nullptr;
-  if (set == nullptr || set->state != StoreState::kGone) return false;
+  if (set == nullptr || set->state != StoreState::kTombstone) return false;
   stores_.ExcludeFromAgreement(set->store);
   return true;
 }
@@ -96,11 +99,11 @@ void Proposer::Replicate(std::string command, LeaderRelay::Done done, Term term)
   group_.Propose(term, std::move(command),
                  [this, done = std::move(done)](store::WriteOutcome outcome) mutable {
                    if (auto* result = std::get_if<store::CommandResult>(&outcome)) {
-                     return done({.fate = Fate::kDone, .text = std::move(result->payload)});
+                     return done({.outcome = Outcome::kDone, .body = std::move(result->payload)});
                    }
                    const auto& error = std::get<store::RegionError>(outcome);
-                   done({.fate = FateAfter(error),
-                         .text = std::string(leadership_.ToStatus(error).message())});
+                   done({.outcome = ToOutcome(error),
+                         .body = std::string(leadership_.ToStatus(error).message())});
                  },
                  /*on_step_down=*/{});
 }

@@ -15,7 +15,7 @@
 
 namespace rutile::placement {
 
-// Gets commands into placement's Raft log from any member.
+// Proposes commands to placement's Raft log from any member.
 //
 // A command is checked against the limits in command_limits.h and forwarded to the leader. The
 // leader checks it again, and proposes it only at a cluster version at which every node can apply

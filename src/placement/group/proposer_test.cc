@@ -39,9 +39,9 @@ TEST_F(ProposerTest, OldStoreBlocksNewCommandsButNotItsOwnRemoval) {
   Report(3, cluster_version::kFirst);
   proposer_.Execute(SetReplicas{5}, Record());
   EXPECT_TRUE(group_.proposals().empty());
-  proposer_.Execute(SetStoreState{StoreId(3), StoreState::kGone}, Record());
+  proposer_.Execute(SetStoreState{StoreId(3), StoreState::kTombstone}, Record());
   group_.CommitAll();
-  EXPECT_EQ(group_.View()->StateOf(StoreId(3)), StoreState::kGone);
+  EXPECT_EQ(group_.View()->StateOf(StoreId(3)), StoreState::kTombstone);
 }
 
 TEST_F(ProposerTest, UndeterminedOutcomeIsNotReportedAsFailure) {

@@ -27,21 +27,22 @@ class RaftGroup {
   virtual std::shared_ptr<const State> View() const = 0;
 
   // Returns the replica's term, leader and lease, or nullopt if this node has no replica.
-  virtual std::optional<store::GateState> Gate() const = 0;
+  virtual std::optional<store::LeaseState> GetLeaseState() const = 0;
 
   // Calls `done` once View() includes every write that was acknowledged before this call.
   virtual void CatchUp(CatchUpDone done) = 0;
 
   // Proposes an encoded command, in `term` only unless that is zero. If the replica steps down
-  // before the outcome is known, `on_step_down` runs at once and `done` later. It may be empty.
+  // before the outcome is known, `on_step_down` runs immediately and `done` later. `on_step_down`
+  // may be empty.
   virtual void Propose(Term term, std::string command, store::WriteDone done,
                        Task on_step_down) = 0;
 
   // Returns the replica's term if it considers itself the leader. It may have been deposed.
   std::optional<Term> LeaderTerm() const {
-    const std::optional<store::GateState> gate = Gate();
-    if (!gate || !gate->is_leader) return std::nullopt;
-    return gate->term;
+    const std::optional<store::LeaseState> replica = GetLeaseState();
+    if (!replica || !replica->is_leader) return std::nullopt;
+    return replica->term;
   }
   bool IsLeader() const { return LeaderTerm().has_value(); }
 };

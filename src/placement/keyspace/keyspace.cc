@@ -43,13 +43,12 @@ Status CheckKeyspaceName(std::string_view name) {
   if (!name.empty() && name.size() <= kMaxNameBytes && std::ranges::all_of(name, IsNameByte)) {
     return {};
   }
-  return Status(
-      Code::kInvalidArgument,
-      fmt::format("'{}' is no name for a keyspace: 1 to {} letters, digits, '-' and '_' are",
-                  Printable(name), kMaxNameBytes));
+  return Status(Code::kInvalidArgument,
+                fmt::format("invalid keyspace name '{}': use 1 to {} letters, digits, '-' and '_'",
+                            Printable(name), kMaxNameBytes));
 }
 
-bool MayChange(KeyspaceState from, KeyspaceState to) {
+bool IsValidTransition(KeyspaceState from, KeyspaceState to) {
   if (from == to) return true;
   switch (from) {
     case KeyspaceState::kEnabled: return to == KeyspaceState::kDisabled;
@@ -114,9 +113,9 @@ Result<KeyspaceOutcome> DecodeKeyspaceOutcome(std::string_view bytes) {
   return outcome;
 }
 
-KeyspaceOutcome CreateIn(Keyspaces* keyspaces, std::string_view name,
-                         const std::map<std::string, std::string>& config,
-                         std::uint64_t now_seconds) {
+KeyspaceOutcome ApplyCreateKeyspace(Keyspaces* keyspaces, std::string_view name,
+                                    const std::map<std::string, std::string>& config,
+                                    std::uint64_t now_seconds) {
   if (const Keyspace* found = FindKeyspace(*keyspaces, name); found != nullptr) {
     return {.kind = OutcomeKind::kExists, .keyspace = *found};
   }
@@ -131,13 +130,13 @@ KeyspaceOutcome CreateIn(Keyspaces* keyspaces, std::string_view name,
   return {.keyspace = keyspace};
 }
 
-KeyspaceOutcome ChangeIn(Keyspaces* keyspaces, std::uint32_t id, KeyspaceState state,
-                         std::uint64_t now_seconds) {
+KeyspaceOutcome ApplyKeyspaceState(Keyspaces* keyspaces, std::uint32_t id, KeyspaceState state,
+                                   std::uint64_t now_seconds) {
   const auto found = keyspaces->find(id);
   if (found == keyspaces->end()) return {.kind = OutcomeKind::kNotFound};
   Keyspace& keyspace = found->second;
-  if (id == kDefaultKeyspaceId || !MayChange(keyspace.state, state)) {
-    return {.kind = OutcomeKind::kRefused, .keyspace = keyspace};
+  if (id == kDefaultKeyspaceId || !IsValidTransition(keyspace.state, state)) {
+    return {.kind = OutcomeKind::kRejected, .keyspace = keyspace};
   }
   if (keyspace.state != state) {
     keyspace.state = state;

@@ -53,8 +53,8 @@ Result<KeyspaceGc> DecodeKeyspaceGc(std::string_view bytes) {
 
 Result<KeyspaceGc> LoadKeyspaceGc(const State& state, std::uint32_t keyspace) {
   const std::string key = KeyspaceGcKey(keyspace);
-  const auto value = state.values.find(key);
-  if (value == state.values.end()) return KeyspaceGc();
+  const auto value = state.etcd.find(key);
+  if (value == state.etcd.end()) return KeyspaceGc();
   Result<KeyspaceGc> gc = DecodeKeyspaceGc(value->second);
   if (gc.ok()) return gc;
   return Status(gc.status()).WithContext("etcd key " + key);

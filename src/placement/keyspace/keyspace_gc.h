@@ -11,8 +11,8 @@
 
 namespace rutile::placement {
 
-// The GC state of a keyspace that has its own collector (PD's keyspace-level GC). It is stored as a
-// single value, so that one compare-and-put changes safe points and barriers atomically. See
+// The GC state of a keyspace that runs its own GC (PD's keyspace-level GC). It is stored under a
+// single etcd key, so that one compare-and-put changes safe points and barriers atomically. See
 // docs/formats/placement.md.
 struct KeyspaceGc {
   std::uint64_t txn_safe_point = 0;
@@ -23,7 +23,7 @@ struct KeyspaceGc {
 // Returns whether the keyspace was created with `gc_management_type` set to `keyspace_level`.
 bool HasKeyspaceLevelGc(const Keyspace& keyspace);
 
-// Returns the key of the value that holds the keyspace's GC state.
+// Returns the etcd key that holds the keyspace's GC state.
 std::string KeyspaceGcKey(std::uint32_t keyspace);
 std::string EncodeKeyspaceGc(const KeyspaceGc& gc);
 Result<KeyspaceGc> DecodeKeyspaceGc(std::string_view bytes);

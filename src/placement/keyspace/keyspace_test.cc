@@ -16,7 +16,7 @@ using KeyspaceState = Keyspace::State;
 const std::vector<KeyspaceState> kStates = {KeyspaceState::kEnabled, KeyspaceState::kDisabled,
                                             KeyspaceState::kArchived, KeyspaceState::kTombstone};
 
-TEST(Keyspaces, TheDefaultOneIsThereFromTheBeginning) {
+TEST(Keyspaces, DefaultKeyspaceAlwaysExists) {
   const Keyspaces keyspaces = NewKeyspaces();
   ASSERT_EQ(keyspaces.size(), 1u);
   EXPECT_EQ(FindKeyspace(keyspaces, "DEFAULT"), &keyspaces.at(0));
@@ -25,44 +25,44 @@ TEST(Keyspaces, TheDefaultOneIsThereFromTheBeginning) {
   EXPECT_EQ(FindKeyspace(keyspaces, std::uint32_t{1}), nullptr);
 }
 
-TEST(Keyspaces, IdsAreGivenInOrderAndNamesOnce) {
+TEST(Keyspaces, IdsAreSequentialAndNamesUnique) {
   Keyspaces keyspaces = NewKeyspaces();
-  const KeyspaceOutcome a = CreateIn(&keyspaces, "a", {{"k", "v"}}, 10);
+  const KeyspaceOutcome a = ApplyCreateKeyspace(&keyspaces, "a", {{"k", "v"}}, 10);
   EXPECT_EQ(a.kind, OutcomeKind::kDone);
   EXPECT_EQ(a.keyspace.id, 1u);
   EXPECT_EQ(a.keyspace.created_at, 10u);
   EXPECT_EQ(a.keyspace.config.at("k"), "v");
-  EXPECT_EQ(CreateIn(&keyspaces, "b", {}, 11).keyspace.id, 2u);
+  EXPECT_EQ(ApplyCreateKeyspace(&keyspaces, "b", {}, 11).keyspace.id, 2u);
   for (const char* taken : {"a", "DEFAULT"}) {
-    EXPECT_EQ(CreateIn(&keyspaces, taken, {}, 12).kind, OutcomeKind::kExists);
+    EXPECT_EQ(ApplyCreateKeyspace(&keyspaces, taken, {}, 12).kind, OutcomeKind::kExists);
   }
   EXPECT_EQ(keyspaces.size(), 3u);
 }
 
-// Whoever still has the old id would find the new one's keys.
+// If the id were reused, a client of the old keyspace would see the keys of the new one.
 TEST(Keyspaces, ATombstoneKeepsItsIdAndName) {
   Keyspaces keyspaces = NewKeyspaces();
-  CreateIn(&keyspaces, "a", {}, 10);
+  ApplyCreateKeyspace(&keyspaces, "a", {}, 10);
   for (const KeyspaceState state :
        {KeyspaceState::kDisabled, KeyspaceState::kArchived, KeyspaceState::kTombstone}) {
-    EXPECT_EQ(ChangeIn(&keyspaces, 1, state, 11).kind, OutcomeKind::kDone);
+    EXPECT_EQ(ApplyKeyspaceState(&keyspaces, 1, state, 11).kind, OutcomeKind::kDone);
   }
-  EXPECT_EQ(CreateIn(&keyspaces, "a", {}, 12).kind, OutcomeKind::kExists);
-  EXPECT_EQ(CreateIn(&keyspaces, "b", {}, 12).keyspace.id, 2u);
+  EXPECT_EQ(ApplyCreateKeyspace(&keyspaces, "a", {}, 12).kind, OutcomeKind::kExists);
+  EXPECT_EQ(ApplyCreateKeyspace(&keyspaces, "b", {}, 12).keyspace.id, 2u);
 }
 
-TEST(Keyspaces, ThereIsNoneBehindTheLastId) {
+TEST(Keyspaces, CreationFailsAfterTheLastId) {
   Keyspaces keyspaces = NewKeyspaces();
   keyspaces[codec::kMaxKeyspaceId - 1] = {.id = codec::kMaxKeyspaceId - 1, .name = "almost"};
-  EXPECT_EQ(CreateIn(&keyspaces, "last", {}, 1).keyspace.id, codec::kMaxKeyspaceId);
-  EXPECT_EQ(CreateIn(&keyspaces, "more", {}, 1).kind, OutcomeKind::kNoIdLeft);
+  EXPECT_EQ(ApplyCreateKeyspace(&keyspaces, "last", {}, 1).keyspace.id, codec::kMaxKeyspaceId);
+  EXPECT_EQ(ApplyCreateKeyspace(&keyspaces, "more", {}, 1).kind, OutcomeKind::kNoIdLeft);
 }
 
 TEST(Keyspaces, StatesChangeOneStepAtATime) {
   const auto may = [](KeyspaceState from) {
     std::vector<KeyspaceState> all;
     for (const KeyspaceState to : kStates) {
-      if (MayChange(from, to)) all.push_back(to);
+      if (IsValidTransition(from, to)) all.push_back(to);
     }
     return all;
   };
@@ -75,20 +75,26 @@ TEST(Keyspaces, StatesChangeOneStepAtATime) {
   EXPECT_EQ(may(KeyspaceState::kTombstone), All{KeyspaceState::kTombstone});
 }
 
-TEST(Keyspaces, AChangeIsDatedAndTheSameStateIsNone) {
+TEST(Keyspaces, OnlyARealTransitionUpdatesTheChangeTime) {
   Keyspaces keyspaces = NewKeyspaces();
-  CreateIn(&keyspaces, "a", {}, 10);
-  EXPECT_EQ(ChangeIn(&keyspaces, 1, KeyspaceState::kEnabled, 11).keyspace.state_changed_at, 10u);
-  EXPECT_EQ(ChangeIn(&keyspaces, 1, KeyspaceState::kDisabled, 12).keyspace.state_changed_at, 12u);
-  EXPECT_EQ(ChangeIn(&keyspaces, 1, KeyspaceState::kTombstone, 13).kind, OutcomeKind::kRefused);
+  ApplyCreateKeyspace(&keyspaces, "a", {}, 10);
+  EXPECT_EQ(
+      ApplyKeyspaceState(&keyspaces, 1, KeyspaceState::kEnabled, 11).keyspace.state_changed_at,
+      10u);
+  EXPECT_EQ(
+      ApplyKeyspaceState(&keyspaces, 1, KeyspaceState::kDisabled, 12).keyspace.state_changed_at,
+      12u);
+  EXPECT_EQ(ApplyKeyspaceState(&keyspaces, 1, KeyspaceState::kTombstone, 13).kind,
+            OutcomeKind::kRejected);
   EXPECT_EQ(keyspaces.at(1).state, KeyspaceState::kDisabled);
-  EXPECT_EQ(ChangeIn(&keyspaces, 5, KeyspaceState::kDisabled, 14).kind, OutcomeKind::kNotFound);
+  EXPECT_EQ(ApplyKeyspaceState(&keyspaces, 5, KeyspaceState::kDisabled, 14).kind,
+            OutcomeKind::kNotFound);
 }
 
-TEST(Keyspaces, TheDefaultOneKeepsItsState) {
+TEST(Keyspaces, DefaultKeyspaceKeepsItsState) {
   Keyspaces keyspaces = NewKeyspaces();
-  EXPECT_EQ(ChangeIn(&keyspaces, kDefaultKeyspaceId, KeyspaceState::kDisabled, 1).kind,
-            OutcomeKind::kRefused);
+  EXPECT_EQ(ApplyKeyspaceState(&keyspaces, kDefaultKeyspaceId, KeyspaceState::kDisabled, 1).kind,
+            OutcomeKind::kRejected);
   EXPECT_EQ(keyspaces, NewKeyspaces());
 }
 
@@ -103,7 +109,7 @@ TEST(Keyspaces, NamesAreShortAndPlain) {
 }
 
 TEST(Keyspaces, OutcomesSurviveEncoding) {
-  const KeyspaceOutcome outcome{.kind = OutcomeKind::kRefused,
+  const KeyspaceOutcome outcome{.kind = OutcomeKind::kRejected,
                                 .keyspace = {.id = 7,
                                              .name = "n",
                                              .state = KeyspaceState::kArchived,

@@ -17,37 +17,37 @@
 
 namespace rutile::placement {
 
-// Values as a replica has them: in memory, and as the engine keeps them.
-class ValueReplica {
+// An EtcdStore for tests, together with the records that the engine would hold for it.
+class EtcdReplica {
  public:
-  Values& values() { return values_; }
+  EtcdStore& etcd() { return etcd_; }
 
-  ValueOutcome Do(const ValueCommand& command,
-                  const ValueBudget::Limits& result_limits = ValueBudget::kApply) {
-    // As it comes from the log.
+  EtcdOutcome Apply(const EtcdCommand& command,
+                    const EtcdBudget::Limits& result_limits = EtcdBudget::kApply) {
+    // The command and its outcome pass through their encodings, as they do in production.
     std::string bytes;
-    AppendValueCommand(command, &bytes);
+    AppendEtcdCommand(command, &bytes);
     engine::WriteBatch changes;
-    ValueBudget results(result_limits);
-    const ValueOutcome outcome =
-        ApplyTo(values_, DecodeValueCommand(bytes).value(), Index(++index_), changes, results);
-    Take(changes);
-    return DecodeValueOutcome(EncodeValueOutcome(outcome)).value();
+    EtcdBudget results(result_limits);
+    const EtcdOutcome outcome = ApplyEtcdCommand(etcd_, DecodeEtcdCommand(bytes).value(),
+                                                 Index(++index_), changes, results);
+    Persist(changes);
+    return DecodeEtcdOutcome(EncodeEtcdOutcome(outcome)).value();
   }
-  ValueResult Run(ValueOperation operation) {
-    ValueTxn txn;
+  EtcdOpResult Run(EtcdOp operation) {
+    EtcdTxn txn;
     txn.success.push_back(std::move(operation));
-    const ValueOutcome outcome = Do(txn);
-    EXPECT_EQ(outcome.error, ValueError::kNone);
-    return outcome.result.results.empty() ? ValueResult() : outcome.result.results.front();
+    const EtcdOutcome outcome = Apply(txn);
+    EXPECT_EQ(outcome.error, EtcdError::kNone);
+    return outcome.result.results.empty() ? EtcdOpResult() : outcome.result.results.front();
   }
   void Put(const std::string& key, const std::string& value, std::int64_t lease = 0) {
-    Run(WriteValue{.key = key, .value = value, .lease = lease});
+    Run(EtcdPutOp{.key = key, .value = value, .lease = lease});
   }
-  void Delete(const std::string& key) { Run(DeleteValues{.keys = {.key = key}}); }
+  void Delete(const std::string& key) { Run(EtcdDeleteOp{.keys = {.key = key}}); }
 
-  // With changes that were made to values() itself.
-  void Take(const engine::WriteBatch& changes) {
+  // Applies `changes` to the records. Tests call it after they have mutated etcd() directly.
+  void Persist(const engine::WriteBatch& changes) {
     for (const engine::WriteBatch::Change& change : changes.changes()) {
       if (change.kind == engine::WriteBatch::Kind::kPut) {
         stored_[change.key] = change.value;
@@ -57,9 +57,9 @@ class ValueReplica {
     }
   }
   const std::map<std::string, std::string>& stored() const { return stored_; }
-  // What a start makes of what is stored.
-  Values Loaded() const {
-    Values loaded;
+  // Returns the store that a restart would load from the records.
+  EtcdStore Reload() const {
+    EtcdStore loaded;
     for (const auto& [key, value] : stored_) {
       const std::string_view name = std::string_view(key).substr(codec::PlacementKey("").size());
       EXPECT_EQ(loaded.Load(name, value), true) << name;
@@ -68,28 +68,28 @@ class ValueReplica {
   }
 
  private:
-  Values values_ = {};
+  EtcdStore etcd_ = {};
   std::uint64_t index_ = 0;
   std::map<std::string, std::string> stored_ = {};
 };
 
-// All that can be read of `values`, in a line for each write.
-inline std::vector<std::string> Describe(const Values& values) {
+// Describes the whole store, with one line for its revisions and one for each version and lease.
+inline std::vector<std::string> Describe(const EtcdStore& etcd) {
   std::vector<std::string> lines;
-  lines.push_back(std::to_string(values.compacted()) + " to " + std::to_string(values.revision()) +
-                  ", " + std::to_string(values.bytes()) + " bytes");
-  values.VisitWrites(0, [&](const ValuePtr& pair) {
-    lines.push_back(std::to_string(pair->modified) + "." + std::to_string(pair->order) + " " +
+  lines.push_back(std::to_string(etcd.compacted()) + " to " + std::to_string(etcd.revision()) +
+                  ", " + std::to_string(etcd.bytes()) + " bytes");
+  etcd.VisitHistory(0, [&](const EtcdKeyValuePtr& pair) {
+    lines.push_back(std::to_string(pair->mod_revision) + "." + std::to_string(pair->order) + " " +
                     pair->key + (pair->deleted ? " deleted" : "=" + pair->value) + " since " +
-                    std::to_string(pair->created) + " version " + std::to_string(pair->version) +
-                    " lease " + std::to_string(pair->lease));
+                    std::to_string(pair->create_revision) + " version " +
+                    std::to_string(pair->version) + " lease " + std::to_string(pair->lease));
     return true;
   });
-  values.VisitLeases([&](const std::shared_ptr<const Lease>& lease) {
+  etcd.VisitLeases([&](const std::shared_ptr<const Lease>& lease) {
     lines.push_back("lease " + std::to_string(lease->id) + " for " +
                     std::to_string(lease->ttl_seconds) + " from " +
                     std::to_string(lease->granted_at));
-    values.VisitKeysOf(lease->id, [&](const std::string& key) {
+    etcd.VisitLeaseKeys(lease->id, [&](const std::string& key) {
       lines.back() += " " + key;
       return true;
     });
@@ -98,11 +98,11 @@ inline std::vector<std::string> Describe(const Values& values) {
   return lines;
 }
 
-// "key=value" of the pairs in a range.
-inline std::vector<std::string> Pairs(const Values& values, const ValueKeys& keys,
-                                      Revision at = Values::kNewest) {
+// Returns "key=value" for each key in a range.
+inline std::vector<std::string> Pairs(const EtcdStore& etcd, const EtcdKeyRange& keys,
+                                      Revision at = EtcdStore::kNewest) {
   std::vector<std::string> pairs;
-  values.Visit(keys, at, [&](const ValuePtr& pair) {
+  etcd.Visit(keys, at, [&](const EtcdKeyValuePtr& pair) {
     pairs.push_back(pair->key + "=" + pair->value);
     return true;
   });

@@ -65,37 +65,37 @@ class FakeRaftGroup final : public RaftGroup {
   };
 
   FakeRaftGroup() {
-    gate_.region = std::make_shared<const store::Region>(
+    replica_.region = std::make_shared<const store::Region>(
         store::Region{.id = store::kPlacementRegion,
                       .peers = {{PeerId(11), StoreId(1)},
                                 {PeerId(12), StoreId(2)},
                                 {PeerId(13), StoreId(3), store::PeerRole::kLearner}}});
-    gate_.self = PeerId(11);
+    replica_.self = PeerId(11);
     Elect();
   }
 
   std::shared_ptr<const State> View() const override { return machine_.View(); }
-  std::optional<store::GateState> Gate() const override { return gate_; }
+  std::optional<store::LeaseState> GetLeaseState() const override { return replica_; }
   void CatchUp(CatchUpDone done) override { rounds_.push_back(std::move(done)); }
   void Propose(Term term, std::string command, store::WriteDone done, Task on_step_down) override {
     proposals_.push_back({term, std::move(command), std::move(done), std::move(on_step_down)});
   }
 
   const std::deque<Proposal>& proposals() const { return proposals_; }
-  void SetLease(std::optional<Instant> until) { gate_.lease_until = until; }
+  void SetLease(std::optional<Instant> until) { replica_.lease_until = until; }
 
   // Makes this replica the leader of the next term.
   void Elect() {
-    gate_.term = Term(gate_.term.value() + 1);
-    gate_.is_leader = true;
-    gate_.leader = gate_.self;
-    gate_.lease_until = Instant::max();
+    replica_.term = Term(replica_.term.value() + 1);
+    replica_.is_leader = true;
+    replica_.leader = replica_.self;
+    replica_.lease_until = Instant::max();
   }
   // Makes store 2 the leader. Proposals stay undecided.
   void StepDown() {
-    gate_.is_leader = false;
-    gate_.leader = PeerId(12);
-    gate_.lease_until.reset();
+    replica_.is_leader = false;
+    replica_.leader = PeerId(12);
+    replica_.lease_until.reset();
     for (Proposal& proposal : proposals_) {
       if (proposal.on_step_down) std::exchange(proposal.on_step_down, nullptr)();
     }
@@ -122,7 +122,7 @@ class FakeRaftGroup final : public RaftGroup {
   class DiscardedBatch final : public store::ApplyBatch {
    public:
     engine::WriteBatch& changes() override { return changes_; }
-    Result<std::optional<std::string>> Get(engine::Family, std::string_view) override {
+    Result<std::optional<std::string>> Get(engine::ColumnFamily, std::string_view) override {
       return Status(Code::kInternal, "placement reads from memory");
     }
 
@@ -132,18 +132,19 @@ class FakeRaftGroup final : public RaftGroup {
 
   store::WriteOutcome ApplyEncoded(std::string_view command) {
     DiscardedBatch batch;
-    return machine_.Apply({.term = gate_.term, .index = Index(++applied_)}, command, batch).value();
+    return machine_.Apply({.term = replica_.term, .index = Index(++applied_)}, command, batch)
+        .value();
   }
 
   StateMachine machine_;
   std::uint64_t applied_ = 0;
-  store::GateState gate_;
+  store::LeaseState replica_;
   std::deque<Proposal> proposals_;
   std::vector<CatchUpDone> rounds_;
 };
 
-// The components that the others depend on, as node n1 of a cluster of n1, n2 and n3 has them. The
-// relay always serves requests locally.
+// Provides the basic components of placement for node n1 in a cluster of n1, n2 and n3. The relay
+// always serves requests locally.
 class PlacementFixture : public ::testing::Test {
  protected:
   static StoreInfo InfoOf(std::uint64_t id) {
@@ -160,8 +161,8 @@ class PlacementFixture : public ::testing::Test {
     stores_.OnRegionReport(InfoOf(id), clock_.Now());
   }
 
-  virtual void Serve(const LeaderQuestion& question, LeaderRelay::Done done) {
-    proposer_.Serve(question.payload, std::move(done));
+  virtual void Serve(const LeaderRequest& request, LeaderRelay::Done done) {
+    proposer_.Serve(request.payload, std::move(done));
   }
 
   ManualClock machine_clock_;
@@ -179,13 +180,12 @@ class PlacementFixture : public ::testing::Test {
   Leadership leadership_{group_, membership_, clock_};
   ClockSync clock_sync_{clock_};
   StoreTracker stores_{group_, membership_, clock_sync_, clock_};
-  LeaderRelay relay_{
-      {.self = StoreId(1),
-       .leader = [] { return StoreId(1); },
-       .answer = [this](const LeaderQuestion& question,
-                        LeaderRelay::Done done) { Serve(question, std::move(done)); },
-       .clock = clock_,
-       .executor = executor_}};
+  LeaderRelay relay_{{.self = StoreId(1),
+                      .leader = [] { return StoreId(1); },
+                      .serve = [this](const LeaderRequest& request,
+                                      LeaderRelay::Done done) { Serve(request, std::move(done)); },
+                      .clock = clock_,
+                      .executor = executor_}};
   Proposer proposer_{group_, leadership_, relay_, stores_};
 };
 

@@ -26,12 +26,12 @@ void ClockSync::OnElected(std::uint64_t bound_ms) {
 }
 
 void ClockSync::AdvanceToBound(std::uint64_t bound_ms, std::uint64_t max_lead_ms) {
-  clock_.AtLeast(bound_ms - std::min(bound_ms, max_lead_ms));
+  clock_.AdvanceTo(bound_ms - std::min(bound_ms, max_lead_ms));
 }
 
-void ClockSync::OnHeartbeat(const NodeNews& heartbeat, bool is_own, Instant now) {
+void ClockSync::OnHeartbeat(const StoreHeartbeat& heartbeat, bool is_own, Instant now) {
   MutexLock lock(mutex_);
-  wall_clocks_.Hear(heartbeat.store, heartbeat.wall_ms, now);
+  wall_clocks_.Record(heartbeat.store, heartbeat.wall_ms, now);
   // A deposed leader may not have noticed yet that it was deposed.
   if (!heartbeat.leader_time || heartbeat.leader_time->term < leader_term_) return;
   leader_term_ = heartbeat.leader_time->term;
@@ -42,12 +42,12 @@ void ClockSync::OnHeartbeat(const NodeNews& heartbeat, bool is_own, Instant now)
 
 void ClockSync::Slew() {
   MutexLock lock(mutex_);
-  if (const auto wall_ms = wall_clocks_.Common(clock_.Now())) clock_.Near(*wall_ms);
+  if (const auto wall_ms = wall_clocks_.MedianTime(clock_.Now())) clock_.SlewToward(*wall_ms);
 }
 
 std::optional<Duration> ClockSync::SkewOf(StoreId store, Instant now) const {
   MutexLock lock(mutex_);
-  const std::optional<std::int64_t> skew_ms = wall_clocks_.OffBy(store, now);
+  const std::optional<std::int64_t> skew_ms = wall_clocks_.SkewMs(store, now);
   if (!skew_ms) return std::nullopt;
   return Milliseconds(*skew_ms);
 }

@@ -29,8 +29,8 @@ class ClockSync {
   void OnRestart(std::uint64_t bound_ms);
   void OnElected(std::uint64_t bound_ms);
 
-  // Takes the times in a store heartbeat that arrived at `now`.
-  void OnHeartbeat(const NodeNews& heartbeat, bool is_own, Instant now);
+  // Records the times in a store heartbeat that arrived at `now`.
+  void OnHeartbeat(const StoreHeartbeat& heartbeat, bool is_own, Instant now);
 
   // Moves the clock one small step toward the wall clocks. The leader calls it for each heartbeat.
   void Slew();

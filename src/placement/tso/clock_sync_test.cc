@@ -11,18 +11,18 @@ class ClockSyncTest : public PlacementFixture {
  protected:
   static constexpr std::uint64_t kStartMs = ManualClock::kStartMs;
 
-  void HearLeader(std::uint64_t term, std::uint64_t ms) {
+  void ReceiveLeaderTime(std::uint64_t term, std::uint64_t ms) {
     clock_sync_.OnHeartbeat({.store = StoreId(2),
                              .wall_ms = kStartMs,
-                             .leader_time = NodeNews::LeaderTime{Term(term), ms}},
+                             .leader_time = StoreHeartbeat::LeaderTime{Term(term), ms}},
                             /*is_own=*/false, clock_.Now());
   }
 };
 
 TEST_F(ClockSyncTest, FollowsTheLeaderButNotADeposedOne) {
-  HearLeader(5, kStartMs + 10'000);
+  ReceiveLeaderTime(5, kStartMs + 10'000);
   EXPECT_EQ(clock_.WallMillis(), kStartMs + 10'000);
-  HearLeader(4, kStartMs + 90'000);
+  ReceiveLeaderTime(4, kStartMs + 90'000);
   EXPECT_EQ(clock_.WallMillis(), kStartMs + 10'000);
 }
 
@@ -32,15 +32,15 @@ TEST_F(ClockSyncTest, UnsynchronizedLeaderAdvancesToOneWindowBelowTheBound) {
 }
 
 TEST_F(ClockSyncTest, SynchronizedLeaderKeepsItsTime) {
-  HearLeader(1, kStartMs);
+  ReceiveLeaderTime(1, kStartMs);
   clock_sync_.OnElected(kStartMs + 20'000);
   EXPECT_EQ(clock_.WallMillis(), kStartMs);
 }
 
 TEST_F(ClockSyncTest, SlewsOneStepTowardTheWallClocks) {
-  HearLeader(1, kStartMs + 10'000);
+  ReceiveLeaderTime(1, kStartMs + 10'000);
   clock_sync_.Slew();
-  EXPECT_EQ(clock_.WallMillis(), kStartMs + 10'000 - ClusterClock::kBackMs);
+  EXPECT_EQ(clock_.WallMillis(), kStartMs + 10'000 - ClusterClock::kMaxSlewBackMs);
 }
 
 }  // namespace

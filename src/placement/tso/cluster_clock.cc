@@ -20,7 +20,7 @@ std::int64_t ClusterClock::Ahead(std::uint64_t ms) const {
   return static_cast<std::int64_t>(ms) - static_cast<std::int64_t>(WallMillis());
 }
 
-void ClusterClock::AtLeast(std::uint64_t ms) {
+void ClusterClock::AdvanceTo(std::uint64_t ms) {
   const std::int64_t wanted = static_cast<std::int64_t>(ms) - Elapsed();
   std::int64_t offset = offset_ms_.load(std::memory_order_relaxed);
   while (offset < wanted &&
@@ -30,21 +30,22 @@ void ClusterClock::AtLeast(std::uint64_t ms) {
 
 void ClusterClock::Follow(std::uint64_t leader_ms) {
   const std::int64_t ahead = Ahead(leader_ms);
-  if (ahead > -kStepMs) {
+  if (ahead > -kStepThresholdMs) {
     behind_since_ms_.store(kNotBehind, std::memory_order_relaxed);
-    // What was long on its way seems to come from somebody who is behind.
-    offset_ms_.fetch_add(std::max(ahead, -kBackMs), std::memory_order_relaxed);
+    // A delayed heartbeat makes the leader seem behind, so the backward adjustment is limited.
+    offset_ms_.fetch_add(std::max(ahead, -kMaxSlewBackMs), std::memory_order_relaxed);
     return;
   }
   const std::int64_t now = Elapsed();
   const std::int64_t since = std::min(behind_since_ms_.load(std::memory_order_relaxed), now);
-  const bool certain = now - since >= kDoubtMs;
-  behind_since_ms_.store(certain ? kNotBehind : since, std::memory_order_relaxed);
-  if (certain) offset_ms_.fetch_add(ahead, std::memory_order_relaxed);
+  const bool is_confirmed = now - since >= kStepBackDelayMs;
+  behind_since_ms_.store(is_confirmed ? kNotBehind : since, std::memory_order_relaxed);
+  if (is_confirmed) offset_ms_.fetch_add(ahead, std::memory_order_relaxed);
 }
 
-void ClusterClock::Near(std::uint64_t wall_ms) {
-  offset_ms_.fetch_add(std::clamp(Ahead(wall_ms), -kBackMs, kForwardMs), std::memory_order_relaxed);
+void ClusterClock::SlewToward(std::uint64_t wall_ms) {
+  offset_ms_.fetch_add(std::clamp(Ahead(wall_ms), -kMaxSlewBackMs, kMaxSlewForwardMs),
+                       std::memory_order_relaxed);
 }
 
 }  // namespace rutile::placement

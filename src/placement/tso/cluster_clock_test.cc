@@ -8,11 +8,11 @@ namespace {
 constexpr std::uint64_t kStart = 1'700'000'000'000;
 constexpr std::uint64_t kHour = 3'600'000;
 
-class Machine final : public Clock {
+class FakeMachineClock final : public Clock {
  public:
   Instant Now() const override { return now; }
   std::uint64_t WallMillis() const override { return wall; }
-  void Pass(std::uint64_t ms) {
+  void Advance(std::uint64_t ms) {
     now += Milliseconds(static_cast<std::int64_t>(ms));
     wall += ms;
   }
@@ -21,31 +21,31 @@ class Machine final : public Clock {
   std::uint64_t wall = kStart;
 };
 
-TEST(ClusterClock, GoesOnAtItsSpeedWhenTheWallClockJumps) {
-  Machine machine;
+TEST(ClusterClock, IgnoresJumpsOfTheWallClock) {
+  FakeMachineClock machine;
   ClusterClock clock(machine);
   EXPECT_EQ(clock.WallMillis(), kStart);
   machine.wall += kHour;
-  machine.Pass(500);
+  machine.Advance(500);
   EXPECT_EQ(clock.WallMillis(), kStart + 500);
   machine.wall -= 3 * kHour;
-  machine.Pass(500);
+  machine.Advance(500);
   EXPECT_EQ(clock.WallMillis(), kStart + 1000);
 }
 
-// The clock of a node was an hour ahead, and was put right while the node was down.
-TEST(ClusterClock, IsNeverBehindWhatWasStored) {
-  Machine machine;
+// A node's wall clock was an hour ahead, and was corrected while the node was down.
+TEST(ClusterClock, IsNeverBehindAPersistedTime) {
+  FakeMachineClock machine;
   ClusterClock clock(machine);
-  clock.AtLeast(kStart + kHour);
-  machine.Pass(10);
+  clock.AdvanceTo(kStart + kHour);
+  machine.Advance(10);
   EXPECT_EQ(clock.WallMillis(), kStart + kHour + 10);
-  clock.AtLeast(kStart);
+  clock.AdvanceTo(kStart);
   EXPECT_EQ(clock.WallMillis(), kStart + kHour + 10);
 }
 
-TEST(ClusterClock, ANodeThatStartsTakesTheLeadersTime) {
-  Machine machine;
+TEST(ClusterClock, StartingNodeAdoptsTheLeadersTime) {
+  FakeMachineClock machine;
   for (const std::uint64_t leader : {kStart - kHour, kStart + kHour}) {
     ClusterClock clock(machine);
     clock.Follow(leader);
@@ -53,52 +53,52 @@ TEST(ClusterClock, ANodeThatStartsTakesTheLeadersTime) {
   }
 }
 
-TEST(ClusterClock, MessagesThatTakeLongHoldNobodyBack) {
-  Machine machine;
+TEST(ClusterClock, DelayedHeartbeatHasLittleEffect) {
+  FakeMachineClock machine;
   ClusterClock clock(machine);
   clock.Follow(kStart - 400);
-  EXPECT_EQ(clock.WallMillis(), kStart - ClusterClock::kBackMs);
-  clock.Follow(kStart - 3);  // A quicker one.
+  EXPECT_EQ(clock.WallMillis(), kStart - ClusterClock::kMaxSlewBackMs);
+  clock.Follow(kStart - 3);  // This heartbeat has less delay.
   EXPECT_EQ(clock.WallMillis(), kStart - 3);
 }
 
-// As after a thread or a link that stood still.
-TEST(ClusterClock, AMessageOfLongAgoDoesNotSetItBack) {
-  Machine machine;
+// This happens after a thread or a connection has stalled.
+TEST(ClusterClock, StaleHeartbeatDoesNotStepItBack) {
+  FakeMachineClock machine;
   ClusterClock clock(machine);
   clock.Follow(kStart);
-  machine.Pass(60'000);
+  machine.Advance(60'000);
   for (std::uint64_t late = 9000; late > 0; late -= 1000) clock.Follow(machine.wall - late);
   EXPECT_EQ(clock.WallMillis(), machine.wall);
 }
 
-TEST(ClusterClock, WhoIsAheadForLongGoesBack) {
-  Machine machine;
+TEST(ClusterClock, StepsBackAfterBeingAheadForLong) {
+  FakeMachineClock machine;
   ClusterClock clock(machine);
   clock.Follow(kStart);
-  clock.AtLeast(kStart + kHour);
-  for (std::int64_t ms = 0; ms < ClusterClock::kDoubtMs; ms += 1000) {
+  clock.AdvanceTo(kStart + kHour);
+  for (std::int64_t ms = 0; ms < ClusterClock::kStepBackDelayMs; ms += 1000) {
     clock.Follow(machine.wall);
     EXPECT_EQ(clock.WallMillis(), machine.wall + kHour);
-    machine.Pass(1000);
+    machine.Advance(1000);
   }
   clock.Follow(machine.wall);
   EXPECT_EQ(clock.WallMillis(), machine.wall);
 }
 
-TEST(ClusterClock, ALeaderNearsTheWallClocksSlowly) {
-  Machine machine;
+TEST(ClusterClock, LeaderSlewsTowardTheWallClocks) {
+  FakeMachineClock machine;
   ClusterClock clock(machine);
-  std::uint64_t shown = kStart;
+  std::uint64_t expected = kStart;
   for (int second = 1; second <= 10; ++second) {
-    machine.Pass(1000);
-    clock.Near(machine.wall + kHour);
-    shown += 1000 + ClusterClock::kForwardMs;
-    EXPECT_EQ(clock.WallMillis(), shown);
+    machine.Advance(1000);
+    clock.SlewToward(machine.wall + kHour);
+    expected += 1000 + ClusterClock::kMaxSlewForwardMs;
+    EXPECT_EQ(clock.WallMillis(), expected);
   }
-  machine.Pass(1000);
-  clock.Near(kStart);
-  EXPECT_EQ(clock.WallMillis(), shown + 1000 - ClusterClock::kBackMs);
+  machine.Advance(1000);
+  clock.SlewToward(kStart);
+  EXPECT_EQ(clock.WallMillis(), expected + 1000 - ClusterClock::kMaxSlewBackMs);
 }
 
 }  // namespace

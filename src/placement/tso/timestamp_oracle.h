@@ -7,8 +7,8 @@
 
 namespace rutile::placement {
 
-// A point in the cluster's order of transactions: 46 bits of milliseconds since 1970 and 18 bits of
-// a counter, as the protocol has it.
+// A TSO timestamp in PD's format: 46 bits of milliseconds since the Unix epoch and an 18-bit
+// logical counter.
 struct Timestamp {
   std::uint64_t physical_ms = 0;
   std::uint64_t logical = 0;
@@ -20,38 +20,42 @@ struct Timestamp {
   friend auto operator<=>(const Timestamp&, const Timestamp&) = default;
 };
 
-// Hands out timestamps that never repeat and never go back, over all leaders and restarts.
+// Allocates strictly increasing timestamps, across leader changes and restarts.
 //
-// The promise rests on a bound that is replicated before any timestamp below it is given: whoever
-// leads next begins above it. Within a term the oracle only moves on. A pure state machine: the
-// owner brings the wall clock, replicates bounds and calls Grant only while it holds a lease, or
-// for requests that were there before a majority confirmed it as the leader.
+// Timestamps are granted only below an upper bound that has been replicated, and the next leader
+// starts at that bound. The oracle does no I/O: its owner supplies the time and replicates the
+// bounds. The owner may call Grant() only while it holds the leader lease, or for requests that
+// arrived before a quorum confirmed its leadership.
+//
+// Not thread-safe.
 class TimestampOracle {
  public:
-  // How far ahead of the clock a bound is asked for, in milliseconds. Larger means fewer writes,
-  // and a larger jump after a change of leader.
+  // How far a new bound is ahead of the clock. A larger window means fewer writes, but a larger
+  // jump after a change of leader.
   static constexpr std::uint64_t kWindowMs = 3000;
 
-  // Leadership of `term` begins; all bounds of earlier terms are known: `replicated_bound_ms` is
-  // the highest. Nothing is granted until a bound of this term is replicated.
-  void Begin(Term term, std::uint64_t replicated_bound_ms);
-  // The bound that has to be replicated now, if any: there is none, or it draws near. The answer is
-  // not repeated until OnBound or OnBoundFailed.
-  std::optional<std::uint64_t> BoundWanted(std::uint64_t wall_ms);
-  void OnBound(Term term, std::uint64_t bound_ms);
+  // Starts the leadership of `term`. `replicated_bound_ms` must be the highest bound of all earlier
+  // terms. Nothing is granted until a bound of this term is replicated.
+  void BeginTerm(Term term, std::uint64_t replicated_bound_ms);
+  // Returns a new bound to replicate if there is none yet or less than half of the window is left.
+  // It then returns nullopt until OnBoundCommitted() or OnBoundFailed() is called.
+  std::optional<std::uint64_t> RequestBound(std::uint64_t wall_ms);
+  void OnBoundCommitted(Term term, std::uint64_t bound_ms);
   void OnBoundFailed(Term term);
 
-  // The last of `count` successive timestamps that are all new; they share their physical part.
-  // Nothing: the bound is reached, ask again after OnBound. Requires 1 <= count <= kMaxLogical.
+  // Allocates `count` consecutive timestamps with the same physical part and returns the last.
+  // Returns nullopt if `term` is not current or the bound is reached; in the latter case, retry
+  // after OnBoundCommitted(). REQUIRES: 1 <= count <= Timestamp::kMaxLogical.
   std::optional<Timestamp> Grant(Term term, std::uint32_t count, std::uint64_t wall_ms);
 
   Term term() const { return term_; }
 
  private:
   Term term_ = {};
-  Timestamp last_ = {};         // The highest granted, or below which nothing is granted.
-  std::uint64_t bound_ms_ = 0;  // Granted timestamps have a physical part below it; 0: none yet.
-  bool asked_ = false;
+  Timestamp last_ = {};  // All future timestamps are higher than this.
+  // The exclusive limit for the physical part. It is zero until this term has replicated a bound.
+  std::uint64_t bound_ms_ = 0;
+  bool is_bound_pending_ = false;
 };
 
 }  // namespace rutile::placement

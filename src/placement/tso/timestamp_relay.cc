@@ -8,9 +8,9 @@ namespace rutile::placement {
 namespace {
 
 constexpr std::uint8_t kFormat = 1;
-enum class MessageKind : std::uint8_t { kRequest = 1, kTimestamp = 2, kRefusal = 3 };
+enum class MessageKind : std::uint8_t { kRequest = 1, kTimestamp = 2, kRejection = 3 };
 
-// `timestamp` is zero unless it is one.
+// `timestamp` is zero unless `kind` is kTimestamp.
 std::string EncodeMessage(MessageKind kind, std::uint64_t id, Timestamp timestamp = {}) {
   std::string out;
   codec::PutFixed8(&out, kFormat);
@@ -21,32 +21,32 @@ std::string EncodeMessage(MessageKind kind, std::uint64_t id, Timestamp timestam
   return out;
 }
 
-Status Unavailable(const char* why) {
-  return Status(Code::kUnavailable, std::string("no timestamp from placement: ") + why);
+Status Unavailable(const char* reason) {
+  return Status(Code::kUnavailable, std::string("no timestamp from placement: ") + reason);
 }
 
 }  // namespace
 
 void TimestampRelay::Get(Done done) {
-  const std::optional<StoreId> leader = parts_.leader();
-  if (!leader) return done(Unavailable("it has no leader at the moment"));
-  if (*leader == parts_.self) return parts_.grant(std::move(done));
-  Ask(*leader, std::move(done));
+  const std::optional<StoreId> leader = deps_.leader();
+  if (!leader) return done(Unavailable("no leader is elected"));
+  if (*leader == deps_.self) return deps_.grant(std::move(done));
+  SendRequest(*leader, std::move(done));
 }
 
-void TimestampRelay::Ask(StoreId leader, Done done) {
+void TimestampRelay::SendRequest(StoreId leader, Done done) {
   std::uint64_t id = 0;
   {
     MutexLock lock(mutex_);
     id = next_id_++;
     waiting_.emplace(id, std::move(done));
   }
-  parts_.executor.PostAfter(kPatience,
-                            [this, id] { Answer(id, Unavailable("its leader is silent")); });
-  parts_.send(leader, EncodeMessage(MessageKind::kRequest, id));
+  deps_.executor.PostAfter(kTimeout,
+                           [this, id] { Complete(id, Unavailable("its leader did not respond")); });
+  deps_.send(leader, EncodeMessage(MessageKind::kRequest, id));
 }
 
-void TimestampRelay::Answer(std::uint64_t id, Result<Timestamp> timestamp) {
+void TimestampRelay::Complete(std::uint64_t id, Result<Timestamp> timestamp) {
   Done done;
   {
     MutexLock lock(mutex_);
@@ -64,17 +64,19 @@ void TimestampRelay::OnDatagram(StoreId from, std::string_view payload) {
   const auto kind = static_cast<MessageKind>(reader.Fixed8());
   const std::uint64_t id = reader.Varint();
   const std::uint64_t physical_ms = reader.Varint(), logical = reader.Varint();
-  if (format != kFormat || !reader.Done()) return;  // From a version of another time.
+  if (format != kFormat || !reader.Done()) return;  // It is malformed or from another release.
   switch (kind) {
     case MessageKind::kRequest:
-      // Not passed on: who asks knows a leader that knows better, or will soon.
-      return parts_.grant([this, from, id](const Result<Timestamp>& timestamp) {
-        parts_.send(from, timestamp.ok()
-                              ? EncodeMessage(MessageKind::kTimestamp, id, timestamp.value())
-                              : EncodeMessage(MessageKind::kRefusal, id));
+      // The request is never forwarded again. If this node is not the leader, the sender will soon
+      // learn of the new one.
+      return deps_.grant([this, from, id](const Result<Timestamp>& timestamp) {
+        deps_.send(from, timestamp.ok()
+                             ? EncodeMessage(MessageKind::kTimestamp, id, timestamp.value())
+                             : EncodeMessage(MessageKind::kRejection, id));
       });
-    case MessageKind::kTimestamp: return Answer(id, Timestamp{physical_ms, logical});
-    case MessageKind::kRefusal: return Answer(id, Unavailable("whoever was asked does not lead"));
+    case MessageKind::kTimestamp: return Complete(id, Timestamp{physical_ms, logical});
+    case MessageKind::kRejection:
+      return Complete(id, Unavailable("the node that was asked is not the leader"));
   }
 }
 

@@ -17,47 +17,51 @@
 
 namespace rutile::placement {
 
-// Fresh timestamps for stores themselves, wherever placement's leader is: a node whose replica does
-// not lead asks the leader's by datagrams, which may be lost. docs/formats/peer-message.md has the
-// bytes.
+// Gets fresh timestamps for the store's own use on any node.
 //
-// Safe from any thread. Callbacks run on the caller's thread, on the transport's, or on an executor
-// of the node, and without a lock held.
+// If this node is not the placement leader, it asks the leader with a datagram, which may be lost.
+// docs/formats/peer-message.md gives the encoding.
+//
+// Thread-safe. Callbacks run without a lock held, on the caller's thread, a transport thread or an
+// executor of the node.
 class TimestampRelay {
  public:
   using Done = UniqueFunction<void(Result<Timestamp>)>;
-  struct Parts {
+  struct Deps {
     StoreId self = {};
-    // Which store's replica of placement leads, as far as this node knows.
+    // Returns the store of the placement leader, as far as this node knows.
     std::function<std::optional<StoreId>()> leader = {};
-    // From this node's replica; an error where it does not lead.
+    // Gets a timestamp from the local TSO. It fails if this node is not the leader.
     std::function<void(Done)> grant = {};
     std::function<void(StoreId to, std::string payload)> send = {};
-    Executor& executor;  // For the ends of waiting.
-    // Above those of all earlier processes of this node: an answer to one of them is not fresh.
+    Executor& executor;  // Runs the timeouts.
+    // The first request id. It must be above all ids of earlier processes of this node, because a
+    // late response to one of those would carry a stale timestamp.
     std::uint64_t first_id = 0;
   };
-  explicit TimestampRelay(Parts parts) : parts_(std::move(parts)), next_id_(parts_.first_id) {}
+  explicit TimestampRelay(Deps deps) : deps_(std::move(deps)), next_id_(deps_.first_id) {}
 
-  // A timestamp above all that anybody was given before the call. kUnavailable when there is no
-  // leader or it does not answer within kPatience. `done` runs once.
+  // Gets a timestamp that is higher than all that were granted before the call. Fails with
+  // kUnavailable if there is no leader or it does not respond within kTimeout. `done` runs exactly
+  // once.
   void Get(Done done);
 
-  // What another node's relay has sent.
+  // Handles a message from another node's relay.
   void OnDatagram(StoreId from, std::string_view payload);
 
   static constexpr std::uint8_t kChannel = 2;
-  static constexpr Duration kPatience = Seconds(1);
+  static constexpr Duration kTimeout = Seconds(1);
 
  private:
-  void Ask(StoreId leader, Done done);
-  void Answer(std::uint64_t id, Result<Timestamp> timestamp);
+  void SendRequest(StoreId leader, Done done);
+  void Complete(std::uint64_t id, Result<Timestamp> timestamp);
 
-  const Parts parts_;
+  const Deps deps_;
 
   Mutex mutex_;
   std::uint64_t next_id_ GUARDED_BY(mutex_);
-  std::map<std::uint64_t, Done> waiting_ GUARDED_BY(mutex_);  // None for longer than kPatience.
+  // The requests in flight, by id. None stays longer than kTimeout.
+  std::map<std::uint64_t, Done> waiting_ GUARDED_BY(mutex_);
 };
 
 }  // namespace rutile::placement

@@ -13,7 +13,7 @@
 namespace rutile::placement {
 namespace {
 
-// Two relays; what they send waits until the test delivers it.
+// Connects two relays. Their messages are queued until the test delivers them.
 class TimestampRelayTest : public ::testing::Test {
  protected:
   struct Datagram {
@@ -30,33 +30,33 @@ class TimestampRelayTest : public ::testing::Test {
         std::make_unique<sim::Machine>(world_, network_, StoreId(1), sim::Machine::Options{});
     machine_->Boot();
     executor_ = &machine_->NewExecutor("relay");
-    relays_[0] = Open(StoreId(1), 100);
-    relays_[1] = Open(StoreId(2), 100);
+    relays_[0] = NewRelay(StoreId(1), 100);
+    relays_[1] = NewRelay(StoreId(2), 100);
   }
 
-  std::unique_ptr<TimestampRelay> Open(StoreId self, std::uint64_t first_id) {
+  std::unique_ptr<TimestampRelay> NewRelay(StoreId self, std::uint64_t first_id) {
     return std::make_unique<TimestampRelay>(
-        TimestampRelay::Parts{.self = self,
-                              .leader = [this] { return leader_; },
-                              .grant =
-                                  [this, self](TimestampRelay::Done done) {
-                                    if (self != grants_) {
-                                      return done(Status(Code::kUnavailable, "not leader"));
-                                    }
-                                    done(Timestamp{++last_, 7});
-                                  },
-                              .send =
-                                  [this, self](StoreId to, std::string payload) {
-                                    sent_.push_back({self, to, std::move(payload)});
-                                  },
-                              .executor = *executor_,
-                              .first_id = first_id});
+        TimestampRelay::Deps{.self = self,
+                             .leader = [this] { return known_leader_; },
+                             .grant =
+                                 [this, self](TimestampRelay::Done done) {
+                                   if (self != actual_leader_) {
+                                     return done(Status(Code::kUnavailable, "not leader"));
+                                   }
+                                   done(Timestamp{++last_, 7});
+                                 },
+                             .send =
+                                 [this, self](StoreId to, std::string payload) {
+                                   sent_.push_back({self, to, std::move(payload)});
+                                 },
+                             .executor = *executor_,
+                             .first_id = first_id});
   }
 
   void Get(std::size_t i) {
     relays_[i]->Get([this](const Result<Timestamp>& timestamp) {
-      got_.push_back(timestamp.ok() ? std::to_string(timestamp.value().physical_ms)
-                                    : std::string(timestamp.status().message()));
+      results_.push_back(timestamp.ok() ? std::to_string(timestamp.value().physical_ms)
+                                        : std::string(timestamp.status().message()));
     });
   }
   void Deliver() {
@@ -71,62 +71,62 @@ class TimestampRelayTest : public ::testing::Test {
   sim::SimNetwork network_{world_};
   std::unique_ptr<sim::Machine> machine_;
   Executor* executor_ = nullptr;
-  std::optional<StoreId> leader_ = StoreId(2);
-  StoreId grants_ = StoreId(2);
+  std::optional<StoreId> known_leader_ = StoreId(2);
+  StoreId actual_leader_ = StoreId(2);
   std::uint64_t last_ = 0;
   std::array<std::unique_ptr<TimestampRelay>, 2> relays_;
   std::vector<Datagram> sent_;
-  std::vector<std::string> got_;
+  std::vector<std::string> results_;
 };
 
 using Strings = std::vector<std::string>;
 
-TEST_F(TimestampRelayTest, TheLeaderIsAskedWhereverItIs) {
+TEST_F(TimestampRelayTest, ReachesALocalOrRemoteLeader) {
   Get(1);
   EXPECT_TRUE(sent_.empty());
-  EXPECT_EQ(got_, Strings{"1"});
+  EXPECT_EQ(results_, Strings{"1"});
   Get(0);
   Get(0);
-  EXPECT_EQ(got_.size(), 1u);
+  EXPECT_EQ(results_.size(), 1u);
   Deliver();
-  EXPECT_EQ(got_, (Strings{"1", "2", "3"}));
+  EXPECT_EQ(results_, (Strings{"1", "2", "3"}));
   world_.RunFor(Seconds(3));
-  EXPECT_EQ(got_.size(), 3u);
+  EXPECT_EQ(results_.size(), 3u);
 }
 
-TEST_F(TimestampRelayTest, WhoeverWaitsInVainIsTold) {
-  leader_.reset();
+TEST_F(TimestampRelayTest, ErrorsNameTheirCause) {
+  known_leader_.reset();
   Get(0);
-  leader_ = StoreId(2);
-  grants_ = StoreId(1);
+  known_leader_ = StoreId(2);
+  actual_leader_ = StoreId(1);
   Get(0);
   Deliver();
   Get(0);
   sent_.clear();
   world_.RunFor(Seconds(3));
-  ASSERT_EQ(got_.size(), 3u);
-  EXPECT_NE(got_[0].find("no leader"), std::string::npos);
-  EXPECT_NE(got_[1].find("does not lead"), std::string::npos);
-  EXPECT_NE(got_[2].find("silent"), std::string::npos);
+  ASSERT_EQ(results_.size(), 3u);
+  EXPECT_NE(results_[0].find("no leader"), std::string::npos);
+  EXPECT_NE(results_[1].find("is not the leader"), std::string::npos);
+  EXPECT_NE(results_[2].find("did not respond"), std::string::npos);
 }
 
-// It was given out before the question.
-TEST_F(TimestampRelayTest, AnAnswerToAnEarlierProcessIsNotTaken) {
+// Its timestamp was granted before the new request was made, so it is stale.
+TEST_F(TimestampRelayTest, ResponseToAnEarlierProcessIsIgnored) {
   Get(0);
   const Datagram request = sent_.front();
   sent_.clear();
   relays_[1]->OnDatagram(request.from, request.payload);
-  const Datagram answer = sent_.front();
+  const Datagram response = sent_.front();
   sent_.clear();
-  relays_[0] = Open(StoreId(1), 200);
+  relays_[0] = NewRelay(StoreId(1), 200);
   Get(0);
-  relays_[0]->OnDatagram(answer.from, answer.payload);
-  EXPECT_TRUE(got_.empty());
+  relays_[0]->OnDatagram(response.from, response.payload);
+  EXPECT_TRUE(results_.empty());
   Deliver();
-  EXPECT_EQ(got_, Strings{"2"});
+  EXPECT_EQ(results_, Strings{"2"});
 }
 
-TEST_F(TimestampRelayTest, WhatIsNoMessageIsDropped) {
+TEST_F(TimestampRelayTest, MalformedMessagesAreDropped) {
   Get(0);
   const std::string request = sent_.front().payload;
   sent_.clear();

@@ -17,7 +17,7 @@ namespace rutile::placement {
 void Tso::GetTimestamps(std::uint32_t count, TimestampDone done) {
   if (count == 0 || count > Timestamp::kMaxLogical) {
     return done(Status(Code::kInvalidArgument,
-                       fmt::format("a request for {} timestamps; 1 to {} can be had at once", count,
+                       fmt::format("invalid timestamp count {}: it must be between 1 and {}", count,
                                    Timestamp::kMaxLogical)));
   }
   leadership_.Confirm([this, count, done = std::move(done)](
@@ -38,23 +38,24 @@ void Tso::Grant(const Leadership::Confirmation& leader, std::uint32_t count, Tim
     if (oracle_.term() < leader.term) {
       const std::uint64_t persisted_ms = group_.View()->timestamp_bound_ms;
       clock_sync_.OnElected(persisted_ms);
-      oracle_.Begin(leader.term, persisted_ms);
+      oracle_.BeginTerm(leader.term, persisted_ms);
     }
     const std::uint64_t now_ms = clock_.WallMillis();
-    if (!is_stale) bound = oracle_.BoundWanted(now_ms);
+    if (!is_stale) bound = oracle_.RequestBound(now_ms);
     granted = oracle_.Grant(leader.term, count, now_ms);
     if (!granted && !is_stale) waiting_.push_back({count, std::move(done)});
   }
   const bool waits = !granted && !is_stale;
   RUTILE_SOMETIMES(waits, "placement: a timestamp waits for the bound to be raised");
-  RUTILE_SOMETIMES(is_stale, "placement: leads again before it grants for an earlier term");
+  RUTILE_SOMETIMES(is_stale,
+                   "placement: re-elected before a timestamp of an earlier term is granted");
   if (bound) RaiseBound(leader.term, *bound);
   if (waits) return;
   // NOLINTBEGIN(bugprone-use-after-move): `done` was moved only if the request waits.
   if (is_stale) return done(leadership_.NotLeader());
   // If the lease is still valid, it was valid when the timestamp was taken.
   const bool has_expired = leader.lease_until && clock_.Now() >= *leader.lease_until;
-  RUTILE_SOMETIMES(has_expired, "placement: the lease ends while a timestamp is taken");
+  RUTILE_SOMETIMES(has_expired, "placement: the leader lease expires while a timestamp is granted");
   if (has_expired) return done(leadership_.NotLeader());
   done(*granted);
   // NOLINTEND(bugprone-use-after-move)
@@ -76,11 +77,11 @@ void Tso::RaiseBound(Term term, std::uint64_t bound_ms) {
 }
 
 void Tso::OnBoundRaised(Term term, std::uint64_t bound_ms, bool ok) {
-  RUTILE_SOMETIMES(!ok, "placement: a bound cannot be raised");
+  RUTILE_SOMETIMES(!ok, "placement: raising the timestamp bound fails");
   std::deque<Request> waiting;
   {
     MutexLock lock(mutex_);
-    ok ? oracle_.OnBound(term, bound_ms) : oracle_.OnBoundFailed(term);
+    ok ? oracle_.OnBoundCommitted(term, bound_ms) : oracle_.OnBoundFailed(term);
     waiting.swap(waiting_);
   }
   for (Request& request : waiting) {

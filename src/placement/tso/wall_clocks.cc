@@ -8,12 +8,12 @@
 namespace rutile::placement {
 namespace {
 
-constexpr std::size_t kSamples = 5;
-constexpr Duration kLately = Seconds(10);
+constexpr std::size_t kMaxSamples = 5;
+constexpr Duration kMaxSampleAge = Seconds(10);
 
 std::int64_t Millis(Instant now) { return ToMilliseconds(now.time_since_epoch()); }
 
-// Of an even number the lower one of the two. Requires that there are some.
+// Returns the lower median. REQUIRES: `values` is not empty.
 std::int64_t Median(std::vector<std::int64_t> values) {
   const auto middle = values.begin() + static_cast<std::ptrdiff_t>((values.size() - 1) / 2);
   std::nth_element(values.begin(), middle, values.end());
@@ -22,16 +22,16 @@ std::int64_t Median(std::vector<std::int64_t> values) {
 
 }  // namespace
 
-void WallClocks::Hear(StoreId store, std::uint64_t wall_ms, Instant now) {
-  std::deque<Sample>& samples = heard_[store];
+void WallClocks::Record(StoreId store, std::uint64_t wall_ms, Instant now) {
+  std::deque<Sample>& samples = samples_[store];
   samples.push_back({.at = now, .offset_ms = static_cast<std::int64_t>(wall_ms) - Millis(now)});
-  if (samples.size() > kSamples) samples.pop_front();
+  if (samples.size() > kMaxSamples) samples.pop_front();
 }
 
 std::map<StoreId, std::int64_t> WallClocks::Offsets(Instant now) const {
   std::map<StoreId, std::int64_t> offsets;
-  for (const auto& [store, samples] : heard_) {
-    if (samples.back().at + kLately < now) continue;
+  for (const auto& [store, samples] : samples_) {
+    if (samples.back().at + kMaxSampleAge < now) continue;
     offsets[store] =
         std::max_element(samples.begin(), samples.end(), [](const Sample& a, const Sample& b) {
           return a.offset_ms < b.offset_ms;
@@ -40,7 +40,7 @@ std::map<StoreId, std::int64_t> WallClocks::Offsets(Instant now) const {
   return offsets;
 }
 
-std::optional<std::uint64_t> WallClocks::Common(Instant now) const {
+std::optional<std::uint64_t> WallClocks::MedianTime(Instant now) const {
   std::vector<std::int64_t> all;
   for (const auto& [store, offset] : Offsets(now)) all.push_back(offset);
   if (all.empty()) return std::nullopt;
@@ -48,7 +48,7 @@ std::optional<std::uint64_t> WallClocks::Common(Instant now) const {
       std::max<std::int64_t>(Median(std::move(all)) + Millis(now), 0));
 }
 
-std::optional<std::int64_t> WallClocks::OffBy(StoreId store, Instant now) const {
+std::optional<std::int64_t> WallClocks::SkewMs(StoreId store, Instant now) const {
   const std::map<StoreId, std::int64_t> offsets = Offsets(now);
   const auto own = offsets.find(store);
   if (own == offsets.end() || offsets.size() < 2) return std::nullopt;
@@ -57,7 +57,7 @@ std::optional<std::int64_t> WallClocks::OffBy(StoreId store, Instant now) const 
   for (const auto& [other, offset] : offsets) {
     if (other == store) continue;
     others.push_back(offset);
-    if (std::abs(offset - own->second) <= kToleratedMs) ++agree;
+    if (std::abs(offset - own->second) <= kMaxSkewMs) ++agree;
   }
   if (2 * agree >= others.size()) return std::nullopt;
   return own->second - Median(std::move(others));

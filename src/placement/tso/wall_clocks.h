@@ -10,33 +10,35 @@
 
 namespace rutile::placement {
 
-// Compares the wall clocks of a cluster's nodes by what each says of its own, once a second.
+// Compares the nodes' wall clocks, based on the times in their store heartbeats.
 //
-// All are measured against a clock of this node that cannot jump. What takes long on its way seems
-// to come from somebody who is behind, so of the last few messages the one that says most counts.
+// Each sample is an offset from this node's monotonic clock. Network delay makes a sender seem
+// behind, so the highest of a node's last few offsets is used.
+//
+// Not thread-safe.
 class WallClocks {
  public:
-  // A clock further away from the others than this is off.
-  static constexpr std::int64_t kToleratedMs = 1000;
+  // Two clocks agree if they differ by at most this much.
+  static constexpr std::int64_t kMaxSkewMs = 1000;
 
-  // The wall clock of `store` showed `wall_ms` in a message that has just come in.
-  void Hear(StoreId store, std::uint64_t wall_ms, Instant now);
-  // What most wall clocks show now; nothing if nobody was heard lately.
-  std::optional<std::uint64_t> Common(Instant now) const;
-  // By how many milliseconds the clock of `store` is ahead of the others (behind: negative), if it
-  // is off: more than half of the others do not agree with it.
-  std::optional<std::int64_t> OffBy(StoreId store, Instant now) const;
+  // Records the wall clock of `store` from a heartbeat that has just arrived.
+  void Record(StoreId store, std::uint64_t wall_ms, Instant now);
+  // Returns the median of the wall clocks at `now`, or nullopt if there are no recent samples.
+  std::optional<std::uint64_t> MedianTime(Instant now) const;
+  // If more than half of the other clocks disagree with that of `store`, returns how far it is
+  // ahead of their median (negative if it is behind).
+  std::optional<std::int64_t> SkewMs(StoreId store, Instant now) const;
 
  private:
   struct Sample {
     Instant at = {};
-    std::int64_t offset_ms = 0;  // Of the wall clock to `at`.
+    std::int64_t offset_ms = 0;  // The wall clock minus `at`.
   };
 
-  // Of those that were heard lately.
+  // Returns the offset of each store that has a recent sample.
   std::map<StoreId, std::int64_t> Offsets(Instant now) const;
 
-  std::map<StoreId, std::deque<Sample>> heard_;
+  std::map<StoreId, std::deque<Sample>> samples_;
 };
 
 }  // namespace rutile::placement

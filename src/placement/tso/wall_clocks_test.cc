@@ -8,55 +8,55 @@ namespace {
 constexpr std::uint64_t kWall = 1'700'000'000'000;
 constexpr Instant kNow = Instant(Seconds(100));
 
-TEST(WallClocks, TheOneThatDiffersIsNamed) {
+TEST(WallClocks, OutlierIsSkewed) {
   WallClocks clocks;
-  clocks.Hear(StoreId(1), kWall, kNow);
-  clocks.Hear(StoreId(2), kWall + 300, kNow);
-  clocks.Hear(StoreId(3), kWall + 7000, kNow);
-  EXPECT_FALSE(clocks.OffBy(StoreId(1), kNow));
-  EXPECT_FALSE(clocks.OffBy(StoreId(2), kNow));
-  EXPECT_EQ(clocks.OffBy(StoreId(3), kNow), 7000);
-  EXPECT_EQ(clocks.Common(kNow), kWall + 300);
+  clocks.Record(StoreId(1), kWall, kNow);
+  clocks.Record(StoreId(2), kWall + 300, kNow);
+  clocks.Record(StoreId(3), kWall + 7000, kNow);
+  EXPECT_FALSE(clocks.SkewMs(StoreId(1), kNow));
+  EXPECT_FALSE(clocks.SkewMs(StoreId(2), kNow));
+  EXPECT_EQ(clocks.SkewMs(StoreId(3), kNow), 7000);
+  EXPECT_EQ(clocks.MedianTime(kNow), kWall + 300);
 }
 
-TEST(WallClocks, OfTwoNobodyKnowsWhichIsRight) {
+TEST(WallClocks, TwoClocksThatDisagreeAreBothSkewed) {
   WallClocks clocks;
-  clocks.Hear(StoreId(1), kWall, kNow);
-  EXPECT_FALSE(clocks.OffBy(StoreId(1), kNow)) << "alone";
-  clocks.Hear(StoreId(2), kWall + 1500, kNow);
-  EXPECT_EQ(clocks.OffBy(StoreId(1), kNow), -1500);
-  EXPECT_EQ(clocks.OffBy(StoreId(2), kNow), 1500);
+  clocks.Record(StoreId(1), kWall, kNow);
+  EXPECT_FALSE(clocks.SkewMs(StoreId(1), kNow)) << "alone";
+  clocks.Record(StoreId(2), kWall + 1500, kNow);
+  EXPECT_EQ(clocks.SkewMs(StoreId(1), kNow), -1500);
+  EXPECT_EQ(clocks.SkewMs(StoreId(2), kNow), 1500);
 }
 
-TEST(WallClocks, AMessageThatTookLongDoesNotCount) {
+TEST(WallClocks, DelayedHeartbeatIsIgnored) {
   WallClocks clocks;
-  clocks.Hear(StoreId(1), kWall, kNow);
-  clocks.Hear(StoreId(2), kWall, kNow);
+  clocks.Record(StoreId(1), kWall, kNow);
+  clocks.Record(StoreId(2), kWall, kNow);
   const Instant later = kNow + Seconds(5);
-  clocks.Hear(StoreId(1), kWall + 5000, later);
-  clocks.Hear(StoreId(2), kWall + 1000, later);  // Four seconds on its way.
-  EXPECT_FALSE(clocks.OffBy(StoreId(2), later));
+  clocks.Record(StoreId(1), kWall + 5000, later);
+  clocks.Record(StoreId(2), kWall + 1000, later);  // It was delayed by four seconds.
+  EXPECT_FALSE(clocks.SkewMs(StoreId(2), later));
 }
 
-TEST(WallClocks, WhoIsSilentIsLeftOut) {
+TEST(WallClocks, DisconnectedStoreIsIgnored) {
   WallClocks clocks;
-  clocks.Hear(StoreId(1), kWall + 9000, kNow);
+  clocks.Record(StoreId(1), kWall + 9000, kNow);
   const Instant later = kNow + Seconds(60);
-  EXPECT_FALSE(clocks.Common(later));
-  clocks.Hear(StoreId(2), kWall + 60'000, later);
-  EXPECT_FALSE(clocks.OffBy(StoreId(1), later));
-  EXPECT_FALSE(clocks.OffBy(StoreId(2), later));
+  EXPECT_FALSE(clocks.MedianTime(later));
+  clocks.Record(StoreId(2), kWall + 60'000, later);
+  EXPECT_FALSE(clocks.SkewMs(StoreId(1), later));
+  EXPECT_FALSE(clocks.SkewMs(StoreId(2), later));
 }
 
-TEST(WallClocks, AClockThatWasPutRightIsFineSoon) {
+TEST(WallClocks, CorrectedClockSoonHasNoSkew) {
   WallClocks clocks;
   for (int second = 0; second < 10; ++second) {
     const Instant now = kNow + Seconds(second);
     const std::uint64_t wall = kWall + static_cast<std::uint64_t>(second) * 1000;
-    for (const StoreId store : {StoreId(1), StoreId(2)}) clocks.Hear(store, wall, now);
-    clocks.Hear(StoreId(3), second < 5 ? wall + 60'000 : wall, now);
+    for (const StoreId store : {StoreId(1), StoreId(2)}) clocks.Record(store, wall, now);
+    clocks.Record(StoreId(3), second < 5 ? wall + 60'000 : wall, now);
   }
-  EXPECT_FALSE(clocks.OffBy(StoreId(3), kNow + Seconds(9)));
+  EXPECT_FALSE(clocks.SkewMs(StoreId(3), kNow + Seconds(9)));
 }
 
 }  // namespace

@@ -1,4 +1,4 @@
-// The frame of every call, and the routing of inputs to the components.
+// The common steps of every call into the core, and the routing of inputs to its components.
 
 #include "raft/core/core.h"
 
@@ -23,12 +23,12 @@ Raft::Core::Core(const Options& options, Start start, Random& random, Instant no
   if (options.observer != nullptr) options.observer->OnStart(self_.View(), self_.hard_state());
 }
 
-// --- The frame of a call.
+// --- The common steps of every call.
 
 void Raft::Core::Finish() {
   Effects& out = self_.effects();
   if (poisoned()) {
-    // The host learns of the failure, but nothing that stems from the broken state reaches others.
+    // Report the failure to the host, but let nothing derived from the broken state reach peers.
     out = {.reads = std::move(out.reads), .state_changed = true, .poisoned = *poisoned_};
   } else {
     if (leadership_ && leadership_->membership_unsettled()) {
@@ -76,7 +76,7 @@ void Raft::Core::TickLeader() {
   hibernation_.OnLeaderTick(self_, leadership);
   if (leadership.TickHeartbeat(self_) && !hibernation_.SkipHeartbeat(self_, leadership)) {
     if (hibernation_.ShouldRequest(self_, leadership)) {
-      RUTILE_SOMETIMES(true, "raft: a leader proposes to go quiet");
+      RUTILE_SOMETIMES(true, "raft: a leader asks its followers to hibernate");
       leadership.SendPeriodicHeartbeat(self_, &hibernation_.live_peers());
       hibernation_.MaybeHibernate(self_, leadership);  // There may be no follower to wait for.
     } else {
@@ -93,8 +93,8 @@ Effects Raft::Core::Step(Instant now, Message&& message) {
   });
 }
 
-// Raft 5.1. An admitted message is of the peer's own term, except for pre-votes, which name a
-// future term, and for snapshots.
+// Applies the term rules of Raft 5.1. An admitted message has the peer's own term, except for
+// pre-votes, which name a future term, and for snapshots.
 bool Raft::Core::AdmitTerm(const Message& message) {
   const Term term = self_.term();
   switch (message.type) {
@@ -113,7 +113,7 @@ bool Raft::Core::AdmitTerm(const Message& message) {
     default: break;
   }
   if (message.term < term) {
-    AnswerStale(message);
+    ReplyToStaleTerm(message);
     return false;
   }
   if (message.term > term) {
@@ -124,22 +124,22 @@ bool Raft::Core::AdmitTerm(const Message& message) {
   return true;
 }
 
-// Tells the sender of a request that its term is over. No other peer may be able to reach it, and
-// until it knows, it disrupts the group or is stuck.
-void Raft::Core::AnswerStale(const Message& message) {
+// Tells the sender of a request that its term is stale. No other peer may be able to reach it, and
+// until it learns the new term, it disrupts the group or is stuck.
+void Raft::Core::ReplyToStaleTerm(const Message& message) {
   switch (message.type) {
     case MessageType::kVote:
-      return self_.Promise(self_.Make(MessageType::kVoteReply, message.from));
+      return self_.Promise(self_.MakeMessage(MessageType::kVoteReply, message.from));
     case MessageType::kAppend: {
-      Message reply = self_.Make(MessageType::kAppendReply, message.from);
+      Message reply = self_.MakeMessage(MessageType::kAppendReply, message.from);
       reply.rejected = true;
       reply.match = message.slice.prev.index;
       return self_.Promise(std::move(reply));
     }
     case MessageType::kHeartbeat:
-      return self_.Promise(self_.Make(MessageType::kHeartbeatReply, message.from));
+      return self_.Promise(self_.MakeMessage(MessageType::kHeartbeatReply, message.from));
     case MessageType::kReadIndex: {
-      Message reply = self_.Make(MessageType::kReadIndexReply, message.from);
+      Message reply = self_.MakeMessage(MessageType::kReadIndexReply, message.from);
       reply.read = message.read;
       return self_.Promise(std::move(reply));
     }
@@ -207,7 +207,7 @@ Effects Raft::Core::ReadIndex(Instant now, ReadId id, Rare<std::string> context)
     } else if (leadership_) {
       leadership_->Read(self_, {.from = self_.id(), .id = id, .context = std::move(context)});
     } else if (self_.leader().IsZero()) {
-      RUTILE_SOMETIMES(true, "raft: a read while no leader is known");
+      RUTILE_SOMETIMES(true, "raft: a read arrives while no leader is known");
       FailReads({id});
     } else {
       Message& message = self_.Send(MessageType::kReadIndex, self_.leader());
@@ -222,8 +222,8 @@ void Raft::Core::HandleReadIndex(Message& message) {
     return leadership_->Read(
         self_, {.from = message.from, .id = message.read, .context = std::move(message.context)});
   }
-  RUTILE_SOMETIMES(true, "raft: a read forwarded to who does not lead");
-  // A reply without an index tells the sender to ask again.
+  RUTILE_SOMETIMES(true, "raft: a read is forwarded to a peer that is not the leader");
+  // A reply with a zero index tells the sender to retry.
   Message& reply = self_.Send(MessageType::kReadIndexReply, message.from);
   reply.read = message.read;
   reply.context = std::move(message.context);
@@ -234,7 +234,7 @@ Effects Raft::Core::ForceCommit(Instant now) {
              [this] { self_.tail().CommitTo(self_.tail().last().index); });
 }
 
-Effects Raft::Core::Beat(Instant now) {
+Effects Raft::Core::BroadcastHeartbeat(Instant now) {
   return Run(now, {.kind = CoreInput::Kind::kReadIndex}, [this] {
     if (leadership_) leadership_->SendHeartbeat(self_);
   });
@@ -309,7 +309,7 @@ Effects Raft::Core::OnPeerLiveness(Instant now, PeerId peer, bool live) {
       const bool wakes = hibernation_.OnFollowerLiveness(self_, *leadership_, peer);
       if (wakes && hibernation_.hibernating()) WakeLeader(/*send_heartbeat=*/true);
     } else if (peer == self_.leader() && !live && hibernation_.hibernating()) {
-      RUTILE_SOMETIMES(true, "raft: a quiet follower's leader dies");
+      RUTILE_SOMETIMES(true, "raft: the leader of a hibernated follower goes down");
       WakeFollower(/*leader_is_down=*/true);
     }
   });
@@ -318,16 +318,17 @@ Effects Raft::Core::OnPeerLiveness(Instant now, PeerId peer, bool live) {
 void Raft::Core::WakeFor(const CoreInput& input) {
   if (leadership_) {
     // The append of a proposal wakes the followers as well as a heartbeat does.
-    return WakeLeader(!hibernation_.backed() || input.kind != CoreInput::Kind::kPropose);
+    return WakeLeader(!hibernation_.has_lease_quorum() || input.kind != CoreInput::Kind::kPropose);
   }
   WakeFollower(/*leader_is_down=*/false);
   const PeerId leader = self_.leader();
   if (leader.IsZero() || (input.message != nullptr && input.message->from == leader)) return;
   RUTILE_SOMETIMES(true, "raft: a follower wakes its leader");
-  // A stray candidate must not win only because the followers have not heard their leader lately.
+  // Without this, a disruptive candidate could win merely because hibernated followers have not
+  // heard from their leader recently.
   timer_.ExtendRefusal(self_.options(), self_.now());
-  // This reply answers no round. It only says that the follower is awake.
-  self_.Promise(self_.Make(MessageType::kHeartbeatReply, leader));
+  // This reply acknowledges no round. It only tells the leader that the follower is awake.
+  self_.Promise(self_.MakeMessage(MessageType::kHeartbeatReply, leader));
 }
 
 void Raft::Core::WakeLeader(bool send_heartbeat) {
@@ -347,7 +348,7 @@ std::vector<PeerStatus> Raft::Core::Peers() const {
   std::vector<PeerStatus> all;
   if (!leadership_) return all;
   all.reserve(leadership_->followers().size());
-  // Followers do not reply to a hibernating leader, so the liveness of their nodes stands in.
+  // Followers do not reply to a hibernated leader, so the liveness of their nodes is used instead.
   const bool hibernating = hibernation_.hibernating();
   for (const auto& [id, peer] : leadership_->followers()) {
     all.push_back({.id = id,
@@ -360,7 +361,7 @@ std::vector<PeerStatus> Raft::Core::Peers() const {
                    .inflight = peer.inflight(),
                    .priority = peer.priority(),
                    .applied = peer.applied(),
-                   .room = peer.room()});
+                   .room = peer.capacity()});
   }
   return all;
 }
@@ -371,7 +372,7 @@ Index Raft::Core::KeptFrom() const {
 
 std::string Raft::Core::DebugString() const {
   std::string text = "peer " + ToString(self_.id()) + " " +
-                     std::string(raft::ToString(self_.role())) + (is_quiet() ? " quiet" : "") +
+                     std::string(raft::ToString(self_.role())) + (is_hibernated() ? " quiet" : "") +
                      " leader " + ToString(self_.leader()) + " " +
                      raft::ToString(self_.hard_state()) + " " +
                      raft::ToString(self_.configuration()) + " log " + self_.tail().DebugString();

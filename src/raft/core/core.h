@@ -37,7 +37,7 @@ namespace rutile::raft {
 //   4     LogTail shares immutable entries. Replicator::OnColdRead() checks (index, term).
 //   5     LocalPeer::OnDurable() ignores what was truncated after the write was issued.
 //   6     Votes and acknowledgements go through LocalPeer::Promise() and wait in DurableState.
-//   7     LogTail::HandOutLimit() computes what may be applied before it is durable.
+//   7     LogTail::DispatchLimit() computes what may be applied before it is durable.
 //   8     LogTail::Recover() and LocalPeer::InstallSnapshot() both reset the tail.
 //
 // Not thread-safe: used on the executor of its Raft.
@@ -52,10 +52,10 @@ class Raft::Core {
                                                      const ConfigurationChange& change);
   Effects ReadIndex(Instant now, ReadId id, Rare<std::string> context);
   Effects Campaign(Instant now);
-  Effects Hasten(Instant now);
-  Effects TakeOver(Instant now, std::span<Bytes> first_entries);
+  Effects ExpireElectionTimer(Instant now);
+  Effects ForceLeader(Instant now, std::span<Bytes> first_entries);
   Effects ForceCommit(Instant now);
-  Effects Beat(Instant now);
+  Effects BroadcastHeartbeat(Instant now);
   Effects TransferLeadership(Instant now, PeerId to);
   Effects SetPriority(Instant now, std::int32_t priority);
   Effects SetLimits(Instant now, const Limits& limits);
@@ -67,8 +67,8 @@ class Raft::Core {
   Effects OnUnreachable(Instant now, PeerId peer);
   Effects OnPeerLiveness(Instant now, PeerId peer, bool live);
 
-  void SetBound(bool bound) { timer_.set_bound(bound); }
-  void SetBacked(bool backed) { hibernation_.SetBacked(backed); }
+  void SetLeasePromised(bool promised) { timer_.set_lease_promised(promised); }
+  void SetLeaseQuorum(bool has_quorum) { hibernation_.SetLeaseQuorum(has_quorum); }
   void CompactTo(Index index) { self_.CompactTo(index); }
   std::size_t Evict(std::size_t keep_bytes) { return self_.Evict(keep_bytes); }
   std::vector<PeerId> StopKeeping(Index below);
@@ -76,17 +76,17 @@ class Raft::Core {
   const LocalPeer& self() const { return self_; }
   // Returns null unless the peer leads.
   const Leadership* leadership() const { return leadership_.get(); }
-  bool is_quiet() const { return hibernation_.hibernating(); }
+  bool is_hibernated() const { return hibernation_.hibernating(); }
   bool poisoned() const { return poisoned_.has_value(); }
   std::vector<PeerStatus> Peers() const;
   Index KeptFrom() const;
   std::string DebugString() const;
 
  private:
-  // --- The frame of a call (core.cc).
+  // --- The common steps of every call (core.cc).
 
-  // Runs `work` unless the core is poisoned, and turns what it changed into effects. The compiler
-  // would not inline it into its one caller by itself, which costs 2 % of a proposal.
+  // Runs `work` unless the core is poisoned, and turns its changes into effects. The compiler would
+  // not inline this into its only caller by itself, which would make a proposal 2 % slower.
   template <class Work>
   [[gnu::always_inline]] void Run(Instant now, const CoreInput& input, Effects& effects,
                                   Work work) {
@@ -113,9 +113,10 @@ class Raft::Core {
   // --- Routing of ticks and messages (core.cc).
 
   void TickLeader();
-  // Returns whether the message is to be handled. A higher term makes the peer a follower first.
+  // Checks the message's term and returns whether to handle the message. A higher term first makes
+  // the peer a follower.
   bool AdmitTerm(const Message& message);
-  void AnswerStale(const Message& message);
+  void ReplyToStaleTerm(const Message& message);
   void Dispatch(Message& message);
   void HandleReadIndex(Message& message);
   void WakeFor(const CoreInput& input);
@@ -126,12 +127,12 @@ class Raft::Core {
 
   void BecomeFollower(Term term, PeerId leader);
   void BecomePreCandidate();
-  // `transfer` says that the leader asked for this campaign, so voters disregard its lease.
+  // `transfer` means that the leader asked for this campaign, so voters disregard its lease.
   void BecomeCandidate(bool transfer);
   void BecomeLeader();
   // Discards the state of the current role and enters `role`.
   void ChangeRole(Role role, PeerId leader);
-  // Stops this peer for good, because an invariant of the protocol is broken.
+  // Stops this peer permanently, because an invariant of the protocol is broken.
   void Poison(std::string why);
   bool MayCampaign() const;
   bool RefusesVotes() const;
@@ -154,7 +155,7 @@ class Raft::Core {
   void HandleHeartbeat(const Message& message);
   void HandleSnapshot(const Message& message);
   void HandleReadIndexReply(Message& message);
-  // Answers these reads without an index, which tells the host to ask again.
+  // Completes these reads with a zero index, which tells the host to retry.
   void FailReads(const std::vector<ReadId>& ids);
 
   ElectionTimer timer_;
@@ -166,7 +167,7 @@ class Raft::Core {
   std::unique_ptr<Leadership> leadership_;  // Invariant: set exactly while the peer leads.
   // KeptFrom() as the last leader reported it. The next leader inherits it.
   Index leader_kept_from_ = {};
-  Rare<std::string> poisoned_ = {};  // The reason for which the core has stopped, if it has.
+  Rare<std::string> poisoned_ = {};  // The reason why the core has stopped, if it has.
 };
 
 }  // namespace rutile::raft

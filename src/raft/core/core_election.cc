@@ -72,7 +72,7 @@ void Raft::Core::BecomeCandidate(bool transfer) {
   // A vote request promises that the candidate votes for no other peer in this term.
   for (PeerId peer : self_.configuration().Members()) {
     if (peer == self_.id() || !self_.configuration().IsVoter(peer)) continue;
-    Message message = self_.Make(MessageType::kVote, peer);
+    Message message = self_.MakeMessage(MessageType::kVote, peer);
     message.last_log = self_.tail().last();
     message.transfer = transfer;
     self_.Promise(std::move(message));
@@ -118,9 +118,9 @@ void Raft::Core::TickElection() {
     // A sole voter needs no timeout. But until this configuration is committed, the leader that it
     // removes may still serve reads under a lease that depends on this peer.
     const bool settled = self_.configurations().since().index <= self_.tail().committed();
-    const bool may = settled || !RefusesVotes();
+    const bool may_start_now = settled || !RefusesVotes();
     // As a candidate it is only waiting for its disk.
-    if (self_.role() != Role::kCandidate && may) BecomeCandidate(/*transfer=*/false);
+    if (self_.role() != Role::kCandidate && may_start_now) BecomeCandidate(/*transfer=*/false);
     return;
   }
   if (timer_.HasExpired(self_.options(), self_.now())) BecomePreCandidate();
@@ -132,16 +132,17 @@ Effects Raft::Core::Campaign(Instant now) {
   });
 }
 
-Effects Raft::Core::Hasten(Instant now) {
+Effects Raft::Core::ExpireElectionTimer(Instant now) {
   return Run(now, {.kind = CoreInput::Kind::kTick}, [this] {
     if (self_.role() != Role::kFollower || hibernation_.hibernating()) return;
     if (MayCampaign() && !RefusesVotes() && !timer_.Defers(self_.options())) BecomePreCandidate();
   });
 }
 
-Effects Raft::Core::TakeOver(Instant now, std::span<Bytes> first_entries) {
+Effects Raft::Core::ForceLeader(Instant now, std::span<Bytes> first_entries) {
   return Run(now, {.kind = CoreInput::Kind::kCampaign}, [&] {
-    // A learner does not campaign, so it still names a leader that has long been silent.
+    // A learner does not campaign, so it may still record a leader that it has not heard from for a
+    // long time.
     const bool has_leader =
         !self_.leader().IsZero() && (RefusesVotes() || timer_.IsRecent(self_.options()));
     if (has_leader || self_.options().witness) return;
@@ -158,34 +159,34 @@ Effects Raft::Core::TakeOver(Instant now, std::span<Bytes> first_entries) {
 
 void Raft::Core::HandleTimeoutNow(const Message& message) {
   const bool from_leader = message.from == self_.leader();
-  RUTILE_SOMETIMES(!from_leader, "raft: an order to campaign from who leads no more");
+  RUTILE_SOMETIMES(!from_leader, "raft: TimeoutNow arrives from a former leader");
   if (self_.role() != Role::kFollower || !from_leader) return;
   if (MayCampaign()) BecomeCandidate(/*transfer=*/true);
 }
 
 // --- Voting.
 
-// Whether this peer has a higher priority than the candidate, and could win in its place.
+// Returns whether this peer has a higher priority than the candidate and could win in its place.
 bool Raft::Core::Outranks(const Message& candidate) const {
   const bool may_start = self_.role() == Role::kFollower || self_.role() == Role::kPreCandidate;
   const bool outranks = may_start && candidate.priority < self_.options().priority &&
                         timer_.HonorsPriorities(self_.options()) && MayCampaign() &&
                         self_.tail().last() >= candidate.last_log;
-  RUTILE_SOMETIMES(outranks, "raft: a candidate of lower priority is told to stand back");
+  RUTILE_SOMETIMES(outranks, "raft: a pre-vote is rejected because of its lower priority");
   return outranks;
 }
 
 void Raft::Core::HandlePreVote(const Message& message) {
-  RUTILE_SOMETIMES(RefusesVotes(), "raft: a pre-vote is refused while a leader lives");
+  RUTILE_SOMETIMES(RefusesVotes(), "raft: a pre-vote is ignored during the leader's lease");
   if (RefusesVotes()) return;
   if (RUTILE_BUGGIFY("buggify raft: a pre-vote is not answered")) return;
   const bool outranked = Outranks(message);
   const bool up_to_date = message.last_log >= self_.tail().last();
   const bool granted = !self_.impaired() && !outranked && message.term > self_.term() && up_to_date;
-  Message reply = self_.Make(MessageType::kPreVoteReply, message.from);
+  Message reply = self_.MakeMessage(MessageType::kPreVoteReply, message.from);
   reply.granted = granted;
   reply.rejected = outranked;
-  // A refusal carries this peer's term, and a grant the term that it is for. Neither is binding.
+  // A rejection carries this peer's term, and a grant the requested term. Neither is binding.
   if (granted) reply.term = message.term;
   self_.Promise(std::move(reply));
   if (outranked && self_.role() == Role::kFollower) BecomePreCandidate();
@@ -204,15 +205,15 @@ void Raft::Core::HandlePreVoteReply(const Message& message) {
 // the one that is known here (Raft 4.1).
 void Raft::Core::HandleVote(const Message& message) {
   const PeerId vote = self_.hard_state().vote;
-  const bool free = vote == message.from || (vote.IsZero() && self_.leader().IsZero());
-  const bool granted = !self_.impaired() && free && message.last_log >= self_.tail().last();
-  RUTILE_SOMETIMES(free && !granted && !self_.impaired(), "raft: a candidate's log is behind");
-  RUTILE_SOMETIMES(!free && !vote.IsZero(), "raft: the vote of this term is given");
+  const bool can_vote = vote == message.from || (vote.IsZero() && self_.leader().IsZero());
+  const bool granted = !self_.impaired() && can_vote && message.last_log >= self_.tail().last();
+  RUTILE_SOMETIMES(can_vote && !granted && !self_.impaired(), "raft: a candidate's log is behind");
+  RUTILE_SOMETIMES(!can_vote && !vote.IsZero(), "raft: a peer has already voted in this term");
   if (granted) {
     self_.Vote(message.from);
     timer_.Reset(self_.options());
   }
-  Message reply = self_.Make(MessageType::kVoteReply, message.from);
+  Message reply = self_.MakeMessage(MessageType::kVoteReply, message.from);
   reply.granted = granted;
   self_.Promise(std::move(reply));
 }
@@ -232,7 +233,7 @@ void Raft::Core::RecordVote(PeerId from, bool granted) {
     case VoteTracker::Kind::kElection: return BecomeLeader();
     case VoteTracker::Kind::kForced:
       BecomeLeader();
-      // The entry takes effect at once, so the leader's own disk is enough to commit it.
+      // The entry takes effect immediately, so the leader's own disk is enough to commit it.
       return leadership_->AppendConfiguration(self_, {.voters = {self_.id()}}, {});
   }
 }

@@ -40,36 +40,38 @@ void Raft::Core::HandleAppend(Message& message) {
     if (slice.prev.index <= tail.committed()) {
       return Poison("the leader's log lacks what is committed here: " + ToString(message));
     }
-    RUTILE_SOMETIMES(slice.prev.index <= tail.last().index, "raft: another entry stands there");
-    Message reply = self_.Make(MessageType::kAppendReply, message.from);
+    RUTILE_SOMETIMES(slice.prev.index <= tail.last().index,
+                     "raft: an append is rejected because of a term mismatch");
+    Message reply = self_.MakeMessage(MessageType::kAppendReply, message.from);
     reply.rejected = true;
     reply.match = slice.prev.index;
     reply.hint = tail.FindAgreement(slice.prev);
     return self_.Promise(std::move(reply));
   }
 
-  // One message is one change of state: truncate, append, commit. Entries are dispatched to apply
-  // only after that, when the call finishes.
+  // One message is one state change: truncate, append, commit. Entries are dispatched to apply only
+  // after that, when the call finishes.
   const LogId verified = slice.last();
-  const bool configures =
+  const bool has_config_entry =
       std::any_of(slice.entries.begin(), slice.entries.end(),
                   [](const Entry& entry) { return entry.type == EntryType::kConfig; });
-  const Entries configurations = configures ? slice.entries : Entries();
+  const Entries configurations = has_config_entry ? slice.entries : Entries();
   const Epoch epoch = tail.epoch();
   const Index cached_from = tail.first_resident();
   if (!tail.Append(std::move(message.slice))) {
     return Poison("the leader replaces what is committed here: up to " + ToString(verified));
   }
   const bool truncated = tail.epoch() != epoch;
-  if (configures || truncated) {
+  if (has_config_entry || truncated) {
     if (FollowConfigurations(configurations)) self_.effects().state_changed = true;
   }
-  RUTILE_SOMETIMES(truncated, "raft: a follower's log was cut");
+  RUTILE_SOMETIMES(truncated, "raft: a follower truncates its log");
   RUTILE_SOMETIMES(truncated && message.commit >= verified.index && cached_from <= verified.index,
                    "raft: one message replaces cached entries and commits the new ones");
-  RUTILE_SOMETIMES(verified.index <= tail.base().index, "raft: all of it is compacted here");
+  RUTILE_SOMETIMES(verified.index <= tail.base().index,
+                   "raft: an append contains only compacted entries");
   RUTILE_SOMETIMES(verified.index < tail.last().index,
-                   "raft: an old message says less than is here");
+                   "raft: a stale append ends before the follower's last entry");
   // Beyond what this message has verified, the log may still differ from the leader's.
   tail.CommitTo(std::min(message.commit, verified.index));
   self_.Acknowledge(message.from, std::max(verified.index, tail.committed()));
@@ -86,11 +88,12 @@ bool Raft::Core::FollowConfigurations(const Entries& entries) {
 void Raft::Core::HandleHeartbeat(const Message& message) {
   if (!AcceptLeader(message.from)) return;
   LogTail& tail = self_.tail();
-  // A heartbeat commits only entries that this peer has acknowledged, so any that it lacks are
-  // lost.
-  const bool missed = message.commit > tail.last().index;
-  RUTILE_SOMETIMES(missed, "raft: a leader counts on what an impaired peer has lost");
-  if (missed && !self_.impaired()) {
+  // A heartbeat commits only entries that this peer has acknowledged, so any that it lacks have
+  // been lost.
+  const bool lacks_entries = message.commit > tail.last().index;
+  RUTILE_SOMETIMES(lacks_entries,
+                   "raft: a heartbeat commits entries that an impaired peer has lost");
+  if (lacks_entries && !self_.impaired()) {
     return Poison("acknowledged entries are missing: " + ToString(message));
   }
   // The log of an impaired peer is a prefix of what it had acknowledged.
@@ -103,21 +106,22 @@ void Raft::Core::HandleHeartbeat(const Message& message) {
   reply.quiet = hibernation_.OnHeartbeat(self_, message, !forwarded_reads_.empty());
 }
 
-// A snapshot does not tell who leads, because its sender may have been deposed while sending it.
+// A snapshot does not identify the leader, because its sender may have been deposed while sending
+// it.
 void Raft::Core::HandleSnapshot(const Message& message) {
   if (!message.snapshot || !message.snapshot->configuration.IsValid()) return;
   const SnapshotMeta& meta = *message.snapshot;
   if (meta.id.term > message.term || meta.id.index.value() > kMaxSnapshotIndex) return;
   // A candidate has described its log to the voters and must not replace it.
   const Role role = self_.role();
-  RUTILE_SOMETIMES(role == Role::kCandidate, "raft: a snapshot comes to a candidate");
+  RUTILE_SOMETIMES(role == Role::kCandidate, "raft: a candidate receives a snapshot");
   if (role == Role::kLeader || role == Role::kCandidate) return;
   LogTail& tail = self_.tail();
   RUTILE_SOMETIMES(meta.id.index <= tail.committed(), "raft: a snapshot is older than the log");
 
   if (meta.id.index > tail.committed()) {
     if (tail.Contains(meta.id)) {
-      RUTILE_SOMETIMES(true, "raft: a snapshot of what the log has");
+      RUTILE_SOMETIMES(true, "raft: the log already contains a snapshot's last entry");
       // The entries after the snapshot may have been acknowledged and must stay.
       tail.CommitTo(meta.id.index);
     } else {

@@ -7,7 +7,7 @@
 namespace rutile::raft {
 namespace {
 
-// Both count election timeouts without a leader.
+// The thresholds of HonorsPriorities() and IsGroupStuck(), in election timeouts without a leader.
 constexpr int kPriorityTimeouts = 3;
 constexpr int kStuckTimeouts = 20;
 
@@ -25,8 +25,9 @@ void ElectionTimer::Reset(const Options& options) {
 bool ElectionTimer::Tick(const Options& options) {
   ++ticks_;
   ++leaderless_ticks_;
-  if (!bound_) return true;
-  // The random part is saved until the peer is released, or all peers would campaign at once.
+  if (!lease_promised_) return true;
+  // The random part of the timeout starts only when the lease promise ends. Otherwise all followers
+  // would campaign simultaneously.
   ticks_ = std::min(ticks_, options.election_ticks);
   leaderless_ticks_ = 0;
   return false;

@@ -9,7 +9,7 @@
 
 namespace rutile::raft {
 
-// Decides when a peer that does not lead may campaign, and for how long it refuses to vote.
+// Decides when a peer that is not the leader may campaign, and for how long it refuses to vote.
 //
 // The randomized election timeout (Raft 5.2) is counted in ticks. The refusal protects the leader's
 // lease (Raft 6.4.1), so it is measured by the clock: ticks can arrive in a burst.
@@ -27,7 +27,7 @@ class ElectionTimer {
 
   // Restarts the timer with a new random timeout.
   void Reset(const Options& options);
-  // Returns false while the peer is bound, in which case it must not campaign.
+  // Returns false while a lease promise forbids the peer to campaign.
   [[nodiscard]] bool Tick(const Options& options);
   // Restarts the timer and the refusal of votes. The refusal starts on receipt, so it outlasts the
   // lease, which started when the leader sent the message.
@@ -40,23 +40,24 @@ class ElectionTimer {
   // Restarts the timer after hibernation. If the leader's node is down, the host has already waited
   // for an election timeout, and only the random part remains.
   void OnWake(const Options& options, bool leader_is_down);
-  // Refuses votes as if the leader had been heard at `now`.
+  // Refuses votes as if a message from the leader had arrived at `now`.
   void ExtendRefusal(const Options& options, Instant now);
-  // See Raft::SetBound().
-  void set_bound(bool bound) { bound_ = bound; }
+  // See Raft::SetLeasePromised().
+  void set_lease_promised(bool promised) { lease_promised_ = promised; }
   void set_preferred_priority(std::int32_t priority) { preferred_priority_ = priority; }
 
-  // Whether a leader's lease may depend on this peer not voting, not even for itself.
-  bool RefusesVotes(Instant now) const { return bound_ || now < refuse_votes_until_; }
-  // Whether it is time to ask for pre-votes.
+  // Returns whether a leader's lease may depend on this peer not voting, not even for itself.
+  bool RefusesVotes(Instant now) const { return lease_promised_ || now < refuse_votes_until_; }
+  // Returns whether it is time to start a pre-vote.
   bool HasExpired(const Options& options, Instant now) const;
-  // Whether the timer was restarted less than the minimum election timeout ago.
+  // Returns whether the timer was restarted less than the minimum election timeout ago.
   bool IsRecent(const Options& options) const { return ticks_ < options.election_ticks; }
-  // Whether priorities still apply. They stop when the group has been without a leader for a while.
+  // Returns whether priorities still apply. They stop when the group has had no leader for a while.
   bool HonorsPriorities(const Options& options) const;
-  // Whether this peer lets a voter of higher priority campaign first.
+  // Returns whether this peer lets a voter of higher priority campaign first.
   bool Defers(const Options& options) const;
-  // Whether the group has had no leader for so long that any voter that can win would have.
+  // Returns whether the group has had no leader for so long that any voter that can win would
+  // already have won.
   bool IsGroupStuck(const Options& options) const;
 
  private:
@@ -67,7 +68,7 @@ class ElectionTimer {
   int leaderless_ticks_ = 0;  // Counts from the last contact with a leader, across campaigns.
   // The highest priority among the possible successors of the last leader.
   std::int32_t preferred_priority_ = std::numeric_limits<std::int32_t>::min();
-  bool bound_ = false;
+  bool lease_promised_ = false;
 };
 
 }  // namespace rutile::raft

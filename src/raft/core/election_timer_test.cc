@@ -21,7 +21,7 @@ TEST(ElectionTimer, LowerPriorityWaitsHalfATimeoutLonger) {
   EXPECT_EQ(TicksToExpire(0) + Options().election_ticks / 2, TicksToExpire(1));
 }
 
-TEST(ElectionTimer, BurstOfTicksDoesNotEndTheRefusal) {
+TEST(ElectionTimer, BurstOfTicksDoesNotEndVoteRefusal) {
   const Options options;
   SeededRandom random(1);
   ElectionTimer timer(random, Instant());
@@ -30,7 +30,7 @@ TEST(ElectionTimer, BurstOfTicksDoesNotEndTheRefusal) {
   for (int tick = 0; tick < 2 * options.election_ticks; ++tick) ASSERT_TRUE(timer.Tick(options));
   EXPECT_FALSE(timer.HasExpired(options, Instant()));
   EXPECT_TRUE(timer.HasExpired(options, Instant() + options.vote_refusal));
-  timer.set_bound(true);
+  timer.set_lease_promised(true);
   EXPECT_TRUE(timer.RefusesVotes(Instant() + options.vote_refusal));
 }
 

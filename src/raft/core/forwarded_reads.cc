@@ -6,35 +6,35 @@ namespace rutile::raft {
 
 ReadId ForwardedReads::Add(ReadId id, int timeout_ticks) {
   const ReadId number(next_++);
-  questions_.push_back({.number = number, .id = id, .ticks_left = timeout_ticks});
+  requests_.push_back({.number = number, .id = id, .ticks_left = timeout_ticks});
   return number;
 }
 
 std::optional<ReadId> ForwardedReads::Take(ReadId number) {
   const auto* const it = std::lower_bound(
-      questions_.begin(), questions_.end(), number,
-      [](const Question& question, ReadId wanted) { return question.number < wanted; });
-  if (it == questions_.end() || it->number != number) return std::nullopt;
+      requests_.begin(), requests_.end(), number,
+      [](const Request& request, ReadId wanted) { return request.number < wanted; });
+  if (it == requests_.end() || it->number != number) return std::nullopt;
   const ReadId id = it->id;
-  questions_.erase(it);
+  requests_.erase(it);
   return id;
 }
 
 std::vector<ReadId> ForwardedReads::Tick() {
   std::vector<ReadId> expired;
-  for (Question& question : questions_) {
-    if (--question.ticks_left <= 0) expired.push_back(question.id);
+  for (Request& request : requests_) {
+    if (--request.ticks_left <= 0) expired.push_back(request.id);
   }
   if (expired.empty()) return expired;
-  erase_if(questions_, [](const Question& question) { return question.ticks_left <= 0; });
+  erase_if(requests_, [](const Request& request) { return request.ticks_left <= 0; });
   return expired;
 }
 
 std::vector<ReadId> ForwardedReads::Abandon() {
   std::vector<ReadId> all;
-  all.reserve(questions_.size());
-  for (const Question& question : questions_) all.push_back(question.id);
-  questions_ = {};
+  all.reserve(requests_.size());
+  for (const Request& request : requests_) all.push_back(request.id);
+  requests_ = {};
   return all;
 }
 

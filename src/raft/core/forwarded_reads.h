@@ -9,10 +9,10 @@
 
 namespace rutile::raft {
 
-// The ReadIndex requests that a follower has sent to its leader and that have no answer yet.
+// The ReadIndex requests that a follower has forwarded to its leader and that have no reply yet.
 //
-// Each request travels under a number that is never reused. Otherwise a late answer could be taken
-// for the answer to a newer request with the same id, which would allow a stale read.
+// Each request is sent under a number that is never reused. Otherwise a late reply could be
+// mistaken for the reply to a newer request with the same id, which would allow a stale read.
 //
 // Not thread-safe: owned by Raft::Core.
 class ForwardedReads {
@@ -28,17 +28,17 @@ class ForwardedReads {
   std::vector<ReadId> Tick();
   // Removes and returns all requests.
   std::vector<ReadId> Abandon();
-  bool empty() const { return questions_.empty(); }
+  bool empty() const { return requests_.empty(); }
 
  private:
-  struct Question {
-    ReadId number = {};
-    ReadId id = {};
+  struct Request {
+    ReadId number = {};  // Identifies the request in messages.
+    ReadId id = {};      // Chosen by the caller of Raft::ReadIndex().
     int ticks_left = 0;
   };
 
   std::uint64_t next_;
-  SmallVector<Question, 0> questions_ = {};  // Ordered by number.
+  SmallVector<Request, 0> requests_ = {};  // Ordered by number.
 };
 
 }  // namespace rutile::raft

@@ -5,18 +5,18 @@
 namespace rutile::raft {
 namespace {
 
-TEST(ForwardedReads, NumbersAreNeverUsedTwiceAndAnswersCountOnce) {
+TEST(ForwardedReads, NumbersAreNeverReusedAndRepliesCountOnce) {
   ForwardedReads reads(100);
   const ReadId first = reads.Add(ReadId(1), 3);
   EXPECT_EQ(std::vector<ReadId>{ReadId(1)}, reads.Abandon());
   const ReadId second = reads.Add(ReadId(1), 3);
   EXPECT_NE(first, second);
-  EXPECT_FALSE(reads.Take(first).has_value()) << "a late answer to the first question";
+  EXPECT_FALSE(reads.Take(first).has_value()) << "a late reply to the first request";
   EXPECT_EQ(ReadId(1), reads.Take(second));
   EXPECT_FALSE(reads.Take(second).has_value());
 }
 
-TEST(ForwardedReads, GivesUpInTime) {
+TEST(ForwardedReads, ReadsTimeOut) {
   ForwardedReads reads(0);
   reads.Add(ReadId(5), 2);
   EXPECT_TRUE(reads.Tick().empty());

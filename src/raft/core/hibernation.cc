@@ -10,7 +10,8 @@
 namespace rutile::raft {
 namespace {
 
-// A backed leader sends this many heartbeats after anything unusual, because some may be lost.
+// A leader with a lease quorum sends this many heartbeats after any input other than plain
+// replication, because some of them may be lost.
 constexpr std::uint8_t kRepairHeartbeats = 10;
 
 bool IsPlainReplication(const CoreInput& input) {
@@ -24,7 +25,7 @@ bool IsPlainReplication(const CoreInput& input) {
          input.kind == Kind::kDurable || input.kind == Kind::kApplied;
 }
 
-// Whether `message` is a request to hibernate or an agreement to one.
+// Returns whether `message` is a request to hibernate or an agreement to one.
 bool IsHibernationMessage(const Message& message, Term term) {
   return message.quiet && message.term == term &&
          (message.type == MessageType::kHeartbeat || message.type == MessageType::kHeartbeatReply);
@@ -47,13 +48,13 @@ bool Hibernation::SetLive(PeerId peer, bool live) {
   return true;
 }
 
-void Hibernation::SetBacked(bool backed) {
-  backed_ = backed;
-  if (!backed) owed_heartbeats_ = kRepairHeartbeats;
+void Hibernation::SetLeaseQuorum(bool has_quorum) {
+  has_lease_quorum_ = has_quorum;
+  if (!has_quorum) owed_heartbeats_ = kRepairHeartbeats;
 }
 
 bool Hibernation::OnInput(const LocalPeer& self, const CoreInput& input) {
-  if (backed_ && !IsPlainReplication(input)) owed_heartbeats_ = kRepairHeartbeats;
+  if (has_lease_quorum_ && !IsPlainReplication(input)) owed_heartbeats_ = kRepairHeartbeats;
   switch (input.kind) {
     case CoreInput::Kind::kTick:
     case CoreInput::Kind::kDurable:
@@ -93,7 +94,7 @@ bool Hibernation::OnHeartbeat(const LocalPeer& self, const Message& heartbeat,
 
 void Hibernation::OnElected(const Options& options) {
   idle_ticks_ = options.node_leases ? options.election_ticks : 0;
-  backed_ = false;
+  has_lease_quorum_ = false;
 }
 
 void Hibernation::OnLeaderTick(const LocalPeer& self, const Leadership& leadership) {
@@ -106,18 +107,19 @@ void Hibernation::OnLeaderTick(const LocalPeer& self, const Leadership& leadersh
 // Under node leases, heartbeats are still needed to repair replication, to confirm reads, to carry
 // priorities and to request hibernation.
 bool Hibernation::SkipHeartbeat(const LocalPeer& self, Leadership& leadership) {
-  if (!backed_) return false;
+  if (!has_lease_quorum_) return false;
   bool is_needed = owed_heartbeats_ > 0 || idle_ticks_ >= self.options().election_ticks ||
                    self.options().priority != 0 || leadership.NeedsHeartbeats();
   if (owed_heartbeats_ > 0) --owed_heartbeats_;
   for (auto& [id, peer] : leadership.followers()) {
-    const bool lags = peer.IsStalled(self.tail().last().index) || !peer.kept_from().IsZero() ||
-                      peer.state() != Progress::State::kReplicate || peer.room() != kAnyRoom;
+    const bool lags = peer.CheckStalled(self.tail().last().index) || !peer.kept_from().IsZero() ||
+                      peer.state() != Progress::State::kReplicate ||
+                      peer.capacity() != kUnlimitedCapacity;
     // A follower that replies although its node seems down has a host without store heartbeats.
     is_needed |= IsLive(id) ? lags || peer.priority() != 0 : peer.lately_active();
   }
   if (is_needed) return false;
-  RUTILE_SOMETIMES(true, "raft: a busy leader leaves out a heartbeat");
+  RUTILE_SOMETIMES(true, "raft: a busy leader skips a heartbeat");
   for (auto& [id, peer] : leadership.followers()) peer.set_active(IsLive(id));
   return true;
 }
@@ -132,11 +134,11 @@ void Hibernation::MaybeHibernate(const LocalPeer& self, const Leadership& leader
   for (const auto& [id, peer] : leadership.followers()) {
     if (!IsLive(id)) {
       some_are_down = true;
-    } else if (!peer.agreed()) {
+    } else if (!peer.agreed_to_hibernate()) {
       return;
     }
   }
-  RUTILE_SOMETIMES(some_are_down, "raft: a group goes quiet while one of its members is down");
+  RUTILE_SOMETIMES(some_are_down, "raft: a group hibernates while one of its members is down");
   hibernating_ = true;
   owed_heartbeats_ = 0;
 }
@@ -147,7 +149,7 @@ bool Hibernation::OnFollowerLiveness(const LocalPeer& self, Leadership& leadersh
   if (!self.options().node_leases) {
     idle_ticks_ = 0;
   } else if (hibernating_ && !IsLive(peer)) {
-    progress->OnNodeDied();
+    progress->OnNodeDown();
     // The remaining followers do not need to know.
     if (HasLiveQuorum(self)) return false;
   }
@@ -173,7 +175,7 @@ bool Hibernation::IsFollowerIdle(const LocalPeer& self, PeerId id, const Progres
   const Options& options = self.options();
   if (!IsLive(id)) return !options.node_leases || !peer.lately_active();
   const Index last = self.tail().last().index;
-  const bool replicated = peer.match() == last && peer.room() == kAnyRoom &&
+  const bool replicated = peer.match() == last && peer.capacity() == kUnlimitedCapacity &&
                           peer.state() == Progress::State::kReplicate;
   if (!replicated) return false;
   if (!options.node_leases) return peer.applied() == last;

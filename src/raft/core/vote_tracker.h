@@ -10,7 +10,7 @@
 
 namespace rutile::raft {
 
-// Counts the votes of one campaign. Only the first answer of each peer counts.
+// Counts the votes of one campaign. Only the first reply of each peer counts.
 //
 // A candidate cannot win before its vote for itself is durable, even if it is not a voter and does
 // not need that vote. A pre-vote changes no state, so it does not wait for the disk.
@@ -21,7 +21,7 @@ class VoteTracker {
   enum class Kind : std::uint8_t {
     kPreVote,
     kElection,
-    kForced,  // Wins without any other vote; see Raft::TakeOver().
+    kForced,  // Wins without any other vote; see Raft::ForceLeader().
   };
 
   explicit VoteTracker(Kind kind) : kind_(kind), own_vote_pending_(kind != Kind::kPreVote) {}

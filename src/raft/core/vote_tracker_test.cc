@@ -5,7 +5,7 @@
 namespace rutile::raft {
 namespace {
 
-TEST(VoteTracker, OnlyTheFirstAnswerOfAPeerCounts) {
+TEST(VoteTracker, OnlyTheFirstReplyOfAPeerCounts) {
   const Configuration group{.voters = {PeerId(1), PeerId(2), PeerId(3)}};
   VoteTracker votes(VoteTracker::Kind::kPreVote);
   votes.Record(PeerId(1), true);

@@ -10,20 +10,20 @@ void LeaderTransfer::Begin(PeerId target) {
 }
 
 bool LeaderTransfer::TakeTimeoutNow(const Progress& target, const LogTail& tail) {
-  // A match is durable, so the new leader cannot lose entries that the old one had.
+  // A match index covers only durable entries, so the new leader cannot lose any of them.
   if (target.match() != tail.last().index) return false;
   // A leader with a large apply backlog would leave the group unavailable until it has caught up.
   const bool applied = HasAppliedEnough(target, tail);
-  RUTILE_SOMETIMES(!applied, "raft: a transfer waits for what is not applied");
+  RUTILE_SOMETIMES(!applied, "raft: a leader transfer waits for the target to apply");
   if (!applied) return false;
-  RUTILE_SOMETIMES(timeout_now_sent_, "raft: a second order to campaign in one term");
+  RUTILE_SOMETIMES(timeout_now_sent_, "raft: TimeoutNow is sent twice in one term");
   timeout_now_sent_ = true;
   return true;
 }
 
 bool LeaderTransfer::Tick(int timeout_ticks) {
   if (!active() || ++ticks_ < timeout_ticks) return false;
-  RUTILE_SOMETIMES(true, "raft: a transfer of leadership is given up");
+  RUTILE_SOMETIMES(true, "raft: a leader transfer times out");
   target_ = PeerId();
   return true;
 }

@@ -22,7 +22,7 @@ TEST(LeaderTransfer, LeaseStaysLostAfterTimeoutNow) {
   LeaderTransfer transfer;
   transfer.Begin(PeerId(2));
   EXPECT_FALSE(transfer.TakeTimeoutNow(target, tail)) << "it has applied nothing";
-  target.NoteStanding(Index(100 - LeaderTransfer::kMaxLag), kAnyRoom);
+  target.RecordReportedState(Index(100 - LeaderTransfer::kMaxLag), kUnlimitedCapacity);
   EXPECT_TRUE(transfer.TakeTimeoutNow(target, tail));
   EXPECT_TRUE(transfer.Tick(1));
   EXPECT_TRUE(transfer.forbids_lease());

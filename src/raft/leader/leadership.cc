@@ -10,8 +10,9 @@
 namespace rutile::raft {
 namespace {
 
-// A zero `index` tells the reader to ask again.
-void AnswerRead(LocalPeer& self, ReadRounds::Read read, Index index) {
+// Delivers the read index to the local host or to the follower that forwarded the read. A zero
+// `index` tells the reader to retry.
+void CompleteRead(LocalPeer& self, ReadRounds::Read read, Index index) {
   if (read.from == self.id()) {
     self.effects().reads.push_back(
         {.id = read.id, .index = index, .context = std::move(read.context)});
@@ -28,8 +29,8 @@ void AnswerRead(LocalPeer& self, ReadRounds::Read read, Index index) {
 Index AgreementWith(const LogTail& tail, LogId hint) {
   const LogId agreement = tail.FindAgreement(hint);
   const bool found = agreement.index <= hint.index && agreement.term <= hint.term;
-  RUTILE_SOMETIMES(!found, "raft: logs that agree on nothing that is kept");
-  // If not even the base agrees, the index below it leads to a snapshot.
+  RUTILE_SOMETIMES(!found, "raft: a follower's log diverges before the leader's base");
+  // If not even the base matches, return the index below it, which triggers a snapshot.
   return found ? agreement.index : agreement.index.Prev();
 }
 
@@ -42,12 +43,12 @@ void NotifyProgress(const LocalPeer& self, PeerId id, const Progress& peer) {
 
 void Leadership::Begin(LocalPeer& self, Index kept_from) {
   const LogTail& tail = self.tail();
-  catch_up_mark_ = tail.committed();
+  catch_up_index_ = tail.committed();
   uncommitted_bytes_ = tail.BytesBetween(tail.committed(), tail.last().index);
   OnConfigurationChanged(self);
   if (!kept_from.IsZero()) {
-    RUTILE_SOMETIMES(true, "raft: a new leader keeps the log for a snapshot that others began");
-    for (auto& [id, peer] : followers()) peer.InheritKept(kept_from);
+    RUTILE_SOMETIMES(true, "raft: a new leader retains the log for an earlier leader's snapshot");
+    for (auto& [id, peer] : followers()) peer.InheritKeptFrom(kept_from);
   }
   self.Notify(CoreChange::kLeader);
   // Only an entry of the leader's own term commits the entries before it (Raft 5.4.2).
@@ -57,11 +58,11 @@ void Leadership::Begin(LocalPeer& self, Index kept_from) {
 
 void Leadership::End(LocalPeer& self) {
   for (ReadRounds::Read& read : rounds_.Abandon()) {
-    RUTILE_SOMETIMES(true, "raft: leadership is lost in a read's round");
-    if (read.from == self.id()) AnswerRead(self, std::move(read), Index());
+    RUTILE_SOMETIMES(true, "raft: a leader steps down while a read awaits confirmation");
+    if (read.from == self.id()) CompleteRead(self, std::move(read), Index());
   }
   for (ReadRounds::Read& read : std::exchange(early_reads_, {})) {
-    if (read.from == self.id()) AnswerRead(self, std::move(read), Index());
+    if (read.from == self.id()) CompleteRead(self, std::move(read), Index());
   }
 }
 
@@ -84,7 +85,8 @@ std::optional<ProposeError> Leadership::CheckProposal(const LocalPeer& self) con
 
 void Leadership::Propose(LocalPeer& self, std::span<Bytes> payloads) {
   for (Bytes& payload : payloads) Append(self, EntryType::kNormal, std::move(payload));
-  // The entries go out before the leader's disk has them. It is one voter among the others.
+  // The entries are sent before the leader's disk has them, because that disk counts like any other
+  // voter's (Raft 10.2.1).
   replicator_.BroadcastAppends(self);
 }
 
@@ -92,15 +94,15 @@ void Leadership::HandleAppendReply(LocalPeer& self, const Message& message) {
   Progress* peer = followers().Find(message.from);
   if (peer == nullptr) return;
   peer->set_active(true);
-  peer->NoteStanding(message.applied, message.room);
+  peer->RecordReportedState(message.applied, message.room);
   if (message.rejected) {
     const Index agreement = AgreementWith(self.tail(), message.hint);
     if (message.impaired) {
       // The follower's disk has lost entries, which is the only case in which a match decreases.
-      peer->OnLost(std::min(agreement, message.hint.index));
+      peer->OnEntriesLost(std::min(agreement, message.hint.index));
       NotifyProgress(self, message.from, *peer);
     }
-    RUTILE_SOMETIMES(message.match <= peer->match(), "raft: an old rejection comes late");
+    RUTILE_SOMETIMES(message.match <= peer->match(), "raft: a stale append rejection arrives");
     if (!peer->OnRejected(message.match, agreement)) return;
   } else {
     // No follower can have more of this log than its leader.
@@ -109,7 +111,7 @@ void Leadership::HandleAppendReply(LocalPeer& self, const Message& message) {
     NotifyProgress(self, message.from, *peer);
     MaybeCommit(self);
     replicator_.SendToWitnesses(self);
-    // The entries that it has just acknowledged may have been committed earlier.
+    // The entries that the follower has just acknowledged may already be committed.
     if (self.options().announce_commit) replicator_.AnnounceCommit(self, message.from, *peer);
   }
   replicator_.SendAppends(self, message.from, *peer);
@@ -162,7 +164,8 @@ Result<Configuration> Leadership::CheckChange(const LocalPeer& self,
                   "the change at " + rutile::ToString(since) + " is not applied yet");
   }
   if (IsBusy(self)) {
-    return Status(Code::kResourceExhausted, "too much is proposed and not committed or applied");
+    return Status(Code::kResourceExhausted,
+                  "too many proposals are waiting to be committed or applied");
   }
   return Apply(self.configuration(), change);
 }
@@ -174,7 +177,7 @@ void Leadership::AppendConfiguration(LocalPeer& self, const Configuration& next,
   OnConfigurationChanged(self);
   self.Notify(CoreChange::kOwnConfiguration);
   replicator_.BroadcastAppends(self);
-  // A smaller quorum may already have the entries and have answered the rounds.
+  // A smaller quorum may already have the entries and have acknowledged the rounds.
   MaybeCommit(self);
   ConfirmRounds(self);
 }
@@ -210,7 +213,7 @@ bool Leadership::TickQuorum(LocalPeer& self, PriorityHandover& handover) {
   if (++quorum_ticks_ < self.options().election_ticks) return true;
   quorum_ticks_ = 0;
   if (!followers().HasActiveQuorum(self)) {
-    RUTILE_SOMETIMES(true, "raft: a leader without a quorum makes way");
+    RUTILE_SOMETIMES(true, "raft: a leader steps down after losing its quorum");
     return false;
   }
   preferred_priority_ = followers().HighestActivePriority(self.configuration());
@@ -220,7 +223,7 @@ bool Leadership::TickQuorum(LocalPeer& self, PriorityHandover& handover) {
     if (!target.IsZero()) TransferTo(self, target);
   }
   replicator_.OnQuorumCheck(self);
-  catch_up_mark_ = self.tail().committed();
+  catch_up_index_ = self.tail().committed();
   followers().BeginCheckInterval(self.tail());
   return true;
 }
@@ -261,29 +264,30 @@ bool Leadership::HandleHeartbeatReply(LocalPeer& self, const Message& message) {
   Progress* peer = followers().Find(message.from);
   if (peer == nullptr || message.round > rounds_.sent()) return false;
   peer->set_active(true);
-  RUTILE_SOMETIMES(message.round < peer->answered_round(), "raft: an old round's answer is late");
-  peer->OnRoundAnswered(message.round);
+  RUTILE_SOMETIMES(message.round < peer->acked_round(),
+                   "raft: a heartbeat reply arrives out of order");
+  peer->OnRoundAcked(message.round);
   peer->set_priority(message.priority);
-  peer->NoteStanding(message.applied, message.room);
+  peer->RecordReportedState(message.applied, message.room);
   // The reply still confirms reads, but no round sent so far may start a lease.
   if (message.rejected) rounds_.ForgetLease();
   ConfirmRounds(self);
-  // A reply to any round since the first periodic one counts. On a slow link no reply would ever be
-  // for the newest round.
-  if (!peer->beat_since().IsZero() && message.round >= peer->beat_since()) {
+  // A reply to any round since the first periodic one triggers the retransmission. On a slow link,
+  // no reply would ever be for the newest round.
+  if (!peer->retransmit_round().IsZero() && message.round >= peer->retransmit_round()) {
     replicator_.Retransmit(self, message.from, *peer, message.impaired);
   }
   MaybeSendTimeoutNow(self);
   const bool agrees =
       message.quiet && replicator_.hibernation_requested() && message.round == rounds_.sent();
-  if (agrees) peer->set_agreed(true);
+  if (agrees) peer->set_agreed_to_hibernate(true);
   return agrees;
 }
 
 void Leadership::ConfirmRounds(LocalPeer& self) {
   for (ReadRounds::Read& read : rounds_.Confirm(followers().QuorumRound(self, rounds_.sent()))) {
     const Index index = read.index;
-    AnswerRead(self, std::move(read), index);
+    CompleteRead(self, std::move(read), index);
   }
   if (rounds_.WantsRound()) SendHeartbeat(self);
 }
@@ -296,13 +300,13 @@ void Leadership::Read(LocalPeer& self, ReadRounds::Read read) {
 void Leadership::AddRead(LocalPeer& self, ReadRounds::Read read) {
   if (!self.HasCommittedInTerm()) {
     // The leader does not know yet what was committed before its term.
-    RUTILE_SOMETIMES(true, "raft: a read before the term's first commit");
+    RUTILE_SOMETIMES(true, "raft: a read arrives before the first commit of the term");
     early_reads_.push_back(std::move(read));
     return;
   }
   const std::optional<Instant> until = LeaseUntil(self);
   if (until && self.now() < *until) {
-    return AnswerRead(self, std::move(read), self.tail().committed());
+    return CompleteRead(self, std::move(read), self.tail().committed());
   }
   RUTILE_SOMETIMES(read.from != self.id(), "raft: a follower's read waits for a round");
   read.index = self.tail().committed();
@@ -310,9 +314,9 @@ void Leadership::AddRead(LocalPeer& self, ReadRounds::Read read) {
 }
 
 std::optional<Instant> Leadership::LeaseUntil(const LocalPeer& self) const {
-  const bool may = self.HasCommittedInTerm() && !transfer_.forbids_lease();
+  const bool lease_allowed = self.HasCommittedInTerm() && !transfer_.forbids_lease();
   const std::optional<Instant> start = rounds_.lease_start();
-  if (!may || !start || self.options().lease <= Duration::zero()) return std::nullopt;
+  if (!lease_allowed || !start || self.options().lease <= Duration::zero()) return std::nullopt;
   return *start + self.options().lease;
 }
 

@@ -18,12 +18,12 @@
 
 namespace rutile::raft {
 
-// What a peer does as the leader of one term: it appends proposals, commits them, checks its
-// quorum, confirms reads, changes the membership and transfers leadership.
+// Implements the leader role for one term: it appends proposals, commits them, checks the quorum,
+// confirms reads, changes the membership and transfers leadership.
 //
 // The object is created when the peer is elected and destroyed when it steps down. Nothing in it
-// can leak into a later term, and followers do not pay for it. It never changes the role itself;
-// the methods that find that the peer must step down say so in their result.
+// can leak into a later term, and followers do not pay for its memory. It never changes the role
+// itself; a method that finds that the peer must step down reports that in its result.
 //
 // Not thread-safe: owned by Raft::Core, which passes its LocalPeer to every method.
 class Leadership {
@@ -38,16 +38,16 @@ class Leadership {
   const Replicator& replicator() const { return replicator_; }
   ProgressTracker& followers() { return replicator_.followers(); }
   const ProgressTracker& followers() const { return replicator_.followers(); }
-  Index catch_up_mark() const { return catch_up_mark_; }
+  Index catch_up_index() const { return catch_up_index_; }
   std::int32_t preferred_priority() const { return preferred_priority_; }
-  // Whether a transfer or a read depends on replies to heartbeats.
+  // Returns whether a transfer or a read depends on heartbeat replies.
   bool NeedsHeartbeats() const { return transfer_.active() || rounds_.HasWaiting(); }
-  // Whether no read, transfer, priority handover or membership change is pending.
+  // Returns whether no read, transfer, priority handover or membership change is pending.
   bool IsIdle(const LocalPeer& self) const;
 
   // --- Proposals and replication.
 
-  // Returns why proposals are refused now, if they are.
+  // Returns the reason why proposals are currently rejected, or nullopt if they are accepted.
   std::optional<ProposeError> CheckProposal(const LocalPeer& self) const;
   void Propose(LocalPeer& self, std::span<Bytes> payloads);
   void HandleAppendReply(LocalPeer& self, const Message& message);
@@ -56,15 +56,15 @@ class Leadership {
 
   // --- Membership (Raft 4).
 
-  // Returns the configuration that `change` would produce, or why it is refused now.
+  // Returns the configuration that `change` would produce, or the reason why it is rejected.
   Result<Configuration> CheckChange(const LocalPeer& self, const ConfigurationChange& change) const;
-  // Appends `next`, which takes effect at once and may let the leader commit more.
+  // Appends `next`, which takes effect immediately and may let the leader commit more.
   void AppendConfiguration(LocalPeer& self, const Configuration& next, std::string_view context);
-  // Whether the configuration requires SettleMembership() to act, now or later.
+  // Returns whether the configuration requires SettleMembership() to act, now or later.
   bool membership_unsettled() const { return membership_unsettled_; }
-  // Leaves a joint configuration, or hands over if the leader is no longer a voter. Both follow
-  // from the log alone, so any later leader continues them. Returns false if the peer must step
-  // down.
+  // Leaves a joint configuration, or transfers leadership if the leader is no longer a voter. Both
+  // follow from the log alone, so any later leader continues them. Returns false if the peer must
+  // step down.
   [[nodiscard]] bool SettleMembership(LocalPeer& self);
 
   // --- Timers. Each tick calls these three in order.
@@ -86,7 +86,8 @@ class Leadership {
   void SendPeriodicHeartbeat(LocalPeer& self, const PeerIds* hibernate = nullptr);
   // Returns true if the sender has agreed to the current request to hibernate.
   bool HandleHeartbeatReply(LocalPeer& self, const Message& message);
-  // Answers the read under the lease, or after a quorum has answered the next round.
+  // Completes the read immediately under the lease, or after a quorum has acknowledged the next
+  // round.
   void Read(LocalPeer& self, ReadRounds::Read read);
   std::optional<Instant> LeaseUntil(const LocalPeer& self) const;
 
@@ -118,12 +119,12 @@ class Leadership {
   std::size_t uncommitted_bytes_ = 0;
   // The commit index at the last quorum check, or at the election. A follower that reaches it
   // before the next check is keeping up (Raft 4.2.1).
-  Index catch_up_mark_ = {};
+  Index catch_up_index_ = {};
   int quorum_ticks_ = 0;     // Counts from the last quorum check.
   int heartbeat_ticks_ = 0;  // Counts from the last periodic heartbeat.
   // The highest priority of a possible successor at the last quorum check. Heartbeats carry it.
   std::int32_t preferred_priority_ = kNoPriority;
-  // The configuration is to be left automatically, or the leader is not a voter in it.
+  // The configuration must be left automatically, or the leader is not a voter in it.
   bool membership_unsettled_ = false;
 };
 

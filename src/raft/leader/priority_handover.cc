@@ -26,10 +26,10 @@ PeerId PriorityHandover::PickTarget(const LocalPeer& self, const ProgressTracker
   for (const auto& [id, peer] : followers) {
     if (!peer.active() || peer.priority() != priority) continue;
     if (!MayLead(self.configuration(), id) || !IsCaughtUp(peer, self.tail())) continue;
-    RUTILE_SOMETIMES(true, "raft: leadership is handed to a voter of higher priority");
+    RUTILE_SOMETIMES(true, "raft: leadership is transferred to a voter of higher priority");
     const int timeout = self.options().election_ticks;
     const int longest = kMaxPauseTimeouts * timeout;
-    // The backoff starts over if the last handover was long ago.
+    // The backoff is reset if the last handover was long ago.
     const int last_pause = ticks_ >= 2 * longest ? 0 : pause_;
     pause_ = std::clamp(2 * last_pause, timeout, longest);
     ticks_ = 0;

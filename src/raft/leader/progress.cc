@@ -8,12 +8,12 @@
 namespace rutile::raft {
 
 bool Progress::CanSend(const Window& window) const {
-  if (reading_) return false;
+  if (cold_read_pending_) return false;
   switch (state_) {
     case State::kProbe: return !probe_sent_;
     case State::kReplicate:
       return inflight_.size() < window.messages && inflight_bytes_ < window.bytes &&
-             inflight_bytes_ < room_;
+             inflight_bytes_ < capacity_;
     case State::kSnapshot: return false;
   }
   RUTILE_UNREACHABLE();
@@ -33,14 +33,14 @@ void Progress::OnSent(Index last, std::size_t bytes) {
 
 void Progress::OnAccepted(Index match, Index base) {
   if (match < match_) return;
-  if (match > match_) awaited_ = false;
+  if (match > match_) was_behind_ = false;
   match_ = match;
   next_ = std::max(next_, match_.Next());
   while (!inflight_.empty() && inflight_.front().last <= match_) {
     inflight_bytes_ -= inflight_.front().bytes;
     inflight_.pop_front();
   }
-  // A probe that hit, or a snapshot that arrived, is followed by the stream.
+  // Pipelining starts when a probe succeeds or the follower has received the snapshot.
   const bool found = state_ == State::kProbe || (state_ == State::kSnapshot && match_ >= base);
   if (found) {
     ClearWindow();
@@ -55,12 +55,12 @@ bool Progress::OnRejected(Index rejected, Index agreement) {
   const bool stale = state_ == State::kSnapshot || rejected <= match_ ||
                      (state_ == State::kProbe && rejected.Next() != next_);
   if (stale) return false;
-  // At least one step back, so that probing ends; at most to what is known to match.
+  // Move back by at least one entry, so that probing terminates, but never below the match index.
   BecomeProbe(std::max(match_.Next(), std::min(rejected, agreement.Next())));
   return true;
 }
 
-void Progress::OnLost(Index agreement) { match_ = std::min(match_, agreement); }
+void Progress::OnEntriesLost(Index agreement) { match_ = std::min(match_, agreement); }
 
 void Progress::OnUnreachable() {
   if (state_ != State::kReplicate) return;
@@ -71,49 +71,49 @@ void Progress::OnUnreachable() {
 void Progress::BecomeSnapshot(Index applied) {
   ClearWindow();
   state_ = State::kSnapshot;
-  if (!inherited_) kept_from_ = applied;
+  if (!kept_from_inherited_) kept_from_ = applied;
   CheckInvariants();
 }
 
 void Progress::OnSnapshotSent(Index index) {
-  if (!index.IsZero() || !inherited_) {
+  if (!index.IsZero() || !kept_from_inherited_) {
     kept_from_ = kept_from_.IsZero() ? kept_from_ : index;
-    inherited_ = false;
+    kept_from_inherited_ = false;
   }
   if (state_ != State::kSnapshot) return;
   BecomeProbe(std::max(match_, index).Next());
   probe_sent_ = true;
 }
 
-void Progress::InheritKept(Index from) {
+void Progress::InheritKeptFrom(Index from) {
   kept_from_ = from;
-  inherited_ = true;
+  kept_from_inherited_ = true;
 }
 
-// Beyond the snapshot itself nothing is applied before that is installed, which may take as long as
-// the way here.
+// Applying beyond kept_from_ proves that the snapshot is installed, which can take as long as
+// transferring it.
 bool Progress::HasCaughtUp(Index committed, Index last) const {
   return match_ == last && applied_ == committed && applied_ > kept_from_;
 }
 
-void Progress::EndKeeping() {
+void Progress::StopRetainingLog() {
   kept_from_ = Index();
-  inherited_ = false;
+  kept_from_inherited_ = false;
 }
 
-void Progress::OnLookedAt() {
+void Progress::OnQuorumCheck() {
   was_active_ = std::exchange(active_, false);
   if (was_active_) {
-    silent_looks_ = 0;
-  } else if (silent_looks_ < kLongSilence) {
-    ++silent_looks_;
+    inactive_checks_ = 0;
+  } else if (inactive_checks_ < kLongInactiveChecks) {
+    ++inactive_checks_;
   }
 }
 
-bool Progress::IsStalled(Index last) {
-  const bool was_awaited = awaited_;
-  awaited_ = match_ < last;
-  return was_awaited && awaited_;
+bool Progress::CheckStalled(Index last) {
+  const bool behind_before = was_behind_;
+  was_behind_ = match_ < last;
+  return behind_before && was_behind_;
 }
 
 void Progress::Pause() {
@@ -121,7 +121,7 @@ void Progress::Pause() {
   probe_sent_ = true;
 }
 
-void Progress::OnRoundAnswered(Round round) { answered_round_ = std::max(answered_round_, round); }
+void Progress::OnRoundAcked(Round round) { acked_round_ = std::max(acked_round_, round); }
 
 void Progress::BecomeProbe(Index next) {
   ClearWindow();

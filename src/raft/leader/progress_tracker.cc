@@ -41,7 +41,7 @@ Round ProgressTracker::QuorumRound(const LocalPeer& self, Round sent) const {
   return Round(QuorumReached(self.configuration(), [&](PeerId peer) {
     if (peer == self.id()) return sent.value();
     const Progress* progress = Find(peer);
-    return progress == nullptr ? std::uint64_t{0} : progress->answered_round().value();
+    return progress == nullptr ? std::uint64_t{0} : progress->acked_round().value();
   }));
 }
 
@@ -78,12 +78,12 @@ Index ProgressTracker::LowestMatch(Index last) const {
 
 void ProgressTracker::BeginCheckInterval(const LogTail& tail) {
   for (auto& [id, peer] : followers_) {
-    peer.OnLookedAt();
+    peer.OnQuorumCheck();
     const bool is_kept_for = !peer.kept_from().IsZero();
-    RUTILE_SOMETIMES(is_kept_for && peer.is_long_silent(),
-                     "raft: the log is not kept any longer for a peer that is silent");
-    if (peer.is_long_silent() || peer.HasCaughtUp(tail.committed(), tail.last().index)) {
-      peer.EndKeeping();
+    RUTILE_SOMETIMES(is_kept_for && peer.is_long_inactive(),
+                     "raft: log retention ends for an inactive follower");
+    if (peer.is_long_inactive() || peer.HasCaughtUp(tail.committed(), tail.last().index)) {
+      peer.StopRetainingLog();
     }
   }
 }
@@ -101,7 +101,7 @@ std::vector<PeerId> ProgressTracker::StopKeeping(Index below) {
   std::vector<PeerId> abandoned;
   for (auto& [id, peer] : followers_) {
     if (peer.kept_from().IsZero() || peer.kept_from() >= below) continue;
-    peer.EndKeeping();
+    peer.StopRetainingLog();
     abandoned.push_back(id);
   }
   return abandoned;

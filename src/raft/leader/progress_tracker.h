@@ -43,7 +43,7 @@ class ProgressTracker {
 
   // Returns the highest index that a quorum has on disk. The leader counts like any other voter.
   Index QuorumMatch(const LocalPeer& self) const;
-  // Returns the newest heartbeat round that a quorum has answered. `sent` is the newest round.
+  // Returns the newest heartbeat round that a quorum has acknowledged. `sent` is the newest round.
   Round QuorumRound(const LocalPeer& self, Round sent) const;
   bool HasActiveQuorum(const LocalPeer& self) const;
   // Returns the highest priority among the active followers that may lead, or kNoPriority.
@@ -54,7 +54,7 @@ class ProgressTracker {
   Index LowestMatch(Index last) const;
 
   // Ends a quorum check: marks all followers inactive, and stops retaining the log for those that
-  // have caught up or have long been silent.
+  // have caught up or have long been inactive.
   void BeginCheckInterval(const LogTail& tail);
   // See Raft::KeptFrom() and Raft::StopKeeping().
   Index KeptFrom() const;

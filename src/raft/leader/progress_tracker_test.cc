@@ -9,7 +9,7 @@ namespace {
 
 using ProgressTrackerTest = testing::PeerFixture;
 
-TEST_F(ProgressTrackerTest, LeaderCountsOnlyWhatItsOwnDiskHas) {
+TEST_F(ProgressTrackerTest, LeaderCountsOnlyItsDurableEntries) {
   ProgressTracker followers;
   followers.Sync(self_);
   const Effects effects =

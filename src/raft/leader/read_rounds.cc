@@ -14,7 +14,7 @@ bool ReadRounds::WantsRound() const {
 
 Round ReadRounds::Start(Instant now) {
   sent_ = sent_.Next();
-  unanswered_.push_back({sent_, now});
+  unconfirmed_.push_back({sent_, now});
   if (HasWaiting() && waiting_.back().first == sent_) carries_reads_ = sent_;
   return sent_;
 }
@@ -24,9 +24,9 @@ std::vector<ReadRounds::Read> ReadRounds::Confirm(Round round) {
   std::vector<Read> ready;
   if (round <= confirmed_) return ready;
   confirmed_ = round;
-  while (!unanswered_.empty() && unanswered_.front().first <= round) {
-    if (unanswered_.front().first > lease_after_) lease_start_ = unanswered_.front().second;
-    unanswered_.pop_front();
+  while (!unconfirmed_.empty() && unconfirmed_.front().first <= round) {
+    if (unconfirmed_.front().first > lease_after_) lease_start_ = unconfirmed_.front().second;
+    unconfirmed_.pop_front();
   }
   while (HasWaiting() && waiting_.front().first <= round) {
     ready.push_back(std::move(waiting_.front().second));

@@ -16,8 +16,8 @@ namespace rutile::raft {
 // (Raft 6.4) and when the lease starts.
 //
 // A read waits for a round that is sent after it arrived, because a reply to an older round says
-// nothing about the time since. When a quorum has answered round r, the reads of all rounds up to r
-// may be served. The lease runs from the time at which r was sent: every member of that quorum
+// nothing about the time since. When a quorum has acknowledged round r, the reads of all rounds up
+// to r may be served. The lease runs from the time at which r was sent: every member of that quorum
 // received it later, and refuses votes for longer than the lease.
 //
 // Not thread-safe: owned by Leadership.
@@ -27,16 +27,17 @@ class ReadRounds {
     PeerId from = {};  // The peer that asked.
     ReadId id = {};    // Chosen by that peer.
     Index index = {};  // The commit index on arrival, which must be applied before the read.
-    Rare<std::string> context = {};  // Returned with the answer.
+    Rare<std::string> context = {};  // Returned with the result.
   };
 
+  // Queues a read for the next round.
   void Add(Read read);
-  // Whether waiting reads need a new round now. At most one round with reads is in flight, and the
-  // reads that arrive meanwhile share the next.
+  // Returns whether waiting reads need a new round now. At most one round with reads is in flight,
+  // and the reads that arrive meanwhile share the next.
   bool WantsRound() const;
   // Starts a round at `now`, which carries the reads that have none yet.
   Round Start(Instant now);
-  // Records that a quorum has answered `round`, and returns the reads that may be served.
+  // Records that a quorum has acknowledged `round`, and returns the reads that may be served.
   std::vector<Read> Confirm(Round round);
   Round sent() const { return sent_; }
   bool HasWaiting() const { return !waiting_.empty(); }
@@ -50,8 +51,8 @@ class ReadRounds {
   std::vector<Read> Abandon();
 
  private:
-  RingQueue<std::pair<Round, Read>> waiting_ = {};           // Ordered by round.
-  RingQueue<std::pair<Round, Instant>, 1> unanswered_ = {};  // The rounds in (confirmed_, sent_].
+  RingQueue<std::pair<Round, Read>> waiting_ = {};            // Ordered by round.
+  RingQueue<std::pair<Round, Instant>, 1> unconfirmed_ = {};  // The rounds in (confirmed_, sent_].
   Round sent_ = {};
   Round confirmed_ = {};
   Round carries_reads_ = {};  // The newest round that carries reads.

@@ -9,21 +9,21 @@ ReadRounds::Read MakeRead(std::uint64_t id) { return {.id = ReadId(id), .index =
 
 Instant At(std::int64_t ms) { return Instant(Milliseconds(ms)); }
 
-TEST(ReadRounds, ReadRidesOnARoundThatIsSentAfterIt) {
+TEST(ReadRounds, ReadWaitsForARoundThatIsSentAfterIt) {
   ReadRounds rounds;
   EXPECT_EQ(Round(1), rounds.Start(At(0)));
   rounds.Add(MakeRead(7));
-  EXPECT_TRUE(rounds.Confirm(Round(1)).empty()) << "sent before the read came";
+  EXPECT_TRUE(rounds.Confirm(Round(1)).empty()) << "this round was sent before the read arrived";
   ASSERT_TRUE(rounds.WantsRound());
   EXPECT_EQ(Round(2), rounds.Start(At(10)));
   EXPECT_FALSE(rounds.WantsRound());
   const auto ready = rounds.Confirm(Round(2));
   ASSERT_EQ(1u, ready.size());
   EXPECT_EQ(ReadId(7), ready[0].id);
-  EXPECT_TRUE(rounds.Confirm(Round(2)).empty()) << "answered once";
+  EXPECT_TRUE(rounds.Confirm(Round(2)).empty()) << "a read completes only once";
 }
 
-TEST(ReadRounds, ReadsThatComeWhileARoundIsOnItsWayShareTheNext) {
+TEST(ReadRounds, ReadsThatArriveDuringARoundShareTheNext) {
   ReadRounds rounds;
   rounds.Add(MakeRead(1));
   rounds.Start(At(0));
@@ -37,7 +37,7 @@ TEST(ReadRounds, ReadsThatComeWhileARoundIsOnItsWayShareTheNext) {
   EXPECT_EQ(8u, rounds.Confirm(Round(2)).size());
 }
 
-TEST(ReadRounds, LostRoundIsMadeGoodByAnyLaterOne) {
+TEST(ReadRounds, LaterRoundConfirmsTheReadsOfALostOne) {
   ReadRounds rounds;
   rounds.Add(MakeRead(1));
   rounds.Start(At(0));
@@ -46,7 +46,7 @@ TEST(ReadRounds, LostRoundIsMadeGoodByAnyLaterOne) {
   EXPECT_EQ(2u, rounds.Confirm(Round(2)).size());
 }
 
-TEST(ReadRounds, LeaseRunsFromTheSendingOfTheNewestAnsweredRound) {
+TEST(ReadRounds, LeaseStartsWhenTheNewestConfirmedRoundWasSent) {
   ReadRounds rounds;
   EXPECT_FALSE(rounds.lease_start().has_value());
   rounds.Start(At(100));
@@ -56,7 +56,8 @@ TEST(ReadRounds, LeaseRunsFromTheSendingOfTheNewestAnsweredRound) {
   EXPECT_EQ(At(200), *rounds.lease_start());
   rounds.ForgetLease();
   rounds.Confirm(Round(3));
-  EXPECT_FALSE(rounds.lease_start().has_value()) << "sent before it was given up";
+  EXPECT_FALSE(rounds.lease_start().has_value())
+      << "this round was sent before the lease was dropped";
   rounds.Start(At(400));
   rounds.Confirm(Round(4));
   EXPECT_EQ(At(400), *rounds.lease_start());

@@ -25,14 +25,14 @@ bool FormsQuorumWithWitnesses(const Configuration& configuration, PeerId leader)
 // Asks the host to send a snapshot, because the follower needs entries that are compacted.
 void RequestSnapshot(LocalPeer& self, PeerId to, Progress& peer) {
   if (!peer.active()) {
-    RUTILE_SOMETIMES(true, "raft: a snapshot waits for a sign of life");
+    RUTILE_SOMETIMES(true, "raft: a snapshot waits until the follower is active");
     // The follower may be down. Its next reply repeats the request.
     if (peer.state() != Progress::State::kSnapshot) peer.Pause();
     return;
   }
   const Index base = self.tail().base().index;
   peer.BecomeSnapshot(self.tail().applied());
-  peer.set_told_commit(base);  // The snapshot implies at least this commit index.
+  peer.set_sent_commit(base);  // The snapshot implies at least this commit index.
   self.effects().snapshots.push_back(
       {.to_peer = to, .at_least = base, .witness = self.configuration().IsWitness(to)});
 }
@@ -67,7 +67,7 @@ void Replicator::SendToWitnesses(LocalPeer& self) {
 void Replicator::AnnounceCommit(LocalPeer& self, PeerId to, Progress& peer) {
   // The follower cannot commit more than it was sent.
   const Index useful = std::min(self.tail().committed(), peer.next().Prev());
-  if (peer.told_commit() >= useful || !peer.CanSend(WindowOf(self.options()))) return;
+  if (peer.sent_commit() >= useful || !peer.CanSend(WindowOf(self.options()))) return;
   if (peer.next() <= SendLimit(self, to)) {
     SendAppend(self, to, peer);
   } else {
@@ -77,7 +77,7 @@ void Replicator::AnnounceCommit(LocalPeer& self, PeerId to, Progress& peer) {
 
 void Replicator::Retransmit(LocalPeer& self, PeerId to, Progress& peer, bool impaired) {
   const Progress::Window window = WindowOf(self.options());
-  peer.OnSignOfLife();
+  peer.ResumeProbing();
   switch (peer.state()) {
     case Progress::State::kSnapshot: return;
     case Progress::State::kProbe:
@@ -86,7 +86,7 @@ void Replicator::Retransmit(LocalPeer& self, PeerId to, Progress& peer, bool imp
     case Progress::State::kReplicate:
       // The match of an impaired follower may come from a late acknowledgement of entries that it
       // has since lost. It is asked again with every heartbeat, and its rejection corrects that.
-      if ((peer.match() >= SendLimit(self, to) && !impaired) || peer.reading()) return;
+      if ((peer.match() >= SendLimit(self, to) && !impaired) || peer.cold_read_pending()) return;
       if (peer.next() <= SendLimit(self, to) && peer.CanSend(window)) {
         SendAppends(self, to, peer);
       } else {
@@ -115,15 +115,15 @@ void Replicator::BroadcastHeartbeat(LocalPeer& self, const Heartbeat& heartbeat)
   for (auto& [to, peer] : followers_) {
     Message& message = self.Send(MessageType::kHeartbeat, to);
     message.round = heartbeat.round;
-    if (heartbeat.periodic) peer.NoteBeat(heartbeat.round);
+    if (heartbeat.periodic) peer.OnPeriodicHeartbeat(heartbeat.round);
     // Beyond its match the follower's log may hold entries of another leader.
     message.commit = std::min(peer.match(), self.tail().committed());
-    peer.set_told_commit(message.commit);
+    peer.set_sent_commit(message.commit);
     message.match = kept_from;
     message.priority = heartbeat.preferred_priority;
     if (hibernate != nullptr) {
       message.quiet = std::binary_search(hibernate->begin(), hibernate->end(), to);
-      peer.set_agreed(false);
+      peer.set_agreed_to_hibernate(false);
     }
   }
 }
@@ -131,8 +131,8 @@ void Replicator::BroadcastHeartbeat(LocalPeer& self, const Heartbeat& heartbeat)
 void Replicator::OnColdRead(LocalPeer& self, const ColdRead& read, LogSlice slice) {
   Progress* peer = followers_.Find(read.to_peer);
   // A read of another term was requested during an earlier leadership.
-  if (read.term != self.term() || peer == nullptr || !peer->reading()) return;
-  peer->set_reading(false);
+  if (read.term != self.term() || peer == nullptr || !peer->cold_read_pending()) return;
+  peer->set_cold_read_pending(false);
   if (peer->state() == Progress::State::kSnapshot) return;
   if (slice.empty()) {
     RUTILE_SOMETIMES(true, "raft: a cold read fails");
@@ -145,7 +145,7 @@ void Replicator::OnColdRead(LocalPeer& self, const ColdRead& read, LogSlice slic
   const LogTail& tail = self.tail();
   const bool wanted = slice.prev == read.prev && slice.prev.index == peer->next().Prev() &&
                       slice.Validate() && tail.Contains(slice.prev) && tail.Contains(slice.last());
-  RUTILE_SOMETIMES(!wanted, "raft: a cold read comes too late");
+  RUTILE_SOMETIMES(!wanted, "raft: the result of a cold read is obsolete");
   if (wanted) SendSlice(self, read.to_peer, *peer, std::move(slice));
   SendAppends(self, read.to_peer, *peer);
 }
@@ -153,7 +153,7 @@ void Replicator::OnColdRead(LocalPeer& self, const ColdRead& read, LogSlice slic
 void Replicator::OnSnapshotSent(const LocalPeer& self, PeerId to, LogId id, bool sent) {
   Progress* peer = followers_.Find(to);
   if (peer == nullptr) return;
-  RUTILE_SOMETIMES(!sent, "raft: the host gives a snapshot up");
+  RUTILE_SOMETIMES(!sent, "raft: sending a snapshot fails");
   peer->RestartRetransmitTimer();
   peer->OnSnapshotSent(sent ? std::min(id.index, self.tail().last().index) : Index());
 }
@@ -177,7 +177,7 @@ Index Replicator::WitnessLimit(const LocalPeer& self) const {
 
 bool Replicator::SendAppend(LocalPeer& self, PeerId to, Progress& peer) {
   const Index limit = SendLimit(self, to);
-  if (peer.room() == 0 || peer.next() > limit.Next()) {
+  if (peer.capacity() == 0 || peer.next() > limit.Next()) {
     // The follower may not be sent entries now, but it can be probed.
     SendEmptyAppend(self, to, peer);
     return false;
@@ -189,13 +189,14 @@ bool Replicator::SendAppend(LocalPeer& self, PeerId to, Progress& peer) {
     RequestSnapshot(self, to, peer);
     return false;
   }
-  const std::size_t allowed = std::min<std::uint64_t>(self.options().max_append_bytes, peer.room());
+  const std::size_t allowed =
+      std::min<std::uint64_t>(self.options().max_append_bytes, peer.capacity());
   const std::size_t max_bytes =
       RUTILE_BUGGIFY("buggify raft: an append of one entry") ? 0 : allowed;
   LogSlice slice;
   if (!tail.ReadInto(slice, prev, limit, max_bytes)) {
     // Only durable entries are evicted, so the host can read them, up to the first resident one.
-    peer.set_reading(true);
+    peer.set_cold_read_pending(true);
     self.effects().cold_reads.push_back({.to_peer = to,
                                          .term = self.term(),
                                          .prev = {*prev_term, prev},
@@ -227,7 +228,7 @@ void Replicator::SendSlice(LocalPeer& self, PeerId to, Progress& peer, LogSlice&
   Message& message = self.Send(MessageType::kAppend, to);
   message.slice = std::move(slice);
   message.commit = self.tail().committed();
-  peer.set_told_commit(message.commit);
+  peer.set_sent_commit(message.commit);
 }
 
 }  // namespace rutile::raft

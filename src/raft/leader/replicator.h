@@ -38,20 +38,21 @@ class Replicator {
   // Sends the follower as many of its missing entries as its window allows.
   void SendAppends(LocalPeer& self, PeerId to, Progress& peer);
   void BroadcastAppends(LocalPeer& self);
-  // Continues the streams after the limits have changed.
+  // Resumes pipelined replication after the limits have changed.
   void ResumeStreams(LocalPeer& self);
   // Call this whenever a full voter has persisted more entries.
   void SendToWitnesses(LocalPeer& self);
   // Tells the follower the commit index if that helps it and its window is open.
   void AnnounceCommit(LocalPeer& self, PeerId to, Progress& peer);
-  // Retries what the follower is waiting for. It is alive, but has not answered the last append.
+  // Resends what the follower is missing. Call it when the follower is alive but has not replied to
+  // the last append.
   void Retransmit(LocalPeer& self, PeerId to, Progress& peer, bool impaired);
   // Call this during a quorum check, while the followers are still marked active.
   void OnQuorumCheck(LocalPeer& self);
 
   void BroadcastHeartbeat(LocalPeer& self, const Heartbeat& heartbeat);
-  // Whether the last message to the followers was a request to hibernate. Any append or other
-  // heartbeat wakes the followers that have agreed, and so ends the request.
+  // Returns whether the last message to the followers was a request to hibernate. Any append or
+  // other heartbeat wakes the followers that have agreed, and so ends the request.
   bool hibernation_requested() const { return hibernation_requested_; }
   void CancelHibernationRequest() { hibernation_requested_ = false; }
 
@@ -70,7 +71,8 @@ class Replicator {
   Index WitnessLimit(const LocalPeer& self) const;
   // Sends one append that starts at peer.next(). Returns false if no entries could be read.
   bool SendAppend(LocalPeer& self, PeerId to, Progress& peer);
-  // Asks whether all that was sent has arrived. The reply acknowledges it or says what is missing.
+  // Sends an append without entries. The reply acknowledges all that was sent or reports what is
+  // missing.
   void SendEmptyAppend(LocalPeer& self, PeerId to, Progress& peer);
   void SendSlice(LocalPeer& self, PeerId to, Progress& peer, LogSlice&& slice);
 

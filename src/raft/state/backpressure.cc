@@ -15,10 +15,10 @@ std::size_t BytesOf(const LogSlice& slice) {
 
 }  // namespace
 
-std::uint64_t Backpressure::Room(std::size_t limit) const {
+std::uint64_t Backpressure::FreeCapacity(std::size_t limit) const {
   const std::size_t held = bytes();
-  if (held <= limit / 2) return kAnyRoom;
-  RUTILE_SOMETIMES(held >= limit, "raft: a follower takes no more entries");
+  if (held <= limit / 2) return kUnlimitedCapacity;
+  RUTILE_SOMETIMES(held >= limit, "raft: a follower's backlog is full");
   return limit - std::min(limit, held);
 }
 

@@ -9,22 +9,25 @@
 
 namespace rutile::raft {
 
-// Counts the bytes of entries that a peer has given to its log writer or dispatched to apply, and
-// that are not done yet.
+// Counts the bytes of entries that a peer has submitted to its log writer but that are not yet
+// durable, and of those that it has dispatched but that are not yet applied. Their sum is limited
+// by Options::max_backlog_bytes.
 //
-// Both amounts shrink without any further message, so a peer can refuse more entries without
-// blocking what it is waiting for. Uncommitted entries are not counted, because committing them can
-// require more entries.
+// Both amounts drain without any message from another peer, so rejecting entries at the limit
+// cannot cause a deadlock. Uncommitted entries are not counted, because committing them can require
+// more entries.
 //
-// A leader at the limit refuses proposals. A follower advertises its remaining room in every reply,
-// because silence would look like a dead peer, and tells the leader when it has recovered.
+// A leader at the limit rejects proposals. A follower keeps replying, because silence would look
+// like a dead peer. It advertises its remaining capacity in every reply, and tells the leader when
+// it has recovered.
 //
 // Not thread-safe: owned by LocalPeer.
 class Backpressure {
  public:
   std::size_t bytes() const { return writing_.bytes() + applying_.bytes(); }
-  // Returns how many more bytes fit under `limit`, or kAnyRoom while at least half of it is free.
-  std::uint64_t Room(std::size_t limit) const;
+  // Returns how many more bytes fit under `limit`, or kUnlimitedCapacity while at least half of it
+  // is free.
+  std::uint64_t FreeCapacity(std::size_t limit) const;
 
   void OnSubmitted(const LogTail::Write& write);
   void OnDispatched(const LogSlice& slice);
@@ -33,11 +36,12 @@ class Backpressure {
   // A snapshot replaces the state machine, so the dispatched entries no longer count.
   void OnSnapshot() { applying_.Clear(); }
 
-  // Records that a reply has told the leader `room`.
-  void OnAdvertised(std::uint64_t room) { throttled_ = room != kAnyRoom; }
-  // Returns true once when the leader was told to slow down and no longer has to.
+  // Records that a reply has advertised `capacity` to the leader.
+  void OnAdvertised(std::uint64_t capacity) { throttled_ = capacity != kUnlimitedCapacity; }
+  // Returns true if the last reply advertised a limited capacity and the capacity is now unlimited
+  // again. It returns true only once for each such recovery.
   bool TakeRecovery(std::size_t limit) {
-    if (!throttled_ || Room(limit) != kAnyRoom) return false;
+    if (!throttled_ || FreeCapacity(limit) != kUnlimitedCapacity) return false;
     throttled_ = false;
     return true;
   }
@@ -45,7 +49,7 @@ class Backpressure {
  private:
   Backlog writing_ = {};    // Keyed by write number.
   Backlog applying_ = {};   // Keyed by log index.
-  bool throttled_ = false;  // The last reply advertised limited room.
+  bool throttled_ = false;  // The last reply advertised a limited capacity.
 };
 
 }  // namespace rutile::raft

@@ -5,12 +5,12 @@
 namespace rutile::raft {
 namespace {
 
-TEST(Backpressure, LimitsRoomAboveHalfTheLimitAndReportsRecoveryOnce) {
+TEST(Backpressure, LimitsCapacityAboveHalfTheLimitAndReportsRecoveryOnce) {
   constexpr std::size_t kLimit = Entry::kOverheadBytes + 10;
   Backpressure pressure;
   pressure.OnDispatched({.entries = {{.id = {Term(1), Index(1)}}}});
-  EXPECT_EQ(kAnyRoom, pressure.Room(2 * Entry::kOverheadBytes));
-  EXPECT_EQ(10u, pressure.Room(kLimit));
+  EXPECT_EQ(kUnlimitedCapacity, pressure.FreeCapacity(2 * Entry::kOverheadBytes));
+  EXPECT_EQ(10u, pressure.FreeCapacity(kLimit));
   pressure.OnAdvertised(10);
   EXPECT_FALSE(pressure.TakeRecovery(kLimit));
 

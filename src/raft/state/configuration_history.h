@@ -37,7 +37,7 @@ class ConfigurationHistory {
   const Configuration& oldest() const { return versions_.front().configuration; }
   // Returns the configuration in effect at `index`, or the oldest one if `index` precedes all.
   const Configuration& At(Index index) const;
-  // Whether `peer` votes in the newest committed configuration or in any later one.
+  // Returns whether `peer` votes in the newest committed configuration or in any later one.
   bool MayBeVoter(PeerId peer, Index committed) const;
 
   // Records a configuration that this peer, as the leader, has appended at `id`.

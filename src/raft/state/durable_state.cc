@@ -31,7 +31,7 @@ void DurableState::EnterTerm(Term term, PeerId vote) {
 bool DurableState::MaybeEndImpairment(const LogTail& tail) {
   const Index durable = tail.durable();
   if (LogId{tail.TermAt(durable).value_or(Term()), durable} < *state_.impaired_until) return false;
-  RUTILE_SOMETIMES(true, "raft: an impaired peer has got back what it had lost");
+  RUTILE_SOMETIMES(true, "raft: an impaired peer has recovered its lost entries");
   state_.impaired_until.reset();
   return true;
 }

@@ -31,7 +31,7 @@ class DurableState {
   const HardState& hard_state() const { return state_; }
   bool impaired() const { return state_.impaired_until.has_value(); }
   bool holds_messages() const { return promises_.size() != 0; }
-  // Whether the newest term, vote and log reset that TakeWrite() has submitted are on disk.
+  // Returns whether the newest term, vote and log reset that TakeWrite() has submitted are on disk.
   bool IsDurable(const LogTail& tail) const { return state_write_ <= tail.durable_write(); }
 
   // Moves to a higher term and drops the messages of the old one. `vote` may be zero.

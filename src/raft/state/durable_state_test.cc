@@ -5,7 +5,7 @@
 namespace rutile::raft {
 namespace {
 
-TEST(DurableState, VoteLeavesOnlyAfterItsWriteCompletes) {
+TEST(DurableState, VoteIsSentOnlyAfterItsWriteCompletes) {
   DurableState state({.term = Term(1)});
   LogTail tail{LogId()};
   state.Vote(PeerId(2));

@@ -45,7 +45,7 @@ void LocalPeer::Flush() {
   // A leader that was told to slow down need not wait for its next heartbeat to learn this.
   const bool recovered = backpressure_.TakeRecovery(options_.max_backlog_bytes);
   if (recovered && !leader_.IsZero() && leader_ != id()) {
-    RUTILE_SOMETIMES(true, "raft: a follower takes entries again");
+    RUTILE_SOMETIMES(true, "raft: a throttled follower accepts entries again");
     Acknowledge(leader_, tail_.committed());
   }
   for (auto& [message, covers] : output_->promises) {
@@ -54,14 +54,15 @@ void LocalPeer::Flush() {
 
   // This is the only place that dispatches entries to apply. The tail decides each time whether
   // they may be applied before they are durable; no limit is stored.
-  const std::size_t page_bytes =
+  const std::size_t max_dispatch_bytes =
       RUTILE_BUGGIFY("buggify raft: one entry is handed out") ? 0 : options_.max_hand_out_bytes;
-  tail_.HandOut({.is_leader = role_ == Role::kLeader,
-                 .term = term(),
-                 .before_durable = options_.apply_before_durable,
-                 .max_bytes = page_bytes},
-                out.committed);
-  RUTILE_SOMETIMES(tail_.applying() > tail_.durable(), "raft: handed out before it is durable");
+  tail_.DispatchToApply({.is_leader = role_ == Role::kLeader,
+                         .term = term(),
+                         .before_durable = options_.apply_before_durable,
+                         .max_bytes = max_dispatch_bytes},
+                        out.committed);
+  RUTILE_SOMETIMES(tail_.applying() > tail_.durable(),
+                   "raft: an entry is dispatched to apply before it is durable");
 
   if (out.write) backpressure_.OnSubmitted(out.write->log);
   if (!out.committed.empty()) backpressure_.OnDispatched(out.committed);
@@ -69,15 +70,15 @@ void LocalPeer::Flush() {
 }
 
 void LocalPeer::AnnotateReplies() {
-  const std::uint64_t room = backpressure_.Room(options_.max_backlog_bytes);
+  const std::uint64_t capacity = backpressure_.FreeCapacity(options_.max_backlog_bytes);
   for (Message& message : effects().messages) {
     if (message.type != MessageType::kAppendReply && message.type != MessageType::kHeartbeatReply) {
       continue;
     }
     message.applied = tail_.applied();
-    message.room = room;
+    message.room = capacity;
     message.impaired = impaired();
-    backpressure_.OnAdvertised(room);
+    backpressure_.OnAdvertised(capacity);
   }
 }
 
@@ -114,11 +115,11 @@ void LocalPeer::InstallSnapshot(const SnapshotMeta& snapshot) {
   effects().install = snapshot;
 }
 
-// The mark carries (term, epoch, index), so the tail ignores whatever was truncated after the write
-// was issued.
+// The write token carries (term, epoch, index), so the tail ignores entries that were truncated
+// after the write was issued.
 bool LocalPeer::OnDurable(const Mark& mark) {
-  RUTILE_SOMETIMES(mark.epoch < tail_.epoch(), "raft: a write is acknowledged after a cut");
-  RUTILE_SOMETIMES(mark.term < term(), "raft: a write of an older term is acknowledged");
+  RUTILE_SOMETIMES(mark.epoch < tail_.epoch(), "raft: a write completes after a truncation");
+  RUTILE_SOMETIMES(mark.term < term(), "raft: a write of an older term completes");
   const bool advanced = tail_.OnDurable(mark);
   backpressure_.OnDurable(tail_.durable_write());
   durable_.Release(id(), tail_, effects().messages);
@@ -127,7 +128,7 @@ bool LocalPeer::OnDurable(const Mark& mark) {
 
 void LocalPeer::OnApplied(Index index) {
   // Entries that were dispatched before a reset can complete after it.
-  RUTILE_SOMETIMES(index <= tail_.applied(), "raft: applied before a reset is told after it");
+  RUTILE_SOMETIMES(index <= tail_.applied(), "raft: an apply completion arrives after a log reset");
   if (index > tail_.applied() && index <= tail_.applying()) tail_.OnApplied(index);
   backpressure_.OnApplied(tail_.applied());
 }
@@ -144,22 +145,22 @@ std::size_t LocalPeer::Evict(std::size_t keep_bytes) {
   return freed;
 }
 
-Message LocalPeer::Make(MessageType type, PeerId to) const {
+Message LocalPeer::MakeMessage(MessageType type, PeerId to) const {
   Message message;
-  Address(message, type, to);
+  FillHeader(message, type, to);
   return message;
 }
 
 Message& LocalPeer::Send(MessageType type, PeerId to) {
   Message& message = effects().messages.emplace_back();
-  Address(message, type, to);
+  FillHeader(message, type, to);
   return message;
 }
 
 Message& LocalPeer::Promise(MessageType type, PeerId to, Index covers) {
   QueuedPromise& promise = output_->promises.emplace_back();
   promise.covers = covers;
-  Address(promise.message, type, to);
+  FillHeader(promise.message, type, to);
   return promise.message;
 }
 

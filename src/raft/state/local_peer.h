@@ -22,6 +22,9 @@ namespace rutile::raft {
 // write, its acknowledgements and the entries to apply from the final state. No handler can
 // therefore dispatch an entry that the same message truncates, or acknowledge one too early.
 //
+// A *promise* is a message that asserts durable state, such as a vote or an acknowledgement. It is
+// unrelated to the lease promises of the store.
+//
 // Not thread-safe: owned by Raft::Core, which lends it to its other components for each call.
 class LocalPeer {
  public:
@@ -55,21 +58,21 @@ class LocalPeer {
   const LogTail& tail() const { return tail_; }
   const ConfigurationHistory& configurations() const { return configurations_; }
   const Configuration& configuration() const { return configurations_.current(); }
-  // Whether this peer leads and has committed an entry of its own term.
+  // Returns whether this peer leads and has committed an entry of its own term.
   bool HasCommittedInTerm() const {
     return role_ == Role::kLeader && tail_.TermAt(tail_.committed()) == std::optional(term());
   }
   bool IsVoteDurable() const { return durable_.IsDurable(tail_); }
   bool holds_messages() const { return durable_.holds_messages(); }
-  // Whether the backlog of the log writer and of apply has reached its limit.
+  // Returns whether the backlog of the log writer and of apply has reached its limit.
   bool IsBacklogged() const { return backpressure_.bytes() >= options_.max_backlog_bytes; }
-  // Whether the whole log is durable and applied.
+  // Returns whether the whole log is durable and applied.
   bool IsDrained() const;
 
-  // --- The frame of a call. Sending, and whatever reports a change, require an open call.
+  // --- Beginning and ending a call. Methods that send or report a change require an open call.
 
   void BeginCall(Instant now, Output& output) {
-    RUTILE_CHECK(now >= now_, "time went back");
+    RUTILE_CHECK(now >= now_, "the monotonic time went backwards");
     now_ = now;
     output_ = &output;
   }
@@ -82,7 +85,7 @@ class LocalPeer {
   LogTail& tail() { return tail_; }
   void set_priority(std::int32_t priority) { options_.priority = priority; }
   void SetLimits(const Limits& limits);
-  // Sets both at once, and reports a change of state.
+  // Sets the role and the leader together, and reports a state change.
   void SetRole(Role role, PeerId leader);
   // Moves to a higher term, which drops all promises of the old one. `vote` may be zero.
   void EnterTerm(Term term, PeerId vote);
@@ -107,17 +110,19 @@ class LocalPeer {
 
   Effects& effects() { return output_->effects; }
   // Returns a message from this peer in its current term.
-  Message Make(MessageType type, PeerId to) const;
+  Message MakeMessage(MessageType type, PeerId to) const;
   // Sends a message that does not depend on anything being durable.
   void Send(Message&& message) { effects().messages.push_back(std::move(message)); }
-  // Like the above, but builds the message in place. The reference is valid until the next send.
+  // Sends a new message and returns it for the caller to fill in. The reference is valid until the
+  // next send.
   Message& Send(MessageType type, PeerId to);
   // Sends `message` once the hard state and the log up to `covers` are durable, unless a new term
   // or a truncation makes it untrue first. All votes and acknowledgements go through here.
   void Promise(Message&& message, Index covers = {}) {
     output_->promises.emplace_back(std::move(message), covers);
   }
-  // Like the above, but builds the message in place. The reference is valid until the next promise.
+  // Promises a new message and returns it for the caller to fill in. The reference is valid until
+  // the next promise.
   Message& Promise(MessageType type, PeerId to, Index covers = {});
   // Promises `to` that the log up to `match` is durable.
   void Acknowledge(PeerId to, Index match) {
@@ -133,13 +138,13 @@ class LocalPeer {
   }
 
  private:
-  void Address(Message& message, MessageType type, PeerId to) const {
+  void FillHeader(Message& message, MessageType type, PeerId to) const {
     message.type = type;
     message.from = id();
     message.to = to;
     message.term = term();
   }
-  // Adds the applied index, the room and the impairment to the replies of this call.
+  // Adds the applied index, the free capacity and the impairment to the replies of this call.
   void AnnotateReplies();
 
   Options options_;  // The limits and the priority can change at run time.

@@ -24,7 +24,7 @@ TEST_F(LocalPeerTest, FollowerAcknowledgesAndAppliesOnlyDurableEntries) {
   EXPECT_EQ(Index(1), durable.committed.last().index);
 }
 
-TEST_F(LocalPeerTest, NewTermDropsPromisesOfTheSameCall) {
+TEST_F(LocalPeerTest, NewTermDropsRepliesOfTheSameCall) {
   const Effects effects = Call([&] {
     self_.Acknowledge(PeerId(2), Index());
     self_.EnterTerm(Term(2), PeerId());

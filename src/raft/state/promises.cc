@@ -11,7 +11,7 @@ bool IsAcknowledgement(const Message& message) {
   return message.type == MessageType::kAppendReply && !message.rejected;
 }
 
-// Whether `newer` says all that `older` says.
+// Returns whether `newer` acknowledges everything that `older` does.
 bool Supersedes(const Message& newer, const Message& older) {
   return IsAcknowledgement(newer) && IsAcknowledgement(older) && newer.to == older.to &&
          newer.match >= older.match;
@@ -21,43 +21,45 @@ bool Supersedes(const Message& newer, const Message& older) {
 
 void Promises::Hold(Message&& message, const Mark& mark) {
   if (!mark.index.IsZero()) return HoldAcknowledgement(message, mark);
-  RUTILE_CHECK(of_state_.empty() || of_state_.back().write <= mark.write);
-  // A leader that repeats itself to a slow disk does not fill the memory.
-  if (!of_state_.empty() && of_state_.back().write == mark.write &&
-      Supersedes(message, of_state_.back().message)) {
-    of_state_.back().message = std::move(message);
+  RUTILE_CHECK(state_waiters_.empty() || state_waiters_.back().write <= mark.write);
+  // Merging bounds the memory when a leader keeps retransmitting to a follower with a slow disk.
+  if (!state_waiters_.empty() && state_waiters_.back().write == mark.write &&
+      Supersedes(message, state_waiters_.back().message)) {
+    state_waiters_.back().message = std::move(message);
     return;
   }
-  of_state_.emplace_back(std::move(message), mark.write);
+  state_waiters_.emplace_back(std::move(message), mark.write);
 }
 
 void Promises::HoldAcknowledgement(const Message& message, const Mark& mark) {
   RUTILE_CHECK(IsAcknowledgement(message), ToString(message));
   RUTILE_CHECK(message.term == mark.term && message.match == mark.index, ToString(message));
-  RUTILE_CHECK(of_log_.empty() || of_log_.back().mark.write <= mark.write);
-  // Said already.
-  if (!of_log_.empty() && of_log_.back().mark == mark && of_log_.back().to == message.to) return;
-  of_log_.emplace_back(message.to, mark);
+  RUTILE_CHECK(log_waiters_.empty() || log_waiters_.back().mark.write <= mark.write);
+  // Skip a duplicate of the last acknowledgement.
+  if (!log_waiters_.empty() && log_waiters_.back().mark == mark &&
+      log_waiters_.back().to == message.to)
+    return;
+  log_waiters_.emplace_back(message.to, mark);
 }
 
 void Promises::ReleaseStateWaiters(WriteNumber durable, Messages& out) {
-  Held* held = of_state_.begin();
-  for (; held != of_state_.end() && held->write <= durable; ++held) {
+  Held* held = state_waiters_.begin();
+  for (; held != state_waiters_.end() && held->write <= durable; ++held) {
     out.push_back(std::move(held->message));
   }
-  if (held == of_state_.end()) {
-    of_state_ = {};  // The list is used about once a term, so its memory is not kept.
-  } else if (held != of_state_.begin()) {
-    of_state_.erase(of_state_.begin(), held);
+  if (held == state_waiters_.end()) {
+    state_waiters_ = {};  // The list is used about once a term, so its memory is not kept.
+  } else if (held != state_waiters_.begin()) {
+    state_waiters_.erase(state_waiters_.begin(), held);
   }
 }
 
 void Promises::Release(PeerId from, const LogTail& tail, Messages& out) {
-  if (!of_state_.empty()) ReleaseStateWaiters(tail.durable_write(), out);
+  if (!state_waiters_.empty()) ReleaseStateWaiters(tail.durable_write(), out);
   const std::size_t first = out.size();
-  while (!of_log_.empty() && of_log_.front().mark.write <= tail.durable_write()) {
-    const Acknowledgement held = of_log_.front();
-    of_log_.pop_front();
+  while (!log_waiters_.empty() && log_waiters_.front().mark.write <= tail.durable_write()) {
+    const Acknowledgement held = log_waiters_.front();
+    log_waiters_.pop_front();
     if (!tail.IsCurrent(held.mark)) continue;
     const Index match = held.mark.index;
     if (out.size() > first && out.back().to == held.to && out.back().match <= match) {
@@ -74,8 +76,8 @@ void Promises::Release(PeerId from, const LogTail& tail, Messages& out) {
 }
 
 void Promises::DropAll() {
-  of_state_ = {};
-  of_log_.clear();
+  state_waiters_ = {};
+  log_waiters_.clear();
 }
 
 }  // namespace rutile::raft

@@ -9,41 +9,49 @@
 
 namespace rutile::raft {
 
-// Messages that promise something, held until it is durable (rule 6 of the design): votes and
-// requests for votes wait for the hard state, append replies also for the entries that they
+// Holds *promises*, the messages that assert durable state, until that state is on disk. Votes and
+// vote requests wait for the hard state. Append replies also wait for the entries that they
 // acknowledge.
 //
-// All of them are of the current term: a change of term makes each of them void.
+// All held messages belong to the current term, so the owner must drop them when the term changes.
+//
+// Not thread-safe: owned by DurableState.
 class Promises {
  public:
-  // `mark.write` is the write to wait for, never before that of an earlier call of the same kind.
-  // `mark.index` is the last entry that the message acknowledges, zero for none; `mark.epoch` is
-  // the tail's. What acknowledges an entry is a kAppendReply without anything but its `match`.
+  // Holds `message` until the write `mark.write` completes. `mark.index` is the last entry that the
+  // message acknowledges, or zero if it waits only for the hard state. `mark.epoch` is the tail's
+  // current epoch.
+  //
+  // Within each of these two kinds, `mark.write` must not decrease between calls. A message with a
+  // nonzero index must be a successful kAppendReply, and only its recipient, term and `match` are
+  // kept.
   void Hold(Message&& message, const Mark& mark);
-  // Moves to `out`, in order and as of `from`, what the tail says is durable and still current;
-  // what is durable but was cut since is dropped. Of several acknowledgements to one peer only the
-  // last is sent.
+  // Moves the messages whose writes have completed to `out`, in order. `from` is this peer's id. An
+  // acknowledgement of entries that were truncated in the meantime is dropped, and consecutive
+  // acknowledgements to one peer are merged into the last.
   void Release(PeerId from, const LogTail& tail, Messages& out);
   void DropAll();
-  std::size_t size() const { return of_state_.size() + of_log_.size(); }
+  std::size_t size() const { return state_waiters_.size() + log_waiters_.size(); }
 
  private:
   struct Held {
     Message message = {};
     WriteNumber write = {};
   };
-  // Nearly all that is ever held, so without the rest of a message.
+  // A held kAppendReply. Nearly all held messages are of this kind, so it is stored compactly.
   struct Acknowledgement {
     PeerId to = {};
-    Mark mark = {};  // Of the entry that it acknowledges, and of the message's term.
+    Mark mark = {};  // Carries the acknowledged index and the message's term.
   };
 
   void HoldAcknowledgement(const Message& message, const Mark& mark);
   void ReleaseStateWaiters(WriteNumber durable, Messages& out);
 
-  // Apart, because those that wait for the hard state must not queue behind a slow log write.
-  SmallVector<Held, 0> of_state_ = {};
-  RingQueue<Acknowledgement, 1> of_log_ = {};
+  // The messages that wait for the hard state, and those that wait for log entries. They are
+  // separate so that the former do not queue behind a slow log write. Invariant: both are ordered
+  // by write number.
+  SmallVector<Held, 0> state_waiters_ = {};
+  RingQueue<Acknowledgement, 1> log_waiters_ = {};
 };
 
 }  // namespace rutile::raft

@@ -21,7 +21,7 @@ bool PrepareForStorage(LogSlice& slice, bool witness) {
   }
   const bool whole = std::none_of(slice.entries.begin(), slice.entries.end(),
                                   [](const Entry& e) { return e.type == EntryType::kStripped; });
-  RUTILE_SOMETIMES(!whole, "raft: entries without data for a peer that is no witness");
+  RUTILE_SOMETIMES(!whole, "raft: a full peer receives stripped entries");
   return whole;
 }
 

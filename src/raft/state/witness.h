@@ -25,8 +25,8 @@ void StripData(LogSlice& slice);
 // witness and the slice lacks payloads.
 bool PrepareForStorage(LogSlice& slice, bool witness);
 
-// Whether leadership may be handed to `peer`. It must have the data, and must not be an outgoing
-// voter, which would soon have to step down again.
+// Returns whether leadership may be transferred to `peer`. It must have the data, and must not be
+// only an outgoing voter, which would soon have to step down again.
 bool MayLead(const Configuration& configuration, PeerId peer);
 
 }  // namespace rutile::raft

@@ -8,7 +8,7 @@ namespace rutile::raft::testing {
 
 namespace {
 
-void NoteConfiguration(std::map<Index, Configuration>& known, const Entry& entry) {
+void RecordConfiguration(std::map<Index, Configuration>& known, const Entry& entry) {
   if (entry.type != EntryType::kConfig) return;
   std::optional<Configuration> found = DecodeConfiguration(entry.payload.view());
   if (found) known[entry.id.index] = *std::move(found);
@@ -29,18 +29,19 @@ void ClusterChecker::Violate(const std::string& what) {
 void ClusterChecker::OnStart(PeerId node, const Disk& disk, const MachineState& machine) {
   auto& known = configurations_[node];
   known = {{Index(), machine.configuration}};
-  // Without the entry that was applied the log begins anew behind it.
+  // If the disk lacks the applied entry, recovery resets the log to continue after that entry.
   if (!disk.Has(machine.applied)) return;
-  for (const auto& [index, entry] : disk.log) NoteConfiguration(known, entry);
+  for (const auto& [index, entry] : disk.log) RecordConfiguration(known, entry);
 }
 
 void ClusterChecker::OnSnapshot(PeerId node, const SnapshotMeta& meta, const MachineState& state) {
   if (meta.configuration == state.configuration) return;
-  Violate("S1: the snapshot of " + ToString(node) + " at " + ToString(meta.id) + " says " +
-          ToString(meta.configuration) + ", its state machine " + ToString(state.configuration));
+  Violate("S1: the snapshot of " + ToString(node) + " at " + ToString(meta.id) + " carries " +
+          ToString(meta.configuration) + ", but its state machine has " +
+          ToString(state.configuration));
 }
 
-const Configuration& ClusterChecker::InForce(PeerId node, Index at) const {
+const Configuration& ClusterChecker::ConfigurationOf(PeerId node, Index at) const {
   return std::prev(configurations_.at(node).upper_bound(at))->second;
 }
 
@@ -50,8 +51,8 @@ void ClusterChecker::OnWrite(PeerId node, const LogSlice& slice, const SnapshotM
   known.erase(known.upper_bound(slice.prev.index), known.end());
   LogId before = slice.prev;
   for (const Entry& entry : slice.entries) {
-    NoteConfiguration(known, entry);
-    // A witness says that there was an entry, and after which; not what it says.
+    RecordConfiguration(known, entry);
+    // A witness's entry reveals its id and its predecessor, but not its payload.
     const bool stripped = entry.type == EntryType::kStripped;
     auto& [known_before, payload] =
         entries_.try_emplace(entry.id, before, std::nullopt).first->second;
@@ -70,12 +71,12 @@ void ClusterChecker::OnSend(const Message& m, const Disk& disk, const Raft& raft
   const bool votes = m.type == MessageType::kVote || m.granted;
   const HardState& state = m.type == MessageType::kPreVote ? raft.hard_state() : disk.hard_state;
   if ((votes || m.type == MessageType::kPreVote) && state.impaired_until) {
-    Violate("V2: sent by who is impaired: " + ToString(m));
+    Violate("V2: sent by an impaired peer: " + ToString(m));
   }
   switch (m.type) {
     case MessageType::kVote:
       if (!vote_is_durable || disk.hard_state.vote != m.from) {
-        Violate("V1: sent before the own vote is durable: " + ToString(m));
+        Violate("V1: sent before the candidate's own vote is durable: " + ToString(m));
       }
       break;
     case MessageType::kVoteReply: {
@@ -114,7 +115,7 @@ void ClusterChecker::OnApply(PeerId node, const MachineState& before, const Entr
   }
   const auto it = committed_.find(entry.id.index);
   if (it == committed_.end() || it->second != entry.id) {
-    Violate("SM: " + ToString(node) + " applies what is not committed: " + ToString(entry.id));
+    Violate("SM: " + ToString(node) + " applies an uncommitted entry: " + ToString(entry.id));
   }
   if (after.witness) return;
   const auto [known, first] = hashes_.try_emplace(entry.id.index, after.hash);
@@ -137,14 +138,14 @@ void ClusterChecker::OnStep(const Raft& raft, Instant now,
   CheckMembership(raft);
   const std::optional<Instant> lease = raft.LeaseUntil();
   if (lease && now < *lease && raft.tail().committed() < highest_commit_) {
-    Violate("Q1: the lease of " + ToString(raft.id()) + " serves what is stale");
+    Violate("Q1: the lease of " + ToString(raft.id()) + " allows stale reads");
   }
 }
 
-void ClusterChecker::OnRead(PeerId node, Index asked_at, Index answered) {
-  if (!answered.IsZero() && answered < asked_at) {
-    Violate("Q1: a read of " + ToString(node) + " sees " + ToString(answered) +
-            ", committed before it was " + ToString(asked_at));
+void ClusterChecker::OnRead(PeerId node, Index commit_at_start, Index read_index) {
+  if (!read_index.IsZero() && read_index < commit_at_start) {
+    Violate("Q1: a read of " + ToString(node) + " sees " + ToString(read_index) +
+            ", but the commit index at its start was " + ToString(commit_at_start));
   }
 }
 
@@ -174,45 +175,47 @@ void ClusterChecker::CheckCommit(const Raft& raft, const std::map<PeerId, const 
     if (!term) continue;
     const LogId id{*term, i};
     committed_[i] = id;
-    // The first to commit is a leader, which goes by the newest in its log, committed or not.
-    const Configuration& in_force = InForce(raft.id(), tail.last().index);
-    for (const auto* voters : {&in_force.voters, &in_force.outgoing}) {
+    // The first node to commit an entry is a leader, and it uses the newest configuration in its
+    // log, committed or not.
+    const Configuration& effective = ConfigurationOf(raft.id(), tail.last().index);
+    for (const auto* voters : {&effective.voters, &effective.outgoing}) {
       const auto copies =
           static_cast<std::size_t>(std::count_if(voters->begin(), voters->end(), [&](PeerId voter) {
-            return disks.at(voter)->HadOnce(id);
+            return disks.at(voter)->EverHad(id);
           }));
       if (voters->empty() || copies * 2 > voters->size()) continue;
       Violate("CD: " + ToString(id) + " is committed and durable on " + std::to_string(copies) +
-              " of " + ToString(in_force));
+              " of " + ToString(effective));
     }
   }
-  // Each node's newest committed entry is the one that the first to commit there had.
+  // The node's last committed entry must be the entry that was first committed at that index.
   const auto it = committed_.find(tail.committed());
   if (it != committed_.end() && !tail.Contains(it->second)) {
-    Violate("SM: " + ToString(raft.id()) + " commits something else than " + ToString(it->second));
+    Violate("SM: " + ToString(raft.id()) + " commits an entry other than " + ToString(it->second));
   }
   highest_commit_ = std::max(highest_commit_, tail.committed());
 }
 
-// What the group goes by until the newest configuration is committed, and this one, share a peer in
-// any two majorities. What is not in the one may be in the other, so only complements matter.
+// Checks that the core uses the newest configuration in its log. On a leader with an uncommitted
+// membership change, also checks that each quorum of the new configuration intersects each quorum
+// of the committed one. It is enough to test every set of peers against its complement.
 void ClusterChecker::CheckMembership(const Raft& raft) {
-  const Configuration& in_force = InForce(raft.id(), raft.tail().last().index);
-  if (raft.configuration() != in_force) {
-    return Violate("M1: " + ToString(raft.id()) + " goes by " + ToString(raft.configuration()) +
-                   ", its log by " + ToString(in_force));
+  const Configuration& effective = ConfigurationOf(raft.id(), raft.tail().last().index);
+  if (raft.configuration() != effective) {
+    return Violate("M1: " + ToString(raft.id()) + " uses the configuration " +
+                   ToString(raft.configuration()) + ", but its log has " + ToString(effective));
   }
   const Index since = raft.configuration_since();
   if (!raft.is_leader() || since <= raft.tail().committed()) return;
-  if (!neighbours_.emplace(raft.term(), since).second) return;
-  const Configuration& before = InForce(raft.id(), raft.tail().committed());
+  if (!checked_changes_.emplace(raft.term(), since).second) return;
+  const Configuration& before = ConfigurationOf(raft.id(), raft.tail().committed());
   const Configuration& now = raft.configuration();
   std::set<PeerId> all;
   for (const Configuration* one : {&before, &now}) {
     for (PeerId id : one->Members()) all.insert(id);
   }
   const PeerIds peers(all.begin(), all.end());
-  const auto decides = [&](const Configuration& configuration, std::uint64_t mask) {
+  const auto is_quorum = [&](const Configuration& configuration, std::uint64_t mask) {
     for (const auto* voters : {&configuration.voters, &configuration.outgoing}) {
       std::size_t yes = 0;
       for (std::size_t i = 0; i < peers.size(); ++i) {
@@ -223,10 +226,10 @@ void ClusterChecker::CheckMembership(const Raft& raft) {
     }
     return !configuration.voters.empty();
   };
-  const std::uint64_t everybody = (std::uint64_t{1} << peers.size()) - 1;
-  for (std::uint64_t mask = 0; mask <= everybody; ++mask) {
-    if (!decides(before, mask) || !decides(now, everybody & ~mask)) continue;
-    return Violate("M1: " + ToString(before) + " and " + ToString(now) + " can decide apart");
+  const std::uint64_t all_peers = (std::uint64_t{1} << peers.size()) - 1;
+  for (std::uint64_t mask = 0; mask <= all_peers; ++mask) {
+    if (!is_quorum(before, mask) || !is_quorum(now, all_peers & ~mask)) continue;
+    return Violate("M1: " + ToString(before) + " and " + ToString(now) + " have disjoint quorums");
   }
 }
 

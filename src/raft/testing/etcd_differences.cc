@@ -8,7 +8,7 @@ namespace rutile::raft::testing {
 
 std::vector<std::string> Difference(const std::vector<std::string>& expected,
                                     const std::vector<std::string>& actual) {
-  // The longest common subsequence of what is left from (i, j) on.
+  // common[i][j] is the length of the longest common subsequence of expected[i..] and actual[j..].
   std::vector<std::vector<std::size_t>> common(expected.size() + 1,
                                                std::vector<std::size_t>(actual.size() + 1));
   for (std::size_t i = expected.size(); i-- > 0;) {
@@ -41,12 +41,12 @@ EtcdDifferences EtcdDifferences::Parse(const std::string& text) {
   int number = 0;
   for (std::string line; read.error_.empty() && std::getline(in, line);) {
     ++number;
-    if (!read.Take(line)) read.error_ = "line " + std::to_string(number) + ": " + line;
+    if (!read.ParseLine(line)) read.error_ = "line " + std::to_string(number) + ": " + line;
   }
   return read;
 }
 
-bool EtcdDifferences::Take(const std::string& line) {
+bool EtcdDifferences::ParseLine(const std::string& line) {
   if (line.empty() || line.front() == '#') return true;
   std::istringstream in(line);
   std::string word;
@@ -75,8 +75,8 @@ bool EtcdDifferences::Take(const std::string& line) {
   return is_new;
 }
 
-std::string EtcdDifferences::Judge(const Place& place,
-                                   const std::vector<std::string>& found) const {
+std::string EtcdDifferences::Compare(const Place& place,
+                                     const std::vector<std::string>& found) const {
   const auto it = all_.find(place);
   std::vector<std::string> listed;
   if (it != all_.end()) {

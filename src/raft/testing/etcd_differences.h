@@ -7,18 +7,19 @@
 
 namespace rutile::raft::testing {
 
-// What tells `expected` from `actual`: lines of only one of them, in order, after "- " or "+ ".
+// Returns a line diff: in order, the lines only in `expected` prefixed with "- ", and the lines
+// only in `actual` prefixed with "+ ".
 std::vector<std::string> Difference(const std::vector<std::string>& expected,
                                     const std::vector<std::string>& actual);
 
-// Where our core differs from what etcd's scripts expect, and why that is right: the text file
-// etcd_differences.txt. It says
+// The accepted differences between our core and etcd's interaction scripts, parsed from
+// etcd_differences.txt. That file has this format:
 //
 //   kind NAME
-//     why, in lines that are indented
+//     indented lines that explain why this kind of difference is correct
 //   at SCRIPT LINE COMMAND
-//     NAME - a line that etcd says and we do not
-//     NAME + a line that we say and etcd does not
+//     NAME - a line that etcd outputs and we do not
+//     NAME + a line that we output and etcd does not
 class EtcdDifferences {
  public:
   struct Line {
@@ -26,37 +27,42 @@ class EtcdDifferences {
     std::string text = {};  // "- ..." or "+ ...".
     friend bool operator==(const Line&, const Line&) = default;
   };
+  // Identifies a command by its script and line number.
   struct Place {
     std::string script = {};
     int line = 0;
     friend auto operator<=>(const Place&, const Place&) = default;
   };
+  // The differences that are listed for one command.
   struct At {
     std::string command = {};
     std::vector<Line> lines = {};
   };
 
-  // What cannot be read is in error().
+  // Parses the file's contents. If a line is malformed, error() of the result describes it.
   static EtcdDifferences Parse(const std::string& text);
 
   const std::string& error() const { return error_; }
+  // Returns the explanation of each kind, by name.
   const std::map<std::string, std::string>& kinds() const { return kinds_; }
   const std::map<Place, At>& all() const { return all_; }
-  // Says what speaks against `found` being what is listed at `place`; empty when nothing does.
-  std::string Judge(const Place& place, const std::vector<std::string>& found) const;
-  // The kinds of what is listed there, with how often.
+  // Compares the diff `found` with the one listed for `place`. Returns the mismatches, or an empty
+  // string if there are none.
+  std::string Compare(const Place& place, const std::vector<std::string>& found) const;
+  // Returns how many lines of each kind are listed for `place`.
   std::map<std::string, int> KindsAt(const Place& place) const;
-  // `found` as the file would say it, with the kinds that are listed; "?" for what is not.
+  // Formats `found` as a section of the file. A line that is not listed yet gets the kind "?".
   std::string Write(const Place& place, const std::string& command,
                     const std::vector<std::string>& found) const;
 
  private:
-  bool Take(const std::string& line);
+  // Returns false if the line is malformed.
+  bool ParseLine(const std::string& line);
 
   std::map<std::string, std::string> kinds_ = {};
   std::map<Place, At> all_ = {};
-  std::string kind_ = {};  // While parsing.
-  At* at_ = nullptr;
+  std::string kind_ = {};  // During parsing, the kind whose explanation is being read.
+  At* at_ = nullptr;       // During parsing, the section that is being read, or null inside a kind.
   std::string error_ = {};
 };
 

@@ -16,51 +16,59 @@
 
 namespace rutile::raft::testing {
 
-// What etcd's scripts ask of a group.
+// The settings that an `add-nodes` command of an etcd script gives to new nodes.
 struct EtcdGroup {
   Configuration configuration = {};
-  Index index = {};  // What the first members begin after; etcd gives it term 1.
-  std::uint64_t inflight = 0;
-  std::uint64_t max_committed_bytes = 0;  // Zero: no limit, as for inflight.
-  bool async = false;
+  Index index = {};            // The base index of the initial members' logs. etcd gives it term 1.
+  std::uint64_t inflight = 0;  // The limit on unacknowledged appends, or zero for no limit.
+  std::uint64_t max_committed_bytes = 0;  // The limit on one batch to apply, or zero for no limit.
+  bool async = false;                     // Enables etcd's asynchronous storage writes.
   bool pre_vote = false;
   bool check_quorum = false;
   bool lease_reads = false;
 };
 
-// What is between two nodes, or between a node and its own threads of storage.
+// An item in the simulated network: a message between two nodes, or a completion from a node's own
+// append or apply thread.
 struct EtcdDelivery {
-  Message message = {};            // When it is between nodes.
-  bool local = false;              // From the node's own storage to itself.
-  std::vector<Mark> durable = {};  // local: these writes are on disk.
-  Index covers = {};               // local: up to here, if nothing has come between.
-  Index applied = {};              // local, not zero: its state machine has come here.
+  Message message = {};            // If `local`, only `to` is set.
+  bool local = false;              // This is a completion, which uses the fields below.
+  std::vector<Mark> durable = {};  // The tokens of the writes that have completed.
+  // The index that those writes make durable, unless it was truncated since.
+  Index last_index = {};
+  Index applied = {};  // If not zero, the state machine has applied up to this index.
 };
 
-// One core with a host in the shape of etcd's: effects are collected until the script calls for
-// one turn of its loop ("Ready"), which stores, sends and applies what has come up by then; or,
-// with asynchronous storage, gives jobs to a thread that writes and one that applies.
+// One Raft core with a host that is structured like etcd's, for running etcd's scripts.
 //
-// Where our core is driven in another way, the host adapts and never what is compared:
-// docs/design/etcd-scripts.md lists how.
+// The host accumulates the core's effects until the script asks it to process a Ready. It then
+// persists, sends and applies all of them. With asynchronous storage writes, it instead queues jobs
+// for a simulated append thread and apply thread.
+//
+// Where our core must be driven differently from etcd's, the host adapts, and the comparison of the
+// output stays strict. docs/design/etcd-scripts.md lists the adaptations.
+//
+// Not thread-safe.
 class EtcdNode {
  public:
   EtcdNode(PeerId id, const EtcdGroup& group);
 
   const Raft& raft() const { return *raft_; }
   PeerId id() const { return id_; }
-  // What went wrong that may not, in no script.
+  // Returns the broken invariants, one per line. It must stay empty in every script.
   const std::string& violation() const { return violation_; }
 
   // --- Inputs.
   void Campaign();
   void Tick(int times);
-  // Ours remembers who leads; but votes are not refused for the leader's sake any more.
+  // Emulates etcd's ForgetLeader. Our core cannot forget its leader, so this advances the clock
+  // until it no longer rejects votes on the leader's behalf.
   void ForgetLeader();
-  // The next election timeout is so many ticks.
+  // Makes the next election timeout last `ticks` ticks.
   void StretchTimeout(int ticks);
   bool Propose(const std::string& payload);
-  // Kept, and proposed again, while the core says that it is worth another try. False: refused.
+  // Proposes `change`, and retries it later if the core rejects it with kUnavailable. Returns false
+  // if it is rejected permanently.
   bool ProposeChange(const ConfigurationChange& change);
   void Transfer(PeerId to);
   void Unreachable(PeerId peer);
@@ -68,7 +76,7 @@ class EtcdNode {
   Message MakeSnapshot(PeerId to) const;
   void Compact(Index index);
 
-  // --- The loop of the host. What happens is said in `lines`, what is sent goes to `network`.
+  // --- The host's loop. These append their output to `lines` and their messages to `network`.
   bool HasReady() const;
   void ProcessReady(std::vector<std::string>& lines, std::vector<EtcdDelivery>& network);
   bool HasAppendWork() const { return !append_jobs_.empty(); }
@@ -76,50 +84,53 @@ class EtcdNode {
   bool HasApplyWork() const { return !apply_jobs_.empty(); }
   void ProcessApplyThread(std::vector<std::string>& lines, std::vector<EtcdDelivery>& network);
 
-  // --- For the script's eyes.
-  // The offices it has taken since the last call.
-  std::vector<std::string> TakeOffices() { return std::exchange(offices_, {}); }
+  // --- Output for the script.
+  // Returns a line for each time that the node became pre-candidate, candidate or leader since the
+  // last call.
+  std::vector<std::string> TakeRoleChanges() { return std::exchange(role_changes_, {}); }
   std::vector<std::string> LogLines() const;
   std::vector<std::string> StatusLines() const;
   std::string StateLine() const;
   std::string MessageText(const Message& message) const;
 
  private:
-  // What the core has asked for since the last turn.
+  // The effects that have accumulated since the last Ready.
   struct Pending {
     std::vector<LogWrite> writes = {};
     std::vector<Message> messages = {};
     rutile::Entries committed = {};
     Rare<SnapshotMeta> install = {};
   };
+  // The work that one Ready gives to the append thread.
   struct AppendJob {
     std::vector<LogWrite> writes = {};
-    Index covers = {};                  // The end of the log by then, if it was not on disk.
-    bool done = false;                  // Written already.
-    std::string text = {};              // Of the job.
-    std::vector<Message> answers = {};  // That wait for it as etcd's do, though ours need not.
+    Index last_index = {};  // The last index of the log at that Ready, or zero if it was durable.
+    bool done = false;      // The writes have already been completed.
+    std::string text = {};  // Describes the job in the output.
+    // Replies that wait for this job, as they do in etcd, although our core does not require it.
+    std::vector<Message> replies = {};
   };
-  using Lead = std::pair<PeerId, Role>;
+  using SoftState = std::pair<PeerId, Role>;
 
   Instant Now();
-  void Absorb(Effects effects);
+  void HandleEffects(Effects effects);
   void RetryChange();
   void Write(const LogWrite& write);
-  // Makes it durable, and tells the core, whose answers to others go to `answers`; what comes of it
-  // otherwise waits for the next turn.
-  void Complete(const LogWrite& write, std::vector<Message>& answers);
+  // Persists `write` and notifies the core. The vote requests and replies that this releases are
+  // appended to `replies`. All other effects wait for the next Ready.
+  void Complete(const LogWrite& write, std::vector<Message>& replies);
   void Apply(const rutile::Entries& entries, std::vector<std::string>& lines);
-  bool SayState(std::vector<std::string>& lines);
-  static std::vector<std::string> Entries(const std::vector<LogWrite>& writes);
+  bool ReportState(std::vector<std::string>& lines);
+  static std::vector<std::string> WrittenEntryLines(const std::vector<LogWrite>& writes);
   void SendAll(const std::vector<Message>& messages, std::vector<std::string>& lines,
                std::vector<EtcdDelivery>& network);
-  void FinishSync(Pending turn, std::vector<std::string>& lines,
+  void FinishSync(Pending ready, std::vector<std::string>& lines,
                   std::vector<EtcdDelivery>& network);
-  void FinishAsync(Pending turn, const std::string& hard, const std::vector<std::string>& entries,
+  void FinishAsync(Pending ready, const std::string& hard, const std::vector<std::string>& entries,
                    std::vector<std::string>& lines, std::vector<EtcdDelivery>& network);
-  void AnswerHeartbeatEarly(const Message& heartbeat);
+  void ReplyToHeartbeatEarly(const Message& heartbeat);
   std::string IdText(LogId id) const;
-  std::string Say(const std::string& what) const { return ToString(id_) + " " + what; }
+  std::string FormatLine(const std::string& what) const { return ToString(id_) + " " + what; }
 
   const PeerId id_;
   const bool async_;
@@ -127,27 +138,28 @@ class EtcdNode {
   const bool check_quorum_;
   const bool lease_reads_;
   const std::uint64_t inflight_;
-  const bool one_at_a_time_;
+  const bool apply_one_per_ready_;
   const Index begins_;
   SeededRandom random_{1};
   Instant now_ = {};
-  int withheld_ticks_ = 0;
+  int withheld_ticks_ = 0;  // The number of upcoming ticks to drop; see StretchTimeout().
   std::unique_ptr<Raft> raft_ = {};
 
   LogId disk_base_ = {};
   std::map<Index, Entry> disk_ = {};
-  LogId machine_ = {};  // What is applied.
-  Configuration machine_configuration_ = {};
+  LogId applied_id_ = {};  // The last applied entry.
+  Configuration applied_configuration_ = {};
 
   Pending pending_ = {};
-  Lead said_lead_ = {};
-  HardState said_hard_ = {};
+  // The state that the last Ready reported.
+  SoftState reported_soft_state_ = {};
+  HardState reported_hard_state_ = {};
   std::deque<AppendJob> append_jobs_ = {};
   std::deque<rutile::Entries> apply_jobs_ = {};
-  std::optional<ConfigurationChange> wanted_change_ = {};
-  std::set<Round> answered_early_ = {};
-  std::vector<std::string> offices_ = {};
-  std::pair<Role, Term> office_ = {};
+  std::optional<ConfigurationChange> pending_change_ = {};  // A membership change to retry.
+  std::set<Round> early_replies_ = {};  // The rounds that ReplyToHeartbeatEarly() has replied to.
+  std::vector<std::string> role_changes_ = {};
+  std::pair<Role, Term> role_and_term_ = {};  // As of the last HandleEffects().
   std::string violation_ = {};
 };
 

@@ -23,7 +23,7 @@ std::vector<std::string> SplitValues(std::string_view text) {
   return values;
 }
 
-// False for a parenthesis that is never closed.
+// Parses a command line into `command`. Returns false if a parenthesis is not closed.
 bool ParseCommand(std::string_view line, EtcdCommand& command) {
   for (line = Trim(line); !line.empty(); line = Trim(line)) {
     std::size_t end = line.find_first_of(" \t=");
@@ -49,6 +49,7 @@ bool ParseCommand(std::string_view line, EtcdCommand& command) {
   return true;
 }
 
+// Parses a script line by line, and stops at the first error.
 class ScriptReader {
  public:
   explicit ScriptReader(const std::string& text) : in_(text) {}
@@ -105,11 +106,11 @@ class ScriptReader {
 EtcdScript ParseEtcdScript(const std::string& text) { return ScriptReader(text).Read(); }
 
 std::optional<std::vector<std::string>> EtcdSuite(const std::string& suite) {
-  const auto folder =
+  const auto directory =
       std::filesystem::path(rutile::testing::SourcePath("../shared/conformance/etcd-raft")) / suite;
-  if (!std::filesystem::is_directory(folder)) return std::nullopt;
+  if (!std::filesystem::is_directory(directory)) return std::nullopt;
   std::vector<std::string> files;
-  for (const auto& file : std::filesystem::directory_iterator(folder)) {
+  for (const auto& file : std::filesystem::directory_iterator(directory)) {
     if (file.path().extension() == ".txt") files.push_back(file.path().string());
   }
   std::sort(files.begin(), files.end());

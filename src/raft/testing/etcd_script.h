@@ -8,36 +8,38 @@
 
 namespace rutile::raft::testing {
 
-// The files with which etcd's Raft library tests itself (format: cockroachdb/datadriven), which are
-// not part of this source tree:
+// One command of a test script of etcd's Raft library. The scripts are not part of this source
+// tree. They use the format of cockroachdb/datadriven:
 //
 //   command word key=value key=(v1,v2, v3)
 //   lines of input
 //   ----
 //   lines of output, up to an empty line
 //
-// Output that has empty lines in it stands between doubled lines of dashes.
+// Output that contains empty lines is enclosed in two lines of dashes on each side.
 struct EtcdCommand {
   std::string name = {};
   std::vector<std::string> words = {};
   std::map<std::string, std::vector<std::string>> args = {};
   std::string input = {};
-  std::string output = {};  // What is expected; each line ends with a newline.
-  int line = 0;             // Of the command, from 1.
+  std::string output = {};  // The expected output. Each line ends with a newline.
+  int line = 0;             // The line number of the command, starting at 1.
 };
 
-// What cannot be read is in `error`, with its line.
+// A parsed script. If parsing failed, `error` has the line number and the reason.
 struct EtcdScript {
   std::vector<EtcdCommand> commands = {};
   std::string error = {};
 };
 EtcdScript ParseEtcdScript(const std::string& text);
 
-// The files of `suite` ("quorum", "confchange"), sorted, from ../shared/conformance/etcd-raft, seen
-// from the source tree. Nothing when there is no such folder.
+// Returns the sorted paths of the scripts of `suite`, such as "quorum" or "confchange". They are in
+// ../shared/conformance/etcd-raft, relative to the source tree. Returns nullopt if the directory
+// does not exist.
 std::optional<std::vector<std::string>> EtcdSuite(const std::string& suite);
 
-// Runs each command of the file and compares. Returns the differences; counts into `cases`.
+// Runs each command of the script through `handler` and compares the result with the expected
+// output. Returns the mismatches, and adds the number of commands to `cases`.
 std::string RunEtcdScript(const std::string& path,
                           const std::function<std::string(const EtcdCommand&)>& handler,
                           int& cases);

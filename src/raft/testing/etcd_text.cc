@@ -19,7 +19,7 @@ bool IsNumber(std::string_view text) {
                                       [](unsigned char c) { return std::isdigit(c) != 0; });
 }
 
-// "3/14"
+// Returns whether `text` has the form "term/index", such as "3/14".
 bool IsLogId(std::string_view text) {
   const std::size_t slash = text.find('/');
   return slash != std::string_view::npos && IsNumber(text.substr(0, slash)) &&
@@ -40,13 +40,13 @@ std::vector<std::string> Words(const std::string& text) {
   return words;
 }
 
-// What follows `key` in the line, up to a blank; zero when it is not there.
+// Returns the number that follows `key` in `line`, or zero if `key` does not occur.
 std::uint64_t NumberAfter(const std::string& line, const std::string& key) {
   const std::size_t at = line.find(key);
   return at == std::string::npos ? 0 : std::stoull(line.substr(at + key.size()));
 }
 
-// What stands between `open` and the next `close`.
+// Returns the text between `open` and the next `close`.
 std::string Between(const std::string& line, const std::string& open, char close) {
   const std::size_t at = line.find(open);
   if (at == std::string::npos) return "";
@@ -54,7 +54,7 @@ std::string Between(const std::string& line, const std::string& open, char close
   return line.substr(begin, line.find(close, begin) - begin);
 }
 
-// "1/11 EntryNormal "" 1/12 EntryConfChangeV2 v2 r3"
+// Parses a list of entries such as: 1/11 EntryNormal "" 1/12 EntryConfChangeV2 v2 r3
 std::vector<std::string> ReadEntries(const std::string& text) {
   std::vector<std::string> entries;
   const std::vector<std::string> words = Words(text);
@@ -75,7 +75,7 @@ std::string ListAfter(const std::string& line, const std::string& key) {
   return "(" + list + ")";
 }
 
-// "Index:11 Term:1 ConfState:Voters:[1 2 3] VotersOutgoing:[] ... AutoLeave:false"
+// Parses a snapshot such as "Index:11 Term:1 ConfState:Voters:[1 2 3] ... AutoLeave:false".
 std::string ReadSnapshot(const std::string& line) {
   std::string text = IdText({Term(NumberAfter(line, "Term:")), Index(NumberAfter(line, "Index:"))});
   text += " voters=" + ListAfter(line, "ConfState:Voters");
@@ -119,7 +119,7 @@ EtcdMessage ReadMessage(std::string line) {
   return message;
 }
 
-// Reads what one command says, line by line.
+// Translates the expected output of one command into canonical lines.
 class OutputReader {
  public:
   explicit OutputReader(const EtcdCommand& command) : command_(command), in_(command.output) {
@@ -132,9 +132,17 @@ class OutputReader {
   }
 
  private:
-  enum class Part : std::uint8_t { kNone, kAppends, kApplies, kMessages, kProcessing, kResponses };
+  enum class Section : std::uint8_t {
+    kNone,
+    kAppends,
+    kApplies,
+    kMessages,
+    kProcessing,
+    kResponses
+  };
 
-  // With what belongs to it: lists in brackets, and the snapshot of a message.
+  // Reads the next logical line. It joins the lines of a bracketed list, and joins a MsgSnap with
+  // the snapshot on the following line.
   bool Next() {
     if (!NextRaw()) return false;
     while (std::count(line_.begin(), line_.end(), '[') >
@@ -155,13 +163,13 @@ class OutputReader {
     return true;
   }
 
-  void Say(const std::string& what) { lines_.push_back(node_ + " " + what); }
+  void Emit(const std::string& what) { lines_.push_back(node_ + " " + what); }
 
   void ReadLine() {
     if (line_.empty() || line_ == "ok" || line_ == "no messages") return;
     if (StartsWith(line_, "> ")) {
       node_ = Words(line_)[1];
-      part_ = Part::kNone;
+      section_ = Section::kNone;
       return;
     }
     for (const char* level : {"DEBUG ", "INFO ", "WARN ", "ERROR "}) {
@@ -177,11 +185,12 @@ class OutputReader {
 
   void ReadLogLine() {
     const std::vector<std::string> words = Words(line_);
-    // What was told just now is void: the entry has been replaced since, or the term is another.
+    // These log messages mean that etcd ignored the write completion that it just received, because
+    // the entry was replaced or the term has changed.
     for (const char* why :
          {"ignored entry appends from a MsgStorageAppendResp", "mismatched with"}) {
-      if (line_.find(why) == std::string::npos || told_.index.IsZero()) continue;
-      lines_.back() = node_told_ + " " + StoredText(told_.index, false);
+      if (line_.find(why) == std::string::npos || last_stored_.index.IsZero()) continue;
+      lines_.back() = last_stored_node_ + " " + StoredText(last_stored_.index, false);
     }
     const std::size_t became = line_.find(" became ");
     if (became != std::string::npos && words[3] != "follower") {
@@ -193,58 +202,59 @@ class OutputReader {
   }
 
   void ReadReadyLine() {
-    if (StartsWith(line_, "Ready MustSync=true")) return Say("sync");
-    static const std::map<std::string, Part> kParts = {{"Entries:", Part::kAppends},
-                                                       {"CommittedEntries:", Part::kApplies},
-                                                       {"Messages:", Part::kMessages},
-                                                       {"Processing:", Part::kProcessing},
-                                                       {"Responses:", Part::kResponses}};
-    // The last is of an answer from who has been removed, which ours passes over as well.
-    static const std::set<std::string> kNothing = {
+    if (StartsWith(line_, "Ready MustSync=true")) return Emit("sync");
+    static const std::map<std::string, Section> kSections = {
+        {"Entries:", Section::kAppends},
+        {"CommittedEntries:", Section::kApplies},
+        {"Messages:", Section::kMessages},
+        {"Processing:", Section::kProcessing},
+        {"Responses:", Section::kResponses}};
+    // The last of these concerns a reply from a removed peer, which our core ignores too.
+    static const std::set<std::string> kIgnored = {
         "<empty Ready>", "Ready MustSync=false:", "raft: cannot step as peer not found"};
-    if (kNothing.contains(line_)) return;
-    if (const auto part = kParts.find(line_); part != kParts.end()) {
-      part_ = part->second;
+    if (kIgnored.contains(line_)) return;
+    if (const auto section = kSections.find(line_); section != kSections.end()) {
+      section_ = section->second;
     } else if (StartsWith(line_, "Lead:")) {
-      Say("lead " + std::to_string(NumberAfter(line_, "Lead:")) + " " +
-          line_.substr(line_.find("State:") + 6));
+      Emit("lead " + std::to_string(NumberAfter(line_, "Lead:")) + " " +
+           line_.substr(line_.find("State:") + 6));
     } else if (StartsWith(line_, "HardState ")) {
-      Say("hard " + HardText(NumberAfter(line_, "Term:"), NumberAfter(line_, "Vote:"),
-                             NumberAfter(line_, "Commit:")));
+      Emit("hard " + HardText(NumberAfter(line_, "Term:"), NumberAfter(line_, "Vote:"),
+                              NumberAfter(line_, "Commit:")));
     } else if (StartsWith(line_, "Snapshot ")) {
-      Say("installs " + ReadSnapshot(line_));
+      Emit("installs " + ReadSnapshot(line_));
     } else {
-      Say("is not understood: " + line_);
+      Emit("is not understood: " + line_);
     }
   }
 
   void ReadEntryLine() {
     for (const std::string& entry : ReadEntries(line_)) {
-      Say((part_ == Part::kAppends ? "appends " : "applies ") + entry);
+      Emit((section_ == Section::kAppends ? "appends " : "applies ") + entry);
     }
   }
 
   void ReadMessageLine() {
     const bool lost = StartsWith(line_, "dropped: ");
     const EtcdMessage message = ReadMessage(lost ? line_.substr(9) : line_);
-    if (part_ == Part::kProcessing) {
+    if (section_ == Section::kProcessing) {
       if (message.type == "MsgStorageApply") {
-        return Say("has applied " + EntriesText(message.entries));
+        return Emit("has applied " + EntriesText(message.entries));
       }
-      return Say("stores " +
-                 (message.term == 0 ? std::string()
-                                    : HardText(message.term, message.vote, message.commit) + " ") +
-                 EntriesText(message.entries));
+      return Emit("stores " +
+                  (message.term == 0 ? std::string()
+                                     : HardText(message.term, message.vote, message.commit) + " ") +
+                  EntriesText(message.entries));
     }
-    if (message.type == "MsgStorageAppendResp" && part_ == Part::kNone) {
-      told_ = message.log;
-      node_told_ = message.to;
-      if (told_.index.IsZero()) return;
-      return lines_.push_back(node_told_ + " " + StoredText(told_.index, true));
+    if (message.type == "MsgStorageAppendResp" && section_ == Section::kNone) {
+      last_stored_ = message.log;
+      last_stored_node_ = message.to;
+      if (last_stored_.index.IsZero()) return;
+      return lines_.push_back(last_stored_node_ + " " + StoredText(last_stored_.index, true));
     }
     if (message.from == message.to || !IsNumber(message.from) || !IsNumber(message.to)) return;
-    if (part_ == Part::kMessages || part_ == Part::kResponses) {
-      return Say("sends " + Text(message));
+    if (section_ == Section::kMessages || section_ == Section::kResponses) {
+      return Emit("sends " + Text(message));
     }
     if (command_.name == "send-snapshot") node_ = message.from;
     const char* what = command_.name == "send-snapshot" ? " sends " : lost ? " loses " : " gets ";
@@ -253,11 +263,11 @@ class OutputReader {
   }
 
   void ReadLog() {
-    if (StartsWith(line_, "log is empty")) return Say("log ends before it begins: " + line_);
-    for (const std::string& entry : ReadEntries(line_)) Say("log " + entry);
+    if (StartsWith(line_, "log is empty")) return Emit("log ends before it begins: " + line_);
+    for (const std::string& entry : ReadEntries(line_)) Emit("log " + entry);
   }
 
-  // "2: StateReplicate match=11 next=12"
+  // Parses a line such as "2: StateReplicate match=11 next=12".
   void ReadState() {
     const std::size_t colon = line_.find(": ");
     const char* verb = command_.name == "status" ? " " : " is ";
@@ -268,13 +278,13 @@ class OutputReader {
   std::istringstream in_;
   std::string line_ = {};
   std::string node_ = {};
-  LogId told_ = {};  // By its log writer, last.
-  std::string node_told_ = {};
-  Part part_ = Part::kNone;
+  LogId last_stored_ = {};  // The entry in the latest MsgStorageAppendResp.
+  std::string last_stored_node_ = {};
+  Section section_ = Section::kNone;
   std::vector<std::string> lines_ = {};
 };
 
-// Of one node, the runs of messages that it sends at once by receiver.
+// Sorts each run of consecutive "sends" lines of one node by receiver.
 void SortSends(std::vector<std::string>& lines) {
   const auto receiver = [](const std::string& line) {
     const std::size_t arrow = line.find("->");
@@ -294,8 +304,9 @@ void SortSends(std::vector<std::string>& lines) {
   }
 }
 
-// That what was sent arrives is the network's doing, not a core's: it is said where it was sent. A
-// message that was sent before, perhaps unseen, stays.
+// Removes the "gets" line of each message that has a "sends" line, because delivery shows the
+// behavior of the network and not of a core. Messages from earlier commands keep their "gets" line,
+// since their sending may not have been shown.
 void DropArrivals(std::vector<std::string>& lines) {
   std::multiset<std::string> sent;
   for (const std::string& line : lines) {

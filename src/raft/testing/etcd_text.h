@@ -9,27 +9,35 @@
 
 namespace rutile::raft::testing {
 
-// What nodes do, as lines that mean the same whether etcd's scripts or our core say so: the first
-// word is the number of the node, and lines of one node are in the order of what happens. Which
-// node works first between two messages is left out. The lines:
+// This file defines a canonical text form for what nodes do. Both the expected output of etcd's
+// scripts and the behavior of our core are translated into it, so that they can be compared.
 //
-//   1 lead 2 StateFollower                     role or leader are others now
-//   1 becomes candidate at term 2              or pre-candidate, or leader; seen or not
-//   1 hard term 1 vote 1 commit 11             likewise term, vote or commit index
-//   1 sync                                     a vote, a term or entries go to disk
-//   1 appends 1/12 "x"                         to its log; conf v2 r3 for a change
-//   1 applies 1/12 "x"                         in order
-//   1 config voters=(1 2)&&(1) autoleave       what was applied (or installed) makes of it
-//   1 installs 1/11 voters=(1 2 3)             a snapshot
+// The first word of a line is the node's id. The lines of one node are in chronological order, but
+// the order between nodes is not recorded. The lines are:
+//
+//   1 lead 2 StateFollower                    a Ready reports a new role or leader
+//   1 becomes candidate at term 2             or pre-candidate or leader, even between Readys
+//   1 hard term 1 vote 1 commit 11            a Ready reports a new term, vote or commit index
+//   1 sync                                    a vote, a term or entries must be synced
+//   1 appends 1/12 "x"                        a membership change is shown as conf v2 r3
+//   1 applies 1/12 "x"                        an entry is dispatched to apply
+//   1 config voters=(1 2)&&(1) autoleave      the result of an applied entry or a snapshot
+//   1 installs 1/11 voters=(1 2 3)            a snapshot is installed
 //   1 sends 1->2 MsgApp term 1 prev 1/11 commit 11 [1/12 "x"]
-//   1 gets 2->1 ... | 1 loses 2->1 ...       what was sent in an earlier command
-//   1 stores term 1 vote 1 commit 11 [1/12 "x"]    its log writer is done with it
-//   1 counts 12 as stored | 1 does not count 12 as stored     after it has heard of that
-//   1 has applied [1/12 "x"]
-//   1 log 1/12 "x" | 1 is StateLeader (Voter) Term:1 Lead:1 | 2 StateReplicate match=11 next=12
-//   refused                                    a proposal
+//   1 gets 2->1 ...                           a message from an earlier command is delivered
+//   1 loses 2->1 ...                          a message is dropped
+//   1 stores term 1 vote 1 commit 11 [...]    the append thread finishes a job
+//   1 counts 12 as stored                     the node accepts the completion of a write
+//   1 does not count 12 as stored             the node ignores an obsolete completion
+//   1 has applied [1/12 "x"]                  the apply thread finishes a job
+//   1 log 1/12 "x"                            output of raft-log
+//   1 is StateLeader (Voter) Term:1 Lead:1    output of raft-state
+//   2 StateReplicate match=11 next=12         output of status
+//   refused                                   a proposal is rejected
+//
+// An EtcdMessage holds the fields of a message that appear in this form.
 struct EtcdMessage {
-  std::string from = {};  // A number, or a thread of etcd's.
+  std::string from = {};  // A node id, or the name of one of etcd's storage threads.
   std::string to = {};
   std::string type = {};
   std::uint64_t term = 0;
@@ -43,18 +51,19 @@ struct EtcdMessage {
 };
 
 std::string Text(const EtcdMessage& message);
-std::string EntryText(LogId id, const std::string& what);  // `what`: quoted payload, or conf ...
+// `what` is a quoted payload or "conf ...".
+std::string EntryText(LogId id, const std::string& what);
 std::string EntriesText(const std::vector<std::string>& entries);
 std::string Quoted(std::string_view payload);
 std::string ConfigurationText(const Configuration& configuration);
 std::string StoredText(Index index, bool counts);
 std::string HardText(std::uint64_t term, std::uint64_t vote, std::uint64_t commit);
 
-// The lines that `command` expects, those of each node together. Log lines are left out, but for
-// changes of configuration; so is what etcd's nodes say to themselves.
+// Translates the expected output of `command` into normalized lines. It omits etcd's log messages,
+// except those about role and configuration changes, and the messages that a node sends to itself.
 std::vector<std::string> ExpectedLines(const EtcdCommand& command);
-// By node, keeping the order of each; of what a node sends in one go, by receiver. What is sent
-// and arrives in the same command is said once.
+// Sorts `lines` by node, keeping the order within each node, and sorts consecutive sends by
+// receiver. A message that is both sent and delivered in `lines` keeps only its "sends" line.
 void Normalize(std::vector<std::string>& lines);
 
 }  // namespace rutile::raft::testing

@@ -36,8 +36,8 @@ std::vector<std::string> EtcdWorld::Run(const EtcdCommand& command) {
   const std::string before = level_;
   const std::vector<std::string> level = Values(command, "log-level");
   if (!level.empty()) level_ = Lower(level.front());
-  Do(command);
-  SayOffices();
+  Execute(command);
+  ReportRoleChanges();
   std::vector<std::string> lines = std::exchange(lines_, {});
   if (level_ == "none") std::erase_if(lines, [](const auto& line) { return line != "refused"; });
   if (level_ != "debug" && level_ != "info") {
@@ -59,14 +59,14 @@ std::string EtcdWorld::violation() const {
   return all;
 }
 
-// What a node became by what it was told just now.
-void EtcdWorld::SayOffices() {
+// Outputs the role changes that the latest input has caused.
+void EtcdWorld::ReportRoleChanges() {
   for (EtcdNode& node : nodes_) {
-    for (std::string& line : node.TakeOffices()) lines_.push_back(std::move(line));
+    for (std::string& line : node.TakeRoleChanges()) lines_.push_back(std::move(line));
   }
 }
 
-void EtcdWorld::Do(const EtcdCommand& command) {
+void EtcdWorld::Execute(const EtcdCommand& command) {
   if (command.name == "log-level") {
     level_ = Lower(command.words.front());
   } else if (command.name == "add-nodes") {
@@ -79,8 +79,9 @@ void EtcdWorld::Do(const EtcdCommand& command) {
       if (std::isdigit(static_cast<unsigned char>(word.front())) == 0) break;
       ids.push_back(std::stoull(word));
     }
-    const bool nobody = !ids.empty() && (ids.front() == 0 || ids.front() > nodes_.size());
-    if (nobody || (!DoToNode(command, ids) && !DoInTurn(command, ids) && !Show(command, ids))) {
+    const bool unknown_node = !ids.empty() && (ids.front() == 0 || ids.front() > nodes_.size());
+    if (unknown_node || (!TryNodeCommand(command, ids) && !TryProcessingCommand(command, ids) &&
+                         !TryQueryCommand(command, ids))) {
       lines_.push_back("not done: " + command.name);
     }
   }
@@ -108,7 +109,7 @@ void EtcdWorld::AddNodes(const EtcdCommand& command) {
   }
 }
 
-bool EtcdWorld::DoToNode(const EtcdCommand& command, const Ids& ids) {
+bool EtcdWorld::TryNodeCommand(const EtcdCommand& command, const Ids& ids) {
   if (ids.empty()) return false;
   EtcdNode& node = At(ids.front());
   if (command.name == "campaign") {
@@ -116,7 +117,7 @@ bool EtcdWorld::DoToNode(const EtcdCommand& command, const Ids& ids) {
   } else if (command.name == "propose") {
     if (!node.Propose(command.words[1])) lines_.emplace_back("refused");
   } else if (command.name == "propose-conf-change") {
-    // Ours does not forward what is proposed: its host asks whoever leads.
+    // Our core does not forward proposals, so the host proposes to the leader directly.
     const PeerId leader = node.raft().leader();
     ProposeChange(command, leader.IsZero() ? node : At(leader.value()));
   } else if (command.name == "tick-election") {
@@ -158,7 +159,7 @@ void EtcdWorld::ProposeChange(const EtcdCommand& command, EtcdNode& node) {
   if (!node.ProposeChange(change)) lines_.emplace_back("refused");
 }
 
-bool EtcdWorld::DoInTurn(const EtcdCommand& command, const Ids& ids) {
+bool EtcdWorld::TryProcessingCommand(const EtcdCommand& command, const Ids& ids) {
   if (command.name == "stabilize") {
     Stabilize(ids);
   } else if (command.name == "deliver-msgs") {
@@ -175,7 +176,7 @@ bool EtcdWorld::DoInTurn(const EtcdCommand& command, const Ids& ids) {
   return true;
 }
 
-bool EtcdWorld::Show(const EtcdCommand& command, const Ids& ids) {
+bool EtcdWorld::TryQueryCommand(const EtcdCommand& command, const Ids& ids) {
   std::vector<std::string> lines;
   if (command.name == "status") {
     lines = At(ids.front()).StatusLines();
@@ -200,45 +201,46 @@ void EtcdWorld::DeliverMessages(const EtcdCommand& command, const Ids& ids) {
 }
 
 void EtcdWorld::DeliverTo(std::size_t id, bool drop, const std::string& type) {
-  std::vector<EtcdDelivery> mail;
+  std::vector<EtcdDelivery> selected;
   std::vector<EtcdDelivery> rest;
   for (EtcdDelivery& delivery : network_) {
-    bool takes = delivery.message.to == PeerId(id) && !(drop && delivery.local);
-    if (takes && !type.empty()) {
+    bool matches = delivery.message.to == PeerId(id) && !(drop && delivery.local);
+    if (matches && !type.empty()) {
       const std::string text = nodes_.front().MessageText(delivery.message);
-      takes = !delivery.local && text.find(" " + type + " ") != std::string::npos;
+      matches = !delivery.local && text.find(" " + type + " ") != std::string::npos;
     }
-    (takes ? mail : rest).push_back(std::move(delivery));
+    (matches ? selected : rest).push_back(std::move(delivery));
   }
   network_ = std::move(rest);
-  for (const EtcdDelivery& delivery : mail) {
+  for (const EtcdDelivery& delivery : selected) {
     if (!delivery.local) {
       lines_.push_back(std::to_string(id) + (drop ? " loses " : " gets ") +
                        nodes_.front().MessageText(delivery.message));
     }
     if (drop) continue;
     At(id).Deliver(delivery, lines_);
-    SayOffices();
+    ReportRoleChanges();
   }
 }
 
 void EtcdWorld::ProcessAppendThread(std::size_t id) {
   At(id).ProcessAppendThread(lines_, network_);
-  SayOffices();
+  ReportRoleChanges();
 }
 
 void EtcdWorld::ProcessReady(std::size_t id) {
   At(id).ProcessReady(lines_, network_);
-  SayOffices();
+  ReportRoleChanges();
 }
 
-bool EtcdWorld::HasMail(std::size_t id) const {
+bool EtcdWorld::HasPendingDeliveries(std::size_t id) const {
   return std::any_of(network_.begin(), network_.end(), [id](const EtcdDelivery& delivery) {
     return delivery.message.to == PeerId(id);
   });
 }
 
-// Rounds of four: all turns, all mail, all writers, all appliers.
+// Repeats four phases until the nodes are idle: process Readys, deliver messages, run the append
+// threads, and run the apply threads.
 void EtcdWorld::Stabilize(Ids ids) {
   if (ids.empty()) {
     for (std::size_t id = 1; id <= nodes_.size(); ++id) ids.push_back(id);
@@ -250,7 +252,7 @@ void EtcdWorld::Stabilize(Ids ids) {
       done = false;
     }
     for (std::size_t id : ids) {
-      if (!HasMail(id)) continue;
+      if (!HasPendingDeliveries(id)) continue;
       DeliverTo(id, false, "");
       done = false;
     }

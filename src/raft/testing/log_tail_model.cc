@@ -8,17 +8,18 @@ namespace {
 
 constexpr std::uint64_t kMaxLog = 40;
 constexpr std::size_t kRememberedMarks = 4;
-constexpr std::uint64_t kRememberedNumbers = 1000;  // More than any remembered mark is behind.
+// Exceeds the lag of any remembered write token.
+constexpr std::uint64_t kRememberedNumbers = 1000;
 
 }  // namespace
 
-LogTwin::LogTwin(std::uint64_t seed) : random_(seed), tail_(LogId{}) {
+LogTailModel::LogTailModel(std::uint64_t seed) : random_(seed), tail_(LogId{}) {
   applied_ids_[base_.index] = base_;
   numbers_[base_.index] = 0;
 }
 
-std::string LogTwin::Step() {
-  differs_.clear();
+std::string LogTailModel::Step() {
+  mismatch_.clear();
   const std::uint64_t dice = random_.Below(100);
   if (dice < 22) {
     AppendAsFollower();
@@ -31,7 +32,7 @@ std::string LogTwin::Step() {
   } else if (dice < 72) {
     Acknowledge();
   } else if (dice < 80) {
-    HandOut();
+    DispatchToApply();
   } else if (dice < 86) {
     Apply();
   } else if (dice < 91) {
@@ -48,10 +49,10 @@ std::string LogTwin::Step() {
   CompareContent();
   CompareRandomRead();
   CompareMarks();
-  return differs_;
+  return mismatch_;
 }
 
-void LogTwin::Put(const Entry& entry) {
+void LogTailModel::Put(const Entry& entry) {
   const Index index = entry.id.index;
   log_.erase(log_.lower_bound(index), log_.end());
   numbers_.erase(numbers_.lower_bound(index), numbers_.end());
@@ -59,11 +60,12 @@ void LogTwin::Put(const Entry& entry) {
   numbers_[index] = next_number_++;
 }
 
-// --- Operations. Each does to the maps what it asks of the tail.
+// --- Operations. Each applies the same change to the maps and to the tail.
 
-void LogTwin::AppendAsFollower() {
-  // Anywhere from a little below base (as a late duplicate may) to the end; often at the end.
-  Index prev = random_.OneIn(3) ? Last() : Between(base_.index, Last());
+void LogTailModel::AppendAsFollower() {
+  // The append often starts at the end of the log, but may start anywhere from slightly below the
+  // base, as a late duplicate does.
+  Index prev = random_.OneIn(3) ? Last() : RandomIndex(base_.index, Last());
   const bool below_base = base_.index > Index(3) && random_.OneIn(10);
   LogSlice slice;
   if (below_base) {
@@ -74,13 +76,14 @@ void LogTwin::AppendAsFollower() {
   }
   Term term = IdAt(prev).term;
   if (below_base) {
-    if (term < term_ && random_.OneIn(4)) term = term.Next();  // Not what was committed there.
+    if (term < term_ && random_.OneIn(4)) term = term.Next();  // Conflicts with the committed base.
     slice.entries.push_back(MakeEntry({Term(), base_.index.Prev()}));
     slice.entries.push_back(MakeEntry({term, base_.index}));
   }
   const std::uint64_t count = random_.Below(Last().DistanceFrom(base_.index) > kMaxLog ? 1 : 6);
   for (std::uint64_t i = 1; i <= count; ++i) {
-    // Now the same as what is here, now another term: sometimes one that was here before.
+    // Either repeats the existing entry or picks a term at random, which may be the term of an
+    // entry that was truncated earlier.
     const Index index = prev.Plus(i);
     const bool same = index <= Last() && IdAt(index).term >= term && random_.Below(4) != 0;
     if (same) {
@@ -99,12 +102,12 @@ void LogTwin::AppendAsFollower() {
   }
   const bool legal =
       conflict == slice.entries.size() || slice.entries[conflict].id.index > committed_;
-  Check(tail_.Append(slice) == legal, "the verdict on a conflict");
+  Check(tail_.Append(slice) == legal, "whether the append is accepted");
   if (!legal) return;
   for (; conflict < slice.entries.size(); ++conflict) Put(slice.entries[conflict]);
 }
 
-void LogTwin::AppendAsLeader() {
+void LogTailModel::AppendAsLeader() {
   if (Last().DistanceFrom(base_.index) > kMaxLog) return;
   const Entry entry = MakeEntry({term_, Last().Next()});
   operation_ = "append own " + ToString(entry.id);
@@ -112,40 +115,40 @@ void LogTwin::AppendAsLeader() {
   Put(entry);
 }
 
-void LogTwin::Commit() {
-  const Index to = Between(base_.index, Last());
+void LogTailModel::Commit() {
+  const Index to = RandomIndex(base_.index, Last());
   operation_ = "commit " + ToString(to);
   tail_.CommitTo(to);
   committed_ = std::max(committed_, to);
 }
 
-void LogTwin::TakeWrite() {
+void LogTailModel::TakeWrite() {
   operation_ = "take write";
   if (!tail_.HasWrite() && !random_.OneIn(4)) return;
-  Flight flight{.write = tail_.TakeWrite(term_), .commit = committed_};
-  for (const Entry& entry : flight.write.slice.entries) {
+  ModelWrite model_write{.write = tail_.TakeWrite(term_), .commit = committed_};
+  for (const Entry& entry : model_write.write.slice.entries) {
     const auto it = log_.find(entry.id.index);
     Check(it != log_.end() && it->second.entry == entry, "an entry of a write");
-    if (it != log_.end()) flight.entries[entry.id.index] = it->second;
+    if (it != log_.end()) model_write.entries[entry.id.index] = it->second;
   }
-  Check(flight.write.slice.last().index == Last(), "the end of a write");
-  Check(flight.write.mark.index == Last(), "the index of a mark");
+  Check(model_write.write.slice.last().index == Last(), "the end of a write");
+  Check(model_write.write.mark.index == Last(), "the index of a write token");
   Check(!tail_.HasWrite(), "nothing is left to write");
-  flight.last_number = NumberAt(Last());
-  in_flight_.push_back(std::move(flight));
+  model_write.last_number = NumberAt(Last());
+  in_flight_.push_back(std::move(model_write));
 }
 
-void LogTwin::Acknowledge() {
+void LogTailModel::Acknowledge() {
   operation_ = "acknowledge";
-  if (!acknowledged_.empty() && random_.OneIn(3)) {  // Repeated, or later than newer ones.
+  if (!acknowledged_.empty() && random_.OneIn(3)) {  // A repeated or out-of-order completion.
     const auto& old = acknowledged_[random_.Below(acknowledged_.size())];
     Check(!tail_.OnDurable(old.write.mark), "an old acknowledgement moved the tail");
     return;
   }
-  if (random_.OneIn(20)) {  // Of a write that was never made.
+  if (random_.OneIn(20)) {  // The completion of a write that was never issued.
     Mark mark{.term = term_, .epoch = tail_.epoch(), .index = Last()};
     mark.write = tail_.issued_write().Plus(1 + random_.Below(3));
-    Check(!tail_.OnDurable(mark), "a foreign acknowledgement moved the tail");
+    Check(!tail_.OnDurable(mark), "the completion of an unissued write moved the tail");
     return;
   }
   if (in_flight_.empty()) return;
@@ -162,41 +165,41 @@ void LogTwin::Acknowledge() {
   Check(tail_.OnDurable(mark) == (ExpectedDurable() > before), "whether durable moved");
 }
 
-void LogTwin::HandOut() {
-  LogTail::HandOutRule rule{.is_leader = random_.OneIn(2),
-                            .term = random_.OneIn(2) ? term_ : IdAt(Last()).term,
-                            .before_durable = !random_.OneIn(4),
-                            .max_bytes = random_.Below(200)};
+void LogTailModel::DispatchToApply() {
+  LogTail::DispatchRule rule{.is_leader = random_.OneIn(2),
+                             .term = random_.OneIn(2) ? term_ : IdAt(Last()).term,
+                             .before_durable = !random_.OneIn(4),
+                             .max_bytes = random_.Below(200)};
   Index limit = base_.index;
   const Index durable = ExpectedDurable();
   for (Index i = base_.index.Next(); i <= committed_; i = i.Next(), limit = limit.Next()) {
     const bool own = rule.is_leader && rule.before_durable && IdAt(i).term == rule.term;
     if (i > durable && !own) break;
   }
-  Check(tail_.HandOutLimit(rule) == limit, "the limit of handing out");
-  const LogSlice slice = tail_.HandOut(rule);
-  operation_ = "hand out to " + ToString(slice.last());
-  Check(slice.prev == IdAt(applying_), "where handing out continues");
-  Check(slice.empty() == (limit <= applying_), "whether anything is handed out");
+  Check(tail_.DispatchLimit(rule) == limit, "the dispatch limit");
+  const LogSlice slice = tail_.DispatchToApply(rule);
+  operation_ = "dispatch to " + ToString(slice.last());
+  Check(slice.prev == IdAt(applying_), "the start of the dispatched batch");
+  Check(slice.empty() == (limit <= applying_), "whether anything is dispatched");
   std::size_t bytes = 0;
   for (const Entry& entry : slice.entries) {
     bytes += entry.size_bytes();
     applying_ = applying_.Next();
-    Check(log_.contains(applying_) && log_.at(applying_).entry == entry, "an entry handed out");
+    Check(log_.contains(applying_) && log_.at(applying_).entry == entry, "a dispatched entry");
   }
-  Check(slice.entries.size() <= 1 || bytes <= rule.max_bytes, "the size of what is handed out");
+  Check(slice.entries.size() <= 1 || bytes <= rule.max_bytes, "the size of the dispatched batch");
 }
 
-void LogTwin::Apply() {
-  const Index to = Between(applied_, applying_);
+void LogTailModel::Apply() {
+  const Index to = RandomIndex(applied_, applying_);
   operation_ = "applied " + ToString(to);
   tail_.OnApplied(to);
   applied_ = to;
   applied_ids_[to] = IdAt(to);
 }
 
-void LogTwin::Compact() {
-  const Index to = Between(base_.index, std::min(applied_, ExpectedDurable()));
+void LogTailModel::Compact() {
+  const Index to = RandomIndex(base_.index, std::min(applied_, ExpectedDurable()));
   operation_ = "compact " + ToString(to);
   if (to == base_.index) return tail_.CompactTo(to);
   base_ = IdAt(to);
@@ -206,14 +209,14 @@ void LogTwin::Compact() {
   tail_.CompactTo(to);
   log_.erase(log_.begin(), log_.upper_bound(to));
   resident_from_ = std::max(resident_from_, to.Next());
-  // The engine's data is flushed before the log is let go of.
+  // The engine flushes its data before the log is compacted.
   applied_ids_.erase(applied_ids_.begin(), applied_ids_.lower_bound(to));
   applied_ids_[to] = base_;
   disk_base_ = base_;
   disk_.erase(disk_.begin(), disk_.upper_bound(to));
 }
 
-void LogTwin::Evict() {
+void LogTailModel::Evict() {
   const std::size_t keep = random_.Below(400);
   std::size_t resident = 0;
   for (auto it = log_.lower_bound(resident_from_); it != log_.end(); ++it) {
@@ -229,7 +232,7 @@ void LogTwin::Evict() {
   Check(tail_.Evict(keep) == freed, "the bytes freed");
 }
 
-void LogTwin::Snapshot() {
+void LogTailModel::Snapshot() {
   const LogId id{term_, committed_.Plus(1 + random_.Below(8))};
   if (tail_.Contains(id)) return;
   operation_ = "reset to " + ToString(id);
@@ -244,9 +247,9 @@ void LogTwin::Snapshot() {
   applied_ids_[id.index] = id;
 }
 
-// A power cut: of the writes in flight some of the oldest survive; the engine has lost what it had
-// not flushed.
-void LogTwin::Restart() {
+// Simulates a power failure. A random prefix of the writes in flight survives, and the engine loses
+// its unflushed data.
+void LogTailModel::Restart() {
   for (std::size_t n = random_.Below(in_flight_.size() + 1); n > 0; --n) {
     WriteToDisk(in_flight_.front());
     in_flight_.pop_front();
@@ -260,7 +263,7 @@ void LogTwin::Restart() {
   operation_ = "restart with applied " + ToString(applied);
 
   const LogId disk_last = disk_.empty() ? disk_base_ : disk_.rbegin()->second.entry.id;
-  const Index from = Between(disk_base_.index, std::min(disk_last.index, applied.index));
+  const Index from = RandomIndex(disk_base_.index, std::min(disk_last.index, applied.index));
   LogTail::Recovered found{.base = disk_base_, .committed = disk_commit_, .applied = applied};
   found.resident.prev = from == disk_base_.index ? disk_base_ : disk_.at(from).entry.id;
   for (const auto& [index, item] : disk_) {

@@ -12,31 +12,35 @@
 
 namespace rutile::raft::testing {
 
-// What a LogTail must be, said naively: one plain map of the log in memory, one of the log on disk,
-// and for each entry a number that is never given twice, so that an entry which was cut and came
-// back with the same (index, term) is another one. Nothing is computed as LogTail computes it.
+// A reference model of LogTail for randomized testing.
 //
-// Drives a LogTail with random operations and compares everything that can be read after each.
-class LogTwin {
+// It keeps one plain map for the log in memory and one for the log on disk, and shares no logic
+// with LogTail. Every appended entry gets a unique number. An entry that was truncated and then
+// appended again with the same (index, term) therefore counts as a different entry.
+//
+// Each step applies one random operation to both the model and a real LogTail, and then compares
+// all observable state. Not thread-safe.
+class LogTailModel {
  public:
-  explicit LogTwin(std::uint64_t seed);
+  explicit LogTailModel(std::uint64_t seed);
 
-  // One random operation on both. Returns what differs afterwards; empty when nothing does.
+  // Runs one random operation. Returns the first mismatch, or an empty string if there is none.
   std::string Step();
-  // The operation that the last Step() made.
+  // Returns a description of the operation of the last Step().
   const std::string& last_operation() const { return operation_; }
 
  private:
   struct Item {
     Entry entry = {};
-    std::uint64_t number = 0;  // Unique for each time that an entry was appended.
+    std::uint64_t number = 0;  // Unique for each append, even of the same (index, term).
   };
   using Log = std::map<Index, Item>;
 
-  struct Flight {
+  // A write that the tail has issued, with the state of the model at that moment.
+  struct ModelWrite {
     LogTail::Write write = {};
     Log entries = {};
-    std::uint64_t last_number = 0;
+    std::uint64_t last_number = 0;  // The number of the last entry of the log.
     Index commit = {};
   };
 
@@ -46,7 +50,7 @@ class LogTwin {
   void Commit();
   void TakeWrite();
   void Acknowledge();
-  void HandOut();
+  void DispatchToApply();
   void Apply();
   void Compact();
   void Evict();
@@ -63,21 +67,22 @@ class LogTwin {
   Index Last() const;
   Index ExpectedDurable() const;
   std::uint64_t NumberAt(Index index) const;
-  void WriteToDisk(const Flight& flight);
+  void WriteToDisk(const ModelWrite& model_write);
   Entry MakeEntry(LogId id) const;
-  Index Between(Index low, Index high);
+  // Returns a random index in [low, high].
+  Index RandomIndex(Index low, Index high);
 
   SeededRandom random_;
   LogTail tail_;
   std::string operation_ = {};
-  std::string differs_ = {};
+  std::string mismatch_ = {};
 
   Term term_ = Term(1);
   std::uint64_t next_number_ = 1;
 
   LogId base_ = {};
-  Log log_ = {};  // In memory, from base_ on.
-  // The numbers of the entries in log_, and of those before it that were compacted.
+  Log log_ = {};  // The entries after base_, resident or not.
+  // The numbers of the entries in log_, and of recently compacted entries.
   std::map<Index, std::uint64_t> numbers_ = {};
   Index resident_from_ = Index(1);
   Index committed_ = {};
@@ -87,10 +92,11 @@ class LogTwin {
   LogId disk_base_ = {};
   Log disk_ = {};
   Index disk_commit_ = {};
-  std::map<Index, LogId> applied_ids_ = {};  // What the state machine may be at after a crash.
+  std::map<Index, LogId> applied_ids_ = {};  // The possible applied positions after a crash.
 
-  std::deque<Flight> in_flight_ = {};
-  std::deque<Flight> acknowledged_ = {};  // Some of the newest, for repeated calls.
+  std::deque<ModelWrite> in_flight_ = {};
+  // The newest completed writes, for repeated completions.
+  std::deque<ModelWrite> acknowledged_ = {};
 };
 
 }  // namespace rutile::raft::testing

@@ -1,3 +1,5 @@
+// The comparisons between LogTailModel and the real LogTail, and the model's helpers.
+
 #include <algorithm>
 #include <utility>
 
@@ -5,13 +7,13 @@
 
 namespace rutile::raft::testing {
 
-void LogTwin::Check(bool condition, const std::string& what) {
-  if (!condition && differs_.empty()) {
-    differs_ = what + " after " + operation_ + ": " + tail_.DebugString();
+void LogTailModel::Check(bool condition, const std::string& what) {
+  if (!condition && mismatch_.empty()) {
+    mismatch_ = what + " after " + operation_ + ": " + tail_.DebugString();
   }
 }
 
-void LogTwin::CompareCursors() {
+void LogTailModel::CompareCursors() {
   Check(tail_.base() == base_, "base");
   Check(tail_.first() == base_.index.Next(), "first");
   Check(tail_.last() == IdAt(Last()), "last");
@@ -23,7 +25,7 @@ void LogTwin::CompareCursors() {
   Check(tail_.submitted() >= tail_.durable() && tail_.submitted() <= Last(), "submitted");
 }
 
-void LogTwin::CompareContent() {
+void LogTailModel::CompareContent() {
   Check(tail_.TermAt(base_.index) == std::optional(base_.term), "the term of base");
   Check(!tail_.TermAt(Last().Next()).has_value(), "a term beyond the end");
   if (!base_.index.IsZero()) {
@@ -47,7 +49,7 @@ void LogTwin::CompareContent() {
   Check(it == log_.end(), "entries are missing");
 }
 
-void LogTwin::CompareRandomRead() {
+void LogTailModel::CompareRandomRead() {
   const Index prev(random_.Below(Last().value() + 3));
   const Index to = prev.Plus(random_.Below(5));
   const std::size_t max_bytes = random_.Below(200);
@@ -78,31 +80,33 @@ void LogTwin::CompareRandomRead() {
   Check(tail_.FindAgreement(id) == agreement, "the agreement with " + ToString(id));
 }
 
-// A mark is current when the very entry that it ends with is still there. The tail may forget that
-// it is for marks older than what the disk has since learnt, but never says it when it is not.
-void LogTwin::CompareMarks() {
-  for (const Flight& flight : in_flight_) {
-    Check(!tail_.IsCurrent(flight.write.mark), "a mark that is in flight");
+// A write token is current only if the very entry that it ends with is still in the log. The tail
+// may return false for a token that is older than the epoch of the newest completed write, but it
+// must never return true for an obsolete token.
+void LogTailModel::CompareMarks() {
+  for (const ModelWrite& model_write : in_flight_) {
+    Check(!tail_.IsCurrent(model_write.write.mark), "the token of a write in flight");
   }
-  for (const Flight& flight : acknowledged_) {
-    const Mark& mark = flight.write.mark;
-    // A mark of an empty log covers nothing, which stays true.
-    const bool there = mark.index.IsZero() || NumberAt(mark.index) == flight.last_number;
-    Check(there || !tail_.IsCurrent(mark), "a mark that is void");
+  for (const ModelWrite& model_write : acknowledged_) {
+    const Mark& mark = model_write.write.mark;
+    // The token of an empty log covers no entries, so it never becomes obsolete.
+    const bool there = mark.index.IsZero() || NumberAt(mark.index) == model_write.last_number;
+    Check(there || !tail_.IsCurrent(mark), "an obsolete write token");
     if (there && mark.epoch == acknowledged_.back().write.mark.epoch) {
-      Check(tail_.IsCurrent(mark), "a mark that is current");
+      Check(tail_.IsCurrent(mark), "a current write token");
     }
   }
 }
 
-LogId LogTwin::IdAt(Index index) const {
+LogId LogTailModel::IdAt(Index index) const {
   return index == base_.index ? base_ : log_.at(index).entry.id;
 }
 
-Index LogTwin::Last() const { return log_.empty() ? base_.index : log_.rbegin()->first; }
+Index LogTailModel::Last() const { return log_.empty() ? base_.index : log_.rbegin()->first; }
 
-// Up to where the disk has not only the same (index, term) but the same entries.
-Index LogTwin::ExpectedDurable() const {
+// Returns the index up to which the disk has the same entries as the log, compared by their unique
+// numbers and not only by (index, term).
+Index LogTailModel::ExpectedDurable() const {
   Index durable = base_.index;
   for (const auto& [index, item] : log_) {
     const auto it = disk_.find(index);
@@ -112,34 +116,34 @@ Index LogTwin::ExpectedDurable() const {
   return durable;
 }
 
-std::uint64_t LogTwin::NumberAt(Index index) const {
+std::uint64_t LogTailModel::NumberAt(Index index) const {
   const auto it = numbers_.find(index);
   return it == numbers_.end() ? UINT64_MAX : it->second;
 }
 
-void LogTwin::WriteToDisk(const Flight& flight) {
-  const LogTail::Write& write = flight.write;
+void LogTailModel::WriteToDisk(const ModelWrite& model_write) {
+  const LogTail::Write& write = model_write.write;
   if (write.reset) {
     disk_.clear();
     disk_base_ = write.slice.prev;
   }
   const auto after = disk_.upper_bound(write.slice.prev.index);
-  Check(write.cut || after == disk_.end(), "a write that replaces entries does not say so");
+  Check(write.cut || after == disk_.end(), "a write replaces entries without the `cut` flag");
   disk_.erase(after, disk_.end());
-  for (const auto& [index, item] : flight.entries) {
+  for (const auto& [index, item] : model_write.entries) {
     if (index > disk_base_.index) disk_[index] = item;
   }
-  disk_commit_ = std::max(disk_commit_, flight.commit);
+  disk_commit_ = std::max(disk_commit_, model_write.commit);
 }
 
-// The payload is a function of the id: two entries with one id are the same (Raft 5.3).
-Entry LogTwin::MakeEntry(LogId id) const {
+// The payload is a function of the id, because entries with the same id are identical (Raft 5.3).
+Entry LogTailModel::MakeEntry(LogId id) const {
   const std::uint64_t size = (id.index.value() * 7 + id.term.value() * 3) % 40;
   const char letter = static_cast<char>('a' + (id.index.value() + id.term.value()) % 26);
   return {.id = id, .type = EntryType::kNormal, .payload = Bytes(std::string(size, letter))};
 }
 
-Index LogTwin::Between(Index low, Index high) {
+Index LogTailModel::RandomIndex(Index low, Index high) {
   return low.Plus(random_.Below(high.DistanceFrom(low) + 1));
 }
 

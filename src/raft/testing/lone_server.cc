@@ -37,17 +37,17 @@ LoneServer::LoneServer(Setup setup) : voters_(setup.voters), random_(setup.seed)
 
 Instant LoneServer::Now() { return now_ += Microseconds(1); }
 
-void LoneServer::Absorb(Effects effects) {
+void LoneServer::HandleEffects(Effects effects) {
   RUTILE_CHECK(effects.poisoned.empty(), effects.poisoned);
   std::move(effects.messages.begin(), effects.messages.end(), std::back_inserter(messages_));
   std::copy(effects.committed.entries.begin(), effects.committed.entries.end(),
             std::back_inserter(applied_));
   if (effects.write) {
     writes_.push_back(*effects.write);
-    Absorb(raft_->OnDurable(Now(), effects.write->log.mark));
+    HandleEffects(raft_->OnDurable(Now(), effects.write->log.mark));
   }
   if (!effects.committed.empty()) {
-    Absorb(raft_->OnApplied(Now(), effects.committed.last().index));
+    HandleEffects(raft_->OnApplied(Now(), effects.committed.last().index));
   }
 }
 
@@ -60,9 +60,9 @@ std::vector<std::uint64_t> LoneServer::Log() const {
   return terms;
 }
 
-void LoneServer::Step(Message message) { Absorb(raft_->Step(Now(), std::move(message))); }
+void LoneServer::Step(Message message) { HandleEffects(raft_->Step(Now(), std::move(message))); }
 
-void LoneServer::Tick() { Absorb(raft_->Tick(Now())); }
+void LoneServer::Tick() { HandleEffects(raft_->Tick(Now())); }
 
 int LoneServer::TickUntil(MessageType type) {
   for (int ticks = 1; ticks < 1000; ++ticks) {
@@ -73,15 +73,15 @@ int LoneServer::TickUntil(MessageType type) {
   return -1;
 }
 
-void LoneServer::Campaign() { Absorb(raft_->Campaign(Now())); }
+void LoneServer::Campaign() { HandleEffects(raft_->Campaign(Now())); }
 
 void LoneServer::Propose(const std::string& payload) {
   auto [result, effects] = raft_->Propose(Now(), {Bytes(payload)});
   RUTILE_CHECK(std::holds_alternative<Proposed>(result));
-  Absorb(std::move(effects));
+  HandleEffects(std::move(effects));
 }
 
-void LoneServer::Lead() {
+void LoneServer::BecomeLeader() {
   Campaign();
   for (std::uint64_t id = 2; id <= voters_; ++id) {
     Step(VoteReply(id, raft_->term().value(), true));

@@ -10,15 +10,16 @@
 
 namespace rutile::raft::testing {
 
-// One core, number 1 of a group, without the others: a test says their lines. What it writes is
-// durable and what is committed is applied before a call returns; nobody's vote is refused for the
-// sake of a leader, but for who leads.
+// A single Raft core with id 1, for which the test plays all other peers of the group.
+//
+// Writes become durable, and committed entries are applied, before each call returns. Leases are
+// disabled, and a follower does not reject votes on behalf of its leader. Not thread-safe.
 class LoneServer {
  public:
   struct Setup {
     std::uint64_t voters = 3;
-    std::vector<std::uint64_t> log = {};  // Terms of the entries from index 1, on disk.
-    HardState state = {};                 // The term at least the log's last.
+    std::vector<std::uint64_t> log = {};  // The terms of the entries on disk, from index 1.
+    HardState state = {};                 // The term must be at least that of the last entry.
     int election_ticks = 10;
     std::uint64_t seed = 1;
   };
@@ -26,25 +27,27 @@ class LoneServer {
   explicit LoneServer(Setup setup);
 
   Raft& raft() { return *raft_; }
-  // What was sent, written and applied since the last call.
+  // These return what was sent, written and applied since their last call.
   std::vector<Message> TakeMessages() { return std::exchange(messages_, {}); }
   std::vector<LogWrite> TakeWrites() { return std::exchange(writes_, {}); }
   Entries TakeApplied() { return std::exchange(applied_, {}); }
-  // Terms of the whole log.
+  // Returns the terms of all entries in the log.
   std::vector<std::uint64_t> Log() const;
 
   void Step(Message message);
   void Tick();
-  // Until something of `type` is sent; says after how many ticks.
+  // Ticks until a message of `type` is sent. Returns the number of ticks, or -1 if none is sent.
   int TickUntil(MessageType type);
   void Campaign();
   void Propose(const std::string& payload);
-  // Wins an election: everybody votes for it, and accepts its first entry.
-  void Lead();
-  // Accepts each append that was sent, or those to `by` if not zero.
+  // Wins an election in which all peers grant their votes and accept the first entry. Discards the
+  // resulting messages, writes and applied entries.
+  void BecomeLeader();
+  // Consumes the sent messages and acknowledges each append. If `by` is not zero, only that peer
+  // acknowledges.
   void AcceptAppends(PeerId by = {});
 
-  // --- What others say.
+  // --- Builders for messages from other peers. `entries` are terms.
   Message From(std::uint64_t from, MessageType type, std::uint64_t term) const;
   Message Append(std::uint64_t from, std::uint64_t term, LogId prev,
                  const std::vector<std::uint64_t>& entries, std::uint64_t commit = 0) const;
@@ -52,7 +55,7 @@ class LoneServer {
   Message VoteReply(std::uint64_t from, std::uint64_t term, bool granted) const;
 
  private:
-  void Absorb(Effects effects);
+  void HandleEffects(Effects effects);
   Instant Now();
 
   const std::uint64_t voters_;

@@ -41,7 +41,8 @@ class PeerFixture : public ::testing::Test {
     Call([&] { self_.OnDurable(effects.write->log.mark); });
   }
 
-  // Delivers a reply that says that `from` has persisted and applied the log up to `match`.
+  // Delivers a reply in which `from` reports that it has persisted and applied the log up to
+  // `match`.
   Effects Accept(std::uint64_t from, std::uint64_t match) {
     return Call([&] {
       leadership_.HandleAppendReply(self_, {.type = MessageType::kAppendReply,

@@ -7,7 +7,7 @@
 namespace rutile::raft::testing {
 namespace {
 
-constexpr std::uint64_t kMaxMoves = 100'000;  // Beyond this something talks to itself for ever.
+constexpr std::uint64_t kMaxMoves = 100'000;  // Settle() reports a livelock after this many moves.
 
 std::uint64_t Mix(std::uint64_t hash, const Entry& entry) {
   for (const std::uint64_t part : {entry.id.index.value(), entry.id.term.value()}) {
@@ -38,10 +38,10 @@ TestCluster::TestCluster(Setup setup) : setup_(std::move(setup)) {
   for (std::size_t i = 0; i < count + setup_.spares; ++i) {
     Node& node = AddNode();
     if (i >= count) continue;
-    node.disk.base = setup_.begins;
+    node.disk.base = setup_.initial_base;
     node.witness = configuration_.IsWitness(node.id);
     node.machine = {
-        .applied = setup_.begins, .configuration = configuration_, .witness = node.witness};
+        .applied = setup_.initial_base, .configuration = configuration_, .witness = node.witness};
     if (i < setup_.logs.size()) {
       LogSlice slice;
       for (std::uint64_t term : setup_.logs[i]) {
@@ -53,7 +53,7 @@ TestCluster::TestCluster(Setup setup) : setup_(std::move(setup)) {
       checker_.OnWrite(node.id, slice);
     }
   }
-  // Terms that some node has entries of are over for all.
+  // Every node starts in the highest term that occurs in any log.
   Term term;
   for (const Node& node : nodes_) term = std::max(term, node.disk.last().term);
   for (Node& node : nodes_) {
@@ -76,13 +76,14 @@ Raft& TestCluster::raft(std::size_t id) {
 }
 
 void TestCluster::Start(Node& node, bool fresh) {
-  // A snapshot whose log reset is durable is installed before anything else.
+  // If the log reset of a snapshot is durable, the snapshot must be installed before the core
+  // starts.
   if (node.machine.applied.index < node.disk.base.index) {
     node.machine = node.snapshots.at(node.disk.base);
   }
   node.flushed = node.machine;
-  node.joined = false;  // What was not flushed is forgotten.
-  NoteJoined(node);
+  node.joined = false;  // Recomputed, because the state machine may have lost unflushed entries.
+  UpdateJoined(node);
   LogTail::Recovered found{.base = node.disk.base,
                            .committed = node.disk.hard_state.commit,
                            .applied = node.machine.applied};
@@ -107,7 +108,7 @@ void TestCluster::Start(Node& node, bool fresh) {
   checker_.OnStart(node.id, node.disk, node.machine);
 }
 
-void TestCluster::Absorb(Node& node, Effects effects) {
+void TestCluster::HandleEffects(Node& node, Effects effects) {
   if (!effects.poisoned.empty()) {
     Trace(ToString(node.id) + " is poisoned");
     if (!setup_.may_poison) checker_.Violate("poisoned: " + effects.poisoned);
@@ -121,7 +122,7 @@ void TestCluster::Absorb(Node& node, Effects effects) {
     for (const Entry& entry : effects.write->log.slice.entries) {
       const EntryType wrong = node.witness ? EntryType::kNormal : EntryType::kStripped;
       if (entry.type == wrong)
-        checker_.Violate("W1: " + ToString(entry.id) + " is of the wrong kind");
+        checker_.Violate("W1: " + ToString(entry.id) + " has the wrong entry type for this node");
     }
     const auto& installed = effects.install;
     checker_.OnWrite(node.id, effects.write->log.slice, installed ? &*installed : nullptr);
@@ -135,13 +136,13 @@ void TestCluster::Absorb(Node& node, Effects effects) {
     node.apply.push_back({.entry = std::move(entry)});
   }
   for (const ReadReady& read : effects.reads) {
-    const auto asked = node.asked.find(read.id);
-    if (asked == node.asked.end()) {
-      checker_.Violate("Q1: an answer to no question, or a second one");
+    const auto pending = node.pending_reads.find(read.id);
+    if (pending == node.pending_reads.end()) {
+      checker_.Violate("Q1: a read result is a duplicate or was never requested");
       continue;
     }
-    checker_.OnRead(node.id, asked->second, read.index);
-    node.asked.erase(asked);
+    checker_.OnRead(node.id, pending->second, read.index);
+    node.pending_reads.erase(pending);
     node.reads.push_back(read);
     Trace(ToString(node.id) + " may read at " + ToString(read.index));
   }
@@ -151,7 +152,7 @@ void TestCluster::Absorb(Node& node, Effects effects) {
 }
 
 void TestCluster::Tick(std::size_t id) {
-  if (alive(id)) Absorb(At(id), At(id).raft->Tick(now_));
+  if (alive(id)) HandleEffects(At(id), At(id).raft->Tick(now_));
 }
 
 void TestCluster::TickAll(int times) {
@@ -169,7 +170,7 @@ bool TestCluster::Propose(std::size_t id, const std::string& payload) {
 std::variant<Proposed, ProposeError> TestCluster::ProposeBatch(std::size_t id,
                                                                std::vector<Bytes> payloads) {
   auto [result, effects] = raft(id).Propose(now_, std::move(payloads));
-  Absorb(At(id), std::move(effects));
+  HandleEffects(At(id), std::move(effects));
   return result;
 }
 
@@ -177,7 +178,7 @@ Result<Proposed> TestCluster::ProposeChange(std::size_t id, const ConfigurationC
   auto [result, effects] = raft(id).ProposeChange(now_, change);
   if (result.ok()) {
     for (PeerId peer : raft(id).configuration().Members()) {
-      RUTILE_CHECK(peer.value() <= size() + 1, "numbers follow each other");
+      RUTILE_CHECK(peer.value() <= size() + 1, "node ids must be consecutive");
       if (peer.value() <= size()) continue;
       Node& node = AddNode();
       node.witness = node.machine.witness = raft(id).configuration().IsWitness(peer);
@@ -188,17 +189,17 @@ Result<Proposed> TestCluster::ProposeChange(std::size_t id, const ConfigurationC
     Trace(ToString(At(id).id) + " changes at " + ToString(result.value().id) + ": " +
           ToString(raft(id).configuration()));
   }
-  Absorb(At(id), std::move(effects));
+  HandleEffects(At(id), std::move(effects));
   return result;
 }
 
-bool TestCluster::ProposeSomeChange(std::size_t id, Random& random, std::size_t most) {
+bool TestCluster::ProposeRandomChange(std::size_t id, Random& random, std::size_t max_id) {
   ConfigurationChange change{.transition = static_cast<Transition>(random.Below(3))};
-  // A joint configuration is left by a change without steps.
+  // A change without steps leaves the joint configuration.
   const std::uint64_t steps = raft(id).configuration().IsJoint() ? 0 : 1 + random.Below(2);
   for (std::uint64_t n = 0; n < steps; ++n) {
     change.steps.push_back({static_cast<ChangeStep::Kind>(random.Below(3)),
-                            PeerId(1 + random.Below(std::min(most, size() + 1)))});
+                            PeerId(1 + random.Below(std::min(max_id, size() + 1)))});
   }
   return ProposeChange(id, change).ok();
 }
@@ -220,31 +221,31 @@ void TestCluster::Destroy(std::size_t id) {
 ReadId TestCluster::ReadIndex(std::size_t id) {
   const ReadId read = next_read_;
   next_read_ = next_read_.Next();
-  At(id).asked[read] = checker_.highest_commit();
-  Absorb(At(id), raft(id).ReadIndex(now_, read));
+  At(id).pending_reads[read] = checker_.highest_commit();
+  HandleEffects(At(id), raft(id).ReadIndex(now_, read));
   return read;
 }
 
-void TestCluster::Campaign(std::size_t id) { Absorb(At(id), raft(id).Campaign(now_)); }
+void TestCluster::Campaign(std::size_t id) { HandleEffects(At(id), raft(id).Campaign(now_)); }
 
-void TestCluster::TakeOver(std::size_t id, std::vector<Bytes> first_entries) {
-  Absorb(At(id), raft(id).TakeOver(now_, std::move(first_entries)));
+void TestCluster::ForceLeader(std::size_t id, std::vector<Bytes> first_entries) {
+  HandleEffects(At(id), raft(id).ForceLeader(now_, std::move(first_entries)));
 }
 
 void TestCluster::Transfer(std::size_t from, std::size_t to) {
-  Absorb(At(from), raft(from).TransferLeadership(now_, PeerId(to)));
+  HandleEffects(At(from), raft(from).TransferLeadership(now_, PeerId(to)));
 }
 
 void TestCluster::SetPriority(std::size_t id, std::int32_t priority) {
-  Absorb(At(id), raft(id).SetPriority(now_, priority));
+  HandleEffects(At(id), raft(id).SetPriority(now_, priority));
 }
 
 void TestCluster::SetLimits(std::size_t id, const Limits& limits) {
-  Absorb(At(id), raft(id).SetLimits(now_, limits));
+  HandleEffects(At(id), raft(id).SetLimits(now_, limits));
 }
 
 void TestCluster::SetLive(std::size_t id, std::size_t peer, bool live) {
-  Absorb(At(id), raft(id).OnPeerLiveness(now_, PeerId(peer), live));
+  HandleEffects(At(id), raft(id).OnPeerLiveness(now_, PeerId(peer), live));
 }
 
 void TestCluster::Compact(std::size_t id, std::uint64_t index) {
@@ -252,14 +253,14 @@ void TestCluster::Compact(std::size_t id, std::uint64_t index) {
   FlushMachine(id);
   node.raft->CompactTo(std::min(Index(index), node.flushed.applied.index));
   const LogId base = node.raft->tail().base();
-  // Writes in flight are after what is durable, so the disk can let go now.
+  // Writes in flight only touch entries after the durable index, so the disk can be compacted now.
   if (base.index <= node.disk.base.index || !node.disk.Has(base)) return;
   node.disk.base = base;
   node.disk.log.erase(node.disk.log.begin(), node.disk.log.upper_bound(base.index));
 }
 
 void TestCluster::Unreachable(std::size_t id, std::size_t peer) {
-  Absorb(At(id), raft(id).OnUnreachable(now_, PeerId(peer)));
+  HandleEffects(At(id), raft(id).OnUnreachable(now_, PeerId(peer)));
 }
 
 std::size_t TestCluster::Leader() const {
@@ -305,14 +306,14 @@ void TestCluster::Inject(Message message) {
     RUTILE_CHECK(data != snapshot_data_.end());
     node.snapshots[message.snapshot->id] = data->second;
   }
-  Absorb(node, node.raft->Step(now_, std::move(message)));
+  HandleEffects(node, node.raft->Step(now_, std::move(message)));
 }
 
 void TestCluster::Deliver(std::size_t position, bool keep) {
   const auto at = network_.begin() + static_cast<std::ptrdiff_t>(position);
   Message message = *at;
   if (!keep) network_.erase(at);
-  if (!cut_.contains({message.from.value(), message.to.value()})) Inject(std::move(message));
+  if (!cut_links_.contains({message.from.value(), message.to.value()})) Inject(std::move(message));
 }
 
 void TestCluster::Isolate(std::size_t id) {
@@ -325,13 +326,13 @@ void TestCluster::Isolate(std::size_t id) {
 void TestCluster::Settle() {
   bool moved = true;
   for (std::uint64_t moves = 0; moved; ++moves) {
-    if (moves > kMaxMoves) return checker_.Violate("T1: the cluster never comes to rest");
-    moved = MoveNetwork();
-    for (Node& node : nodes_) moved |= MoveNode(node);
+    if (moves > kMaxMoves) return checker_.Violate("T1: the cluster never becomes idle");
+    moved = AdvanceNetwork();
+    for (Node& node : nodes_) moved |= AdvanceNode(node);
   }
 }
 
-bool TestCluster::MoveNetwork() {
+bool TestCluster::AdvanceNetwork() {
   for (std::size_t i = 0; i < network_.size(); ++i) {
     if (hold && hold(network_[i])) continue;
     Deliver(i);
@@ -340,7 +341,7 @@ bool TestCluster::MoveNetwork() {
   return false;
 }
 
-bool TestCluster::MoveNode(Node& node) {
+bool TestCluster::AdvanceNode(Node& node) {
   const std::size_t id = node.id.value();
   if (node.raft == nullptr) return false;
   bool moved = false;
@@ -350,7 +351,7 @@ bool TestCluster::MoveNode(Node& node) {
   }
   if (!node.apply_paused) moved |= ApplyOne(id);
   if (node.reader_paused) return moved;
-  moved |= AnswerColdRead(id);
+  moved |= CompleteColdRead(id);
   return moved | SendSnapshot(id);
 }
 
@@ -363,7 +364,7 @@ void TestCluster::WriteToDisk(Node& node, const LogWrite& write) {
   }
   const auto after = disk.log.upper_bound(slice.prev.index);
   if (after != disk.log.end() && !write.log.cut) {
-    checker_.Violate("L2: a write replaces entries and does not say so");
+    checker_.Violate("L2: a write replaces entries without the `cut` flag");
   }
   disk.log.erase(after, disk.log.end());
   for (const Entry& entry : slice.entries) {
@@ -373,21 +374,21 @@ void TestCluster::WriteToDisk(Node& node, const LogWrite& write) {
   if (!disk.hard_state.impaired_until) disk.lost.clear();
 }
 
-void TestCluster::CompleteWrite(std::size_t id, bool tell) {
+void TestCluster::CompleteWrite(std::size_t id, bool notify) {
   Node& node = At(id);
   RUTILE_CHECK(!node.writes.empty());
   const LogWrite write = std::move(node.writes.front());
   node.writes.pop_front();
   WriteToDisk(node, write);
-  if (tell) {
-    TellDurable(id, write.log.mark);
+  if (notify) {
+    NotifyDurable(id, write.log.mark);
   } else {
     node.marks.push_back(write.log.mark);
   }
 }
 
-void TestCluster::TellDurable(std::size_t id, const Mark& mark) {
-  Absorb(At(id), raft(id).OnDurable(now_, mark));
+void TestCluster::NotifyDurable(std::size_t id, const Mark& mark) {
+  HandleEffects(At(id), raft(id).OnDurable(now_, mark));
 }
 
 bool TestCluster::ApplyOne(std::size_t id) {
@@ -397,7 +398,7 @@ bool TestCluster::ApplyOne(std::size_t id) {
   node.apply.pop_front();
   if (!item.entry) {
     node.machine = item.install;
-    NoteJoined(node);
+    UpdateJoined(node);
     checker_.OnInstall(node.id, node.machine);
     Trace(ToString(node.id) + " installs " + ToString(node.machine.applied));
     return true;
@@ -407,15 +408,15 @@ bool TestCluster::ApplyOne(std::size_t id) {
   if (!node.witness) node.machine.hash = Mix(before.hash, *item.entry);
   if (item.entry->type == EntryType::kConfig) {
     node.machine.configuration = DecodeConfiguration(item.entry->payload.view()).value();
-    NoteJoined(node);
+    UpdateJoined(node);
   }
   checker_.OnApply(node.id, before, *item.entry, node.machine);
   Trace(ToString(node.id) + " applies " + ToString(item.entry->id));
-  Absorb(node, node.raft->OnApplied(now_, item.entry->id.index));
+  HandleEffects(node, node.raft->OnApplied(now_, item.entry->id.index));
   return true;
 }
 
-bool TestCluster::AnswerColdRead(std::size_t id, bool fail) {
+bool TestCluster::CompleteColdRead(std::size_t id, bool fail) {
   Node& node = At(id);
   if (node.raft == nullptr || node.cold_reads.empty()) return false;
   const ColdRead read = node.cold_reads.front();
@@ -423,7 +424,8 @@ bool TestCluster::AnswerColdRead(std::size_t id, bool fail) {
   LogSlice slice;
   slice.prev = read.prev;
   std::size_t bytes = 0;
-  // By bare index, as a log engine reads: what is asked for may not be what is there.
+  // Like a real log engine, this reads by index alone, so it may return entries of other terms than
+  // the core expects.
   for (Index i = read.prev.index.Next(); i <= read.to && !fail; i = i.Next()) {
     const auto it = node.disk.log.find(i);
     if (it == node.disk.log.end()) break;
@@ -432,7 +434,7 @@ bool TestCluster::AnswerColdRead(std::size_t id, bool fail) {
     slice.entries.push_back(it->second);
   }
   Trace(ToString(node.id) + " reads " + ToString(slice.prev) + " to " + ToString(slice.last()));
-  Absorb(node, node.raft->OnColdRead(now_, read, std::move(slice)));
+  HandleEffects(node, node.raft->OnColdRead(now_, read, std::move(slice)));
   return true;
 }
 
@@ -445,11 +447,11 @@ bool TestCluster::SendSnapshot(std::size_t id, bool fail) {
   state.witness = wanted.witness;
   if (wanted.witness) state.hash = 0;
   if (fail || state.applied.index < wanted.at_least) {
-    Absorb(node, node.raft->OnSnapshotSent(now_, wanted.to_peer, {}, false));
+    HandleEffects(node, node.raft->OnSnapshotSent(now_, wanted.to_peer, {}, false));
     return true;
   }
   OfferSnapshot(id, wanted.to_peer.value(), state);
-  Absorb(node, node.raft->OnSnapshotSent(now_, wanted.to_peer, state.applied, true));
+  HandleEffects(node, node.raft->OnSnapshotSent(now_, wanted.to_peer, state.applied, true));
   return true;
 }
 
@@ -460,7 +462,7 @@ void TestCluster::OfferSnapshot(std::size_t from, std::size_t to, const MachineS
   message.to = PeerId(to);
   message.term = raft(from).term();
   message.snapshot = SnapshotMeta{.id = state.applied, .configuration = state.configuration};
-  // A host asks the core, which knows what its state machine may have forgotten.
+  // A real host gets the configuration from the core, because its state machine may not store it.
   if (state.applied == At(from).machine.applied &&
       state.applied.index >= raft(from).tail().base().index) {
     message.snapshot->configuration = raft(from).ConfigurationAt(state.applied.index);
@@ -482,7 +484,7 @@ void TestCluster::Crash(std::size_t id, std::size_t surviving_writes, bool keep_
   node.apply.clear();
   node.cold_reads.clear();
   node.snapshots_wanted.clear();
-  node.asked.clear();
+  node.pending_reads.clear();
   node.raft.reset();
   if (!keep_machine) node.machine = node.flushed;
   Trace(ToString(node.id) + " crashes");
@@ -499,7 +501,8 @@ void TestCluster::LoseEntries(std::size_t id, std::uint64_t from) {
   Disk& disk = At(id).disk;
   const LogId before = disk.last();
   const LogId applied = At(id).machine.applied;
-  // Whatever was applied is in the engine; without it the log begins anew there anyway.
+  // If the disk lacks the applied entry, recovery discards the log anyway, so there is nothing to
+  // lose.
   if (applied.index < disk.base.index || !disk.Has(applied)) return;
   const auto first = disk.log.lower_bound(Index(from));
   for (auto at = first; at != disk.log.end(); ++at) {

@@ -18,31 +18,36 @@
 
 namespace rutile::raft::testing {
 
-// Options that make rare things common and are quick to reason about: a tick is 100 ms, elections
-// take 10 of them, the lease is shorter than the time for which votes are refused.
+// Returns options with short timeouts that are easy to reason about. A tick is 100 ms, the election
+// timeout is 10 ticks, and the lease is shorter than Options::vote_refusal.
 Options SmallOptions();
 inline constexpr Duration kTick = Milliseconds(100);
 inline constexpr int kElectionTicks = 10;
 
-// Raft cores with disks, state machines and a network in memory, all in the hands of the test:
-// nothing moves unless it says so. Nodes are numbered from 1; those up to `voters` vote, `learners`
-// and `spares` follow.
+// A Raft group of real cores whose disks, state machines and network are simulated in memory.
 //
-// Everything that happens is shown to a ClusterChecker; violation() must stay empty.
+// Nothing happens on its own: the test delivers each message, completes each write and advances the
+// clock, either one step at a time or through Settle() and TickAll(). Nodes are numbered from 1,
+// first the voters, then the learners, then the spares. Every event is reported to a
+// ClusterChecker, and violation() must stay empty.
+//
+// Not thread-safe.
 class TestCluster {
  public:
   struct Setup {
     std::size_t voters = 3;
     std::size_t learners = 0;
-    std::size_t witnesses = 0;  // The last of the voters.
-    std::size_t spares = 0;     // Begin empty and wait to be told, as whoever is added does.
+    std::size_t witnesses = 0;  // How many of the voters, counted from the last, are witnesses.
+    std::size_t spares = 0;     // Uninitialized nodes that a membership change can add later.
     Options options = SmallOptions();
     std::uint64_t seed = 1;
-    // The terms of the entries that nodes 1, 2 ... have on disk, from index 1, where not empty.
+    // For each node in order, the terms of the entries that it has on disk from index 1. Nodes
+    // without a list start with an empty log.
     std::vector<std::vector<std::uint64_t>> logs = {};
-    LogId begins = {};        // What all first members begin after; whoever is added begins at 0.
-    bool fresh = true;        // No votes refused at the start.
-    bool may_poison = false;  // Else a node that finds its own invariants broken is a violation.
+    // The log base of the initial members. Nodes that are added later start at index 0.
+    LogId initial_base = {};
+    bool fresh = true;        // Nodes may vote immediately; see Raft::Start::fresh.
+    bool may_poison = false;  // If false, a poisoned core is a violation.
   };
 
   explicit TestCluster(Setup setup);
@@ -50,121 +55,131 @@ class TestCluster {
   std::size_t size() const { return nodes_.size(); }
   Raft& raft(std::size_t id);
   const Disk& disk(std::size_t id) const { return At(id).disk; }
-  // For tests of disks that lose what they had promised to keep.
+  // Gives write access to the disk, for tests that make it lose durable data.
   Disk& faulty_disk(std::size_t id) { return At(id).disk; }
   const MachineState& machine(std::size_t id) const { return At(id).machine; }
   bool alive(std::size_t id) const { return At(id).raft != nullptr; }
   bool destroyed(std::size_t id) const { return At(id).destroyed; }
-  // Its state machine was that of a member, and is not any more. (That of a new one may at first be
-  // older than the entry that adds it.)
+  // Returns whether the node was a member of an applied configuration, and is not a member of the
+  // latest one. A new node that has not yet applied the entry that adds it does not count.
   bool removed(std::size_t id) const;
   const std::string& violation() const { return checker_.violation(); }
   Instant now() const { return now_; }
-  // Answers to reads of a node, oldest first.
+  // Returns the results of the node's reads, oldest first.
   const std::vector<ReadReady>& reads(std::size_t id) const { return At(id).reads; }
-  // The leader of the highest term; zero when nobody leads.
+  // Returns the leader with the highest term, or zero if there is no leader.
   std::size_t Leader() const;
-  // The core's log: base, then the terms of the entries: "0@0 1 1 2".
+  // Returns the core's log as its base followed by the terms of its entries: "0@0 1 1 2".
   std::string Log(std::size_t id) const;
   bool InNetwork(MessageType type, std::size_t from, std::size_t to) const;
-  // All that happened since the last call, a line each.
+  // Returns the events since the last call, one per line.
   std::string TakeTrace() { return std::exchange(trace_, {}); }
 
-  // --- Time. Ticks of a dead node are nothing.
+  // --- Time. Ticking a node that is down has no effect.
   void Elapse(Duration duration) { now_ += duration; }
   void Tick(std::size_t id);
-  void TickAll(int times = 1);  // Each advances the clock by kTick, and settles.
+  // Each time, advances the clock by kTick, ticks all nodes and settles.
+  void TickAll(int times = 1);
 
   // --- Inputs.
   bool Propose(std::size_t id, const std::string& payload);
   std::variant<Proposed, ProposeError> ProposeBatch(std::size_t id, std::vector<Bytes> payloads);
-  // Who is added, and has the next number, begins to be, with an empty disk.
+  // If the change adds a peer with the next unused id, also starts that node with an empty disk.
   Result<Proposed> ProposeChange(std::size_t id, const ConfigurationChange& change);
-  // A change of a few steps about nodes up to `most`; refused more often than not.
-  bool ProposeSomeChange(std::size_t id, Random& random, std::size_t most);
-  // Dies, and its disk is emptied: when it starts again, it knows nothing.
+  // Proposes a random change of up to two steps, for node ids up to `max_id`. Returns whether it
+  // was accepted, which most are not.
+  bool ProposeRandomChange(std::size_t id, Random& random, std::size_t max_id);
+  // Crashes the node and erases its disk and state machine, so that it restarts uninitialized.
   void Wipe(std::size_t id);
-  // Removed, with all that it knew; it never comes back.
+  // Wipes the node permanently. It can never be restarted.
   void Destroy(std::size_t id);
   ReadId ReadIndex(std::size_t id);
   void Campaign(std::size_t id);
-  void TakeOver(std::size_t id, std::vector<Bytes> first_entries = {});
+  void ForceLeader(std::size_t id, std::vector<Bytes> first_entries = {});
   void Transfer(std::size_t from, std::size_t to);
   void SetPriority(std::size_t id, std::int32_t priority);
   void SetLimits(std::size_t id, const Limits& limits);
-  // What the host of `id` believes of the node of `peer`.
+  // Reports to the core of `id` whether the node of `peer` is up. The report need not be true.
   void SetLive(std::size_t id, std::size_t peer, bool live);
   void Evict(std::size_t id, std::size_t keep = 0) { raft(id).Evict(keep); }
-  // Flushes the state machine, then lets go of the log up to `index`, clamped.
+  // Flushes the state machine, then compacts the log up to `index`, or as far as is allowed.
   void Compact(std::size_t id, std::uint64_t index);
   void Unreachable(std::size_t id, std::size_t peer);
-  // Lets time go by until nobody refuses votes, makes `id` campaign, and settles.
+  // Advances the clock until no node rejects votes on a leader's behalf, makes `id` campaign, and
+  // settles.
   void Elect(std::size_t id);
-  // Until nothing moves that is not held, paused or cut off.
+  // Delivers messages and runs all pending work until only held messages and paused work remain.
   void Settle();
 
   // --- Network.
   std::deque<Message>& network() { return network_; }
+  // Delivers the message at `position`, or drops it if its link is cut. With `keep`, a duplicate
+  // stays in the network.
   void Deliver(std::size_t position, bool keep = false);
+  // Delivers `message` directly, even across a cut link.
   void Inject(Message message);
-  // Who comes later is not cut off.
+  // Cuts the links between `id` and all existing nodes. Nodes that are added later can reach it.
   void Isolate(std::size_t id);
-  void CutLink(std::size_t from, std::size_t to) { cut_.insert({from, to}); }
-  void Heal() { cut_.clear(); }
-  // Messages for which this is true stay in the network.
+  void CutLink(std::size_t from, std::size_t to) { cut_links_.insert({from, to}); }
+  void Heal() { cut_links_.clear(); }
+  // Settle() leaves the messages for which this returns true in the network.
   std::function<bool(const Message&)> hold = {};
 
   // --- Disks and state machines.
   void PauseWriter(std::size_t id, bool paused = true) { At(id).writer_paused = paused; }
   void PauseApply(std::size_t id, bool paused = true) { At(id).apply_paused = paused; }
-  // Of the log, and of the state machine for snapshots.
+  // Pauses cold reads of the log and the sending of snapshots.
   void PauseReader(std::size_t id, bool paused = true) { At(id).reader_paused = paused; }
   std::size_t writes_in_flight(std::size_t id) const { return At(id).writes.size(); }
   const std::deque<LogWrite>& writes(std::size_t id) const { return At(id).writes; }
-  // The oldest write reaches the disk, and, if `tell`, the core learns of it.
-  void CompleteWrite(std::size_t id, bool tell = true);
-  void TellDurable(std::size_t id, const Mark& mark);
-  std::vector<Mark>& marks(std::size_t id) { return At(id).marks; }  // Of completed writes, untold.
+  // Persists the oldest write in flight. If `notify`, reports the completion to the core. Otherwise
+  // the write token is added to marks().
+  void CompleteWrite(std::size_t id, bool notify = true);
+  void NotifyDurable(std::size_t id, const Mark& mark);
+  // Returns the tokens of completed writes that have not been reported to the core.
+  std::vector<Mark>& marks(std::size_t id) { return At(id).marks; }
+  // Each of these three runs the oldest pending task of its kind, and returns false if there is
+  // none.
   bool ApplyOne(std::size_t id);
-  bool AnswerColdRead(std::size_t id, bool fail = false);
+  bool CompleteColdRead(std::size_t id, bool fail = false);
   bool SendSnapshot(std::size_t id, bool fail = false);
-  // `state` is on its way as a snapshot, whoever asked for it.
+  // Puts a snapshot of `state` into the network, whether or not the core asked for one.
   void OfferSnapshot(std::size_t from, std::size_t to, const MachineState& state);
-  // What the engine has now survives a power cut.
+  // Makes the current state of the state machine survive a crash.
   void FlushMachine(std::size_t id) { At(id).flushed = At(id).machine; }
 
-  // A power cut: of the writes in flight so many of the oldest survive. The state machine goes back
-  // to what was flushed, or not.
+  // Simulates a power failure. The oldest `surviving_writes` writes in flight reach the disk.
+  // Unless `keep_machine`, the state machine reverts to its last flush.
   void Crash(std::size_t id, std::size_t surviving_writes = 0, bool keep_machine = true);
   void Restart(std::size_t id);
-  // The disk of a dead node has lost the entries from `from` on, which it had as durable, and the
-  // host has noticed: see HardState::impaired_until.
+  // Makes the disk of a crashed node lose its durable entries from index `from` on. The host
+  // detects the loss; see HardState::impaired_until.
   void LoseEntries(std::size_t id, std::uint64_t from);
 
  private:
   struct ApplyItem {
     std::optional<Entry> entry = {};
-    MachineState install = {};  // When there is no entry.
+    MachineState install = {};  // The snapshot to install if `entry` is not set.
   };
   struct Node {
     PeerId id = {};
     std::unique_ptr<Raft> raft = {};
     std::unique_ptr<SeededRandom> random = {};
     Disk disk = {};
-    std::deque<LogWrite> writes = {};
+    std::deque<LogWrite> writes = {};  // The writes in flight, oldest first.
     std::vector<Mark> marks = {};
     std::deque<ApplyItem> apply = {};
     MachineState machine = {};
     MachineState flushed = {};
-    std::map<LogId, MachineState> snapshots = {};  // Received, safe on disk.
+    std::map<LogId, MachineState> snapshots = {};  // Received snapshots, which survive a crash.
     std::deque<ColdRead> cold_reads = {};
     std::deque<SnapshotWanted> snapshots_wanted = {};
-    std::map<ReadId, Index> asked = {};
+    std::map<ReadId, Index> pending_reads = {};  // The highest commit index when each read began.
     std::vector<ReadReady> reads = {};
     bool writer_paused = false;
     bool apply_paused = false;
     bool reader_paused = false;
-    bool joined = false;  // Was a member by what it had applied.
+    bool joined = false;  // The node has applied a configuration that includes it.
     bool destroyed = false;
     bool witness = false;
   };
@@ -173,12 +188,12 @@ class TestCluster {
   const Node& At(std::size_t id) const { return nodes_[id - 1]; }
   Node& AddNode();
   void Start(Node& node, bool fresh);
-  void NoteJoined(Node& node) {
+  void UpdateJoined(Node& node) {
     node.joined = node.joined || node.machine.configuration.IsMember(node.id);
   }
-  void Absorb(Node& node, Effects effects);
-  bool MoveNode(Node& node);
-  bool MoveNetwork();
+  void HandleEffects(Node& node, Effects effects);
+  bool AdvanceNode(Node& node);
+  bool AdvanceNetwork();
   void Trace(const std::string& line) { trace_ += line + "\n"; }
   void WriteToDisk(Node& node, const LogWrite& write);
 
@@ -187,9 +202,9 @@ class TestCluster {
   std::deque<Node> nodes_ = {};
   std::map<PeerId, const Disk*> disks_ = {};
   std::deque<Message> network_ = {};
-  std::map<std::pair<PeerId, LogId>, MachineState> snapshot_data_ =
-      {};  // On the wire, by receiver.
-  std::set<std::pair<std::size_t, std::size_t>> cut_ = {};
+  // The data of the snapshots that were sent, by receiver and snapshot id.
+  std::map<std::pair<PeerId, LogId>, MachineState> snapshot_data_ = {};
+  std::set<std::pair<std::size_t, std::size_t>> cut_links_ = {};  // Directed (from, to) pairs.
   ClusterChecker checker_ = {};
   Instant now_ = {};
   ReadId next_read_ = ReadId(1);

@@ -1,9 +1,8 @@
-// etcd's interaction scripts, run against our core. What is equal and what is not is decided line
-// by line (raft/testing/etcd_text.h); what may differ is listed, with the reason, in
-// raft/testing/etcd_differences.txt, and nothing else may. docs/design/etcd-scripts.md is the
-// guide.
+// Runs etcd's interaction scripts against our core, and compares the output line by line in the
+// form of raft/testing/etcd_text.h. Only the differences that raft/testing/etcd_differences.txt
+// lists and explains are accepted. See docs/design/etcd-scripts.md.
 //
-// The scripts are not part of this source tree: without them this test says so, and is skipped.
+// The scripts are not part of this source tree. The test is skipped without them.
 
 #include <gtest/gtest.h>
 
@@ -37,8 +36,8 @@ std::string ReadFile(const std::string& path) {
   return text.str();
 }
 
-// Where the text is the specification: progress and every message are compared, and these are
-// the only kinds of difference.
+// Returns the scripts that specify the exact messages and progress. They may have only the kinds of
+// difference in ExactKinds().
 const std::set<std::string>& ExactScripts() {
   static const std::set<std::string> kScripts = {
       "async_storage_writes", "async_storage_writes_append_aba_race", "lagging_commit",
@@ -53,11 +52,11 @@ const std::set<std::string>& ExactKinds() {
 struct Score {
   int commands = 0;
   int equal = 0;
-  int silent = 0;                         // Equal because nothing is expected, and nothing is said.
-  int lines = 0;                          // That etcd expects.
-  std::map<std::string, int> kinds = {};  // Lines that differ.
+  int silent = 0;  // Commands for which both the expected and the actual output are empty.
+  int lines = 0;   // The number of lines that etcd expects.
+  std::map<std::string, int> kinds = {};  // The number of differing lines of each kind.
   std::set<EtcdDifferences::Place> places = {};
-  std::string unlisted = {};  // In the form of the table.
+  std::string unlisted = {};  // This and `listed` use the format of etcd_differences.txt.
   std::string listed = {};
 };
 
@@ -72,7 +71,8 @@ void RunScript(const std::string& path, const EtcdDifferences& table, Score& sco
     const EtcdDifferences::Place place{name, command.line};
     ++score.commands;
     score.lines += static_cast<int>(expected.size());
-    EXPECT_EQ("", table.Judge(place, found)) << path << ":" << command.line << " " << command.name;
+    EXPECT_EQ("", table.Compare(place, found))
+        << path << ":" << command.line << " " << command.name;
     if (found.empty()) {
       ++score.equal;
       if (expected.empty()) ++score.silent;
@@ -85,7 +85,7 @@ void RunScript(const std::string& path, const EtcdDifferences& table, Score& sco
   EXPECT_EQ("", world.violation()) << path;
 }
 
-// --- The tools, which judge in the absence of the scripts as well.
+// --- Tests of the helpers. These run even without the scripts.
 
 EtcdCommand ReadCommand(const std::string& text) {
   EtcdScript script = testing::ParseEtcdScript(text);
@@ -94,7 +94,7 @@ EtcdCommand ReadCommand(const std::string& text) {
   return script.commands.empty() ? EtcdCommand() : script.commands.front();
 }
 
-TEST(EtcdText, WhatATurnSays) {
+TEST(EtcdText, TranslatesAReady) {
   const EtcdCommand command = ReadCommand(
       "stabilize\n----\n> 2 handling Ready\n  Ready MustSync=true:\n  Lead:1 State:StateFollower\n"
       "  HardState Term:8 Commit:18\n  Entries:\n  6/19 EntryNormal \"a\"\n"
@@ -113,7 +113,7 @@ TEST(EtcdText, WhatATurnSays) {
             testing::ExpectedLines(command));
 }
 
-TEST(EtcdText, WhatIsSeenAndLost) {
+TEST(EtcdText, TranslatesDroppedMessagesStatusAndUnknownLines) {
   EXPECT_EQ((std::vector<std::string>{
                 "3 loses 1->3 MsgSnap term 1 1/11 voters=(1 2)&&(1) learners=(4) autoleave"}),
             testing::ExpectedLines(ReadCommand(
@@ -127,7 +127,7 @@ TEST(EtcdText, WhatIsSeenAndLost) {
             testing::ExpectedLines(ReadCommand("process-ready 1\n----\nwhat is this\n")));
 }
 
-TEST(EtcdWorld, ACommandThatIsNotKnownSaysSo) {
+TEST(EtcdWorld, ReportsAnUnknownCommand) {
   EtcdWorld world;
   EXPECT_EQ(std::vector<std::string>{"not done: dance"},
             world.Run({.name = "dance", .words = {"1"}}));
@@ -139,14 +139,14 @@ TEST(EtcdDifferences, EveryLineIsListedAndEveryListedLineDiffers) {
   ASSERT_EQ("", table.error());
   const std::vector<std::string> found = testing::Difference({"x", "a", "y"}, {"x", "b", "y"});
   EXPECT_EQ((std::vector<std::string>{"- a", "+ b"}), found);
-  EXPECT_EQ("", table.Judge({"some", 3}, found));
-  EXPECT_EQ("differs: - a\ndiffers: + b\n", table.Judge({"some", 4}, found));
-  EXPECT_EQ("does not differ any more: + b\n", table.Judge({"some", 3}, {"- a"}));
+  EXPECT_EQ("", table.Compare({"some", 3}, found));
+  EXPECT_EQ("differs: - a\ndiffers: + b\n", table.Compare({"some", 4}, found));
+  EXPECT_EQ("does not differ any more: + b\n", table.Compare({"some", 3}, {"- a"}));
   EXPECT_EQ("at some 3 status\n  odd - a\n  ? + c\n",
             table.Write({"some", 3}, "status", {"- a", "+ c"}));
 }
 
-TEST(EtcdDifferences, WhatCannotBeRead) {
+TEST(EtcdDifferences, ReportsMalformedLines) {
   EXPECT_EQ("line 1: at some", EtcdDifferences::Parse("at some\n").error());
   EXPECT_EQ("line 2:   odd - a", EtcdDifferences::Parse("at some 3 status\n  odd - a\n").error());
   EXPECT_EQ("line 2: kind odd", EtcdDifferences::Parse("kind odd\nkind odd\n").error());
@@ -177,8 +177,8 @@ TEST(EtcdInteraction, Scripts) {
     EXPECT_FALSE(why.empty()) << kind;
     EXPECT_TRUE(score.kinds.contains(kind)) << kind << " is not in use any more";
   }
-  std::cout << score.commands << " commands: " << score.equal << " equal (of " << score.silent
-            << " nothing is seen), " << score.commands - score.equal
+  std::cout << score.commands << " commands: " << score.equal << " equal (" << score.silent
+            << " without output), " << score.commands - score.equal
             << " with accepted differences; " << score.lines << " expected lines\n";
   for (const auto& [kind, count] : score.kinds) std::cout << "  " << kind << " " << count << "\n";
   if (const char* path = std::getenv("RUTILE_ETCD_DIFFERENCES")) {

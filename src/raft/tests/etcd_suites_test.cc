@@ -1,5 +1,5 @@
-// etcd's tests of its arithmetic of majorities and of changes of configurations, as they stand.
-// Their files are not part of this source tree: without them these tests say so and pass.
+// Runs etcd's unmodified `quorum` and `confchange` test files against our implementation. The files
+// are not part of this source tree. The tests are skipped without them.
 
 #include <gtest/gtest.h>
 
@@ -22,18 +22,19 @@ using testing::ParseEtcdScript;
 
 constexpr std::string_view kInfinite = "∞";
 
-// --- The text in which etcd shows these things.
+// --- etcd's output format.
 
-struct Known {
-  std::map<PeerId, std::uint64_t> indexes = {};  // Of those that are known.
+struct KnownIndexes {
+  std::map<PeerId, std::uint64_t> indexes = {};  // Omits the voters whose index is unknown.
   std::uint64_t Of(PeerId id) const {
     const auto it = indexes.find(id);
     return it == indexes.end() ? 0 : it->second;
   }
 };
 
-// A row for each voter, with a bar as long as there are voters with lower indexes.
-std::string Chart(const Configuration& all, const Known& known) {
+// Returns etcd's chart: a row for each voter, with a bar whose length is the number of voters at a
+// lower index.
+std::string Chart(const Configuration& all, const KnownIndexes& known) {
   const PeerIds voters = all.Members();
   if (voters.empty()) return "<empty majority quorum>";
   std::ostringstream out;
@@ -72,7 +73,7 @@ std::string List(const PeerIds& ids) {
 
 struct QuorumCase {
   Configuration all = {};
-  PeerIds order = {};  // In which values are given to voters.
+  PeerIds order = {};  // The order in which the command lists the voters' values.
 };
 
 QuorumCase ReadConfigurations(const EtcdCommand& command) {
@@ -82,7 +83,7 @@ QuorumCase ReadConfigurations(const EtcdCommand& command) {
     if (it == command.args.end()) continue;
     PeerIds& side = std::string_view(key) == "cfg" ? read.all.voters : read.all.outgoing;
     for (const std::string& value : it->second) {
-      if (value == "zero") continue;  // Joint with nobody.
+      if (value == "zero") continue;  // An empty outgoing set.
       const PeerId id(std::stoull(value));
       side.push_back(id);
       if (std::find(read.order.begin(), read.order.end(), id) == read.order.end()) {
@@ -99,11 +100,11 @@ std::vector<std::string> Values(const EtcdCommand& command, const char* key) {
   return it == command.args.end() ? std::vector<std::string>() : it->second;
 }
 
-// To etcd a set without voters agrees to everything, so that it can stand for "not joint"; to us it
-// decides nothing, because a group without voters must not.
+// In etcd an empty set of voters agrees to everything, which lets it represent "not joint". In our
+// core it decides nothing, because a group without voters must not. This case is handled here.
 std::string Committed(const EtcdCommand& command) {
   const QuorumCase read = ReadConfigurations(command);
-  Known known;
+  KnownIndexes known;
   const std::vector<std::string> values = Values(command, "idx");
   if (values.size() != read.order.size()) return "wrong number of values";
   for (std::size_t i = 0; i < values.size(); ++i) {
@@ -113,9 +114,9 @@ std::string Committed(const EtcdCommand& command) {
   const auto reached = [&of](const Configuration& all) { return QuorumReached(all, of); };
   const std::string chart = Chart(read.all, known);
   if (read.order.empty()) return chart + std::string(kInfinite);
-  const Configuration turned{.voters = read.all.outgoing, .outgoing = read.all.voters};
+  const Configuration swapped{.voters = read.all.outgoing, .outgoing = read.all.voters};
   std::string text = chart + std::to_string(reached(read.all));
-  if (read.all.IsJoint() && reached(read.all) != reached(turned)) text += "\nnot symmetric";
+  if (read.all.IsJoint() && reached(read.all) != reached(swapped)) text += "\nnot symmetric";
   if (!read.all.IsJoint()) {
     const Configuration twice{.voters = read.all.voters, .outgoing = read.all.voters};
     if (reached(twice) != reached(read.all)) text += "\njoint with itself differs";
@@ -136,9 +137,9 @@ std::string Vote(const EtcdCommand& command) {
     const auto it = votes.find(id);
     return it == votes.end() ? std::nullopt : std::optional(it->second);
   };
-  const Configuration turned{.voters = read.all.outgoing, .outgoing = read.all.voters};
+  const Configuration swapped{.voters = read.all.outgoing, .outgoing = read.all.voters};
   std::string text(Text(CountVotes(read.all, of)));
-  if (read.all.IsJoint() && CountVotes(turned, of) != CountVotes(read.all, of)) {
+  if (read.all.IsJoint() && CountVotes(swapped, of) != CountVotes(read.all, of)) {
     text += "\nnot symmetric";
   }
   return text;
@@ -146,7 +147,8 @@ std::string Vote(const EtcdCommand& command) {
 
 // --- confchange/
 
-// Stands for the part of a leader that keeps who is a member since when.
+// Runs etcd's confchange commands. It tracks the command at which each member was added, which etcd
+// shows as the member's next index.
 class Changer {
  public:
   std::string Run(const EtcdCommand& command) {
@@ -174,7 +176,7 @@ class Changer {
                                                               {'u', ChangeStep::Kind::kUpdate}};
       steps.push_back({kKinds.at(word[0]), PeerId(std::stoull(word.substr(1)))});
     }
-    if (command.name == "simple") return ChangeAtOnce(configuration_, steps);
+    if (command.name == "simple") return ApplySimpleChange(configuration_, steps);
     if (command.name == "leave-joint") return LeaveJoint(configuration_);
     if (command.name != "enter-joint") return Status(Code::kUnimplemented, command.name);
     const auto leave = command.args.find("autoleave");
@@ -182,7 +184,7 @@ class Changer {
                       leave != command.args.end() && leave->second.front() == "true");
   }
 
-  static std::string EtcdText(const Status& refused) {
+  static std::string EtcdText(const Status& error) {
     static const std::map<std::string, std::string, std::less<>> kTexts = {
         {"no voter would be left", "removed all voters"},
         {"the configuration is joint already", "config is already joint"},
@@ -192,8 +194,8 @@ class Changer {
          "can't apply simple config change in joint config"},
         {"more than one voter changes, which takes a joint configuration",
          "more than one voter changed without entering joint config"}};
-    const auto it = kTexts.find(refused.message());
-    return it == kTexts.end() ? refused.ToString() : it->second;
+    const auto it = kTexts.find(error.message());
+    return it == kTexts.end() ? error.ToString() : it->second;
   }
 
   std::string Show() const {
@@ -246,7 +248,7 @@ TEST(EtcdSuites, ConfChange) {
   });
 }
 
-// --- The reader of these files.
+// --- The script parser.
 
 TEST(EtcdScript, CommandsArgumentsInputAndOutput) {
   const EtcdScript script = ParseEtcdScript(
@@ -265,7 +267,7 @@ TEST(EtcdScript, CommandsArgumentsInputAndOutput) {
   EXPECT_EQ("one\n\ntwo\n", script.commands[1].output);
 }
 
-TEST(EtcdScript, WhatCannotBeRead) {
+TEST(EtcdScript, ReportsSyntaxErrors) {
   EXPECT_EQ("line 1: a parenthesis is not closed", ParseEtcdScript("a b=(1\n----\n").error);
   EXPECT_EQ("line 3: a command without ----", ParseEtcdScript("a\nb\n").error);
   EXPECT_EQ("line 5: output without its end", ParseEtcdScript("a\n----\n----\nb\n").error);

@@ -1,4 +1,5 @@
-// Raft 5.2, 5.4.1, 6.4.1, 9.6: who may lead, and when. One test for each rule.
+// Tests leader election (Raft 5.2, 5.4.1, 6.4.1 and 9.6), with one test per rule. Codes such as F12
+// identify known bugs; see "Kinds of bugs" in docs/scenarios.md.
 
 #include <gtest/gtest.h>
 
@@ -17,30 +18,30 @@ using testing::TestCluster;
 TEST(RaftElection, OnlyAnUpToDateLogCanWin) {
   TestCluster cluster({.logs = {{1, 1, 2}, {1, 1}, {1, 1, 1, 1}}});
   cluster.Elect(2);
-  EXPECT_EQ(0u, cluster.Leader()) << "shorter";
+  EXPECT_EQ(0u, cluster.Leader()) << "the candidate's log is shorter";
   cluster.Elect(3);
-  EXPECT_EQ(3u, cluster.Leader()) << "longer than one of two; 1 refuses, 2 does not";
+  EXPECT_EQ(3u, cluster.Leader()) << "1 rejects the vote, but 2 has a shorter log and grants it";
   TestCluster other({.logs = {{1, 1, 2}, {1, 1, 2}, {1, 1, 1, 1}}});
   other.Elect(3);
-  EXPECT_EQ(0u, other.Leader()) << "longer, but of an older term";
+  EXPECT_EQ(0u, other.Leader()) << "the candidate's log is longer but ends in an older term";
   other.Elect(1);
   other.Elect(1);
   EXPECT_EQ(1u, other.Leader());
 }
 
-TEST(RaftElection, CandidatesOfOneTermShareTheVotes) {
+TEST(RaftElection, TwoCandidatesOfOneTermCannotBothWin) {
   TestCluster cluster({.voters = 4});
   cluster.Campaign(1);
   cluster.Campaign(2);
   cluster.Settle();
-  // Two each at most: nobody has three.
+  // Winning takes three of the four votes, so at most one candidate can win.
   int leaders = 0;
   for (std::size_t id = 1; id <= 4; ++id) leaders += cluster.raft(id).is_leader() ? 1 : 0;
   EXPECT_LE(leaders, 1);
   EXPECT_EQ("", cluster.violation());
 }
 
-TEST(RaftElection, VoteLeavesWhenItIsDurable) {
+TEST(RaftElection, VoteIsSentOnceItIsDurable) {
   TestCluster cluster({});
   cluster.PauseWriter(2);
   cluster.PauseWriter(3);
@@ -55,7 +56,7 @@ TEST(RaftElection, VoteLeavesWhenItIsDurable) {
   EXPECT_EQ("", cluster.violation());
 }
 
-TEST(RaftElection, VoteSurvivesARestartAndOneThatWasNotDurableWasNotGiven) {
+TEST(RaftElection, OnlyADurableVoteSurvivesARestart) {
   for (const bool durable : {true, false}) {
     TestCluster cluster({});
     cluster.hold = [](const Message& m) { return m.type == MessageType::kVoteReply; };
@@ -70,7 +71,7 @@ TEST(RaftElection, VoteSurvivesARestartAndOneThatWasNotDurableWasNotGiven) {
     cluster.Heal();
     cluster.Isolate(1);
     cluster.hold = nullptr;
-    cluster.Campaign(2);  // In the same term.
+    cluster.Campaign(2);  // Campaigns in the same term as node 1 did.
     cluster.Settle();
     EXPECT_EQ(durable ? 0u : 2u, cluster.Leader());
     EXPECT_EQ("", cluster.violation());
@@ -82,14 +83,14 @@ TEST(RaftElection, OwnVoteCountsWhenItIsDurable) {
   cluster.PauseWriter(1);
   cluster.Campaign(1);
   cluster.Settle();
-  EXPECT_TRUE(cluster.network().empty()) << "nobody is asked before";
+  EXPECT_TRUE(cluster.network().empty()) << "no vote is requested before the own vote is durable";
   EXPECT_EQ(Role::kCandidate, cluster.raft(1).role());
   cluster.CompleteWrite(1);
   cluster.Settle();
   EXPECT_TRUE(cluster.raft(1).is_leader());
 }
 
-TEST(RaftElection, SoleVoterLeadsAtTheFirstTickWhenItsDiskAgrees) {
+TEST(RaftElection, SoleVoterCampaignsAtTheFirstTickAndLeadsOnceItsVoteIsDurable) {
   TestCluster cluster({.voters = 1, .learners = 1, .fresh = false});
   cluster.PauseWriter(1);
   for (int i = 0; i < 50; ++i) cluster.Tick(1);
@@ -122,10 +123,10 @@ TEST(RaftElection, LearnerDoesNotCampaignButVotesWhenAsked) {
   for (int i = 0; i < 100; ++i) cluster.Tick(4);
   cluster.Campaign(4);
   EXPECT_EQ(Role::kFollower, cluster.raft(4).role());
-  // The asker knows of a configuration in which 4 votes (museum F12).
-  Message ask{.type = MessageType::kVote, .from = PeerId(9), .to = PeerId(4), .term = Term(3)};
+  // The candidate knows a newer configuration in which 4 is a voter (known bug F12).
+  Message request{.type = MessageType::kVote, .from = PeerId(9), .to = PeerId(4), .term = Term(3)};
   cluster.hold = [](const Message&) { return true; };
-  cluster.Inject(ask);
+  cluster.Inject(request);
   cluster.Settle();
   ASSERT_EQ(1u, cluster.network().size());
   EXPECT_TRUE(cluster.network().front().granted);
@@ -143,7 +144,7 @@ TEST(RaftElection, CandidateYieldsToTheLeaderOfItsTerm) {
   EXPECT_EQ(PeerId(1), cluster.raft(2).leader());
 }
 
-// --- Pre-vote (9.6) and stickiness (6.4.1).
+// --- Pre-vote (9.6) and leader stickiness (6.4.1).
 
 TEST(RaftElection, PartitionedNodeDoesNotDisturb) {
   TestCluster cluster({});
@@ -175,7 +176,7 @@ TEST(RaftElection, GrantedPreVoteIsNotAVote) {
   EXPECT_EQ(Role::kCandidate, cluster.raft(1).role());
 }
 
-TEST(RaftElection, VotesAreRefusedWhileThereIsALeader) {
+TEST(RaftElection, VotesAreRejectedWhileThereIsALeader) {
   TestCluster cluster({});
   cluster.Elect(1);
   const Term term = cluster.raft(2).term();
@@ -183,12 +184,13 @@ TEST(RaftElection, VotesAreRefusedWhileThereIsALeader) {
   cluster.Campaign(3);
   cluster.Settle();
   EXPECT_FALSE(cluster.raft(3).is_leader());
-  EXPECT_EQ(term, cluster.raft(2).term()) << "not even its term is taken over";
+  EXPECT_EQ(term, cluster.raft(2).term()) << "the voter does not even adopt the candidate's term";
 }
 
-// Its term is ahead and its log behind: it cannot win, and hears nobody. The leader learns the term
-// from its answers, and a new election frees it (museum F1).
-TEST(RaftElection, NodeWithATermAheadIsNotStuck) {
+// Node 3 has a higher term and a shorter log, so it can neither win nor accept the leader's
+// messages. The leader learns the term from its replies, and a new election lets it rejoin (known
+// bug F1).
+TEST(RaftElection, NodeWithAHigherTermIsNotStuck) {
   TestCluster cluster({});
   cluster.Elect(1);
   cluster.Isolate(3);
@@ -204,8 +206,8 @@ TEST(RaftElection, NodeWithATermAheadIsNotStuck) {
   EXPECT_EQ(cluster.Log(1), cluster.Log(3));
 }
 
-// It may have promised a leader before the restart, and has forgotten (museum F9).
-TEST(RaftElection, VotesAreRefusedAfterARestart) {
+// A restarted peer cannot know whether a leader's lease still depends on it (known bug F9).
+TEST(RaftElection, VotesAreRejectedAfterARestart) {
   TestCluster cluster({.fresh = false});
   cluster.Campaign(1);
   cluster.Settle();
@@ -216,8 +218,8 @@ TEST(RaftElection, VotesAreRefusedAfterARestart) {
   EXPECT_TRUE(cluster.raft(1).is_leader());
 }
 
-// For just as long as it would have kept to its promise.
-TEST(RaftElection, VotesAreRefusedForOneLeaseAfterARestart) {
+// After a restart, a peer rejects votes for exactly Options::vote_refusal.
+TEST(RaftElection, VotesAreRejectedForOneLeaseAfterARestart) {
   const Duration refusal = SmallOptions().vote_refusal;
   for (const Duration wait : {refusal - Milliseconds(1), refusal}) {
     TestCluster cluster({});
@@ -225,7 +227,7 @@ TEST(RaftElection, VotesAreRefusedForOneLeaseAfterARestart) {
     cluster.TickAll(4);
     ASSERT_TRUE(cluster.raft(1).LeaseUntil().has_value());
     cluster.Isolate(1);
-    cluster.Elapse(Milliseconds(500));  // The lease, which 2 gave, still runs when 2 is back.
+    cluster.Elapse(Milliseconds(500));  // The lease that depends on 2 outlasts its restart.
     cluster.Crash(2);
     cluster.Restart(2);
     ASSERT_LT(cluster.now(), *cluster.raft(1).LeaseUntil());
@@ -237,7 +239,8 @@ TEST(RaftElection, VotesAreRefusedForOneLeaseAfterARestart) {
   }
 }
 
-// Ticks that were held up come in a burst; the lease that counts on this peer is on the clock.
+// Delayed ticks can arrive in a burst, but the lease that depends on this peer is measured by the
+// clock.
 TEST(RaftElection, BurstOfTicksDoesNotOutrunTheClock) {
   TestCluster cluster({});
   cluster.Elect(1);
@@ -258,11 +261,11 @@ TEST(RaftElection, LeaderWithoutAQuorumStepsDown) {
   cluster.Isolate(1);
   cluster.TickAll(60);
   EXPECT_FALSE(cluster.raft(1).is_leader());
-  EXPECT_NE(0u, cluster.Leader()) << "and the others have another";
+  EXPECT_NE(0u, cluster.Leader()) << "the others have elected a new leader";
   EXPECT_EQ("", cluster.violation());
 }
 
-TEST(RaftElection, LeaderKeepsOnWithABareQuorum) {
+TEST(RaftElection, LeaderStaysWithABareQuorum) {
   TestCluster cluster({.voters = 5});
   cluster.Elect(1);
   cluster.Isolate(4);
@@ -271,7 +274,7 @@ TEST(RaftElection, LeaderKeepsOnWithABareQuorum) {
   EXPECT_TRUE(cluster.raft(1).is_leader());
 }
 
-// A learner's answers are not a voter's.
+// Replies from learners count neither for commits nor for CheckQuorum.
 TEST(RaftElection, LearnersDoNotMakeAQuorum) {
   TestCluster cluster({.voters = 2, .learners = 2});
   cluster.Elect(1);
@@ -283,9 +286,9 @@ TEST(RaftElection, LearnersDoNotMakeAQuorum) {
   EXPECT_FALSE(cluster.raft(1).is_leader());
 }
 
-// --- Partial partitions: pre-votes and CheckQuorum together (museum F6).
+// --- Partial partitions, which need both pre-vote and CheckQuorum (known bug F6).
 
-// Whoever is not named together cannot hear each other.
+// Cuts all links except those in `links`, which work in both directions.
 void ConnectOnly(TestCluster& cluster, const std::set<std::pair<std::size_t, std::size_t>>& links) {
   cluster.Heal();
   for (std::size_t from = 1; from <= cluster.size(); ++from) {
@@ -295,13 +298,13 @@ void ConnectOnly(TestCluster& cluster, const std::set<std::pair<std::size_t, std
   }
 }
 
-// Whether `leader` leads on in its term for a hundred ticks, and commits.
-::testing::AssertionResult LeadsInPeace(TestCluster& cluster, std::size_t leader) {
+// Succeeds if `leader` keeps its leadership and term for 100 ticks, and can then commit an entry.
+::testing::AssertionResult StaysLeaderAndCommits(TestCluster& cluster, std::size_t leader) {
   const Term term = cluster.raft(leader).term();
   for (int tick = 0; tick < 100; ++tick) {
     cluster.TickAll();
     if (cluster.Leader() != leader || cluster.raft(leader).term() != term) {
-      return ::testing::AssertionFailure() << "unseated after " << tick << " ticks";
+      return ::testing::AssertionFailure() << "lost leadership after " << tick << " ticks";
     }
   }
   const Index last = cluster.raft(leader).tail().last().index;
@@ -313,26 +316,28 @@ void ConnectOnly(TestCluster& cluster, const std::set<std::pair<std::size_t, std
   return ::testing::AssertionFailure() << "commits nothing";
 }
 
-// One link is down, between the leader and one of two: the switch of 2 November 2020. Without
-// pre-votes leadership goes back and forth for as long as that lasts.
+// The link between the leader and one of two followers is down, as in Cloudflare's switch failure
+// of 2 November 2020. Without pre-vote, leadership would move back and forth until the link
+// recovers.
 TEST(RaftElection, PartialPartitionCloudflare2020) {
   for (const std::size_t leader : {1u, 3u}) {
     TestCluster cluster({});
     cluster.Elect(leader);
     ConnectOnly(cluster, {{1, 2}, {2, 3}});
-    EXPECT_TRUE(LeadsInPeace(cluster, leader)) << leader;
+    EXPECT_TRUE(StaysLeaderAndCommits(cluster, leader)) << leader;
     EXPECT_EQ("", cluster.violation());
   }
 }
 
-// Three of five see each other, the others one of them each: Howard and Abraham's example. And one
-// in which the leader is at the edge and no majority is without who hears it.
+// Howard and Abraham's example: three of five nodes are fully connected, and each of the other two
+// reaches one of them. In the second part, the leader is such an outer node, and every majority
+// includes the one node that still hears it.
 TEST(RaftElection, PartialPartitionOfFive) {
   for (std::uint64_t seed = 1; seed <= 10; ++seed) {
     TestCluster cluster({.voters = 5, .seed = seed});
     cluster.Elect(3);
     ConnectOnly(cluster, {{1, 2}, {2, 3}, {1, 3}, {2, 4}, {3, 5}});
-    EXPECT_TRUE(LeadsInPeace(cluster, 3)) << seed;
+    EXPECT_TRUE(StaysLeaderAndCommits(cluster, 3)) << seed;
     cluster.Heal();
     cluster.TickAll(20);
     cluster.Elect(4);
@@ -342,13 +347,13 @@ TEST(RaftElection, PartialPartitionOfFive) {
     const std::size_t leader = cluster.Leader();
     EXPECT_TRUE(leader >= 1 && leader <= 3) << leader << " with seed " << seed;
     EXPECT_FALSE(cluster.raft(4).is_leader());
-    EXPECT_TRUE(LeadsInPeace(cluster, leader)) << seed;
+    EXPECT_TRUE(StaysLeaderAndCommits(cluster, leader)) << seed;
     EXPECT_EQ("", cluster.violation());
   }
 }
 
-// All links but those of 3 are down: nobody else has a majority. It must not stay with a leader
-// that only it hears (CheckQuorum), and win.
+// Only the links of node 3 work, so no other node reaches a majority. CheckQuorum must make the old
+// leader step down, so that 3 stops following it and wins.
 TEST(RaftElection, PartialPartitionBridge) {
   for (std::uint64_t seed = 1; seed <= 10; ++seed) {
     TestCluster cluster({.voters = 5, .seed = seed});
@@ -357,12 +362,13 @@ TEST(RaftElection, PartialPartitionBridge) {
     cluster.TickAll(80);
     EXPECT_FALSE(cluster.raft(1).is_leader());
     EXPECT_EQ(3u, cluster.Leader()) << seed;
-    EXPECT_TRUE(LeadsInPeace(cluster, 3)) << seed;
+    EXPECT_TRUE(StaysLeaderAndCommits(cluster, 3)) << seed;
     EXPECT_EQ("", cluster.violation());
   }
 }
 
-// Each hears its neighbours. The middle can lead, the ends cannot, and disturb nobody.
+// Each node reaches only its neighbors. The inner nodes can lead. The two ends cannot, and must not
+// disrupt the leader.
 TEST(RaftElection, PartialPartitionChain) {
   for (std::uint64_t seed = 1; seed <= 10; ++seed) {
     TestCluster cluster({.voters = 5, .seed = seed});
@@ -372,7 +378,7 @@ TEST(RaftElection, PartialPartitionChain) {
     const std::size_t leader = cluster.Leader();
     EXPECT_TRUE(leader >= 2 && leader <= 4) << leader << " with seed " << seed;
     EXPECT_FALSE(cluster.raft(1).is_leader());
-    EXPECT_TRUE(LeadsInPeace(cluster, leader)) << seed;
+    EXPECT_TRUE(StaysLeaderAndCommits(cluster, leader)) << seed;
     EXPECT_EQ("", cluster.violation());
   }
 }

@@ -1,4 +1,5 @@
-// A group whose majority is lost for good goes on with one member.
+// Tests unsafe recovery (Raft::ForceLeader()), in which a group that has permanently lost its
+// majority continues with one member.
 
 #include <gtest/gtest.h>
 
@@ -9,25 +10,25 @@ namespace {
 
 using testing::TestCluster;
 
-// Long enough for everybody to notice that nobody leads.
-constexpr int kForgotten = 100;
+// This is long enough for every peer to notice that there is no leader.
+constexpr int kTicksToLoseLeader = 100;
 
-class TakeOver : public ::testing::Test {
+class ForceLeaderTest : public ::testing::Test {
  protected:
-  TakeOver() {
+  ForceLeaderTest() {
     cluster_.Elect(1);
     cluster_.Propose(1, "a");
     cluster_.TickAll(3);
   }
-  TestCluster cluster_{{.voters = 3, .begins = {Term(1), Index(1)}}};
+  TestCluster cluster_{{.voters = 3, .initial_base = {Term(1), Index(1)}}};
 };
 
-TEST_F(TakeOver, TheLastOneServesOnWithAllThatItHas) {
+TEST_F(ForceLeaderTest, SurvivorKeepsItsLogAndServes) {
   cluster_.Crash(1);
   cluster_.Crash(2);
-  cluster_.TickAll(kForgotten);
+  cluster_.TickAll(kTicksToLoseLeader);
   const LogId last = cluster_.raft(3).tail().last();
-  cluster_.TakeOver(3);
+  cluster_.ForceLeader(3);
   cluster_.TickAll(3);
   EXPECT_TRUE(cluster_.raft(3).is_leader());
   EXPECT_EQ(ToString(cluster_.raft(3).configuration()), "voters (3)");
@@ -35,20 +36,20 @@ TEST_F(TakeOver, TheLastOneServesOnWithAllThatItHas) {
   ASSERT_TRUE(cluster_.Propose(3, "b"));
   cluster_.TickAll(3);
   EXPECT_EQ(cluster_.raft(3).tail().committed(), cluster_.raft(3).tail().last().index);
-  // The disk knows it, too.
+  // The new configuration survives a restart.
   cluster_.Crash(3);
   cluster_.Restart(3);
-  cluster_.TickAll(kForgotten);
+  cluster_.TickAll(kTicksToLoseLeader);
   EXPECT_TRUE(cluster_.raft(3).is_leader());
 }
 
-TEST_F(TakeOver, TheGivenEntriesAreTheFirstOfTheNewTerm) {
+TEST_F(ForceLeaderTest, TheGivenEntriesAreTheFirstOfTheNewTerm) {
   cluster_.Crash(1);
   cluster_.Crash(2);
-  cluster_.TickAll(kForgotten);
+  cluster_.TickAll(kTicksToLoseLeader);
   const LogTail& tail = cluster_.raft(3).tail();
   const Index before = tail.last().index;
-  cluster_.TakeOver(3, {Bytes(std::string("first"))});
+  cluster_.ForceLeader(3, {Bytes(std::string("first"))});
   cluster_.TickAll(3);
   ASSERT_TRUE(cluster_.raft(3).is_leader());
   const Entry entry = tail.Read(before, before.Next(), SIZE_MAX)->entries.front();
@@ -57,7 +58,7 @@ TEST_F(TakeOver, TheGivenEntriesAreTheFirstOfTheNewTerm) {
   EXPECT_EQ(tail.committed(), tail.last().index);
 }
 
-TEST_F(TakeOver, APeerThatHasLostEntriesCanTakeOver) {
+TEST_F(ForceLeaderTest, WorksOnAnImpairedPeer) {
   cluster_.PauseApply(3);
   ASSERT_TRUE(cluster_.Propose(1, "b"));
   cluster_.TickAll(3);
@@ -67,14 +68,14 @@ TEST_F(TakeOver, APeerThatHasLostEntriesCanTakeOver) {
   cluster_.Restart(3);
   cluster_.PauseApply(3, false);
   ASSERT_TRUE(cluster_.raft(3).hard_state().impaired_until);
-  cluster_.TakeOver(3);
+  cluster_.ForceLeader(3);
   cluster_.TickAll(3);
   EXPECT_TRUE(cluster_.raft(3).is_leader());
 }
 
-TEST_F(TakeOver, NothingHappensWhileSomebodyLeads) {
+TEST_F(ForceLeaderTest, DoesNothingWhileThereIsALeader) {
   const Term term = cluster_.raft(1).term();
-  cluster_.TakeOver(3);
+  cluster_.ForceLeader(3);
   cluster_.TickAll(3);
   EXPECT_TRUE(cluster_.raft(1).is_leader());
   EXPECT_EQ(cluster_.raft(3).term(), term);

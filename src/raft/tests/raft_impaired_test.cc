@@ -1,4 +1,5 @@
-// A peer whose disk has lost what it had acknowledged (raft_impaired.cc).
+// Tests impaired peers, whose disk has lost entries that they had acknowledged. See
+// HardState::impaired_until.
 
 #include <gtest/gtest.h>
 
@@ -18,7 +19,8 @@ using testing::TestCluster;
 
 constexpr LogId At(std::uint64_t term, std::uint64_t index) { return {Term(term), Index(index)}; }
 
-// Three entries of term 1 are left of a log that went to `until`, which is of term 2.
+// Returns a peer that has only three entries of term 1 left. Its log used to end at `until`, in
+// term 2.
 LoneServer::Setup Impaired(LogId until = At(2, 6)) {
   return {.log = {1, 1, 1}, .state = {.term = Term(2), .impaired_until = until}};
 }
@@ -35,10 +37,10 @@ TEST(RaftImpaired, GivesNoVoteAndNoPreVote) {
   const std::vector<Message> votes = server.TakeMessages();
   ASSERT_NE(Find(votes, MessageType::kVoteReply), nullptr);
   EXPECT_FALSE(votes.front().granted);
-  EXPECT_EQ(votes.front().term, Term(3)) << "but the term counts";
-  Message ask = server.From(2, MessageType::kPreVote, 4);
-  ask.last_log = At(2, 9);
-  server.Step(std::move(ask));
+  EXPECT_EQ(votes.front().term, Term(3)) << "the peer still adopts the term";
+  Message pre_vote = server.From(2, MessageType::kPreVote, 4);
+  pre_vote.last_log = At(2, 9);
+  server.Step(std::move(pre_vote));
   const std::vector<Message> pre_votes = server.TakeMessages();
   ASSERT_NE(Find(pre_votes, MessageType::kPreVoteReply), nullptr);
   EXPECT_FALSE(pre_votes.front().granted);
@@ -55,42 +57,43 @@ TEST(RaftImpaired, NeverCampaigns) {
   EXPECT_EQ(server.raft().term(), Term(2));
 }
 
-TEST(RaftImpaired, SaysSoInEveryAnswer) {
+TEST(RaftImpaired, FlagsEveryReplyAsImpaired) {
   LoneServer server(Impaired());
   server.Step(server.From(2, MessageType::kHeartbeat, 2));
   server.Step(server.Append(2, 2, At(2, 6), {2}));
   server.Step(server.Append(2, 2, At(1, 3), {2}));
-  const std::vector<Message> answers = server.TakeMessages();
-  ASSERT_EQ(answers.size(), 3u);
-  for (const Message& answer : answers) EXPECT_TRUE(answer.impaired) << ToString(answer);
-  EXPECT_TRUE(answers[1].rejected);
-  EXPECT_EQ(answers[1].hint, At(1, 3));
+  const std::vector<Message> replies = server.TakeMessages();
+  ASSERT_EQ(replies.size(), 3u);
+  for (const Message& reply : replies) EXPECT_TRUE(reply.impaired) << ToString(reply);
+  EXPECT_TRUE(replies[1].rejected);
+  EXPECT_EQ(replies[1].hint, At(1, 3));
 }
 
-TEST(RaftImpaired, IsNotPoisonedByALeaderThatCountsOnWhatWasLost) {
+TEST(RaftImpaired, IsNotPoisonedByACommitIndexInTheLostRange) {
   LoneServer server(Impaired());
-  Message beat = server.From(2, MessageType::kHeartbeat, 2);
-  beat.commit = Index(5);
-  server.Step(std::move(beat));
+  Message heartbeat = server.From(2, MessageType::kHeartbeat, 2);
+  heartbeat.commit = Index(5);
+  server.Step(std::move(heartbeat));
   EXPECT_FALSE(server.raft().poisoned());
   EXPECT_EQ(server.raft().tail().committed(), Index(3));
 }
 
-TEST(RaftImpaired, IsWholeWhenItsLogIsAsNewAsTheLostOne) {
+TEST(RaftImpaired, RecoversWhenItsLogIsAsUpToDateAsTheLostOne) {
   LoneServer server(Impaired(At(2, 6)));
   server.Step(server.Append(2, 2, At(1, 3), {2, 2}, 5));
-  EXPECT_TRUE(server.raft().hard_state().impaired_until) << "committed is not enough";
+  EXPECT_TRUE(server.raft().hard_state().impaired_until)
+      << "reaching the commit index is not enough";
   EXPECT_EQ(server.raft().tail().committed(), Index(5));
   server.TakeWrites();
   server.Step(server.Append(2, 2, At(2, 5), {2}, 5));
   EXPECT_FALSE(server.raft().hard_state().impaired_until);
   const std::vector<LogWrite> writes = server.TakeWrites();
   ASSERT_FALSE(writes.empty());
-  ASSERT_TRUE(writes.back().hard_state) << "the disk is told";
+  ASSERT_TRUE(writes.back().hard_state) << "the recovery is persisted";
   EXPECT_FALSE(writes.back().hard_state->impaired_until);
 }
 
-TEST(RaftImpaired, IsWholeWithAShorterLogOfALaterTerm) {
+TEST(RaftImpaired, RecoversWithAShorterLogOfALaterTerm) {
   LoneServer server(Impaired(At(2, 6)));
   server.Step(server.Append(3, 3, At(1, 3), {3}));
   EXPECT_FALSE(server.raft().hard_state().impaired_until);
@@ -100,13 +103,13 @@ TEST(RaftImpaired, IsWholeWithAShorterLogOfALaterTerm) {
   EXPECT_EQ(server.raft().role(), Role::kPreCandidate);
 }
 
-TEST(RaftImpaired, IsNotWholeWithALongerLogOfAnEarlierTerm) {
+TEST(RaftImpaired, DoesNotRecoverWithALongerLogOfAnEarlierTerm) {
   LoneServer server(Impaired(At(2, 6)));
   server.Step(server.Append(2, 2, At(1, 3), {1, 1, 1, 1, 1}));
   EXPECT_TRUE(server.raft().hard_state().impaired_until);
 }
 
-TEST(RaftImpaired, IsWholeWithASnapshotOfLater) {
+TEST(RaftImpaired, RecoversWithALaterSnapshot) {
   LoneServer server(Impaired(At(2, 6)));
   Message snapshot = server.From(2, MessageType::kSnapshot, 3);
   snapshot.snapshot = SnapshotMeta{.id = At(3, 8), .configuration = server.raft().configuration()};
@@ -114,7 +117,7 @@ TEST(RaftImpaired, IsWholeWithASnapshotOfLater) {
   EXPECT_FALSE(server.raft().hard_state().impaired_until);
 }
 
-TEST(RaftImpaired, TheTermOfAnotherElectionChangesNothing) {
+TEST(RaftImpaired, NewTermDoesNotEndTheImpairment) {
   LoneServer server(Impaired());
   server.Step(server.From(2, MessageType::kHeartbeat, 7));
   ASSERT_EQ(server.raft().term(), Term(7));
@@ -126,7 +129,7 @@ TEST(RaftImpaired, TheTermOfAnotherElectionChangesNothing) {
 
 class ImpairedGroup : public ::testing::Test {
  protected:
-  // Node 1 leads, and all have what it has proposed.
+  // Node 1 leads, and all nodes have its entries.
   void SetUp() override {
     cluster_.Elect(1);
     for (const char* payload : {"a", "b", "c"}) cluster_.Propose(1, payload);
@@ -135,7 +138,7 @@ class ImpairedGroup : public ::testing::Test {
   }
   void TearDown() override { EXPECT_EQ(cluster_.violation(), ""); }
 
-  // From the entry on that is the last but `before`; nothing of it was applied.
+  // Makes the crashed node `id` lose its last `before` + 1 entries.
   void Damage(std::size_t id, std::uint64_t before = 0) {
     const std::uint64_t last = cluster_.disk(id).last().index.value();
     cluster_.LoseEntries(id, last - before);
@@ -150,7 +153,7 @@ class ImpairedGroup : public ::testing::Test {
     }
     return {};
   }
-  // Proposes what only the disks of these have; nobody hears of the commit.
+  // Proposes an entry that only the nodes in `by` receive. No follower learns that it is committed.
   void Commit(std::size_t leader, const std::vector<std::size_t>& by) {
     for (const std::size_t id : {1u, 2u, 3u}) {
       if (std::find(by.begin(), by.end(), id) == by.end()) cluster_.Isolate(id);
@@ -166,9 +169,9 @@ class ImpairedGroup : public ::testing::Test {
   TestCluster cluster_{TestCluster::Setup()};
 };
 
-// The reason for all of this. What A and B have committed C has never seen; with the vote of B, who
-// has lost it, C would lead without it.
-TEST_F(ImpairedGroup, WithWhoIsBehindElectsNobody) {
+// This is the case that impairment exists for. Nodes 1 and 2 have committed an entry that 3 has
+// never seen, and 2 then loses it. If 2 voted, 3 would become leader without the entry.
+TEST_F(ImpairedGroup, ImpairedAndLaggingPeersCannotElectALeader) {
   Commit(1, {1, 2});
   const Index committed = cluster_.raft(1).tail().committed();
   ASSERT_EQ(committed, cluster_.raft(1).tail().last().index);
@@ -189,9 +192,10 @@ TEST_F(ImpairedGroup, WithWhoIsBehindElectsNobody) {
   EXPECT_GE(cluster_.raft(2).tail().committed(), committed);
 }
 
-// The entry is counted when the leader's own disk has it, long after B has lost it; so B is not
-// whole with what the leader had committed before.
-TEST_F(ImpairedGroup, IsCountedForWhatItHasAcknowledgedBeforeTheLoss) {
+// The leader commits the entry when its own write completes, counting the acknowledgement of node
+// 2, which has lost the entry by then. Reaching the leader's earlier commit index must therefore
+// not end the impairment.
+TEST_F(ImpairedGroup, AcknowledgementFromBeforeTheLossStillCounts) {
   cluster_.PauseWriter(1);
   Commit(1, {1, 2});
   const Index last = cluster_.raft(1).tail().last().index;
@@ -202,7 +206,8 @@ TEST_F(ImpairedGroup, IsCountedForWhatItHasAcknowledgedBeforeTheLoss) {
   cluster_.hold = [](const Message& m) { return m.type == MessageType::kAppend; };
   cluster_.Restart(2);
   cluster_.TickAll(3);
-  EXPECT_TRUE(IsImpaired(2)) << "it hears of a commit of this term that it has";
+  EXPECT_TRUE(IsImpaired(2))
+      << "node 2 has reached a commit index of this term, which is not enough";
   cluster_.PauseWriter(1, false);
   cluster_.CompleteWrite(1);
   EXPECT_EQ(cluster_.raft(1).tail().committed(), last);
@@ -213,7 +218,7 @@ TEST_F(ImpairedGroup, IsCountedForWhatItHasAcknowledgedBeforeTheLoss) {
   EXPECT_EQ(cluster_.Leader(), 0u);
 }
 
-TEST_F(ImpairedGroup, LeaderOfTheSameTermGoesBackBelowWhatWasAcknowledged) {
+TEST_F(ImpairedGroup, LeaderOfTheSameTermResendsLostEntries) {
   cluster_.Crash(2);
   Damage(2, 1);
   const Index last = cluster_.raft(1).tail().last().index;
@@ -228,8 +233,9 @@ TEST_F(ImpairedGroup, LeaderOfTheSameTermGoesBackBelowWhatWasAcknowledged) {
   EXPECT_FALSE(cluster_.raft(2).poisoned());
 }
 
-// Heard after the rejection it makes the leader believe again what it believed before.
-TEST_F(ImpairedGroup, AnAcknowledgementFromBeforeTheLossHoldsNobodyUp) {
+// An acknowledgement from before the loss arrives after the rejection, and restores the leader's
+// outdated match index. Replication must still recover.
+TEST_F(ImpairedGroup, StaleAcknowledgementDoesNotBlockRecovery) {
   const Index last = cluster_.raft(1).tail().last().index;
   Message old{.type = MessageType::kAppendReply,
               .from = PeerId(2),
@@ -253,7 +259,7 @@ TEST_F(ImpairedGroup, AnAcknowledgementFromBeforeTheLossHoldsNobodyUp) {
   EXPECT_FALSE(IsImpaired(2));
 }
 
-TEST_F(ImpairedGroup, GetsASnapshotOfWhatIsCompacted) {
+TEST_F(ImpairedGroup, GetsASnapshotIfTheLostEntriesAreCompacted) {
   cluster_.Crash(2);
   Damage(2, 2);
   cluster_.Propose(1, "d");
@@ -265,7 +271,7 @@ TEST_F(ImpairedGroup, GetsASnapshotOfWhatIsCompacted) {
   EXPECT_FALSE(IsImpaired(2));
 }
 
-TEST_F(ImpairedGroup, StaysImpairedOverRestarts) {
+TEST_F(ImpairedGroup, StaysImpairedAcrossRestarts) {
   cluster_.Crash(2);
   Damage(2);
   for (int i = 0; i < 3; ++i) {
@@ -284,7 +290,7 @@ TEST_F(ImpairedGroup, StaysImpairedOverRestarts) {
   EXPECT_FALSE(cluster_.raft(2).hard_state().impaired_until);
 }
 
-TEST_F(ImpairedGroup, HelpsToCommitWhatItsDiskHas) {
+TEST_F(ImpairedGroup, CountsTowardTheCommitQuorum) {
   cluster_.Crash(3);
   cluster_.Crash(2);
   Damage(2);
@@ -295,7 +301,7 @@ TEST_F(ImpairedGroup, HelpsToCommitWhatItsDiskHas) {
   EXPECT_FALSE(IsImpaired(2));
 }
 
-TEST_F(ImpairedGroup, LeaderThatWasDamagedMakesWay) {
+TEST_F(ImpairedGroup, DamagedLeaderRecoversFromItsSuccessor) {
   cluster_.PauseApply(1);
   cluster_.Propose(1, "d");
   cluster_.Settle();

@@ -1,5 +1,5 @@
-// What a core does with input that should not be: it ignores what a network may do, and falls
-// silent, once and for all, when an invariant is broken (rule 9).
+// Tests how the core handles invalid input. It ignores anything that a network can cause. When it
+// detects a broken invariant it is poisoned, and permanently stops taking part in the group.
 
 #include <gtest/gtest.h>
 
@@ -17,7 +17,7 @@ LogSlice SliceOfTerms(LogId prev, std::vector<std::uint64_t> terms) {
   return slice;
 }
 
-// A follower of peer 2 in term 2 with entries 1@1 2@1 on disk, both committed.
+// The core is a follower of peer 2 in term 2. Its entries 1@1 and 2@1 are durable and committed.
 class RaftInput : public ::testing::Test {
  protected:
   RaftInput() {
@@ -31,7 +31,7 @@ class RaftInput : public ::testing::Test {
     raft_ = std::make_unique<Raft>(options, std::move(start), random_, now_);
     Message heartbeat = FromLeader(MessageType::kHeartbeat);
     EXPECT_EQ(1u, raft_->Step(now_, heartbeat).messages.size());
-    // The first call hands out what was committed before the restart.
+    // The first call dispatches the entries that were committed before the restart.
     EXPECT_EQ(Index(2), raft_->tail().applying());
   }
 
@@ -44,7 +44,7 @@ class RaftInput : public ::testing::Test {
   std::unique_ptr<Raft> raft_;
 };
 
-TEST_F(RaftInput, WhatIsNotForThisPeerIsIgnored) {
+TEST_F(RaftInput, MisaddressedMessagesAreIgnored) {
   Message message = FromLeader(MessageType::kAppend);
   message.slice = SliceOfTerms({Term(1), Index(2)}, {2});
   Message other = message;
@@ -53,9 +53,9 @@ TEST_F(RaftInput, WhatIsNotForThisPeerIsIgnored) {
   Message own = message;
   own.from = PeerId(1);
   EXPECT_TRUE(raft_->Step(now_, own).empty());
-  Message nobody = message;
-  nobody.from = PeerId();
-  EXPECT_TRUE(raft_->Step(now_, nobody).empty());
+  Message no_sender = message;
+  no_sender.from = PeerId();
+  EXPECT_TRUE(raft_->Step(now_, no_sender).empty());
 }
 
 TEST_F(RaftInput, MalformedSlicesAreIgnored) {
@@ -68,12 +68,12 @@ TEST_F(RaftInput, MalformedSlicesAreIgnored) {
   EXPECT_TRUE(raft_->Step(now_, falling).empty());
   Message future = FromLeader(MessageType::kAppend);
   future.slice = SliceOfTerms({Term(1), Index(2)}, {5});
-  EXPECT_TRUE(raft_->Step(now_, future).empty()) << "an entry of a term after its sender's";
+  EXPECT_TRUE(raft_->Step(now_, future).empty()) << "the entry's term is higher than its sender's";
   Message bare = FromLeader(MessageType::kSnapshot);
   EXPECT_TRUE(raft_->Step(now_, bare).empty());
 }
 
-TEST_F(RaftInput, AnswersToAFollowerAreIgnored) {
+TEST_F(RaftInput, RepliesToAFollowerAreIgnored) {
   for (const MessageType type :
        {MessageType::kAppendReply, MessageType::kHeartbeatReply, MessageType::kVoteReply,
         MessageType::kPreVoteReply, MessageType::kReadIndexReply}) {
@@ -81,7 +81,7 @@ TEST_F(RaftInput, AnswersToAFollowerAreIgnored) {
   }
 }
 
-TEST_F(RaftInput, OldTermsAreToldSoAndNothingElse) {
+TEST_F(RaftInput, StaleTermIsRejectedWithTheCurrentTerm) {
   Message old = FromLeader(MessageType::kAppend);
   old.term = Term(1);
   old.slice = SliceOfTerms({Term(1), Index(2)}, {1});
@@ -92,7 +92,7 @@ TEST_F(RaftInput, OldTermsAreToldSoAndNothingElse) {
   EXPECT_EQ(Index(2), raft_->tail().last().index);
 }
 
-void ExpectSilence(Raft& raft, Instant now) {
+void ExpectPoisoned(Raft& raft, Instant now) {
   EXPECT_TRUE(raft.poisoned());
   EXPECT_TRUE(raft.Tick(now + Seconds(100)).empty());
   Message vote{.type = MessageType::kVote, .from = PeerId(3), .to = PeerId(1), .term = Term(9)};
@@ -105,7 +105,7 @@ void ExpectSilence(Raft& raft, Instant now) {
   EXPECT_EQ(Index(0), read.reads[0].index);
 }
 
-TEST_F(RaftInput, PoisonedByALeaderThatReplacesWhatIsCommitted) {
+TEST_F(RaftInput, PoisonedByALeaderThatReplacesCommittedEntries) {
   Message message = FromLeader(MessageType::kAppend);
   message.slice = SliceOfTerms({Term(1), Index(1)}, {2});
   const Effects effects = raft_->Step(now_, message);
@@ -113,42 +113,44 @@ TEST_F(RaftInput, PoisonedByALeaderThatReplacesWhatIsCommitted) {
   EXPECT_TRUE(effects.messages.empty());
   EXPECT_FALSE(effects.write.has_value());
   EXPECT_EQ(Term(1), raft_->tail().TermAt(Index(2))) << "nothing was changed";
-  ExpectSilence(*raft_, now_);
+  ExpectPoisoned(*raft_, now_);
 }
 
-TEST_F(RaftInput, PoisonedByALeaderThatLacksWhatIsCommitted) {
+TEST_F(RaftInput, PoisonedByALeaderThatLacksCommittedEntries) {
   Message message = FromLeader(MessageType::kAppend);
   message.slice.prev = {Term(2), Index(2)};
   EXPECT_NE("", raft_->Step(now_, message).poisoned);
-  ExpectSilence(*raft_, now_);
+  ExpectPoisoned(*raft_, now_);
 }
 
-// It has acknowledged what it does not have: its disk has lost data (museum B6).
+// The commit index shows that the peer acknowledged entries that it no longer has, so its disk has
+// lost data (known bug B6).
 TEST_F(RaftInput, PoisonedByTheLossOfAcknowledgedEntries) {
   Message message = FromLeader(MessageType::kHeartbeat);
   message.commit = Index(3);
   EXPECT_NE("", raft_->Step(now_, message).poisoned);
-  ExpectSilence(*raft_, now_);
+  ExpectPoisoned(*raft_, now_);
 }
 
 TEST_F(RaftInput, PoisonedByASecondLeaderOfTheTerm) {
   Message message = FromLeader(MessageType::kHeartbeat);
   message.from = PeerId(3);
   EXPECT_NE("", raft_->Step(now_, message).poisoned);
-  ExpectSilence(*raft_, now_);
+  ExpectPoisoned(*raft_, now_);
 }
 
-TEST_F(RaftInput, PoisonedByAConfigurationThatCannotBeRead) {
+TEST_F(RaftInput, PoisonedByACorruptConfiguration) {
   Message message = FromLeader(MessageType::kAppend);
   message.slice = SliceOfTerms({Term(1), Index(2)}, {2});
   message.slice.entries[0].type = EntryType::kConfig;
   message.slice.entries[0].payload = Bytes("not one");
   EXPECT_NE("", raft_->Step(now_, message).poisoned);
-  ExpectSilence(*raft_, now_);
+  ExpectPoisoned(*raft_, now_);
 }
 
-// A snapshot may outlast the leadership of its sender: it is taken for what it is, committed state.
-TEST_F(RaftInput, SnapshotOfAnOldTermIsInstalledAndMakesNobodyLeader) {
+// A snapshot may arrive after its sender has lost leadership. It is still installed, because it
+// holds committed state.
+TEST_F(RaftInput, SnapshotOfAnOldTermIsInstalledWithoutChangingTheLeader) {
   Message message = FromLeader(MessageType::kSnapshot);
   message.from = PeerId(3);
   message.term = Term(1);
@@ -162,11 +164,11 @@ TEST_F(RaftInput, SnapshotOfAnOldTermIsInstalledAndMakesNobodyLeader) {
   EXPECT_TRUE(effects.messages.empty()) << "not before the reset is durable";
   const Effects durable = raft_->OnDurable(now_, effects.write->log.mark);
   ASSERT_EQ(1u, durable.messages.size());
-  EXPECT_EQ(PeerId(2), durable.messages[0].to) << "who leads is told";
+  EXPECT_EQ(PeerId(2), durable.messages[0].to) << "the acknowledgement goes to the current leader";
   EXPECT_EQ(Index(9), durable.messages[0].match);
 }
 
-TEST_F(RaftInput, SnapshotsOfWhatCannotBeAreIgnored) {
+TEST_F(RaftInput, ImpossibleSnapshotsAreIgnored) {
   Message message = FromLeader(MessageType::kSnapshot);
   const auto impossible = {LogId{Term(2), Index(~std::uint64_t{0})}, LogId{Term(3), Index(9)}};
   for (LogId id : impossible) {
@@ -177,7 +179,8 @@ TEST_F(RaftInput, SnapshotsOfWhatCannotBeAreIgnored) {
   EXPECT_FALSE(raft_->poisoned());
 }
 
-// In force from append, reverted with the cut, and kept when the log behind it is let go of.
+// A configuration takes effect when it is appended, is reverted when its entry is truncated, and
+// survives compaction.
 TEST_F(RaftInput, ConfigurationFollowsTheLog) {
   const Configuration before = raft_->configuration();
   const Configuration joint{.voters = {PeerId(1), PeerId(4)}, .outgoing = before.voters};
@@ -194,7 +197,7 @@ TEST_F(RaftInput, ConfigurationFollowsTheLog) {
   other.term = Term(3);
   other.slice = SliceOfTerms({Term(2), Index(3)}, {3});
   raft_->Step(now_, other);
-  EXPECT_EQ(before, raft_->configuration()) << "cut with its entry";
+  EXPECT_EQ(before, raft_->configuration()) << "the configuration is truncated with its entry";
 
   Message again = other;
   again.slice = SliceOfTerms({Term(3), Index(4)}, {3, 3});

@@ -1,5 +1,6 @@
-// Bugs of other systems, and the one that this design starts from, as whole scenarios: several
-// nodes, slow disks, eviction at the worst moment. Each is named for what it was.
+// Reproduces bugs of other Raft implementations as whole scenarios, with several nodes, slow disks
+// and eviction at the worst moment. Codes such as A1 identify the bugs; see "Kinds of bugs" in
+// docs/scenarios.md.
 
 #include <gtest/gtest.h>
 
@@ -12,8 +13,8 @@ namespace {
 
 using testing::TestCluster;
 
-// Ten entries that all have, durable, committed and applied, with node 1 leading.
-void TenEntries(TestCluster& cluster) {
+// Elects node 1, and makes all nodes persist, commit and apply ten entries.
+void CommitTenEntries(TestCluster& cluster) {
   cluster.Elect(1);
   while (cluster.raft(1).tail().last().index < Index(10)) {
     ASSERT_TRUE(cluster.Propose(1, "x"));
@@ -25,7 +26,7 @@ void TenEntries(TestCluster& cluster) {
   }
 }
 
-// What the leader `from` would send to `to` after `prev`.
+// Returns the append that the leader `from` would send to `to`, with all entries after `prev`.
 Message AppendFrom(TestCluster& cluster, std::size_t from, std::size_t to, Index prev) {
   Raft& leader = cluster.raft(from);
   Message message{.from = PeerId(from), .to = PeerId(to), .term = leader.term()};
@@ -34,11 +35,13 @@ Message AppendFrom(TestCluster& cluster, std::size_t from, std::size_t to, Index
   return message;
 }
 
-// A leader is cut off with an entry of its own; another one is committed in its place; one message
-// both replaces and commits. With and without the first entry on the old leader's disk.
+// The entry-cache bug of TiKV that the log path is designed against (known bug A1). A partitioned
+// leader appends an entry, and a new leader commits a different entry at that index. One message
+// then both replaces and commits the entry on the old leader. With `slow_disk`, the old leader has
+// not persisted its own entry by then.
 void ReplaceAndCommitInOneMessage(bool slow_disk) {
   TestCluster cluster({});
-  TenEntries(cluster);
+  CommitTenEntries(cluster);
   cluster.Isolate(1);
   cluster.PauseWriter(1, slow_disk);
   ASSERT_TRUE(cluster.Propose(1, "never committed"));
@@ -58,9 +61,9 @@ void ReplaceAndCommitInOneMessage(bool slow_disk) {
   EXPECT_EQ(committed, tail.last());
   EXPECT_EQ(Index(11), tail.committed());
   EXPECT_EQ(Index(10), tail.durable());
-  EXPECT_EQ(Index(10), tail.applying()) << "a follower applies what its disk has";
+  EXPECT_EQ(Index(10), tail.applying()) << "a follower applies only durable entries";
   while (cluster.writes_in_flight(1) > 1) cluster.CompleteWrite(1);
-  EXPECT_EQ(Index(10), tail.durable()) << "the first write held what was replaced";
+  EXPECT_EQ(Index(10), tail.durable()) << "the first write contained the replaced entry";
   EXPECT_FALSE(cluster.InNetwork(MessageType::kAppendReply, 1, 2));
   cluster.CompleteWrite(1);
   EXPECT_EQ(Index(11), tail.applying());
@@ -70,14 +73,17 @@ void ReplaceAndCommitInOneMessage(bool slow_disk) {
   EXPECT_EQ("", cluster.violation());
 }
 
-TEST(RaftMuseum, DesignBug) { ReplaceAndCommitInOneMessage(false); }
+TEST(RaftKnownBugs, OneMessageReplacesAndCommits) { ReplaceAndCommitInOneMessage(false); }
 
-TEST(RaftMuseum, MuseumA1) { ReplaceAndCommitInOneMessage(true); }
+TEST(RaftKnownBugs, OneMessageReplacesAndCommitsWithASlowDisk) {
+  ReplaceAndCommitInOneMessage(true);
+}
 
-// Entries in flight to apply whose disk write is not done are not let go of.
-TEST(RaftMuseum, MuseumA5) {
+// Entries that were dispatched to apply must be neither evicted nor compacted before they are
+// durable (known bug A5).
+TEST(RaftKnownBugs, DispatchedEntriesAreKeptUntilDurable) {
   TestCluster cluster({});
-  TenEntries(cluster);
+  CommitTenEntries(cluster);
   cluster.PauseWriter(1);
   cluster.PauseApply(1);
   for (int i = 0; i < 5; ++i) ASSERT_TRUE(cluster.Propose(1, "x"));
@@ -100,10 +106,10 @@ TEST(RaftMuseum, MuseumA5) {
   EXPECT_EQ("", cluster.violation());
 }
 
-// The flush of an entry completes after the entry was truncated and replaced.
-TEST(RaftMuseum, MuseumA13) {
+// The write of an entry completes after the entry was truncated and replaced (known bug A13).
+TEST(RaftKnownBugs, WriteCompletesAfterItsEntryWasReplaced) {
   TestCluster cluster({.voters = 5});
-  TenEntries(cluster);
+  CommitTenEntries(cluster);
   cluster.PauseWriter(3);
   cluster.hold = [](const Message& m) { return m.to != PeerId(3) && m.from == PeerId(1); };
   ASSERT_TRUE(cluster.Propose(1, "only on 1 and 3"));
@@ -117,7 +123,7 @@ TEST(RaftMuseum, MuseumA13) {
   cluster.TickAll(2);
   ASSERT_EQ(cluster.raft(2).tail().last(), cluster.raft(3).tail().last());
 
-  cluster.CompleteWrite(3);  // The flush of the old entry.
+  cluster.CompleteWrite(3);  // Completes the write of the old entry.
   EXPECT_EQ(Index(10), cluster.raft(3).tail().durable());
   for (const PeerStatus& peer : cluster.raft(2).Peers()) {
     EXPECT_TRUE(peer.id != PeerId(3) || peer.match < Index(11));
@@ -128,7 +134,8 @@ TEST(RaftMuseum, MuseumA13) {
   EXPECT_EQ("", cluster.violation());
 }
 
-// Leaders A, C, A write 2@2, 2@3 and 2@2 again to B, whose disk has done only the first of them.
+// The leaders 1, 3 and 1 again send 2@2, 2@3 and 2@2 to node 2, whose disk has completed only the
+// first of those writes (known bug K1).
 void SameEntryThrice(bool crash_between) {
   TestCluster cluster({.voters = 5, .logs = {{1}, {1}, {1}, {1}, {1}}});
   const auto only_appends_to_2 = [](const Message& m) {
@@ -145,11 +152,11 @@ void SameEntryThrice(bool crash_between) {
   ASSERT_EQ("0@0 1 2", cluster.Log(2));
   cluster.Isolate(1);
   elect(3);
-  cluster.TickAll(3);  // A probe, refused, and its repetition.
+  cluster.TickAll(3);  // Allows for a rejected probe and its retry.
   ASSERT_EQ("0@0 1 3", cluster.Log(2));
   cluster.Heal();
   cluster.Isolate(3);
-  cluster.TickAll(2);  // 1 learns that it leads no more.
+  cluster.TickAll(2);  // Node 1 learns that it is no longer the leader.
   elect(1);
   cluster.hold = nullptr;
   cluster.TickAll(2);
@@ -158,7 +165,7 @@ void SameEntryThrice(bool crash_between) {
   ASSERT_EQ("0@0 1 2 4", cluster.Log(2));
   ASSERT_EQ(Index(3), cluster.raft(2).tail().committed());
 
-  // The writes up to and with the first that holds 2@2.
+  // Completes the writes up to and including the first one that contains 2@2.
   while (!cluster.disk(2).Has({Term(2), Index(2)})) cluster.CompleteWrite(2);
   EXPECT_EQ(Index(1), cluster.raft(2).tail().durable());
   EXPECT_LE(cluster.raft(2).tail().applying(), Index(1));
@@ -179,15 +186,15 @@ void SameEntryThrice(bool crash_between) {
   EXPECT_EQ("", cluster.violation());
 }
 
-TEST(RaftMuseum, MuseumK1) { SameEntryThrice(false); }
+TEST(RaftKnownBugs, SameEntryIsAppendedAgain) { SameEntryThrice(false); }
 
-TEST(RaftMuseum, MuseumK1WithACrashBetween) { SameEntryThrice(true); }
+TEST(RaftKnownBugs, SameEntryIsAppendedAgainWithACrashBetween) { SameEntryThrice(true); }
 
-// A conflict cut, a slow disk and eviction: the superseded entry is still on the disk, and its term
-// must not make a later append match.
-TEST(RaftMuseum, MuseumK2) {
-  TestCluster cluster({.voters = 5});  // D=1, F=2, C=3, E=4, G=5.
-  TenEntries(cluster);
+// After a truncation on a slow disk and an eviction, the superseded entry is still on disk. Its
+// term must not make a later append match (known bug K2).
+TEST(RaftKnownBugs, SupersededEntryOnDiskDoesNotMatch) {
+  TestCluster cluster({.voters = 5});  // Nodes 1, 3 and 1 lead in turn, and 2 is the follower.
+  CommitTenEntries(cluster);
   const auto only_to_2 = [](const Message& m) {
     return m.type == MessageType::kAppend && m.to != PeerId(2);
   };
@@ -197,14 +204,14 @@ TEST(RaftMuseum, MuseumK2) {
   cluster.Settle();
   ASSERT_EQ(Index(16), cluster.raft(2).tail().durable());
   ASSERT_EQ(Index(10), cluster.raft(2).tail().committed());
-  cluster.Crash(1, 3);  // Comes back with 13.
+  cluster.Crash(1, 3);  // Its log will end at index 13.
   cluster.PauseWriter(1, false);
   cluster.network().clear();
 
   cluster.hold = [](const Message& m) { return m.type == MessageType::kAppend; };
   cluster.Elect(3);
   ASSERT_EQ(3u, cluster.Leader());
-  cluster.network().clear();  // The first probe is lost; the next has all.
+  cluster.network().clear();  // The first probe is lost, so the next one has all entries.
   for (int i = 0; i < 3; ++i) ASSERT_TRUE(cluster.Propose(3, "of the second"));
   cluster.TickAll(2);
   cluster.PauseWriter(2);
@@ -224,7 +231,7 @@ TEST(RaftMuseum, MuseumK2) {
   ASSERT_EQ(1u, cluster.Leader());
   EXPECT_EQ(cluster.disk(2).last(), (LogId{Term(1), Index(16)})) << "still the superseded entries";
   EXPECT_FALSE(cluster.raft(2).tail().Contains(cluster.raft(1).tail().last()))
-      << "an entry of the third leader behind one of the second";
+      << "an entry of the third leader must not follow one of the second";
 
   cluster.hold = nullptr;
   cluster.PauseWriter(2, false);
@@ -234,17 +241,18 @@ TEST(RaftMuseum, MuseumK2) {
     EXPECT_EQ(cluster.Log(1), cluster.Log(id));
     EXPECT_EQ(cluster.machine(1).hash, cluster.machine(id).hash);
   }
-  // What followed 13 of the first leader was refused: 13 is another entry here.
+  // The append after 13@1 was rejected, because node 2 has another entry at index 13.
   const std::string trace = cluster.TakeTrace();
   EXPECT_NE(std::string::npos, trace.find("1->2 Append term 3 prev 13@1 +1")) << trace;
   EXPECT_NE(std::string::npos, trace.find("2->1 AppendReply term 3 rejected 13")) << trace;
   EXPECT_EQ("", cluster.violation());
 }
 
-// The leader has applied what its disk did not have, and lost power. An old snapshot reaches it.
-TEST(RaftMuseum, MuseumB1) {
+// The leader applies entries that its disk lacks, and then loses power. After the restart it
+// receives a snapshot that is older than its applied index (known bug B1).
+TEST(RaftKnownBugs, OldSnapshotAfterRestartWithAppliedBeyondTheLog) {
   TestCluster cluster({});
-  TenEntries(cluster);
+  CommitTenEntries(cluster);
   cluster.PauseWriter(1);
   testing::MachineState old;
   for (int i = 0; i < 5; ++i) {
@@ -263,10 +271,12 @@ TEST(RaftMuseum, MuseumB1) {
   ASSERT_EQ(Index(14), cluster.raft(2).tail().base().index);
 
   cluster.Restart(1);
-  EXPECT_EQ(Index(15), cluster.raft(1).tail().base().index) << "a local snapshot";
+  EXPECT_EQ(Index(15), cluster.raft(1).tail().base().index)
+      << "the log is reset to the applied index";
   cluster.OfferSnapshot(2, 1, old);
   cluster.Settle();
-  EXPECT_GE(cluster.machine(1).applied.index, Index(15)) << "below applied: ignored";
+  EXPECT_GE(cluster.machine(1).applied.index, Index(15))
+      << "a snapshot below the applied index is ignored";
   ASSERT_TRUE(cluster.Propose(2, "after"));
   cluster.TickAll(6);
   EXPECT_EQ(cluster.machine(2).applied, cluster.machine(1).applied);
@@ -275,10 +285,10 @@ TEST(RaftMuseum, MuseumB1) {
   EXPECT_EQ("", cluster.violation());
 }
 
-// A retransmission is answered only when what it repeats is durable.
-TEST(RaftMuseum, MuseumA23) {
+// A retransmitted append is acknowledged only when its entries are durable (known bug A23).
+TEST(RaftKnownBugs, RetransmissionIsAcknowledgedOnlyWhenDurable) {
   TestCluster cluster({});
-  TenEntries(cluster);
+  CommitTenEntries(cluster);
   cluster.PauseWriter(2);
   cluster.hold = [](const Message& m) { return m.type == MessageType::kAppend; };
   ASSERT_TRUE(cluster.Propose(1, "x"));

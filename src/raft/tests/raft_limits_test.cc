@@ -1,4 +1,5 @@
-// Limits changed while all runs, and what peers under pressure say: raft_limits.cc.
+// Tests changing the limits at run time, backpressure from slow peers, and leader transfers to a
+// peer that is slow to apply.
 
 #include <gtest/gtest.h>
 
@@ -29,9 +30,9 @@ std::ptrdiff_t AppendsTo(TestCluster& cluster, std::size_t to) {
   });
 }
 
-// A cluster led by 1, with this one limit in place of the usual.
+// Changes the limits of node `id` by calling `change` on its current ones.
 template <class Change>
-void Limit(TestCluster& cluster, std::size_t id, Change change) {
+void ChangeLimits(TestCluster& cluster, std::size_t id, Change change) {
   Limits limits = cluster.raft(id).limits();
   change(limits);
   cluster.SetLimits(id, limits);
@@ -44,7 +45,7 @@ void ProposeSome(TestCluster& cluster, int count, std::size_t bytes = 100) {
   }
 }
 
-TEST(Backlog, CountsWhatIsNotDone) {
+TEST(Backlog, CountsPendingBytes) {
   Backlog backlog;
   backlog.Add(1, 10);
   backlog.Add(3, 5);
@@ -58,30 +59,30 @@ TEST(Backlog, CountsWhatIsNotDone) {
   EXPECT_EQ(0u, backlog.bytes());
 }
 
-TEST(RaftLimits, AWindowSmallerThanWhatIsOnItsWayHoldsTheRestBack) {
+TEST(RaftLimits, ShrinkingTheWindowPausesFurtherAppends) {
   TestCluster cluster({});
   cluster.Elect(1);
   cluster.PauseWriter(2);
   ProposeSome(cluster, 8);
   ASSERT_EQ(8u, FollowerStatus(cluster, 1, 2).inflight);
-  Limit(cluster, 1, [](Limits& limits) { limits.max_inflight_messages = 2; });
+  ChangeLimits(cluster, 1, [](Limits& limits) { limits.max_inflight_messages = 2; });
   EXPECT_EQ(2u, cluster.raft(1).limits().max_inflight_messages);
   ProposeSome(cluster, 5);
   EXPECT_EQ(8u, FollowerStatus(cluster, 1, 2).inflight);
-  std::size_t most = 0;
+  std::size_t max_inflight = 0;
   while (cluster.writes_in_flight(2) > 0) {
     cluster.CompleteWrite(2);
     cluster.Settle();
     if (FollowerStatus(cluster, 1, 2).match >= Index(9)) {
-      most = std::max(most, FollowerStatus(cluster, 1, 2).inflight);
+      max_inflight = std::max(max_inflight, FollowerStatus(cluster, 1, 2).inflight);
     }
   }
-  EXPECT_LE(most, 2u);
+  EXPECT_LE(max_inflight, 2u);
   EXPECT_EQ(cluster.Log(1), cluster.Log(2));
   EXPECT_EQ("", cluster.violation());
 }
 
-TEST(RaftLimits, AWiderWindowIsUsedAtOnce) {
+TEST(RaftLimits, WiderWindowIsUsedImmediately) {
   Options options = SmallOptions();
   options.max_inflight_messages = 1;
   options.max_append_bytes = 150;
@@ -90,51 +91,53 @@ TEST(RaftLimits, AWiderWindowIsUsedAtOnce) {
   cluster.PauseWriter(2);
   ProposeSome(cluster, 6);
   EXPECT_EQ(1u, FollowerStatus(cluster, 1, 2).inflight);
-  Limit(cluster, 1, [](Limits& limits) { limits.max_inflight_messages = 4; });
+  ChangeLimits(cluster, 1, [](Limits& limits) { limits.max_inflight_messages = 4; });
   EXPECT_EQ(3, AppendsTo(cluster, 2));
   cluster.Settle();
   EXPECT_EQ(4u, FollowerStatus(cluster, 1, 2).inflight);
-  // And by bytes: the two that are left go as one message.
-  Limit(cluster, 1, [](Limits& limits) {
+  // With a higher byte limit, the two remaining entries are sent in one message.
+  ChangeLimits(cluster, 1, [](Limits& limits) {
     limits.max_inflight_messages = 100;
     limits.max_append_bytes = 1000;
   });
   EXPECT_EQ(1, AppendsTo(cluster, 2));
-  Limit(cluster, 1, [](Limits& limits) { limits.max_inflight_bytes = 1; });
+  ChangeLimits(cluster, 1, [](Limits& limits) { limits.max_inflight_bytes = 1; });
   ProposeSome(cluster, 2);
   EXPECT_EQ(5u, FollowerStatus(cluster, 1, 2).inflight);
   EXPECT_EQ("", cluster.violation());
 }
 
-TEST(RaftLimits, ProposalsMeetTheLimitOfTheMoment) {
+TEST(RaftLimits, ProposalsAreCheckedAgainstTheCurrentLimit) {
   TestCluster cluster({});
   cluster.Elect(1);
   cluster.PauseWriter(2);
   cluster.PauseWriter(3);
   ProposeSome(cluster, 2);
-  Limit(cluster, 1, [](Limits& limits) { limits.max_uncommitted_bytes = 200; });
+  ChangeLimits(cluster, 1, [](Limits& limits) { limits.max_uncommitted_bytes = 200; });
   EXPECT_EQ(ProposeError::kBusy, std::get<ProposeError>(cluster.ProposeBatch(1, {Bytes("x")})));
-  Limit(cluster, 1, [](Limits& limits) { limits.max_uncommitted_bytes = 300; });
+  ChangeLimits(cluster, 1, [](Limits& limits) { limits.max_uncommitted_bytes = 300; });
   EXPECT_TRUE(cluster.Propose(1, "x"));
-  Limit(cluster, 1, [](Limits& limits) { limits = {}; });
+  ChangeLimits(cluster, 1, [](Limits& limits) { limits = {}; });
   EXPECT_FALSE(cluster.Propose(1, "x"));
   cluster.PauseWriter(2, false);
   cluster.Settle();
+  // A limit of zero is treated as one, so the group still makes progress.
   EXPECT_TRUE(cluster.Propose(1, "zeroes count as ones, so the group goes on"));
   cluster.Settle();
   EXPECT_EQ(cluster.raft(1).tail().last().index, cluster.machine(1).applied.index);
   EXPECT_EQ("", cluster.violation());
 }
 
-// Whatever the follower is slow at, it says how much it takes, is sent no more than that, holds
-// nobody up, and is sent the rest as soon as it can take it, without waiting for a tick.
+// Checks backpressure from a follower whose disk or apply is stalled by `pause`. The follower
+// advertises its free capacity, is sent no more than that, and does not delay commits. Once it
+// recovers, it is sent the rest without waiting for a tick.
 void FollowerUnderPressure(const std::function<void(TestCluster&, bool)>& pause) {
   constexpr std::size_t kLimit = 2000;
   Options options = SmallOptions();
   options.max_append_bytes = 300;
   TestCluster cluster({.options = options});
   cluster.Elect(1);
-  Limit(cluster, 2, [](Limits& limits) { limits.max_backlog_bytes = kLimit; });
+  ChangeLimits(cluster, 2, [](Limits& limits) { limits.max_backlog_bytes = kLimit; });
   pause(cluster, true);
   for (int i = 0; i < 60; ++i) {
     ProposeSome(cluster, 1);
@@ -150,28 +153,28 @@ void FollowerUnderPressure(const std::function<void(TestCluster&, bool)>& pause)
   EXPECT_LT(FollowerStatus(cluster, 1, 2).room, kLimit / 2);
   pause(cluster, false);
   cluster.Settle();
-  EXPECT_EQ(kAnyRoom, FollowerStatus(cluster, 1, 2).room);
+  EXPECT_EQ(kUnlimitedCapacity, FollowerStatus(cluster, 1, 2).room);
   EXPECT_EQ(cluster.Log(1), cluster.Log(2));
   cluster.TickAll(2);
   EXPECT_EQ(cluster.machine(1).applied, cluster.machine(2).applied);
   EXPECT_EQ("", cluster.violation());
 }
 
-TEST(RaftLimits, AFollowerThatIsSlowToApplyIsSentNoMoreThanItTakes) {
+TEST(RaftLimits, FollowerThatIsSlowToApplyIsThrottled) {
   FollowerUnderPressure([](TestCluster& cluster, bool paused) { cluster.PauseApply(2, paused); });
 }
 
-TEST(RaftLimits, AFollowerWithASlowDiskIsSentNoMoreThanItTakes) {
-  // Its heartbeats are answered all the while: the term is on its disk.
+TEST(RaftLimits, FollowerWithASlowDiskIsThrottled) {
+  // The follower keeps replying to heartbeats, because its term is already durable.
   FollowerUnderPressure([](TestCluster& cluster, bool paused) { cluster.PauseWriter(2, paused); });
 }
 
-TEST(RaftLimits, WordOfRoomThatIsLostIsSaidAgainWithTheNextRound) {
+TEST(RaftLimits, LostCapacityUpdateIsRepeatedInTheNextHeartbeatReply) {
   Options options = SmallOptions();
   options.max_append_bytes = 300;
   TestCluster cluster({.options = options});
   cluster.Elect(1);
-  Limit(cluster, 2, [](Limits& limits) { limits.max_backlog_bytes = 500; });
+  ChangeLimits(cluster, 2, [](Limits& limits) { limits.max_backlog_bytes = 500; });
   cluster.PauseApply(2);
   for (int i = 0; i < 20; ++i) {
     ProposeSome(cluster, 1);
@@ -188,8 +191,9 @@ TEST(RaftLimits, WordOfRoomThatIsLostIsSaidAgainWithTheNextRound) {
   EXPECT_EQ("", cluster.violation());
 }
 
-// What waits to be committed is no pressure: it goes only when more comes.
-TEST(RaftLimits, ALongUncommittedTailDoesNotKeepOutTheEntryThatCommitsIt) {
+// Uncommitted entries do not count toward the backlog, because only further entries can commit
+// them.
+TEST(RaftLimits, LongUncommittedTailDoesNotBlockTheEntryThatCommitsIt) {
   Options options = SmallOptions();
   options.max_backlog_bytes = 100;
   TestCluster cluster({.options = options, .logs = {{1, 1, 1, 1, 1, 1, 1, 1}, {1, 1, 1, 1, 1, 1}}});
@@ -201,7 +205,7 @@ TEST(RaftLimits, ALongUncommittedTailDoesNotKeepOutTheEntryThatCommitsIt) {
   EXPECT_EQ("", cluster.violation());
 }
 
-TEST(RaftLimits, ALeaderThatIsSlowToApplyRefusesProposals) {
+TEST(RaftLimits, LeaderThatIsSlowToApplyRejectsProposals) {
   Options options = SmallOptions();
   options.max_backlog_bytes = 1000;
   TestCluster cluster({.options = options});
@@ -220,7 +224,7 @@ TEST(RaftLimits, ALeaderThatIsSlowToApplyRefusesProposals) {
 
 // --- Transfer of leadership.
 
-TEST(RaftTransfer, WaitsUntilTheOtherHasAppliedNearlyAll) {
+TEST(RaftTransfer, WaitsUntilTheTargetHasAppliedNearlyAllEntries) {
   TestCluster cluster({});
   cluster.Elect(1);
   cluster.PauseApply(2);
@@ -239,7 +243,7 @@ TEST(RaftTransfer, WaitsUntilTheOtherHasAppliedNearlyAll) {
   EXPECT_EQ("", cluster.violation());
 }
 
-TEST(RaftTransfer, IsGivenUpWhenTheOtherDoesNotApply) {
+TEST(RaftTransfer, IsAbandonedIfTheTargetDoesNotApply) {
   TestCluster cluster({});
   cluster.Elect(1);
   cluster.PauseApply(2);
@@ -250,7 +254,7 @@ TEST(RaftTransfer, IsGivenUpWhenTheOtherDoesNotApply) {
   EXPECT_TRUE(cluster.Propose(1, "x"));
   cluster.PauseApply(2, false);
   cluster.TickAll(12);
-  EXPECT_TRUE(cluster.raft(1).is_leader()) << "what is given up is not taken up again";
+  EXPECT_TRUE(cluster.raft(1).is_leader()) << "an abandoned transfer is not resumed";
   EXPECT_EQ("", cluster.violation());
 }
 

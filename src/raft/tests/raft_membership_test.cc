@@ -1,4 +1,4 @@
-// Changes of who is a member: Raft 4, rule by rule.
+// Tests membership changes (Raft 4), with one test per rule.
 
 #include <gtest/gtest.h>
 
@@ -31,22 +31,23 @@ std::string Members(TestCluster& cluster, std::size_t id) {
 
 class Membership : public ::testing::Test {
  protected:
-  // A cluster that has a leader, 1, and is at rest.
+  // Creates an idle cluster that is led by node 1.
   TestCluster& Begin(std::size_t voters, std::size_t learners = 0) {
-    cluster_ = std::make_unique<TestCluster>(
-        TestCluster::Setup{.voters = voters, .learners = learners, .begins = {Term(1), Index(1)}});
+    cluster_ = std::make_unique<TestCluster>(TestCluster::Setup{
+        .voters = voters, .learners = learners, .initial_base = {Term(1), Index(1)}});
     cluster_->Elect(1);
     cluster_->TickAll(3);
     return *cluster_;
   }
   void TearDown() override { EXPECT_EQ("", cluster_->violation()); }
-  // Settled, and a change later.
-  void Make(std::size_t leader, const ConfigurationChange& change) {
+  // Proposes `change`, which must be accepted, and gives the cluster time to apply it.
+  void ApplyChange(std::size_t leader, const ConfigurationChange& change) {
     const auto made = cluster_->ProposeChange(leader, change);
     ASSERT_TRUE(made.ok()) << made.status().ToString();
     cluster_->TickAll(4);
   }
-  std::string Refusal(std::size_t id, const ConfigurationChange& change) {
+  // Proposes `change`, checks that it has no effect, and returns the error.
+  std::string RejectionOf(std::size_t id, const ConfigurationChange& change) {
     const std::string before = cluster_->Log(id) + Members(*cluster_, id);
     const std::string why = cluster_->ProposeChange(id, change).status().ToString();
     EXPECT_EQ(before, cluster_->Log(id) + Members(*cluster_, id));
@@ -58,7 +59,7 @@ class Membership : public ::testing::Test {
 
 TEST_F(Membership, AVoterIsAddedCatchesUpAndCounts) {
   TestCluster& c = Begin(1);
-  Make(1, Change({Voter(2)}));
+  ApplyChange(1, Change({Voter(2)}));
   for (std::size_t id : Nodes({1, 2})) EXPECT_EQ("voters (1,2)", Members(c, id));
   EXPECT_EQ(c.raft(1).tail().last(), c.machine(2).applied);
   c.PauseWriter(2);
@@ -70,7 +71,7 @@ TEST_F(Membership, AVoterIsAddedCatchesUpAndCounts) {
   EXPECT_EQ(c.raft(1).tail().committed(), c.raft(1).tail().last().index);
 }
 
-TEST_F(Membership, InForceFromAppendOnBothSides) {
+TEST_F(Membership, TakesEffectOnAppendOnLeaderAndFollower) {
   TestCluster& c = Begin(3);
   c.hold = [](const Message& m) { return m.type == MessageType::kAppendReply; };
   ASSERT_TRUE(c.ProposeChange(1, Change({Remove(3)})).ok());
@@ -80,7 +81,7 @@ TEST_F(Membership, InForceFromAppendOnBothSides) {
   EXPECT_LT(c.raft(1).tail().committed(), c.raft(1).configuration_since());
 }
 
-TEST_F(Membership, RevertedWithTheEntryThatBroughtIt) {
+TEST_F(Membership, IsRevertedWhenItsEntryIsTruncated) {
   TestCluster& c = Begin(3);
   c.Isolate(1);
   ASSERT_TRUE(c.ProposeChange(1, Change({Remove(2)})).ok());
@@ -94,38 +95,40 @@ TEST_F(Membership, RevertedWithTheEntryThatBroughtIt) {
   EXPECT_EQ(PeerId(2), c.raft(1).leader());
 }
 
-TEST_F(Membership, RefusalsSayWhyAndChangeNothing) {
+TEST_F(Membership, RejectionsStateTheReasonAndChangeNothing) {
   TestCluster& c = Begin(3);
-  EXPECT_EQ("Unavailable: this peer does not lead", Refusal(2, Change({Voter(4)})));
-  EXPECT_EQ("FailedPrecondition: the configuration is not joint", Refusal(1, {}));
+  EXPECT_EQ("Unavailable: this peer does not lead", RejectionOf(2, Change({Voter(4)})));
+  EXPECT_EQ("FailedPrecondition: the configuration is not joint", RejectionOf(1, {}));
   c.PauseApply(1);
   ASSERT_TRUE(c.ProposeChange(1, Change({Remove(3)})).ok());
   c.Settle();
-  EXPECT_EQ("Unavailable: the change at 3@2 is not applied yet", Refusal(1, Change({Voter(4)})));
+  EXPECT_EQ("Unavailable: the change at 3@2 is not applied yet",
+            RejectionOf(1, Change({Voter(4)})));
   c.PauseApply(1, false);
   c.Settle();
   c.PauseWriter(2);
   c.Transfer(1, 2);
-  EXPECT_EQ("Unavailable: leadership is being handed over", Refusal(1, Change({Remove(2)})));
+  EXPECT_EQ("Unavailable: leadership is being handed over", RejectionOf(1, Change({Remove(2)})));
 }
 
-// Ongaro's counterexample of 2015 to single changes without this rule.
+// Without this rule, single-server changes are unsafe. This is Ongaro's counterexample of 2015.
 TEST_F(Membership, NoChangeBeforeAnEntryOfTheTermIsCommitted) {
   TestCluster& c = Begin(4);
   c.Isolate(1);
-  ASSERT_TRUE(c.ProposeChange(1, Change({Voter(5)})).ok());  // On 1 alone.
+  ASSERT_TRUE(c.ProposeChange(1, Change({Voter(5)})).ok());  // Only node 1 gets this entry.
   c.Settle();
   c.hold = [](const Message& m) { return m.type == MessageType::kAppendReply; };
   c.Elect(2);
   ASSERT_TRUE(c.raft(2).is_leader());
-  // Without an entry of its term, 2 knows not of that change, and its own would not overlap.
+  // Node 2 does not know about that change. Until it commits an entry of its term, its own change
+  // could have quorums that are disjoint from that one's.
   EXPECT_EQ("Unavailable: no entry of this leader's term is committed yet",
-            Refusal(2, Change({Remove(1)})));
+            RejectionOf(2, Change({Remove(1)})));
   c.hold = nullptr;
   c.Settle();
   EXPECT_TRUE(c.ProposeChange(2, Change({Remove(1)})).ok());
   c.Settle();
-  // Now that the change of 2 is committed, 1 cannot win with what it has.
+  // Now that the change of node 2 is committed, node 1 cannot win with its log.
   c.Crash(1);
   c.Restart(1);
   ASSERT_EQ("voters (1,2,3,4,5)", Members(c, 1));
@@ -145,7 +148,8 @@ TEST_F(Membership, OneChangeAtATime) {
   ASSERT_TRUE(c.ProposeChange(1, Change({Voter(4)})).ok());
   c.PauseWriter(4);
   c.Settle();
-  EXPECT_EQ("Unavailable: the change at 3@2 is not applied yet", Refusal(1, Change({Voter(5)})));
+  EXPECT_EQ("Unavailable: the change at 3@2 is not applied yet",
+            RejectionOf(1, Change({Voter(5)})));
   for (std::size_t id : Nodes({2, 3, 4})) c.PauseWriter(id, false);
   c.Settle();
   EXPECT_TRUE(c.ProposeChange(1, Change({Voter(5)})).ok());
@@ -153,8 +157,8 @@ TEST_F(Membership, OneChangeAtATime) {
 
 TEST_F(Membership, JointNeedsBothMajorities) {
   TestCluster& c = Begin(3);
-  Make(1, Change({Learner(4)}));
-  Make(1, Change({Learner(5)}));
+  ApplyChange(1, Change({Learner(4)}));
+  ApplyChange(1, Change({Learner(5)}));
   ASSERT_TRUE(
       c.ProposeChange(1, Change({Voter(4), Voter(5), Remove(2), Remove(3)}, Transition::kExplicit))
           .ok());
@@ -175,7 +179,7 @@ TEST_F(Membership, JointNeedsBothMajorities) {
   ASSERT_TRUE(c.Propose(1, "y"));
   c.Settle();
   EXPECT_EQ(joint.Next(), c.raft(1).tail().committed()) << "without the new majority";
-  // Nor can anybody be elected without both.
+  // An election needs both majorities too.
   c.Crash(1);
   c.Elapse(Seconds(2));
   c.Campaign(2);
@@ -191,15 +195,15 @@ TEST_F(Membership, JointNeedsBothMajorities) {
 
 TEST_F(Membership, ExplicitJointLastsUntilItIsLeft) {
   TestCluster& c = Begin(3);
-  Make(1, Change({Voter(4), Remove(3)}, Transition::kExplicit));
+  ApplyChange(1, Change({Voter(4), Remove(3)}, Transition::kExplicit));
   EXPECT_EQ("voters (1,2,4) outgoing (1,2,3)", Members(c, 2));
   c.TickAll(20);
   EXPECT_EQ("voters (1,2,4) outgoing (1,2,3)", Members(c, 2));
   EXPECT_EQ("FailedPrecondition: the configuration is joint already",
-            Refusal(1, Change({Voter(5), Voter(6)})));
+            RejectionOf(1, Change({Voter(5), Voter(6)})));
   EXPECT_EQ("FailedPrecondition: a joint configuration must be left first",
-            Refusal(1, Change({Voter(5)})));
-  Make(1, {});
+            RejectionOf(1, Change({Voter(5)})));
+  ApplyChange(1, {});
   EXPECT_EQ("voters (1,2,4)", Members(c, 2));
 }
 
@@ -216,7 +220,7 @@ TEST_F(Membership, ImplicitJointIsLeftByTheLeaderOnceItIsApplied) {
 
 TEST_F(Membership, ANewLeaderLeavesTheJointConfigurationOfTheOld) {
   TestCluster& c = Begin(3);
-  c.PauseApply(1);  // So that 1 never leaves it.
+  c.PauseApply(1);  // This keeps node 1 from leaving the joint configuration.
   ASSERT_TRUE(c.ProposeChange(1, Change({Voter(4), Remove(3)})).ok());
   c.TickAll(4);
   ASSERT_EQ("voters (1,2,4) outgoing (1,2,3) auto leave", Members(c, 2));
@@ -227,13 +231,13 @@ TEST_F(Membership, ANewLeaderLeavesTheJointConfigurationOfTheOld) {
   EXPECT_EQ("voters (1,2,4)", Members(c, leader));
 }
 
-TEST_F(Membership, ALeaderIsNotReplacedByItsOwnAutoLeaveWhileHandingOver) {
+TEST_F(Membership, AutoLeaveWaitsForALeaderTransfer) {
   TestCluster& c = Begin(3);
   c.PauseApply(1);
   ASSERT_TRUE(c.ProposeChange(1, Change({Voter(4), Remove(3)})).ok());
   c.TickAll(4);
   c.PauseWriter(2);
-  ASSERT_TRUE(c.Propose(1, "x"));  // 2 has not got it, so the order waits.
+  ASSERT_TRUE(c.Propose(1, "x"));  // Node 2 has not persisted this, so TimeoutNow is delayed.
   c.Transfer(1, 2);
   c.PauseApply(1, false);
   c.Settle();
@@ -244,7 +248,7 @@ TEST_F(Membership, ALeaderIsNotReplacedByItsOwnAutoLeaveWhileHandingOver) {
   EXPECT_EQ("voters (1,2,4)", Members(c, 2)) << "the new leader has left it";
 }
 
-TEST_F(Membership, ARemovedLeaderStepsDownWhenThatIsCommittedAndNotBefore) {
+TEST_F(Membership, RemovedLeaderStepsDownOnlyWhenItsRemovalIsCommitted) {
   TestCluster& c = Begin(3);
   c.PauseWriter(2);
   c.PauseWriter(3);
@@ -253,20 +257,21 @@ TEST_F(Membership, ARemovedLeaderStepsDownWhenThatIsCommittedAndNotBefore) {
   EXPECT_TRUE(c.raft(1).is_leader());
   c.PauseWriter(2, false);
   c.Settle();
-  EXPECT_TRUE(c.raft(1).is_leader()) << "it does not count itself: 2 is half of (2,3)";
+  EXPECT_TRUE(c.raft(1).is_leader())
+      << "the leader does not count itself, and 2 is only half of (2,3)";
   c.PauseWriter(3, false);
   c.Settle();
   EXPECT_FALSE(c.raft(1).is_leader());
   EXPECT_TRUE(c.raft(1).tail().committed() >= c.raft(1).configuration_since());
   EXPECT_EQ(std::nullopt, c.raft(1).LeaseUntil());
-  // Somebody was told to follow at once, without an election timeout.
+  // The leader sent TimeoutNow, so a successor is elected without waiting for an election timeout.
   EXPECT_NE(0u, c.Leader());
   EXPECT_NE(1u, c.Leader());
   c.TickAll(40);
   EXPECT_EQ(Role::kFollower, c.raft(1).role()) << "it does not campaign";
 }
 
-TEST_F(Membership, WhoeverHasTheOnlyCopyOfItsRemovalMustBeElectable) {
+TEST_F(Membership, PeerWithTheOnlyCopyOfItsOwnRemovalIsElectable) {
   TestCluster& c = Begin(2);
   c.Isolate(1);
   ASSERT_TRUE(c.ProposeChange(1, Change({Remove(1)})).ok());
@@ -276,7 +281,8 @@ TEST_F(Membership, WhoeverHasTheOnlyCopyOfItsRemovalMustBeElectable) {
   ASSERT_EQ("voters (2)", Members(c, 1));
   ASSERT_EQ("voters (1,2)", Members(c, 2));
   c.Heal();
-  // 2 needs the vote of 1, which has the newer log. So 1 leads, until its removal is committed.
+  // Node 2 needs the vote of node 1, whose log is newer. Node 1 must therefore lead until its
+  // removal is committed.
   c.TickAll(60);
   EXPECT_TRUE(c.raft(2).is_leader());
   EXPECT_EQ("voters (2)", Members(c, 2));
@@ -284,9 +290,9 @@ TEST_F(Membership, WhoeverHasTheOnlyCopyOfItsRemovalMustBeElectable) {
   EXPECT_GE(c.raft(1).tail().committed(), c.raft(1).configuration_since());
 }
 
-TEST_F(Membership, ADemotedLeaderStepsDownAndLearns) {
+TEST_F(Membership, DemotedLeaderStepsDownAndContinuesAsALearner) {
   TestCluster& c = Begin(3);
-  Make(1, Change({Learner(1)}));
+  ApplyChange(1, Change({Learner(1)}));
   EXPECT_FALSE(c.raft(1).is_leader());
   c.TickAll(4);
   const std::size_t leader = c.Leader();
@@ -304,14 +310,15 @@ TEST_F(Membership, TheCommitIndexMovesWhenTheQuorumShrinks) {
   const LogId last = c.raft(1).tail().last();
   EXPECT_LT(c.raft(1).tail().committed(), last.index);
   ASSERT_TRUE(c.ProposeChange(1, Change({Remove(2)})).ok());
-  EXPECT_EQ(last.index, c.raft(1).tail().committed()) << "at once, with what is durable here";
+  EXPECT_EQ(last.index, c.raft(1).tail().committed())
+      << "the leader's durable entries are committed immediately";
   c.Settle();
   EXPECT_EQ(last.index.Next(), c.raft(1).tail().committed());
 }
 
-TEST_F(Membership, ReadsWaitForNobodyWhoHasLeft) {
+TEST_F(Membership, ReadsDoNotWaitForARemovedPeer) {
   TestCluster& c = Begin(2);
-  c.Elapse(Seconds(2));  // The lease is over.
+  c.Elapse(Seconds(2));  // The lease expires.
   c.hold = [](const Message& m) { return m.type == MessageType::kHeartbeatReply; };
   c.ReadIndex(1);
   c.Settle();
@@ -320,9 +327,9 @@ TEST_F(Membership, ReadsWaitForNobodyWhoHasLeft) {
   EXPECT_EQ(1u, c.reads(1).size());
 }
 
-TEST_F(Membership, LearnersAreSentEverythingAndCountForNothing) {
+TEST_F(Membership, LearnersGetAllEntriesButDoNotCountForQuorums) {
   TestCluster& c = Begin(2);
-  Make(1, Change({Learner(3)}));
+  ApplyChange(1, Change({Learner(3)}));
   EXPECT_EQ(c.raft(1).tail().last(), c.machine(3).applied);
   c.PauseWriter(2);
   ASSERT_TRUE(c.Propose(1, "x"));
@@ -334,7 +341,7 @@ TEST_F(Membership, LearnersAreSentEverythingAndCountForNothing) {
   EXPECT_EQ(Role::kFollower, c.raft(3).role()) << "it does not campaign";
 }
 
-TEST_F(Membership, ALearnerWithTheNewestLogStepsIn) {
+TEST_F(Membership, ALearnerWithTheNewestLogDoesNotDeadlockElections) {
   TestCluster& c = Begin(3, 1);
   c.Isolate(1);
   ASSERT_TRUE(c.ProposeChange(1, Change({Voter(4), Remove(2)})).ok());
@@ -346,7 +353,8 @@ TEST_F(Membership, ALearnerWithTheNewestLogStepsIn) {
   c.network().clear();
   c.hold = nullptr;
   c.Heal();
-  // 1 needs the vote of 4, whose log is newer, and 2 that of 1, whose log is longer.
+  // Node 1 needs the vote of 4, whose log is newer. Node 2 needs the vote of 1, whose log is
+  // longer.
   c.TickAll(400);
   ASSERT_NE(0u, c.Leader());
   EXPECT_TRUE(c.Propose(c.Leader(), "x"));
@@ -367,23 +375,23 @@ TEST_F(Membership, ALearnerThatDoesNotKnowOfItsPromotionVotesWhenAsked) {
   EXPECT_TRUE(c.raft(2).is_leader());
 }
 
-TEST_F(Membership, LeadershipGoesToAVoterThatStaysOne) {
+TEST_F(Membership, LeadershipIsTransferredOnlyToAnIncomingVoter) {
   TestCluster& c = Begin(3, 1);
   c.Transfer(1, 4);
   c.Settle();
   EXPECT_TRUE(c.raft(1).is_leader()) << "4 is a learner";
-  Make(1, Change({Remove(3), Voter(4)}, Transition::kExplicit));
+  ApplyChange(1, Change({Remove(3), Voter(4)}, Transition::kExplicit));
   c.Transfer(1, 3);
   c.Settle();
-  EXPECT_TRUE(c.raft(1).is_leader()) << "3 is on its way out";
+  EXPECT_TRUE(c.raft(1).is_leader()) << "3 is only an outgoing voter";
   c.Transfer(1, 4);
   c.Settle();
   EXPECT_TRUE(c.raft(4).is_leader());
 }
 
-TEST_F(Membership, ANewVoterHasTimeToAnswerBeforeTheQuorumIsChecked) {
+TEST_F(Membership, NewVoterHasTimeToReplyBeforeTheQuorumCheck) {
   TestCluster& c = Begin(1);
-  for (int tick = 0; tick < 9; ++tick) {  // Until just before the check.
+  for (int tick = 0; tick < 9; ++tick) {  // Stops just before the quorum check.
     c.Elapse(testing::kTick);
     c.Tick(1);
   }
@@ -397,9 +405,9 @@ TEST_F(Membership, ANewVoterHasTimeToAnswerBeforeTheQuorumIsChecked) {
   EXPECT_TRUE(c.raft(1).is_leader());
 }
 
-TEST_F(Membership, APeerThatComesBackWithAFreshIdBeginsFromNothing) {
+TEST_F(Membership, PeerThatReturnsWithANewIdStartsEmpty) {
   TestCluster& c = Begin(3);
-  Make(1, Change({Remove(3)}));
+  ApplyChange(1, Change({Remove(3)}));
   for (int i = 0; i < 3; ++i) ASSERT_TRUE(c.Propose(1, "x"));
   c.TickAll(3);
   ASSERT_TRUE(c.ProposeChange(1, Change({Learner(4)})).ok());
@@ -411,7 +419,7 @@ TEST_F(Membership, APeerThatComesBackWithAFreshIdBeginsFromNothing) {
   EXPECT_EQ(c.raft(1).tail().last(), c.machine(4).applied);
 }
 
-TEST_F(Membership, ARemovedPeerDisturbsNobody) {
+TEST_F(Membership, RemovedPeerDoesNotDisruptTheGroup) {
   TestCluster& c = Begin(3);
   c.Isolate(3);
   ASSERT_TRUE(c.ProposeChange(1, Change({Remove(3)})).ok());
@@ -421,12 +429,12 @@ TEST_F(Membership, ARemovedPeerDisturbsNobody) {
   c.TickAll(60);
   EXPECT_EQ(term, c.raft(1).term());
   EXPECT_TRUE(c.raft(1).is_leader());
-  EXPECT_EQ("voters (1,2,3)", Members(c, 3)) << "nobody has told it";
+  EXPECT_EQ("voters (1,2,3)", Members(c, 3)) << "a removed peer is not notified";
 }
 
-TEST_F(Membership, KeptOverARestart) {
+TEST_F(Membership, ConfigurationSurvivesARestart) {
   TestCluster& c = Begin(3);
-  Make(1, Change({Voter(4), Remove(3)}, Transition::kExplicit));
+  ApplyChange(1, Change({Voter(4), Remove(3)}, Transition::kExplicit));
   for (const bool compact : {false, true}) {
     for (std::size_t id : Nodes({1, 2, 4})) {
       if (compact) c.Compact(id, c.machine(id).applied.index.value());
@@ -439,7 +447,7 @@ TEST_F(Membership, KeptOverARestart) {
   }
 }
 
-TEST_F(Membership, KeptOverARestartBeforeItIsCommitted) {
+TEST_F(Membership, UncommittedConfigurationSurvivesARestart) {
   TestCluster& c = Begin(3);
   c.Isolate(1);
   ASSERT_TRUE(c.ProposeChange(1, Change({Remove(3)})).ok());
@@ -448,29 +456,29 @@ TEST_F(Membership, KeptOverARestartBeforeItIsCommitted) {
   c.Restart(1);
   EXPECT_EQ("voters (1,2)", Members(c, 1));
   c.Heal();
-  c.Elect(2);  // Without the entry, under the old configuration.
+  c.Elect(2);  // Node 2 lacks the entry, so it uses the old configuration.
   c.TickAll(4);
-  EXPECT_EQ("voters (1,2,3)", Members(c, 1)) << "and still reverted with a cut";
+  EXPECT_EQ("voters (1,2,3)", Members(c, 1)) << "a truncation still reverts the configuration";
 }
 
-// A message that was long on its way brings a change that others have followed since, to a member
-// that has forgotten in a restart what its log says of them.
-TEST_F(Membership, AnOldMessageBringsNoOldConfigurationBack) {
+// A delayed message repeats a change that later changes have superseded. The receiver has restarted
+// since, and may no longer have those later entries in memory.
+TEST_F(Membership, DelayedMessageDoesNotRestoreAnOldConfiguration) {
   TestCluster& c = Begin(3);
   std::vector<Message> old;
   c.hold = [&old](const Message& m) {
     if (m.type == MessageType::kAppend && m.to == PeerId(2) && !m.slice.empty()) old.push_back(m);
     return false;
   };
-  Make(1, Change({Learner(4)}));
+  ApplyChange(1, Change({Learner(4)}));
   c.hold = nullptr;
   ASSERT_FALSE(old.empty());
-  Make(1, Change({Voter(4)}));
-  Make(1, Change({Remove(3)}));
+  ApplyChange(1, Change({Voter(4)}));
+  ApplyChange(1, Change({Remove(3)}));
   ASSERT_TRUE(c.Propose(1, "x"));
   c.TickAll(4);
   c.FlushMachine(2);
-  // How much of its log it has in memory after a restart is drawn.
+  // Each restart loads a random part of the log into memory.
   for (int i = 0; i < 20; ++i) {
     c.Crash(2);
     c.Restart(2);
@@ -482,10 +490,10 @@ TEST_F(Membership, AnOldMessageBringsNoOldConfigurationBack) {
   }
 }
 
-TEST_F(Membership, RightAfterASnapshot) {
+TEST_F(Membership, ConfigurationIsCorrectAfterASnapshot) {
   TestCluster& c = Begin(3);
   c.Isolate(3);
-  Make(1, Change({Voter(4), Learner(2)}, Transition::kExplicit));
+  ApplyChange(1, Change({Voter(4), Learner(2)}, Transition::kExplicit));
   ASSERT_TRUE(c.Propose(1, "x"));
   c.TickAll(2);
   c.Compact(1, c.machine(1).applied.index.value());
@@ -495,11 +503,12 @@ TEST_F(Membership, RightAfterASnapshot) {
   EXPECT_EQ(c.machine(1).applied, c.raft(3).tail().base());
 }
 
-// What a snapshot says is what was in force at its place, not what its sender goes by.
-TEST_F(Membership, ConfigurationAtAPlaceInTheLog) {
+// A snapshot must carry the configuration that was in effect at its index, and not the sender's
+// current one.
+TEST_F(Membership, ConfigurationAtALogIndex) {
   TestCluster& c = Begin(3);
   const Index before = c.raft(1).tail().last().index;
-  Make(1, Change({Remove(3)}));
+  ApplyChange(1, Change({Remove(3)}));
   const Index removed = c.raft(1).configuration_since();
   c.PauseWriter(2);
   ASSERT_TRUE(c.ProposeChange(1, Change({Learner(4)})).ok());
@@ -511,9 +520,9 @@ TEST_F(Membership, ConfigurationAtAPlaceInTheLog) {
   EXPECT_EQ("voters (1,2)", ToString(c.raft(1).ConfigurationAt(removed)));
 }
 
-// The last voter does not wait for anybody - unless the leader that has made it so may not know yet
-// that this is committed, and reads under a lease.
-TEST_F(Membership, TheLastVoterWaitsForTheLeaseOfWhoMadeItSo) {
+// A sole voter normally campaigns immediately. It must wait, however, if the leader that made it
+// the sole voter may not know yet that the change is committed, and may still serve lease reads.
+TEST_F(Membership, NewSoleVoterWaitsForThePreviousLeadersLease) {
   TestCluster& c = Begin(2);
   c.hold = [](const Message& m) { return m.to == PeerId(1); };
   ASSERT_TRUE(c.ProposeChange(1, Change({Remove(1)})).ok());
@@ -532,7 +541,7 @@ TEST_F(Membership, TheLastVoterWaitsForTheLeaseOfWhoMadeItSo) {
   EXPECT_TRUE(c.raft(2).is_leader());
 }
 
-TEST_F(Membership, ContextTravelsInTheEntry) {
+TEST_F(Membership, ContextIsStoredInTheEntry) {
   TestCluster& c = Begin(1);
   ASSERT_TRUE(c.ProposeChange(1, {.steps = {Learner(2)}, .context = std::string("a\0b", 3)}).ok());
   const LogTail& tail = c.raft(1).tail();
@@ -542,8 +551,9 @@ TEST_F(Membership, ContextTravelsInTheEntry) {
   EXPECT_EQ(std::string_view("a\0b", 3), context);
 }
 
-// What a host judges by whom a group can count on: Raft 4.2.1, and who is silent.
-TEST_F(Membership, ALeaderTellsWhoKeepsUp) {
+// A host uses these values to decide which peers have caught up (Raft 4.2.1) and which are
+// unresponsive.
+TEST_F(Membership, LeaderReportsWhichPeersKeepUp) {
   TestCluster& c = Begin(3);
   const int period = SmallOptions().election_ticks;
   const auto peer = [&](std::size_t id) {
@@ -554,20 +564,21 @@ TEST_F(Membership, ALeaderTellsWhoKeepsUp) {
   };
   ASSERT_TRUE(c.Propose(1, "x"));
   c.TickAll(period);
-  const Index mark = c.raft(1).catch_up_mark();
-  EXPECT_EQ(c.raft(1).tail().committed(), mark);
-  EXPECT_EQ(Index(), c.raft(2).catch_up_mark()) << "it does not lead";
+  const Index catch_up = c.raft(1).catch_up_index();
+  EXPECT_EQ(c.raft(1).tail().committed(), catch_up);
+  EXPECT_EQ(Index(), c.raft(2).catch_up_index()) << "it does not lead";
 
   c.Isolate(3);
   ASSERT_TRUE(c.Propose(1, "y"));
   c.Settle();
-  EXPECT_EQ(mark, c.raft(1).catch_up_mark()) << "no more than an election timeout old";
-  EXPECT_LT(mark, c.raft(1).tail().committed());
+  EXPECT_EQ(catch_up, c.raft(1).catch_up_index())
+      << "the value may be up to one election timeout old";
+  EXPECT_LT(catch_up, c.raft(1).tail().committed());
   EXPECT_TRUE(peer(3).lately_active);
   c.TickAll(period);
   EXPECT_FALSE(peer(3).active);
-  EXPECT_TRUE(peer(3).lately_active) << "it had no more than one period to answer in";
-  EXPECT_LT(peer(3).match, c.raft(1).catch_up_mark());
+  EXPECT_TRUE(peer(3).lately_active) << "it has been silent for only one check interval";
+  EXPECT_LT(peer(3).match, c.raft(1).catch_up_index());
   c.TickAll(period);
   EXPECT_FALSE(peer(3).lately_active);
   EXPECT_TRUE(peer(2).lately_active);
@@ -575,7 +586,7 @@ TEST_F(Membership, ALeaderTellsWhoKeepsUp) {
   c.Heal();
   c.TickAll(period);
   EXPECT_TRUE(peer(3).lately_active);
-  EXPECT_GE(peer(3).match, c.raft(1).catch_up_mark());
+  EXPECT_GE(peer(3).match, c.raft(1).catch_up_index());
 }
 
 }  // namespace

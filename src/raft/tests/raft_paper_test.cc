@@ -1,9 +1,9 @@
-// The rules of the Raft paper ("In Search of an Understandable Consensus Algorithm", extended
-// version), one test for each, with the section that has it. The choice of rules and their names
-// are those of etcd's raft_paper_test.go, so that a reader can lay both side by side.
+// Tests the rules of the Raft paper ("In Search of an Understandable Consensus Algorithm", extended
+// version), one test per rule, grouped by section. The tests and their names follow etcd's
+// raft_paper_test.go, so that the two can be read side by side.
 //
-// Where the paper's server campaigns when its time is up, ours first asks whether it would win
-// (pre-vote, dissertation 9.6); these tests then say yes for the others.
+// When its election timer expires, our core starts a pre-vote (dissertation 9.6) instead of an
+// election. These tests grant the pre-vote on behalf of the other peers.
 
 #include <gtest/gtest.h>
 
@@ -23,8 +23,8 @@ using Terms = std::vector<std::uint64_t>;
 
 LogId TermAndIndex(std::uint64_t term, std::uint64_t index) { return {Term(term), Index(index)}; }
 
-// Of the type, and in the order of receivers.
-std::vector<Message> Of(MessageType type, const std::vector<Message>& messages) {
+// Returns the messages of `type`, sorted by receiver.
+std::vector<Message> MessagesOfType(MessageType type, const std::vector<Message>& messages) {
   std::vector<Message> chosen;
   std::copy_if(messages.begin(), messages.end(), std::back_inserter(chosen),
                [type](const Message& m) { return m.type == type; });
@@ -45,7 +45,7 @@ Terms TermsOf(const Entries& entries) {
   return terms;
 }
 
-// The others would vote for it in the term after its own.
+// Grants the server's pre-vote on behalf of peers 2 and 3.
 void GrantPreVotes(LoneServer& server) {
   const std::uint64_t next = server.raft().term().value() + 1;
   for (std::uint64_t from = 2; from <= 3; ++from) {
@@ -66,9 +66,9 @@ void ExpectFollowsTheHigherTerm(LoneServer& server) {
   EXPECT_EQ(PeerId(2), server.raft().leader());
   const std::vector<LogWrite> writes = server.TakeWrites();
   ASSERT_EQ(1u, writes.size());
-  EXPECT_EQ(Term(next), writes[0].hard_state->term) << "on disk";
+  EXPECT_EQ(Term(next), writes[0].hard_state->term) << "the term is persisted";
   EXPECT_TRUE(writes[0].hard_state->vote.IsZero());
-  // An answer teaches as well.
+  // A reply with a higher term also updates the term.
   server.Step(server.VoteReply(3, next + 1, false));
   EXPECT_EQ(Term(next + 1), server.raft().term());
   EXPECT_TRUE(server.raft().leader().IsZero());
@@ -103,11 +103,12 @@ TEST(RaftPaper, RejectStaleTermMessage) {
   EXPECT_EQ(Index(), server.raft().tail().committed());
   EXPECT_TRUE(server.raft().leader().IsZero());
   EXPECT_TRUE(server.raft().hard_state().vote.IsZero());
-  const std::vector<Message> answers = server.TakeMessages();
-  ASSERT_EQ(2u, answers.size());
-  EXPECT_TRUE(answers[0].type == MessageType::kAppendReply && answers[0].rejected);
-  EXPECT_TRUE(answers[1].type == MessageType::kVoteReply && !answers[1].granted);
-  for (const Message& answer : answers) EXPECT_EQ(Term(2), answer.term) << "to update itself";
+  const std::vector<Message> replies = server.TakeMessages();
+  ASSERT_EQ(2u, replies.size());
+  EXPECT_TRUE(replies[0].type == MessageType::kAppendReply && replies[0].rejected);
+  EXPECT_TRUE(replies[1].type == MessageType::kVoteReply && !replies[1].granted);
+  for (const Message& reply : replies)
+    EXPECT_EQ(Term(2), reply.term) << "the sender must learn the term";
 }
 
 // --- 5.2: leader election.
@@ -124,20 +125,20 @@ TEST(RaftPaper, StartAsFollower) {
 
 TEST(RaftPaper, LeaderBcastBeat) {
   LoneServer server({});
-  server.Lead();
+  server.BecomeLeader();
   for (int i = 0; i < 10; ++i) server.Propose("x");
   server.TakeMessages();
   server.Tick();
-  EXPECT_TRUE(server.TakeMessages().empty()) << "a beat is two ticks";
+  EXPECT_TRUE(server.TakeMessages().empty()) << "the heartbeat interval is two ticks";
   server.Tick();
-  const std::vector<Message> beats = server.TakeMessages();
-  ASSERT_EQ(2u, beats.size());
+  const std::vector<Message> heartbeats = server.TakeMessages();
+  ASSERT_EQ(2u, heartbeats.size());
   for (std::size_t i = 0; i < 2; ++i) {
-    EXPECT_EQ(MessageType::kHeartbeat, beats[i].type);
-    EXPECT_EQ(PeerId(i + 2), beats[i].to);
-    EXPECT_EQ(server.raft().term(), beats[i].term);
-    EXPECT_TRUE(beats[i].slice.empty());
-    EXPECT_EQ(Index(1), beats[i].commit) << "what is known to be there, no further";
+    EXPECT_EQ(MessageType::kHeartbeat, heartbeats[i].type);
+    EXPECT_EQ(PeerId(i + 2), heartbeats[i].to);
+    EXPECT_EQ(server.raft().term(), heartbeats[i].term);
+    EXPECT_TRUE(heartbeats[i].slice.empty());
+    EXPECT_EQ(Index(1), heartbeats[i].commit) << "the commit index is capped at the match index";
   }
 }
 
@@ -146,15 +147,15 @@ void ExpectStartsElection(LoneServer& server) {
   server.TakeMessages();
   server.TakeWrites();
   ASSERT_LT(server.TickUntil(MessageType::kPreVote), 2 * 10);
-  EXPECT_EQ(Term(term), server.raft().term()) << "asking costs nobody a term";
-  EXPECT_EQ(2u, Of(MessageType::kPreVote, server.TakeMessages()).size());
+  EXPECT_EQ(Term(term), server.raft().term()) << "a pre-vote does not change the term";
+  EXPECT_EQ(2u, MessagesOfType(MessageType::kPreVote, server.TakeMessages()).size());
   GrantPreVotes(server);
   EXPECT_EQ(Term(term + 1), server.raft().term());
   EXPECT_EQ(Role::kCandidate, server.raft().role());
   const std::vector<LogWrite> writes = server.TakeWrites();
   ASSERT_EQ(1u, writes.size());
   EXPECT_EQ((HardState{.term = Term(term + 1), .vote = PeerId(1)}), writes[0].hard_state);
-  const std::vector<Message> requests = Of(MessageType::kVote, server.TakeMessages());
+  const std::vector<Message> requests = MessagesOfType(MessageType::kVote, server.TakeMessages());
   ASSERT_EQ(2u, requests.size());
   EXPECT_EQ(PeerId(2), requests[0].to);
   EXPECT_EQ(PeerId(3), requests[1].to);
@@ -196,7 +197,7 @@ TEST(RaftPaper, LeaderElectionInOneRoundRPC) {
         const bool granted = yes_first ? i < yes : i >= no;
         const Message vote = server.VoteReply(static_cast<std::uint64_t>(i) + 2, 1, granted);
         server.Step(vote);
-        server.Step(vote);  // Counts once.
+        server.Step(vote);  // A duplicate counts only once.
       }
       EXPECT_EQ(role, server.raft().role()) << voters << " " << yes << " " << no;
       EXPECT_EQ(Term(1), server.raft().term());
@@ -238,7 +239,8 @@ TEST(RaftPaper, CandidateFallback) {
   }
 }
 
-// A follower hears a new leader, a candidate begins anew: both draw a timeout.
+// Makes the server draw a new election timeout: a follower by hearing from a new leader, and a
+// candidate by starting a new election.
 void DrawTimeout(LoneServer& server, Role role) {
   const std::uint64_t next = server.raft().term().value() + 1;
   if (role == Role::kFollower) {
@@ -294,7 +296,7 @@ TEST(RaftPaper, CandidatesElectionTimeoutNonconflict) { ExpectFewConflicts(Role:
 
 TEST(RaftPaper, LeaderStartReplication) {
   LoneServer server({});
-  server.Lead();
+  server.BecomeLeader();
   server.Propose("some data");
   EXPECT_EQ(TermAndIndex(1, 2), server.raft().tail().last());
   EXPECT_EQ(Index(1), server.raft().tail().committed());
@@ -303,7 +305,7 @@ TEST(RaftPaper, LeaderStartReplication) {
   for (std::size_t i = 0; i < 2; ++i) {
     EXPECT_EQ(MessageType::kAppend, appends[i].type);
     EXPECT_EQ(PeerId(i + 2), appends[i].to);
-    EXPECT_EQ(TermAndIndex(1, 1), appends[i].slice.prev) << "what precedes it";
+    EXPECT_EQ(TermAndIndex(1, 1), appends[i].slice.prev) << "the preceding entry";
     EXPECT_EQ(std::vector<std::string>{"some data"}, Payloads(appends[i].slice.entries));
     EXPECT_EQ(Index(1), appends[i].commit);
   }
@@ -314,14 +316,14 @@ TEST(RaftPaper, LeaderStartReplication) {
 
 TEST(RaftPaper, LeaderCommitEntry) {
   LoneServer server({});
-  server.Lead();
+  server.BecomeLeader();
   server.Propose("some data");
   EXPECT_TRUE(server.TakeApplied().empty());
   server.AcceptAppends();
   EXPECT_EQ(Index(2), server.raft().tail().committed());
   EXPECT_EQ(std::vector<std::string>{"some data"}, Payloads(server.TakeApplied()));
   server.Propose("more");
-  const std::vector<Message> appends = Of(MessageType::kAppend, server.TakeMessages());
+  const std::vector<Message> appends = MessagesOfType(MessageType::kAppend, server.TakeMessages());
   ASSERT_EQ(2u, appends.size());
   for (const Message& append : appends) EXPECT_EQ(Index(2), append.commit);
 }
@@ -329,21 +331,21 @@ TEST(RaftPaper, LeaderCommitEntry) {
 TEST(RaftPaper, LeaderAcknowledgeCommit) {
   struct Case {
     std::uint64_t voters;
-    std::uint64_t accept;  // Besides the leader.
+    std::uint64_t accept;  // The number of followers that acknowledge.
     bool committed;
   };
   for (const auto& [voters, accept, committed] :
        {Case{1, 0, true}, Case{3, 0, false}, Case{3, 1, true}, Case{3, 2, true}, Case{5, 0, false},
         Case{5, 1, false}, Case{5, 2, true}, Case{5, 3, true}, Case{5, 4, true}}) {
     LoneServer server({.voters = voters});
-    server.Lead();
+    server.BecomeLeader();
     server.Propose("some data");
     const std::vector<Message> appends = server.TakeMessages();
     for (std::uint64_t id = 2; id < 2 + accept; ++id) {
       Message reply = server.From(id, MessageType::kAppendReply, 1);
       reply.match = Index(2);
       server.Step(reply);
-      server.Step(reply);  // Counts once.
+      server.Step(reply);  // A duplicate counts only once.
     }
     EXPECT_EQ(voters - 1, appends.size());
     EXPECT_EQ(Index(committed ? 2 : 1), server.raft().tail().committed())
@@ -382,7 +384,8 @@ TEST(RaftPaper, FollowerCommitEntry) {
     for (std::uint64_t i = 1; i <= commit; ++i) expected.push_back(ToString(TermAndIndex(1, i)));
     EXPECT_EQ(expected, Payloads(server.TakeApplied())) << "in log order";
   }
-  // What it has beyond what this message speaks of may be another leader's.
+  // Entries beyond those that the message has verified may be from another leader, so they are not
+  // committed.
   LoneServer server({.log = {1, 1, 1}, .state = {.term = Term(2)}});
   server.Step(server.Append(2, 2, TermAndIndex(1, 1), {}, 3));
   EXPECT_EQ(Index(1), server.raft().tail().committed());
@@ -433,17 +436,17 @@ TEST(RaftPaper, FollowerAppendEntries) {
     for (const LogWrite& write : server.TakeWrites()) {
       for (std::uint64_t term : TermsOf(write.log.slice.entries)) on_disk.push_back(term);
     }
-    EXPECT_EQ(written, on_disk) << "what was not there already";
+    EXPECT_EQ(written, on_disk) << "only new entries are written";
   }
 }
 
 TEST(RaftPaper, LeaderSyncFollowerLog) {
-  // Figure 7: a leader, and the followers that it may meet.
+  // Figure 7: the logs that a new leader may find on its followers.
   for (const Terms& follower :
        {Terms{1, 1, 1, 4, 4, 5, 5, 6, 6}, Terms{1, 1, 1, 4}, Terms{1, 1, 1, 4, 4, 5, 5, 6, 6, 6, 6},
         Terms{1, 1, 1, 4, 4, 5, 5, 6, 6, 6, 7, 7}, Terms{1, 1, 1, 4, 4, 4, 4},
         Terms{1, 1, 1, 2, 2, 2, 3, 3, 3, 3, 3}}) {
-    // The third votes for the first where the second, which has more, does not.
+    // Node 3 votes for node 1 even in the cases where node 2 has a newer log and rejects it.
     TestCluster cluster({.logs = {{1, 1, 1, 4, 4, 5, 5, 6, 6, 6}, follower, {1}}});
     cluster.Elect(1);
     ASSERT_EQ(1u, cluster.Leader());
@@ -465,9 +468,9 @@ TEST(RaftPaper, VoteRequest) {
     server.Step(server.Append(2, log.back(), {}, log));
     server.TakeMessages();
     ASSERT_GT(server.TickUntil(MessageType::kPreVote), 0);
-    std::vector<Message> requests = Of(MessageType::kPreVote, server.TakeMessages());
+    std::vector<Message> requests = MessagesOfType(MessageType::kPreVote, server.TakeMessages());
     GrantPreVotes(server);
-    const std::vector<Message> votes = Of(MessageType::kVote, server.TakeMessages());
+    const std::vector<Message> votes = MessagesOfType(MessageType::kVote, server.TakeMessages());
     EXPECT_EQ(2u, votes.size());
     requests.insert(requests.end(), votes.begin(), votes.end());
     ASSERT_EQ(4u, requests.size());

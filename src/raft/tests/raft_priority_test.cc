@@ -1,4 +1,5 @@
-// Who of those that could lead is wanted to: raft_priority.cc. The museum's F14.
+// Tests election priorities (Raft::SetPriority()). They cover known bug F14; see "Kinds of bugs" in
+// docs/scenarios.md.
 
 #include <gtest/gtest.h>
 
@@ -12,7 +13,8 @@ namespace {
 using testing::kElectionTicks;
 using testing::TestCluster;
 
-// Ticks until somebody leads, at most `limit`; zero when nobody came to.
+// Ticks until there is a leader, and returns the number of ticks. Returns zero if there is none
+// after `limit` ticks.
 int TicksToLeader(TestCluster& cluster, int limit) {
   for (int ticks = 1; ticks <= limit; ++ticks) {
     cluster.TickAll();
@@ -21,16 +23,17 @@ int TicksToLeader(TestCluster& cluster, int limit) {
   return 0;
 }
 
-TEST(RaftPriority, TheHighestThatLivesIsElectedFirst) {
+TEST(RaftPriority, HighestLivePriorityIsElectedFirst) {
   for (std::uint64_t seed = 1; seed <= 50; ++seed) {
     TestCluster cluster({.voters = 5, .seed = seed});
     for (std::size_t id = 1; id <= 5; ++id) {
       cluster.SetPriority(id, id == 4 ? 5 : static_cast<std::int32_t>(id == 2));
     }
-    // Nobody knows of anybody's priority yet: another may come first, and hands over.
+    // The priorities are not known to the others yet, so another node may win first and then
+    // transfer leadership.
     cluster.TickAll(4 * kElectionTicks);
     EXPECT_EQ(4u, cluster.Leader()) << seed;
-    // It dies, and those who could follow let one of them go first.
+    // When the leader crashes, the remaining voter of the highest priority campaigns first.
     cluster.TickAll(2 * kElectionTicks);
     cluster.Crash(4);
     ASSERT_NE(0, TicksToLeader(cluster, 3 * kElectionTicks)) << seed;
@@ -39,12 +42,12 @@ TEST(RaftPriority, TheHighestThatLivesIsElectedFirst) {
   }
 }
 
-TEST(RaftPriority, ALeaderHandsOverToOneOfHigherPriorityThatHasKeptUp) {
+TEST(RaftPriority, LeaderTransfersToACaughtUpPeerOfHigherPriority) {
   TestCluster cluster({});
   cluster.Elect(1);
   cluster.TickAll(3 * kElectionTicks);
   ASSERT_EQ(1u, cluster.Leader());
-  // Far behind: it does not lead.
+  // Node 3 does not get the leadership while it is far behind.
   cluster.CutLink(1, 3);
   for (int i = 0; i < 100; ++i) ASSERT_TRUE(cluster.Propose(1, "x"));
   cluster.Settle();
@@ -57,30 +60,30 @@ TEST(RaftPriority, ALeaderHandsOverToOneOfHigherPriorityThatHasKeptUp) {
   cluster.PauseWriter(3, false);
   cluster.TickAll(2 * kElectionTicks);
   EXPECT_EQ(3u, cluster.Leader());
-  // Changed while all runs.
+  // A priority can be changed at run time.
   cluster.SetPriority(2, 7);
   cluster.TickAll(2 * kElectionTicks);
   EXPECT_EQ(2u, cluster.Leader());
   EXPECT_EQ("", cluster.violation());
 }
 
-TEST(RaftPriority, TheLowestWinsAtOnceWhenOnlyItHasTheNewestEntry) {
-  // 2 of 3 live, and 2 lacks what 1 has.
+TEST(RaftPriority, LowestPriorityWinsIfOnlyItHasTheNewestEntry) {
+  // Two of three nodes are up, and node 2 lacks an entry that node 1 has.
   TestCluster cluster({.logs = {{1, 1, 1}, {1, 1}, {1, 1, 1}}});
   cluster.SetPriority(1, -5);
   cluster.SetPriority(2, 5);
   cluster.Crash(3);
   ASSERT_NE(0, TicksToLeader(cluster, 5 * kElectionTicks));
   EXPECT_EQ(1u, cluster.Leader());
-  // And hands over when the other has it too.
+  // Node 1 transfers leadership once node 2 has caught up.
   cluster.TickAll(2 * kElectionTicks);
   EXPECT_EQ(2u, cluster.Leader());
   EXPECT_EQ("", cluster.violation());
 }
 
-// The one that is preferred lives, and can lead nobody: it does not reach a majority. It tells each
-// that could to stand back, but not for ever.
-TEST(RaftPriority, WhoCannotWinKeepsNobodyFromWinning) {
+// The preferred node is up but cannot reach a majority. It asks the other candidates to defer to
+// it, but they do so only for a limited time.
+TEST(RaftPriority, PreferredPeerThatCannotWinDoesNotBlockElections) {
   for (std::uint64_t seed = 1; seed <= 30; ++seed) {
     TestCluster cluster({.voters = 5, .seed = seed});
     cluster.SetPriority(1, 9);
@@ -94,24 +97,25 @@ TEST(RaftPriority, WhoCannotWinKeepsNobodyFromWinning) {
   }
 }
 
-TEST(RaftPriority, FutileHandoversGrowRare) {
+TEST(RaftPriority, FailingHandoversBackOff) {
   TestCluster cluster({});
   cluster.SetPriority(3, 1);
-  // It is told to campaign, and nobody hears it do so.
+  // Every TimeoutNow is lost, so each transfer fails.
   cluster.hold = [](const Message& m) { return m.type == MessageType::kTimeoutNow; };
   cluster.Elect(1);
-  int refused = 0;
+  int rejected = 0;
   constexpr int kTicks = 300 * kElectionTicks;
   for (int tick = 0; tick < kTicks; ++tick) {
     cluster.TickAll();
     cluster.network().clear();
-    refused += cluster.Propose(1, "x") ? 0 : 1;
+    rejected += cluster.Propose(1, "x") ? 0 : 1;
     cluster.Settle();
   }
   EXPECT_EQ(1u, cluster.Leader());
-  EXPECT_GT(refused, 0);
-  // 1 2 4 8 16 32 64 64 64 election timeouts apart, and a check or two; each lasts one at the most.
-  EXPECT_LE(refused, 11 * kElectionTicks);
+  EXPECT_GT(rejected, 0);
+  // The attempts are 1, 2, 4, 8, 16, 32, 64, 64 and 64 election timeouts apart, plus a quorum check
+  // or two. Each blocks proposals for at most one election timeout.
+  EXPECT_LE(rejected, 11 * kElectionTicks);
   EXPECT_EQ("", cluster.violation());
 }
 

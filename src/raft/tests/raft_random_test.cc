@@ -1,6 +1,6 @@
-// Clusters under everything that can happen to them, drawn from a seed: first safety after every
-// step, then, healed, progress. A failure prints its seed; RUTILE_SEED=n runs it alone and
-// RUTILE_TEST_SCALE=n runs n times as many.
+// Runs clusters under random faults. Safety is checked after every step, and progress after all
+// faults have been removed. A failure prints its seed. RUTILE_SEED=n runs only that seed, and
+// RUTILE_TEST_SCALE=n runs n times as many seeds.
 
 #include <gtest/gtest.h>
 
@@ -24,12 +24,13 @@ std::uint64_t FromEnvironment(const char* name, std::uint64_t otherwise) {
 }
 
 constexpr int kSteps = 4000;
-constexpr std::size_t kMostMembers = 7;
+constexpr std::size_t kMaxMembers = 7;
 
-class Calamity {
+// One run of a TestCluster under random operations and faults, all derived from one seed.
+class ChaosRun {
  public:
-  explicit Calamity(std::uint64_t seed) : random_(seed), cluster_(Swarm(seed)) {
-    // Which calamities there are at all differs from seed to seed.
+  explicit ChaosRun(std::uint64_t seed) : random_(seed), cluster_(RandomSetup(seed)) {
+    // Each seed enables a different subset of the faults (swarm testing).
     loss_ = random_.OneIn(2) ? random_.Below(30) : 0;
     duplicates_ = random_.OneIn(2) ? random_.Below(20) : 0;
     reorder_ = random_.OneIn(2);
@@ -41,13 +42,14 @@ class Calamity {
     changes_ = random_.OneIn(2);
     priorities_ = random_.OneIn(2);
     limits_ = random_.OneIn(3);
-    // Fewer than could elect a leader without the others, whoever the others are.
-    const TestCluster::Setup setup = Swarm(seed);
-    may_lose_ = !changes_ && setup.witnesses == 0 && crashes_ ? (setup.voters - 1) / 2 : 0;
-    without_lease_ = Swarm(seed).options.lease == Duration::zero();
+    // Only a minority of the voters may be impaired at a time, so that the others can still elect a
+    // leader.
+    const TestCluster::Setup setup = RandomSetup(seed);
+    max_impaired_ = !changes_ && setup.witnesses == 0 && crashes_ ? (setup.voters - 1) / 2 : 0;
+    without_lease_ = RandomSetup(seed).options.lease == Duration::zero();
   }
 
-  // Empty, or what went wrong.
+  // Returns the first failure, or an empty string if there is none.
   std::string Run(int steps) {
     for (int i = 0; i < steps; ++i) {
       Step();
@@ -58,27 +60,27 @@ class Calamity {
     return HealAndProgress();
   }
 
-  // The next number depends on everything that was drawn before.
   int changes_made() const { return changes_made_; }
   int losses() const { return losses_; }
+  // Returns a value that depends on how many random numbers the run has drawn.
   std::uint64_t Fingerprint() { return random_.Next(); }
   std::string Trace() { return cluster_.TakeTrace(); }
 
  private:
-  static TestCluster::Setup Swarm(std::uint64_t seed) {
+  static TestCluster::Setup RandomSetup(std::uint64_t seed) {
     SeededRandom random(~seed);
     TestCluster::Setup setup{.voters = random.OneIn(2) ? 3u : 5u,
                              .learners = random.OneIn(3) ? 1u : 0u,
                              .options = testing::SmallOptions(),
                              .seed = seed,
-                             // Whoever is added knows nothing of the first members.
-                             .begins = {Term(1), Index(1)}};
+                             // A node that is added later does not know the initial configuration.
+                             .initial_base = {Term(1), Index(1)}};
     if (random.OneIn(3)) setup.witnesses = 1 + random.Below(setup.voters / 2);
     if (random.OneIn(10)) {
       setup.voters = random.OneIn(2) ? 1 : 2;
       setup.witnesses = std::min(setup.witnesses, setup.voters / 2);
     }
-    // Tiny limits reach rare code.
+    // Tiny limits exercise rare code paths.
     setup.options.max_inflight_messages = 1 + random.Below(4);
     setup.options.max_inflight_bytes = 1 + random.Below(400);
     setup.options.max_append_bytes = 1 + random.Below(200);
@@ -96,26 +98,26 @@ class Calamity {
   void Step() {
     const std::size_t id = AnyNode();
     const std::uint64_t dice = random_.Below(100);
-    if (dice < 40) return DeliverSomething();
+    if (dice < 40) return DeliverRandomMessage();
     if (dice < 52) return Ticks();
     if (!cluster_.alive(id)) {
       if (!cluster_.destroyed(id) && random_.OneIn(4)) Restart(id);
       return;
     }
-    if (dice < 66) return Disk(id);
+    if (dice < 66) return AdvanceDisk(id);
     if (dice < 78) return (void)cluster_.ApplyOne(id);
-    if (dice < 85) return Work(id);
-    if (dice < 88) return (void)cluster_.AnswerColdRead(id, random_.OneIn(5));
+    if (dice < 85) return SubmitRequest(id);
+    if (dice < 88) return (void)cluster_.CompleteColdRead(id, random_.OneIn(5));
     if (dice < 90) return (void)cluster_.SendSnapshot(id, random_.OneIn(4));
-    if (dice < 94) return LetGo(id);
-    Trouble(id);
+    if (dice < 94) return EvictAndCompact(id);
+    InjectFault(id);
   }
 
-  void DeliverSomething() {
+  void DeliverRandomMessage() {
     auto& network = cluster_.network();
     if (network.empty()) return;
     const std::size_t at = reorder_ ? random_.Below(std::min<std::size_t>(network.size(), 8)) : 0;
-    // Snapshots come by another road, which tells its sender when it fails.
+    // Snapshots use a separate channel, which does not duplicate them.
     const bool snapshot = network[at].type == MessageType::kSnapshot;
     if (random_.Below(100) < loss_) {
       const Message lost = network[at];
@@ -126,11 +128,11 @@ class Calamity {
     } else {
       cluster_.Deliver(at, !snapshot && random_.Below(100) < duplicates_);
     }
-    // A network forgets: held duplicates do not pile up for ever.
+    // Drops the oldest messages, so that duplicates do not accumulate without bound.
     while (network.size() > 400) network.pop_front();
   }
 
-  // Clocks of nodes run alike, their ticks need not.
+  // All nodes share one clock, but each may miss a tick.
   void Ticks() {
     cluster_.Elapse(testing::kTick);
     for (std::size_t id = 1; id <= cluster_.size(); ++id) {
@@ -138,21 +140,21 @@ class Calamity {
     }
   }
 
-  void Disk(std::size_t id) {
+  void AdvanceDisk(std::size_t id) {
     if (slow_disks_ && random_.OneIn(2) && id % 2 == 0) return;
     auto& marks = cluster_.marks(id);
     if (!marks.empty() && random_.OneIn(2)) {
-      // Late, out of order, repeated.
+      // Reports a completion late, out of order or repeatedly.
       const std::size_t at = random_.Below(marks.size());
       const Mark mark = marks[at];
       if (!random_.OneIn(4)) marks.erase(marks.begin() + static_cast<std::ptrdiff_t>(at));
-      cluster_.TellDurable(id, mark);
+      cluster_.NotifyDurable(id, mark);
     } else if (cluster_.writes_in_flight(id) > 0) {
       cluster_.CompleteWrite(id, !random_.OneIn(4));
     }
   }
 
-  void Work(std::size_t id) {
+  void SubmitRequest(std::size_t id) {
     if (random_.OneIn(3)) {
       cluster_.ReadIndex(id);
       return;
@@ -166,7 +168,7 @@ class Calamity {
     cluster_.ProposeBatch(id, std::move(batch));
   }
 
-  void LetGo(std::size_t id) {
+  void EvictAndCompact(std::size_t id) {
     if (random_.OneIn(2)) cluster_.Evict(id, random_.Below(300));
     if (random_.OneIn(3)) cluster_.FlushMachine(id);
     if (compacts_ && random_.OneIn(3)) {
@@ -175,33 +177,34 @@ class Calamity {
     }
   }
 
-  // A few steps of all kinds, of which some make no sense.
+  // Proposes a few random steps, some of which may be invalid.
   void ChangeMembers(std::size_t id) {
     const Configuration current = cluster_.raft(id).configuration();
     PeerIds members = current.Members();
     ConfigurationChange change{.transition = static_cast<Transition>(random_.Below(3))};
     // An explicit joint configuration is left by a change without steps.
     for (std::uint64_t n = current.IsJoint() ? 0 : 1 + random_.Below(3); n > 0; --n) {
-      const bool add = members.size() < kMostMembers && random_.OneIn(2);
-      const PeerId who = add ? PeerId(cluster_.size() + 1) : members[random_.Below(members.size())];
+      const bool add = members.size() < kMaxMembers && random_.OneIn(2);
+      const PeerId peer_id =
+          add ? PeerId(cluster_.size() + 1) : members[random_.Below(members.size())];
       const auto kind =
           add ? ChangeStep::Kind::kAddLearner : static_cast<ChangeStep::Kind>(random_.Below(4));
       change.steps.push_back({!add               ? kind
                               : random_.OneIn(4) ? ChangeStep::Kind::kAddWitness
                               : random_.OneIn(2) ? ChangeStep::Kind::kAddVoter
                                                  : kind,
-                              who});
-      if (add) members.push_back(who);
+                              peer_id});
+      if (add) members.push_back(peer_id);
     }
     if (cluster_.ProposeChange(id, change).ok()) ++changes_made_;
   }
 
-  void Trouble(std::size_t id) {
+  void InjectFault(std::size_t id) {
     switch (random_.Below(12)) {
       case 0:
         if (crashes_) {
           cluster_.Crash(id, random_.Below(cluster_.writes_in_flight(id) + 1), random_.OneIn(2));
-          LoseSomething(id);
+          MaybeLoseEntries(id);
         }
         return;
       case 1:
@@ -216,7 +219,7 @@ class Calamity {
         if (transfers_) cluster_.Transfer(id, AnyNode());
         return;
       case 6:
-        // Anybody, however unfit; a lease that counts on its refusal to vote would not survive it.
+        // Any node may campaign, but only if leases are disabled, because Campaign() ignores them.
         if (without_lease_) cluster_.Campaign(id);
         return;
       case 7:
@@ -228,33 +231,34 @@ class Calamity {
       case 9:
         if (limits_) SetLimits(id);
         return;
-      case 10: return Liveness(id);
+      case 10: return ReportLiveness(id);
       default: return;
     }
   }
 
-  void LoseSomething(std::size_t id) {
+  void MaybeLoseEntries(std::size_t id) {
     std::size_t impaired = 0;
     for (std::size_t other = 1; other <= cluster_.size(); ++other) {
       impaired += other != id && cluster_.disk(other).hard_state.impaired_until ? 1u : 0u;
     }
     const testing::Disk& disk = cluster_.disk(id);
-    if (impaired >= may_lose_ || disk.log.empty() || !random_.OneIn(2)) return;
+    if (impaired >= max_impaired_ || disk.log.empty() || !random_.OneIn(2)) return;
     const std::uint64_t length = disk.last().index.DistanceFrom(disk.base.index);
     cluster_.LoseEntries(
         id, disk.last().index.value() - random_.Below(std::min(length, std::uint64_t{9})));
     losses_ += disk.hard_state.impaired_until ? 1 : 0;
   }
 
-  // The truth, or a lie: at worst it costs messages, and time until the truth is told.
-  void Liveness(std::size_t id) {
+  // Reports either the true liveness or a random one. A wrong report may cost messages, and delay
+  // progress until it is corrected, but never affects safety.
+  void ReportLiveness(std::size_t id) {
     if (random_.OneIn(3)) return cluster_.SetLive(id, AnyNode(), random_.OneIn(2));
     for (std::size_t peer = 1; peer <= cluster_.size(); ++peer) {
-      TellTruth(id, peer);
+      ReportTrueLiveness(id, peer);
     }
   }
 
-  void TellTruth(std::size_t id, std::size_t peer) {
+  void ReportTrueLiveness(std::size_t id, std::size_t peer) {
     if (restarted_.erase({id, peer}) != 0) cluster_.SetLive(id, peer, false);
     cluster_.SetLive(id, peer, cluster_.alive(peer));
   }
@@ -264,7 +268,7 @@ class Calamity {
     for (std::size_t other = 1; other <= cluster_.size(); ++other) restarted_.insert({other, id});
   }
 
-  // Smaller and larger than what is on its way; zeroes too.
+  // The new limits may be below or above the current usage, and may be zero.
   void SetLimits(std::size_t id) {
     cluster_.SetLimits(id, {.max_inflight_messages = random_.Below(5),
                             .max_inflight_bytes = random_.Below(400),
@@ -278,14 +282,14 @@ class Calamity {
     for (std::size_t id = 1; id <= cluster_.size(); ++id) {
       if (cluster_.destroyed(id)) continue;
       if (!cluster_.alive(id)) Restart(id);
-      // What the disk has done, the core will hear of.
+      // Reports the completions that were withheld from the core.
       for (const Mark& mark : std::exchange(cluster_.marks(id), {})) {
-        cluster_.TellDurable(id, mark);
+        cluster_.NotifyDurable(id, mark);
       }
     }
     for (std::size_t id = 1; id <= cluster_.size(); ++id) {
       for (std::size_t peer = 1; peer <= cluster_.size() && cluster_.alive(id); ++peer) {
-        TellTruth(id, peer);
+        ReportTrueLiveness(id, peer);
       }
     }
     std::size_t leader = 0;
@@ -313,7 +317,8 @@ class Calamity {
   bool AllApplied(std::size_t leader) {
     const LogId last = cluster_.raft(leader).tail().last();
     const Configuration& all = cluster_.raft(leader).configuration();
-    if (all.auto_leave || !all.IsVoter(PeerId(leader))) return false;  // Not at rest yet.
+    // A membership change is still in progress.
+    if (all.auto_leave || !all.IsVoter(PeerId(leader))) return false;
     for (PeerId member : all.Members()) {
       const std::size_t id = member.value();
       if (cluster_.machine(id).applied != last) return false;
@@ -325,8 +330,8 @@ class Calamity {
 
   SeededRandom random_;
   TestCluster cluster_;
-  std::uint64_t loss_ = 0;
-  std::uint64_t duplicates_ = 0;
+  std::uint64_t loss_ = 0;        // The percentage of messages that are dropped.
+  std::uint64_t duplicates_ = 0;  // The percentage of messages that are duplicated.
   bool reorder_ = false;
   bool crashes_ = false;
   bool partitions_ = false;
@@ -337,38 +342,39 @@ class Calamity {
   bool changes_ = false;
   bool priorities_ = false;
   bool limits_ = false;
-  // Who has not heard yet that who else is another process now.
+  // The (observer, peer) pairs in which the observer has not been told yet that the peer has
+  // restarted.
   std::set<std::pair<std::size_t, std::size_t>> restarted_ = {};
-  std::size_t may_lose_ = 0;  // Nodes at a time.
+  std::size_t max_impaired_ = 0;  // How many nodes may be impaired at the same time.
   int changes_made_ = 0;
   int losses_ = 0;
   std::uint64_t proposals_ = 0;
 };
 
-TEST(RaftRandom, SafeUnderCalamitiesAndLiveAfterThem) {
+TEST(RaftRandom, SafeUnderFaultsAndLiveAfterThem) {
   const char* one = std::getenv("RUTILE_SEED");
   const std::uint64_t first = FromEnvironment("RUTILE_SEED", 1);
   const std::uint64_t seeds = one != nullptr ? 1 : 400 * FromEnvironment("RUTILE_TEST_SCALE", 1);
   int changes = 0;
   int losses = 0;
   for (std::uint64_t seed = first; seed < first + seeds; ++seed) {
-    Calamity calamity(seed);
-    const std::string wrong = calamity.Run(kSteps);
-    if (!wrong.empty() && one != nullptr) std::cerr << calamity.Trace();
-    ASSERT_EQ("", wrong) << "RUTILE_SEED=" << seed;
-    changes += calamity.changes_made();
-    losses += calamity.losses();
+    ChaosRun chaos(seed);
+    const std::string failure = chaos.Run(kSteps);
+    if (!failure.empty() && one != nullptr) std::cerr << chaos.Trace();
+    ASSERT_EQ("", failure) << "RUTILE_SEED=" << seed;
+    changes += chaos.changes_made();
+    losses += chaos.losses();
   }
-  EXPECT_TRUE(one != nullptr || changes > 200) << changes << " changes of members";
-  EXPECT_TRUE(one != nullptr || losses > 100) << losses << " losses of a disk";
+  EXPECT_TRUE(one != nullptr || changes > 200) << changes << " membership changes";
+  EXPECT_TRUE(one != nullptr || losses > 100) << losses << " losses of durable entries";
 }
 
-// If this fails, no seed means anything.
+// If this fails, seeds cannot reproduce failures.
 TEST(RaftRandom, SameSeedSameRun) {
   const auto run = [](std::uint64_t seed) {
-    Calamity calamity(seed);
-    EXPECT_EQ("", calamity.Run(kSteps));
-    return std::pair(calamity.Fingerprint(), calamity.Trace());
+    ChaosRun chaos(seed);
+    EXPECT_EQ("", chaos.Run(kSteps));
+    return std::pair(chaos.Fingerprint(), chaos.Trace());
   };
   EXPECT_EQ(run(7), run(7));
   EXPECT_NE(run(7), run(8));

@@ -1,4 +1,5 @@
-// Raft 6.4 and 3.10: reads that see everything, leases that never overlap, and handing over.
+// Tests linearizable reads and leases (Raft 6.4), and leader transfer (Raft 3.10). Codes such as G1
+// identify known bugs; see "Kinds of bugs" in docs/scenarios.md.
 
 #include <gtest/gtest.h>
 
@@ -30,13 +31,13 @@ TEST(RaftRead, ConfirmedByAQuorum) {
   cluster.Elect(1);
   cluster.ReadIndex(1);
   EXPECT_TRUE(cluster.reads(1).empty());
-  EXPECT_TRUE(cluster.InNetwork(MessageType::kHeartbeat, 1, 2)) << "at once, not at the next tick";
+  EXPECT_TRUE(cluster.InNetwork(MessageType::kHeartbeat, 1, 2)) << "the round starts immediately";
   cluster.Settle();
   ASSERT_EQ(1u, cluster.reads(1).size());
   EXPECT_EQ(Index(1), cluster.reads(1)[0].index);
 }
 
-TEST(RaftRead, SteadyReadsDoNotKeepALostAppendFromBeingRepeated) {
+TEST(RaftRead, SteadyReadsDoNotPreventRetransmission) {
   Options options = WithoutLease();
   options.heartbeat_ticks = 2;
   TestCluster cluster({.options = options});
@@ -53,7 +54,7 @@ TEST(RaftRead, SteadyReadsDoNotKeepALostAppendFromBeingRepeated) {
   EXPECT_EQ(cluster.Log(1), cluster.Log(3));
 }
 
-TEST(RaftRead, SoleVoterAnswersAtOnce) {
+TEST(RaftRead, SoleVoterConfirmsImmediately) {
   TestCluster cluster({.voters = 1, .options = WithoutLease()});
   cluster.TickAll(1);
   cluster.ReadIndex(1);
@@ -61,7 +62,8 @@ TEST(RaftRead, SoleVoterAnswersAtOnce) {
   EXPECT_EQ(Index(1), cluster.reads(1)[0].index);
 }
 
-// Before that it does not know of all that was committed by others (museum G1).
+// Until it has committed an entry of its term, a leader may not know the latest commit index (known
+// bug G1).
 TEST(RaftRead, WaitsForAnEntryOfTheOwnTerm) {
   TestCluster cluster({.options = WithoutLease()});
   cluster.hold = [](const Message& m) { return m.type == MessageType::kAppend; };
@@ -78,8 +80,8 @@ TEST(RaftRead, WaitsForAnEntryOfTheOwnTerm) {
   EXPECT_EQ(Index(1), cluster.reads(1)[0].index);
 }
 
-// An answer to an earlier round, delivered late, confirms nothing (museum G2).
-TEST(RaftRead, LateAnswerOfAnEarlierRoundConfirmsNothing) {
+// A delayed reply to an earlier round must not confirm a later read (known bug G2).
+TEST(RaftRead, LateReplyToAnEarlierRoundConfirmsNothing) {
   TestCluster cluster({.options = WithoutLease()});
   cluster.Elect(1);
   cluster.hold = [](const Message& m) {
@@ -98,10 +100,10 @@ TEST(RaftRead, LateAnswerOfAnEarlierRoundConfirmsNothing) {
   cluster.ReadIndex(1);
   cluster.hold = nullptr;
   cluster.Settle();
-  EXPECT_EQ(1u, cluster.reads(1).size()) << "the old answer must not release the new read";
+  EXPECT_EQ(1u, cluster.reads(1).size()) << "the old reply must not release the new read";
   cluster.TickAll(12);
   ASSERT_EQ(2u, cluster.reads(1).size());
-  EXPECT_EQ(Index(0), cluster.reads(1)[1].index) << "given up with the leadership";
+  EXPECT_EQ(Index(0), cluster.reads(1)[1].index) << "the read fails when the leader steps down";
   EXPECT_EQ("", cluster.violation());
 }
 
@@ -109,7 +111,7 @@ TEST(RaftRead, FollowerAsksTheLeader) {
   TestCluster cluster({.options = WithoutLease()});
   cluster.ReadIndex(2);
   ASSERT_EQ(1u, cluster.reads(2).size());
-  EXPECT_EQ(Index(0), cluster.reads(2)[0].index) << "nobody to ask";
+  EXPECT_EQ(Index(0), cluster.reads(2)[0].index) << "there is no leader to ask";
   cluster.Elect(1);
   ASSERT_TRUE(cluster.Propose(1, "x"));
   cluster.Settle();
@@ -117,10 +119,11 @@ TEST(RaftRead, FollowerAsksTheLeader) {
   cluster.Settle();
   ASSERT_EQ(2u, cluster.reads(2).size());
   EXPECT_EQ(Index(2), cluster.reads(2)[1].index);
-  EXPECT_EQ(Index(2), cluster.raft(2).tail().committed()) << "told by the same round";
+  EXPECT_EQ(Index(2), cluster.raft(2).tail().committed())
+      << "the same round carries the commit index";
 }
 
-// However many reads come while a round is on its way, they share the next one.
+// All reads that arrive while a round is in flight share the next round.
 TEST(RaftRead, ReadsAreBatchedInRounds) {
   TestCluster cluster({.options = WithoutLease()});
   cluster.Elect(1);
@@ -148,8 +151,8 @@ TEST(RaftRead, ReadsAreBatchedInRounds) {
   EXPECT_EQ("", cluster.violation());
 }
 
-// A round whose answers are lost is made good by the next, which the clock sends.
-TEST(RaftRead, LostAnswersToARoundAreMadeGood) {
+// If the replies to a round are lost, the next periodic heartbeat confirms its reads.
+TEST(RaftRead, NextHeartbeatConfirmsReadsIfRepliesAreLost) {
   TestCluster cluster({.options = WithoutLease()});
   cluster.Elect(1);
   cluster.hold = [](const Message& m) { return m.type == MessageType::kHeartbeatReply; };
@@ -163,9 +166,9 @@ TEST(RaftRead, LostAnswersToARoundAreMadeGood) {
   EXPECT_EQ(Index(1), cluster.reads(1)[0].index);
 }
 
-// Answers of the leader come in another order, twice, or never: each answers its own question, once
-// (museum G3, G4).
-TEST(RaftRead, LostAndReorderedRepliesAnswerTheirOwnQuestions) {
+// The leader's replies may be reordered, duplicated or lost. Each must complete only its own read,
+// and only once (known bugs G3 and G4).
+TEST(RaftRead, LostAndReorderedRepliesCompleteOnlyTheirOwnReads) {
   TestCluster cluster({.options = WithoutLease()});
   cluster.Elect(1);
   cluster.TickAll(3);
@@ -178,24 +181,26 @@ TEST(RaftRead, LostAndReorderedRepliesAnswerTheirOwnQuestions) {
     cluster.Settle();
   }
   ASSERT_EQ(3u, cluster.network().size());
-  cluster.network().pop_front();  // The first is lost,
-  cluster.Deliver(1, true);       // the third comes first,
-  cluster.Deliver(1);             // and again,
-  cluster.Deliver(0);             // then the second.
+  // The first reply is lost. The third arrives twice, and then the second arrives.
+  cluster.network().pop_front();
+  cluster.Deliver(1, true);
+  cluster.Deliver(1);
+  cluster.Deliver(0);
   ASSERT_EQ(2u, cluster.reads(2).size());
   EXPECT_EQ(ids[2], cluster.reads(2)[0].id);
   EXPECT_EQ(Index(3), cluster.reads(2)[0].index);
   EXPECT_EQ(ids[1], cluster.reads(2)[1].id);
   EXPECT_EQ(Index(2), cluster.reads(2)[1].index);
   cluster.TickAll(SmallOptions().election_ticks);
-  ASSERT_EQ(3u, cluster.reads(2).size()) << "it is not left waiting";
+  ASSERT_EQ(3u, cluster.reads(2).size()) << "the read with the lost reply times out";
   EXPECT_EQ(ids[0], cluster.reads(2)[2].id);
   EXPECT_EQ(Index(0), cluster.reads(2)[2].index);
   EXPECT_EQ("", cluster.violation());
 }
 
-// The leader may have committed more than the follower knows: the read waits for that.
-TEST(RaftRead, FollowerReadsWhatTheLeaderHasCommitted) {
+// The leader may have committed entries that the follower does not have yet. The read must wait for
+// them.
+TEST(RaftRead, FollowerReadUsesTheLeadersCommitIndex) {
   TestCluster cluster({.options = WithoutLease()});
   cluster.Elect(1);
   cluster.TickAll(3);
@@ -207,33 +212,35 @@ TEST(RaftRead, FollowerReadsWhatTheLeaderHasCommitted) {
   cluster.Settle();
   ASSERT_EQ(1u, cluster.reads(3).size());
   EXPECT_EQ(Index(2), cluster.reads(3)[0].index);
-  EXPECT_EQ(Index(1), cluster.raft(3).tail().last().index) << "it has not even got the entry";
+  EXPECT_EQ(Index(1), cluster.raft(3).tail().last().index)
+      << "the follower does not have the entry yet";
   cluster.hold = nullptr;
   cluster.PauseApply(3, false);
   cluster.TickAll(3);
   EXPECT_EQ(Index(2), cluster.machine(3).applied.index);
 }
 
-TEST(RaftRead, FollowerIsNotLeftWaiting) {
+TEST(RaftRead, FollowerReadFailsOnTimeoutOrLeaderChange) {
   TestCluster cluster({});
   cluster.Elect(1);
   cluster.hold = [](const Message& m) { return m.type == MessageType::kReadIndex; };
   cluster.ReadIndex(2);
   cluster.TickAll(SmallOptions().election_ticks);
-  ASSERT_EQ(1u, cluster.reads(2).size()) << "the question was lost";
+  ASSERT_EQ(1u, cluster.reads(2).size()) << "the request was lost";
   EXPECT_EQ(Index(0), cluster.reads(2)[0].index);
   cluster.ReadIndex(2);
   cluster.Elect(3);
-  EXPECT_EQ(2u, cluster.reads(2).size()) << "its leader is no more";
+  EXPECT_EQ(2u, cluster.reads(2).size()) << "the leader has changed";
 }
 
 // --- The lease.
 
-// From the sending, not from the answer (museum G9).
-TEST(RaftRead, LeaseRunsFromTheSendingOfTheRound) {
+// The lease counts from when the round was sent, and not from when its replies arrived (known bug
+// G9).
+TEST(RaftRead, LeaseStartsWhenTheRoundIsSent) {
   TestCluster cluster({});
   cluster.Elect(1);
-  EXPECT_FALSE(cluster.raft(1).LeaseUntil().has_value()) << "no round was answered yet";
+  EXPECT_FALSE(cluster.raft(1).LeaseUntil().has_value()) << "no round is confirmed yet";
   cluster.hold = [](const Message& m) { return m.type == MessageType::kHeartbeatReply; };
   cluster.TickAll(SmallOptions().heartbeat_ticks);
   const Instant sent = cluster.now();
@@ -246,7 +253,7 @@ TEST(RaftRead, LeaseRunsFromTheSendingOfTheRound) {
   EXPECT_EQ(1u, cluster.reads(1).size()) << "no round needed";
   cluster.Elapse(Milliseconds(500));
   cluster.ReadIndex(1);
-  EXPECT_EQ(1u, cluster.reads(1).size()) << "the lease is over";
+  EXPECT_EQ(1u, cluster.reads(1).size()) << "the lease has expired";
 }
 
 TEST(RaftRead, NoLeaseBeforeTheTermsFirstCommit) {
@@ -255,10 +262,10 @@ TEST(RaftRead, NoLeaseBeforeTheTermsFirstCommit) {
   cluster.Elect(1);
   cluster.TickAll(2 * SmallOptions().heartbeat_ticks);
   ASSERT_TRUE(cluster.raft(1).is_leader());
-  EXPECT_FALSE(cluster.raft(1).LeaseUntil().has_value()) << "rounds are answered all the same";
+  EXPECT_FALSE(cluster.raft(1).LeaseUntil().has_value()) << "although rounds are confirmed";
   cluster.ReadIndex(2);
   cluster.Settle();
-  EXPECT_TRUE(cluster.reads(2).empty()) << "nor is a follower's read answered";
+  EXPECT_TRUE(cluster.reads(2).empty()) << "a follower's read must wait too";
   cluster.hold = nullptr;
   cluster.Settle();
   EXPECT_TRUE(cluster.raft(1).LeaseUntil().has_value());
@@ -266,8 +273,9 @@ TEST(RaftRead, NoLeaseBeforeTheTermsFirstCommit) {
   EXPECT_EQ(Index(1), cluster.reads(2)[0].index);
 }
 
-// A leader whose clock is slow by `drift` and a follower whose clock is fast by as much: for how
-// long, in true time, does the lease run while the follower would already vote for another?
+// Simulates a leader whose clock is slow by the fraction `drift`, and a follower whose clock is
+// fast by the same fraction. Returns the real time by which the lease outlasts the follower's first
+// vote for another candidate. A positive result is unsafe.
 Duration LeaseAfterTheVote(double drift) {
   const auto at = [](double true_ms, double rate) {
     return Instant() + Seconds(100) +
@@ -285,70 +293,72 @@ Duration LeaseAfterTheVote(double drift) {
   const auto follower = start(2);
   const double slow = 1 - drift;
   const double fast = 1 + drift;
-  // Between these two, without delay, at true time zero.
+  // Messages between the two peers are delivered without delay, at real time zero.
   std::deque<Message> network;
-  const auto absorb = [&](Raft& raft, double rate, Effects effects) {
+  const auto handle_effects = [&](Raft& raft, double rate, Effects effects) {
     for (bool more = true; more;) {
       for (Message& message : effects.messages) network.push_back(std::move(message));
       more = effects.write.has_value();
       if (more) effects = raft.OnDurable(at(0, rate), effects.write->log.mark);
     }
   };
-  absorb(*leader, slow, leader->Campaign(at(0, slow)));
+  handle_effects(*leader, slow, leader->Campaign(at(0, slow)));
   const auto deliver = [&] {
     while (!network.empty()) {
       const Message message = std::move(network.front());
       network.pop_front();
-      if (message.to == PeerId(1)) absorb(*leader, slow, leader->Step(at(0, slow), message));
-      if (message.to == PeerId(2)) absorb(*follower, fast, follower->Step(at(0, fast), message));
+      if (message.to == PeerId(1))
+        handle_effects(*leader, slow, leader->Step(at(0, slow), message));
+      if (message.to == PeerId(2))
+        handle_effects(*follower, fast, follower->Step(at(0, fast), message));
     }
   };
   deliver();
   for (int i = 0; i < options.heartbeat_ticks; ++i)
-    absorb(*leader, slow, leader->Tick(at(0, slow)));
+    handle_effects(*leader, slow, leader->Tick(at(0, slow)));
   deliver();
   EXPECT_TRUE(leader->LeaseUntil().has_value());
-  // The first true millisecond at which 3 gets the follower's vote.
+  // Finds the first real millisecond at which the follower votes for peer 3.
   double voted = 0;
   for (; follower->term() == leader->term(); voted += 1) {
-    const Message ask{.type = MessageType::kVote,
-                      .from = PeerId(3),
-                      .to = PeerId(2),
-                      .term = leader->term().Next(),
-                      .last_log = follower->tail().last()};
-    follower->Step(at(voted, fast), ask);
+    const Message request{.type = MessageType::kVote,
+                          .from = PeerId(3),
+                          .to = PeerId(2),
+                          .term = leader->term().Next(),
+                          .last_log = follower->tail().last()};
+    follower->Step(at(voted, fast), request);
   }
   double until = 0;
   while (at(until, slow) < *leader->LeaseUntil()) until += 1;
   return Milliseconds(static_cast<std::int64_t>(until - voted));
 }
 
-// Lease and refusal are 800 ms and 900 ms: clocks may differ by 100 / 1700 each.
-TEST(RaftRead, LeaseIsOverBeforeTheVoteAlthoughClocksDrift) {
+// With a lease of 800 ms and a vote refusal of 900 ms, each clock may drift by up to 100 / 1700.
+TEST(RaftRead, LeaseExpiresBeforeTheVoteDespiteClockDrift) {
   for (const double drift : {0.0, 0.01, 0.03, 0.055}) {
     EXPECT_LE(LeaseAfterTheVote(drift), Duration::zero()) << drift;
   }
-  EXPECT_GT(LeaseAfterTheVote(0.07), Duration::zero()) << "the bound is where it should be";
+  EXPECT_GT(LeaseAfterTheVote(0.07), Duration::zero()) << "a drift beyond the bound is unsafe";
 }
 
-// The checker compares each lease with what is committed anywhere, at every step.
-TEST(RaftRead, LeaseIsOverBeforeAnotherLeads) {
+// After every step, the checker compares each lease with the highest commit index of any node.
+TEST(RaftRead, LeaseExpiresBeforeAnotherPeerLeads) {
   for (std::uint64_t seed = 1; seed <= 30; ++seed) {
     TestCluster cluster({.seed = seed});
     cluster.Elect(1);
     cluster.TickAll(4);
     ASSERT_TRUE(cluster.raft(1).LeaseUntil().has_value());
     cluster.Isolate(1);
-    bool told = false;
-    for (int i = 0; i < 400 && !told; ++i) {
+    bool proposed = false;
+    for (int i = 0; i < 400 && !proposed; ++i) {
       cluster.Elapse(kTick / 2);
-      for (const std::size_t id : {2u, 3u}) cluster.Tick(id);  // Its own ticks are late.
+      for (const std::size_t id : {2u, 3u}) cluster.Tick(id);  // The old leader gets no ticks.
       cluster.Settle();
-      if (cluster.Leader() != 1) told = cluster.Propose(cluster.Leader(), "new");
+      if (cluster.Leader() != 1) proposed = cluster.Propose(cluster.Leader(), "new");
     }
     cluster.Settle();
     cluster.TickAll(1);
-    ASSERT_TRUE(told);
+    ASSERT_TRUE(proposed);
     EXPECT_EQ("", cluster.violation()) << seed;
   }
 }
@@ -364,14 +374,15 @@ TEST(RaftRead, LearnersGiveNoLease) {
 
 // --- Transfer.
 
-TEST(RaftTransfer, GoesToOneThatHasEverythingAndStickinessDoesNotStopIt) {
+TEST(RaftTransfer, GoesToACaughtUpPeerDespiteLeaderStickiness) {
   TestCluster cluster({});
   cluster.Elect(1);
   cluster.TickAll(4);
   ASSERT_TRUE(cluster.raft(1).LeaseUntil().has_value());
   cluster.Transfer(1, 3);
   EXPECT_TRUE(cluster.InNetwork(MessageType::kTimeoutNow, 1, 3));
-  EXPECT_FALSE(cluster.raft(1).LeaseUntil().has_value()) << "given up before the order leaves";
+  EXPECT_FALSE(cluster.raft(1).LeaseUntil().has_value())
+      << "the lease ends before TimeoutNow is sent";
   EXPECT_EQ(ProposeError::kTransferring,
             std::get<ProposeError>(cluster.ProposeBatch(1, {Bytes("x")})));
   cluster.Settle();
@@ -379,8 +390,9 @@ TEST(RaftTransfer, GoesToOneThatHasEverythingAndStickinessDoesNotStopIt) {
   EXPECT_EQ("", cluster.violation());
 }
 
-// With the word, not with the order, which waits for the other's log (museum G8).
-TEST(RaftTransfer, LeaseIsGivenUpBeforeTheTransferStarts) {
+// The lease ends when the transfer is requested, and not only with TimeoutNow, which waits for the
+// target's log (known bug G8).
+TEST(RaftTransfer, LeaseEndsWhenTheTransferIsRequested) {
   TestCluster cluster({});
   cluster.Elect(1);
   cluster.PauseWriter(3);
@@ -389,15 +401,17 @@ TEST(RaftTransfer, LeaseIsGivenUpBeforeTheTransferStarts) {
   ASSERT_TRUE(cluster.raft(1).LeaseUntil().has_value());
   cluster.hold = [](const Message&) { return true; };
   cluster.Transfer(1, 3);
-  EXPECT_FALSE(cluster.InNetwork(MessageType::kTimeoutNow, 1, 3)) << "3 has not got it all";
+  EXPECT_FALSE(cluster.InNetwork(MessageType::kTimeoutNow, 1, 3))
+      << "3 has not persisted the whole log";
   EXPECT_FALSE(cluster.raft(1).LeaseUntil().has_value());
   cluster.ReadIndex(1);
   EXPECT_TRUE(cluster.reads(1).empty());
-  EXPECT_TRUE(cluster.InNetwork(MessageType::kHeartbeat, 1, 2)) << "the read takes a round";
+  EXPECT_TRUE(cluster.InNetwork(MessageType::kHeartbeat, 1, 2))
+      << "the read needs a heartbeat round";
   EXPECT_EQ("", cluster.violation());
 }
 
-TEST(RaftTransfer, WaitsUntilTheLogIsThereAndDurable) {
+TEST(RaftTransfer, WaitsUntilTheTargetHasPersistedTheLog) {
   TestCluster cluster({});
   cluster.Elect(1);
   cluster.PauseWriter(3);
@@ -410,7 +424,7 @@ TEST(RaftTransfer, WaitsUntilTheLogIsThereAndDurable) {
   EXPECT_EQ(3u, cluster.Leader());
 }
 
-TEST(RaftTransfer, IsGivenUpAfterAnElectionTimeout) {
+TEST(RaftTransfer, IsAbandonedAfterAnElectionTimeout) {
   TestCluster cluster({});
   cluster.Elect(1);
   cluster.Isolate(3);
@@ -421,11 +435,12 @@ TEST(RaftTransfer, IsGivenUpAfterAnElectionTimeout) {
   cluster.TickAll(1);
   EXPECT_TRUE(cluster.Propose(1, "x"));
   cluster.TickAll(3);
-  EXPECT_TRUE(cluster.raft(1).LeaseUntil().has_value()) << "no order was sent";
+  EXPECT_TRUE(cluster.raft(1).LeaseUntil().has_value()) << "TimeoutNow was never sent";
 }
 
-// The order may arrive at any later time, and then makes others vote (museum G8).
-TEST(RaftTransfer, NoLeaseInThisTermAfterTheOrderWasSent) {
+// TimeoutNow may arrive arbitrarily late, and the election that it starts disregards the lease
+// (known bug G8).
+TEST(RaftTransfer, NoLeaseInThisTermAfterTimeoutNowWasSent) {
   TestCluster cluster({});
   cluster.Elect(1);
   cluster.TickAll(4);

@@ -1,4 +1,5 @@
-// Raft 5.3, 5.4.2, 7: how logs become the same, what is committed, and who must be sent a snapshot.
+// Tests log replication, commitment and snapshots (Raft 5.3, 5.4.2 and 7). Codes such as B21
+// identify known bugs; see "Kinds of bugs" in docs/scenarios.md.
 
 #include <gtest/gtest.h>
 
@@ -32,7 +33,7 @@ PeerStatus Peer(TestCluster& cluster, std::size_t leader, std::size_t id) {
   return {};
 }
 
-TEST(RaftReplication, LeaderSendsBeforeItsOwnDiskAndCountsItselfAfter) {
+TEST(RaftReplication, LeaderSendsBeforeItsWriteCompletesAndCountsItselfAfter) {
   TestCluster cluster({});
   cluster.Elect(1);
   cluster.PauseWriter(1);
@@ -56,7 +57,7 @@ TEST(RaftReplication, TheCommitIndexIsAnnouncedIfTheHostWantsIt) {
     cluster.Settle();
     EXPECT_EQ(Index(2), cluster.raft(1).tail().committed());
     EXPECT_EQ(Index(announce ? 2 : 1), cluster.raft(2).tail().committed()) << announce;
-    // Once for each advance: who knows is not told again.
+    // Each advance is announced only once.
     cluster.TakeTrace();
     cluster.Settle();
     EXPECT_EQ("", cluster.TakeTrace());
@@ -64,7 +65,7 @@ TEST(RaftReplication, TheCommitIndexIsAnnouncedIfTheHostWantsIt) {
   }
 }
 
-TEST(RaftReplication, ALateAnswerIsToldWhatIsCommittedMeanwhile) {
+TEST(RaftReplication, SlowFollowerLearnsTheCommitIndexThatItMissed) {
   TestCluster::Setup setup;
   setup.options.announce_commit = true;
   TestCluster cluster(setup);
@@ -73,7 +74,7 @@ TEST(RaftReplication, ALateAnswerIsToldWhatIsCommittedMeanwhile) {
   ASSERT_TRUE(cluster.Propose(1, "x"));
   cluster.Settle();
   ASSERT_EQ(Index(2), cluster.raft(1).tail().committed());
-  // What it was told while it had nothing to commit is lost.
+  // Node 3 misses the next entry and the announcement of its commit.
   cluster.Isolate(3);
   ASSERT_TRUE(cluster.Propose(1, "y"));
   cluster.Settle();
@@ -84,7 +85,7 @@ TEST(RaftReplication, ALateAnswerIsToldWhatIsCommittedMeanwhile) {
   EXPECT_EQ("", cluster.violation());
 }
 
-TEST(RaftReplication, NobodyIsToldOfACommitWhileItCanBeSentNothing) {
+TEST(RaftReplication, CommitIsNotAnnouncedToAPausedFollower) {
   TestCluster::Setup setup;
   setup.options.announce_commit = true;
   setup.options.max_inflight_messages = 1;
@@ -102,7 +103,7 @@ TEST(RaftReplication, NobodyIsToldOfACommitWhileItCanBeSentNothing) {
   EXPECT_EQ("", cluster.violation());
 }
 
-TEST(RaftReplication, SlowDiskOfTheLeaderHoldsNobodyBack) {
+TEST(RaftReplication, SlowLeaderDiskDoesNotDelayCommits) {
   TestCluster cluster({});
   cluster.Elect(1);
   cluster.PauseWriter(1);
@@ -141,7 +142,7 @@ TEST(RaftReplication, GroupCommitIsAcknowledgedOnce) {
   EXPECT_EQ(Index(6), cluster.network().front().match);
 }
 
-// Figure 7: whatever a follower lacks or has too much, it ends with the leader's log.
+// Figure 7: a follower ends up with the leader's log, whether it has missing or extra entries.
 TEST(RaftReplication, EveryDivergentLogOfFigure7BecomesTheLeaders) {
   TestCluster cluster({.voters = 7,
                        .logs = {{1, 1, 1, 4, 4, 5, 5, 6, 6, 6},
@@ -161,7 +162,7 @@ TEST(RaftReplication, EveryDivergentLogOfFigure7BecomesTheLeaders) {
   EXPECT_EQ("", cluster.violation());
 }
 
-// 5.3, end: whole terms are skipped, not single entries.
+// End of section 5.3: after a rejection, the leader skips whole terms instead of single entries.
 TEST(RaftReplication, RejectionSkipsWholeTerms) {
   std::vector<std::uint64_t> leader{1};
   std::vector<std::uint64_t> follower{1};
@@ -180,10 +181,12 @@ TEST(RaftReplication, RejectionSkipsWholeTerms) {
   EXPECT_EQ("", cluster.violation());
 }
 
-// Figure 8: an old entry on a majority is not committed by that, and may be replaced.
+// Figure 8: an entry of an old term is not committed just because a majority has it, and may still
+// be replaced.
 TEST(RaftReplication, OldTermsAreNotCommittedByCounting) {
   TestCluster cluster({.voters = 5, .logs = {{1, 2}, {1, 2}, {1}, {1}, {1, 3}}});
-  // S1 leads again and brings 2@2 to S3, so that three have it; its own entry reaches nobody.
+  // S1 leads again and replicates 2@2 to S3, so that three nodes have it. The entry of its own term
+  // reaches no other node.
   cluster.Isolate(5);
   cluster.CutLink(1, 4);
   cluster.hold = Hold(MessageType::kAppend);
@@ -219,7 +222,7 @@ TEST(RaftReplication, OldTermsAreNotCommittedByCounting) {
   EXPECT_EQ("", cluster.violation());
 }
 
-// Beyond what a message has verified, the follower's entries may be others (museum B21).
+// Entries beyond those that a message has verified may differ from the leader's (known bug B21).
 TEST(RaftReplication, FollowerCommitsNoFurtherThanVerified) {
   TestCluster cluster({.logs = {{1, 1, 1}}});
   Message empty{.from = PeerId(2), .to = PeerId(1), .term = Term(2)};
@@ -229,9 +232,9 @@ TEST(RaftReplication, FollowerCommitsNoFurtherThanVerified) {
   EXPECT_EQ(Index(1), cluster.raft(1).tail().committed());
 }
 
-TEST(RaftReplication, HeartbeatCommitIsCappedAtWhatMatches) {
+TEST(RaftReplication, HeartbeatCommitIsCappedAtTheMatchIndex) {
   TestCluster cluster({.logs = {{1, 1}, {1, 1}, {1, 1, 1, 1}}});
-  cluster.CutLink(3, 1);  // It refuses, and does not acknowledge.
+  cluster.CutLink(3, 1);  // The leader gets no reply from node 3, whose log diverges.
   for (int i = 0; i < 2; ++i) cluster.Elect(1);
   ASSERT_TRUE(cluster.Propose(1, "x"));
   cluster.Settle();
@@ -243,7 +246,7 @@ TEST(RaftReplication, HeartbeatCommitIsCappedAtWhatMatches) {
   }
 }
 
-TEST(RaftReplication, RepliesNameWhatTheMessageVerified) {
+TEST(RaftReplication, ReplyAcknowledgesOnlyTheVerifiedEntries) {
   TestCluster cluster({.logs = {{1, 1, 1, 1}}});
   Message old{.from = PeerId(2), .to = PeerId(1), .term = Term(2)};
   old.slice.prev = {Term(1), Index(1)};
@@ -251,12 +254,12 @@ TEST(RaftReplication, RepliesNameWhatTheMessageVerified) {
   cluster.Inject(old);
   cluster.Settle();
   ASSERT_EQ(1u, cluster.network().size());
-  EXPECT_EQ(Index(1), cluster.network().front().match) << "not the end of the log (museum C3)";
+  EXPECT_EQ(Index(1), cluster.network().front().match) << "not the end of the log (known bug C3)";
 }
 
 // --- Flow control.
 
-TEST(RaftReplication, WindowBoundsWhatIsOnItsWay) {
+TEST(RaftReplication, WindowLimitsInflightMessages) {
   Options options = SmallOptions();
   options.max_inflight_messages = 3;
   TestCluster cluster({.options = options});
@@ -268,7 +271,7 @@ TEST(RaftReplication, WindowBoundsWhatIsOnItsWay) {
   EXPECT_EQ(0u, Peer(cluster, 1, 2).inflight);
 }
 
-TEST(RaftReplication, WindowBoundsBytes) {
+TEST(RaftReplication, WindowLimitsInflightBytes) {
   Options options = SmallOptions();
   options.max_inflight_bytes = 1000;
   options.max_append_bytes = 500;
@@ -280,7 +283,7 @@ TEST(RaftReplication, WindowBoundsBytes) {
   EXPECT_EQ(Index(11), cluster.raft(2).tail().last().index);
 }
 
-TEST(RaftReplication, LostAppendsAreFoundOutByAHeartbeat) {
+TEST(RaftReplication, HeartbeatDetectsLostAppends) {
   for (const std::size_t window : {1u, 8u}) {
     Options options = SmallOptions();
     options.max_inflight_messages = window;
@@ -310,7 +313,7 @@ TEST(RaftReplication, UnreachablePeerIsProbed) {
   EXPECT_EQ(Index(6), Peer(cluster, 1, 2).match);
 }
 
-TEST(RaftReplication, ProposalsAreRefusedWhileTooMuchIsNotCommitted) {
+TEST(RaftReplication, ProposalsAreRejectedAtTheUncommittedLimit) {
   Options options = SmallOptions();
   options.max_uncommitted_bytes = 500;
   TestCluster cluster({.options = options});
@@ -327,9 +330,9 @@ TEST(RaftReplication, ProposalsAreRefusedWhileTooMuchIsNotCommitted) {
   EXPECT_TRUE(cluster.Propose(1, "x"));
 }
 
-// --- What is no longer in memory, and what is no longer there at all.
+// --- Evicted and compacted entries.
 
-TEST(RaftReplication, LaggardIsServedFromTheDisk) {
+TEST(RaftReplication, LaggingFollowerIsServedFromDisk) {
   Options options = SmallOptions();
   options.max_append_bytes = 100;
   TestCluster cluster({.options = options});
@@ -342,17 +345,18 @@ TEST(RaftReplication, LaggardIsServedFromTheDisk) {
   cluster.PauseReader(1);
   cluster.Heal();
   cluster.TickAll(4);
-  // The first read fails; a sign of life asks again.
-  ASSERT_TRUE(cluster.AnswerColdRead(1, true));
-  EXPECT_FALSE(cluster.AnswerColdRead(1)) << "one at a time, and not at once again";
+  // The first cold read fails. The next reply from the follower triggers another.
+  ASSERT_TRUE(cluster.CompleteColdRead(1, true));
+  EXPECT_FALSE(cluster.CompleteColdRead(1))
+      << "only one read is pending, and it is not retried immediately";
   cluster.PauseReader(1, false);
   cluster.TickAll(4);
   EXPECT_EQ(cluster.Log(1), cluster.Log(3));
   EXPECT_EQ("", cluster.violation());
 }
 
-// A read that was asked for in an earlier leadership answers nothing (museum A8).
-TEST(RaftReplication, ColdReadOfAnotherTermIsVoid) {
+// The result of a cold read that was requested in an earlier term is ignored (known bug A8).
+TEST(RaftReplication, ColdReadOfAnEarlierTermIsIgnored) {
   TestCluster cluster({});
   cluster.Elect(1);
   cluster.Isolate(3);
@@ -362,7 +366,7 @@ TEST(RaftReplication, ColdReadOfAnotherTermIsVoid) {
   cluster.PauseReader(1);
   cluster.Heal();
   cluster.TickAll(4);
-  cluster.CutLink(2, 3);  // 2 still has it all in memory, and would bring 3 up.
+  cluster.CutLink(2, 3);  // Otherwise node 2 would catch node 3 up from memory.
   cluster.Transfer(1, 2);
   cluster.Settle();
   ASSERT_EQ(2u, cluster.Leader());
@@ -372,26 +376,26 @@ TEST(RaftReplication, ColdReadOfAnotherTermIsVoid) {
   ASSERT_EQ(Term(3), cluster.raft(1).term());
   cluster.network().clear();
   cluster.Evict(1);
-  cluster.TickAll(4);  // And asks again, in this term.
+  cluster.TickAll(4);  // The leader requests another cold read in this term.
   cluster.TakeTrace();
-  ASSERT_TRUE(cluster.AnswerColdRead(1));
-  EXPECT_EQ(std::string::npos, cluster.TakeTrace().find("Append")) << "the old answer";
-  ASSERT_TRUE(cluster.AnswerColdRead(1));
-  EXPECT_NE(std::string::npos, cluster.TakeTrace().find("Append")) << "the new one";
+  ASSERT_TRUE(cluster.CompleteColdRead(1));
+  EXPECT_EQ(std::string::npos, cluster.TakeTrace().find("Append")) << "the result of the old read";
+  ASSERT_TRUE(cluster.CompleteColdRead(1));
+  EXPECT_NE(std::string::npos, cluster.TakeTrace().find("Append")) << "the result of the new read";
   cluster.PauseReader(1, false);
   cluster.TickAll(4);
   EXPECT_EQ(cluster.Log(1), cluster.Log(3));
   EXPECT_EQ("", cluster.violation());
 }
 
-TEST(RaftReplication, LaggardBehindTheCompactedLogGetsASnapshot) {
+TEST(RaftReplication, FollowerBehindTheCompactedLogGetsASnapshot) {
   TestCluster cluster({});
   cluster.Elect(1);
   cluster.Isolate(3);
   for (int i = 0; i < 20; ++i) ASSERT_TRUE(cluster.Propose(1, "x"));
   cluster.Settle();
   cluster.Compact(1, 15);
-  cluster.TickAll(12);  // 3 is not heard any more: no snapshot is made for nobody.
+  cluster.TickAll(12);  // No snapshot is created for a follower that does not reply.
   EXPECT_NE("snapshot", Peer(cluster, 1, 3).state);
   cluster.Heal();
   cluster.TickAll(6);
@@ -401,7 +405,7 @@ TEST(RaftReplication, LaggardBehindTheCompactedLogGetsASnapshot) {
   EXPECT_EQ("", cluster.violation());
 }
 
-TEST(RaftReplication, WhatWasLostIsSentAgainWhereAnswersTakeLongerThanABeat) {
+TEST(RaftReplication, LostAppendIsResentWhenRepliesAreSlowerThanHeartbeats) {
   TestCluster cluster({});
   cluster.Elect(1);
   Round newest;
@@ -414,7 +418,7 @@ TEST(RaftReplication, WhatWasLostIsSentAgainWhereAnswersTakeLongerThanABeat) {
   cluster.Heal();
   for (int i = 0; i < 10; ++i) {
     cluster.TickAll();
-    // Each answer comes when there is a newer question.
+    // Each reply is delivered only after a newer heartbeat was sent.
     for (const Message& message : cluster.network()) newest = std::max(newest, message.round);
     cluster.Settle();
   }
@@ -422,14 +426,14 @@ TEST(RaftReplication, WhatWasLostIsSentAgainWhereAnswersTakeLongerThanABeat) {
   EXPECT_EQ("", cluster.violation());
 }
 
-// By all members, so that the next leader has what follows the snapshot as well.
-TEST(RaftReplication, TheLogIsKeptWhileASnapshotIsUnderWayWhoeverLeads) {
+// All members retain the log, so that the next leader also has the entries after the snapshot.
+TEST(RaftReplication, LogIsRetainedDuringASnapshotAcrossLeaderChanges) {
   TestCluster cluster({});
   cluster.Elect(1);
   cluster.Isolate(3);
   for (int i = 0; i < 20; ++i) ASSERT_TRUE(cluster.Propose(1, "x"));
   cluster.Settle();
-  cluster.TickAll(6);  // With a beat the follower learns what is committed.
+  cluster.TickAll(6);  // A heartbeat tells the follower the commit index.
   cluster.Compact(1, 15);
   cluster.Compact(2, 15);
   EXPECT_EQ(Index(), cluster.raft(1).KeptFrom());
@@ -458,7 +462,7 @@ TEST(RaftReplication, TheLogIsKeptWhileASnapshotIsUnderWayWhoeverLeads) {
   EXPECT_EQ("", cluster.violation());
 }
 
-TEST(RaftReplication, TheLogIsNotKeptForASnapshotThatNobodyTakes) {
+TEST(RaftReplication, LogIsNotRetainedForAnUnresponsiveSnapshotReceiver) {
   TestCluster cluster({});
   cluster.Elect(1);
   cluster.Isolate(3);
@@ -477,7 +481,7 @@ TEST(RaftReplication, TheLogIsNotKeptForASnapshotThatNobodyTakes) {
   EXPECT_EQ("", cluster.violation());
 }
 
-TEST(RaftReplication, AHostWithoutRoomForTheLogIsToldWhoNeedsAnotherSnapshot) {
+TEST(RaftReplication, StopKeepingReturnsTheFollowersThatNeedAnotherSnapshot) {
   TestCluster cluster({});
   cluster.Elect(1);
   cluster.Isolate(3);
@@ -494,8 +498,9 @@ TEST(RaftReplication, AHostWithoutRoomForTheLogIsToldWhoNeedsAnotherSnapshot) {
   EXPECT_EQ("", cluster.violation());
 }
 
-// What follows a snapshot that the log contains may have been acknowledged.
-TEST(RaftReplication, SnapshotOfWhatTheLogHasCutsNothing) {
+// If the log contains the snapshot's last entry, the entries after it may have been acknowledged
+// and must be kept.
+TEST(RaftReplication, SnapshotThatTheLogContainsTruncatesNothing) {
   TestCluster cluster({});
   cluster.Elect(1);
   cluster.hold = [](const Message& m) { return m.from == PeerId(2); };
@@ -526,7 +531,7 @@ TEST(RaftReplication, SnapshotIsAcknowledgedWhenItsResetIsDurable) {
   cluster.Settle();
   EXPECT_EQ(Index(10), cluster.raft(3).tail().base().index);
   EXPECT_FALSE(cluster.InNetwork(MessageType::kAppendReply, 3, 1));
-  cluster.Crash(3);  // Before the reset: the old log is as it was.
+  cluster.Crash(3);  // The reset is not durable yet, so the old log is intact.
   cluster.Restart(3);
   EXPECT_EQ("", cluster.violation());
   cluster.PauseWriter(3, false);

@@ -1,16 +1,18 @@
-// Drives clusters from the text files in testdata. They show the protocol message by message, and
-// are the place to read it: start with election.txt.
+// Runs the data-driven scripts in testdata. They show the protocol message by message, and are a
+// good introduction to it. Start with election.txt. The commands are:
 //
-//   cluster voters=3 [learners=n] [window=n]  a new cluster; nodes are numbered from 1
-//   logs 1=1,1,2 2=1,1                        before it: the terms of entries that nodes have
-//   campaign n | elect n                      campaign, and (elect) settle with all that follows
-//   propose n [count=k]                       k payloads in one call
-//   change n voter=4 learner=5,6 remove=2 [transition=explicit]   in this order; none: leave joint
+//   cluster voters=3 [learners=n] [window=n]  creates a cluster with nodes numbered from 1
+//   logs 1=1,1,2 2=1,1                        sets the entry terms for the next `cluster`
+//   campaign n | elect n                      starts an election; `elect` also settles
+//   propose n [count=k]                       proposes k payloads in one call
+//   change n voter=4 learner=5,6 remove=2 [transition=explicit]
+//       proposes the steps in this order; without steps, leaves the joint configuration
 //   read n | transfer n to=m | unreachable n peer=m
-//   tick n [times=k] | tickall [times=k]      tickall settles after each
+//   tick n [times=k] | tickall [times=k]      `tickall` settles after each tick
 //   isolate n | cut n to=m | heal
 //   hold type=Append [to=n] [from=n] | release | drop
-//   writer n paused=1 | apply n paused=1 | write n     write completes one
+//   writer n paused=1 | apply n paused=1
+//   write n                                   completes the oldest write in flight
 //   evict n | compact n to=i | crash n [survive=k] | restart n
 //   settle | status | logs-now
 
@@ -30,14 +32,15 @@ namespace {
 using rutile::testing::Directive;
 using testing::TestCluster;
 
+// Executes the commands of one script on a TestCluster, and returns the events that each causes.
 class Script {
  public:
   std::string Run(const Directive& d) {
     if (d.command == "logs") return Logs(d);
     if (d.command == "cluster") return Create(d);
     if (cluster_ == nullptr) return "no cluster";
-    if (!Act(d)) return "unknown command " + d.command;
-    const std::string trace = cluster_->TakeTrace() + std::exchange(said_, {});
+    if (!Execute(d)) return "unknown command " + d.command;
+    const std::string trace = cluster_->TakeTrace() + std::exchange(output_, {});
     if (!cluster_->violation().empty()) return trace + "VIOLATION " + cluster_->violation();
     return trace.empty() ? "ok" : trace;
   }
@@ -73,9 +76,9 @@ class Script {
     return "ok";
   }
 
-  bool Act(const Directive& d) { return ActOnNode(d) || ActOnWorld(d); }
+  bool Execute(const Directive& d) { return TryNodeCommand(d) || TryClusterCommand(d); }
 
-  bool ActOnNode(const Directive& d) {
+  bool TryNodeCommand(const Directive& d) {
     const std::size_t id = Node(d);
     if (id == 0) return false;
     TestCluster& c = *cluster_;
@@ -104,7 +107,7 @@ class Script {
     } else if (d.command == "cut") {
       c.CutLink(id, Number(d, "to", 0));
     } else {
-      return ActOnDisk(d, id);
+      return TryDiskCommand(d, id);
     }
     return true;
   }
@@ -126,10 +129,10 @@ class Script {
       }
     }
     const auto result = cluster_->ProposeChange(id, change);
-    if (!result.ok()) said_ += result.status().ToString() + "\n";
+    if (!result.ok()) output_ += result.status().ToString() + "\n";
   }
 
-  bool ActOnDisk(const Directive& d, std::size_t id) {
+  bool TryDiskCommand(const Directive& d, std::size_t id) {
     TestCluster& c = *cluster_;
     if (d.command == "writer") {
       c.PauseWriter(id, Number(d, "paused", 1) == 1);
@@ -137,7 +140,7 @@ class Script {
       c.PauseApply(id, Number(d, "paused", 1) == 1);
     } else if (d.command == "write") {
       if (c.writes_in_flight(id) == 0) {
-        said_ += "nothing to write\n";
+        output_ += "nothing to write\n";
       } else {
         c.CompleteWrite(id);
       }
@@ -155,7 +158,7 @@ class Script {
     return true;
   }
 
-  bool ActOnWorld(const Directive& d) {
+  bool TryClusterCommand(const Directive& d) {
     TestCluster& c = *cluster_;
     if (d.command == "settle") {
       c.Settle();
@@ -177,7 +180,7 @@ class Script {
       Status();
     } else if (d.command == "logs-now") {
       for (std::size_t id = 1; id <= c.size(); ++id) {
-        if (c.alive(id)) said_ += std::to_string(id) + ": " + c.Log(id) + "\n";
+        if (c.alive(id)) output_ += std::to_string(id) + ": " + c.Log(id) + "\n";
       }
     } else {
       return false;
@@ -187,28 +190,28 @@ class Script {
 
   void Status() {
     for (std::size_t id = 1; id <= cluster_->size(); ++id) {
-      said_ += std::to_string(id) + " ";
+      output_ += std::to_string(id) + " ";
       if (!cluster_->alive(id)) {
-        said_ += "down\n";
+        output_ += "down\n";
         continue;
       }
       const Raft& raft = cluster_->raft(id);
       const LogTail& tail = raft.tail();
-      said_ += std::string(ToString(raft.role())) + " term " + ToString(raft.term()) + " leader " +
-               ToString(raft.leader()) + " last " + ToString(tail.last()) + " durable " +
-               ToString(tail.durable()) + " committed " + ToString(tail.committed()) + " applied " +
-               ToString(tail.applied()) + "\n";
+      output_ += std::string(ToString(raft.role())) + " term " + ToString(raft.term()) +
+                 " leader " + ToString(raft.leader()) + " last " + ToString(tail.last()) +
+                 " durable " + ToString(tail.durable()) + " committed " +
+                 ToString(tail.committed()) + " applied " + ToString(tail.applied()) + "\n";
       for (const PeerStatus& peer : raft.Peers()) {
-        said_ += "  " + ToString(peer.id) + " " + peer.state + " match " + ToString(peer.match) +
-                 " next " + ToString(peer.next) + " inflight " + std::to_string(peer.inflight) +
-                 "\n";
+        output_ += "  " + ToString(peer.id) + " " + peer.state + " match " + ToString(peer.match) +
+                   " next " + ToString(peer.next) + " inflight " + std::to_string(peer.inflight) +
+                   "\n";
       }
     }
   }
 
   TestCluster::Setup setup_ = {};
   std::unique_ptr<TestCluster> cluster_;
-  std::string said_ = {};
+  std::string output_ = {};
 };
 
 TEST(RaftScripts, Testdata) {

@@ -1,5 +1,5 @@
-// A core whose disk takes its time: acknowledgements that come late, twice, in another order or for
-// what is not there any more, what waits for them, and crashes between any two steps.
+// Tests a core with asynchronous writes: completions that are late, repeated, out of order or
+// obsolete, the messages that wait for them, and crashes between any two steps.
 
 #include <gtest/gtest.h>
 
@@ -32,7 +32,7 @@ Message FromLeader(std::size_t from, std::uint64_t term, LogSlice slice, std::ui
           .commit = Index(commit)};
 }
 
-// Node 2 has three writes under way, of one entry each, and is told of none.
+// Node 2 has three writes in flight, with one entry each. No completion has been reported to it.
 class Acknowledgements : public ::testing::Test {
  protected:
   void SetUp() override {
@@ -45,11 +45,11 @@ class Acknowledgements : public ::testing::Test {
     ASSERT_EQ(3u, cluster_.writes_in_flight(2));
   }
   void TearDown() override { EXPECT_EQ("", cluster_.violation()); }
-  void WriteUntold(int times) {
+  void CompleteWithoutNotifying(int times) {
     while (times-- > 0) cluster_.CompleteWrite(2, false);
   }
   Index Durable() { return cluster_.raft(2).tail().durable(); }
-  // What 2 has acknowledged so far, newest first; zero for nothing.
+  // Returns the index in the newest acknowledgement of node 2, or zero if there is none.
   Index Acknowledged() const {
     for (auto m = network().rbegin(); m != network().rend(); ++m) {
       if (m->type == MessageType::kAppendReply && !m->rejected) return m->match;
@@ -65,62 +65,63 @@ class Acknowledgements : public ::testing::Test {
 };
 
 TEST_F(Acknowledgements, Reordered) {
-  WriteUntold(3);
+  CompleteWithoutNotifying(3);
   const std::vector<Mark> marks = cluster_.marks(2);
   EXPECT_EQ(Index(0), Durable());
-  cluster_.TellDurable(2, marks[1]);
-  EXPECT_EQ(Index(2), Durable()) << "whatever was written before it is written";
+  cluster_.NotifyDurable(2, marks[1]);
+  EXPECT_EQ(Index(2), Durable()) << "a completion implies all earlier ones";
   EXPECT_EQ(Index(2), Acknowledged());
   const std::size_t sent = network().size();
-  cluster_.TellDurable(2, marks[0]);
-  EXPECT_EQ(Index(2), Durable()) << "and does not go back";
+  cluster_.NotifyDurable(2, marks[0]);
+  EXPECT_EQ(Index(2), Durable()) << "the durable index does not decrease";
   EXPECT_EQ(sent, network().size());
-  cluster_.TellDurable(2, marks[2]);
+  cluster_.NotifyDurable(2, marks[2]);
   EXPECT_EQ(Index(3), Durable());
   EXPECT_EQ(Index(3), Acknowledged());
 }
 
 TEST_F(Acknowledgements, Duplicated) {
-  WriteUntold(1);
+  CompleteWithoutNotifying(1);
   const Mark mark = cluster_.marks(2).front();
-  cluster_.TellDurable(2, mark);
+  cluster_.NotifyDurable(2, mark);
   EXPECT_EQ(Index(1), Acknowledged());
   const std::size_t sent = network().size();
-  for (int i = 0; i < 3; ++i) cluster_.TellDurable(2, mark);
+  for (int i = 0; i < 3; ++i) cluster_.NotifyDurable(2, mark);
   EXPECT_EQ(Index(1), Durable());
   EXPECT_EQ(sent, network().size());
 }
 
-TEST_F(Acknowledgements, OfAWriteThatWasNeverMade) {
+TEST_F(Acknowledgements, UnissuedWriteIsIgnored) {
   Mark mark{.term = Term(1), .epoch = Epoch(0), .index = Index(3), .write = WriteNumber(99)};
-  cluster_.TellDurable(2, mark);
+  cluster_.NotifyDurable(2, mark);
   EXPECT_EQ(Index(0), Durable());
   EXPECT_TRUE(network().empty());
 }
 
-// The entries are what they were, and durable. What was promised to the leader of then is void.
-TEST_F(Acknowledgements, LateByATerm) {
-  WriteUntold(3);
+// The entries are unchanged and become durable, but the acknowledgement to the previous term's
+// leader is dropped.
+TEST_F(Acknowledgements, DroppedAfterATermChange) {
+  CompleteWithoutNotifying(3);
   cluster_.Elapse(SmallOptions().vote_refusal);
   cluster_.Inject({.type = MessageType::kVote,
                    .from = PeerId(3),
                    .to = PeerId(2),
                    .term = Term(2),
                    .last_log = {Term(1), Index(3)}});
-  for (const Mark& mark : cluster_.marks(2)) cluster_.TellDurable(2, mark);
+  for (const Mark& mark : cluster_.marks(2)) cluster_.NotifyDurable(2, mark);
   EXPECT_EQ(Index(3), Durable());
-  EXPECT_TRUE(network().empty()) << "neither the old promise nor the new vote";
+  EXPECT_TRUE(network().empty()) << "neither the old acknowledgement nor the new vote is sent";
   cluster_.CompleteWrite(2);
   ASSERT_EQ(1u, network().size());
   EXPECT_EQ(MessageType::kVoteReply, network().front().type);
 }
 
-// Another leader replaces entries 2 and 3 while they are on their way to the disk.
-TEST_F(Acknowledgements, VoidForWhatWasCut) {
-  WriteUntold(3);
+// Another leader replaces entries 2 and 3 while their writes are in flight.
+TEST_F(Acknowledgements, IgnoredForTruncatedEntries) {
+  CompleteWithoutNotifying(3);
   cluster_.Inject(
       FromLeader(3, 2, {.prev = {Term(1), Index(1)}, .entries = {EntryOf(2, 2), EntryOf(2, 3)}}));
-  for (const Mark& mark : cluster_.marks(2)) cluster_.TellDurable(2, mark);
+  for (const Mark& mark : cluster_.marks(2)) cluster_.NotifyDurable(2, mark);
   EXPECT_EQ(Index(1), Durable());
   EXPECT_EQ(Index(0), Acknowledged());
   cluster_.CompleteWrite(2);
@@ -129,15 +130,16 @@ TEST_F(Acknowledgements, VoidForWhatWasCut) {
   EXPECT_EQ(PeerId(3), network().back().to);
 }
 
-// Cut and sent again by a third leader: the same entries, by another write.
-TEST_F(Acknowledgements, VoidForWhatWasCutAndCameBack) {
-  WriteUntold(3);
+// The entries are truncated, and a third leader sends the same ones again. They become durable only
+// with their new write.
+TEST_F(Acknowledgements, IgnoredForTruncatedAndReappendedEntries) {
+  CompleteWithoutNotifying(3);
   const Mark first = cluster_.marks(2).back();
   cluster_.Inject(FromLeader(3, 2, {.prev = {Term(1), Index(1)}, .entries = {EntryOf(2, 2)}}));
   cluster_.Inject(
       FromLeader(1, 3, {.prev = {Term(1), Index(1)}, .entries = {EntryOf(1, 2), EntryOf(1, 3)}}));
   ASSERT_EQ("0@0 1 1 1", cluster_.Log(2));
-  cluster_.TellDurable(2, first);
+  cluster_.NotifyDurable(2, first);
   EXPECT_EQ(Index(1), Durable());
   cluster_.CompleteWrite(2);
   EXPECT_EQ(Index(1), Durable()) << "the disk has 2@2 now";
@@ -146,61 +148,67 @@ TEST_F(Acknowledgements, VoidForWhatWasCutAndCameBack) {
   EXPECT_EQ(Index(3), Acknowledged());
 }
 
-// --- What waits for the disk, by type of message.
+// --- Which messages wait for the disk.
 
-struct Question {
+struct RequestCase {
   std::string name;
   Message message;
-  MessageType answer;
+  MessageType reply_type;
   std::size_t to;
 };
 
-Message Ask(MessageType type, std::size_t from, std::uint64_t term) {
+Message MessageToNode2(MessageType type, std::size_t from, std::uint64_t term) {
   return {.type = type, .from = PeerId(from), .to = PeerId(2), .term = Term(term)};
 }
 
-// Node 2 has voted for 3 in term 5, and its disk does not know.
-std::vector<Question> QuestionsInTerm5() {
+// Returns requests to send to node 2 while its vote for node 3 in term 5 is not durable yet.
+std::vector<RequestCase> RequestsInTerm5() {
   const LogSlice entry{.prev = {}, .entries = {EntryOf(4, 1)}};
   const LogSlice gap{.prev = {Term(3), Index(4)}};
   return {
-      {"a second vote", Ask(MessageType::kVote, 1, 5), MessageType::kVoteReply, 1},
-      {"a vote of an old term", Ask(MessageType::kVote, 1, 4), MessageType::kVoteReply, 1},
-      {"a pre-vote", Ask(MessageType::kPreVote, 1, 6), MessageType::kPreVoteReply, 1},
-      {"a pre-vote without hope", Ask(MessageType::kPreVote, 1, 5), MessageType::kPreVoteReply, 1},
+      {"a second vote", MessageToNode2(MessageType::kVote, 1, 5), MessageType::kVoteReply, 1},
+      {"a vote of an old term", MessageToNode2(MessageType::kVote, 1, 4), MessageType::kVoteReply,
+       1},
+      {"a pre-vote", MessageToNode2(MessageType::kPreVote, 1, 6), MessageType::kPreVoteReply, 1},
+      {"a pre-vote that is rejected", MessageToNode2(MessageType::kPreVote, 1, 5),
+       MessageType::kPreVoteReply, 1},
       {"entries", FromLeader(3, 5, entry), MessageType::kAppendReply, 3},
       {"nothing new", FromLeader(3, 5, {}), MessageType::kAppendReply, 3},
-      {"entries behind a gap", FromLeader(3, 5, gap), MessageType::kAppendReply, 3},
+      {"entries after a gap", FromLeader(3, 5, gap), MessageType::kAppendReply, 3},
       {"entries of an old term", FromLeader(1, 4, entry), MessageType::kAppendReply, 1},
-      {"a heartbeat", Ask(MessageType::kHeartbeat, 3, 5), MessageType::kHeartbeatReply, 3},
-      {"an old heartbeat", Ask(MessageType::kHeartbeat, 1, 4), MessageType::kHeartbeatReply, 1},
-      {"an old read", Ask(MessageType::kReadIndex, 1, 4), MessageType::kReadIndexReply, 1},
+      {"a heartbeat", MessageToNode2(MessageType::kHeartbeat, 3, 5), MessageType::kHeartbeatReply,
+       3},
+      {"an old heartbeat", MessageToNode2(MessageType::kHeartbeat, 1, 4),
+       MessageType::kHeartbeatReply, 1},
+      {"an old read", MessageToNode2(MessageType::kReadIndex, 1, 4), MessageType::kReadIndexReply,
+       1},
   };
 }
 
-TEST(RaftStorage, EveryAnswerWaitsForWhatItPromises) {
-  for (const Question& question : QuestionsInTerm5()) {
+TEST(RaftStorage, EveryReplyWaitsUntilItsStateIsDurable) {
+  for (const RequestCase& request : RequestsInTerm5()) {
     TestCluster cluster({});
     cluster.hold = HoldAll;
     cluster.PauseWriter(2);
-    cluster.Inject(Ask(MessageType::kVote, 3, 5));
-    cluster.Inject(question.message);
-    EXPECT_TRUE(cluster.network().empty()) << question.name;
+    cluster.Inject(MessageToNode2(MessageType::kVote, 3, 5));
+    cluster.Inject(request.message);
+    EXPECT_TRUE(cluster.network().empty()) << request.name;
     while (cluster.writes_in_flight(2) > 0) cluster.CompleteWrite(2);
-    EXPECT_TRUE(cluster.InNetwork(MessageType::kVoteReply, 2, 3)) << question.name;
-    EXPECT_TRUE(cluster.InNetwork(question.answer, 2, question.to)) << question.name;
-    EXPECT_EQ("", cluster.violation()) << question.name;
+    EXPECT_TRUE(cluster.InNetwork(MessageType::kVoteReply, 2, 3)) << request.name;
+    EXPECT_TRUE(cluster.InNetwork(request.reply_type, 2, request.to)) << request.name;
+    EXPECT_EQ("", cluster.violation()) << request.name;
   }
 }
 
-// An order to campaign is obeyed at once, and nobody is asked before the own vote is durable.
+// TimeoutNow starts an election immediately, but votes are requested only once the candidate's own
+// vote is durable.
 TEST(RaftStorage, EveryRequestForAVoteWaitsForTheOwnVote) {
   TestCluster cluster({});
   cluster.hold = HoldAll;
-  cluster.Inject(Ask(MessageType::kHeartbeat, 3, 5));
+  cluster.Inject(MessageToNode2(MessageType::kHeartbeat, 3, 5));
   cluster.CompleteWrite(2);
   cluster.network().clear();
-  cluster.Inject(Ask(MessageType::kTimeoutNow, 3, 5));
+  cluster.Inject(MessageToNode2(MessageType::kTimeoutNow, 3, 5));
   EXPECT_EQ(Role::kCandidate, cluster.raft(2).role());
   EXPECT_TRUE(cluster.network().empty());
   cluster.CompleteWrite(2);
@@ -209,9 +217,10 @@ TEST(RaftStorage, EveryRequestForAVoteWaitsForTheOwnVote) {
   EXPECT_EQ("", cluster.violation());
 }
 
-// They promise nothing, and a slow disk must not hold them up: the questions of a pre-candidate and
-// of a reader, and all that a leader says (its term is durable since it was elected).
-TEST(RaftStorage, WhatPromisesNothingDoesNotWait) {
+// A slow disk must not delay messages that depend on no pending write. These are pre-vote requests,
+// read index requests, and all messages of a leader, whose term has been durable since its
+// election.
+TEST(RaftStorage, MessagesWithoutDurableStateDoNotWait) {
   TestCluster cluster({.voters = 3});
   cluster.Elect(1);
   cluster.TickAll(4);
@@ -245,16 +254,16 @@ TEST(RaftStorage, LeaderCountsItselfWhenItsDiskHasTheEntry) {
   ASSERT_EQ(Index(2), cluster.raft(2).tail().durable());
   EXPECT_EQ(Index(1), cluster.raft(1).tail().committed()) << "2 alone has it";
   cluster.CompleteWrite(1, false);
-  EXPECT_EQ(Index(1), cluster.raft(1).tail().committed()) << "the core is not told";
-  cluster.TellDurable(1, cluster.marks(1).front());
+  EXPECT_EQ(Index(1), cluster.raft(1).tail().committed()) << "the completion has not been reported";
+  cluster.NotifyDurable(1, cluster.marks(1).front());
   EXPECT_EQ(Index(2), cluster.raft(1).tail().committed());
   EXPECT_EQ("", cluster.violation());
 }
 
 // --- Crashes.
 
-// A leader applies what its own disk lacks, and dies. What was applied is what its log begins from,
-// and it says nothing before that is on its disk.
+// A leader applies entries that its own disk lacks, and crashes. After the restart its log
+// continues after the applied entry, and it sends nothing until that reset is durable.
 TEST(RaftStorage, RestartWithAppliedAboveTheDurableLog) {
   for (const std::size_t surviving : {0u, 1u}) {
     TestCluster cluster({});
@@ -285,24 +294,25 @@ TEST(RaftStorage, RestartWithAppliedAboveTheDurableLog) {
     EXPECT_EQ(cluster.machine(2).hash, cluster.machine(1).hash);
     cluster.Crash(1);
     cluster.Restart(1);
-    EXPECT_EQ("4@1 2", cluster.Log(1)) << "as its disk says, too";
+    EXPECT_EQ("4@1 2", cluster.Log(1)) << "the reset is on disk too";
     EXPECT_EQ("", cluster.violation());
   }
 }
 
-// A story of two leaders and a conflict, in which nothing moves by itself: each step is one message
-// delivered, one write done, one acknowledgement told or one entry applied.
-class Story {
+// A fixed scenario with two leaders and a log conflict, into which a crash can be injected at any
+// step. Each step delivers one message, completes one write, reports one completion or applies one
+// entry.
+class CrashScenario {
  public:
   struct Crash {
-    std::size_t node = 0;  // Zero: nobody crashes.
-    int after = 0;         // Steps.
+    std::size_t node = 0;  // The node to crash, or zero for none.
+    int after = 0;         // The number of steps before the crash.
     std::size_t surviving_writes = 0;
     bool keep_machine = true;
-    int again = 0;  // Steps after which it crashes once more. Zero: it does not.
+    int again = 0;  // The number of steps until a second crash, or zero for none.
   };
 
-  explicit Story(const Crash& crash) : crash_(crash) {
+  explicit CrashScenario(const Crash& crash) : crash_(crash) {
     for (std::size_t id = 1; id <= 3; ++id) {
       cluster_.PauseWriter(id);
       cluster_.PauseApply(id);
@@ -310,36 +320,36 @@ class Story {
     cluster_.hold = HoldAll;
   }
 
-  // Returns what went wrong, nothing for nothing.
-  std::string Tell() {
-    If(1, [this] { cluster_.Campaign(1); });
-    Rest();
+  // Runs the scenario. Returns the first failure, or an empty string if there is none.
+  std::string Run() {
+    IfAlive(1, [this] { cluster_.Campaign(1); });
+    RunUntilIdle();
     Propose(1, "a");
     Steps(7);
     Propose(1, "b");
-    Rest();
+    RunUntilIdle();
     cluster_.Isolate(1);
     Propose(1, "lost");
     Steps(3);
     Propose(1, "lost too");
     cluster_.Elapse(Seconds(2));
-    If(2, [this] { cluster_.Campaign(2); });
-    Rest();
+    IfAlive(2, [this] { cluster_.Campaign(2); });
+    RunUntilIdle();
     Propose(2, "c");
     cluster_.Heal();
     Steps(9);
     Propose(2, "d");
-    Rest();
-    return End();
+    RunUntilIdle();
+    return HealAndVerify();
   }
   int steps() const { return steps_; }
 
  private:
-  void If(std::size_t node, const std::function<void()>& act) {
+  void IfAlive(std::size_t node, const std::function<void()>& act) {
     if (cluster_.alive(node)) act();
   }
   void Propose(std::size_t node, const std::string& payload) {
-    If(node, [&] { cluster_.Propose(node, payload); });
+    IfAlive(node, [&] { cluster_.Propose(node, payload); });
   }
 
   bool Deliver() {
@@ -347,10 +357,12 @@ class Story {
     cluster_.Deliver(0);
     return true;
   }
-  bool MoveNode(std::size_t id, int part) {
+  // Runs one task of the node: stage 0 completes a write, 1 reports a completion, and 2 applies an
+  // entry. Returns false if there is no such task.
+  bool AdvanceNode(std::size_t id, int stage) {
     if (!cluster_.alive(id)) return false;
-    if (part == 2) return cluster_.ApplyOne(id);
-    if (part == 0) {
+    if (stage == 2) return cluster_.ApplyOne(id);
+    if (stage == 0) {
       if (cluster_.writes_in_flight(id) == 0) return false;
       cluster_.CompleteWrite(id, false);
       return true;
@@ -359,10 +371,11 @@ class Story {
     if (marks.empty()) return false;
     const Mark mark = marks.front();
     marks.erase(marks.begin());
-    cluster_.TellDurable(id, mark);
+    cluster_.NotifyDurable(id, mark);
     return true;
   }
-  // The next of all parts that has something to do.
+  // Runs one step of the next actor that has work, in round-robin order. The actors are the network
+  // and the three stages of each node. Returns false if all are idle.
   bool Step() {
     if (crash_.node != 0 && steps_ == crash_.after) {
       cluster_.Crash(crash_.node, crash_.surviving_writes, crash_.keep_machine);
@@ -370,12 +383,12 @@ class Story {
       if (crash_.again == 0) crash_.node = 0;
       crash_.after += std::exchange(crash_.again, 0);
     }
-    constexpr int kParts = 10;
-    for (int tried = 0; tried < kParts; ++tried) {
-      turn_ = (turn_ + 1) % kParts;
-      const bool moved =
-          turn_ == 0 ? Deliver()
-                     : MoveNode(static_cast<std::size_t>((turn_ - 1) / 3) + 1, (turn_ - 1) % 3);
+    constexpr int kActors = 10;
+    for (int tried = 0; tried < kActors; ++tried) {
+      actor_ = (actor_ + 1) % kActors;
+      const bool moved = actor_ == 0 ? Deliver()
+                                     : AdvanceNode(static_cast<std::size_t>((actor_ - 1) / 3) + 1,
+                                                   (actor_ - 1) % 3);
       if (!moved) continue;
       ++steps_;
       return true;
@@ -385,9 +398,9 @@ class Story {
   void Steps(int times) {
     while (times-- > 0 && Step()) continue;
   }
-  void Rest() { Steps(10'000); }
+  void RunUntilIdle() { Steps(10'000); }
 
-  std::string End() {
+  std::string HealAndVerify() {
     cluster_.hold = nullptr;
     for (std::size_t id = 1; id <= 3; ++id) {
       cluster_.PauseWriter(id, false);
@@ -395,31 +408,32 @@ class Story {
     }
     cluster_.TickAll(60);
     if (!cluster_.violation().empty()) return cluster_.violation();
-    if (cluster_.Leader() == 0) return "nobody leads";
+    if (cluster_.Leader() == 0) return "there is no leader";
     for (std::size_t id : {2u, 3u}) {
-      if (cluster_.machine(id).applied != cluster_.machine(1).applied) return "they differ";
+      if (cluster_.machine(id).applied != cluster_.machine(1).applied)
+        return "the applied positions differ";
     }
     return {};
   }
 
   Crash crash_;
   TestCluster cluster_{TestCluster::Setup()};
-  int turn_ = 0;
+  int actor_ = 0;
   int steps_ = 0;
 };
 
 TEST(RaftStorage, CrashBetweenAnyTwoSteps) {
-  Story undisturbed({});
-  ASSERT_EQ("", undisturbed.Tell());
+  CrashScenario undisturbed({});
+  ASSERT_EQ("", undisturbed.Run());
   ASSERT_GT(undisturbed.steps(), 80);
   for (int after = 0; after < undisturbed.steps(); ++after) {
     for (std::size_t node = 1; node <= 3; ++node) {
       for (const std::size_t surviving : {0u, 1u, 9u}) {
         for (const bool keep_machine : {true, false}) {
-          const int again = after % 6;  // In the middle of coming back, or not.
-          Story story({node, after, surviving, keep_machine, again});
-          ASSERT_EQ("", story.Tell()) << "node " << node << " after " << after << " steps, with "
-                                      << surviving << " writes, machine kept: " << keep_machine;
+          const int again = after % 6;  // Unless zero, the node crashes again while it recovers.
+          CrashScenario scenario({node, after, surviving, keep_machine, again});
+          ASSERT_EQ("", scenario.Run()) << "node " << node << " after " << after << " steps, with "
+                                        << surviving << " writes, machine kept: " << keep_machine;
         }
       }
     }

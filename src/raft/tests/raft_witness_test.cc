@@ -1,4 +1,4 @@
-// Voters that keep no data: raft_witness.cc.
+// Tests witnesses, which are voters that store no data. See Configuration::witnesses.
 
 #include <gtest/gtest.h>
 
@@ -24,7 +24,7 @@ PeerIds PeerList(std::initializer_list<std::uint64_t> numbers) {
   return ids;
 }
 
-// 1 and 2 have data, 3 has none; led by 1.
+// Nodes 1 and 2 store data, and node 3 is a witness.
 TestCluster::Setup TwoAndAWitness() { return {.voters = 3, .witnesses = 1}; }
 
 std::size_t BytesOnDisk(const TestCluster& cluster, std::size_t id) {
@@ -52,7 +52,8 @@ TEST(Witness, AcknowledgesAndKeepsNoData) {
   cluster.Crash(2);
   ASSERT_TRUE(cluster.Propose(1, std::string(1000, 'x')));
   cluster.Settle();
-  EXPECT_EQ(Index(1), cluster.raft(1).tail().committed()) << "2 may only be slow";
+  EXPECT_EQ(Index(1), cluster.raft(1).tail().committed())
+      << "the leader waits, because 2 may only be slow";
   cluster.TickAll(3 * kElectionTicks);
   EXPECT_EQ(Index(2), cluster.raft(1).tail().committed());
   EXPECT_EQ(cluster.Log(1), cluster.Log(3));
@@ -84,7 +85,7 @@ TEST(Witness, NeverCampaignsWhateverHappens) {
   EXPECT_EQ("", cluster.violation());
 }
 
-TEST(Witness, LetsTheOtherWithDataLead) {
+TEST(Witness, VotesForTheRemainingVoterWithData) {
   TestCluster cluster(TwoAndAWitness());
   cluster.Elect(1);
   ASSERT_TRUE(cluster.Propose(1, "x"));
@@ -101,9 +102,10 @@ TEST(Witness, LetsTheOtherWithDataLead) {
   EXPECT_EQ("", cluster.violation());
 }
 
-// Entries that only the leader has would keep 2 and 3, who have less, from being elected: in a
-// group of four they are not even of use.
-TEST(Witness, IsSentNothingThatNoOtherHasOnDisk) {
+// If the witness received entries that no follower with data has, it would reject the votes of
+// nodes 2 and 3 after the leader fails. In a group of four, its acknowledgement would not even
+// commit those entries.
+TEST(Witness, GetsOnlyEntriesThatAFollowerWithDataHasPersisted) {
   TestCluster cluster({.voters = 4, .witnesses = 1});
   cluster.Elect(1);
   cluster.PauseWriter(2);
@@ -119,9 +121,9 @@ TEST(Witness, IsSentNothingThatNoOtherHasOnDisk) {
   EXPECT_EQ("", cluster.violation());
 }
 
-// What one voter with data and the witness have committed is not forgotten, even if nobody can go
-// on.
-TEST(Witness, RefusesItsVoteToWhoHasLess) {
+// An entry that one voter with data and the witness have committed is never lost, even if the group
+// is unavailable as a result.
+TEST(Witness, RejectsCandidatesWithAShorterLog) {
   TestCluster cluster(TwoAndAWitness());
   cluster.Elect(1);
   cluster.Isolate(2);
@@ -147,7 +149,7 @@ TEST(Witness, ServesNoReads) {
   EXPECT_TRUE(cluster.reads(3)[0].index.IsZero());
 }
 
-TEST(Witness, IsBroughtUpByASnapshotWithoutData) {
+TEST(Witness, CatchesUpFromASnapshotWithoutData) {
   TestCluster cluster(TwoAndAWitness());
   cluster.Elect(1);
   cluster.Crash(3);
@@ -163,7 +165,7 @@ TEST(Witness, IsBroughtUpByASnapshotWithoutData) {
   EXPECT_EQ("", cluster.violation());
 }
 
-// From the leader's disk, where its log is whole.
+// The entries are read from the leader's disk, where they have their payloads.
 TEST(Witness, IsSentColdEntriesWithoutData) {
   TestCluster cluster(TwoAndAWitness());
   cluster.Elect(1);
@@ -178,7 +180,7 @@ TEST(Witness, IsSentColdEntriesWithoutData) {
   EXPECT_EQ("", cluster.violation());
 }
 
-TEST(Witness, WhoHasDataTakesNoEntriesWithoutIt) {
+TEST(Witness, PeerWithDataRejectsStrippedEntries) {
   TestCluster cluster(TwoAndAWitness());
   cluster.Elect(1);
   Message message{.from = PeerId(1), .to = PeerId(2), .term = Term(1)};
@@ -186,7 +188,7 @@ TEST(Witness, WhoHasDataTakesNoEntriesWithoutIt) {
                    .entries = {{{Term(1), Index(2)}, EntryType::kStripped, Bytes()}}};
   cluster.Inject(message);
   EXPECT_EQ(Index(1), cluster.raft(2).tail().last().index);
-  // The other way round the witness sees to it itself.
+  // Conversely, a witness strips the payloads that it receives.
   message.to = PeerId(3);
   message.slice.entries[0] = {{Term(1), Index(2)}, EntryType::kNormal, Bytes("data")};
   cluster.Inject(message);
@@ -195,7 +197,7 @@ TEST(Witness, WhoHasDataTakesNoEntriesWithoutIt) {
   EXPECT_EQ(0u, BytesOnDisk(cluster, 3));
 }
 
-TEST(Witness, ComesAndGoesByChangesOfTheConfiguration) {
+TEST(Witness, IsAddedAndRemovedByMembershipChanges) {
   TestCluster cluster({});
   cluster.Elect(1);
   ASSERT_TRUE(cluster.Propose(1, "data"));
@@ -214,9 +216,9 @@ TEST(Witness, ComesAndGoesByChangesOfTheConfiguration) {
   EXPECT_EQ("", cluster.violation());
 }
 
-// --- The laws.
+// --- Invariants of configurations.
 
-TEST(Witness, LawsOfConfigurations) {
+TEST(Witness, ConfigurationValidity) {
   EXPECT_TRUE((Configuration{.voters = PeerList({1, 2, 3}), .witnesses = PeerList({3})}).IsValid());
   EXPECT_FALSE(
       (Configuration{.voters = PeerList({1, 2, 3}), .witnesses = PeerList({2, 3})}).IsValid());
@@ -235,7 +237,7 @@ TEST(Witness, LawsOfConfigurations) {
                    .IsValid());
 }
 
-TEST(Witness, EncodingIsRoundTripAndOfOneForm) {
+TEST(Witness, EncodingRoundTripsAndIsCanonical) {
   const Configuration with{
       .voters = PeerList({1, 2, 3}), .witnesses = PeerList({3}), .auto_leave = false};
   const Bytes bytes = EncodeConfiguration(with, "context");
@@ -245,7 +247,7 @@ TEST(Witness, EncodingIsRoundTripAndOfOneForm) {
   for (std::size_t size = 0; size < bytes.size(); ++size) {
     EXPECT_FALSE(DecodeConfiguration(bytes.view().substr(0, size)).has_value()) << size;
   }
-  // The flag with an empty list, which has a shorter form.
+  // The witness flag with an empty list is not canonical, because a shorter encoding exists.
   const Bytes without = EncodeConfiguration({.voters = PeerList({1})});
   std::string longer(without.view());
   longer[1] = 2;
@@ -253,32 +255,32 @@ TEST(Witness, EncodingIsRoundTripAndOfOneForm) {
   EXPECT_FALSE(DecodeConfiguration(longer).has_value());
 }
 
-TEST(Witness, NobodyIsMadeOneOrUnmade) {
+TEST(Witness, MembersCannotBecomeOrStopBeingWitnesses) {
   const Configuration from{
       .voters = PeerList({1, 2, 3}), .learners = PeerList({5}), .witnesses = PeerList({3})};
-  const auto refused = [&from](std::vector<ChangeStep> steps) {
+  const auto rejected = [&from](std::vector<ChangeStep> steps) {
     const Result<Configuration> to = Apply(from, {.steps = std::move(steps)});
     return !to.ok() && to.status().code() == Code::kFailedPrecondition;
   };
-  EXPECT_TRUE(refused({{Kind::kAddVoter, PeerId(3)}}));
-  EXPECT_TRUE(refused({{Kind::kAddLearner, PeerId(3)}}));
-  EXPECT_TRUE(refused({{Kind::kAddWitness, PeerId(2)}}));
-  EXPECT_TRUE(refused({{Kind::kAddWitness, PeerId(5)}}));
-  // Nor in one change by way of a removal.
-  EXPECT_TRUE(refused({{Kind::kRemove, PeerId(3)}, {Kind::kAddVoter, PeerId(3)}}));
-  EXPECT_TRUE(refused({{Kind::kRemove, PeerId(5)}, {Kind::kAddWitness, PeerId(5)}}));
-  EXPECT_TRUE(refused({{Kind::kAddWitness, PeerId(6)}, {Kind::kAddVoter, PeerId(6)}}));
-  EXPECT_TRUE(refused({{Kind::kAddLearner, PeerId(6)}, {Kind::kAddWitness, PeerId(6)}}));
-  // Nor may there be so many that they decide alone.
-  EXPECT_TRUE(refused({{Kind::kRemove, PeerId(2)}, {Kind::kAddWitness, PeerId(6)}}));
-  EXPECT_TRUE(refused({{Kind::kRemove, PeerId(1)}, {Kind::kRemove, PeerId(2)}}));
+  EXPECT_TRUE(rejected({{Kind::kAddVoter, PeerId(3)}}));
+  EXPECT_TRUE(rejected({{Kind::kAddLearner, PeerId(3)}}));
+  EXPECT_TRUE(rejected({{Kind::kAddWitness, PeerId(2)}}));
+  EXPECT_TRUE(rejected({{Kind::kAddWitness, PeerId(5)}}));
+  // Removing the peer and adding it again in the same change is rejected too.
+  EXPECT_TRUE(rejected({{Kind::kRemove, PeerId(3)}, {Kind::kAddVoter, PeerId(3)}}));
+  EXPECT_TRUE(rejected({{Kind::kRemove, PeerId(5)}, {Kind::kAddWitness, PeerId(5)}}));
+  EXPECT_TRUE(rejected({{Kind::kAddWitness, PeerId(6)}, {Kind::kAddVoter, PeerId(6)}}));
+  EXPECT_TRUE(rejected({{Kind::kAddLearner, PeerId(6)}, {Kind::kAddWitness, PeerId(6)}}));
+  // Witnesses must never form a majority.
+  EXPECT_TRUE(rejected({{Kind::kRemove, PeerId(2)}, {Kind::kAddWitness, PeerId(6)}}));
+  EXPECT_TRUE(rejected({{Kind::kRemove, PeerId(1)}, {Kind::kRemove, PeerId(2)}}));
   EXPECT_EQ("voters (1,2) learners (5)",
             ToString(Apply(from, {.steps = {{Kind::kRemove, PeerId(3)}}}).value()));
   EXPECT_EQ("voters (1,2,3) learners (5) witnesses (3)",
             ToString(Apply(from, {.steps = {{Kind::kAddWitness, PeerId(3)}}}).value()));
 }
 
-TEST(Witness, JointConfigurationsKeepThemWhileTheyVote) {
+TEST(Witness, JointConfigurationKeepsOutgoingWitnesses) {
   const Configuration from{.voters = PeerList({1, 2, 3}), .witnesses = PeerList({3})};
   const Configuration joint =
       EnterJoint(from, {{Kind::kRemove, PeerId(3)}, {Kind::kAddWitness, PeerId(4)}}, true).value();

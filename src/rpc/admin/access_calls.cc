@@ -11,7 +11,7 @@
 namespace rutile::rpc {
 namespace {
 
-std::string PolicyIn(const placement::Settings& settings) {
+std::string EncodedPolicyOf(const placement::Settings& settings) {
   return settings.Find(access::kPolicySetting).value_or("");
 }
 
@@ -22,8 +22,9 @@ void RegisterAccessCalls(node::Node& node, Methods* methods) {
       "/rutile.Operator/GetAccess",
       FromView<GetAccessRequest, AccessPolicy>(
           node.placement(), [](const auto&, const placement::State& state, AccessPolicy* policy) {
-            if (policy->ParseFromString(PolicyIn(*state.settings))) return Status();
-            return Status(Code::kCorruption, "the users and roles of the cluster cannot be read");
+            if (policy->ParseFromString(EncodedPolicyOf(*state.settings))) return Status();
+            return Status(Code::kCorruption,
+                          "the cluster's stored users and roles are corrupt and cannot be parsed");
           }));
   methods->Handle<ChangeAccessRequest, OperatorDone>(
       "/rutile.Operator/ChangeAccess",
@@ -31,9 +32,10 @@ void RegisterAccessCalls(node::Node& node, Methods* methods) {
         placement::ChangeSetting(
             node.placement(), std::string(access::kPolicySetting),
             [request, api = node.identity().api](
-                const placement::Settings& now) -> Result<std::optional<std::string>> {
-              RUTILE_ASSIGN_OR_RETURN(std::string next,
-                                      access::Changed(PolicyIn(now), request, api));
+                const placement::Settings& current) -> Result<std::optional<std::string>> {
+              RUTILE_ASSIGN_OR_RETURN(
+                  std::string next,
+                  access::ApplyPolicyChange(EncodedPolicyOf(current), request, api));
               return std::optional(std::move(next));
             },
             std::move(done));

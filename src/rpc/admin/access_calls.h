@@ -5,7 +5,8 @@
 
 namespace rutile::rpc {
 
-// Shows and changes the users and roles of the cluster. `node` outlives the server.
+// Registers the calls that read and change the cluster's users and roles. `node` must outlive the
+// server.
 void RegisterAccessCalls(node::Node& node, Methods* methods);
 
 }  // namespace rutile::rpc

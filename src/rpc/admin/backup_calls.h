@@ -5,7 +5,8 @@
 
 namespace rutile::rpc {
 
-// What `rutile backup` asks of a node: proto/rutile/backup.proto. `node` outlives the server.
+// Registers the calls that `rutile backup` makes to a node (see proto/rutile/backup.proto). `node`
+// must outlive the server.
 void RegisterBackupCalls(node::Node& node, Methods* methods);
 
 }  // namespace rutile::rpc

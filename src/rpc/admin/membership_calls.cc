@@ -26,39 +26,41 @@ namespace {
 
 using placement::Placement;
 
-// A node whose clock is further off works, and people wonder about what it writes down.
-constexpr std::int64_t kClocksApartMs = 1000;
+// A joining node gets a warning if its clock is off by more than this. It still works, but the
+// times that it logs are confusing.
+constexpr std::int64_t kMaxClockSkewMs = 1000;
 
 template <class Response>
-void RefuseChange(const Status& status, Response* out) {
+void SetChangeError(const Status& status, Response* out) {
   out->set_error(std::string(status.message()));
   out->set_try_again(status.code() == Code::kUnavailable);
 }
 
-// Why a node cannot be one of this cluster, whatever its name.
-std::string WhyNot(const node::Node& node, const placement::State& state,
-                   const JoinRequest& request) {
+// Returns why the node cannot belong to this cluster under any name, or an empty string if it can.
+std::string CheckJoinCompatibility(const node::Node& node, const placement::State& state,
+                                   const JoinRequest& request) {
   const std::string api(codec::ToString(node.identity().api));
   if (request.cluster_id() != 0 && request.cluster_id() != node.identity().cluster.value()) {
     return fmt::format(
-        "its data directory belongs to cluster {}, this is cluster {}; give an empty --data to "
-        "join this one, or --join with a node of the other",
+        "its data directory belongs to cluster {}, but this is cluster {}; give an empty --data to "
+        "join this cluster, or --join a node of the other one",
         request.cluster_id(), ToString(node.identity().cluster));
   }
   if (!request.api_version().empty() && request.api_version() != api) {
-    return "the cluster has keys of API version " + api + ", and --api-version is " +
-           Printable(request.api_version()) + "; leave it out";
+    return "the cluster uses API version " + api + ", but --api-version is " +
+           Printable(request.api_version()) + "; omit the flag";
   }
   if (!request.is_query() && request.cluster_version() < state.cluster_version) {
     return fmt::format(
-        "the cluster has version {}, and this program takes part up to {}; run a newer one, "
-        "without --cluster-version",
+        "the cluster has version {}, but this binary supports only versions up to {}; run a newer "
+        "binary without --cluster-version",
         state.cluster_version, request.cluster_version());
   }
   return {};
 }
 
-// A member keeps the name and the address that an earlier release has accepted.
+// Validates the node's name and address. An existing member may keep a name or address that an
+// earlier release accepted.
 Status CheckJoiningNode(const placement::StoreInfo& info, const placement::State& known) {
   const auto member = known.stores.find(info.id);
   const bool is_member = member != known.stores.end();
@@ -71,7 +73,8 @@ Status CheckJoiningNode(const placement::StoreInfo& info, const placement::State
   return ParseHostPort(info.address).status();
 }
 
-std::string FreeName(const std::vector<placement::StoreStatus>& stores) {
+// Returns a name of the form "n<number>" that none of `stores` has.
+std::string GenerateUnusedName(const std::vector<placement::StoreStatus>& stores) {
   std::set<std::string> taken;
   for (const placement::StoreStatus& store : stores) taken.insert(store.info.name);
   std::size_t number = stores.size() + 1;
@@ -79,23 +82,24 @@ std::string FreeName(const std::vector<placement::StoreStatus>& stores) {
   return fmt::format("n{}", number);
 }
 
-// Compares with this machine's clock. The cluster's own time may run ahead of all machines after an
-// election.
-std::string WarningOf(const std::vector<placement::StoreStatus>& stores, StoreId self,
-                      const JoinRequest& request) {
+// Returns a warning if the joining node's clock is off, or an empty string. It compares with this
+// machine's clock, because the cluster's time may run ahead of all machines after an election.
+std::string ClockSkewWarning(const std::vector<placement::StoreStatus>& stores, StoreId self,
+                             const JoinRequest& request) {
   const bool is_own_clock_off = std::ranges::any_of(
-      stores, [&](const auto& store) { return store.info.id == self && store.clock_off_by; });
-  const std::int64_t ahead = static_cast<std::int64_t>(request.wall_ms()) -
-                             static_cast<std::int64_t>(posix::PosixClock().WallMillis());
-  if (is_own_clock_off || std::abs(ahead) <= kClocksApartMs) return {};
+      stores, [&](const auto& store) { return store.info.id == self && store.clock_skew; });
+  const std::int64_t ahead_ms = static_cast<std::int64_t>(request.wall_ms()) -
+                                static_cast<std::int64_t>(posix::PosixClock().WallMillis());
+  if (is_own_clock_off || std::abs(ahead_ms) <= kMaxClockSkewMs) return {};
   return fmt::format(
-      "the clock of this node is {} s {} the cluster's: set it right, by NTP for example",
-      std::abs(ahead) / 1000, ahead > 0 ? "ahead of" : "behind");
+      "the clock of this node is {} s {} the cluster's: synchronize it, for example with NTP",
+      std::abs(ahead_ms) / 1000, ahead_ms > 0 ? "ahead of" : "behind");
 }
 
-std::string WhyNotUnencrypted(const std::vector<placement::StoreStatus>& stores) {
+// Returns why an unencrypted node may not join, or an empty string if no store is encrypted.
+std::string CheckClusterIsUnencrypted(const std::vector<placement::StoreStatus>& stores) {
   const auto encrypted =
-      std::ranges::find_if(stores, [](const auto& store) { return store.news.is_encrypted; });
+      std::ranges::find_if(stores, [](const auto& store) { return store.heartbeat.is_encrypted; });
   if (encrypted == stores.end()) return {};
   return "the cluster is encrypted at rest (node " + encrypted->info.name +
          " is), and this node would store its data unencrypted; give it an --encryption-key-file, "
@@ -108,7 +112,13 @@ void DescribeNode(const placement::StoreInfo& store, KnownNode* out) {
   out->set_address(store.address);
 }
 
-// A node that joins, or asks whether it still belongs here.
+// Handles one Join request, with which a node joins the cluster or checks that it is still a
+// member.
+//
+// A node without a store ID is only assigned one, and must then call again. With an ID, the
+// commands that register the node are executed one after another.
+//
+// Pending callbacks keep the object alive. They run one at a time, so it needs no lock.
 class JoinCall : public std::enable_shared_from_this<JoinCall> {
  public:
   JoinCall(node::Node& node, ReplacementGuard& guard, const JoinRequest& request,
@@ -127,21 +137,22 @@ class JoinCall : public std::enable_shared_from_this<JoinCall> {
 
   void Run() {
     const std::shared_ptr<const placement::State> state = placement_.View();
-    const bool is_of_cluster = request_.cluster_id() == node_.identity().cluster.value();
-    if (is_of_cluster && state->StateOf(info_.id) == placement::StoreState::kGone) {
+    const bool is_same_cluster = request_.cluster_id() == node_.identity().cluster.value();
+    if (is_same_cluster && state->StateOf(info_.id) == placement::StoreState::kTombstone) {
       response_->set_is_removed(true);
-      return End("it was removed from the cluster; to join again, give an empty --data");
+      return Respond("it was removed from the cluster; to join again, give an empty --data");
     }
-    std::string why = WhyNot(node_, *state, request_);
-    if (why.empty() && request_.needs_unencrypted_cluster()) why = WhyNotUnencrypted(stores_);
-    if (!why.empty() || request_.is_query()) return End(why);
-    response_->set_warning(WarningOf(stores_, placement_.self(), request_));
+    std::string error = CheckJoinCompatibility(node_, *state, request_);
+    if (error.empty() && request_.needs_unencrypted_cluster())
+      error = CheckClusterIsUnencrypted(stores_);
+    if (!error.empty() || request_.is_query()) return Respond(error);
+    response_->set_warning(ClockSkewWarning(stores_, placement_.self(), request_));
     // This needs no quorum, so the node also learns what is wrong when there is none.
     if (const Status planned = Plan(); !planned.ok()) return Fail(planned);
     placement_.version_raiser().ReachVersion(
         placement::cluster_version::kMoves, [self = shared_from_this()](const Status& reached) {
-          if (!reached.ok()) return self->Retry(reached);
-          self->info_.id.IsZero() ? self->GetId() : self->ExecuteFrom(0);
+          if (!reached.ok()) return self->RequestRetry(reached);
+          self->info_.id.IsZero() ? self->AllocateStoreId() : self->ExecuteFrom(0);
         });
   }
 
@@ -152,8 +163,8 @@ class JoinCall : public std::enable_shared_from_this<JoinCall> {
     std::vector<placement::StoreStatus> conflicts;
     for (const placement::StoreStatus& store : stores_) {
       if (store.info.id == info_.id) continue;
-      // A member may ask again after it has replaced this store.
-      if (is_member && store.state == placement::StoreState::kLeaving) continue;
+      // A member may repeat its request after it has replaced this store.
+      if (is_member && store.state == placement::StoreState::kDecommissioning) continue;
       if (store.info.name == info_.name || store.info.address == info_.address) {
         conflicts.push_back(store);
       }
@@ -164,14 +175,15 @@ class JoinCall : public std::enable_shared_from_this<JoinCall> {
   // A node without a name inherits that of the store at its address.
   std::string ChooseName() const {
     for (const placement::StoreStatus& store : stores_) {
-      if (store.info.address == info_.address && store.state != placement::StoreState::kLeaving) {
+      if (store.info.address == info_.address &&
+          store.state != placement::StoreState::kDecommissioning) {
         return store.info.name;
       }
     }
-    return FreeName(placement_.Stores(/*with_gone=*/true));
+    return GenerateUnusedName(placement_.Stores(/*with_tombstones=*/true));
   }
 
-  // Returns kUnavailable if the node should ask again.
+  // Returns OK if the node may replace all of `conflicts`, and kUnavailable if it should retry.
   Status CheckConflicts(const std::vector<placement::StoreStatus>& conflicts) {
     if (conflicts.empty()) return {};
     for (const placement::StoreStatus& store : conflicts) {
@@ -192,7 +204,7 @@ class JoinCall : public std::enable_shared_from_this<JoinCall> {
   // Checks the node's name and address, and chooses the commands that register it.
   Status Plan() {
     if (info_.id.IsZero() && info_.name.empty()) info_.name = ChooseName();
-    // Nodes that the cluster began with may not be in placement's state yet.
+    // The cluster's initial nodes may not be in placement's state yet.
     placement::State known;
     for (const placement::StoreStatus& store : stores_) known.stores[store.info.id] = store.info;
     const std::vector<placement::StoreStatus> conflicts = FindConflicts();
@@ -211,41 +223,44 @@ class JoinCall : public std::enable_shared_from_this<JoinCall> {
     return {};
   }
 
-  void GetId() {
+  void AllocateStoreId() {
     placement_.NewIds(1, [self = shared_from_this()](const Result<std::uint64_t>& id) {
-      if (!id.ok()) return self->Retry(id.status());
+      if (!id.ok()) return self->RequestRetry(id.status());
       self->info_.id = StoreId(id.value());
-      self->End({});
+      self->Respond({});
     });
   }
 
+  // Executes the commands from index `next` on, in order, and then responds.
   void ExecuteFrom(std::size_t next) {
-    if (next == commands_.size()) return End({});
+    if (next == commands_.size()) return Respond({});
     placement_.Execute(commands_[next],
-                       [self = shared_from_this(), next](const Result<std::string>& why) {
-                         if (!why.ok()) return self->Retry(why.status());
-                         if (!why.value().empty()) return self->End(why.value());
+                       [self = shared_from_this(), next](const Result<std::string>& rejection) {
+                         if (!rejection.ok()) return self->RequestRetry(rejection.status());
+                         if (!rejection.value().empty()) return self->Respond(rejection.value());
                          self->ExecuteFrom(next + 1);
                        });
   }
 
-  // All steps of a join can be repeated, so an unknown outcome is no reason to give up.
-  void Retry(const Status& status) {
+  // Fails the call, and tells the node to retry after a timeout. Every step of a join is
+  // idempotent, so an unknown outcome is no reason to give up.
+  void RequestRetry(const Status& status) {
     Fail(status.code() == Code::kDeadlineExceeded ? Status(Code::kUnavailable, status.message())
                                                   : status);
   }
   void Fail(const Status& status) {
     response_->set_try_again(status.code() == Code::kUnavailable);
-    End(std::string(status.message()));
+    Respond(std::string(status.message()));
   }
-  void End(const std::string& error) {
+  // Completes the call. `error` is empty on success.
+  void Respond(const std::string& error) {
     response_->set_error(error);
     response_->set_cluster_id(node_.identity().cluster.value());
     response_->set_responder_store_id(placement_.self().value());
     response_->set_store_id(info_.id.value());
     response_->set_name(info_.name);
     response_->set_api_version(std::string(codec::ToString(node_.identity().api)));
-    // The new one may be known here only in a moment.
+    // Placement's state on this node may not include the joining node yet.
     if (!request_.is_query()) DescribeNode(info_, response_->add_nodes());
     for (const placement::StoreStatus& store : placement_.Stores()) {
       if (store.info.id != info_.id) DescribeNode(store.info, response_->add_nodes());
@@ -259,15 +274,16 @@ class JoinCall : public std::enable_shared_from_this<JoinCall> {
   const JoinRequest request_;
   JoinResponse* const response_;
   Done done_;
-  const std::vector<placement::StoreStatus> stores_;  // As of the start of the call.
-  placement::StoreInfo info_;
-  std::vector<placement::Command> commands_;
+  const std::vector<placement::StoreStatus> stores_;  // The stores when the call began.
+  placement::StoreInfo info_;                         // The joining node.
+  std::vector<placement::Command> commands_;          // Chosen by Plan().
 };
 
+// Returns a callback that copies an error into `response` and completes the call.
 template <class Response>
-auto Answering(Response* response, Done done) {
+auto RespondWithStatus(Response* response, Done done) {
   return [response, done = std::move(done)](const Status& status) mutable {
-    if (!status.ok()) RefuseChange(status, response);
+    if (!status.ok()) SetChangeError(status, response);
     done();
   };
 }
@@ -290,7 +306,7 @@ void RegisterMembershipCalls(node::Node& node, Methods* methods) {
       "/rutile.Node/GoOnAlone",
       [&node](const GoOnAloneRequest& request, GoOnAloneResponse* response, Done done) {
         // Only `rutile recover` of earlier releases calls this.
-        node.store().salvage().TakeOver(
+        node.store().unsafe_recovery().TakeOver(
             RegionId(request.region_id()), {},
             [response, done = std::move(done)](const Status& status) mutable {
               if (!status.ok()) response->set_error(std::string(status.message()));
@@ -301,14 +317,15 @@ void RegisterMembershipCalls(node::Node& node, Methods* methods) {
       "/rutile.Node/SetNode",
       [&node](const SetNodeRequest& request, SetNodeResponse* response, Done done) {
         if (!SetNodeRequest::State_IsValid(request.state())) {
-          return done(Status(Code::kInvalidArgument, "no such state of a node"));
+          return done(Status(Code::kInvalidArgument, "invalid node state"));
         }
         const auto state = static_cast<placement::StoreState>(request.state());
         if (request.replicas() != 0) {
           return SetReplicas(node.placement(), request.replicas(),
-                             Answering(response, std::move(done)));
+                             RespondWithStatus(response, std::move(done)));
         }
-        SetNodeState(node.placement(), request.node(), state, Answering(response, std::move(done)));
+        SetNodeState(node.placement(), request.node(), state,
+                     RespondWithStatus(response, std::move(done)));
       });
 }
 

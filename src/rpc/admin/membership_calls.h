@@ -5,8 +5,8 @@
 
 namespace rutile::rpc {
 
-// By which nodes join the cluster, and operators say what becomes of them. `node` outlives the
-// server.
+// Registers the calls with which nodes join the cluster, and with which operators list nodes and
+// change their state. `node` must outlive the server.
 void RegisterMembershipCalls(node::Node& node, Methods* methods);
 
 }  // namespace rutile::rpc

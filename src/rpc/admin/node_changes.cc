@@ -18,49 +18,53 @@ using placement::Placement;
 using placement::StoreState;
 using placement::StoreStatus;
 
-// Who was not heard of for longer cannot take anything.
-constexpr Duration kNotHeard = Seconds(20);
+// A store whose last heartbeat is older than this cannot take over leaders or replicas.
+constexpr Duration kMaxLiveHeartbeatAge = Seconds(20);
 
-const StoreStatus* FindStore(const std::vector<StoreStatus>& stores, const std::string& named) {
+// Finds a store by name, address or ID, in that order of precedence. Returns null if none matches.
+const StoreStatus* FindStore(const std::vector<StoreStatus>& stores,
+                             const std::string& identifier) {
   const StoreStatus* at_address = nullptr;
   for (const StoreStatus& store : stores) {
-    if (store.info.name == named) return &store;
+    if (store.info.name == identifier) return &store;
     // A replaced store may share its address with its successor.
-    const bool is_better = at_address == nullptr || at_address->state == StoreState::kLeaving;
-    if (store.info.address == named && is_better) at_address = &store;
+    const bool is_better =
+        at_address == nullptr || at_address->state == StoreState::kDecommissioning;
+    if (store.info.address == identifier && is_better) at_address = &store;
   }
   if (at_address != nullptr) return at_address;
   const auto by_id = std::ranges::find_if(
-      stores, [&](const StoreStatus& store) { return ToString(store.info.id) == named; });
+      stores, [&](const StoreStatus& store) { return ToString(store.info.id) == identifier; });
   return by_id == stores.end() ? nullptr : &*by_id;
 }
 
-// Why `node` cannot become that; empty: it can.
-std::string WhyNot(const Placement& placement, const std::vector<StoreStatus>& stores,
-                   const StoreStatus& node, StoreState state) {
+// Returns why `node` cannot enter `state`, or an empty string if it can.
+std::string CheckStateChange(const Placement& placement, const std::vector<StoreStatus>& stores,
+                             const StoreStatus& node, StoreState state) {
   std::size_t others = 0;
   for (const StoreStatus& other : stores) {
-    const bool answers = other.silent_for && *other.silent_for <= kNotHeard;
-    const bool is_starting = other.state == StoreState::kFilling && !other.silent_for;
-    others += other.info.id != node.info.id && Serves(other.state) && (answers || is_starting);
+    const bool is_live = other.heartbeat_age && *other.heartbeat_age <= kMaxLiveHeartbeatAge;
+    const bool is_starting = other.state == StoreState::kPreparing && !other.heartbeat_age;
+    others += other.info.id != node.info.id && IsServing(other.state) && (is_live || is_starting);
   }
   if (state == StoreState::kDraining && others == 0) {
-    return "no other node is there to lead: end the draining of another one first";
+    return "no other node can take over its leaders; stop draining another node first";
   }
-  if (state == StoreState::kGone) {
-    const bool answers = node.silent_for && *node.silent_for <= kNotHeard;
-    return answers ? "it was heard of just now: remove it instead" : "";
+  if (state == StoreState::kTombstone) {
+    const bool is_live = node.heartbeat_age && *node.heartbeat_age <= kMaxLiveHeartbeatAge;
+    return is_live ? "the node has sent a heartbeat recently; remove it instead" : "";
   }
   const std::uint64_t replicas = placement.replicas();
-  if (state != StoreState::kLeaving || others >= replicas) return {};
+  if (state != StoreState::kDecommissioning || others >= replicas) return {};
   return fmt::format(
-      "regions have {} replicas, and only {} other nodes are there to have them: let another node "
-      "join first (`rutile node replace {} NEW` waits for it), or have fewer replicas (`rutile "
+      "regions have {} replicas, but only {} other nodes can hold them: let another node join "
+      "first (`rutile node replace {} NEW` waits for it), or lower the number of replicas (`rutile "
       "node replicas`). If its disk is lost, start an empty node with `rutile serve --name {} "
       "--join ADDRESS`, which replaces it",
       replicas, others, node.info.name, node.info.name);
 }
 
+// Executes `command` once the cluster version supports replica moves.
 void Execute(Placement& placement, placement::Command command, UniqueFunction<void(Status)> done) {
   placement.version_raiser().ReachVersion(
       placement::cluster_version::kMoves, [&placement, command = std::move(command),
@@ -73,23 +77,24 @@ void Execute(Placement& placement, placement::Command command, UniqueFunction<vo
       });
 }
 
-// Takes back a replacement: the old store stays, and its successor is decommissioned instead.
+// Undoes a replacement: the old store stays, and its successor is decommissioned instead.
 void UndoReplacement(Placement& placement, const StoreStatus& old, const StoreStatus& successor,
                      UniqueFunction<void(Status)> done) {
-  constexpr Duration kRecently = Seconds(3);
+  constexpr Duration kMaxRunningHeartbeatAge = Seconds(3);
   const auto is_running = [&](const StoreStatus& store) {
-    return store.silent_for && *store.silent_for <= kRecently;
+    return store.heartbeat_age && *store.heartbeat_age <= kMaxRunningHeartbeatAge;
   };
   if (is_running(successor) || !is_running(old)) {
     return done(Status(Code::kFailedPrecondition,
                        "store " + ToString(old.info.id) + " was replaced by store " +
                            ToString(successor.info.id) +
-                           "; to take that back, stop the new node and start the old one first"));
+                           "; to undo that, stop the new node and start the old one first"));
   }
   Execute(placement, placement::SetStoreState{.store = old.info.id},
           [&placement, id = successor.info.id, done = std::move(done)](const Status& set) mutable {
             if (!set.ok()) return done(set);
-            Execute(placement, placement::SetStoreState{.store = id, .state = StoreState::kLeaving},
+            Execute(placement,
+                    placement::SetStoreState{.store = id, .state = StoreState::kDecommissioning},
                     std::move(done));
           });
 }
@@ -115,35 +120,36 @@ void SetNodeState(Placement& placement, const std::string& node, StoreState stat
   if (found == nullptr) {
     std::string known;
     for (const StoreStatus& store : stores) known += (known.empty() ? "" : ", ") + store.info.name;
-    return done(Status(Code::kNotFound, "there is no node " + node + "; there are " + known));
+    return done(Status(Code::kNotFound, "there is no node " + node + "; known nodes: " + known));
   }
   if (const StoreStatus* successor = SuccessorOf(placement, stores, *found)) {
     if (state == StoreState::kServing) {
       return UndoReplacement(placement, *found, *successor, std::move(done));
     }
-    if (state != StoreState::kGone) return done({});  // It is already being decommissioned.
+    if (state != StoreState::kTombstone) return done({});  // It is already being decommissioned.
   }
-  if (const std::string why = WhyNot(placement, stores, *found, state); !why.empty()) {
+  if (const std::string why = CheckStateChange(placement, stores, *found, state); !why.empty()) {
     return done(Status(Code::kFailedPrecondition, why));
   }
   const placement::SetStoreState command{.store = found->info.id, .state = state};
-  if (state != StoreState::kGone) return Execute(placement, command, std::move(done));
-  // It may be what holds back the version of the cluster.
+  if (state != StoreState::kTombstone) return Execute(placement, command, std::move(done));
+  // Do not wait for the cluster version, because this store may be what holds it back.
   placement.Execute(command, [done = std::move(done)](const Result<std::string>& result) mutable {
     done(result.status());
   });
 }
 
 void SetReplicas(Placement& placement, std::uint64_t replicas, UniqueFunction<void(Status)> done) {
-  constexpr std::uint64_t kMost = placement::kMaxReplicas;
-  if (replicas == 0 || replicas > kMost) {
+  constexpr std::uint64_t kMax = placement::kMaxReplicas;
+  if (replicas == 0 || replicas > kMax) {
     return done(Status(Code::kInvalidArgument,
-                       fmt::format("a region has 1 to {} replicas, not {}", kMost, replicas)));
+                       fmt::format("a region has 1 to {} replicas, not {}", kMax, replicas)));
   }
   Execute(placement, placement::SetReplicas{replicas},
           [&placement, done = std::move(done)](const Status& set) mutable {
             if (!set.ok()) return done(set);
-            // Placement stores the default with the same command, so the choice needs a mark.
+            // Placement stores the default with the same command, so a separate key records that an
+            // operator chose the number.
             Execute(
                 placement,
                 placement::PutValue{.key = node::HealthMonitor::kReplicasChosenKey, .value = "1"},

@@ -9,12 +9,13 @@
 
 namespace rutile::rpc {
 
-// Says what is to become of a node, which goes by its name, address or store id. `done` gets
-// kNotFound: there is none; kFailedPrecondition: the others could not bear it; kUnavailable: try
-// again.
+// Changes the state of a node, for example to drain or decommission it. `node` is its name, address
+// or store ID. `done` receives kNotFound if there is no such node, kFailedPrecondition if the
+// change is unsafe for the cluster, and kUnavailable if the caller should retry.
 void SetNodeState(placement::Placement& placement, const std::string& node,
                   placement::StoreState state, UniqueFunction<void(Status)> done);
-// On how many nodes each region is to be. Likewise.
+// Sets the number of replicas of every region. `done` receives kInvalidArgument if the number is
+// out of range, and kUnavailable if the caller should retry.
 void SetReplicas(placement::Placement& placement, std::uint64_t replicas,
                  UniqueFunction<void(Status)> done);
 

@@ -30,16 +30,16 @@ store::MemberStep ToStep(const MemberStep& step) {
   return out;
 }
 
-// What stands in the way, and whether it may pass.
+// Copies an error into the response, and says whether a retry may succeed.
 template <class Response>
-void Refuse(const store::RegionError& error, Response* out) {
+void SetResponseError(const store::RegionError& error, Response* out) {
   out->set_error(ToString(error));
   const bool undetermined = std::holds_alternative<store::Undetermined>(error);
   out->set_undetermined(undetermined);
   out->set_try_again(!undetermined && !std::holds_alternative<store::EpochNotMatch>(error));
 }
 template <class Response>
-void Refuse(const Status& status, Response* out) {
+void SetResponseError(const Status& status, Response* out) {
   if (status.ok()) return;
   out->set_error(std::string(status.message()));
   out->set_try_again(status.code() == Code::kUnavailable ||
@@ -97,48 +97,51 @@ void NodeService::ChangeMembers(const ChangeMembersRequest& request,
     steps.push_back(ToStep(step));
     if (step.kind() != MemberStep::ADD_LEARNER) continue;
     const auto stores = node_.placement().Stores();
-    const auto known = std::ranges::find_if(
-        stores, [&](const auto& one) { return one.info.id == steps.back().peer.store; });
-    const bool leaves = known != stores.end() && known->state == placement::StoreState::kLeaving;
-    if (known != stores.end() && !leaves) continue;
-    response->set_error(leaves ? "node " + known->info.name + " is to leave the cluster"
-                               : "there is no store " + ToString(steps.back().peer.store));
+    const auto target = std::ranges::find_if(
+        stores, [&](const auto& other) { return other.info.id == steps.back().peer.store; });
+    const bool is_decommissioning =
+        target != stores.end() && target->state == placement::StoreState::kDecommissioning;
+    if (target != stores.end() && !is_decommissioning) continue;
+    response->set_error(is_decommissioning
+                            ? "node " + target->info.name + " is being decommissioned"
+                            : "there is no store " + ToString(steps.back().peer.store));
     return done();
   }
   node_.store().ChangeMembers(
       {.region = RegionId(request.region_id())}, std::move(steps),
       [response, done = std::move(done)](const store::ChangeOutcome& outcome) mutable {
-        std::visit([response](const auto& one) { Refuse(one, response); }, outcome);
+        std::visit([response](const auto& result) { SetResponseError(result, response); }, outcome);
         done();
       });
 }
 
 void NodeService::SplitRegion(const SplitRegionRequest& request, SplitRegionResponse* response,
                               Done done) {
-  auto answer = [response, done = std::move(done)](const store::SplitOutcome& outcome) mutable {
-    if (const auto* parts = std::get_if<std::vector<store::Region>>(&outcome)) {
-      for (const store::Region& part : *parts) response->add_region_ids(part.id.value());
+  auto respond = [response, done = std::move(done)](const store::SplitOutcome& outcome) mutable {
+    if (const auto* new_regions = std::get_if<std::vector<store::Region>>(&outcome)) {
+      for (const store::Region& new_region : *new_regions)
+        response->add_region_ids(new_region.id.value());
     } else if (const auto* error = std::get_if<store::RegionError>(&outcome)) {
-      Refuse(*error, response);
+      SetResponseError(*error, response);
     } else {
-      Refuse(std::get<Status>(outcome), response);
+      SetResponseError(std::get<Status>(outcome), response);
     }
     done();
   };
   const store::RequestHeader header{.region = RegionId(request.region_id())};
-  if (!request.has_key()) return node_.splitter().SplitInHalf(header, std::move(answer));
+  if (!request.has_key()) return node_.splitter().SplitInHalf(header, std::move(respond));
   if (Status status = CheckSplitKeys(std::vector{request.key()}); !status.ok()) {
-    return answer(std::move(status));
+    return respond(std::move(status));
   }
-  // Beside a border that they cannot read, clients would fail for good.
+  // Clients would fail permanently next to a region boundary that they cannot decode.
   const bool is_encoded = node_.identity().api == codec::ApiVersion::kV2 ||
-                          kv::NeedsEncodedBorders(*node_.engine().GetSnapshot());
-  if (kv::AlignedBorder(request.key(), is_encoded) != request.key()) {
-    return answer(Status(Code::kFailedPrecondition,
-                         "clients of this cluster could not read that border: name the keyspace "
-                         "(--keyspace), or give a key of transactions (--txn)"));
+                          kv::NeedsEncodedSplitKeys(*node_.engine().GetSnapshot());
+  if (kv::AlignSplitKey(request.key(), is_encoded) != request.key()) {
+    return respond(Status(Code::kFailedPrecondition,
+                          "clients of this cluster could not decode that region boundary: name the "
+                          "keyspace (--keyspace), or give a transactional key (--txn)"));
   }
-  node_.splitter().Split(header, {request.key()}, std::move(answer));
+  node_.splitter().Split(header, {request.key()}, std::move(respond));
 }
 
 }  // namespace rutile::rpc

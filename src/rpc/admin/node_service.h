@@ -12,11 +12,14 @@ class SplitRegionResponse;
 
 namespace rutile::rpc {
 
-// What Rutile's own tools ask of a node: its state as JSON (docs/operations/status.md), and changes
-// of the regions that it leads.
+// Serves the calls that Rutile's own tools make to a node: its status as JSON (see
+// docs/operations/status.md), and membership changes, splits and leader transfers of the regions
+// that it leads.
+//
+// Thread-safe: it has no state of its own.
 class NodeService {
  public:
-  // `node` outlives the service, which outlives the server.
+  // `node` must outlive the service, which must outlive the server.
   explicit NodeService(node::Node& node) : node_(node) {}
 
   void Register(Methods* methods);

@@ -12,16 +12,19 @@
 namespace rutile::rpc {
 namespace {
 
-// Nodes report every second.
-constexpr Duration kMinSilenceToReplace = Seconds(5);
-// This is shorter, so that a store that died together with the replaced one does not count as live.
-constexpr Duration kMaxSilenceOfLiveStore = Seconds(3);
+// Stores send a heartbeat every second.
+constexpr Duration kMinHeartbeatAgeToReplace = Seconds(5);
+// This is shorter than kMinHeartbeatAgeToReplace, so that a store that died together with the
+// replaced one does not count as live.
+constexpr Duration kMaxHeartbeatAgeOfLiveStore = Seconds(3);
 
-// Returns placement's group and all regions, or nothing while a key range has no known region.
+// Returns placement's region and all data regions, or nullopt while some key range has no known
+// region.
 std::optional<std::vector<store::Region>> AllKnownRegions(node::Node& node) {
-  const std::optional<store::GateState> gate = node.store().Gate(store::kPlacementRegion);
-  if (!gate || gate->region->IsWaiting()) return std::nullopt;
-  std::vector<store::Region> regions = {*gate->region};
+  const std::optional<store::LeaseState> lease =
+      node.store().GetLeaseState(store::kPlacementRegion);
+  if (!lease || lease->region->IsUninitialized()) return std::nullopt;
+  std::vector<store::Region> regions = {*lease->region};
   std::string end;
   for (placement::Route& route : node.placement().regions().ScanRoutes("", "", 0)) {
     if (route.region.start_key != end) return std::nullopt;
@@ -34,11 +37,11 @@ std::optional<std::vector<store::Region>> AllKnownRegions(node::Node& node) {
 
 }  // namespace
 
-Duration ReplacementGuard::SilenceOf(const placement::StoreStatus& store) {
-  if (store.silent_for) return *store.silent_for;
+Duration ReplacementGuard::TimeSinceHeartbeat(const placement::StoreStatus& store) {
+  if (store.heartbeat_age) return *store.heartbeat_age;
   const Instant now = node_.cluster_clock().Now();
   MutexLock lock(mutex_);
-  return now - first_asked_.try_emplace(store.info.id, now).first->second;
+  return now - first_checked_.try_emplace(store.info.id, now).first->second;
 }
 
 Status ReplacementGuard::Check(const std::vector<placement::StoreStatus>& replaced) {
@@ -47,11 +50,11 @@ Status ReplacementGuard::Check(const std::vector<placement::StoreStatus>& replac
   std::string lost_names;
   for (const placement::StoreStatus& store : replaced) {
     const std::string name = store.info.name + " (store " + ToString(store.info.id) + ")";
-    if (SilenceOf(store) < kMinSilenceToReplace) {
+    if (TimeSinceHeartbeat(store) < kMinHeartbeatAgeToReplace) {
       return Status(Code::kUnavailable,
                     fmt::format("node {} has this name or address and may still be running; it is "
-                                "replaced when it has been silent for {} s",
-                                name, ToMilliseconds(kMinSilenceToReplace) / 1000));
+                                "replaced once it has sent no heartbeat for {} s",
+                                name, ToMilliseconds(kMinHeartbeatAgeToReplace) / 1000));
     }
     ids.insert(store.info.id);
     described += (described.empty() ? "" : " and ") + name;
@@ -60,7 +63,7 @@ Status ReplacementGuard::Check(const std::vector<placement::StoreStatus>& replac
   std::set<StoreId> live;
   std::string down;
   for (const placement::StoreStatus& store : node_.placement().Stores()) {
-    if (store.silent_for && *store.silent_for <= kMaxSilenceOfLiveStore) {
+    if (store.heartbeat_age && *store.heartbeat_age <= kMaxHeartbeatAgeOfLiveStore) {
       live.insert(store.info.id);
     } else if (!ids.contains(store.info.id)) {
       down += " " + store.info.name;
@@ -79,7 +82,7 @@ Status ReplacementGuard::Check(const std::vector<placement::StoreStatus>& replac
   return Status(status.code(),
                 "this empty node would replace " + described + ", whose data is still needed: " +
                     std::string(status.message()) + ". Nothing was changed; " + steps +
-                    ". If the data is lost for good, run `rutile recover" + lost_names + "`");
+                    ". If the data is permanently lost, run `rutile recover" + lost_names + "`");
 }
 
 }  // namespace rutile::rpc

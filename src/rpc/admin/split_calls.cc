@@ -22,90 +22,98 @@
 namespace rutile::rpc {
 namespace {
 
-using client::RegionCalls;
+using client::RegionAdminClient;
 
-std::uint64_t Percentage(std::size_t done, std::size_t all) {
-  return all == 0 ? 100 : done * 100 / all;
+std::uint64_t Percentage(std::size_t done, std::size_t total) {
+  return total == 0 ? 100 : done * 100 / total;
 }
 
-constexpr Duration kAwaitNews = Milliseconds(5);
-constexpr int kMostTries = 400;
+constexpr Duration kRoutePollInterval = Milliseconds(5);
+constexpr int kMaxRoutePolls = 400;
 
-// Placement hears of a new region, from who leads it, a moment after the split. Others must not be
-// told before: they ask where it is.
-void AwaitNews(const placement::Placement& placement, Executor& executor,
-               std::vector<RegionId> regions, Task then, int tries = kMostTries) {
+// Calls `then` once placement knows the leader of each of `regions`, or after the last poll. A new
+// region's first heartbeat arrives shortly after the split. The client must not get its response
+// earlier, because it looks the region up next.
+void AwaitRoutes(const placement::Placement& placement, Executor& executor,
+                 std::vector<RegionId> regions, Task then, int polls_left = kMaxRoutePolls) {
   const auto is_known = [&placement](RegionId id) {
     const std::optional<placement::Route> route = placement.regions().FindRoute(id);
     return route && route->leader;
   };
-  if (tries == 0 || std::ranges::all_of(regions, is_known)) return then();
-  executor.PostAfter(kAwaitNews, [&placement, &executor, regions = std::move(regions),
-                                  then = std::move(then), tries]() mutable {
-    AwaitNews(placement, executor, std::move(regions), std::move(then), tries - 1);
+  if (polls_left == 0 || std::ranges::all_of(regions, is_known)) return then();
+  executor.PostAfter(kRoutePollInterval, [&placement, &executor, regions = std::move(regions),
+                                          then = std::move(then), polls_left]() mutable {
+    AwaitRoutes(placement, executor, std::move(regions), std::move(then), polls_left - 1);
   });
 }
 
-// Regions that are split lie where the one was, and are led there. Each chooses a voter by its id,
-// so that many are led by all, whoever asks how often. Placement moves their replicas afterwards.
-class Scatter {
+// Scatters regions over the stores. After a split, the child regions have their parent's stores and
+// leader. Each region picks its new leader among its voters by its ID, so the leaders spread evenly
+// and repeated requests give the same result. Placement moves the replicas afterward.
+//
+// Thread-safe and copyable: it has no state of its own.
+class RegionScatterer {
  public:
   using Done = UniqueFunction<void(std::vector<RegionId> failed)>;
-  Scatter(placement::Placement& placement, const std::shared_ptr<RegionCalls>& regions)
+  RegionScatterer(placement::Placement& placement,
+                  const std::shared_ptr<RegionAdminClient>& regions)
       : placement_(placement), regions_(regions) {}
 
+  // Scatters `ids`. `done` receives the regions whose leader transfer could not be requested.
   void Run(const std::vector<RegionId>& ids, Done done) const {
-    AwaitNews(placement_, regions_->executor(), ids,
-              [self = *this, ids, done = std::move(done)]() mutable {
-                self.placement_.heartbeats().Scatter(ids);
-                self.MoveAll(ids, std::move(done));
-              });
+    AwaitRoutes(placement_, regions_->executor(), ids,
+                [self = *this, ids, done = std::move(done)]() mutable {
+                  self.placement_.heartbeats().Scatter(ids);
+                  self.TransferLeaders(ids, std::move(done));
+                });
   }
 
  private:
-  void MoveAll(const std::vector<RegionId>& ids, Done done) const {
-    struct Waiting {
-      std::atomic<std::size_t> left = 0;
+  void TransferLeaders(const std::vector<RegionId>& ids, Done done) const {
+    struct Progress {
+      std::atomic<std::size_t> remaining = 0;
       std::vector<RegionId> ids = {};
       std::vector<char> ok = {};
       Done done = {};
     };
-    const auto waiting = std::make_shared<Waiting>();
-    waiting->left = ids.size() + 1;
-    waiting->ids = ids;
-    waiting->ok.resize(ids.size());
-    waiting->done = std::move(done);
-    const auto one_less = [waiting] {
-      if (--waiting->left > 0) return;
+    const auto progress = std::make_shared<Progress>();
+    progress->remaining = ids.size() + 1;
+    progress->ids = ids;
+    progress->ok.resize(ids.size());
+    progress->done = std::move(done);
+    const auto count_down = [progress] {
+      if (--progress->remaining > 0) return;
       std::vector<RegionId> failed;
-      for (std::size_t i = 0; i < waiting->ids.size(); ++i) {
-        if (waiting->ok[i] == 0) failed.push_back(waiting->ids[i]);
+      for (std::size_t i = 0; i < progress->ids.size(); ++i) {
+        if (progress->ok[i] == 0) failed.push_back(progress->ids[i]);
       }
-      waiting->done(std::move(failed));
+      progress->done(std::move(failed));
     };
     for (std::size_t i = 0; i < ids.size(); ++i) {
-      Move(ids[i], [waiting, one_less, i](const Status& status) {
-        waiting->ok[i] = status.ok() ? 1 : 0;
-        one_less();
+      TransferLeader(ids[i], [progress, count_down, i](const Status& status) {
+        progress->ok[i] = status.ok() ? 1 : 0;
+        count_down();
       });
     }
-    one_less();
+    count_down();
   }
 
-  void Move(RegionId id, std::function<void(Status)> done) const {
+  void TransferLeader(RegionId id, std::function<void(Status)> done) const {
     const std::optional<placement::Route> route = placement_.regions().FindRoute(id);
     if (!route || !route->leader) {
-      return done(Status(Code::kUnavailable, "nobody is known to lead it"));
+      return done(Status(Code::kUnavailable, "the region has no known leader"));
     }
     std::vector<store::Peer> voters;
     for (const store::Peer& peer : route->region.peers) {
       if (peer.role == store::PeerRole::kVoter) voters.push_back(peer);
     }
-    if (voters.empty()) return done(Status(Code::kUnavailable, "its members are being changed"));
+    if (voters.empty())
+      return done(Status(Code::kUnavailable, "a membership change of the region is in progress"));
     const std::vector<placement::StoreStatus> stores = placement_.Stores();
     std::erase_if(voters, [&](const store::Peer& voter) {
       return std::ranges::any_of(stores, [&](const placement::StoreStatus& store) {
-        return store.info.id == voter.store && store.news.disk != store::DiskCondition::kHealthy;
+        return store.info.id == voter.store &&
+               store.heartbeat.disk != store::DiskCondition::kHealthy;
       });
     });
     if (voters.empty()) return done({});  // No voter is a better leader than the current one.
@@ -116,66 +124,69 @@ class Scatter {
       if (store.info.id != route->leader->store) continue;
       return regions_->TransferLeadership(store.info.address, id, chosen.id, std::move(done));
     }
-    done(Status(Code::kUnavailable, "its leader's store is not known"));
+    done(Status(Code::kUnavailable, "the store of the region's leader is unknown"));
   }
 
   placement::Placement& placement_;
-  const std::shared_ptr<RegionCalls> regions_;
+  const std::shared_ptr<RegionAdminClient> regions_;
 };
 
-std::vector<RegionId> RegionsOf(const pdpb::ScatterRegionRequest& request) {
+std::vector<RegionId> RequestedRegionIds(const pdpb::ScatterRegionRequest& request) {
   std::vector<RegionId> ids;
   for (const std::uint64_t id : request.regions_id()) ids.emplace_back(id);
 #pragma GCC diagnostic push
 #pragma GCC diagnostic ignored "-Wdeprecated-declarations"
-  const std::uint64_t one = request.region_id();
+  const std::uint64_t single_id = request.region_id();
 #pragma GCC diagnostic pop
-  if (ids.empty()) ids.emplace_back(one != 0 ? one : request.region().id());
+  if (ids.empty()) ids.emplace_back(single_id != 0 ? single_id : request.region().id());
   return ids;
 }
 
-std::vector<RegionId> IdsOf(const RegionCalls::Begun& begun) {
+std::vector<RegionId> SplitRegionIds(const RegionAdminClient::RegionsByStartKey& split_regions) {
   std::vector<RegionId> ids;
-  for (const auto& [place, region] : begun) ids.push_back(region);
+  for (const auto& [start_key, region] : split_regions) ids.push_back(region);
   return ids;
 }
 
 template <class Request>
-std::vector<std::string> KeysOf(const Request& request) {
+std::vector<std::string> SortedUniqueSplitKeys(const Request& request) {
   std::vector<std::string> keys = ToVector(request.split_keys());
   std::ranges::sort(keys);
   keys.erase(std::unique(keys.begin(), keys.end()), keys.end());
   return keys;
 }
 
-// What became of a request to split. An answer without any of the regions must be an error: clients
-// would go on as if they were there.
+// Adds the regions that start at the split keys to the response. If the split failed and there are
+// none, it sets an error and returns false; otherwise clients would continue as if the regions
+// existed.
 template <class Response>
-bool FillSplit(const RegionCalls::Begun& begun, const Status& why, Response* response) {
-  for (const auto& [place, region] : begun) response->add_regions_id(region.value());
-  if (!begun.empty() || why.ok()) return true;
-  SetHeaderError(pdpb::UNKNOWN, why.ToString(), response);
+bool FillSplitResponse(const RegionAdminClient::RegionsByStartKey& split_regions,
+                       const Status& split_status, Response* response) {
+  for (const auto& [start_key, region] : split_regions) response->add_regions_id(region.value());
+  if (!split_regions.empty() || split_status.ok()) return true;
+  SetHeaderError(pdpb::UNKNOWN, split_status.ToString(), response);
   return false;
 }
 
-void ScatterRegions(const Scatter& scatter, const pdpb::ScatterRegionRequest& request,
+void ScatterRegions(const RegionScatterer& scatterer, const pdpb::ScatterRegionRequest& request,
                     pdpb::ScatterRegionResponse* response, Done done) {
-  const std::vector<RegionId> ids = RegionsOf(request);
+  const std::vector<RegionId> ids = RequestedRegionIds(request);
   if (Status status = CheckRegionCount(ids.size()); !status.ok()) return done(std::move(status));
-  scatter.Run(ids, [response, count = ids.size(),
-                    done = std::move(done)](const std::vector<RegionId>& failed) mutable {
+  scatterer.Run(ids, [response, count = ids.size(),
+                      done = std::move(done)](const std::vector<RegionId>& failed) mutable {
     response->set_finished_percentage(Percentage(count - failed.size(), count));
     for (const RegionId region : failed) response->add_failed_regions_id(region.value());
-    if (failed.size() == count) {  // Clients look no further than for an error.
+    // Clients check only the error in the header.
+    if (failed.size() == count) {
       SetHeaderError(pdpb::REGION_NOT_FOUND,
-                     "region " + ToString(failed.front()) + " has no leader, or there is none",
+                     "region " + ToString(failed.front()) + " has no leader or does not exist",
                      response);
     }
     done();
   });
 }
 
-// Names the replica move that is under way, if there is one. Splits and the leader transfers of a
+// Describes the region's replica move, if one is in progress. Splits and the leader transfers of a
 // scatter are complete when their calls return.
 void DescribeOperator(const placement::Placement& placement, RegionId region,
                       pdpb::GetOperatorResponse* response) {
@@ -189,7 +200,7 @@ void DescribeOperator(const placement::Placement& placement, RegionId region,
   } else if (move->second.kind == placement::OperatorKind::kRemove) {
     response->set_desc("remove-peer");
   } else {
-    // Clients wait for an operator with the first name.
+    // Clients wait for an operator that is named "scatter-region".
     response->set_desc(placement.regions().ToScatter().contains(region) ? "scatter-region"
                                                                         : "move-peer");
   }
@@ -198,44 +209,47 @@ void DescribeOperator(const placement::Placement& placement, RegionId region,
 }  // namespace
 
 void RegisterSplitCalls(placement::Placement& placement,
-                        const std::shared_ptr<client::RegionCalls>& regions, Methods* methods) {
+                        const std::shared_ptr<client::RegionAdminClient>& regions,
+                        Methods* methods) {
   const ClusterId cluster = placement.cluster();
   const std::string service = "/pdpb.PD/";
-  const Scatter scatter(placement, regions);
+  const RegionScatterer scatterer(placement, regions);
   HandlePlacementCall<pdpb::SplitRegionsRequest, pdpb::SplitRegionsResponse>(
       methods, cluster, service + "SplitRegions",
       [&placement, regions](const auto& request, auto* response, Done done) {
         if (Status status = CheckSplitKeys(request.split_keys()); !status.ok()) {
           return done(std::move(status));
         }
-        std::vector<std::string> keys = KeysOf(request);
-        const std::size_t all = keys.size();
+        std::vector<std::string> keys = SortedUniqueSplitKeys(request);
+        const std::size_t total = keys.size();
         regions->SplitAt(
             std::move(keys),
-            [&placement, &executor = regions->executor(), response, all, done = std::move(done)](
-                const RegionCalls::Begun& begun, const Status& why) mutable {
-              response->set_finished_percentage(Percentage(begun.size(), all));
-              FillSplit(begun, why, response);
-              AwaitNews(placement, executor, IdsOf(begun),
-                        [done = std::move(done)]() mutable { done(); });
+            [&placement, &executor = regions->executor(), response, total, done = std::move(done)](
+                const RegionAdminClient::RegionsByStartKey& split_regions,
+                const Status& split_status) mutable {
+              response->set_finished_percentage(Percentage(split_regions.size(), total));
+              FillSplitResponse(split_regions, split_status, response);
+              AwaitRoutes(placement, executor, SplitRegionIds(split_regions),
+                          [done = std::move(done)]() mutable { done(); });
             });
       });
   HandlePlacementCall<pdpb::SplitAndScatterRegionsRequest, pdpb::SplitAndScatterRegionsResponse>(
       methods, cluster, service + "SplitAndScatterRegions",
-      [regions, scatter](const auto& request, auto* response, Done done) {
+      [regions, scatterer](const auto& request, auto* response, Done done) {
         if (Status status = CheckSplitKeys(request.split_keys()); !status.ok()) {
           return done(std::move(status));
         }
-        std::vector<std::string> keys = KeysOf(request);
-        const std::size_t all = keys.size();
+        std::vector<std::string> keys = SortedUniqueSplitKeys(request);
+        const std::size_t total = keys.size();
         regions->SplitAt(
-            std::move(keys), [response, all, scatter, done = std::move(done)](
-                                 const RegionCalls::Begun& begun, const Status& why) mutable {
-              response->set_split_finished_percentage(Percentage(begun.size(), all));
-              if (!FillSplit(begun, why, response)) return done();
-              const std::vector<RegionId> ids = IdsOf(begun);
-              scatter.Run(ids, [response, count = ids.size(), done = std::move(done)](
-                                   const std::vector<RegionId>& failed) mutable {
+            std::move(keys), [response, total, scatterer, done = std::move(done)](
+                                 const RegionAdminClient::RegionsByStartKey& split_regions,
+                                 const Status& split_status) mutable {
+              response->set_split_finished_percentage(Percentage(split_regions.size(), total));
+              if (!FillSplitResponse(split_regions, split_status, response)) return done();
+              const std::vector<RegionId> ids = SplitRegionIds(split_regions);
+              scatterer.Run(ids, [response, count = ids.size(), done = std::move(done)](
+                                     const std::vector<RegionId>& failed) mutable {
                 response->set_scatter_finished_percentage(Percentage(count - failed.size(), count));
                 done();
               });
@@ -243,8 +257,8 @@ void RegisterSplitCalls(placement::Placement& placement,
       });
   HandlePlacementCall<pdpb::ScatterRegionRequest, pdpb::ScatterRegionResponse>(
       methods, cluster, service + "ScatterRegion",
-      [scatter](const auto& request, auto* response, Done done) {
-        ScatterRegions(scatter, request, response, std::move(done));
+      [scatterer](const auto& request, auto* response, Done done) {
+        ScatterRegions(scatterer, request, response, std::move(done));
       });
   HandlePlacementCall<pdpb::GetOperatorRequest, pdpb::GetOperatorResponse>(
       methods, cluster, service + "GetOperator",

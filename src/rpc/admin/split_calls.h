@@ -8,10 +8,11 @@
 
 namespace rutile::rpc {
 
-// Placement's calls by which clients cut regions before they load much, and have them led by
-// different stores. Any member answers: it reaches regions as clients do. `placement` outlives the
-// server.
+// Registers the PD calls with which clients split and scatter regions before a bulk import. Any
+// placement member can serve them, because it reaches the regions as a client does. `placement`
+// must outlive the server.
 void RegisterSplitCalls(placement::Placement& placement,
-                        const std::shared_ptr<client::RegionCalls>& regions, Methods* methods);
+                        const std::shared_ptr<client::RegionAdminClient>& regions,
+                        Methods* methods);
 
 }  // namespace rutile::rpc

@@ -18,7 +18,8 @@ namespace {
 using ::testing::Contains;
 using ::testing::SizeIs;
 
-// A node that reaches its own regions through its port, as it would those of others.
+// Runs a node that reaches its own regions through its port, as it would reach those of other
+// nodes.
 class SplitCallsTest : public ::testing::Test {
  protected:
   SplitCallsTest() {
@@ -29,7 +30,7 @@ class SplitCallsTest : public ::testing::Test {
     client::RawClientOptions options{.endpoints = {"any"}, .timeout = Seconds(60)};
     RegisterSplitCalls(
         node_.placement(),
-        std::make_shared<client::RegionCalls>(
+        std::make_shared<client::RegionAdminClient>(
             options, [this](const std::string&) { return NewChannel(LocalAddress(*server_)); },
             node_.clock(), executor_),
         &methods);
@@ -49,7 +50,7 @@ class SplitCallsTest : public ::testing::Test {
     EXPECT_TRUE(status.ok()) << name << ": " << status.ToString();
     return response;
   }
-  std::string StartOf(std::uint64_t region) {
+  std::string StartKeyOf(std::uint64_t region) {
     pdpb::GetRegionByIDRequest request;
     request.set_region_id(region);
     return Call<pdpb::GetRegionResponse>("GetRegionByID", request).region().start_key();
@@ -70,33 +71,33 @@ class SplitCallsTest : public ::testing::Test {
   std::unique_ptr<transport::Channel> channel_;
 };
 
-TEST_F(SplitCallsTest, RegionsBeginWhereItIsAsked) {
+TEST_F(SplitCallsTest, RegionsStartAtTheSplitKeys) {
   pdpb::SplitRegionsRequest request;
   for (const char* key : {"m", "c", "x", "c"}) request.add_split_keys(key);
-  const auto answer = Call<pdpb::SplitRegionsResponse>("SplitRegions", request);
-  EXPECT_FALSE(answer.header().has_error()) << answer.DebugString();
-  EXPECT_EQ(answer.finished_percentage(), 100u);
-  ASSERT_THAT(answer.regions_id(), SizeIs(3));
-  EXPECT_EQ(StartOf(answer.regions_id(0)), "c");
-  EXPECT_EQ(StartOf(answer.regions_id(1)), "m");
-  EXPECT_EQ(StartOf(answer.regions_id(2)), "x");
+  const auto response = Call<pdpb::SplitRegionsResponse>("SplitRegions", request);
+  EXPECT_FALSE(response.header().has_error()) << response.DebugString();
+  EXPECT_EQ(response.finished_percentage(), 100u);
+  ASSERT_THAT(response.regions_id(), SizeIs(3));
+  EXPECT_EQ(StartKeyOf(response.regions_id(0)), "c");
+  EXPECT_EQ(StartKeyOf(response.regions_id(1)), "m");
+  EXPECT_EQ(StartKeyOf(response.regions_id(2)), "x");
   const auto again = Call<pdpb::SplitRegionsResponse>("SplitRegions", request);
-  EXPECT_EQ(again.finished_percentage(), 100u) << "they begin there already";
+  EXPECT_EQ(again.finished_percentage(), 100u) << "the regions already start at these keys";
   EXPECT_THAT(again.regions_id(), SizeIs(3));
 }
 
-// More than one command of the log takes.
-TEST_F(SplitCallsTest, ThousandsOfRegionsBeginAtOnce) {
+// This is more keys than one split command in the Raft log can hold.
+TEST_F(SplitCallsTest, OneRequestCreatesThousandsOfRegions) {
   constexpr int kMany = 2000;
   pdpb::SplitRegionsRequest request;
   for (int i = 0; i < kMany; ++i) request.add_split_keys("t" + std::to_string(i));
-  const auto answer = Call<pdpb::SplitRegionsResponse>("SplitRegions", request);
-  EXPECT_FALSE(answer.header().has_error()) << answer.header().DebugString();
-  EXPECT_EQ(answer.finished_percentage(), 100u);
-  EXPECT_THAT(answer.regions_id(), SizeIs(kMany));
+  const auto response = Call<pdpb::SplitRegionsResponse>("SplitRegions", request);
+  EXPECT_FALSE(response.header().has_error()) << response.header().DebugString();
+  EXPECT_EQ(response.finished_percentage(), 100u);
+  EXPECT_THAT(response.regions_id(), SizeIs(kMany));
 }
 
-TEST_F(SplitCallsTest, WhereNoRegionCanBeginIsSaid) {
+TEST_F(SplitCallsTest, InvalidSplitKeysAreReported) {
   pdpb::SplitRegionsRequest request;
   request.add_split_keys("");
   const auto none = Call<pdpb::SplitRegionsResponse>("SplitRegions", request);
@@ -108,32 +109,33 @@ TEST_F(SplitCallsTest, WhereNoRegionCanBeginIsSaid) {
   EXPECT_FALSE(one.header().has_error()) << one.DebugString();
 }
 
-TEST_F(SplitCallsTest, ScatteredRegionsNeedNoWaiting) {
+TEST_F(SplitCallsTest, ScatterLeavesNoRunningOperator) {
   pdpb::SplitAndScatterRegionsRequest split;
   split.add_split_keys("m");
-  const auto parts = Call<pdpb::SplitAndScatterRegionsResponse>("SplitAndScatterRegions", split);
-  EXPECT_EQ(parts.split_finished_percentage(), 100u);
-  EXPECT_EQ(parts.scatter_finished_percentage(), 100u);
-  ASSERT_THAT(parts.regions_id(), SizeIs(1));
+  const auto split_response =
+      Call<pdpb::SplitAndScatterRegionsResponse>("SplitAndScatterRegions", split);
+  EXPECT_EQ(split_response.split_finished_percentage(), 100u);
+  EXPECT_EQ(split_response.scatter_finished_percentage(), 100u);
+  ASSERT_THAT(split_response.regions_id(), SizeIs(1));
   pdpb::ScatterRegionRequest scatter;
-  scatter.add_regions_id(parts.regions_id(0));
+  scatter.add_regions_id(split_response.regions_id(0));
   scatter.add_regions_id(4711);
-  const auto answer = Call<pdpb::ScatterRegionResponse>("ScatterRegion", scatter);
-  EXPECT_EQ(answer.finished_percentage(), 50u);
-  EXPECT_THAT(answer.failed_regions_id(), Contains(4711));
-  pdpb::GetOperatorRequest ask;
-  ask.set_region_id(parts.regions_id(0));
-  const auto after = Call<pdpb::GetOperatorResponse>("GetOperator", ask);
+  const auto response = Call<pdpb::ScatterRegionResponse>("ScatterRegion", scatter);
+  EXPECT_EQ(response.finished_percentage(), 50u);
+  EXPECT_THAT(response.failed_regions_id(), Contains(4711));
+  pdpb::GetOperatorRequest query;
+  query.set_region_id(split_response.regions_id(0));
+  const auto after = Call<pdpb::GetOperatorResponse>("GetOperator", query);
   EXPECT_NE(after.status(), pdpb::RUNNING);
   EXPECT_FALSE(after.header().has_error());
-  ask.set_region_id(4711);
-  const auto unknown = Call<pdpb::GetOperatorResponse>("GetOperator", ask);
+  query.set_region_id(4711);
+  const auto unknown = Call<pdpb::GetOperatorResponse>("GetOperator", query);
   EXPECT_EQ(unknown.header().error().type(), pdpb::REGION_NOT_FOUND);
 }
 
-TEST_F(SplitCallsTest, AMoveThatIsUnderWayIsARunningOperator) {
+TEST_F(SplitCallsTest, AMoveInProgressIsARunningOperator) {
   const RegionId region = node_.placement().regions().FindRoute("")->region.id;
-  // Moves need a cluster version, which the silent store below would hold back.
+  // Moves need a higher cluster version, which the unresponsive store below would hold back.
   const placement::RaiseClusterVersion raise{placement::cluster_version::kMoves};
   ASSERT_TRUE(AwaitCommand(node_.placement(), raise).ok());
   // The balancer ends a move once it has seen that the region no longer needs it. This one stays,
@@ -142,11 +144,11 @@ TEST_F(SplitCallsTest, AMoveThatIsUnderWayIsARunningOperator) {
   ASSERT_TRUE(AwaitCommand(node_.placement(), placement::PutStore{other}).ok());
   const placement::Move move{.from = StoreId(1), .to = other.id};
   ASSERT_TRUE(AwaitCommand(node_.placement(), placement::BeginMove{region, move}).ok());
-  pdpb::GetOperatorRequest ask;
-  ask.set_region_id(region.value());
-  const auto answer = Call<pdpb::GetOperatorResponse>("GetOperator", ask);
-  EXPECT_EQ(answer.status(), pdpb::RUNNING);
-  EXPECT_EQ(answer.desc(), "move-peer");
+  pdpb::GetOperatorRequest query;
+  query.set_region_id(region.value());
+  const auto response = Call<pdpb::GetOperatorResponse>("GetOperator", query);
+  EXPECT_EQ(response.status(), pdpb::RUNNING);
+  EXPECT_EQ(response.desc(), "move-peer");
 }
 
 }  // namespace

@@ -10,8 +10,8 @@
 namespace rutile::rpc {
 namespace {
 
-// After this many reads the other connections get their turn.
-constexpr int kReadsPerTurn = 4;
+// After this many reads, the connection yields to the others.
+constexpr int kMaxReadsPerEvent = 4;
 // How long a client may keep its end open after the response.
 constexpr Duration kDrainTimeout = Seconds(2);
 
@@ -33,7 +33,7 @@ Http1Connection::~Http1Connection() {
 void Http1Connection::Start(Callbacks callbacks) {
   callbacks_ = std::move(callbacks);
   watch_ = loop_.Watch(socket_.fd, this);
-  EnterFor(State::kReading, limits_.request_timeout);
+  EnterStateWithTimeout(State::kReading, limits_.request_timeout);
   Parse(std::exchange(socket_.received, {}));
   // Usually the request is already there. Reading it now protects the connection from eviction.
   Read();
@@ -46,7 +46,7 @@ void Http1Connection::Respond(const HttpResponse& response, QuotaCharge charge) 
   Queue(EncodeHttp1Head(response));
   if (!is_head_) Queue(response.body);
   Write();
-  if (state_ == State::kWriting) EnterFor(State::kWriting, limits_.response_timeout);
+  if (state_ == State::kWriting) EnterStateWithTimeout(State::kWriting, limits_.response_timeout);
 }
 
 void Http1Connection::Close() {
@@ -72,7 +72,7 @@ void Http1Connection::OnShutdown() {
 void Http1Connection::Read() {
   std::array<char, std::size_t{16} << 10> buffer = {};
   for (int reads = 0; state_ != State::kClosed && !input_ended_; ++reads) {
-    if (reads == kReadsPerTurn) {
+    if (reads == kMaxReadsPerEvent) {
       return loop_.PostAfter(Duration(), [weak = weak_from_this()] {
         if (const auto self = weak.lock()) self->Read();
       });
@@ -107,7 +107,7 @@ void Http1Connection::Parse(std::string_view bytes) {
   }
   HttpRequest request = parser_.TakeRequest();
   request.peer = socket_.peer;
-  if (socket_.tls != nullptr) request.certificate = socket_.tls->certified_name();
+  if (socket_.tls != nullptr) request.certificate = socket_.tls->peer_common_name();
   is_head_ = request.method == "HEAD";
   state_ = State::kHandling;
   callbacks_.on_request(std::move(request));
@@ -122,7 +122,7 @@ void Http1Connection::Queue(std::string_view bytes) {
   // The session keeps a buffer as large as the largest piece that it has encrypted.
   constexpr std::size_t kPieceBytes = std::size_t{64} << 10;
   for (std::size_t at = 0; at < bytes.size(); at += kPieceBytes) {
-    if (!socket_.tls->Say(bytes.substr(at, kPieceBytes)).ok()) return Close();
+    if (!socket_.tls->Encrypt(bytes.substr(at, kPieceBytes)).ok()) return Close();
     socket_.tls->TakeOutput(&socket_.unsent);
   }
 }
@@ -145,10 +145,10 @@ void Http1Connection::Write() {
   written_ = 0;
   charge_.Reset();
   ::shutdown(socket_.fd, SHUT_WR);
-  EnterFor(State::kDraining, kDrainTimeout);
+  EnterStateWithTimeout(State::kDraining, kDrainTimeout);
 }
 
-void Http1Connection::EnterFor(State state, Duration timeout) {
+void Http1Connection::EnterStateWithTimeout(State state, Duration timeout) {
   state_ = state;
   loop_.PostAfter(timeout, [weak = weak_from_this(), state] {
     const auto self = weak.lock();

@@ -55,8 +55,8 @@ class Http1Connection final : public posix::EventLoop::Watcher,
   // Appends `bytes` to the output, encrypted if necessary.
   void Queue(std::string_view bytes);
   void Write();
-  // Enters `state`, and gives up on the client if that state lasts longer than `timeout`.
-  void EnterFor(State state, Duration timeout);
+  // Enters `state`, and times the client out if that state lasts longer than `timeout`.
+  void EnterStateWithTimeout(State state, Duration timeout);
 
   posix::EventLoop& loop_;
   const HttpLimits limits_;
@@ -67,9 +67,9 @@ class Http1Connection final : public posix::EventLoop::Watcher,
   // The state only moves forward.
   State state_ = State::kReading;
   Http1Parser parser_;
-  bool is_head_ = false;
+  bool is_head_ = false;  // The request's method is HEAD.
   bool input_ended_ = false;
-  // How much of socket_.unsent has been written.
+  // The number of bytes of socket_.unsent that have been written.
   std::size_t written_ = 0;
   QuotaCharge charge_;
 };

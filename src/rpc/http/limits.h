@@ -8,16 +8,18 @@ namespace rutile::rpc {
 
 // The limits of an HTTP port. Both ports of a node use these defaults.
 struct HttpLimits {
-  // The request line and all headers together. It also bounds a chunk's header and the trailers.
+  // The size of the request line and all headers together. It also limits a chunk's header and the
+  // trailers.
   std::size_t max_header_bytes = std::size_t{16} << 10;
-  // The body, both as it is sent and after decompression.
+  // The size of the body, both as it is sent and after decompression.
   std::size_t max_body_bytes = std::size_t{1} << 20;
-  // HTTP/1 connections. One more closes the oldest that is not waiting for its handler.
+  // The number of HTTP/1 connections. A further one evicts the oldest that is not waiting for its
+  // handler.
   std::size_t max_connections = 128;
-  // Requests that wait or run in each of the two worker pools. Twice this number is below
-  // max_connections, so that a health check always finds room.
+  // The number of queued or running requests in each of the two worker pools. Twice this number is
+  // below max_connections, so that a health check can always connect.
   std::size_t max_pending_requests = 56;
-  // Large HTTP/1 responses that their clients have not read yet.
+  // The total size of the large HTTP/1 responses that their clients have not read yet.
   std::size_t max_unsent_bytes = std::size_t{256} << 20;
   // The time in which a client must send its whole request, and read the whole response.
   Duration request_timeout = Seconds(5);

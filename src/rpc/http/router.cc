@@ -9,10 +9,10 @@ namespace rutile::rpc {
 namespace {
 
 Status ParseQuery(HttpRequest* request) {
-  const std::size_t mark = request->target.find('?');
-  if (mark == std::string::npos) return {};
+  const std::size_t question_mark = request->target.find('?');
+  if (question_mark == std::string::npos) return {};
   for (const std::string_view pair :
-       SplitAt(std::string_view(request->target).substr(mark + 1), '&')) {
+       SplitAt(std::string_view(request->target).substr(question_mark + 1), '&')) {
     if (pair.empty()) continue;
     const std::size_t equals = std::min(pair.find('='), pair.size());
     RUTILE_ASSIGN_OR_RETURN(std::string name, UnescapeQuery(pair.substr(0, equals)));

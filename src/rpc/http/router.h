@@ -31,7 +31,7 @@ struct HttpRoute {
 
 // Finds the route for a request. A GET route also serves HEAD.
 //
-// Match is safe from any thread once all routes are added.
+// Match is thread-safe once all routes are added.
 class HttpRouter {
  public:
   // Earlier routes take precedence.

@@ -58,8 +58,9 @@ void HttpServer::Stop() {
 void HttpServer::Adopt(transport::AcceptedSocket socket, std::shared_ptr<void> reservation) {
   auto connection =
       std::make_shared<Http1Connection>(loop_, limits_, std::move(socket), std::move(reservation));
-  // A listener on this loop accepts a whole burst in one go. The limit must apply to each socket
-  // before the next is accepted, or the burst would use up the process's file descriptors.
+  // A listener on this loop accepts a whole burst of connections in one task. The limit must apply
+  // to each socket before the next is accepted, or the burst would use up the process's file
+  // descriptors.
   if (loop_.IsOwner()) return Admit(connection);
   loop_.Post([this, connection = std::move(connection)] { Admit(connection); });
 }

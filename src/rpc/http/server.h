@@ -18,7 +18,7 @@ namespace rutile::rpc {
 
 class Http1Connection;
 
-// What a port serves.
+// The routes and hooks that an HTTP port serves.
 struct HttpService {
   HttpRouter router = {};
   // Sees each request before it is routed, and returns a response to reject it. It may be null, and
@@ -34,7 +34,7 @@ struct HttpService {
 // on that loop or in one of two worker pools, as their RouteCost says. An exception in a handler
 // fails its request with 500. Range headers are ignored, which HTTP permits.
 //
-// Safe from any thread.
+// Thread-safe.
 class HttpServer {
  public:
   // Receives the response, on any thread. It is dropped without a call if the server stops.

@@ -13,7 +13,7 @@ namespace rutile::rpc {
 
 // Runs tasks on threads that it starts when all others are busy, and bounds how many tasks wait.
 //
-// Safe from any thread.
+// Thread-safe.
 class WorkerPool {
  public:
   // `name` is what the operating system shows for the threads. `max_tasks` counts both the tasks

@@ -37,7 +37,7 @@ std::optional<HttpResponse> AuthorizeHttp(Guard& guard, const HttpRequest& reque
        .certificate = request.certificate});
   const std::optional<transport::Caller::Denial> denial = caller->Admit(method, nullptr);
   if (!denial) return std::nullopt;
-  if (!denial->is_unknown) return HttpMessage(403, denial->why);
+  if (!denial->is_unauthenticated) return HttpMessage(403, denial->why);
   HttpResponse response = HttpMessage(401, denial->why);
   response.headers.emplace_back("WWW-Authenticate", R"(Bearer realm="rutile")");
   return response;
@@ -54,7 +54,7 @@ void PdApi::ClientChange(std::string method, std::string_view pattern, std::stri
        handler = std::move(handler)](const HttpRequest& request) -> Result<HttpResponse> {
         if (options.guard != nullptr) {
           if (auto denial = AuthorizeHttp(*options.guard, request, grpc_method)) return *denial;
-        } else if (options.is_encrypted || options.is_guarded()) {
+        } else if (options.is_encrypted || options.has_access_control()) {
           return HttpMessage(403,
                              "the status port is read-only under TLS or access control; send the "
                              "request to the clients' port");
@@ -68,7 +68,7 @@ void PdApi::OperatorChange(std::string method, std::string_view pattern, HttpHan
   Add(std::move(method), pattern, RouteCost::kBlocking,
       [options = options_,
        handler = std::move(handler)](const HttpRequest& request) -> Result<HttpResponse> {
-        if (options.is_encrypted || options.is_guarded()) {
+        if (options.is_encrypted || options.has_access_control()) {
           return HttpMessage(403,
                              "nodes cannot be changed over HTTP under TLS or access control; use "
                              "`rutile node`");

@@ -18,12 +18,12 @@ namespace rutile::rpc {
 class Guard;
 class UnsupportedCalls;
 
-// How a port is secured, and how its routes reach other nodes.
+// Says how a port is secured, and how its routes reach other nodes.
 struct PdApiOptions {
   // Whether the node's gRPC connections use TLS.
   bool is_encrypted = false;
   // Returns whether access control is on.
-  std::function<bool()> is_guarded = [] { return false; };
+  std::function<bool()> has_access_control = [] { return false; };
   // Identifies and authorizes callers. It is null on the status port, where they are anonymous.
   Guard* guard = nullptr;
   // Opens a channel to another node. It may be null in a cluster of one node.
@@ -47,13 +47,13 @@ class PdApi {
   const PdApiOptions& options() const { return options_; }
 
   void Get(std::string_view pattern, HttpHandler handler, RouteCost cost = RouteCost::kCompute);
-  // Adds a change that clients make in their normal work. On the clients' port it needs the same
-  // rights as `grpc_method`. The status port rejects it under TLS or access control.
+  // Adds a mutating route that clients use in their normal work. On the client port it needs the
+  // same rights as `grpc_method`. The status port rejects it under TLS or access control.
   void ClientChange(std::string method, std::string_view pattern, std::string grpc_method,
                     HttpHandler handler);
-  // Adds a change of nodes or leaders. Both ports reject it under TLS or access control.
+  // Adds a route that changes nodes or leaders. Both ports reject it under TLS or access control.
   void OperatorChange(std::string method, std::string_view pattern, HttpHandler handler);
-  // Adds a change that Rutile does not support. It fails with 400 and `reason`.
+  // Adds a route for a change that Rutile does not support. It fails with 400 and `reason`.
   void Reject(std::string method, std::string_view pattern, std::string reason);
 
  private:

@@ -56,21 +56,22 @@ Json MemberJson(const std::string& scheme, const placement::Member& member) {
 }
 
 std::string_view StateName(const StoreStatus& store) {
-  // As the placement driver has them.
+  // These are PD's thresholds.
   constexpr Duration kDisconnected = Seconds(20);
   constexpr Duration kDown = Seconds(1800);
-  if (store.state == StoreState::kGone) return "Tombstone";
-  if (store.state == StoreState::kLeaving) return "Offline";
-  if (!store.silent_for || *store.silent_for > kDown) return "Down";
-  return *store.silent_for > kDisconnected ? "Disconnected" : "Up";
+  if (store.state == StoreState::kTombstone) return "Tombstone";
+  if (store.state == StoreState::kDecommissioning) return "Offline";
+  if (!store.heartbeat_age || *store.heartbeat_age > kDown) return "Down";
+  return *store.heartbeat_age > kDisconnected ? "Disconnected" : "Up";
 }
 
-Json StoreJson(const schedule::DrawnCluster& drawn, const StoreStatus& store,
+Json StoreJson(const schedule::ClusterInfo& cluster_info, const StoreStatus& store,
                std::uint64_t now_ms) {
   metapb::Store meta;
   ToProto(store.state, &meta);
   Json labels = Json::array();
-  if (!store.news.zone.empty()) labels.push_back({{"key", "zone"}, {"value", store.news.zone}});
+  if (!store.heartbeat.zone.empty())
+    labels.push_back({{"key", "zone"}, {"value", store.heartbeat.zone}});
   Json json = {{"id", store.info.id.value()},
                {"address", store.info.address},
                {"state", static_cast<int>(meta.state())},
@@ -78,27 +79,28 @@ Json StoreJson(const schedule::DrawnCluster& drawn, const StoreStatus& store,
                {"labels", std::move(labels)},
                {"version", store.info.version},
                {"peer_address", store.info.address},
-               {"status_address", store.news.status_address},
+               {"status_address", store.heartbeat.status_address},
                {"state_name", StateName(store)}};
-  const auto place = drawn.places.find(store.info.id);
-  const schedule::DrawnCluster::Share share =
-      place == drawn.places.end() ? schedule::DrawnCluster::Share() : drawn.shares[place->second];
-  Json status = {{"capacity", fmt::format("{}MiB", store.news.free_mib + share.mib)},
-                 {"available", fmt::format("{}MiB", store.news.free_mib)},
-                 {"used_size", fmt::format("{}MiB", share.mib)},
-                 {"leader_count", share.leaders},
+  const auto store_index = cluster_info.store_indexes.find(store.info.id);
+  const schedule::ClusterInfo::StoreTotals totals = store_index == cluster_info.store_indexes.end()
+                                                        ? schedule::ClusterInfo::StoreTotals()
+                                                        : cluster_info.totals[store_index->second];
+  Json status = {{"capacity", fmt::format("{}MiB", store.heartbeat.free_mib + totals.mib)},
+                 {"available", fmt::format("{}MiB", store.heartbeat.free_mib)},
+                 {"used_size", fmt::format("{}MiB", totals.mib)},
+                 {"leader_count", totals.leaders},
                  {"leader_weight", 1},
-                 {"leader_score", share.leaders},
-                 {"leader_size", share.led_mib},
-                 {"region_count", share.regions},
+                 {"leader_score", totals.leaders},
+                 {"leader_size", totals.led_mib},
+                 {"region_count", totals.regions},
                  {"region_weight", 1},
-                 {"region_score", share.mib},
-                 {"region_size", share.mib}};
-  if (store.silent_for) {
-    const auto silent_ms = std::chrono::duration_cast<std::chrono::milliseconds>(*store.silent_for);
-    const std::uint64_t heard_ms = now_ms - static_cast<std::uint64_t>(silent_ms.count());
-    json["last_heartbeat"] = heard_ms * 1'000'000;
-    status["last_heartbeat_ts"] = Utc(heard_ms);
+                 {"region_score", totals.mib},
+                 {"region_size", totals.mib}};
+  if (store.heartbeat_age) {
+    const auto age_ms = std::chrono::duration_cast<std::chrono::milliseconds>(*store.heartbeat_age);
+    const std::uint64_t heartbeat_ms = now_ms - static_cast<std::uint64_t>(age_ms.count());
+    json["last_heartbeat"] = heartbeat_ms * 1'000'000;
+    status["last_heartbeat_ts"] = Utc(heartbeat_ms);
   }
   return {{"store", std::move(json)}, {"status", std::move(status)}};
 }
@@ -122,7 +124,7 @@ Json RegionJson(const Placement& placement, const Route& route) {
       {"peers", Json::array()}};
   for (const store::Peer& peer : region.peers) json["peers"].push_back(PeerJson(peer));
   json["leader"] = route.leader ? PeerJson(*route.leader) : Json::object();
-  json["written_bytes"] = 0;  // Nobody counts them by region.
+  json["written_bytes"] = 0;  // Traffic is not counted per region.
   json["read_bytes"] = 0;
   json["approximate_size"] = placement.regions().SizeOf(region.id);
   json["approximate_keys"] = 0;
@@ -133,16 +135,17 @@ Json RegionJson(const Placement& placement, const Route& route) {
 
 std::string PdHealth(const std::string& scheme, const std::vector<placement::Member>& members,
                      const std::vector<StoreStatus>& stores) {
-  constexpr Duration kMissed = Seconds(5);
+  constexpr Duration kMaxHealthyHeartbeatAge = Seconds(5);
   Json json = Json::array();
   for (const placement::Member& member : members) {
-    const bool is_heard = std::ranges::any_of(stores, [&](const StoreStatus& store) {
-      return store.info.id == member.store && store.silent_for && *store.silent_for <= kMissed;
+    const bool is_healthy = std::ranges::any_of(stores, [&](const StoreStatus& store) {
+      return store.info.id == member.store && store.heartbeat_age &&
+             *store.heartbeat_age <= kMaxHealthyHeartbeatAge;
     });
     json.push_back({{"name", member.name},
                     {"member_id", member.store.value()},
                     {"client_urls", {scheme + "://" + member.address}},
-                    {"health", is_heard}});
+                    {"health", is_healthy}});
   }
   return DumpJson(json);
 }
@@ -164,22 +167,23 @@ std::string PdMembers(const std::string& scheme, const Placement& placement) {
   return DumpJson(json);
 }
 
-std::string PdStores(const schedule::DrawnCluster& drawn, const std::vector<StoreStatus>& stores,
-                     unsigned states, std::uint64_t now_ms) {
+std::string PdStores(const schedule::ClusterInfo& cluster_info,
+                     const std::vector<StoreStatus>& stores, unsigned states,
+                     std::uint64_t now_ms) {
   Json json = {{"count", 0}, {"stores", Json::array()}};
   for (const StoreStatus& store : stores) {
     metapb::Store meta;
     ToProto(store.state, &meta);
     if ((states >> meta.state() & 1U) == 0) continue;
-    json["stores"].push_back(StoreJson(drawn, store, now_ms));
+    json["stores"].push_back(StoreJson(cluster_info, store, now_ms));
   }
   json["count"] = json["stores"].size();
   return DumpJson(json);
 }
 
-std::string PdStore(const schedule::DrawnCluster& drawn, const StoreStatus& store,
+std::string PdStore(const schedule::ClusterInfo& cluster_info, const StoreStatus& store,
                     std::uint64_t now_ms) {
-  return DumpJson(StoreJson(drawn, store, now_ms));
+  return DumpJson(StoreJson(cluster_info, store, now_ms));
 }
 
 std::string PdRegion(const Placement& placement, const Route& route) {
@@ -219,9 +223,9 @@ std::string PdRegionStats(const Placement& placement, const std::vector<Route>& 
 
 std::string PdSchedulers(const std::vector<StoreStatus>& stores) {
   Json json = {"balance-region-scheduler", "balance-leader-scheduler"};
-  const bool any = std::ranges::any_of(
+  const bool is_any_draining = std::ranges::any_of(
       stores, [](const StoreStatus& store) { return store.state == StoreState::kDraining; });
-  if (any) json.push_back(kEvictLeader);
+  if (is_any_draining) json.push_back(kEvictLeader);
   return DumpJson(json);
 }
 

@@ -11,19 +11,19 @@
 
 namespace rutile::rpc {
 
-// The cluster in the JSON of TiKV's placement driver. Functions of what they are given. `scheme` is
-// that of the members' URLs: "http" or "https".
+// Pure functions that render the cluster's state in the JSON formats of PD's HTTP API. `scheme` is
+// the scheme of the members' URLs: "http" or "https".
 
 std::string PdHealth(const std::string& scheme, const std::vector<placement::Member>& members,
                      const std::vector<placement::StoreStatus>& stores);
 std::string PdMember(const std::string& scheme, const placement::Member& member);
 std::string PdMembers(const std::string& scheme, const placement::Placement& placement);
 
-// Which states `stores` lists: bits by metapb.StoreState.
-std::string PdStores(const schedule::DrawnCluster& drawn,
+// Lists the stores whose state is in `states`, a bit mask that is indexed by metapb.StoreState.
+std::string PdStores(const schedule::ClusterInfo& cluster_info,
                      const std::vector<placement::StoreStatus>& stores, unsigned states,
                      std::uint64_t now_ms);
-std::string PdStore(const schedule::DrawnCluster& drawn, const placement::StoreStatus& store,
+std::string PdStore(const schedule::ClusterInfo& cluster_info, const placement::StoreStatus& store,
                     std::uint64_t now_ms);
 
 std::string PdRegion(const placement::Placement& placement, const placement::Route& route);
@@ -32,8 +32,9 @@ std::string PdRegions(const placement::Placement& placement,
 std::string PdRegionStats(const placement::Placement& placement,
                           const std::vector<placement::Route>& routes);
 
-// "evict-leader-scheduler" where any store drains; the stores, as its configuration lists them.
+// Lists the schedulers. They include "evict-leader-scheduler" while any store is draining.
 std::string PdSchedulers(const std::vector<placement::StoreStatus>& stores);
+// Renders the configuration of evict-leader-scheduler, which lists the draining stores.
 std::string PdEvictedStores(const std::vector<placement::StoreStatus>& stores);
 
 // Each pause is shown as a label rule whose TTL is the time that it has left at `now_ms`.

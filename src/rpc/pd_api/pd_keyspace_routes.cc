@@ -21,7 +21,7 @@ Result<HttpResponse> PostKeyspace(node::Node& node, const HttpRequest& request) 
   if (outcome.kind == Kind::kDone) return HttpResponse{.body = PdKeyspace(outcome.keyspace)};
   return HttpMessage(400, outcome.kind == Kind::kExists
                               ? "keyspace already exists: " + keyspace.name
-                              : "there is no id left for another keyspace");
+                              : "all keyspace IDs are in use");
 }
 
 Result<HttpResponse> GetKeyspaceByName(node::Node& node, const std::string& name) {

@@ -25,15 +25,15 @@ Result<StoreId> ParseStoreId(std::string_view text) {
   return StoreId(id);
 }
 
-// Only the leader can transfer its leadership.
-HttpResponse TransferPlacement(node::Node& node, const std::string& name) {
-  const auto gate = node.store().Gate(store::kPlacementRegion);
+// Transfers placement's leadership to the member `name`. Only the current leader can do that.
+HttpResponse TransferPlacementLeader(node::Node& node, const std::string& name) {
+  const auto lease = node.store().GetLeaseState(store::kPlacementRegion);
   const std::vector<placement::Member> members = node.placement().members();
   const auto to = std::ranges::find(members, name, &placement::Member::name);
   if (to == members.end()) return HttpMessage(404, "there is no member " + name);
-  if (!gate || !gate->is_leader) return HttpError(node.placement().NotLeader());
-  const store::Peer* peer = gate->region->PeerOn(to->store);
-  if (peer == nullptr) return HttpMessage(503, "the members are being changed");
+  if (!lease || !lease->is_leader) return HttpError(node.placement().NotLeader());
+  const store::Peer* peer = lease->region->PeerOn(to->store);
+  if (peer == nullptr) return HttpMessage(503, "a membership change of placement is in progress");
   node.TransferLeadership(store::kPlacementRegion, peer->id);
   return HttpMessage(200, "The transfer command is submitted.");
 }
@@ -55,7 +55,7 @@ void AddMemberRoutes(PdApi& api, node::Node& node) {
     return HttpResponse{.body = PdMember(scheme, *leader)};
   });
   api.OperatorChange("POST", "leader/transfer/{}", [&node](const HttpRequest& request) {
-    return TransferPlacement(node, request.captures[0]);
+    return TransferPlacementLeader(node, request.captures[0]);
   });
 }
 
@@ -73,11 +73,12 @@ Result<HttpResponse> ListStores(node::Node& node, const HttpRequest& request) {
   for (const auto& [name, value] : request.query) {
     if (name != "state") continue;
     RUTILE_ASSIGN_OR_RETURN(const std::uint64_t state, ParseUnsignedParam("state", value));
-    if (state > metapb::Tombstone) return HttpMessage(400, "no such state: " + value);
+    if (state > metapb::Tombstone) return HttpMessage(400, "invalid store state: " + value);
     states |= 1U << state;
   }
-  return HttpResponse{.body = PdStores(node.Draw(), node.placement().Stores(/*with_gone=*/true),
-                                       states, node.cluster_clock().WallMillis())};
+  return HttpResponse{.body = PdStores(node.GetClusterInfo(),
+                                       node.placement().Stores(/*with_tombstones=*/true), states,
+                                       node.cluster_clock().WallMillis())};
 }
 
 void AddStoreRoutes(PdApi& api, node::Node& node) {
@@ -85,16 +86,17 @@ void AddStoreRoutes(PdApi& api, node::Node& node) {
   api.Get("stores", [&node](const HttpRequest& request) { return ListStores(node, request); });
   api.Get("store/{}", [&node](const HttpRequest& request) -> Result<HttpResponse> {
     RUTILE_ASSIGN_OR_RETURN(const StoreId id, ParseStoreId(request.captures[0]));
-    for (const StoreStatus& store : node.placement().Stores(/*with_gone=*/true)) {
+    for (const StoreStatus& store : node.placement().Stores(/*with_tombstones=*/true)) {
       if (store.info.id != id) continue;
-      return HttpResponse{.body = PdStore(node.Draw(), store, node.cluster_clock().WallMillis())};
+      return HttpResponse{
+          .body = PdStore(node.GetClusterInfo(), store, node.cluster_clock().WallMillis())};
     }
     return HttpMessage(404, "store " + ToString(id) + " not found");
   });
   api.OperatorChange("DELETE", "store/{}",
                      [&placement](const HttpRequest& request) -> Result<HttpResponse> {
                        RUTILE_ASSIGN_OR_RETURN(const StoreId id, ParseStoreId(request.captures[0]));
-                       return ChangeStoreState(placement, id, StoreState::kLeaving,
+                       return ChangeStoreState(placement, id, StoreState::kDecommissioning,
                                                "The store is set as Offline.");
                      });
   api.OperatorChange(
@@ -105,10 +107,10 @@ void AddStoreRoutes(PdApi& api, node::Node& node) {
         const std::string state = request.Param("state").value_or(
             request.body.starts_with(kField) ? request.body.substr(kField.size()) : "");
         if (state != "Up" && state != "Offline") {
-          return HttpMessage(400, "a store can be made Up or Offline");
+          return HttpMessage(400, "the store state must be Up or Offline");
         }
         return ChangeStoreState(placement, id,
-                                state == "Up" ? StoreState::kServing : StoreState::kLeaving,
+                                state == "Up" ? StoreState::kServing : StoreState::kDecommissioning,
                                 "The store's state is updated.");
       });
 }
@@ -126,7 +128,7 @@ void AddSchedulerRoutes(PdApi& api, placement::Placement& placement) {
         RUTILE_ASSIGN_OR_RETURN(const StoreId id, ParseEvictLeaderScheduler(request.body));
         constexpr std::string_view kCreated = "The scheduler is created.";
         // A store that is being decommissioned gives up its leaders anyway.
-        if (placement.View()->StateOf(id) == StoreState::kLeaving) {
+        if (placement.View()->StateOf(id) == StoreState::kDecommissioning) {
           return HttpMessage(200, kCreated);
         }
         return ChangeStoreState(placement, id, StoreState::kDraining, kCreated);

@@ -1,4 +1,4 @@
-// PD's routes that say where regions are.
+// PD's routes that look up and list regions.
 
 #include <fmt/core.h>
 

@@ -221,8 +221,8 @@ Result<std::optional<std::uint64_t>> ParseScheduleConfig(std::string_view body) 
   RUTILE_ASSIGN_OR_RETURN(const BodyJson config, ParseBody(body, BodyJson::value_t::object));
   if (config.size() != 1 || !config.contains(kItem)) {
     return Status(Code::kUnimplemented,
-                  "of PD's schedule settings, Rutile takes only merge-schedule-limit; see `rutile "
-                  "config` for its own");
+                  "merge-schedule-limit is the only PD schedule setting that Rutile supports; see "
+                  "`rutile config` for its own settings");
   }
   const BodyJson& limit = MemberOf(config, kItem);
   // TiDB restores null after a flashback that began on a version without this item.
@@ -253,7 +253,8 @@ Result<NewKeyspace> ParseNewKeyspace(std::string_view body) {
   // Every node keeps all keyspaces in memory, and never removes one.
   constexpr std::size_t kMaxBytes = std::size_t{16} << 10;
   if (body.size() > kMaxBytes) {
-    return MalformedBody(fmt::format("a keyspace's name and config may take {} bytes", kMaxBytes));
+    return MalformedBody(
+        fmt::format("a keyspace's name and config must not exceed {} bytes", kMaxBytes));
   }
   RUTILE_ASSIGN_OR_RETURN(const BodyJson json, ParseBody(body, BodyJson::value_t::object));
   NewKeyspace keyspace;

@@ -17,7 +17,7 @@
 // change that Rutile cannot make.
 namespace rutile::rpc {
 
-// Deletions are applied first.
+// Changes to the label rules. Deletions are applied first.
 struct LabelRulePatch {
   std::vector<std::string> deletes = {};
   std::map<std::string, schedule::SchedulingPause> sets = {};
@@ -36,7 +36,7 @@ Status CheckRuleDeletion(std::string_view group, std::string_view id);
 Status CheckRuleBatch(std::string_view body);
 Status CheckRuleBundles(std::string_view body);
 
-// Returns the new merge-schedule-limit, which is the only supported item. Nothing means the
+// Returns the new merge-schedule-limit, which is the only supported item. nullopt means the
 // default.
 Result<std::optional<std::uint64_t>> ParseScheduleConfig(std::string_view body);
 

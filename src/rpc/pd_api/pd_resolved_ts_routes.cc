@@ -26,34 +26,35 @@ using ResolvedByStore = std::map<StoreId, std::uint64_t>;
 // PD's value for a store that does not count: it is unknown, down, or has no regions.
 constexpr std::uint64_t kStoreDoesNotCount = UINT64_MAX;
 
-// Asks stores for their resolved timestamps. Safe from any thread.
+// Queries stores for their resolved timestamps. Thread-safe.
 class ResolvedTsCollector {
  public:
   ResolvedTsCollector(node::Node& node, client::Connect connect)
       : node_(node), connect_(std::move(connect)) {}
 
-  // Returns an entry for each of `ids`, which is 0 if the store has none yet or does not answer.
+  // Returns an entry for each of `ids`, which is 0 if the store has none yet or does not respond.
   // It blocks for about a second at most.
   ResolvedByStore Collect(const std::vector<StoreId>& ids) {
     ResolvedByStore resolved;
     for (const StoreId id : ids) resolved[id] = kStoreDoesNotCount;
     std::vector<placement::StoreInfo> pending;
     for (const placement::StoreStatus& store : node_.placement().Stores()) {
-      const bool is_down = store.silent_for && *store.silent_for > schedule::kSilence;
-      if (!resolved.contains(store.info.id) || is_down || store.news.replicas == 0U) continue;
+      const bool is_down =
+          store.heartbeat_age && *store.heartbeat_age > schedule::kDisconnectedAfter;
+      if (!resolved.contains(store.info.id) || is_down || store.heartbeat.replicas == 0U) continue;
       resolved[store.info.id] = 0;
       pending.push_back(store.info);
     }
-    // A store answers with what it knew, and starts to resolve a newer timestamp. If nobody has
-    // asked it for a while, the newer one is worth a short wait.
+    // A store replies with its current value, and starts to resolve a newer timestamp. If it has
+    // not been queried for a while, the newer one is worth a short wait.
     for (int round = 0; round < kMaxRounds && !pending.empty(); ++round) {
       if (round > 0) std::this_thread::sleep_for(kRoundInterval);
-      const ResolvedByStore answers = AskAll(pending);
-      for (const auto& [id, timestamp] : answers) resolved[id] = timestamp;
+      const ResolvedByStore replies = QueryStores(pending);
+      for (const auto& [id, timestamp] : replies) resolved[id] = timestamp;
       std::erase_if(pending, [&](const placement::StoreInfo& store) {
-        const auto answer = answers.find(store.id);
-        if (answer == answers.end()) return true;
-        return answer->second != 0 && (round > 0 || IsRecent(answer->second));
+        const auto reply = replies.find(store.id);
+        if (reply == replies.end()) return true;
+        return reply->second != 0 && (round > 0 || IsRecent(reply->second));
       });
     }
     return resolved;
@@ -70,26 +71,25 @@ class ResolvedTsCollector {
     return (timestamp >> kLogicalBits) + kRecentMs >= node_.cluster_clock().WallMillis();
   }
 
-  // Returns the answers of the stores that gave one.
-  ResolvedByStore AskAll(const std::vector<placement::StoreInfo>& stores) {
-    ResolvedByStore answers;
+  // Returns the timestamps of the stores that replied.
+  ResolvedByStore QueryStores(const std::vector<placement::StoreInfo>& stores) {
+    ResolvedByStore replies;
     std::map<StoreId, std::future<Result<std::uint64_t>>> calls;
     for (const placement::StoreInfo& store : stores) {
       if (store.id == node_.placement().self()) {
-        answers[store.id] = node_.txn().ResolvedIn("", "").value();
+        replies[store.id] = node_.txn().MinResolvedTs("", "").value();
       } else if (connect_) {
-        calls[store.id] = Ask(store.address);
+        calls[store.id] = QueryStore(store.address);
       }
     }
     for (auto& [id, call] : calls) {
       if (call.wait_for(kCallTimeout) != std::future_status::ready) continue;
-      if (const Result<std::uint64_t> answer = call.get(); answer.ok())
-        answers[id] = answer.value();
+      if (const Result<std::uint64_t> reply = call.get(); reply.ok()) replies[id] = reply.value();
     }
-    return answers;
+    return replies;
   }
 
-  std::future<Result<std::uint64_t>> Ask(const std::string& address) {
+  std::future<Result<std::uint64_t>> QueryStore(const std::string& address) {
     const auto promise = std::make_shared<std::promise<Result<std::uint64_t>>>();
     auto future = promise->get_future();
     ChannelTo(address).Call(

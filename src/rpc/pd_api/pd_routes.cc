@@ -11,8 +11,8 @@
 namespace rutile::rpc {
 namespace {
 
-// Answers every request that matches no route, on both ports.
-HttpResponse AnswerUnknownRoute(UnsupportedCalls* unsupported, const HttpRequest& request) {
+// Handles every request that matches no route, on both ports.
+HttpResponse HandleUnknownRoute(UnsupportedCalls* unsupported, const HttpRequest& request) {
   const std::string route = request.method + " " + std::string(request.path());
   const bool is_pd = request.path().starts_with("/pd/");
   if (is_pd && unsupported != nullptr)
@@ -51,7 +51,7 @@ void AddClusterRoutes(PdApi& api, node::Node& node) {
     return HttpResponse{.body = DumpJson(ReplicationConfig(placement))};
   });
   api.Get("config", [&placement, &clock = node.cluster_clock()](const HttpRequest&) {
-    const auto rules = schedule::ReadSchedulingRules(placement.View()->values, clock.WallMillis());
+    const auto rules = schedule::ReadSchedulingRules(placement.View()->etcd, clock.WallMillis());
     const nlohmann::json config = {
         {"cluster-version", node::kReportedVersion},
         {"replication", ReplicationConfig(placement)},
@@ -64,18 +64,19 @@ void AddClusterRoutes(PdApi& api, node::Node& node) {
       "/pd/api/v2/ms/members/{}",
       [](const HttpRequest&) { return HttpMessage(404, "Rutile has no microservices"); },
       RouteCost::kInstant);
-  api.Reject("POST", "config", "Rutile does not take PD's settings; use `rutile config set`");
+  api.Reject("POST", "config", "Rutile does not support PD's settings; use `rutile config set`");
   api.Reject("POST", "config/replicate",
-             "Rutile does not take PD's settings; use `rutile node replicas`");
+             "Rutile does not support PD's settings; use `rutile node replicas`");
 }
 
 }  // namespace
 
 HttpService NewPdService(node::Node& node, const PdApiOptions& options) {
   HttpService service;
-  service.fallback = std::bind_front(AnswerUnknownRoute, options.unsupported);
+  service.fallback = std::bind_front(HandleUnknownRoute, options.unsupported);
   if (Guard* guard = options.guard) {
-    // The read routes reveal what this gRPC method and its relatives reveal.
+    // The read routes expose the same information as this gRPC method and similar ones, so they
+    // need the same rights.
     service.authenticate = [guard](const HttpRequest& request) {
       return AuthorizeHttp(*guard, request, "/pdpb.PD/GetAllStores");
     };

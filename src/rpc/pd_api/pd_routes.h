@@ -6,8 +6,9 @@
 
 namespace rutile::rpc {
 
-// Returns the part of PD's HTTP API that Rutile serves; docs/operations/nodes.md lists the routes.
-// With `options.guard`, every request must come from a known user. `node` outlives the service.
+// Returns the part of PD's HTTP API that Rutile supports; docs/operations/nodes.md lists the
+// routes. With `options.guard`, every request must come from a known user. `node` must outlive the
+// service.
 HttpService NewPdService(node::Node& node, const PdApiOptions& options);
 
 // These add one group of routes each. NewPdService calls all of them.

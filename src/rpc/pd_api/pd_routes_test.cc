@@ -20,7 +20,7 @@ using Json = nlohmann::json;
 using ::testing::EndsWith;
 using ::testing::HasSubstr;
 
-// A node on its own, asked over HTTP.
+// Runs a single node and sends HTTP requests to its status port.
 class PdRoutesTest : public ::testing::Test {
  protected:
   explicit PdRoutesTest(bool is_encrypted = false) {
@@ -53,7 +53,7 @@ TEST_F(PdRoutesTest, MembersAndTheirHealth) {
   EXPECT_EQ(Get("api/v1/leader")["name"], "n1");
 }
 
-TEST_F(PdRoutesTest, StoresWithWhatTheyHave) {
+TEST_F(PdRoutesTest, StoresAreListedWithTheirCounts) {
   const Json stores = Get("api/v1/stores");
   EXPECT_EQ(stores["count"], 1);
   const Json& store = stores["stores"][0];
@@ -79,7 +79,7 @@ TEST_F(PdRoutesTest, RegionsByIdAndByKeysOfAnyBytes) {
   EXPECT_EQ(Get("api/v1/stats/region?start_key=&end_key=")["store_leader_count"]["1"], 1);
 }
 
-TEST_F(PdRoutesTest, WhatTheClusterCannotBearIsRefusedWithAReason) {
+TEST_F(PdRoutesTest, UnsafeChangesAreRejectedWithAReason) {
   const auto removed = Send("DELETE", "api/v1/store/1");
   EXPECT_EQ(removed.status, 400);
   EXPECT_THAT(removed.body, HasSubstr("replicas"));
@@ -90,10 +90,10 @@ TEST_F(PdRoutesTest, WhatTheClusterCannotBearIsRefusedWithAReason) {
   EXPECT_EQ(Send("DELETE", "api/v1/store/9").status, 404);
 }
 
-TEST_F(PdRoutesTest, PagesFromElsewhereChangeNothing) {
-  const auto answer =
+TEST_F(PdRoutesTest, ChangesFromBrowsersAreRejected) {
+  const auto response =
       Send("POST", "api/v1/leader/transfer/n1", "", "Origin: http://example.org\r\n");
-  EXPECT_EQ(answer.status, 403);
+  EXPECT_EQ(response.status, 403);
 }
 
 TEST_F(PdRoutesTest, MalformedParametersAreRejected) {
@@ -106,7 +106,7 @@ TEST_F(PdRoutesTest, MalformedParametersAreRejected) {
   }
 }
 
-// TiDB takes a 404 for success.
+// TiDB treats a 404 as success.
 TEST_F(PdRoutesTest, UnsupportedChangesFailWith400) {
   for (const std::string route :
        {"v1/config", "v1/config/rule", "v1/config/rule_group", "v1/config/schedule",
@@ -177,24 +177,24 @@ TEST_F(PdRoutesTest, AKeyspaceIsCreatedOnce) {
 }
 
 TEST_F(PdRoutesTest, TheMinResolvedTsIsThatOfTheStores) {
-  Json answer;
+  Json response;
   do {
-    answer = Get("api/v1/min-resolved-ts?scope=1,9");
-  } while (answer["min_resolved_ts"] == 0);
-  EXPECT_LE(answer["min_resolved_ts"].get<std::uint64_t>(),
-            node_.node().txn().ResolvedIn("", "").value());
-  EXPECT_EQ(answer["stores_min_resolved_ts"]["1"], answer["min_resolved_ts"]);
-  EXPECT_EQ(answer["stores_min_resolved_ts"]["9"].get<std::uint64_t>(), UINT64_MAX);
-  EXPECT_GE(Get("api/v1/min-resolved-ts/1")["min_resolved_ts"], answer["min_resolved_ts"]);
+    response = Get("api/v1/min-resolved-ts?scope=1,9");
+  } while (response["min_resolved_ts"] == 0);
+  EXPECT_LE(response["min_resolved_ts"].get<std::uint64_t>(),
+            node_.node().txn().MinResolvedTs("", "").value());
+  EXPECT_EQ(response["stores_min_resolved_ts"]["1"], response["min_resolved_ts"]);
+  EXPECT_EQ(response["stores_min_resolved_ts"]["9"].get<std::uint64_t>(), UINT64_MAX);
+  EXPECT_GE(Get("api/v1/min-resolved-ts/1")["min_resolved_ts"], response["min_resolved_ts"]);
   EXPECT_TRUE(Get("api/v1/min-resolved-ts")["stores_min_resolved_ts"].is_null());
 }
 
-// Nodes of earlier versions take any bytes as their zone, and report them to the others.
+// Nodes of earlier versions accept any bytes as their zone, and report them to the others.
 TEST_F(PdRoutesTest, AZoneThatIsNotUtf8CanBeShown) {
   const placement::StoreInfo other{.id = StoreId(2), .name = "n2", .address = "127.0.0.1:20161"};
   ASSERT_TRUE(AwaitCommand(node_.placement(), placement::PutStore{other}).ok());
   node_.placement().heartbeats().OnReport(
-      Encode(placement::NodeNews{.store = other.id, .zone = "z\xFCrich"}));
+      Encode(placement::StoreHeartbeat{.store = other.id, .zone = "z\xFCrich"}));
   const Json store = Get("api/v1/store/2");
   EXPECT_THAT(store["store"]["labels"][0]["value"].get<std::string>(), EndsWith("rich"));
   EXPECT_THAT(node_.node().DescribeCluster(), HasSubstr("rich"));
@@ -205,7 +205,7 @@ class EncryptedPdRoutesTest : public PdRoutesTest {
   EncryptedPdRoutesTest() : PdRoutesTest(/*is_encrypted=*/true) {}
 };
 
-TEST_F(EncryptedPdRoutesTest, OverHttpNothingIsChanged) {
+TEST_F(EncryptedPdRoutesTest, ChangesOverHttpAreRejected) {
   EXPECT_EQ(Send("DELETE", "api/v1/store/1").status, 403);
   EXPECT_EQ(Send("POST", "api/v1/config/region-label/rule", PauseRule("a")).status, 403);
   EXPECT_EQ(Get("api/v1/leader")["client_urls"][0], "https://127.0.0.1:20160");

@@ -22,23 +22,24 @@ namespace {
 
 using schedule::SchedulingRules;
 
-// The rules are one of etcd's values, so changing them needs the right to write those.
+// The rules are stored as an etcd value, so changing them needs the right to write etcd values.
 constexpr char kRuleRights[] = "/etcdserverpb.KV/Put";
 
-// Reads the rules as of now, even on a follower.
+// Reads the rules linearizably, even on a follower.
 Result<SchedulingRules> CurrentRules(node::Node& node) {
   RUTILE_ASSIGN_OR_RETURN(const auto state, AwaitCurrentState(node.placement()));
-  return schedule::ReadSchedulingRules(state->values, node.cluster_clock().WallMillis());
+  return schedule::ReadSchedulingRules(state->etcd, node.cluster_clock().WallMillis());
 }
 
-// Applies `edit` atomically. Each lost race means that another request has succeeded.
+// Applies `edit` atomically with a compare-and-swap loop. Each lost race means that another request
+// has succeeded.
 Result<HttpResponse> UpdateRules(node::Node& node,
                                  const std::function<void(SchedulingRules*)>& edit) {
   constexpr int kMaxAttempts = 64;
   for (int attempt = 0; attempt < kMaxAttempts; ++attempt) {
     RUTILE_ASSIGN_OR_RETURN(const auto state, AwaitCurrentState(node.placement()));
     const SchedulingRules before =
-        schedule::ReadSchedulingRules(state->values, node.cluster_clock().WallMillis());
+        schedule::ReadSchedulingRules(state->etcd, node.cluster_clock().WallMillis());
     SchedulingRules after = before;
     edit(&after);
     if (after == before) return HttpMessage(200, "There is nothing to change.");
@@ -50,7 +51,7 @@ Result<HttpResponse> UpdateRules(node::Node& node,
           fmt::format("the scheduling rules would exceed {} bytes; delete some label rules first",
                       SchedulingRules::kMaxEncodedBytes));
     }
-    if (const auto stored = state->values.Find(put.key)) put.expected = stored->value;
+    if (const auto stored = state->etcd.Find(put.key)) put.expected = stored->value;
     RUTILE_ASSIGN_OR_RETURN(const std::string replaced, AwaitCommand(node.placement(), put));
     if (replaced == "1") return HttpMessage(200, "The scheduling rules are updated.");
   }
@@ -143,7 +144,7 @@ void AddScheduleConfigRoutes(PdApi& api, node::Node& node) {
                    });
 }
 
-Result<HttpResponse> AnswerRuleDeletion(const Status& check) {
+Result<HttpResponse> RespondToRuleDeletion(const Status& check) {
   RUTILE_RETURN_IF_ERROR(check);
   return HttpMessage(200, "There is nothing to change.");
 }
@@ -155,13 +156,13 @@ void AddPlacementRuleRoutes(PdApi& api) {
   api.Get("config/placement-rule/{}",
           [](const HttpRequest&) { return HttpResponse{.body = "{}"}; });
   api.ClientChange("POST", "config/placement-rule", kRuleRights, [](const HttpRequest& request) {
-    return AnswerRuleDeletion(CheckRuleBundles(request.body));
+    return RespondToRuleDeletion(CheckRuleBundles(request.body));
   });
   api.ClientChange("POST", "config/rules/batch", kRuleRights, [](const HttpRequest& request) {
-    return AnswerRuleDeletion(CheckRuleBatch(request.body));
+    return RespondToRuleDeletion(CheckRuleBatch(request.body));
   });
   api.ClientChange("DELETE", "config/rule/{}/{}", kRuleRights, [](const HttpRequest& request) {
-    return AnswerRuleDeletion(CheckRuleDeletion(request.captures[0], request.captures[1]));
+    return RespondToRuleDeletion(CheckRuleDeletion(request.captures[0], request.captures[1]));
   });
   api.Reject("POST", "config/rule", "Rutile places all regions alike: it has no placement rules");
   api.ClientChange(

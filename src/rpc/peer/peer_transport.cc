@@ -18,46 +18,46 @@ namespace rutile::rpc {
 namespace {
 
 constexpr char kMethod[] = "/rutile.Node/Peer";
-// The same complaint about the same store is logged once in this time.
+// At most one message about each store is logged in this interval.
 constexpr Duration kLogInterval = Seconds(60);
-// A store that has not been reached for so many attempts in a row is worth a line: about three
+// A store is logged as unreachable after this many consecutive failures, which take about three
 // seconds.
-constexpr int kFailuresToTell = 5;
-// Stores that are complained about; far more than a cluster has.
-constexpr std::size_t kMaxComplaints = 1024;
+constexpr int kFailuresBeforeLogging = 5;
+// The number of stores for which the log rate limit keeps state. It is far more than a cluster has.
+constexpr std::size_t kMaxLoggedStores = 1024;
 
-void Bump(std::atomic<std::uint64_t>& counter, std::uint64_t by = 1) {
-  counter.fetch_add(by, std::memory_order_relaxed);  // Only ever read as a figure.
+void IncrementCounter(std::atomic<std::uint64_t>& counter, std::uint64_t by = 1) {
+  counter.fetch_add(by, std::memory_order_relaxed);  // Only read as a statistic.
 }
 
 }  // namespace
 
-// What streams need, whether or not the transport is there still.
+// The state that streams and timers share with the transport. It may outlive the transport.
 struct PeerTransport::Shared {
   Shared(PeerTransportOptions options_in, const Clock& clock_in, Executor& executor_in,
          std::unique_ptr<Random> random_in, ChannelFactory connect_in)
       : options(std::move(options_in)),
         clock(clock_in),
-        usual{.executor = &executor_in,
-              .connect = std::move(connect_in),
-              .batch_bytes = options.batch_bytes},
-        bulk(usual),
+        normal{.executor = &executor_in,
+               .connect = std::move(connect_in),
+               .batch_bytes = options.batch_bytes},
+        bulk(normal),
         random(std::move(random_in)) {}
 
-  // Half of `backoff`, and a part of the other half.
+  // Returns a random duration between half of `backoff` and all of it.
   Duration WithJitter(Duration backoff) {
     MutexLock lock(mutex);
     const Duration half = backoff / 2;
     return half + Duration(random->Below(static_cast<std::uint64_t>(half.count()) + 1));
   }
 
-  // Logs `line` unless `about` was complained of lately.
-  void Complain(StoreId about, const std::string& line) {
+  // Logs `line`, unless a message about the same store was logged within kLogInterval.
+  void LogRateLimited(StoreId store_id, const std::string& line) {
     {
       MutexLock lock(mutex);
       const Instant now = clock.Now();
-      if (complaints.size() >= kMaxComplaints) complaints.clear();
-      const auto [where, first] = complaints.emplace(about, now);
+      if (last_logged.size() >= kMaxLoggedStores) last_logged.clear();
+      const auto [where, first] = last_logged.emplace(store_id, now);
       if (!first && now - where->second < kLogInterval) return;
       where->second = now;
     }
@@ -66,34 +66,37 @@ struct PeerTransport::Shared {
 
   const PeerTransportOptions options;
   const Clock& clock;
+  // The settings of one class of traffic: bulk data, or everything else.
   struct Lane {
     Executor* executor = nullptr;
     ChannelFactory connect = {};
     std::size_t batch_bytes = 0;
   };
-  const Lane usual;
-  Lane bulk;  // Constant once there are peers.
+  const Lane normal;
+  Lane bulk;  // Constant once `peers` has an entry.
 
-  Receiver receiver;                 // Set before `started`, constant afterwards.
-  std::atomic<bool> started{false};  // Release and acquire: whoever sees it sees `receiver`.
+  Receiver receiver;                 // Set before `started`, and constant afterward.
+  std::atomic<bool> started{false};  // Publishes `receiver`, with release and acquire ordering.
 
-  // Reports of streams that are being dealt with, and whether no more will be. Sequentially
-  // consistent: a report sees `stopped`, or Stop sees the report.
-  std::atomic<int> reports{0};
+  // The number of stream callbacks that are running, and whether further ones must return
+  // immediately. Both are sequentially consistent: either a callback sees `stopped`, or Stop() sees
+  // the callback.
+  std::atomic<int> active_callbacks{0};
   std::atomic<bool> stopped{false};
 
-  // After this, nothing of the outside (the receiver, the executor, the clock, the log) is used.
+  // Waits for the running stream callbacks. Afterward the receiver, the executor, the clock and the
+  // log are no longer used.
   void Stop() {
     stopped.store(true);
-    for (int under_way = reports.load(); under_way != 0; under_way = reports.load()) {
-      reports.wait(under_way);
+    for (int active = active_callbacks.load(); active != 0; active = active_callbacks.load()) {
+      active_callbacks.wait(active);
     }
   }
 
   Mutex mutex;
   const std::unique_ptr<Random> random GUARDED_BY(mutex);
-  std::map<StoreId, Instant> complaints GUARDED_BY(mutex);
-  // By store, and whether for bulk.
+  std::map<StoreId, Instant> last_logged GUARDED_BY(mutex);
+  // The key is the store and whether the lane is for bulk data.
   std::map<std::pair<StoreId, bool>, std::shared_ptr<Peer>> peers GUARDED_BY(mutex);
 
   struct {
@@ -102,31 +105,34 @@ struct PeerTransport::Shared {
   } counters;
 };
 
-// Held while a report of a stream is dealt with.
-class PeerTransport::Report {
+// Marks a stream callback as running, so that Shared::Stop() waits for it.
+class PeerTransport::CallbackScope {
  public:
-  explicit Report(Shared& shared) : shared_(shared) { shared_.reports.fetch_add(1); }
-  ~Report() {
-    if (shared_.reports.fetch_sub(1) == 1) shared_.reports.notify_all();
+  explicit CallbackScope(Shared& shared) : shared_(shared) {
+    shared_.active_callbacks.fetch_add(1);
   }
-  Report(const Report&) = delete;
-  Report& operator=(const Report&) = delete;
+  ~CallbackScope() {
+    if (shared_.active_callbacks.fetch_sub(1) == 1) shared_.active_callbacks.notify_all();
+  }
+  CallbackScope(const CallbackScope&) = delete;
+  CallbackScope& operator=(const CallbackScope&) = delete;
 
-  // Then there is nobody left to report to.
-  bool too_late() const { return shared_.stopped.load(); }
+  // Returns true if the transport has stopped, in which case the callback must do nothing.
+  bool is_stopped() const { return shared_.stopped.load(); }
 
  private:
   Shared& shared_;
 };
 
-// The road to one store, for bulk or for all else.
+// The send queue and the outgoing stream of one lane to one store. Thread-safe.
 //
-//   (1) At most one stream is open or being opened, and at most one batch is with it.
-//   (2) What a stream reports is heard only if it is the current one (generation_).
+// Invariants:
+//   1. At most one stream is open or being opened, and at most one batch is being written to it.
+//   2. A stream's callbacks are ignored unless it is the current stream (see generation_).
 class PeerTransport::Peer {
  public:
   Peer(std::shared_ptr<Shared> shared, StoreId id, bool is_bulk)
-      : shared_(std::move(shared)), lane_(is_bulk ? shared_->bulk : shared_->usual), id_(id) {}
+      : shared_(std::move(shared)), lane_(is_bulk ? shared_->bulk : shared_->normal), id_(id) {}
 
   void SetAddress(std::string address) {
     MutexLock lock(mutex_);
@@ -144,11 +150,12 @@ class PeerTransport::Peer {
 
   static void Open(const std::shared_ptr<Peer>& peer, std::uint64_t generation,
                    const std::string& address);
-  static void OnBackoffOver(const std::shared_ptr<Peer>& peer);
+  static void OnBackoffExpired(const std::shared_ptr<Peer>& peer);
 
-  // Sends what waits, if the stream is ready for it.
+  // Sends the next batch, if the stream is ready for one.
   static void SendBatch(const std::shared_ptr<Peer>& peer);
-  // The next batch, if the stream is ready for one and anything waits.
+  // Removes the next batch from the queue. Returns nullopt if the stream is not ready or the queue
+  // is empty.
   std::optional<PeerBatch> TakeBatch() REQUIRES(mutex_);
 
   const std::shared_ptr<Shared> shared_;
@@ -158,19 +165,20 @@ class PeerTransport::Peer {
   Mutex mutex_;
   std::string address_ GUARDED_BY(mutex_);
   State state_ GUARDED_BY(mutex_) = State::kIdle;
-  std::uint64_t generation_ GUARDED_BY(mutex_) = 0;  // Of the current stream, or the last.
+  std::uint64_t generation_ GUARDED_BY(mutex_) = 0;  // Identifies the latest stream.
   std::unique_ptr<transport::Channel> channel_ GUARDED_BY(mutex_);
   std::shared_ptr<transport::StreamSender> sender_ GUARDED_BY(mutex_);  // Null unless kOpen.
-  bool writing_ GUARDED_BY(mutex_) = false;    // A batch is with the stream.
-  bool gathering_ GUARDED_BY(mutex_) = false;  // SendBatch is going to run.
-  std::deque<std::string> waiting_ GUARDED_BY(mutex_);
-  std::size_t waiting_bytes_ GUARDED_BY(mutex_) = 0;
+  bool writing_ GUARDED_BY(mutex_) = false;                             // A batch is being written.
+  bool batch_scheduled_ GUARDED_BY(mutex_) = false;  // A SendBatch task is posted.
+  std::deque<std::string> queue_ GUARDED_BY(mutex_);
+  std::size_t queued_bytes_ GUARDED_BY(mutex_) = 0;
   // The last introduction that was sent on the current stream.
-  std::shared_ptr<const std::string> introduced_ GUARDED_BY(mutex_);
-  int failures_ GUARDED_BY(mutex_) = 0;  // Streams in a row that ended before writing anything.
+  std::shared_ptr<const std::string> sent_introduction_ GUARDED_BY(mutex_);
+  // The number of consecutive streams that ended before they wrote anything.
+  int failures_ GUARDED_BY(mutex_) = 0;
 };
 
-// Our end of a stream to a store.
+// Handles the events of an outgoing stream, by passing them to its Peer.
 class PeerTransport::Outgoing final : public transport::TypedStreamHandler<PeerDone> {
  public:
   Outgoing(std::shared_ptr<Peer> peer, std::uint64_t generation)
@@ -184,7 +192,7 @@ class PeerTransport::Outgoing final : public transport::TypedStreamHandler<PeerD
   const std::uint64_t generation_;
 };
 
-// Our end of a stream from a store.
+// Handles an incoming stream: it validates each batch and delivers its messages to the receiver.
 class PeerTransport::Incoming final : public transport::TypedStreamHandler<PeerBatch> {
  public:
   Incoming(std::shared_ptr<Shared> shared, std::string from,
@@ -192,13 +200,13 @@ class PeerTransport::Incoming final : public transport::TypedStreamHandler<PeerB
       : shared_(std::move(shared)), from_(std::move(from)), sender_(std::move(sender)) {}
 
   void OnTyped(const PeerBatch& batch) override {
-    const Report report(*shared_);
-    if (report.too_late() || refused_) return;
-    if (Status wrong = Check(batch); !wrong.ok()) {
+    const CallbackScope scope(*shared_);
+    if (scope.is_stopped() || refused_) return;
+    if (Status rejection = Check(batch); !rejection.ok()) {
       refused_ = true;
-      Bump(shared_->counters.streams_refused);
-      shared_->Complain(StoreId(batch.from_store()), std::string(wrong.message()));
-      sender_->Finish(std::move(wrong));
+      IncrementCounter(shared_->counters.streams_refused);
+      shared_->LogRateLimited(StoreId(batch.from_store()), std::string(rejection.message()));
+      sender_->Finish(std::move(rejection));
       return;
     }
     const StoreId from(batch.from_store());
@@ -206,7 +214,7 @@ class PeerTransport::Incoming final : public transport::TypedStreamHandler<PeerB
       shared_->options.on_election_timeout(from, Milliseconds(batch.election_timeout_ms()));
     }
     for (const std::string& message : batch.messages()) shared_->receiver(from, message);
-    Bump(shared_->counters.received, static_cast<std::uint64_t>(batch.messages_size()));
+    IncrementCounter(shared_->counters.received, static_cast<std::uint64_t>(batch.messages_size()));
   }
 
   void OnHalfClosed() override {
@@ -218,21 +226,21 @@ class PeerTransport::Incoming final : public transport::TypedStreamHandler<PeerB
  private:
   Status Check(const PeerBatch& batch) const {
     const PeerTransportOptions& options = shared_->options;
-    const std::string who =
+    const std::string prefix =
         fmt::format("store {} at {} sends messages ", batch.from_store(), from_);
     if (batch.cluster_id() != options.cluster.value()) {
       options.on_other_cluster(ClusterId(batch.cluster_id()), from_);
       return Status(Code::kFailedPrecondition,
-                    fmt::format("{}of cluster {} to a node of cluster {}", who, batch.cluster_id(),
-                                ToString(options.cluster)));
+                    fmt::format("{}of cluster {} to a node of cluster {}", prefix,
+                                batch.cluster_id(), ToString(options.cluster)));
     }
     if (batch.to_store() != options.self.value()) {
-      return Status(
-          Code::kFailedPrecondition,
-          fmt::format("{}for store {} to store {}", who, batch.to_store(), ToString(options.self)));
+      return Status(Code::kFailedPrecondition,
+                    fmt::format("{}for store {} to store {}", prefix, batch.to_store(),
+                                ToString(options.self)));
     }
     if (!shared_->started.load(std::memory_order_acquire)) {
-      return Status(Code::kUnavailable, "the store does not take messages yet");
+      return Status(Code::kUnavailable, "the store is not ready to receive messages yet");
     }
     if (batch.introduction().empty()) return Status();
     return options.admit(StoreId(batch.from_store()), batch.introduction());
@@ -251,23 +259,23 @@ void PeerTransport::Peer::Send(const std::shared_ptr<Peer>& peer, std::string me
   {
     MutexLock lock(peer->mutex_);
     if (peer->state_ == State::kStopped) return;
-    if (peer->waiting_bytes_ + message.size() > shared.options.queue_bytes) {
-      Bump(shared.counters.dropped_full);
+    if (peer->queued_bytes_ + message.size() > shared.options.queue_bytes) {
+      IncrementCounter(shared.counters.dropped_full);
       return;
     }
-    peer->waiting_bytes_ += message.size();
-    peer->waiting_.push_back(std::move(message));
+    peer->queued_bytes_ += message.size();
+    peer->queue_.push_back(std::move(message));
     if (peer->state_ == State::kIdle) {
       peer->state_ = State::kOpening;
       generation = ++peer->generation_;
       open = peer->address_;
     } else {
-      if (peer->state_ != State::kOpen || peer->writing_ || peer->gathering_) return;
-      peer->gathering_ = true;
+      if (peer->state_ != State::kOpen || peer->writing_ || peer->batch_scheduled_) return;
+      peer->batch_scheduled_ = true;
     }
   }
   if (open) return Open(peer, generation, *open);
-  // Once the sender's task is done, which may have more to say.
+  // Send the batch after the caller's task has finished, because that task may send more messages.
   peer->lane_.executor->Post([peer] { SendBatch(peer); });
 }
 
@@ -276,7 +284,7 @@ void PeerTransport::Peer::SendBatch(const std::shared_ptr<Peer>& peer) {
   std::optional<PeerBatch> batch;
   {
     MutexLock lock(peer->mutex_);
-    peer->gathering_ = false;
+    peer->batch_scheduled_ = false;
     sender = peer->sender_;
     batch = peer->TakeBatch();
   }
@@ -284,7 +292,7 @@ void PeerTransport::Peer::SendBatch(const std::shared_ptr<Peer>& peer) {
 }
 
 std::optional<PeerBatch> PeerTransport::Peer::TakeBatch() {
-  if (state_ != State::kOpen || writing_ || waiting_.empty()) return std::nullopt;
+  if (state_ != State::kOpen || writing_ || queue_.empty()) return std::nullopt;
   writing_ = true;
   PeerBatch batch;
   batch.set_cluster_id(shared_->options.cluster.value());
@@ -293,27 +301,26 @@ std::optional<PeerBatch> PeerTransport::Peer::TakeBatch() {
   batch.set_election_timeout_ms(
       static_cast<std::uint32_t>(ToMilliseconds(shared_->options.election_timeout)));
   if (auto introduction = shared_->options.introduction();
-      introduction != nullptr && introduction != introduced_) {
+      introduction != nullptr && introduction != sent_introduction_) {
     batch.set_introduction(*introduction);
-    introduced_ = std::move(introduction);
+    sent_introduction_ = std::move(introduction);
   }
   std::size_t bytes = 0;
-  while (!waiting_.empty() &&
-         (bytes == 0 || bytes + waiting_.front().size() <= lane_.batch_bytes)) {
-    bytes += waiting_.front().size();
-    batch.add_messages(std::move(waiting_.front()));
-    waiting_.pop_front();
+  while (!queue_.empty() && (bytes == 0 || bytes + queue_.front().size() <= lane_.batch_bytes)) {
+    bytes += queue_.front().size();
+    batch.add_messages(std::move(queue_.front()));
+    queue_.pop_front();
   }
-  waiting_bytes_ -= bytes;
-  Bump(shared_->counters.batches);
-  Bump(shared_->counters.sent, static_cast<std::uint64_t>(batch.messages_size()));
+  queued_bytes_ -= bytes;
+  IncrementCounter(shared_->counters.batches);
+  IncrementCounter(shared_->counters.sent, static_cast<std::uint64_t>(batch.messages_size()));
   return batch;
 }
 
 void PeerTransport::Peer::Open(const std::shared_ptr<Peer>& peer, std::uint64_t generation,
                                const std::string& address) {
-  Bump(peer->shared_->counters.streams_opened);
-  // A new channel each time: an old one would wait for a time of its own before it connects again.
+  IncrementCounter(peer->shared_->counters.streams_opened);
+  // Use a new channel each time, because an old one would add its own reconnect backoff.
   std::unique_ptr<transport::Channel> channel = peer->lane_.connect(address);
   std::shared_ptr<transport::StreamSender> sender = channel->OpenStream(
       kMethod, PeerDone::default_instance(), std::make_unique<Outgoing>(peer, generation));
@@ -326,13 +333,13 @@ void PeerTransport::Peer::Open(const std::shared_ptr<Peer>& peer, std::uint64_t 
       peer->state_ = State::kOpen;
       peer->channel_.swap(channel);
       peer->sender_ = sender;
-      peer->introduced_.reset();
+      peer->sent_introduction_.reset();
       batch = peer->TakeBatch();
     }
   }
   if (batch) sender->Send(*batch);
-  // It may have been closed, or we stopped, while it was being opened.
-  if (!current) sender->Finish(Status(Code::kUnavailable, "not needed any more"));
+  // The stream may have been closed, or the transport stopped, while it was being opened.
+  if (!current) sender->Finish(Status(Code::kUnavailable, "the stream is no longer needed"));
 }
 
 void PeerTransport::Peer::OnDrained(const std::shared_ptr<Peer>& peer, std::uint64_t generation) {
@@ -352,11 +359,11 @@ void PeerTransport::Peer::OnDrained(const std::shared_ptr<Peer>& peer, std::uint
 void PeerTransport::Peer::OnClosed(const std::shared_ptr<Peer>& peer, std::uint64_t generation,
                                    const Status& status) {
   Shared& shared = *peer->shared_;
-  const Report report(shared);
-  if (report.too_late()) return;
+  const CallbackScope scope(shared);
+  if (scope.is_stopped()) return;
   Duration backoff = shared.options.backoff_max;
   std::unique_ptr<transport::Channel> channel;
-  bool is_out_of_reach = false;
+  bool is_unreachable = false;
   {
     MutexLock lock(peer->mutex_);
     if (peer->generation_ != generation || peer->state_ == State::kStopped) return;
@@ -364,34 +371,35 @@ void PeerTransport::Peer::OnClosed(const std::shared_ptr<Peer>& peer, std::uint6
     peer->sender_.reset();
     peer->channel_.swap(channel);
     peer->writing_ = false;
-    Bump(shared.counters.dropped_lost, peer->waiting_.size());
-    peer->waiting_.clear();
-    peer->waiting_bytes_ = 0;
-    // Who refuses us will go on to do so: no hurry then.
+    IncrementCounter(shared.counters.dropped_lost, peer->queue_.size());
+    peer->queue_.clear();
+    peer->queued_bytes_ = 0;
+    // A store that rejects these messages will keep doing so, so it gets the maximum backoff.
     if (status.code() != Code::kFailedPrecondition) {
       backoff =
           std::min(backoff, shared.options.backoff_min * (1 << std::min(peer->failures_, 10)));
     }
-    is_out_of_reach = ++peer->failures_ >= kFailuresToTell;
+    is_unreachable = ++peer->failures_ >= kFailuresBeforeLogging;
   }
   if (status.code() == Code::kFailedPrecondition) {
     shared.options.on_refused(peer->id_);
-    shared.Complain(peer->id_, "store " + ToString(peer->id_) +
-                                   " refuses our messages: " + std::string(status.message()));
-  } else if (is_out_of_reach) {
-    shared.Complain(peer->id_, "store " + ToString(peer->id_) +
-                                   " cannot be reached: " + std::string(status.message()));
+    shared.LogRateLimited(peer->id_,
+                          "store " + ToString(peer->id_) +
+                              " rejects this node's messages: " + std::string(status.message()));
+  } else if (is_unreachable) {
+    shared.LogRateLimited(peer->id_, "store " + ToString(peer->id_) +
+                                         " cannot be reached: " + std::string(status.message()));
   }
-  peer->lane_.executor->PostAfter(shared.WithJitter(backoff), [peer] { OnBackoffOver(peer); });
+  peer->lane_.executor->PostAfter(shared.WithJitter(backoff), [peer] { OnBackoffExpired(peer); });
 }
 
-void PeerTransport::Peer::OnBackoffOver(const std::shared_ptr<Peer>& peer) {
+void PeerTransport::Peer::OnBackoffExpired(const std::shared_ptr<Peer>& peer) {
   std::string address;
   std::uint64_t generation = 0;
   {
     MutexLock lock(peer->mutex_);
     if (peer->state_ != State::kBackingOff) return;
-    if (peer->waiting_.empty()) {
+    if (peer->queue_.empty()) {
       peer->state_ = State::kIdle;  // The next message opens a stream.
       return;
     }
@@ -410,8 +418,8 @@ void PeerTransport::Peer::Stop() {
     state_ = State::kStopped;
     sender.swap(sender_);
     channel.swap(channel_);
-    waiting_.clear();
-    waiting_bytes_ = 0;
+    queue_.clear();
+    queued_bytes_ = 0;
   }
   if (sender != nullptr) sender->Finish(Status(Code::kUnavailable, "the node is stopping"));
 }
@@ -421,8 +429,9 @@ PeerTransport::PeerTransport(PeerTransportOptions options, const Clock& clock, E
     : shared_(std::make_shared<Shared>(std::move(options), clock, executor, std::move(random),
                                        std::move(connect))) {}
 
-void PeerTransport::SendBulkBy(Executor& executor, ChannelFactory connect) {
-  // One message at a time: the receiver takes a batch apart on the thread that serves its clients.
+void PeerTransport::SetBulkLane(Executor& executor, ChannelFactory connect) {
+  // Bulk messages are not batched, because the receiver parses a batch on the thread that serves
+  // its clients.
   shared_->bulk = {.executor = &executor, .connect = std::move(connect), .batch_bytes = 0};
 }
 
@@ -458,25 +467,28 @@ void PeerTransport::SetAddress(StoreId store, std::string address) {
 }
 
 void PeerTransport::Start(Receiver receiver) {
-  RUTILE_CHECK(!shared_->started.load(std::memory_order_relaxed), "started twice");
+  RUTILE_CHECK(!shared_->started.load(std::memory_order_relaxed),
+               "the peer transport was started twice");
   shared_->receiver = std::move(receiver);
   shared_->started.store(true, std::memory_order_release);
 }
 
-void PeerTransport::Send(StoreId to, std::string message) { SendOn(false, to, std::move(message)); }
-
-void PeerTransport::SendBulk(StoreId to, std::string message) {
-  SendOn(true, to, std::move(message));
+void PeerTransport::Send(StoreId to, std::string message) {
+  SendOnLane(false, to, std::move(message));
 }
 
-void PeerTransport::SendOn(bool is_bulk, StoreId to, std::string message) {
+void PeerTransport::SendBulk(StoreId to, std::string message) {
+  SendOnLane(true, to, std::move(message));
+}
+
+void PeerTransport::SendOnLane(bool is_bulk, StoreId to, std::string message) {
   std::shared_ptr<Peer> peer;
   {
     MutexLock lock(shared_->mutex);
     const auto found = shared_->peers.find({to, is_bulk});
     if (found != shared_->peers.end()) peer = found->second;
   }
-  if (peer == nullptr) return Bump(shared_->counters.dropped_unknown);
+  if (peer == nullptr) return IncrementCounter(shared_->counters.dropped_unknown);
   Peer::Send(peer, std::move(message));
 }
 

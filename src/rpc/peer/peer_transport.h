@@ -19,73 +19,80 @@ namespace rutile::rpc {
 struct PeerTransportOptions {
   ClusterId cluster = {};
   StoreId self = {};
-  // What may wait for one store; more is dropped. A second of a fast disk's log.
+  // The maximum size of the messages that are queued for one store. Further ones are dropped. The
+  // default is about one second of log writes on a fast disk.
   std::size_t queue_bytes = 64u << 20;
-  // How much goes into one message of the stream, unless a single message is larger.
+  // The maximum size of a batch, unless a single message is larger.
   std::size_t batch_bytes = 1u << 20;
-  // The pause before a lost stream is opened again; doubles with every failure, and up to half of
-  // it is left to chance, so that nodes do not come in step.
+  // The backoff before a broken stream is reopened. It doubles with every failure, and up to half
+  // of it is random jitter, so that nodes do not reconnect in lockstep.
   Duration backoff_min = Milliseconds(100);
   Duration backoff_max = Seconds(1);
   // This node's election timeout, which every batch announces. Zero announces nothing.
   Duration election_timeout = {};
-  // Gets the timeout that a batch announces, before its messages are delivered on the same thread.
+  // Receives the timeout that a batch announces, before its messages are delivered on the same
+  // thread.
   std::function<void(StoreId from, Duration timeout)> on_election_timeout = [](StoreId, Duration) {
   };
-  // Returns what this node shows of itself at the start of each stream, and again whenever the
-  // pointer changes; null shows nothing. This and the next three run on any thread, must not block,
-  // and must not call the transport.
+  // Returns the node's introduction: opaque bytes that are sent at the start of each stream, and
+  // again whenever the pointer changes. Null sends nothing. This callback and the next three run on
+  // any thread, must not block, and must not call the transport.
   std::function<std::shared_ptr<const std::string>()> introduction = [] {
     return std::shared_ptr<const std::string>();
   };
-  // Gets what another store shows. An error ends its stream before the batch is delivered.
+  // Checks another store's introduction. An error ends its stream before the batch is delivered.
   std::function<Status(StoreId from, std::string_view introduction)> admit =
       [](StoreId, std::string_view) { return Status(); };
-  // A node of another cluster has opened a stream from the address `sender`.
+  // Called when a node of another cluster has opened a stream from the address `sender`.
   std::function<void(ClusterId cluster, const std::string& sender)> on_other_cluster =
       [](ClusterId, const std::string&) {};
-  // The node at a store's address has refused this node's messages.
+  // Called when the node at a store's address has rejected this node's messages.
   std::function<void(StoreId by)> on_refused = [](StoreId) {};
-  // Takes a line about something that an operator should know. Any thread; must not block.
+  // Logs a message for the operator. It runs on any thread and must not block.
   std::function<void(std::string_view line)> log = [](std::string_view) {};
 };
 
-// Carries messages between stores over `/rutile.Node/Peer`: for each pair of stores and direction a
-// stream on a connection of its own, and another one for bulk. The first message opens it. What is
-// sent in one task of the executor, or while a write is under way, goes out together.
+// Carries messages between stores over the gRPC stream `/rutile.Node/Peer`.
 //
-// A lost stream takes with it what was waiting: Raft's own retries are cheaper than stale messages.
+// Each destination store has two lanes, one for bulk data such as snapshot chunks and one for
+// everything else. Each lane is a stream on its own connection, which the first message opens.
+// Messages that are sent during one executor task, or while a write is in progress, are batched.
 //
-// The receiver may run on several threads at once, for one stream on one at a time.
+// When a stream breaks, its queued messages are dropped: Raft's own retries are cheaper than
+// delivering stale messages.
+//
+// Sending is thread-safe. The receiver may run on several threads concurrently, but the calls for
+// one stream are serialized.
 class PeerTransport final : public Transport {
  public:
-  // Counts since the start.
+  // Totals since the transport was created.
   struct Counters {
-    std::uint64_t sent = 0;     // Messages handed to a stream.
-    std::uint64_t batches = 0;  // In so many writes.
+    std::uint64_t sent = 0;     // Messages written to a stream.
+    std::uint64_t batches = 0;  // The batches that carried them.
     std::uint64_t received = 0;
     std::uint64_t dropped_full = 0;     // The queue was full.
-    std::uint64_t dropped_unknown = 0;  // Nobody has told the address.
-    std::uint64_t dropped_lost = 0;     // Waited on a stream that broke.
+    std::uint64_t dropped_unknown = 0;  // The store's address was unknown.
+    std::uint64_t dropped_lost = 0;     // The stream broke while they were queued.
     std::uint64_t streams_opened = 0;
-    std::uint64_t streams_refused = 0;  // Incoming, of another cluster or for another store.
+    std::uint64_t streams_refused = 0;  // Incoming streams that were rejected.
   };
   using ChannelFactory =
       std::function<std::unique_ptr<transport::Channel>(const std::string& address)>;
 
-  // `clock` and `executor` outlive this; `random` is drawn from here only. The executor, best that
-  // of the senders, serves to gather and to wait.
+  // `clock` and `executor` must outlive the transport. Batches are built and backoff timers run on
+  // `executor`, which should be the one that the senders run on.
   PeerTransport(PeerTransportOptions options, const Clock& clock, Executor& executor,
                 std::unique_ptr<Random> random, ChannelFactory connect);
-  // From now on bulk gathers on `executor`, and goes by channels of `connect`. Before SetAddress().
-  void SendBulkBy(Executor& executor, ChannelFactory connect);
-  // Waits for calls of the receiver that are under way. Nothing is delivered or sent afterwards.
+  // Makes the bulk lane build its batches on `executor` and open its channels with `connect`. Call
+  // it before SetAddress().
+  void SetBulkLane(Executor& executor, ChannelFactory connect);
+  // Waits for the receiver calls that are in progress. Nothing is delivered or sent afterward.
   ~PeerTransport() override;
 
-  // Takes incoming streams on the server that `methods` is for.
+  // Adds the handler for incoming streams to `methods`.
   void Register(Methods& methods);
 
-  // Where `store` listens, "host:port". A new address is used from the next stream on.
+  // Sets the "host:port" of `store`. A new address takes effect with the next stream.
   void SetAddress(StoreId store, std::string address);
 
   void Start(Receiver receiver) override;
@@ -96,12 +103,12 @@ class PeerTransport final : public Transport {
 
  private:
   struct Shared;
-  class Report;
+  class CallbackScope;
   class Peer;
   class Outgoing;
   class Incoming;
 
-  void SendOn(bool is_bulk, StoreId to, std::string message);
+  void SendOnLane(bool is_bulk, StoreId to, std::string message);
 
   const std::shared_ptr<Shared> shared_;  // Streams and timers may outlive the transport.
 };

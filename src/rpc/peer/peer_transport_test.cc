@@ -29,7 +29,7 @@ class ManualClock final : public Clock {
 // Keeps delayed tasks until the test runs them.
 class ManualExecutor final : public Executor {
  public:
-  void Post(Task task) override { task(); }  // Whoever posts holds no lock.
+  void Post(Task task) override { task(); }  // Callers hold no lock when they post.
   void PostAfter(Duration delay, Task task) override { delayed_.Put({delay, std::move(task)}); }
   // Waits for the next delayed task, runs it and returns its delay.
   Duration RunNext() {
@@ -42,7 +42,7 @@ class ManualExecutor final : public Executor {
   Inbox<std::pair<Duration, Task>> delayed_;
 };
 
-// A store with a transport and a server of its own.
+// A store with its own transport and server.
 class Node {
  public:
   Node(std::uint64_t id, std::uint64_t cluster, std::size_t queue_bytes = 64u << 20)
@@ -52,10 +52,11 @@ class Node {
                        .queue_bytes = queue_bytes,
                        .introduction = [this] { return introduction_.load(); },
                        .admit =
-                           [this](StoreId, std::string_view shown) {
-                             admitted_.Put(std::string(shown));
-                             return shown == "stale" ? Status(Code::kFailedPrecondition, "stale")
-                                                     : Status();
+                           [this](StoreId, std::string_view introduction_bytes) {
+                             admitted_.Put(std::string(introduction_bytes));
+                             return introduction_bytes == "stale"
+                                        ? Status(Code::kFailedPrecondition, "stale")
+                                        : Status();
                            },
                        .on_refused = [this](StoreId by) { refused_by_.Put(by); },
                        .log = [this](std::string_view line) { logged_.Put(std::string(line)); }},
@@ -67,7 +68,7 @@ class Node {
   }
   ~Node() { server_.reset(); }
 
-  // Listens on `port`, or on any with 0.
+  // Listens on `port`, or on any free port if it is 0.
   void Listen(int port = 0) {
     Methods methods;
     transport_.Register(methods);
@@ -108,11 +109,11 @@ TEST(PeerTransport, DeliversInOrderInBothDirections) {
   const PeerTransport::Counters counters = a.transport_.counters();
   EXPECT_EQ(counters.sent, static_cast<std::uint64_t>(kMessages));
   EXPECT_EQ(counters.streams_opened, 1u);
-  EXPECT_LT(counters.batches, counters.sent);  // What came during a write went out together.
+  EXPECT_LT(counters.batches, counters.sent);  // Messages sent during a write were batched.
   EXPECT_EQ(counters.dropped_full + counters.dropped_lost + counters.dropped_unknown, 0u);
 }
 
-TEST(PeerTransport, AnIntroductionIsSentWhenItChangesAndItsRefusalEndsTheStream) {
+TEST(PeerTransport, AnIntroductionIsSentWhenItChangesAndItsRejectionEndsTheStream) {
   Node a(1, 9);
   Node b(2, 9);
   b.Listen();
@@ -135,7 +136,7 @@ TEST(PeerTransport, LargeMessagesArriveWhole) {
   Node b(2, 9);
   b.Listen();
   a.transport_.SetAddress(StoreId(2), b.address());
-  const std::string large(5 << 20, 'm');  // More than a batch.
+  const std::string large(5 << 20, 'm');  // This is larger than a batch.
   for (int i = 0; i < 3; ++i) a.transport_.Send(StoreId(2), large);
   for (int i = 0; i < 3; ++i) EXPECT_EQ(b.received_.Take().size(), large.size() + 2);
 }
@@ -150,11 +151,11 @@ TEST(PeerTransport, SurvivesARestartOfTheReceiver) {
   EXPECT_EQ(b.received_.Take(), "1:before");
 
   b.StopListening();
-  const Duration first = a.executor_.RunNext();  // The stream was lost, and a pause taken.
+  const Duration first = a.executor_.RunNext();  // The backoff after the stream broke.
   EXPECT_GE(first, Milliseconds(50));
   EXPECT_LE(first, Milliseconds(100));
   Duration last = first;
-  for (int attempt = 0; attempt < 6; ++attempt) {  // In vain, at growing intervals.
+  for (int attempt = 0; attempt < 6; ++attempt) {  // These fail, with growing backoff.
     a.transport_.Send(StoreId(2), "into the void");
     last = a.executor_.RunNext();
     EXPECT_LE(last, Seconds(1));
@@ -168,33 +169,33 @@ TEST(PeerTransport, SurvivesARestartOfTheReceiver) {
 }
 
 TEST(PeerTransport, FullQueueDropsTheNewestWithoutBlocking) {
-  // A socket that is listened on and never read from: connections are made, and nothing is said.
-  const int silent = ::socket(AF_INET, SOCK_STREAM, 0);
+  // This socket listens but never reads: connections succeed, and get no reply.
+  const int listener = ::socket(AF_INET, SOCK_STREAM, 0);
   sockaddr_in address = {};
   address.sin_family = AF_INET;
   address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-  ASSERT_EQ(::bind(silent, reinterpret_cast<const sockaddr*>(&address), sizeof(address)), 0);
-  ASSERT_EQ(::listen(silent, 8), 0);
+  ASSERT_EQ(::bind(listener, reinterpret_cast<const sockaddr*>(&address), sizeof(address)), 0);
+  ASSERT_EQ(::listen(listener, 8), 0);
   socklen_t size = sizeof(address);
-  ASSERT_EQ(::getsockname(silent, reinterpret_cast<sockaddr*>(&address), &size), 0);
+  ASSERT_EQ(::getsockname(listener, reinterpret_cast<sockaddr*>(&address), &size), 0);
   {
     Node a(1, 9, /*queue_bytes=*/500);
     a.transport_.SetAddress(StoreId(2), "127.0.0.1:" + std::to_string(ntohs(address.sin_port)));
-    // More than the 64 KiB that HTTP/2 lets go unasked, so that from some message on nothing moves.
+    // This exceeds HTTP/2's initial window of 64 KiB, so the stream stalls at some point.
     constexpr std::uint64_t kSent = 2000;
     for (std::uint64_t i = 0; i < kSent; ++i) {
       a.transport_.Send(StoreId(2), std::string(100, 'm'));
     }
     const auto counters = a.transport_.counters();
     EXPECT_GT(counters.dropped_full, 1000u);
-    // Those that are neither with the stream nor dropped wait: five fit.
+    // The messages that were neither sent nor dropped are queued. The queue holds five.
     EXPECT_LE(counters.sent + counters.dropped_full, kSent);
     EXPECT_GE(counters.sent + counters.dropped_full, kSent - 5);
   }
-  ::close(silent);
+  ::close(listener);
 }
 
-TEST(PeerTransport, UnknownStoreIsSilence) {
+TEST(PeerTransport, MessagesToAnUnknownStoreAreDropped) {
   Node a(1, 9);
   a.transport_.Send(StoreId(7), "hello");
   EXPECT_EQ(a.transport_.counters().dropped_unknown, 1u);
@@ -206,10 +207,10 @@ TEST(PeerTransport, AnotherClusterIsRefusedAndLoggedOnceAMinute) {
   b.Listen();
   a.transport_.SetAddress(StoreId(2), b.address());
   a.transport_.Send(StoreId(2), "hello");
-  EXPECT_GE(a.executor_.RunNext(), Milliseconds(500));  // No hurry to be refused again.
+  EXPECT_GE(a.executor_.RunNext(), Milliseconds(500));  // A rejection causes the maximum backoff.
   EXPECT_THAT(b.logged_.Take(), AllOf(HasSubstr("store 1"), HasSubstr("cluster 9"),
                                       HasSubstr("a node of cluster 8")));
-  EXPECT_THAT(a.logged_.Take(), HasSubstr("store 2 refuses our messages"));
+  EXPECT_THAT(a.logged_.Take(), HasSubstr("store 2 rejects this node's messages"));
 
   a.transport_.Send(StoreId(2), "hello again");
   a.executor_.RunNext();

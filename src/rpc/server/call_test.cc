@@ -20,7 +20,7 @@ using ::testing::HasSubstr;
 
 std::string TextOf(const Status& status) { return status.ToString(); }
 
-// Answers with the key as the value.
+// Adds a RawGet handler that returns the key as the value.
 void AddEcho(Methods& methods) {
   methods.Handle<RawGetRequest, RawGetResponse>(
       kRawGet, [](const RawGetRequest& request, RawGetResponse* response, Done done) {
@@ -45,7 +45,7 @@ class CallTest : public ::testing::TestWithParam<Ends> {
   std::unique_ptr<transport::Channel> channel_;
 };
 
-TEST_P(CallTest, AnswerComesBack) {
+TEST_P(CallTest, TheResponseIsReturned) {
   Methods methods;
   AddEcho(methods);
   Serve(std::move(methods));
@@ -57,7 +57,7 @@ TEST_P(CallTest, AnswerComesBack) {
   }
 }
 
-TEST_P(CallTest, AnswerFromAnotherThreadAndManyAtOnce) {
+TEST_P(CallTest, ConcurrentCallsAreCompletedFromAnotherThread) {
   Inbox<std::pair<std::string, Done>> held;
   Methods methods;
   methods.Handle<RawGetRequest, RawGetResponse>(
@@ -95,7 +95,7 @@ TEST_P(CallTest, StatusOfTheHandlerReachesTheCaller) {
   EXPECT_THAT(TextOf(status), AllOf(HasSubstr("too much at once"), HasSubstr(kRawGet)));
 }
 
-TEST_P(CallTest, EncodedCallsAreTheSame) {
+TEST_P(CallTest, CallsWorkWithEncodedMessages) {
   Methods methods;
   AddEcho(methods);
   Serve(std::move(methods));
@@ -113,12 +113,13 @@ TEST_P(CallTest, EncodedCallsAreTheSame) {
   EXPECT_EQ(response.value(), "bytes");
 }
 
-TEST_P(CallTest, MalformedRequestIsRefusedByName) {
+TEST_P(CallTest, MalformedRequestIsRejectedWithItsTypeName) {
   Methods methods;
   methods.Handle<RawGetRequest, RawGetResponse>(
       kRawGet, [](const RawGetRequest&, RawGetResponse*, Done) { FAIL() << "handled"; });
   Serve(std::move(methods));
-  // Field 2, of 100 bytes, of which one is there; and the same across several slices.
+  // Field 2 claims 100 bytes but has only one. The second request is also truncated, and spans
+  // several slices.
   for (const std::string& bytes :
        {std::string("\x12\x64x"), "\x12\xff\xff\x7f" + std::string(200'000, 'x')}) {
     Inbox<Status> ended;
@@ -138,7 +139,7 @@ TEST_P(CallTest, UnknownCallIsUnimplementedByName) {
   EXPECT_THAT(TextOf(status), HasSubstr("/tikvpb.Tikv/RawGet is not served"));
 }
 
-TEST_P(CallTest, MessageAboveTheLimitIsRefusedAndTheServerGoesOn) {
+TEST_P(CallTest, MessageAboveTheLimitFailsOnlyItsCall) {
   Methods methods;
   AddEcho(methods);
   Serve(std::move(methods), ServerOptions{.max_receive_bytes = 1000});
@@ -147,7 +148,7 @@ TEST_P(CallTest, MessageAboveTheLimitIsRefusedAndTheServerGoesOn) {
   EXPECT_TRUE(Get(std::string(900, 'k'), &response).ok());
 }
 
-TEST_P(CallTest, DroppedCallIsAnswered) {
+TEST_P(CallTest, DroppedCallFailsAsUnavailable) {
   Methods methods;
   methods.Handle<RawGetRequest, RawGetResponse>(kRawGet,
                                                 [](const RawGetRequest&, RawGetResponse*, Done) {});
@@ -173,17 +174,18 @@ TEST_P(CallTest, DeadlineAndStopDoNotWaitForTheHandler) {
   std::optional<Done> stopped(held.Take());
   server_->Stop(Duration::zero());
   EXPECT_EQ(ended.Take().code(), Code::kUnavailable);
-  (*late)();  // Answers that nobody waits for any more do no harm, even without a server.
+  // Completing an abandoned call is harmless, even after the server is destroyed.
+  (*late)();
   server_.reset();
   (*stopped)();
 }
 
-TEST_P(CallTest, NobodyThereIsToldAtOnce) {
+TEST_P(CallTest, CallToAClosedPortFailsImmediately) {
   Serve(Methods());
   server_.reset();
   RawGetResponse response;
   const Status status = Get("a", &response);
-  // gRPC's own library does not tell whether anybody has taken the call up.
+  // The gRPC library does not report whether a server has received the call.
   EXPECT_THAT(status.code(), AnyOf(Code::kIoError, Code::kUnavailable));
   EXPECT_THAT(TextOf(status), HasSubstr("127.0.0.1:"));
 }
@@ -200,7 +202,7 @@ TEST_P(CallTest, PortInUseNamesTheAddress) {
   EXPECT_TRUE(LoopServer::Start(ServerOptions{.listen = address}, Methods()).ok());
 }
 
-TEST(ListenAddress, NonsenseIsRefused) {
+TEST(ListenAddress, InvalidAddressesAreRejected) {
   for (const char* address : {"", "host", "127.0.0.1", "127.0.0.1:", ":1", "127.0.0.1:70000",
                               "127.0.0.1:1x", "127.0.0.1:-1", "[::1]"}) {
     const auto server = LoopServer::Start(ServerOptions{.listen = address}, Methods());
@@ -208,7 +210,7 @@ TEST(ListenAddress, NonsenseIsRefused) {
     EXPECT_EQ(server.status().code(), Code::kInvalidArgument) << TextOf(server.status());
     EXPECT_THAT(TextOf(server.status()), HasSubstr(address));
   }
-  // An address of documentation, which no machine has.
+  // This address is reserved for documentation, so no machine has it.
   const auto foreign = LoopServer::Start(ServerOptions{.listen = "192.0.2.1:0"}, Methods());
   ASSERT_FALSE(foreign.ok());
   EXPECT_EQ(foreign.status().code(), Code::kInvalidArgument) << TextOf(foreign.status());

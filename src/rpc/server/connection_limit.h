@@ -14,12 +14,13 @@
 
 namespace rutile::rpc {
 
-// What a server counts, in Prometheus' text format. Safe from any thread.
+// The connection and request metrics of a server. Thread-safe.
 class ServerMetrics {
  public:
   ServerMetrics();
+  // Returns the metrics in Prometheus' text format.
   std::string Render() const { return registry_.Render(); }
-  // A client, and not another node, has asked for something.
+  // Counts a request from a client. Requests from other nodes are not counted.
   void OnRequest() { requests_.Add(); }
   std::uint64_t requests() const { return requests_.value(); }
 
@@ -33,38 +34,42 @@ class ServerMetrics {
   Counter& requests_;
 };
 
-// Says who finds room on a server. Connections cost files, and a node that cannot open a file of
-// its log has to stop. The last of them are for other nodes, without whom nobody is served, and for
-// who looks after the cluster: whoever comes then is asked what he wants, and clients are sent
-// away.
+// Limits the number of connections to a server.
 //
-// Safe from any thread.
+// Each connection uses a file descriptor, and a node that cannot open a log file has to stop. The
+// last slots are reserved for other nodes, without which no client can be served, and for
+// operators' tools. A connection in such a slot is accepted, but it is closed if it makes a client
+// call.
+//
+// Thread-safe.
 class ConnectionLimit {
  public:
-  enum class Room { kForAll, kForNodes, kNone };
+  // Says which callers a new connection may serve. With kNone it must be closed.
+  enum class Admission { kAnyCaller, kNodesOnly, kNone };
 
-  // 0: there is no limit. `log` gets a line for people when somebody is refused, seldom; it and
-  // `metrics` may be null.
-  ConnectionLimit(std::size_t most, std::function<void(std::string_view)> log,
+  // A `max_connections` of 0 means no limit. `log` receives a rate-limited message when connections
+  // are refused. `log` and `metrics` may be null.
+  ConnectionLimit(std::size_t max_connections, std::function<void(std::string_view)> log,
                   ServerMetrics* metrics);
 
-  // Somebody has connected. Unless there is no room, Leave follows when he goes.
-  Room Enter(const std::string& peer, Instant now);
+  // Takes a slot for a new connection. Unless the result is kNone, call Leave() when the connection
+  // closes.
+  Admission Enter(const std::string& peer, Instant now);
   void Leave();
-  // What a client is told who found room for nodes only.
+  // Records that a client in a reserved slot is refused, and returns the error to send to it.
   Status Refuse(const std::string& peer, Instant now);
 
  private:
-  void Note(const std::string& peer, Instant now);
+  void RecordRefusal(const std::string& peer, Instant now);
 
-  const std::size_t most_;
-  const std::size_t for_nodes_;  // Of these.
+  const std::size_t max_connections_;
+  const std::size_t reserved_for_nodes_;  // Included in max_connections_.
   const std::function<void(std::string_view)> log_;
   ServerMetrics* const metrics_;
   std::atomic<std::size_t> count_{0};
   Mutex mutex_;
-  std::size_t untold_ GUARDED_BY(mutex_) = 0;  // Refused since the last line.
-  Instant told_ GUARDED_BY(mutex_) = {};       // Zero: never.
+  std::size_t unlogged_refusals_ GUARDED_BY(mutex_) = 0;  // Since the last log message.
+  Instant last_logged_ GUARDED_BY(mutex_) = {};           // Zero if nothing was logged yet.
 };
 
 }  // namespace rutile::rpc

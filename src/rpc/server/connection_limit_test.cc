@@ -11,31 +11,31 @@ namespace {
 
 using ::testing::HasSubstr;
 using ::testing::SizeIs;
-using Room = ConnectionLimit::Room;
+using Admission = ConnectionLimit::Admission;
 
 constexpr Instant kStart = Instant(Seconds(1000));
 
-TEST(ConnectionLimit, TheLastPlacesAreForNodes) {
+TEST(ConnectionLimit, TheLastSlotsAreReservedForNodes) {
   ServerMetrics metrics;
   std::vector<std::string> lines;
   ConnectionLimit limit(
       16, [&lines](std::string_view line) { lines.emplace_back(line); }, &metrics);
-  for (int i = 0; i < 14; ++i) EXPECT_EQ(limit.Enter("a:1", kStart), Room::kForAll);
-  for (int i = 0; i < 2; ++i) EXPECT_EQ(limit.Enter("a:1", kStart), Room::kForNodes);
+  for (int i = 0; i < 14; ++i) EXPECT_EQ(limit.Enter("a:1", kStart), Admission::kAnyCaller);
+  for (int i = 0; i < 2; ++i) EXPECT_EQ(limit.Enter("a:1", kStart), Admission::kNodesOnly);
   EXPECT_THAT(lines, SizeIs(0));
-  EXPECT_EQ(limit.Enter("b:2", kStart), Room::kNone);
-  EXPECT_EQ(limit.Enter("b:2", kStart), Room::kNone);
-  // Who goes makes room for the next.
+  EXPECT_EQ(limit.Enter("b:2", kStart), Admission::kNone);
+  EXPECT_EQ(limit.Enter("b:2", kStart), Admission::kNone);
+  // A closed connection frees its slot.
   limit.Leave();
-  EXPECT_EQ(limit.Enter("a:1", kStart), Room::kForNodes);
+  EXPECT_EQ(limit.Enter("a:1", kStart), Admission::kNodesOnly);
   for (int i = 0; i < 3; ++i) limit.Leave();
-  EXPECT_EQ(limit.Enter("a:1", kStart), Room::kForAll);
+  EXPECT_EQ(limit.Enter("a:1", kStart), Admission::kAnyCaller);
   EXPECT_THAT(metrics.Render(), HasSubstr("rutile_server_connections 14"));
   EXPECT_THAT(metrics.Render(), HasSubstr("rutile_server_connections_limit 16"));
   EXPECT_THAT(metrics.Render(), HasSubstr("rutile_server_refused_connections_total 2"));
 }
 
-TEST(ConnectionLimit, RefusalsAreToldInALineNowAndThen) {
+TEST(ConnectionLimit, RefusalLoggingIsRateLimited) {
   std::vector<std::string> lines;
   ConnectionLimit limit(
       8, [&lines](std::string_view line) { lines.emplace_back(line); }, nullptr);
@@ -48,9 +48,9 @@ TEST(ConnectionLimit, RefusalsAreToldInALineNowAndThen) {
   EXPECT_THAT(lines[1], HasSubstr("101 refused"));
 }
 
-TEST(ConnectionLimit, WithoutOneEverybodyFindsRoom) {
+TEST(ConnectionLimit, ZeroMeansNoLimit) {
   ConnectionLimit limit(0, nullptr, nullptr);
-  for (int i = 0; i < 1000; ++i) EXPECT_EQ(limit.Enter("a:1", kStart), Room::kForAll);
+  for (int i = 0; i < 1000; ++i) EXPECT_EQ(limit.Enter("a:1", kStart), Admission::kAnyCaller);
 }
 
 }  // namespace

@@ -14,6 +14,7 @@
 namespace rutile::rpc {
 namespace {
 
+// Walks an encoded message and counts its elements, until the count exceeds the limit.
 class ElementCounter {
  public:
   explicit ElementCounter(std::size_t limit) : limit_(limit) {}
@@ -85,9 +86,10 @@ Status CheckElementCount(const transport::Message& prototype, std::string_view e
   counter.CountMessage(*static_cast<const google::protobuf::Message&>(prototype).GetDescriptor(),
                        encoded, 0);
   if (!counter.exceeded()) return {};
-  return Status(Code::kResourceExhausted,
-                fmt::format("the {} is malformed or has more than {} elements; send fewer at once",
-                            prototype.GetTypeName(), max_elements));
+  return Status(
+      Code::kResourceExhausted,
+      fmt::format("the {} is malformed or has more than {} elements; send fewer per request",
+                  prototype.GetTypeName(), max_elements));
 }
 
 }  // namespace rutile::rpc

@@ -10,14 +10,14 @@ namespace rutile::rpc {
 
 namespace {
 
-// What one side may have to take before the other is not read from.
-constexpr std::size_t kMostUnsent = std::size_t{1} << 20;
+// When one side has more unsent bytes than this, reading from the other side pauses.
+constexpr std::size_t kMaxUnsentForwardBytes = std::size_t{1} << 20;
 
 }  // namespace
 
-Result<std::optional<std::string>> FindForwarded(const ForwardOptions& options,
-                                                 std::string_view asked) {
-  std::string_view address = asked;
+Result<std::optional<std::string>> FindForwardTarget(const ForwardOptions& options,
+                                                     std::string_view requested) {
+  std::string_view address = requested;
   for (const std::string_view scheme : {"http://", "https://"}) {
     if (address.starts_with(scheme)) address.remove_prefix(scheme.size());
   }
@@ -28,42 +28,44 @@ Result<std::optional<std::string>> FindForwarded(const ForwardOptions& options,
   if (found != nodes.end()) return std::optional<std::string>(*found);
   std::string known;
   for (const std::string& node : nodes) known += (known.empty() ? "" : ", ") + node;
-  return Status(Code::kInvalidArgument, "calls are passed on to nodes of this cluster only (" +
-                                            known + "), and " + std::string(asked) + " is none");
+  return Status(Code::kInvalidArgument, "calls are forwarded to nodes of this cluster only (" +
+                                            known + "), and " + std::string(requested) +
+                                            " is not one of them");
 }
 
-void ForwardedCall::Say(std::string_view bytes) {
+void ForwardedCall::ForwardRequest(std::string_view bytes) {
   if (is_open()) {
     Write(std::string(bytes));
   } else {
-    early_ += bytes;
+    buffered_request_ += bytes;
   }
   const std::shared_ptr<transport::H2Stream> client = client_.lock();
-  if (client != nullptr && unsent() + early_.size() > kMostUnsent) client->PauseReading();
+  if (client != nullptr && unsent() + buffered_request_.size() > kMaxUnsentForwardBytes)
+    client->PauseReading();
 }
 
-void ForwardedCall::End() {
-  ended_ = true;
+void ForwardedCall::FinishRequest() {
+  is_request_finished_ = true;
   HalfClose();
 }
 
-void ForwardedCall::Begin() {
+void ForwardedCall::OnOpened() {
   const std::shared_ptr<transport::H2Stream> client = client_.lock();
   if (client == nullptr || !client->is_open()) return Reset();
-  if (!early_.empty()) Write(std::move(early_));
-  early_.clear();
-  if (ended_) HalfClose();
+  if (!buffered_request_.empty()) Write(std::move(buffered_request_));
+  buffered_request_.clear();
+  if (is_request_finished_) HalfClose();
 }
 
-void ForwardedCall::GiveUp(const Status& why) {
+void ForwardedCall::FailCall(const Status& why) {
   if (const auto client = client_.lock()) client->EndWithStatus(why);
 }
 
-bool ForwardedCall::TakeRaw(std::string_view bytes) {
+bool ForwardedCall::ConsumeRaw(std::string_view bytes) {
   const std::shared_ptr<transport::H2Stream> client = client_.lock();
   if (client == nullptr) return true;
   client->Write(std::string(bytes));
-  if (client->unsent() > kMostUnsent) PauseReading();
+  if (client->unsent() > kMaxUnsentForwardBytes) PauseReading();
   return true;
 }
 
@@ -88,80 +90,85 @@ void ForwardedCall::OnClosed(const Status& lost) {
   const std::shared_ptr<transport::H2Stream> client = client_.lock();
   if (client == nullptr) return;
   if (!code_.empty()) return client->EndWithCode(code_, message_);
-  GiveUp(Status(Code::kUnavailable, lost.ok() ? "the node that was asked has ended the call"
-                                              : std::string(lost.message())));
+  FailCall(Status(Code::kUnavailable,
+                  lost.ok() ? "the target node ended the forwarded call without a status"
+                            : std::string(lost.message())));
 }
 
-class Forwarder::Link final : public transport::H2Connection {
+// A client connection to another node, which carries the forwarded calls.
+class Forwarder::NodeConnection final : public transport::H2Connection {
  public:
-  Link(posix::EventLoop& loop, const Options& options, std::shared_ptr<std::size_t> address)
-      : transport::H2Connection(loop, options, false), address_(std::move(address)) {}
+  NodeConnection(posix::EventLoop& loop, const Options& options,
+                 std::shared_ptr<std::size_t> address)
+      : transport::H2Connection(loop, options, false), first_address_(std::move(address)) {}
 
-  bool takes_more() const { return is_open() && !leaving_; }
+  bool accepts_streams() const { return is_open() && !is_closing_; }
 
  private:
-  void OnGoAway() override { leaving_ = true; }
+  void OnGoAway() override { is_closing_ = true; }
   void OnConnected() override { was_connected_ = true; }
   void OnLost(const Status& /*why*/) override {
-    leaving_ = true;
-    if (!was_connected_) ++*address_;
+    is_closing_ = true;
+    if (!was_connected_) ++*first_address_;
   }
 
-  const std::shared_ptr<std::size_t> address_;  // Of the node's, in their order.
+  // Shared with Destination::first_address.
+  const std::shared_ptr<std::size_t> first_address_;
   bool was_connected_ = false;
-  bool leaving_ = false;
+  bool is_closing_ = false;
 };
 
-void Forwarder::Pass(const std::string& node, const std::string& path, Duration timeout,
-                     const transport::Metadata& metadata,
-                     const std::shared_ptr<ForwardedCall>& call) {
-  const auto begin = [node, path, timeout, metadata, call](Link& link) {
-    link.Request(node, path, timeout, metadata, call);
-    call->Begin();
+void Forwarder::Forward(const std::string& node, const std::string& path, Duration timeout,
+                        const transport::Metadata& metadata,
+                        const std::shared_ptr<ForwardedCall>& call) {
+  const auto begin = [node, path, timeout, metadata, call](NodeConnection& connection) {
+    connection.Request(node, path, timeout, metadata, call);
+    call->OnOpened();
   };
-  const std::shared_ptr<Link> known = ways_[node].link.lock();
-  if (known != nullptr && known->takes_more()) return begin(*known);
+  const std::shared_ptr<NodeConnection> known = destinations_[node].connection.lock();
+  if (known != nullptr && known->accepts_streams()) return begin(*known);
   transport::Resolve(
       node, loop_,
       [this, open = open_, node, call,
        begin](const Result<std::vector<transport::SocketAddress>>& found) {
         if (!*open) return;
-        if (!found.ok()) return call->GiveUp(found.status());
-        // Somebody else may have been quicker.
-        std::shared_ptr<Link> link = ways_[node].link.lock();
-        if (link == nullptr || !link->takes_more()) link = Connect(node, found.value());
-        if (link != nullptr) return begin(*link);
-        call->GiveUp(Status(Code::kUnavailable, node + " cannot be reached from this node"));
+        if (!found.ok()) return call->FailCall(found.status());
+        // Another call may have connected in the meantime.
+        std::shared_ptr<NodeConnection> connection = destinations_[node].connection.lock();
+        if (connection == nullptr || !connection->accepts_streams())
+          connection = Connect(node, found.value());
+        if (connection != nullptr) return begin(*connection);
+        call->FailCall(Status(Code::kUnavailable, node + " cannot be reached from this node"));
       });
 }
 
-std::shared_ptr<Forwarder::Link> Forwarder::Connect(
+std::shared_ptr<Forwarder::NodeConnection> Forwarder::Connect(
     const std::string& node, const std::vector<transport::SocketAddress>& addresses) {
   const Result<transport::HostAndPort> parts = transport::SplitAddress(node);
-  Way& way = ways_[node];
+  Destination& destination = destinations_[node];
   for (std::size_t i = 0; i < addresses.size(); ++i) {
     const Result<int> socket =
-        transport::BeginConnect(addresses[(*way.first + i) % addresses.size()]);
+        transport::BeginConnect(addresses[(*destination.first_address + i) % addresses.size()]);
     if (!socket.ok()) continue;
-    auto link = std::make_shared<Link>(
+    auto connection = std::make_shared<NodeConnection>(
         loop_,
         transport::H2Connection::Options{.keepalive_interval = Seconds(2),
                                          .keepalive_timeout = Seconds(3),
                                          .tls = options_.tls,
                                          .host = parts.ok() ? parts.value().host : node},
-        way.first);
-    link->Start(socket.value(), node);
-    way.link = link;
-    return link;
+        destination.first_address);
+    connection->Start(socket.value(), node);
+    destination.connection = connection;
+    return connection;
   }
   return nullptr;
 }
 
 void Forwarder::Close() {
   *open_ = false;
-  for (const auto& [node, way] : ways_) {
-    if (const auto link = way.link.lock()) {
-      link->Close(Status(Code::kUnavailable, "the server is stopping"));
+  for (const auto& [node, destination] : destinations_) {
+    if (const auto connection = destination.connection.lock()) {
+      connection->Close(Status(Code::kUnavailable, "the server is stopping"));
     }
   }
 }

@@ -17,29 +17,34 @@
 
 namespace rutile::rpc {
 
-// The node that a client asks for, who cannot reach it himself: one of `nodes`, or nothing if this
-// is the one that is asked. Clients name it as "host:port" or by a URL. kInvalidArgument when it is
-// not one of the cluster: a node is nobody's way to other machines.
-Result<std::optional<std::string>> FindForwarded(const ForwardOptions& options,
-                                                 std::string_view asked);
+// Resolves the node to which a client wants its call forwarded because it cannot reach that node
+// directly. `requested` is "host:port" or a URL. Returns the node's address, or nullopt if it is
+// this node. Returns kInvalidArgument if it is not a node of the cluster, so that a node cannot be
+// used as a proxy to other machines.
+Result<std::optional<std::string>> FindForwardTarget(const ForwardOptions& options,
+                                                     std::string_view requested);
 
-// The other side of a call that is passed on. What the client sends goes there as it comes, and
-// back what is answered; each side is read from only as fast as the other takes it.
+// The outgoing stream of a forwarded call. It relays the request bytes to the target node and the
+// response bytes back, without decoding them. Each side is read only as fast as the other side
+// accepts data.
+//
+// Not thread-safe: used only by the owner of the event loop.
 class ForwardedCall final : public transport::H2Stream {
  public:
-  // `client`: where the call came in.
+  // `client` is the stream on which the call arrived.
   explicit ForwardedCall(std::weak_ptr<transport::H2Stream> client) : client_(std::move(client)) {}
 
-  // What the client sends, in the frames of gRPC; and that there is no more.
-  void Say(std::string_view bytes);
-  void End();
-  // The stream to the other node is open.
-  void Begin();
-  // There will be none.
-  void GiveUp(const Status& why);
+  // Relays request bytes from the client, in gRPC framing.
+  void ForwardRequest(std::string_view bytes);
+  // Called when the client has sent its whole request.
+  void FinishRequest();
+  // Called when the stream to the target node is open.
+  void OnOpened();
+  // Ends the client's call with an error, because the target node did not provide a status.
+  void FailCall(const Status& why);
 
  private:
-  bool TakeRaw(std::string_view bytes) override;
+  bool ConsumeRaw(std::string_view bytes) override;
   void OnHeader(std::string_view name, std::string_view value) override;
   void OnHeaders() override;
   void OnMessage(std::string_view) override {}
@@ -49,41 +54,44 @@ class ForwardedCall final : public transport::H2Stream {
   void OnClosed(const Status& lost) override;
 
   const std::weak_ptr<transport::H2Stream> client_;
-  std::string early_;  // Said before there was a stream.
-  bool ended_ = false;
-  std::string code_;  // Of gRPC; empty until the call has ended.
-  std::string message_;
+  std::string buffered_request_;  // Received before the stream was open.
+  bool is_request_finished_ = false;
+  std::string code_;     // The target's grpc-status. It is empty until the call has ended.
+  std::string message_;  // The target's grpc-message.
 };
 
-// Passes calls on to other nodes, over one connection to each. Owner of its loop only.
+// Forwards calls to other nodes, over one connection to each.
+//
+// Not thread-safe: used only by the owner of its event loop.
 class Forwarder {
  public:
   Forwarder(const ForwardOptions& options, posix::EventLoop& loop)
       : options_(options), loop_(loop) {}
 
-  // Makes the call `path` at `node`.
-  void Pass(const std::string& node, const std::string& path, Duration timeout,
-            const transport::Metadata& metadata, const std::shared_ptr<ForwardedCall>& call);
-  // Ends the connections, and refuses more.
+  // Opens the stream of `call` to the method `path` on `node`, and connects first if necessary.
+  void Forward(const std::string& node, const std::string& path, Duration timeout,
+               const transport::Metadata& metadata, const std::shared_ptr<ForwardedCall>& call);
+  // Closes the connections, and abandons the calls that wait for name resolution.
   void Close();
 
  private:
-  class Link;
-  // To one node.
-  struct Way {
-    std::weak_ptr<Link> link = {};
-    // Which of the addresses is tried first; the next one after an attempt in vain.
-    std::shared_ptr<std::size_t> first = std::make_shared<std::size_t>(0);
+  class NodeConnection;
+  // The connection state for one target node.
+  struct Destination {
+    std::weak_ptr<NodeConnection> connection = {};
+    // The index of the resolved address to try first. It advances after each failed connection
+    // attempt.
+    std::shared_ptr<std::size_t> first_address = std::make_shared<std::size_t>(0);
   };
 
-  // Null: none of the addresses can be dialled.
-  std::shared_ptr<Link> Connect(const std::string& node,
-                                const std::vector<transport::SocketAddress>& addresses);
+  // Starts to connect to one of `addresses`. Returns null if that fails for all of them.
+  std::shared_ptr<NodeConnection> Connect(const std::string& node,
+                                          const std::vector<transport::SocketAddress>& addresses);
 
   const ForwardOptions& options_;
   posix::EventLoop& loop_;
-  std::map<std::string, Way> ways_;
-  // False once it has closed; tasks look here first, as it may be gone by then.
+  std::map<std::string, Destination> destinations_;
+  // False after Close(). Callbacks check it first, because the forwarder may have been destroyed.
   const std::shared_ptr<bool> open_ = std::make_shared<bool>(true);
 };
 

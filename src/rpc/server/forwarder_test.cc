@@ -20,7 +20,7 @@ using ::testing::HasSubstr;
 
 constexpr char kBatchCommands[] = "/tikvpb.Tikv/BatchCommands";
 
-// Answers each message of a stream with its ids.
+// Responds to each message of a stream with its request IDs.
 class EchoIds final : public transport::TypedStreamHandler<tikvpb::BatchCommandsRequest> {
  public:
   explicit EchoIds(std::shared_ptr<transport::StreamSender> sender) : sender_(std::move(sender)) {}
@@ -36,7 +36,7 @@ class EchoIds final : public transport::TypedStreamHandler<tikvpb::BatchCommands
   const std::shared_ptr<transport::StreamSender> sender_;
 };
 
-// A node that answers with its name.
+// Returns the methods of a node that responds with its name.
 Methods MethodsOf(const std::string& name) {
   Methods methods;
   methods.Handle<RawGetRequest, RawGetResponse>(
@@ -68,22 +68,22 @@ class ForwarderTest : public ::testing::Test {
   std::unique_ptr<Server> here_;
 };
 
-TEST_F(ForwarderTest, CallsGoToTheNodeThatTheyAreMeantFor) {
+TEST_F(ForwarderTest, CallsAreForwardedToTheRequestedNode) {
   const std::string address = LocalAddress(*other_);
   EXPECT_THAT(Get("tikv-forwarded-host", address)["body"], HasSubstr("other"));
   EXPECT_THAT(Get("pd-forwarded-host", "http://" + address)["body"], HasSubstr("other"));
   EXPECT_THAT(Get("tikv-forwarded-host", "here:1")["body"], HasSubstr("here"));
   EXPECT_THAT(Get("pd-forwarded-host", "")["body"], HasSubstr("here"));
-  // In several frames, there and back.
+  // Both the request and the response span several frames.
   const auto large = Get("tikv-forwarded-host", address, std::string(60'000, 'k'));
   EXPECT_EQ(large.at("grpc-status"), "0");
   EXPECT_GT(large.at("body").size(), 60'000u);
 }
 
-TEST_F(ForwarderTest, ErrorsComeBackAsTheyAre) {
-  auto answer = Get("tikv-forwarded-host", LocalAddress(*other_), "error");
-  EXPECT_EQ(answer["grpc-status"], "9");
-  EXPECT_EQ(answer["grpc-message"], "other 50%25");
+TEST_F(ForwarderTest, ErrorsAreRelayedUnchanged) {
+  auto reply = Get("tikv-forwarded-host", LocalAddress(*other_), "error");
+  EXPECT_EQ(reply["grpc-status"], "9");
+  EXPECT_EQ(reply["grpc-message"], "other 50%25");
 }
 
 TEST_F(ForwarderTest, StreamsAreForwardedToo) {
@@ -93,20 +93,20 @@ TEST_F(ForwarderTest, StreamsAreForwardedToo) {
     request.add_request_ids(1);
     ASSERT_TRUE(transport::AppendFramed(request, &messages).ok());
   }
-  auto answer = RawClient(*here_).Ask({{":method", "POST"},
-                                       {":scheme", "http"},
-                                       {":path", kBatchCommands},
-                                       kGrpc,
-                                       {"tikv-forwarded-host", LocalAddress(*other_)}},
-                                      messages);
-  EXPECT_EQ(answer["grpc-status"], "0");
-  EXPECT_EQ(answer["body"], messages);  // Ids alone look the same in both directions.
+  auto reply = RawClient(*here_).Ask({{":method", "POST"},
+                                      {":scheme", "http"},
+                                      {":path", kBatchCommands},
+                                      kGrpc,
+                                      {"tikv-forwarded-host", LocalAddress(*other_)}},
+                                     messages);
+  EXPECT_EQ(reply["grpc-status"], "0");
+  EXPECT_EQ(reply["body"], messages);  // IDs are encoded alike in both directions.
 }
 
-TEST_F(ForwarderTest, OtherCallsGoOnWhenWhatWasForwardedHasBeenTaken) {
+TEST_F(ForwarderTest, DeferredCallsRunOnceAForwardedResponseIsRead) {
   ServerOptions options;
   options.forward = {.nodes = {"here:1", LocalAddress(*other_)}, .self = "here:1"};
-  options.unsent_bytes = 1;  // Whoever lets anything wait has his further calls put off.
+  options.unsent_bytes = 1;  // Any unsent byte defers the connection's further calls.
   const auto here = StartLocal(MethodsOf("here"), options);
   RawClient client(*here);
   client.Ping();
@@ -114,25 +114,25 @@ TEST_F(ForwarderTest, OtherCallsGoOnWhenWhatWasForwardedHasBeenTaken) {
   for (int i = 0; i < 200'000; ++i) request.add_request_ids(1);
   std::string message;
   ASSERT_TRUE(transport::AppendFramed(request, &message).ok());
-  // The stream stays open, with an answer as large as that.
+  // The stream stays open, and its response is as large as this request.
   const std::uint32_t stream = client.Begin({{":method", "POST"},
                                              {":scheme", "http"},
                                              {":path", kBatchCommands},
                                              kGrpc,
                                              {"tikv-forwarded-host", LocalAddress(*other_)}},
-                                            message, /*is_all=*/false);
+                                            message, /*ends_stream=*/false);
   client.Take(stream, 50'000);
   client.Begin({{":method", "POST"}, {":scheme", "http"}, {":path", kRawGet}, kGrpc},
                RequestOf("key"));
   EXPECT_EQ(client.TakeAll(1), 1);
 }
 
-TEST_F(ForwarderTest, NobodyElseIsCalled) {
+TEST_F(ForwarderTest, HostsOutsideTheClusterAreRejected) {
   for (const char* host : {"127.0.0.1:22", "example.org:80", "http://other/path", "nonsense"}) {
-    auto answer = Get("tikv-forwarded-host", host);
-    EXPECT_EQ(answer["grpc-status"], "3") << host;
-    EXPECT_THAT(answer["grpc-message"], HasSubstr("nodes of this cluster only"));
-    EXPECT_THAT(answer["grpc-message"], HasSubstr(host));
+    auto reply = Get("tikv-forwarded-host", host);
+    EXPECT_EQ(reply["grpc-status"], "3") << host;
+    EXPECT_THAT(reply["grpc-message"], HasSubstr("nodes of this cluster only"));
+    EXPECT_THAT(reply["grpc-message"], HasSubstr(host));
   }
 }
 

@@ -14,14 +14,15 @@ namespace {
 
 constexpr std::size_t kAuditedRequestBytes = 512;
 
-// A call, or the command that stands for one in BatchCommands.
-struct AskedCall {
+// The method and request that are authorized. A command in BatchCommands counts as the equivalent
+// unary call.
+struct RequestedCall {
   std::string method = {};
   const google::protobuf::Message* request = nullptr;
 };
 
-AskedCall Unwrap(std::string_view method, const google::protobuf::MessageLite* message) {
-  // None of our messages is generated without its descriptor.
+RequestedCall Unwrap(std::string_view method, const google::protobuf::MessageLite* message) {
+  // The cast is safe because all messages in proto/ are generated with descriptors.
   const auto* request = static_cast<const google::protobuf::Message*>(message);
   const google::protobuf::Descriptor* command = tikvpb::BatchCommandsRequest::Request::descriptor();
   if (request != nullptr && request->GetDescriptor() == command) {
@@ -35,37 +36,38 @@ AskedCall Unwrap(std::string_view method, const google::protobuf::MessageLite* m
 
 }  // namespace
 
-class Guard::Visitor final : public transport::Caller {
+// A caller whose credentials are checked against the guard's current policy on each request.
+class Guard::GuardedCaller final : public transport::Caller {
  public:
-  Visitor(Guard& guard, Credentials shown)
+  GuardedCaller(Guard& guard, Credentials credentials)
       : guard_(guard),
-        shown_(std::move(shown)),
-        token_hash_(shown_.token.empty() ? "" : crypto::Sha256(shown_.token)),
+        credentials_(std::move(credentials)),
+        token_hash_(credentials_.token.empty() ? "" : crypto::Sha256(credentials_.token)),
         has_secret_(guard.secret_hashes_.contains(token_hash_)) {}
 
-  bool is_node() const { return has_secret_ && !shown_.on_behalf_of; }
-  // Null: he is none of its users.
-  const access::User* UserIn(const access::Policy& policy) const {
-    if (has_secret_) return policy.FindByName(shown_.on_behalf_of.value_or(""));
+  bool is_node() const { return has_secret_ && !credentials_.on_behalf_of; }
+  // Returns the user that the credentials identify, or null if the policy has none.
+  const access::User* FindUser(const access::Policy& policy) const {
+    if (has_secret_) return policy.FindByName(credentials_.on_behalf_of.value_or(""));
     if (!token_hash_.empty()) return policy.FindByToken(token_hash_);
-    return policy.FindByCertificate(shown_.certificate);
+    return policy.FindByCertificate(credentials_.certificate);
   }
 
   std::optional<Denial> Admit(std::string_view method,
                               const google::protobuf::MessageLite* request) const override {
     const AccessControl mode = guard_.mode();
     if (mode == AccessControl::kOff) return std::nullopt;
-    const AskedCall call = Unwrap(method, request);
-    const access::Need need = access::NeedOf(call.method, call.request);
+    const RequestedCall call = Unwrap(method, request);
+    const access::Requirement requirement = access::RequirementFor(call.method, call.request);
     const std::shared_ptr<const access::Policy> policy = guard_.policy();
-    const access::User* const user = UserIn(*policy);
-    std::optional<Denial> denial = Judge(user, need, call);
+    const access::User* const user = FindUser(*policy);
+    std::optional<Denial> denial = CheckAccess(user, requirement, call);
     if (denial) {
       AuditDenial(user, call, denial->why, mode);
-    } else if (need.is_administration) {
+    } else if (requirement.always_audited) {
       const std::string text = call.request == nullptr ? "" : call.request->ShortDebugString();
       RUTILE_LOG(guard_.audit_, kInfo, "audit: administration", {"user", NameOf(user)},
-                 {"from", shown_.peer}, {"call", call.method},
+                 {"from", credentials_.peer}, {"call", call.method},
                  {"request", text.substr(0, kAuditedRequestBytes)});
     }
     return mode == AccessControl::kOn ? denial : std::nullopt;
@@ -74,53 +76,60 @@ class Guard::Visitor final : public transport::Caller {
   bool MayRead(std::string_view key) const override {
     if (guard_.mode() != AccessControl::kOn || is_node()) return true;
     const std::shared_ptr<const access::Policy> policy = guard_.policy();
-    const access::User* const user = UserIn(*policy);
-    return user != nullptr && user->May(access::Right::kRead, key);
+    const access::User* const user = FindUser(*policy);
+    return user != nullptr && user->HasRight(access::Right::kRead, key);
   }
 
  private:
-  std::optional<Denial> Judge(const access::User* user, const access::Need& need,
-                              const AskedCall& call) const {
-    if (is_node() || need.kind == access::Need::Kind::kNothing) return std::nullopt;
-    if (need.kind == access::Need::Kind::kNode) {
-      return Denial{.is_unknown = user == nullptr,
+  std::optional<Denial> CheckAccess(const access::User* user,
+                                    const access::Requirement& requirement,
+                                    const RequestedCall& call) const {
+    if (is_node() || requirement.kind == access::Requirement::Kind::kNothing) return std::nullopt;
+    if (requirement.kind == access::Requirement::Kind::kNode) {
+      return Denial{.is_unauthenticated = user == nullptr,
                     .why =
-                        "access denied: only nodes of the cluster make this call; give the node "
-                        "the --secret-file of the others"};
+                        "access denied: only nodes of the cluster may make this call; give the "
+                        "node the same --secret-file as the others"};
     }
-    if (user == nullptr) return Denial{.is_unknown = true, .why = "access denied: " + WhyUnknown()};
-    const std::optional<std::string> lack = access::Lack(*user, need, call.request);
-    if (!lack) return std::nullopt;
-    return Denial{.why = "access denied: user '" + user->name + "' lacks " + *lack +
-                         "; `rutile access grant` gives it"};
+    if (user == nullptr)
+      return Denial{.is_unauthenticated = true, .why = "access denied: " + ExplainUnknownUser()};
+    const std::optional<std::string> missing_right =
+        access::FindMissingRight(*user, requirement, call.request);
+    if (!missing_right) return std::nullopt;
+    return Denial{.why = "access denied: user '" + user->name + "' lacks " + *missing_right +
+                         "; grant it with `rutile access grant`"};
   }
 
-  std::string WhyUnknown() const {
-    if (has_secret_) return "the node that has passed the call on knows no such user";
-    if (!token_hash_.empty()) return "no user has this token; `rutile access add-user` makes one";
-    if (shown_.certificate.empty()) return "show a token (--token-file) or a user's certificate";
-    return "no user is known by a certificate for '" + shown_.certificate +
-           "'; `rutile access add-user` adds one";
+  std::string ExplainUnknownUser() const {
+    if (has_secret_) return "the node that forwarded the call does not know this user";
+    if (!token_hash_.empty())
+      return "no user has this token; create one with `rutile access add-user`";
+    if (credentials_.certificate.empty())
+      return "provide a token (--token-file) or a user's certificate";
+    return "no user has a certificate for '" + credentials_.certificate +
+           "'; add one with `rutile access add-user`";
   }
 
   std::string NameOf(const access::User* user) const {
     return user != nullptr ? user->name : is_node() ? "(secret of the cluster)" : "(unknown)";
   }
 
-  void AuditDenial(const access::User* user, const AskedCall& call, const std::string& why,
+  void AuditDenial(const access::User* user, const RequestedCall& call, const std::string& why,
                    AccessControl mode) const {
     guard_.denials_.Add();
-    const std::optional<std::uint64_t> left_out = guard_.denials_logged_.Admit(guard_.clock_.Now());
-    if (!left_out) return;
+    const std::optional<std::uint64_t> suppressed =
+        guard_.denials_logged_.Admit(guard_.clock_.Now());
+    if (!suppressed) return;
     RUTILE_LOG(guard_.audit_, kWarn,
                mode == AccessControl::kOn ? "audit: refused" : "audit: would be refused",
-               {"user", NameOf(user)}, {"from", shown_.peer}, {"call", call.method}, {"why", why},
-               {"left_out_before", std::to_string(*left_out)});
+               {"user", NameOf(user)}, {"from", credentials_.peer}, {"call", call.method},
+               {"why", why}, {"left_out_before", std::to_string(*suppressed)});
   }
 
   Guard& guard_;
-  const Credentials shown_;
-  const std::string token_hash_;  // Compared instead of the token, so that timing tells nothing.
+  const Credentials credentials_;
+  // The hash is compared instead of the token, so that timing reveals nothing about a valid token.
+  const std::string token_hash_;
   const bool has_secret_;
 };
 
@@ -128,8 +137,9 @@ Guard::Guard(const std::vector<std::string>& secrets, Logger& audit, const Clock
     : own_secret_(secrets.empty() ? "" : secrets.front()),
       audit_(audit),
       clock_(clock),
-      denials_(registry_.AddCounter("rutile_access_denied_total",
-                                    "Calls that access control has refused, or would have")) {
+      denials_(registry_.AddCounter(
+          "rutile_access_denied_total",
+          "Calls that access control denied, or would have denied in audit mode.")) {
   for (const std::string& secret : secrets) secret_hashes_.insert(crypto::Sha256(secret));
 }
 
@@ -145,21 +155,21 @@ std::shared_ptr<const access::Policy> Guard::policy() const {
 }
 
 std::shared_ptr<const transport::Caller> Guard::CallerOf(Credentials credentials) {
-  return std::make_shared<Visitor>(*this, std::move(credentials));
+  return std::make_shared<GuardedCaller>(*this, std::move(credentials));
 }
 
-transport::Metadata Guard::PassedOn(Credentials credentials) {
-  const Visitor visitor(*this, std::move(credentials));
-  transport::Metadata metadata = transport::ShowingToken(own_secret_);
-  if (visitor.is_node()) return metadata;
+transport::Metadata Guard::ForwardingMetadata(Credentials credentials) {
+  const GuardedCaller caller(*this, std::move(credentials));
+  transport::Metadata metadata = transport::MakeAuthMetadata(own_secret_);
+  if (caller.is_node()) return metadata;
   const std::shared_ptr<const access::Policy> known = policy();
-  const access::User* const user = visitor.UserIn(*known);
+  const access::User* const user = caller.FindUser(*known);
   metadata.emplace_back(transport::kOnBehalfOf, user == nullptr ? "" : user->name);
   return metadata;
 }
 
 bool Guard::IsNode(const transport::Caller& caller) {
-  return static_cast<const Visitor&>(caller).is_node();
+  return static_cast<const GuardedCaller&>(caller).is_node();
 }
 
 }  // namespace rutile::rpc

@@ -9,8 +9,8 @@
 #include <vector>
 
 #include "access/policy.h"
-#include "base/diagnostics/log_rate_limiter.h"
 #include "base/diagnostics/log.h"
+#include "base/diagnostics/log_rate_limiter.h"
 #include "base/diagnostics/metrics.h"
 #include "base/mutex.h"
 #include "env/env.h"
@@ -21,51 +21,57 @@ namespace rutile::rpc {
 
 enum class AccessControl : std::uint8_t {
   kOff,
-  kAudit,  // Logs what it would refuse, and refuses nothing.
+  kAudit,  // Logs the calls that it would deny, but allows them.
   kOn,
 };
 
-// What a call shows of who makes it.
+// The credentials that a call presents.
 struct Credentials {
-  std::string peer = {};  // His address.
+  std::string peer = {};  // The caller's address.
   std::string token = {};
-  std::string certificate = {};  // Its common name, if an authority of ours has signed it.
-  // Of a call that a node passes on: the name of the user whose it is.
+  // The common name of the caller's certificate, if a trusted CA has signed it.
+  std::string certificate = {};
+  // For a call that another node has forwarded, the name of the user that made it.
   std::optional<std::string> on_behalf_of = {};
 };
 
-// Decides who may make which call, and keeps the audit log; docs/operations/access.md. Whoever has
-// a secret of the cluster is a node, or may do all that one may.
+// Authenticates and authorizes calls, and writes the audit log; see docs/operations/access.md. A
+// caller that presents a cluster secret counts as a node and has all rights.
 //
-// Safe from any thread. Outlives its callers.
+// Thread-safe. It must outlive the Caller objects that it returns.
 class Guard {
  public:
-  // The first of `secrets` is the one that this node shows. The references outlive the guard.
+  // This node presents the first of `secrets` to other nodes, and accepts all of them. `audit` and
+  // `clock` must outlive the guard.
   Guard(const std::vector<std::string>& secrets, Logger& audit, const Clock& clock);
 
   void SetMode(AccessControl mode) { mode_ = mode; }
   AccessControl mode() const { return mode_.load(std::memory_order_relaxed); }
   void SetPolicy(access::Policy policy);
 
+  // Returns the caller that `credentials` identify. Each of its checks uses the mode and policy
+  // that are current at that time.
   std::shared_ptr<const transport::Caller> CallerOf(Credentials credentials);
-  // What another node needs to give a call that is passed on to it the same rights.
-  transport::Metadata PassedOn(Credentials credentials);
-  // Whether the caller has shown a secret of the cluster.
+  // Returns the metadata for a forwarded call, with which the target node grants it the original
+  // caller's rights.
+  transport::Metadata ForwardingMetadata(Credentials credentials);
+  // Returns whether the caller has presented a cluster secret on its own behalf. `caller` must come
+  // from CallerOf().
   static bool IsNode(const transport::Caller& caller);
-  // In Prometheus' text format.
+  // Returns the metrics in Prometheus' text format.
   std::string Render() const { return registry_.Render(); }
 
  private:
-  class Visitor;
+  class GuardedCaller;
 
   std::shared_ptr<const access::Policy> policy() const;
 
   const std::string own_secret_;
-  std::set<std::string> secret_hashes_;  // Constant.
+  std::set<std::string> secret_hashes_;  // Constant after construction.
   Logger& audit_;
   const Clock& clock_;
   std::atomic<AccessControl> mode_ = AccessControl::kOff;
-  LineLimit denials_logged_{100};
+  LogRateLimiter denials_logged_{100};
   MetricRegistry registry_;
   Counter& denials_;
   mutable Mutex mutex_;

@@ -26,7 +26,7 @@ void H2HttpExchange::AppendBody(std::string_view bytes) {
   if (request_.body.size() + bytes.size() > shared.options.http->limits().max_body_bytes) {
     return Reject(413);
   }
-  if (!charge_.TryGrow(shared.put_off, bytes.size())) return Reject(503);
+  if (!charge_.TryGrow(shared.deferred_requests, bytes.size())) return Reject(503);
   request_.body.append(bytes);
 }
 
@@ -38,10 +38,10 @@ void H2HttpExchange::Finish() {
     // The connection exists for as long as one of its streams is open.
     const std::shared_ptr<transport::H2Stream> stream = weak.lock();
     if (stream == nullptr || !stream->is_open()) return;
-    if (!connection.HasRoom()) return stream->RefuseAsHttp(503);
+    if (!connection.CanRunCall()) return stream->RejectWithHttpStatus(503);
     response.headers.emplace_back("content-type", response.content_type);
     if (is_head) response.body.clear();
-    stream->AnswerAsHttp(response.status, response.headers, std::move(response.body));
+    stream->SendHttpResponse(response.status, response.headers, std::move(response.body));
   };
   connection_.shared().options.http->Handle(
       std::move(request_), [post = connection_.loop().Poster(), respond](HttpResponse response) {
@@ -53,7 +53,7 @@ void H2HttpExchange::Reject(int status) {
   is_rejected_ = true;
   std::string().swap(request_.body);
   charge_.Reset();
-  stream_.RefuseAsHttp(status);
+  stream_.RejectWithHttpStatus(status);
 }
 
 }  // namespace rutile::rpc

@@ -17,11 +17,11 @@ class H2HttpExchange {
   // Returns whether the HTTP routes read this header. Others need not be kept.
   static bool NeedsHeader(std::string_view name);
 
-  // `request` has everything but its body. It is rejected at once if its header is too large.
+  // `request` has everything but its body. It is rejected immediately if its header is too large.
   H2HttpExchange(ServerConnection& connection, transport::H2Stream& stream, HttpRequest request);
 
   void AppendBody(std::string_view bytes);
-  // The request is complete.
+  // Passes the complete request to the HTTP server.
   void Finish();
 
  private:

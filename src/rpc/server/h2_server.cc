@@ -18,30 +18,30 @@ namespace rutile::rpc {
 
 namespace {
 
-// The connections of one loop. Owner only, apart from its construction.
-class Connections {
+// The connections of one event loop. After construction, only the loop's owner may use it.
+class ConnectionShard {
  public:
-  Connections(ServerShared& shared, posix::EventLoop& loop)
+  ConnectionShard(ServerShared& shared, posix::EventLoop& loop)
       : shared_(shared), loop_(loop), forwarder_(shared.options.forward, loop) {}
 
   posix::EventLoop& loop() { return loop_; }
-  void Take(int fd, std::string peer, ConnectionLimit::Room room);
-  // In the steps of a server's stop.
-  void RefuseMore() {
-    for (const auto& connection : All()) connection->GoAway();
+  void AddConnection(int fd, std::string peer, ConnectionLimit::Admission admission);
+  // The next three functions are the steps of H2Server::Stop(), in order.
+  void StopAccepting() {
+    for (const auto& connection : CopyConnections()) connection->GoAway();
     StopCalls(false);
   }
   void StopCalls(bool abandon) {
-    for (const auto& connection : All()) connection->StopCalls(abandon);
+    for (const auto& connection : CopyConnections()) connection->StopCalls(abandon);
   }
   void CloseAll() {
-    for (const auto& connection : All()) connection->Close(ServerIsStopping());
+    for (const auto& connection : CopyConnections()) connection->Close(ServerIsStopping());
     forwarder_.Close();
   }
   bool empty() const { return open_.empty(); }
 
  private:
-  std::vector<std::shared_ptr<ServerConnection>> All() const {
+  std::vector<std::shared_ptr<ServerConnection>> CopyConnections() const {
     return {open_.begin(), open_.end()};
   }
 
@@ -51,32 +51,34 @@ class Connections {
   std::set<std::shared_ptr<ServerConnection>> open_;
 };
 
-void Connections::Take(int fd, std::string peer, ConnectionLimit::Room room) {
+void ConnectionShard::AddConnection(int fd, std::string peer,
+                                    ConnectionLimit::Admission admission) {
   auto connection = std::make_shared<ServerConnection>(
-      shared_, forwarder_, loop_, room,
+      shared_, forwarder_, loop_, admission,
       [this](const std::shared_ptr<ServerConnection>& lost) { open_.erase(lost); });
   open_.insert(connection);
   connection->Begin(fd, std::move(peer));
   if (shared_.stopping.load(std::memory_order_relaxed)) connection->Close(ServerIsStopping());
 }
 
+// The gRPC server. The listener runs on the first loop and distributes connections over all loops.
 class H2Server final : public Server {
  public:
   H2Server(const ServerOptions& options, Methods methods,
            const std::vector<posix::EventLoop*>& loops)
       : shared_(options, std::move(methods)) {
     for (posix::EventLoop* loop : loops) {
-      shards_.push_back(std::make_unique<Connections>(shared_, *loop));
+      shards_.push_back(std::make_unique<ConnectionShard>(shared_, *loop));
     }
   }
   ~H2Server() override { Stop(Duration::zero()); }
 
   Status Start() {
     RUTILE_ASSIGN_OR_RETURN(
-        listener_,
-        Listener::Start(
-            shared_.options.listen, shards_[0]->loop(),
-            [this](int fd, std::string peer) { Deal(fd, std::move(peer)); }, shared_.options.log));
+        listener_, Listener::Start(
+                       shared_.options.listen, shards_[0]->loop(),
+                       [this](int fd, std::string peer) { AssignConnection(fd, std::move(peer)); },
+                       shared_.options.log));
     return Status();
   }
 
@@ -86,34 +88,36 @@ class H2Server final : public Server {
     if (listener_ == nullptr || stopped_) return;
     stopped_ = true;
     shared_.stopping.store(true, std::memory_order_relaxed);
-    OnLoop(*shards_[0], [this](Connections&) { listener_->Close(); });
-    OnAllLoops([](Connections& shard) { shard.RefuseMore(); });
-    shared_.calls.WaitForNone(grace);
-    OnAllLoops([](Connections& shard) { shard.StopCalls(true); });
-    OnAllLoops([](Connections& shard) { shard.CloseAll(); });
-    // Connections end at the end of that round. What they still had to say is on its way.
-    OnAllLoops([](Connections&) {});
+    RunOnLoop(*shards_[0], [this](ConnectionShard&) { listener_->Close(); });
+    RunOnAllLoops([](ConnectionShard& shard) { shard.StopAccepting(); });
+    shared_.calls.WaitUntilEmpty(grace);
+    RunOnAllLoops([](ConnectionShard& shard) { shard.StopCalls(true); });
+    RunOnAllLoops([](ConnectionShard& shard) { shard.CloseAll(); });
+    // Connections close at the end of the loop iteration, after writing their pending output. This
+    // empty step waits for that.
+    RunOnAllLoops([](ConnectionShard&) {});
     for (const auto& shard : shards_) RUTILE_CHECK(shard->empty(), "a connection did not close");
   }
 
  private:
-  using Step = std::function<void(Connections&)>;
+  using Step = std::function<void(ConnectionShard&)>;
 
-  void Deal(int fd, std::string peer) {
-    const ConnectionLimit::Room room = shared_.connections.Enter(peer, posix::PosixClock().Now());
-    if (room == ConnectionLimit::Room::kNone) {
+  void AssignConnection(int fd, std::string peer) {
+    const ConnectionLimit::Admission admission =
+        shared_.connections.Enter(peer, posix::PosixClock().Now());
+    if (admission == ConnectionLimit::Admission::kNone) {
       ::close(fd);
       return;
     }
-    Connections& shard = *shards_[next_++ % shards_.size()];
-    if (&shard == shards_[0].get()) return shard.Take(fd, std::move(peer), room);
-    shard.loop().Post([&shard, fd, room, peer = std::move(peer)]() mutable {
-      shard.Take(fd, std::move(peer), room);
+    ConnectionShard& shard = *shards_[next_shard_++ % shards_.size()];
+    if (&shard == shards_[0].get()) return shard.AddConnection(fd, std::move(peer), admission);
+    shard.loop().Post([&shard, fd, admission, peer = std::move(peer)]() mutable {
+      shard.AddConnection(fd, std::move(peer), admission);
     });
   }
 
-  // Runs `step` as the owner of the loop, and returns when its round is over.
-  static void OnLoop(Connections& shard, const Step& step) {
+  // Runs `step` on the shard's loop, and returns when that loop iteration has ended.
+  static void RunOnLoop(ConnectionShard& shard, const Step& step) {
     class Latch final : public posix::EventLoop::Flusher {
      public:
       void Flush() override { done.set_value(); }
@@ -127,14 +131,14 @@ class H2Server final : public Server {
     });
     done.wait();
   }
-  void OnAllLoops(const Step& step) {
-    for (const auto& shard : shards_) OnLoop(*shard, step);
+  void RunOnAllLoops(const Step& step) {
+    for (const auto& shard : shards_) RunOnLoop(*shard, step);
   }
 
   ServerShared shared_;
-  std::vector<std::unique_ptr<Connections>> shards_;
+  std::vector<std::unique_ptr<ConnectionShard>> shards_;
   std::unique_ptr<Listener> listener_;
-  std::size_t next_ = 0;  // Owner of the first loop.
+  std::size_t next_shard_ = 0;  // Used only on the first loop.
   bool stopped_ = false;
 };
 
@@ -142,7 +146,7 @@ class H2Server final : public Server {
 
 Result<std::unique_ptr<Server>> StartH2Server(const ServerOptions& options, Methods methods,
                                               const std::vector<posix::EventLoop*>& loops) {
-  RUTILE_CHECK(!loops.empty(), "a server needs a loop");
+  RUTILE_CHECK(!loops.empty(), "a server needs at least one event loop");
   RUTILE_RETURN_IF_ERROR(transport::CheckListenAddress(options.listen));
   auto server = std::make_unique<H2Server>(options, std::move(methods), loops);
   RUTILE_RETURN_IF_ERROR(server->Start());

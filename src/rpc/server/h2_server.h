@@ -10,10 +10,10 @@
 
 namespace rutile::rpc {
 
-// Serves `methods` to clients of gRPC, over HTTP/2, and TLS if the options have it. Connections are
-// dealt out to `loops`, which outlive the server; handlers run as their owners. kAlreadyExists when
-// another process has the port, kInvalidArgument when the address makes no sense; the message names
-// the address.
+// Starts a gRPC server for `methods` over HTTP/2, with TLS if `options` configure it. Connections
+// are assigned round-robin to `loops`, which must outlive the server, and handlers run on their
+// connection's loop. Returns kAlreadyExists if the port is in use and kInvalidArgument if the
+// address is invalid; the message names the address.
 Result<std::unique_ptr<Server>> StartH2Server(const ServerOptions& options, Methods methods,
                                               const std::vector<posix::EventLoop*>& loops);
 

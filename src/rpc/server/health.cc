@@ -15,7 +15,7 @@ void RegisterHealth(Methods& methods, std::function<bool()> serving) {
                                           const health::HealthCheckRequest& request,
                                           health::HealthCheckResponse* response, Done done) {
         if (!request.service().empty() && !services.contains(request.service())) {
-          return done(Status(Code::kNotFound, "no service " + request.service()));
+          return done(Status(Code::kNotFound, "unknown service " + request.service()));
         }
         response->set_status(serving() ? health::HealthCheckResponse::SERVING
                                        : health::HealthCheckResponse::NOT_SERVING);

@@ -20,11 +20,12 @@ namespace rutile::rpc {
 namespace {
 
 constexpr int kBacklog = 1024;
-// Without file descriptors nothing can be accepted; somebody may close one.
-constexpr Duration kTryAgain = Milliseconds(100);
-constexpr int kTriesBetweenLines = 100;
+// accept() fails while the process is out of file descriptors or memory. It is retried after this
+// delay, because some may have been released by then.
+constexpr Duration kAcceptRetryDelay = Milliseconds(100);
+constexpr int kRetriesPerLogMessage = 100;
 
-std::string Describe(const sockaddr_storage& address, socklen_t size) {
+std::string FormatSocketAddress(const sockaddr_storage& address, socklen_t size) {
   std::string host(NI_MAXHOST, '\0');
   std::string port(NI_MAXSERV, '\0');
   if (::getnameinfo(reinterpret_cast<const sockaddr*>(&address), size, host.data(),
@@ -46,7 +47,7 @@ std::uint16_t PortOf(int fd) {
                    : reinterpret_cast<const sockaddr_in*>(&address)->sin_port);
 }
 
-// A socket that listens, or -1.
+// Returns a listening socket, or -1 on failure.
 int Listen(const addrinfo& address) {
   const int fd = ::socket(address.ai_family, address.ai_socktype | SOCK_NONBLOCK | SOCK_CLOEXEC,
                           address.ai_protocol);
@@ -63,7 +64,8 @@ int Listen(const addrinfo& address) {
 }  // namespace
 
 Result<std::unique_ptr<Listener>> Listener::Start(const std::string& address,
-                                                  posix::EventLoop& loop, Taker take, Log log) {
+                                                  posix::EventLoop& loop, AcceptCallback on_accept,
+                                                  Log log) {
   RUTILE_ASSIGN_OR_RETURN(const transport::HostAndPort parts, transport::SplitAddress(address));
   addrinfo hints = {};
   hints.ai_socktype = SOCK_STREAM;
@@ -73,13 +75,14 @@ Result<std::unique_ptr<Listener>> Listener::Start(const std::string& address,
     return transport::ExplainBindFailure(address);
   }
   int fd = -1;
-  for (const addrinfo* one = found; one != nullptr && fd < 0; one = one->ai_next) {
-    fd = Listen(*one);
+  for (const addrinfo* candidate = found; candidate != nullptr && fd < 0;
+       candidate = candidate->ai_next) {
+    fd = Listen(*candidate);
   }
   ::freeaddrinfo(found);
   if (fd < 0) return transport::ExplainBindFailure(address);
   std::unique_ptr<Listener> listener(
-      new Listener(fd, PortOf(fd), loop, std::move(take), std::move(log)));
+      new Listener(fd, PortOf(fd), loop, std::move(on_accept), std::move(log)));
   std::promise<void> watched;
   loop.Post([&listener, &watched] {
     listener->watch_ = listener->loop_.Watch(listener->fd_, listener.get());
@@ -89,8 +92,9 @@ Result<std::unique_ptr<Listener>> Listener::Start(const std::string& address,
   return listener;
 }
 
-Listener::Listener(int fd, std::uint16_t port, posix::EventLoop& loop, Taker take, Log log)
-    : fd_(fd), port_(port), loop_(loop), take_(std::move(take)), log_(std::move(log)) {}
+Listener::Listener(int fd, std::uint16_t port, posix::EventLoop& loop, AcceptCallback on_accept,
+                   Log log)
+    : fd_(fd), port_(port), loop_(loop), on_accept_(std::move(on_accept)), log_(std::move(log)) {}
 
 Listener::~Listener() {
   *self_ = nullptr;
@@ -108,15 +112,16 @@ void Listener::OnShutdown() {
   Close();
 }
 
-void Listener::TryAgainLater(int error) {
-  // Each connection that comes meanwhile asks again.
-  if (std::exchange(will_try_, true)) return;
-  if (tries_++ % kTriesBetweenLines == 0 && log_ != nullptr) {
-    log_(std::string("new connections have to wait: ") + std::strerror(error));
+void Listener::ScheduleRetry(int error) {
+  // Each new connection calls this again, but one scheduled retry is enough.
+  if (std::exchange(is_retry_scheduled_, true)) return;
+  if (retries_++ % kRetriesPerLogMessage == 0 && log_ != nullptr) {
+    log_(std::string("cannot accept connections, new connections have to wait: ") +
+         std::strerror(error));
   }
-  loop_.PostAfter(kTryAgain, [self = self_] {
+  loop_.PostAfter(kAcceptRetryDelay, [self = self_] {
     if (*self == nullptr) return;
-    (*self)->will_try_ = false;
+    (*self)->is_retry_scheduled_ = false;
     (*self)->OnEvents(0);
   });
 }
@@ -130,13 +135,13 @@ void Listener::OnEvents(std::uint32_t /*events*/) {
     if (fd < 0) {
       if (errno == EINTR || errno == ECONNABORTED) continue;
       if (errno == EMFILE || errno == ENFILE || errno == ENOMEM || errno == ENOBUFS) {
-        TryAgainLater(errno);
+        ScheduleRetry(errno);
       }
       return;
     }
     const int on = 1;
     ::setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
-    take_(fd, Describe(address, size));
+    on_accept_(fd, FormatSocketAddress(address, size));
   }
 }
 

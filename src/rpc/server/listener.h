@@ -11,44 +11,45 @@
 
 namespace rutile::rpc {
 
-// Takes connections in on one address.
+// Accepts TCP connections on one address. It runs on an event loop; each function says which
+// threads may call it.
 class Listener final : public posix::EventLoop::Watcher {
  public:
-  // Gets a connected socket, which is its own now, and the other end as text. Owner of the loop.
-  using Taker = std::function<void(int fd, std::string peer)>;
+  // Takes ownership of a connected socket. `peer` is the remote address. It runs on the loop.
+  using AcceptCallback = std::function<void(int fd, std::string peer)>;
 
-  // Gets a line for people when connections have to wait; may be null.
+  // Receives a log message when connections cannot be accepted. It may be null.
   using Log = std::function<void(std::string_view)>;
 
-  // Listens on `address`, "host:port"; port 0 takes any that is free. Errors as those of
-  // ExplainBindFailure. Any thread; not while the loop is shut down.
+  // Listens on `address`, which is "host:port"; port 0 picks any free port. Errors are those of
+  // ExplainBindFailure. It may be called from any thread, but the loop must be running.
   static Result<std::unique_ptr<Listener>> Start(const std::string& address, posix::EventLoop& loop,
-                                                 Taker take, Log log = nullptr);
-  // Requires that it was closed, or its loop shut down.
+                                                 AcceptCallback on_accept, Log log = nullptr);
+  // REQUIRES: Close() was called, or the loop has shut down.
   ~Listener() override;
   Listener(const Listener&) = delete;
   Listener& operator=(const Listener&) = delete;
 
   std::uint16_t port() const { return port_; }
-  // Owner. Idempotent.
+  // Stops listening. Call it on the loop. Idempotent.
   void Close();
 
  private:
-  Listener(int fd, std::uint16_t port, posix::EventLoop& loop, Taker take, Log log);
+  Listener(int fd, std::uint16_t port, posix::EventLoop& loop, AcceptCallback on_accept, Log log);
   void OnEvents(std::uint32_t events) override;
   void OnShutdown() override;
-  // Nothing can be accepted for `error`.
-  void TryAgainLater(int error);
+  // Logs that accept() failed with the errno value `error`, and retries after a delay.
+  void ScheduleRetry(int error);
 
   int fd_;
   const std::uint16_t port_;
   posix::EventLoop& loop_;
-  const Taker take_;
+  const AcceptCallback on_accept_;
   const Log log_;
-  int tries_ = 0;  // In vain.
-  bool will_try_ = false;
+  int retries_ = 0;  // The number of retries scheduled so far.
+  bool is_retry_scheduled_ = false;
   posix::EventLoop::WatchId watch_ = 0;
-  // Tasks that come after it has closed.
+  // The destructor sets the pointer to null, so that a pending retry does nothing.
   const std::shared_ptr<Listener*> self_ = std::make_shared<Listener*>(this);
 };
 

@@ -1,4 +1,4 @@
-// What protects a server from a single call: the exception boundary and the memory limits.
+// Tests what protects a server from a single call: the exception boundary and the memory limits.
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -57,14 +57,14 @@ Methods ThrowingMethods() {
   return methods;
 }
 
-TEST(ExceptionBoundary, AnExceptionFailsItsCallAndTheConnectionGoesOn) {
+TEST(ExceptionBoundary, AnExceptionFailsItsCallButNotTheConnection) {
   const auto server = StartLocal(ThrowingMethods());
   RawClient client(*server);
   const std::uint64_t before = CaughtExceptionCount();
   const auto expect_failure = [&](const char* path, const char* key, const char* message) {
-    auto answer = client.Ask(HeadersOf(path), rpc::RequestOf(key));
-    EXPECT_EQ(answer["grpc-status"], "13") << path;
-    EXPECT_THAT(answer["grpc-message"], HasSubstr(message));
+    auto reply = client.Ask(HeadersOf(path), rpc::RequestOf(key));
+    EXPECT_EQ(reply["grpc-status"], "13") << path;
+    EXPECT_THAT(reply["grpc-message"], HasSubstr(message));
     EXPECT_EQ(client.Get({kGrpc}, rpc::RequestOf("key"))["grpc-status"], "0");
   };
   expect_failure(kRawGet, "throw", "a write may have taken effect");
@@ -88,9 +88,9 @@ TEST(RequestLimits, AStatusThatQuotesALargeRequestStillArrives) {
   const auto server = StartLocal(ThrowingMethods());
   RawClient client(*server);
   client.Ping();  // The server's larger window counts once its settings are acknowledged.
-  auto answer = client.Get({kGrpc}, rpc::RequestOf("quote" + std::string(1u << 20, '\1')));
-  EXPECT_EQ(answer["grpc-status"], "5");
-  EXPECT_LT(answer["grpc-message"].size(), 8000u);
+  auto reply = client.Get({kGrpc}, rpc::RequestOf("quote" + std::string(1u << 20, '\1')));
+  EXPECT_EQ(reply["grpc-status"], "5");
+  EXPECT_LT(reply["grpc-message"].size(), 8000u);
 }
 
 TEST(RequestLimits, NestedRepeatedPackedAndUnknownElementsCount) {
@@ -110,7 +110,7 @@ TEST(RequestLimits, NestedRepeatedPackedAndUnknownElementsCount) {
   EXPECT_FALSE(fits("\x7b" + encoded + "\x7c", 100));  // An unknown group.
 }
 
-TEST(RequestLimits, AFloodingConnectionIsRefusedBeforeTheOthers) {
+TEST(RequestLimits, AFloodingConnectionIsRejectedBeforeTheOthers) {
   constexpr std::size_t kMiB = std::size_t{1} << 20;
   const auto node = std::make_shared<MemoryQuota>(4 * kMiB);
   const auto connect = [&] { return std::make_shared<RequestMemory>(node, 2 * kMiB); };
@@ -140,7 +140,7 @@ TEST(RequestLimits, RequestsThatNeverEndDoNotPileUp) {
   EXPECT_EQ(other.Get({kGrpc}, request)["grpc-status"], "0");
 }
 
-TEST(RequestLimits, ResponsesOfCallsUnderWayAreDroppedUnderOverload) {
+TEST(RequestLimits, ResponsesOfCallsInProgressAreDroppedUnderOverload) {
   ServerOptions options;
   options.connection_unsent_bytes = 2u << 20;
   options.drop_unsent_bytes = 2u << 20;

@@ -12,12 +12,13 @@ namespace rutile::rpc {
 // Accounts for the large requests of one connection, from their first byte until they are answered.
 //
 // All connections share one quota. While it is full, a connection may still hold its own share, so
-// a client that floods the node is refused before the others are. At twice the quota everyone is.
+// a client that floods the node is rejected before the others are. At twice the quota, all clients
+// are rejected.
 //
 // Thread-safe. A Charge is used by one thread at a time.
 class RequestMemory {
  public:
-  // Requests up to this size are not counted and never refused.
+  // Requests up to this size are not counted and never rejected.
   static constexpr std::size_t kFreeBytes = std::size_t{16} << 10;
 
   RequestMemory(std::shared_ptr<MemoryQuota> node, std::size_t share_bytes)
@@ -31,8 +32,8 @@ class RequestMemory {
     Charge& operator=(const Charge&) = delete;
     ~Charge() { Resize(0); }
 
-    // Sets the size of the request. Returns false, and changes nothing, if it may not grow so far.
-    // Raft traffic is `essential`: only its own connection's share can hold it back.
+    // Sets the size of the request. Returns false, and changes nothing, if it may not grow that
+    // much. Raft traffic is `essential`: only its own connection's share limits it.
     bool Resize(std::size_t bytes, bool essential = false) {
       if (bytes <= kFreeBytes) bytes = 0;
       if (bytes > bytes_ && !memory_->Acquire(bytes - bytes_, essential)) return false;

@@ -19,69 +19,77 @@ class ServerMetrics;
 class SlowRequests;
 class UnsupportedCalls;
 
-// Of calls that clients send to one node and mean for another, which they cannot reach.
+// Configures request forwarding, with which a client sends a call through this node to another one
+// that it cannot reach.
 struct ForwardOptions {
-  std::vector<std::string> nodes = {};  // "host:port", of the whole cluster.
-  // Those of now, where nodes come and go; any thread. Null: there are no others.
+  // The "host:port" of every node. It is ignored if `current` is set.
+  std::vector<std::string> nodes = {};
+  // Returns the current node addresses, for a cluster whose membership changes. It runs on any
+  // thread, and may be null.
   std::function<std::vector<std::string>()> current = {};
-  std::string self = {};  // The one among them that this server is.
-  // Of a client. Null: connections to them are not encrypted.
+  std::string self = {};  // This node's address.
+  // The client-side TLS context. If it is null, connections to other nodes are not encrypted.
   std::shared_ptr<const transport::TlsContext> tls = {};
 };
 
 struct ServerOptions {
-  // "host:port". Port 0 takes any that is free.
+  // The "host:port" to listen on. Port 0 picks any free port.
   std::string listen = {};
-  // Of a server. Null: connections are not encrypted.
+  // The server-side TLS context. If it is null, connections are not encrypted.
   std::shared_ptr<const transport::TlsContext> tls = {};
-  // The largest message that is taken; a larger one is answered with kResourceExhausted. Of one
-  // that is taken in parts (PartTaker), the largest field. Sixteen mebibytes of payload and some
-  // room for what is around it.
+  // The maximum size of a received message. A larger one fails with kResourceExhausted. For a
+  // handler that receives messages incrementally (PartialMessageHandler), it limits each field
+  // instead. The default allows 16 MiB of payload plus framing.
   std::size_t max_receive_bytes = (16u << 20) + (64u << 10);
-  // The repeated, nested and unknown fields of one message: see CheckElementCount.
+  // The maximum number of repeated, nested and unknown fields in one message; see
+  // CheckElementCount.
   std::size_t max_request_elements = 500'000;
-  // Large requests that are arriving or being served, on the node and as the share of one
-  // connection: see RequestMemory.
+  // The memory quota for large requests that are being received or handled: for the whole node, and
+  // the share of one connection. See RequestMemory.
   std::size_t request_bytes = 512u << 20;
   std::size_t connection_request_bytes = 64u << 20;
-  // A stream whose client lets this much wait is not read from until that is gone.
+  // Reading from a stream pauses while it has more unsent response bytes than this.
   std::size_t stream_pause_bytes = 4u << 20;
-  // A stream whose client lets this much wait is ended.
+  // A stream is aborted if it has more unsent response bytes than this.
   std::size_t stream_limit_bytes = 64u << 20;
-  // A connection whose client lets this much wait has its further unary calls carried out when that
-  // is less. So has one that lets anything wait while all together have the other.
+  // A connection's new unary calls are deferred while it has `connection_unsent_bytes` of unsent
+  // responses. They are also deferred while it has any and the total of all connections is at least
+  // `unsent_bytes`.
   std::size_t connection_unsent_bytes = 64u << 20;
   std::size_t unsent_bytes = 512u << 20;
-  // Calls that are already under way can exceed those limits. From this total on, a connection that
-  // is over its own limit loses each large response. At twice this total every connection does.
+  // Calls that are already in progress can exceed those limits. From this total on, large responses
+  // are dropped on connections that are over their own limit. At twice this total, they are dropped
+  // on all connections.
   std::size_t drop_unsent_bytes = 512u << 20;
-  // The requests of calls that wait for that, of all clients. More are refused.
-  std::size_t put_off_bytes = 64u << 20;
-  // Connections at once, of clients and of other nodes (ConnectionLimit); 0: there is no limit.
+  // The total request size of the deferred calls of all connections. Further calls are rejected.
+  std::size_t deferred_request_bytes = 64u << 20;
+  // The maximum number of connections from clients and other nodes, or 0 for no limit. See
+  // ConnectionLimit.
   std::size_t max_connections = 0;
   ForwardOptions forward = {};
-  // Gets lines for people, on any thread; may be null.
+  // Receives log messages for the operator, on any thread. It may be null.
   std::function<void(std::string_view)> log = {};
   // If set, a call that has no method fails with UNAVAILABLE and this text instead of
   // UNIMPLEMENTED. It runs on any thread.
   std::function<std::string()> why_unavailable = {};
-  // These outlive the server and what it has begun, and may be null.
+  // The following objects may be null. They must outlive the server and its calls.
   ServerMetrics* metrics = nullptr;
   Guard* guard = nullptr;
   SlowRequests* slow = nullptr;
   UnsupportedCalls* unsupported = nullptr;
-  // Answers the requests that are not gRPC calls. Stop it before this server is destroyed.
+  // Handles the requests that are not gRPC calls. Stop it before this server is destroyed.
   HttpServer* http = nullptr;
 };
 
-// A server that is listening.
+// A running gRPC server.
 class Server {
  public:
   virtual ~Server() = default;
-  // The port that is listened on.
+  // Returns the port on which the server listens.
   virtual std::uint16_t port() const = 0;
-  // Takes no new calls, ends streams, gives unary calls `grace` to complete and cancels the rest.
-  // Returns when no handler runs or will run any more. Not from a handler. Idempotent.
+  // Stops accepting calls, ends all streams, gives unary calls `grace` to complete and cancels the
+  // rest. When it returns, no handler is running or will run. It must not be called from a handler.
+  // Idempotent.
   virtual void Stop(Duration grace) = 0;
 };
 

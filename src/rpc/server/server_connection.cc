@@ -25,55 +25,61 @@ namespace rutile::rpc {
 
 namespace {
 
-// Who connects where only nodes are served and asks for nothing is soon sent away.
-constexpr Duration kSilenceOfNodes = Seconds(5);
-// What nodes and their operators ask.
-constexpr std::string_view kNodeCalls = "/rutile.";
-constexpr std::string_view kStoreCalls = "/tikvpb.Tikv/";
+// A connection in a reserved slot is closed if it has no open call after this long.
+constexpr Duration kReservedSlotIdleTimeout = Seconds(5);
+// The path prefix of the calls that nodes and operators' tools make.
+constexpr std::string_view kNodeCallPrefix = "/rutile.";
+constexpr std::string_view kStoreCallPrefix = "/tikvpb.Tikv/";
 constexpr std::string_view kPeerStream = "/rutile.Node/Peer";
 // A response up to this size is never dropped under overload.
 constexpr std::size_t kSmallResponseBytes = std::size_t{4} << 10;
 
 Status TooManyRequestBytes() {
-  return Status(Code::kUnavailable, "the node holds too many large requests; send fewer at once");
+  return Status(Code::kUnavailable,
+                "the node holds too many large requests; send fewer concurrently");
 }
 
 // gRPC defines this code as the one after which a write may have taken effect.
 Status ResponseDropped() {
   return Status(Code::kDeadlineExceeded,
-                "the call was carried out, but its response was dropped: too many responses wait "
-                "for their clients to read them");
+                "the call was executed, but its response was dropped: too many responses wait for "
+                "their clients to read them");
 }
 
-// With gRPC's UNAUTHENTICATED or PERMISSION_DENIED.
+// Ends the call with gRPC's UNAUTHENTICATED or PERMISSION_DENIED.
 void Deny(transport::H2Stream& stream, const transport::Caller::Denial& denial) {
-  stream.EndWithCode(denial.is_unknown ? "16" : "7", transport::PercentEncode(denial.why));
+  stream.EndWithCode(denial.is_unauthenticated ? "16" : "7", transport::PercentEncode(denial.why));
 }
 
 Status Decode(std::string_view bytes, std::size_t max_elements, transport::Message* message) {
   RUTILE_RETURN_IF_ERROR(CheckElementCount(*message, bytes, max_elements));
   if (message->ParseFromArray(bytes.data(), static_cast<int>(bytes.size()))) return Status();
   return Status(Code::kInternal,
-                fmt::format("{} bytes that are not a {}", bytes.size(), message->GetTypeName()));
+                fmt::format("cannot parse {} bytes as a {}", bytes.size(), message->GetTypeName()));
 }
 
-// One unary call between its request and its answer. The stream and the duty to answer share it.
+// The state of one unary call, from its decoded request to its response.
+//
+// The stream and the handler's Done callback share ownership, so either may end first. Complete()
+// may run on any thread and posts the response to the loop. The other functions that use the stream
+// run on the loop.
 class UnaryCall final : public Done::Call, public std::enable_shared_from_this<UnaryCall> {
  public:
-  // NOLINTNEXTLINE(cppcoreguidelines-pro-type-member-init): block_ is the arena's to fill.
+  // NOLINTNEXTLINE(cppcoreguidelines-pro-type-member-init): the arena initializes block_.
   UnaryCall(transport::H2Stream& stream, ServerConnection& connection,
             std::shared_ptr<const transport::Caller> caller)
       : stream_(&stream),
         connection_(connection),
         loop_(connection.loop()),
-        open_(&connection.shared().calls),
+        open_calls_(&connection.shared().calls),
         slow_(connection.shared().options.slow),
         caller_(std::move(caller)),
         unsent_(connection.shared().unsent),
         max_unsent_bytes_(2 * connection.shared().options.drop_unsent_bytes),
         request_charge_(connection.request_memory()) {}
 
-  // Owner. `bytes` is the request; the client waits for so long, or, when that is 0, for ever.
+  // Decodes the request in `bytes`, checks access and starts the handler. `timeout` is the client's
+  // timeout, or zero if it has none. Call it on the loop.
   void Run(const std::string& path, const Methods::Unary& method, std::string_view bytes,
            Duration timeout) {
     transport::Message* request = method.request->New(&arena_);
@@ -88,14 +94,15 @@ class UnaryCall final : public Done::Call, public std::enable_shared_from_this<U
     if (const auto denial = caller_ ? caller_->Admit(path, request) : std::nullopt) {
       return Deny(*stream_, *denial);
     }
-    if (timeout > Duration() && method.limit_time != nullptr) method.limit_time(request, timeout);
+    if (timeout > Duration() && method.apply_timeout != nullptr)
+      method.apply_timeout(request, timeout);
     response_ = method.response->New(&arena_);
-    if (slow_ != nullptr && path.starts_with(kStoreCalls)) {
+    if (slow_ != nullptr && path.starts_with(kStoreCallPrefix)) {
       trace_ = slow_->Begin();
-      name_ = path.substr(kStoreCalls.size());
+      name_ = path.substr(kStoreCallPrefix.size());
     }
-    open_->Add();
-    has_begun_ = true;
+    open_calls_->Add();
+    has_started_ = true;
     self_ = shared_from_this();
     const RequestTrace::Scope scope(trace_);
     method.handle(*request, response_, Done(this));
@@ -104,27 +111,29 @@ class UnaryCall final : public Done::Call, public std::enable_shared_from_this<U
   std::shared_ptr<const transport::Caller> caller() const override { return caller_; }
 
   void Complete(Status status) override {
-    const std::shared_ptr<UnaryCall> stay = std::move(self_);
+    const std::shared_ptr<UnaryCall> keep_alive = std::move(self_);
     if (trace_) slow_->End(*trace_, name_);
     if (status.ok()) {
-      const Status caught = CatchExceptions("encoding the response of a call that was carried out",
+      const Status caught = CatchExceptions("encoding the response of a call that was executed",
                                             [&] { status = Encode(); });
       if (!caught.ok()) status = caught;
     }
     status_ = std::move(status);
     {
-      // Under the lock, so that the loop is there: the stream ends before it goes.
+      // Post while holding the lock: the stream is closed before the loop is destroyed, so the loop
+      // exists as long as closed_ is false.
       MutexLock lock(mutex_);
       if (closed_) return;
       if (!loop_.IsOwner()) {
-        loop_.Post([stay] { stay->Answer(); });
+        loop_.Post([keep_alive] { keep_alive->SendResponse(); });
         return;
       }
     }
-    Answer();
+    SendResponse();
   }
 
-  // Owner. The stream is over, or given up: whatever the handler says comes too late.
+  // Detaches the call from its stream, which has ended or is abandoned. A later response is
+  // dropped. Call it on the loop.
   void Close() {
     {
       MutexLock lock(mutex_);
@@ -132,74 +141,76 @@ class UnaryCall final : public Done::Call, public std::enable_shared_from_this<U
       closed_ = true;
     }
     stream_ = nullptr;
-    if (has_begun_) open_->Remove();
+    if (has_started_) open_calls_->Remove();
   }
 
  private:
-  // Small requests and their answers are decoded and built without a further allocation.
+  // Small requests and their responses fit into this inline block and need no further allocation.
   static constexpr std::size_t kArenaBytes = 1024;
-  static constexpr std::size_t kLargeAnswer = std::size_t{64} << 10;
+  static constexpr std::size_t kLargeResponseBytes = std::size_t{64} << 10;
 
-  // A large response counts as unsent from here on, because the loop may be slow to take it.
+  // Encodes the response. A large one counts as unsent from here on, because the loop may be slow
+  // to pick it up.
   Status Encode() {
-    RUTILE_RETURN_IF_ERROR(transport::AppendFramed(*response_, &answer_));
-    if (answer_.size() <= kSmallResponseBytes) return {};
-    // Not twice until the client has it.
-    if (answer_.size() > kLargeAnswer) {
+    RUTILE_RETURN_IF_ERROR(transport::AppendFramed(*response_, &encoded_response_));
+    if (encoded_response_.size() <= kSmallResponseBytes) return {};
+    // Free the messages, so that the response is not held twice until the client has read it.
+    if (encoded_response_.size() > kLargeResponseBytes) {
       arena_.Reset();
       request_charge_.Resize(0);
     }
-    answer_charge_ = QuotaCharge::Try(*unsent_, answer_.size(), max_unsent_bytes_);
-    if (answer_charge_) return {};
-    std::string().swap(answer_);
+    response_charge_ = QuotaCharge::Try(*unsent_, encoded_response_.size(), max_unsent_bytes_);
+    if (response_charge_) return {};
+    std::string().swap(encoded_response_);
     return ResponseDropped();
   }
 
-  void Answer() {
+  void SendResponse() {
     transport::H2Stream* stream = stream_;
     if (stream == nullptr) return;
     Close();
-    answer_charge_.reset();
-    if (status_.ok() && !connection_.MayQueue(answer_.size())) {
-      std::string().swap(answer_);
+    response_charge_.reset();
+    if (status_.ok() && !connection_.MayQueue(encoded_response_.size())) {
+      std::string().swap(encoded_response_);
       status_ = ResponseDropped();
     }
     if (status_.ok()) {
       stream->StartResponse();
-      stream->Write(std::move(answer_));
+      stream->Write(std::move(encoded_response_));
     }
     stream->EndWithStatus(status_);
   }
 
-  transport::H2Stream* stream_;   // Owner. Null once closed.
-  ServerConnection& connection_;  // Valid while stream_ is.
+  transport::H2Stream* stream_;   // Used only on the loop. Null once closed.
+  ServerConnection& connection_;  // Valid while stream_ is not null.
   posix::EventLoop& loop_;
-  OpenCalls* const open_;
+  OpenCalls* const open_calls_;
   SlowRequests* const slow_;
   const std::shared_ptr<const transport::Caller> caller_;
   const std::shared_ptr<MemoryQuota> unsent_;
   const std::size_t max_unsent_bytes_;
   RequestMemory::Charge request_charge_;
-  std::optional<QuotaCharge> answer_charge_;
+  std::optional<QuotaCharge> response_charge_;
   std::shared_ptr<RequestTrace> trace_;
-  std::string name_;                 // Of the call, if it is timed.
-  std::shared_ptr<UnaryCall> self_;  // Of the duty to answer.
+  std::string name_;                 // The method name, if the call is traced.
+  std::shared_ptr<UnaryCall> self_;  // Keeps the call alive until Complete().
   Mutex mutex_;
   bool closed_ GUARDED_BY(mutex_) = false;
-  Status status_;  // Written by who completes, read by the owner afterwards; as is answer_.
-  std::string answer_;
-  transport::Message* response_ = nullptr;  // In arena_.
-  bool has_begun_ = false;                  // Owner.
+  // Complete() writes status_ and encoded_response_, and the loop reads them afterward.
+  Status status_;
+  std::string encoded_response_;
+  transport::Message* response_ = nullptr;  // Allocated in arena_.
+  bool has_started_ = false;                // Used only on the loop.
   alignas(std::max_align_t) char block_[kArenaBytes];
   google::protobuf::Arena arena_{block_, kArenaBytes};
 };
 
-// Of a handler that takes parts: messages up to this size come whole all the same.
-constexpr std::size_t kWholeBytes = std::size_t{1} << 20;
+// A handler that receives messages incrementally still gets those up to this size in one piece.
+constexpr std::size_t kMaxUnsplitMessageBytes = std::size_t{1} << 20;
 
-// A stream of messages that is open.
+// The state of a streaming call.
 struct OpenStream {
-  // NOLINTNEXTLINE(cppcoreguidelines-pro-type-member-init): block is the arena's to fill.
+  // NOLINTNEXTLINE(cppcoreguidelines-pro-type-member-init): the arena initializes block.
   OpenStream(const Methods::Stream& method_in, posix::EventLoop& loop, std::size_t limit,
              const std::shared_ptr<const transport::Caller>& caller_in)
       : method(method_in),
@@ -209,18 +220,22 @@ struct OpenStream {
   static constexpr std::size_t kArenaBytes = 4096;
 
   const Methods::Stream& method;
-  const std::shared_ptr<const transport::Caller> caller;  // Null: nobody is asked for rights.
+  const std::shared_ptr<const transport::Caller> caller;  // Null if access is not checked.
   const std::shared_ptr<transport::H2Sender> sender;
   std::unique_ptr<transport::StreamHandler> handler = {};
-  transport::PartTaker* parts = nullptr;  // The handler's, if it has one.
-  Status closed = {};                     // What the handler hears in the end.
+  // Set if the handler receives messages incrementally.
+  transport::PartialMessageHandler* parts = nullptr;
+  Status closed = {};  // The status for the handler's OnClosed().
   alignas(std::max_align_t) char block[kArenaBytes];
-  google::protobuf::Arena arena{block, kArenaBytes};  // Of the message being handled.
+  google::protobuf::Arena arena{block, kArenaBytes};  // Holds the message being handled.
 };
 
 }  // namespace
 
-// A call as it comes in: first its headers, which say what it is.
+// The server's side of one incoming HTTP/2 stream. The request headers decide whether it becomes a
+// unary call, a streaming call, a forwarded call or a plain HTTP request.
+//
+// Not thread-safe: used only on the connection's loop.
 class ServerStream final : public transport::H2Stream {
  public:
   explicit ServerStream(ServerConnection& connection)
@@ -228,19 +243,20 @@ class ServerStream final : public transport::H2Stream {
         shared_(connection.shared()),
         receive_charge_(connection.request_memory()) {}
 
-  // Ends it because the server stops: streams at once, unary calls when `abandon`.
+  // Ends the call because the server is stopping: a streaming call always, and any other only if
+  // `abandon` is set.
   void Stop(bool abandon) {
     if (stream_ != nullptr) return stream_->sender->Finish(ServerIsStopping());
     if (!abandon) return;
     if (unary_ != nullptr) unary_->Close();
-    Refuse(ServerIsStopping());
+    Reject(ServerIsStopping());
   }
-  // Of a unary call that was put off. Not once its client was told that it will not be.
-  void CarryOut() {
+  // Runs a deferred unary call, unless it has been closed or rejected in the meantime.
+  void RunDeferred() {
     std::string request;
-    request.swap(put_off_);
-    put_off_charge_.Reset();
-    if (is_open() && !refused_) Guarded([&] { Run(request); });
+    request.swap(deferred_request_);
+    deferred_charge_.Reset();
+    if (is_open() && !is_rejected_) Guarded([&] { Run(request); });
   }
 
  private:
@@ -255,9 +271,9 @@ class ServerStream final : public transport::H2Stream {
     } else if (name == "grpc-timeout") {
       timeout_ = transport::DecodeTimeout(value);
     } else if (name == "grpc-encoding") {
-      is_readable_ = transport::CanUnfold(value);
+      is_encoding_supported_ = transport::IsSupportedEncoding(value);
     } else if (name == "tikv-forwarded-host" || name == "pd-forwarded-host") {
-      meant_for_ = value;
+      forwarded_host_ = value;
     } else if (name == transport::kAuthorization) {
       credentials_.token = transport::BearerToken(value);
     } else if (name == transport::kOnBehalfOf) {
@@ -269,65 +285,66 @@ class ServerStream final : public transport::H2Stream {
 
   Credentials TakeCredentials() {
     credentials_.peer = connection_.peer();
-    credentials_.certificate = connection_.certified_name();
+    credentials_.certificate = connection_.peer_common_name();
     return std::move(credentials_);
   }
 
   void OnHeaders() override {
-    if (known_) return;  // Trailers, which say nothing to us.
-    known_ = true;
-    // Over TLS most clients of plain HTTP speak version 2.
-    if (!is_grpc_ && shared_.options.http != nullptr && !connection_.is_for_nodes()) {
+    if (has_headers_) return;  // Trailers are ignored.
+    has_headers_ = true;
+    // Over TLS, most plain HTTP clients use HTTP/2.
+    if (!is_grpc_ && shared_.options.http != nullptr && !connection_.is_nodes_only()) {
       return BeginHttp();
     }
     if (!is_post_ || !is_grpc_) {
-      refused_ = true;
-      return RefuseAsHttp(is_post_ ? 415 : 405);
+      is_rejected_ = true;
+      return RejectWithHttpStatus(is_post_ ? 415 : 405);
     }
     const auto& why = shared_.options.why_unavailable;
     if (shared_.stopping.load(std::memory_order_relaxed)) {
-      return Refuse(why ? Status(Code::kUnavailable, why()) : ServerIsStopping());
+      return Reject(why ? Status(Code::kUnavailable, why()) : ServerIsStopping());
     }
-    if (connection_.is_for_nodes() && !path_.starts_with(kNodeCalls)) {
+    if (connection_.is_nodes_only() && !path_.starts_with(kNodeCallPrefix)) {
       const Instant now = posix::PosixClock().Now();
-      Refuse(shared_.connections.Refuse(connection_.peer(), now));
+      Reject(shared_.connections.Refuse(connection_.peer(), now));
       return connection_.Close(Status());
     }
-    if (!is_readable_) {
-      return Refuse(Status(Code::kUnimplemented,
-                           "messages are taken as they are, or compressed with gzip or deflate"));
+    if (!is_encoding_supported_) {
+      return Reject(
+          Status(Code::kUnimplemented, "unsupported grpc-encoding; use identity, gzip or deflate"));
     }
-    if (!meant_for_.empty()) {
-      const auto node = FindForwarded(shared_.options.forward, meant_for_);
-      if (!node.ok()) return Refuse(node.status());
-      if (node.value()) return PassOn(*node.value());
+    if (!forwarded_host_.empty()) {
+      const auto node = FindForwardTarget(shared_.options.forward, forwarded_host_);
+      if (!node.ok()) return Reject(node.status());
+      if (node.value()) return ForwardTo(*node.value());
     }
     method_ = shared_.methods.Find(path_);
     if (method_ == nullptr) {
-      if (why) return Refuse(Status(Code::kUnavailable, why()));
+      if (why) return Reject(Status(Code::kUnavailable, why()));
       if (UnsupportedCalls* const unsupported = shared_.options.unsupported) {
         unsupported->Record(UnsupportedCalls::Protocol::kGrpc, path_);
       }
-      return Refuse(
+      return Reject(
           Status(Code::kUnimplemented, "the call " + Printable(path_) + " is not served"));
     }
-    if (const auto* method = std::get_if<Methods::Stream>(method_)) OpenStreamOf(*method);
+    if (const auto* method = std::get_if<Methods::Stream>(method_)) OpenMessageStream(*method);
   }
 
-  void PassOn(const std::string& node) {
+  void ForwardTo(const std::string& node) {
     forwarded_ = std::make_shared<ForwardedCall>(weak_from_this());
     Guard* const guard = shared_.options.guard;
-    connection_.forwarder().Pass(
+    connection_.forwarder().Forward(
         node, path_, timeout_,
-        guard == nullptr ? transport::Metadata() : guard->PassedOn(TakeCredentials()), forwarded_);
+        guard == nullptr ? transport::Metadata() : guard->ForwardingMetadata(TakeCredentials()),
+        forwarded_);
   }
-  bool TakeRaw(std::string_view bytes) override {
+  bool ConsumeRaw(std::string_view bytes) override {
     if (http_ != nullptr) {
       http_->AppendBody(bytes);
       return true;
     }
     if (forwarded_ == nullptr) return false;
-    forwarded_->Say(bytes);
+    forwarded_->ForwardRequest(bytes);
     return true;
   }
 
@@ -336,18 +353,19 @@ class ServerStream final : public transport::H2Stream {
                         .target = path_,
                         .headers = std::move(http_headers_),
                         .peer = connection_.peer(),
-                        .certificate = connection_.certified_name()};
+                        .certificate = connection_.peer_common_name()};
     request.headers.emplace(transport::kAuthorization,
                             std::string(transport::kBearer) + credentials_.token);
     http_ = std::make_unique<H2HttpExchange>(connection_, *this, std::move(request));
   }
 
-  void OpenStreamOf(const Methods::Stream& method) {
-    // Also while access control is off: a stream may live to see it on.
+  void OpenMessageStream(const Methods::Stream& method) {
+    // Identify the caller even while access control is off, because it may be turned on while the
+    // stream is open.
     Guard* const guard = shared_.options.guard;
     const auto caller = guard == nullptr ? nullptr : guard->CallerOf(TakeCredentials());
     if (const auto denial = caller ? caller->Admit(path_, nullptr) : std::nullopt) {
-      refused_ = true;
+      is_rejected_ = true;
       return Deny(*this, *denial);
     }
     StartResponse();
@@ -358,30 +376,31 @@ class ServerStream final : public transport::H2Stream {
       EndWithStatus(status);
     });
     stream_->handler = method.open(connection_.peer(), stream_->sender);
-    stream_->parts = stream_->handler->part_taker();
-    if (stream_->parts != nullptr) TakeInParts(kWholeBytes);
+    stream_->parts = stream_->handler->partial_handler();
+    if (stream_->parts != nullptr) EnablePartialDelivery(kMaxUnsplitMessageBytes);
   }
 
   void OnMessage(std::string_view bytes) override {
     ServerMetrics* metrics = shared_.options.metrics;
-    if (metrics != nullptr && !path_.starts_with(kNodeCalls)) metrics->OnRequest();
+    if (metrics != nullptr && !path_.starts_with(kNodeCallPrefix)) metrics->OnRequest();
     if (stream_ != nullptr) {
-      return TakeFields(bytes, [this](const transport::Message& message) {
+      return DecodeAndDeliver(bytes, [this](const transport::Message& message) {
         stream_->handler->OnMessage(message);
       });
     }
-    if (has_request_ || refused_) return;
+    if (has_request_ || is_rejected_) return;
     has_request_ = true;
     receive_charge_.Resize(0);  // The call is charged for the request from here on.
-    if (connection_.HasRoom()) return Run(bytes);
-    auto charge = QuotaCharge::Try(shared_.put_off, bytes.size());
+    if (connection_.CanRunCall()) return Run(bytes);
+    auto charge = QuotaCharge::Try(shared_.deferred_requests, bytes.size());
     if (!charge) {
-      return Refuse(Status(Code::kUnavailable,
-                           "too many calls wait until their clients take the answers to others"));
+      return Reject(
+          Status(Code::kUnavailable,
+                 "too many calls are deferred until their clients read earlier responses"));
     }
-    put_off_ = bytes;
-    put_off_charge_ = *std::move(charge);
-    connection_.PutOff(std::static_pointer_cast<ServerStream>(shared_from_this()));
+    deferred_request_ = bytes;
+    deferred_charge_ = *std::move(charge);
+    connection_.Defer(std::static_pointer_cast<ServerStream>(shared_from_this()));
   }
 
   void Run(std::string_view request) {
@@ -394,22 +413,24 @@ class ServerStream final : public transport::H2Stream {
   }
 
   void OnPart(std::string_view fields) override {
-    TakeFields(fields, [this](const transport::Message& part) { stream_->parts->OnPart(part); });
+    DecodeAndDeliver(fields,
+                     [this](const transport::Message& part) { stream_->parts->OnPart(part); });
   }
   void OnLargeField(std::string_view head, std::size_t bytes) override {
     stream_->parts->OnLargeField(head, bytes);
-    Pace();
+    ApplyBackpressure();
   }
   void OnPartsEnd() override {
     stream_->parts->OnPartsEnd();
-    Pace();
+    ApplyBackpressure();
   }
-  template <class Take>
-  void TakeFields(std::string_view bytes, const Take& take) {
-    if (refused_) return;
-    // Who takes parts asks for each of them.
-    const bool asks = stream_->caller != nullptr && stream_->parts == nullptr;
-    if (const auto denial = asks ? stream_->caller->Admit(path_, nullptr) : std::nullopt) {
+  template <class Deliver>
+  void DecodeAndDeliver(std::string_view bytes, const Deliver& deliver) {
+    if (is_rejected_) return;
+    // Access is checked again for each message, because rights can change. A handler that receives
+    // messages incrementally checks each part itself.
+    const bool checks_access = stream_->caller != nullptr && stream_->parts == nullptr;
+    if (const auto denial = checks_access ? stream_->caller->Admit(path_, nullptr) : std::nullopt) {
       return OnBadMessage(Status(Code::kFailedPrecondition, denial->why));
     }
     transport::Message* message = stream_->method.received->New(&stream_->arena);
@@ -417,16 +438,16 @@ class ServerStream final : public transport::H2Stream {
         !decoded.ok()) {
       return OnBadMessage(decoded);
     }
-    take(*message);
+    deliver(*message);
     stream_->arena.Reset();
-    Pace();
+    ApplyBackpressure();
   }
-  // Reads on, or does not.
-  void Pace() {
-    const bool takes_more = stream_->parts != nullptr
-                                ? stream_->parts->Proceed()
-                                : stream_->sender->waiting() <= shared_.options.stream_pause_bytes;
-    if (!takes_more) return PauseReading();
+  // Pauses or resumes reading, depending on whether the handler can accept more.
+  void ApplyBackpressure() {
+    const bool can_read = stream_->parts != nullptr
+                              ? stream_->parts->ProcessPending()
+                              : stream_->sender->waiting() <= shared_.options.stream_pause_bytes;
+    if (!can_read) return PauseReading();
     ResumeReading();
   }
 
@@ -441,7 +462,7 @@ class ServerStream final : public transport::H2Stream {
   }
 
   void OnBadMessage(Status why) override {
-    refused_ = true;
+    is_rejected_ = true;
     if (stream_ != nullptr) {
       stream_->sender->Abort(why);
     } else {
@@ -451,24 +472,24 @@ class ServerStream final : public transport::H2Stream {
 
   void OnEnd() override {
     if (http_ != nullptr) return http_->Finish();
-    if (forwarded_ != nullptr) return forwarded_->End();
+    if (forwarded_ != nullptr) return forwarded_->FinishRequest();
     if (stream_ != nullptr) return stream_->handler->OnHalfClosed();
-    if (!has_request_ && !refused_) {
-      Refuse(Status(Code::kInvalidArgument, "a call without a message"));
+    if (!has_request_ && !is_rejected_) {
+      Reject(Status(Code::kInvalidArgument, "the call has no request message"));
     }
   }
 
   void OnDrained() override {
     if (forwarded_ != nullptr) return forwarded_->ResumeReading();
-    // The headers of an answer are nothing that its handler has sent.
+    // Sending the response headers also causes this event, but the handler has not sent them.
     if (stream_ == nullptr || stream_->handler == nullptr || !stream_->sender->OnDrained()) return;
-    // What came meanwhile has not been written.
+    // Messages that were queued in the meantime have not been written yet.
     if (stream_->sender->waiting() > 0) return;
     stream_->handler->OnDrained();
-    Pace();
+    ApplyBackpressure();
   }
-  void OnReadOn() override {
-    if (stream_ != nullptr && stream_->handler != nullptr) Pace();
+  void OnResumeRequested() override {
+    if (stream_ != nullptr && stream_->handler != nullptr) ApplyBackpressure();
   }
 
   void OnClosed(const Status& lost) override {
@@ -476,42 +497,42 @@ class ServerStream final : public transport::H2Stream {
     if (unary_ != nullptr) unary_->Close();
     if (stream_ != nullptr) CloseStream(lost);
     http_.reset();
-    put_off_charge_.Reset();
+    deferred_charge_.Reset();
   }
 
   void CloseStream(const Status& lost) {
     stream_->sender->Close();
     if (!lost.ok() && stream_->closed.ok()) {
-      stream_->closed = Status(Code::kUnavailable, "the client is gone");
+      stream_->closed = Status(Code::kUnavailable, "the client has disconnected");
     }
     const std::unique_ptr<transport::StreamHandler> handler = std::move(stream_->handler);
     if (handler != nullptr) handler->OnClosed(stream_->closed);
   }
 
-  void Refuse(const Status& status) {
-    refused_ = true;
+  void Reject(const Status& status) {
+    is_rejected_ = true;
     EndWithStatus(status);
   }
 
-  ServerConnection& connection_;  // Outlives its streams.
+  ServerConnection& connection_;  // It outlives its streams.
   ServerShared& shared_;
   RequestMemory::Charge receive_charge_;
   std::string path_;
-  Duration timeout_ = {};  // 0: none was given.
+  Duration timeout_ = {};  // Zero if the client set none.
   bool is_post_ = false;
-  std::string other_method_;
+  std::string other_method_;  // The HTTP method, unless it is POST.
   decltype(HttpRequest::headers) http_headers_;
   bool is_grpc_ = false;
-  bool is_readable_ = true;   // Not compressed, or in a way that we know.
-  bool known_ = false;        // The headers have been dealt with.
-  bool refused_ = false;      // What else comes is not looked at.
-  bool has_request_ = false;  // Of a unary call.
-  std::string put_off_;       // That request, while there is no room for an answer.
-  QuotaCharge put_off_charge_;
+  bool is_encoding_supported_ = true;  // The grpc-encoding is absent or known.
+  bool has_headers_ = false;           // The request headers have been processed.
+  bool is_rejected_ = false;           // Further input is ignored.
+  bool has_request_ = false;           // A unary call's request has arrived.
+  std::string deferred_request_;       // The encoded request, while the call is deferred.
+  QuotaCharge deferred_charge_;
   const Methods::Method* method_ = nullptr;
-  std::string meant_for_;  // The address of a node, as the client knows it; empty: this one.
+  std::string forwarded_host_;  // The node to forward to, or empty.
   Credentials credentials_;
-  // What it is, one of these.
+  // At most one of these is set, depending on the kind of call.
   std::shared_ptr<UnaryCall> unary_;
   std::unique_ptr<OpenStream> stream_;
   std::shared_ptr<ForwardedCall> forwarded_;
@@ -519,24 +540,25 @@ class ServerStream final : public transport::H2Stream {
 };
 
 ServerConnection::ServerConnection(ServerShared& shared, Forwarder& forwarder,
-                                   posix::EventLoop& loop, ConnectionLimit::Room room, Lost lost)
+                                   posix::EventLoop& loop, ConnectionLimit::Admission admission,
+                                   LostCallback lost)
     : transport::H2Connection(loop,
                               {.max_receive_bytes = shared.options.max_receive_bytes,
                                .unsent = shared.unsent,
                                .tls = shared.options.tls,
-                               .takes_http1 = shared.options.http != nullptr},
+                               .accepts_http1 = shared.options.http != nullptr},
                               true),
       shared_(shared),
       forwarder_(forwarder),
-      room_(room),
-      lost_(std::move(lost)),
+      admission_(admission),
+      on_lost_(std::move(lost)),
       request_memory_(std::make_shared<RequestMemory>(shared.requests,
                                                       shared.options.connection_request_bytes)) {}
 
 void ServerConnection::Begin(int fd, std::string peer) {
   Start(fd, std::move(peer));
-  if (!is_for_nodes()) return;
-  loop().PostAfter(kSilenceOfNodes, [weak = weak_from_this()] {
+  if (!is_nodes_only()) return;
+  loop().PostAfter(kReservedSlotIdleTimeout, [weak = weak_from_this()] {
     const auto connection = std::static_pointer_cast<ServerConnection>(weak.lock());
     if (connection == nullptr || !connection->is_open() || connection->stream_count() > 0) return;
     const Instant now = posix::PosixClock().Now();
@@ -545,7 +567,7 @@ void ServerConnection::Begin(int fd, std::string peer) {
 }
 
 void ServerConnection::OnHttp1(transport::AcceptedSocket socket) {
-  if (is_for_nodes()) return transport::H2Connection::OnHttp1(std::move(socket));
+  if (is_nodes_only()) return transport::H2Connection::OnHttp1(std::move(socket));
   is_released_ = true;
   std::shared_ptr<ConnectionLimit> reservation(&shared_.connections,
                                                [](ConnectionLimit* limit) { limit->Leave(); });
@@ -557,7 +579,7 @@ void ServerConnection::StopCalls(bool abandon) {
       [abandon](transport::H2Stream& stream) { static_cast<ServerStream&>(stream).Stop(abandon); });
 }
 
-bool ServerConnection::HasRoom() const {
+bool ServerConnection::CanRunCall() const {
   if (unsent() == 0) return true;
   return unsent() < shared_.options.connection_unsent_bytes &&
          shared_.unsent->used_bytes() < shared_.unsent->limit_bytes();
@@ -570,13 +592,14 @@ bool ServerConnection::MayQueue(std::size_t bytes) const {
          shared_.options.drop_unsent_bytes * (is_over_own_limit ? 1 : 2);
 }
 
-// Whatever makes room ends so: answers that have left, and calls that are over.
+// Runs deferred calls. Everything that frees capacity ends in a flush: both a response that was
+// sent and a call that was closed.
 void ServerConnection::OnFlushed() {
-  // Who is gone needs none.
-  while (!put_off_.empty() && (put_off_.front().expired() || HasRoom())) {
-    const std::shared_ptr<ServerStream> stream = put_off_.front().lock();
-    put_off_.pop_front();
-    if (stream != nullptr) stream->CarryOut();
+  // A closed stream is removed even if there is no capacity.
+  while (!deferred_.empty() && (deferred_.front().expired() || CanRunCall())) {
+    const std::shared_ptr<ServerStream> stream = deferred_.front().lock();
+    deferred_.pop_front();
+    if (stream != nullptr) stream->RunDeferred();
   }
 }
 
@@ -586,7 +609,7 @@ std::shared_ptr<transport::H2Stream> ServerConnection::OnStream() {
 
 void ServerConnection::OnLost(const Status& /*why*/) {
   if (!is_released_) shared_.connections.Leave();
-  lost_(std::static_pointer_cast<ServerConnection>(shared_from_this()));
+  on_lost_(std::static_pointer_cast<ServerConnection>(shared_from_this()));
 }
 
 }  // namespace rutile::rpc

@@ -23,7 +23,8 @@ namespace rutile::rpc {
 
 inline Status ServerIsStopping() { return Status(Code::kUnavailable, "the server is stopping"); }
 
-// The unary calls that wait for their answers.
+// Counts the unary calls that have not been answered yet, so that a stopping server can wait for
+// them. Thread-safe.
 class OpenCalls {
  public:
   void Add() {
@@ -32,68 +33,78 @@ class OpenCalls {
   }
   void Remove() {
     const std::lock_guard lock(mutex_);
-    if (--count_ == 0) none_.notify_all();
+    if (--count_ == 0) empty_.notify_all();
   }
-  void WaitForNone(Duration most) {
+  void WaitUntilEmpty(Duration timeout) {
     std::unique_lock lock(mutex_);
-    none_.wait_for(lock, most, [this] { return count_ == 0; });
+    empty_.wait_for(lock, timeout, [this] { return count_ == 0; });
   }
 
  private:
   std::mutex mutex_;
-  std::condition_variable none_;
+  std::condition_variable empty_;
   std::size_t count_ = 0;  // Guarded by mutex_.
 };
 
-// What the calls of one server share. Lives until the server has stopped.
+// The state that all connections of one server share, across its event loops. It lives until the
+// server has stopped.
 struct ServerShared {
   ServerShared(const ServerOptions& options_in, Methods methods_in)
       : options(options_in),
         methods(std::move(methods_in)),
         connections(options.max_connections, options.log, options.metrics),
         unsent(std::make_shared<MemoryQuota>(options.unsent_bytes)),
-        put_off(options.put_off_bytes),
+        deferred_requests(options.deferred_request_bytes),
         requests(std::make_shared<MemoryQuota>(options.request_bytes)) {}
 
   const ServerOptions options;
   const Methods methods;
   OpenCalls calls;
   ConnectionLimit connections;
-  const std::shared_ptr<MemoryQuota> unsent;    // Answers that their clients have not taken.
-  MemoryQuota put_off;                          // Requests that wait for these clients.
+  const std::shared_ptr<MemoryQuota> unsent;    // Responses that clients have not read yet.
+  MemoryQuota deferred_requests;                // The requests of deferred calls.
   const std::shared_ptr<MemoryQuota> requests;  // See RequestMemory.
   std::atomic<bool> stopping{false};
 };
 
 class ServerStream;
 
-// The connection of a client, or of another node. Owner of its loop.
+// An incoming connection from a client or another node.
+//
+// It creates a ServerStream for each call, and applies backpressure: while too many response bytes
+// are unsent, new unary calls are deferred, and they run in order as the client reads.
+//
+// Not thread-safe: used only by the owner of its event loop.
 class ServerConnection final : public transport::H2Connection {
  public:
-  using Lost = std::function<void(const std::shared_ptr<ServerConnection>& connection)>;
+  using LostCallback = std::function<void(const std::shared_ptr<ServerConnection>& connection)>;
 
-  // `forwarder` is of the same loop, and outlives the connection.
+  // `forwarder` must belong to the same loop and outlive the connection. `lost` is called when the
+  // connection has closed.
   ServerConnection(ServerShared& shared, Forwarder& forwarder, posix::EventLoop& loop,
-                   ConnectionLimit::Room room, Lost lost);
+                   ConnectionLimit::Admission admission, LostCallback lost);
 
-  // Serves `fd`.
+  // Starts to serve the socket `fd`.
   void Begin(int fd, std::string peer);
-  // Ends calls because the server stops: streams at once, unary calls when `abandon`.
+  // Ends calls because the server is stopping: streams always, and unary calls only if `abandon` is
+  // set.
   void StopCalls(bool abandon);
 
   ServerShared& shared() { return shared_; }
   Forwarder& forwarder() { return forwarder_; }
-  // Only nodes are served here: clients have taken all the room there is for them.
-  bool is_for_nodes() const { return room_ == ConnectionLimit::Room::kForNodes; }
+  // Returns whether the connection occupies a reserved slot of the ConnectionLimit, so that it
+  // serves only nodes and operators' tools.
+  bool is_nodes_only() const { return admission_ == ConnectionLimit::Admission::kNodesOnly; }
 
-  // Whether a further call is carried out now. Not while a lot of answers wait for this client:
-  // nobody knows how large the next one is.
-  bool HasRoom() const;
-  // Returns whether a response of `bytes` may be queued, or must be dropped to save the node.
+  // Returns whether another unary call may run now. It may not while many response bytes are
+  // unsent, because the size of its response is unknown in advance.
+  bool CanRunCall() const;
+  // Returns whether a response of `bytes` may be queued. If not, it must be dropped to protect the
+  // node's memory.
   bool MayQueue(std::size_t bytes) const;
   const std::shared_ptr<RequestMemory>& request_memory() const { return request_memory_; }
-  // Carries out `stream`'s call when there is room.
-  void PutOff(std::weak_ptr<ServerStream> stream) { put_off_.push_back(std::move(stream)); }
+  // Runs the call of `stream` later, when CanRunCall() allows it.
+  void Defer(std::weak_ptr<ServerStream> stream) { deferred_.push_back(std::move(stream)); }
 
  private:
   std::shared_ptr<transport::H2Stream> OnStream() override;
@@ -103,11 +114,11 @@ class ServerConnection final : public transport::H2Connection {
 
   ServerShared& shared_;
   Forwarder& forwarder_;
-  const ConnectionLimit::Room room_;
-  const Lost lost_;
+  const ConnectionLimit::Admission admission_;
+  const LostCallback on_lost_;
   const std::shared_ptr<RequestMemory> request_memory_;
-  std::deque<std::weak_ptr<ServerStream>> put_off_;
-  // The socket has moved to the HTTP server, together with its place in the connection limit.
+  std::deque<std::weak_ptr<ServerStream>> deferred_;  // Oldest first.
+  // The socket has moved to the HTTP server, together with its slot in the connection limit.
   bool is_released_ = false;
 };
 

@@ -1,5 +1,5 @@
-// What a server makes of requests that are unusual, or too much: written by hand, as our own client
-// does not send them.
+// Tests how a server handles unusual or excessive requests. They are written by hand, because
+// Rutile's own client does not send them.
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -36,35 +36,35 @@ Methods EchoKeys() {
   return methods;
 }
 
-TEST(Server, TakesHeadersThatGrpcAllows) {
+TEST(Server, AcceptsHeadersThatGrpcAllows) {
   const auto server = StartLocal(EchoKeys());
   RawClient client(*server);
   for (const Headers& headers :
        {Headers{kGrpc}, Headers{{":authority", "#initially=[127.0.0.1:2379]"}, kGrpc},
         Headers{{"content-type", "application/grpc+proto"}, {"user-agent", "ends with a space "}},
         Headers{{"content-type", "application/grpc; charset=utf-8"}}}) {
-    auto answer = client.Get(headers, RequestOf("key"));
-    EXPECT_EQ(answer["grpc-status"], "0") << ::testing::PrintToString(answer);
-    EXPECT_THAT(answer["body"], HasSubstr("key"));
+    auto reply = client.Get(headers, RequestOf("key"));
+    EXPECT_EQ(reply["grpc-status"], "0") << ::testing::PrintToString(reply);
+    EXPECT_THAT(reply["body"], HasSubstr("key"));
   }
 }
 
-TEST(Server, RefusesWhatIsNotGrpcInTheWordsOfHttp) {
+TEST(Server, RejectsNonGrpcRequestsWithAnHttpStatus) {
   const auto server = StartLocal(EchoKeys());
   RawClient client(*server);
   for (const char* type :
        {"application/json", "application/grpc-web", "application/grpc-web+proto"}) {
-    auto answer = client.Get({{"content-type", type}}, RequestOf("key"));
-    EXPECT_EQ(answer[":status"], "415") << type;
+    auto reply = client.Get({{"content-type", type}}, RequestOf("key"));
+    EXPECT_EQ(reply[":status"], "415") << type;
   }
   auto got = client.Ask({{":method", "GET"}, {":scheme", "http"}, {":path", "/"}, kGrpc}, "");
   EXPECT_EQ(got[":status"], "405");
 }
 
-TEST(Server, TakesWhatIsCompressedAndSaysWhatElseItWouldTake) {
+TEST(Server, AcceptsDeflateAndListsTheSupportedEncodings) {
   const auto server = StartLocal(EchoKeys());
   RawClient client(*server);
-  // By zlib's own format, which gRPC calls deflate.
+  // gRPC's "deflate" is the zlib format.
   RawGetRequest request;
   request.set_key(std::string(1000, 'k'));
   const std::string plain = request.SerializeAsString();
@@ -76,16 +76,16 @@ TEST(Server, TakesWhatIsCompressedAndSaysWhatElseItWouldTake) {
   std::string framed;
   transport::AppendFramed(packed.substr(0, size), &framed);
   framed[0] = 1;
-  auto answer = client.Get({kGrpc, {"grpc-encoding", "deflate"}}, framed);
-  EXPECT_EQ(answer["grpc-status"], "0") << ::testing::PrintToString(answer);
-  EXPECT_THAT(answer["body"], HasSubstr(request.key()));
+  auto reply = client.Get({kGrpc, {"grpc-encoding", "deflate"}}, framed);
+  EXPECT_EQ(reply["grpc-status"], "0") << ::testing::PrintToString(reply);
+  EXPECT_THAT(reply["body"], HasSubstr(request.key()));
 
-  answer = client.Get({kGrpc, {"grpc-encoding", "snappy"}}, framed);
-  EXPECT_EQ(answer["grpc-status"], "12");
-  EXPECT_EQ(answer["grpc-accept-encoding"], "identity,deflate,gzip");
+  reply = client.Get({kGrpc, {"grpc-encoding", "snappy"}}, framed);
+  EXPECT_EQ(reply["grpc-status"], "12");
+  EXPECT_EQ(reply["grpc-accept-encoding"], "identity,deflate,gzip");
 }
 
-TEST(Server, TellsTheHandlerHowLongItsClientWaits) {
+TEST(Server, PassesTheClientTimeoutToTheHandler) {
   Methods methods;
   methods.Handle<RawGetRequest, RawGetResponse>(
       kRawGet, [](const RawGetRequest& request, RawGetResponse* response, Done done) {
@@ -100,7 +100,7 @@ TEST(Server, TellsTheHandlerHowLongItsClientWaits) {
   EXPECT_EQ(limit("100m"), "100 ms");
   EXPECT_EQ(limit("1S"), "1000 ms");
   EXPECT_EQ(limit("10M"), "600000 ms");
-  EXPECT_EQ(limit("11M"), "0 ms");  // Nothing takes so long.
+  EXPECT_EQ(limit("11M"), "0 ms");  // Timeouts above ten minutes count as none.
   EXPECT_EQ(limit("99999999H"), "0 ms");
   EXPECT_EQ(limit("nonsense"), "0 ms");
 }
@@ -108,101 +108,102 @@ TEST(Server, TellsTheHandlerHowLongItsClientWaits) {
 const Headers kLargeGet = {
     {":method", "POST"}, {":scheme", "http"}, {":path", "/test.Large/Get"}, kGrpc};
 
-// With a call more, whose answers have so many bytes. Counts how often it is carried out.
-Methods LargeAnswers(std::size_t bytes, std::atomic<int>* carried_out) {
+// Returns the echo methods plus one whose responses have `bytes` bytes. `executed` counts its
+// calls.
+Methods LargeResponses(std::size_t bytes, std::atomic<int>* executed) {
   Methods methods = EchoKeys();
   methods.Handle<RawGetRequest, RawGetResponse>(
       "/test.Large/Get",
-      [bytes, carried_out](const RawGetRequest&, RawGetResponse* response, Done done) {
-        ++*carried_out;
+      [bytes, executed](const RawGetRequest&, RawGetResponse* response, Done done) {
+        ++*executed;
         response->set_value(std::string(bytes, 'v'));
         done();
       });
   return methods;
 }
 
-TEST(Server, PutsOffCallsOfWhoDoesNotTakeAnswers) {
-  std::atomic<int> carried_out{0};
+TEST(Server, DefersTheCallsOfAClientThatDoesNotRead) {
+  std::atomic<int> executed{0};
   ServerOptions options;
   options.connection_unsent_bytes = 3u << 20;
-  const auto server = StartLocal(LargeAnswers(1u << 20, &carried_out), options);
+  const auto server = StartLocal(LargeResponses(1u << 20, &executed), options);
   constexpr int kCalls = 50;
   RawClient slow(*server);
   for (int i = 0; i < kCalls; ++i) slow.Begin(kLargeGet, RequestOf("key"));
   slow.Ping();
-  EXPECT_GE(carried_out, 3);
-  EXPECT_LE(carried_out, 4);
+  EXPECT_GE(executed, 3);
+  EXPECT_LE(executed, 4);
   EXPECT_EQ(RawClient(*server).Get({kGrpc}, RequestOf("key"))["grpc-status"], "0");
   EXPECT_EQ(slow.TakeAll(kCalls), kCalls);
-  EXPECT_EQ(carried_out, kCalls);
+  EXPECT_EQ(executed, kCalls);
 }
 
-TEST(Server, RefusesCallsWhenTooManyWaitForTheirClients) {
-  std::atomic<int> carried_out{0};
+TEST(Server, RejectsCallsWhenTooManyAreDeferred) {
+  std::atomic<int> executed{0};
   ServerOptions options;
   options.connection_unsent_bytes = 1u << 20;
-  options.put_off_bytes = 100;
-  const auto server = StartLocal(LargeAnswers(2u << 20, &carried_out), options);
+  options.deferred_request_bytes = 100;
+  const auto server = StartLocal(LargeResponses(2u << 20, &executed), options);
   RawClient client(*server);
   constexpr int kCalls = 10;
   for (int i = 0; i < kCalls; ++i) client.Begin(kLargeGet, RequestOf(std::string(60, 'k')));
   client.Ping();
-  EXPECT_EQ(carried_out, 1);
+  EXPECT_EQ(executed, 1);
   client.TakeAll(1);
-  while (carried_out < 2) client.Ping();  // The one that there was room for.
+  while (executed < 2) client.Ping();  // Only one call fit the deferral quota.
   client.Ping();
-  EXPECT_EQ(carried_out, 2);
+  EXPECT_EQ(executed, 2);
 }
 
-TEST(Server, CarriesOutWhatWasPutOffAsSoonAsThereIsRoom) {
-  std::atomic<int> carried_out{0};
+TEST(Server, RunsADeferredCallAsSoonAsThereIsCapacity) {
+  std::atomic<int> executed{0};
   ServerOptions options;
   options.connection_unsent_bytes = 1u << 20;
-  const auto server = StartLocal(LargeAnswers(2u << 20, &carried_out), options);
+  const auto server = StartLocal(LargeResponses(2u << 20, &executed), options);
   RawClient client(*server);
   const std::uint32_t first = client.Begin(kLargeGet, RequestOf("key"));
   for (int i = 0; i < 3; ++i) client.Begin(kLargeGet, RequestOf("key"));
   client.Ping();
-  EXPECT_EQ(carried_out, 1);
-  // The first answer is still on its way, and the next one fills the room again.
+  EXPECT_EQ(executed, 1);
+  // The first response is still being sent, and the next one exceeds the limit again.
   client.Take(first, 3u << 19);
   client.Ping();
-  EXPECT_EQ(carried_out, 2);
+  EXPECT_EQ(executed, 2);
   server->Stop(Duration::zero());
-  EXPECT_EQ(carried_out, 2);
+  EXPECT_EQ(executed, 2);
 }
 
-// What a handler has been told, and tells.
+// The state that a GatedHandler shares with its test.
 struct Gate {
   Inbox<std::shared_ptr<transport::StreamSender>> opened = {};
-  std::atomic<int> room{1};  // For so many messages.
-  Inbox<std::uint64_t> taken = {};
+  std::atomic<int> credits{1};  // How many more messages the handler accepts.
+  Inbox<std::uint64_t> received = {};
   std::atomic<int> drained{0};
 };
 
-// Takes as many messages as there is room for.
+// A handler that accepts one message for each credit.
 class GatedHandler final : public transport::TypedStreamHandler<tikvpb::BatchCommandsRequest>,
-                           public transport::PartTaker {
+                           public transport::PartialMessageHandler {
  public:
   explicit GatedHandler(Gate* gate) : gate_(gate) {}
   void OnTyped(const tikvpb::BatchCommandsRequest& request) override {
-    --gate_->room;
-    gate_->taken.Put(request.request_ids(0));
+    --gate_->credits;
+    gate_->received.Put(request.request_ids(0));
   }
   void OnDrained() override { ++gate_->drained; }
   void OnClosed(const Status&) override {}
 
-  transport::PartTaker* part_taker() override { return this; }
+  transport::PartialMessageHandler* partial_handler() override { return this; }
   void OnPart(const transport::Message&) override {}
   void OnLargeField(std::string_view, std::size_t) override {}
   void OnPartsEnd() override {}
-  bool Proceed() override { return gate_->room > 0; }
+  bool ProcessPending() override { return gate_->credits > 0; }
 
  private:
   Gate* const gate_;
 };
 
-TEST(Server, LetsInNoMoreThanIsTaken) {
+TEST(Server, GrantsNoMoreWindowThanTheHandlerConsumes) {
   constexpr char kGated[] = "/tikvpb.Tikv/BatchCommands";
   Gate gate;
   Methods methods;
@@ -220,30 +221,30 @@ TEST(Server, LetsInNoMoreThanIsTaken) {
     request.add_requests()->mutable_rawput()->set_value(std::string(1000, 'v'));
     ASSERT_TRUE(transport::AppendFramed(request, &messages).ok());
   }
-  ASSERT_LT(messages.size(), 4u << 20);  // What a stream may send at first.
+  ASSERT_LT(messages.size(), 4u << 20);  // The initial window of a stream.
   RawClient client(*server);
-  client.Ping();  // The server's settings have come.
+  client.Ping();  // Waits for the server's settings.
   client.Begin({{":method", "POST"}, {":scheme", "http"}, {":path", kGated}, kGrpc}, messages,
-               /*is_all=*/false);
+               /*ends_stream=*/false);
   client.Ping();
   const std::shared_ptr<transport::StreamSender> sender = gate.opened.Take();
-  EXPECT_EQ(gate.taken.Take(), 0u);
+  EXPECT_EQ(gate.received.Take(), 0u);
   for (std::uint64_t id = 1; id <= 10; ++id) {
-    gate.room = 1;
-    sender->ReadOn();
-    EXPECT_EQ(gate.taken.Take(), id);
+    gate.credits = 1;
+    sender->RequestResume();
+    EXPECT_EQ(gate.received.Take(), id);
   }
   client.Ping();
-  EXPECT_EQ(client.let_in(), 0u);
-  gate.room = 1 << 20;
-  sender->ReadOn();
-  for (std::uint64_t id = 11; id < kMessages; ++id) ASSERT_EQ(gate.taken.Take(), id);
+  EXPECT_EQ(client.granted_bytes(), 0u);
+  gate.credits = 1 << 20;
+  sender->RequestResume();
+  for (std::uint64_t id = 11; id < kMessages; ++id) ASSERT_EQ(gate.received.Take(), id);
   client.Ping();
-  EXPECT_GE(client.let_in(), 2u << 20);
+  EXPECT_GE(client.granted_bytes(), 2u << 20);
   EXPECT_EQ(gate.drained, 0);  // Nothing was sent.
 }
 
-TEST(Server, RefusesConnectionsAloudAndKeepsRoomForNodes) {
+TEST(Server, LogsRefusedConnectionsAndReservesSlotsForNodes) {
   Methods methods = EchoKeys();
   methods.Handle<RawGetRequest, RawGetResponse>(
       "/rutile.Node/Status", [](const RawGetRequest&, RawGetResponse*, Done done) { done(); });
@@ -261,26 +262,26 @@ TEST(Server, RefusesConnectionsAloudAndKeepsRoomForNodes) {
   }
   {
     RawClient late(*server);
-    auto answer = late.Get({kGrpc}, RequestOf("key"));
-    EXPECT_EQ(answer["grpc-status"], "14") << ::testing::PrintToString(answer);
-    EXPECT_THAT(answer["grpc-message"], HasSubstr("ulimit -n"));
+    auto reply = late.Get({kGrpc}, RequestOf("key"));
+    EXPECT_EQ(reply["grpc-status"], "14") << ::testing::PrintToString(reply);
+    EXPECT_THAT(reply["grpc-message"], HasSubstr("ulimit -n"));
     EXPECT_THAT(log.Take(), HasSubstr("connections are refused"));
   }
   const Headers node = {
       {":method", "POST"}, {":scheme", "http"}, {":path", "/rutile.Node/Status"}, kGrpc};
-  // The one before may not have left yet.
-  auto answer = std::map<std::string, std::string>();
+  // The previous connection may not have released its slot yet.
+  auto reply = std::map<std::string, std::string>();
   std::unique_ptr<RawClient> other;
-  while (answer["grpc-status"] != "0") {
+  while (reply["grpc-status"] != "0") {
     other = std::make_unique<RawClient>(*server);
-    answer = other->Ask(node, RequestOf(""));
+    reply = other->Ask(node, RequestOf(""));
   }
   EXPECT_EQ(RawClient(*server).Ask(node, RequestOf("")).count("closed"), 1u);
   EXPECT_THAT(metrics.Render(), HasSubstr("rutile_server_connections 8"));
-  // Whoever goes makes room.
+  // Closed connections free their slots.
   clients.clear();
-  answer.clear();
-  while (answer["grpc-status"] != "0") answer = RawClient(*server).Get({kGrpc}, RequestOf("key"));
+  reply.clear();
+  while (reply["grpc-status"] != "0") reply = RawClient(*server).Get({kGrpc}, RequestOf("key"));
 }
 
 }  // namespace

@@ -22,7 +22,7 @@ BatchCommandsRequest RequestOf(std::uint64_t id, std::size_t bytes = 0) {
   return request;
 }
 
-// A server's end that answers each message with its ids and its bytes.
+// A server handler that echoes the IDs and values of each message.
 class EchoHandler : public transport::TypedStreamHandler<BatchCommandsRequest> {
  public:
   EchoHandler(std::shared_ptr<transport::StreamSender> sender, Inbox<Status>* closed)
@@ -44,7 +44,8 @@ class EchoHandler : public transport::TypedStreamHandler<BatchCommandsRequest> {
 };
 
 struct ClientSide {
-  Inbox<std::pair<std::uint64_t, std::size_t>> received;  // Id and bytes.
+  // The request ID and the size of the value.
+  Inbox<std::pair<std::uint64_t, std::size_t>> received;
   Inbox<Status> closed;
 };
 
@@ -103,10 +104,10 @@ TEST_P(StreamTest, MessagesGoBothWaysInOrder) {
   sender->Finish(Status());
   EXPECT_TRUE(client_.closed.Take().ok());
   EXPECT_TRUE(server_closed_.Take().ok());
-  EXPECT_EQ(sender->Send(RequestOf(1)), 0u);  // A no-op by now.
+  EXPECT_EQ(sender->Send(RequestOf(1)), 0u);  // The stream has ended, so this is a no-op.
 }
 
-TEST_P(StreamTest, WhatWasSentBeforeFinishArrives) {
+TEST_P(StreamTest, MessagesSentBeforeFinishArrive) {
   Serve([this](const std::string& peer, std::shared_ptr<transport::StreamSender> sender) {
     EXPECT_THAT(peer, HasSubstr("127.0.0.1"));
     for (std::uint64_t id = 0; id < 50; ++id) {
@@ -130,7 +131,8 @@ TEST_P(StreamTest, MalformedMessageEndsTheStreamWithItsReason) {
   const auto sender = Open(&client_);
   sender->Send(RequestOf(1));
   EXPECT_EQ(client_.received.Take().first, 1u);
-  kvrpcpb::RawGetRequest other;  // Its key is where the server looks for numbers, and is none.
+  // The key has the field number of the request IDs, and is not a valid list of varints.
+  kvrpcpb::RawGetRequest other;
   other.set_key("\xff\xff");
   sender->Send(other);
   const Status closed = client_.closed.Take();
@@ -145,7 +147,7 @@ TEST_P(StreamTest, MessageAboveTheLimitEndsTheStream) {
   const auto sender = Open(&client_);
   sender->Send(RequestOf(1, 2000));
   EXPECT_EQ(client_.closed.Take().code(), Code::kResourceExhausted);
-  static_cast<void>(server_closed_.Take());  // The handler is released, whatever it was told.
+  static_cast<void>(server_closed_.Take());  // The handler is closed, with any status.
 }
 
 TEST_P(StreamTest, CancelReachesTheServer) {
@@ -158,20 +160,20 @@ TEST_P(StreamTest, CancelReachesTheServer) {
   EXPECT_EQ(server_closed_.Take().code(), Code::kUnavailable);
 }
 
-TEST_P(StreamTest, ChannelMayGoWhileItsStreamIsOpenEvenFromAHandler) {
+TEST_P(StreamTest, AStreamSurvivesTheDestructionOfItsChannelInACallback) {
   ServeEcho();
   const auto sender = Open(&client_);
   sender->Send(RequestOf(1));
   EXPECT_EQ(client_.received.Take().first, 1u);
-  Inbox<int> gone;
+  Inbox<int> destroyed;
   BatchCommandsResponse unused;
   channel_->CallMessage("/nowhere.At/All", RequestOf(0), &unused, Seconds(60),
-                        [this, &gone](const Status& status) {
+                        [this, &destroyed](const Status& status) {
                           EXPECT_EQ(status.code(), Code::kUnimplemented);
                           channel_.reset();
-                          gone.Put(0);
+                          destroyed.Put(0);
                         });
-  gone.Take();
+  destroyed.Take();
   sender->Send(RequestOf(2));
   EXPECT_EQ(client_.received.Take().first, 2u);
   sender->Finish(Status());
@@ -198,7 +200,7 @@ TEST_P(StreamTest, SlowReceiverLosesTheStreamAndSendersNeverBlock) {
       },
       ServerOptions{.stream_limit_bytes = 8u << 20});
 
-  // A client that is stuck in its first message.
+  // This client blocks while it handles its first message.
   Inbox<int> entered;
   Inbox<int> release;
   class Stuck final : public transport::TypedStreamHandler<BatchCommandsResponse> {
@@ -238,8 +240,9 @@ TEST_P(StreamTest, SlowReceiverLosesTheStreamAndSendersNeverBlock) {
   EXPECT_FALSE(server_closed_.Take().ok());
 }
 
-TEST_P(StreamTest, ServerStopsReadingWhileItsAnswersWait) {
-  // Answers of 64 KiB to each message, from a client that does not read at first.
+TEST_P(StreamTest, ServerStopsReadingWhileResponsesAreUnsent) {
+  // Each message gets a response of 64 KiB, and the client sends all of them before it checks the
+  // responses.
   ServeEcho(ServerOptions{.stream_pause_bytes = 1u << 20, .stream_limit_bytes = 1u << 30});
   const auto sender = Open(&client_);
   constexpr std::uint64_t kMessages = 300;
@@ -251,8 +254,9 @@ TEST_P(StreamTest, ServerStopsReadingWhileItsAnswersWait) {
 }
 
 TEST_P(StreamTest, DrainedIsReportedWhenAllIsWritten) {
-  // Whoever gathers while a write is under way: each message is sent from OnDrained of the last.
-  class Gatherer final : public EchoHandler {
+  // Like a handler that batches while a write is in progress, this one sends each message from the
+  // OnDrained() of the previous one.
+  class BatchingHandler final : public EchoHandler {
    public:
     using EchoHandler::EchoHandler;
     void OnTyped(const BatchCommandsRequest&) override { SendNext(); }
@@ -267,10 +271,10 @@ TEST_P(StreamTest, DrainedIsReportedWhenAllIsWritten) {
       response.add_responses();
       sender_->Send(response);
     }
-    std::uint64_t next_ = 0;  // Written by whoever has the turn: one message is under way at most.
+    std::uint64_t next_ = 0;  // Needs no lock: at most one message is in flight.
   };
   Serve([this](const std::string&, std::shared_ptr<transport::StreamSender> sender) {
-    return std::make_unique<Gatherer>(std::move(sender), &server_closed_);
+    return std::make_unique<BatchingHandler>(std::move(sender), &server_closed_);
   });
   const auto sender = Open(&client_);
   sender->Send(RequestOf(0));

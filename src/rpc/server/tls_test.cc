@@ -24,7 +24,7 @@ using Side = transport::TlsContext::Side;
 
 class TlsTest : public ::testing::Test {
  protected:
-  // Answers with the key as the value.
+  // Starts a server whose RawGet returns the key as the value.
   void Serve(const transport::TlsFiles& files) {
     Methods methods;
     methods.Handle<RawGetRequest, RawGetResponse>(
@@ -42,7 +42,7 @@ class TlsTest : public ::testing::Test {
     if (!files.empty()) options.tls = transport::TlsContext::Load(files, Side::kClient).value();
     return NewChannel(host + ":" + std::to_string(server_->port()), options);
   }
-  // Asks for `key`, which is what must come back.
+  // Calls RawGet, and checks that a successful call echoes `key`.
   static Status Get(transport::Channel& channel, const std::string& key = "k") {
     RawGetRequest request;
     request.set_key(key);
@@ -51,10 +51,11 @@ class TlsTest : public ::testing::Test {
     EXPECT_EQ(response.value(), status.ok() ? key : "");
     return status;
   }
-  // Why a client with these files gets no answer.
-  std::string Refusal(const transport::TlsFiles& files, const std::string& host = "127.0.0.1") {
+  // Returns the error that a client with these files gets.
+  std::string ConnectError(const transport::TlsFiles& files,
+                           const std::string& host = "127.0.0.1") {
     const Status status = Get(*Connect(files, host));
-    // A server that refuses a client says so when that has begun to speak.
+    // A server's rejection may arrive after the client has begun to send its request.
     EXPECT_TRUE(status.code() == Code::kIoError || status.code() == Code::kUnavailable);
     return status.ToString();
   }
@@ -77,7 +78,7 @@ class TlsTest : public ::testing::Test {
   std::unique_ptr<Server> server_;
 };
 
-TEST_F(TlsTest, MessagesOfAnySizeComeThrough) {
+TEST_F(TlsTest, MessagesOfAnySizeAreDelivered) {
   Serve(node_);
   const auto channel = Connect(user_);
   for (const std::size_t size : {0u, 1u, 16'384u, 100'000u, 5'000'000u}) {
@@ -86,7 +87,7 @@ TEST_F(TlsTest, MessagesOfAnySizeComeThrough) {
   }
 }
 
-TEST_F(TlsTest, ManyCallsAtOnceComeThrough) {
+TEST_F(TlsTest, ManyConcurrentCallsSucceed) {
   Serve(node_);
   const auto channel = Connect(user_);
   constexpr int kCalls = 200;
@@ -102,44 +103,44 @@ TEST_F(TlsTest, ManyCallsAtOnceComeThrough) {
   for (const RawGetResponse& response : responses) EXPECT_EQ(response.value(), request.key());
 }
 
-TEST_F(TlsTest, AServerThatTheClientDoesNotTrustIsRefused) {
+TEST_F(TlsTest, AnUntrustedServerIsRejected) {
   Serve(node_);
-  EXPECT_THAT(Refusal({.ca = others_.ca(), .cert = user_.cert, .key = user_.key}),
+  EXPECT_THAT(ConnectError({.ca = others_.ca(), .cert = user_.cert, .key = user_.key}),
               HasSubstr("unable to get local issuer certificate"));
-  // What this machine trusts has not signed it.
-  EXPECT_THAT(Refusal({.cert = user_.cert, .key = user_.key}),
+  // Without a CA file the client uses the system's CAs, none of which signed the certificate.
+  EXPECT_THAT(ConnectError({.cert = user_.cert, .key = user_.key}),
               HasSubstr("unable to get local issuer certificate"));
 }
 
-TEST_F(TlsTest, AServerWithAnothersNameIsRefused) {
+TEST_F(TlsTest, AServerWithTheWrongNameIsRejected) {
   Serve(ours_.Issue("DNS:elsewhere"));
-  EXPECT_THAT(Refusal(user_), HasSubstr("IP address mismatch"));
-  EXPECT_THAT(Refusal(user_, "localhost"), HasSubstr("hostname mismatch"));
+  EXPECT_THAT(ConnectError(user_), HasSubstr("IP address mismatch"));
+  EXPECT_THAT(ConnectError(user_, "localhost"), HasSubstr("hostname mismatch"));
   Serve(ours_.Issue("DNS:localhost"));
   EXPECT_TRUE(Get(*Connect(user_, "localhost")).ok());
 }
 
-TEST_F(TlsTest, AClientShowsACertificateWhereTheServerHasACA) {
+TEST_F(TlsTest, AServerWithACaRequiresAClientCertificate) {
   Serve(node_);
-  EXPECT_THAT(Refusal({.ca = ours_.ca()}), HasSubstr("certificate required"));
+  EXPECT_THAT(ConnectError({.ca = ours_.ca()}), HasSubstr("certificate required"));
   transport::TlsFiles stranger = others_.Issue("DNS:user");
   stranger.ca = ours_.ca();
-  EXPECT_THAT(Refusal(stranger), HasSubstr("unknown ca"));
+  EXPECT_THAT(ConnectError(stranger), HasSubstr("unknown ca"));
   EXPECT_TRUE(Get(*Connect(user_)).ok());
 
   Serve({.cert = node_.cert, .key = node_.key});
   EXPECT_TRUE(Get(*Connect({.ca = ours_.ca()})).ok());
 }
 
-TEST_F(TlsTest, WhoSpeaksNoTlsIsRefused) {
+TEST_F(TlsTest, APeerWithoutTlsIsRejected) {
   Serve(node_);
-  EXPECT_THAT(Refusal({}), HasSubstr("closed the connection"));
+  EXPECT_THAT(ConnectError({}), HasSubstr("closed the connection"));
   Serve({});
-  EXPECT_THAT(Refusal(user_), HasSubstr("seems to speak no TLS"));
+  EXPECT_THAT(ConnectError(user_), HasSubstr("does not seem to use TLS"));
   EXPECT_TRUE(Get(*Connect({})).ok());
 }
 
-TEST_F(TlsTest, FilesOfNoUseAreNamedWithWhatToDo) {
+TEST_F(TlsTest, ErrorsNameTheUnusableFileAndTheFix) {
   const std::string absent = directory_.path() + "/absent";
   const std::string nonsense = File("nonsense", "nonsense\n");
   const auto expect = [](const std::string& error, const std::vector<std::string>& parts) {

@@ -22,9 +22,9 @@ WaitingServer::WaitingServer() {
 }
 
 WaitingServer::~WaitingServer() {
-  constexpr Duration kTimeForRunningCalls = Seconds(2);
+  constexpr Duration kStopGracePeriod = Seconds(2);
   http_->Stop();
-  if (server_ != nullptr) server_->Stop(kTimeForRunningCalls);
+  if (server_ != nullptr) server_->Stop(kStopGracePeriod);
 }
 
 Result<std::unique_ptr<WaitingServer>> WaitingServer::Start(ServerOptions options,
@@ -44,7 +44,7 @@ Result<std::unique_ptr<WaitingServer>> WaitingServer::Start(ServerOptions option
   }
   RegisterHealth(methods, [] { return false; });
   options.http = http;
-  // PD's words tell clients that the call had no effect, so that they repeat it.
+  // PD's "not leader" error tells clients that the call had no effect, so they retry it.
   options.why_unavailable = [self = waiting.get()] { return "not leader: " + self->reason(); };
   RUTILE_ASSIGN_OR_RETURN(waiting->server_, StartH2Server(options, std::move(methods), {&loop}));
   return waiting;

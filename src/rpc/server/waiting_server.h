@@ -17,10 +17,10 @@ class Listener;
 //
 // It serves the given methods, and fails every other gRPC call with UNAVAILABLE and the reason.
 // Over HTTP, /livez answers 200 and all other paths 503 with the reason. Destroying it frees the
-// ports. Safe from any thread.
+// ports. Thread-safe.
 class WaitingServer {
  public:
-  // `status_listen` may be empty. `loop` outlives the server.
+  // `status_listen` may be empty. `loop` must outlive the server.
   static Result<std::unique_ptr<WaitingServer>> Start(ServerOptions options,
                                                       const std::string& status_listen,
                                                       Methods methods, posix::EventLoop& loop,

@@ -1,4 +1,5 @@
-// What networks do to connections: pieces of any size, silence, nonsense, an end in the middle.
+// Tests connections under network faults: fragmentation, dropped traffic, invalid bytes and
+// disconnects.
 
 #include <arpa/inet.h>
 #include <gmock/gmock.h>
@@ -53,7 +54,7 @@ int ConnectTo(std::uint16_t port) {
   return fd;
 }
 
-// Takes one connection and passes on what it says in pieces of a few bytes.
+// A TCP proxy that accepts one connection and relays its bytes in small chunks of varying size.
 class Relay {
  public:
   explicit Relay(std::uint16_t to) : listening_(::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0)) {
@@ -68,34 +69,34 @@ class Relay {
       if (client < 0) return;
       const int server = ConnectTo(to);
       client_ = client;
-      std::thread back([this, server, client] { Pass(server, client); });
-      Pass(client, server);
+      std::thread back([this, server, client] { CopyBytes(server, client); });
+      CopyBytes(client, server);
       back.join();
       ::close(server);
       ::close(client);
     });
   }
   ~Relay() {
-    Cut();
+    Disconnect();
     ::shutdown(listening_, SHUT_RDWR);
     thread_.join();
     ::close(listening_);
   }
   std::string address() const { return "127.0.0.1:" + std::to_string(port_); }
-  // Both ends see the connection end.
-  void Cut() {
+  // Closes the connection, so that both ends see it end.
+  void Disconnect() {
     if (const int client = client_.exchange(-1); client >= 0) ::shutdown(client, SHUT_RDWR);
   }
-  // From now on nothing passes, and nobody is told.
-  void FallSilent() { silent_ = true; }
+  // Drops all further traffic without closing the connection.
+  void DropTraffic() { is_dropping_ = true; }
 
  private:
-  void Pass(int from, int to) {
+  void CopyBytes(int from, int to) {
     std::array<char, 1021> buffer = {};
-    for (std::size_t most = 1;; most = most % buffer.size() + 1) {
-      const ssize_t size = ::recv(from, buffer.data(), most, 0);
+    for (std::size_t chunk_bytes = 1;; chunk_bytes = chunk_bytes % buffer.size() + 1) {
+      const ssize_t size = ::recv(from, buffer.data(), chunk_bytes, 0);
       if (size <= 0) break;
-      if (silent_) continue;
+      if (is_dropping_) continue;
       if (::send(to, buffer.data(), static_cast<std::size_t>(size), MSG_NOSIGNAL) != size) break;
     }
     ::shutdown(to, SHUT_RDWR);
@@ -104,7 +105,7 @@ class Relay {
   const int listening_;
   std::uint16_t port_ = 0;
   std::atomic<int> client_{-1};
-  std::atomic<bool> silent_{false};
+  std::atomic<bool> is_dropping_{false};
   std::thread thread_;
 };
 
@@ -114,7 +115,7 @@ Status Get(transport::Channel& channel, const std::string& key, RawGetResponse* 
   return CallAndWait(channel, kRawGet, request, response);
 }
 
-TEST(Wire, PiecesOfAnySizeMakeTheSameMessages) {
+TEST(Wire, MessagesSurviveArbitraryFragmentation) {
   const auto server = StartLocal(Echo());
   const Relay relay(server->port());
   const auto channel = NewChannel(relay.address());
@@ -126,7 +127,7 @@ TEST(Wire, PiecesOfAnySizeMakeTheSameMessages) {
   }
 }
 
-TEST(Wire, ACutConnectionFailsItsCallsAndTheNextOneConnectsAgain) {
+TEST(Wire, ABrokenConnectionFailsItsCallsAndANewOneWorks) {
   Inbox<Done> held;
   Methods methods = Echo();
   methods.Handle<RawGetRequest, RawGetResponse>(
@@ -140,21 +141,21 @@ TEST(Wire, ACutConnectionFailsItsCallsAndTheNextOneConnectsAgain) {
   channel->CallMessage("/test.Holder/Hold", RawGetRequest(), &response, Seconds(60),
                        [&ended](Status status) { ended.Put(std::move(status)); });
   Done late = held.Take();
-  relay.Cut();
+  relay.Disconnect();
   const Status status = ended.Take();
   EXPECT_EQ(status.code(), Code::kUnavailable);
   EXPECT_THAT(status.ToString(), HasSubstr("/test.Holder/Hold at 127.0.0.1:"));
-  late();  // To nobody.
-  // The relay takes no second connection; the server itself does.
+  late();  // The response has no receiver anymore.
+  // The relay accepts only one connection, so connect to the server directly.
   const auto direct = NewChannel(LocalAddress(*server));
   EXPECT_TRUE(Get(*direct, "k", &response).ok());
 }
 
-// A server that takes one connection, reads until a request is complete, and says one thing.
-class Refuser {
+// A server that accepts one connection, reads until a request is complete, and sends a fixed reply.
+class ScriptedServer {
  public:
-  explicit Refuser(std::string answer)
-      : listening_(::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0)), answer_(std::move(answer)) {
+  explicit ScriptedServer(std::string reply)
+      : listening_(::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0)), reply_(std::move(reply)) {
     sockaddr_in address = LocalPort(0);
     socklen_t size = sizeof address;
     RUTILE_CHECK(::bind(listening_, reinterpret_cast<sockaddr*>(&address), size) == 0, "bind");
@@ -163,7 +164,7 @@ class Refuser {
     address_ = "127.0.0.1:" + std::to_string(ntohs(address.sin_port));
     thread_ = std::thread([this] { Serve(::accept(listening_, nullptr, nullptr)); });
   }
-  ~Refuser() {
+  ~ScriptedServer() {
     ::shutdown(listening_, SHUT_RDWR);
     thread_.join();
     ::close(listening_);
@@ -171,25 +172,25 @@ class Refuser {
   const std::string& address() const { return address_; }
 
  private:
-  static constexpr std::size_t kHead = 9;  // Of a frame.
+  static constexpr std::size_t kFrameHeaderBytes = 9;
 
   void Serve(int client) const {
     if (client < 0) return;
     Read(client, std::string(NGHTTP2_CLIENT_MAGIC).size());
     while (true) {
-      const std::string head = Read(client, kHead);
-      if (head.size() < kHead) break;
+      const std::string head = Read(client, kFrameHeaderBytes);
+      if (head.size() < kFrameHeaderBytes) break;
       const auto byte = [&head](std::size_t i) { return static_cast<unsigned char>(head[i]); };
       Read(client, std::size_t{byte(0)} << 16 | std::size_t{byte(1)} << 8 | byte(2));
       if (byte(3) == NGHTTP2_DATA && (byte(4) & NGHTTP2_FLAG_END_STREAM) != 0) {
-        const std::string settings("\0\0\0\4\0\0\0\0\0", kHead);
-        const std::string said = settings + answer_;
-        ::send(client, said.data(), said.size(), MSG_NOSIGNAL);
+        const std::string settings("\0\0\0\4\0\0\0\0\0", kFrameHeaderBytes);
+        const std::string output = settings + reply_;
+        ::send(client, output.data(), output.size(), MSG_NOSIGNAL);
       }
     }
     ::close(client);
   }
-  // Fewer bytes when there are no more.
+  // Returns fewer than `size` bytes at the end of the stream.
   static std::string Read(int client, std::size_t size) {
     std::string bytes(size, '\0');
     const ssize_t got = size == 0 ? 0 : ::recv(client, bytes.data(), size, MSG_WAITALL);
@@ -198,69 +199,72 @@ class Refuser {
   }
 
   const int listening_;
-  const std::string answer_;
+  const std::string reply_;
   std::string address_;
   std::thread thread_;
 };
 
-// Then nothing was carried out, and the call can be repeated whatever it is.
-TEST(Wire, WhatNobodyHasTakenUpIsToldFromWhatMayHaveBeen) {
-  const std::string refused("\0\0\4\3\0\0\0\0\1\0\0\0\7", 13);     // RST_STREAM, REFUSED_STREAM.
-  const std::string cancelled("\0\0\4\3\0\0\0\0\1\0\0\0\10", 13);  // CANCEL.
-  const std::string goodbye("\0\0\10\7\0\0\0\0\0\0\0\0\0\0\0\0\0", 17);   // GOAWAY after none.
-  const std::string after_it("\0\0\10\7\0\0\0\0\0\0\0\0\1\0\0\0\0", 17);  // After this one.
+// kIoError means that the server did not process the call, so any call can be retried safely.
+// kUnavailable means that it may have.
+TEST(Wire, UnprocessedCallsAreDistinguishedFromPossiblyProcessedOnes) {
+  const std::string refused("\0\0\4\3\0\0\0\0\1\0\0\0\7", 13);  // RST_STREAM with REFUSED_STREAM.
+  const std::string cancelled("\0\0\4\3\0\0\0\0\1\0\0\0\10", 13);  // RST_STREAM with CANCEL.
+  // GOAWAY, last stream 0.
+  const std::string goaway_before("\0\0\10\7\0\0\0\0\0\0\0\0\0\0\0\0\0", 17);
+  // GOAWAY, last stream 1.
+  const std::string goaway_after("\0\0\10\7\0\0\0\0\0\0\0\0\1\0\0\0\0", 17);
   RawGetResponse response;
-  for (const std::string& answer : {refused, goodbye}) {
-    const Refuser server(answer);
+  for (const std::string& reply : {refused, goaway_before}) {
+    const ScriptedServer server(reply);
     const Status status = Get(*NewChannel(server.address()), "k", &response);
     EXPECT_EQ(status.code(), Code::kIoError) << status.ToString();
   }
-  for (const std::string& answer : {cancelled, after_it + cancelled}) {
-    const Refuser server(answer);
+  for (const std::string& reply : {cancelled, goaway_after + cancelled}) {
+    const ScriptedServer server(reply);
     const Status status = Get(*NewChannel(server.address()), "k", &response);
     EXPECT_EQ(status.code(), Code::kUnavailable) << status.ToString();
   }
-  std::string nobody;
+  std::string closed_address;
   {
-    const Refuser gone("");
-    nobody = gone.address();
+    const ScriptedServer gone("");
+    closed_address = gone.address();
   }
-  EXPECT_EQ(Get(*NewChannel(nobody), "k", &response).code(), Code::kIoError);
+  EXPECT_EQ(Get(*NewChannel(closed_address), "k", &response).code(), Code::kIoError);
 }
 
-TEST(Wire, SilenceIsNoticed) {
+TEST(Wire, KeepAliveDetectsAnUnresponsivePeer) {
   const auto server = StartLocal(Echo());
   Relay relay(server->port());
   const auto channel = NewChannel(relay.address(), {.keepalive_interval = Milliseconds(1),
                                                     .keepalive_timeout = Milliseconds(1)});
   RawGetResponse response;
   ASSERT_TRUE(Get(*channel, "k", &response).ok());
-  relay.FallSilent();
+  relay.DropTraffic();
   const Status status = Get(*channel, "k", &response);
   EXPECT_EQ(status.code(), Code::kUnavailable);
-  EXPECT_THAT(status.ToString(), HasSubstr("no sign of life"));
+  EXPECT_THAT(status.ToString(), HasSubstr("keepalive timed out"));
 }
 
-TEST(Wire, NonsenseEndsItsConnectionOnly) {
+TEST(Wire, InvalidInputClosesOnlyItsConnection) {
   const auto server = StartLocal(Echo());
   const auto channel = NewChannel(LocalAddress(*server));
   RawGetResponse response;
   ASSERT_TRUE(Get(*channel, "before", &response).ok());
-  for (const std::string& nonsense :
+  for (const std::string& garbage :
        {std::string("GET / HTTP/1.1\r\nHost: x\r\n\r\n"), std::string(1000, '\0'),
         std::string(NGHTTP2_CLIENT_MAGIC) + std::string(100, '\xff')}) {
     const int fd = ConnectTo(server->port());
-    ASSERT_GT(::send(fd, nonsense.data(), nonsense.size(), MSG_NOSIGNAL), 0);
+    ASSERT_GT(::send(fd, garbage.data(), garbage.size(), MSG_NOSIGNAL), 0);
     std::array<char, 4096> buffer = {};
     while (::recv(fd, buffer.data(), buffer.size(), 0) > 0) {
     }
-    ::close(fd);  // The server has closed its end, or we would still be reading.
+    ::close(fd);  // The loop above ended, so the server has closed its end.
   }
   ASSERT_TRUE(Get(*channel, "after", &response).ok());
   EXPECT_EQ(response.value(), "after");
 }
 
-TEST(Wire, ManyConnectionsAndCallsAtOnce) {
+TEST(Wire, ManyConcurrentConnectionsAndCalls) {
   const auto server = StartLocal(Echo());
   constexpr std::size_t kChannels = 50, kCalls = 40;
   std::vector<std::unique_ptr<transport::Channel>> channels;
@@ -281,8 +285,8 @@ TEST(Wire, ManyConnectionsAndCallsAtOnce) {
   }
 }
 
-// A call under way is answered although the server stops, and comes over the same connection.
-TEST(Wire, StopLetsCallsUnderWayFinish) {
+// A call in progress is completed over its connection, although the server is stopping.
+TEST(Wire, StopLetsCallsInProgressFinish) {
   Inbox<Done> held;
   Methods methods;
   methods.Handle<RawGetRequest, RawGetResponse>(
@@ -306,17 +310,17 @@ TEST(Wire, StopLetsCallsUnderWayFinish) {
   EXPECT_EQ(response.value(), "k");
 }
 
-TEST(Framing, TextsOfStatusesSurviveTheHeader) {
+TEST(Framing, StatusMessagesSurvivePercentEncoding) {
   for (const std::string text :
        {"", "plain", "50% of it", "two\nlines", "\xc3\xa4\xff\x01", "%zz%"}) {
     const std::string encoded = transport::PercentEncode(text);
     for (const char c : encoded) EXPECT_TRUE(c >= ' ' && c <= '~');
     EXPECT_EQ(transport::PercentDecode(encoded), text);
   }
-  EXPECT_EQ(transport::PercentDecode("%zz%"), "%zz%");  // What is no encoding stays.
+  EXPECT_EQ(transport::PercentDecode("%zz%"), "%zz%");  // Invalid escapes are kept as they are.
 }
 
-TEST(Framing, StatusCodesComeBack) {
+TEST(Framing, StatusCodesRoundTrip) {
   for (const Code code :
        {Code::kInvalidArgument, Code::kNotFound, Code::kUnavailable, Code::kCorruption,
         Code::kAlreadyExists, Code::kFailedPrecondition, Code::kResourceExhausted,

@@ -10,6 +10,7 @@
 namespace rutile::rpc {
 namespace {
 
+// A visitor that fills in the errorpb::Error field for each kind of region error.
 struct ErrorWriter {
   errorpb::Error* out;
 
@@ -53,8 +54,9 @@ struct ErrorWriter {
     error->set_region_id(e.region.value());
     error->set_entry_size(e.entry_bytes);
   }
-  // The protocol has one error that ends a call for good, with a message, in all clients.
-  void operator()(const store::AnswerTooLarge& e) const {
+  // RaftEntryTooLarge is the only region error that every client reports with its message and does
+  // not retry.
+  void operator()(const store::ResponseTooLarge& e) const {
     auto* error = out->mutable_raft_entry_too_large();
     error->set_region_id(e.region.value());
     error->set_entry_size(e.limit_bytes);
@@ -80,7 +82,7 @@ struct ErrorWriter {
   }
 };
 
-// What is longer is no limit: a sum with the clock must not overflow.
+// Treats a limit of more than a day as no limit, so that adding it to the clock cannot overflow.
 Duration ToTimeLimit(std::uint64_t millis) {
   constexpr std::uint64_t kDay = std::uint64_t{24} * 60 * 60 * 1000;
   return millis > kDay ? Duration() : Milliseconds(static_cast<std::int64_t>(millis));
@@ -100,7 +102,8 @@ metapb::PeerRole RoleOf(store::PeerRole role) {
     case store::PeerRole::kLearner: return metapb::Learner;
     case store::PeerRole::kIncomingVoter: return metapb::IncomingVoter;
     case store::PeerRole::kDemotingVoter:
-    // The protocol has no word for who leaves at once: what counts is that its vote goes.
+    // The protocol has no role for a voter that is removed without being demoted first.
+    // DemotingVoter is the closest, because both lose their vote.
     case store::PeerRole::kLeavingVoter: return metapb::DemotingVoter;
   }
   RUTILE_UNREACHABLE();
@@ -126,19 +129,19 @@ void ToProto(const store::Region& region, metapb::Region* out) {
 void ToProto(placement::StoreState state, metapb::Store* out) {
   using placement::StoreState;
   switch (state) {
-    case StoreState::kGone:
+    case StoreState::kTombstone:
       out->set_state(metapb::Tombstone);
       out->set_node_state(metapb::Removed);
       return;
-    case StoreState::kLeaving:
+    case StoreState::kDecommissioning:
       out->set_state(metapb::Offline);
       out->set_node_state(metapb::Removing);
       return;
-    case StoreState::kFilling:
+    case StoreState::kPreparing:
     case StoreState::kServing:
     case StoreState::kDraining:
       out->set_state(metapb::Up);
-      out->set_node_state(state == StoreState::kFilling ? metapb::Preparing : metapb::Serving);
+      out->set_node_state(state == StoreState::kPreparing ? metapb::Preparing : metapb::Serving);
       return;
   }
 }

@@ -22,22 +22,22 @@ class Store;
 
 namespace rutile::rpc {
 
-// Between our types and the protocol's, at the door.
+// Conversions between Rutile's types and the protobuf messages of TiKV's protocol.
 
 void ToProto(const store::Peer& peer, metapb::Peer* out);
 void ToProto(const store::Region& region, metapb::Region* out);
-// Its state and its node's.
+// Sets both the store state and the node state.
 void ToProto(placement::StoreState state, metapb::Store* out);
-// `message` is always set: some clients show nothing else.
+// Always sets `message`, because some clients show nothing else.
 void ToProto(const store::RegionError& error, errorpb::Error* out);
 
-// Of a repeated field.
+// Copies a repeated string field into a vector.
 template <class Strings>
 std::vector<std::string> ToVector(const Strings& strings) {
   return {strings.begin(), strings.end()};
 }
 
-// What the store needs to know of a request's context.
+// Extracts what the store needs from a request's context, and attaches the current trace.
 store::RequestHeader ToHeader(const kvrpcpb::Context& context);
 
 }  // namespace rutile::rpc

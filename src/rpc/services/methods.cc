@@ -24,7 +24,7 @@ Done::~Done() {
 }
 
 void Done::operator()(Status status) {
-  RUTILE_CHECK(call_ != nullptr, "a call is completed once");
+  RUTILE_CHECK(call_ != nullptr, "a call was completed twice");
   std::exchange(call_, nullptr)->Complete(std::move(status));
 }
 

@@ -16,12 +16,12 @@
 
 namespace rutile::rpc {
 
-// The duty to answer one call. Whoever holds it completes it, on any thread, once; if it is
-// destroyed instead (as when an executor that has shut down throws its tasks away), the caller gets
-// kUnavailable. Move-only.
+// The completion handle of one unary call. Its owner invokes it once, on any thread. If it is
+// destroyed instead, as when a stopped executor drops its tasks, the client gets kUnavailable, or
+// kInternal during an exception. It is move-only.
 class Done {
  public:
-  // A call that waits for its answer. Complete is called exactly once.
+  // The server's side of a call that awaits its response. Complete() is called exactly once.
   class Call {
    public:
     virtual ~Call() = default;
@@ -37,33 +37,36 @@ class Done {
   // Sends the response if `status` is OK, else `status`. The request and the response of the call
   // must not be touched afterwards.
   void operator()(Status status = Status());
-  // Null: nobody is asked for rights. Before the call is completed.
+  // Returns the client's identity, or null if access control is off. It must be called before the
+  // call is completed.
   std::shared_ptr<const transport::Caller> caller() const { return call_->caller(); }
 
  private:
   Call* call_;
 };
 
-// The calls that a server serves: services add theirs, a binding to a wire looks them up.
+// The registry of gRPC methods. Services add their handlers, and the server looks them up by name.
 //
-// Filled before a server starts; constant and safe from any thread from then on.
+// It is filled before the server starts. After that it is immutable and thread-safe.
 class Methods {
  public:
   struct Unary {
-    const transport::Message* request;  // Prototypes, which live for ever.
+    const transport::Message* request;  // The request and response prototypes are never destroyed.
     const transport::Message* response;
-    // Runs on a thread of the binding and must not block. The messages live until Done is called.
+    // Runs on a server thread and must not block. The messages stay valid until Done is invoked.
     std::function<void(const transport::Message&, transport::Message*, Done)> handle;
-    // Tells a request how long its client waits; null where a request has no place for that.
-    void (*limit_time)(transport::Message* request, Duration timeout) = nullptr;
+    // Copies the client's gRPC timeout into the request. It is null if the request type has no
+    // field for a time limit.
+    void (*apply_timeout)(transport::Message* request, Duration timeout) = nullptr;
   };
   struct Stream {
-    const transport::Message* received;
+    const transport::Message* received;  // The prototype of the messages that the client sends.
     transport::StreamFactory open;
   };
   using Method = std::variant<Unary, Stream>;
 
-  // `name` is "/package.Service/Call". Requires that nobody has added it before.
+  // Registers a unary method. `name` has the form "/package.Service/Call" and must not be
+  // registered yet.
   //
   //   methods.Handle<RawGetRequest, RawGetResponse>("/tikvpb.Tikv/RawGet", [...](
   //       const RawGetRequest& request, RawGetResponse* response, Done done) { ... });
@@ -76,10 +79,10 @@ class Methods {
                 handler(static_cast<const Request&>(request), static_cast<Response*>(response),
                         std::move(done));
               },
-              TimeLimitOf<Request>()});
+              TimeoutSetterOf<Request>()});
   }
 
-  // Likewise for a member of a service that fills the response and then runs what it is given.
+  // Registers a member function that fills the response and then runs its callback.
   template <class Service, class Request, class Response>
   void HandleMember(std::string name, Service* service,
                     void (Service::*call)(const Request&, Response*, UniqueFunction<void()>)) {
@@ -89,7 +92,7 @@ class Methods {
         });
   }
 
-  // Likewise for one that has to know who calls.
+  // Registers a member function that also needs the client's identity.
   template <class Service, class Request, class Response>
   void HandleMember(std::string name, Service* service,
                     void (Service::*call)(const Request&, Response*, UniqueFunction<void()>,
@@ -102,27 +105,29 @@ class Methods {
         });
   }
 
-  // The handlers that `open` makes receive messages of type Received.
+  // Registers a streaming method. The handlers that `open` creates receive messages of type
+  // Received.
   template <class Received>
   void HandleStream(std::string name, transport::StreamFactory open) {
     Add(std::move(name), Stream{&Received::default_instance(), std::move(open)});
   }
 
-  // Null when nobody serves it.
+  // Returns null if no such method is registered.
   const Method* Find(const std::string& name) const;
-  // "package.Service" of all that have been added so far.
+  // Returns the names of all registered services, in the form "package.Service".
   std::set<std::string> services() const;
 
  private:
-  // Longer ones are left out: nothing takes so long here.
-  static constexpr Duration kLongestLimit = Seconds(600);
+  // Longer timeouts are not copied into requests, because no request runs that long.
+  static constexpr Duration kMaxTimeLimit = Seconds(600);
 
-  // Of TiKV's requests, which say for how long they may be worked on.
+  // Returns the Unary::apply_timeout function for a TiKV request, which carries a time limit in its
+  // context. Returns null for other request types.
   template <class Request>
-  static auto TimeLimitOf() -> void (*)(transport::Message*, Duration) {
+  static auto TimeoutSetterOf() -> void (*)(transport::Message*, Duration) {
     if constexpr (requires(Request r) { r.mutable_context()->max_execution_duration_ms(); }) {
       return [](transport::Message* request, Duration timeout) {
-        if (timeout > kLongestLimit) return;
+        if (timeout > kMaxTimeLimit) return;
         auto* context = static_cast<Request*>(request)->mutable_context();
         const auto millis =
             std::max<std::uint64_t>(1, static_cast<std::uint64_t>(ToMilliseconds(timeout)));

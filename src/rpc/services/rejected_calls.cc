@@ -10,13 +10,15 @@
 namespace rutile::rpc {
 namespace {
 
+// Rejects a backup stream so that BR stops and shows the reason.
+//
 // BR, which also runs TiDB's BACKUP statement, tolerates ten unclassified errors from one store in
-// one round, and gives up with the text of the next. Its count starts again with each round, so
-// one stream must carry them all. The errors on which it stops at once would make it report a
-// wrong cause, such as a cluster id mismatch.
-class BackupRefusal final : public transport::TypedStreamHandler<::backup::BackupRequest> {
+// one round, and gives up with the message of the next. Its count restarts with each round, so one
+// stream must carry them all. The errors on which it stops immediately would make it report a wrong
+// cause, such as a cluster id mismatch.
+class BackupRejector final : public transport::TypedStreamHandler<::backup::BackupRequest> {
  public:
-  explicit BackupRefusal(std::shared_ptr<transport::StreamSender> sender)
+  explicit BackupRejector(std::shared_ptr<transport::StreamSender> sender)
       : sender_(std::move(sender)) {}
 
   void OnClosed(const Status& /*status*/) override {}
@@ -36,12 +38,14 @@ class BackupRefusal final : public transport::TypedStreamHandler<::backup::Backu
   const std::shared_ptr<transport::StreamSender> sender_;
 };
 
-// TiCDC reconnects after any error of the stream. A compatibility error for a region is the one
-// error that stops it and shows a text. The stream stays open, so that TiCDC does not mistake the
-// refusal for a lost store.
-class ChangeFeedRefusal final : public transport::TypedStreamHandler<cdcpb::ChangeDataRequest> {
+// Rejects a change feed so that TiCDC stops and shows the reason.
+//
+// TiCDC reconnects after any error of the stream. A compatibility error for a region is the only
+// error that stops it and shows a message. The stream stays open, so that TiCDC does not mistake
+// the rejection for a lost store.
+class ChangeFeedRejector final : public transport::TypedStreamHandler<cdcpb::ChangeDataRequest> {
  public:
-  explicit ChangeFeedRefusal(std::shared_ptr<transport::StreamSender> sender)
+  explicit ChangeFeedRejector(std::shared_ptr<transport::StreamSender> sender)
       : sender_(std::move(sender)) {}
 
   void OnClosed(const Status& /*status*/) override {}
@@ -62,23 +66,23 @@ class ChangeFeedRefusal final : public transport::TypedStreamHandler<cdcpb::Chan
   const std::shared_ptr<transport::StreamSender> sender_;
 };
 
-template <class Request, class Refusal>
-void RegisterRefusal(const char* method, UnsupportedCalls& unsupported, Methods* methods) {
+template <class Request, class Rejector>
+void RegisterRejector(const char* method, UnsupportedCalls& unsupported, Methods* methods) {
   methods->HandleStream<Request>(
       method, [method, &unsupported](const std::string& /*peer*/,
                                      std::shared_ptr<transport::StreamSender> sender) {
         unsupported.Record(UnsupportedCalls::Protocol::kGrpc, method);
-        return std::make_unique<Refusal>(std::move(sender));
+        return std::make_unique<Rejector>(std::move(sender));
       });
 }
 
 }  // namespace
 
-void RegisterRefusedCalls(UnsupportedCalls& unsupported, Methods* methods) {
-  RegisterRefusal<::backup::BackupRequest, BackupRefusal>("/backup.Backup/backup", unsupported,
-                                                          methods);
-  RegisterRefusal<cdcpb::ChangeDataRequest, ChangeFeedRefusal>("/cdcpb.ChangeData/EventFeedV2",
-                                                               unsupported, methods);
+void RegisterRejectedCalls(UnsupportedCalls& unsupported, Methods* methods) {
+  RegisterRejector<::backup::BackupRequest, BackupRejector>("/backup.Backup/backup", unsupported,
+                                                            methods);
+  RegisterRejector<cdcpb::ChangeDataRequest, ChangeFeedRejector>("/cdcpb.ChangeData/EventFeedV2",
+                                                                 unsupported, methods);
 }
 
 }  // namespace rutile::rpc

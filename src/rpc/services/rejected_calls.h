@@ -11,6 +11,6 @@ namespace rutile::rpc {
 //
 // All other unsupported calls get UNIMPLEMENTED from the server. Their callers stop on it, or need
 // it to fall back to an older call.
-void RegisterRefusedCalls(UnsupportedCalls& unsupported, Methods* methods);
+void RegisterRejectedCalls(UnsupportedCalls& unsupported, Methods* methods);
 
 }  // namespace rutile::rpc

@@ -12,33 +12,34 @@
 
 namespace rutile::rpc {
 
-// Whose requests a node serves.
-struct Served {
+// The cluster settings that each request is validated against.
+struct ServingConfig {
   ClusterId cluster = {};
   codec::ApiVersion api = codec::ApiVersion::kV1;
-  // Whether all nodes can read locks that transactions share; empty: they can.
-  std::function<bool()> shares_locks = {};
+  // Returns whether all nodes understand shared locks. An empty function means that they do.
+  std::function<bool()> shared_locks_enabled = {};
 };
 
-// Why a request with this context cannot be served here at all, as text for the user.
-std::optional<std::string> Unserved(const kvrpcpb::Context& context, const Served& served,
-                                    codec::KeyMode mode);
+// Checks the cluster id and API version in `context`. Returns an error message for the user, or
+// nothing if the request is acceptable.
+std::optional<std::string> ValidateRequest(const kvrpcpb::Context& context,
+                                           const ServingConfig& config, codec::KeyMode mode);
 
 namespace internal {
 
 template <class Keys>
 Status CheckAllKeys(const Keys& keys, codec::KeyMode mode) {
-  for (const auto& one : keys) {
-    if constexpr (requires { one.key(); }) {
-      RUTILE_RETURN_IF_ERROR(codec::CheckKeyMode(mode, one.key()));
+  for (const auto& element : keys) {
+    if constexpr (requires { element.key(); }) {
+      RUTILE_RETURN_IF_ERROR(codec::CheckKeyMode(mode, element.key()));
     } else {
-      RUTILE_RETURN_IF_ERROR(codec::CheckKeyMode(mode, one));
+      RUTILE_RETURN_IF_ERROR(codec::CheckKeyMode(mode, element));
     }
   }
   return {};
 }
 
-// A range that is read downwards has its upper border first.
+// In a reverse scan, the start key is the upper bound of the range.
 template <class Range>
 Status CheckOneRange(const Range& range, bool reverse, codec::KeyMode mode) {
   return reverse ? codec::CheckRangeMode(mode, range.end_key(), range.start_key())
@@ -66,7 +67,7 @@ Status CheckRanges(const Request& request, codec::KeyMode mode) {
 }
 
 template <class Request>
-bool SharesLocks(const Request& request) {
+bool UsesSharedLocks(const Request& request) {
   if constexpr (requires { request.mutations(0).op(); }) {
     for (const kvrpcpb::Mutation& mutation : request.mutations()) {
       if (mutation.op() == kvrpcpb::SharedLock || mutation.op() == kvrpcpb::SharedPessimisticLock) {
@@ -79,8 +80,9 @@ bool SharesLocks(const Request& request) {
 
 }  // namespace internal
 
-// Whether all keys of a request have the mode of its call: the fields of the protocol that hold
-// keys have the same few names in all its messages. OK when there are none.
+// Checks that every key in a request has the API V2 key mode of its call. It finds the keys by
+// field name, because all messages of the protocol use the same few names. Returns OK if the
+// request has no keys.
 template <class Request>
 Status CheckKeys(const Request& request, codec::KeyMode mode) {
   if constexpr (requires { request.key(); }) {
@@ -102,25 +104,27 @@ Status CheckKeys(const Request& request, codec::KeyMode mode) {
     RUTILE_RETURN_IF_ERROR(codec::CheckKeyMode(mode, request.primary_lock()));
   }
   if constexpr (requires { request.primary_key(); }) {
-    // A commit need not name it, and most do not.
-    const bool may_lack = std::is_same_v<Request, kvrpcpb::CommitRequest>;
-    if (!may_lack || !request.primary_key().empty()) {
+    // The primary key is optional in a commit, and most clients omit it.
+    const bool is_optional = std::is_same_v<Request, kvrpcpb::CommitRequest>;
+    if (!is_optional || !request.primary_key().empty()) {
       RUTILE_RETURN_IF_ERROR(codec::CheckKeyMode(mode, request.primary_key()));
     }
   }
   return internal::CheckRanges(request, mode);
 }
 
-// As above, of a whole request: its keys are looked at, too.
+// Checks a whole request: its context, its use of shared locks and, under API V2, its keys. Returns
+// an error message for the user, or nothing if the request is acceptable.
 template <class Request>
-std::optional<std::string> Unserved(const Request& request, const Served& served,
-                                    codec::KeyMode mode) {
-  if (std::optional<std::string> why = Unserved(request.context(), served, mode)) return why;
-  if (served.shares_locks && internal::SharesLocks(request) && !served.shares_locks()) {
-    return "transactions cannot share locks yet: a node of the cluster runs an earlier version, or "
-           "with --cluster-version 1";
+std::optional<std::string> ValidateRequest(const Request& request, const ServingConfig& config,
+                                           codec::KeyMode mode) {
+  if (std::optional<std::string> why = ValidateRequest(request.context(), config, mode)) return why;
+  if (config.shared_locks_enabled && internal::UsesSharedLocks(request) &&
+      !config.shared_locks_enabled()) {
+    return "shared locks are not available yet: a node of the cluster runs an earlier version, or "
+           "runs with --cluster-version 1";
   }
-  if (served.api == codec::ApiVersion::kV1) return std::nullopt;
+  if (config.api == codec::ApiVersion::kV1) return std::nullopt;
   const Status status = CheckKeys(request, mode);
   if (status.ok()) return std::nullopt;
   return std::string(status.message());

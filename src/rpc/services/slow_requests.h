@@ -4,8 +4,8 @@
 #include <string>
 #include <string_view>
 
-#include "base/diagnostics/log_rate_limiter.h"
 #include "base/diagnostics/log.h"
+#include "base/diagnostics/log_rate_limiter.h"
 #include "base/diagnostics/metrics.h"
 #include "base/diagnostics/request_trace.h"
 #include "base/live.h"
@@ -13,28 +13,29 @@
 
 namespace rutile::rpc {
 
-// Times requests, and logs the slow ones with their stages. Safe from any thread.
+// Times requests. It counts those that exceed a threshold and logs them, at a limited rate, with
+// the time spent in each stage. Thread-safe.
 class SlowRequests {
  public:
-  // Both outlive it.
+  // `logger` and `clock` outlive this object.
   SlowRequests(Logger& logger, const Clock& clock);
 
-  // Zero: nothing is timed.
+  // A threshold of zero disables timing.
   void SetThreshold(Duration threshold) { threshold_ = threshold; }
-  // Null while nothing is timed.
+  // Starts the trace of a request. Returns null if timing is disabled.
   std::shared_ptr<RequestTrace> Begin() const;
-  // The request is answered.
+  // Records that the request has been answered. `call` is its name in the log.
   void End(RequestTrace& trace, std::string_view call);
-  // In Prometheus' text format.
+  // Returns the metrics in Prometheus' text format.
   std::string Render() const { return registry_.Render(); }
 
  private:
   Logger& logger_;
   const Clock& clock_;
   Live<Duration> threshold_ = Duration();
-  LineLimit logged_{10};
+  LogRateLimiter log_limit_{10};
   MetricRegistry registry_;
-  Counter& slow_;
+  Counter& slow_count_;
 };
 
 }  // namespace rutile::rpc

@@ -7,8 +7,8 @@
 
 namespace rutile::rpc {
 
-// One request may create or scatter this many regions. Each costs memory on every replica, for
-// good. TiDB's tools send at most this many at once.
+// One request may create or scatter at most this many regions, because each one permanently costs
+// memory on every replica. TiDB's tools never send more in one request.
 inline constexpr std::size_t kMaxRegionsPerRequest = 10'240;
 // A split key becomes a region boundary, which is copied into routes, reports and region errors.
 inline constexpr std::size_t kMaxSplitKeyBytes = std::size_t{64} << 10;

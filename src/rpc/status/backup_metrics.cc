@@ -15,11 +15,11 @@ namespace {
 constexpr int kMaxBackupLocations = 64;
 
 // Any etcd client can write these values, so their number, keys and contents are not trusted.
-std::map<std::string, std::int64_t> RecordedTimes(const placement::Values& values,
+std::map<std::string, std::int64_t> RecordedTimes(const placement::EtcdStore& values,
                                                   std::string_view prefix) {
   std::map<std::string, std::int64_t> times;
   int visited = 0;
-  const auto add = [&](const placement::ValuePtr& pair) {
+  const auto add = [&](const placement::EtcdKeyValuePtr& pair) {
     const char* const end = pair->value.data() + pair->value.size();
     std::int64_t seconds = 0;
     const std::from_chars_result parsed = std::from_chars(pair->value.data(), end, seconds);
@@ -28,13 +28,13 @@ std::map<std::string, std::int64_t> RecordedTimes(const placement::Values& value
     }
     return ++visited < kMaxBackupLocations;
   };
-  values.Visit(placement::ValueKeys::WithPrefix(prefix), placement::Values::kNewest, add);
+  values.Visit(placement::EtcdKeyRange::WithPrefix(prefix), placement::EtcdStore::kNewest, add);
   return times;
 }
 
 }  // namespace
 
-std::string RenderBackupMetrics(const placement::Values& values) {
+std::string RenderBackupMetrics(const placement::EtcdStore& values) {
   MetricRegistry registry;
   const auto add = [&](std::string_view prefix, std::string_view name, std::string_view help) {
     for (const auto& [location, seconds] : RecordedTimes(values, prefix)) {
@@ -42,9 +42,11 @@ std::string RenderBackupMetrics(const placement::Values& values) {
     }
   };
   add(codec::kLastBackupPrefix, "rutile_backup_last_success_timestamp_seconds",
-      "Unix time of the snapshot in the last successful backup. Subtract it from now for the age.");
+      "Unix time of the snapshot in the last successful backup. Subtract it from the current time "
+      "to get the backup's age.");
   add(codec::kLogCheckpointPrefix, "rutile_log_backup_checkpoint_timestamp_seconds",
-      "Unix time up to which the log backup has all commits. Subtract it from now for the lag.");
+      "Unix time up to which the log backup has all commits. Subtract it from the current time to "
+      "get the lag.");
   return registry.Render();
 }
 

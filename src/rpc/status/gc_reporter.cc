@@ -5,37 +5,37 @@
 namespace rutile::rpc {
 namespace {
 
-// How often it is said that rounds still fail for the same kind of reason.
-constexpr Duration kReminder = Seconds(600);
+// How often a failure that keeps repeating with the same error code is logged again.
+constexpr Duration kFailureLogInterval = Seconds(600);
 
 constexpr std::string_view kRounds = "rutile_gc_rounds_total";
-constexpr std::string_view kRoundsHelp = "Rounds of collection that this node made, by outcome.";
+constexpr std::string_view kRoundsHelp = "GC rounds that this node coordinated, by outcome.";
 
 }  // namespace
 
-GarbageReport::GarbageReport(Logger& logger, const Clock& clock)
+GcReporter::GcReporter(Logger& logger, const Clock& clock)
     : logger_(logger),
       clock_(clock),
       raised_(registry_.AddCounter(kRounds, kRoundsHelp, {{"outcome", "raised"}})),
       idle_(registry_.AddCounter(kRounds, kRoundsHelp, {{"outcome", "nothing"}})),
       failed_(registry_.AddCounter(kRounds, kRoundsHelp, {{"outcome", "failed"}})),
-      locks_(registry_.AddCounter("rutile_gc_locks_resolved_total",
-                                  "Locks of silent transactions that these rounds resolved.")) {}
+      locks_(registry_.AddCounter(
+          "rutile_gc_locks_resolved_total",
+          "Locks of abandoned transactions that this node's GC rounds resolved.")) {}
 
-void GarbageReport::OnRound(const Result<client::GarbageRound>& round) {
+void GcReporter::OnRound(const Result<client::GcRoundResult>& round) {
   if (!round.ok()) {
     failed_.Add();
-    if (!IsNews(round.status().code())) return;
-    RUTILE_LOG(logger_, kWarn,
-               "a round of collection failed, old versions are kept until one succeeds",
+    if (!ShouldLogFailure(round.status().code())) return;
+    RUTILE_LOG(logger_, kWarn, "GC round failed; old versions are kept until one succeeds",
                {"error", round.status().ToString()});
     return;
   }
   {
     MutexLock lock(mutex_);
-    failure_.reset();
+    last_failure_.reset();
   }
-  const client::GarbageRound& outcome = round.value();
+  const client::GcRoundResult& outcome = round.value();
   (outcome.is_raised ? raised_ : idle_).Add();
   locks_.Add(outcome.locks_resolved);
   if (!outcome.is_raised) return;
@@ -45,12 +45,12 @@ void GarbageReport::OnRound(const Result<client::GarbageRound>& round) {
              {"regions", std::to_string(outcome.regions)}, {"held_by", outcome.held_by});
 }
 
-bool GarbageReport::IsNews(Code code) {
+bool GcReporter::ShouldLogFailure(Code code) {
   MutexLock lock(mutex_);
   const Instant now = clock_.Now();
-  if (failure_ == code && now - logged_ < kReminder) return false;
-  failure_ = code;
-  logged_ = now;
+  if (last_failure_ == code && now - last_logged_ < kFailureLogInterval) return false;
+  last_failure_ = code;
+  last_logged_ = now;
   return true;
 }
 

@@ -13,31 +13,33 @@
 
 namespace rutile::rpc {
 
-// What a node says of its rounds of collection: a line in the log for each that has raised the safe
-// point, one for failures of a kind now and then, and numbers. Safe from any thread.
-class GarbageReport {
+// Reports the GC rounds that this node coordinates. It counts all of them in metrics, logs each
+// round that raises the safe point, and logs failures at a limited rate. Thread-safe.
+class GcReporter {
  public:
-  // Both outlive the object.
-  GarbageReport(Logger& logger, const Clock& clock);
+  // `logger` and `clock` must outlive the reporter.
+  GcReporter(Logger& logger, const Clock& clock);
 
-  void OnRound(const Result<client::GarbageRound>& round);
-  // In Prometheus' text format.
+  void OnRound(const Result<client::GcRoundResult>& round);
+  // Returns the metrics in Prometheus' text format.
   std::string Render() const { return registry_.Render(); }
 
  private:
-  bool IsNews(Code code);
+  // Records a failed round. Returns false if it repeats a failure that was logged recently.
+  bool ShouldLogFailure(Code code);
 
   Logger& logger_;
   const Clock& clock_;
   MetricRegistry registry_;
   Counter& raised_;
-  Counter& idle_;
+  Counter& idle_;  // Rounds that succeeded without raising the safe point.
   Counter& failed_;
-  Counter& locks_;
+  Counter& locks_;  // Locks that the rounds resolved.
   Mutex mutex_;
-  // Of the last round, if it failed: the kind, and when one of that kind was last logged.
-  std::optional<Code> failure_ GUARDED_BY(mutex_);
-  Instant logged_ GUARDED_BY(mutex_) = {};
+  // The error code of the last round if it failed, and when a failure with that code was last
+  // logged.
+  std::optional<Code> last_failure_ GUARDED_BY(mutex_);
+  Instant last_logged_ GUARDED_BY(mutex_) = {};
 };
 
 }  // namespace rutile::rpc

@@ -1,4 +1,4 @@
-// What a node says of its rounds of collection.
+// Tests how a node logs and counts its GC rounds.
 #include "rpc/status/gc_reporter.h"
 
 #include <gmock/gmock.h>
@@ -18,7 +18,7 @@ using ::testing::ElementsAre;
 using ::testing::HasSubstr;
 using ::testing::SizeIs;
 
-class Lines final : public LogSink {
+class RecordingLogSink final : public LogSink {
  public:
   void Write(LogLevel level, std::string_view, int, std::string_view message,
              std::initializer_list<LogField> fields) override {
@@ -29,45 +29,46 @@ class Lines final : public LogSink {
   std::vector<std::string> lines = {};
 };
 
-class GarbageReportTest : public ::testing::Test {
+class GcReporterTest : public ::testing::Test {
  protected:
   sim::World world_{1};
   sim::SimClock clock_{world_};
-  Lines sink_;
+  RecordingLogSink sink_;
   Logger logger_{sink_, LogLevel::kInfo};
-  GarbageReport report_{logger_, clock_};
+  GcReporter reporter_{logger_, clock_};
 };
 
-TEST_F(GarbageReportTest, OnlyWhatWasRaisedIsLoggedAndAllIsCounted) {
-  report_.OnRound(client::GarbageRound{.safe_point = client::Timestamp(7),
-                                       .is_raised = true,
-                                       .held_by = "service cdc",
-                                       .locks_resolved = 3,
-                                       .regions = 2});
-  report_.OnRound(client::GarbageRound{.safe_point = client::Timestamp(7), .locks_resolved = 1});
+TEST_F(GcReporterTest, AllRoundsAreCountedButOnlyRaisesAreLogged) {
+  reporter_.OnRound(client::GcRoundResult{.safe_point = client::Timestamp(7),
+                                          .is_raised = true,
+                                          .held_by = "service cdc",
+                                          .locks_resolved = 3,
+                                          .regions = 2});
+  reporter_.OnRound(client::GcRoundResult{.safe_point = client::Timestamp(7), .locks_resolved = 1});
   EXPECT_THAT(sink_.lines, ElementsAre(AllOf(HasSubstr("INFO"), HasSubstr("safe_point=7"),
                                              HasSubstr("locks_resolved=3"), HasSubstr("regions=2"),
                                              HasSubstr("held_by=service cdc"))));
-  EXPECT_THAT(report_.Render(), AllOf(HasSubstr("rutile_gc_rounds_total{outcome=\"raised\"} 1\n"),
-                                      HasSubstr("rutile_gc_rounds_total{outcome=\"nothing\"} 1\n"),
-                                      HasSubstr("rutile_gc_rounds_total{outcome=\"failed\"} 0\n"),
-                                      HasSubstr("rutile_gc_locks_resolved_total 4\n")));
+  EXPECT_THAT(reporter_.Render(),
+              AllOf(HasSubstr("rutile_gc_rounds_total{outcome=\"raised\"} 1\n"),
+                    HasSubstr("rutile_gc_rounds_total{outcome=\"nothing\"} 1\n"),
+                    HasSubstr("rutile_gc_rounds_total{outcome=\"failed\"} 0\n"),
+                    HasSubstr("rutile_gc_locks_resolved_total 4\n")));
 }
 
-TEST_F(GarbageReportTest, AFailureIsSaidOnceUntilItChangesOrLastsLong) {
+TEST_F(GcReporterTest, ARepeatedFailureIsLoggedOncePerInterval) {
   const Status lost(Code::kUnavailable, "region 2 does not answer");
-  for (int i = 0; i < 5; ++i) report_.OnRound(lost);
+  for (int i = 0; i < 5; ++i) reporter_.OnRound(lost);
   EXPECT_THAT(sink_.lines, ElementsAre(AllOf(HasSubstr("WARN"), HasSubstr("region 2"))));
-  report_.OnRound(Status(Code::kInternal, "nonsense"));
+  reporter_.OnRound(Status(Code::kInternal, "nonsense"));
   EXPECT_THAT(sink_.lines, SizeIs(2));
   world_.RunFor(Seconds(601));
-  report_.OnRound(Status(Code::kInternal, "nonsense"));
+  reporter_.OnRound(Status(Code::kInternal, "nonsense"));
   EXPECT_THAT(sink_.lines, SizeIs(3));
-  // It went well in between.
-  report_.OnRound(client::GarbageRound{});
-  report_.OnRound(Status(Code::kInternal, "nonsense"));
+  // A successful round in between resets the rate limit.
+  reporter_.OnRound(client::GcRoundResult{});
+  reporter_.OnRound(Status(Code::kInternal, "nonsense"));
   EXPECT_THAT(sink_.lines, SizeIs(4));
-  EXPECT_THAT(report_.Render(), HasSubstr("rutile_gc_rounds_total{outcome=\"failed\"} 8\n"));
+  EXPECT_THAT(reporter_.Render(), HasSubstr("rutile_gc_rounds_total{outcome=\"failed\"} 8\n"));
 }
 
 }  // namespace

@@ -17,7 +17,7 @@
 namespace rutile::rpc {
 namespace {
 
-// A node that does not answer for so long is stuck, most likely with its disk.
+// A node that takes longer than this to report its status is stuck, most likely on its disk.
 constexpr Duration kStatusTimeout = Seconds(3);
 
 HttpResponse PlainText(int status, std::string text) {
@@ -28,28 +28,29 @@ HttpResponse PlainJson(std::string json) {
   return {.content_type = "application/json", .body = std::move(json)};
 }
 
-HttpResponse AnswerStatus(node::Node& node, bool is_brief) {
+HttpResponse HandleStatus(node::Node& node, bool is_brief) {
   // The node may answer after this function has timed out.
   const auto promise = std::make_shared<std::promise<std::string>>();
   std::future<std::string> json = promise->get_future();
   node.CollectStatus([promise](std::string text) { promise->set_value(std::move(text)); },
                      {.is_brief = is_brief});
   if (json.wait_for(kStatusTimeout) == std::future_status::ready) return PlainJson(json.get());
-  return PlainText(503, "the node does not answer; is its disk stuck?\n");
+  return PlainText(503, "the node did not report its status in time; its disk may be stalled\n");
 }
 
-HttpResponse AnswerProfile(const HttpExtras::Profile& profile, const HttpRequest& request) {
+HttpResponse HandleProfile(const HttpExtras::Profile& profile, const HttpRequest& request) {
   constexpr std::uint64_t kMaxSeconds = 300;
   const auto seconds = ParseUnsignedParam("seconds", request.Param("seconds").value_or("10"));
   if (!seconds.ok() || seconds.value() < 1 || seconds.value() > kMaxSeconds) {
-    return PlainText(400, fmt::format("seconds: give 1 to {}\n", kMaxSeconds));
+    return PlainText(400, fmt::format("seconds must be between 1 and {}\n", kMaxSeconds));
   }
-  Result<std::string> taken = profile(Seconds(static_cast<std::int64_t>(seconds.value())));
-  if (!taken.ok()) return PlainText(503, std::string(taken.status().message()) + "\n");
-  return {.content_type = "application/octet-stream", .body = std::move(taken).value()};
+  Result<std::string> collected = profile(Seconds(static_cast<std::int64_t>(seconds.value())));
+  if (!collected.ok()) return PlainText(503, std::string(collected.status().message()) + "\n");
+  return {.content_type = "application/octet-stream", .body = std::move(collected).value()};
 }
 
-// What programs ask of a store before they choose their client's API version.
+// Returns the part of TiKV's configuration that applications read to choose their client's API
+// version.
 std::string ConfigJson(const node::Node& node) {
   const bool is_v2 = node.identity().api == codec::ApiVersion::kV2;
   return std::string(R"({"storage":{"api-version":)") + (is_v2 ? "2" : "1") +
@@ -76,7 +77,7 @@ void AddStatusRoutes(HttpRouter& router, node::Node& node, std::function<bool()>
   get("/", RouteCost::kCompute, page(ClusterPage()));
   get("/node", RouteCost::kCompute, page(NodePage()));
   get("/status", RouteCost::kBlocking, [&node](const HttpRequest& request) {
-    return AnswerStatus(node, request.Param("brief").has_value());
+    return HandleStatus(node, request.Param("brief").has_value());
   });
   get("/cluster", RouteCost::kCompute,
       [&node](const HttpRequest&) { return PlainJson(node.DescribeCluster()); });
@@ -91,11 +92,11 @@ void AddStatusRoutes(HttpRouter& router, node::Node& node, std::function<bool()>
               .pattern = "/config",
               .cost = RouteCost::kInstant,
               .handler = [](const HttpRequest&) {
-                return PlainText(400,
-                                 "Rutile does not take TiKV's settings; use `rutile config set`\n");
+                return PlainText(
+                    400, "Rutile does not support TiKV's settings; use `rutile config set`\n");
               }});
   for (const auto& [name, profile] : extras.profiles) {
-    get("/debug/pprof/" + name, RouteCost::kBlocking, std::bind_front(AnswerProfile, profile));
+    get("/debug/pprof/" + name, RouteCost::kBlocking, std::bind_front(HandleProfile, profile));
   }
 }
 
@@ -128,10 +129,11 @@ HttpStatusServer::~HttpStatusServer() = default;
 Result<std::unique_ptr<HttpStatusServer>> HttpStatusServer::Start(
     const std::string& listen, node::Node& node, std::function<bool()> serving,
     std::function<std::string()> more_metrics, bool is_encrypted, HttpExtras extras) {
-  HttpService service = NewPdService(node, {.is_encrypted = is_encrypted,
-                                            .is_guarded = std::move(extras.is_guarded),
-                                            .connect = std::move(extras.connect),
-                                            .unsupported = extras.unsupported});
+  HttpService service =
+      NewPdService(node, {.is_encrypted = is_encrypted,
+                          .has_access_control = std::move(extras.has_access_control),
+                          .connect = std::move(extras.connect),
+                          .unsupported = extras.unsupported});
   AddStatusRoutes(service.router, node, std::move(serving), std::move(more_metrics), extras);
   auto impl = std::make_unique<Impl>(std::move(service));
   RUTILE_RETURN_IF_ERROR(impl->Listen(listen));

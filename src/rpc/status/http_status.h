@@ -14,43 +14,46 @@ namespace rutile::rpc {
 
 class UnsupportedCalls;
 
-// What a process adds to the pages of its node.
+// The server process's additions to the status port, beyond the node's own state.
 struct HttpExtras {
-  // Takes one over so much time, and blocks meanwhile.
+  // Collects a profile over the given duration, and blocks until it is complete.
   using Profile = std::function<Result<std::string>(Duration)>;
 
-  std::function<bool()> is_guarded = [] { return false; };  // Access control is on.
-  std::map<std::string, Profile> profiles = {};             // By name.
+  // Returns whether access control is on.
+  std::function<bool()> has_access_control = [] { return false; };
+  std::map<std::string, Profile> profiles = {};  // By the NAME in /debug/pprof/NAME.
   // PdApiOptions describes these two.
   client::Connect connect = {};
   UnsupportedCalls* unsupported = nullptr;
 };
 
-// The state of a node over HTTP, for people and monitors; docs/operations/status.md:
+// The status port: it serves a node's state over HTTP, for operators and monitoring systems. See
+// docs/operations/status.md.
 //
-//   /         a page that shows the cluster and keeps itself up to date
-//   /node     likewise of this node
-//   /status   as JSON
-//   /metrics  numbers in Prometheus' text format
-//   /cluster  all nodes, and what is being moved, as JSON
-//   /pd/...   what tools ask of TiKV's placement driver (NewPdService)
-//   /config   settings that clients of TiKV look for: storage.api-version, storage.enable-ttl
+//   /         an HTML page of the cluster, which refreshes itself
+//   /node     an HTML page of this node
+//   /status   this node's status as JSON
+//   /metrics  metrics in Prometheus' text format
+//   /cluster  all nodes and the replica moves in progress, as JSON
+//   /pd/...   PD's HTTP API (see NewPdService)
+//   /config   the settings that TiKV clients read: storage.api-version, storage.enable-ttl
 //   /debug/pprof/NAME?seconds=N  a profile
-//   /livez    200: the process answers
-//   /readyz   200 while it serves clients and other nodes can rely on its replicas, else 503
+//   /livez    200 while the process responds
+//   /readyz   200 while it serves clients and other nodes can rely on its replicas, otherwise 503
 //
-// It listens for an HttpServer, the same stack that serves HTTP on the clients' port.
+// Requests run on the threads of its own HttpServer, the same stack that serves HTTP on the client
+// port. Thread-safe.
 class HttpStatusServer {
  public:
-  // Listens on `listen`, "host:port"; port 0 takes any that is free. `node` outlives the
-  // server; `serving` and `more_metrics`, which renders what /metrics shows besides the node's own
-  // (may be null), run on its threads and must not block. `is_encrypted`: the node's other
-  // connections are.
+  // Listens on `listen`, which is "host:port"; port 0 picks any free port. `node` must outlive the
+  // server. `serving` says whether the node serves clients. `more_metrics`, which may be null,
+  // renders further metrics for /metrics. Both run on the server's threads and must not block.
+  // `is_encrypted` says whether the node's gRPC connections use TLS.
   static Result<std::unique_ptr<HttpStatusServer>> Start(
       const std::string& listen, node::Node& node, std::function<bool()> serving,
       std::function<std::string()> more_metrics = nullptr, bool is_encrypted = false,
       HttpExtras extras = {});
-  // Answers what is under way, which may take seconds when the node is stuck.
+  // Completes the requests in progress, which may take seconds if the node is stuck.
   ~HttpStatusServer();
   HttpStatusServer(const HttpStatusServer&) = delete;
   HttpStatusServer& operator=(const HttpStatusServer&) = delete;

@@ -35,12 +35,12 @@ class HttpStatusTest : public ::testing::Test {
                [this] { return log_metrics_.Render(); })
         .value();
   }
-  struct Answer {
+  struct Response {
     int status = 0;
     std::string body = {};
     std::string type = {};
   };
-  static Answer Get(const HttpStatusServer& server, const std::string& path) {
+  static Response Get(const HttpStatusServer& server, const std::string& path) {
     const TestHttpReply reply =
         TestHttpClient::Connect(server.port()).Exchange(TestHttpClient::Request("GET", path));
     constexpr std::string_view kType = "Content-Type: ";
@@ -56,42 +56,42 @@ class HttpStatusTest : public ::testing::Test {
 
 TEST_F(HttpStatusTest, StatusIsTheNodesJson) {
   const auto server = Start();
-  const Answer answer = Get(*server, "/status");
-  EXPECT_EQ(answer.status, 200);
-  EXPECT_EQ(answer.type, "application/json");
-  EXPECT_THAT(answer.body,
+  const Response response = Get(*server, "/status");
+  EXPECT_EQ(response.status, 200);
+  EXPECT_EQ(response.type, "application/json");
+  EXPECT_THAT(response.body,
               AllOf(HasSubstr(R"("name":"n1")"), HasSubstr(R"("placement_leader":"n1")"),
                     HasSubstr(R"("kind":"placement")"), HasSubstr(R"("kind":"keys")"),
                     HasSubstr(R"("role":"leader")"), HasSubstr(R"("durable":)"),
                     HasSubstr(R"("terms":[{"from":2,"term":2}])")));
 }
 
-TEST_F(HttpStatusTest, ThePagesNeedNothingFromElsewhere) {
+TEST_F(HttpStatusTest, ThePagesAreSelfContained) {
   const auto server = Start();
   EXPECT_EQ(Get(*server, "/").body, ClusterPage());
   EXPECT_EQ(Get(*server, "/node").body, NodePage());
   for (const char* path : {"/", "/node"}) {
-    const Answer answer = Get(*server, path);
-    EXPECT_EQ(answer.status, 200);
-    EXPECT_THAT(answer.type, HasSubstr("text/html"));
-    EXPECT_LT(answer.body.size(), 20'000u);
-    EXPECT_THAT(answer.body, AllOf(Not(HasSubstr("https:")), Not(HasSubstr("src="))));
+    const Response response = Get(*server, path);
+    EXPECT_EQ(response.status, 200);
+    EXPECT_THAT(response.type, HasSubstr("text/html"));
+    EXPECT_LT(response.body.size(), 20'000u);
+    EXPECT_THAT(response.body, AllOf(Not(HasSubstr("https:")), Not(HasSubstr("src="))));
   }
 }
 
-TEST_F(HttpStatusTest, TheClusterIsThereAsJson) {
+TEST_F(HttpStatusTest, TheClusterIsServedAsJson) {
   const auto server = Start();
   EXPECT_THAT(Get(*server, "/cluster").body,
               AllOf(HasSubstr(R"("placement_leader":"n1")"), HasSubstr(R"("health":"up")"),
                     HasSubstr(R"("problems":[)"), HasSubstr(R"("history":)")));
 }
 
-// client-go's own tests choose their client by it.
-TEST_F(HttpStatusTest, ClientsFindWhichKeysAStoreHolds) {
+// client-go's own tests use this route to choose their client.
+TEST_F(HttpStatusTest, ConfigReportsTheApiVersion) {
   const auto server = Start();
-  const Answer answer = Get(*server, "/config");
-  EXPECT_EQ(answer.type, "application/json");
-  EXPECT_EQ(answer.body, "{\"storage\":{\"api-version\":1,\"enable-ttl\":true}}\n");
+  const Response response = Get(*server, "/config");
+  EXPECT_EQ(response.type, "application/json");
+  EXPECT_EQ(response.body, "{\"storage\":{\"api-version\":1,\"enable-ttl\":true}}\n");
 }
 
 TEST_F(HttpStatusTest, ReadinessFollowsTheNode) {
@@ -115,34 +115,35 @@ TEST_F(HttpStatusTest, ReadinessFollowsTheNode) {
   EXPECT_EQ(Get(*server, "/nothing").status, 404);
 }
 
-TEST_F(HttpStatusTest, MetricsAreInPrometheusForm) {
+TEST_F(HttpStatusTest, MetricsAreInPrometheusFormat) {
   log_metrics_.OnBatch({.bytes = 100, .writes = 3, .regions = 2, .sync_time = Milliseconds(2)});
   log_metrics_.OnBatch({.bytes = 11, .writes = 1, .sync_time = Milliseconds(2)});
   const auto server = Start();
-  const Answer answer = Get(*server, "/metrics");
-  EXPECT_THAT(answer.type, HasSubstr("version=0.0.4"));
-  EXPECT_THAT(answer.body, AllOf(HasSubstr("# TYPE process_cpu_seconds_total counter\n"),
-                                 HasSubstr("\nprocess_resident_memory_bytes "),
-                                 Not(HasSubstr("\nprocess_resident_memory_bytes 0\n")),
-                                 HasSubstr("tikv_raftstore_region_count{type=\"leader\"} 1\n"),
-                                 HasSubstr("tikv_raftstore_region_count{type=\"region\"} 1\n"),
-                                 HasSubstr("\nrutile_log_pending_bytes "),
-                                 HasSubstr("rutile_engine{name=\"written_sequence\"} "),
-                                 HasSubstr("\nrutile_log_batches_total 2\n"),
-                                 HasSubstr("\nrutile_log_writes_total 4\n"),
-                                 HasSubstr("\nrutile_log_bytes_total 111\n"),
-                                 HasSubstr("\nrutile_log_sync_seconds_count 2\n")));
-  EXPECT_THAT(answer.body, AllOf(HasSubstr("\nrutile_log_batch_regions_sum 2\n"),
-                                 HasSubstr("\nrutile_log_batch_bytes_sum 111\n"),
-                                 HasSubstr("\nrutile_log_memory_limit_bytes 268435456\n"),
-                                 HasSubstr("\ntikv_raft_entries_caches "),
-                                 HasSubstr("\nrutile_poisoned_replicas 0\n"),
-                                 HasSubstr("\ntikv_gcworker_autogc_safe_point 0\n"),
-                                 HasSubstr("tikv_raftstore_entry_fetches{type=\"hit\"} 0\n"),
-                                 HasSubstr("\ntikv_raftstore_apply_log_duration_seconds_count ")));
+  const Response response = Get(*server, "/metrics");
+  EXPECT_THAT(response.type, HasSubstr("version=0.0.4"));
+  EXPECT_THAT(response.body, AllOf(HasSubstr("# TYPE process_cpu_seconds_total counter\n"),
+                                   HasSubstr("\nprocess_resident_memory_bytes "),
+                                   Not(HasSubstr("\nprocess_resident_memory_bytes 0\n")),
+                                   HasSubstr("tikv_raftstore_region_count{type=\"leader\"} 1\n"),
+                                   HasSubstr("tikv_raftstore_region_count{type=\"region\"} 1\n"),
+                                   HasSubstr("\nrutile_log_pending_bytes "),
+                                   HasSubstr("rutile_engine{name=\"written_sequence\"} "),
+                                   HasSubstr("\nrutile_log_batches_total 2\n"),
+                                   HasSubstr("\nrutile_log_writes_total 4\n"),
+                                   HasSubstr("\nrutile_log_bytes_total 111\n"),
+                                   HasSubstr("\nrutile_log_sync_seconds_count 2\n")));
+  EXPECT_THAT(
+      response.body,
+      AllOf(HasSubstr("\nrutile_log_batch_regions_sum 2\n"),
+            HasSubstr("\nrutile_log_batch_bytes_sum 111\n"),
+            HasSubstr("\nrutile_log_memory_limit_bytes 268435456\n"),
+            HasSubstr("\ntikv_raft_entries_caches "), HasSubstr("\nrutile_poisoned_replicas 0\n"),
+            HasSubstr("\ntikv_gcworker_autogc_safe_point 0\n"),
+            HasSubstr("tikv_raftstore_entry_fetches{type=\"hit\"} 0\n"),
+            HasSubstr("\ntikv_raftstore_apply_log_duration_seconds_count ")));
 }
 
-TEST_F(HttpStatusTest, APortInUseIsSaidSo) {
+TEST_F(HttpStatusTest, APortInUseIsReported) {
   const auto server = Start();
   const std::string address = "127.0.0.1:" + std::to_string(server->port());
   const auto second = HttpStatusServer::Start(address, node_.node(), [] { return true; });
@@ -151,7 +152,7 @@ TEST_F(HttpStatusTest, APortInUseIsSaidSo) {
   EXPECT_THAT(std::string(second.status().message()), HasSubstr(address));
 }
 
-TEST_F(HttpStatusTest, ThePortIsFreeAgainAfterTheEnd) {
+TEST_F(HttpStatusTest, ThePortIsReleasedOnDestruction) {
   auto server = Start();
   Get(*server, "/livez");
   const std::string address = "127.0.0.1:" + std::to_string(server->port());
@@ -160,25 +161,25 @@ TEST_F(HttpStatusTest, ThePortIsFreeAgainAfterTheEnd) {
   EXPECT_EQ(Get(*server, "/livez").status, 200);
 }
 
-TEST_F(HttpStatusTest, WhoConnectsAndSaysNothingHoldsUpNobody) {
+TEST_F(HttpStatusTest, IdleConnectionsDoNotBlockOtherRequests) {
   const auto server = Start();
   sockaddr_in address = {};
   address.sin_family = AF_INET;
   address.sin_port = htons(server->port());
   address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-  std::vector<int> silent;
+  std::vector<int> idle;
   for (int i = 0; i < 10; ++i) {
-    silent.push_back(::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0));
-    ASSERT_EQ(::connect(silent.back(), reinterpret_cast<sockaddr*>(&address), sizeof address), 0);
+    idle.push_back(::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0));
+    ASSERT_EQ(::connect(idle.back(), reinterpret_cast<sockaddr*>(&address), sizeof address), 0);
   }
   EXPECT_EQ(Get(*server, "/livez").status, 200);
-  // The answer did not wait until the first of them was given up.
+  // The first idle connection is still open, so the response did not wait for its timeout.
   char byte = 0;
-  EXPECT_EQ(::recv(silent.front(), &byte, 1, MSG_DONTWAIT), -1);
-  for (const int socket : silent) ::close(socket);
+  EXPECT_EQ(::recv(idle.front(), &byte, 1, MSG_DONTWAIT), -1);
+  for (const int socket : idle) ::close(socket);
 }
 
-TEST_F(HttpStatusTest, ABadAddressIsSaidSo) {
+TEST_F(HttpStatusTest, AnInvalidAddressIsReported) {
   for (const char* address : {"", "127.0.0.1", "127.0.0.1:99999", "no.such.host.invalid:0"}) {
     const auto server = HttpStatusServer::Start(address, node_.node(), [] { return true; });
     ASSERT_FALSE(server.ok()) << address;
@@ -186,7 +187,7 @@ TEST_F(HttpStatusTest, ABadAddressIsSaidSo) {
   }
 }
 
-TEST_F(HttpStatusTest, TheSameOverGrpc) {
+TEST_F(HttpStatusTest, StatusIsAlsoServedOverGrpc) {
   NodeService service(node_.node());
   Methods methods;
   service.Register(&methods);

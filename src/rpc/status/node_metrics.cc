@@ -19,7 +19,7 @@ namespace {
 
 using MetricKind = MetricRegistry::Kind;
 
-// Zero when the system does not say.
+// Returns the resident memory of this process, or zero if it cannot be read.
 std::uint64_t ResidentBytes() {
   const auto close = [](std::FILE* file) { std::fclose(file); };
   const std::unique_ptr<std::FILE, decltype(close)> file(std::fopen("/proc/self/statm", "r"),
@@ -39,8 +39,8 @@ double CpuSeconds() {
   return seconds(usage.ru_utime) + seconds(usage.ru_stime);
 }
 
-// Registers numbers for one rendering.
-class Numbers {
+// Collects fixed metric values for one rendering.
+class MetricSnapshot {
  public:
   void Add(MetricKind kind, std::string_view name, std::string_view help, double value,
            Labels labels = {}) {
@@ -56,73 +56,74 @@ class Numbers {
   MetricRegistry registry_;
 };
 
-void AddComparison(const kv::ReplicaComparison& comparison, Numbers* numbers) {
-  const kv::ReplicaComparison::Totals compared = comparison.totals();
-  numbers->Add(
+void AddConsistencyCheck(const kv::ConsistencyChecker& checker, MetricSnapshot* metrics) {
+  const kv::ConsistencyChecker::Totals totals = checker.totals();
+  metrics->Add(
       MetricKind::kCounter, "rutile_compared_bytes_total",
-      "Data of regions that this node leads and whose replicas were found equal, in bytes.",
-      static_cast<double>(compared.bytes));
-  numbers->Add(MetricKind::kCounter, "rutile_replica_differences_total",
-               "Times that replicas were found to have different data.",
-               static_cast<double>(compared.differences));
+      "Bytes that consistency checks of the regions led by this node found equal on all replicas.",
+      static_cast<double>(totals.bytes));
+  metrics->Add(MetricKind::kCounter, "rutile_replica_differences_total",
+               "Consistency checks that found replicas with different data.",
+               static_cast<double>(totals.differences));
 }
 
-void AddGarbage(node::Node& node, Numbers* numbers) {
-  const kv::GarbageCollector::Totals totals = node.garbage().totals();
-  numbers->Gauge("tikv_gcworker_autogc_safe_point",
-                 "The safe point up to which this node collects garbage of transactions.",
+void AddGc(node::Node& node, MetricSnapshot* metrics) {
+  const kv::GcWorker::Totals totals = node.gc().totals();
+  metrics->Gauge("tikv_gcworker_autogc_safe_point",
+                 "The safe point up to which this node's GC worker removes old MVCC versions.",
                  static_cast<double>(totals.safe_point.value()));
-  numbers->Gauge("rutile_garbage_waiting_regions",
-                 "Regions led here whose garbage is not collected up to the safe point yet.",
+  metrics->Gauge("rutile_garbage_waiting_regions",
+                 "Regions led by this node that GC has not yet brought up to the safe point.",
                  static_cast<double>(totals.waiting));
-  const auto count = [numbers](std::string_view name, std::string_view help, std::uint64_t value) {
-    numbers->Add(MetricKind::kCounter, name, help, static_cast<double>(value));
+  const auto count = [metrics](std::string_view name, std::string_view help, std::uint64_t value) {
+    metrics->Add(MetricKind::kCounter, name, help, static_cast<double>(value));
   };
   count("rutile_garbage_records_removed_total",
-        "Write records that nobody needed any more and this node has had removed.", totals.records);
-  count("rutile_garbage_records_looked_at_total", "Write records that were looked at for garbage.",
-        totals.looked_at);
-  count("rutile_garbage_regions_total", "Collections that came to the end of their region.",
-        totals.regions);
+        "Obsolete write records that this node's GC worker has removed.", totals.records);
+  count("rutile_garbage_records_looked_at_total",
+        "Write records that this node's GC worker has scanned.", totals.scanned);
+  count("rutile_garbage_regions_total", "Region GC scans that ran to completion.", totals.regions);
   count("rutile_garbage_regions_spared_total",
-        "Regions that were not gone through, little or nothing having become old since the last "
-        "time.",
-        totals.spared);
+        "Region GC scans that were skipped because few versions could have become obsolete since "
+        "the last scan.",
+        totals.skipped);
   count("rutile_garbage_records_filtered_total",
-        "Write records that compactions of this node have left out.",
-        node.garbage_filter().dropped());
+        "Write records that this node's GC compaction filter has dropped.",
+        node.gc_filter().dropped());
   count("rutile_garbage_regions_given_up_total",
-        "Collections of a region that failed and began anew, mostly because the leader changed.",
+        "Region GC runs that failed and are retried, usually because the leader changed.",
         totals.failures);
 }
 
-void AddLongReads(const store::LongReads& reads, Numbers* numbers) {
-  numbers->Gauge("rutile_long_reads", "Reads under way that take more than a turn.",
+void AddLongReads(const store::LongReads& reads, MetricSnapshot* metrics) {
+  metrics->Gauge("rutile_long_reads", "Reads in progress that need more than one time slice.",
                  static_cast<double>(reads.reads()));
-  numbers->Gauge("rutile_long_reads_answer_bytes", "What their answers have so far.",
-                 static_cast<double>(reads.answer_bytes()));
+  metrics->Gauge("rutile_long_reads_answer_bytes",
+                 "Bytes in the unfinished responses of long reads.",
+                 static_cast<double>(reads.response_bytes()));
 }
 
-void AddMemoryLocks(const kv::TxnScheduler& scheduler, Numbers* numbers) {
-  numbers->Gauge("rutile_memory_locks", "Pessimistic locks that stand in memory alone.",
+void AddMemoryLocks(const kv::TxnScheduler& scheduler, MetricSnapshot* metrics) {
+  metrics->Gauge("rutile_memory_locks", "Pessimistic locks that are held only in memory.",
                  static_cast<double>(scheduler.memory_locks().size()));
-  numbers->Gauge("rutile_memory_locks_bytes", "What they take.",
+  metrics->Gauge("rutile_memory_locks_bytes", "Bytes that in-memory pessimistic locks use.",
                  static_cast<double>(scheduler.memory_locks().bytes()));
   const auto totals = scheduler.memory_lock_totals();
   constexpr std::string_view kName = "rutile_memory_lock_requests_total";
   constexpr std::string_view kHelp =
-      "Requests that took or gave up pessimistic locks, by where these stand.";
-  numbers->Add(MetricKind::kCounter, kName, kHelp, static_cast<double>(totals.in_memory),
+      "Requests that acquired or released pessimistic locks, by whether they changed only memory "
+      "or went through the Raft log.";
+  metrics->Add(MetricKind::kCounter, kName, kHelp, static_cast<double>(totals.in_memory),
                {{"in", "memory"}});
-  numbers->Add(MetricKind::kCounter, kName, kHelp, static_cast<double>(totals.in_log),
+  metrics->Add(MetricKind::kCounter, kName, kHelp, static_cast<double>(totals.in_log),
                {{"in", "log"}});
 }
 
-void AddHealth(const node::HealthMonitor& monitor, Numbers* numbers) {
+void AddHealth(const node::HealthMonitor& monitor, MetricSnapshot* metrics) {
   const node::Health health = monitor.Evaluate();
-  numbers->Gauge("rutile_healthy", "1 if this node considers the cluster healthy.",
+  metrics->Gauge("rutile_healthy", "1 if this node considers the cluster healthy.",
                  health.healthy() ? 1 : 0);
-  numbers->Gauge("rutile_ready", "1 if other nodes can rely on this node's replicas.",
+  metrics->Gauge("rutile_ready", "1 if other nodes can rely on this node's replicas.",
                  monitor.NotReadyReason().empty() ? 1 : 0);
   std::map<std::string, double> problems;
   double warnings = 0;
@@ -131,20 +132,21 @@ void AddHealth(const node::HealthMonitor& monitor, Numbers* numbers) {
     ++(problem.severity == Problem::Severity::kWarning ? warnings : problems[problem.kind]);
   }
   for (const auto& [kind, count] : problems) {
-    numbers->Gauge("rutile_health_problems", "Problems that make the cluster unhealthy, by kind.",
+    metrics->Gauge("rutile_health_problems", "Problems that make the cluster unhealthy, by kind.",
                    count, {{"kind", kind}});
   }
-  numbers->Gauge("rutile_health_warnings", "Problems that leave the cluster healthy.", warnings);
+  metrics->Gauge("rutile_health_warnings", "Problems that leave the cluster healthy.", warnings);
 }
 
-void AddPlacement(const placement::Placement& placement, Numbers* numbers) {
-  numbers->Gauge("rutile_placement_is_leader", "1 on the node that leads placement.",
+void AddPlacement(const placement::Placement& placement, MetricSnapshot* metrics) {
+  metrics->Gauge("rutile_placement_is_leader", "1 if this node is the placement leader.",
                  placement.IsLeader() ? 1 : 0);
   for (const placement::StoreStatus& store : placement.Stores()) {
-    if (!store.silent_for) continue;
-    numbers->Gauge("rutile_member_silent_seconds",
-                   "Time since a member of the cluster was last heard of here.",
-                   ToSeconds(*store.silent_for), {{"member", store.info.name}});
+    if (!store.heartbeat_age) continue;
+    metrics->Gauge(
+        "rutile_member_silent_seconds",
+        "Seconds since this node received the last store heartbeat from a member of the cluster.",
+        ToSeconds(*store.heartbeat_age), {{"member", store.info.name}});
   }
 }
 
@@ -152,21 +154,23 @@ void AddPlacement(const placement::Placement& placement, Numbers* numbers) {
 
 LogMetrics::LogMetrics()
     : batches_(registry_.AddCounter("rutile_log_batches_total",
-                                    "Batches written to the log, each with one sync.")),
-      writes_(registry_.AddCounter("rutile_log_writes_total",
-                                   "Writes of regions that the log's batches held.")),
-      bytes_(registry_.AddCounter("rutile_log_bytes_total", "Bytes written to the log.")),
-      batch_bytes_(registry_.AddHistogram("rutile_log_batch_bytes", "Bytes of a batch.",
+                                    "Batches written to the Raft log, each with one sync.")),
+      writes_(
+          registry_.AddCounter("rutile_log_writes_total",
+                               "Region writes contained in the batches written to the Raft log.")),
+      bytes_(registry_.AddCounter("rutile_log_bytes_total", "Bytes written to the Raft log.")),
+      batch_bytes_(registry_.AddHistogram("rutile_log_batch_bytes",
+                                          "Size of a Raft log batch, in bytes.",
                                           Buckets::Exponential(256, 4, 9))),
       batch_regions_(registry_.AddHistogram("rutile_log_batch_regions",
-                                            "Regions whose writes went into one batch.",
+                                            "Number of distinct regions in a Raft log batch.",
                                             Buckets::Exponential(1, 2, 12))),
       sync_time_(registry_.AddHistogram("rutile_log_sync_seconds",
-                                        "How long it took to write and sync a batch.",
+                                        "Time to write and sync a Raft log batch.",
                                         Buckets::Latency())),
-      wait_time_(registry_.AddHistogram("rutile_log_wait_seconds",
-                                        "How long the oldest write of a batch waited to begin.",
-                                        Buckets::Latency())) {}
+      wait_time_(registry_.AddHistogram(
+          "rutile_log_wait_seconds",
+          "Time for which the oldest write of a Raft log batch was queued.", Buckets::Latency())) {}
 
 void LogMetrics::OnBatch(const wal::LogWriter::BatchReport& report) {
   batches_.Add();
@@ -179,67 +183,73 @@ void LogMetrics::OnBatch(const wal::LogWriter::BatchReport& report) {
 }
 
 std::string RenderNodeMetrics(node::Node& node) {
-  Numbers numbers;
-  numbers.Gauge("process_resident_memory_bytes", "Memory of this process that is in use.",
+  MetricSnapshot metrics;
+  metrics.Gauge("process_resident_memory_bytes", "Resident memory of this process, in bytes.",
                 static_cast<double>(ResidentBytes()));
-  numbers.Add(MetricKind::kCounter, "process_cpu_seconds_total",
-              "Processor time that this process has used, in user mode and in the kernel.",
-              CpuSeconds());
+  metrics.Add(MetricKind::kCounter, "process_cpu_seconds_total",
+              "User and system CPU time of this process, in seconds.", CpuSeconds());
 
   const std::size_t regions = node.store().CountReplicas();
-  const std::size_t leaders = node.store().CountLed();
+  const std::size_t leaders = node.store().CountLeaders();
   constexpr std::string_view kRegions = "tikv_raftstore_region_count";
-  constexpr std::string_view kRegionsHelp = "Regions of keys on this node, and those it leads.";
-  numbers.Gauge(kRegions, kRegionsHelp, static_cast<double>(regions), {{"type", "region"}});
-  numbers.Gauge(kRegions, kRegionsHelp, static_cast<double>(leaders), {{"type", "leader"}});
+  constexpr std::string_view kRegionsHelp =
+      "Data regions that have a replica (type=region) or their leader (type=leader) on this node.";
+  metrics.Gauge(kRegions, kRegionsHelp, static_cast<double>(regions), {{"type", "region"}});
+  metrics.Gauge(kRegions, kRegionsHelp, static_cast<double>(leaders), {{"type", "leader"}});
 
-  AddHealth(node.health(), &numbers);
-  AddPlacement(node.placement(), &numbers);
-  numbers.Gauge("rutile_log_pending_bytes", "Bytes handed to the log and not yet durable.",
+  AddHealth(node.health(), &metrics);
+  AddPlacement(node.placement(), &metrics);
+  metrics.Gauge("rutile_log_pending_bytes",
+                "Bytes submitted to the Raft log that are not yet durable.",
                 static_cast<double>(node.store().pending_log_bytes()));
   const store::LogMemory& memory = node.store().log_memory();
-  numbers.Gauge("rutile_log_memory_bytes", "What the logs of all regions hold in memory.",
+  metrics.Gauge("rutile_log_memory_bytes", "Bytes of memory that the Raft logs of all regions use.",
                 static_cast<double>(memory.used_bytes()));
-  numbers.Gauge("rutile_log_memory_limit_bytes", "What they may hold.",
+  metrics.Gauge("rutile_log_memory_limit_bytes",
+                "Memory quota for the Raft logs of all regions, in bytes.",
                 static_cast<double>(memory.limit_bytes()));
-  numbers.Add(MetricKind::kCounter, "tikv_raft_entries_evict_bytes",
-              "Entries that were dropped from memory and are on disk only.",
+  metrics.Add(MetricKind::kCounter, "tikv_raft_entries_evict_bytes",
+              "Bytes of Raft log entries that were evicted from memory and remain only on disk.",
               static_cast<double>(memory.evicted_bytes()));
-  numbers.Add(MetricKind::kCounter, "rutile_log_memory_refused_writes_total",
-              "Writes that were refused because memory for the log was full.",
-              static_cast<double>(memory.refused_writes()));
-  numbers.Add(MetricKind::kCounter, "rutile_log_memory_pauses_total",
-              "Times that writes of a region gathered for a while because memory for the log was "
+  metrics.Add(MetricKind::kCounter, "rutile_log_memory_refused_writes_total",
+              "Writes that were rejected because the Raft log's memory quota was full.",
+              static_cast<double>(memory.rejected_writes()));
+  metrics.Add(MetricKind::kCounter, "rutile_log_memory_pauses_total",
+              "Times that a region's writes were delayed because the Raft log's memory quota was "
               "nearly full.",
-              static_cast<double>(memory.pauses()));
+              static_cast<double>(memory.write_delays()));
   const store::LogTotals logs = node.store().log_totals();
-  numbers.Gauge("tikv_raft_entries_caches", "Entries in the log tails of all regions, in bytes.",
+  metrics.Gauge("tikv_raft_entries_caches",
+                "Bytes of Raft log entries in the entry caches (log tails) of all regions.",
                 static_cast<double>(logs.cached_bytes));
-  numbers.Gauge("rutile_log_applied_ahead_entries",
-                "Entries that one replica has applied and not on its own disk yet, at most.",
-                static_cast<double>(logs.most_ahead));
-  numbers.Gauge("rutile_poisoned_replicas", "Replicas that stand still for good.",
+  metrics.Gauge("rutile_log_applied_ahead_entries",
+                "The largest number of entries that any replica on this node has applied but not "
+                "yet persisted.",
+                static_cast<double>(logs.max_ahead_entries));
+  metrics.Gauge("rutile_poisoned_replicas",
+                "Replicas that have stopped permanently because of a broken invariant.",
                 static_cast<double>(logs.poisoned));
-  numbers.Gauge("rutile_impaired_replicas",
-                "Replicas that do not vote until they have back what the disk has lost.",
-                static_cast<double>(logs.impaired));
+  metrics.Gauge(
+      "rutile_impaired_replicas",
+      "Replicas that lost acknowledged log entries and do not vote until they have caught up.",
+      static_cast<double>(logs.impaired));
   const store::DiskGuard& disk = node.store().disk();
-  numbers.Gauge("rutile_disk_free_bytes", "Free bytes of the disk that holds the data.",
+  metrics.Gauge("rutile_disk_free_bytes", "Free space on the data disk, in bytes.",
                 static_cast<double>(disk.free_bytes()));
-  numbers.Gauge("rutile_damaged_files", "Files of the engine that cannot be read.",
+  metrics.Gauge("rutile_damaged_files", "Storage engine files that are corrupt or unreadable.",
                 static_cast<double>(node.store().damage().size()));
-  numbers.Gauge("rutile_disk_refuses_growth", "1 while writes that need space are refused.",
-                disk.refuses_growth() ? 1 : 0);
-  AddLongReads(node.store().long_reads(), &numbers);
-  AddGarbage(node, &numbers);
-  AddComparison(node.comparison(), &numbers);
-  AddMemoryLocks(node.txn().scheduler(), &numbers);
+  metrics.Gauge("rutile_disk_refuses_growth", "1 while writes that need disk space are rejected.",
+                disk.rejects_growth() ? 1 : 0);
+  AddLongReads(node.store().long_reads(), &metrics);
+  AddGc(node, &metrics);
+  AddConsistencyCheck(node.consistency_checker(), &metrics);
+  AddMemoryLocks(node.txn().scheduler(), &metrics);
   for (const auto& [name, value] : node.engine().Statistics()) {
-    numbers.Gauge("rutile_engine", "Numbers of the key-value engine, by name.",
+    metrics.Gauge("rutile_engine", "Statistics of the storage engine, by name.",
                   static_cast<double>(value), {{"name", name}});
   }
-  return numbers.Render() + node.store().log_metrics().Render() +
-         RenderBackupMetrics(node.placement().View()->values);
+  return metrics.Render() + node.store().log_metrics().Render() +
+         RenderBackupMetrics(node.placement().View()->etcd);
 }
 
 }  // namespace rutile::rpc

@@ -8,14 +8,15 @@
 
 namespace rutile::rpc {
 
-// Counts what the log's writer reports. Safe from any thread.
+// Records metrics about the batches that the Raft log writer syncs. Thread-safe.
 class LogMetrics {
  public:
   LogMetrics();
 
-  // One batch was written and synced: node::Node::Environment::on_log_batch.
+  // Records a batch that was written and synced. It is meant for
+  // node::Node::Environment::on_log_batch.
   void OnBatch(const wal::LogWriter::BatchReport& report);
-  // In Prometheus' text format.
+  // Returns the metrics in Prometheus' text format.
   std::string Render() const { return registry_.Render(); }
 
  private:
@@ -29,8 +30,8 @@ class LogMetrics {
   Histogram& wait_time_;
 };
 
-// The numbers of a node and of this process in Prometheus' text format, as they are now. Any
-// thread; may take some milliseconds.
+// Renders the current metrics of a node and of this process in Prometheus' text format. It may be
+// called from any thread, and may take several milliseconds.
 std::string RenderNodeMetrics(node::Node& node);
 
 }  // namespace rutile::rpc

@@ -26,7 +26,7 @@ void AddExtension(X509* certificate, int kind, const std::string& value) {
   X509_EXTENSION_free(extension);
 }
 
-// Not signed yet.
+// Returns a certificate that is not signed yet.
 Certificate NewCertificate(const std::string& subject, EVP_PKEY* key, long serial) {
   Certificate certificate(X509_new(), X509_free);
   X509_set_version(certificate.get(), X509_VERSION_3);

@@ -10,19 +10,20 @@ struct x509_st;
 
 namespace rutile::rpc {
 
-// Somebody who signs certificates, for tests, and files of what he has signed.
+// A certificate authority for tests. It writes its own certificate, and those that it issues, to
+// PEM files.
 class TestAuthority {
  public:
-  // Files are put into `directory`; `name` tells authorities apart.
+  // Files are written to `directory`. `name` distinguishes one authority from another.
   TestAuthority(std::string directory, const std::string& name);
   ~TestAuthority();
   TestAuthority(const TestAuthority&) = delete;
   TestAuthority& operator=(const TestAuthority&) = delete;
 
-  // The path of its own certificate.
+  // Returns the path of the authority's own certificate.
   const std::string& ca() const { return ca_; }
-  // A certificate and its key for whoever is reached at `host`, "IP:127.0.0.1" or "DNS:name", with
-  // this authority as the one to trust.
+  // Issues a certificate and key for `host`, such as "IP:127.0.0.1" or "DNS:name". The returned
+  // files name this authority as the trusted CA.
   transport::TlsFiles Issue(const std::string& host);
 
  private:

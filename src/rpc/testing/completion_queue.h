@@ -5,10 +5,11 @@
 
 #include <thread>
 
-// What the bindings to gRPC share of its completion queues. Included by those two files only.
+// Completion queue helpers that the test server and the test channel, both built on the gRPC
+// library, share.
 namespace rutile::rpc {
 
-// What a completion queue gives back when an operation has ended; its address is the tag.
+// The tag that a completion queue returns when an operation has completed.
 class Event {
  public:
   virtual ~Event() = default;
@@ -16,7 +17,7 @@ class Event {
   virtual void OnEvent(bool ok) = 0;
 };
 
-// An event that calls a member function of the object that it is part of.
+// An event that calls a member function of the object that contains it.
 template <class Owner>
 class EventOf final : public Event {
  public:
@@ -29,7 +30,7 @@ class EventOf final : public Event {
   const Member member_;
 };
 
-// Hands out events until the queue is shut down and empty.
+// Dispatches events until the queue is shut down and empty.
 inline void PollEvents(grpc::CompletionQueue* queue) {
   ::pthread_setname_np(::pthread_self(), "grpc");
   void* tag = nullptr;

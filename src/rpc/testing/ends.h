@@ -12,7 +12,8 @@
 
 namespace rutile::rpc {
 
-// Who is at the ends of the wire: ours, or the library that defines the protocol.
+// Selects the implementations at the two ends of a test connection: Rutile's at both, or the gRPC
+// library as the server or as the client.
 enum class Ends { kOurs, kTheirServer, kTheirClient };
 
 // The thread sanitizer cannot see into a library that was built without it.
@@ -37,7 +38,7 @@ inline std::unique_ptr<Server> StartLocal(Ends ends, Methods methods, ServerOpti
   return StartGrpcServer(options, std::move(methods)).value();
 }
 
-// A channel to it.
+// Returns a channel to `server`, with the client implementation that `ends` selects.
 inline std::unique_ptr<transport::Channel> ConnectLocal(Ends ends, const Server& server) {
   const std::string address = LocalAddress(server);
   return ends == Ends::kTheirClient ? NewGrpcChannel(address) : NewChannel(address);

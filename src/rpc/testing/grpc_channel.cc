@@ -26,14 +26,14 @@ namespace {
 
 int Millis(Duration duration) { return static_cast<int>(ToMilliseconds(duration)); }
 
-// The queue that all channels of the process share, and the thread that polls it. Neither ends
-// before the process does: a channel may be dropped by a callback, which runs on that very thread.
+// Returns the completion queue that all channels of the process share. Neither it nor its polling
+// thread ends before the process does, because a callback on that thread may destroy a channel.
 grpc::CompletionQueue* SharedQueue() {
   // NOLINTNEXTLINE(cppcoreguidelines-avoid-non-const-global-variables)
   static grpc::CompletionQueue* const queue = [] {
-    auto* made = new grpc::CompletionQueue;
-    std::thread(PollEvents, made).detach();
-    return made;
+    auto* created = new grpc::CompletionQueue;
+    std::thread(PollEvents, created).detach();
+    return created;
   }();
   return queue;
 }
@@ -49,12 +49,12 @@ std::string ToString(const grpc::ByteBuffer& buffer) {
   return bytes;
 }
 
-// A unary call under way; destroys itself when it has completed.
+// A unary call in progress. It deletes itself when it has completed.
 class ClientCall final : public Event {
  public:
   using Completion = std::function<void(Status, grpc::ByteBuffer* response)>;
 
-  ClientCall(std::string what, Duration timeout) : what_(std::move(what)) {
+  ClientCall(std::string description, Duration timeout) : description_(std::move(description)) {
     context_.set_deadline(gpr_time_from_nanos(timeout.count(), GPR_TIMESPAN));
   }
 
@@ -68,11 +68,11 @@ class ClientCall final : public Event {
 
   void OnEvent(bool /*ok*/) override {
     const std::unique_ptr<ClientCall> ended(this);
-    completion_(FromGrpc(status_, what_), &response_);
+    completion_(FromGrpc(status_, description_), &response_);
   }
 
  private:
-  const std::string what_;  // For messages.
+  const std::string description_;  // Names the call in error messages.
   grpc::ClientContext context_;
   std::unique_ptr<grpc::GenericClientAsyncResponseReader> reader_;
   grpc::ByteBuffer response_;
@@ -80,15 +80,15 @@ class ClientCall final : public Event {
   Completion completion_;
 };
 
-// A stream under way. Lives until all operations that were started have ended and queue_ has given
-// up its right to write, which counts as one.
+// The client's side of a stream. It deletes itself when all started operations have completed.
+// queue_ counts as one operation until it calls StartFinish(). Events run on the polling thread.
 class ClientStream final : public SendQueue::Wire {
  public:
   // The arena writes its block before it reads it.
   // NOLINTNEXTLINE(cppcoreguidelines-pro-type-member-init)
-  ClientStream(std::string what, const transport::Message& received,
+  ClientStream(std::string description, const transport::Message& received,
                std::unique_ptr<transport::StreamHandler> handler, std::size_t limit_bytes)
-      : what_(std::move(what)),
+      : description_(std::move(description)),
         prototype_(received),
         handler_(std::move(handler)),
         queue_(std::make_shared<SendQueue>(this, limit_bytes)) {}
@@ -96,24 +96,24 @@ class ClientStream final : public SendQueue::Wire {
   std::shared_ptr<SendQueue> Start(grpc::GenericStub& stub, const std::string& method) {
     std::shared_ptr<SendQueue> queue = queue_;  // `this` may be gone when this returns.
     wire_ = stub.PrepareCall(&context_, method, SharedQueue());
-    under_way_ = 2;  // The start, and queue_'s right.
+    pending_operations_ = 2;  // One for StartCall() and one for queue_.
     wire_->StartCall(&started_);
     return queue;
   }
 
-  // gRPC takes nothing to write before the call has started; what comes earlier waits for that.
+  // gRPC accepts no writes before the call has started, so earlier ones are deferred until then.
   void StartWrite(const grpc::ByteBuffer* buffer) override {
-    Begin();
+    BeginOperation();
     WhenStarted([this, buffer] { wire_->Write(*buffer, &write_); });
   }
   void StartFinish(const Status& status) override {
     if (status.ok()) {
-      Begin();
+      BeginOperation();
       WhenStarted([this] { wire_->WritesDone(&no_more_writes_); });
     } else if (!ended_.load(std::memory_order_relaxed)) {
       context_.TryCancel();
     }
-    End();
+    EndOperation();
   }
 
  private:
@@ -123,7 +123,7 @@ class ClientStream final : public SendQueue::Wire {
     {
       MutexLock lock(mutex_);
       if (!is_started_) {
-        early_.push_back(std::move(operation));
+        deferred_.push_back(std::move(operation));
         return;
       }
     }
@@ -131,36 +131,36 @@ class ClientStream final : public SendQueue::Wire {
   }
 
   void OnStarted(bool /*ok*/) {
-    // Fails at once if the call did not start, and then tells why.
+    // If the call did not start, this read fails immediately and leads to the call's status.
     StartRead();
-    std::vector<std::function<void()>> early;
+    std::vector<std::function<void()>> deferred;
     {
       MutexLock lock(mutex_);
       is_started_ = true;
-      early.swap(early_);
+      deferred.swap(deferred_);
     }
-    for (const auto& operation : early) operation();
-    End();
+    for (const auto& operation : deferred) operation();
+    EndOperation();
   }
 
   void StartRead() {
-    Begin();
+    BeginOperation();
     wire_->Read(&received_, &read_);
   }
 
   void OnRead(bool ok) {
     if (ok) {
-      TakeMessage();
+      HandleMessage();
     } else {
       ended_.store(true, std::memory_order_relaxed);
       queue_->Abort(Status(Code::kUnavailable, "the stream has ended"));
-      Begin();
+      BeginOperation();
       wire_->Finish(&status_, &finish_);
     }
-    End();
+    EndOperation();
   }
 
-  void TakeMessage() {
+  void HandleMessage() {
     transport::Message* message = prototype_.New(&arena_);
     if (Status decoded = Decode(&received_, message); !decoded.ok()) {
       if (failure_.ok()) failure_ = decoded;
@@ -175,19 +175,19 @@ class ClientStream final : public SendQueue::Wire {
 
   void OnWritten(bool ok) {
     if (queue_->OnWritten(ok).drained) handler_->OnDrained();
-    End();
+    EndOperation();
   }
 
-  void OnEnded(bool /*ok*/) { End(); }
+  void OnEnded(bool /*ok*/) { EndOperation(); }
 
-  void Begin() { under_way_.fetch_add(1, std::memory_order_relaxed); }
-  void End() {
-    if (under_way_.fetch_sub(1, std::memory_order_acq_rel) > 1) return;
-    handler_->OnClosed(failure_.ok() ? FromGrpc(status_, what_) : failure_);
+  void BeginOperation() { pending_operations_.fetch_add(1, std::memory_order_relaxed); }
+  void EndOperation() {
+    if (pending_operations_.fetch_sub(1, std::memory_order_acq_rel) > 1) return;
+    handler_->OnClosed(failure_.ok() ? FromGrpc(status_, description_) : failure_);
     delete this;
   }
 
-  const std::string what_;
+  const std::string description_;
   const transport::Message& prototype_;
   const std::unique_ptr<transport::StreamHandler> handler_;
   const std::shared_ptr<SendQueue> queue_;
@@ -200,14 +200,14 @@ class ClientStream final : public SendQueue::Wire {
   EventOf<ClientStream> finish_{this, &ClientStream::OnEnded};
   Mutex mutex_;
   bool is_started_ GUARDED_BY(mutex_) = false;
-  std::vector<std::function<void()>> early_ GUARDED_BY(mutex_);
-  std::atomic<int> under_way_{0};
-  std::atomic<bool> ended_{false};  // By the other side, whose status must not be overridden.
-  Status failure_;                  // Ours. Written and read by events.
-  grpc::Status status_;             // The server's.
+  std::vector<std::function<void()>> deferred_ GUARDED_BY(mutex_);
+  std::atomic<int> pending_operations_{0};
+  std::atomic<bool> ended_{false};  // The server ended the stream; keep its status.
+  Status failure_;                  // A local error. Only events use it.
+  grpc::Status status_;             // The status from the server.
   grpc::ByteBuffer received_;
   alignas(std::max_align_t) char block_[kArenaBytes];
-  google::protobuf::Arena arena_{block_, kArenaBytes};  // Of the message being handled.
+  google::protobuf::Arena arena_{block_, kArenaBytes};  // Holds the message being handled.
 };
 
 class GrpcChannel final : public transport::Channel {
@@ -241,8 +241,8 @@ class GrpcChannel final : public transport::Channel {
   std::shared_ptr<transport::StreamSender> OpenStream(
       const std::string& method, const transport::Message& received,
       std::unique_ptr<transport::StreamHandler> handler) override {
-    auto* stream =
-        new ClientStream(What(method), received, std::move(handler), options_.stream_limit_bytes);
+    auto* stream = new ClientStream(DescribeCall(method), received, std::move(handler),
+                                    options_.stream_limit_bytes);
     return stream->Start(stub_, method);
   }
 
@@ -250,11 +250,11 @@ class GrpcChannel final : public transport::Channel {
   static grpc::ChannelArguments Arguments(const transport::ChannelOptions& options) {
     grpc::ChannelArguments arguments;
     arguments.SetMaxReceiveMessageSize(static_cast<int>(options.max_receive_bytes));
-    // A channel is a connection; and it goes where it says.
+    // Give each channel its own connection, directly to its address.
     arguments.SetInt(GRPC_ARG_USE_LOCAL_SUBCHANNEL_POOL, 1);
     arguments.SetInt(GRPC_ARG_ENABLE_HTTP_PROXY, 0);
     arguments.SetInt(GRPC_ARG_SERVICE_CONFIG_DISABLE_RESOLUTION, 1);
-    // How soon a lost connection is tried again, and how long one try may take.
+    // These set the reconnect backoff, and the timeout of one connection attempt.
     arguments.SetInt(GRPC_ARG_INITIAL_RECONNECT_BACKOFF_MS, 100);
     arguments.SetInt(GRPC_ARG_MAX_RECONNECT_BACKOFF_MS, 1'000);
     arguments.SetInt(GRPC_ARG_MIN_RECONNECT_BACKOFF_MS, 3'000);
@@ -266,11 +266,12 @@ class GrpcChannel final : public transport::Channel {
     return arguments;
   }
 
-  std::string What(const std::string& method) const { return method + " at " + address_; }
+  std::string DescribeCall(const std::string& method) const { return method + " at " + address_; }
 
   void Start(const std::string& method, const grpc::ByteBuffer& request, Duration timeout,
              ClientCall::Completion completion) {
-    (new ClientCall(What(method), timeout))->Start(stub_, method, request, std::move(completion));
+    (new ClientCall(DescribeCall(method), timeout))
+        ->Start(stub_, method, request, std::move(completion));
   }
 
   const std::string address_;

@@ -7,7 +7,8 @@
 
 namespace rutile::rpc {
 
-// A channel of its own connection to `address`, "host:port", over gRPC. Does not connect yet.
+// Returns a channel to `address` ("host:port") that is implemented with the gRPC library, for
+// interoperability tests. It has its own connection, which it opens on first use.
 std::unique_ptr<transport::Channel> NewGrpcChannel(const std::string& address,
                                                    const transport::ChannelOptions& options = {});
 

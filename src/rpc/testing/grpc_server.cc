@@ -31,66 +31,66 @@ namespace rutile::rpc {
 
 namespace {
 
-// Counts what may still start operations: gRPC ends the process for one that is started on a queue
-// that was shut down.
-class Census {
+// Counts the calls that may still start operations. gRPC aborts the process if an operation is
+// started on a queue that was shut down. Thread-safe.
+class LiveCallCounter {
  public:
-  class Presence {
+  class Registration {
    public:
-    explicit Presence(Census* census) : census_(census) { census_->Add(1); }
-    ~Presence() { census_->Add(-1); }
-    Presence(const Presence&) = delete;
-    Presence& operator=(const Presence&) = delete;
+    explicit Registration(LiveCallCounter* counter) : counter_(counter) { counter_->Add(1); }
+    ~Registration() { counter_->Add(-1); }
+    Registration(const Registration&) = delete;
+    Registration& operator=(const Registration&) = delete;
 
    private:
-    Census* const census_;
+    LiveCallCounter* const counter_;
   };
 
-  void WaitUntilNobodyIsPresent() {
+  void WaitUntilZero() {
     std::unique_lock lock(mutex_);
-    changed_.wait(lock, [this] { return present_ == 0; });
+    changed_.wait(lock, [this] { return count_ == 0; });
   }
 
  private:
   void Add(int difference) {
     const std::lock_guard lock(mutex_);
-    present_ += difference;
+    count_ += difference;
     changed_.notify_all();
   }
 
   std::mutex mutex_;
   std::condition_variable changed_;
-  int present_ = 0;  // Guarded by mutex_.
+  int count_ = 0;  // Guarded by mutex_.
 };
 
-// gRPC's side of a call, or of one that is waited for.
+// The gRPC objects of a call, or of a call that is still awaited.
 struct Incoming {
-  explicit Incoming(Census* census) : presence(census) {}
-  const Census::Presence presence;  // Ends after all below.
+  explicit Incoming(LiveCallCounter* counter) : registration(counter) {}
+  const LiveCallCounter::Registration registration;  // Declared first, so it is destroyed last.
   grpc::GenericServerContext context;
   grpc::GenericServerAsyncReaderWriter wire{&context};
 };
 
-// A call that is answered with `status`, whatever it asks.
-class RefusedCall final : public Event {
+// A call that fails with a given status, whatever its request is.
+class RejectedCall final : public Event {
  public:
-  static void Refuse(std::unique_ptr<Incoming> incoming, const Status& status) {
-    auto* call = new RefusedCall(std::move(incoming));
+  static void Reject(std::unique_ptr<Incoming> incoming, const Status& status) {
+    auto* call = new RejectedCall(std::move(incoming));
     call->incoming_->wire.Finish(ToGrpc(status), call);
   }
   void OnEvent(bool /*ok*/) override { delete this; }
 
  private:
-  explicit RefusedCall(std::unique_ptr<Incoming> incoming) : incoming_(std::move(incoming)) {}
+  explicit RejectedCall(std::unique_ptr<Incoming> incoming) : incoming_(std::move(incoming)) {}
   const std::unique_ptr<Incoming> incoming_;
 };
 
 class UnaryCall;
 
-// The unary calls that are not finished yet.
+// The unary calls that are not finished yet. Thread-safe.
 class OpenCalls {
  public:
-  // False once stopped.
+  // Returns false after Stop().
   bool Add(UnaryCall* call) {
     const std::lock_guard lock(mutex_);
     if (stopped_) return false;
@@ -102,21 +102,22 @@ class OpenCalls {
     calls_.erase(call);
     if (stopped_ && calls_.empty()) empty_.notify_all();
   }
-  // Takes no new ones, waits up to `grace` for those under way, and abandons the rest.
+  // Stops accepting calls, waits up to `grace` for those in progress, and abandons the rest.
   void Stop(Duration grace);
 
  private:
   std::mutex mutex_;
   std::condition_variable empty_;
-  bool stopped_ = false;  // Guarded by mutex_, as is the next.
+  // mutex_ guards these two fields.
+  bool stopped_ = false;
   std::set<UnaryCall*> calls_;
 };
 
-// One unary call: gRPC sees a stream of one message either way, of which the answer and the status
-// go out in one operation.
+// One unary call. gRPC sees a stream with one message in each direction; the response and the
+// status are sent in one operation.
 //
-// gRPC's side ends with the finish; the rest lives until the handler has completed the call too, so
-// that a slow handler holds up nothing.
+// The gRPC objects are destroyed when the finish operation completes. The rest lives until the
+// handler has completed the call too, so that a slow handler blocks nothing.
 class UnaryCall final : public Done::Call {
  public:
   static void Start(const Methods::Unary& method, std::unique_ptr<Incoming> incoming,
@@ -142,11 +143,11 @@ class UnaryCall final : public Done::Call {
     Release();
   }
 
-  // Ends gRPC's side without the handler.
+  // Finishes the gRPC call without waiting for the handler.
   void Abandon() { FinishOnce(Status(Code::kUnavailable, "the server is stopping")); }
 
  private:
-  // Small requests and their answers are decoded and built without a further allocation.
+  // Small requests and their responses fit into this inline block and need no further allocation.
   static constexpr std::size_t kArenaBytes = 1024;
 
   // The arena writes its block before it reads it.
@@ -156,7 +157,7 @@ class UnaryCall final : public Done::Call {
 
   void OnRead(bool ok) {
     Status status;
-    if (!ok) status = Status(Code::kInvalidArgument, "a call without a message");
+    if (!ok) status = Status(Code::kInvalidArgument, "the call has no request message");
     transport::Message* request = method_.request->New(&arena_);
     if (status.ok()) status = Decode(&received_, request);
     if (!status.ok()) {
@@ -178,22 +179,24 @@ class UnaryCall final : public Done::Call {
     if (!finished_.exchange(true)) incoming_->wire.Finish(ToGrpc(status), &finish_);
   }
 
-  // acq_rel: what one owner wrote happens before the other destroys it.
+  // With acq_rel, the writes of one owner happen before the other owner deletes the call.
   void Release() {
     if (owners_.fetch_sub(1, std::memory_order_acq_rel) == 1) delete this;
   }
 
-  // Neither is used once gRPC's side has ended: the server may be gone then.
+  // Neither reference is used after the gRPC call has finished, because the server may be destroyed
+  // by then.
   const Methods::Unary& method_;
   OpenCalls& open_;
   std::unique_ptr<Incoming> incoming_;
   EventOf<UnaryCall> read_{this, &UnaryCall::OnRead};
   EventOf<UnaryCall> finish_{this, &UnaryCall::OnFinished};
-  std::atomic<int> owners_{2};  // gRPC's side; the read, which passes its share to the handler.
-  std::atomic<bool> finished_{false};  // Who sets it starts the finish.
+  // One owner is the gRPC call. The other is the read, which passes its share to the handler.
+  std::atomic<int> owners_{2};
+  std::atomic<bool> finished_{false};  // The thread that sets it starts the finish.
   grpc::ByteBuffer received_;
   grpc::ByteBuffer sent_;
-  transport::Message* response_ = nullptr;  // In arena_.
+  transport::Message* response_ = nullptr;  // Allocated in arena_.
   alignas(std::max_align_t) char block_[kArenaBytes];
   google::protobuf::Arena arena_{block_, kArenaBytes};
 };
@@ -202,16 +205,16 @@ void OpenCalls::Stop(Duration grace) {
   std::unique_lock lock(mutex_);
   stopped_ = true;
   if (empty_.wait_for(lock, grace, [this] { return calls_.empty(); })) return;
-  // Under the lock: what is in the set is not finished, so it lives.
+  // While the lock is held, the calls in the set cannot finish, so they are alive.
   for (UnaryCall* call : calls_) call->Abandon();
 }
 
 class StreamCall;
 
-// The streams that are open.
+// The open streams. Thread-safe.
 class OpenStreams {
  public:
-  // False once stopped.
+  // Returns false after Stop().
   bool Add(StreamCall* call, std::shared_ptr<SendQueue> queue) {
     MutexLock lock(mutex_);
     if (stopped_) return false;
@@ -240,8 +243,8 @@ class OpenStreams {
   std::map<StreamCall*, std::shared_ptr<SendQueue>> streams_ GUARDED_BY(mutex_);
 };
 
-// One stream. Lives until all operations that were started have ended; the finish, which only
-// queue_ starts, counts as one from the beginning.
+// The server's side of a stream. It deletes itself when all started operations have completed. The
+// finish, which only queue_ starts, counts as one from the beginning.
 class StreamCall final : public SendQueue::Wire {
  public:
   static void Start(const Methods::Stream& method, std::unique_ptr<Incoming> incoming,
@@ -253,11 +256,11 @@ class StreamCall final : public SendQueue::Wire {
       call->handler_ = method.open(call->incoming_->context.peer(), call->queue_);
       call->StartRead();
     }
-    call->End();  // Of this function, which counts as an operation.
+    call->EndOperation();  // This function counts as an operation.
   }
 
   void StartWrite(const grpc::ByteBuffer* buffer) override {
-    Begin();
+    BeginOperation();
     incoming_->wire.Write(*buffer, &write_);
   }
   void StartFinish(const Status& status) override {
@@ -279,20 +282,20 @@ class StreamCall final : public SendQueue::Wire {
         queue_(std::make_shared<SendQueue>(this, options.stream_limit_bytes)) {}
 
   void StartRead() {
-    Begin();
+    BeginOperation();
     incoming_->wire.Read(&received_, &read_);
   }
 
   void OnRead(bool ok) {
     if (ok) {
-      TakeMessage();
+      HandleMessage();
     } else {
       handler_->OnHalfClosed();
     }
-    End();
+    EndOperation();
   }
 
-  void TakeMessage() {
+  void HandleMessage() {
     transport::Message* message = method_.received->New(&arena_);
     if (Status decoded = Decode(&received_, message); !decoded.ok()) {
       return queue_->Abort(std::move(decoded));
@@ -307,17 +310,17 @@ class StreamCall final : public SendQueue::Wire {
     const SendQueue::Written written = queue_->OnWritten(ok);
     if (written.resume_reading) StartRead();
     if (written.drained) handler_->OnDrained();
-    End();
+    EndOperation();
   }
 
   void OnFinished(bool ok) {
-    if (!ok && closed_.ok()) closed_ = Status(Code::kUnavailable, "the client is gone");
-    End();
+    if (!ok && closed_.ok()) closed_ = Status(Code::kUnavailable, "the client has disconnected");
+    EndOperation();
   }
 
-  void Begin() { under_way_.fetch_add(1, std::memory_order_relaxed); }
-  void End() {
-    if (under_way_.fetch_sub(1, std::memory_order_acq_rel) > 1) return;
+  void BeginOperation() { pending_operations_.fetch_add(1, std::memory_order_relaxed); }
+  void EndOperation() {
+    if (pending_operations_.fetch_sub(1, std::memory_order_acq_rel) > 1) return;
     if (handler_ != nullptr) handler_->OnClosed(closed_);
     streams_.Remove(this);
     delete this;
@@ -332,14 +335,14 @@ class StreamCall final : public SendQueue::Wire {
   EventOf<StreamCall> read_{this, &StreamCall::OnRead};
   EventOf<StreamCall> write_{this, &StreamCall::OnWritten};
   EventOf<StreamCall> finish_{this, &StreamCall::OnFinished};
-  std::atomic<int> under_way_{2};  // The finish to come, and Start.
-  Status closed_;                  // Written before the finish is started, read at the end.
+  std::atomic<int> pending_operations_{2};  // One for the finish and one for Start().
+  Status closed_;  // Written before the finish starts, and read at the end.
   grpc::ByteBuffer received_;
   alignas(std::max_align_t) char block_[kArenaBytes];
-  google::protobuf::Arena arena_{block_, kArenaBytes};  // Of the message being handled.
+  google::protobuf::Arena arena_{block_, kArenaBytes};  // Holds the message being handled.
 };
 
-// Takes calls in and gives them to their methods.
+// Accepts calls and dispatches them to their methods.
 class Dispatcher {
  public:
   Dispatcher(const ServerOptions& options, Methods methods)
@@ -347,13 +350,13 @@ class Dispatcher {
 
   grpc::AsyncGenericService* service() { return &service_; }
 
-  // Waits for one call on `queue`, and after it for the next, until the server shuts down.
+  // Accepts calls on `queue`, one after another, until the server shuts down.
   void Accept(grpc::ServerCompletionQueue* queue) { (new Slot(this, queue))->Request(); }
 
   void StopStreams() { streams_.Stop(); }
   void StopCalls(Duration grace) { calls_.Stop(grace); }
-  // Nothing is started on a queue after this; the server has shut down.
-  void WaitForTheLast() { census_.WaitUntilNobodyIsPresent(); }
+  // Waits until no call can start another operation on a queue. REQUIRES: the server has shut down.
+  void WaitForAllCalls() { counter_.WaitUntilZero(); }
 
  private:
   class Slot final : public Event {
@@ -362,7 +365,7 @@ class Dispatcher {
         : dispatcher_(dispatcher), queue_(queue) {}
 
     void Request() {
-      incoming_ = std::make_unique<Incoming>(&dispatcher_->census_);
+      incoming_ = std::make_unique<Incoming>(&dispatcher_->counter_);
       dispatcher_->service_.RequestCall(&incoming_->context, &incoming_->wire, queue_, queue_,
                                         this);
     }
@@ -387,7 +390,7 @@ class Dispatcher {
     const Methods::Method* method = methods_.Find(name);
     if (method == nullptr) {
       const Status unknown(Code::kUnimplemented, "the call " + name + " is not served");
-      return RefusedCall::Refuse(std::move(incoming), unknown);
+      return RejectedCall::Reject(std::move(incoming), unknown);
     }
     if (const auto* unary = std::get_if<Methods::Unary>(method)) {
       return UnaryCall::Start(*unary, std::move(incoming), calls_);
@@ -398,7 +401,7 @@ class Dispatcher {
   const ServerOptions options_;
   const Methods methods_;
   grpc::AsyncGenericService service_;
-  Census census_;
+  LiveCallCounter counter_;
   OpenStreams streams_;
   OpenCalls calls_;
 };
@@ -411,15 +414,15 @@ class GrpcServer final : public Server {
 
   Status Start(const ServerOptions& options) {
     grpc::ServerBuilder builder;
-    // Two processes must not share a port without knowing of each other.
+    // Two processes must not share a port unnoticed.
     builder.AddChannelArgument(GRPC_ARG_ALLOW_REUSEPORT, 0);
-    // Clients ping idle connections; refusing that would cut them off.
+    // Clients ping idle connections, and must not be disconnected for it.
     builder.AddChannelArgument(GRPC_ARG_HTTP2_MAX_PING_STRIKES, 0);
     builder.AddChannelArgument(GRPC_ARG_KEEPALIVE_PERMIT_WITHOUT_CALLS, 1);
-    // A connection whose other end is silently gone is given up.
+    // Close connections whose peer has disappeared.
     builder.AddChannelArgument(GRPC_ARG_KEEPALIVE_TIME_MS, 10'000);
     builder.AddChannelArgument(GRPC_ARG_KEEPALIVE_TIMEOUT_MS, 5'000);
-    // A window that is large from the start, instead of one that is probed for.
+    // Use a large flow-control window from the start, instead of probing for its size.
     builder.AddChannelArgument(GRPC_ARG_HTTP2_BDP_PROBE, 0);
     builder.AddChannelArgument(GRPC_ARG_HTTP2_STREAM_LOOKAHEAD_BYTES, 2 << 20);
     builder.SetMaxReceiveMessageSize(static_cast<int>(options.max_receive_bytes));
@@ -444,22 +447,22 @@ class GrpcServer final : public Server {
     if (server_ == nullptr) return;
     dispatcher_.StopStreams();
     dispatcher_.StopCalls(grace);
-    // By now every call is ending by itself; this cancels those whose clients do not listen.
+    // All calls are already finishing. This cancels those whose clients do not read.
     server_->Shutdown(std::chrono::system_clock::now());
-    dispatcher_.WaitForTheLast();
+    dispatcher_.WaitForAllCalls();
     ShutDownQueues();
     for (std::thread& thread : threads_) thread.join();
     server_.reset();
   }
 
  private:
-  // How many calls can arrive at once, on each queue, before the first of them is looked at.
+  // The number of calls per queue that can arrive before the first of them is dispatched.
   static constexpr int kSlots = 64;
 
   void ShutDownQueues() {
     for (const auto& queue : queues_) queue->Shutdown();
     if (!threads_.empty()) return;
-    for (const auto& queue : queues_) PollEvents(queue.get());  // gRPC wants them empty.
+    for (const auto& queue : queues_) PollEvents(queue.get());  // gRPC requires drained queues.
   }
 
   Dispatcher dispatcher_;

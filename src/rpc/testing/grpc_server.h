@@ -8,8 +8,8 @@
 
 namespace rutile::rpc {
 
-// Serves `methods` over gRPC. kAlreadyExists when another process has the port, kInvalidArgument
-// when the address makes no sense; the message names the address.
+// Serves `methods` with the gRPC library, for interoperability tests. Returns kAlreadyExists if the
+// port is in use and kInvalidArgument if the address is invalid; the message names the address.
 Result<std::unique_ptr<Server>> StartGrpcServer(const ServerOptions& options, Methods methods);
 
 }  // namespace rutile::rpc

@@ -63,7 +63,7 @@ Status Encode(const transport::Message& message, grpc::ByteBuffer* buffer) {
     return Status(Code::kInternal, message.GetTypeName() + " is too large to be sent");
   }
   grpc::Slice slice(size);
-  // A new slice is ours alone until it is put into a buffer.
+  // Writing to the new slice is safe, because it is not shared until it is put into a buffer.
   message.SerializeWithCachedSizesToArray(const_cast<std::uint8_t*>(slice.begin()));
   grpc::ByteBuffer encoded(&slice, 1);
   buffer->Swap(&encoded);
@@ -80,8 +80,8 @@ Status Decode(grpc::ByteBuffer* buffer, transport::Message* message) {
     parsed = reader.status().ok() && message->ParseFromZeroCopyStream(&reader);
   }
   if (parsed) return Status();
-  return Status(Code::kInternal, std::to_string(buffer->Length()) + " bytes that are not a " +
-                                     message->GetTypeName());
+  return Status(Code::kInternal, std::to_string(buffer->Length()) +
+                                     " bytes cannot be parsed as a " + message->GetTypeName());
 }
 
 grpc::Status ToGrpc(const Status& status) {

@@ -8,20 +8,20 @@ class ByteBuffer;
 class Status;
 }  // namespace grpc
 
-// What the server's and the client's binding to gRPC share.
+// Conversions that the test server and the test channel, both built on the gRPC library, share.
 namespace rutile::rpc {
 
-// Encodes `message` into `buffer`. kInternal when it is too large to be encoded at all.
+// Encodes `message` into `buffer`. Returns kInternal if it is too large to be encoded.
 Status Encode(const transport::Message& message, grpc::ByteBuffer* buffer);
-// Fills the empty `message`. kInternal, naming the type, when the bytes are not of it.
+// Parses `buffer` into the empty `message`. Returns kInternal, naming the type, if that fails.
 Status Decode(grpc::ByteBuffer* buffer, transport::Message* message);
 
 grpc::Status ToGrpc(const Status& status);
-// `context` names the call in the message of an error.
+// `context` names the call in the error message.
 Status FromGrpc(const grpc::Status& status, std::string_view context);
 
-// Once for the process, before anything else of gRPC: keeps it from writing to standard error what
-// we report ourselves, unless the environment (GRPC_VERBOSITY) asks for it.
+// Turns off gRPC's own logging to standard error, unless GRPC_VERBOSITY is set. Call it before any
+// other use of gRPC. Idempotent.
 void InitializeGrpc();
 
 }  // namespace rutile::rpc

@@ -17,10 +17,10 @@
 #include "node/node.h"
 #include "rpc/testing/server_testing.h"
 
-// Real nodes for the tests of services.
+// In-process nodes for the tests of services.
 namespace rutile::rpc {
 
-// Carries messages between nodes of one process.
+// Carries messages between the nodes of one process. Thread-safe.
 class LocalNet {
  public:
   void Connect(StoreId store, Transport::Receiver receiver) {
@@ -32,7 +32,8 @@ class LocalNet {
     receivers_.erase(store);
   }
   void Send(StoreId from, StoreId to, std::string message) {
-    // On a thread of its own, as the real one: a receiver may send in turn.
+    // Deliver on a separate thread, like the real transport, because a receiver may send messages
+    // itself.
     wire_.Post([this, from, to, message = std::move(message)] {
       const std::lock_guard lock(mutex_);
       if (const auto found = receivers_.find(to); found != receivers_.end()) {
@@ -44,16 +45,16 @@ class LocalNet {
  private:
   std::mutex mutex_;
   std::map<StoreId, Transport::Receiver> receivers_;
-  posix::ThreadExecutor wire_{"net"};  // Last: its tasks use the above.
+  posix::ThreadExecutor wire_{"net"};  // Declared last: its tasks use the other fields.
 };
 
-// One node of a cluster, with threads and a directory of its own.
+// One node of a test cluster, with its own threads and data directory.
 class TestNode {
  public:
   TestNode(const node::ClusterSpec& spec, const std::string& name, LocalNet& net)
       : transport_(net, spec.Find(name)->store), random_(spec.Find(name)->store.value()) {
     store::ReplicaOptions replica;
-    // Times of elections stay as they are: on a busy machine, shorter ones make leaders change.
+    // Election timeouts keep their defaults. Shorter ones cause leader changes on a busy machine.
     replica.park_time = Milliseconds(10);
     wal::Options wal;
     wal.segment_bytes = std::uint64_t{1} << 20;
@@ -94,14 +95,14 @@ class TestNode {
   const Clock& clock() const { return clock_; }
   const Clock& cluster_clock() const { return node_->cluster_clock(); }
 
-  // Waits until placement has a leader, and this node knows who leads the keys.
+  // Waits until placement has a leader, and this node knows the leader of the first region.
   void AwaitLeaders() {
-    const auto served = [this] {
-      Inbox<bool> answers;
-      placement().CurrentView([&answers](const auto& view) { answers.Put(view.ok()); });
-      return answers.Take();
+    const auto has_leader = [this] {
+      Inbox<bool> results;
+      placement().CurrentView([&results](const auto& view) { results.Put(view.ok()); });
+      return results.Take();
     };
-    while (!served()) {
+    while (!has_leader()) {
     }
     const auto routed = [this] {
       const auto route = placement().regions().FindRoute("");

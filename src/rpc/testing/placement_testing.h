@@ -10,10 +10,10 @@
 #include "rpc/services/pd/placement_service.h"
 #include "rpc/testing/node_testing.h"
 
-// What the tests of placement's services share.
+// Helpers for the tests of placement's services.
 namespace rutile::rpc {
 
-// A node's placement behind a port.
+// Serves a node's placement service on a local port, with a channel to it.
 struct PlacementServer {
   explicit PlacementServer(TestNode& node)
       : service(node.placement(), node.clock()), cluster(node.placement().cluster()) {
@@ -27,7 +27,7 @@ struct PlacementServer {
     server->Stop(Seconds(60));
   }
 
-  // The answer, which must be one, and say which cluster it is from.
+  // Makes a call that must succeed, and checks the cluster ID in its response.
   template <class Response, class Request>
   Response Call(const std::string& method, const Request& request) {
     Response response;
@@ -36,7 +36,7 @@ struct PlacementServer {
     EXPECT_EQ(response.header().cluster_id(), cluster.value()) << method;
     return response;
   }
-  // Why there is no answer.
+  // Makes a call that must fail, and returns its error.
   template <class Response, class Request>
   Status Refusal(const std::string& method, const Request& request) {
     Response response;
@@ -51,7 +51,7 @@ struct PlacementServer {
   std::unique_ptr<transport::Channel> channel;
 };
 
-// A cluster of one node that is up.
+// A running cluster of one node.
 struct OneNode {
   OneNode() { node.AwaitLeaders(); }
 
@@ -60,7 +60,7 @@ struct OneNode {
   PlacementServer server{node};
 };
 
-// A client's end of a stream on which messages of type Response come in.
+// The client's end of a stream that receives messages of type Response.
 template <class Response>
 class StreamClient {
  public:

@@ -24,7 +24,8 @@ namespace rutile::rpc {
 
 using Headers = std::vector<std::pair<std::string, std::string>>;
 
-// A connection to a server that says what it is told, frame by frame.
+// A blocking HTTP/2 client that writes frames by hand, so that tests control every header and the
+// flow-control window. Not thread-safe.
 class RawClient {
  public:
   explicit RawClient(const Server& server) : fd_(::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0)) {
@@ -34,7 +35,7 @@ class RawClient {
     address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
     RUTILE_CHECK(::connect(fd_, reinterpret_cast<sockaddr*>(&address), sizeof address) == 0,
                  "connect");
-    // Streams may have 16 MiB under way, the connection has its first 64 KiB.
+    // Set the window of each stream to 16 MiB. The connection's window stays at the initial 64 KiB.
     Send(NGHTTP2_CLIENT_MAGIC + Frame(NGHTTP2_SETTINGS, 0, 0, std::string("\0\x04\x01\0\0\0", 6)));
     nghttp2_hd_inflate_new(&inflater_);
   }
@@ -43,16 +44,19 @@ class RawClient {
     ::close(fd_);
   }
 
-  // Of a call: its headers, trailers among them, or "reset" with the error of HTTP/2, or "closed".
+  // Makes a call and waits for its end. Returns the response's headers and trailers, and its
+  // "body". The key "reset" holds the HTTP/2 error of a reset stream, and "closed" is set if the
+  // connection ended.
   std::map<std::string, std::string> Ask(const Headers& headers, const std::string& body) {
     const std::uint32_t id = Begin(headers, body);
-    std::map<std::string, std::string> answer;
-    while (Receive(id, &answer)) {
+    std::map<std::string, std::string> response;
+    while (Receive(id, &response)) {
     }
-    return answer;
+    return response;
   }
-  // Without waiting for the answer. `is_all`: nothing follows the body.
-  std::uint32_t Begin(const Headers& headers, const std::string& body, bool is_all = true) {
+  // Sends a request without waiting for the response, and returns its stream ID. If `ends_stream`
+  // is false, the stream stays open after the body.
+  std::uint32_t Begin(const Headers& headers, const std::string& body, bool ends_stream = true) {
     std::string block;
     for (const auto& [name, value] : headers) {
       block += '\0';
@@ -68,10 +72,10 @@ class RawClient {
     for (; body.size() - sent > kFrameBytes; sent += kFrameBytes) {
       Send(Frame(NGHTTP2_DATA, 0, id, body.substr(sent, kFrameBytes)));
     }
-    Send(Frame(NGHTTP2_DATA, is_all ? NGHTTP2_FLAG_END_STREAM : 0, id, body.substr(sent)));
+    Send(Frame(NGHTTP2_DATA, ends_stream ? NGHTTP2_FLAG_END_STREAM : 0, id, body.substr(sent)));
     return id;
   }
-  // Returns when the server has seen all that was sent.
+  // Returns when the server has processed everything that was sent before.
   void Ping() {
     Send(Frame(NGHTTP2_PING, 0, 0, "12345678"));
     last_type_ = -1;
@@ -80,30 +84,32 @@ class RawClient {
       ASSERT_TRUE(Receive(0, &ignored));
     }
   }
-  // Lets the server send so much more, and takes as much of the one answer that it is sending.
+  // Grows the connection's window by `bytes`, and reads that much of the response on stream `id`,
+  // which must be the only one that is being sent.
   void Take(std::uint32_t id, std::uint32_t bytes) {
-    Allow(bytes);
-    std::map<std::string, std::string> answer;
-    while (answer["body"].size() < bytes) ASSERT_TRUE(Receive(id, &answer));
+    SendWindowUpdate(bytes);
+    std::map<std::string, std::string> response;
+    while (response["body"].size() < bytes) ASSERT_TRUE(Receive(id, &response));
   }
-  // Takes as much as the server likes to send. Returns how many calls have ended with their status.
+  // Opens the window fully, and reads until `calls` calls have ended or the connection closes.
+  // Returns how many have ended with a status.
   int TakeAll(int calls) {
-    Allow(0x7f00'0000);
+    SendWindowUpdate(0x7f00'0000);
     int ended = 0;
-    std::map<std::string, std::string> answer;
-    while (ended < calls && Receive(0, &answer))
-      ended += static_cast<int>(answer.erase("grpc-status"));
+    std::map<std::string, std::string> response;
+    while (ended < calls && Receive(0, &response))
+      ended += static_cast<int>(response.erase("grpc-status"));
     return ended;
   }
   // Returns the gRPC status of the next call that ends, without letting the server send more.
   std::string NextStatus() {
-    std::map<std::string, std::string> answer;
-    while (!answer.contains("grpc-status") && Receive(0, &answer)) {
+    std::map<std::string, std::string> response;
+    while (!response.contains("grpc-status") && Receive(0, &response)) {
     }
-    return answer["grpc-status"];
+    return response["grpc-status"];
   }
-  // How much more the server has let in since the beginning, of all calls.
-  std::size_t let_in() const { return let_in_; }
+  // Returns the sum of all stream window updates that the server has sent.
+  std::size_t granted_bytes() const { return granted_bytes_; }
   std::map<std::string, std::string> Get(const Headers& headers, const std::string& body) {
     Headers all = {{":method", "POST"}, {":scheme", "http"}, {":path", kRawGet}};
     all.insert(all.end(), headers.begin(), headers.end());
@@ -119,7 +125,7 @@ class RawClient {
     for (const int shift : {24, 16, 8, 0}) frame += static_cast<char>(id >> shift);
     return frame + payload;
   }
-  void Allow(std::uint32_t bytes) const {
+  void SendWindowUpdate(std::uint32_t bytes) const {
     std::string number;
     for (const int shift : {24, 16, 8, 0}) number += static_cast<char>(bytes >> shift);
     Send(Frame(NGHTTP2_WINDOW_UPDATE, 0, 0, number));
@@ -133,31 +139,31 @@ class RawClient {
     return got == static_cast<ssize_t>(size) ? bytes : "";
   }
 
-  // One frame. False when the stream has ended.
-  bool Receive(std::uint32_t id, std::map<std::string, std::string>* answer) {
+  // Reads one frame into `response`. Returns false when stream `id` or the connection has ended.
+  bool Receive(std::uint32_t id, std::map<std::string, std::string>* response) {
     const std::string head = Read(9);
     if (head.empty()) {
-      (*answer)["closed"] = "";
+      (*response)["closed"] = "";
       return false;
     }
     const auto byte = [&head](std::size_t i) { return static_cast<unsigned char>(head[i]); };
     const std::size_t size = std::size_t{byte(0)} << 16 | std::size_t{byte(1)} << 8 | byte(2);
     const std::string payload = size == 0 ? "" : Read(size);
-    if (byte(3) == NGHTTP2_HEADERS) Inflate(payload, answer);
+    if (byte(3) == NGHTTP2_HEADERS) Inflate(payload, response);
     last_type_ = byte(3);
-    if (byte(3) == NGHTTP2_DATA && id != 0) (*answer)["body"] += payload;
-    const std::uint32_t of = std::uint32_t{byte(7)} << 8 | byte(8);
-    if (byte(3) == NGHTTP2_WINDOW_UPDATE && of != 0) {
-      std::size_t more = 0;
-      for (const char c : payload) more = more << 8 | static_cast<unsigned char>(c);
-      let_in_ += more;
+    if (byte(3) == NGHTTP2_DATA && id != 0) (*response)["body"] += payload;
+    const std::uint32_t stream_id = std::uint32_t{byte(7)} << 8 | byte(8);
+    if (byte(3) == NGHTTP2_WINDOW_UPDATE && stream_id != 0) {
+      std::size_t increment = 0;
+      for (const char c : payload) increment = increment << 8 | static_cast<unsigned char>(c);
+      granted_bytes_ += increment;
     }
-    // What the server has said of itself counts from then on.
+    // The server's settings take effect once they are acknowledged.
     if (byte(3) == NGHTTP2_SETTINGS && (byte(4) & NGHTTP2_FLAG_ACK) == 0) {
       Send(Frame(NGHTTP2_SETTINGS, NGHTTP2_FLAG_ACK, 0, ""));
     }
-    if (of != id || id == 0) return true;
-    if (byte(3) == NGHTTP2_RST_STREAM) (*answer)["reset"] = std::to_string(payload[3]);
+    if (stream_id != id || id == 0) return true;
+    if (byte(3) == NGHTTP2_RST_STREAM) (*response)["reset"] = std::to_string(payload[3]);
     return byte(3) != NGHTTP2_RST_STREAM && (byte(4) & NGHTTP2_FLAG_END_STREAM) == 0;
   }
   void Inflate(const std::string& block, std::map<std::string, std::string>* headers) {
@@ -182,7 +188,7 @@ class RawClient {
   const int fd_;
   std::uint32_t next_id_ = 1;
   int last_type_ = -1;
-  std::size_t let_in_ = 0;
+  std::size_t granted_bytes_ = 0;
   nghttp2_hd_inflater* inflater_ = nullptr;
 };
 

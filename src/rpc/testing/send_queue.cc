@@ -34,7 +34,7 @@ std::size_t SendQueue::Send(const transport::Message& message) {
   bytes_ += size;
   waiting_.push_back(std::move(buffer));
   const std::size_t backlog = bytes_;
-  Advance();
+  StartNextOperation();
   return backlog;
 }
 
@@ -45,7 +45,7 @@ void SendQueue::Finish(Status status) {
     return;
   }
   finish_ = std::move(status);
-  Advance();
+  StartNextOperation();
 }
 
 void SendQueue::Abort(Status status) {
@@ -57,13 +57,13 @@ void SendQueue::Abort(Status status) {
   aborted_ = true;
   finish_ = std::move(status);
   DropWaiting();
-  Advance();
+  StartNextOperation();
 }
 
 SendQueue::Written SendQueue::OnWritten(bool ok) {
   Written result;
   mutex_.Lock();
-  RUTILE_CHECK(writing_ != nullptr, "a write ends that was not started");
+  RUTILE_CHECK(writing_ != nullptr, "a write completed that was never started");
   bytes_ -= writing_->Length();
   writing_.reset();
   if (!ok && !aborted_ && !finished_) {
@@ -76,7 +76,7 @@ SendQueue::Written SendQueue::OnWritten(bool ok) {
     resume_below_ = 0;
     result.resume_reading = true;
   }
-  Advance();
+  StartNextOperation();
   return result;
 }
 
@@ -87,7 +87,7 @@ bool SendQueue::PauseReading(std::size_t limit) {
   return true;
 }
 
-void SendQueue::Advance() {
+void SendQueue::StartNextOperation() {
   if (writing_ != nullptr || finished_) {
     mutex_.Unlock();
     return;

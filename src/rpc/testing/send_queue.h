@@ -15,47 +15,51 @@ class ByteBuffer;
 
 namespace rutile::rpc {
 
-// What waits to be written to a stream of gRPC, which takes one message at a time.
+// Queues messages for a gRPC stream, which accepts only one write at a time.
 //
-//   (1) At most one of the wire's operations is under way, a write or the finish, and the finish is
-//       started once and last. So the wire's object lives whenever one is started.
-//   (2) Nothing is written after a write has failed or Abort was called.
+// Invariants:
+//   1. At most one operation on the wire is in progress, a write or the finish. The finish is
+//      started once and last, so the Wire object is alive whenever an operation is started.
+//   2. Nothing is written after a write has failed or Abort() was called.
 //
-// Safe from any thread. The wire's operations are started with no lock held.
+// Thread-safe. Operations on the wire are started with no lock held.
 class SendQueue final : public transport::StreamSender {
  public:
+  // The gRPC stream that the queue writes to.
   class Wire {
    public:
     virtual ~Wire() = default;
-    // `buffer` stays until the wire calls OnWritten.
+    // `buffer` stays valid until the wire calls OnWritten().
     virtual void StartWrite(const grpc::ByteBuffer* buffer) = 0;
     virtual void StartFinish(const Status& status) = 0;
   };
 
-  // `wire` must live until it was told to finish.
+  // `wire` must stay alive until its StartFinish() is called.
   SendQueue(Wire* wire, std::size_t limit_bytes);
   ~SendQueue() override;
 
   std::size_t Send(const transport::Message& message) override;
   void Finish(Status status) override;
 
-  // Drops what waits and finishes as soon as no write is under way. A Finish that has not started
-  // gives way to it.
+  // Drops the queued messages, and finishes as soon as no write is in progress. It overrides a
+  // Finish() that has not started yet.
   void Abort(Status status);
 
   struct Written {
-    bool drained = false;         // Nothing waits, and the stream is open.
-    bool resume_reading = false;  // The caller had paused: it may read on.
+    bool drained = false;         // The queue is empty, and the stream is open.
+    bool resume_reading = false;  // The caller had paused reading and may resume.
   };
-  // The write that was started has ended.
+  // Called when the write in progress has completed.
   Written OnWritten(bool ok);
 
-  // True when more than `limit` bytes wait; then OnWritten will tell when at most half of it does.
+  // Returns true if more than `limit` bytes are queued. OnWritten() then reports when at most half
+  // of `limit` is left.
   bool PauseReading(std::size_t limit);
 
  private:
-  // Starts what is due, if anything. Called with the lock held; releases it.
-  void Advance() RUTILE_ATTRIBUTE(release_capability(mutex_));
+  // Starts the next write or the finish, if one is due. It is called with the lock held, and
+  // releases it.
+  void StartNextOperation() RUTILE_ATTRIBUTE(release_capability(mutex_));
   void DropWaiting() REQUIRES(mutex_);
 
   Wire* const wire_;
@@ -63,10 +67,11 @@ class SendQueue final : public transport::StreamSender {
 
   Mutex mutex_;
   std::deque<std::unique_ptr<grpc::ByteBuffer>> waiting_ GUARDED_BY(mutex_);
-  std::unique_ptr<grpc::ByteBuffer> writing_ GUARDED_BY(mutex_);  // Null: no write under way.
-  std::size_t bytes_ GUARDED_BY(mutex_) = 0;                      // Of both.
-  std::size_t resume_below_ GUARDED_BY(mutex_) = 0;               // 0: reading is not paused.
-  std::optional<Status> finish_ GUARDED_BY(mutex_);               // Asked for; not started yet.
+  // Null if no write is in progress.
+  std::unique_ptr<grpc::ByteBuffer> writing_ GUARDED_BY(mutex_);
+  std::size_t bytes_ GUARDED_BY(mutex_) = 0;         // The size of waiting_ and writing_.
+  std::size_t resume_below_ GUARDED_BY(mutex_) = 0;  // Zero if reading is not paused.
+  std::optional<Status> finish_ GUARDED_BY(mutex_);  // Requested, but not started yet.
   bool aborted_ GUARDED_BY(mutex_) = false;
   bool finished_ GUARDED_BY(mutex_) = false;  // The finish has been started.
 };

@@ -12,12 +12,12 @@
 #include "rpc/server/h2_server.h"
 #include "transport/h2/h2_channel.h"
 
-// What the tests of this room share.
+// Helpers that the tests of this module share.
 namespace rutile::rpc {
 
 inline constexpr char kRawGet[] = "/tikvpb.Tikv/RawGet";
 
-// Something that other threads put in and a test waits for.
+// A blocking queue through which other threads pass values to a test. Thread-safe.
 template <class T>
 class Inbox {
  public:
@@ -26,7 +26,7 @@ class Inbox {
     items_.push_back(std::move(item));
     changed_.notify_all();
   }
-  // Waits for as long as it takes: a test that waits in vain is ended by its runner.
+  // Waits for the next item without a timeout. The test runner ends a test that hangs.
   T Take() {
     std::unique_lock lock(mutex_);
     changed_.wait(lock, [this] { return !items_.empty(); });
@@ -49,7 +49,7 @@ inline std::string LocalAddress(const Server& server) {
   return "127.0.0.1:" + std::to_string(server.port());
 }
 
-// Our server on a loop of its own.
+// Rutile's gRPC server, with its own event loop.
 class LoopServer final : public Server {
  public:
   static Result<std::unique_ptr<Server>> Start(const ServerOptions& options, Methods methods) {
@@ -71,13 +71,13 @@ inline std::unique_ptr<transport::Channel> NewChannel(
   return transport::NewH2Channel(address, transport::SharedClientLoop(), options);
 }
 
-// A server on any free port of this machine.
+// Starts a server on a free loopback port.
 inline std::unique_ptr<Server> StartLocal(Methods methods, ServerOptions options = {}) {
   options.listen = "127.0.0.1:0";
   return LoopServer::Start(options, std::move(methods)).value();
 }
 
-// Calls and waits.
+// Makes a unary call and waits for its result.
 inline Status CallAndWait(transport::Channel& channel, const std::string& method,
                           const transport::Message& request, transport::Message* response,
                           Duration timeout = Seconds(60)) {

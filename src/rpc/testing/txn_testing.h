@@ -17,14 +17,16 @@ namespace rutile::rpc {
 
 inline constexpr std::uint64_t kSecond = std::uint64_t{1000} << mvcc::kLogicalBits;
 
-// The transactional calls of one node, through its service.
+// A fixture that calls the TxnService of a single node directly. All tests of a suite share the
+// node.
 class TxnServiceFixture : public ::testing::Test {
  protected:
   static void SetUpTestSuite() {
     net_ = new LocalNet();
     node_ = new TestNode(node::ClusterSpec::Single("n1", "127.0.0.1:20160", "t"), "n1", *net_);
     node_->AwaitLeaders();
-    service_ = new TxnService(node_->node().txn(), Served{.cluster = node_->node().cluster().id});
+    service_ =
+        new TxnService(node_->node().txn(), ServingConfig{.cluster = node_->node().cluster().id});
   }
   static void TearDownTestSuite() {
     delete std::exchange(service_, nullptr);
@@ -33,10 +35,11 @@ class TxnServiceFixture : public ::testing::Test {
   }
   void SetUp() override { test_ = ::testing::UnitTest::GetInstance()->current_test_info()->name(); }
 
-  // Some calls take the caller, too: by default none.
-  template <class Request, class Response, class... Who>
+  // Calls a method of the service and waits for its response. `caller` is passed to the methods
+  // that take one.
+  template <class Request, class Response, class... OptionalCaller>
   static Response Call(void (TxnService::*call)(const Request&, Response*, TxnService::Finished,
-                                                Who...),
+                                                OptionalCaller...),
                        Request request,
                        const std::shared_ptr<const transport::Caller>& caller = nullptr) {
     if (request.context().region_id() == 0) {
@@ -45,26 +48,26 @@ class TxnServiceFixture : public ::testing::Test {
     Response response;
     std::promise<void> finished;
     (service_->*call)(
-        request, &response, [&finished] { finished.set_value(); }, Who(caller)...);
+        request, &response, [&finished] { finished.set_value(); }, OptionalCaller(caller)...);
     finished.get_future().wait();
     return response;
   }
 
-  // A store that has begun to lead asks placement for a timestamp first; until it has one, commits
-  // have two phases.
+  // Waits until 1PC is available. A new leader must first fetch a timestamp from placement to
+  // initialize max_ts; until then, commits fall back to two phases.
   void AwaitMaxTimestamp() {
     while (true) {
       kvrpcpb::PrewriteRequest request = Prewrite({Key("await" + std::to_string(Now()))}, Now());
       request.set_try_one_pc(true);
-      const auto answer = Call(&TxnService::Prewrite, request);
-      ASSERT_THAT(answer.errors(), ::testing::SizeIs(0)) << answer.DebugString();
-      if (answer.one_pc_commit_ts() != 0) return;
+      const auto response = Call(&TxnService::Prewrite, request);
+      ASSERT_THAT(response.errors(), ::testing::SizeIs(0)) << response.DebugString();
+      if (response.one_pc_commit_ts() != 0) return;
     }
   }
 
-  // A key that no other test has.
+  // Returns a key that no other test uses.
   std::string Key(const std::string& suffix) const { return test_ + suffix; }
-  // Timestamps grow by a second, the first is that of 1,000 seconds.
+  // Returns a new timestamp. They start after 1,000 seconds and are one second apart.
   static std::uint64_t Now() { return kSecond * (1000 + ++seconds_); }
 
   static kvrpcpb::PrewriteRequest Prewrite(const std::vector<std::string>& keys,
@@ -83,11 +86,11 @@ class TxnServiceFixture : public ::testing::Test {
     return request;
   }
   static void Lock(const std::vector<std::string>& keys, std::uint64_t start) {
-    const auto answer = Call(&TxnService::Prewrite, Prewrite(keys, start));
-    ASSERT_FALSE(answer.has_region_error()) << answer.DebugString();
-    ASSERT_THAT(answer.errors(), ::testing::SizeIs(0)) << answer.DebugString();
-    EXPECT_EQ(answer.min_commit_ts(), 0u);
-    EXPECT_EQ(answer.one_pc_commit_ts(), 0u);
+    const auto response = Call(&TxnService::Prewrite, Prewrite(keys, start));
+    ASSERT_FALSE(response.has_region_error()) << response.DebugString();
+    ASSERT_THAT(response.errors(), ::testing::SizeIs(0)) << response.DebugString();
+    EXPECT_EQ(response.min_commit_ts(), 0u);
+    EXPECT_EQ(response.one_pc_commit_ts(), 0u);
   }
   static kvrpcpb::CommitResponse Commit(const std::vector<std::string>& keys, std::uint64_t start,
                                         std::uint64_t commit) {

@@ -22,413 +22,433 @@ using placement::Move;
 using placement::Route;
 using StepKind = store::MemberStep::Kind;
 
-constexpr Duration kLookEvery = Seconds(1);
-constexpr Duration kLookAtMovesEvery = Milliseconds(100);
-constexpr Duration kHandOverEvery = Milliseconds(50);
-// In times of the last plan: a large cluster has other work for this thread, too.
-constexpr int kRestAfterPlan = 10;
-constexpr int kRestWhenIdle = 1000;
-// By then whoever leads placement has heard from all nodes that are there.
-constexpr Duration kGetToKnow = Seconds(20);
+constexpr Duration kTickInterval = Seconds(1);
+constexpr Duration kBusyTickInterval = Milliseconds(100);
+constexpr Duration kEvictInterval = Milliseconds(50);
+// The pause between two plans, as a multiple of the last plan's duration. In a large cluster
+// planning must leave the executor time for its other work.
+constexpr int kBusyPauseFactor = 10;
+constexpr int kIdlePauseFactor = 1000;
+// After this time a new placement leader has received a heartbeat from every running store.
+constexpr Duration kLeaderWarmup = Seconds(20);
 
-// Whoever led a region has given up by then if it was not heard any more.
-constexpr Duration kOutOfDate = Seconds(2);
+// A region leader that has lost contact with its peers has stepped down after this time, so a later
+// heartbeat is from a current leader.
+constexpr Duration kStaleRouteMargin = Seconds(2);
 
 const store::Peer* LeaderOf(const Route& route) {
   return route.leader ? route.region.FindPeer(route.leader->id) : nullptr;
 }
 
-// Of those who vote and do not go, on one of the nodes that live if there is one.
-PeerId OtherVoter(const store::Region& region, PeerId than, const std::set<StoreId>& live) {
+// Returns a voter other than `excluded`, preferably on a `live` store, or zero if there is none.
+PeerId OtherVoter(const store::Region& region, PeerId excluded, const std::set<StoreId>& live) {
   PeerId other;
   for (const store::Peer& peer : region.peers) {
-    if (peer.id == than || peer.role != store::PeerRole::kVoter) continue;
+    if (peer.id == excluded || peer.role != store::PeerRole::kVoter) continue;
     if (other == PeerId() || live.contains(peer.store)) other = peer.id;
   }
   return other;
 }
 
-struct NodesToUse {
-  std::set<StoreId> live = {};
-  std::set<StoreId> kept = {};  // And those that are expected back.
+struct UsableStores {
+  std::set<StoreId> live = {};      // The stores that serve, are connected and have a healthy disk.
+  std::set<StoreId> expected = {};  // The stores that may keep a new replica, even if disconnected.
 };
 
-// What brings the region nearer to what the move wants; nothing: it is there, or nobody is to be
-// asked at the moment (`is_done` says which).
-std::optional<RegionOrder> NextStep(const Route& route, const Move& move, const NodesToUse& nodes,
-                                    bool* is_done) {
+// Returns the next step of `move`. Returns nullopt if the region has no leader or is in a joint
+// configuration, or if the move is finished or canceled; in the last two cases it sets `*is_done`.
+std::optional<OperatorStep> NextStep(const Route& route, const Move& move,
+                                     const UsableStores& nodes, bool* is_done) {
   const store::Region& region = route.region;
-  RegionOrder order{.region = region.id, .epoch = region.epoch};
+  OperatorStep op{.region = region.id, .epoch = region.epoch};
   const store::Peer* leader = LeaderOf(route);
   if (region.joint || leader == nullptr) return std::nullopt;
   const store::Peer* from = move.from == StoreId() ? nullptr : region.PeerOn(move.from);
   const store::Peer* to = move.to == StoreId() ? nullptr : region.PeerOn(move.to);
   const bool is_learner = to != nullptr && to->role != store::PeerRole::kVoter;
-  // A copy that will never be whole goes. Another one is begun elsewhere then.
-  if (move.to != StoreId() && !nodes.kept.contains(move.to) && (to == nullptr || is_learner)) {
+  // The target store is unusable, so the move is canceled and its learner removed. A later plan
+  // picks another target.
+  if (move.to != StoreId() && !nodes.expected.contains(move.to) && (to == nullptr || is_learner)) {
     *is_done = to == nullptr;
     if (*is_done) return std::nullopt;
-    order.steps = {{StepKind::kRemove, {.id = to->id}}};
-    return order;
+    op.changes = {{StepKind::kRemove, {.id = to->id}}};
+    return op;
   }
   if (move.to != StoreId() && to == nullptr) {
-    // Somebody else has changed the region since, and the id can never be one of its peers.
+    // Peer ids only increase within a region. If another change has added a higher one, this move's
+    // id can never be used.
     *is_done = move.peer <= region.LastPeer();
     if (*is_done) return std::nullopt;
-    order.steps = {{StepKind::kAddLearner, {.id = move.peer, .store = move.to}}};
-    return order;
+    op.changes = {{StepKind::kAddLearner, {.id = move.peer, .store = move.to}}};
+    return op;
   }
-  if (is_learner) order.steps.push_back({StepKind::kPromote, {.id = to->id}});
+  if (is_learner) op.changes.push_back({StepKind::kPromote, {.id = to->id}});
   if (from != nullptr && from->id == leader->id) {
-    order.leader = OtherVoter(region, from->id, nodes.live);
-    if (order.leader != PeerId()) {
-      order.steps.clear();
-    } else if (order.steps.empty()) {
-      // The others have gone since this one was found to be spare: it needs a new plan.
+    op.leader = OtherVoter(region, from->id, nodes.live);
+    if (op.leader != PeerId()) {
+      op.changes.clear();
+    } else if (op.changes.empty()) {
+      // The other voters were removed after this replica was found to be surplus, so a new plan is
+      // needed.
       *is_done = true;
       return std::nullopt;
-    }  // Else the new one votes first, and leads then.
-    return order;
+    }  // Otherwise the learner is promoted first, and a later step transfers leadership to it.
+    return op;
   }
-  if (from != nullptr) order.steps.push_back({StepKind::kRemove, {.id = from->id}});
-  *is_done = order.steps.empty();
+  if (from != nullptr) op.changes.push_back({StepKind::kRemove, {.id = from->id}});
+  *is_done = op.changes.empty();
   if (*is_done) return std::nullopt;
-  return order;
+  return op;
 }
 
 }  // namespace
 
 void Balancer::Start() {
-  if (options_.plan_every == Duration()) return;
-  parts_.executor.PostAfter(kLookEvery, [this] { Look(); });
+  if (options_.plan_interval == Duration()) return;
+  deps_.executor.PostAfter(kTickInterval, [this] { OnTimer(); });
 }
 
-void Balancer::OnOrder(std::string_view payload) {
-  const std::optional<RegionOrder> order = DecodeRegionOrder(payload);
-  if (!order) return;
+void Balancer::OnOperatorStep(std::string_view payload) {
+  const std::optional<OperatorStep> op = DecodeOperatorStep(payload);
+  if (!op) return;
   // Every node has a replica of placement's group, and so knows its term.
-  const std::optional<store::GateState> group = parts_.store.Gate(store::kPlacementRegion);
-  if (group && order->placement_term != Term() && order->placement_term < group->term) return;
-  const std::optional<store::GateState> gate = parts_.store.Gate(order->region);
-  if (!gate || !gate->is_leader || gate->region->epoch != order->epoch) return;
-  if (order->leader != PeerId()) parts_.transfer_leadership(order->region, order->leader);
-  if (!order->merge_into.IsZero()) {
-    parts_.merger.Begin(order->region, order->merge_into, MostMergedBytes());
+  const std::optional<store::LeaseState> group = deps_.store.GetLeaseState(store::kPlacementRegion);
+  if (group && op->placement_term != Term() && op->placement_term < group->term) return;
+  const std::optional<store::LeaseState> replica = deps_.store.GetLeaseState(op->region);
+  if (!replica || !replica->is_leader || replica->region->epoch != op->epoch) return;
+  if (op->leader != PeerId()) deps_.transfer_leadership(op->region, op->leader);
+  if (!op->merge_into.IsZero()) {
+    deps_.merger.StartMerge(op->region, op->merge_into, MaxMergedBytes());
   }
-  if (order->steps.empty()) return;
-  // If it is refused, the next one comes soon.
-  parts_.store.ChangeMembers({.region = order->region, .epoch = order->epoch}, order->steps,
-                             [](const store::ChangeOutcome&) {});
+  if (op->changes.empty()) return;
+  // If the change is rejected, the placement leader sends the step again on a later tick.
+  deps_.store.ChangeMembers({.region = op->region, .epoch = op->epoch}, op->changes,
+                            [](const store::ChangeOutcome&) {});
 }
 
-void Balancer::HandOver() {
-  parts_.executor.PostAfter(kHandOverEvery, [this] { HandOver(); });
-  parts_.executor.Post([this] { HandOverNow(); });
+void Balancer::StartEvictingLeaders() {
+  deps_.executor.PostAfter(kEvictInterval, [this] { StartEvictingLeaders(); });
+  deps_.executor.Post([this] { EvictLeaders(); });
 }
 
-void Balancer::HandOverNow() {
-  for (const Handover& one : handover_.Next(parts_.placement.self(), parts_.store.Gates(),
-                                            parts_.placement.Stores(), parts_.clock.Now())) {
-    parts_.transfer_leadership(one.region, one.to);
+void Balancer::EvictLeaders() {
+  for (const Handover& one : handover_.Next(deps_.placement.self(), deps_.store.ListLeaseStates(),
+                                            deps_.placement.Stores(), deps_.clock.Now())) {
+    deps_.transfer_leadership(one.region, one.to);
   }
 }
 
-void Balancer::Look() {
-  Tend();
-  tenure_.SkipTo(parts_.clock.Now());
-  const bool has_work = may_go_on_ || !parts_.placement.View()->moves.empty();
-  const bool is_busy = has_work && parts_.placement.IsLeader();
-  parts_.executor.PostAfter(is_busy ? kLookAtMovesEvery : kLookEvery, [this] { Look(); });
+void Balancer::OnTimer() {
+  Tick();
+  tenure_.SkipTo(deps_.clock.Now());
+  const bool has_work = needs_plan_ || !deps_.placement.View()->moves.empty();
+  const bool is_busy = has_work && deps_.placement.IsLeader();
+  deps_.executor.PostAfter(is_busy ? kBusyTickInterval : kTickInterval, [this] { OnTimer(); });
 }
 
-void Balancer::Tend() {
-  const placement::StoreState own = parts_.placement.View()->StateOf(parts_.placement.self());
-  if (!Serves(own)) HandOverNow();
-  const Instant now = parts_.clock.Now();
-  const std::optional<store::GateState> gate = parts_.store.Gate(store::kPlacementRegion);
-  const bool leads = gate && gate->is_leader;
-  if (tenure_.Observe(leads ? gate->term : Term(), now)) {
+void Balancer::Tick() {
+  const placement::StoreState own = deps_.placement.View()->StateOf(deps_.placement.self());
+  if (!IsServing(own)) EvictLeaders();
+  const Instant now = deps_.clock.Now();
+  const std::optional<store::LeaseState> replica =
+      deps_.store.GetLeaseState(store::kPlacementRegion);
+  const bool leads = replica && replica->is_leader;
+  if (tenure_.Observe(leads ? replica->term : Term(), now)) {
     empty_since_.clear();
     ReportStuck({});
   }
-  const std::shared_ptr<const placement::State> state = parts_.placement.View();
+  const std::shared_ptr<const placement::State> state = deps_.placement.View();
   history_.Observe(
-      state->moves,
-      [this](RegionId region) { return parts_.placement.regions().FindRoute(region); }, now);
+      state->moves, [this](RegionId region) { return deps_.placement.regions().FindRoute(region); },
+      now);
   if (!leads || state->cluster_version < placement::cluster_version::kMoves) return;
-  GoOn(*state);
-  TendPlacement();
+  DispatchOperators(*state);
+  CheckPlacementGroup();
   if (!KnowsAllStores() || !IsPlanDue(*state, now)) return;
-  planned_ = now;
+  last_plan_at_ = now;
   Plan(*state);
-  took_to_plan_ = parts_.clock.Now() - now;
+  last_plan_duration_ = deps_.clock.Now() - now;
 }
 
 bool Balancer::IsPlanDue(const placement::State& state, Instant now) {
-  // A move that has ended makes room for the next, and a node that has joined or leaves has work.
+  // A finished move frees quota for the next one, and a store that joins or is decommissioned
+  // creates work.
   const std::size_t changing = static_cast<std::size_t>(
-      std::ranges::count_if(parts_.placement.Stores(), [](const placement::StoreStatus& store) {
-        const bool is_new = store.state == placement::StoreState::kFilling && store.silent_for;
-        return is_new || store.state == placement::StoreState::kLeaving;
+      std::ranges::count_if(deps_.placement.Stores(), [](const placement::StoreStatus& store) {
+        const bool is_new = store.state == placement::StoreState::kPreparing && store.heartbeat_age;
+        return is_new || store.state == placement::StoreState::kDecommissioning;
       }));
-  may_go_on_ = may_go_on_ || state.moves.size() < moves_ || changing > changing_;
-  moves_ = state.moves.size();
-  changing_ = changing;
-  // A problem is withdrawn by a plan, and should be soon after its cause has gone.
-  if (stuck_ > 0 && unsettled_orders_ == 0)
-    return now - planned_ >= kRestAfterPlan * took_to_plan_ &&
-           (may_go_on_ || now - planned_ >= kLookEvery);
-  // The next plan must count what the last one has ordered.
-  if (unsettled_orders_ > 0 || (!may_go_on_ && !is_merging_)) {
-    return now - planned_ >=
-           std::clamp(kRestWhenIdle * took_to_plan_, options_.plan_every, 3 * options_.plan_every);
+  needs_plan_ =
+      needs_plan_ || state.moves.size() < last_move_count_ || changing > last_changing_count_;
+  last_move_count_ = state.moves.size();
+  last_changing_count_ = changing;
+  // Only a plan clears a reported problem, which should happen soon after its cause is resolved.
+  if (stuck_count_ > 0 && pending_proposals_ == 0)
+    return now - last_plan_at_ >= kBusyPauseFactor * last_plan_duration_ &&
+           (needs_plan_ || now - last_plan_at_ >= kTickInterval);
+  // The next plan must see the operators of the last one in the replicated state.
+  if (pending_proposals_ > 0 || (!needs_plan_ && !is_merging_)) {
+    return now - last_plan_at_ >= std::clamp(kIdlePauseFactor * last_plan_duration_,
+                                             options_.plan_interval, 3 * options_.plan_interval);
   }
-  return now - planned_ >= kRestAfterPlan * took_to_plan_;
+  return now - last_plan_at_ >= kBusyPauseFactor * last_plan_duration_;
 }
 
-// --- What was begun.
+// --- Operators in progress.
 
-Duration Balancer::SilenceOf(const placement::StoreStatus& store) const {
-  if (parts_.store.salvage().fence().Contains(store.info.id)) return Duration::max();
-  // Who was not heard of since this node began was silent for at least as long as it leads.
-  return store.silent_for.value_or(tenure_.length());
+Duration Balancer::HeartbeatAgeOf(const placement::StoreStatus& store) const {
+  if (deps_.store.unsafe_recovery().fence().Contains(store.info.id)) return Duration::max();
+  // A store that has not reported since this node started has been unreachable for at least the
+  // whole tenure.
+  return store.heartbeat_age.value_or(tenure_.length());
 }
 
 bool Balancer::KnowsAllStores() const {
-  return tenure_.length() >= std::min(kGetToKnow, options_.dead_after);
+  return tenure_.length() >= std::min(kLeaderWarmup, options_.max_down_time);
 }
 
-bool Balancer::IsDead(const placement::StoreStatus& store) const {
-  return KnowsAllStores() && SilenceOf(store) > options_.dead_after;
+bool Balancer::IsDown(const placement::StoreStatus& store) const {
+  return KnowsAllStores() && HeartbeatAgeOf(store) > options_.max_down_time;
 }
 
 void Balancer::Execute(const placement::Command& command) {
-  // If it fails, the next look decides again.
-  parts_.placement.ExecuteInTerm(tenure_.term(), command, [](const Result<std::string>&) {});
+  // If it fails, the next tick decides again.
+  deps_.placement.ExecuteInTerm(tenure_.term(), command, [](const Result<std::string>&) {});
 }
 
-void Balancer::GoOn(const placement::State& state) {
-  NodesToUse nodes;
-  accept_order_terms_.clear();
-  for (const placement::StoreStatus& store : parts_.placement.Stores()) {
-    if (store.news.accepts_order_terms) accept_order_terms_.insert(store.info.id);
-    if (store.news.disk != store::DiskCondition::kHealthy) continue;
-    if (Serves(store.state) && SilenceOf(store) <= kSilence) nodes.live.insert(store.info.id);
-    const bool stays = store.state != placement::StoreState::kLeaving;
-    if (stays && !IsDead(store)) nodes.kept.insert(store.info.id);
+void Balancer::DispatchOperators(const placement::State& state) {
+  UsableStores nodes;
+  fencing_stores_.clear();
+  for (const placement::StoreStatus& store : deps_.placement.Stores()) {
+    if (store.heartbeat.accepts_fenced_steps) fencing_stores_.insert(store.info.id);
+    if (store.heartbeat.disk != store::DiskCondition::kHealthy) continue;
+    if (IsServing(store.state) && HeartbeatAgeOf(store) <= kDisconnectedAfter)
+      nodes.live.insert(store.info.id);
+    const bool stays = store.state != placement::StoreState::kDecommissioning;
+    if (stays && !IsDown(store)) nodes.expected.insert(store.info.id);
   }
   for (const auto& [region, move] : state.moves) {
-    const std::optional<Route> route = parts_.placement.regions().FindRoute(region);
-    // Without a route it was merged into another.
-    bool is_done = !route && tenure_.length() > kGetToKnow;
-    if (const auto order = route ? NextStep(*route, move, nodes, &is_done) : std::nullopt) {
-      Send(*route, *order);
+    const std::optional<Route> route = deps_.placement.regions().FindRoute(region);
+    // A region without a route was merged into another one.
+    bool is_done = !route && tenure_.length() > kLeaderWarmup;
+    if (const auto op = route ? NextStep(*route, move, nodes, &is_done) : std::nullopt) {
+      Send(*route, *op);
     } else if (is_done) {
       Execute(placement::EndMove{region});
     }
   }
 }
 
-void Balancer::Send(const Route& route, RegionOrder order) {
-  if (accept_order_terms_.contains(route.leader->store)) order.placement_term = tenure_.term();
-  const std::string payload = Encode(order);
-  if (route.leader->store == parts_.placement.self()) return OnOrder(payload);
-  parts_.store.SendDatagram(route.leader->store, {.channel = kChannel, .payload = payload});
+void Balancer::Send(const Route& route, OperatorStep op) {
+  if (fencing_stores_.contains(route.leader->store)) op.placement_term = tenure_.term();
+  const std::string payload = Encode(op);
+  if (route.leader->store == deps_.placement.self()) return OnOperatorStep(payload);
+  deps_.store.SendDatagram(route.leader->store, {.channel = kChannel, .payload = payload});
 }
 
 // --- Placement's own group.
 
-void Balancer::TendPlacement() {
-  const std::optional<store::GateState> gate = parts_.store.Gate(store::kPlacementRegion);
-  if (changes_placement_ || !gate || !gate->is_leader || gate->term != tenure_.term()) return;
+void Balancer::CheckPlacementGroup() {
+  const std::optional<store::LeaseState> replica =
+      deps_.store.GetLeaseState(store::kPlacementRegion);
+  if (is_changing_group_ || !replica || !replica->is_leader || replica->term != tenure_.term())
+    return;
   std::vector<GroupNode> nodes;
-  for (const placement::StoreStatus& store : parts_.placement.Stores()) {
+  for (const placement::StoreStatus& store : deps_.placement.Stores()) {
     using State = GroupNode::State;
-    const Duration silent = SilenceOf(store);
-    const bool leaves = store.state == placement::StoreState::kLeaving;
+    const Duration age = HeartbeatAgeOf(store);
+    const bool is_decommissioning = store.state == placement::StoreState::kDecommissioning;
     // The group must not shrink just before the replacement for one of its voters starts.
-    const bool is_starting = store.state == placement::StoreState::kFilling && !store.silent_for;
-    const bool is_dead = (IsDead(store) && !(is_starting && silent > kSilence)) ||
-                         HasFailedDisk(store, options_.dead_after);
+    const bool is_starting =
+        store.state == placement::StoreState::kPreparing && !store.heartbeat_age;
+    const bool is_down = (IsDown(store) && !(is_starting && age > kDisconnectedAfter)) ||
+                         HasFailedDisk(store, options_.max_down_time);
     nodes.push_back({.store = store.info.id,
-                     .state = leaves              ? State::kLeaving
-                              : is_dead           ? State::kDead
-                              : silent > kSilence ? State::kSilent
-                                                  : State::kUp,
-                     .zone = store.news.zone,
-                     .has_unhealthy_disk = store.news.disk != store::DiskCondition::kHealthy});
+                     .state = is_decommissioning         ? State::kDecommissioning
+                              : is_down                  ? State::kDown
+                              : age > kDisconnectedAfter ? State::kDisconnected
+                                                         : State::kUp,
+                     .zone = store.heartbeat.zone,
+                     .has_unhealthy_disk = store.heartbeat.disk != store::DiskCondition::kHealthy});
   }
-  std::optional<GroupStep> step = NextGroupStep(*gate->region, gate->self, nodes);
+  std::optional<GroupStep> step = NextGroupStep(*replica->region, replica->self, nodes);
   if (!step) return;
   if (step->leader != PeerId()) {
-    return parts_.transfer_leadership(store::kPlacementRegion, step->leader);
+    return deps_.transfer_leadership(store::kPlacementRegion, step->leader);
   }
-  changes_placement_ = true;
-  if (step->steps.front().kind != StepKind::kAddLearner) {
-    return ChangePlacement(std::move(step->steps));
+  is_changing_group_ = true;
+  if (step->changes.front().kind != StepKind::kAddLearner) {
+    return ChangePlacementGroup(std::move(step->changes));
   }
-  parts_.placement.NewIds(1, [this, term = gate->term, steps = std::move(step->steps)](
-                                 const Result<std::uint64_t>& id) mutable {
-    const std::optional<store::GateState> now = parts_.store.Gate(store::kPlacementRegion);
-    if (!id.ok() || !now || now->term != term)
-      return parts_.executor.Post([this] { changes_placement_ = false; });
-    steps.front().peer.id = PeerId(id.value());
-    ChangePlacement(std::move(steps));
+  deps_.placement.NewIds(1, [this, term = replica->term, changes = std::move(step->changes)](
+                                const Result<std::uint64_t>& id) mutable {
+    const std::optional<store::LeaseState> current =
+        deps_.store.GetLeaseState(store::kPlacementRegion);
+    if (!id.ok() || !current || current->term != term)
+      return deps_.executor.Post([this] { is_changing_group_ = false; });
+    changes.front().peer.id = PeerId(id.value());
+    ChangePlacementGroup(std::move(changes));
   });
 }
 
-void Balancer::ChangePlacement(std::vector<store::MemberStep> steps) {
-  // If it is refused, the next look tries again.
-  parts_.store.ChangeMembers({.region = store::kPlacementRegion}, std::move(steps),
-                             [this](const store::ChangeOutcome&) {
-                               parts_.executor.Post([this] { changes_placement_ = false; });
-                             });
+void Balancer::ChangePlacementGroup(std::vector<store::MemberStep> changes) {
+  // If the change is rejected, the next tick tries again.
+  deps_.store.ChangeMembers({.region = store::kPlacementRegion}, std::move(changes),
+                            [this](const store::ChangeOutcome&) {
+                              deps_.executor.Post([this] { is_changing_group_ = false; });
+                            });
 }
 
-// --- What is to be done.
+// --- Planning.
 
-bool Balancer::IsKnownToBeEmpty(const placement::StoreStatus& store, const DrawnCluster& drawn) {
-  const Instant now = parts_.clock.Now();
+bool Balancer::IsKnownToBeEmpty(const placement::StoreStatus& store, const ClusterInfo& cluster) {
+  const Instant now = deps_.clock.Now();
   const Instant since = empty_since_.try_emplace(store.info.id, now).first->second;
-  const bool is_gone = SilenceOf(store) > std::min(kSilence, options_.dead_after);
-  // A store with a blocked disk cannot delete the replicas that it has been told to give up.
-  if (!is_gone && !IsBlocked(store.news.disk) && store.news.replicas.value_or(0) > 0) return false;
-  return std::ranges::all_of(drawn.regions,
-                             [&](const Route& route) { return route.at >= since + kOutOfDate; });
+  const bool is_unreachable =
+      HeartbeatAgeOf(store) > std::min(kDisconnectedAfter, options_.max_down_time);
+  // A store with a blocked disk cannot delete the replicas that were removed from it.
+  if (!is_unreachable && !IsBlocked(store.heartbeat.disk) &&
+      store.heartbeat.replicas.value_or(0) > 0)
+    return false;
+  return std::ranges::all_of(
+      cluster.regions, [&](const Route& route) { return route.at >= since + kStaleRouteMargin; });
 }
 
-void Balancer::LetGo(const DrawnCluster& drawn) {
-  const std::optional<store::GateState> gate = parts_.store.Gate(store::kPlacementRegion);
-  if (!drawn.has_all_keys || !gate) return;
-  std::set<Picture::StoreIndex> awaited;
-  for (const Order& order : drawn.under_way) awaited.insert(order.to);
-  for (const placement::StoreStatus& store : drawn.stores) {
-    if (store.state != placement::StoreState::kLeaving) continue;
-    const store::Peer* peer = gate->region->PeerOn(store.info.id);
+void Balancer::FinishDecommissions(const ClusterInfo& cluster) {
+  const std::optional<store::LeaseState> replica =
+      deps_.store.GetLeaseState(store::kPlacementRegion);
+  if (!cluster.has_all_keys || !replica) return;
+  std::set<ClusterView::StoreIndex> move_targets;
+  for (const Operator& op : cluster.in_progress) move_targets.insert(op.to);
+  for (const placement::StoreStatus& store : cluster.stores) {
+    if (store.state != placement::StoreState::kDecommissioning) continue;
+    const store::Peer* peer = replica->region->PeerOn(store.info.id);
     const bool votes = peer != nullptr && peer->role != store::PeerRole::kLearner;
-    const Picture::StoreIndex place = drawn.places.at(store.info.id);
-    if (votes || drawn.shares[place].regions > 0 || awaited.contains(place)) {
+    const ClusterView::StoreIndex index = cluster.store_indexes.at(store.info.id);
+    if (votes || cluster.totals[index].regions > 0 || move_targets.contains(index)) {
       empty_since_.erase(store.info.id);
       continue;
     }
-    if (!IsKnownToBeEmpty(store, drawn)) continue;
-    RUTILE_LOG(parts_.logger, kInfo, "a node has nothing left and is removed",
+    if (!IsKnownToBeEmpty(store, cluster)) continue;
+    RUTILE_LOG(deps_.logger, kInfo, "decommissioned node has no replicas left and is removed",
                {"node", store.info.name}, {"store", ToString(store.info.id)});
-    Execute(
-        placement::SetStoreState{.store = store.info.id, .state = placement::StoreState::kGone});
+    Execute(placement::SetStoreState{.store = store.info.id,
+                                     .state = placement::StoreState::kTombstone});
   }
 }
 
-void Balancer::Welcome(const DrawnCluster& drawn) {
-  // With few regions there may be none that is worth to be moved.
+void Balancer::FinishPreparing(const ClusterInfo& cluster) {
+  // With few regions, none may be worth moving, so a new store would never reach its share.
   constexpr std::size_t kFewRegions = 100;
-  constexpr double kEnough = 0.9;
+  constexpr double kPreparedFraction = 0.9;
   std::uint64_t all = 0;
-  for (const DrawnCluster::Share& share : drawn.shares) all += share.mib;
-  for (std::size_t i = 0; i < drawn.stores.size(); ++i) {
-    const double share = static_cast<double>(all) / static_cast<double>(drawn.stores.size());
-    const bool is_filled = drawn.regions.size() < kFewRegions ||
-                           static_cast<double>(drawn.shares[i].mib) >= kEnough * share;
-    if (drawn.stores[i].state != placement::StoreState::kFilling || !is_filled) continue;
-    Execute(placement::SetStoreState{.store = drawn.stores[i].info.id});
+  for (const ClusterInfo::StoreTotals& share : cluster.totals) all += share.mib;
+  for (std::size_t i = 0; i < cluster.stores.size(); ++i) {
+    const double share = static_cast<double>(all) / static_cast<double>(cluster.stores.size());
+    const bool is_filled = cluster.regions.size() < kFewRegions ||
+                           static_cast<double>(cluster.totals[i].mib) >= kPreparedFraction * share;
+    if (cluster.stores[i].state != placement::StoreState::kPreparing || !is_filled) continue;
+    Execute(placement::SetStoreState{.store = cluster.stores[i].info.id});
   }
 }
 
-void Balancer::Mark(DrawnCluster* drawn) const {
-  const std::set<RegionId> busy = parts_.placement.regions().BusyOfLate(),
-                           to_scatter = parts_.placement.regions().ToScatter();
+void Balancer::MarkCandidates(ClusterInfo* cluster) const {
+  const std::set<RegionId> hot = deps_.placement.regions().RecentlyHot(),
+                           to_scatter = deps_.placement.regions().ToScatter();
   const bool merges =
-      options_.merge_after > Duration() && parts_.region_bytes > 0 && drawn->has_all_keys &&
-      parts_.placement.View()->cluster_version >= placement::cluster_version::kManyRegions;
-  const Instant now = parts_.clock.Now();
-  for (std::size_t i = 0; i < drawn->regions.size(); ++i) {
-    const RegionId id = drawn->regions[i].region.id;
-    Picture::Region& region = drawn->picture.regions[i];
+      options_.merge_after > Duration() && deps_.region_bytes > 0 && cluster->has_all_keys &&
+      deps_.placement.View()->cluster_version >= placement::cluster_version::kManyRegions;
+  const Instant now = deps_.clock.Now();
+  for (std::size_t i = 0; i < cluster->regions.size(); ++i) {
+    const RegionId id = cluster->regions[i].region.id;
+    ClusterView::Region& region = cluster->view.regions[i];
     region.may_merge =
-        merges && now - drawn->regions[i].split_at >= options_.merge_after && !busy.contains(id);
+        merges && now - cluster->regions[i].split_at >= options_.merge_after && !hot.contains(id);
     if (to_scatter.contains(id))
       region.scatter = static_cast<std::uint16_t>(1 + id.value() % UINT16_MAX);
   }
 }
 
-void Balancer::BeginMove(const Order& order, const DrawnCluster& drawn) {
-  const auto store = [&](Picture::StoreIndex place) {
-    return place == Picture::kNoStore ? StoreId() : drawn.stores[place].info.id;
+void Balancer::BeginMove(const Operator& op, const ClusterInfo& cluster) {
+  const auto store = [&](ClusterView::StoreIndex index) {
+    return index == ClusterView::kNoStore ? StoreId() : cluster.stores[index].info.id;
   };
-  const Move move{.kind = order.kind, .from = store(order.from), .to = store(order.to)};
-  const RegionId region = drawn.regions[order.region].region.id;
-  RUTILE_LOG(parts_.logger, kInfo, "a replica is to move", {"region", ToString(region)},
+  const Move move{.kind = op.kind, .from = store(op.from), .to = store(op.to)};
+  const RegionId region = cluster.regions[op.region].region.id;
+  RUTILE_LOG(deps_.logger, kInfo, "starting a replica move", {"region", ToString(region)},
              {"from_store", ToString(move.from)}, {"to_store", ToString(move.to)});
-  may_go_on_ = true;
-  ++unsettled_orders_;
-  parts_.placement.ExecuteInTerm(tenure_.term(),
-                                 placement::BeginMove{.region = region, .move = move},
-                                 [this](const Result<std::string>&) {
-                                   parts_.executor.Post([this] { --unsettled_orders_; });
-                                 });
+  needs_plan_ = true;
+  ++pending_proposals_;
+  deps_.placement.ExecuteInTerm(tenure_.term(),
+                                placement::BeginMove{.region = region, .move = move},
+                                [this](const Result<std::string>&) {
+                                  deps_.executor.Post([this] { --pending_proposals_; });
+                                });
 }
 
-void Balancer::RemoveOrphanedLearners(DrawnCluster* drawn) {
-  for (std::size_t i = 0; i < drawn->regions.size(); ++i) {
-    Picture::Region& region = drawn->picture.regions[i];
+void Balancer::RemoveOrphanedLearners(ClusterInfo* cluster) {
+  for (std::size_t i = 0; i < cluster->regions.size(); ++i) {
+    ClusterView::Region& region = cluster->view.regions[i];
     if (region.is_changing || region.count == region.voters) continue;
-    const Route& route = drawn->regions[i];
+    const Route& route = cluster->regions[i];
     const std::optional<PeerId> orphan = history_.FindOrphan(route.region);
     if (!orphan) continue;
-    RUTILE_LOG(parts_.logger, kInfo, "removing a learner that a replica move has left behind",
+    RUTILE_LOG(deps_.logger, kInfo, "removing a learner that a replica move has left behind",
                {"region", ToString(route.region.id)}, {"peer", ToString(*orphan)});
     Send(route, {.region = route.region.id,
                  .epoch = route.region.epoch,
-                 .steps = {{StepKind::kRemove, {.id = *orphan}}}});
+                 .changes = {{StepKind::kRemove, {.id = *orphan}}}});
     region.is_changing = true;  // The planner must not count on that learner.
   }
 }
 
 void Balancer::ReportStuck(std::vector<Problem> problems) {
   const auto key = [](std::size_t i) { return fmt::format("stuck operation {}", i); };
-  for (std::size_t i = problems.size(); i < stuck_; ++i) parts_.problems.Clear(key(i));
-  stuck_ = problems.size();
-  for (std::size_t i = 0; i < stuck_; ++i) parts_.problems.Set(key(i), std::move(problems[i]));
+  for (std::size_t i = problems.size(); i < stuck_count_; ++i) deps_.problems.Clear(key(i));
+  stuck_count_ = problems.size();
+  for (std::size_t i = 0; i < stuck_count_; ++i) deps_.problems.Set(key(i), std::move(problems[i]));
 }
 
 void Balancer::Plan(const placement::State& state) {
-  may_go_on_ = false;
-  if (state.replicas == 0) return;  // Nobody has said it yet.
-  DrawnCluster drawn = DrawCluster(parts_.placement, options_.dead_after,
-                                   /*at_least=*/tenure_.length());
-  drawn.move_ages = history_.Ages(parts_.clock.Now());
-  const bool has_operations = !drawn.under_way.empty() || !state.store_states.empty();
-  ReportStuck(has_operations ? StuckOperations(drawn).Problems() : std::vector<Problem>());
-  RemoveOrphanedLearners(&drawn);
-  Mark(&drawn);
-  LetGo(drawn);
-  Welcome(drawn);
-  const SchedulingRules rules = ReadSchedulingRules(state.values, parts_.clock.WallMillis());
+  needs_plan_ = false;
+  if (state.replicas == 0) return;  // The replication factor has not been set yet.
+  ClusterInfo cluster = BuildClusterInfo(deps_.placement, options_.max_down_time,
+                                         /*unreported_age=*/tenure_.length());
+  cluster.move_ages = history_.Ages(deps_.clock.Now());
+  const bool has_operations = !cluster.in_progress.empty() || !state.store_states.empty();
+  ReportStuck(has_operations ? StuckOperations(cluster).Problems() : std::vector<Problem>());
+  RemoveOrphanedLearners(&cluster);
+  MarkCandidates(&cluster);
+  FinishDecommissions(cluster);
+  FinishPreparing(cluster);
+  const SchedulingRules rules = ReadSchedulingRules(state.etcd, deps_.clock.WallMillis());
   Planner::Limits limits;
   limits.merges = rules.merge_limit.value_or(limits.merges);
-  Planner planner(drawn.picture, drawn.under_way, limits);
-  for (const std::uint32_t region : FindPausedRegions(rules, drawn.regions)) planner.Pause(region);
-  std::vector<Order> orders = planner.Heal();
-  const auto more = std::back_inserter(orders);
-  std::ranges::move(planner.SpreadOverZones(), more);
-  std::ranges::move(planner.Merge(static_cast<std::uint32_t>(MostMergedBytes() >> 20)), more);
+  Planner planner(cluster.view, cluster.in_progress, limits);
+  for (const std::uint32_t region : FindPausedRegions(rules, cluster.regions))
+    planner.Pause(region);
+  std::vector<Operator> ops = planner.Repair();
+  const auto more = std::back_inserter(ops);
+  std::ranges::move(planner.BalanceZones(), more);
+  std::ranges::move(planner.Merge(static_cast<std::uint32_t>(MaxMergedBytes() >> 20)), more);
   std::ranges::move(planner.Scatter(), more);
-  std::ranges::move(planner.SpreadReplicas(), more);
-  // Only while merges get somewhere: each that fails has kept clients waiting.
-  is_merging_ = drawn.regions.size() < std::exchange(regions_, drawn.regions.size());
-  for (const Order& order : orders) {
-    if (order.kind != Order::Kind::kMerge) {
-      BeginMove(order, drawn);
+  std::ranges::move(planner.BalanceReplicas(), more);
+  // Plans follow each other quickly only while merges succeed, because each failed merge blocks
+  // clients for a while.
+  is_merging_ = cluster.regions.size() < std::exchange(last_region_count_, cluster.regions.size());
+  for (const Operator& op : ops) {
+    if (op.kind != Operator::Kind::kMerge) {
+      BeginMove(op, cluster);
       continue;
     }
-    const Route& source = drawn.regions[order.region];
+    const Route& source = cluster.regions[op.region];
     Send(source, {.region = source.region.id,
                   .epoch = source.region.epoch,
-                  .merge_into = drawn.regions[order.region + 1].region.id});
+                  .merge_into = cluster.regions[op.region + 1].region.id});
   }
-  for (const Order& order : planner.SpreadLeaders()) {
-    const Route& route = drawn.regions[order.region];
-    const store::Peer* to = route.region.PeerOn(drawn.stores[order.to].info.id);
+  for (const Operator& op : planner.BalanceLeaders()) {
+    const Route& route = cluster.regions[op.region];
+    const store::Peer* to = route.region.PeerOn(cluster.stores[op.to].info.id);
     Send(route, {.region = route.region.id, .epoch = route.region.epoch, .leader = to->id});
   }
 }

@@ -23,24 +23,29 @@
 
 namespace rutile::schedule {
 
-// Has replicas and leaders of regions move between nodes as Planner decides, on the node
-// that leads placement: replicas of a node that stays silent are made anew elsewhere, and all nodes
-// get their share; a node that is to leave is emptied; and placement's own group follows the nodes.
-// What was begun is in placement's replicated state and in the members of regions, so the next
-// leader goes on with it.
+// Runs the Planner on the placement leader and executes its operators, like PD's coordinator.
 //
-// Its orders and placement commands are valid only in the term in which it has decided on them.
+// It re-replicates the data of stores that are down, rebalances replicas and leaders, empties
+// stores that are being decommissioned, and adjusts the members of placement's own Raft group. On
+// each tick it derives the next step of every replica move and sends it to the region's leader,
+// whose Balancer executes it. Progress is recorded only in placement's replicated state and in the
+// region descriptors, so the next leader can resume it. Steps and placement commands are valid only
+// in the term in which they were decided.
 //
-// Start(), OnOrder(), HandOver() and moves() from any thread; all else runs on the executor, and
-// nothing blocks.
+// Start(), OnOperatorStep(), StartEvictingLeaders() and moves() are thread-safe. Everything else
+// runs on the executor. Nothing blocks.
 class Balancer {
  public:
   struct Options {
-    Duration plan_every = Seconds(10);  // Zero: never.
-    Duration dead_after = Seconds(600);
-    Duration merge_after = Seconds(3600);  // A split; zero: regions never merge.
+    Duration plan_interval = Seconds(10);  // Zero disables scheduling.
+    // A store without heartbeats for this long is down, and its replicas are replaced. It
+    // corresponds to PD's max-store-down-time.
+    Duration max_down_time = Seconds(600);
+    // The minimum time between a region's split and its merge, like PD's split-merge-interval. Zero
+    // disables merging.
+    Duration merge_after = Seconds(3600);
   };
-  struct Parts {
+  struct Deps {
     store::Store& store;
     placement::Placement& placement;
     RegionMerger& merger;
@@ -51,74 +56,79 @@ class Balancer {
     Logger& logger;
     ProblemRegistry& problems;
   };
-  // All outlive it and what it has begun.
-  Balancer(const Options& options, Parts parts) : options_(options), parts_(std::move(parts)) {}
+  // The references in `deps` must outlive the object and the tasks that it posts.
+  Balancer(const Options& options, Deps deps) : options_(options), deps_(std::move(deps)) {}
 
   void Start();
-  // An order for a region that is led here, or was.
-  void OnOrder(std::string_view payload);
-  // From now on this node hands to others what it leads, as soon as they can take it.
-  void HandOver();
+  // Executes an encoded OperatorStep. It is ignored if it is stale or this node does not lead the
+  // region.
+  void OnOperatorStep(std::string_view payload);
+  // From now on, transfers this node's leaders to other stores as soon as those can take them.
+  void StartEvictingLeaders();
   const MoveHistory& moves() const { return history_; }
-  // On the executor.
+  // REQUIRES: this runs on the executor.
   void SetOptions(const Options& options, std::uint64_t region_bytes) {
     options_ = options;
-    parts_.region_bytes = region_bytes;
+    deps_.region_bytes = region_bytes;
   }
-  // The channel of orders on the transport between stores.
+  // The datagram channel of operator steps.
   static constexpr std::uint8_t kChannel = 6;
 
  private:
-  void Look();
-  void Tend();
+  void OnTimer();
+  void Tick();
   bool IsPlanDue(const placement::State& state, Instant now);
-  void HandOverNow();
-  // How long a node was silent, as far as can be known here.
-  Duration SilenceOf(const placement::StoreStatus& store) const;
-  // Returns whether this node has led for long enough to have heard from every running store.
+  void EvictLeaders();
+  // Returns how long the store has sent no heartbeat, or a lower bound if this node has never
+  // received one. It is infinite for a store that unsafe recovery has fenced.
+  Duration HeartbeatAgeOf(const placement::StoreStatus& store) const;
+  // Returns whether this node has led for long enough to have a heartbeat from every running store.
   bool KnowsAllStores() const;
-  bool IsDead(const placement::StoreStatus& store) const;
-  // Proposes a command that is void unless this node still leads in the term of its tenure.
+  bool IsDown(const placement::StoreStatus& store) const;
+  // Proposes a command that has no effect unless this node still leads in the term of its tenure.
   void Execute(const placement::Command& command);
-  void RemoveOrphanedLearners(DrawnCluster* drawn);
+  void RemoveOrphanedLearners(ClusterInfo* cluster);
   // Replaces the problems that the last call has reported.
   void ReportStuck(std::vector<Problem> problems);
-  void GoOn(const placement::State& state);
-  void Send(const placement::Route& route, RegionOrder order);
-  // Of placement's group, one step after the other.
-  void TendPlacement();
-  void ChangePlacement(std::vector<store::MemberStep> steps);
+  // Sends the next step of each replica move, and ends the moves that are finished or canceled.
+  void DispatchOperators(const placement::State& state);
+  void Send(const placement::Route& route, OperatorStep op);
+  // Starts the next change of placement's own Raft group, unless one is in progress.
+  void CheckPlacementGroup();
+  void ChangePlacementGroup(std::vector<store::MemberStep> changes);
   void Plan(const placement::State& state);
-  // Which regions may merge, and which are to be scattered.
-  void Mark(DrawnCluster* drawn) const;
-  void BeginMove(const Order& order, const DrawnCluster& drawn);
+  // Marks the regions that may merge and those that are to be scattered.
+  void MarkCandidates(ClusterInfo* cluster) const;
+  void BeginMove(const Operator& op, const ClusterInfo& cluster);
   // A merged region stays well below the size at which it is split.
-  std::uint64_t MostMergedBytes() const { return parts_.region_bytes / 5 * 4; }
-  // Who is to leave and has nothing left is let go.
-  void LetGo(const DrawnCluster& drawn);
-  // It says so itself, and each region's leader has said since when that it does without. What was
-  // heard before may be out of date.
-  bool IsKnownToBeEmpty(const placement::StoreStatus& store, const DrawnCluster& drawn);
-  // Who has got its share serves as all do.
-  void Welcome(const DrawnCluster& drawn);
+  std::uint64_t MaxMergedBytes() const { return deps_.region_bytes / 5 * 4; }
+  // Makes each decommissioning store that is known to be empty a tombstone.
+  void FinishDecommissions(const ClusterInfo& cluster);
+  // Returns whether a store that seems empty really is. Routes may be stale, so every region must
+  // have reported again since the store first seemed empty. A reachable store with a working disk
+  // must also report that it has no replicas.
+  bool IsKnownToBeEmpty(const placement::StoreStatus& store, const ClusterInfo& cluster);
+  // Changes each preparing store that has received its share of the data to kServing.
+  void FinishPreparing(const ClusterInfo& cluster);
 
   Options options_;
-  Parts parts_;
+  Deps deps_;
   LeaderTenure tenure_;
   MoveHistory history_;
-  std::size_t stuck_ = 0;                 // The number of problems that are reported.
-  std::set<StoreId> accept_order_terms_;  // See NodeNews::accepts_order_terms.
-  Instant planned_ = {};
-  std::size_t moves_ = 0;             // Under way when it was last looked.
-  std::size_t changing_ = 0;          // Nodes that filled or left then.
-  std::size_t unsettled_orders_ = 0;  // Proposed, and not in the replicated state yet.
-  std::size_t regions_ = 0;           // At the last plan.
-  bool is_merging_ = false;           // They were fewer than at the one before.
-  Duration took_to_plan_ = {};
-  bool may_go_on_ = false;  // There may be more to order than at the last plan.
-  std::map<StoreId, Instant> empty_since_ = {};  // Those that leave, as it seems.
+  std::size_t stuck_count_ = 0;       // The number of problems that are currently reported.
+  std::set<StoreId> fencing_stores_;  // See StoreHeartbeat::accepts_fenced_steps.
+  Instant last_plan_at_ = {};
+  std::size_t last_move_count_ = 0;      // The moves in progress at the last IsPlanDue().
+  std::size_t last_changing_count_ = 0;  // The preparing and decommissioning stores at that time.
+  std::size_t pending_proposals_ = 0;    // The BeginMove commands that are in flight.
+  std::size_t last_region_count_ = 0;    // The number of regions at the last plan.
+  bool is_merging_ = false;              // The last plan saw fewer regions than the one before it.
+  Duration last_plan_duration_ = {};
+  bool needs_plan_ = false;  // A new plan may find work that the last one did not.
+  // Since when each decommissioning store has seemed to have no replicas.
+  std::map<StoreId, Instant> empty_since_ = {};
   LeaderHandover handover_;
-  bool changes_placement_ = false;  // Until it is known what came of it.
+  bool is_changing_group_ = false;  // A membership change of placement's group is in flight.
 };
 
 }  // namespace rutile::schedule

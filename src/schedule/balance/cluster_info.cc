@@ -15,135 +15,141 @@ namespace {
 using placement::Route;
 using placement::StoreState;
 
-Picture::Store::State StateOf(const placement::StoreStatus& store, bool is_dead) {
-  using State = Picture::Store::State;
-  if (is_dead || store.state == StoreState::kGone) return State::kDead;
-  if (store.state == StoreState::kLeaving) return State::kLeaving;
-  return store.state == StoreState::kDraining || store.news.is_stopping ? State::kDraining
-                                                                        : State::kUp;
+ClusterView::Store::State StateOf(const placement::StoreStatus& store, bool is_down) {
+  using State = ClusterView::Store::State;
+  if (is_down || store.state == StoreState::kTombstone) return State::kDown;
+  if (store.state == StoreState::kDecommissioning) return State::kDecommissioning;
+  return store.state == StoreState::kDraining || store.heartbeat.is_stopping ? State::kDraining
+                                                                             : State::kUp;
 }
 
-void DrawStores(Duration dead_after, Duration at_least, DrawnCluster* drawn) {
+void AddStores(Duration max_down_time, Duration unreported_age, ClusterInfo* cluster) {
   std::map<std::string, std::uint16_t> zones;
-  for (const placement::StoreStatus& status : drawn->stores) {
-    const Duration silent = status.silent_for.value_or(at_least);
-    const auto zone = zones.try_emplace(status.news.zone, static_cast<std::uint16_t>(zones.size()));
-    drawn->places[status.info.id] = static_cast<Picture::StoreIndex>(drawn->picture.stores.size());
-    const bool has_unhealthy_disk = status.news.disk != store::DiskCondition::kHealthy;
-    drawn->picture.stores.push_back({.state = StateOf(status, silent > dead_after),
-                                     .is_silent = silent > kSilence,
-                                     .is_slow = status.news.is_slow,
-                                     .has_unhealthy_disk = has_unhealthy_disk,
-                                     .zone = zone.first->second,
-                                     .capacity_mib = status.news.free_mib,
-                                     .free_mib = status.news.free_mib});
-    Picture::Store& added = drawn->picture.stores.back();
-    if (added.state != Picture::Store::State::kDead && HasFailedDisk(status, dead_after)) {
-      added.state = Picture::Store::State::kLeaving;
+  for (const placement::StoreStatus& status : cluster->stores) {
+    const Duration age = status.heartbeat_age.value_or(unreported_age);
+    const auto zone =
+        zones.try_emplace(status.heartbeat.zone, static_cast<std::uint16_t>(zones.size()));
+    cluster->store_indexes[status.info.id] =
+        static_cast<ClusterView::StoreIndex>(cluster->view.stores.size());
+    const bool has_unhealthy_disk = status.heartbeat.disk != store::DiskCondition::kHealthy;
+    cluster->view.stores.push_back({.state = StateOf(status, age > max_down_time),
+                                    .is_disconnected = age > kDisconnectedAfter,
+                                    .is_slow = status.heartbeat.is_slow,
+                                    .has_unhealthy_disk = has_unhealthy_disk,
+                                    .zone = zone.first->second,
+                                    .capacity_mib = status.heartbeat.free_mib,
+                                    .free_mib = status.heartbeat.free_mib});
+    ClusterView::Store& added = cluster->view.stores.back();
+    if (added.state != ClusterView::Store::State::kDown && HasFailedDisk(status, max_down_time)) {
+      added.state = ClusterView::Store::State::kDecommissioning;
     }
-    if (status.news.zone.empty() && silent <= dead_after) drawn->picture.has_zones = false;
+    if (status.heartbeat.zone.empty() && age <= max_down_time) cluster->view.has_zones = false;
   }
 }
 
-// Milliseconds of a processor: a request takes about as long as this.
-std::uint16_t WorkOf(std::uint32_t requests_a_second) {
-  constexpr std::uint32_t kRequestsAMillisecond = placement::kRequestsAProcessor / 1000;
+// Converts a request rate to the approximate CPU time that it takes, in milliseconds per second.
+std::uint16_t ToCpuMillis(std::uint32_t requests_per_second) {
+  constexpr std::uint32_t kRequestsPerCpuMilli = placement::kRequestsPerCpu / 1000;
   return static_cast<std::uint16_t>(
-      std::min<std::uint32_t>(requests_a_second / kRequestsAMillisecond, UINT16_MAX));
+      std::min<std::uint32_t>(requests_per_second / kRequestsPerCpuMilli, UINT16_MAX));
 }
 
-Picture::Region DrawRegion(const Route& route, std::uint32_t size_mib, std::uint32_t requests,
-                           DrawnCluster* drawn) {
-  Picture::Region region{.size_mib = size_mib, .load = WorkOf(requests)};
-  region.is_changing = route.region.joint || route.region.frozen || !route.leader ||
+ClusterView::Region ToViewRegion(const Route& route, std::uint32_t size_mib, std::uint32_t requests,
+                                 ClusterInfo* cluster) {
+  ClusterView::Region region{.size_mib = size_mib, .load = ToCpuMillis(requests)};
+  region.is_changing = route.region.joint || route.region.pending_merge || !route.leader ||
                        route.region.FindPeer(route.leader->id) == nullptr;
   std::vector<store::Peer> peers = route.region.peers;
-  // Voters come first. Learners on nodes that stay matter least: there may be too many of them.
+  // Voters come first. Learners on stores that are up come last, because they matter least if the
+  // array has no space for all peers.
   std::ranges::stable_sort(peers, {}, [&](const store::Peer& peer) {
     if (peer.role == store::PeerRole::kVoter) return 0;
-    const auto place = drawn->places.find(peer.store);
-    const bool stays = place != drawn->places.end() &&
-                       drawn->picture.stores[place->second].state == Picture::Store::State::kUp;
+    const auto index = cluster->store_indexes.find(peer.store);
+    const bool stays = index != cluster->store_indexes.end() &&
+                       cluster->view.stores[index->second].state == ClusterView::Store::State::kUp;
     return stays ? 2 : 1;
   });
   for (const store::Peer& peer : peers) {
     const bool votes = peer.role == store::PeerRole::kVoter;
-    const auto place = drawn->places.find(peer.store);
+    const auto index = cluster->store_indexes.find(peer.store);
     const bool is_full = region.count == region.stores.size();
-    if (place == drawn->places.end() || (is_full && votes)) {
-      region.is_changing = true;  // Of a store that nobody knows: it is not understood.
+    if (index == cluster->store_indexes.end() || (is_full && votes)) {
+      region.is_changing = true;  // The view cannot represent this region, so the planner skips it.
       break;
     }
     if (is_full) break;
     if (route.leader && peer.id == route.leader->id) region.leader = region.count;
-    region.stores[region.count++] = place->second;
+    region.stores[region.count++] = index->second;
     if (votes) ++region.voters;
-    drawn->picture.stores[place->second].capacity_mib += region.size_mib;
+    cluster->view.stores[index->second].capacity_mib += region.size_mib;
   }
   return region;
 }
 
-void CountShares(const placement::Placement& placement, DrawnCluster* drawn) {
-  drawn->shares.resize(drawn->stores.size());
-  for (std::size_t i = 0; i < drawn->regions.size(); ++i) {
-    const Picture::Region& region = drawn->picture.regions[i];
-    const std::uint64_t bytes = placement.regions().BytesOf(drawn->regions[i].region.id);
-    for (const Picture::StoreIndex store : region.replicas()) {
-      ++drawn->shares[store].regions;
-      drawn->shares[store].bytes += bytes;
-      drawn->shares[store].mib += region.size_mib;
+void SumStoreTotals(const placement::Placement& placement, ClusterInfo* cluster) {
+  cluster->totals.resize(cluster->stores.size());
+  for (std::size_t i = 0; i < cluster->regions.size(); ++i) {
+    const ClusterView::Region& region = cluster->view.regions[i];
+    const std::uint64_t bytes = placement.regions().BytesOf(cluster->regions[i].region.id);
+    for (const ClusterView::StoreIndex store : region.replicas()) {
+      ++cluster->totals[store].regions;
+      cluster->totals[store].bytes += bytes;
+      cluster->totals[store].mib += region.size_mib;
     }
-    if (region.count == 0 || !drawn->regions[i].leader) continue;
-    DrawnCluster::Share& leading = drawn->shares[region.leading()];
-    ++leading.leaders;
-    leading.led_mib += region.size_mib;
+    if (region.count == 0 || !cluster->regions[i].leader) continue;
+    ClusterInfo::StoreTotals& leader_totals = cluster->totals[region.leader_store()];
+    ++leader_totals.leaders;
+    leader_totals.led_mib += region.size_mib;
   }
 }
 
 }  // namespace
 
-bool HasFailedDisk(const placement::StoreStatus& store, Duration dead_after) {
-  return IsBlocked(store.news.disk) &&
-         store.news.disk_blocked_seconds > static_cast<std::uint64_t>(dead_after / Seconds(1));
+bool HasFailedDisk(const placement::StoreStatus& store, Duration max_down_time) {
+  return IsBlocked(store.heartbeat.disk) &&
+         store.heartbeat.disk_blocked_seconds >
+             static_cast<std::uint64_t>(max_down_time / Seconds(1));
 }
 
-DrawnCluster DrawCluster(const placement::Placement& placement, Duration dead_after,
-                         Duration at_least) {
+ClusterInfo BuildClusterInfo(const placement::Placement& placement, Duration max_down_time,
+                             Duration unreported_age) {
   const std::shared_ptr<const placement::State> state = placement.View();
-  DrawnCluster drawn{.picture = {.voters = placement.replicas()},
-                     .stores = placement.Stores(/*with_gone=*/true),
-                     .regions = placement.regions().ScanRoutes("", "", 0)};
-  // Regions may still count on one that was lost with all that it had.
+  ClusterInfo cluster{.view = {.voters = placement.replicas()},
+                      .stores = placement.Stores(/*with_tombstones=*/true),
+                      .regions = placement.regions().ScanRoutes("", "", 0)};
+  // A tombstone store stays in the view while regions still have peers on it, as after a forced
+  // removal.
   std::set<StoreId> used;
-  for (const Route& route : drawn.regions) {
+  for (const Route& route : cluster.regions) {
     for (const store::Peer& peer : route.region.peers) used.insert(peer.store);
   }
-  std::erase_if(drawn.stores, [&](const placement::StoreStatus& store) {
-    return store.state == StoreState::kGone && !used.contains(store.info.id);
+  std::erase_if(cluster.stores, [&](const placement::StoreStatus& store) {
+    return store.state == StoreState::kTombstone && !used.contains(store.info.id);
   });
-  DrawStores(dead_after, at_least, &drawn);
-  std::optional<std::string> end = "";  // Of the last one; nothing: there is a gap.
-  for (const Route& route : drawn.regions) {
+  AddStores(max_down_time, unreported_age, &cluster);
+  std::optional<std::string> end = "";  // The end key of the previous region; nullopt after a gap.
+  for (const Route& route : cluster.regions) {
     if (end != route.region.start_key) end.reset();
     if (end) end = route.region.end_key;
     const auto move = state->moves.find(route.region.id);
     if (move != state->moves.end()) {
-      const auto place = [&](StoreId store) {
-        const auto found = drawn.places.find(store);
-        return found == drawn.places.end() ? Picture::kNoStore : found->second;
+      const auto index = [&](StoreId store) {
+        const auto found = cluster.store_indexes.find(store);
+        return found == cluster.store_indexes.end() ? ClusterView::kNoStore : found->second;
       };
-      drawn.under_way.push_back({.kind = move->second.kind,
-                                 .region = static_cast<std::uint32_t>(drawn.picture.regions.size()),
-                                 .from = place(move->second.from),
-                                 .to = place(move->second.to)});
+      cluster.in_progress.push_back(
+          {.kind = move->second.kind,
+           .region = static_cast<std::uint32_t>(cluster.view.regions.size()),
+           .from = index(move->second.from),
+           .to = index(move->second.to)});
     }
     const std::uint32_t size_mib = placement.regions().SizeOf(route.region.id);
-    drawn.picture.regions.push_back(
-        DrawRegion(route, size_mib, placement.regions().LoadOf(route.region.id), &drawn));
+    cluster.view.regions.push_back(
+        ToViewRegion(route, size_mib, placement.regions().LoadOf(route.region.id), &cluster));
   }
-  drawn.has_all_keys = end == "" && !drawn.regions.empty();
-  CountShares(placement, &drawn);
-  return drawn;
+  cluster.has_all_keys = end == "" && !cluster.regions.empty();
+  SumStoreTotals(placement, &cluster);
+  return cluster;
 }
 
 }  // namespace rutile::schedule

@@ -11,37 +11,38 @@
 
 namespace rutile::schedule {
 
-// A node that was not heard of for so long gets nothing, and is not asked for anything.
-inline constexpr Duration kSilence = Seconds(20);
+// A store without heartbeats for this long is disconnected. It is neither the source nor the target
+// of rebalancing.
+inline constexpr Duration kDisconnectedAfter = Seconds(20);
 
-// The cluster as placement knows it here, in the form that the planner takes, and what its numbers
-// stand for.
-struct DrawnCluster {
-  Picture picture = {};
-  std::vector<Order> under_way = {};
-  std::vector<placement::StoreStatus> stores = {};  // In the picture's order, as are shares.
-  // What each store has.
-  struct Share {
+// A ClusterView for the planner, together with the stores and routes that its indexes refer to.
+struct ClusterInfo {
+  ClusterView view = {};
+  std::vector<Operator> in_progress = {};           // The replica moves in the replicated state.
+  std::vector<placement::StoreStatus> stores = {};  // Parallel to `view.stores`.
+  // The replicas and leaders on one store.
+  struct StoreTotals {
     std::uint64_t regions = 0;
     std::uint64_t leaders = 0;
     std::uint64_t mib = 0;
-    std::uint64_t led_mib = 0;
-    std::uint64_t bytes = 0;  // Unlike `mib`, this counts regions below one MiB.
+    std::uint64_t led_mib = 0;  // The size of the regions that it leads.
+    std::uint64_t bytes = 0;    // Unlike `mib`, this counts regions below one MiB.
   };
-  std::vector<Share> shares = {};
-  std::vector<placement::Route> regions = {};
-  std::map<StoreId, Picture::StoreIndex> places = {};
-  bool has_all_keys = false;                    // The regions have them between them.
+  std::vector<StoreTotals> totals = {};        // Parallel to `view.stores`.
+  std::vector<placement::Route> regions = {};  // Parallel to `view.regions`.
+  std::map<StoreId, ClusterView::StoreIndex> store_indexes = {};
+  bool has_all_keys = false;                    // The regions cover all keys without a gap.
   std::map<RegionId, Duration> move_ages = {};  // The caller fills this from its MoveHistory.
 };
 
 // Returns whether the store's disk has been blocked for so long that its replicas are replaced like
-// those of a dead store.
-bool HasFailedDisk(const placement::StoreStatus& store, Duration dead_after);
+// those of a store that is down.
+bool HasFailedDisk(const placement::StoreStatus& store, Duration max_down_time);
 
-// A node that was silent for `dead_after` is dead. Who has not been heard of at all was silent for
-// `at_least`.
-DrawnCluster DrawCluster(const placement::Placement& placement, Duration dead_after,
-                         Duration at_least);
+// Returns the cluster as this node's placement sees it. A store is down if its last heartbeat is
+// older than `max_down_time`. For a store that has never reported, the age is taken to be
+// `unreported_age`.
+ClusterInfo BuildClusterInfo(const placement::Placement& placement, Duration max_down_time,
+                             Duration unreported_age);
 
 }  // namespace rutile::schedule

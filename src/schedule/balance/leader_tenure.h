@@ -7,9 +7,9 @@ namespace rutile::schedule {
 
 // Tracks how long this node has been placement's leader without interruption.
 //
-// A node that was paused or partitioned has missed everybody's heartbeats, so the silence that it
-// measures says nothing about the others. The tenure therefore restarts with each term and after
-// each pause, and the balancer declares no store dead early in a tenure.
+// A node that was paused or partitioned has missed all heartbeats, so their age says nothing about
+// the other stores. The tenure therefore restarts with each term and after each pause, and the
+// balancer declares no store down early in a tenure.
 //
 // Not thread-safe.
 class LeaderTenure {
@@ -30,7 +30,7 @@ class LeaderTenure {
   void SkipTo(Instant now) { last_seen_ = now; }
 
   Term term() const { return term_; }
-  // The length of the tenure at the last call, so a pause after it is not counted.
+  // Returns the length of the tenure at the last call, so a pause after it is not counted.
   Duration length() const { return last_seen_ - since_; }
 
  private:

@@ -18,9 +18,10 @@ namespace rutile::schedule {
 // Remembers the replica moves that are running or have ended recently. Every node keeps its own
 // history, so a new placement leader has it too.
 //
-// It tells how old a move is, and which learners placement has left behind: an order can arrive
-// after its move was canceled, and a split during a move copies the learner into each new region.
-// Learners that an operator has added are permanent, so having no move is not enough of a sign.
+// It provides the age of a move, and finds the learners that placement has left behind: an operator
+// step can arrive after its move was canceled, and a split during a move copies the learner into
+// each child region. Learners that an administrator has added are permanent, so a learner without a
+// move is not necessarily an orphan.
 //
 // Thread-safe.
 class MoveHistory {
@@ -29,7 +30,7 @@ class MoveHistory {
   static constexpr Duration kRetention = Seconds(600);
 
   using FindRoute = std::function<std::optional<placement::Route>(RegionId)>;
-  // `moves` are those in placement's state now.
+  // Updates the history from `moves`, the moves that are in placement's state now.
   void Observe(const std::map<RegionId, placement::Move>& moves, const FindRoute& find_route,
                Instant now);
 

@@ -48,7 +48,7 @@ TEST_F(MoveHistoryTest, ACopyThatASplitHasMadeIsAnOrphan) {
   EXPECT_FALSE(IsOrphan(1010, "p", 1012)) << "it was split from another region";
 }
 
-TEST_F(MoveHistoryTest, AnOperatorsLearnerIsNoOrphan) {
+TEST_F(MoveHistoryTest, ManuallyAddedLearnerIsNotAnOrphan) {
   Observe(/*is_running=*/false, Seconds(2));
   EXPECT_FALSE(IsOrphan(2, "d", 1001));
   EXPECT_FALSE(IsOrphan(1010, "d", 1020));

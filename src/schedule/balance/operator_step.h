@@ -12,22 +12,25 @@
 
 namespace rutile::schedule {
 
-// What placement's leader has the leader of a region do, as a datagram between stores: it may be
-// lost, and come twice. Of the region as it was when the order was given, and of no other.
-struct RegionOrder {
+// One step of an operator, which the placement leader sends to a region's leader. It corresponds to
+// PD's RegionHeartbeatResponse.
+//
+// It travels as a datagram and may be lost or duplicated. It has no effect unless the region is
+// still at `epoch`.
+struct OperatorStep {
   RegionId region = {};
   store::RegionEpoch epoch = {};
-  std::vector<store::MemberStep> steps = {};
-  PeerId leader = {};        // Who is to lead; zero: as it is.
-  RegionId merge_into = {};  // Zero: it stays a region of its own.
-  // The term in which the sender leads placement. It is zero between nodes of which one runs an
-  // earlier release, and such an order is not fenced.
+  std::vector<store::MemberStep> changes = {};  // The membership changes to propose together.
+  PeerId leader = {};        // If it is not zero, leadership is transferred to this peer.
+  RegionId merge_into = {};  // If it is not zero, the region merges into this one.
+  // The term in which the sender leads placement. It is zero if the sender or the receiver runs an
+  // earlier release, and such a step is not fenced.
   Term placement_term = {};
 
-  friend bool operator==(const RegionOrder&, const RegionOrder&) = default;
+  friend bool operator==(const OperatorStep&, const OperatorStep&) = default;
 };
 
-std::string Encode(const RegionOrder& order);
-std::optional<RegionOrder> DecodeRegionOrder(std::string_view bytes);
+std::string Encode(const OperatorStep& step);
+std::optional<OperatorStep> DecodeOperatorStep(std::string_view bytes);
 
 }  // namespace rutile::schedule

@@ -13,9 +13,10 @@ void PeerDisks::Update(const std::vector<placement::StoreStatus>& stores, StoreI
   std::map<StoreId, Disk> unhealthy;
   for (const placement::StoreStatus& store : stores) {
     if (store.info.id == self) continue;
-    // The last heartbeat of a silent store says nothing about its disk today.
-    if (store.news.disk == DiskCondition::kHealthy || store.silent_for > kSilence) continue;
-    unhealthy[store.info.id] = {.node = store.info.name, .condition = store.news.disk};
+    // The last heartbeat of a disconnected store says nothing about the current state of its disk.
+    if (store.heartbeat.disk == DiskCondition::kHealthy || store.heartbeat_age > kDisconnectedAfter)
+      continue;
+    unhealthy[store.info.id] = {.node = store.info.name, .condition = store.heartbeat.disk};
   }
   MutexLock lock(mutex_);
   unhealthy_ = std::move(unhealthy);

@@ -26,8 +26,8 @@ class PeerDisks {
 
   // Returns an error if the voters of `region` that have space for a write are not a majority.
   //
-  // Leaders move to the stores that have space. If they went on accepting writes there, they would
-  // use up the reserve of the others, and without a quorum not even a deletion could commit.
+  // Leaders move to the stores that have space. If they kept accepting writes there, they would use
+  // up the reserve of the others, and without a quorum not even a deletion could commit.
   std::optional<store::DiskFull> CheckQuorumSpace(const store::Region& region,
                                                   bool uses_reserve) const;
 

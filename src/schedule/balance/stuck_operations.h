@@ -13,40 +13,41 @@
 
 namespace rutile::schedule {
 
-// Explains why a move, a drain or a decommission makes no progress. Each Why method returns a
-// clause for the operator, or an empty string if the operation is progressing or waits for its
-// turn. Regions and stores are given by their positions in the DrawnCluster.
+// Explains why a move, a drain or a decommission makes no progress.
+//
+// Each Why method returns a clause for the administrator, or an empty string if the operation is
+// progressing or queued. Regions and stores are given by their indexes in the ClusterInfo.
 class StuckOperations {
  public:
-  using StoreIndex = Picture::StoreIndex;
+  using StoreIndex = ClusterView::StoreIndex;
 
   // A move with a known obstacle is stuck after this time.
   static constexpr Duration kBlockedMoveTime = Seconds(30);
   // Any move is stuck after this time plus one second for each MiB of the region.
   static constexpr Duration kSlowMoveTime = Seconds(120);
 
-  // `drawn` outlives the object.
-  explicit StuckOperations(const DrawnCluster& drawn)
-      : drawn_(drawn), planner_(drawn.picture, drawn.under_way) {}
+  // `cluster` must outlive the object.
+  explicit StuckOperations(const ClusterInfo& cluster)
+      : cluster_(cluster), planner_(cluster.view, cluster.in_progress) {}
 
-  std::string WhyMoveIsStuck(const Order& move) const;
-  // The region has a replica on a store that is dead or being decommissioned.
+  std::string WhyMoveIsStuck(const Operator& move) const;
+  // REQUIRES: the region has a replica on a store that is down or being decommissioned.
   std::string WhyReplicaStays(std::uint32_t region) const;
-  // The region's leader is on a store that is being drained.
+  // REQUIRES: the region's leader is on a store that is being drained.
   std::string WhyLeaderStays(std::uint32_t region) const;
-  // The store is being decommissioned and no route names it any more. Unlike the others, this also
-  // describes a wait that is expected to end.
+  // Unlike the other methods, this one also describes a wait that is expected to end. REQUIRES: the
+  // store is being decommissioned and is no longer in any route.
   std::string WhyEmptyNodeStays(StoreIndex store, bool is_placement_voter) const;
 
   // Returns one problem for all stuck moves, and one for each node whose drain or decommission is
-  // stuck. Obstacles that pass by themselves, such as an election, are left out.
+  // stuck. Transient obstacles, such as an election, are left out.
   std::vector<Problem> Problems() const;
 
  private:
   enum class Role : std::uint8_t { kLeader, kReplica };
 
-  const std::string& NameOf(StoreIndex store) const { return drawn_.stores[store].info.name; }
-  // Returns why the store cannot take on the role, as in "n2 is silent".
+  const std::string& NameOf(StoreIndex store) const { return cluster_.stores[store].info.name; }
+  // Returns why the store cannot take on the role, as in "n2 is disconnected".
   std::string ObstacleAt(StoreIndex store, Role role) const;
   std::string WhyNoQuorum(std::uint32_t region) const;
   std::string WhyNoMembershipChange(std::uint32_t region) const;
@@ -54,7 +55,7 @@ class StuckOperations {
   std::optional<Problem> StuckMoves() const;
   std::optional<Problem> StuckNode(StoreIndex store) const;
 
-  const DrawnCluster& drawn_;
+  const ClusterInfo& cluster_;
   const Planner planner_;
 };
 

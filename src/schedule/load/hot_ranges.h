@@ -11,41 +11,46 @@
 
 namespace rutile::schedule {
 
-// The load of one region over one period. Rates are for a second.
+// The load of one region over one period. All rates are per second.
 struct HotRange {
   RegionId region = {};
   double reads = 0;
   double writes = 0;
   double bytes = 0;
-  double processors = 0;  // That it keeps busy.
-  // The one key that has half of that or more, and its requests. No split would help.
+  double cpus = 0;  // The number of CPUs that the load keeps busy.
+  // The hot key that causes at least half of the load, if there is one, and its request rate. A
+  // split would not help such a region.
   std::optional<std::string> key = {};
   double key_requests = 0;
-  std::optional<std::string> split_at = {};  // It is time to.
+  // It is set if the region should be split at this key now.
+  std::optional<std::string> split_at = {};
 };
 
-// Finds the regions that take the most work, and where to split them. A region is split when it has
-// been hot for a minute, and one and the same border would have halved its load all that time. So a
-// burst splits nothing, and neither does a load that moves along the keys.
+// Finds the hottest regions and their split keys, like TiKV's load-based split.
+//
+// A region is split once it has been hot for a minute and the same split key would have balanced
+// its load all that time. Neither a burst nor a load that moves through the key range causes a
+// split.
 //
 // Not thread-safe.
 class HotRanges {
  public:
-  static constexpr Duration kHotFor = Seconds(60);
+  static constexpr Duration kMinHotDuration = Seconds(60);
 
-  // A region is hot when it keeps so many processors busy; zero: none is.
-  explicit HotRanges(double hot_from) : hot_from_(hot_from) {}
+  // A region is hot if it keeps at least `hot_cpus` CPUs busy. Zero disables splitting.
+  explicit HotRanges(double hot_cpus) : hot_cpus_(hot_cpus) {}
 
-  // Of the next period: the regions with enough samples to tell, the busiest first.
-  std::vector<HotRange> Look(store::LoadSamples::Taken taken, Duration period);
+  // Processes the samples of one period. Returns the regions that have enough samples, hottest
+  // first.
+  std::vector<HotRange> Analyze(store::LoadSamples::Batch taken, Duration period);
 
  private:
   struct Candidate {
-    std::string border = {};
-    Duration held = {};
+    std::string split_key = {};
+    Duration held = {};  // How long the region has been hot with this split key.
   };
 
-  const double hot_from_;
+  const double hot_cpus_;
   std::map<RegionId, Candidate> candidates_;
 };
 

@@ -7,88 +7,88 @@
 namespace rutile::schedule {
 namespace {
 
-constexpr std::size_t kRemembered = Seconds(3600) / LoadWatch::kEvery;
-constexpr std::size_t kShownRanges = 10;
-constexpr std::uint64_t kNanosOfMicro = 1000;
+constexpr std::size_t kMaxHistoryPoints = Seconds(3600) / LoadMonitor::kInterval;
+constexpr std::size_t kMaxHotRegions = 10;
+constexpr std::uint64_t kNanosPerMicro = 1000;
 
-// Of what was observed since `*seen`, which moves on to now.
+// Returns the p99 of the times that were observed since `*seen`, and updates `*seen`.
 std::uint64_t TakeP99Micros(const Histogram& times, Histogram::Snapshot* seen) {
   const Histogram::Snapshot before = std::exchange(*seen, times.Read());
-  return P99Between(before, *seen, times.buckets()) / kNanosOfMicro;
+  return P99Between(before, *seen, times.buckets()) / kNanosPerMicro;
 }
 
 }  // namespace
 
-LoadWatch::LoadWatch(Parts parts)
-    : parts_(std::move(parts)),
-      writes_(parts_.write_time.Read()),
-      reads_(parts_.read_time.Read()),
-      hot_ranges_(parts_.splitter.options().hot_from) {}
+LoadMonitor::LoadMonitor(Deps deps)
+    : deps_(std::move(deps)),
+      writes_(deps_.write_time.Read()),
+      reads_(deps_.read_time.Read()),
+      hot_ranges_(deps_.splitter.options().hot_cpus) {}
 
-void LoadWatch::Start() {
-  parts_.executor.PostAfter(kEvery, [this] { Look(); });
+void LoadMonitor::Start() {
+  deps_.executor.PostAfter(kInterval, [this] { OnTimer(); });
 }
 
-void LoadWatch::Look() {
+void LoadMonitor::OnTimer() {
   Start();
-  const std::uint64_t requests = parts_.requests_so_far();
-  constexpr auto kSeconds = static_cast<std::uint64_t>(kEvery / Seconds(1));
-  parts_.placement.heartbeats().SetLoad(
+  const std::uint64_t requests = deps_.requests_so_far();
+  constexpr auto kSeconds = static_cast<std::uint64_t>(kInterval / Seconds(1));
+  deps_.placement.heartbeats().SetLoad(
       {.requests_per_second = (requests - std::exchange(requests_, requests)) / kSeconds,
-       .write_p99_us = TakeP99Micros(parts_.write_time, &writes_),
-       .read_p99_us = TakeP99Micros(parts_.read_time, &reads_)});
-  std::vector<HotRange> hot = hot_ranges_.Look(parts_.store.samples().Take(), kEvery);
+       .write_p99_us = TakeP99Micros(deps_.write_time, &writes_),
+       .read_p99_us = TakeP99Micros(deps_.read_time, &reads_)});
+  std::vector<HotRange> hot = hot_ranges_.Analyze(deps_.store.samples().Drain(), kInterval);
   for (const HotRange& range : hot) {
-    if (range.split_at) parts_.splitter.SplitNear(range.region, *range.split_at);
+    if (range.split_at) deps_.splitter.SplitNear(range.region, *range.split_at);
   }
-  TellRegions(hot);
-  hot.resize(std::min(hot.size(), kShownRanges));
+  ReportRegionLoads(hot);
+  hot.resize(std::min(hot.size(), kMaxHotRegions));
 
   placement::NodeLoad all;
-  for (const placement::StoreStatus& store : parts_.placement.Stores()) {
-    if (!store.silent_for || *store.silent_for > kEvery) continue;
-    all.requests_per_second += store.news.load.requests_per_second;
-    all.write_p99_us = std::max(all.write_p99_us, store.news.load.write_p99_us);
-    all.read_p99_us = std::max(all.read_p99_us, store.news.load.read_p99_us);
+  for (const placement::StoreStatus& store : deps_.placement.Stores()) {
+    if (!store.heartbeat_age || *store.heartbeat_age > kInterval) continue;
+    all.requests_per_second += store.heartbeat.load.requests_per_second;
+    all.write_p99_us = std::max(all.write_p99_us, store.heartbeat.load.write_p99_us);
+    all.read_p99_us = std::max(all.read_p99_us, store.heartbeat.load.read_p99_us);
   }
   MutexLock lock(mutex_);
   hot_ = std::move(hot);
   history_.push_back(all);
-  if (history_.size() > kRemembered) history_.pop_front();
+  if (history_.size() > kMaxHistoryPoints) history_.pop_front();
 }
 
-void LoadWatch::TellRegions(const std::vector<HotRange>& hot) {
-  constexpr auto kSeconds = static_cast<std::uint64_t>(kEvery / Seconds(1));
-  constexpr std::uint64_t kWeight = 8;  // Of what is known already, and one more of what is new.
-  std::map<RegionId, std::uint64_t> requests = parts_.store.TakeRequests();
-  for (const auto& [id, a_second] : a_second_) requests.try_emplace(id, 0);
-  // Scans and large values count as the plain requests that would take as long.
+void LoadMonitor::ReportRegionLoads(const std::vector<HotRange>& hot) {
+  constexpr auto kSeconds = static_cast<std::uint64_t>(kInterval / Seconds(1));
+  constexpr std::uint64_t kWeight = 8;  // A moving average in which the new sample counts 1/8.
+  std::map<RegionId, std::uint64_t> requests = deps_.store.TakeRequests();
+  for (const auto& [id, qps] : smoothed_qps_) requests.try_emplace(id, 0);
+  // Scans and large values count as the number of simple requests that would take as much CPU time.
   for (const HotRange& range : hot) {
-    const auto alike =
-        static_cast<std::uint64_t>(range.processors * placement::kRequestsAProcessor) * kSeconds;
-    requests[range.region] = std::max(requests[range.region], alike);
+    const auto equivalent =
+        static_cast<std::uint64_t>(range.cpus * placement::kRequestsPerCpu) * kSeconds;
+    requests[range.region] = std::max(requests[range.region], equivalent);
   }
   std::map<RegionId, std::uint32_t> busy;
-  placement::RegionNumbers told;
+  placement::RegionNumbers reported;
   for (const auto& [id, count] : requests) {
-    const std::optional<store::GateState> gate = parts_.store.Gate(id);
-    if (!gate || !gate->is_leader || id < store::kFirstUserRegion) continue;
-    const std::uint64_t before = a_second_[id];
-    const auto smooth =
+    const std::optional<store::LeaseState> replica = deps_.store.GetLeaseState(id);
+    if (!replica || !replica->is_leader || id < store::kFirstUserRegion) continue;
+    const std::uint64_t before = smoothed_qps_[id];
+    const auto smoothed =
         static_cast<std::uint32_t>((before * (kWeight - 1) + count / kSeconds) / kWeight);
-    if (smooth > 0) busy[id] = smooth;
-    if (smooth > 0 || before > 0) told[id] = smooth;
+    if (smoothed > 0) busy[id] = smoothed;
+    if (smoothed > 0 || before > 0) reported[id] = smoothed;
   }
-  a_second_ = std::move(busy);
-  if (!told.empty()) parts_.placement.heartbeats().TellLoads(told);
+  smoothed_qps_ = std::move(busy);
+  if (!reported.empty()) deps_.placement.heartbeats().ReportLoads(reported);
 }
 
-std::vector<placement::NodeLoad> LoadWatch::History() const {
+std::vector<placement::NodeLoad> LoadMonitor::History() const {
   MutexLock lock(mutex_);
   return {history_.begin(), history_.end()};
 }
 
-std::vector<HotRange> LoadWatch::Hot() const {
+std::vector<HotRange> LoadMonitor::HotRegions() const {
   MutexLock lock(mutex_);
   return hot_;
 }
@@ -96,7 +96,7 @@ std::vector<HotRange> LoadWatch::Hot() const {
 std::uint64_t P99Between(const Histogram::Snapshot& before, const Histogram::Snapshot& after,
                          const Buckets& buckets) {
   const std::uint64_t count = after.count - before.count;
-  std::uint64_t above = count / 100;  // That may lie above.
+  std::uint64_t above = count / 100;  // The number of values that may exceed the p99.
   for (std::size_t i = after.counts.size(); count > 0 && i-- > 0;) {
     const std::uint64_t here = after.counts[i] - before.counts[i];
     if (here > above) return buckets.bounds[std::min(i, buckets.bounds.size() - 1)];

@@ -17,11 +17,13 @@
 
 namespace rutile::schedule {
 
-// Measures the load of this node and tells all of it, and remembers that of the cluster for an
-// hour. Start() and History() from any thread; all else runs on the executor.
-class LoadWatch {
+// Measures this node's load every kInterval and reports it in heartbeats. It also triggers
+// load-based splits, and keeps the history of the cluster's load for an hour.
+//
+// Start(), History() and HotRegions() are thread-safe. Everything else runs on the executor.
+class LoadMonitor {
  public:
-  struct Parts {
+  struct Deps {
     store::Store& store;
     placement::Placement& placement;
     const Histogram& write_time;
@@ -30,25 +32,27 @@ class LoadWatch {
     Executor& executor;
     RegionSplitter& splitter;
   };
-  // All outlive it and what it has begun.
-  explicit LoadWatch(Parts parts);
+  // The references in `deps` must outlive the object and the tasks that it posts.
+  explicit LoadMonitor(Deps deps);
 
-  static constexpr Duration kEvery = Seconds(10);
+  static constexpr Duration kInterval = Seconds(10);
 
   void Start();
-  // Of all nodes together, the oldest first: the sum of requests, and the slowest node's times.
+  // Returns the cluster's load in each interval, oldest first. Request rates are summed over the
+  // nodes, and latencies are those of the slowest node.
   std::vector<placement::NodeLoad> History() const;
-  // The busiest regions of this node in the last ten seconds. Any thread.
-  std::vector<HotRange> Hot() const;
+  // Returns this node's hottest regions in the last interval.
+  std::vector<HotRange> HotRegions() const;
 
  private:
-  void Look();
-  // What is led here, as work that could be spread.
-  void TellRegions(const std::vector<HotRange>& hot);
+  void OnTimer();
+  // Reports the load of the regions that are led here, which the planner uses to balance leaders.
+  void ReportRegionLoads(const std::vector<HotRange>& hot);
 
-  const Parts parts_;
-  // Requests of the busy regions, over some minutes: a burst is no reason to move anything.
-  std::map<RegionId, std::uint32_t> a_second_;
+  const Deps deps_;
+  // The request rate of each busy region, smoothed over minutes so that a burst moves no leader.
+  std::map<RegionId, std::uint32_t> smoothed_qps_;
+  // The request counter and the latency histograms at the end of the last interval.
   std::uint64_t requests_ = 0;
   Histogram::Snapshot writes_;
   Histogram::Snapshot reads_;
@@ -58,8 +62,8 @@ class LoadWatch {
   std::deque<placement::NodeLoad> history_ GUARDED_BY(mutex_);
 };
 
-// Below which 99 of 100 values lie that were observed between the two, rounded up to a bucket; zero
-// if there were none.
+// Returns the p99 of the values that were observed between two snapshots, rounded up to a bucket's
+// bound. Returns zero if there were none.
 std::uint64_t P99Between(const Histogram::Snapshot& before, const Histogram::Snapshot& after,
                          const Buckets& buckets);
 

@@ -5,7 +5,7 @@
 namespace rutile::schedule {
 namespace {
 
-TEST(LoadWatch, WhatWasObservedBeforeDoesNotCount) {
+TEST(LoadMonitor, P99IgnoresEarlierObservations) {
   Histogram times(Buckets::Exponential(1, 2, 10));
   for (int i = 0; i < 1000; ++i) times.Observe(std::uint64_t{500});
   const Histogram::Snapshot before = times.Read();

@@ -10,30 +10,31 @@
 
 namespace rutile::schedule {
 
-// The cluster as Planner sees it. Stores go by their place in the list, and regions are small: a
-// million of them are looked through in some milliseconds.
-struct Picture {
+// The Planner's input: a compact snapshot of the cluster. Stores and regions are identified by
+// their indexes, and a region's record is small, so a million regions can be scanned in
+// milliseconds.
+struct ClusterView {
   using StoreIndex = std::uint16_t;
   static constexpr StoreIndex kNoStore = 0xFFFF;
 
   struct Store {
     enum class State : std::uint8_t {
       kUp,
-      kDraining,  // It is to lead nothing.
-      kLeaving,   // It is to have nothing.
-      kDead,      // It was silent for so long that its replicas are given up.
+      kDraining,         // Its leaders are moved to other stores.
+      kDecommissioning,  // Its replicas are moved to other stores.
+      kDown,             // It has been disconnected for so long that its replicas are replaced.
     };
     State state = State::kUp;
-    bool is_silent = false;  // It may come back.
+    bool is_disconnected = false;  // Its heartbeats have stopped, but it may come back.
     bool is_slow = false;
-    // The disk is below its reserve or stalled. The store must not lead, receive a replica or
-    // merge.
+    // True if the disk is stalled or its free space is below the reserve. The store must not lead,
+    // receive a replica or merge.
     bool has_unhealthy_disk = false;
     std::uint16_t zone = 0;
     std::uint64_t capacity_mib = 0;
     std::uint64_t free_mib = 0;
 
-    // It is given nothing more.
+    // Returns whether the store is too full to receive more replicas.
     bool IsFull() const {
       constexpr double kFullShare = 0.85;
       return static_cast<double>(free_mib) < (1 - kFullShare) * static_cast<double>(capacity_mib);
@@ -41,39 +42,45 @@ struct Picture {
   };
 
   struct Region {
-    static constexpr std::size_t kMostReplicas = placement::kMaxReplicas;
+    static constexpr std::size_t kMaxReplicas = placement::kMaxReplicas;
 
     std::uint32_t size_mib = 0;
-    std::uint16_t load = 0;    // Of its leader: milliseconds of a processor a second.
-    std::uint8_t count = 0;    // Of replicas,
-    std::uint8_t voters = 0;   // of which so many vote. They come first.
-    std::uint8_t leader = 0;   // Which replica leads.
-    bool is_changing = false;  // Its members are being changed.
-    std::array<StoreIndex, kMostReplicas> stores = {};
-    bool may_merge = false;     // Neither split nor busy of late.
-    std::uint16_t scatter = 0;  // Not zero: it is to go where this number and chance say.
+    std::uint16_t load = 0;   // The leader's CPU time, in milliseconds per second.
+    std::uint8_t count = 0;   // The number of replicas.
+    std::uint8_t voters = 0;  // The number of voters, which come first in `stores`.
+    std::uint8_t leader = 0;  // The leader's position in `stores`.
+    // True if the planner must skip the region, for example during a membership change, a merge or
+    // an election.
+    bool is_changing = false;
+    // The stores of the replicas. Only the first `count` elements are valid.
+    std::array<StoreIndex, kMaxReplicas> stores = {};
+    bool may_merge = false;     // True if the region was neither split nor hot recently.
+    std::uint16_t scatter = 0;  // If it is not zero, the region is scattered with this seed.
 
     std::span<const StoreIndex> replicas() const { return std::span(stores).first(count); }
-    StoreIndex leading() const { return stores[leader]; }
+    StoreIndex leader_store() const { return stores[leader]; }
   };
 
   std::vector<Store> stores = {};
-  std::vector<Region> regions = {};  // In the order of keys.
-  std::size_t voters = 3;            // That a region should have.
-  // All stores say theirs. Else the first one that does would get a replica of everything.
+  std::vector<Region> regions = {};  // The regions, in key order.
+  std::size_t voters = 3;            // The replication factor.
+  // True if all stores have a zone label. Otherwise zones are not balanced, because the first store
+  // with a label would get a replica of every region.
   bool has_zones = true;
 };
 
-// What is to be done to a region. One replica goes in exchange for another, which has the data by
-// then: the region never has fewer.
-struct Order {
+// A scheduling decision for one region, like PD's operator. A replacement removes the old replica
+// only when the new one has the data, so the region never has fewer replicas.
+struct Operator {
   using Kind = placement::OperatorKind;
   Kind kind = Kind::kAdd;
-  std::uint32_t region = 0;                      // Its place in the picture.
-  Picture::StoreIndex from = Picture::kNoStore;  // Whose replica goes, or does not lead any more.
-  Picture::StoreIndex to = Picture::kNoStore;    // Who gets one, or leads.
+  std::uint32_t region = 0;  // The index in ClusterView::regions.
+  // The store that loses its replica or the leadership.
+  ClusterView::StoreIndex from = ClusterView::kNoStore;
+  // The store that gains a replica or the leadership.
+  ClusterView::StoreIndex to = ClusterView::kNoStore;
 
-  friend bool operator==(const Order&, const Order&) = default;
+  friend bool operator==(const Operator&, const Operator&) = default;
 };
 
 }  // namespace rutile::schedule

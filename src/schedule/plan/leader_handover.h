@@ -10,6 +10,7 @@
 
 namespace rutile::schedule {
 
+// A transfer of a region's leadership to the peer `to`.
 struct Handover {
   RegionId region = {};
   PeerId to = {};
@@ -17,17 +18,20 @@ struct Handover {
   friend bool operator==(const Handover&, const Handover&) = default;
 };
 
-// Finds out who is to lead what a node leads that wants to lead nothing: voters on nodes that are
-// up and want to, each as many as the others.
+// Chooses new leaders for the regions of a store that is draining or shutting down, like PD's
+// evict-leader scheduler. It distributes them evenly over the voters on serving stores, preferring
+// the healthiest disks.
+//
+// Not thread-safe.
 class LeaderHandover {
  public:
-  // What is to be handed over now: not what nobody else can lead, and not what was handed over just
-  // before, since that takes a moment.
-  std::vector<Handover> Next(StoreId self, const std::vector<store::GateState>& gates,
+  // Returns the transfers to start now. It skips regions that no other store can lead, and those
+  // whose last transfer may still be in progress.
+  std::vector<Handover> Next(StoreId self, const std::vector<store::LeaseState>& replicas,
                              const std::vector<placement::StoreStatus>& stores, Instant now);
 
  private:
-  std::map<RegionId, Instant> begun_;
+  std::map<RegionId, Instant> started_at_;  // When each recent transfer was started.
 };
 
 }  // namespace rutile::schedule

@@ -17,7 +17,7 @@ const GroupNode* Find(const std::vector<GroupNode>& nodes, StoreId store) {
 }
 
 bool Stays(const GroupNode& node) {
-  return node.state == State::kUp || node.state == State::kSilent;
+  return node.state == State::kUp || node.state == State::kDisconnected;
 }
 
 std::size_t WantedVoters(const std::vector<GroupNode>& nodes) {
@@ -32,16 +32,18 @@ std::size_t WantedVoters(const std::vector<GroupNode>& nodes) {
   return staying >= 3 ? 3 : 1;
 }
 
-// The group's peers by what their nodes are.
-struct Sides {
-  std::vector<PeerId> voters = {};  // That stay.
-  std::vector<PeerId> dead = {};    // Other voters.
-  std::vector<PeerId> leaving = {};
-  std::vector<PeerId> learners = {};  // That may vote, those in zones without a voter first.
+// The group's peers, classified by their role and the state of their node.
+struct PeerClasses {
+  std::vector<PeerId> voters = {};           // The voters that stay.
+  std::vector<PeerId> down = {};             // The voters on nodes that are down.
+  std::vector<PeerId> decommissioning = {};  // The voters on nodes that are being removed.
+  // The learners that can be promoted, ordered by disk health and then by whether their zone lacks
+  // a voter.
+  std::vector<PeerId> learners = {};
 };
 
-Sides SidesOf(const store::Region& group, const std::vector<GroupNode>& nodes) {
-  Sides sides;
+PeerClasses ClassifyPeers(const store::Region& group, const std::vector<GroupNode>& nodes) {
+  PeerClasses classes;
   std::set<std::string> zones;
   std::vector<std::pair<PeerId, std::string>> learners;
   for (const store::Peer& peer : group.peers) {
@@ -49,22 +51,22 @@ Sides SidesOf(const store::Region& group, const std::vector<GroupNode>& nodes) {
     if (peer.role != store::PeerRole::kVoter) {
       if (node.state == State::kUp) learners.emplace_back(peer.id, node.zone);
     } else if (Stays(node)) {
-      sides.voters.push_back(peer.id);
+      classes.voters.push_back(peer.id);
       zones.insert(node.zone);
     } else {
-      (node.state == State::kDead ? sides.dead : sides.leaving).push_back(peer.id);
+      (node.state == State::kDown ? classes.down : classes.decommissioning).push_back(peer.id);
     }
   }
   std::ranges::stable_partition(
       learners, [&](const auto& learner) { return zones.insert(learner.second).second; });
-  for (const auto& [id, zone] : learners) sides.learners.push_back(id);
-  const auto is_fit = [&](PeerId id) {
+  for (const auto& [id, zone] : learners) classes.learners.push_back(id);
+  const auto is_healthy = [&](PeerId id) {
     const GroupNode& node = *Find(nodes, group.FindPeer(id)->store);
     return node.state == State::kUp && !node.has_unhealthy_disk;
   };
-  std::ranges::stable_partition(sides.voters, is_fit);
-  std::ranges::stable_partition(sides.learners, is_fit);
-  return sides;
+  std::ranges::stable_partition(classes.voters, is_healthy);
+  std::ranges::stable_partition(classes.learners, is_healthy);
+  return classes;
 }
 
 }  // namespace
@@ -74,32 +76,33 @@ std::optional<GroupStep> NextGroupStep(const store::Region& group, PeerId leader
   if (group.joint) return std::nullopt;
   for (const store::Peer& peer : group.peers) {
     if (Find(nodes, peer.store) == nullptr)
-      return GroupStep{.steps = {{StepKind::kRemove, {peer.id}}}};
+      return GroupStep{.changes = {{StepKind::kRemove, {peer.id}}}};
   }
   for (const GroupNode& node : nodes) {
     if (node.state != State::kUp || group.PeerOn(node.store) != nullptr) continue;
-    return GroupStep{.steps = {{StepKind::kAddLearner, {.id = {}, .store = node.store}}}};
+    return GroupStep{.changes = {{StepKind::kAddLearner, {.id = {}, .store = node.store}}}};
   }
-  const Sides sides = SidesOf(group, nodes);
+  const PeerClasses classes = ClassifyPeers(group, nodes);
   const std::size_t wanted = WantedVoters(nodes);
-  const std::size_t missing = wanted - std::min(wanted, sides.voters.size());
-  if (sides.learners.size() < missing) return std::nullopt;
+  const std::size_t missing = wanted - std::min(wanted, classes.voters.size());
+  if (classes.learners.size() < missing) return std::nullopt;
   GroupStep step;
   for (std::size_t i = 0; i < missing; ++i) {
-    step.steps.push_back({StepKind::kPromote, {sides.learners[i]}});
+    step.changes.push_back({StepKind::kPromote, {classes.learners[i]}});
   }
-  std::vector<PeerId> going = sides.leaving;
-  const auto replaced = static_cast<std::ptrdiff_t>(std::min(missing, sides.dead.size()));
-  going.insert(going.end(), sides.dead.begin(), sides.dead.begin() + replaced);
-  for (const PeerId peer : going) {
+  std::vector<PeerId> to_demote = classes.decommissioning;
+  const auto replaced = static_cast<std::ptrdiff_t>(std::min(missing, classes.down.size()));
+  to_demote.insert(to_demote.end(), classes.down.begin(), classes.down.begin() + replaced);
+  for (const PeerId peer : to_demote) {
     if (peer == leader) {
-      // Someone else has to lead first; if nobody else votes, a learner has to be one.
-      if (!sides.voters.empty()) return GroupStep{.leader = sides.voters.front()};
+      // The leader must transfer leadership before it is demoted. If no other voter stays, a
+      // learner is promoted first.
+      if (!classes.voters.empty()) return GroupStep{.leader = classes.voters.front()};
       continue;
     }
-    step.steps.push_back({StepKind::kDemote, {peer}});
+    step.changes.push_back({StepKind::kDemote, {peer}});
   }
-  if (step.steps.empty()) return std::nullopt;
+  if (step.changes.empty()) return std::nullopt;
   return step;
 }
 

@@ -11,13 +11,13 @@
 
 namespace rutile::schedule {
 
-// A node as it matters for placement's own group.
+// The properties of a node that determine its role in placement's own Raft group.
 struct GroupNode {
   enum class State : std::uint8_t {
     kUp,
-    kSilent,   // It may come back.
-    kDead,     // It was silent for too long.
-    kLeaving,  // It is to have nothing.
+    kDisconnected,     // Its heartbeats have stopped, but it may come back.
+    kDown,             // It has been disconnected for too long.
+    kDecommissioning,  // It is being removed from the cluster.
   };
   StoreId store = {};
   State state = State::kUp;
@@ -25,19 +25,22 @@ struct GroupNode {
   bool has_unhealthy_disk = false;  // Others are preferred as voters and as the leader.
 };
 
-// What is to be done next to the group. A new peer has no id yet.
+// The next change to the group. A peer that is to be added has no id yet.
 struct GroupStep {
-  std::vector<store::MemberStep> steps = {};
-  PeerId leader = {};  // Who is to lead before anything else can be done; zero: as it is.
+  std::vector<store::MemberStep> changes = {};
+  PeerId leader = {};  // If it is not zero, leadership must first be transferred to this peer.
 
   friend bool operator==(const GroupStep&, const GroupStep&) = default;
 };
 
-// Every node has a replica of placement's group, so that it can answer for it. Of these 3 vote, or
-// 5 where there are 7 nodes or 5 zones; those that a cluster began with go on voting. A dead voter
-// stays until there is another node for it: without it the group would not survive more. `nodes`
-// are all but those that have gone, `leader` is who leads the group. Nothing: it is as it should
-// be, or nothing can be done.
+// Returns the next change to placement's Raft group, or nullopt if none is needed or possible.
+//
+// Every node has a replica of the group, so that it can serve PD requests. Three replicas are
+// voters, or five if there are at least seven nodes or five zones. Surplus voters, such as those
+// that the cluster was bootstrapped with, are not demoted. A voter that is down stays until another
+// node can replace it, because removing it would not improve fault tolerance.
+//
+// `nodes` are all nodes but tombstones, and `leader` is the group's current leader.
 std::optional<GroupStep> NextGroupStep(const store::Region& group, PeerId leader,
                                        const std::vector<GroupNode>& nodes);
 

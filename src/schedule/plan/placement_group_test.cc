@@ -11,10 +11,10 @@ namespace {
 using State = GroupNode::State;
 using StepKind = store::MemberStep::Kind;
 
-// Carries out one step after the other, as the group would.
+// Applies the steps one after the other to a model of the group.
 class PlacementGroup : public ::testing::Test {
  protected:
-  void Begin(std::size_t nodes) {
+  void Bootstrap(std::size_t nodes) {
     for (std::size_t i = 1; i <= nodes; ++i) {
       nodes_.push_back({.store = StoreId(i)});
       group_.peers.push_back({.id = PeerId(100 + i), .store = StoreId(i)});
@@ -32,14 +32,14 @@ class PlacementGroup : public ::testing::Test {
       const auto step = NextGroupStep(group_, leader_, nodes_);
       if (!step) return;
       if (step->leader != PeerId()) leader_ = step->leader;
-      for (const store::MemberStep& one : step->steps) Carry(one);
+      for (const store::MemberStep& one : step->changes) ApplyChange(one);
       ASSERT_NE(group_.FindPeer(leader_), nullptr);
       EXPECT_EQ(group_.FindPeer(leader_)->role, store::PeerRole::kVoter);
       ExpectQuorum();
     }
-    FAIL() << "it does not end";
+    FAIL() << "the group does not converge";
   }
-  // The voters, by their stores.
+  // Returns the store ids of the voters.
   std::vector<std::uint64_t> Voters() const {
     std::vector<std::uint64_t> voters;
     for (const store::Peer& peer : group_.peers) {
@@ -54,7 +54,7 @@ class PlacementGroup : public ::testing::Test {
   PeerId leader_;
 
  private:
-  void Carry(const store::MemberStep& step) {
+  void ApplyChange(const store::MemberStep& step) {
     const auto peer = std::ranges::find(group_.peers, step.peer.id, &store::Peer::id);
     switch (step.kind) {
       case StepKind::kAddLearner:
@@ -71,7 +71,8 @@ class PlacementGroup : public ::testing::Test {
     std::size_t live = 0;
     for (const std::uint64_t store : Voters()) {
       const auto node = std::ranges::find(nodes_, StoreId(store), &GroupNode::store);
-      live += node != nodes_.end() && node->state != State::kDead && node->state != State::kSilent;
+      live += node != nodes_.end() && node->state != State::kDown &&
+              node->state != State::kDisconnected;
     }
     EXPECT_GT(2 * live, Voters().size());
   }
@@ -82,11 +83,11 @@ class PlacementGroup : public ::testing::Test {
 using Stores = std::vector<std::uint64_t>;
 
 TEST_F(PlacementGroup, GrowsWithTheClusterAndIsNeverEven) {
-  Begin(1);
+  Bootstrap(1);
   Join(2);
   Settle();
   EXPECT_EQ(Voters(), Stores({1}));
-  EXPECT_EQ(group_.peers.size(), 2u);  // And the other one learns.
+  EXPECT_EQ(group_.peers.size(), 2u);  // The second node has a learner.
   Join(3);
   Settle();
   EXPECT_EQ(Voters(), Stores({1, 2, 3}));
@@ -100,7 +101,7 @@ TEST_F(PlacementGroup, GrowsWithTheClusterAndIsNeverEven) {
 }
 
 TEST_F(PlacementGroup, FiveZonesHaveAVoterEach) {
-  Begin(3);
+  Bootstrap(3);
   for (std::size_t i = 1; i <= 3; ++i) Node(i).zone = std::to_string(i);
   Join(4, "3");
   Join(5, "4");
@@ -109,25 +110,25 @@ TEST_F(PlacementGroup, FiveZonesHaveAVoterEach) {
   EXPECT_EQ(Voters(), Stores({1, 2, 3, 5, 6}));
 }
 
-TEST_F(PlacementGroup, ADeadVoterIsReplacedAndOtherwiseLeft) {
-  Begin(3);
-  Node(2).state = State::kDead;
+TEST_F(PlacementGroup, DownVoterStaysUntilItCanBeReplaced) {
+  Bootstrap(3);
+  Node(2).state = State::kDown;
   Settle();
   EXPECT_EQ(Voters(), Stores({1, 2, 3}));
   Join(4);
   Join(5);
   Settle();
   EXPECT_EQ(Voters(), Stores({1, 3, 4}));
-  Node(2).state = State::kUp;  // It comes back, and learns.
+  Node(2).state = State::kUp;  // It comes back as a learner.
   Settle();
   EXPECT_EQ(Voters(), Stores({1, 3, 4}));
   EXPECT_EQ(group_.peers.size(), 5u);
 }
 
-TEST_F(PlacementGroup, WhoLeavesHandsOverAndThenHasNothing) {
-  Begin(3);
+TEST_F(PlacementGroup, DecommissionedLeaderIsDemotedAndRemoved) {
+  Bootstrap(3);
   Join(4);
-  Node(1).state = State::kLeaving;
+  Node(1).state = State::kDecommissioning;
   Settle();
   EXPECT_EQ(Voters(), Stores({2, 3, 4}));
   std::erase_if(nodes_, [](const GroupNode& node) { return node.store == StoreId(1); });
@@ -136,16 +137,16 @@ TEST_F(PlacementGroup, WhoLeavesHandsOverAndThenHasNothing) {
 }
 
 TEST_F(PlacementGroup, ShrinksToOne) {
-  Begin(1);
+  Bootstrap(1);
   Join(2);
   Settle();
-  Node(1).state = State::kLeaving;
+  Node(1).state = State::kDecommissioning;
   Settle();
   EXPECT_EQ(Voters(), Stores({2}));
 }
 
-TEST_F(PlacementGroup, ThoseThatAClusterBeganWithGoOnVoting) {
-  Begin(5);
+TEST_F(PlacementGroup, BootstrapVotersAreNotDemoted) {
+  Bootstrap(5);
   EXPECT_FALSE(NextGroupStep(group_, leader_, nodes_));
 }
 

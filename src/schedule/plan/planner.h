@@ -9,127 +9,151 @@
 
 namespace rutile::schedule {
 
-// Decides which replicas and leaders move. A function of the picture and of what is under way: it
-// has no clock and no memory, so whoever leads placement goes on where the last leader was.
+// Decides which replicas and leaders move, like PD's checkers and schedulers.
 //
-// Every move that only spreads lowers a potential by more than some least amount, the sum of
-// squares by which stores differ from the mean. So it ends, and nothing can go round. What is under
-// way counts as done.
+// The plan is a pure function of a ClusterView and the operators in progress, which count as
+// finished. It depends on no clock and no history, so a new placement leader continues where the
+// last one stopped. Every balancing move lowers a potential, the sum of the stores' squared
+// deviations from the mean, by some minimum amount. Balancing therefore terminates and cannot
+// oscillate.
+//
+// Not thread-safe. An object is used for one planning pass.
 class Planner {
  public:
   struct Limits {
-    // Under way to a store, and likewise from one: the next region is sent as soon as disk and
-    // network have taken one of these, as fast as that may be. One region may be larger.
+    // Limits the MiB in flight to a store, and also from a store. The next region is sent as soon
+    // as one has arrived, so moves run as fast as disk and network allow. The last region may
+    // exceed the limit.
     double mib = 512;
-    std::size_t transfers = 4;  // Of leaders from a store, in one call; more of thousands.
-    // Orders of one call of Merge. Merges share their flushes, and all stand still meanwhile.
+    // Limits the leader transfers from one store in one call. The limit grows if stores have
+    // thousands of regions.
+    std::size_t transfers = 4;
+    // Limits the operators of one Merge() call. Concurrent merges share a flush, and all their
+    // source regions are unavailable meanwhile.
     std::size_t merges = 256;
   };
-  // The picture outlives it.
-  Planner(const Picture& picture, const std::vector<Order>& under_way, Limits limits);
-  Planner(const Picture& picture, const std::vector<Order>& under_way)
-      : Planner(picture, under_way, Limits()) {}
+  // `view` must outlive the object.
+  Planner(const ClusterView& view, const std::vector<Operator>& in_progress, Limits limits);
+  Planner(const ClusterView& view, const std::vector<Operator>& in_progress)
+      : Planner(view, in_progress, Limits()) {}
 
   // Exempts a region from merging and from all balancing. It is still repaired, moved off stores
   // that are drained or decommissioned, and scattered on request.
   void Pause(std::uint32_t region) { is_paused_[region] = 1; }
 
-  // Each counts what the ones before have ordered.
+  // Each of the following methods returns new operators, and takes those of earlier calls into
+  // account.
   //
-  // Replaces what dead and leaving stores have, and gives each region as many voters as it should
-  // have: first where the fewest may still be lost, small regions before large ones. Does nothing
-  // for a region without a quorum.
-  std::vector<Order> Heal();
-  // Moves replicas that share a zone to one that has none of their region. No other move takes a
-  // zone from a region while a store there can keep it, so this ends, too.
-  std::vector<Order> SpreadOverZones();
-  // Merges neighbors of which one is small, if they have at most `most_mib` together. Brings them
-  // onto the same stores first. Requires that the picture has all keys.
-  std::vector<Order> Merge(std::uint32_t most_mib);
-  // Each region that is to be scattered ranks the stores in an order of its own, and moves up in
-  // it.
-  std::vector<Order> Scatter();
-  std::vector<Order> SpreadReplicas();
-  std::vector<Order> SpreadLeaders();
+  // Replaces the replicas on down and decommissioning stores, and brings each region to the
+  // replication factor. The regions that can tolerate the fewest further failures come first, and
+  // among them the smallest. Regions without a quorum are skipped.
+  std::vector<Operator> Repair();
+  // Moves replicas that share a zone to a zone that has no replica of their region. No other move
+  // takes a region out of a zone while a store there can keep it, so this terminates too.
+  std::vector<Operator> BalanceZones();
+  // Merges adjacent regions if one is small and together they have at most `max_mib`. If they are
+  // on different stores, it first moves the replicas of the smaller one. REQUIRES: the view covers
+  // all keys.
+  std::vector<Operator> Merge(std::uint32_t max_mib);
+  // Moves the replicas of the regions that are to be scattered. Each region ranks the stores in its
+  // own pseudorandom order and only moves to stores with a higher rank, so this terminates.
+  std::vector<Operator> Scatter();
+  // Moves replicas from fuller stores to emptier ones, relative to their capacity.
+  std::vector<Operator> BalanceReplicas();
+  // Evens out the stores' leaders, weighted by load, and evicts the leaders of stores that must not
+  // lead.
+  std::vector<Operator> BalanceLeaders();
 
-  // Why a replica that is to go elsewhere is still there.
+  // The reason why a replica that should move has not moved yet.
   enum class Delay : std::uint8_t {
-    kUnderWay,
-    kTurn,      // Others go first.
-    kNoQuorum,  // Nobody can change anything.
-    kChanging,
-    kNoPlace,  // No store may have it.
+    kInProgress,
+    kQueued,    // Other regions come first.
+    kNoQuorum,  // The region cannot commit a membership change.
+    kChanging,  // See ClusterView::Region::is_changing.
+    kNoTarget,  // No store can take the replica.
   };
   Delay DelayOf(std::uint32_t region) const;
 
-  // What the spreading lowers.
+  // These return the potentials that BalanceReplicas() and BalanceLeaders() lower.
   double ReplicaPotential() const;
   double LeaderPotential() const;
-  // Regions that a majority of live voters is missing from.
+  // Returns the number of regions in which the live voters are not a majority.
   std::size_t without_quorum() const { return without_quorum_; }
 
  private:
-  using StoreIndex = Picture::StoreIndex;
-  struct Load {
-    double weight = 1;  // Of its capacity, in that of a mean store.
+  using StoreIndex = ClusterView::StoreIndex;
+  // The load of a store once all operators have finished.
+  struct StoreLoad {
+    double weight = 1;  // Its capacity relative to the mean capacity.
     double mib = 0;
-    double leaders = 0;
-    double mib_in = 0;  // Under way.
+    double leaders = 0;  // The sum of WeightOf() over the regions that it leads.
+    double mib_in = 0;   // These two are the data in flight to and from the store.
     double mib_out = 0;
     double level() const { return mib / weight; }
   };
 
-  // Its stores that may take replicas.
+  // The stores of one zone that can take replicas.
   struct Zone {
     std::vector<StoreIndex> stores = {};
-    std::vector<StoreIndex> open = {};  // Below their limit; the emptiest first.
+    std::vector<StoreIndex> open = {};  // Those below Limits::mib, emptiest first.
   };
   struct Target {
-    std::size_t zones = 0;  // That the region is in then; zero: no store may have it.
-    StoreIndex store = Picture::kNoStore;  // kNoStore: none has room now.
+    std::size_t zones = 0;  // The region's zone count after the move; zero if no store qualifies.
+    // It is kNoStore if all candidates are at their limit.
+    StoreIndex store = ClusterView::kNoStore;
   };
 
-  static double SizeOf(const Picture::Region& region);
-  static double WeightOf(const Picture::Region& region);
+  static double SizeOf(const ClusterView::Region& region);
+  static double WeightOf(const ClusterView::Region& region);
   bool IsLive(StoreIndex store) const;
-  bool MayTake(StoreIndex store) const;  // A replica, were there a slot.
-  bool MayLead(StoreIndex store) const;
-  std::size_t LiveVoters(const Picture::Region& region) const;
-  // In how many zones it is when one replica has moved.
-  std::size_t Zones(const Picture::Region& region, StoreIndex without, StoreIndex with) const;
-  // Whether it is in fewer when one replica moves.
-  bool LosesZone(const Picture::Region& region, StoreIndex from, StoreIndex to) const;
-  // The best place for another replica, or for that of `from`. A region waits for its turn in the
-  // right zone: in a wrong one it would have to be copied again.
-  Target TargetFor(const Picture::Region& region, StoreIndex from) const;
-  // A store that is so much emptier than `from` that the move lowers the potential; or kNoStore.
-  StoreIndex EmptierStore(const Picture::Region& region, StoreIndex from, double threshold) const;
-  // For each store the largest region that it could give to an emptier one; the fullest first.
-  std::vector<Order> LargestToGive(double threshold) const;
-  bool IsAtRest(std::uint32_t region) const;  // Whole, on stores that stay, with no order.
-  // The move that brings a replica of `region` to a store of `neighbor`, if there is one now.
-  std::optional<Order> Approach(std::uint32_t region, std::uint32_t neighbor) const;
-  void Survey();
+  bool CanTakeReplica(StoreIndex store) const;  // Ignores Limits::mib.
+  bool CanLead(StoreIndex store) const;
+  std::size_t LiveVoters(const ClusterView::Region& region) const;
+  // Returns the number of zones of the region's voters after removing `without` and adding `with`.
+  // Either may be kNoStore.
+  std::size_t CountZones(const ClusterView::Region& region, StoreIndex without,
+                         StoreIndex with) const;
+  // Returns whether moving a replica would leave the region in fewer zones.
+  bool LosesZone(const ClusterView::Region& region, StoreIndex from, StoreIndex to) const;
+  // Returns the best store for an additional replica, or for the one on `from`. A region waits for
+  // quota in the right zone, because a replica in a wrong one would have to be copied again.
+  Target TargetFor(const ClusterView::Region& region, StoreIndex from) const;
+  // Returns a store that is so much emptier than `from` that the move lowers the potential, or
+  // kNoStore.
+  StoreIndex FindEmptierStore(const ClusterView::Region& region, StoreIndex from,
+                              double threshold) const;
+  // Returns, for each store, a move of the largest region that it could give to an emptier store.
+  // The fullest store comes first, and the targets are not set yet.
+  std::vector<Operator> PickSourceRegions(double threshold) const;
+  // Returns whether the region has no operator and no learner, and all its stores are healthy.
+  bool IsIdle(std::uint32_t region) const;
+  // Returns a move that brings one replica of `region` to a store of `neighbor`, if one is possible
+  // now.
+  std::optional<Operator> MoveToward(std::uint32_t region, std::uint32_t neighbor) const;
+  void ScanRegions();
   void SortZones();
-  bool Needs(const Picture::Region& region, Order* order) const;
-  void Count(const Order& order);
+  // Returns whether the region needs a repair. If so, it sets the kind and the source of `*op`.
+  bool NeedsRepair(const ClusterView::Region& region, Operator* op) const;
+  // Updates the stores' loads as if `op` had finished.
+  void RecordInfluence(const Operator& op);
   double MeanLevel() const;
   double MeanLeaders() const;
 
-  const Picture& picture_;
+  const ClusterView& view_;
   const Limits limits_;
-  std::vector<Load> loads_;
-  // Voters of each region, as far as there are stores for them. An even number would not survive
-  // more, and so is none to begin with.
-  std::size_t wanted_ = 0;
-  std::vector<char> is_ordered_;              // By region, as the next.
-  std::vector<char> stays_;                   // Spreading would undo what brought it there.
-  std::vector<char> is_paused_;               // By region; see Pause.
-  std::vector<std::uint32_t> maybe_wounded_;  // Regions, as the next.
-  std::vector<std::uint32_t> maybe_crowded_;
-  std::vector<StoreIndex> targets_;
-  std::vector<Zone> zones_;  // That with the emptiest open store first.
-  double mean_size_ = 0;
+  std::vector<StoreLoad> loads_;
+  // The replication factor. If there are too few stores for it, this is the largest odd number that
+  // fits, because an even number of voters tolerates no more failures.
+  std::size_t wanted_voters_ = 0;
+  std::vector<char> has_operator_;  // These three are indexed by region.
+  std::vector<char> is_pinned_;     // Balancing would undo a merge or scatter move.
+  std::vector<char> is_paused_;     // See Pause().
+  // The regions that may need a repair, and those that may have two replicas in one zone.
+  std::vector<std::uint32_t> repair_candidates_;
+  std::vector<std::uint32_t> zone_candidates_;
+  std::vector<StoreIndex> targets_;  // The stores that can take replicas.
+  std::vector<Zone> zones_;          // The zone with the emptiest open store is first.
+  double mean_size_ = 0;             // The mean size of a replica, in MiB.
   std::size_t without_quorum_ = 0;
 };
 

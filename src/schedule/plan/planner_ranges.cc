@@ -1,4 +1,5 @@
-// What the planner does about neighbors: it merges small ones, and scatters those of a large split.
+// The parts of Planner that handle key ranges: merging small adjacent regions, and scattering the
+// children of a large split.
 
 #include <algorithm>
 #include <optional>
@@ -9,72 +10,73 @@
 namespace rutile::schedule {
 namespace {
 
-// One of two has at most this part of what they may have together.
-constexpr std::uint32_t kSmallPart = 4;
-constexpr std::size_t kMostScattered = 1024;  // That wait or move, in one pass.
+// Two regions merge only if the smaller one has at most 1/kSmallDivisor of the size limit.
+constexpr std::uint32_t kSmallDivisor = 4;
+// Limits the regions that move or wait to be scattered in one pass.
+constexpr std::size_t kMaxScattered = 1024;
 
-bool IsOn(const Picture::Region& region, Picture::StoreIndex store) {
+bool IsOn(const ClusterView::Region& region, ClusterView::StoreIndex store) {
   return std::ranges::find(region.replicas(), store) != region.replicas().end();
 }
 
 }  // namespace
 
-bool Planner::IsAtRest(std::uint32_t place) const {
-  const Picture::Region& region = picture_.regions[place];
-  return is_ordered_[place] == 0 && !region.is_changing && region.count == region.voters &&
+bool Planner::IsIdle(std::uint32_t index) const {
+  const ClusterView::Region& region = view_.regions[index];
+  return has_operator_[index] == 0 && !region.is_changing && region.count == region.voters &&
          std::ranges::all_of(region.replicas(),
-                             [this](StoreIndex store) { return MayLead(store); });
+                             [this](StoreIndex store) { return CanLead(store); });
 }
 
-std::optional<Order> Planner::Approach(std::uint32_t place, std::uint32_t neighbor) const {
-  const Picture::Region &region = picture_.regions[place], &other = picture_.regions[neighbor];
+std::optional<Operator> Planner::MoveToward(std::uint32_t index, std::uint32_t neighbor) const {
+  const ClusterView::Region &region = view_.regions[index], &other = view_.regions[neighbor];
   for (const StoreIndex from : region.replicas()) {
     for (const StoreIndex to : other.replicas()) {
       if (IsOn(other, from) || IsOn(region, to) || LosesZone(region, from, to)) continue;
-      if (!MayTake(to) || loads_[to].mib_in >= limits_.mib) continue;
-      return Order{.kind = Order::Kind::kReplace, .region = place, .from = from, .to = to};
+      if (!CanTakeReplica(to) || loads_[to].mib_in >= limits_.mib) continue;
+      return Operator{.kind = Operator::Kind::kReplace, .region = index, .from = from, .to = to};
     }
   }
   return std::nullopt;
 }
 
-std::vector<Order> Planner::Merge(std::uint32_t most_mib) {
-  std::vector<Order> orders;
-  for (std::uint32_t next = 1; next < picture_.regions.size(); ++next) {
+std::vector<Operator> Planner::Merge(std::uint32_t max_mib) {
+  std::vector<Operator> ops;
+  for (std::uint32_t next = 1; next < view_.regions.size(); ++next) {
     const std::uint32_t left = next - 1, right = next;
-    const Picture::Region &source = picture_.regions[left], &target = picture_.regions[right];
-    if (!source.may_merge || !target.may_merge || source.size_mib + target.size_mib > most_mib)
+    const ClusterView::Region &source = view_.regions[left], &target = view_.regions[right];
+    if (!source.may_merge || !target.may_merge || source.size_mib + target.size_mib > max_mib)
       continue;
     if (is_paused_[left] != 0 || is_paused_[right] != 0) continue;
-    if (std::min(source.size_mib, target.size_mib) > most_mib / kSmallPart) continue;
-    // They are a pair in the next pass too, whatever is under way for them.
+    if (std::min(source.size_mib, target.size_mib) > max_mib / kSmallDivisor) continue;
+    // The two are paired even if they cannot merge yet, so that the next pass forms the same pairs.
     ++next;
-    stays_[left] = stays_[right] = 1;
-    if (orders.size() == limits_.merges || !IsAtRest(left) || !IsAtRest(right)) continue;
+    is_pinned_[left] = is_pinned_[right] = 1;
+    if (ops.size() == limits_.merges || !IsIdle(left) || !IsIdle(right)) continue;
     if (std::ranges::is_permutation(source.replicas(), target.replicas())) {
-      orders.push_back({.kind = Order::Kind::kMerge, .region = left});
-      is_ordered_[left] = is_ordered_[right] = 1;
-    } else if (const auto move = source.size_mib <= target.size_mib ? Approach(left, right)
-                                                                    : Approach(right, left)) {
-      Count(*move);
-      orders.push_back(*move);
+      ops.push_back({.kind = Operator::Kind::kMerge, .region = left});
+      has_operator_[left] = has_operator_[right] = 1;
+    } else if (const auto move = source.size_mib <= target.size_mib ? MoveToward(left, right)
+                                                                    : MoveToward(right, left)) {
+      RecordInfluence(*move);
+      ops.push_back(*move);
     }
   }
-  return orders;
+  return ops;
 }
 
-std::vector<Order> Planner::Scatter() {
-  std::vector<Order> orders;
+std::vector<Operator> Planner::Scatter() {
+  std::vector<Operator> ops;
   std::size_t unsettled = 0;
-  for (std::uint32_t place = 0; place < picture_.regions.size(); ++place) {
-    const Picture::Region& region = picture_.regions[place];
-    if (region.scatter == 0 || stays_[place] != 0) continue;
-    stays_[place] = 1;
-    if (unsettled == kMostScattered || !IsAtRest(place)) continue;
+  for (std::uint32_t index = 0; index < view_.regions.size(); ++index) {
+    const ClusterView::Region& region = view_.regions[index];
+    if (region.scatter == 0 || is_pinned_[index] != 0) continue;
+    is_pinned_[index] = 1;
+    if (unsettled == kMaxScattered || !IsIdle(index)) continue;
     const auto rank = [&](StoreIndex store) {
       return SeededRandom(std::uint64_t{region.scatter} << 16 | store).Next();
     };
-    Order best{.kind = Order::Kind::kReplace, .region = place};
+    Operator best{.kind = Operator::Kind::kReplace, .region = index};
     std::uint64_t gain = 0;
     for (const StoreIndex from : region.replicas()) {
       for (const StoreIndex to : targets_) {
@@ -87,10 +89,10 @@ std::vector<Order> Planner::Scatter() {
     }
     if (gain > 0) ++unsettled;
     if (gain == 0 || loads_[best.to].mib_in >= limits_.mib) continue;
-    Count(best);
-    orders.push_back(best);
+    RecordInfluence(best);
+    ops.push_back(best);
   }
-  return orders;
+  return ops;
 }
 
 }  // namespace rutile::schedule

@@ -68,8 +68,8 @@ std::optional<SchedulingRules> DecodeSchedulingRules(std::string_view bytes) {
   return rules;
 }
 
-SchedulingRules ReadSchedulingRules(const placement::Values& values, std::uint64_t now_ms) {
-  const placement::ValuePtr stored = values.Find(SchedulingRules::kKey);
+SchedulingRules ReadSchedulingRules(const placement::EtcdStore& etcd, std::uint64_t now_ms) {
+  const placement::EtcdKeyValuePtr stored = etcd.Find(SchedulingRules::kKey);
   if (stored == nullptr) return {};
   SchedulingRules rules = DecodeSchedulingRules(stored->value).value_or(SchedulingRules());
   std::erase_if(rules.pauses,

@@ -33,16 +33,16 @@ struct RuleGroup {
   friend bool operator==(const RuleGroup&, const RuleGroup&) = default;
 };
 
-// What clients have asked of the scheduler through PD's HTTP routes.
+// The scheduling settings that clients have made through PD's HTTP API.
 //
-// It is stored as one of placement's values and replaced by compare-and-put, a command that every
-// cluster version has. docs/formats/placement.md gives the encoding.
+// They are stored under one etcd key and replaced by compare-and-put, a command that every cluster
+// version has. docs/formats/placement.md gives the encoding.
 struct SchedulingRules {
   static constexpr char kKey[] = "/rutile/scheduling_rules";
   static constexpr std::size_t kMaxEncodedBytes = std::size_t{256} << 10;
 
-  std::map<std::string, SchedulingPause> pauses = {};  // By rule id.
-  std::map<std::string, RuleGroup> groups = {};        // By group id.
+  std::map<std::string, SchedulingPause> pauses = {};  // The key is the rule id.
+  std::map<std::string, RuleGroup> groups = {};        // The key is the group id.
   // How many merges one planning pass may start. If it is absent, the planner's default applies.
   std::optional<std::uint64_t> merge_limit = {};
 
@@ -54,7 +54,7 @@ std::optional<SchedulingRules> DecodeSchedulingRules(std::string_view bytes);
 
 // Returns the stored rules without the pauses that have expired. An etcd client can overwrite the
 // value, so one that does not decode counts as no rules.
-SchedulingRules ReadSchedulingRules(const placement::Values& values, std::uint64_t now_ms);
+SchedulingRules ReadSchedulingRules(const placement::EtcdStore& etcd, std::uint64_t now_ms);
 
 // Returns the positions of the regions that overlap a pause. REQUIRES: `routes` is in key order.
 std::vector<std::uint32_t> FindPausedRegions(const SchedulingRules& rules,

@@ -30,13 +30,13 @@ TEST(SchedulingRules, HaveGoldenBytes) {
 }
 
 TEST(SchedulingRules, ExpiredPausesAndDamagedValuesAreIgnored) {
-  placement::Values values;
+  placement::EtcdStore etcd;
   engine::WriteBatch changes;
-  values.PutPlain(SchedulingRules::kKey, EncodeSchedulingRules(ExampleRules()), changes);
-  EXPECT_EQ(ReadSchedulingRules(values, 99), ExampleRules());
-  EXPECT_TRUE(ReadSchedulingRules(values, 100).pauses.empty());
-  values.PutPlain(SchedulingRules::kKey, "damaged", changes);
-  EXPECT_EQ(ReadSchedulingRules(values, 0), SchedulingRules());
+  etcd.PutUnversioned(SchedulingRules::kKey, EncodeSchedulingRules(ExampleRules()), changes);
+  EXPECT_EQ(ReadSchedulingRules(etcd, 99), ExampleRules());
+  EXPECT_TRUE(ReadSchedulingRules(etcd, 100).pauses.empty());
+  etcd.PutUnversioned(SchedulingRules::kKey, "damaged", changes);
+  EXPECT_EQ(ReadSchedulingRules(etcd, 0), SchedulingRules());
 }
 
 TEST(SchedulingRules, ExactlyTheRegionsThatOverlapAPauseArePaused) {
@@ -59,7 +59,7 @@ TEST(SchedulingRules, ExactlyTheRegionsThatOverlapAPauseArePaused) {
     std::vector<std::uint32_t> expected;
     for (std::uint32_t i = 0; i < routes.size(); ++i) {
       const KeyRange region{.lower = boundaries[i], .upper = boundaries[i + 1]};
-      const auto overlaps = [&](const KeyRange& range) { return !range.Within(region).empty(); };
+      const auto overlaps = [&](const KeyRange& range) { return !range.Intersect(region).empty(); };
       if (std::ranges::any_of(ranges, overlaps)) expected.push_back(i);
     }
     ASSERT_EQ(FindPausedRegions(rules, routes), expected) << "seed " << seed;

@@ -19,8 +19,10 @@ std::optional<MergeMessage> DecodeMergeMessage(std::string_view bytes) {
   const auto kind = static_cast<MergeMessage::Kind>(reader.Fixed8());
   Result<store::Region> source = store::DecodeRegion(reader.Bytes());
   Result<store::Region> target = store::DecodeRegion(reader.Bytes());
-  if (kind < MergeMessage::Kind::kAsk || kind > MergeMessage::Kind::kTouch) return std::nullopt;
-  if (!reader.Done() || !source.ok() || !target.ok() || !source.value().frozen) return std::nullopt;
+  if (kind < MergeMessage::Kind::kQueryReady || kind > MergeMessage::Kind::kProposeBumpEpoch)
+    return std::nullopt;
+  if (!reader.Done() || !source.ok() || !target.ok() || !source.value().pending_merge)
+    return std::nullopt;
   return MergeMessage{
       .kind = kind, .source = std::move(source).value(), .target = std::move(target).value()};
 }

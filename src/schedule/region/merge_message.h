@@ -9,20 +9,20 @@
 
 namespace rutile::schedule {
 
-// What stores say to each other of a frozen region; docs/formats/peer-message.md.
+// A message between stores about a prepared merge. docs/formats/peer-message.md gives the encoding.
 struct MergeMessage {
   static constexpr std::uint8_t kChannel = 7;
 
   enum class Kind : std::uint8_t {
-    kAsk = 1,
-    kNotReady = 2,  // The two answers.
+    kQueryReady = 1,  // Asks whether the store is ready to apply the commit.
+    kNotReady = 2,    // This and kReady are the responses.
     kReady = 3,
-    kAbsorb = 4,  // Whoever leads the target proposes these two.
-    kTouch = 5,
+    kProposeCommit = 4,     // Asks the target's leader to commit the merge.
+    kProposeBumpEpoch = 5,  // Asks the target's leader to raise its epoch, which aborts the merge.
   };
-  Kind kind = Kind::kAsk;
-  store::Region source = {};  // Frozen.
-  store::Region target = {};  // In an answer: what its sender knows.
+  Kind kind = Kind::kQueryReady;
+  store::Region source = {};  // It always has a pending merge.
+  store::Region target = {};  // In a response, the latest descriptor that the sender knows.
 
   friend bool operator==(const MergeMessage&, const MergeMessage&) = default;
 };

@@ -5,20 +5,22 @@
 namespace rutile::schedule {
 namespace {
 
-TEST(MergeMessage, ComesBackAsItWasOrNotAtAll) {
+TEST(MergeMessage, RoundTripsAndRejectsWrongLengths) {
   const MergeMessage message{
       .kind = MergeMessage::Kind::kReady,
-      .source = {.id = RegionId(7), .end_key = "m", .frozen = store::Freeze{.target = RegionId(2)}},
+      .source = {.id = RegionId(7),
+                 .end_key = "m",
+                 .pending_merge = store::PendingMerge{.target = RegionId(2)}},
       .target = {.id = RegionId(2), .start_key = "m"}};
-  const std::string whole = Encode(message);
-  EXPECT_EQ(DecodeMergeMessage(whole), message);
-  EXPECT_FALSE(DecodeMergeMessage(whole + "x"));
-  for (std::size_t size = 0; size < whole.size(); ++size) {
-    EXPECT_FALSE(DecodeMergeMessage(whole.substr(0, size))) << size;
+  const std::string encoded = Encode(message);
+  EXPECT_EQ(DecodeMergeMessage(encoded), message);
+  EXPECT_FALSE(DecodeMergeMessage(encoded + "x"));
+  for (std::size_t size = 0; size < encoded.size(); ++size) {
+    EXPECT_FALSE(DecodeMergeMessage(encoded.substr(0, size))) << size;
   }
 }
 
-TEST(MergeMessage, IsOfAFrozenRegion) {
+TEST(MergeMessage, RequiresAPendingMerge) {
   EXPECT_FALSE(DecodeMergeMessage(Encode(MergeMessage{.source = {.id = RegionId(7)}})));
 }
 

@@ -13,12 +13,12 @@ namespace rutile::schedule {
 namespace {
 
 using MergeStep = store::MergeCommand::Kind;
-using MergeWord = MergeMessage::Kind;
+using MergeMessageKind = MergeMessage::Kind;
 
-constexpr Duration kLookAtFrozen = Milliseconds(10);
-// Clients wait meanwhile, and a merge can be tried again.
-constexpr Duration kGiveUpMerge = Milliseconds(1500);
-constexpr Duration kLongestPause = Seconds(1);
+constexpr Duration kMergeTickInterval = Milliseconds(10);
+// The timeout is short, because the source is unavailable meanwhile and a merge can be retried.
+constexpr Duration kMergeTimeout = Milliseconds(1500);
+constexpr Duration kMaxMergeBackoff = Seconds(1);
 // A rollback takes less than this even if a stalled leader has to be replaced first.
 constexpr Duration kStuckMergeTime = Seconds(15);
 constexpr char kStuckMergeKey[] = "stuck merge";
@@ -26,192 +26,203 @@ constexpr char kStuckMergeKey[] = "stuck merge";
 }  // namespace
 
 void RegionMerger::Start() {
-  parts_.store.Watch(weak_from_this());
-  for (const store::GateState& gate : parts_.store.Gates()) {
-    if (gate.region->frozen) OnRegionChanged(gate.region->id);
+  deps_.store.Watch(weak_from_this());
+  for (const store::LeaseState& replica : deps_.store.ListLeaseStates()) {
+    if (replica.region->pending_merge) OnRegionChanged(replica.region->id);
   }
 }
 
-void RegionMerger::Begin(RegionId source, RegionId target, std::uint64_t most_bytes) {
-  parts_.background.Post([=, this] {
-    if (parts_.placement.View()->cluster_version < placement::cluster_version::kManyRegions) return;
-    const std::optional<store::GateState> from = parts_.store.Gate(source),
-                                          to = parts_.store.Gate(target);
+void RegionMerger::StartMerge(RegionId source, RegionId target, std::uint64_t max_bytes) {
+  deps_.background.Post([=, this] {
+    if (deps_.placement.View()->cluster_version < placement::cluster_version::kManyRegions) return;
+    const std::optional<store::LeaseState> from = deps_.store.GetLeaseState(source),
+                                           to = deps_.store.GetLeaseState(target);
     if (!from || !to || !from->is_leader || !CanMerge(*from->region, *to->region)) return;
-    if (!IsDiskHealthy() || !parts_.disks.AreHealthy(*from->region)) return;
-    // What placement knows of their sizes is some seconds old, and rounded down.
-    const std::uint64_t bytes =
-        kv::BytesOf(parts_.engine, *from->region) + kv::BytesOf(parts_.engine, *to->region);
-    if (bytes > most_bytes) return;
-    const store::MergeCommand freeze{
-        .kind = MergeStep::kFreeze, .epoch = from->region->epoch, .other = *to->region};
-    kv::HandLocksOver(parts_.store, parts_.scheduler, parts_.executor, source,
-                      [=, this] { parts_.executor.Post([=, this] { Propose(source, freeze); }); });
+    if (!IsDiskHealthy() || !deps_.disks.AreHealthy(*from->region)) return;
+    // The sizes that the planner has used are several seconds old and rounded down.
+    const std::uint64_t bytes = kv::ApproximateRegionSize(deps_.engine, *from->region) +
+                                kv::ApproximateRegionSize(deps_.engine, *to->region);
+    if (bytes > max_bytes) return;
+    const store::MergeCommand prepare{
+        .kind = MergeStep::kPrepare, .epoch = from->region->epoch, .other = *to->region};
+    kv::PersistMemoryLocks(deps_.store, deps_.scheduler, deps_.executor, source, [=, this] {
+      deps_.executor.Post([=, this] { Propose(source, prepare); });
+    });
   });
 }
 
 void RegionMerger::OnRegionChanged(RegionId region) {
-  const std::optional<store::GateState> gate = parts_.store.Gate(region);
-  if (gate && gate->region->frozen) parts_.executor.Post([this, region] { Find(region); });
+  const std::optional<store::LeaseState> replica = deps_.store.GetLeaseState(region);
+  if (replica && replica->region->pending_merge)
+    deps_.executor.Post([this, region] { Track(region); });
 }
 
 void RegionMerger::OnDatagram(StoreId from, const store::Datagram& datagram) {
   if (datagram.channel != MergeMessage::kChannel) return;
   if (std::optional<MergeMessage> message = DecodeMergeMessage(datagram.payload)) {
-    parts_.executor.Post([this, from, message = *std::move(message)] { Take(from, message); });
+    deps_.executor.Post(
+        [this, from, message = *std::move(message)] { HandleMessage(from, message); });
   }
 }
 
-RegionMerger::Frozen* RegionMerger::Find(RegionId region) {
-  const std::optional<store::GateState> gate = parts_.store.Gate(region);
-  if (!gate || !gate->region->frozen || gate->is_retired) {
-    frozen_.erase(region);
+RegionMerger::MergeProgress* RegionMerger::Track(RegionId region) {
+  const std::optional<store::LeaseState> replica = deps_.store.GetLeaseState(region);
+  if (!replica || !replica->region->pending_merge || replica->is_retired) {
+    merges_.erase(region);
     return nullptr;
   }
-  Frozen& frozen = frozen_[region];
-  if (frozen.source != *gate->region)
-    frozen = {.source = *gate->region, .since = parts_.clock.Now()};
-  if (!std::exchange(looks_, true)) parts_.executor.PostAfter(kLookAtFrozen, [this] { Look(); });
-  return &frozen;
+  MergeProgress& merge = merges_[region];
+  if (merge.source != *replica->region)
+    merge = {.source = *replica->region, .since = deps_.clock.Now()};
+  if (!std::exchange(is_timer_set_, true))
+    deps_.executor.PostAfter(kMergeTickInterval, [this] { OnTimer(); });
+  return &merge;
 }
 
-void RegionMerger::Look() {
+void RegionMerger::OnTimer() {
   if (std::exchange(needs_flush_, false)) StartFlush();
-  looks_ = false;
-  for (auto next = frozen_.begin(); next != frozen_.end();) {
-    if (Frozen* frozen = Find((next++)->first)) Pursue(*frozen);
+  is_timer_set_ = false;
+  for (auto next = merges_.begin(); next != merges_.end();) {
+    if (MergeProgress* merge = Track((next++)->first)) Drive(*merge);
   }
   ReportStuckMerge();
 }
 
-// One flush serves all regions that have frozen meanwhile. A region that froze too late for a
-// running flush asks for the next one.
+// One flush serves all merges that were prepared meanwhile. A merge that was prepared too late for
+// a running flush requests the next one.
 void RegionMerger::StartFlush() {
   if (std::exchange(is_flushing_, true)) return;
-  parts_.background.Post([this] {
-    static_cast<void>(parts_.engine.Flush());  // If it fails, so does the store's next write.
-    parts_.executor.Post([this] { is_flushing_ = false; });
+  deps_.background.Post([this] {
+    static_cast<void>(deps_.engine.Flush());  // If it fails, so does the store's next write.
+    deps_.executor.Post([this] { is_flushing_ = false; });
   });
 }
 
 void RegionMerger::ReportStuckMerge() {
   const auto oldest =
-      std::ranges::min_element(frozen_, {}, [](const auto& entry) { return entry.second.since; });
+      std::ranges::min_element(merges_, {}, [](const auto& entry) { return entry.second.since; });
   // A store with a blocked disk may merely have failed to apply the end of the merge.
-  if (oldest == frozen_.end() || parts_.clock.Now() - oldest->second.since < kStuckMergeTime ||
-      IsBlocked(parts_.store.disk_monitor().condition())) {
-    return parts_.problems.Clear(kStuckMergeKey);
+  if (oldest == merges_.end() || deps_.clock.Now() - oldest->second.since < kStuckMergeTime ||
+      IsBlocked(deps_.store.disk_monitor().condition())) {
+    return deps_.problems.Clear(kStuckMergeKey);
   }
   const store::Region& source = oldest->second.source;
-  const bool is_spared =
-      FateOf(source, parts_.store.WhatIsKnown(source.frozen->target)) == store::Fate::kSpared;
-  const std::string blocker = ToString(is_spared ? source.id : source.frozen->target);
-  parts_.problems.Set(
+  const bool is_aborted =
+      InferMergeOutcome(source, deps_.store.LastKnownDescriptor(source.pending_merge->target)) ==
+      store::MergeOutcome::kAborted;
+  const std::string blocker = ToString(is_aborted ? source.id : source.pending_merge->target);
+  deps_.problems.Set(
       kStuckMergeKey,
       {.kind = "operation_stuck",
        .what = "region " + ToString(source.id) + " is frozen for a merge into region " +
-               ToString(source.frozen->target) + ", and region " + blocker +
+               ToString(source.pending_merge->target) + ", and region " + blocker +
                " has not committed the rollback",
        .action = "make sure that a majority of the replicas of region " + blocker +
                  " are running, connected and have working disks"});
 }
 
-void RegionMerger::Pursue(Frozen& frozen) {
-  const Instant now = parts_.clock.Now();
-  if (now < frozen.next_try) return;
-  frozen.next_try = now + std::min((now - frozen.since) / 8, kLongestPause);
-  const store::Region& source = frozen.source;
-  if (now - frozen.since >= kGiveUpMerge ||
+void RegionMerger::Drive(MergeProgress& merge) {
+  const Instant now = deps_.clock.Now();
+  if (now < merge.next_try) return;
+  merge.next_try = now + std::min((now - merge.since) / 8, kMaxMergeBackoff);
+  const store::Region& source = merge.source;
+  if (now - merge.since >= kMergeTimeout ||
       RUTILE_BUGGIFY("buggify node: a merge is given up early")) {
-    SendToMembers(MergeWord::kTouch, source);
-    // The target may have moved away from all of them.
-    for (const placement::StoreStatus& store : parts_.placement.Stores()) {
-      Send(store.info.id, {.kind = MergeWord::kAsk, .source = source});
+    SendToMembers(MergeMessageKind::kProposeBumpEpoch, source);
+    // The target may have moved off all of the source's stores, so every store is asked about it.
+    for (const placement::StoreStatus& store : deps_.placement.Stores()) {
+      Send(store.info.id, {.kind = MergeMessageKind::kQueryReady, .source = source});
     }
     return;
   }
-  const std::optional<store::GateState> gate = parts_.store.Gate(source.id);
-  if (gate && gate->is_leader) SendToMembers(MergeWord::kAsk, source);
+  const std::optional<store::LeaseState> replica = deps_.store.GetLeaseState(source.id);
+  if (replica && replica->is_leader) SendToMembers(MergeMessageKind::kQueryReady, source);
 }
 
 bool RegionMerger::IsDiskHealthy() const {
-  return parts_.store.disk_monitor().condition() == store::DiskCondition::kHealthy;
+  return deps_.store.disk_monitor().condition() == store::DiskCondition::kHealthy;
 }
 
 bool RegionMerger::IsReady(const store::Region& source) {
-  Frozen* frozen = Find(source.id);
-  if (frozen == nullptr || frozen->source != source) return false;
-  const store::Freeze& freeze = *source.frozen;
-  const std::optional<store::GateState> from = parts_.store.Gate(source.id),
-                                        to = parts_.store.Gate(freeze.target);
-  if (!from || !to || !from->whole || !to->whole || to->region->epoch != freeze.epoch) return false;
-  // An earlier source has yet to learn its fate, and the target's descriptor must go on telling it.
-  const bool is_alone = std::ranges::none_of(frozen_, [&](const auto& other) {
-    return other.first != source.id && other.second.source.frozen->target == freeze.target;
+  MergeProgress* merge = Track(source.id);
+  if (merge == nullptr || merge->source != source) return false;
+  const store::PendingMerge& prepare = *source.pending_merge;
+  const std::optional<store::LeaseState> from = deps_.store.GetLeaseState(source.id),
+                                         to = deps_.store.GetLeaseState(prepare.target);
+  if (!from || !to || !from->has_consistent_data || !to->has_consistent_data ||
+      to->region->epoch != prepare.epoch)
+    return false;
+  // The target's descriptor records only its last source. It must not be overwritten before an
+  // earlier source has learned its outcome from it.
+  const bool is_only_source = std::ranges::none_of(merges_, [&](const auto& other) {
+    return other.first != source.id && other.second.source.pending_merge->target == prepare.target;
   });
-  if (!is_alone || !parts_.store.damage().empty()) return false;
+  if (!is_only_source || !deps_.store.damage().empty()) return false;
   if (!IsDiskHealthy()) return false;
-  if (!frozen->complete_at) frozen->complete_at = parts_.engine.WrittenSequence();
-  const bool is_durable = parts_.engine.DurableSequence() >= *frozen->complete_at;
+  if (!merge->ready_sequence) merge->ready_sequence = deps_.engine.WrittenSequence();
+  const bool is_durable = deps_.engine.DurableSequence() >= *merge->ready_sequence;
   needs_flush_ = needs_flush_ || !is_durable;
   return is_durable;
 }
 
-void RegionMerger::Take(StoreId from, const MergeMessage& message) {
-  const store::Freeze& freeze = *message.source.frozen;
+void RegionMerger::HandleMessage(StoreId from, const MergeMessage& message) {
+  const store::PendingMerge& prepare = *message.source.pending_merge;
   switch (message.kind) {
-    case MergeWord::kAsk:
-      return Send(from, {.kind = IsReady(message.source) ? MergeWord::kReady : MergeWord::kNotReady,
+    case MergeMessageKind::kQueryReady:
+      return Send(from, {.kind = IsReady(message.source) ? MergeMessageKind::kReady
+                                                         : MergeMessageKind::kNotReady,
                          .source = message.source,
-                         .target = parts_.store.WhatIsKnown(freeze.target)});
-    case MergeWord::kNotReady:
-    case MergeWord::kReady: return TakeAnswer(from, message);
-    case MergeWord::kAbsorb:
-      return Propose(freeze.target,
-                     {.kind = MergeStep::kAbsorb, .epoch = freeze.epoch, .other = message.source});
-    case MergeWord::kTouch:
-      return Propose(freeze.target, {.kind = MergeStep::kTouch, .epoch = freeze.epoch});
+                         .target = deps_.store.LastKnownDescriptor(prepare.target)});
+    case MergeMessageKind::kNotReady:
+    case MergeMessageKind::kReady: return HandleResponse(from, message);
+    case MergeMessageKind::kProposeCommit:
+      return Propose(prepare.target,
+                     {.kind = MergeStep::kCommit, .epoch = prepare.epoch, .other = message.source});
+    case MergeMessageKind::kProposeBumpEpoch:
+      return Propose(prepare.target, {.kind = MergeStep::kBumpEpoch, .epoch = prepare.epoch});
   }
 }
 
-void RegionMerger::TakeAnswer(StoreId from, const MergeMessage& answer) {
-  Frozen* frozen = Find(answer.source.id);
-  if (frozen == nullptr || frozen->source != answer.source) return;
-  const store::Region& source = frozen->source;
-  switch (FateOf(source, answer.target)) {
-    case store::Fate::kAbsorbed: return parts_.store.TakeNews(AsAbsorbed(source));
-    case store::Fate::kSpared:
-      RUTILE_SOMETIMES(true, "node: a merge is given up");
-      return Propose(source.id, {.kind = MergeStep::kThaw, .epoch = source.epoch});
-    case store::Fate::kUnknown: break;
+void RegionMerger::HandleResponse(StoreId from, const MergeMessage& response) {
+  MergeProgress* merge = Track(response.source.id);
+  if (merge == nullptr || merge->source != response.source) return;
+  const store::Region& source = merge->source;
+  switch (InferMergeOutcome(source, response.target)) {
+    case store::MergeOutcome::kCommitted:
+      return deps_.store.OnDescriptorLearned(AsMergedSource(source));
+    case store::MergeOutcome::kAborted:
+      RUTILE_SOMETIMES(true, "node: a merge is rolled back");
+      return Propose(source.id, {.kind = MergeStep::kRollback, .epoch = source.epoch});
+    case store::MergeOutcome::kUnknown: break;
   }
-  if (answer.kind == MergeWord::kReady) frozen->ready.insert(from);
-  // By the target's members: `rutile recover` may have taken some from the source since.
-  const auto is_ready = [&](const store::Peer& peer) { return frozen->ready.contains(peer.store); };
-  if (answer.target.epoch == source.frozen->epoch &&
-      std::ranges::all_of(answer.target.peers, is_ready)) {
-    SendToMembers(MergeWord::kAbsorb, source);
+  if (response.kind == MergeMessageKind::kReady) merge->ready.insert(from);
+  // The target's peers are checked, because `rutile recover` may have removed some of the source's
+  // since the merge was prepared.
+  const auto is_ready = [&](const store::Peer& peer) { return merge->ready.contains(peer.store); };
+  if (response.target.epoch == source.pending_merge->epoch &&
+      std::ranges::all_of(response.target.peers, is_ready)) {
+    SendToMembers(MergeMessageKind::kProposeCommit, source);
   }
 }
 
 void RegionMerger::Send(StoreId to, const MergeMessage& message) {
-  if (to == parts_.store.id()) return parts_.executor.Post([=, this] { Take(to, message); });
-  parts_.store.SendDatagram(to, {.channel = MergeMessage::kChannel, .payload = Encode(message)});
+  if (to == deps_.store.id()) return deps_.executor.Post([=, this] { HandleMessage(to, message); });
+  deps_.store.SendDatagram(to, {.channel = MergeMessage::kChannel, .payload = Encode(message)});
 }
 
-void RegionMerger::SendToMembers(MergeWord kind, const store::Region& source) {
+void RegionMerger::SendToMembers(MergeMessageKind kind, const store::Region& source) {
   for (const store::Peer& peer : source.peers) Send(peer.store, {.kind = kind, .source = source});
 }
 
-// What comes of it shows in descriptors.
+// The proposal's outcome is ignored, because it becomes visible in the region descriptors.
 void RegionMerger::Propose(RegionId region, const store::MergeCommand& command) {
-  const std::optional<store::GateState> gate = parts_.store.Gate(region);
-  if (!gate || !gate->is_leader || gate->region->epoch != command.epoch) return;
+  const std::optional<store::LeaseState> replica = deps_.store.GetLeaseState(region);
+  if (!replica || !replica->is_leader || replica->region->epoch != command.epoch) return;
   if (!proposing_.insert(region).second) return;
-  parts_.store.WritePayload({.region = region}, EncodeMerge(command),
-                            [this, region](const store::WriteOutcome&) {
-                              parts_.executor.Post([this, region] { proposing_.erase(region); });
-                            });
+  deps_.store.WritePayload({.region = region}, EncodeMerge(command),
+                           [this, region](const store::WriteOutcome&) {
+                             deps_.executor.Post([this, region] { proposing_.erase(region); });
+                           });
 }
 
 }  // namespace rutile::schedule

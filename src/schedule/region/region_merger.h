@@ -17,67 +17,75 @@
 
 namespace rutile::schedule {
 
-// Freezes regions that are led here, and sees each frozen region of this store to its end:
-// absorbed, or thawed (docs/design/merge.md). All that it must know is in descriptors, so whoever
-// leads the source next goes on. Its messages may be lost, late or doubled.
+// Starts merges of regions that are led here, and drives every prepared merge on this store until
+// it is committed or rolled back. See docs/design/merge.md.
 //
-// Safe from any thread.
+// The source's leader asks all member stores whether they are ready, and then has the target's
+// leader propose the commit. After a timeout, any replica of the source has the target raise its
+// epoch, which allows the rollback. All state that matters is in the region descriptors, so the
+// source's next leader can continue. Messages may be lost, delayed or duplicated.
+//
+// Thread-safe.
 class RegionMerger final : public store::Store::Watcher,
                            public std::enable_shared_from_this<RegionMerger> {
  public:
-  struct Parts {
+  struct Deps {
     store::Store& store;
     engine::KvEngine& engine;
     kv::TxnScheduler& scheduler;
     placement::Placement& placement;
     const PeerDisks& disks;
-    Executor& executor;    // Must not block: it rolls merges back.
+    Executor& executor;    // Its tasks must not block, because it runs the rollbacks.
     Executor& background;  // Runs everything that uses the engine.
     const Clock& clock;
     ProblemRegistry& problems;
   };
-  // All outlive it and what it has begun.
-  explicit RegionMerger(Parts parts) : parts_(parts) {}
+  // The references in `deps` must outlive the object and the tasks that it posts.
+  explicit RegionMerger(Deps deps) : deps_(deps) {}
 
-  // Before the store starts.
+  // Subscribes to the store and resumes interrupted merges. REQUIRES: the store has not started.
   void Start();
-  // Does nothing if the two cannot merge now, have more than `most_bytes` together, or have a
-  // replica on an unhealthy disk.
-  void Begin(RegionId source, RegionId target, std::uint64_t most_bytes = UINT64_MAX);
+  // Proposes to prepare the merge of `source` into `target`. It does nothing if the two cannot
+  // merge now, have more than `max_bytes` together, or have a replica on an unhealthy disk.
+  void StartMerge(RegionId source, RegionId target, std::uint64_t max_bytes = UINT64_MAX);
 
   void OnRegionChanged(RegionId region) override;
   void OnDatagram(StoreId from, const store::Datagram& datagram) override;
 
  private:
-  struct Frozen {
+  struct MergeProgress {
     store::Region source = {};
     Instant since = {};
     Instant next_try = {};
-    std::optional<std::uint64_t> complete_at = {};  // The engine's sequence when both stood ready.
-    std::set<StoreId> ready = {};                   // The leader's.
+    // The engine's sequence number when both regions first were in the state that the commit needs.
+    // The store is ready once that is durable.
+    std::optional<std::uint64_t> ready_sequence = {};
+    std::set<StoreId> ready = {};  // The stores that have responded with kReady.
   };
 
-  // Null if the region is not frozen here.
-  Frozen* Find(RegionId region);
-  void Look();
+  // Returns the progress of the region's prepared merge, and starts tracking it if necessary.
+  // Returns null if the region has none on this store.
+  MergeProgress* Track(RegionId region);
+  void OnTimer();
   void StartFlush();
-  // Reports the region that has been frozen longest, if its rollback is overdue.
+  // Reports the oldest prepared merge as a problem if its rollback is overdue.
   void ReportStuckMerge();
-  void Pursue(Frozen& frozen);
+  // Polls the member stores, or after the timeout tries to abort the merge.
+  void Drive(MergeProgress& merge);
   bool IsDiskHealthy() const;
-  // Whether this store could apply the Absorb, now and after any crash.
+  // Returns whether this store could apply the commit, now and after any crash.
   bool IsReady(const store::Region& source);
-  void Take(StoreId from, const MergeMessage& message);
-  void TakeAnswer(StoreId from, const MergeMessage& answer);
+  void HandleMessage(StoreId from, const MergeMessage& message);
+  void HandleResponse(StoreId from, const MergeMessage& response);
   void Send(StoreId to, const MergeMessage& message);
   void SendToMembers(MergeMessage::Kind kind, const store::Region& source);
   void Propose(RegionId region, const store::MergeCommand& command);
 
-  const Parts parts_;
-  // Only on the executor.
-  std::map<RegionId, Frozen> frozen_;
-  std::set<RegionId> proposing_;
-  bool looks_ = false;
+  const Deps deps_;
+  // These are used only on the executor.
+  std::map<RegionId, MergeProgress> merges_;  // The keys are the source regions.
+  std::set<RegionId> proposing_;              // The regions with a merge command in flight.
+  bool is_timer_set_ = false;
   bool needs_flush_ = false;
   bool is_flushing_ = false;
 };

@@ -13,44 +13,48 @@
 namespace rutile::schedule {
 namespace {
 
-constexpr Duration kPatience = Seconds(10);
-constexpr Duration kPause = Milliseconds(50);
-constexpr std::size_t kMostParts = 10;  // Of one split.
-constexpr std::size_t kMeasuredInTurn = 200;
-constexpr std::size_t kMostTurns = 60;
+constexpr Duration kSplitTimeout = Seconds(10);
+constexpr Duration kSplitRetryBackoff = Milliseconds(50);
+// Limits the regions that result from one size-based split.
+constexpr std::size_t kMaxChildren = 10;
+constexpr std::size_t kIdleRegionsPerCheck = 200;
+constexpr std::size_t kMaxRotationLength = 60;
 
 }  // namespace
 
 void RegionSplitter::Start() {
-  parts_.executor.PostAfter(options_.look_every, [this] { Look(); });
+  deps_.executor.PostAfter(options_.check_interval, [this] { CheckSizes(); });
 }
 
-void RegionSplitter::Look() {
+void RegionSplitter::CheckSizes() {
   Start();
-  const std::vector<Size> before = std::exchange(sizes_, {});
-  // Compactions change the size of a region that nobody writes to, so each has a turn now and then.
-  const std::size_t turns = std::clamp<std::size_t>(before.size() / kMeasuredInTurn, 1, kMostTurns);
-  ++looks_;
-  std::map<RegionId, std::uint32_t> told;
-  for (const store::GateState& gate : parts_.store.LedGates()) {
-    const RegionId id = gate.region->id;
-    const auto known = std::ranges::lower_bound(before, id, {}, &Size::region);
+  const std::vector<MeasuredSize> before = std::exchange(sizes_, {});
+  // Compactions change a region's size even without writes, so idle regions are also measured, in
+  // rotation.
+  const std::size_t rotation_length =
+      std::clamp<std::size_t>(before.size() / kIdleRegionsPerCheck, 1, kMaxRotationLength);
+  ++check_count_;
+  std::map<RegionId, std::uint32_t> reported;
+  for (const store::LeaseState& replica : deps_.store.ListLeaderLeaseStates()) {
+    const RegionId id = replica.region->id;
+    const auto known = std::ranges::lower_bound(before, id, {}, &MeasuredSize::region);
     const bool is_due = known == before.end() || known->region != id ||
-                        known->applied != gate.applied || (sizes_.size() + looks_) % turns == 0;
-    const std::uint32_t kib = is_due ? MeasureAndSplit(*gate.region) : known->kib;
-    sizes_.push_back({.region = id, .applied = gate.applied, .kib = kib});
-    if (is_due || kib >= 1024) told.emplace_hint(told.end(), id, kib);
+                        known->applied != replica.applied ||
+                        (sizes_.size() + check_count_) % rotation_length == 0;
+    const std::uint32_t kib = is_due ? MeasureAndSplit(*replica.region) : known->kib;
+    sizes_.push_back({.region = id, .applied = replica.applied, .kib = kib});
+    if (is_due || kib >= 1024) reported.emplace_hint(reported.end(), id, kib);
   }
-  parts_.placement.heartbeats().TellSizes(told);
+  deps_.placement.heartbeats().ReportSizes(reported);
 }
 
 std::uint32_t RegionSplitter::MeasureAndSplit(const store::Region& region) {
-  const std::uint64_t bytes = kv::BytesOf(parts_.engine, region);
-  const std::uint64_t usual = options_.region_bytes;
-  if (usual > 0 && bytes >= usual + usual / 2) {
+  const std::uint64_t bytes = kv::ApproximateRegionSize(deps_.engine, region);
+  const std::uint64_t target_bytes = options_.region_bytes;
+  if (target_bytes > 0 && bytes >= target_bytes + target_bytes / 2) {
     Result<std::vector<std::string>> keys =
-        kv::KeysToSplitAt(parts_.engine, region, usual, kMostParts);
-    // Whoever reads damaged data says so.
+        kv::FindSplitKeys(deps_.engine, region, target_bytes, kMaxChildren);
+    // An error is ignored here, because the code that reads corrupted data reports it.
     if (keys.ok() && !keys.value().empty()) {
       Split({.region = region.id, .epoch = region.epoch}, std::move(keys).value(),
             [](const store::SplitOutcome&) {});
@@ -60,26 +64,27 @@ std::uint32_t RegionSplitter::MeasureAndSplit(const store::Region& region) {
 }
 
 void RegionSplitter::SplitNear(RegionId region, const std::string& key) {
-  parts_.executor.Post([this, region, key] { SplitNearNow(region, key); });
+  deps_.executor.Post([this, region, key] { SplitNearNow(region, key); });
 }
 
 void RegionSplitter::SplitNearNow(RegionId region, const std::string& key) {
-  const std::optional<store::GateState> gate = parts_.store.Gate(region);
-  if (options_.region_bytes == 0 || !gate || gate->region->peers.size() < 2) return;
-  // Transactions may read keys before the engine has any.
+  const std::optional<store::LeaseState> replica = deps_.store.GetLeaseState(region);
+  if (options_.region_bytes == 0 || !replica || replica->region->peers.size() < 2) return;
+  // Transactions may read keys before the engine has any transactional data, so the key's own
+  // format is checked too.
   std::string_view rest = key;
   const bool is_encoded =
-      codec::TakeMemcomparable(&rest) || kv::NeedsEncodedBorders(*parts_.engine.GetSnapshot());
-  Split({.region = region, .epoch = gate->region->epoch}, {kv::AlignedBorder(key, is_encoded)},
+      codec::DecodeMemcomparable(&rest) || kv::NeedsEncodedSplitKeys(*deps_.engine.GetSnapshot());
+  Split({.region = region, .epoch = replica->region->epoch}, {kv::AlignSplitKey(key, is_encoded)},
         [](const store::SplitOutcome&) {});
 }
 
 void RegionSplitter::SplitInHalf(const store::RequestHeader& header, store::SplitDone done) {
-  const std::optional<store::GateState> gate = parts_.store.Gate(header.region);
-  if (!gate || !gate->is_leader) return Split(header, {}, std::move(done));
-  const std::uint64_t half = kv::BytesOf(parts_.engine, *gate->region) / 2;
+  const std::optional<store::LeaseState> replica = deps_.store.GetLeaseState(header.region);
+  if (!replica || !replica->is_leader) return Split(header, {}, std::move(done));
+  const std::uint64_t half = kv::ApproximateRegionSize(deps_.engine, *replica->region) / 2;
   Result<std::vector<std::string>> keys =
-      kv::KeysToSplitAt(parts_.engine, *gate->region, std::max<std::uint64_t>(half, 1), 2);
+      kv::FindSplitKeys(deps_.engine, *replica->region, std::max<std::uint64_t>(half, 1), 2);
   if (!keys.ok()) return done(keys.status());
   if (keys.value().empty()) {
     return done(Status(Code::kFailedPrecondition,
@@ -90,70 +95,72 @@ void RegionSplitter::SplitInHalf(const store::RequestHeader& header, store::Spli
 
 void RegionSplitter::Split(const store::RequestHeader& header, std::vector<std::string> keys,
                            store::SplitDone done) {
-  Try(std::make_shared<Errand>(Errand{.header = header,
-                                      .keys = std::move(keys),
-                                      .done = std::move(done),
-                                      .until = parts_.clock.Now() + kPatience}));
+  Attempt(std::make_shared<SplitTask>(SplitTask{.header = header,
+                                                .keys = std::move(keys),
+                                                .done = std::move(done),
+                                                .deadline = deps_.clock.Now() + kSplitTimeout}));
 }
 
-void RegionSplitter::Try(ErrandPtr errand) {
-  const store::RequestHeader& header = errand->header;
-  const std::optional<store::GateState> gate = parts_.store.Gate(header.region);
-  const bool may_be = gate && gate->is_leader &&
-                      (!header.epoch || *header.epoch == gate->region->epoch) &&
-                      PlanSplit(*gate->region, errand->keys, /*first_id=*/0).ok();
-  if (!may_be) return Ask(errand);  // The store says why not.
-  // A part would keep the learner, which nobody would promote.
-  if (parts_.placement.View()->moves.contains(header.region)) {
-    if (parts_.clock.Now() > errand->until) {
-      return errand->done(Status(Code::kUnavailable, "region " + ToString(header.region) +
-                                                         " cannot be split now: a replica of it is "
-                                                         "being moved"));
+void RegionSplitter::Attempt(SplitTaskPtr task) {
+  const store::RequestHeader& header = task->header;
+  const std::optional<store::LeaseState> replica = deps_.store.GetLeaseState(header.region);
+  const bool is_valid = replica && replica->is_leader &&
+                        (!header.epoch || *header.epoch == replica->region->epoch) &&
+                        PlanSplit(*replica->region, task->keys, /*first_id=*/0).ok();
+  if (!is_valid) return Submit(task);  // The store responds with the proper error.
+  // A child region would inherit the move's learner, which would never be promoted.
+  if (deps_.placement.View()->moves.contains(header.region)) {
+    if (deps_.clock.Now() > task->deadline) {
+      return task->done(Status(Code::kUnavailable,
+                               "region " + ToString(header.region) +
+                                   " cannot be split now: one of its replicas is being moved"));
     }
-    parts_.executor.PostAfter(kPause, [this, errand] { Try(errand); });
+    deps_.executor.PostAfter(kSplitRetryBackoff, [this, task] { Attempt(task); });
     return;
   }
-  const std::uint64_t ids = store::IdsForSplit(*gate->region, errand->keys.size());
-  parts_.placement.version_raiser().ReachVersion(
+  const std::uint64_t ids = store::IdsForSplit(*replica->region, task->keys.size());
+  deps_.placement.version_raiser().ReachVersion(
       placement::cluster_version::kSplits,
-      [this, errand = std::move(errand), ids](const Status& reached) {
-        if (!reached.ok()) return errand->done(reached);
-        const RegionId region = errand->header.region;
-        kv::HandLocksOver(parts_.store, parts_.scheduler, parts_.executor, region,
-                          [this, errand, ids] { GetIds(errand, ids); });
+      [this, task = std::move(task), ids](const Status& reached) {
+        if (!reached.ok()) return task->done(reached);
+        const RegionId region = task->header.region;
+        kv::PersistMemoryLocks(deps_.store, deps_.scheduler, deps_.executor, region,
+                               [this, task, ids] { AllocateIds(task, ids); });
       });
 }
 
-void RegionSplitter::GetIds(ErrandPtr errand, std::uint64_t count) {
-  if (errand->ids >= count) return Ask(errand);
-  parts_.placement.NewIds(
-      count, [this, errand = std::move(errand), count](const Result<std::uint64_t>& first) {
-        if (!first.ok()) return errand->done(first.status());
-        errand->first_id = first.value();
-        errand->ids = count;
-        Ask(errand);
-      });
+void RegionSplitter::AllocateIds(SplitTaskPtr task, std::uint64_t count) {
+  if (task->ids >= count) return Submit(task);
+  deps_.placement.NewIds(count,
+                         [this, task = std::move(task), count](const Result<std::uint64_t>& first) {
+                           if (!first.ok()) return task->done(first.status());
+                           task->first_id = first.value();
+                           task->ids = count;
+                           Submit(task);
+                         });
 }
 
-void RegionSplitter::Ask(const ErrandPtr& errand) {
-  const std::optional<store::GateState> gate = parts_.store.Gate(errand->header.region);
-  store::SplitRequest request{
-      .keys = errand->keys, .first_id = errand->first_id, .ids = errand->ids};
-  request.done = [this, errand, term = gate ? gate->term : Term()](store::SplitOutcome outcome) {
-    parts_.scheduler.memory_locks().Reopen(errand->header.region, term);
-    const auto* parts = std::get_if<std::vector<store::Region>>(&outcome);
-    if (parts != nullptr && parts->size() > store::kManyParts) {
-      std::vector<RegionId> born;
-      // Not the last one: more may be split off, and that would have to wait for its move.
-      for (std::size_t i = 0; i + 1 < parts->size(); ++i) born.push_back((*parts)[i].id);
-      parts_.placement.heartbeats().Scatter(born);
+void RegionSplitter::Submit(const SplitTaskPtr& task) {
+  const std::optional<store::LeaseState> replica = deps_.store.GetLeaseState(task->header.region);
+  store::SplitRequest request{.keys = task->keys, .first_id = task->first_id, .ids = task->ids};
+  request.done = [this, task,
+                  term = replica ? replica->term : Term()](store::SplitOutcome outcome) {
+    deps_.scheduler.memory_locks().Reopen(task->header.region, term);
+    const auto* children = std::get_if<std::vector<store::Region>>(&outcome);
+    if (children != nullptr && children->size() > store::kMinChildrenToScatter) {
+      std::vector<RegionId> new_regions;
+      // The last child is not scattered. It may be split further, which would have to wait for its
+      // move.
+      for (std::size_t i = 0; i + 1 < children->size(); ++i)
+        new_regions.push_back((*children)[i].id);
+      deps_.placement.heartbeats().Scatter(new_regions);
     }
     const auto* status = std::get_if<Status>(&outcome);
-    const bool may_pass = status != nullptr && status->code() == Code::kUnavailable;
-    if (!may_pass || parts_.clock.Now() > errand->until) return errand->done(std::move(outcome));
-    parts_.executor.PostAfter(kPause, [this, errand] { Try(errand); });
+    const bool is_retryable = status != nullptr && status->code() == Code::kUnavailable;
+    if (!is_retryable || deps_.clock.Now() > task->deadline) return task->done(std::move(outcome));
+    deps_.executor.PostAfter(kSplitRetryBackoff, [this, task] { Attempt(task); });
   };
-  parts_.store.Split(errand->header, std::move(request));
+  deps_.store.Split(task->header, std::move(request));
 }
 
 }  // namespace rutile::schedule

@@ -17,20 +17,23 @@
 
 namespace rutile::schedule {
 
-// Has regions split that are led from this store: on request, and by itself where one has grown too
-// large. Sees to what a region needs for it: that the locks of its transactions stand in its log,
-// where each part finds its own, and new ids.
+// Splits the regions that this store leads: on request, by load, or when a periodic size check
+// finds one too large. That check also reports the regions' sizes to placement.
 //
-// Safe from any thread.
+// Before it proposes a split, it replicates the region's in-memory pessimistic locks, so that each
+// child region finds its own, and allocates the new ids.
+//
+// Thread-safe.
 class RegionSplitter {
  public:
   struct Options {
-    // What grows to half as much again is cut into parts of about this size; zero: it is not.
+    // The target region size. A region that reaches 1.5 times this size is split into children of
+    // about this size. Zero disables automatic splits.
     Live<std::uint64_t> region_bytes = std::uint64_t{256} << 20;
-    Duration look_every = Seconds(10);
-    double hot_from = 0.5;  // See HotRanges.
+    Duration check_interval = Seconds(10);
+    double hot_cpus = 0.5;  // See HotRanges.
   };
-  struct Parts {
+  struct Deps {
     store::Store& store;
     const engine::KvEngine& engine;
     kv::TxnScheduler& scheduler;
@@ -38,52 +41,57 @@ class RegionSplitter {
     Executor& executor;
     const Clock& clock;
   };
-  // All outlive it and what it has begun.
-  RegionSplitter(const Options& options, Parts parts) : options_(options), parts_(parts) {}
+  // The references in `deps` must outlive the object and the tasks that it posts.
+  RegionSplitter(const Options& options, Deps deps) : options_(options), deps_(deps) {}
 
   void Start();
 
-  // `keys` as borders have them. Where the region cannot be split just now, it is tried for some
-  // seconds.
+  // Splits a region at `keys`, which are encoded like region boundaries. If the region cannot be
+  // split right now, it retries for several seconds.
   void Split(const store::RequestHeader& header, std::vector<std::string> keys,
              store::SplitDone done);
-  // At the key that has about as much before it as behind. kFailedPrecondition where there is none.
+  // Splits a region at its approximate middle key. Fails with kFailedPrecondition if there is none.
   void SplitInHalf(const store::RequestHeader& header, store::SplitDone done);
-  // For its load: at or right behind `key`, if it is led here and others could lead a part.
-  // Does not block.
+  // Splits a hot region at or just after `key`, if it is led here and has another peer that could
+  // lead a child. It does not block.
   void SplitNear(RegionId region, const std::string& key);
 
   const Options& options() const { return options_; }
   void SetRegionBytes(std::uint64_t bytes) { options_.region_bytes = bytes; }
 
  private:
-  struct Errand {
+  // The state of one Split() call, shared by its attempts.
+  struct SplitTask {
     store::RequestHeader header = {};
     std::vector<std::string> keys = {};
     store::SplitDone done = {};
-    Instant until = {};
-    std::uint64_t first_id = 0;
+    Instant deadline = {};
+    std::uint64_t first_id = 0;  // The allocated ids are [first_id, first_id + ids).
     std::uint64_t ids = 0;
   };
-  using ErrandPtr = std::shared_ptr<Errand>;
+  using SplitTaskPtr = std::shared_ptr<SplitTask>;
 
-  struct Size {
+  struct MeasuredSize {
     RegionId region = {};
-    Index applied = {};  // When it was measured.
+    Index applied = {};  // The applied index at the time of the measurement.
     std::uint32_t kib = 0;
   };
 
-  void Look();
+  void CheckSizes();
   void SplitNearNow(RegionId region, const std::string& key);
-  std::uint32_t MeasureAndSplit(const store::Region& region);  // Returns KiB.
-  void Try(ErrandPtr errand);
-  void GetIds(ErrandPtr errand, std::uint64_t count);
-  void Ask(const ErrandPtr& errand);
+  // Starts a split if the region is too large. Returns its size in KiB.
+  std::uint32_t MeasureAndSplit(const store::Region& region);
+  void Attempt(SplitTaskPtr task);
+  void AllocateIds(SplitTaskPtr task, std::uint64_t count);
+  // Submits the split to the store, and retries after a transient error.
+  void Submit(const SplitTaskPtr& task);
 
   Options options_;
-  const Parts parts_;
-  std::vector<Size> sizes_;  // Of what is led here, by id. Only on the executor, as the next.
-  std::uint64_t looks_ = 0;
+  const Deps deps_;
+  // The sizes of the regions that are led here, sorted by id. It and `check_count_` are used only
+  // on the executor.
+  std::vector<MeasuredSize> sizes_;
+  std::uint64_t check_count_ = 0;
 };
 
 }  // namespace rutile::schedule

@@ -10,41 +10,43 @@
 
 namespace rutile::schedule {
 
-// A cluster without nodes: what a planner orders takes the time that its bytes need, and sometimes
-// fails. After each step it is checked that no order makes things worse.
+// A model of a cluster for testing the Planner in virtual time. Operators take time in proportion
+// to their region's size and sometimes fail. Each step checks that balancing lowers the potentials.
 class PlannedWorld {
  public:
   PlannedWorld(std::uint64_t seed, std::size_t stores, std::size_t regions, std::uint32_t size_mib);
 
-  Picture picture = {};
+  ClusterView view = {};
 
-  // Ten seconds: the planner is asked once.
+  // Simulates ten seconds and runs the planner once.
   void Step();
-  // Until nothing was ordered for an hour; false: not within the limit.
-  bool Settle(std::size_t most_steps);
+  // Runs until the planner is idle, and then counts another hour. Returns false if it is not idle
+  // within `max_steps`.
+  bool Settle(std::size_t max_steps);
 
-  // What went wrong; empty: nothing.
+  // The violations that were found.
   std::vector<std::string> problems = {};
   double moved_mib = 0;
   std::size_t steps = 0;
-  std::size_t ordered = 0;
-  std::size_t under_way() const { return running_.size(); }
-  // How many regions lack a voter that lives.
-  std::size_t CountWounded() const;
-  // How many have two replicas in one zone.
-  std::size_t CountCrowded() const;
-  // The most that a store is above or below its share of its zone, in parts of that share.
-  double Spread() const;
-  double LeaderSpread() const;
+  std::size_t op_count = 0;  // The number of operators that were started.
+  std::size_t in_progress() const { return running_.size(); }
+  // Returns the number of regions with a replica on a store that is down.
+  std::size_t CountUnderReplicated() const;
+  // Returns the number of regions with two replicas in one zone.
+  std::size_t CountZoneViolations() const;
+  // Returns the largest relative deviation of a store from its fair share of its zone's data.
+  double ReplicaImbalance() const;
+  // Returns the largest relative deviation of a store from the mean number of leaders.
+  double LeaderImbalance() const;
 
  private:
   struct Running {
-    Order order = {};
-    std::size_t left = 0;  // Steps.
+    Operator op = {};
+    std::size_t left = 0;  // The number of steps until it finishes.
   };
-  void Problem(std::string what);
-  void Begin(const std::vector<Order>& orders);
-  void Carry(const Order& order);
+  void AddProblem(std::string what);
+  void Start(const std::vector<Operator>& ops);
+  void Execute(const Operator& op);
 
   SeededRandom random_;
   std::vector<Running> running_;

@@ -7,7 +7,7 @@
 #include "node/bootstrap/known_nodes.h"
 #include "server/server_options.h"
 
-// A node may restart with another --cluster list than the one that it was founded with.
+// A node may restart with a different --cluster list from the one that it was founded with.
 namespace rutile::server {
 
 // Returns whether `listed` describes the directory's own cluster after nodes have moved, joined or

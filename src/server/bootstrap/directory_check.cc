@@ -15,10 +15,12 @@
 namespace rutile::server {
 namespace {
 
+// A witness is a node that is asked what it knows about this store.
 constexpr std::size_t kMaxWitnesses = 32;
-// A running store reports to all others once a second.
-constexpr Duration kOriginalSilence = Seconds(3);
-// What a store sent just before it stopped arrives within this time.
+// A running store sends a heartbeat to all others once a second, so it counts as stopped after this
+// long without one.
+constexpr Duration kOriginalStoppedAfter = Seconds(3);
+// A heartbeat that a store sent just before it stopped arrives within this time.
 constexpr Duration kReportInFlight = Milliseconds(500);
 constexpr Duration kWitnessPoll = Milliseconds(300);
 
@@ -32,7 +34,7 @@ Status CloneError(const node::Identity& identity, const std::string& address) {
                     "copy the directory again");
 }
 
-// The addresses at which this store or its peers may be running.
+// Returns the addresses at which this store or its peers may be running.
 std::set<std::string> WitnessAddresses(FileSystem& files, const node::Identity& identity,
                                        const ServerOptions& options) {
   std::set<std::string> addresses;
@@ -51,8 +53,8 @@ std::set<std::string> WitnessAddresses(FileSystem& files, const node::Identity& 
   return addresses;
 }
 
-Status AskWitnesses(const ClusterFinder& finder, const ServerOptions& options,
-                    const node::Identity& identity, const node::RunHistory& history) {
+Status CheckWithWitnesses(const ClusterFinder& finder, const ServerOptions& options,
+                          const node::Identity& identity, const node::RunHistory& history) {
   const std::set<std::string> addresses = WitnessAddresses(finder.files, identity, options);
   IdentifyClient client(finder.connect);
   IdentifyRequest request;
@@ -62,23 +64,23 @@ Status AskWitnesses(const ClusterFinder& finder, const ServerOptions& options,
     const Duration waited = finder.clock.Now() - began;
     Status stale;
     bool may_be_running = false;
-    for (const auto& [address, answer] : client.Ask(addresses, request)) {
-      if (!answer.ok() || answer.value().cluster_id() != identity.cluster.value()) continue;
-      const IdentifyResponse& witness = answer.value();
+    for (const auto& [address, reply] : client.Ask(addresses, request)) {
+      if (!reply.ok() || reply.value().cluster_id() != identity.cluster.value()) continue;
+      const IdentifyResponse& witness = reply.value();
       if (witness.store_id() == identity.store.value()) return CloneError(identity, address);
       if (!history.Covers({.run = witness.last_run(), .sequence = witness.last_sequence()})) {
         stale = StaleCopyError(identity, witness.name());
       }
-      // The original may be out of this machine's reach. Before the node takes another address, it
-      // watches whether the others go on hearing from the old one.
+      // The original may be unreachable from this machine. So before the node moves to a new
+      // address, it checks whether the others still receive heartbeats from the old one.
       const auto known = std::ranges::find(witness.nodes(), request.store_id(),
                                            [](const KnownNode& node) { return node.store_id(); });
       const bool moves = known != witness.nodes().end() && !options.advertise.empty() &&
                          known->address() != options.advertise;
       if (!moves || !witness.has_silent_ms()) continue;
-      const Duration silent = Milliseconds(static_cast<std::int64_t>(witness.silent_ms()));
-      if (silent + kReportInFlight < waited) return CloneError(identity, known->address());
-      may_be_running = may_be_running || silent < kOriginalSilence;
+      const Duration heartbeat_age = Milliseconds(static_cast<std::int64_t>(witness.silent_ms()));
+      if (heartbeat_age + kReportInFlight < waited) return CloneError(identity, known->address());
+      may_be_running = may_be_running || heartbeat_age < kOriginalStoppedAfter;
     }
     if (!stale.ok() || !may_be_running || !finder.pause) return stale;
     if (!finder.pause(kWitnessPoll)) {
@@ -89,7 +91,7 @@ Status AskWitnesses(const ClusterFinder& finder, const ServerOptions& options,
 
 // For a directory that has lost its IDENTITY: sets the cluster's id in `spec`, and the store id of
 // node `name`, to those that its other files record.
-void RecallIds(FileSystem& files, const std::string& name, node::ClusterSpec* spec) {
+void RecoverIds(FileSystem& files, const std::string& name, node::ClusterSpec* spec) {
   const Result<node::FoundingRecord> origin = node::LoadFoundingRecord(files);
   if (origin.ok() && !origin.value().cluster.IsZero()) spec->id = origin.value().cluster;
   const Result<node::RunRecord> runs = node::LoadRunRecord(files);
@@ -113,16 +115,16 @@ Status CheckDataDirectory(const ClusterFinder& finder, const ServerOptions& opti
                         "start the node again");
     }
     if (identity.status().code() == Code::kNotFound) {
-      // The directory was emptied except for these files. It must not pass for the one it was.
+      // The directory was emptied except for these files. It must not be mistaken for the old one.
       RUTILE_RETURN_IF_ERROR(node::RemoveFoundingRecord(finder.files));
       return node::RemoveRunRecord(finder.files);
     }
   }
-  if (!identity.ok()) return {};  // FindOwnCluster deals with it.
+  if (!identity.ok()) return {};  // FindOwnCluster() handles this case.
   RUTILE_ASSIGN_OR_RETURN(
       const node::RunRecord record,
       node::LoadOrBeginRunRecord(finder.files, identity.value(), finder.clock.WallMillis()));
-  return AskWitnesses(finder, options, identity.value(), record.history);
+  return CheckWithWitnesses(finder, options, identity.value(), record.history);
 }
 
 Status StaleCopyError(const node::Identity& identity, const std::string& witness) {
@@ -145,15 +147,15 @@ Result<node::Identity> RestoreIdentity(const ServerOptions& options) {
           : node::ClusterSpec::Parse(options.cluster, options.cluster_token, options.replicas,
                                      options.api);
   if (!cluster.ok()) return cluster.status();
-  // Only the first nodes' identities follow from their options.
+  // Only the identities of the initial nodes can be derived from their options.
   const Result<node::KnownNodes> known = node::LoadKnownNodes(files);
   if (known.ok() && options.cluster.empty() && known.value().nodes.size() > 1) {
     return Status(Code::kFailedPrecondition,
-                  "the data directory is that of one of several nodes; give the --cluster that it "
-                  "began with. If it had none, remove the node (`rutile node remove`) and join "
-                  "with an empty directory");
+                  "the data directory belongs to one of several nodes; pass the --cluster list "
+                  "that it was first started with. If it had none, remove the node (`rutile node "
+                  "remove`) and join with an empty directory");
   }
-  RecallIds(files, options.name, &cluster.value());
+  RecoverIds(files, options.name, &cluster.value());
   return node::RestoreIdentity(files, cluster.value(), options.name);
 }
 

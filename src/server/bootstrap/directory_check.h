@@ -10,16 +10,16 @@
 namespace rutile::server {
 
 // Checks that the data directory is the only and the latest copy of its store, before the node
-// takes part in the cluster or tells it a new address. Fails with kFailedPrecondition, and the
-// steps to take, if the data are gone, the store is running elsewhere, or another node has seen a
-// later state of it. Nodes that do not answer raise no objection. Blocks for a few seconds at most.
+// takes part in the cluster or announces a new address. Fails with kFailedPrecondition, and the
+// steps to take, if the data is gone, the store is running elsewhere, or another node has seen a
+// later state of it. Nodes that do not respond are ignored. Blocks for a few seconds at most.
 Status CheckDataDirectory(const ClusterFinder& finder, const ServerOptions& options);
 
-// The error for a directory that lacks what node `witness` has seen of it.
+// Returns the error for a directory that is older than the state that node `witness` has seen.
 Status StaleCopyError(const node::Identity& identity, const std::string& witness);
 
-// Gives the data directory back the IDENTITY that it has lost, as that of the node which `options`
-// describe; see node::RestoreIdentity.
+// Recreates the lost IDENTITY of the data directory for the node that `options` describe; see
+// node::RestoreIdentity.
 Result<node::Identity> RestoreIdentity(const ServerOptions& options);
 
 // Makes the other nodes accept a stale copy, and makes it accept theirs (--accept-stale-copy).

@@ -27,8 +27,8 @@ Duration LoadElectionTimeout(FileSystem& files) {
 
 }  // namespace
 
-Status AwaitEarlierPromises(FileSystem& files, Duration timeout, const Clock& clock, Logger& logger,
-                            const std::function<bool(Duration)>& pause) {
+Status AwaitEarlierLeases(FileSystem& files, Duration timeout, const Clock& clock, Logger& logger,
+                          const std::function<bool(Duration)>& pause) {
   constexpr Duration kStep = Milliseconds(50);
   const Duration wait = LoadElectionTimeout(files) - timeout;
   if (wait <= Duration()) return {};

@@ -11,13 +11,13 @@
 // milliseconds. A missing file stands for the default, and an unreadable one for the maximum.
 namespace rutile::server {
 
-// Blocks for as long as the recorded timeout exceeds `timeout`. A starting node refuses votes only
-// according to its own timeout, but leases may still rely on the longer promises of its previous
-// process. `pause` is as in Server::Process; returns kUnavailable if that asks to stop.
-Status AwaitEarlierPromises(FileSystem& files, Duration timeout, const Clock& clock, Logger& logger,
-                            const std::function<bool(Duration)>& pause);
+// Blocks for as long as the recorded timeout exceeds `timeout`. A starting node rejects votes only
+// according to its own timeout, but leases may still rely on the longer lease promises of its
+// previous process. `pause` is as in Server::Process. Returns kUnavailable if `pause` asks to stop.
+Status AwaitEarlierLeases(FileSystem& files, Duration timeout, const Clock& clock, Logger& logger,
+                          const std::function<bool(Duration)>& pause);
 
-// Records `timeout`. Call it after AwaitEarlierPromises() and before the node takes messages.
+// Records `timeout`. Call it after AwaitEarlierLeases() and before the node receives messages.
 Status SaveElectionTimeout(FileSystem& files, Duration timeout);
 
 }  // namespace rutile::server

@@ -27,8 +27,8 @@ using node::FoundingStep;
 // Founders that are started together meet within the first seconds, so polling begins fast.
 constexpr Duration kFastFoundingPoll = Milliseconds(20);
 constexpr Duration kSlowFoundingPoll = Milliseconds(200);
-// A founder says what it waits for once it has waited for so long.
-constexpr Duration kQuietFoundingTime = Seconds(2);
+// A founder logs what it waits for once it has waited this long.
+constexpr Duration kFoundingLogDelay = Seconds(2);
 constexpr Duration kFoundingReminder = Seconds(60);
 // How many nodes a founder asks, including those that members have named.
 constexpr std::size_t kMaxFoundingContacts = 64;
@@ -40,7 +40,8 @@ node::FoundingRecord NewFoundingRecord(const node::ClusterSpec& spec, const std:
           .votes = {.directory = std::max<std::uint64_t>(1, posix::RandomSeed())}};
 }
 
-// Votes are valid only for the list and the node that they were cast for.
+// Loads the founding record, or creates one. Votes are valid only for the list and the node that
+// they were cast for.
 Result<node::FoundingRecord> ResumeFounding(FileSystem& files, const node::ClusterSpec& spec,
                                             const std::string& name) {
   const node::FoundingRecord fresh = NewFoundingRecord(spec, name);
@@ -57,13 +58,13 @@ Result<node::FoundingRecord> ResumeFounding(FileSystem& files, const node::Clust
     return Status(Code::kFailedPrecondition,
                   "the data directory belongs to node " + record.name + " (store " +
                       ToString(record.store) + "), this is " + name + " (store " +
-                      ToString(fresh.store) + "); give --data of the right node");
+                      ToString(fresh.store) + "); set --data to this node's directory");
   }
   if (record.list != spec.id) {
     return Status(Code::kFailedPrecondition,
                   "the data directory belongs to cluster founders with another --cluster list, "
-                  "token, --replicas or --api-version; give those that it was first started with, "
-                  "or empty the directory, which holds no data yet");
+                  "token, --replicas or --api-version; use the values that it was first started "
+                  "with, or empty the directory, which holds no data yet");
   }
   return saved;
 }
@@ -78,8 +79,8 @@ class FoundingAcceptor {
   // Applies `change` to the record, and returns the votes afterwards.
   template <class Change>
   Result<node::FounderVotes> Update(const Change& change) {
-    // The lock is held across the write, so that nobody sees votes that are not durable. No event
-    // loop ever takes it.
+    // The lock is held across the write, so that no caller sees votes that are not durable. No
+    // event loop ever takes it.
     MutexLock lock(mutex_);
     node::FoundingRecord next = record_;
     change(next);
@@ -98,7 +99,8 @@ class FoundingAcceptor {
   node::FoundingRecord record_ GUARDED_BY(mutex_);
 };
 
-// The answers to one request, and for the log what else was found at the listed addresses.
+// The replies to one request. `remarks` describes, for the log, the listed addresses that gave no
+// usable reply.
 struct FoundingSurvey {
   node::FoundingReplies replies = {};
   std::string remarks = {};
@@ -109,8 +111,9 @@ std::string ExplainFoundingWait(FoundingStep::Wait wait, const FoundingSurvey& s
   const std::string cluster = members.empty() ? "" : ToString(members.front().cluster);
   const std::string steps =
       ". If data volumes are not mounted, stop their nodes, mount them and start again. If a "
-      "majority of the disks is lost for good, run `rutile recover` with the names of those nodes "
-      "against a node that has its data; the empty nodes then join by themselves";
+      "majority of the disks is lost permanently, run `rutile recover` with the names of those "
+      "nodes "
+      "against a node that has its data; the empty nodes then join automatically";
   switch (wait) {
     case FoundingStep::Wait::kNone: return "it is agreeing with the other nodes on its cluster";
     case FoundingStep::Wait::kFounders:
@@ -142,7 +145,8 @@ std::string ExplainFoundingWait(FoundingStep::Wait wait, const FoundingSurvey& s
   return text + "). Stop the nodes of the cluster that you do not want to keep";
 }
 
-// One founder's part in the handshake, from its first request to the decision.
+// Runs one founder's part of the founding protocol, from its first request to the decision. One
+// thread calls Run(), and the requests of other founders are handled on a separate executor.
 class FoundingSession {
  public:
   FoundingSession(const ClusterFinder& finder, const ServerOptions& options,
@@ -163,12 +167,12 @@ class FoundingSession {
 
  private:
   Status Listen();
-  void Answer(const IdentifyRequest& request, IdentifyResponse* response, rpc::Done done);
-  Result<FoundingSurvey> Ask(const node::FoundingRequest& request);
-  Status TakeFounder(const placement::Member& listed, const IdentifyResponse& answer,
-                     FoundingSurvey* survey) const;
-  void TakeMember(const std::string& address, const IdentifyResponse& answer,
-                  FoundingSurvey* survey);
+  void HandleIdentify(const IdentifyRequest& request, IdentifyResponse* response, rpc::Done done);
+  Result<FoundingSurvey> Broadcast(const node::FoundingRequest& request);
+  Status AddFounderReply(const placement::Member& listed, const IdentifyResponse& reply,
+                         FoundingSurvey* survey) const;
+  void AddMemberReply(const std::string& address, const IdentifyResponse& reply,
+                      FoundingSurvey* survey);
   bool IsOwnCluster(const IdentifyResponse& member) const;
   void Report(FoundingStep::Wait wait, const FoundingSurvey& survey);
   std::string Describe(FoundingStep::Wait wait, const FoundingSurvey& survey) const {
@@ -185,7 +189,7 @@ class FoundingSession {
   Instant waiting_since_ = {};
   FoundingStep::Wait wait_ = FoundingStep::Wait::kNone;
   std::optional<Instant> logged_at_;  // When wait_ was last logged.
-  // The server goes first, because its calls run on the executor.
+  // The server is destroyed first, because its handlers run on the executor.
   posix::ThreadExecutor executor_{"founding"};
   std::unique_ptr<rpc::WaitingServer> server_;
 };
@@ -196,7 +200,7 @@ Status FoundingSession::Listen() {
       kIdentifyMethod,
       [this](const IdentifyRequest& request, IdentifyResponse* response, rpc::Done done) {
         executor_.Post([this, &request, response, done = std::move(done)]() mutable {
-          Answer(request, response, std::move(done));
+          HandleIdentify(request, response, std::move(done));
         });
       });
   RUTILE_ASSIGN_OR_RETURN(
@@ -204,8 +208,8 @@ Status FoundingSession::Listen() {
   return {};
 }
 
-void FoundingSession::Answer(const IdentifyRequest& request, IdentifyResponse* response,
-                             rpc::Done done) {
+void FoundingSession::HandleIdentify(const IdentifyRequest& request, IdentifyResponse* response,
+                                     rpc::Done done) {
   node::FoundingRequest vote;
   if (request.list_id() == spec_.id.value()) {
     vote = {.ballot = request.ballot(), .proposal = FromProto(request.proposal())};
@@ -224,7 +228,7 @@ void FoundingSession::Answer(const IdentifyRequest& request, IdentifyResponse* r
   done();
 }
 
-Result<FoundingSurvey> FoundingSession::Ask(const node::FoundingRequest& request) {
+Result<FoundingSurvey> FoundingSession::Broadcast(const node::FoundingRequest& request) {
   // Its own promise is durable first, so that it never uses a ballot twice.
   RUTILE_ASSIGN_OR_RETURN(const node::FounderVotes before, acceptor_.Vote(request));
   IdentifyRequest message;
@@ -236,18 +240,19 @@ Result<FoundingSurvey> FoundingSession::Ask(const node::FoundingRequest& request
   if (request.proposal) ToProto(*request.proposal, message.mutable_proposal());
 
   FoundingSurvey survey;
-  std::set<std::pair<std::uint64_t, std::uint64_t>> members;  // One may have two addresses.
-  for (const auto& [address, answer] : client_.Ask(contacts_, message)) {
+  // This removes duplicates, because one member may be reachable at two addresses.
+  std::set<std::pair<std::uint64_t, std::uint64_t>> members;
+  for (const auto& [address, reply] : client_.Ask(contacts_, message)) {
     const auto listed = std::ranges::find(spec_.members, address, &placement::Member::address);
-    if (answer.ok() && answer.value().cluster_id() != 0) {
-      if (members.emplace(answer.value().cluster_id(), answer.value().store_id()).second) {
-        TakeMember(address, answer.value(), &survey);
+    if (reply.ok() && reply.value().cluster_id() != 0) {
+      if (members.emplace(reply.value().cluster_id(), reply.value().store_id()).second) {
+        AddMemberReply(address, reply.value(), &survey);
       }
-    } else if (listed != spec_.members.end() && answer.ok()) {
-      RUTILE_RETURN_IF_ERROR(TakeFounder(*listed, answer.value(), &survey));
+    } else if (listed != spec_.members.end() && reply.ok()) {
+      RUTILE_RETURN_IF_ERROR(AddFounderReply(*listed, reply.value(), &survey));
     } else if (listed != spec_.members.end()) {
       survey.remarks += ". Node " + listed->name + " does not answer (" +
-                        std::string(answer.status().message()) + ")";
+                        std::string(reply.status().message()) + ")";
     }
   }
   RUTILE_ASSIGN_OR_RETURN(survey.replies.founders[self_.store],
@@ -259,31 +264,31 @@ Result<FoundingSurvey> FoundingSession::Ask(const node::FoundingRequest& request
   return survey;
 }
 
-Status FoundingSession::TakeFounder(const placement::Member& listed, const IdentifyResponse& answer,
-                                    FoundingSurvey* survey) const {
-  if (answer.list_id() != spec_.id.value()) {
+Status FoundingSession::AddFounderReply(const placement::Member& listed,
+                                        const IdentifyResponse& reply,
+                                        FoundingSurvey* survey) const {
+  if (reply.list_id() != spec_.id.value()) {
     survey->remarks += ". Node " + listed.name +
                        " was started with another --cluster, --cluster-token, --replicas or "
                        "--api-version";
     return {};
   }
-  if (answer.store_id() != listed.store.value()) {
+  if (reply.store_id() != listed.store.value()) {
     survey->remarks += ". The node at " + listed.address + " has the name " +
-                       Printable(answer.name()) + " instead of " + listed.name;
+                       Printable(reply.name()) + " instead of " + listed.name;
     return {};
   }
-  if (answer.is_encrypted() && options_.encryption_key_file.empty() &&
-      !options_.allow_unencrypted) {
+  if (reply.is_encrypted() && options_.encryption_key_file.empty() && !options_.allow_unencrypted) {
     return Status(Code::kFailedPrecondition,
                   "node " + listed.name +
                       " encrypts its data, and this node would store the same data unencrypted; "
                       "give it --encryption-key-file, or --allow-unencrypted if that is intended");
   }
-  survey->replies.founders[listed.store] = {.directory = answer.directory(),
-                                            .promised = answer.promised(),
-                                            .accepted_ballot = answer.accepted_ballot(),
-                                            .accepted = FromProto(answer.founding()),
-                                            .has_seen_cluster = answer.has_seen_cluster()};
+  survey->replies.founders[listed.store] = {.directory = reply.directory(),
+                                            .promised = reply.promised(),
+                                            .accepted_ballot = reply.accepted_ballot(),
+                                            .accepted = FromProto(reply.founding()),
+                                            .has_seen_cluster = reply.has_seen_cluster()};
   return {};
 }
 
@@ -291,7 +296,7 @@ Status FoundingSession::TakeFounder(const placement::Member& listed, const Ident
 // been started without a list.
 bool FoundingSession::IsOwnCluster(const IdentifyResponse& member) const {
   const ClusterId cluster(member.cluster_id());
-  if (member.list_id() == spec_.id.value() || cluster == spec_.id || cluster == spec_.earlier_id) {
+  if (member.list_id() == spec_.id.value() || cluster == spec_.id || cluster == spec_.legacy_id) {
     return true;
   }
   if (member.list_id() != 0 && member.token_digest() != TokenDigest(options_.cluster_token)) {
@@ -302,33 +307,33 @@ bool FoundingSession::IsOwnCluster(const IdentifyResponse& member) const {
   });
 }
 
-void FoundingSession::TakeMember(const std::string& address, const IdentifyResponse& answer,
-                                 FoundingSurvey* survey) {
-  if (!IsOwnCluster(answer)) {
+void FoundingSession::AddMemberReply(const std::string& address, const IdentifyResponse& reply,
+                                     FoundingSurvey* survey) {
+  if (!IsOwnCluster(reply)) {
     survey->remarks += fmt::format(
         ". The node at {} belongs to cluster {}, which has another list or token; to become a "
         "member of it, use --join",
-        address, answer.cluster_id());
+        address, reply.cluster_id());
     return;
   }
   // Store ids and initial regions follow from the list, so only the original one may use them.
-  const ClusterId cluster(answer.cluster_id());
-  const bool is_original_list = answer.founded_list_id() == spec_.id.value() ||
-                                cluster == spec_.id || cluster == spec_.earlier_id;
+  const ClusterId cluster(reply.cluster_id());
+  const bool is_original_list = reply.founded_list_id() == spec_.id.value() ||
+                                cluster == spec_.id || cluster == spec_.legacy_id;
   node::StoreUse use = node::StoreUse::kUnknown;
-  if (answer.store_use() == IdentifyResponse::BY_OTHER) use = node::StoreUse::kByOther;
-  if (answer.store_use() == IdentifyResponse::UNUSED) use = node::StoreUse::kUnused;
-  if (answer.store_use() == IdentifyResponse::BY_ASKER) {
+  if (reply.store_use() == IdentifyResponse::BY_OTHER) use = node::StoreUse::kByOther;
+  if (reply.store_use() == IdentifyResponse::UNUSED) use = node::StoreUse::kUnused;
+  if (reply.store_use() == IdentifyResponse::BY_ASKER) {
     use = is_original_list ? node::StoreUse::kByAsker : node::StoreUse::kUnused;
   }
   survey->replies.members.push_back({.cluster = cluster,
                                      .address = address,
-                                     .founding = FromProto(answer.founding()),
+                                     .founding = FromProto(reply.founding()),
                                      .use = use,
-                                     .node_count = static_cast<std::size_t>(answer.nodes_size()),
-                                     .has_leader = answer.has_leader(),
-                                     .is_unused = is_original_list && answer.is_unused()});
-  for (const KnownNode& node : answer.nodes()) {
+                                     .node_count = static_cast<std::size_t>(reply.nodes_size()),
+                                     .has_leader = reply.has_leader(),
+                                     .is_unused = is_original_list && reply.is_unused()});
+  for (const KnownNode& node : reply.nodes()) {
     if (node.address() == self_.address || contacts_.size() >= kMaxFoundingContacts) continue;
     contacts_.insert(node.address());
   }
@@ -342,7 +347,7 @@ void FoundingSession::Report(FoundingStep::Wait wait, const FoundingSurvey& surv
     waiting_since_ = now;
     logged_at_.reset();
   }
-  if (wait == FoundingStep::Wait::kNone || now - waiting_since_ < kQuietFoundingTime) return;
+  if (wait == FoundingStep::Wait::kNone || now - waiting_since_ < kFoundingLogDelay) return;
   if (logged_at_ && now - *logged_at_ < kFoundingReminder) return;
   logged_at_ = now;
   RUTILE_LOG(finder_.logger, kWarn, reason);
@@ -356,11 +361,11 @@ Result<FoundingStep> FoundingSession::Run() {
   const Instant began = finder_.clock.Now();
   FoundingStep step;
   while (true) {
-    RUTILE_ASSIGN_OR_RETURN(const FoundingSurvey survey, Ask(step.request));
+    RUTILE_ASSIGN_OR_RETURN(const FoundingSurvey survey, Broadcast(step.request));
     step = founder.Next(finder_.clock.Now(), survey.replies);
     if (step.kind != FoundingStep::Kind::kAsk) break;
     Report(step.wait, survey);
-    const bool is_early = finder_.clock.Now() - began < kQuietFoundingTime;
+    const bool is_early = finder_.clock.Now() - began < kFoundingLogDelay;
     Duration pause = is_early ? kFastFoundingPoll : kSlowFoundingPoll;
     if (step.request.ballot != 0) pause = Duration();
     if (!finder_.pause) {
@@ -384,7 +389,7 @@ Result<std::string> FoundCluster(const ClusterFinder& finder, const ServerOption
                                  node::ClusterSpec* spec) {
   if (spec->Find(options.name) == nullptr) {
     return Status(Code::kInvalidArgument,
-                  "--name " + options.name + ": the cluster's list has no node of that name");
+                  "--name " + options.name + ": --cluster has no node of that name");
   }
   RUTILE_RETURN_IF_ERROR(node::CheckIsEmpty(finder.files));
   if (spec->members.size() == 1) {
@@ -411,8 +416,8 @@ Result<std::string> FoundCluster(const ClusterFinder& finder, const ServerOption
   return step.address;
 }
 
-Status RecallFounding(const ClusterFinder& finder, const node::Identity& identity,
-                      node::ClusterSpec* spec) {
+Status LoadFoundedClusterId(const ClusterFinder& finder, const node::Identity& identity,
+                            node::ClusterSpec* spec) {
   const Result<node::FoundingRecord> record = node::LoadFoundingRecord(finder.files);
   const Code code = record.status().code();
   if (code == Code::kNotFound) return {};

@@ -19,7 +19,7 @@ Result<std::string> FoundCluster(const ClusterFinder& finder, const ServerOption
 
 // For a directory that already has `identity`: sets `spec->id` to the cluster's id if `spec` is the
 // list that the directory was founded with.
-Status RecallFounding(const ClusterFinder& finder, const node::Identity& identity,
-                      node::ClusterSpec* spec);
+Status LoadFoundedClusterId(const ClusterFinder& finder, const node::Identity& identity,
+                            node::ClusterSpec* spec);
 
 }  // namespace rutile::server

@@ -16,7 +16,7 @@ constexpr Duration kIdentifyTimeout = Seconds(2);
 Result<IdentifyResponse> DecodeIdentifyResponse(const std::string& bytes) {
   IdentifyResponse response;
   if (response.ParseFromString(bytes)) return response;
-  return Status(Code::kInternal, "the answer cannot be decoded");
+  return Status(Code::kInternal, "the response cannot be decoded");
 }
 
 Result<IdentifyResponse> IdentifyByStatus(const std::string& bytes, std::uint64_t asker) {
@@ -24,7 +24,7 @@ Result<IdentifyResponse> IdentifyByStatus(const std::string& bytes, std::uint64_
   StatusResponse response;
   const Json status = response.ParseFromString(bytes) ? ParseJson<Json>(response.json()) : Json();
   if (!status.is_object() || !status.contains("cluster_id")) {
-    return Status(Code::kInternal, "the answer is not a node's status");
+    return Status(Code::kInternal, "the response is not a node's status");
   }
   IdentifyResponse out;
   out.set_cluster_id(status.value("cluster_id", std::uint64_t{0}));
@@ -43,7 +43,7 @@ Result<IdentifyResponse> IdentifyByStatus(const std::string& bytes, std::uint64_
   for (const Json& replica : status.value("replicas", Json::array())) {
     if (replica.value("region", std::uint64_t{0}) != store::kPlacementRegion.value()) continue;
     out.set_is_unused(replica.value("term", std::uint64_t{0}) ==
-                          store::kFirstOfGroup.term.value() &&
+                          store::kInitialLogId.term.value() &&
                       !replica.value("members", Json::array()).empty());
   }
   return out;
@@ -73,15 +73,15 @@ std::uint64_t TokenDigest(const std::string& token) { return codec::Crc64(token)
 
 std::map<std::string, Result<IdentifyResponse>> IdentifyClient::Ask(
     const std::set<std::string>& addresses, const IdentifyRequest& request) {
-  std::map<std::string, Result<IdentifyResponse>> answers = AskOnce(addresses, request);
+  std::map<std::string, Result<IdentifyResponse>> replies = AskOnce(addresses, request);
   std::set<std::string> earlier;
-  for (const auto& [address, answer] : answers) {
-    if (answer.status().code() != Code::kUnimplemented) continue;
+  for (const auto& [address, reply] : replies) {
+    if (reply.status().code() != Code::kUnimplemented) continue;
     connections_[address].is_earlier_release = true;
     earlier.insert(address);
   }
-  for (auto& [address, answer] : AskOnce(earlier, request)) answers.at(address) = std::move(answer);
-  return answers;
+  for (auto& [address, reply] : AskOnce(earlier, request)) replies.at(address) = std::move(reply);
+  return replies;
 }
 
 std::map<std::string, Result<IdentifyResponse>> IdentifyClient::AskOnce(
@@ -103,19 +103,19 @@ std::map<std::string, Result<IdentifyResponse>> IdentifyClient::AskOnce(
           promise->set_value(std::move(response));
         });
   }
-  std::map<std::string, Result<IdentifyResponse>> answers;
+  std::map<std::string, Result<IdentifyResponse>> replies;
   for (auto& [address, call] : calls) {
     const Result<std::string> bytes = call.get();
     if (!bytes.ok()) {
       connections_.erase(address);
-      answers.emplace(address, bytes.status());
+      replies.emplace(address, bytes.status());
     } else if (connections_[address].is_earlier_release) {
-      answers.emplace(address, IdentifyByStatus(bytes.value(), request.store_id()));
+      replies.emplace(address, IdentifyByStatus(bytes.value(), request.store_id()));
     } else {
-      answers.emplace(address, DecodeIdentifyResponse(bytes.value()));
+      replies.emplace(address, DecodeIdentifyResponse(bytes.value()));
     }
   }
-  return answers;
+  return replies;
 }
 
 }  // namespace rutile::server

@@ -22,23 +22,23 @@ void ToProto(const node::Founding& founding, FoundingDecree* out);
 // Returns nothing for an empty message.
 std::optional<node::Founding> FromProto(const FoundingDecree& decree);
 
-// Returns what stands for a --cluster-token in messages.
+// Returns the digest that represents a --cluster-token in messages.
 std::uint64_t TokenDigest(const std::string& token);
 
-// Asks nodes who they are. For a node of an earlier release, which lacks the call, it fills in the
-// answer from that node's status.
+// Sends Identify requests to other nodes. For a node of an earlier release, which lacks that call,
+// it derives the response from the node's status.
 //
 // Not thread-safe. Calls block for a few seconds at most.
 class IdentifyClient {
  public:
   explicit IdentifyClient(client::Connect connect) : connect_(std::move(connect)) {}
 
-  // Asks all at the same time, and returns the answers by address.
+  // Sends `request` to all `addresses` concurrently, and returns the responses by address.
   std::map<std::string, Result<IdentifyResponse>> Ask(const std::set<std::string>& addresses,
                                                       const IdentifyRequest& request);
 
  private:
-  // Asks each node in the way that its release understands, as far as that is known.
+  // Sends each node the call that its release supports, as far as that is known.
   std::map<std::string, Result<IdentifyResponse>> AskOnce(const std::set<std::string>& addresses,
                                                           const IdentifyRequest& request);
 

@@ -27,23 +27,24 @@ constexpr Duration kJoinReminderInterval = Seconds(60);
 // A request that takes longer may have carried a stale time, so a clock warning means nothing.
 constexpr Duration kMaxRoundTripToCompareClocks = Milliseconds(900);
 
-// A node that is stopping hangs up, too, but then it is not there at the next try.
+// This many closed connections in a row indicate a TLS mismatch. A stopping node closes connections
+// too, but it is gone by the next attempt.
 constexpr int kMaxHangUps = 5;
 
-// Somebody listens, and ends the connection before any answer.
-bool SuggestsOtherTls(const Status& why) {
+// Returns whether a server accepted the connection but closed it without a response.
+bool SuggestsTlsMismatch(const Status& why) {
   constexpr std::array kSigns = {"TLS", "closed the connection", "reset by peer"};
   return std::ranges::any_of(
       kSigns, [&](const char* sign) { return why.message().find(sign) != std::string_view::npos; });
 }
 
-Status OtherTls(const Status& why, bool has_tls) {
+Status TlsMismatchError(const Status& why, bool has_tls) {
   return Status(
       Code::kFailedPrecondition,
       std::string(why.message()) +
-          (has_tls ? "; give --tls-cert, --tls-key and --tls-ca as the other nodes have them, or "
-                     "none if they have none"
-                   : "; if the cluster uses TLS, give --tls-cert, --tls-key and --tls-ca"));
+          (has_tls ? "; pass the same --tls-cert, --tls-key and --tls-ca as the other nodes, or "
+                     "none if they do not use TLS"
+                   : "; if the cluster uses TLS, pass --tls-cert, --tls-key and --tls-ca"));
 }
 
 // A directory that already has data is never refused for being unencrypted: it may belong to a
@@ -73,8 +74,8 @@ std::vector<placement::Member> MembersIn(const JoinResponse& response) {
   return members;
 }
 
-// Sends `query` to all `addresses` at once. Returns the first answer from the query's own cluster.
-// If there is none, returns the answer of another cluster at the address `join`, if any.
+// Sends `query` to all `addresses` concurrently. Returns the first response from the query's own
+// cluster. If there is none, returns the response of another cluster at the address `join`, if any.
 std::optional<JoinResponse> AskAnyMember(const client::Connect& connect,
                                          const std::set<std::string>& addresses,
                                          const std::string& join, const JoinRequest& query,
@@ -82,7 +83,7 @@ std::optional<JoinResponse> AskAnyMember(const client::Connect& connect,
   struct Round {
     Mutex mutex;
     std::size_t pending GUARDED_BY(mutex) = 0;
-    std::optional<JoinResponse> answer GUARDED_BY(mutex);
+    std::optional<JoinResponse> reply GUARDED_BY(mutex);
     std::atomic<bool> is_over = false;
   };
   const auto round = std::make_shared<Round>();
@@ -97,15 +98,15 @@ std::optional<JoinResponse> AskAnyMember(const client::Connect& connect,
     channels.back()->Call(kJoinMethod, query.SerializeAsString(), timeout,
                           [round, cluster = query.cluster_id(), is_join = address == join](
                               const Status& status, const std::string& bytes) {
-                            JoinResponse answer;
-                            const bool is_valid = status.ok() && answer.ParseFromString(bytes);
-                            const bool is_own = is_valid && answer.cluster_id() == cluster;
+                            JoinResponse reply;
+                            const bool is_valid = status.ok() && reply.ParseFromString(bytes);
+                            const bool is_own = is_valid && reply.cluster_id() == cluster;
                             // Earlier releases do not know queries, and their error means nothing.
-                            const bool is_final = is_own && answer.responder_store_id() != 0;
+                            const bool is_final = is_own && reply.responder_store_id() != 0;
                             MutexLock lock(round->mutex);
                             if (round->is_over) return;
                             if (is_final || (is_valid && !is_own && is_join))
-                              round->answer = std::move(answer);
+                              round->reply = std::move(reply);
                             if (--round->pending > 0 && !is_final) return;
                             round->is_over = true;
                             round->is_over.notify_one();
@@ -113,12 +114,12 @@ std::optional<JoinResponse> AskAnyMember(const client::Connect& connect,
   }
   if (!addresses.empty()) round->is_over.wait(false);
   MutexLock lock(round->mutex);
-  return round->answer;
+  return round->reply;
 }
 
 }  // namespace
 
-Result<OwnCluster> Joining::Begin() {
+Result<OwnCluster> Joiner::Begin() {
   RUTILE_RETURN_IF_ERROR(node::CheckIsEmpty(finder_.files));
   RUTILE_RETURN_IF_ERROR(CompleteJoinAddresses(&options_));
   if (options_.advertise == options_.join) {
@@ -127,7 +128,7 @@ Result<OwnCluster> Joining::Begin() {
                                               "that is in the cluster, or choose another --listen");
   }
   RUTILE_RETURN_IF_ERROR(CheckJoinIsRoutable(options_, {}));
-  RUTILE_ASSIGN_OR_RETURN(const JoinResponse offer, Ask({}));
+  RUTILE_ASSIGN_OR_RETURN(const JoinResponse offer, RequestJoin({}));
   RUTILE_RETURN_IF_ERROR(CheckJoinIsRoutable(options_, MembersIn(offer)));
   // The cluster must not count on a node that is going to fail at its port.
   if (Status bound = transport::ExplainBindFailure(options_.listen);
@@ -145,48 +146,48 @@ Result<OwnCluster> Joining::Begin() {
   return Resume(identity);
 }
 
-Result<OwnCluster> Joining::Resume(const node::Identity& identity) {
+Result<OwnCluster> Joiner::Resume(const node::Identity& identity) {
   options_.name = identity.name;
   RUTILE_RETURN_IF_ERROR(CompleteJoinAddresses(&options_));
-  RUTILE_ASSIGN_OR_RETURN(const JoinResponse answer, Ask(identity));
-  for (const KnownNode& old : answer.conflicts()) {
+  RUTILE_ASSIGN_OR_RETURN(const JoinResponse reply, RequestJoin(identity));
+  for (const KnownNode& old : reply.conflicts()) {
     RUTILE_LOG(finder_.logger, kWarn,
                "this node replaces a store that had its name or address; that store is "
                "decommissioned and its replicas are re-replicated",
                {"store", ToString(identity.store)}, {"old_store", std::to_string(old.store_id())},
                {"old_name", old.name()}, {"old_address", old.address()});
   }
-  node::KnownNodes known{.nodes = MembersIn(answer)};
+  node::KnownNodes known{.nodes = MembersIn(reply)};
   RUTILE_RETURN_IF_ERROR(node::SaveKnownNodes(finder_.files, known));
   return OwnCluster{
       .cluster = node::ClusterSpec::Known(identity.cluster, identity.api, std::move(known.nodes)),
       .identity = identity};
 }
 
-Result<JoinResponse> Joining::Ask(const node::Identity& identity) {
-  Result<JoinResponse> answer = AskUntilAnswered(identity);
+Result<JoinResponse> Joiner::RequestJoin(const node::Identity& identity) {
+  Result<JoinResponse> reply = RetryUntilDecided(identity);
   waiting_.reset();
-  return answer;
+  return reply;
 }
 
-void Joining::ExplainWait(const Status& why) {
+void Joiner::ExplainWait(const Status& why) {
   std::string reason = "the node has not joined yet: " + std::string(why.message());
   if (waiting_ != nullptr) return waiting_->SetReason(std::move(reason));
-  // If a port is taken, the node says so when it needs that port.
+  // If a port is in use, the node reports that later, when it needs the port.
   auto server = finder_.listen({}, std::move(reason));
   if (server.ok()) waiting_ = std::move(server).value();
 }
 
-Result<JoinResponse> Joining::AskUntilAnswered(const node::Identity& identity) {
-  int hang_ups = 0;  // In a row.
+Result<JoinResponse> Joiner::RetryUntilDecided(const node::Identity& identity) {
+  int hang_ups = 0;  // Counts consecutive closed connections.
   std::string last_reason;
   for (Duration waited{0};; waited += kJoinRetryInterval) {
-    Result<JoinResponse> answer = AskOnce(identity);
-    if (client::IsDenial(answer.status())) {  // Its secret is not theirs.
-      return answer.status().WithContext("--join " + options_.join);
+    Result<JoinResponse> reply = TryJoin(identity);
+    if (client::IsDenial(reply.status())) {  // This node's secret is not the cluster's.
+      return reply.status().WithContext("--join " + options_.join);
     }
-    if (answer.ok() && !answer.value().try_again()) {
-      const JoinResponse& response = answer.value();
+    if (reply.ok() && !reply.value().try_again()) {
+      const JoinResponse& response = reply.value();
       if (!response.error().empty()) {
         return Status(Code::kFailedPrecondition,
                       "--join " + options_.join + ": " + response.error());
@@ -194,17 +195,17 @@ Result<JoinResponse> Joining::AskUntilAnswered(const node::Identity& identity) {
       if (!response.warning().empty()) {
         RUTILE_LOG(finder_.logger, kWarn, response.warning(), {"join", options_.join});
       }
-      return answer;
+      return reply;
     }
-    const std::string reason = answer.ok() ? answer.value().error() : "";
-    Status why = answer.ok() ? Status(Code::kUnavailable, reason) : answer.status();
+    const std::string reason = reply.ok() ? reply.value().error() : "";
+    Status why = reply.ok() ? Status(Code::kUnavailable, reason) : reply.status();
     why = std::move(why).WithContext("--join " + options_.join);
-    hang_ups = !answer.ok() && SuggestsOtherTls(why) ? hang_ups + 1 : 0;
-    if (hang_ups == kMaxHangUps) return OtherTls(why, !options_.tls.empty());
+    hang_ups = !reply.ok() && SuggestsTlsMismatch(why) ? hang_ups + 1 : 0;
+    if (hang_ups == kMaxHangUps) return TlsMismatchError(why, !options_.tls.empty());
     if (!finder_.pause) return why;
     const bool is_new_reason = std::exchange(last_reason, reason) != reason;
     if (is_new_reason || waited % kJoinReminderInterval == Duration(0)) {
-      RUTILE_LOG(finder_.logger, kWarn, "the cluster cannot be joined yet, the node tries again",
+      RUTILE_LOG(finder_.logger, kWarn, "cannot join the cluster yet; retrying",
                  {"join", options_.join}, {"error", why.ToString()});
     }
     ExplainWait(why);
@@ -212,32 +213,32 @@ Result<JoinResponse> Joining::AskUntilAnswered(const node::Identity& identity) {
   }
 }
 
-Result<JoinResponse> Joining::AskOnce(const node::Identity& identity) {
+Result<JoinResponse> Joiner::TryJoin(const node::Identity& identity) {
   JoinRequest request = NewJoinRequest(identity, options_);
   request.set_address(options_.advertise);
   request.set_needs_unencrypted_cluster(NeedsUnencryptedCluster(finder_.files, options_));
-  RUTILE_ASSIGN_OR_RETURN(JoinResponse answer, Call(options_.join, request, kJoinTimeout));
+  RUTILE_ASSIGN_OR_RETURN(JoinResponse reply, Call(options_.join, request, kJoinTimeout));
   // A directory with data never replaces another one.
-  if (answer.conflicts().empty() || !node::CheckIsEmpty(finder_.files).ok()) return answer;
-  for (const KnownNode& store : answer.conflicts()) {
-    if (const Status gone = CheckIsGone(store, answer.cluster_id()); !gone.ok()) {
-      answer.set_error(answer.error() + ". " + std::string(gone.message()));
-      return answer;
+  if (reply.conflicts().empty() || !node::CheckIsEmpty(finder_.files).ok()) return reply;
+  for (const KnownNode& store : reply.conflicts()) {
+    if (const Status gone = CheckIsGone(store, reply.cluster_id()); !gone.ok()) {
+      reply.set_error(reply.error() + ". " + std::string(gone.message()));
+      return reply;
     }
     request.add_replaces(store.store_id());
   }
   return Call(options_.join, request, kJoinTimeout);
 }
 
-Status Joining::CheckIsGone(const KnownNode& store, std::uint64_t cluster) const {
+Status Joiner::CheckIsGone(const KnownNode& store, std::uint64_t cluster) const {
   const Instant begin = finder_.clock.Now();
-  const Result<JoinResponse> answer =
+  const Result<JoinResponse> reply =
       Call(store.address(), NewMemberQuery({}, options_), kProbeTimeout);
-  if (answer.ok()) {
+  if (reply.ok()) {
     // An earlier release does not say which store it is.
-    const std::uint64_t responder = answer.value().responder_store_id();
-    const bool is_it = responder == store.store_id() || responder == 0;
-    if (!is_it || answer.value().cluster_id() != cluster) return {};
+    const std::uint64_t responder = reply.value().responder_store_id();
+    const bool is_same_store = responder == store.store_id() || responder == 0;
+    if (!is_same_store || reply.value().cluster_id() != cluster) return {};
     return Status(Code::kAlreadyExists, "That node is running, so it is not replaced");
   }
   if (waiting_ != nullptr && store.address() == options_.advertise) return {};
@@ -248,8 +249,8 @@ Status Joining::CheckIsGone(const KnownNode& store, std::uint64_t cluster) const
                                           " without answering; stop it to replace that node");
 }
 
-Result<JoinResponse> Joining::Call(const std::string& address, JoinRequest request,
-                                   Duration timeout) const {
+Result<JoinResponse> Joiner::Call(const std::string& address, JoinRequest request,
+                                  Duration timeout) const {
   const Instant begin = finder_.clock.Now();
   request.set_wall_ms(finder_.clock.WallMillis());
   const std::unique_ptr<client::Channel> channel = finder_.connect(address);
@@ -263,7 +264,7 @@ Result<JoinResponse> Joining::Call(const std::string& address, JoinRequest reque
   if (!bytes.ok()) return bytes.status();
   JoinResponse response;
   if (!response.ParseFromString(bytes.value())) {
-    return Status(Code::kInternal, "the answer cannot be read");
+    return Status(Code::kInternal, "the response cannot be decoded");
   }
   if (finder_.clock.Now() - begin > kMaxRoundTripToCompareClocks) response.clear_warning();
   return response;
@@ -278,7 +279,7 @@ JoinRequest NewMemberQuery(const node::Identity& identity, const ServerOptions& 
   return query;
 }
 
-Status CheckIsWanted(const ClusterFinder& finder, const OwnCluster& own,
+Status CheckMayStart(const ClusterFinder& finder, const OwnCluster& own,
                      const ServerOptions& options) {
   constexpr std::size_t kMaxAsked = 16;
   std::set<std::string> addresses;
@@ -292,22 +293,22 @@ Status CheckIsWanted(const ClusterFinder& finder, const OwnCluster& own,
   const bool needs_unencrypted = NeedsUnencryptedCluster(finder.files, options);
   query.set_needs_unencrypted_cluster(needs_unencrypted);
   // A restart waits less, because a running node also finds out that it was removed.
-  const std::optional<JoinResponse> answer = AskAnyMember(
+  const std::optional<JoinResponse> reply = AskAnyMember(
       finder.connect, addresses, options.join, query, needs_unencrypted ? Seconds(3) : Seconds(1));
-  if (!answer) return {};
-  if (answer->is_removed()) return RemovedNodeError(own.identity);
-  if (answer->error().empty() || (options.join.empty() && !needs_unencrypted)) return {};
-  return Status(Code::kFailedPrecondition, answer->error())
+  if (!reply) return {};
+  if (reply->is_removed()) return RemovedNodeError(own.identity);
+  if (reply->error().empty() || (options.join.empty() && !needs_unencrypted)) return {};
+  return Status(Code::kFailedPrecondition, reply->error())
       .WithContext(options.join.empty() ? "this node cannot join" : "--join " + options.join);
 }
 
 Status RemovedNodeError(const node::Identity& identity) {
   return Status(Code::kFailedPrecondition,
-                "the data directory is that of node " + identity.name + " (store " +
+                "the data directory belongs to node " + identity.name + " (store " +
                     ToString(identity.store) + "), which was removed from cluster " +
                     ToString(identity.cluster) +
-                    "; a node that was removed from the cluster cannot use its data: to join "
-                    "again, give an empty --data or delete this one");
+                    "; a node that was removed from the cluster cannot reuse its data: to join "
+                    "again, use an empty --data or delete this one");
 }
 
 }  // namespace rutile::server

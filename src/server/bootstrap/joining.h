@@ -11,15 +11,16 @@
 
 namespace rutile::server {
 
-// Takes a node into the cluster that `options->join` belongs to. If a store there has the node's
-// name or address and its process is gone, the node replaces it; see
-// placement/cluster/replacement.h.
+// Joins a node to the cluster that `options->join` belongs to. If a store there has the node's name
+// or address and its process is gone, the node replaces it; see placement/cluster/replacement.h.
 //
-// Calls block, and retry for as long as the cluster is unreachable or asks for it.
-class Joining {
+// Not thread-safe. Calls block, and retry for as long as the cluster is unreachable or asks for a
+// retry.
+class Joiner {
  public:
-  // Both outlive the object. `options` get the name and the addresses that they lack.
-  Joining(const ClusterFinder& finder, ServerOptions* options)
+  // Both arguments outlive the object. A missing name and missing addresses are filled into
+  // `options`.
+  Joiner(const ClusterFinder& finder, ServerOptions* options)
       : finder_(finder), options_(*options) {}
 
   // Joins with an empty directory.
@@ -28,12 +29,13 @@ class Joining {
   Result<OwnCluster> Resume(const node::Identity& identity);
 
  private:
-  // Repeats the request until the cluster accepts or refuses it.
-  Result<JoinResponse> Ask(const node::Identity& identity);
-  Result<JoinResponse> AskUntilAnswered(const node::Identity& identity);
+  // Repeats the request until the cluster accepts or rejects it.
+  Result<JoinResponse> RequestJoin(const node::Identity& identity);
+  Result<JoinResponse> RetryUntilDecided(const node::Identity& identity);
+  // Listens on the node's ports, if possible, and reports `why` to callers.
   void ExplainWait(const Status& why);
   // Sends the request once, and again as a replacement if it collides with stores that are gone.
-  Result<JoinResponse> AskOnce(const node::Identity& identity);
+  Result<JoinResponse> TryJoin(const node::Identity& identity);
   // Returns an error if the process of `store` still exists.
   Status CheckIsGone(const KnownNode& store, std::uint64_t cluster) const;
   Result<JoinResponse> Call(const std::string& address, JoinRequest request,
@@ -41,17 +43,18 @@ class Joining {
 
   const ClusterFinder& finder_;
   ServerOptions& options_;
-  // Tells callers what the node waits for. It exists only while Ask() retries.
+  // Tells callers what the node waits for. It exists only while RequestJoin() retries.
   std::unique_ptr<rpc::WaitingServer> waiting_;
 };
 
-// Returns a request that changes nothing. The node that answers it says who it is, where the other
-// nodes are, and whether the node with `identity` was removed.
+// Returns a request that changes nothing. The response identifies the responding node, lists the
+// addresses of the others, and says whether the node with `identity` was removed.
 JoinRequest NewMemberQuery(const node::Identity& identity, const ServerOptions& options);
 
 // Asks the other nodes whether this one may start: it must not have been removed, and must not be
-// about to get the data of an encrypted cluster without a key. Passes if none of them answers soon.
-Status CheckIsWanted(const ClusterFinder& finder, const OwnCluster& own,
+// about to get the data of an encrypted cluster without a key. Succeeds if none of them responds
+// soon.
+Status CheckMayStart(const ClusterFinder& finder, const OwnCluster& own,
                      const ServerOptions& options);
 
 // Returns the error for starting the directory of a node that was removed.

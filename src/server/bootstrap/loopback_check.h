@@ -18,7 +18,8 @@ namespace rutile::server {
 std::optional<Problem> FindLoopbackProblem(const ServerOptions& options,
                                            const std::vector<placement::Member>& members);
 
-// The same before a start, with the members of --cluster or those that the data directory knows.
+// Does the same check before the node starts, with the members from --cluster or from the data
+// directory.
 std::optional<Problem> FindLoopbackProblem(const ServerOptions& options);
 
 // Returns an error if joining would put nodes of several machines into one cluster while one of

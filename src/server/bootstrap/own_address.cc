@@ -47,7 +47,7 @@ Status CompleteJoinAddresses(ServerOptions* options) {
       RUTILE_ASSIGN_OR_RETURN(listen, ParseHostPort(options->listen));
     }
     if (listen.host.empty() || IsWildcardHost(listen.host)) {
-      RUTILE_ASSIGN_OR_RETURN(listen.host, transport::LocalHostTowards(options->join));
+      RUTILE_ASSIGN_OR_RETURN(listen.host, transport::FindSourceAddress(options->join));
     }
     options->advertise = JoinHostPort(listen.host, listen.port);
   }
@@ -68,7 +68,7 @@ void FollowListenAddress(FileSystem& files, ServerOptions* options) {
   if (options->listen.empty() || IsWildcardHost(now.host)) {
     now.host = before.host;
     if (IsIpAddress(before.host) && !IsLocalIpAddress(before) && !options->join.empty()) {
-      const Result<std::string> host = transport::LocalHostTowards(options->join);
+      const Result<std::string> host = transport::FindSourceAddress(options->join);
       if (host.ok()) now.host = host.value();
     }
   } else if (!IsIpAddress(before.host) && IsIpAddress(now.host)) {

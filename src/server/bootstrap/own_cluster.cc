@@ -22,28 +22,31 @@ bool HasOthers(const KnownNodes& known, StoreId self) {
   return known.nodes.size() > 1 || (known.nodes.size() == 1 && self != StoreId(1));
 }
 
-// A node that has been one of several before.
-Result<OwnCluster> Remember(const Identity& identity, KnownNodes known, ServerOptions* options) {
+// Returns the cluster of a node that has been a member before, from its saved list of members.
+Result<OwnCluster> FromKnownNodes(const Identity& identity, KnownNodes known,
+                                  ServerOptions* options) {
   const auto self = std::ranges::find(known.nodes, identity.store, &Member::store);
   if (self == known.nodes.end()) {
     return Status(Code::kFailedPrecondition,
-                  "the data directory does not know the node that it belongs to any more; start it "
+                  "the list of members in the data directory does not include this node; start it "
                   "with --join and the address of any other node");
   }
   if (!options->name.empty() && options->name != identity.name) {
     return Status(Code::kFailedPrecondition, "the data directory belongs to node " + identity.name +
                                                  ", this is " + options->name +
-                                                 "; give --data of the right node");
+                                                 "; set --data to this node's directory");
   }
   options->name = identity.name;
   if (options->advertise.empty()) options->advertise = self->address;
   if (const auto listed = node::ClusterSpec::Parse(options->cluster, ""); listed.ok()) {
-    // A listed address may be out of date, too. Each node's own word prevails once it is heard.
+    // A listed address may be out of date, too. The address that a node reports itself overrides it
+    // later.
     for (Member& node : known.nodes) {
       if (const Member* entry = listed.value().Find(node.name)) node.address = entry->address;
     }
   }
-  self->name = identity.name;  // The cluster shows a store that is being replaced under another.
+  // The cluster lists a store that is being replaced under a different name.
+  self->name = identity.name;
   self->address = options->advertise;
   if (options->listen.empty()) options->listen = options->advertise;
   return OwnCluster{
@@ -61,7 +64,7 @@ bool ReplacesFounder(const Identity& identity, const node::ClusterSpec& listed,
 
 }  // namespace
 
-bool RemembersOthers(const std::string& data) {
+bool HasKnownPeers(const std::string& data) {
   posix::PosixFileSystem files(data);
   const Result<KnownNodes> known = node::LoadKnownNodes(files);
   const Result<Identity> identity = node::LoadIdentity(files);
@@ -80,10 +83,10 @@ Result<OwnCluster> FindOwnCluster(const ClusterFinder& finder, ServerOptions* op
   if (has_others) FollowListenAddress(finder.files, options);
   RUTILE_RETURN_IF_ERROR(CheckDataDirectory(finder, *options));
   if (!options->join.empty()) {
-    Joining joining(finder, options);
+    Joiner joiner(finder, options);
     if (!identity.ok() && identity.status().code() != Code::kNotFound) return identity.status();
-    if (!identity.ok()) return joining.Begin();
-    if (!has_others) return joining.Resume(identity.value());
+    if (!identity.ok()) return joiner.Begin();
+    if (!has_others) return joiner.Resume(identity.value());
   }
   OwnCluster own;
   if (!options->cluster.empty()) {
@@ -91,26 +94,26 @@ Result<OwnCluster> FindOwnCluster(const ClusterFinder& finder, ServerOptions* op
                             node::ClusterSpec::Parse(options->cluster, options->cluster_token,
                                                      options->replicas, options->api));
   } else if (has_others) {
-    return Remember(identity.value(), std::move(known).value(), options);
+    return FromKnownNodes(identity.value(), std::move(known).value(), options);
   } else {
     own.cluster = node::ClusterSpec::Single(options->name, options->advertise, "", options->api);
   }
   if (identity.status().code() == Code::kNotFound) {
     RUTILE_ASSIGN_OR_RETURN(options->join, FoundCluster(finder, *options, &own.cluster));
-    if (!options->join.empty()) return Joining(finder, options).Begin();
+    if (!options->join.empty()) return Joiner(finder, options).Begin();
   } else if (identity.ok()) {
-    RUTILE_RETURN_IF_ERROR(RecallFounding(finder, identity.value(), &own.cluster));
+    RUTILE_RETURN_IF_ERROR(LoadFoundedClusterId(finder, identity.value(), &own.cluster));
     if (ReplacesFounder(identity.value(), own.cluster, *options)) {
-      if (has_others) return Remember(identity.value(), std::move(known).value(), options);
+      if (has_others) return FromKnownNodes(identity.value(), std::move(known).value(), options);
       const std::vector<Member>& listed = own.cluster.members;
       options->join = (listed.front().name == options->name ? listed[1] : listed[0]).address;
-      return Joining(finder, options).Resume(identity.value());
+      return Joiner(finder, options).Resume(identity.value());
     }
   }
   Result<Identity> established = node::EstablishIdentity(finder.files, own.cluster, options->name);
   if (!established.ok() && has_others &&
       ListsKnownCluster(finder.files, own.cluster, identity.value(), known.value(), *options)) {
-    return Remember(identity.value(), std::move(known).value(), options);
+    return FromKnownNodes(identity.value(), std::move(known).value(), options);
   }
   RUTILE_ASSIGN_OR_RETURN(own.identity, std::move(established));
   return own;

@@ -16,31 +16,33 @@
 
 namespace rutile::server {
 
-// Which cluster a node is of, and who it is there.
+// The cluster that a node belongs to, and its identity in that cluster.
 struct OwnCluster {
   node::ClusterSpec cluster = {};
   node::Identity identity = {};
 };
 
-// Whether the node whose directory this is remembers others, so that it needs no list of them.
-bool RemembersOthers(const std::string& data);
+// Returns whether the data directory `data` records other members, so that the node can start
+// without a --cluster list.
+bool HasKnownPeers(const std::string& data);
 
+// The dependencies with which a starting node finds, founds or joins its cluster.
 struct ClusterFinder {
   FileSystem& files;
   const Clock& clock;
   Logger& logger;
-  client::Connect connect;              // To other nodes.
-  std::function<bool(Duration)> pause;  // As Server::Process has it.
-  // Listens on the node's ports while it looks for its cluster, giving callers `reason`.
+  client::Connect connect;              // Opens a channel to another node.
+  std::function<bool(Duration)> pause;  // See Server::Process::pause.
+  // Listens on the node's ports while it looks for its cluster, and reports `reason` to callers.
   std::function<Result<std::unique_ptr<rpc::WaitingServer>>(rpc::Methods, std::string reason)>
       listen = {};
-  // The node listens, but has to wait for other nodes. It may be called more than once.
+  // Called when the node listens but has to wait for other nodes, possibly more than once.
   std::function<void()> on_waiting = [] {};
 };
 
-// From the list that a cluster begins with, from what the directory remembers, or from the node
-// that `options` names to join: that one is asked for as long as it cannot be reached. `options`
-// get the name and the addresses that they lack.
+// Determines the node's cluster from --cluster, from the members that the data directory records,
+// or from the node at --join, which is retried while it is unreachable. A missing name and missing
+// addresses are filled into `options`. Blocks.
 Result<OwnCluster> FindOwnCluster(const ClusterFinder& finder, ServerOptions* options);
 
 }  // namespace rutile::server

@@ -17,13 +17,12 @@ constexpr Duration kPlacementPoll = Milliseconds(50);
 
 Result<posix::FileShares> ReserveOpenFiles(Logger& logger) {
   RUTILE_ASSIGN_OR_RETURN(const std::size_t limit, posix::RaiseFileLimit());
-  RUTILE_ASSIGN_OR_RETURN(const posix::FileShares shares, posix::ShareFiles(limit));
+  RUTILE_ASSIGN_OR_RETURN(const posix::FileShares shares, posix::DivideFileLimit(limit));
   if (shares.is_low) {
-    RUTILE_LOG(logger, kWarn,
-               "the limit of open files is low; raise the hard one (ulimit -Hn, LimitNOFILE)",
-               {"limit", std::to_string(limit)},
-               {"for_connections", std::to_string(shares.connections)},
-               {"for_tables", std::to_string(shares.engine)});
+    RUTILE_LOG(
+        logger, kWarn, "the open file limit is low; raise the hard limit (ulimit -Hn, LimitNOFILE)",
+        {"limit", std::to_string(limit)}, {"for_connections", std::to_string(shares.connections)},
+        {"for_tables", std::to_string(shares.engine)});
   }
   return shares;
 }
@@ -31,11 +30,12 @@ Result<posix::FileShares> ReserveOpenFiles(Logger& logger) {
 Status AwaitOwnName(const std::string& listen, Logger& logger,
                     const std::function<bool(Duration)>& pause) {
   for (Duration waited{0};; waited += kNamePoll) {
-    Status status = transport::CheckNameIsHere(listen);
+    Status status = transport::CheckHostIsLocal(listen);
     if (status.ok() || !pause) return status;
     if (waited % kStartupReminder == Duration(0)) {
       RUTILE_LOG(logger, kWarn,
-                 "this node's own name leads nowhere yet, the node starts when it does",
+                 "this node's host name does not resolve to this machine yet; the node starts when "
+                 "it does",
                  {"listen", listen}, {"error", status.ToString()});
     }
     if (!pause(kNamePoll)) return status;
@@ -46,7 +46,7 @@ Status AwaitPlacement(const std::function<bool()>& has_placement, const std::str
                       Logger& logger, const std::function<bool(Duration)>& pause) {
   for (Duration waited{0}; !has_placement(); waited += kPlacementPoll) {
     if (waited % kStartupReminder == Duration(0)) {
-      RUTILE_LOG(logger, kInfo, "the node waits for what placement knows", {"name", node_name});
+      RUTILE_LOG(logger, kInfo, "waiting for the placement snapshot", {"name", node_name});
     }
     if (!pause) {
       std::this_thread::sleep_for(kPlacementPoll);

@@ -60,7 +60,7 @@ void IdentityGuard::Configure(rpc::PeerTransportOptions* transport) {
     return runs_.Admit(from, introduction);
   };
   transport->on_other_cluster = [this](ClusterId cluster, const std::string& sender) {
-    conflicts_.NoteSender(cluster, sender);
+    conflicts_.RecordSender(cluster, sender);
   };
   transport->on_refused = [this](StoreId by) {
     MutexLock lock(mutex_);
@@ -82,11 +82,11 @@ void IdentityGuard::Stop() {
 
 void IdentityGuard::Tick() {
   Save();
-  AskSuspects();
+  IdentifySuspects();
   executor_.PostAfter(kIdentityTick, [this] { Tick(); });
 }
 
-// A failure only makes the detection of stale copies coarser, so the node goes on.
+// A failure only makes the detection of stale copies coarser, so the node keeps running.
 void IdentityGuard::Save() {
   const Status saved = runs_.Save(has_written_.exchange(false, std::memory_order_relaxed));
   if (!saved.ok() && !is_save_failing_) {
@@ -96,7 +96,7 @@ void IdentityGuard::Save() {
   is_save_failing_ = !saved.ok();
 }
 
-void IdentityGuard::AskSuspects() {
+void IdentityGuard::IdentifySuspects() {
   std::set<StoreId> suspects;
   {
     MutexLock lock(mutex_);
@@ -110,13 +110,13 @@ void IdentityGuard::AskSuspects() {
   for (const placement::Member& member : members) addresses.insert(member.address);
   IdentifyRequest request;
   request.set_store_id(identity_.store.value());
-  const auto answers = client_.Ask(addresses, request);
+  const auto replies = client_.Ask(addresses, request);
   for (const placement::Member& member : members) {
-    const Result<IdentifyResponse>& answer = answers.at(member.address);
-    if (!answer.ok() || answer.value().cluster_id() == 0) continue;
-    const IdentifyResponse& other = answer.value();
+    const Result<IdentifyResponse>& reply = replies.at(member.address);
+    if (!reply.ok() || reply.value().cluster_id() == 0) continue;
+    const IdentifyResponse& other = reply.value();
     if (other.cluster_id() != identity_.cluster.value()) {
-      conflicts_.NoteMember(ClusterId(other.cluster_id()), member);
+      conflicts_.RecordMember(ClusterId(other.cluster_id()), member);
     } else if (!runs_.Covers({.run = other.last_run(), .sequence = other.last_sequence()})) {
       return on_stale_copy_(StaleCopyError(identity_, other.name()));
     }
@@ -156,14 +156,15 @@ void IdentityGuard::Describe(const IdentifyRequest& request, IdentifyResponse* r
     known->set_store_id(store.info.id.value());
     known->set_name(store.info.name);
     known->set_address(store.info.address);
-    if (store.info.id == asker && store.silent_for) {
-      response->set_silent_ms(static_cast<std::uint64_t>(ToMilliseconds(*store.silent_for)));
+    if (store.info.id == asker && store.heartbeat_age) {
+      response->set_silent_ms(static_cast<std::uint64_t>(ToMilliseconds(*store.heartbeat_age)));
     }
   }
   response->set_has_leader(node_->placement().Leader().has_value());
-  const std::optional<store::GateState> gate = node_->store().Gate(store::kPlacementRegion);
-  response->set_is_unused(!runs_.has_random_id() && gate && !gate->region->IsWaiting() &&
-                          gate->term == store::kFirstOfGroup.term);
+  const std::optional<store::LeaseState> lease =
+      node_->store().GetLeaseState(store::kPlacementRegion);
+  response->set_is_unused(!runs_.has_random_id() && lease && !lease->region->IsUninitialized() &&
+                          lease->term == store::kInitialLogId.term);
   response->set_store_use(
       static_cast<IdentifyResponse::StoreUse>(UseOf(asker, request.directory())));
   if (const std::optional<node::RunMark> mark = runs_.LastSeen(asker)) {
@@ -175,7 +176,7 @@ void IdentityGuard::Describe(const IdentifyRequest& request, IdentifyResponse* r
 node::StoreUse IdentityGuard::UseOf(StoreId store, std::uint64_t directory) const {
   const std::shared_ptr<const placement::State> state = node_->placement().View();
   if (store == identity_.store || state->stores.contains(store) ||
-      state->StateOf(store) == placement::StoreState::kGone) {
+      state->StateOf(store) == placement::StoreState::kTombstone) {
     return node::StoreUse::kByOther;
   }
   if (const std::optional<node::RunMark> mark = runs_.LastSeen(store)) {

@@ -22,14 +22,14 @@
 
 namespace rutile::server {
 
-// Guards the identity of a running node; docs/design/identity.md.
+// Guards the identity of a running node; see docs/design/identity.md.
 //
 // It keeps the node's run history on disk and has the peer transport exchange it. When another node
-// refuses this one's messages, it asks that node who it is: a node of another cluster is reported
-// as a conflict, and one that has seen a later state of this store ends the process. It also
-// answers the same question from others.
+// rejects this one's messages, it sends that node an Identify request: a node of another cluster is
+// reported as a conflict, and one that has seen a later state of this store ends the process. It
+// also serves the Identify requests of other nodes.
 //
-// Disk writes and questions run on a thread of its own. It must outlive the transport.
+// Disk writes and outgoing requests run on its own thread. It must outlive the transport.
 class IdentityGuard {
  public:
   // `on_stale_copy` runs on the guard's thread, and must end the process.
@@ -37,6 +37,7 @@ class IdentityGuard {
       const ClusterFinder& finder, const ServerOptions& options, const node::Identity& identity,
       std::function<void(const Status&)> on_stale_copy);
 
+  // Installs the guard's callbacks in the options of the peer transport.
   void Configure(rpc::PeerTransportOptions* transport);
   // Begins a run. Call it after the node has been opened, and before it is started.
   void Start(node::Node& node);
@@ -45,9 +46,9 @@ class IdentityGuard {
   // Saves the record a last time. Call it before the node stops. Idempotent.
   void Stop();
 
-  // These two are safe from any thread. The run advances only while the log is written, so that an
-  // idle node leaves its disk alone.
-  void NoteLogWrite() { has_written_.store(true, std::memory_order_relaxed); }
+  // These two are thread-safe. The run advances only while the log is written, so that an
+  // idle node does not write to its disk.
+  void RecordLogWrite() { has_written_.store(true, std::memory_order_relaxed); }
   bool has_random_id() const { return runs_.has_random_id(); }
 
  private:
@@ -56,7 +57,7 @@ class IdentityGuard {
 
   void Tick();
   void Save();
-  void AskSuspects();
+  void IdentifySuspects();
   void Describe(const IdentifyRequest& request, IdentifyResponse* response) const;
   node::StoreUse UseOf(StoreId store, std::uint64_t directory) const;
 
@@ -64,14 +65,14 @@ class IdentityGuard {
   Logger& logger_;
   const node::Identity identity_;
   const std::function<void(const Status&)> on_stale_copy_;
-  IdentifyResponse description_;  // The part of every answer that never changes.
+  IdentifyResponse description_;  // The part of every response that never changes.
   node::Node* node_ = nullptr;
   node::RunRegistry runs_;
   node::ClusterConflicts conflicts_;
   std::atomic<bool> has_written_ = false;
 
   Mutex mutex_;
-  std::set<StoreId> suspects_ GUARDED_BY(mutex_);  // They have refused this node's messages.
+  std::set<StoreId> suspects_ GUARDED_BY(mutex_);  // The stores that rejected this node's messages.
 
   // Only the executor uses these two while it runs.
   IdentifyClient client_;

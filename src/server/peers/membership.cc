@@ -34,7 +34,7 @@ void Membership::Update(const std::vector<placement::Member>& members) {
     if (is_removed_) return;
     const Status saved = node::SaveKnownNodes(deps_.files, {.nodes = members});
     if (saved.ok()) return;
-    RUTILE_LOG(deps_.logger, kWarn, "the node could not write down which others there are",
+    RUTILE_LOG(deps_.logger, kWarn, "could not write the list of members to the file NODES",
                {"error", saved.ToString()});
   });
 }

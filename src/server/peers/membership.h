@@ -46,8 +46,8 @@ class Membership {
 
   // Replaces the current members.
   void Update(const std::vector<placement::Member>& members);
-  // Returns the callback for those who may learn that the cluster has removed this node. It may be
-  // called any number of times.
+  // Returns a callback to invoke when the cluster has removed this node. It may be called any
+  // number of times.
   std::function<void()> RemovalCallback();
 
  private:

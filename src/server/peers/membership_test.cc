@@ -46,7 +46,7 @@ TEST_F(MembershipTest, SeedsAreTheOtherMembersAndTheJoinAddress) {
   EXPECT_THAT(membership_.Seeds({.advertise = "a:1", .join = "j:1"}), ElementsAre("b:1", "j:1"));
 }
 
-TEST_F(MembershipTest, UpdateIsVisibleAtOnceAndSavedOnTheExecutor) {
+TEST_F(MembershipTest, UpdateIsVisibleImmediatelyAndSavedOnTheExecutor) {
   EXPECT_THAT(membership_.Addresses(), ElementsAre("a:1", "b:1"));
   membership_.Update({self_, joiner_});
   EXPECT_THAT(membership_.Addresses(), ElementsAre("a:1", "c:1"));

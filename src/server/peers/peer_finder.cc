@@ -11,44 +11,43 @@ namespace {
 constexpr Duration kFinderPollInterval = Milliseconds(250);
 constexpr Duration kMinFinderBackoff = Milliseconds(500);
 constexpr Duration kMaxFinderBackoff = Seconds(8);
-// Nodes report every second.
-constexpr Duration kSilenceBeforeSearch = Seconds(3);
+// Nodes send a heartbeat every second.
+constexpr Duration kDisconnectedAfter = Seconds(3);
 constexpr std::size_t kLiveNodesPerRound = 2;
 
-bool IsMissing(const placement::StoreStatus& store) {
-  return !store.silent_for || *store.silent_for > kSilenceBeforeSearch;
+bool IsDisconnected(const placement::StoreStatus& store) {
+  return !store.heartbeat_age || *store.heartbeat_age > kDisconnectedAfter;
 }
 
 }  // namespace
 
-// Callbacks of the channels fill it on their own thread.
+// The responses that have arrived. The channels' callbacks add to it on their own thread.
 struct PeerFinder::Inbox {
   Mutex mutex;
-  std::vector<JoinResponse> answers GUARDED_BY(mutex);
+  std::vector<JoinResponse> responses GUARDED_BY(mutex);
 };
 
-PeerFinder::PeerFinder(Parts parts) : parts_(std::move(parts)), inbox_(std::make_shared<Inbox>()) {}
+PeerFinder::PeerFinder(Deps deps) : deps_(std::move(deps)), inbox_(std::make_shared<Inbox>()) {}
 
 void PeerFinder::Start() {
-  parts_.executor.PostAfter(kFinderPollInterval, [this] { Poll(); });
+  deps_.executor.PostAfter(kFinderPollInterval, [this] { Poll(); });
 }
 
 void PeerFinder::Poll() {
-  std::vector<placement::StoreStatus> stores = parts_.placement.Stores();
-  std::erase_if(stores,
-                [&](const auto& store) { return store.info.id == parts_.placement.self(); });
-  std::vector<JoinResponse> answers;
+  std::vector<placement::StoreStatus> stores = deps_.placement.Stores();
+  std::erase_if(stores, [&](const auto& store) { return store.info.id == deps_.placement.self(); });
+  std::vector<JoinResponse> responses;
   {
     MutexLock lock(inbox_->mutex);
-    answers.swap(inbox_->answers);
+    responses.swap(inbox_->responses);
   }
-  for (const JoinResponse& answer : answers) TakeAnswer(answer, stores);
-  if (is_removed_) return parts_.on_removed();
+  for (const JoinResponse& response : responses) HandleResponse(response, stores);
+  if (is_removed_) return deps_.on_removed();
 
-  if (std::ranges::none_of(stores, IsMissing)) {
+  if (std::ranges::none_of(stores, IsDisconnected)) {
     backoff_ = {};
     channels_.clear();
-  } else if (parts_.clock.Now() >= next_round_) {
+  } else if (deps_.clock.Now() >= next_round_) {
     StartRound(stores);
   }
   Start();
@@ -56,12 +55,12 @@ void PeerFinder::Poll() {
 
 void PeerFinder::StartRound(const std::vector<placement::StoreStatus>& stores) {
   backoff_ = std::clamp(2 * backoff_, kMinFinderBackoff, kMaxFinderBackoff);
-  next_round_ = parts_.clock.Now() + backoff_;
+  next_round_ = deps_.clock.Now() + backoff_;
   asked_ = std::exchange(hints_, {});
-  asked_.insert(parts_.seeds.begin(), parts_.seeds.end());
+  asked_.insert(deps_.seeds.begin(), deps_.seeds.end());
   std::vector<std::string> live;
   for (const placement::StoreStatus& store : stores) {
-    if (IsMissing(store)) {
+    if (IsDisconnected(store)) {
       asked_.insert(store.info.address);
     } else {
       live.push_back(store.info.address);
@@ -74,35 +73,35 @@ void PeerFinder::StartRound(const std::vector<placement::StoreStatus>& stores) {
   ++rounds_;
 
   channels_.clear();
-  const std::string query = parts_.query.SerializeAsString();
+  const std::string query = deps_.query.SerializeAsString();
   for (const std::string& address : asked_) {
-    channels_.push_back(parts_.connect(address));
+    channels_.push_back(deps_.connect(address));
     channels_.back()->Call("/rutile.Node/Join", query, backoff_,
                            [inbox = inbox_](const Status& status, const std::string& bytes) {
-                             JoinResponse answer;
-                             if (!status.ok() || !answer.ParseFromString(bytes)) return;
+                             JoinResponse response;
+                             if (!status.ok() || !response.ParseFromString(bytes)) return;
                              MutexLock lock(inbox->mutex);
-                             inbox->answers.push_back(std::move(answer));
+                             inbox->responses.push_back(std::move(response));
                            });
   }
 }
 
-void PeerFinder::TakeAnswer(const JoinResponse& answer,
-                            const std::vector<placement::StoreStatus>& stores) {
-  if (answer.cluster_id() != parts_.query.cluster_id()) return;
-  is_removed_ = is_removed_ || answer.is_removed();
-  for (const KnownNode& node : answer.nodes()) {
+void PeerFinder::HandleResponse(const JoinResponse& response,
+                                const std::vector<placement::StoreStatus>& stores) {
+  if (response.cluster_id() != deps_.query.cluster_id()) return;
+  is_removed_ = is_removed_ || response.is_removed();
+  for (const KnownNode& node : response.nodes()) {
     const auto known = std::ranges::find_if(
         stores, [&](const auto& store) { return store.info.id.value() == node.store_id(); });
-    if (known == stores.end() || !IsMissing(*known) || known->info.address == node.address()) {
+    if (known == stores.end() || !IsDisconnected(*known) || known->info.address == node.address()) {
       continue;
     }
-    if (node.store_id() == answer.responder_store_id()) {
-      RUTILE_LOG(parts_.logger, kInfo, "found a node at a new address", {"node", known->info.name},
+    if (node.store_id() == response.responder_store_id()) {
+      RUTILE_LOG(deps_.logger, kInfo, "found a node at a new address", {"node", known->info.name},
                  {"old_address", known->info.address}, {"address", node.address()});
-      parts_.placement.membership().LearnAddress(known->info.id, node.address());
+      deps_.placement.membership().LearnAddress(known->info.id, node.address());
     } else if (hints_.insert(node.address()).second && !asked_.contains(node.address())) {
-      next_round_ = std::min(next_round_, parts_.clock.Now() + kMinFinderBackoff);
+      next_round_ = std::min(next_round_, deps_.clock.Now() + kMinFinderBackoff);
     }
   }
 }

@@ -19,15 +19,15 @@ namespace rutile::server {
 
 // Finds nodes that have changed their addresses, without needing a quorum.
 //
-// While a node is silent, the finder sends a member query to the addresses from the command line,
-// to those of silent nodes, and to a few live nodes. A node is believed only about its own address.
-// What it says about others is a hint, which is queried in the next round. So it is enough that the
-// nodes can be connected through the addresses that any of them were given.
+// While a node is disconnected, the finder sends a member query to the addresses from the command
+// line, to those of disconnected nodes, and to a few live nodes. A node is trusted only about its
+// own address. What it reports about others is a hint, which is queried in the next round. So it is
+// enough that the nodes can be connected through the addresses that any of them were given.
 //
 // Not thread-safe: after Start() it runs on the executor.
 class PeerFinder {
  public:
-  struct Parts {
+  struct Deps {
     placement::Placement& placement;
     JoinRequest query;  // See NewMemberQuery().
     std::set<std::string> seeds;
@@ -38,7 +38,7 @@ class PeerFinder {
     Logger& logger;
   };
   // The references outlive the finder, and the executor stops before it is destroyed.
-  explicit PeerFinder(Parts parts);
+  explicit PeerFinder(Deps deps);
 
   void Start();
 
@@ -47,10 +47,11 @@ class PeerFinder {
 
   void Poll();
   void StartRound(const std::vector<placement::StoreStatus>& stores);
-  void TakeAnswer(const JoinResponse& answer, const std::vector<placement::StoreStatus>& stores);
+  void HandleResponse(const JoinResponse& response,
+                      const std::vector<placement::StoreStatus>& stores);
 
-  const Parts parts_;
-  std::shared_ptr<Inbox> inbox_;  // Holds the answers of the current round.
+  const Deps deps_;
+  std::shared_ptr<Inbox> inbox_;  // Holds the responses of the current round.
   std::vector<std::unique_ptr<client::Channel>> channels_;
   std::set<std::string> asked_;  // The addresses of the current round.
   std::set<std::string> hints_;  // Addresses for the next round.

@@ -37,7 +37,7 @@ PeerNetwork::PeerNetwork(const Options& options, const Deps& deps) {
       PeerChannelsOn(deps.raft_loop, options.channel));
   lease_guard_ = std::make_unique<store::LeaseGuard>(*transport_, options.election_timeout,
                                                      deps.clock, deps.logger);
-  transport_->SendBulkBy(deps.snapshot_loop, PeerChannelsOn(deps.snapshot_loop, options.channel));
+  transport_->SetBulkLane(deps.snapshot_loop, PeerChannelsOn(deps.snapshot_loop, options.channel));
 }
 
 void PeerNetwork::SetAddresses(const std::vector<placement::Member>& members) {

@@ -43,8 +43,8 @@ void ClientPort::CreateTikvServices(const ServerOptions& options, rpc::Methods* 
                              store::SplitDone done) {
     node.splitter().Split(header, std::move(keys), std::move(done));
   };
-  const rpc::Served served{
-      .cluster = identity.cluster, .api = identity.api, .shares_locks = shares_locks};
+  const rpc::ServingConfig served{
+      .cluster = identity.cluster, .api = identity.api, .shared_locks_enabled = shares_locks};
   raw_ = std::make_unique<rpc::RawService>(node.raw(), served);
   raw_->Register(methods);
   txn_ = std::make_unique<rpc::TxnService>(node.txn(), served);
@@ -70,10 +70,10 @@ void ClientPort::CreatePdServices(rpc::Methods* methods) {
   const client::RawClientOptions as_client{.endpoints = membership_.Addresses(),
                                            .timeout = kSplitTimeout,
                                            .api = membership_.identity().api};
-  rpc::RegisterSplitCalls(
-      node.placement(),
-      std::make_shared<client::RegionCalls>(as_client, deps_.connect, clock_, threads_.control()),
-      methods);
+  rpc::RegisterSplitCalls(node.placement(),
+                          std::make_shared<client::RegionAdminClient>(as_client, deps_.connect,
+                                                                      clock_, threads_.control()),
+                          methods);
 }
 
 void ClientPort::CreateAdminServices(rpc::Methods* methods) {
@@ -92,11 +92,11 @@ Status ClientPort::Listen(const std::string& address, std::size_t max_connection
   rpc::UnsupportedCalls& unsupported = deps_.telemetry.unsupported_calls();
   rpc::RegisterHealth(methods, [this] { return deps_.is_serving.load(std::memory_order_relaxed); });
   // These come after the health check, which must not report their services as serving.
-  rpc::RegisterRefusedCalls(unsupported, &methods);
+  rpc::RegisterRejectedCalls(unsupported, &methods);
 
   http_ = std::make_unique<rpc::HttpServer>(rpc::NewPdService(
       deps_.node, {.is_encrypted = security.has_tls(),
-                   .is_guarded = [&security] { return security.is_access_control_on(); },
+                   .has_access_control = [&security] { return security.is_access_control_on(); },
                    .guard = &security.guard(),
                    .connect = deps_.connect,
                    .unsupported = &unsupported}));

@@ -8,14 +8,15 @@
 
 namespace rutile::server {
 
-// What a process knows beside the status of its node. All outlive the server.
-struct DiagnosisParts {
+// The sources of a debug bundle, apart from the node's status. They outlive the server.
+struct DiagnosisDeps {
   std::function<std::string()> metrics;
   std::function<std::string()> recent_log;
-  Executor& executor;  // May block.
+  Executor& executor;  // Its tasks may block.
 };
 
-// The node's part of `rutile debug-bundle`.
-void RegisterDiagnosis(const DiagnosisParts& parts, rpc::Methods* methods);
+// Registers the Diagnose call, which returns this node's files for `rutile debug-bundle`: metrics,
+// recent log lines, process information and, optionally, a CPU profile.
+void RegisterDiagnosis(const DiagnosisDeps& deps, rpc::Methods* methods);
 
 }  // namespace rutile::server

@@ -9,7 +9,8 @@
 
 namespace rutile::server {
 
-// What the client port and the status port have in common. The references outlive both ports.
+// The dependencies that the client port and the status port share. The references outlive both
+// ports.
 struct PortDeps {
   node::Node& node;
   Security& security;

@@ -12,33 +12,34 @@
 
 #include "env/posix/read_file.h"
 
-// Of jemalloc; null in a program without it.
+// jemalloc's control function. It is null in a binary without jemalloc.
 extern "C" int mallctl(const char* name, void* old_value, std::size_t* old_size, void* new_value,
                        std::size_t new_size) __attribute__((weak));
 
 namespace rutile::server {
 namespace {
 
-// NOLINTNEXTLINE(cppcoreguidelines-avoid-non-const-global-variables): as the profilers are.
+// NOLINTNEXTLINE(cppcoreguidelines-avoid-non-const-global-variables): the profilers are global.
 std::atomic<bool> is_profiling = false;
 
 template <class T>
-bool TellAllocator(const char* name, T value) {
+bool SetMallctl(const char* name, T value) {
   return ::mallctl != nullptr && ::mallctl(name, nullptr, nullptr, &value, sizeof value) == 0;
 }
 
 }  // namespace
 
-Result<std::unique_ptr<Profile>> Profile::Start(Of what) {
-  if (is_profiling.exchange(true)) return Status(Code::kUnavailable, "a profile is being taken");
-  std::unique_ptr<Profile> profile(new Profile(what, ::memfd_create("profile", MFD_CLOEXEC)));
+Result<std::unique_ptr<Profile>> Profile::Start(Kind kind) {
+  if (is_profiling.exchange(true))
+    return Status(Code::kUnavailable, "another profile is in progress");
+  std::unique_ptr<Profile> profile(new Profile(kind, ::memfd_create("profile", MFD_CLOEXEC)));
   if (profile->file_ < 0) return Status(Code::kUnavailable, std::strerror(errno));
   constexpr std::size_t kLog2OfSampledBytes = 17;
-  profile->is_running_ =
-      what == Of::kProcessor
-          ? ::ProfilerStart(profile->Path().c_str()) != 0
-          : TellAllocator("prof.reset", kLog2OfSampledBytes) && TellAllocator("prof.active", true);
-  if (!profile->is_running_) return Status(Code::kUnavailable, "this build takes no such profile");
+  profile->is_running_ = kind == Kind::kCpu ? ::ProfilerStart(profile->Path().c_str()) != 0
+                                            : SetMallctl("prof.reset", kLog2OfSampledBytes) &&
+                                                  SetMallctl("prof.active", true);
+  if (!profile->is_running_)
+    return Status(Code::kUnavailable, "this build does not support this kind of profile");
   return profile;
 }
 
@@ -50,9 +51,9 @@ Profile::~Profile() {
 
 void Profile::Stop() {
   if (!std::exchange(is_running_, false)) return;
-  if (what_ == Of::kProcessor) return ::ProfilerStop();
-  TellAllocator("prof.dump", Path().c_str());
-  TellAllocator("prof.active", false);
+  if (kind_ == Kind::kCpu) return ::ProfilerStop();
+  SetMallctl("prof.dump", Path().c_str());
+  SetMallctl("prof.active", false);
 }
 
 Result<std::string> Profile::Finish() {
@@ -60,11 +61,11 @@ Result<std::string> Profile::Finish() {
   return posix::ReadFile(Path());
 }
 
-Result<std::string> TakeProfile(Profile::Of what, const std::function<bool()>& goes_on,
+Result<std::string> TakeProfile(Profile::Kind kind, const std::function<bool()>& should_continue,
                                 Duration time) {
   constexpr Duration kStep = Milliseconds(100);
-  RUTILE_ASSIGN_OR_RETURN(const std::unique_ptr<Profile> profile, Profile::Start(what));
-  for (; time > Duration() && goes_on(); time -= kStep) std::this_thread::sleep_for(kStep);
+  RUTILE_ASSIGN_OR_RETURN(const std::unique_ptr<Profile> profile, Profile::Start(kind));
+  for (; time > Duration() && should_continue(); time -= kStep) std::this_thread::sleep_for(kStep);
   return profile->Finish();
 }
 

@@ -10,35 +10,36 @@
 
 namespace rutile::server {
 
-// Samples this process for as long as it lives, in the formats of `pprof`.
+// Profiles this process from Start() until Finish() or destruction, in a format that `pprof` reads.
+// Only one profile can exist at a time. Not thread-safe.
 class Profile {
  public:
-  enum class Of : std::uint8_t {
-    kProcessor,  // By gperftools, a hundred times a second of processor time.
-    kHeap,       // By jemalloc: what is allocated meanwhile and not freed.
+  enum class Kind : std::uint8_t {
+    kCpu,   // Sampled by gperftools, 100 times per second of CPU time.
+    kHeap,  // Sampled by jemalloc: memory allocated meanwhile and not freed.
   };
 
-  // kUnavailable while another is taken, or where the allocator takes none.
-  static Result<std::unique_ptr<Profile>> Start(Of what);
+  // Fails with kUnavailable while another profile exists, or if this build does not support `kind`.
+  static Result<std::unique_ptr<Profile>> Start(Kind kind);
   ~Profile();
   Profile(const Profile&) = delete;
   Profile& operator=(const Profile&) = delete;
 
-  // Once.
+  // Stops profiling and returns the profile. Call it at most once.
   Result<std::string> Finish();
 
  private:
-  Profile(Of what, int file) : what_(what), file_(file) {}
+  Profile(Kind kind, int file) : kind_(kind), file_(file) {}
   std::string Path() const { return "/proc/self/fd/" + std::to_string(file_); }
   void Stop();
 
-  const Of what_;
-  const int file_;  // In memory: the libraries write to a path.
+  const Kind kind_;
+  const int file_;  // An in-memory file, because the profilers can only write to a path.
   bool is_running_ = false;
 };
 
-// Blocks for that time, or until `goes_on` says no.
-Result<std::string> TakeProfile(Profile::Of what, const std::function<bool()>& goes_on,
+// Takes a profile. Blocks for `time`, or until `should_continue` returns false.
+Result<std::string> TakeProfile(Profile::Kind kind, const std::function<bool()>& should_continue,
                                 Duration time);
 
 }  // namespace rutile::server

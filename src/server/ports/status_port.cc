@@ -17,9 +17,9 @@ Result<std::unique_ptr<rpc::HttpStatusServer>> OpenStatusPort(const std::string&
   const auto is_serving = [&flag = deps.is_serving] { return flag.load(); };
   const auto metrics = [&telemetry, &security] { return telemetry.Render(security); };
   const rpc::HttpExtras extras{
-      .is_guarded = [&security] { return security.is_access_control_on(); },
-      .profiles = {{"profile", std::bind_front(TakeProfile, Profile::Of::kProcessor, is_serving)},
-                   {"heap", std::bind_front(TakeProfile, Profile::Of::kHeap, is_serving)}},
+      .has_access_control = [&security] { return security.is_access_control_on(); },
+      .profiles = {{"profile", std::bind_front(TakeProfile, Profile::Kind::kCpu, is_serving)},
+                   {"heap", std::bind_front(TakeProfile, Profile::Kind::kHeap, is_serving)}},
       .connect = deps.connect,
       .unsupported = &telemetry.unsupported_calls()};
   RUTILE_ASSIGN_OR_RETURN(

@@ -16,10 +16,10 @@ using transport::TlsContext;
 Result<std::unique_ptr<CertificateWatch>> CertificateWatch::Load(const client::TlsFiles& files,
                                                                  Logger& logger) {
   std::unique_ptr<CertificateWatch> watch(new CertificateWatch(files, logger));
-  watch->in_use_ = watch->Contents();
+  watch->in_use_ = watch->Fingerprint();
   RUTILE_ASSIGN_OR_RETURN(watch->server_, TlsContext::Load(files, TlsContext::Side::kServer));
   RUTILE_ASSIGN_OR_RETURN(watch->client_, TlsContext::Load(files, TlsContext::Side::kClient));
-  watch->expiry_ = transport::ExpiryOfCertificate(files.cert);
+  watch->expiry_ = transport::GetCertificateExpiry(files.cert);
   return watch;
 }
 
@@ -27,13 +27,15 @@ std::string CertificateWatch::Render(std::int64_t expiry) {
   MetricRegistry registry;
   registry
       .AddGauge("rutile_certificate_expiry_timestamp_seconds",
-                "When the node's certificate expires; 0: it has none")
+                "Expiry time of the node's TLS certificate in seconds since the Unix epoch, or 0 "
+                "without TLS.")
       .Set(expiry);
   return registry.Render();
 }
 
-// Times of files say nothing where links are swapped, as Kubernetes does it.
-std::string CertificateWatch::Contents() const {
+// Hashes the contents of the files. Modification times are unreliable when symbolic links are
+// swapped, as Kubernetes does.
+std::string CertificateWatch::Fingerprint() const {
   std::string hashes;
   for (const std::string* path : {&files_.ca, &files_.cert, &files_.key}) {
     const Result<std::string> bytes = path->empty() ? std::string() : posix::ReadFile(*path);
@@ -45,26 +47,27 @@ std::string CertificateWatch::Contents() const {
 Status CertificateWatch::Reload(const std::string& address) {
   RUTILE_ASSIGN_OR_RETURN(const auto server, TlsContext::Load(files_, TlsContext::Side::kServer));
   RUTILE_ASSIGN_OR_RETURN(const auto client, TlsContext::Load(files_, TlsContext::Side::kClient));
-  RUTILE_ASSIGN_OR_RETURN(const HostPort dialled, ParseHostPort(address));
+  RUTILE_ASSIGN_OR_RETURN(const HostPort advertised, ParseHostPort(address));
   RUTILE_RETURN_IF_ERROR(
-      transport::CheckCertificate(files_.cert, dialled.host, posix::PosixClock().WallMillis()));
+      transport::CheckCertificate(files_.cert, advertised.host, posix::PosixClock().WallMillis()));
   server_->SwapWith(*server);
   client_->SwapWith(*client);
-  expiry_ = transport::ExpiryOfCertificate(files_.cert);
+  expiry_ = transport::GetCertificateExpiry(files_.cert);
   return {};
 }
 
-void CertificateWatch::Look(const std::string& address) {
-  // Before they are loaded: what changes in between is found the next time.
-  std::string contents = Contents();
-  if (contents == in_use_) return;
+void CertificateWatch::ReloadIfChanged(const std::string& address) {
+  // The fingerprint is taken before loading, so that the next call notices a change in between.
+  std::string fingerprint = Fingerprint();
+  if (fingerprint == in_use_) return;
   const std::string error(Reload(address).message());
-  const bool is_news = std::exchange(last_error_, error) != error;
+  const bool is_new_error = std::exchange(last_error_, error) != error;
   if (error.empty()) {
-    in_use_ = std::move(contents);
-    RUTILE_LOG(logger_, kInfo, "the certificates were read anew", {"certificate", files_.cert});
-  } else if (is_news) {
-    RUTILE_LOG(logger_, kWarn, "the files of TLS have changed and are of no use; the old ones stay",
+    in_use_ = std::move(fingerprint);
+    RUTILE_LOG(logger_, kInfo, "reloaded the TLS certificates", {"certificate", files_.cert});
+  } else if (is_new_error) {
+    RUTILE_LOG(logger_, kWarn,
+               "the TLS files have changed but are invalid; keeping the old certificates",
                {"error", error});
   }
 }

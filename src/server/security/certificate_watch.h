@@ -12,29 +12,33 @@
 
 namespace rutile::server {
 
-// The certificates of a node, read anew when their files change. Connections that are open stay.
+// Holds the TLS certificates of a node, and reloads them when their files change. Open connections
+// are not affected. The accessors are thread-safe.
 class CertificateWatch {
  public:
-  // `logger` outlives it.
+  // Loads the certificates from `files`. `logger` must outlive the result.
   static Result<std::unique_ptr<CertificateWatch>> Load(const client::TlsFiles& files,
                                                         Logger& logger);
 
   std::shared_ptr<const transport::TlsContext> server() const { return server_; }
   std::shared_ptr<const transport::TlsContext> client() const { return client_; }
-  // Of the certificate in use, in seconds since 1970. Any thread.
+  // Returns when the current certificate expires, in seconds since the Unix epoch.
   std::int64_t expiry() const { return expiry_; }
-  // In Prometheus' text format; 0 stands for a node without one.
+  // Renders `expiry` as a metric in Prometheus' text format. Zero means that there is no
+  // certificate.
   static std::string Render(std::int64_t expiry);
 
-  // Takes the files if they have changed, fit together, and are good for a node that others dial at
-  // `address`; else says why not, once. One thread at a time.
-  void Look(const std::string& address);
+  // Switches to the files if they have changed, match each other, and are valid for the advertised
+  // `address`. Otherwise it keeps the old certificates and logs each new error once. Only one
+  // thread at a time may call it.
+  void ReloadIfChanged(const std::string& address);
 
  private:
   CertificateWatch(client::TlsFiles files, Logger& logger)
       : files_(std::move(files)), logger_(logger) {}
 
-  std::string Contents() const;
+  // Returns the concatenated hashes of the CA, certificate and key files as they are on disk now.
+  std::string Fingerprint() const;
   Status Reload(const std::string& address);
 
   const client::TlsFiles files_;
@@ -42,7 +46,7 @@ class CertificateWatch {
   std::shared_ptr<transport::TlsContext> server_;
   std::shared_ptr<transport::TlsContext> client_;
   std::atomic<std::int64_t> expiry_ = 0;
-  std::string in_use_;  // See Contents().
+  std::string in_use_;  // The Fingerprint() of the files in use.
   std::string last_error_;
 };
 

@@ -9,23 +9,23 @@
 namespace rutile::server {
 
 Result<std::vector<std::string>> ReadSecrets(const std::string& path) {
-  constexpr std::size_t kShortest = 16, kLongest = 1024;
+  constexpr std::size_t kMinLength = 16, kMaxLength = 1024;
   std::vector<std::string> secrets;
   if (path.empty()) return secrets;
   RUTILE_ASSIGN_OR_RETURN(const std::string text, posix::ReadText(path));
-  const Status refusal(Code::kInvalidArgument,
+  const Status invalid(Code::kInvalidArgument,
                        path +
-                           ": want a line of at least 16 printable characters, without spaces; "
-                           "`openssl rand -hex 32` makes one");
+                           ": expected a line of at least 16 printable characters, without spaces; "
+                           "`openssl rand -hex 32` generates one");
   std::istringstream lines(text);
   for (std::string line; std::getline(lines, line);) {
     const std::string_view secret = Trim(line);
     if (secret.empty() || secret.starts_with('#')) continue;
     const bool is_word = std::ranges::all_of(secret, [](char c) { return c > ' ' && c <= '~'; });
-    if (!is_word || secret.size() < kShortest || secret.size() > kLongest) return refusal;
+    if (!is_word || secret.size() < kMinLength || secret.size() > kMaxLength) return invalid;
     secrets.emplace_back(secret);
   }
-  if (secrets.empty()) return refusal;
+  if (secrets.empty()) return invalid;
   return secrets;
 }
 

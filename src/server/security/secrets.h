@@ -7,8 +7,9 @@
 
 namespace rutile::server {
 
-// The tokens in a file, one a line, without empty lines and those that begin with '#'. None for an
-// empty path; else at least one, or kInvalidArgument.
+// Reads the secrets in a file, one per line, skipping empty lines and lines that begin with '#'.
+// Returns none if `path` is empty. Otherwise it fails with kInvalidArgument unless the file has at
+// least one secret and all are valid.
 Result<std::vector<std::string>> ReadSecrets(const std::string& path);
 
 }  // namespace rutile::server

@@ -23,14 +23,15 @@ Result<std::unique_ptr<Security>> Security::Load(const ServerOptions& options, L
 
 void Security::WarnIfExposed(const std::string& listen) const {
   if (has_tls() || transport::IsLoopback(listen)) return;
-  logger_.Write(LogLevel::kWarn, __FILE__, __LINE__,
-                "this node listens beyond this machine without TLS: whoever reaches it sees what "
-                "is sent, and may do everything unless access control is on; give it --tls-cert",
-                {{"listen", listen}});
+  logger_.Write(
+      LogLevel::kWarn, __FILE__, __LINE__,
+      "this node listens on a non-loopback address without TLS: anyone who can reach it can read "
+      "its traffic, and has full access unless access control is on; set --tls-cert",
+      {{"listen", listen}});
 }
 
 void Security::ReloadCertificates(const std::string& address) {
-  if (has_tls()) certificates_->Look(address);
+  if (has_tls()) certificates_->ReloadIfChanged(address);
 }
 
 }  // namespace rutile::server

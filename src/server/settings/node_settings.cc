@@ -20,7 +20,7 @@ constexpr std::size_t kMaxShownBytes = 4096;
 constexpr char kSettingsFile[] = "SETTINGS";
 constexpr std::string_view kSettingsMagic = "rutile-settings 1\n";
 
-bool HasShownSecret(const rpc::Done& done) {
+bool HasPresentedSecret(const rpc::Done& done) {
   const std::shared_ptr<const transport::Caller> caller = done.caller();
   return caller != nullptr && rpc::Guard::IsNode(*caller);
 }
@@ -47,26 +47,26 @@ Result<placement::Settings> LoadClusterSettings(FileSystem& files) {
     return placement::DecodeSettings(reader.rest());
   }
   return Status(Code::kCorruption, std::string(kSettingsFile) +
-                                       " in the data directory does not verify; remove it, and the "
-                                       "node gets it from the cluster again");
+                                       " in the data directory is corrupt; remove it, and the node "
+                                       "fetches it from the cluster again");
 }
 
-Result<std::unique_ptr<NodeSettings>> NodeSettings::Open(Parts parts) {
-  std::unique_ptr<NodeSettings> settings(new NodeSettings(std::move(parts)));
-  RUTILE_ASSIGN_OR_RETURN(settings->heard_, LoadClusterSettings(settings->parts_.files));
-  RUTILE_ASSIGN_OR_RETURN(
-      const ResolvedSettings resolved,
-      Resolve(settings->parts_.parse, settings->parts_.given, settings->heard_));
-  settings->in_force_ = settings->wanted_ = resolved.all;
+Result<std::unique_ptr<NodeSettings>> NodeSettings::Open(Deps deps) {
+  std::unique_ptr<NodeSettings> settings(new NodeSettings(std::move(deps)));
+  RUTILE_ASSIGN_OR_RETURN(settings->stored_, LoadClusterSettings(settings->deps_.files));
+  RUTILE_ASSIGN_OR_RETURN(const ResolvedSettings resolved,
+                          Resolve(settings->deps_.parse, settings->deps_.given, settings->stored_));
+  settings->effective_ = settings->wanted_ = resolved.all;
   settings->SetWarnings(resolved.warnings);
   RUTILE_RETURN_IF_ERROR(settings->SetUsers());
   return settings;
 }
 
 Status NodeSettings::SetUsers() {
-  RUTILE_ASSIGN_OR_RETURN(access::Policy policy,
-                          access::Policy::Decode(heard_.Find(access::kPolicySetting).value_or("")));
-  parts_.guard.SetPolicy(std::move(policy));
+  RUTILE_ASSIGN_OR_RETURN(
+      access::Policy policy,
+      access::Policy::Decode(stored_.Find(access::kPolicySetting).value_or("")));
+  deps_.guard.SetPolicy(std::move(policy));
   return {};
 }
 
@@ -82,36 +82,35 @@ void NodeSettings::SetWarnings(const std::vector<std::string>& warnings) {
     before = std::exchange(warnings_, warnings);
   }
   for (const std::string& warning : warnings) {
-    if (std::ranges::count(before, warning) == 0) RUTILE_LOG(parts_.logger, kWarn, warning);
+    if (std::ranges::count(before, warning) == 0) RUTILE_LOG(deps_.logger, kWarn, warning);
   }
 }
 
-void NodeSettings::Take(const placement::Settings& settings) {
-  if (settings.revision > heard_.revision) Adopt(settings);
+void NodeSettings::Update(const placement::Settings& settings) {
+  if (settings.revision > stored_.revision) Adopt(settings);
   if (!is_saved_) Save();
 }
 
 void NodeSettings::Save() {
-  const std::string body = placement::EncodeSettings(heard_);
+  const std::string body = placement::EncodeSettings(stored_);
   std::string bytes(kSettingsMagic);
   codec::PutFixed32(&bytes, codec::Crc32c(body));
-  const Status saved = WriteFileAtomically(parts_.files, ".", kSettingsFile, bytes + body);
+  const Status saved = WriteFileAtomically(deps_.files, ".", kSettingsFile, bytes + body);
   if (std::exchange(is_saved_, saved.ok()) && !saved.ok()) {
-    RUTILE_LOG(parts_.logger, kWarn, "the cluster's settings are not written down yet",
+    RUTILE_LOG(deps_.logger, kWarn, "cannot save the cluster's settings; retrying",
                {"error", saved.ToString()});
   }
 }
 
 void NodeSettings::Adopt(const placement::Settings& settings) {
-  heard_ = settings;
+  stored_ = settings;
   Save();
   const Status users = SetUsers();
   const Result<ResolvedSettings> resolved =
-      users.ok() ? Resolve(parts_.parse, parts_.given, heard_) : users;
+      users.ok() ? Resolve(deps_.parse, deps_.given, stored_) : users;
   if (!resolved.ok()) {
     const std::string error = Printable(resolved.status().message(), kMaxShownBytes);
-    RUTILE_LOG(parts_.logger, kError, "the node cannot take over the cluster's settings",
-               {"error", error});
+    RUTILE_LOG(deps_.logger, kError, "cannot apply the cluster's settings", {"error", error});
     MutexLock lock(mutex_);
     warnings_ = {"the cluster's settings are not applied: " + error};
     return;
@@ -119,24 +118,24 @@ void NodeSettings::Adopt(const placement::Settings& settings) {
   SetWarnings(resolved.value().warnings);
   wanted_ = resolved.value().all;
   for (std::size_t i = 0; i < wanted_.size(); ++i) {
-    const bool changes = wanted_[i].value != in_force_[i].value;
-    if (changes && ReachOf(wanted_[i].name) != SettingReach::kLive) continue;
-    in_force_[i] = wanted_[i];
+    const bool changes = wanted_[i].value != effective_[i].value;
+    if (changes && ScopeOf(wanted_[i].name) != SettingScope::kLive) continue;
+    effective_[i] = wanted_[i];
     if (!changes) continue;
-    RUTILE_LOG(parts_.logger, kInfo, "a setting has changed", {"name", wanted_[i].name},
+    RUTILE_LOG(deps_.logger, kInfo, "a setting has changed", {"name", wanted_[i].name},
                {"value", wanted_[i].value});
   }
-  parts_.apply(resolved.value().server);
+  deps_.apply(resolved.value().server);
 }
 
 Status NodeSettings::Check(const SetSettingRequest& request, const placement::Settings& settings,
                            bool has_secret) const {
   const std::string& name = request.name();
   if (!request.has_value()) return CheckUnset(settings, name);
-  RUTILE_RETURN_IF_ERROR(CheckSet(parts_.parse, parts_.given, settings, name, request.value()));
-  if (name == "disk-reserve-bytes") return CheckDiskReserve(parts_.files, request.value());
+  RUTILE_RETURN_IF_ERROR(CheckSet(deps_.parse, deps_.given, settings, name, request.value()));
+  if (name == "disk-reserve-bytes") return CheckDiskReserve(deps_.files, request.value());
   if (name != "access-control" || request.value() != "on" || has_secret) return {};
-  // Nodes with different secrets would shut each other out, and nobody could take it back.
+  // Nodes with different secrets would lock each other out, and the change could not be undone.
   return Status(
       Code::kInvalidArgument,
       "to turn access control on, show the secret that all nodes have, with --token-file");
@@ -146,12 +145,12 @@ void NodeSettings::Describe(GetSettingsResponse* response) const {
   std::string joined;
   for (const std::string& warning : warnings()) joined += (joined.empty() ? "" : "; ") + warning;
   response->set_error(joined);
-  for (std::size_t i = 0; i < in_force_.size(); ++i) {
+  for (std::size_t i = 0; i < effective_.size(); ++i) {
     NodeSetting& out = *response->add_settings();
-    out.set_name(in_force_[i].name);
-    out.set_value(Printable(in_force_[i].value, kMaxShownBytes));
-    out.set_origin(in_force_[i].origin);
-    if (wanted_[i].value != in_force_[i].value) out.set_next_value(wanted_[i].value);
+    out.set_name(effective_[i].name);
+    out.set_value(Printable(effective_[i].value, kMaxShownBytes));
+    out.set_origin(effective_[i].origin);
+    if (wanted_[i].value != effective_[i].value) out.set_next_value(wanted_[i].value);
   }
 }
 
@@ -161,10 +160,10 @@ void NodeSettings::Register(placement::Placement& placement, rpc::Methods* metho
       "/rutile.Operator/GetSettings",
       [this, &placement](const auto& /*request*/, GetSettingsResponse* response, rpc::Done done) {
         placement.CurrentView([this, response, done = std::move(done)](const View& view) mutable {
-          parts_.executor.Post([this, response, view, done = std::move(done)]() mutable {
-            // Without a leader of placement it says what it has. With one, that is right even after
-            // a recovery has taken the revision back.
-            if (view.ok() && *view.value()->settings != heard_) Adopt(*view.value()->settings);
+          deps_.executor.Post([this, response, view, done = std::move(done)]() mutable {
+            // Without a placement leader, the node reports the settings that it has. With one, it
+            // adopts placement's settings, even if a recovery has lowered their revision.
+            if (view.ok() && *view.value()->settings != stored_) Adopt(*view.value()->settings);
             Describe(response);
             done();
           });
@@ -173,15 +172,15 @@ void NodeSettings::Register(placement::Placement& placement, rpc::Methods* metho
   methods->Handle<SetSettingRequest, OperatorDone>(
       "/rutile.Operator/CheckSetting",
       [this](const SetSettingRequest& request, OperatorDone* /*response*/, rpc::Done done) {
-        parts_.executor.Post([this, &request, done = std::move(done)]() mutable {
-          done(Check(request, heard_, HasShownSecret(done)));
+        deps_.executor.Post([this, &request, done = std::move(done)]() mutable {
+          done(Check(request, stored_, HasPresentedSecret(done)));
         });
       });
   methods->Handle<SetSettingRequest, OperatorDone>(
       "/rutile.Operator/SetSetting",
       [this, &placement](const SetSettingRequest& request, OperatorDone*, rpc::Done done) {
         const auto change =
-            [this, request, has_secret = HasShownSecret(done)](
+            [this, request, has_secret = HasPresentedSecret(done)](
                 const placement::Settings& now) -> Result<std::optional<std::string>> {
           RUTILE_RETURN_IF_ERROR(Check(request, now, has_secret));
           return request.has_value() ? std::optional(request.value()) : std::nullopt;

@@ -20,35 +20,38 @@ class SetSettingRequest;
 
 namespace rutile::server {
 
-// What a node has last heard of the cluster's settings and users, from its file SETTINGS; none if
-// there is no such file. It needs them before placement can tell it.
+// Returns the cluster's settings and users as this node last saved them in the file SETTINGS, or
+// empty settings if there is no such file. A node needs them before placement is available.
 Result<placement::Settings> LoadClusterSettings(FileSystem& files);
 
-// Keeps a running node in step with the settings and users of its cluster, and answers
-// `rutile config`. On the executor, once it is open.
+// Keeps a running node in sync with the settings and users of its cluster, and serves `rutile
+// config`.
+//
+// After Open() it runs on the executor, except where a method says otherwise.
 class NodeSettings {
  public:
-  // All outlive it.
-  struct Parts {
+  // The references outlive the object.
+  struct Deps {
     GivenSettings given;
     SettingsParser parse;
     FileSystem& files;
-    rpc::Guard& guard;  // Gets the users.
+    rpc::Guard& guard;  // Receives the users and their permissions.
     Logger& logger;
     Executor& executor;
-    std::function<void(const ServerOptions&)> apply;  // Takes over the settings that are live.
+    std::function<void(const ServerOptions&)> apply;  // Applies the live settings.
   };
-  static Result<std::unique_ptr<NodeSettings>> Open(Parts parts);
+  static Result<std::unique_ptr<NodeSettings>> Open(Deps deps);
 
-  // Unless they are older than those that it has, as placement's are right after a start.
-  void Take(const placement::Settings& settings);
-  // Any thread. `placement` outlives the server.
+  // Adopts `settings` if their revision is newer than the known one. Right after a start,
+  // placement's settings may be older. It also retries a failed save.
+  void Update(const placement::Settings& settings);
+  // Registers the calls of `rutile config`. Thread-safe. `placement` outlives the server.
   void Register(placement::Placement& placement, rpc::Methods* methods);
   // Returns a line for each setting that is ignored or outside its range. Any thread.
   std::vector<std::string> warnings() const;
 
  private:
-  explicit NodeSettings(Parts parts) : parts_(std::move(parts)) {}
+  explicit NodeSettings(Deps deps) : deps_(std::move(deps)) {}
 
   void Adopt(const placement::Settings& settings);
   void Save();
@@ -59,11 +62,12 @@ class NodeSettings {
                bool has_secret) const;
   void Describe(GetSettingsResponse* response) const;
 
-  const Parts parts_;
-  placement::Settings heard_;
-  bool is_saved_ = true;
-  std::vector<Setting> in_force_;
-  std::vector<Setting> wanted_;  // The same, but for those that wait for the next start.
+  const Deps deps_;
+  placement::Settings stored_;      // The cluster's settings as last received.
+  bool is_saved_ = true;            // SETTINGS is up to date with `stored_`.
+  std::vector<Setting> effective_;  // The values that the node runs with.
+  // The values after the next start, in the same order as `effective_`.
+  std::vector<Setting> wanted_;
   mutable Mutex mutex_;
   std::vector<std::string> warnings_ GUARDED_BY(mutex_);
 };

@@ -27,12 +27,12 @@ std::vector<SettingRange> AllSettingRanges(std::uint64_t memory_bytes) {
       {.name = "block-cache-bytes", .max = max_memory,
        .note = "at most three quarters of the node's memory"},
       {.name = "cluster-version", .min = placement::cluster_version::kFirst,
-       .max = placement::cluster_version::kNewest, .excess = Excess::kRefused},
+       .max = placement::cluster_version::kNewest, .excess = Excess::kRejected},
       {.name = "disk-reserve-bytes", .max = kMiB * kGiB, .excess = Excess::kLowered},
-      {.name = "election-timeout-ms", .min = 100, .max = 60'000, .excess = Excess::kRefused},
-      {.name = "gc-interval-ms", .min = 100, .max = kMostGcMillis, .allows_zero = true,
-       .excess = Excess::kRefused, .note = "100 milliseconds to 30 days"},
-      {.name = "gc-life-ms", .min = 1000, .max = kMostGcMillis, .excess = Excess::kRefused,
+      {.name = "election-timeout-ms", .min = 100, .max = 60'000, .excess = Excess::kRejected},
+      {.name = "gc-interval-ms", .min = 100, .max = kMaxGcMillis, .allows_zero = true,
+       .excess = Excess::kRejected, .note = "100 milliseconds to 30 days"},
+      {.name = "gc-life-ms", .min = 1000, .max = kMaxGcMillis, .excess = Excess::kRejected,
        .note = "1000 milliseconds to 30 days"},
       {.name = "kept-log-entries", .max = 1'000'000'000},
       {.name = "late-log-ms", .max = kDayMillis},
@@ -40,7 +40,7 @@ std::vector<SettingRange> AllSettingRanges(std::uint64_t memory_bytes) {
       // Placement's largest command may take half of the log's memory.
       {.name = "log-memory-bytes", .min = 8 * kMiB, .max = max_memory, .tolerated_min = 256,
        .note = "at least four times max-entry-bytes, at most three quarters of the node's memory"},
-      {.name = "log-streams", .min = 1, .max = 16, .excess = Excess::kRefused},
+      {.name = "log-streams", .min = 1, .max = 16, .excess = Excess::kRejected},
       {.name = "max-entry-bytes", .min = kKiB, .max = kMaxEntryBytes, .tolerated_min = 64,
        .excess = Excess::kLowered, .note = "an entry must fit into one message of 16 MiB"},
       {.name = "max-key-bytes", .min = 5, .max = kMiB, .tolerated_min = 1,
@@ -97,7 +97,7 @@ Result<SettingRange::Fitted> SettingRange::Fit(const std::string& text) const {
   if (checked.ok()) return Fitted{.value = text};
   const std::optional<std::uint64_t> number = ParseSettingNumber(text);
   if (!number || *number < tolerated_min.value_or(min)) return checked;
-  if (*number > max && excess == Excess::kRefused) return checked;
+  if (*number > max && excess == Excess::kRejected) return checked;
   const std::string value =
       *number > max && excess == Excess::kLowered ? std::to_string(max) : text;
   return Fitted{

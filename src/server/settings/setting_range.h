@@ -15,9 +15,9 @@ namespace rutile::server {
 // date from a release that had no ranges, so for them a value outside is tolerated, with a warning,
 // wherever a node can run with it.
 struct SettingRange {
-  // What becomes of a flag, file entry or stored value above `max`.
+  // How a flag, file entry or stored value above `max` is handled.
   enum class Excess : std::uint8_t {
-    kRefused,
+    kRejected,
     kLowered,  // The value would do harm, and `max` is used instead.
     kKept,
   };
@@ -36,7 +36,7 @@ struct SettingRange {
   Excess excess = Excess::kKept;
   std::string_view note = {};  // Explains the bounds in error messages.
 
-  // Returns a text such as "0 or 100 to 60000".
+  // Returns a string such as "0 or 100 to 60000".
   std::string ToString() const;
   // Returns kInvalidArgument unless `text` is a number inside the range.
   Status Check(const std::string& text) const;

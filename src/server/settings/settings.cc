@@ -22,7 +22,8 @@ constexpr std::array<std::string_view, 13> kLiveSettings = {
     "gc-life-ms",      "log-level",           "max-key-bytes",     "max-scan-limit",
     "max-value-bytes", "merge-after-seconds", "region-bytes",      "replace-after-seconds",
     "slow-request-ms"};
-// The election timeout is not among them: nodes with different ones serve no reads from leases.
+// These apply at the next start. The election timeout is not among them, because nodes with
+// different timeouts serve no lease reads.
 constexpr std::array<std::string_view, 7> kNextStartSettings = {
     "disk-reserve-bytes", "late-log-ms",     "lease-reads",       "log-compress-from-bytes",
     "log-memory-bytes",   "max-entry-bytes", "memory-locks-bytes"};
@@ -34,7 +35,7 @@ void IgnoreUnusable(const SettingsParser& parse, const GivenSettings& given,
   GivenSettings::Values usable;
   for (auto it = stored->rbegin(); it != stored->rend(); ++it) {
     usable.insert(*it);
-    const Result<ResolvedSettings> trial = parse(given, usable, /*has_history=*/true);
+    const Result<ResolvedSettings> trial = parse(given, usable, /*ever_had_settings=*/true);
     if (trial.ok()) continue;
     usable.erase(it->first);
     (*ignored)[it->first] = Printable(trial.status().message());
@@ -61,10 +62,10 @@ Status CheckMemoryTotal(const ServerOptions& server) {
 
 }  // namespace
 
-SettingReach ReachOf(std::string_view name) {
-  if (std::ranges::count(kLiveSettings, name) > 0) return SettingReach::kLive;
-  return std::ranges::count(kNextStartSettings, name) > 0 ? SettingReach::kNextStart
-                                                          : SettingReach::kNode;
+SettingScope ScopeOf(std::string_view name) {
+  if (std::ranges::count(kLiveSettings, name) > 0) return SettingScope::kLive;
+  return std::ranges::count(kNextStartSettings, name) > 0 ? SettingScope::kNextStart
+                                                          : SettingScope::kNode;
 }
 
 std::string NameInCluster(std::string_view name) {
@@ -81,26 +82,26 @@ Result<ResolvedSettings> Resolve(const SettingsParser& parse, const GivenSetting
                                  const placement::Settings& cluster) {
   if (LacksSecretForStoredAccessControl(given, cluster) && !given.is_stored_access_control_stale) {
     return Status(Code::kInvalidArgument,
-                  "access-control is on for the cluster, as far as this node knows, and nodes know "
-                  "each other by a secret; give each the same --secret-file, or start this node "
-                  "with --access-control off");
+                  "access-control is on for the cluster, as far as this node knows, and nodes "
+                  "authenticate each other with a secret; give each the same --secret-file, or "
+                  "start this node with --access-control off");
   }
   GivenSettings::Values stored;
   std::map<std::string, std::string> ignored;
   for (const auto& [key, value] : cluster.values) {
     if (!key.starts_with(kClusterSettingPrefix)) continue;
     const std::string name = key.substr(kClusterSettingPrefix.size());
-    if (ReachOf(name) == SettingReach::kNode) {
+    if (ScopeOf(name) == SettingScope::kNode) {
       ignored[name] = "this version has no such setting for the cluster";
     } else if (!given.Contains(name)) {
       stored[name] = value;
     }
   }
-  const bool has_history = cluster.revision > 0;
-  Result<ResolvedSettings> result = parse(given, stored, has_history);
+  const bool ever_had_settings = cluster.revision > 0;
+  Result<ResolvedSettings> result = parse(given, stored, ever_had_settings);
   if (!result.ok() && !stored.empty()) {
     IgnoreUnusable(parse, given, &stored, &ignored);
-    result = parse(given, stored, has_history);
+    result = parse(given, stored, ever_had_settings);
   }
   RUTILE_ASSIGN_OR_RETURN(ResolvedSettings resolved, std::move(result));
   for (const auto& [name, why] : ignored) {
@@ -118,7 +119,7 @@ Status CheckSettingText(const std::string& name, const std::string& value) {
 
 Status CheckSet(const SettingsParser& parse, GivenSettings given, placement::Settings cluster,
                 const std::string& name, const std::string& value) {
-  if (ReachOf(name) == SettingReach::kNode) return NotAClusterSetting(name);
+  if (ScopeOf(name) == SettingScope::kNode) return NotAClusterSetting(name);
   RUTILE_RETURN_IF_ERROR(CheckSettingText(name, value));
   if (const auto range = FindSettingRange(name, posix::MemoryLimit())) {
     RUTILE_RETURN_IF_ERROR(range->Check(value));
@@ -128,7 +129,7 @@ Status CheckSet(const SettingsParser& parse, GivenSettings given, placement::Set
   given.file.erase(name);
   given.is_stored_access_control_stale = false;
   cluster.values.erase(NameInCluster(name));
-  // Whatever is ignored without this setting is not its fault.
+  // Settings that are already ignored without this one do not count against it.
   const Result<ResolvedSettings> before = Resolve(parse, given, cluster);
   cluster.values[NameInCluster(name)] = value;
   RUTILE_ASSIGN_OR_RETURN(const ResolvedSettings after, Resolve(parse, given, cluster));
@@ -141,7 +142,7 @@ Status CheckSet(const SettingsParser& parse, GivenSettings given, placement::Set
 }
 
 Status CheckUnset(const placement::Settings& cluster, const std::string& name) {
-  const bool is_known = ReachOf(name) != SettingReach::kNode || cluster.Find(NameInCluster(name));
+  const bool is_known = ScopeOf(name) != SettingScope::kNode || cluster.Find(NameInCluster(name));
   return is_known ? Status() : NotAClusterSetting(name);
 }
 

@@ -11,14 +11,15 @@
 #include "placement/settings.h"
 #include "server/server_options.h"
 
-// Where the settings of a node come from: a flag, else its file, else the cluster, else a default.
-// docs/operations/configuration.md.
+// Resolves the settings of a node. In order of precedence, a value comes from a flag, the node's
+// configuration file, the cluster, or the default. See docs/operations/configuration.md.
 namespace rutile::server {
 
-// Whether `rutile config set` changes a setting.
-enum class SettingReach : std::uint8_t { kNode, kNextStart, kLive };
-SettingReach ReachOf(std::string_view name);
-// Its name among the settings that placement keeps.
+// How `rutile config set` affects a setting: not at all because it is per node (kNode), at each
+// node's next start (kNextStart), or immediately (kLive).
+enum class SettingScope : std::uint8_t { kNode, kNextStart, kLive };
+SettingScope ScopeOf(std::string_view name);
+// Returns the key under which placement stores the setting `name`.
 std::string NameInCluster(std::string_view name);
 
 struct Setting {
@@ -37,12 +38,13 @@ struct ResolvedSettings {
   std::vector<std::string> warnings = {};
 };
 
-// Turns settings from text into options. A flag wins over the file, the file over `stored`, and
-// that over the default. It fails if any chosen value is unusable. `has_history` says whether the
-// cluster has ever had settings. The program that defines the flags supplies it. Safe from any
-// thread.
+// Parses settings from strings into options, and fails if any chosen value is unusable. A flag
+// overrides the file, which overrides `stored`, which overrides the default. `ever_had_settings`
+// says whether the cluster has ever had stored settings.
+//
+// The binary that defines the flags supplies this function. It must be thread-safe.
 using SettingsParser = std::function<Result<ResolvedSettings>(
-    const GivenSettings& given, const GivenSettings::Values& stored, bool has_history)>;
+    const GivenSettings& given, const GivenSettings::Values& stored, bool ever_had_settings)>;
 
 // Combines a node's own settings with those stored for the cluster. A stored setting that is
 // unknown, invalid or in conflict with another is ignored, so that it cannot keep the node down.

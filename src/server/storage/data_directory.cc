@@ -14,7 +14,7 @@ Status DataDirectory::Lock() {
 }
 
 Status DataDirectory::OpenEncryption(const std::string& key_file) {
-  RUTILE_ASSIGN_OR_RETURN(encryption_, DataEncryption::OpenOrBegin(files_, key_file));
+  RUTILE_ASSIGN_OR_RETURN(encryption_, DataEncryption::OpenOrCreate(files_, key_file));
   if (encryption_ == nullptr) return {};
   return encryption_->RepairIngestedSsts(kEngineDirectory, logger_);
 }

@@ -22,7 +22,7 @@ namespace rutile::server {
 // data_files() or engine_env(), which encrypt if the node has a key. Small files about the node
 // itself, such as IDENTITY, go through files() and are never encrypted.
 //
-// The accessors are safe from any thread once OpenEncryption() has returned. The other methods are
+// The accessors are thread-safe once OpenEncryption() has returned. The other methods are
 // called by one thread at a time.
 class DataDirectory {
  public:

@@ -48,7 +48,7 @@ std::optional<Problem> FindKeyFileExposure(const std::string& node, const std::s
 void ReportMissingEncryption(const placement::Placement& placement, ProblemRegistry& registry) {
   constexpr const char* kKind = "unencrypted_node";
   const bool has_encrypted_peer = std::ranges::any_of(
-      placement.Stores(), [](const auto& store) { return store.news.is_encrypted; });
+      placement.Stores(), [](const auto& store) { return store.heartbeat.is_encrypted; });
   const std::optional<placement::Member> self = placement.FindNode(placement.self());
   if (!has_encrypted_peer || !self) return registry.Clear(kKind);
   registry.Set(kKind, {.kind = kKind,
@@ -86,8 +86,8 @@ Result<std::unique_ptr<DataEncryption>> DataEncryption::Open(FileSystem& disk,
   return std::unique_ptr<DataEncryption>(new DataEncryption(disk, key_file, std::move(keyring)));
 }
 
-Result<std::unique_ptr<DataEncryption>> DataEncryption::OpenOrBegin(FileSystem& disk,
-                                                                    const std::string& key_file) {
+Result<std::unique_ptr<DataEncryption>> DataEncryption::OpenOrCreate(FileSystem& disk,
+                                                                     const std::string& key_file) {
   if (!key_file.empty() && !disk.Exists(crypto::Keyring::kFileName) &&
       node::CheckIsEmpty(disk).ok()) {
     RUTILE_ASSIGN_OR_RETURN(const crypto::MasterKeys masters, ReadMasterKeys(key_file));
@@ -110,7 +110,7 @@ Status DataEncryption::RepairIngestedSsts(const std::string& engine_directory, L
 
 std::optional<Problem> DataEncryption::Rotate(const std::string& node, Logger& logger) {
   const Result<crypto::MasterKeys> masters = ReadMasterKeys(key_file_);
-  if (!masters.ok() || !keyring_->OpensWith(masters.value())) {
+  if (!masters.ok() || !keyring_->ContainsCurrentMasterKey(masters.value())) {
     return Problem{
         .kind = "encryption_key_missing",
         .what = "the key file " + key_file_ + " of node " + node +

@@ -21,23 +21,26 @@ class Placement;
 
 namespace rutile::server {
 
+// Reads and parses the master keys in `key_file`.
 Result<crypto::MasterKeys> ReadMasterKeys(const std::string& key_file);
 // Returns a warning if every user of the machine may read the key file of the node called `node`.
 std::optional<Problem> FindKeyFileExposure(const std::string& node, const std::string& key_file);
 // On a node without encryption: keeps a warning in `registry` while other nodes are encrypted.
 void ReportMissingEncryption(const placement::Placement& placement, ProblemRegistry& registry);
 
-// The encryption of a data directory: docs/operations/encryption.md. It covers all that holds keys
-// or values, which is the engine's files, the logs, and snapshots that are being received.
+// Encrypts a data directory; see docs/operations/encryption.md. It covers every file that holds
+// keys or values: the engine's files, the WAL, and incoming snapshots.
 class DataEncryption {
  public:
-  // Null if the directory is not encrypted and `key_file` is empty. kInvalidArgument if only one of
-  // the two is so. `disk` outlives the result.
+  // Returns null if the directory is not encrypted and `key_file` is empty. Fails with
+  // kInvalidArgument if an encrypted directory has no key file, or an unencrypted one has one.
+  // `disk` must outlive the result.
   static Result<std::unique_ptr<DataEncryption>> Open(FileSystem& disk,
                                                       const std::string& key_file);
-  // Likewise, but a directory without data becomes an encrypted one.
-  static Result<std::unique_ptr<DataEncryption>> OpenOrBegin(FileSystem& disk,
-                                                             const std::string& key_file);
+  // Works like Open(), but first creates the data keys if a key file is given and the directory
+  // holds no data.
+  static Result<std::unique_ptr<DataEncryption>> OpenOrCreate(FileSystem& disk,
+                                                              const std::string& key_file);
 
   FileSystem& files() { return *files_; }
   rocksdb::Env* env() { return env_.get(); }

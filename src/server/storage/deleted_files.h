@@ -12,8 +12,8 @@ namespace rutile::server {
 
 // Notices files that were deleted from the data directory of a running node.
 //
-// The node keeps its Raft log and its SSTs open, so it works on after a clean-up has deleted them,
-// and would fail only at its next start. The watch looks for such files among the open ones.
+// The node keeps its Raft log and its SSTs open, so it keeps working after a cleanup has deleted
+// them, and would fail only at its next start. The watch looks for such files among the open ones.
 //
 // Not thread-safe. Check() may block on the file system.
 class DeletedFileWatch {

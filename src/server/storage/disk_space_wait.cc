@@ -13,7 +13,8 @@ namespace {
 
 constexpr Duration kSpacePoll = Seconds(1);
 constexpr Duration kSpaceReminder = Seconds(60);
-// With less, an engine is not even asked to open: it writes a new list of its files first.
+// With less free space, opening is not even attempted, because the engine first writes a new
+// MANIFEST.
 constexpr std::uint64_t kSpaceToOpen = std::uint64_t{16} << 20;
 
 Status NoSpaceToOpen(const std::string& directory, std::uint64_t free_bytes) {
@@ -23,19 +24,22 @@ Status NoSpaceToOpen(const std::string& directory, std::uint64_t free_bytes) {
                             directory, free_bytes, kSpaceToOpen));
 }
 
-// If the free space is unknown, returns as much as it takes to try.
+// Returns the free space, or kSpaceToOpen if it is unknown, so that opening is attempted.
 std::uint64_t FreeBytesToOpen(FileSystem& files) {
   const Result<std::uint64_t> free = files.FreeBytes();
   return free.ok() ? free.value() : kSpaceToOpen;
 }
 
-// What cannot be removed stays: the node waits for space then, as it would have.
+// Removes the preallocated WAL segments in `directory`, and returns the number of bytes freed.
+// Errors are ignored, and the node then just keeps waiting for space.
 std::uint64_t RemoveSpares(FileSystem& files, const std::string& directory) {
   const Result<std::vector<std::string>> names = files.List(directory);
   if (!names.ok()) return 0;
   std::uint64_t bytes = 0;
   for (const std::string& name : names.value()) {
-    if (!wal::NumberIn(name, wal::kSpareSuffix) && !wal::NumberIn(name, wal::kNewSuffix)) continue;
+    if (!wal::ParseFileNumber(name, wal::kSpareSuffix) &&
+        !wal::ParseFileNumber(name, wal::kNewSuffix))
+      continue;
     std::string path = directory;
     path.append("/").append(name);
     const Result<std::unique_ptr<File>> file = files.Open(path);
@@ -47,9 +51,9 @@ std::uint64_t RemoveSpares(FileSystem& files, const std::string& directory) {
 
 // Removes the SSTs that a crash has left behind, or else the log's preallocated segments. Returns
 // the number of bytes freed.
-std::uint64_t MakeRoomToStart(FileSystem& files, const std::string& log, const std::string& tables,
-                              rocksdb::Env* env) {
-  const Result<std::uint64_t> orphans = engine::RemoveOrphanedTables(tables, env);
+std::uint64_t RemoveUnneededFiles(FileSystem& files, const std::string& log,
+                                  const std::string& engine_directory, rocksdb::Env* env) {
+  const Result<std::uint64_t> orphans = engine::RemoveOrphanedSsts(engine_directory, env);
   if (orphans.ok() && orphans.value() > 0) return orphans.value();
   std::uint64_t bytes = RemoveSpares(files, log);
   for (std::size_t stream = 1; files.Exists(wal::StreamDirectory(log, stream)); ++stream) {
@@ -67,17 +71,17 @@ Status OpenWhenThereIsSpace(const SpaceWait& wait, const std::function<Status()>
     std::uint64_t free = FreeBytesToOpen(wait.files);
     Status status = free < kSpaceToOpen ? NoSpaceToOpen(options.data, free) : open();
     if (status.code() != Code::kResourceExhausted || !wait.pause) return status;
-    // Other programs change the free space too. Waiting does not help against other limits, but
+    // Other processes change the free space too. Waiting does not help against other limits, but
     // one failure may be because the space has only just come back.
     free = FreeBytesToOpen(wait.files);
     if (free >= options.replica.disk_reserve_bytes + options.log.segment_bytes) {
       if (++unexplained > 1) return status;
     } else {
       unexplained = 0;
-      const std::uint64_t freed = MakeRoomToStart(wait.files, options.log.directory,
-                                                  wait.engine_directory, wait.engine_env);
+      const std::uint64_t freed = RemoveUnneededFiles(wait.files, options.log.directory,
+                                                      wait.engine_directory, wait.engine_env);
       if (freed > 0) {
-        RUTILE_LOG(wait.logger, kInfo, "the disk is full, files that are not needed were removed",
+        RUTILE_LOG(wait.logger, kInfo, "the disk is full; removed unneeded files",
                    {"bytes", std::to_string(freed)});
       }
     }

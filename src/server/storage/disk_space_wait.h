@@ -13,7 +13,7 @@ class Env;
 
 namespace rutile::server {
 
-// What a node needs to wait for disk space before it opens.
+// The inputs of OpenWhenThereIsSpace().
 struct SpaceWait {
   FileSystem& files;  // The data directory.
   const ServerOptions& options;
@@ -23,9 +23,9 @@ struct SpaceWait {
   std::function<bool(Duration)> pause;  // As in Server::Process.
 };
 
-// Calls `open` until it no longer fails for lack of space, so that a node that died beside a full
-// disk comes back by itself. Between attempts it removes the files that a stopped node does not
-// need.
+// Calls `open` until it no longer fails for lack of space, so that a node that exited because of a
+// full disk recovers automatically. Between attempts it removes the files that a stopped node does
+// not need.
 Status OpenWhenThereIsSpace(const SpaceWait& wait, const std::function<Status()>& open);
 
 }  // namespace rutile::server

@@ -12,12 +12,13 @@ engine::RocksOptions Storage::EngineOptions(const ServerOptions& options,
   engine::RocksOptions rocks;
   rocks.directory = directory_.engine_path();
   rocks.block_cache = &block_cache_;
-  rocks.background_jobs = static_cast<int>(std::clamp<std::size_t>(options.processors / 2, 3, 16));
+  rocks.background_jobs = static_cast<int>(std::clamp<std::size_t>(options.cpus / 2, 3, 16));
   rocks.env = directory_.engine_env();
   rocks.write_buffer_bytes = options.write_buffer_bytes;
   rocks.max_open_files = static_cast<int>(max_open_files);
-  rocks.kept_free_bytes = std::min(rocks.kept_free_bytes, options.replica.disk_reserve_bytes / 4);
-  rocks.hurry = &is_starting_or_stopping_;
+  rocks.reserved_free_bytes =
+      std::min(rocks.reserved_free_bytes, options.replica.disk_reserve_bytes / 4);
+  rocks.fail_on_no_space = &is_starting_or_stopping_;
   rocks.logger = &logger_;
   return rocks;
 }

@@ -15,11 +15,12 @@
 
 namespace rutile::server {
 
-// What the engine and the Raft log of a node need from its process: their options, the block cache,
-// and the policy for a full disk. The node opens and owns both, so this object must outlive it.
+// Provides what the engine and the Raft log of a node need from its process: their options, the
+// block cache, and the policy for a full disk. The node opens and owns both, so this object must
+// outlive it.
 //
 // A running node waits for space, and a write that fails for lack of it ends the process. While the
-// node starts or stops it does neither: the start is retried and the stop goes on.
+// node starts or stops it does neither: the start is retried and the stop continues.
 //
 // Thread-safe.
 class Storage {

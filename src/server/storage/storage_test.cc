@@ -40,15 +40,15 @@ TEST_F(StorageTest, IoErrorIsFatalEvenDuringTheStart) {
 
 TEST_F(StorageTest, EngineWaitsForSpaceOnlyWhileTheNodeRuns) {
   const engine::RocksOptions rocks = storage_.EngineOptions({}, 100);
-  EXPECT_TRUE(rocks.hurry->load());
+  EXPECT_TRUE(rocks.fail_on_no_space->load());
   storage_.SetRunning(true);
-  EXPECT_FALSE(rocks.hurry->load());
+  EXPECT_FALSE(rocks.fail_on_no_space->load());
 }
 
 TEST_F(StorageTest, EngineGetsHalfOfTheCpusWithinBounds) {
-  EXPECT_EQ(storage_.EngineOptions({.processors = 1}, 100).background_jobs, 3);
-  EXPECT_EQ(storage_.EngineOptions({.processors = 16}, 100).background_jobs, 8);
-  EXPECT_EQ(storage_.EngineOptions({.processors = 128}, 100).background_jobs, 16);
+  EXPECT_EQ(storage_.EngineOptions({.cpus = 1}, 100).background_jobs, 3);
+  EXPECT_EQ(storage_.EngineOptions({.cpus = 16}, 100).background_jobs, 8);
+  EXPECT_EQ(storage_.EngineOptions({.cpus = 128}, 100).background_jobs, 16);
 }
 
 }  // namespace

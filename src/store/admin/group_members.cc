@@ -19,7 +19,7 @@ GroupMembers::GroupMembers(Region region, PeerId self, const LogSlice& unapplied
 
 std::shared_ptr<const Region> GroupMembers::SetRegion(std::shared_ptr<const Region> region) {
   addresses_.Learn(*region);
-  addresses_.Forget(*region);
+  addresses_.PruneRemoved(*region);
   return std::exchange(region_, std::move(region));
 }
 
@@ -40,8 +40,9 @@ NotLeader GroupMembers::NotLeaderIn(const Region& region, PeerId leader) const {
 }
 
 bool GroupMembers::Accepts(const raft::Message& message) const {
-  // An uninitialized peer cannot replay a log from its start, since it lacks the first descriptor.
-  return !region_->IsWaiting() || message.type != raft::MessageType::kAppend ||
+  // An uninitialized peer cannot replay a log from its start, since it lacks the initial
+  // descriptor.
+  return !region_->IsUninitialized() || message.type != raft::MessageType::kAppend ||
          !message.slice.prev.index.IsZero();
 }
 
@@ -56,44 +57,46 @@ bool GroupMembers::OnMessage(StoreId from, const raft::Message& message) {
     case raft::MessageType::kAppend:
     case raft::MessageType::kHeartbeat:
     case raft::MessageType::kReadIndex:
-      RUTILE_SOMETIMES(true, "store: a removed peer that does not know is told");
+      RUTILE_SOMETIMES(true, "store: a stale peer is notified of its removal");
       return true;
     default: return false;
   }
 }
 
 bool GroupMembers::OnRemoteRegion(const Region& remote, const raft::Raft& raft) {
-  RUTILE_SOMETIMES(remote.IsAbsorbed(), "store: a source that was left behind goes");
-  // The change that adds this peer may never commit, or may be about to. An empty peer can go in
-  // either case: its votes are not counted (see PlanChange), and the next message recreates it.
-  const bool is_empty =
-      region_->IsWaiting() && raft.tail().last() == LogId{} && !raft.hard_state().impaired_until;
+  RUTILE_SOMETIMES(remote.IsMergedAway(), "store: a leftover merge source is destroyed");
+  // The change that adds this peer may never commit, or may be about to. An empty peer can be
+  // destroyed in either case: its votes are not counted (see PlanChange), and the next message
+  // recreates it.
+  const bool is_empty = region_->IsUninitialized() && raft.tail().last() == LogId{} &&
+                        !raft.hard_state().impaired_until;
   const bool is_unknown = is_empty && remote.FindPeer(self_) == nullptr;
   if (!remote.HasRemoved(self_) && !is_unknown) {
     addresses_.Learn(remote);
     return false;
   }
-  RUTILE_SOMETIMES(!remote.HasRemoved(self_), "store: a replica was created for nothing");
-  RUTILE_SOMETIMES(region_->IsWaiting(), "store: a peer is removed before it has any data");
-  RUTILE_SOMETIMES(raft.poisoned(), "store: a poisoned replica hears that it was removed");
+  RUTILE_SOMETIMES(!remote.HasRemoved(self_),
+                   "store: an uninitialized peer turns out not to be a member");
+  RUTILE_SOMETIMES(region_->IsUninitialized(), "store: a peer is removed before it has any data");
+  RUTILE_SOMETIMES(raft.poisoned(), "store: a poisoned replica learns that it was removed");
   return true;
 }
 
-bool GroupMembers::IsDown(PeerId peer, const NodeBeat& beat) const {
+bool GroupMembers::IsDown(PeerId peer, const StoreLiveness& liveness) const {
   const std::optional<Peer> found = addresses_.Find(peer);
-  return !found || !beat.IsLive(found->store);
+  return !found || !liveness.IsLive(found->store);
 }
 
-bool GroupMembers::AreAllUp(const NodeBeat& beat) const {
+bool GroupMembers::AreAllUp(const StoreLiveness& liveness) const {
   return std::ranges::all_of(region_->peers, [&](const Peer& peer) {
-    return peer.id == self_ || beat.IsLive(peer.store);
+    return peer.id == self_ || liveness.IsLive(peer.store);
   });
 }
 
-bool GroupMembers::IsSuccessor(const NodeBeat& beat) const {
+bool GroupMembers::IsSuccessor(const StoreLiveness& liveness) const {
   const auto rank = [&](const Peer& peer) -> std::uint64_t {
     if (peer.role != PeerRole::kVoter) return 0;
-    if (peer.id != self_ && !beat.IsLive(peer.store)) return 0;
+    if (peer.id != self_ && !liveness.IsLive(peer.store)) return 0;
     return SeededRandom(peer.id.value()).Next();
   };
   const auto first = std::ranges::max_element(region_->peers, {}, rank);

@@ -14,7 +14,7 @@
 
 namespace rutile::store {
 
-// What one replica knows about its Raft group: its own identity, the applied region descriptor and
+// Holds one replica's view of its Raft group: its own identity, the applied region descriptor and
 // the store of each peer.
 //
 // The descriptor lags behind the Raft configuration, which takes effect when it is appended. So
@@ -41,35 +41,37 @@ class GroupMembers {
   void Learn(const Peer& peer) { addresses_.Learn(peer.id, peer.store); }
   std::optional<Peer> Find(PeerId peer) const { return addresses_.Find(peer); }
   std::vector<StoreId> Stores() const { return addresses_.Stores(); }
-  // Both return the error for a client, which names `leader` if that is another known member.
+  // Both return the NotLeader error for a client. It includes `leader` as a hint if that is another
+  // known member.
   NotLeader NotLeaderError(PeerId leader) const { return NotLeaderIn(*region_, leader); }
   NotLeader NotLeaderIn(const Region& region, PeerId leader) const;
 
   // --- Messages.
 
-  // Returns whether the Raft core may be given `message`.
+  // Returns whether `message` may be passed to the Raft core.
   bool Accepts(const raft::Message& message) const;
-  // Learns addresses from a message that came from the store `from`, which is zero for a local one.
-  // Returns true if the sender has been removed but still acts as a member, and must be told.
+  // Learns addresses from a message that came from the store `from`, which is zero for a local
+  // message. Returns true if the sender has been removed but still acts as a member, so that the
+  // caller must notify it.
   bool OnMessage(StoreId from, const raft::Message& message);
-  // Takes a descriptor that another store has applied. Returns true if it shows that this replica
+  // Handles a descriptor that another store has applied. Returns true if it shows that this replica
   // is not needed, and otherwise learns its addresses.
   bool OnRemoteRegion(const Region& remote, const raft::Raft& raft);
 
   // --- Liveness.
 
-  // Returns true also if the peer's store is unknown.
-  bool IsDown(PeerId peer, const NodeBeat& beat) const;
-  bool AreAllUp(const NodeBeat& beat) const;
+  // Returns whether the peer's store is down or unknown.
+  bool IsDown(PeerId peer, const StoreLiveness& liveness) const;
+  bool AreAllUp(const StoreLiveness& liveness) const;
   // Returns whether this peer should campaign first when a leader is needed. All peers that see the
   // same live stores choose the same voter, and the choice varies from region to region.
-  bool IsSuccessor(const NodeBeat& beat) const;
+  bool IsSuccessor(const StoreLiveness& liveness) const;
 
  private:
   const RegionId region_id_;
   const PeerId self_;
   std::shared_ptr<const Region> region_;  // Never null. Readers on other threads share it.
-  PeerAddresses addresses_;               // It contains at least the peers of `region_`.
+  PeerAddresses addresses_;               // Contains at least the peers of `region_`.
 };
 
 }  // namespace rutile::store

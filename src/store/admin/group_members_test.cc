@@ -22,7 +22,7 @@ class GroupMembersTest : public testing::LonePeer {
   GroupMembers members_{region_, kSelf, {}};
 };
 
-TEST_F(GroupMembersTest, ARemovedPeerIsForgottenAndToldWhenItCampaigns) {
+TEST_F(GroupMembersTest, ARemovedPeerIsForgottenAndNotifiedWhenItCampaigns) {
   const auto before = members_.SetRegion(std::make_shared<const Region>(Without(PeerId(3))));
   EXPECT_EQ(std::vector{region_.peers[2]}, members_.RemovedSince(*before));
   EXPECT_FALSE(members_.Find(PeerId(3)));
@@ -30,7 +30,7 @@ TEST_F(GroupMembersTest, ARemovedPeerIsForgottenAndToldWhenItCampaigns) {
   EXPECT_FALSE(members_.OnMessage(StoreId(3), From(3, raft::MessageType::kVoteReply, Term(1))));
 }
 
-TEST_F(GroupMembersTest, AMessageTeachesTheAddressOfANewerPeer) {
+TEST_F(GroupMembersTest, TheAddressOfANewerPeerIsLearnedFromItsMessage) {
   EXPECT_FALSE(members_.OnMessage(StoreId(6), From(4, raft::MessageType::kVote, Term(1))));
   EXPECT_EQ(StoreId(6), members_.Find(PeerId(4)).value().store);
 }
@@ -44,11 +44,11 @@ TEST_F(GroupMembersTest, APeerIsNotNeededIfItWasRemovedOrIsEmptyAndUnknown) {
 }
 
 TEST_F(GroupMembersTest, PeersThatSeeTheSameStoresChooseOneSuccessor) {
-  EXPECT_TRUE(members_.IsSuccessor(beat_));  // No other store is up yet.
+  EXPECT_TRUE(members_.IsSuccessor(liveness_));  // No other store is up yet.
   int successors = 0;
-  for (const Peer& peer : region_.peers) HearStore(peer.store.value());
+  for (const Peer& peer : region_.peers) ReceiveStoreHeartbeat(peer.store.value());
   for (const Peer& peer : region_.peers) {
-    if (GroupMembers(region_, peer.id, {}).IsSuccessor(beat_)) ++successors;
+    if (GroupMembers(region_, peer.id, {}).IsSuccessor(liveness_)) ++successors;
   }
   EXPECT_EQ(1, successors);
 }

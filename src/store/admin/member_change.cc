@@ -12,42 +12,42 @@ namespace {
 
 using Kind = MemberStep::Kind;
 
-Status Refused(const MemberStep& step, const std::string& why) {
-  return Status(Code::kFailedPrecondition, ToString(step) + ": " + why);
+Status InvalidStep(const MemberStep& step, const std::string& reason) {
+  return Status(Code::kFailedPrecondition, ToString(step) + ": " + reason);
 }
 
-Status CheckNew(const Region& region, const MemberStep& step) {
+Status CheckNewPeer(const Region& region, const MemberStep& step) {
   if (step.peer.id <= region.LastPeer()) {
-    return Refused(step, "ids of peers only grow, and the region had one up to " +
-                             ToString(region.LastPeer()));
+    return InvalidStep(step, "peer ids must increase, and the region has already used ids up to " +
+                                 ToString(region.LastPeer()));
   }
-  if (step.peer.store.IsZero()) return Refused(step, "it is on no store");
-  if (const Peer* there = region.PeerOn(step.peer.store)) {
-    return Refused(step, "there is peer " + ToString(there->id) + " already");
+  if (step.peer.store.IsZero()) return InvalidStep(step, "no store is specified for the new peer");
+  if (const Peer* existing = region.PeerOn(step.peer.store)) {
+    return InvalidStep(step, "the store has peer " + ToString(existing->id) + " already");
   }
   return {};
 }
 
-// How far a peer's log has come, by its own word of late; zero for one that is silent.
-Index Reached(PeerId peer, const LeaderView& view) {
+// Returns the match index of `peer`, or zero if the peer has not responded recently.
+Index ActiveMatchIndex(PeerId peer, const LeaderView& view) {
   const auto status = std::find_if(view.peers.begin(), view.peers.end(),
-                                   [&](const raft::PeerStatus& one) { return one.id == peer; });
+                                   [&](const raft::PeerStatus& entry) { return entry.id == peer; });
   return status != view.peers.end() && status->lately_active ? status->match : Index();
 }
 
 Status CheckPromotion(const Peer& peer, const MemberStep& step, const LeaderView& view) {
-  if (peer.role != PeerRole::kLearner) return Refused(step, "it is a voter");
-  const Index reached = Reached(peer.id, view);
-  const Index wanted = std::max(view.configuration_since, view.catch_up_mark);
-  if (reached >= wanted) return {};
+  if (peer.role != PeerRole::kLearner) return InvalidStep(step, "it is already a voter");
+  const Index reached = ActiveMatchIndex(peer.id, view);
+  const Index required = std::max(view.configuration_since, view.catch_up_index);
+  if (reached >= required) return {};
   const std::string where =
-      reached.IsZero() ? "it does not answer" : "its log ends at " + ToString(reached);
+      reached.IsZero() ? "it does not respond" : "its log ends at " + ToString(reached);
   return Status(Code::kUnavailable, ToString(step) + ": it has not caught up yet: " + where +
-                                        ", and must come to " + ToString(wanted));
+                                        ", and must reach " + ToString(required));
 }
 
-// Whether what is to be the only majority, once the change is made, is one that the group can work
-// with now. Changes that leave the voters as they are cost nobody a majority.
+// Checks that the voters that remain after the change include a majority that is responsive and
+// caught up. A change that leaves the voters unchanged always passes.
 Status CheckMajority(const raft::Configuration& before, raft::Configuration after,
                      const LeaderView& view) {
   if (after.IsJoint()) {
@@ -55,21 +55,21 @@ Status CheckMajority(const raft::Configuration& before, raft::Configuration afte
   }
   if (after.voters == before.voters) return {};
   const std::uint64_t reached = raft::QuorumReached(after, [&](PeerId voter) {
-    return voter == view.self ? ~std::uint64_t{0} : Reached(voter, view).value();
+    return voter == view.self ? ~std::uint64_t{0} : ActiveMatchIndex(voter, view).value();
   });
-  if (Index(reached) >= view.catch_up_mark) return {};
-  std::string late;
+  if (Index(reached) >= view.catch_up_index) return {};
+  std::string lagging;
   for (const PeerId voter : after.voters) {
-    if (voter == view.self || Reached(voter, view) >= view.catch_up_mark) continue;
-    late += (late.empty() ? "" : ", ") + ToString(voter);
+    if (voter == view.self || ActiveMatchIndex(voter, view) >= view.catch_up_index) continue;
+    lagging += (lagging.empty() ? "" : ", ") + ToString(voter);
   }
   return Status(Code::kUnavailable,
-                "too few of the voters that the change leaves answer and keep up, so that nothing "
-                "could be written: it waits for peers " +
-                    late);
+                "too few of the remaining voters are responsive and caught up, so the change would "
+                "block writes: waiting for peers " +
+                    lagging);
 }
 
-raft::ChangeStep CoreStep(const MemberStep& step) {
+raft::ChangeStep ToRaftStep(const MemberStep& step) {
   using CoreKind = raft::ChangeStep::Kind;
   switch (step.kind) {
     case Kind::kAddLearner:
@@ -82,39 +82,43 @@ raft::ChangeStep CoreStep(const MemberStep& step) {
 
 }  // namespace
 
-LeaderView ViewOf(const raft::Raft& leader) {
+LeaderView MakeLeaderView(const raft::Raft& leader) {
   return {.self = leader.id(),
           .peers = leader.Peers(),
           .configuration_since = leader.configuration_since(),
-          .catch_up_mark = leader.catch_up_mark()};
+          .catch_up_index = leader.catch_up_index()};
 }
 
 Result<raft::ConfigurationChange> PlanChange(const Region& region,
                                              const std::vector<MemberStep>& steps,
                                              const LeaderView& view) {
-  if (steps.empty()) return Status(Code::kFailedPrecondition, "a change without a step");
+  if (steps.empty())
+    return Status(Code::kFailedPrecondition, "a membership change needs at least one step");
   if (region.joint) {
-    return Status(Code::kUnavailable, "the last change is not finished: " + ToString(region));
+    return Status(Code::kUnavailable,
+                  "the previous membership change is still in progress: " + ToString(region));
   }
   raft::ConfigurationChange change;
   std::vector<Peer> added;
   std::set<PeerId> named;
   std::set<StoreId> stores;
   for (const MemberStep& step : steps) {
-    if (!named.insert(step.peer.id).second) return Refused(step, "it is named twice");
-    change.steps.push_back(CoreStep(step));
+    if (!named.insert(step.peer.id).second)
+      return InvalidStep(step, "the peer appears twice in the change");
+    change.steps.push_back(ToRaftStep(step));
     if (step.kind == Kind::kAddLearner) {
-      RUTILE_RETURN_IF_ERROR(CheckNew(region, step));
-      if (!stores.insert(step.peer.store).second) return Refused(step, "two peers on one store");
+      RUTILE_RETURN_IF_ERROR(CheckNewPeer(region, step));
+      if (!stores.insert(step.peer.store).second)
+        return InvalidStep(step, "two peers on one store");
       added.push_back(step.peer);
       continue;
     }
     const Peer* peer = region.FindPeer(step.peer.id);
-    if (peer == nullptr) return Refused(step, "it is not a member of " + ToString(region));
+    if (peer == nullptr) return InvalidStep(step, "it is not a member of " + ToString(region));
     if (step.kind == Kind::kPromote) {
       RUTILE_RETURN_IF_ERROR(CheckPromotion(*peer, step, view));
     } else if (step.kind == Kind::kDemote && peer->role == PeerRole::kLearner) {
-      return Refused(step, "it is a learner");
+      return InvalidStep(step, "it is already a learner");
     }
   }
   if (!added.empty()) change.context = EncodeNewPeers(added);
@@ -124,13 +128,13 @@ Result<raft::ConfigurationChange> PlanChange(const Region& region,
   return change;
 }
 
-bool CanSpare(const Region& region, PeerId peer, const LeaderView& view) {
+bool HasQuorumWithout(const Region& region, PeerId peer, const LeaderView& view) {
   const std::uint64_t reached =
       raft::QuorumReached(ConfigurationOf(region), [&](PeerId voter) -> std::uint64_t {
         if (voter == peer) return 0;
-        return voter == view.self ? ~std::uint64_t{0} : Reached(voter, view).value();
+        return voter == view.self ? ~std::uint64_t{0} : ActiveMatchIndex(voter, view).value();
       });
-  return Index(reached) >= std::max(view.catch_up_mark, Index(1));
+  return Index(reached) >= std::max(view.catch_up_index, Index(1));
 }
 
 std::string ToString(const MemberStep& step) {

@@ -14,56 +14,62 @@
 
 namespace rutile::store {
 
-// What becomes of one peer of a region.
+// One step of a membership change. It adds, removes or changes the role of one peer.
 struct MemberStep {
   enum class Kind : std::uint8_t {
-    kAddLearner,  // `peer` is new: its id is above all that the region ever had, and its store has
-                  // none of the region's peers.
-    kPromote,     // A learner becomes a voter.
-    kDemote,      // A voter becomes a learner.
+    // `peer` must be new: its id is higher than any the region has had, and its store has no peer
+    // of the region.
+    kAddLearner,
+    kPromote,  // A learner becomes a voter.
+    kDemote,   // A voter becomes a learner.
     kRemove,
   };
   Kind kind = Kind::kAddLearner;
-  Peer peer = {};  // Without a store, except for kAddLearner.
+  Peer peer = {};  // The store is set only for kAddLearner.
 
   friend bool operator==(const MemberStep&, const MemberStep&) = default;
 };
 
-// How a change of members ended. An OK status: it is applied on the leader. (Several steps then
-// still take the leaving of the joint configuration, which the group does by itself.) Of the
-// statuses kUnavailable is worth another try, kFailedPrecondition says what makes no sense.
+// The outcome of a membership change. An OK status means that the leader has applied it. After a
+// change with several steps, the group still has to leave the joint configuration, which it does
+// automatically. kUnavailable means that a retry may succeed, and kFailedPrecondition that the
+// request is invalid.
 using ChangeOutcome = std::variant<Status, RegionError>;
 using ChangeDone = UniqueFunction<void(ChangeOutcome)>;
 
-// What a group's leader knows that decides whether a change may be made now.
+// The part of a leader's state that decides whether a membership change is safe now.
 struct LeaderView {
   PeerId self = {};
-  std::vector<raft::PeerStatus> peers = {};  // All but itself.
-  Index configuration_since = {};
-  Index catch_up_mark = {};
+  std::vector<raft::PeerStatus> peers = {};  // Excludes the leader itself.
+  Index configuration_since = {};            // The index of the newest configuration entry.
+  // The commit index of at most one election timeout ago. A peer whose log has reached it counts as
+  // caught up.
+  Index catch_up_index = {};
 };
-LeaderView ViewOf(const raft::Raft& leader);
+LeaderView MakeLeaderView(const raft::Raft& leader);
 
-// The change of configuration that `steps`, all of them or none, are for the group of `region` as
-// its leader sees it. One step is made at once, several by a joint configuration.
+// Validates `steps` against `region` and its leader's `view`, and converts them into one atomic
+// configuration change. A single step takes effect directly. Several steps use a joint
+// configuration.
 //
-// Stricter than Raft, so that nothing can get stuck or come back:
-//   - a new peer begins as a learner, and is promoted when its log has come to where the group's
-//     configuration is from: nobody has a vote before it has data, so a snapshot never waits for a
-//     commit that waits for the snapshot;
-//   - and when it keeps up (Raft::catch_up_mark()); nor do voters go without which those that are
-//     left have no majority that answers and keeps up. A group would stand still until its slowest
-//     member has caught up, or for ever;
-//   - ids only grow, so whoever knows a later one knows that an earlier one is gone;
-//   - a store gets a new peer only after the removal of its last one is applied.
+// The rules are stricter than Raft's, so that the group cannot stall and a removed peer cannot
+// return:
+//   - A new peer starts as a learner. It is promoted only when its log contains the current
+//     configuration and it has caught up. So no peer votes before it has data, and a snapshot never
+//     waits for a commit that waits for that snapshot.
+//   - The remaining voters must include a majority that is responsive and caught up. Otherwise the
+//     group would stall until its slowest member catches up, or forever.
+//   - Peer ids only increase, so a later id on a store proves that the earlier peer was removed.
+//   - A store gets a new peer only after the removal of its previous one is applied.
 Result<raft::ConfigurationChange> PlanChange(const Region& region,
                                              const std::vector<MemberStep>& steps,
                                              const LeaderView& view);
 
-// Whether the group goes on if `peer` answers nothing for a while: a majority of its voters answers
-// and keeps up without it.
-bool CanSpare(const Region& region, PeerId peer, const LeaderView& view);
+// Returns whether a majority of the voters is responsive and caught up without `peer`, so that the
+// group stays available while `peer` is not.
+bool HasQuorumWithout(const Region& region, PeerId peer, const LeaderView& view);
 
-std::string ToString(const MemberStep& step);  // "learner 1003 on store 4", "remove 101"
+// Returns a description such as "learner 1003 on store 4" or "remove 101".
+std::string ToString(const MemberStep& step);
 
 }  // namespace rutile::store

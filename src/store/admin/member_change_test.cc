@@ -1,4 +1,4 @@
-// What an operator may ask of a group, and what a replica knows of where its peers are.
+// Tests the validation of membership changes, and how a replica tracks the stores of its peers.
 
 #include "store/admin/member_change.h"
 
@@ -28,7 +28,8 @@ Region ThreeAndALearner() {
           .last_peer = PeerId(111)};
 }
 
-// As peer 101 sees it, while all is well but for the learner, perhaps.
+// Returns the view of the leader, peer 101. All voters are caught up, and the learner's log ends at
+// `learner`.
 LeaderView View(Index learner = Index(30)) {
   const auto peer = [](std::uint64_t id, Index match) {
     return raft::PeerStatus{.id = PeerId(id), .match = match, .lately_active = true};
@@ -36,7 +37,7 @@ LeaderView View(Index learner = Index(30)) {
   return {.self = PeerId(101),
           .peers = {peer(102, Index(30)), peer(103, Index(30)), peer(109, learner)},
           .configuration_since = Index(20),
-          .catch_up_mark = Index(28)};
+          .catch_up_index = Index(28)};
 }
 raft::PeerStatus& PeerOf(LeaderView& view, std::uint64_t id) {
   return *std::ranges::find(view.peers, PeerId(id), &raft::PeerStatus::id);
@@ -53,20 +54,20 @@ Result<raft::Configuration> After(const std::vector<MemberStep>& steps, Index le
   return raft::Apply(ConfigurationOf(region), change);
 }
 
-std::string Text(const std::vector<MemberStep>& steps) {
+std::string Describe(const std::vector<MemberStep>& steps) {
   const auto after = After(steps);
   return after.ok() ? raft::ToString(after.value()) : after.status().ToString();
 }
 
-TEST(PlanChange, OneStepIsMadeAtOnce) {
-  EXPECT_EQ(Text({Add(112, 5)}), "voters (101,102,103) learners (109,112)");
-  EXPECT_EQ(Text({Step(Kind::kPromote, 109)}), "voters (101,102,103,109)");
-  EXPECT_EQ(Text({Step(Kind::kDemote, 102)}), "voters (101,103) learners (102,109)");
-  EXPECT_EQ(Text({Step(Kind::kRemove, 103)}), "voters (101,102) learners (109)");
-  EXPECT_EQ(Text({Step(Kind::kRemove, 109)}), "voters (101,102,103)");
+TEST(PlanChange, ASingleStepNeedsNoJointConfiguration) {
+  EXPECT_EQ(Describe({Add(112, 5)}), "voters (101,102,103) learners (109,112)");
+  EXPECT_EQ(Describe({Step(Kind::kPromote, 109)}), "voters (101,102,103,109)");
+  EXPECT_EQ(Describe({Step(Kind::kDemote, 102)}), "voters (101,103) learners (102,109)");
+  EXPECT_EQ(Describe({Step(Kind::kRemove, 103)}), "voters (101,102) learners (109)");
+  EXPECT_EQ(Describe({Step(Kind::kRemove, 109)}), "voters (101,102,103)");
 }
 
-TEST(PlanChange, SeveralStepsTakeAJointConfigurationThatLeaves) {
+TEST(PlanChange, SeveralStepsUseAJointConfigurationWithAutoLeave) {
   const auto after = After({Step(Kind::kPromote, 109), Step(Kind::kRemove, 101)});
   ASSERT_TRUE(after.ok());
   EXPECT_TRUE(after.value().IsJoint());
@@ -75,7 +76,7 @@ TEST(PlanChange, SeveralStepsTakeAJointConfigurationThatLeaves) {
   EXPECT_THAT(after.value().outgoing, ElementsAre(PeerId(101), PeerId(102), PeerId(103)));
 }
 
-TEST(PlanChange, TheEntryIntroducesWhoIsNew) {
+TEST(PlanChange, TheEntryNamesTheStoresOfNewPeers) {
   const Region region = ThreeAndALearner();
   const auto change = PlanChange(region, {Add(112, 5), Step(Kind::kDemote, 101)}, View());
   ASSERT_TRUE(change.ok());
@@ -88,87 +89,89 @@ TEST(PlanChange, TheEntryIntroducesWhoIsNew) {
   EXPECT_EQ(after.value().LastPeer(), PeerId(112));
 }
 
-// Each of these has brought down somebody's cluster, or could.
-TEST(PlanChange, RefusesWhatMakesNoSense) {
-  const auto why = [](const std::vector<MemberStep>& steps) {
+// Each of these changes could take a cluster down.
+TEST(PlanChange, RejectsInvalidChanges) {
+  const auto rejection = [](const std::vector<MemberStep>& steps) {
     const auto after = After(steps);
     EXPECT_EQ(after.status().code(), Code::kFailedPrecondition) << after.status().ToString();
     return std::string(after.status().message());
   };
-  EXPECT_THAT(why({}), HasSubstr("without a step"));
-  // An id that was a member's once, or could have been.
-  EXPECT_THAT(why({Add(111, 5)}), HasSubstr("ids of peers only grow"));
-  EXPECT_THAT(why({Add(104, 5)}), HasSubstr("ids of peers only grow"));
-  EXPECT_THAT(why({Add(101, 5)}), HasSubstr("ids of peers only grow"));
-  EXPECT_THAT(why({Add(112, 0)}), HasSubstr("no store"));
-  EXPECT_THAT(why({Add(112, 4)}), HasSubstr("peer 109 already"));
-  // Not even if the one that is there goes with the same change.
-  EXPECT_THAT(why({Step(Kind::kRemove, 101), Add(112, 1)}), HasSubstr("peer 101 already"));
-  EXPECT_THAT(why({Add(112, 5), Add(113, 5)}), HasSubstr("two peers on one store"));
-  EXPECT_THAT(why({Step(Kind::kRemove, 101), Step(Kind::kDemote, 101)}), HasSubstr("twice"));
-  EXPECT_THAT(why({Step(Kind::kRemove, 105)}), HasSubstr("not a member"));
-  EXPECT_THAT(why({Step(Kind::kPromote, 112)}), HasSubstr("not a member"));
-  EXPECT_THAT(why({Step(Kind::kPromote, 101)}), HasSubstr("a voter"));
-  EXPECT_THAT(why({Step(Kind::kDemote, 109)}), HasSubstr("a learner"));
-  EXPECT_THAT(why({Step(Kind::kRemove, 101), Step(Kind::kRemove, 102), Step(Kind::kDemote, 103)}),
-              HasSubstr("no voter"));
+  EXPECT_THAT(rejection({}), HasSubstr("at least one step"));
+  // These ids were, or could have been, used by a member.
+  EXPECT_THAT(rejection({Add(111, 5)}), HasSubstr("peer ids must increase"));
+  EXPECT_THAT(rejection({Add(104, 5)}), HasSubstr("peer ids must increase"));
+  EXPECT_THAT(rejection({Add(101, 5)}), HasSubstr("peer ids must increase"));
+  EXPECT_THAT(rejection({Add(112, 0)}), HasSubstr("no store"));
+  EXPECT_THAT(rejection({Add(112, 4)}), HasSubstr("peer 109 already"));
+  // A store cannot get a second peer even if the same change removes its first.
+  EXPECT_THAT(rejection({Step(Kind::kRemove, 101), Add(112, 1)}), HasSubstr("peer 101 already"));
+  EXPECT_THAT(rejection({Add(112, 5), Add(113, 5)}), HasSubstr("two peers on one store"));
+  EXPECT_THAT(rejection({Step(Kind::kRemove, 101), Step(Kind::kDemote, 101)}), HasSubstr("twice"));
+  EXPECT_THAT(rejection({Step(Kind::kRemove, 105)}), HasSubstr("not a member"));
+  EXPECT_THAT(rejection({Step(Kind::kPromote, 112)}), HasSubstr("not a member"));
+  EXPECT_THAT(rejection({Step(Kind::kPromote, 101)}), HasSubstr("a voter"));
+  EXPECT_THAT(rejection({Step(Kind::kDemote, 109)}), HasSubstr("a learner"));
+  EXPECT_THAT(
+      rejection({Step(Kind::kRemove, 101), Step(Kind::kRemove, 102), Step(Kind::kDemote, 103)}),
+      HasSubstr("no voter"));
 }
 
-TEST(PlanChange, AsksToTryAgainWhereTimeHelps) {
+TEST(PlanChange, IsUnavailableDuringAJointConfiguration) {
   Region joint = ThreeAndALearner();
   joint.joint = true;
   EXPECT_EQ(PlanChange(joint, {Add(112, 5)}, View()).status().code(), Code::kUnavailable);
 }
 
-TEST(PlanChange, ALearnerVotesWhenItKeepsUp) {
+TEST(PlanChange, ALearnerIsPromotedOnlyWhenItIsCaughtUp) {
   const Region region = ThreeAndALearner();
   const std::vector<MemberStep> promote = {Step(Kind::kPromote, 109)};
   LeaderView view = View(Index(28));
   EXPECT_TRUE(PlanChange(region, promote, view).ok());
   PeerOf(view, 109).match = Index(27);
-  const Status late = PlanChange(region, promote, view).status();
-  EXPECT_EQ(late.code(), Code::kUnavailable);
-  EXPECT_THAT(late.message(), HasSubstr("ends at 27, and must come to 28"));
-  // Before it knows of the group that it is a member of, it has no data.
-  view.catch_up_mark = Index(10);
+  const Status lagging = PlanChange(region, promote, view).status();
+  EXPECT_EQ(lagging.code(), Code::kUnavailable);
+  EXPECT_THAT(lagging.message(), HasSubstr("ends at 27, and must reach 28"));
+  // A learner has no data until its log contains the configuration that added it.
+  view.catch_up_index = Index(10);
   EXPECT_TRUE(PlanChange(region, promote, view).ok());
   view.configuration_since = Index(28);
   EXPECT_EQ(PlanChange(region, promote, view).status().code(), Code::kUnavailable);
-  // Where its log has come to says nothing of one that has gone since.
+  // The match index of a peer that has stopped responding does not count.
   view = View();
   PeerOf(view, 109).lately_active = false;
-  EXPECT_THAT(PlanChange(region, promote, view).status().message(), HasSubstr("does not answer"));
+  EXPECT_THAT(PlanChange(region, promote, view).status().message(), HasSubstr("does not respond"));
 }
 
-// Whoever removes the wrong one of three while another is down has a group that writes nothing any
-// more, and needs surgery.
-TEST(PlanChange, AMajorityIsLeftThatAnswersAndKeepsUp) {
+// Removing the wrong one of three voters while another is down would block all writes and require
+// unsafe recovery.
+TEST(PlanChange, AResponsiveAndCaughtUpMajorityMustRemain) {
   const Region region = ThreeAndALearner();
-  const auto why = [&](const std::vector<MemberStep>& steps, const LeaderView& view) {
+  const auto rejection = [&](const std::vector<MemberStep>& steps, const LeaderView& view) {
     const Status status = PlanChange(region, steps, view).status();
     EXPECT_TRUE(status.ok() || status.code() == Code::kUnavailable) << status.ToString();
     return std::string(status.message());
   };
-  LeaderView silent = View();
-  PeerOf(silent, 103).lately_active = false;
-  LeaderView late = View();
-  PeerOf(late, 103).match = Index(27);
-  for (const LeaderView& view : {silent, late}) {
+  LeaderView inactive = View();
+  PeerOf(inactive, 103).lately_active = false;
+  LeaderView lagging = View();
+  PeerOf(lagging, 103).match = Index(27);
+  for (const LeaderView& view : {inactive, lagging}) {
     for (const Kind kind : {Kind::kRemove, Kind::kDemote}) {
-      EXPECT_THAT(why({Step(kind, 102)}, view), HasSubstr("it waits for peers 103"));
-      // The leader may go no more than another.
-      EXPECT_THAT(why({Step(kind, 101)}, view), HasSubstr("it waits for peers 103"));
-      EXPECT_EQ(why({Step(kind, 103)}, view), "");
+      EXPECT_THAT(rejection({Step(kind, 102)}, view), HasSubstr("waiting for peers 103"));
+      // The same rule applies to the leader.
+      EXPECT_THAT(rejection({Step(kind, 101)}, view), HasSubstr("waiting for peers 103"));
+      EXPECT_EQ(rejection({Step(kind, 103)}, view), "");
     }
-    EXPECT_EQ(why({Step(Kind::kPromote, 109)}, view), "") << "three of four are well";
-    EXPECT_EQ(why({Step(Kind::kPromote, 109), Step(Kind::kRemove, 103)}, view), "");
-    EXPECT_EQ(why({Step(Kind::kPromote, 109), Step(Kind::kRemove, 102)}, view), "");
-    EXPECT_EQ(why({Add(112, 5)}, view), "");
-    EXPECT_EQ(why({Step(Kind::kRemove, 109)}, view), "");
+    EXPECT_EQ(rejection({Step(Kind::kPromote, 109)}, view), "")
+        << "three of four voters are healthy";
+    EXPECT_EQ(rejection({Step(Kind::kPromote, 109), Step(Kind::kRemove, 103)}, view), "");
+    EXPECT_EQ(rejection({Step(Kind::kPromote, 109), Step(Kind::kRemove, 102)}, view), "");
+    EXPECT_EQ(rejection({Add(112, 5)}, view), "");
+    EXPECT_EQ(rejection({Step(Kind::kRemove, 109)}, view), "");
   }
 }
 
-TEST(Region, RemembersTheLastPeerWhenItGoes) {
+TEST(Region, RemembersTheLastPeerWhenItIsRemoved) {
   Region region = ThreeAndALearner();
   region.last_peer = {};
   const auto apply = [&](const std::vector<MemberStep>& steps) {
@@ -183,16 +186,16 @@ TEST(Region, RemembersTheLastPeerWhenItGoes) {
   apply({Step(Kind::kRemove, 109)});
   EXPECT_TRUE(region.HasRemoved(PeerId(109)));
   EXPECT_EQ(region.last_peer, PeerId(109));
-  EXPECT_FALSE(region.HasRemoved(PeerId(110))) << "it may be added yet";
+  EXPECT_FALSE(region.HasRemoved(PeerId(110))) << "it may still be added";
   apply({Add(110, 4)});
   EXPECT_TRUE(region.HasRemoved(PeerId(109)));
-  EXPECT_EQ(region.last_peer, PeerId()) << "one of the peers says it";
+  EXPECT_EQ(region.last_peer, PeerId()) << "a current peer has the highest id";
   apply({Step(Kind::kRemove, 103)});
   EXPECT_TRUE(region.HasRemoved(PeerId(103)));
   EXPECT_FALSE(region.HasRemoved(PeerId(101)));
 }
 
-TEST(Tombstone, IsReadBackAsItWasAndNothingElseIs) {
+TEST(Tombstone, RoundTripsAndRejectsMalformedBytes) {
   const Tombstone tombstone{.peer = PeerId(109), .last = ThreeAndALearner()};
   const std::string bytes = EncodeTombstone(tombstone);
   EXPECT_EQ(DecodeTombstone(bytes).value(), tombstone);
@@ -204,7 +207,7 @@ TEST(Tombstone, IsReadBackAsItWasAndNothingElseIs) {
   EXPECT_THAT(DecodeTombstone(other).status().ToString(), HasSubstr("format 9"));
 }
 
-TEST(PeerAddresses, KnowsWhoIsAppendedAndForgetsWhoIsGone) {
+TEST(PeerAddresses, LearnsAppendedPeersAndForgetsRemovedOnes) {
   Region region = ThreeAndALearner();
   PeerAddresses addresses;
   addresses.Learn(region);
@@ -221,11 +224,11 @@ TEST(PeerAddresses, KnowsWhoIsAppendedAndForgetsWhoIsGone) {
   addresses.Learn(slice);
   EXPECT_EQ(addresses.Find(PeerId(112))->store, StoreId(5));
 
-  addresses.Learn(PeerId(104), StoreId(6));  // A sender of old.
-  addresses.Learn(PeerId(120), StoreId(7));  // One of whom nothing is known here yet.
+  addresses.Learn(PeerId(104), StoreId(6));  // A sender that was removed long ago.
+  addresses.Learn(PeerId(120), StoreId(7));  // A sender that is newer than the descriptor.
   addresses.Learn(PeerId(121), StoreId());
   std::erase_if(region.peers, [](const Peer& peer) { return peer.id == PeerId(101); });
-  addresses.Forget(region);
+  addresses.PruneRemoved(region);
   EXPECT_FALSE(addresses.Find(PeerId(101)));
   EXPECT_FALSE(addresses.Find(PeerId(104)));
   EXPECT_FALSE(addresses.Find(PeerId(121)));

@@ -10,16 +10,16 @@ namespace {
 
 constexpr std::uint8_t kMembershipFormat = 1;
 
-bool Has(const raft::PeerIds& sorted, PeerId id) {
+bool ContainsId(const raft::PeerIds& sorted, PeerId id) {
   return std::binary_search(sorted.begin(), sorted.end(), id);
 }
 
-PeerRole RoleOf(const raft::Configuration& all, PeerId id) {
-  if (Has(all.learners, id)) return PeerRole::kLearner;
-  if (!all.IsJoint()) return PeerRole::kVoter;
-  if (!Has(all.outgoing, id)) return PeerRole::kIncomingVoter;
-  if (Has(all.voters, id)) return PeerRole::kVoter;
-  return Has(all.learners_next, id) ? PeerRole::kDemotingVoter : PeerRole::kLeavingVoter;
+PeerRole RoleOf(const raft::Configuration& config, PeerId id) {
+  if (ContainsId(config.learners, id)) return PeerRole::kLearner;
+  if (!config.IsJoint()) return PeerRole::kVoter;
+  if (!ContainsId(config.outgoing, id)) return PeerRole::kIncomingVoter;
+  if (ContainsId(config.voters, id)) return PeerRole::kVoter;
+  return ContainsId(config.learners_next, id) ? PeerRole::kDemotingVoter : PeerRole::kLeavingVoter;
 }
 
 Result<std::vector<Peer>> DecodeNewPeers(std::string_view bytes) {
@@ -35,7 +35,7 @@ Result<std::vector<Peer>> DecodeNewPeers(std::string_view bytes) {
     peers.push_back(peer);
   }
   if (format != kMembershipFormat || !reader.Done()) {
-    return Status(Code::kCorruption, "the new peers of a configuration cannot be read");
+    return Status(Code::kCorruption, "cannot decode the new peers of a configuration entry");
   }
   return peers;
 }
@@ -43,24 +43,25 @@ Result<std::vector<Peer>> DecodeNewPeers(std::string_view bytes) {
 }  // namespace
 
 raft::Configuration ConfigurationOf(const Region& region) {
-  raft::Configuration all;
+  raft::Configuration config;
   for (const Peer& peer : region.peers) {
     if (peer.role == PeerRole::kLearner) {
-      all.learners.push_back(peer.id);
+      config.learners.push_back(peer.id);
       continue;
     }
-    const bool comes = peer.role == PeerRole::kIncomingVoter;
-    const bool goes = peer.role == PeerRole::kDemotingVoter || peer.role == PeerRole::kLeavingVoter;
-    if (!goes) all.voters.push_back(peer.id);
-    if (!comes) all.outgoing.push_back(peer.id);
-    if (peer.role == PeerRole::kDemotingVoter) all.learners_next.push_back(peer.id);
+    const bool is_incoming = peer.role == PeerRole::kIncomingVoter;
+    const bool is_outgoing =
+        peer.role == PeerRole::kDemotingVoter || peer.role == PeerRole::kLeavingVoter;
+    if (!is_outgoing) config.voters.push_back(peer.id);
+    if (!is_incoming) config.outgoing.push_back(peer.id);
+    if (peer.role == PeerRole::kDemotingVoter) config.learners_next.push_back(peer.id);
   }
-  if (!region.joint) all.outgoing.clear();
-  all.auto_leave = region.joint;
-  for (auto* ids : {&all.voters, &all.outgoing, &all.learners, &all.learners_next}) {
+  if (!region.joint) config.outgoing.clear();
+  config.auto_leave = region.joint;
+  for (auto* ids : {&config.voters, &config.outgoing, &config.learners, &config.learners_next}) {
     std::sort(ids->begin(), ids->end());
   }
-  return all;
+  return config;
 }
 
 std::string EncodeNewPeers(const std::vector<Peer>& peers) {
@@ -83,30 +84,30 @@ std::vector<Peer> NewPeersOf(std::string_view payload) {
 
 Result<Region> RegionAfter(const Region& region, std::string_view payload) {
   std::string_view context;
-  const auto all = raft::DecodeConfiguration(payload, &context);
-  if (!all) return Status(Code::kCorruption, "a configuration cannot be read");
-  if (all->IsJoint() && !all->auto_leave) {
+  const auto config = raft::DecodeConfiguration(payload, &context);
+  if (!config) return Status(Code::kCorruption, "cannot decode a configuration entry");
+  if (config->IsJoint() && !config->auto_leave) {
     return Status(Code::kCorruption,
-                  "a joint configuration of a region that does not leave: " + raft::ToString(*all));
+                  "a region's joint configuration lacks auto-leave: " + raft::ToString(*config));
   }
   RUTILE_ASSIGN_OR_RETURN(const std::vector<Peer> added, DecodeNewPeers(context));
   Region after = region;
   after.peers.clear();
-  after.joint = all->IsJoint();
+  after.joint = config->IsJoint();
   ++after.epoch.conf_version;
-  for (const PeerId id : all->Members()) {
+  for (const PeerId id : config->Members()) {
     const Peer* known = region.FindPeer(id);
     if (known == nullptr) {
       const auto it = std::find_if(added.begin(), added.end(),
                                    [id](const Peer& peer) { return peer.id == id; });
       if (it == added.end()) {
-        return Status(Code::kCorruption, "nobody knows where peer " + ToString(id) + " is");
+        return Status(Code::kCorruption, "the store of peer " + ToString(id) + " is unknown");
       }
       known = &*it;
     }
-    after.peers.push_back({.id = id, .store = known->store, .role = RoleOf(*all, id)});
+    after.peers.push_back({.id = id, .store = known->store, .role = RoleOf(*config, id)});
   }
-  // Of those who are gone now, the highest is remembered.
+  // `last_peer` is set only if the highest id ever used belongs to a removed peer.
   after.last_peer = PeerId();
   const PeerId last = std::max(region.LastPeer(), after.LastPeer());
   if (after.LastPeer() < last) after.last_peer = last;

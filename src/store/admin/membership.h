@@ -10,22 +10,23 @@
 
 namespace rutile::store {
 
-// A region's peers as the group's configuration, and back. The descriptor is what was applied; the
-// core goes by what was appended, which is ahead of it by one change at most.
+// Converts between a region descriptor's peers and the Raft configuration. The descriptor reflects
+// the applied configuration. The Raft core uses the last appended one, which is at most one change
+// ahead.
 //
-// A joint configuration of a region always leaves by itself: the descriptor has no place for one
-// that does not.
+// A region's joint configuration always has `auto_leave` set, because the descriptor cannot
+// represent any other.
 
 raft::Configuration ConfigurationOf(const Region& region);
 
-// The context of an entry that adds peers: who they are, and where.
+// Encodes the ids and stores of new peers as the context of a configuration entry.
 std::string EncodeNewPeers(const std::vector<Peer>& peers);
-// Of an entry's payload; nothing for what no entry of a region says.
+// Returns the new peers in a configuration entry's payload, or none if the payload is invalid.
 std::vector<Peer> NewPeersOf(std::string_view payload);
 
-// The descriptor after the configuration entry with this payload was applied: conf_version is one
-// higher, peers are in the order of their ids. kCorruption for what no entry of a region says: it
-// does not decode, names a peer that nobody has introduced, or is joint and does not leave.
+// Returns the descriptor that results from applying a configuration entry. Its conf_version is one
+// higher, and its peers are sorted by id. Returns kCorruption if the payload cannot be decoded,
+// names a peer whose store is unknown, or is a joint configuration without `auto_leave`.
 Result<Region> RegionAfter(const Region& region, std::string_view payload);
 
 }  // namespace rutile::store

@@ -1,4 +1,4 @@
-// The descriptor of a region and the configuration of its group say the same.
+// Tests that a region's descriptor and its Raft configuration are equivalent.
 
 #include "store/admin/membership.h"
 
@@ -26,11 +26,11 @@ std::string Applied(const Region& region, const raft::ConfigurationChange& chang
   return after.ok() ? ToString(after.value()) : after.status().ToString();
 }
 
-TEST(Membership, APeerIsAddedWhereTheContextSays) {
+TEST(Membership, ANewPeersStoreComesFromTheContext) {
   EXPECT_EQ("region 7 epoch 6.3 peers 11/1 12/2 13/3L 14/4L",
             Applied(kDescribed, {.steps = {{raft::ChangeStep::Kind::kAddLearner, PeerId(14)}},
                                  .context = EncodeNewPeers({{PeerId(14), StoreId(4)}})}));
-  EXPECT_EQ("Corruption: nobody knows where peer 14 is",
+  EXPECT_EQ("Corruption: the store of peer 14 is unknown",
             Applied(kDescribed, {.steps = {{raft::ChangeStep::Kind::kAddLearner, PeerId(14)}}}));
 }
 
@@ -49,20 +49,20 @@ TEST(Membership, AJointConfigurationHasRolesOfItsOwn) {
                                            {raft::ChangeStep::Kind::kAddLearner, PeerId(11)},
                                            {raft::ChangeStep::Kind::kRemove, PeerId(12)}}}));
   EXPECT_EQ(
-      "Corruption: a joint configuration of a region that does not leave: voters (11,12,13) "
-      "outgoing (11,12)",
+      "Corruption: a region's joint configuration lacks auto-leave: voters (11,12,13) outgoing "
+      "(11,12)",
       Applied(kDescribed, {.transition = raft::Transition::kExplicit,
                            .steps = {{raft::ChangeStep::Kind::kAddVoter, PeerId(13)}}}));
 }
 
-TEST(Membership, WhatCannotBeReadIsCorruption) {
+TEST(Membership, AnUndecodablePayloadIsCorruption) {
   EXPECT_EQ(Code::kCorruption, RegionAfter(kDescribed, "x").status().code());
   const Bytes payload = raft::EncodeConfiguration(ConfigurationOf(kDescribed), "\x02");
   EXPECT_EQ(Code::kCorruption, RegionAfter(kDescribed, payload.view()).status().code());
 }
 
-// Any way of changes, applied one by one, and each result stored and read back.
-TEST(Membership, DescriptorAndConfigurationSayTheSame) {
+// Applies random changes one by one, and encodes and decodes each result.
+TEST(Membership, DescriptorAndConfigurationStayEquivalent) {
   SeededRandom random(3);
   int changes = 0;
   int joint = 0;

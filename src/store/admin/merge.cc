@@ -7,9 +7,9 @@
 namespace rutile::store {
 namespace {
 
-constexpr std::uint8_t kMergeFormat = 3;  // Commands of clients and splits have those before.
+constexpr std::uint8_t kMergeFormat = 3;  // Formats 1 and 2 are client commands and splits.
 
-bool HasVotersWhere(const Region& region, const Region& other) {
+bool HasVotersOnStoresOf(const Region& region, const Region& other) {
   return std::ranges::all_of(other.peers, [&](const Peer& peer) {
     const Peer* own = region.PeerOn(peer.store);
     return own != nullptr && own->role == PeerRole::kVoter;
@@ -39,16 +39,16 @@ Result<MergeCommand> DecodeMerge(std::string_view bytes) {
   MergeCommand command{.kind = static_cast<Kind>(reader.Fixed8()),
                        .epoch = {.conf_version = reader.Varint(), .version = reader.Varint()}};
   RUTILE_ASSIGN_OR_RETURN(command.other, DecodeRegion(reader.Bytes()));
-  const bool makes_sense = command.kind >= Kind::kFreeze && command.kind <= Kind::kThaw &&
-                           (command.kind != Kind::kAbsorb || command.other.frozen);
-  if (format == kMergeFormat && makes_sense && reader.Done()) return command;
-  return Status(Code::kCorruption, "a step of a merge cannot be read");
+  const bool is_valid = command.kind >= Kind::kPrepare && command.kind <= Kind::kRollback &&
+                        (command.kind != Kind::kCommit || command.other.pending_merge);
+  if (format == kMergeFormat && is_valid && reader.Done()) return command;
+  return Status(Code::kCorruption, "cannot decode a merge command");
 }
 
 bool CanMerge(const Region& source, const Region& target) {
-  return !source.end_key.empty() && source.end_key == target.start_key && !source.frozen &&
-         !target.frozen && !source.joint && !target.joint && HasVotersWhere(source, target) &&
-         HasVotersWhere(target, source);
+  return !source.end_key.empty() && source.end_key == target.start_key && !source.pending_merge &&
+         !target.pending_merge && !source.joint && !target.joint &&
+         HasVotersOnStoresOf(source, target) && HasVotersOnStoresOf(target, source);
 }
 
 std::optional<Region> RegionAfter(const Region& region, const MergeCommand& command) {
@@ -56,37 +56,40 @@ std::optional<Region> RegionAfter(const Region& region, const MergeCommand& comm
   const Region& other = command.other;
   Region after = region;
   switch (command.kind) {
-    case MergeCommand::Kind::kAbsorb:
+    case MergeCommand::Kind::kCommit:
       after.start_key = other.start_key;
       after.epoch.version = std::max(region.epoch.version, other.epoch.version) + 1;
-      after.absorbed = other.id;
+      after.last_merge_source = other.id;
       ++after.merges;
       return after;
-    case MergeCommand::Kind::kFreeze:
+    case MergeCommand::Kind::kPrepare:
       if (!CanMerge(region, other)) return std::nullopt;
-      after.frozen = Freeze{.target = other.id, .epoch = other.epoch, .merges = other.merges};
+      after.pending_merge =
+          PendingMerge{.target = other.id, .epoch = other.epoch, .merges = other.merges};
       break;
-    case MergeCommand::Kind::kThaw: after.frozen = Rare<Freeze>(); break;
-    case MergeCommand::Kind::kTouch: break;
+    case MergeCommand::Kind::kRollback: after.pending_merge = Rare<PendingMerge>(); break;
+    case MergeCommand::Kind::kBumpEpoch: break;
   }
   ++after.epoch.conf_version;
   return after;
 }
 
-Region AsAbsorbed(Region source) {
-  source.frozen->is_absorbed = true;
+Region AsMergedSource(Region source) {
+  source.pending_merge->is_committed = true;
   ++source.epoch.conf_version;
   return source;
 }
 
-Fate FateOf(const Region& source, const Region& target) {
-  const Freeze& freeze = *source.frozen;
-  if (target.id != freeze.target) return Fate::kUnknown;
-  if (target.absorbed == source.id) return Fate::kAbsorbed;
-  const bool is_past = target.epoch.version > freeze.epoch.version ||
-                       target.epoch.conf_version > freeze.epoch.conf_version;
-  // After two merges it no longer tells which was the first.
-  return is_past && target.merges <= freeze.merges + 1 ? Fate::kSpared : Fate::kUnknown;
+MergeOutcome InferMergeOutcome(const Region& source, const Region& target) {
+  const PendingMerge& pending = *source.pending_merge;
+  if (target.id != pending.target) return MergeOutcome::kUnknown;
+  if (target.last_merge_source == source.id) return MergeOutcome::kCommitted;
+  const bool is_past = target.epoch.version > pending.epoch.version ||
+                       target.epoch.conf_version > pending.epoch.conf_version;
+  // The descriptor names only its last source, so after two more merges it cannot show whether this
+  // source was the first of them.
+  return is_past && target.merges <= pending.merges + 1 ? MergeOutcome::kAborted
+                                                        : MergeOutcome::kUnknown;
 }
 
 }  // namespace rutile::store

@@ -10,46 +10,59 @@
 
 namespace rutile::store {
 
-// A region, the source, is absorbed by the one behind it, the target. No data move, and the
-// target's log alone decides: docs/design/merge.md. This file has the rules, as functions of
-// descriptors.
+// The rules of a region merge, as pure functions of descriptors. The source region is merged into
+// its right neighbor, the target. No data moves, and the target's log alone decides whether the
+// merge happens. See docs/design/merge.md.
 
-// The payload of an entry; docs/formats/command.md.
+// The payload of a log entry for one merge step. docs/formats/command.md describes the encoding.
 struct MergeCommand {
   enum class Kind : std::uint8_t {
-    kFreeze = 1,  // The source stops serving.
-    kAbsorb = 2,  // The target takes its keys. Only when every member is ready.
-    kTouch = 3,   // The target leaves the epoch in which it could do so.
-    kThaw = 4,    // The source serves again. Only when its Fate is kSpared.
+    // In the source's log: freezes the source, which stops serving requests.
+    kPrepare = 1,
+    // In the target's log: takes over the source's keys. It is proposed only when every member is
+    // ready.
+    kCommit = 2,
+    // In the target's log: only raises the epoch, so that a later kCommit for the old epoch is
+    // rejected.
+    kBumpEpoch = 3,
+    // In the source's log: resumes serving. It is proposed only on MergeOutcome::kAborted.
+    kRollback = 4,
   };
-  Kind kind = Kind::kTouch;
-  RegionEpoch epoch = {};  // Of the region whose log has the entry: in any other it is void.
-  Region other = {};       // kFreeze: the target. kAbsorb: the source, frozen.
+  Kind kind = Kind::kBumpEpoch;
+  // The epoch of the region whose log holds the entry. In any other epoch the entry has no effect.
+  RegionEpoch epoch = {};
+  Region other = {};  // The target for kPrepare, and the frozen source for kCommit.
 };
 
 std::string EncodeMerge(const MergeCommand& command);
-// Whether a command of this region is one.
+// Returns whether `payload`, from the log of `region`, is a MergeCommand.
 bool IsMerge(RegionId region, std::string_view payload);
 Result<MergeCommand> DecodeMerge(std::string_view bytes);
 
-// Neighbors with voters on the same stores, and nothing else under way.
+// Returns whether `target` is the right neighbor of `source`, all peers of both are voters on the
+// same stores, and neither is already merging or in a joint configuration.
 bool CanMerge(const Region& source, const Region& target);
-// What the region is after the entry; nothing: the entry is void. Every other raises the epoch.
+// Returns the descriptor after `command`, or nullopt if the command has no effect. A command that
+// takes effect always raises the epoch.
 std::optional<Region> RegionAfter(const Region& region, const MergeCommand& command);
-// What is remembered of a frozen source once it is absorbed.
-Region AsAbsorbed(Region source);
+// Returns the descriptor for the tombstone of a frozen source whose merge has been committed.
+Region AsMergedSource(Region source);
 
-// What a descriptor of the target, applied anywhere at any time, proves of a frozen source.
-enum class Fate : std::uint8_t { kUnknown, kAbsorbed, kSpared };
-Fate FateOf(const Region& source, const Region& target);
+// The known outcome of a prepared merge. kAborted means that it can never be committed.
+enum class MergeOutcome : std::uint8_t { kUnknown, kCommitted, kAborted };
+// Returns what `target` proves about the merge of the frozen `source`. It may be a descriptor that
+// any store has applied at any time.
+MergeOutcome InferMergeOutcome(const Region& source, const Region& target);
 
-// A target is about to have more keys on its store.
-struct Growth {
-  Region target = {};  // Afterwards.
-  // By an entry: the source whose data it takes over. Nothing: a snapshot brings all data.
+// Describes a merge target that is about to take over the source's key range on this store.
+struct RangeExpansion {
+  Region target = {};  // The target's descriptor after the merge.
+  // The source whose local data the target takes over by applying a log entry. It is nullopt if a
+  // snapshot brings all the data instead.
   std::optional<Region> source = {};
 };
-// Whether the store has made room for it.
-enum class Room : std::uint8_t { kNotYet, kMade, kSourceLost };
+// The progress of moving a key range from the source to the target within one store. kSourceLost
+// means that the source's data is not available on this store.
+enum class RangeTransfer : std::uint8_t { kPending, kComplete, kSourceLost };
 
 }  // namespace rutile::store

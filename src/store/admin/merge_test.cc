@@ -26,14 +26,15 @@ class MergeRules : public ::testing::Test {
                  .start_key = "m",
                  .epoch = {.conf_version = 6, .version = 7},
                  .peers = {{PeerId(5), StoreId(1)}}};
-  Region frozen_ = After(source_, Kind::kFreeze, target_);
-  Region merged_ = After(target_, Kind::kAbsorb, frozen_);
+  Region frozen_ = After(source_, Kind::kPrepare, target_);
+  Region merged_ = After(target_, Kind::kCommit, frozen_);
 };
 
 TEST_F(MergeRules, OnlyNeighborsWithVotersOnTheSameStoresMerge) {
   EXPECT_TRUE(CanMerge(source_, target_));
   EXPECT_FALSE(CanMerge(frozen_, target_));
-  EXPECT_FALSE(CanMerge(merged_, merged_));  // The last key is not before the first.
+  // The unbounded end key does not adjoin the empty start key.
+  EXPECT_FALSE(CanMerge(merged_, merged_));
   Region other = target_;
   other.peers.push_back({PeerId(6), StoreId(2), PeerRole::kLearner});
   EXPECT_FALSE(CanMerge(source_, other));
@@ -45,30 +46,31 @@ TEST_F(MergeRules, OnlyNeighborsWithVotersOnTheSameStoresMerge) {
 TEST_F(MergeRules, TheMergedRegionIsNewerThanBoth) {
   EXPECT_EQ(merged_.start_key, "");
   EXPECT_EQ(merged_.epoch.version, 10u);
-  EXPECT_TRUE(AsAbsorbed(frozen_).HasRemoved(PeerId(4)));
+  EXPECT_TRUE(AsMergedSource(frozen_).HasRemoved(PeerId(4)));
   EXPECT_FALSE(frozen_.HasRemoved(PeerId(4)));
 }
 
-TEST_F(MergeRules, OfAbsorbAndTouchOnlyTheFirstCounts) {
-  const Region touched = After(target_, Kind::kTouch);
+TEST_F(MergeRules, CommitAndBumpEpochExcludeEachOther) {
+  const Region bumped = After(target_, Kind::kBumpEpoch);
   EXPECT_FALSE(
-      RegionAfter(touched, {.kind = Kind::kAbsorb, .epoch = target_.epoch, .other = frozen_}));
-  EXPECT_FALSE(RegionAfter(merged_, {.kind = Kind::kTouch, .epoch = target_.epoch}));
-  EXPECT_EQ(FateOf(frozen_, target_), Fate::kUnknown);
-  EXPECT_EQ(FateOf(frozen_, touched), Fate::kSpared);
-  EXPECT_EQ(FateOf(frozen_, merged_), Fate::kAbsorbed);
+      RegionAfter(bumped, {.kind = Kind::kCommit, .epoch = target_.epoch, .other = frozen_}));
+  EXPECT_FALSE(RegionAfter(merged_, {.kind = Kind::kBumpEpoch, .epoch = target_.epoch}));
+  EXPECT_EQ(InferMergeOutcome(frozen_, target_), MergeOutcome::kUnknown);
+  EXPECT_EQ(InferMergeOutcome(frozen_, bumped), MergeOutcome::kAborted);
+  EXPECT_EQ(InferMergeOutcome(frozen_, merged_), MergeOutcome::kCommitted);
 }
 
-TEST_F(MergeRules, ALaterMergeIsNoProofThatTheSourceWasSpared) {
+TEST_F(MergeRules, ALaterMergeDoesNotProveThatAMergeWasAborted) {
   Region next = frozen_;
   next.id = RegionId(8);
-  EXPECT_EQ(FateOf(frozen_, After(merged_, Kind::kAbsorb, next)), Fate::kUnknown);
+  EXPECT_EQ(InferMergeOutcome(frozen_, After(merged_, Kind::kCommit, next)),
+            MergeOutcome::kUnknown);
 }
 
-TEST_F(MergeRules, NobodyElseGetsTheKeysOfASourceThatASnapshotEnds) {
+TEST_F(MergeRules, TheRangeOfASourceReplacedByASnapshotStaysReserved) {
   RegionMap map;
   ASSERT_TRUE(map.Claim(source_) && map.Claim(target_));
-  map.Bequeath(source_.id, merged_);
+  map.TransferOnRelease(source_.id, merged_);
   map.Release(source_.id);
   EXPECT_FALSE(map.IsFree(source_));
 }
@@ -79,7 +81,7 @@ TEST_F(MergeRules, GoldenBytesAndEveryTruncation) {
   EXPECT_EQ(EncodeRegion(merged_), "\x05\x02\x00\x00\x06\x0a\x01\x05\x01\x00\x01\x03"s);
   EXPECT_EQ(DecodeRegion(EncodeRegion(merged_)).value(), merged_);
   const std::string bytes =
-      EncodeMerge({.kind = Kind::kAbsorb, .epoch = target_.epoch, .other = frozen_});
+      EncodeMerge({.kind = Kind::kCommit, .epoch = target_.epoch, .other = frozen_});
   EXPECT_EQ(bytes, "\x03\x02\x06\x07\x10" + frozen);
   EXPECT_EQ(DecodeMerge(bytes).value().other, frozen_);
   for (std::size_t size = 0; size < bytes.size(); ++size) {

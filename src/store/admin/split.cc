@@ -10,7 +10,8 @@
 namespace rutile::store {
 namespace {
 
-// Other commands of a region begin with 1.
+// The first byte of an entry's payload identifies the kind of command: 1 is a client command, 2 a
+// split, and 3 a merge command.
 constexpr std::uint8_t kSplitFormat = 2;
 
 }  // namespace
@@ -20,12 +21,12 @@ std::string EncodeSplit(const SplitCommand& split) {
   codec::PutFixed8(&out, kSplitFormat);
   codec::PutVarint(&out, split.epoch.conf_version);
   codec::PutVarint(&out, split.epoch.version);
-  codec::PutVarint(&out, split.parts.size());
-  for (const SplitCommand::Part& part : split.parts) {
-    codec::PutBytes(&out, part.end_key);
-    codec::PutVarint(&out, part.region.value());
-    codec::PutVarint(&out, part.peers.size());
-    for (const PeerId peer : part.peers) codec::PutVarint(&out, peer.value());
+  codec::PutVarint(&out, split.children.size());
+  for (const SplitCommand::Child& child : split.children) {
+    codec::PutBytes(&out, child.end_key);
+    codec::PutVarint(&out, child.region.value());
+    codec::PutVarint(&out, child.peers.size());
+    for (const PeerId peer : child.peers) codec::PutVarint(&out, peer.value());
   }
   return out;
 }
@@ -40,38 +41,38 @@ Result<SplitCommand> DecodeSplit(std::string_view bytes) {
   SplitCommand split;
   split.epoch.conf_version = reader.Varint();
   split.epoch.version = reader.Varint();
-  const std::uint64_t parts = reader.Varint();
-  for (std::uint64_t i = 0; i < parts && reader.ok(); ++i) {
-    SplitCommand::Part part;
-    part.end_key = reader.Bytes();
-    part.region = RegionId(reader.Varint());
+  const std::uint64_t count = reader.Varint();
+  for (std::uint64_t i = 0; i < count && reader.ok(); ++i) {
+    SplitCommand::Child child;
+    child.end_key = reader.Bytes();
+    child.region = RegionId(reader.Varint());
     const std::uint64_t peers = reader.Varint();
     for (std::uint64_t j = 0; j < peers && reader.ok(); ++j) {
-      part.peers.emplace_back(reader.Varint());
+      child.peers.emplace_back(reader.Varint());
     }
-    split.parts.push_back(std::move(part));
+    split.children.push_back(std::move(child));
   }
   if (!reader.Done()) return Status(Code::kCorruption, "split: wrong length");
   return split;
 }
 
-std::vector<Region> PartsOf(const Region& region, const SplitCommand& split) {
-  std::vector<Region> parts;
-  Region left = region;
-  left.epoch.version += split.parts.size();
-  for (const SplitCommand::Part& part : split.parts) {
-    RUTILE_CHECK(part.peers.size() == region.peers.size(), ToString(region));
-    Region& born = parts.emplace_back(left);
-    born.id = part.region;
-    born.end_key = part.end_key;
-    born.last_peer = {};
-    born.merges = 0;
-    born.absorbed = {};
-    for (std::size_t i = 0; i < part.peers.size(); ++i) born.peers[i].id = part.peers[i];
-    left.start_key = part.end_key;
+std::vector<Region> RegionsAfterSplit(const Region& region, const SplitCommand& split) {
+  std::vector<Region> regions;
+  Region parent = region;
+  parent.epoch.version += split.children.size();
+  for (const SplitCommand::Child& child : split.children) {
+    RUTILE_CHECK(child.peers.size() == region.peers.size(), ToString(region));
+    Region& created = regions.emplace_back(parent);
+    created.id = child.region;
+    created.end_key = child.end_key;
+    created.last_peer = {};
+    created.merges = 0;
+    created.last_merge_source = {};
+    for (std::size_t i = 0; i < child.peers.size(); ++i) created.peers[i].id = child.peers[i];
+    parent.start_key = child.end_key;
   }
-  parts.push_back(std::move(left));
-  return parts;
+  regions.push_back(std::move(parent));
+  return regions;
 }
 
 std::uint64_t IdsForSplit(const Region& region, std::size_t keys) {
@@ -84,23 +85,24 @@ Result<SplitCommand> PlanSplit(const Region& region, const std::vector<std::stri
   std::string_view begin = region.start_key;
   for (const std::string& key : keys) {
     if (key <= begin) {
-      const bool is_border = key == region.start_key;
+      const bool is_start_key = key == region.start_key;
       return Status(Code::kFailedPrecondition,
-                    is_border ? "region " + ToString(region.id) + " begins with that key already"
-                              : "the keys to split region " + ToString(region.id) +
-                                    " at are not in order, or not in the region");
+                    is_start_key
+                        ? "region " + ToString(region.id) + " already starts at the split key"
+                        : "the split keys for region " + ToString(region.id) +
+                              " are not in increasing order, or not in the region");
     }
     if (!region.Contains(key)) {
       return Status(Code::kFailedPrecondition,
-                    "a key to split at is not in region " + ToString(region.id));
+                    "a split key is not in region " + ToString(region.id));
     }
-    SplitCommand::Part& part = split.parts.emplace_back();
-    part.end_key = key;
-    part.region = RegionId(first_id++);
-    for (std::size_t i = 0; i < region.peers.size(); ++i) part.peers.emplace_back(first_id++);
+    SplitCommand::Child& child = split.children.emplace_back();
+    child.end_key = key;
+    child.region = RegionId(first_id++);
+    for (std::size_t i = 0; i < region.peers.size(); ++i) child.peers.emplace_back(first_id++);
     begin = key;
   }
-  if (keys.empty()) return Status(Code::kFailedPrecondition, "no key to split at");
+  if (keys.empty()) return Status(Code::kFailedPrecondition, "no split key is given");
   return split;
 }
 

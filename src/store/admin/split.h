@@ -15,43 +15,48 @@
 
 namespace rutile::store {
 
-// A region is cut into parts by an entry of its log. No data move: each member writes the
-// descriptors of the parts, and leads or follows them from then on as groups of their own.
+// A region is split by an entry of its log. No data moves: each member writes the descriptors of
+// the child regions, which are independent Raft groups from then on.
 //
-// The last part keeps the region's id, its log and its members. The others are new: they have the
-// same stores, and peers with ids that nobody had before.
+// The rightmost range keeps the parent's id, log and peers. The other ranges become child regions,
+// which are on the same stores and have new region and peer ids.
 
-// Where the log of a group begins that no snapshot began. All of its first members have the state
-// machine at this place; whoever comes later has nothing, and cannot be brought there by entries:
-// it must get a snapshot, with the descriptor.
-inline constexpr LogId kFirstOfGroup{Term(1), Index(1)};
+// The log position at which a bootstrapped region or a child region starts. All initial members
+// have their state machine at this position. A peer that is added later starts empty and cannot
+// reach this position by replaying the log, so it needs a snapshot, which also carries the
+// descriptor.
+inline constexpr LogId kInitialLogId{Term(1), Index(1)};
 
-// From so many new parts on, all members lead some from the start, and placement scatters them.
-inline constexpr std::size_t kManyParts = 16;
+// If a split creates at least this many children, their initial leaders are spread over all
+// members, and placement scatters them.
+inline constexpr std::size_t kMinChildrenToScatter = 16;
 
-// The payload of the entry; docs/formats/command.md.
+// The payload of a split entry. docs/formats/command.md describes the encoding.
 struct SplitCommand {
-  struct Part {
-    std::string end_key = {};  // Begins where the one before ends.
+  struct Child {
+    std::string end_key = {};  // A child starts where the previous one ends.
     RegionId region = {};
-    std::vector<PeerId> peers = {};  // In the order of the region's.
+    std::vector<PeerId> peers = {};  // In the order of the parent's peers.
   };
-  RegionEpoch epoch = {};  // The proposer's: all of it must be the region's when it is applied.
-  std::vector<Part> parts = {};
+  // The epoch at proposal time. The split is rejected unless both counters still match when it is
+  // applied.
+  RegionEpoch epoch = {};
+  std::vector<Child> children = {};
 };
 std::string EncodeSplit(const SplitCommand& split);
-// Whether a command of a region is one; the others are as EncodeCommand() has them.
+// Returns whether `payload` is a SplitCommand.
 bool IsSplit(std::string_view payload);
 Result<SplitCommand> DecodeSplit(std::string_view bytes);
 
-// What the region becomes, in the order of keys: the new ones, and last the one that keeps its id.
-// The versions of all are the same, and higher than the region's.
-std::vector<Region> PartsOf(const Region& region, const SplitCommand& split);
+// Returns the regions that result from `split`, in key order: first the children, then the parent.
+// All have the same epoch version, which is higher than that of `region`.
+std::vector<Region> RegionsAfterSplit(const Region& region, const SplitCommand& split);
 
-// How many ids a split at so many keys takes: for each new region one, and one for each peer.
+// Returns how many ids a split at `keys` keys needs: one for each child and one for each of its
+// peers.
 std::uint64_t IdsForSplit(const Region& region, std::size_t keys);
-// The command for a split at `keys`, with ids from `first_id` on. kFailedPrecondition, if the
-// region cannot be cut there: they must lie within it, each behind the one before.
+// Builds the command for a split at `keys`, using ids from `first_id` on. Returns
+// kFailedPrecondition unless the keys are strictly increasing and inside the region.
 Result<SplitCommand> PlanSplit(const Region& region, const std::vector<std::string>& keys,
                                std::uint64_t first_id);
 
@@ -61,13 +66,13 @@ struct RegionUpdate {
   std::vector<Region> children = {};          // The regions that were split off, oldest first.
 
   bool empty() const { return region == nullptr; }
-  // Adds a later update, which is not empty.
+  // Adds a later update. REQUIRES: !later.empty().
   void Append(RegionUpdate later);
 };
 
-// How a request for one ended: with the parts, in the order of keys, the one that keeps the
-// region's id last. Of the statuses kUnavailable is worth another try, kFailedPrecondition says
-// what makes no sense.
+// The outcome of a split request. On success it holds the resulting regions in key order, with the
+// parent last. kUnavailable means that a retry may succeed, and kFailedPrecondition that the
+// request is invalid.
 using SplitOutcome = std::variant<std::vector<Region>, RegionError, Status>;
 using SplitDone = UniqueFunction<void(SplitOutcome)>;
 

@@ -23,10 +23,10 @@ Status SplitMergeState::CheckSplit(const Region& region, const raft::Raft& raft,
   };
   const raft::LogTail& tail = raft.tail();
   if (region.joint || raft.configuration_since() > tail.applied()) {
-    return try_again("its members are being changed");
+    return try_again("a membership change is in progress");
   }
   if (split_.term != raft.term()) return {};
-  if (split_.index > tail.applied()) return try_again("it is being split");
+  if (split_.index > tail.applied()) return try_again("another split is in progress");
   if (now - split_proposed_at_ > kSplitCatchUpTimeout) return {};
   for (const raft::PeerStatus& peer : raft.Peers()) {
     if (peer.lately_active && peer.match < split_.index) {
@@ -41,7 +41,7 @@ void SplitMergeState::OnSplitProposed(LogId id, Instant now) {
   split_proposed_at_ = now;
 }
 
-bool SplitMergeState::MayBeFrozen(const raft::Raft& raft) const {
+bool SplitMergeState::MayHavePendingMerge(const raft::Raft& raft) const {
   const raft::LogTail& tail = raft.tail();
   // An earlier leader may have proposed a merge step.
   if (tail.TermAt(tail.applied()) != raft.term()) return true;
@@ -57,7 +57,7 @@ bool SplitMergeState::AddUpdate(RegionUpdate update) {
 RegionUpdate SplitMergeState::TakeReport(const raft::LogTail& tail, bool is_stopped) {
   if (unreported_.empty()) return {};
   const bool is_early = !unreported_.children.empty() && tail.durable() < hold_until_;
-  RUTILE_SOMETIMES(is_early, "store: a split is applied before it is on disk");
+  RUTILE_SOMETIMES(is_early, "store: a split is applied before it is durable");
   if (is_early && !is_stopped) return {};
   return std::exchange(unreported_, {});
 }

@@ -29,7 +29,8 @@ namespace rutile::store {
 // Not thread-safe: owned by Replica and used on its executor.
 class SplitMergeState {
  public:
-  // `replay_to` is the last split whose children a restart found in the log but not in the engine.
+  // `replay_to` is the index of the last split whose children recovery found in the log but not in
+  // the engine.
   explicit SplitMergeState(Index replay_to) : replay_to_(replay_to) {}
 
   // --- Proposals of the leader.
@@ -43,9 +44,9 @@ class SplitMergeState {
   bool IsSplitting(const raft::LogTail& tail) const {
     return split_.index <= tail.committed() && split_.index > tail.applied();
   }
-  // Returns whether an unapplied entry may freeze the region for a merge. A membership change must
-  // wait for it: that takes effect when it is appended, so apply could not reject it.
-  bool MayBeFrozen(const raft::Raft& raft) const;
+  // Returns whether an unapplied entry may prepare a merge. A membership change must wait for such
+  // an entry: the change takes effect when it is appended, so apply could not reject it.
+  bool MayHavePendingMerge(const raft::Raft& raft) const;
   bool HasProposedMerge(Term term) const { return merge_.term == term; }
 
   // --- Reports to the store.
@@ -66,15 +67,18 @@ class SplitMergeState {
   // A follower relies on its leader to campaign in the children. It remembers them for a while, in
   // case it becomes the leader first.
   void RememberLeaderless(const std::vector<Region>& children, Instant now);
-  // Returns the remembered children once, unless they have had the time to elect leaders.
+  // Returns the remembered children and forgets them. Returns none if they have had enough time to
+  // elect leaders.
   std::vector<RegionId> TakeLeaderless(Instant now);
 
-  // Keeps the replica in place until it has applied `index`, since those entries may hold a split.
+  // Prevents destroying or rebuilding the replica until it has applied `index`, since the entries
+  // up to there may contain a split.
   void RequireReplay(Index index) { replay_to_ = std::max(replay_to_, index); }
-  // Returns whether such entries remain and can still be applied.
+  // Returns whether entries that RequireReplay() asked for are unapplied and can still be applied.
   bool MustReplay(const raft::Raft& raft, bool is_apply_stuck) const;
   // Returns whether a committed split may be waiting to be applied.
   bool MayHaveUnappliedSplit(const raft::Raft& raft, bool is_apply_stuck) const;
+  // Returns whether the engine has yet to flush the children of an applied split.
   bool HasUnflushedSplit(std::uint64_t durable_sequence) const {
     return children_sequence_ > durable_sequence;
   }
@@ -85,13 +89,14 @@ class SplitMergeState {
   Instant split_proposed_at_ = {};
   LogId merge_ = {};
 
+  // Descriptor changes that are applied but not yet reported to the store.
   RegionUpdate unreported_;
-  Index hold_until_ = {};
+  Index hold_until_ = {};  // See HoldUntilDurable().
 
-  std::uint64_t children_sequence_ = 0;
-  std::vector<RegionId> leaderless_;
+  std::uint64_t children_sequence_ = 0;  // See OnChildrenStarted().
+  std::vector<RegionId> leaderless_;     // See RememberLeaderless().
   Instant leaderless_until_ = {};
-  Index replay_to_;  // It never decreases.
+  Index replay_to_;  // See RequireReplay(). It never decreases.
 };
 
 }  // namespace rutile::store

@@ -36,11 +36,11 @@ TEST_F(SplitMergeStateTest, ASplitWaitsALimitedTimeForFollowersToGetThePreviousO
   EXPECT_TRUE(state_.CheckSplit(region_, raft_, Now()).ok());
 }
 
-TEST_F(SplitMergeStateTest, AnUnappliedMergeStepMayFreezeTheRegion) {
+TEST_F(SplitMergeStateTest, AnUnappliedMergeStepMayPrepareAMerge) {
   state_.OnMergeProposed(Propose());
-  EXPECT_TRUE(state_.MayBeFrozen(raft_));
+  EXPECT_TRUE(state_.MayHavePendingMerge(raft_));
   Replicate();
-  EXPECT_FALSE(state_.MayBeFrozen(raft_));
+  EXPECT_FALSE(state_.MayHavePendingMerge(raft_));
 }
 
 TEST_F(SplitMergeStateTest, ChildrenAreReportedOnlyWhenTheSplitIsDurable) {

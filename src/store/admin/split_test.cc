@@ -1,4 +1,4 @@
-// Regions that split, in three stores.
+// Tests split commands, and splits on three simulated stores.
 
 #include "store/admin/split.h"
 
@@ -16,15 +16,15 @@
 namespace rutile::store {
 namespace {
 
-const Region kWhole{.id = RegionId(7),
-                    .start_key = "b",
-                    .end_key = "y",
-                    .epoch = {.conf_version = 3, .version = 5},
-                    .peers = {{PeerId(70), StoreId(1)}, {PeerId(71), StoreId(2)}},
-                    .last_peer = PeerId(75)};
+const Region kParent{.id = RegionId(7),
+                     .start_key = "b",
+                     .end_key = "y",
+                     .epoch = {.conf_version = 3, .version = 5},
+                     .peers = {{PeerId(70), StoreId(1)}, {PeerId(71), StoreId(2)}},
+                     .last_peer = PeerId(75)};
 
 TEST(SplitCommandTest, HasGoldenBytes) {
-  const SplitCommand split = PlanSplit(kWhole, {"m"}, 1000).value();
+  const SplitCommand split = PlanSplit(kParent, {"m"}, 1000).value();
   EXPECT_EQ(EncodeSplit(split),
             std::string("\x02\x03\x05\x01\x01m\xE8\x07\x02\xE9\x07\xEA\x07", 13));
   EXPECT_TRUE(IsSplit(EncodeSplit(split)));
@@ -34,32 +34,35 @@ TEST(SplitCommandTest, HasGoldenBytes) {
   EXPECT_FALSE(DecodeSplit("\x02\x03").ok());
 }
 
-TEST(SplitCommandTest, MakesPartsOfTheWhole) {
-  const SplitCommand split = PlanSplit(kWhole, {"m", "p"}, 1000).value();
-  const std::vector<Region> parts = PartsOf(kWhole, DecodeSplit(EncodeSplit(split)).value());
-  ASSERT_EQ(parts.size(), 3u);
+TEST(SplitCommandTest, ChildrenAndParentCoverTheOriginalRange) {
+  const SplitCommand split = PlanSplit(kParent, {"m", "p"}, 1000).value();
+  const std::vector<Region> regions =
+      RegionsAfterSplit(kParent, DecodeSplit(EncodeSplit(split)).value());
+  ASSERT_EQ(regions.size(), 3u);
   const RegionEpoch epoch{.conf_version = 3, .version = 7};
-  EXPECT_EQ(parts[0], (Region{.id = RegionId(1000),
-                              .start_key = "b",
-                              .end_key = "m",
-                              .epoch = epoch,
-                              .peers = {{PeerId(1001), StoreId(1)}, {PeerId(1002), StoreId(2)}}}));
-  EXPECT_EQ(parts[1], (Region{.id = RegionId(1003),
-                              .start_key = "m",
-                              .end_key = "p",
-                              .epoch = epoch,
-                              .peers = {{PeerId(1004), StoreId(1)}, {PeerId(1005), StoreId(2)}}}));
-  Region last = kWhole;
+  EXPECT_EQ(regions[0],
+            (Region{.id = RegionId(1000),
+                    .start_key = "b",
+                    .end_key = "m",
+                    .epoch = epoch,
+                    .peers = {{PeerId(1001), StoreId(1)}, {PeerId(1002), StoreId(2)}}}));
+  EXPECT_EQ(regions[1],
+            (Region{.id = RegionId(1003),
+                    .start_key = "m",
+                    .end_key = "p",
+                    .epoch = epoch,
+                    .peers = {{PeerId(1004), StoreId(1)}, {PeerId(1005), StoreId(2)}}}));
+  Region last = kParent;
   last.start_key = "p";
   last.epoch = epoch;
-  EXPECT_EQ(parts[2], last);
-  EXPECT_EQ(IdsForSplit(kWhole, 2), 6u);
+  EXPECT_EQ(regions[2], last);
+  EXPECT_EQ(IdsForSplit(kParent, 2), 6u);
 }
 
 TEST(SplitCommandTest, TakesKeysWithinTheRegionInOrder) {
   for (const std::vector<std::string>& keys : std::vector<std::vector<std::string>>{
            {}, {""}, {"a"}, {"b"}, {"y"}, {"z"}, {"m", "m"}, {"p", "m"}, {"m", "y"}}) {
-    EXPECT_EQ(PlanSplit(kWhole, keys, 1).status().code(), Code::kFailedPrecondition);
+    EXPECT_EQ(PlanSplit(kParent, keys, 1).status().code(), Code::kFailedPrecondition);
   }
 }
 
@@ -68,29 +71,29 @@ class Split : public testing::SimulatedStores {
   static std::string Key(const std::string& suffix) { return KeyOf(0) + suffix; }
   static std::string Number(int number) { return KeyOf(static_cast<std::uint64_t>(number)); }
 
-  // Asks store `i` to cut the region that began as number 0.
+  // Asks store `i` to split `region`, and waits for the outcome.
   SplitOutcome TrySplit(std::size_t i, const std::vector<std::string>& suffixes,
                         RegionId region = RegionOf(0)) {
-    std::optional<SplitOutcome> ending;
-    AskForSplit(i, suffixes, &ending, region);
-    EXPECT_TRUE(world_.RunUntil([&] { return ending.has_value(); }, Seconds(20)));
-    return ending ? std::move(*ending) : SplitOutcome();
+    std::optional<SplitOutcome> result;
+    RequestSplit(i, suffixes, &result, region);
+    EXPECT_TRUE(world_.RunUntil([&] { return result.has_value(); }, Seconds(20)));
+    return result ? std::move(*result) : SplitOutcome();
   }
-  void AskForSplit(std::size_t i, const std::vector<std::string>& suffixes,
-                   std::optional<SplitOutcome>* ending, RegionId region = RegionOf(0)) {
+  void RequestSplit(std::size_t i, const std::vector<std::string>& suffixes,
+                    std::optional<SplitOutcome>* result, RegionId region = RegionOf(0)) {
     SplitRequest request{.first_id = next_id_, .ids = 1000};
     next_id_ += 1000;
     for (const std::string& suffix : suffixes) request.keys.push_back(Key(suffix));
-    request.done = [ending](SplitOutcome outcome) { *ending = std::move(outcome); };
+    request.done = [result](SplitOutcome outcome) { *result = std::move(outcome); };
     store(i).Split({.region = region}, std::move(request));
   }
   std::vector<Region> SplitAt(const std::vector<std::string>& suffixes) {
     for (int attempt = 0; attempt < 100; ++attempt) {
-      SplitOutcome ending = TrySplit(AwaitLeaderOf(0), suffixes);
-      if (auto* parts = std::get_if<std::vector<Region>>(&ending)) return std::move(*parts);
+      SplitOutcome result = TrySplit(AwaitLeaderOf(0), suffixes);
+      if (auto* regions = std::get_if<std::vector<Region>>(&result)) return std::move(*regions);
       world_.RunFor(Milliseconds(100));
     }
-    ADD_FAILURE() << "it is not split";
+    ADD_FAILURE() << "the region was not split";
     return {};
   }
 
@@ -99,15 +102,15 @@ class Split : public testing::SimulatedStores {
     Term term;
     for (std::size_t i = 0; i < kStores; ++i) {
       if (processes_[i].store == nullptr) continue;
-      const std::optional<GateState> gate = store(i).Gate(region);
-      if (!gate || !gate->is_leader || gate->term <= term) continue;
+      const std::optional<LeaseState> state = store(i).GetLeaseState(region);
+      if (!state || !state->is_leader || state->term <= term) continue;
       leader = i;
-      term = gate->term;
+      term = state->term;
     }
     return leader;
   }
   std::optional<WriteOutcome> PutIn(const Region& region, const std::string& suffix,
-                                    Duration patience = Seconds(20)) {
+                                    Duration timeout = Seconds(20)) {
     std::optional<WriteOutcome> outcome;
     const auto leader = LeaderOfRegion(region.id);
     if (!leader) return outcome;
@@ -115,10 +118,10 @@ class Split : public testing::SimulatedStores {
     command.mutations.push_back({.kind = Mutation::Kind::kPut, .key = Key(suffix), .value = "v"});
     store(*leader).Write({.region = region.id, .epoch = region.epoch}, std::move(command),
                          [&](WriteOutcome found) { outcome = std::move(found); });
-    world_.RunUntil([&] { return outcome.has_value(); }, patience);
+    world_.RunUntil([&] { return outcome.has_value(); }, timeout);
     return outcome;
   }
-  // Tries until it is taken.
+  // Retries until the write succeeds.
   void MustPut(const Region& region, const std::string& suffix) {
     const auto is_put = [&] {
       const auto outcome = PutIn(region, suffix);
@@ -131,36 +134,37 @@ class Split : public testing::SimulatedStores {
     ADD_FAILURE() << suffix << " is not written to " << ToString(region);
   }
 
-  // Whether all stores have these regions as they are, and nothing else.
-  bool Have(const std::vector<Region>& parts) {
+  // Returns whether every running store has exactly these regions.
+  bool StoresHave(const std::vector<Region>& regions) {
     for (std::size_t i = 0; i < kStores; ++i) {
       if (processes_[i].store == nullptr) continue;
-      const std::vector<GateState> gates = store(i).Gates();
-      if (gates.size() != parts.size()) return false;
-      for (const Region& part : parts) {
-        const auto gate = store(i).Gate(part.id);
-        if (!gate || *gate->region != part) return false;
+      const std::vector<LeaseState> states = store(i).ListLeaseStates();
+      if (states.size() != regions.size()) return false;
+      for (const Region& descriptor : regions) {
+        const auto state = store(i).GetLeaseState(descriptor.id);
+        if (!state || *state->region != descriptor) return false;
       }
     }
     return true;
   }
-  bool WillHave(const std::vector<Region>& parts, Duration patience = Seconds(60)) {
-    return world_.RunUntil([&] { return Have(parts); }, patience);
+  bool AwaitRegions(const std::vector<Region>& regions, Duration timeout = Seconds(60)) {
+    return world_.RunUntil([&] { return StoresHave(regions); }, timeout);
   }
   std::set<std::string> KeysOn(std::size_t i) {
     std::set<std::string> keys;
     const auto snapshot = processes_[i].engine->GetSnapshot();
-    const auto iterator = snapshot->NewIterator(engine::Family::kDefault, {});
+    const auto iterator = snapshot->NewIterator(engine::ColumnFamily::kDefault, {});
     for (iterator->Seek(""); iterator->Valid(); iterator->Next()) {
       keys.insert(std::string(codec::UserKey(iterator->key())).substr(KeyOf(0).size()));
     }
     return keys;
   }
-  // Whether nobody has needed a snapshot: then logs begin where those of others do.
+  // Expects that no replica has needed a snapshot, so every log still starts at the initial
+  // position.
   void ExpectNoSnapshots() {
     for (std::size_t i = 0; i < kStores; ++i) {
       for (const ReplicaStatus& replica : Replicas(i)) {
-        EXPECT_EQ(replica.base, kFirstOfGroup.index) << i << " " << ToString(replica.region);
+        EXPECT_EQ(replica.base, kInitialLogId.index) << i << " " << ToString(replica.region);
       }
     }
   }
@@ -168,28 +172,28 @@ class Split : public testing::SimulatedStores {
   std::uint64_t next_id_ = 1000;
 };
 
-TEST_F(Split, PartsAreLedAtOnceFromWhereTheWholeWas) {
+TEST_F(Split, ChildrenAreLedImmediatelyByTheParentsLeader) {
   Begin(1);
   const std::size_t leader = AwaitLeaderOf(0);
   for (const char* suffix : {"a", "c", "e"}) MustPut(regions_[0], suffix);
-  const std::vector<Region> parts = SplitAt({"b", "d"});
-  ASSERT_EQ(parts.size(), 3u);
+  const std::vector<Region> regions = SplitAt({"b", "d"});
+  ASSERT_EQ(regions.size(), 3u);
   const Duration applied = world_.Now();
   const auto all_led = [&] {
-    return std::ranges::all_of(parts, [&](const Region& part) {
-      return LeaderOfRegion(part.id) == std::optional(leader);
+    return std::ranges::all_of(regions, [&](const Region& descriptor) {
+      return LeaderOfRegion(descriptor.id) == std::optional(leader);
     });
   };
   EXPECT_TRUE(world_.RunUntil(all_led, Milliseconds(100)));
-  for (const Region& part : parts) {
-    const std::string key = part.end_key == Key("b")   ? "a2"
-                            : part.end_key == Key("d") ? "c2"
-                                                       : "e2";
-    const auto outcome = PutIn(part, key, Milliseconds(100));
-    EXPECT_TRUE(outcome && std::holds_alternative<CommandResult>(*outcome)) << ToString(part);
+  for (const Region& descriptor : regions) {
+    const std::string key = descriptor.end_key == Key("b")   ? "a2"
+                            : descriptor.end_key == Key("d") ? "c2"
+                                                             : "e2";
+    const auto outcome = PutIn(descriptor, key, Milliseconds(100));
+    EXPECT_TRUE(outcome && std::holds_alternative<CommandResult>(*outcome)) << ToString(descriptor);
   }
   EXPECT_LT(world_.Now() - applied, Milliseconds(200));
-  EXPECT_TRUE(WillHave(parts));
+  EXPECT_TRUE(AwaitRegions(regions));
   world_.RunFor(Seconds(2));
   for (std::size_t i = 0; i < kStores; ++i) {
     EXPECT_EQ(KeysOn(i), (std::set<std::string>{"a", "a2", "c", "c2", "e", "e2"})) << i;
@@ -197,10 +201,10 @@ TEST_F(Split, PartsAreLedAtOnceFromWhereTheWholeWas) {
   ExpectNoSnapshots();
 }
 
-TEST_F(Split, WhoKnowsTheWholeIsToldOfAllParts) {
+TEST_F(Split, EpochNotMatchListsAllResultingRegions) {
   Begin(1);
   AwaitLeaderOf(0);
-  const std::vector<Region> parts = SplitAt({"b", "d"});
+  const std::vector<Region> regions = SplitAt({"b", "d"});
   world_.RunFor(Seconds(1));
   const auto outcome = PutIn(regions_[0], "a");
   ASSERT_TRUE(outcome);
@@ -209,18 +213,18 @@ TEST_F(Split, WhoKnowsTheWholeIsToldOfAllParts) {
   const auto* changed = std::get_if<EpochNotMatch>(error);
   ASSERT_NE(changed, nullptr) << ToString(*error);
   EXPECT_EQ(changed->current.size(), 3u);
-  for (const Region& part : parts) {
-    EXPECT_EQ(std::ranges::count(changed->current, part), 1) << ToString(part);
+  for (const Region& descriptor : regions) {
+    EXPECT_EQ(std::ranges::count(changed->current, descriptor), 1) << ToString(descriptor);
   }
 }
 
-TEST_F(Split, WhatMakesNoSenseIsRefused) {
+TEST_F(Split, InvalidRequestsAreRejected) {
   Begin(1);
   const std::size_t leader = AwaitLeaderOf(0);
   for (const std::vector<std::string>& keys :
        std::vector<std::vector<std::string>>{{}, {""}, {"b", "b"}, {"d", "b"}}) {
-    const SplitOutcome ending = TrySplit(leader, keys);
-    const auto* status = std::get_if<Status>(&ending);
+    const SplitOutcome result = TrySplit(leader, keys);
+    const auto* status = std::get_if<Status>(&result);
     ASSERT_NE(status, nullptr);
     EXPECT_EQ(status->code(), Code::kFailedPrecondition) << status->ToString();
   }
@@ -234,15 +238,16 @@ TEST_F(Split, WhatMakesNoSenseIsRefused) {
   ASSERT_TRUE(world_.RunUntil([&] { return stale.has_value(); }, Seconds(5)));
   ASSERT_TRUE(std::holds_alternative<RegionError>(*stale));
   EXPECT_TRUE(std::holds_alternative<EpochNotMatch>(std::get<RegionError>(*stale)));
-  EXPECT_TRUE(Have({*store(leader).Gate(RegionOf(0))->region})) << "nothing has happened";
+  EXPECT_TRUE(StoresHave({*store(leader).GetLeaseState(RegionOf(0))->region}))
+      << "nothing has happened";
 }
 
-TEST_F(Split, OfTwoAtOnceOneWins) {
+TEST_F(Split, OnlyOneOfTwoConcurrentSplitsSucceeds) {
   Begin(1);
   const std::size_t leader = AwaitLeaderOf(0);
   std::optional<SplitOutcome> first, second;
-  AskForSplit(leader, {"b"}, &first);
-  AskForSplit(leader, {"c"}, &second);
+  RequestSplit(leader, {"b"}, &first);
+  RequestSplit(leader, {"c"}, &second);
   ASSERT_TRUE(world_.RunUntil([&] { return first && second; }, Seconds(20)));
   EXPECT_TRUE(std::holds_alternative<std::vector<Region>>(*first));
   const auto* status = std::get_if<Status>(&*second);
@@ -250,38 +255,38 @@ TEST_F(Split, OfTwoAtOnceOneWins) {
   EXPECT_EQ(status->code(), Code::kUnavailable);
 }
 
-// Whoever was away replays the splits, and gets no data twice.
+// A member that was down replays the splits from the log, and receives no data twice.
 TEST_F(Split, AMemberThatLagsNeedsNoSnapshot) {
   Begin(1);
   const std::size_t leader = AwaitLeaderOf(0);
-  const std::size_t late = (leader + 1) % kStores;
+  const std::size_t lagging = (leader + 1) % kStores;
   MustPut(regions_[0], "a");
-  Kill(late);
-  std::vector<Region> parts;
+  Kill(lagging);
+  std::vector<Region> regions;
   for (int i = 0; i < 20; ++i) {
     const std::vector<Region> two = SplitAt({Number(i + 1)});
     ASSERT_EQ(two.size(), 2u);
-    if (!parts.empty()) parts.pop_back();
-    parts.insert(parts.end(), two.begin(), two.end());
-    // What is written to a part is not lost on who does not have it yet.
+    if (!regions.empty()) regions.pop_back();
+    regions.insert(regions.end(), two.begin(), two.end());
+    // A write to a child must also reach the member that does not have the child yet.
     MustPut(two[0], Number(i) + "x");
   }
-  Start(late);
-  EXPECT_TRUE(WillHave(parts));
+  Start(lagging);
+  EXPECT_TRUE(AwaitRegions(regions));
   world_.RunFor(Seconds(5));
-  EXPECT_EQ(KeysOn(late), KeysOn(leader));
+  EXPECT_EQ(KeysOn(lagging), KeysOn(leader));
   ExpectNoSnapshots();
 }
 
-// Its engine is back before the split then, and the log of a part is not.
-TEST_F(Split, ACrashAtAnyMomentLosesNoPart) {
+// A crash can take the engine back to before the split while a child's log survives.
+TEST_F(Split, ACrashAtAnyPointLosesNoChild) {
   Begin(1);
-  std::vector<Region> parts = {regions_[0]};
+  std::vector<Region> regions = {regions_[0]};
   std::set<std::string> written;
   for (int round = 0; round < 30; ++round) {
     const std::string number = Number(round + 1);
-    std::optional<SplitOutcome> ending;
-    AskForSplit(AwaitLeaderOf(0), {number}, &ending);
+    std::optional<SplitOutcome> result;
+    RequestSplit(AwaitLeaderOf(0), {number}, &result);
     world_.RunFor(Microseconds(200 * round));
     const bool all = round % 3 == 0;
     const std::size_t one = static_cast<std::size_t>(round) % kStores;
@@ -293,22 +298,22 @@ TEST_F(Split, ACrashAtAnyMomentLosesNoPart) {
     }
     AwaitLeaderOf(0);
     world_.RunFor(Seconds(3));
-    const Region left = *store(*LeaderOf(0)).Gate(RegionOf(0))->region;
+    const Region left = *store(*LeaderOf(0)).GetLeaseState(RegionOf(0))->region;
     if (left.start_key == Key(number)) {
-      // The new one is the one whose keys end there.
-      Region part;
-      for (const GateState& gate : store(*LeaderOf(0)).Gates()) {
-        if (gate.region->end_key == left.start_key) part = *gate.region;
+      // The child is the region that ends where the parent now starts.
+      Region descriptor;
+      for (const LeaseState& state : store(*LeaderOf(0)).ListLeaseStates()) {
+        if (state.region->end_key == left.start_key) descriptor = *state.region;
       }
-      ASSERT_FALSE(part.IsWaiting()) << round;
-      parts.back() = part;
-      parts.push_back(left);
-      MustPut(part, Number(round) + "x");
+      ASSERT_FALSE(descriptor.IsUninitialized()) << round;
+      regions.back() = descriptor;
+      regions.push_back(left);
+      MustPut(descriptor, Number(round) + "x");
       written.insert(Number(round) + "x");
     }
-    ASSERT_TRUE(WillHave(parts)) << round;
+    ASSERT_TRUE(AwaitRegions(regions)) << round;
   }
-  EXPECT_GT(parts.size(), 10u);
+  EXPECT_GT(regions.size(), 10u);
   world_.RunFor(Seconds(5));
   for (std::size_t i = 0; i < kStores; ++i) EXPECT_EQ(KeysOn(i), written) << i;
 }

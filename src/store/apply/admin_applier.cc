@@ -15,7 +15,8 @@ namespace rutile::store {
 
 Status AdminApplier::ApplyConfiguration(std::string_view payload, ApplyBatch& batch) {
   RUTILE_ASSIGN_OR_RETURN(region_, RegionAfter(region_, payload));
-  batch.changes().Put(engine::Family::kMeta, codec::RegionKey(region_.id), EncodeRegion(region_));
+  batch.changes().Put(engine::ColumnFamily::kMeta, codec::RegionKey(region_.id),
+                      EncodeRegion(region_));
   is_changed_ = true;
   return {};
 }
@@ -26,47 +27,53 @@ Result<WriteOutcome> AdminApplier::ApplySplit(std::string_view payload, PeerId s
                                               StateMachine& machine, ApplyBatch& batch) {
   RUTILE_ASSIGN_OR_RETURN(const SplitCommand split, DecodeSplit(payload));
   if (split.epoch != region_.epoch) return WriteOutcome(RegionError(EpochNotMatch{{region_}}));
-  std::vector<Region> parts = PartsOf(region_, split);
+  std::vector<Region> regions = RegionsAfterSplit(region_, split);
   if (region_.HasRemoved(self)) {
-    // A removed peer creates no children. It keeps its whole range, to be destroyed with it.
-    parts.back().start_key = region_.start_key;
-    parts.erase(parts.begin(), std::prev(parts.end()));
+    // A removed peer creates no children. It keeps its whole range, so that all of its data is
+    // destroyed with it.
+    regions.back().start_key = region_.start_key;
+    regions.erase(regions.begin(), std::prev(regions.end()));
   }
-  RUTILE_ASSIGN_OR_RETURN(std::optional<RegionError> refusal, machine.Split(parts, batch));
-  if (refusal) return WriteOutcome(*std::move(refusal));
-  for (const Region& part : parts) {
-    batch.changes().Put(engine::Family::kMeta, codec::RegionKey(part.id), EncodeRegion(part));
-    if (part.id == region_.id) continue;
-    batch.changes().Put(engine::Family::kMeta, codec::AppliedKey(part.id),
-                        EncodeApplied(kFirstOfGroup));
+  RUTILE_ASSIGN_OR_RETURN(std::optional<RegionError> rejection, machine.Split(regions, batch));
+  if (rejection) return WriteOutcome(*std::move(rejection));
+  for (const Region& result : regions) {
+    batch.changes().Put(engine::ColumnFamily::kMeta, codec::RegionKey(result.id),
+                        EncodeRegion(result));
+    if (result.id == region_.id) continue;
+    batch.changes().Put(engine::ColumnFamily::kMeta, codec::AppliedKey(result.id),
+                        EncodeApplied(kInitialLogId));
   }
-  batch.NoteMarks();
-  staged_ = std::move(parts);
+  batch.RecordMetadataChange();
+  staged_ = std::move(regions);
   return WriteOutcome(CommandResult());
 }
 
-// The wider target and the source's tombstone reach the engine in one write, with the position.
+// The extended target and the source's tombstone reach the engine in one write, with the applied
+// position.
 Result<WriteOutcome> AdminApplier::ApplyMerge(std::string_view payload, StateMachine& machine,
                                               ApplyBatch& batch) {
   using MergeKind = MergeCommand::Kind;
   RUTILE_ASSIGN_OR_RETURN(const MergeCommand command, DecodeMerge(payload));
   std::optional<Region> after = RegionAfter(region_, command);
-  RUTILE_SOMETIMES(!after && command.kind == MergeKind::kAbsorb, "store: an Absorb comes too late");
+  RUTILE_SOMETIMES(!after && command.kind == MergeKind::kCommit,
+                   "store: a merge commit is rejected for a stale epoch");
   if (!after) return WriteOutcome(RegionError(EpochNotMatch{{region_}}));
-  if (command.kind == MergeKind::kFreeze || command.kind == MergeKind::kAbsorb) {
-    if (auto obstacle = machine.ObstacleToMerge()) return WriteOutcome(*std::move(obstacle));
+  if (command.kind == MergeKind::kPrepare || command.kind == MergeKind::kCommit) {
+    if (auto error = machine.CheckMergeAllowed()) return WriteOutcome(*std::move(error));
   }
-  if (command.kind == MergeKind::kAbsorb) {
+  if (command.kind == MergeKind::kCommit) {
     const Region& source = command.other;
-    absorbed_ = source;
-    RUTILE_RETURN_IF_ERROR(machine.Absorb(source, batch));
-    batch.changes().Put(engine::Family::kMeta, codec::TombstoneKey(source.id),
-                        EncodeTombstone({.peer = source.LastPeer(), .last = AsAbsorbed(source)}));
-    batch.changes().Delete(engine::Family::kMeta, codec::RegionKey(source.id));
-    batch.changes().Delete(engine::Family::kMeta, codec::AppliedKey(source.id));
-    batch.NoteMarks();
+    merge_source_ = source;
+    RUTILE_RETURN_IF_ERROR(machine.CommitMerge(source, batch));
+    batch.changes().Put(
+        engine::ColumnFamily::kMeta, codec::TombstoneKey(source.id),
+        EncodeTombstone({.peer = source.LastPeer(), .last = AsMergedSource(source)}));
+    batch.changes().Delete(engine::ColumnFamily::kMeta, codec::RegionKey(source.id));
+    batch.changes().Delete(engine::ColumnFamily::kMeta, codec::AppliedKey(source.id));
+    batch.RecordMetadataChange();
   }
-  batch.changes().Put(engine::Family::kMeta, codec::RegionKey(region_.id), EncodeRegion(*after));
+  batch.changes().Put(engine::ColumnFamily::kMeta, codec::RegionKey(region_.id),
+                      EncodeRegion(*after));
   staged_ = {*std::move(after)};
   return WriteOutcome(CommandResult());
 }
@@ -79,7 +86,7 @@ void AdminApplier::AdoptStaged() {
 Rare<Region> AdminApplier::OnStagedWritten() {
   is_changed_ = true;
   std::ranges::move(std::exchange(staged_, {}), std::back_inserter(children_));
-  return std::exchange(absorbed_, Rare<Region>());
+  return std::exchange(merge_source_, Rare<Region>());
 }
 
 void AdminApplier::OnSnapshotInstalled(Region region) {

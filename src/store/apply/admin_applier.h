@@ -26,8 +26,8 @@ class AdminApplier {
 
   const Region& region() const { return region_; }
 
-  // Each takes an entry's payload. A failed Status is fatal for the replica, whereas a RegionError
-  // only rejects the entry.
+  // Each of these applies one entry, given its payload. A failed Status is fatal for the replica,
+  // whereas a RegionError only rejects the entry.
   Status ApplyConfiguration(std::string_view payload, ApplyBatch& batch);
   Result<WriteOutcome> ApplySplit(std::string_view payload, PeerId self, StateMachine& machine,
                                   ApplyBatch& batch);
@@ -40,11 +40,12 @@ class AdminApplier {
   void AdoptStaged();
   Rare<Region> OnStagedWritten();
   // Returns whether the last ApplyMerge() has begun to take over a source, even if it then failed.
-  bool is_absorbing() const { return absorbed_.has_value(); }
+  bool is_committing_merge() const { return merge_source_.has_value(); }
 
-  // Takes the descriptor that came with a snapshot.
+  // Adopts the descriptor that came with a snapshot.
   void OnSnapshotInstalled(Region region);
-  // Takes the descriptor that the engine has after a failure. This is not reported as a change.
+  // Adopts the descriptor that is stored in the engine after a failure. This is not reported as a
+  // change.
   void Restore(Region region) { region_ = std::move(region); }
 
   bool has_unreported_change() const { return is_changed_; }
@@ -55,9 +56,10 @@ class AdminApplier {
   Region region_;
   // The result of the current entry: any child regions, followed by this region's next descriptor.
   std::vector<Region> staged_;
-  Rare<Region> absorbed_;         // The source, if the current entry commits a merge.
-  std::vector<Region> children_;  // They are in the engine. It is empty unless `is_changed_`.
-  bool is_changed_ = false;
+  Rare<Region> merge_source_;  // The source, if the current entry commits a merge.
+  // Child regions that are in the engine but not reported yet. It is empty unless `is_changed_`.
+  std::vector<Region> children_;
+  bool is_changed_ = false;  // The descriptor has changed since the last TakeChange().
 };
 
 }  // namespace rutile::store

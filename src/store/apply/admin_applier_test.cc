@@ -13,11 +13,11 @@
 namespace rutile::store {
 namespace {
 
-// The fixture is also the batch, and a state machine without data.
+// The fixture also serves as the batch and as a state machine without data.
 class AdminApplierTest : public ::testing::Test, public ApplyBatch, public StateMachine {
  public:
   engine::WriteBatch& changes() override { return changes_; }
-  Result<std::optional<std::string>> Get(engine::Family, std::string_view) override {
+  Result<std::optional<std::string>> Get(engine::ColumnFamily, std::string_view) override {
     return std::optional<std::string>();
   }
   Result<WriteOutcome> Apply(LogId, std::string_view, ApplyBatch&) override {
@@ -73,10 +73,10 @@ TEST_F(AdminApplierTest, CommittingAMergeWidensTheRegionAndNamesTheSource) {
                       .end_key = "c",
                       .epoch = {2, 1},
                       .peers = {{PeerId(1), StoreId(1)}},
-                      .frozen = Freeze{.target = region_.id, .epoch = region_.epoch}};
-  const std::string payload = EncodeMerge({MergeCommand::Kind::kAbsorb, region_.epoch, source});
+                      .pending_merge = PendingMerge{.target = region_.id, .epoch = region_.epoch}};
+  const std::string payload = EncodeMerge({MergeCommand::Kind::kCommit, region_.epoch, source});
   ASSERT_TRUE(admin_.ApplyMerge(payload, *this, *this).ok());
-  ASSERT_TRUE(admin_.is_absorbing());
+  ASSERT_TRUE(admin_.is_committing_merge());
   EXPECT_EQ(source.id, Commit()->id);
   EXPECT_EQ("a", admin_.region().start_key);
 }

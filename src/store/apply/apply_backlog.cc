@@ -18,12 +18,12 @@ bool ApplyBacklog::AllowInstall() {
   return !std::exchange(is_scheduled_, true);
 }
 
-bool ApplyBacklog::RequestTurn() {
+bool ApplyBacklog::TrySchedule() {
   MutexLock lock(mutex_);
   return !std::exchange(is_scheduled_, true);
 }
 
-bool ApplyBacklog::RequestTurnIfReady() {
+bool ApplyBacklog::TryScheduleIfReady() {
   MutexLock lock(mutex_);
   const bool is_ready = !waiting_.empty() && (!waiting_.front().install || installs_allowed_ > 0);
   return is_ready && !std::exchange(is_scheduled_, true);
@@ -33,9 +33,9 @@ std::vector<ApplyWork> ApplyBacklog::Take() {
   MutexLock lock(mutex_);
   is_scheduled_ = false;
   auto end = std::ranges::find_if(
-      waiting_, [](const ApplyWork& work) { return work.install || work.merges; });
+      waiting_, [](const ApplyWork& work) { return work.install || work.is_merge; });
   if (end == waiting_.end()) return std::exchange(waiting_, {});
-  if (end == waiting_.begin() && (end->merges || installs_allowed_ > 0)) {
+  if (end == waiting_.begin() && (end->is_merge || installs_allowed_ > 0)) {
     if (end->install) --installs_allowed_;
     ++end;
   }
@@ -45,7 +45,7 @@ std::vector<ApplyWork> ApplyBacklog::Take() {
   return works;
 }
 
-void ApplyBacklog::BeginTurn() {
+void ApplyBacklog::BeginTask() {
   MutexLock lock(mutex_);
   is_scheduled_ = false;
 }

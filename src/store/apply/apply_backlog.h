@@ -22,13 +22,13 @@ namespace rutile::store {
 struct Proposal {
   LogId id = {};
   WriteDone done = {};
-  Admitted admitted = {};
-  Instant since = {};
-  Task on_office_lost = {};  // See Store::Write().
+  AdmissionPermit admitted = {};  // Held until the request completes.
+  Instant proposed_at = {};
+  Task on_step_down = {};  // See Store::Write().
   std::shared_ptr<RequestTrace> trace = {};
 };
 
-// A region's data at the moment when a certain entry is applied and no later one.
+// A region's data at the point where a given entry is applied and no later one is.
 struct AppliedView {
   std::unique_ptr<const engine::Snapshot> snapshot = {};
   std::vector<DataRange> ranges = {};
@@ -44,22 +44,22 @@ struct ViewRequest {
 // One item for the apply executor: entries, a snapshot to install, a request for a view, or a stop.
 struct ApplyWork {
   LogSlice slice = {};
-  std::vector<Proposal> proposals = {};
-  std::optional<LogId> install = {};
-  bool merges = false;  // The slice is a single entry, which is a merge step.
-  UniqueFunction<void(const Region& region)> stopped = {};
+  std::vector<Proposal> proposals = {};  // The requests that wait for entries of `slice`, in order.
+  std::optional<LogId> install = {};     // The snapshot to install.
+  bool is_merge = false;                 // The slice is a single entry, which is a merge step.
+  UniqueFunction<void(const Region& region)> on_stopped = {};  // See ApplyQueue::PushStop().
   ViewRequest view = {};
-  Instant since = {};
+  Instant enqueued_at = {};
 };
 
-// The work that waits for a region's ApplyQueue, and whether a turn is scheduled to do it.
+// Holds the pending work of a region's ApplyQueue, and tracks whether an apply task is scheduled.
 //
-// Work leaves in the order in which it came, as much as possible per turn. A snapshot install and a
-// merge step each get a turn of their own, because the queue may have to pause before them. An
-// install also blocks everything behind it until it is allowed.
+// Work is taken in FIFO order, as much as possible per task. A snapshot install and a merge step
+// each get a task of their own, because the queue may have to pause before them. An install also
+// blocks everything behind it until it is allowed.
 //
-// A method that returns true has marked a turn as scheduled, and its caller must post that turn.
-// The turn then begins with Take() or BeginTurn(). So at most one turn is pending.
+// A method that returns true has marked a task as scheduled, and its caller must post that task.
+// The task then begins with Take() or BeginTask(). So at most one task is pending.
 //
 // Thread-safe.
 class ApplyBacklog {
@@ -67,20 +67,21 @@ class ApplyBacklog {
   [[nodiscard]] bool Push(ApplyWork&& work);
   // Allows one more install to begin.
   [[nodiscard]] bool AllowInstall();
-  [[nodiscard]] bool RequestTurn();
-  // Requests a turn only if Take() would return something.
-  [[nodiscard]] bool RequestTurnIfReady();
+  [[nodiscard]] bool TrySchedule();
+  // Schedules a task only if Take() would return work.
+  [[nodiscard]] bool TryScheduleIfReady();
 
-  // Begins a turn and returns its work, which may be none.
+  // Begins a task and returns its work, which may be empty.
   std::vector<ApplyWork> Take();
-  // Begins a turn that continues earlier work.
-  void BeginTurn();
+  // Begins a task that continues earlier work.
+  void BeginTask();
 
  private:
   Mutex mutex_;
   std::vector<ApplyWork> waiting_ GUARDED_BY(mutex_);
   bool is_scheduled_ GUARDED_BY(mutex_) = false;
-  std::uint64_t installs_allowed_ GUARDED_BY(mutex_) = 0;  // It excludes those that have begun.
+  // The number of installs that are allowed and have not begun.
+  std::uint64_t installs_allowed_ GUARDED_BY(mutex_) = 0;
 };
 
 }  // namespace rutile::store

@@ -8,54 +8,54 @@
 namespace rutile::store {
 namespace {
 
-// More would save nothing, and keep the first one's clients waiting.
-constexpr std::size_t kMostSharedBytes = std::size_t{256} << 10;
-constexpr Duration kKeepDeletions = Seconds(20);
+// A larger batch would save nothing, and would delay the clients of its first region.
+constexpr std::size_t kMaxSharedBatchBytes = std::size_t{256} << 10;
+constexpr Duration kFlushDelay = Seconds(20);
 
 }  // namespace
 
-void ApplyGroup::Post(Task turn) {
+void ApplyGroup::Post(Task task) {
   {
     MutexLock lock(mutex_);
-    turns_.push_back(std::move(turn));
-    if (turns_.size() > 1) return;
+    tasks_.push_back(std::move(task));
+    if (tasks_.size() > 1) return;
   }
   executor_.Post([this] { Run(); });
 }
 
-void ApplyGroup::Share(engine::WriteBatch changes, Written written) {
+void ApplyGroup::AddToBatch(engine::WriteBatch changes, WriteCallback on_written) {
   changes_.Append(std::move(changes));
-  waiting_.push_back(std::move(written));
+  callbacks_.push_back(std::move(on_written));
 }
 
-void ApplyGroup::FlushSoon() {
-  if (std::exchange(will_flush_, true)) return;
-  executor_.PostAfter(kKeepDeletions, [this] {
-    will_flush_ = false;
+void ApplyGroup::ScheduleFlush() {
+  if (std::exchange(is_flush_scheduled_, true)) return;
+  executor_.PostAfter(kFlushDelay, [this] {
+    is_flush_scheduled_ = false;
     engine_.StartFlush();
   });
 }
 
 void ApplyGroup::Run() {
-  std::vector<Task> turns;
+  std::vector<Task> tasks;
   {
     MutexLock lock(mutex_);
-    turns.swap(turns_);
+    tasks.swap(tasks_);
   }
-  for (Task& turn : turns) {
-    turn();
-    if (changes_.size_bytes() >= kMostSharedBytes) Write();
+  for (Task& task : tasks) {
+    task();
+    if (changes_.size_bytes() >= kMaxSharedBatchBytes) Write();
   }
   Write();
 }
 
 void ApplyGroup::Write() {
-  if (waiting_.empty()) return;
-  RUTILE_SOMETIMES(waiting_.size() > 1, "store: several regions share a batch of the engine");
+  if (callbacks_.empty()) return;
+  RUTILE_SOMETIMES(callbacks_.size() > 1, "store: several regions share one engine write");
   const Status status = engine_.Write(changes_);
   changes_.Clear();
-  for (Written& written : waiting_) written(status);
-  waiting_.clear();
+  for (WriteCallback& on_written : callbacks_) on_written(status);
+  callbacks_.clear();
 }
 
 }  // namespace rutile::store

@@ -10,23 +10,27 @@
 
 namespace rutile::store {
 
-// Gives the apply queues of one executor their turns, and writes what they have changed in one
-// batch of the engine. With many regions each has an entry or two, and a write costs more than they
-// do.
+// Runs the tasks of all apply queues on one executor, and combines their changes into one engine
+// write. With many regions, each has only an entry or two to apply, and the fixed cost of a write
+// would dominate.
+//
+// Post() is thread-safe. The other methods must be called on the executor.
 class ApplyGroup {
  public:
-  using Written = UniqueFunction<void(const Status&)>;
+  using WriteCallback = UniqueFunction<void(const Status&)>;
 
-  // The executor is shut down before this is destroyed.
+  // `executor` must be shut down before the group is destroyed.
   ApplyGroup(engine::KvEngine& engine, Executor& executor) : engine_(engine), executor_(executor) {}
 
-  // Any thread. All that was shared before the call is written before `turn` runs.
-  void Post(Task turn);
-  // As the last thing in a turn. `written` runs on the executor.
-  void Share(engine::WriteBatch changes, Written written);
-  // In a turn that deletes a range. Deletions free the disk only once they are in files, and an
-  // idle engine would keep them in memory for ever.
-  void FlushSoon();
+  // Runs `task` on the executor. All changes that were added before this call are written before it
+  // runs.
+  void Post(Task task);
+  // Adds `changes` to the shared batch. It must be the last thing that a task does. `on_written`
+  // runs on the executor after the write.
+  void AddToBatch(engine::WriteBatch changes, WriteCallback on_written);
+  // Schedules an engine flush. A task calls this when it deletes a range: deletions free disk space
+  // only once they are in SSTs, and an idle engine would keep them in its memtables forever.
+  void ScheduleFlush();
 
  private:
   void Run();
@@ -34,12 +38,14 @@ class ApplyGroup {
 
   engine::KvEngine& engine_;
   Executor& executor_;
-  engine::WriteBatch changes_;  // Only on the executor, as the next two.
-  std::vector<Written> waiting_;
-  bool will_flush_ = false;
+  // The shared batch, and the callbacks that wait for it. These and the flag are used only on the
+  // executor.
+  engine::WriteBatch changes_;
+  std::vector<WriteCallback> callbacks_;
+  bool is_flush_scheduled_ = false;
 
   Mutex mutex_;
-  std::vector<Task> turns_ GUARDED_BY(mutex_);
+  std::vector<Task> tasks_ GUARDED_BY(mutex_);
 };
 
 }  // namespace rutile::store

@@ -31,86 +31,100 @@ namespace rutile::store {
 
 // Applies the committed entries of one region to the engine, in order.
 //
-// Everything that has accumulated in the ApplyBacklog since the last turn goes into one atomic
-// engine batch together with the applied position, so a busy region pays one engine write for many
-// entries. The region's StateMachine applies commands, and an AdminApplier the entries that change
-// the descriptor. A snapshot is installed over several turns, so that other regions get theirs.
+// Everything that has accumulated in the ApplyBacklog since the last apply task goes into one
+// atomic engine batch together with the applied position, so a busy region pays one engine write
+// for many entries. The region's StateMachine applies commands, and an AdminApplier applies the
+// entries that change the descriptor. A snapshot is installed over several tasks, so that it does
+// not block other regions.
 //
-// The Push methods are called on the region's executor. Turns run on the apply executor.
+// The Push methods are called on the region's executor. Apply tasks run on the apply executor.
 class ApplyQueue {
  public:
   struct Options {
     RegionId region = {};
     PeerId self = {};
     std::size_t max_batch_bytes = std::size_t{4} << 20;
-    const Clock* clock = nullptr;    // With both, how long all takes is measured.
-    LogMetrics* metrics = nullptr;   // They outlive the queue.
-    DataWatcher* watcher = nullptr;  // Outlives the queue, too.
-    // For what takes long and keeps nobody else of the apply executor waiting. Null: that one.
+    // If both `clock` and `metrics` are set, apply latency is recorded. They must outlive the
+    // queue.
+    const Clock* clock = nullptr;
+    LogMetrics* metrics = nullptr;
+    DataWatcher* watcher = nullptr;  // Optional. It must outlive the queue.
+    // Runs slow work that must not block the apply executor. If it is null, the apply executor is
+    // used.
     Executor* background = nullptr;
-    ApplyGroup* group = nullptr;  // Of the executor. Null: the queue writes by itself.
+    // The group of the apply executor. If it is null, the queue writes its own batches.
+    ApplyGroup* group = nullptr;
   };
-  // What the owner is told. All run on the apply executor.
+  // Notifications for the owner. All run on the apply executor.
   struct Callbacks {
-    // Entries up to `index` are in the engine. Called once for everything a turn has applied,
-    // before the proposers are answered.
+    // Reports that the entries up to `index` are in the engine. It is called once for a whole batch
+    // of entries, before their proposals complete.
     UniqueFunction<void(Index index)> on_applied;
-    // The descriptor has changed, by an entry or with a snapshot: it is in the engine. So are
-    // `parts`, which were split off since the last call. Called before the on_applied that covers
-    // it, and where nothing more can be applied.
-    UniqueFunction<void(const Region& region, std::vector<Region> parts)> on_region;
-    // The engine or the snapshot's file failed: nothing is applied any more.
+    // Reports that an entry or a snapshot has changed the descriptor. The engine has the new
+    // descriptor and those of `children`, which were split off since the last call. It is called
+    // before the on_applied that covers the change, or when apply has failed.
+    UniqueFunction<void(const Region& region, std::vector<Region> children)> on_region;
+    // Reports an error of the engine or the snapshot file. Nothing more is applied.
     UniqueFunction<void(const Status&)> on_failure;
-    // Data or the snapshot's file are damaged. `is_stuck`: nothing is applied any more; else one
-    // command is given up, since there is no other replica. Null: on_failure is told.
+    // Reports corruption in the data or the snapshot file. If `is_stuck` is set, nothing more is
+    // applied. Otherwise one command was skipped, because the region has no other replica to
+    // recover from. If this callback is null, on_failure is called instead.
     UniqueFunction<void(const Status&, bool is_stuck)> on_damage = {};
-    // Nothing more is applied until OnRoom() is called. Only for regions that merge, as the next.
-    UniqueFunction<void(Growth)> make_room = {};
-    // The engine has the tombstone of `source`, and its keys as this region's.
-    UniqueFunction<void(const Region& source)> on_absorbed = {};
+    // Asks the store for the key range of a merge source. Nothing more is applied until
+    // OnRangeTransfer() is called. Only regions that merge need this callback and the next.
+    UniqueFunction<void(RangeExpansion)> acquire_range = {};
+    // Reports that the engine has the tombstone of `source`, and that its keys now belong to this
+    // region.
+    UniqueFunction<void(const Region& source)> on_merge_committed = {};
   };
 
-  // `applied` is what the engine holds. The references must outlive the queue.
-  ApplyQueue(const Options& options, Region as_applied, engine::KvEngine& engine, FileSystem& files,
-             Executor& executor, std::unique_ptr<StateMachine> machine, LogId applied,
-             Callbacks callbacks);
+  // `applied_region` and `applied` are the descriptor and position that the engine holds. The
+  // references must outlive the queue.
+  ApplyQueue(const Options& options, Region applied_region, engine::KvEngine& engine,
+             FileSystem& files, Executor& executor, std::unique_ptr<StateMachine> machine,
+             LogId applied, Callbacks callbacks);
 
-  // Tasks on the executor run only while `owner` lives, and keep it alive while they run. Before
-  // the first Push. Without it the queue must outlive the executor's tasks.
+  // Makes the queue's tasks run only while `owner` exists, and keep it alive while they run. Call
+  // this before the first Push. Without an owner, the queue must outlive the executor's tasks.
   void SetOwner(std::weak_ptr<const void> owner) { owner_ = std::move(owner); }
 
-  // `slice` continues where the last one, or the last install, ended. Each proposal names an entry
-  // of the slice, in order.
+  // Queues committed entries. `slice` must continue where the previous slice or install ended. Each
+  // proposal names an entry of the slice, in order.
   void PushEntries(LogSlice slice, std::vector<Proposal> proposals);
-  // Replaces the group's data by the snapshot file of `id`. Done before anything pushed later, and
-  // not before MayInstall() was called once for it, on any thread: while the log does not say that
-  // it begins there, a crash in the middle would leave a mixture that nothing repairs.
+  // Queues replacing the region's data with the snapshot file of `id`. The install precedes all
+  // later work, and does not begin until AllowInstall() has been called once for it.
   void PushInstall(LogId id);
-  void MayInstall();
-  void OnRoom(Room room);  // Any thread; not kNotYet.
-  // The group is at its end here: when all that was pushed before is done, `stopped` runs on the
-  // apply executor with the descriptor as applied, and nothing after it is taken.
-  using Stopped = UniqueFunction<void(const Region& region)>;
-  void PushStop(Stopped stopped);
+  // Allows one queued install to begin. Call this, on any thread, when the log durably starts at
+  // the snapshot. Before that, a crash during the install would leave a mix of old and new data
+  // that recovery cannot detect.
+  void AllowInstall();
+  // Resumes apply after Callbacks::acquire_range. `result` must not be kPending. Any thread.
+  void OnRangeTransfer(RangeTransfer result);
+  // Ends the queue. When all earlier work is done, `on_stopped` runs on the apply executor with the
+  // applied descriptor. Later work is discarded.
+  using StopCallback = UniqueFunction<void(const Region& region)>;
+  void PushStop(StopCallback on_stopped);
 
   using View = AppliedView;
-  using Look = UniqueFunction<void(View view)>;
-  // Runs `look` on the apply executor when all is applied up to `at`, and nothing behind it. Never,
-  // if that is over, a snapshot leads past it, or somebody else asks before.
-  void PushLook(Index at, Look look);
+  using ViewCallback = UniqueFunction<void(View view)>;
+  // Runs `done` on the apply executor when exactly the entries up to `at` are applied. It never
+  // runs if apply is already past `at`, a snapshot skips `at`, or a later request replaces this
+  // one.
+  void PushViewRequest(Index at, ViewCallback done);
 
-  // Only for Ranges(). Any thread.
+  // Other threads may call only Ranges() on the result.
   const StateMachine& machine() const { return *machine_; }
-  MarksCache& marks() { return marks_; }  // Any thread.
-  // The last snapshot that was installed since this was made; zero: none. Any thread.
+  RegionMetadataCache& metadata_cache() { return metadata_cache_; }  // Any thread.
+  // Returns the index of the last snapshot that this queue has installed, or zero. Any thread.
   Index installed() const { return Index(installed_.load(std::memory_order_relaxed)); }
-  // Whether damaged data have ended applying for good. Any thread.
+  // Returns whether corruption has stopped apply permanently. Any thread.
   bool is_stuck() const { return is_stuck_.load(); }
-  // How many records of transactions were written or removed since this was made. Any thread.
+  // Returns how many records of the write CF this queue has written or deleted. Any thread.
   std::uint64_t records_changed() const { return records_changed_.load(std::memory_order_relaxed); }
 
  private:
-  struct Answer {
+  // The outcome of a proposal, which is delivered once its entry is in the engine.
+  struct Reply {
     WriteDone done = {};
     WriteOutcome outcome = {};
   };
@@ -123,7 +137,7 @@ class ApplyQueue {
   Executor& background() {
     return options_.background == nullptr ? executor_ : *options_.background;
   }
-  // `task`, which does nothing when the owner is gone.
+  // Wraps `task` so that it does nothing once the owner is gone.
   template <class F>
   auto WhileOwned(F task) {
     return [owner = owner_, task = std::move(task)]() mutable {
@@ -133,36 +147,41 @@ class ApplyQueue {
   }
   void Push(ApplyWork work);
   void Schedule();
-  // Schedules another turn if there is work for it and none is scheduled yet.
+  // Schedules another apply task if there is work for it and none is scheduled yet.
   void ScheduleIfDue();
   void Run();
-  Status Apply(std::vector<ApplyWork>& works, std::vector<Answer>& answers);
-  void Share(Batch& batch, std::vector<Answer> answers);
-  void TellRegion();
-  // After a failure: what is asked for now, and what was not told yet.
-  void LeaveOut(std::vector<ApplyWork> works, std::vector<Answer> answers);
+  Status Apply(std::vector<ApplyWork>& works, std::vector<Reply>& replies);
+  // Passes `batch` to the ApplyGroup, and delivers `replies` after the group has written it.
+  void WriteWithGroup(Batch& batch, std::vector<Reply> replies);
+  void NotifyRegionChange();
+  // After a failure or a stop, fails `replies` and the proposals in `works` with Undetermined. Stop
+  // callbacks still run.
+  void Discard(std::vector<ApplyWork> works, std::vector<Reply> replies);
   Result<WriteOutcome> ApplyCommand(const Entry& entry, Batch& batch);
   Result<WriteOutcome> ApplyMerge(const Entry& entry, Batch& batch);
   // Writes a split or a merge step to the engine, and reloads the state machine.
   Status CommitStaged(Batch& batch);
-  // Whether the store has to make room before the first of `works`. Then they wait here for that.
-  bool AwaitsRoom(std::vector<ApplyWork>& works);
-  Result<std::optional<Growth>> GrowthBy(const ApplyWork& work) const;
-  void Carry(std::vector<ApplyWork> works);
-  Status ApplyEntries(ApplyWork& work, Batch& batch, std::vector<Answer>& answers);
-  // Takes one turn for each batch, so that the other regions of the executor do not wait for all of
-  // it. Nothing else of this region is applied meanwhile.
+  // Returns true, and takes `works`, if the first of them must wait for the key range of a merge
+  // source, or if that check failed.
+  bool MaybeWaitForRange(std::vector<ApplyWork>& works);
+  // Returns the range expansion that `work` causes, if any.
+  Result<std::optional<RangeExpansion>> ExpansionOf(const ApplyWork& work) const;
+  void Process(std::vector<ApplyWork> works);
+  Status ApplyEntries(ApplyWork& work, Batch& batch, std::vector<Reply>& replies);
+  // These three install a snapshot with one task per batch, so that other regions on the executor
+  // are not blocked. Nothing else of this region is applied in the meantime.
   Status BeginInstall(LogId id);
-  Status GoOnInstalling();
+  Status ContinueInstall();
   Status EndInstall();
   void RemoveWhenDurable(const SnapshotFile& file);
-  void Fail(Status status, std::vector<ApplyWork> works, std::vector<Answer> answers);
+  void Fail(Status status, std::vector<ApplyWork> works, std::vector<Reply> replies);
   void ReloadRegion();
-  Status LookNow(Batch& batch);
-  // Returns `status`, which tells of reading what is stored.
-  Status NoteDamage(Status status);
+  Status ServeViewIfReached(Batch& batch);
+  // Sets `saw_corruption_` if `status`, the result of reading stored data, is kCorruption. Returns
+  // `status`.
+  Status RecordCorruption(Status status);
   void CountRecords(const engine::WriteBatch& changes);
-  void EndMarksChange();
+  void EndMetadataChange();
 
   // Constant after construction.
   const Options options_;
@@ -176,17 +195,18 @@ class ApplyQueue {
   const std::unique_ptr<StateMachine> machine_;
   LogId applied_;  // The position that the engine holds.
   AdminApplier admin_;
-  ViewRequest view_;             // It waits until its index is applied.
-  std::vector<ApplyWork> held_;  // It waits for OnRoom(), and blocks the backlog.
+  ViewRequest view_;             // Waits until its index is applied.
+  std::vector<ApplyWork> held_;  // Waits for OnRangeTransfer(), and blocks the backlog.
   // While it is set, nothing else is applied. It belongs to the background executor while
   // `ingest_` is kRunning.
   std::unique_ptr<SnapshotInstall> installing_;
   Ingest ingest_ = Ingest::kNotStarted;
-  bool met_damage_ = false;  // If set, a failure is blamed on this replica's data, not on the node.
-  bool failed_ = false;      // Nothing is applied any more, after a failure or a stop.
+  bool saw_corruption_ =
+      false;             // If set, a failure is blamed on this replica's data, not on the node.
+  bool failed_ = false;  // Nothing is applied any more, after a failure or a stop.
 
   // Any thread.
-  MarksCache marks_;
+  RegionMetadataCache metadata_cache_;
   std::atomic<std::uint64_t> records_changed_ = 0;
   std::atomic<std::uint64_t> installed_ = 0;
   std::atomic<bool> is_stuck_ = false;

@@ -1,4 +1,5 @@
-// What is committed reaches the engine: in order, once, together with the position in the log.
+// Tests that committed entries reach the engine in order, exactly once, and atomically with the
+// applied position.
 
 #include "store/apply/apply_queue.h"
 
@@ -23,7 +24,7 @@
 namespace rutile::store {
 namespace {
 
-using engine::Family;
+using engine::ColumnFamily;
 using ::testing::ElementsAre;
 using ::testing::HasSubstr;
 using ::testing::IsEmpty;
@@ -42,8 +43,9 @@ std::string KeyOf(Index index) {
   return "e" + std::string(6 - digits.size(), '0') + digits;
 }
 
-// Understands: "put <bytes>" keeps the bytes under the entry's key; "previous" answers with what
-// the entry before has put; "own" puts, and answers what it can read of that; "refuse"; "break".
+// A state machine that stores each command under its entry's key. Four commands are special:
+// "previous" also returns what the previous entry stored, "own" returns what it can read of its own
+// write, "refuse" is rejected, and "break" fails with an I/O error.
 class ScriptedMachine final : public StateMachine {
  public:
   explicit ScriptedMachine(std::vector<LogId>& applied, int& loads)
@@ -55,21 +57,21 @@ class ScriptedMachine final : public StateMachine {
     if (command == "break") return Status(Code::kIoError, "cannot be read");
     if (command == "refuse") return WriteOutcome(RegionError(StaleCommand{}));
     if (command == "previous") {
-      RUTILE_ASSIGN_OR_RETURN(result.previous,
-                              batch.Get(Family::kDefault, KeyOf(Index(id.index.value() - 1))));
+      RUTILE_ASSIGN_OR_RETURN(
+          result.previous, batch.Get(ColumnFamily::kDefault, KeyOf(Index(id.index.value() - 1))));
     }
-    batch.changes().Put(Family::kDefault, KeyOf(id.index), std::string(command));
+    batch.changes().Put(ColumnFamily::kDefault, KeyOf(id.index), std::string(command));
     if (command == "own") {
-      RUTILE_ASSIGN_OR_RETURN(result.previous, batch.Get(Family::kDefault, KeyOf(id.index)));
+      RUTILE_ASSIGN_OR_RETURN(result.previous, batch.Get(ColumnFamily::kDefault, KeyOf(id.index)));
     }
     return WriteOutcome(std::move(result));
   }
   std::vector<DataRange> Ranges(const Region&) const override {
-    return {{Family::kDefault, "e", "f"}};
+    return {{ColumnFamily::kDefault, "e", "f"}};
   }
   Status Load(engine::KvEngine& engine) override {
     ++loads_;
-    return engine.Get(Family::kDefault, "e").status();
+    return engine.Get(ColumnFamily::kDefault, "e").status();
   }
 
  private:
@@ -81,7 +83,7 @@ class ApplyQueueTest : public ::testing::Test {
  protected:
   ApplyQueueTest() { Open(); }
 
-  // A process begins; the engine is what was flushed.
+  // Simulates a process start. The engine contains only what was flushed.
   void Open(std::size_t max_batch_bytes = std::size_t{4} << 20) {
     queue_.reset();
     engine_ =
@@ -100,18 +102,18 @@ class ApplyQueueTest : public ::testing::Test {
                 [this](const Status& status) {
                   events_.push_back("failed " + status.ToString());
                 }});
-    // What the process before has posted does nothing any more.
+    // A new owner disables the tasks that the previous process posted.
     process_ = std::make_shared<int>();
     queue_->SetOwner(process_);
     next_ = AppliedInEngine();
   }
 
   LogId AppliedInEngine() const {
-    const auto bytes = engine_->Get(Family::kMeta, codec::AppliedKey(kAppliedRegion)).value();
+    const auto bytes = engine_->Get(ColumnFamily::kMeta, codec::AppliedKey(kAppliedRegion)).value();
     return bytes ? DecodeApplied(*bytes).value() : LogId{};
   }
 
-  // Pushes what follows the last push. Every entry has a proposer, except empty ones.
+  // Pushes entries that continue the previous push. Every entry except empty ones has a proposal.
   void Push(const std::vector<std::string>& commands) {
     LogSlice slice{.prev = next_};
     std::vector<Proposal> proposals;
@@ -121,15 +123,15 @@ class ApplyQueueTest : public ::testing::Test {
       slice.entries.push_back({.id = next_,
                                .type = empty ? EntryType::kEmpty : EntryType::kNormal,
                                .payload = Bytes(command)});
-      if (!empty) proposals.push_back({.id = next_, .done = Answer(next_)});
+      if (!empty) proposals.push_back({.id = next_, .done = Reply(next_)});
     }
     queue_->PushEntries(std::move(slice), std::move(proposals));
   }
-  WriteDone Answer(LogId id) {
+  WriteDone Reply(LogId id) {
     return [this, id](const WriteOutcome& outcome) {
       std::string text = "answered " + ToString(id.index);
       if (const auto* result = std::get_if<CommandResult>(&outcome)) {
-        // Nobody is told of another's entry.
+        // Each proposal must get the result of its own entry.
         EXPECT_EQ(result->payload, ToString(id));
         if (result->previous) text += " " + *result->previous;
       } else {
@@ -138,54 +140,56 @@ class ApplyQueueTest : public ::testing::Test {
       events_.push_back(text);
     };
   }
-  // A snapshot of entries 1..id has come, each with the value "snapshot" and that many spaces.
+  // Writes the file of a received snapshot with the entries 1 to `id`. Each value is "snapshot"
+  // followed by `spaces` spaces.
   void WriteSnapshot(LogId id, std::size_t spaces = 0) {
     const std::string value = "snapshot" + std::string(spaces, ' ');
     auto writer = SnapshotFileWriter::Create(files_, *engine_, kAppliedRegion, id).value();
     Region region = kDescriptor;
     region.epoch.conf_version = 9;
     std::string descriptor;
-    AppendSnapshotRecord(&descriptor, Family::kMeta, codec::RegionKey(kAppliedRegion),
+    AppendSnapshotRecord(&descriptor, ColumnFamily::kMeta, codec::RegionKey(kAppliedRegion),
                          EncodeRegion(region));
     ASSERT_TRUE(writer->Append(descriptor).ok());
     for (std::uint64_t i = 1; i <= id.index.value(); ++i) {
       std::string record;
-      AppendSnapshotRecord(&record, Family::kDefault, KeyOf(Index(i)), value);
+      AppendSnapshotRecord(&record, ColumnFamily::kDefault, KeyOf(Index(i)), value);
       ASSERT_TRUE(writer->Append(record).ok());
     }
     ASSERT_TRUE(writer->Finish().ok());
   }
   void PushInstall(LogId id) {
     queue_->PushInstall(id);
-    queue_->MayInstall();
+    queue_->AllowInstall();
     next_ = id;
   }
   void Run(int seconds = 1) { world_.RunFor(Seconds(seconds)); }
 
-  // All of the group's data, "index=value", without spaces at the end.
+  // Returns all of the region's data as "index=value", without trailing spaces.
   std::vector<std::string> Data() const {
     std::vector<std::string> all;
     const auto snapshot = engine_->GetSnapshot();
-    const auto iterator = snapshot->NewIterator(Family::kDefault, {});
+    const auto iterator = snapshot->NewIterator(ColumnFamily::kDefault, {});
     for (iterator->Seek(""); iterator->Valid(); iterator->Next()) {
       all.push_back(std::to_string(std::stoi(std::string(iterator->key().substr(1)))) + "=" +
                     std::string(iterator->value().substr(0, iterator->value().find(' '))));
     }
     return all;
   }
-  // The applied position that a batch brings; fails the test if it does not belong to the data.
+  // Returns the applied position in `batch`, and fails the test if it does not match the batch's
+  // data.
   static Index PositionIn(const engine::WriteBatch& batch) {
     Index position;
     std::string last_key;
     for (const auto& change : batch.changes()) {
-      if (change.family == Family::kMeta) {
+      if (change.family == ColumnFamily::kMeta) {
         EXPECT_EQ(change.key, codec::AppliedKey(kAppliedRegion));
         position = DecodeApplied(change.value).value().index;
       } else if (change.kind == engine::WriteBatch::Kind::kPut) {
         last_key = change.key;
       }
     }
-    EXPECT_EQ(last_key, KeyOf(position)) << "data and position are not of the same entry";
+    EXPECT_EQ(last_key, KeyOf(position)) << "the data and the position belong to different entries";
     return position;
   }
 
@@ -196,24 +200,24 @@ class ApplyQueueTest : public ::testing::Test {
   std::shared_ptr<const void> process_;
   std::unique_ptr<testing::WatchedEngine> engine_ =
       std::make_unique<testing::WatchedEngine>(engine::OpenMemoryEngine(files_, "kv").value());
-  std::vector<LogId> applied_;  // By the machine, since Open().
+  std::vector<LogId> applied_;  // The entries that the state machine has applied since Open().
   int loads_ = 0;
   std::vector<std::string> events_;
   std::unique_ptr<ApplyQueue> queue_;
-  LogId next_;  // Last pushed.
+  LogId next_;  // The last entry that was pushed.
 };
 
-TEST_F(ApplyQueueTest, WhatGathersIsOneBatchWithItsPosition) {
+TEST_F(ApplyQueueTest, AccumulatedEntriesAreOneBatchWithTheirPosition) {
   Push({"a", "b"});
   Push({"c"});
   EXPECT_THAT(events_, IsEmpty());
-  EXPECT_THAT(engine_->batches(), IsEmpty()) << "on the caller's thread";
+  EXPECT_THAT(engine_->batches(), IsEmpty()) << "nothing is applied on the caller's thread";
   Run();
   EXPECT_THAT(applied_, ElementsAre(Id(1), Id(2), Id(3)));
   EXPECT_THAT(Data(), ElementsAre("1=a", "2=b", "3=c"));
   ASSERT_THAT(engine_->batches(), SizeIs(1));
   EXPECT_EQ(PositionIn(engine_->batches()[0]), Index(3));
-  // The owner learns of the position once, and before anybody is answered.
+  // The owner is notified of the position once, before any proposal completes.
   EXPECT_THAT(events_, ElementsAre("applied 3", "answered 1", "answered 2", "answered 3"));
 
   Push({"d"});
@@ -232,20 +236,20 @@ TEST_F(ApplyQueueTest, EntriesWithoutACommandMoveThePositionOnly) {
   EXPECT_THAT(events_, ElementsAre("applied 3", "answered 2"));
 }
 
-TEST_F(ApplyQueueTest, AnswersGoToTheProposersOfTheirEntriesOnly) {
+TEST_F(ApplyQueueTest, RepliesGoToTheProposersOfTheirEntriesOnly) {
   LogSlice slice{.entries = {{Id(1), EntryType::kNormal, Bytes("a")},
                              {Id(2), EntryType::kNormal, Bytes("b")},
                              {Id(3, 2), EntryType::kNormal, Bytes("c")}}};
   std::vector<Proposal> proposals;
-  proposals.push_back({.id = Id(2), .done = Answer(Id(2))});
-  proposals.push_back({.id = Id(3, 2), .done = Answer(Id(3, 2))});
+  proposals.push_back({.id = Id(2), .done = Reply(Id(2))});
+  proposals.push_back({.id = Id(3, 2), .done = Reply(Id(3, 2))});
   queue_->PushEntries(std::move(slice), std::move(proposals));
   Run();
   EXPECT_THAT(events_, ElementsAre("applied 3", "answered 2", "answered 3"));
   EXPECT_EQ(AppliedInEngine(), Id(3, 2));
 }
 
-TEST_F(ApplyQueueTest, LargeBatchesAreCutBetweenEntriesEachWithItsOwnPosition) {
+TEST_F(ApplyQueueTest, LargeBatchesAreSplitBetweenEntriesEachWithItsOwnPosition) {
   Open(100);
   const std::string long_command(60, 'x');
   Push({long_command, long_command, long_command, "a", "b"});
@@ -264,8 +268,8 @@ TEST_F(ApplyQueueTest, ReadsSeeAllEntriesBeforeAndNothingOfTheirOwn) {
                                    "answered 4 own"));
   Index last;
   for (const engine::WriteBatch& batch : engine_->batches()) {
-    // "own" has changes of an entry that is not complete when it reads: they must not be written
-    // under the position of the entry before, nor be lost.
+    // "own" reads while its entry is incomplete. Its changes must neither be written with the
+    // previous entry's position nor be lost.
     const Index position = PositionIn(batch);
     EXPECT_GT(position, last);
     last = position;
@@ -273,14 +277,14 @@ TEST_F(ApplyQueueTest, ReadsSeeAllEntriesBeforeAndNothingOfTheirOwn) {
   EXPECT_THAT(Data(), ElementsAre("1=a", "2=previous", "3=own", "4=previous"));
 }
 
-TEST_F(ApplyQueueTest, ACommandThatIsRefusedCountsAsApplied) {
+TEST_F(ApplyQueueTest, ARejectedCommandCountsAsApplied) {
   Push({"a", "refuse", "b"});
   Run();
   EXPECT_THAT(events_, ElementsAre("applied 3", "answered 1", "answered 2 error", "answered 3"));
   EXPECT_THAT(Data(), ElementsAre("1=a", "3=b"));
 }
 
-TEST_F(ApplyQueueTest, AMachineThatFailsStopsTheQueueForGood) {
+TEST_F(ApplyQueueTest, AStateMachineFailureStopsTheQueuePermanently) {
   Push({"a"});
   Run();
   events_.clear();
@@ -295,13 +299,13 @@ TEST_F(ApplyQueueTest, AMachineThatFailsStopsTheQueueForGood) {
   Push({"e"});
   PushInstall(Id(100));
   Run();
-  EXPECT_THAT(events_, ElementsAre("answered 6 error")) << "the failure is told once";
+  EXPECT_THAT(events_, ElementsAre("answered 6 error")) << "the failure is reported once";
   EXPECT_EQ(AppliedInEngine(), Id(1));
-  EXPECT_THAT(applied_, SizeIs(3)) << "not even begun";
+  EXPECT_THAT(applied_, SizeIs(3)) << "later entries are not attempted";
 }
 
-TEST_F(ApplyQueueTest, WhatTheEngineDidNotTakeIsNotAcknowledged) {
-  Open(10);  // A batch for each entry.
+TEST_F(ApplyQueueTest, AFailedEngineWriteIsNotAcknowledged) {
+  Open(10);  // Each entry gets its own batch.
   engine_->FailAfter(2);
   Push({"long enough", "long enough", "long enough"});
   Run();
@@ -312,7 +316,7 @@ TEST_F(ApplyQueueTest, WhatTheEngineDidNotTakeIsNotAcknowledged) {
 
 TEST_F(ApplyQueueTest, AConfigurationChangesTheDescriptorInOneWriteWithThePosition) {
   const auto stored = [this] {
-    const auto bytes = engine_->Get(Family::kMeta, codec::RegionKey(kAppliedRegion)).value();
+    const auto bytes = engine_->Get(ColumnFamily::kMeta, codec::RegionKey(kAppliedRegion)).value();
     return bytes ? ToString(DecodeRegion(*bytes).value()) : "";
   };
   const raft::Configuration bigger{.voters = {PeerId(1), PeerId(2)}, .learners = {PeerId(3)}};
@@ -332,7 +336,7 @@ TEST_F(ApplyQueueTest, AConfigurationChangesTheDescriptorInOneWriteWithThePositi
   EXPECT_THAT(applied_, ElementsAre(Id(2))) << "the machine does not see it";
 }
 
-TEST_F(ApplyQueueTest, AConfigurationThatCannotBeStopsTheQueue) {
+TEST_F(ApplyQueueTest, AnInvalidConfigurationStopsTheQueue) {
   queue_->PushEntries(
       {.prev = next_,
        .entries = {{.id = Id(1), .type = EntryType::kConfig, .payload = Bytes("x")}}},
@@ -343,11 +347,11 @@ TEST_F(ApplyQueueTest, AConfigurationThatCannotBeStopsTheQueue) {
   EXPECT_EQ(LogId{}, AppliedInEngine());
 }
 
-TEST_F(ApplyQueueTest, AnInstallReplacesTheDataInItsTurn) {
+TEST_F(ApplyQueueTest, AnInstallReplacesTheDataInLogOrder) {
   ASSERT_TRUE([&] {
     engine::WriteBatch other;
-    other.Put(Family::kDefault, "d", "of another group");
-    other.Put(Family::kDefault, "f", "of another group");
+    other.Put(ColumnFamily::kDefault, "d", "of another group");
+    other.Put(ColumnFamily::kDefault, "f", "of another group");
     return engine_->Write(other).ok();
   }());
   WriteSnapshot(Id(3, 2));
@@ -355,12 +359,12 @@ TEST_F(ApplyQueueTest, AnInstallReplacesTheDataInItsTurn) {
   PushInstall(Id(3, 2));
   Push({"d"});
   Run();
-  EXPECT_EQ(engine_->Get(Family::kDefault, "d").value(), "of another group");
-  EXPECT_EQ(engine_->Get(Family::kDefault, "f").value(), "of another group");
+  EXPECT_EQ(engine_->Get(ColumnFamily::kDefault, "d").value(), "of another group");
+  EXPECT_EQ(engine_->Get(ColumnFamily::kDefault, "f").value(), "of another group");
   ASSERT_TRUE([&] {
     engine::WriteBatch clear;
-    clear.Delete(Family::kDefault, "d");
-    clear.Delete(Family::kDefault, "f");
+    clear.Delete(ColumnFamily::kDefault, "d");
+    clear.Delete(ColumnFamily::kDefault, "f");
     return engine_->Write(clear).ok();
   }());
   EXPECT_THAT(Data(), ElementsAre("1=snapshot", "2=snapshot", "3=snapshot", "4=d"));
@@ -368,12 +372,12 @@ TEST_F(ApplyQueueTest, AnInstallReplacesTheDataInItsTurn) {
   EXPECT_THAT(events_, ElementsAre("applied 2", "answered 1", "answered 2",
                                    "region 7 epoch 9.1 peers 1/1 2/2", "applied 3", "applied 4",
                                    "answered 4"));
-  EXPECT_EQ(loads_, 1) << "the machine's memory is of the old data";
-  Run();  // It stays until its data are durable.
+  EXPECT_EQ(loads_, 1) << "the state machine must reload its state";
+  Run();  // The file stays until its data is durable.
   EXPECT_FALSE(files_.Exists(SnapshotFile(files_, kAppliedRegion, Id(3, 2)).path()));
 }
 
-TEST_F(ApplyQueueTest, AnInstallIsReportedEvenWithNothingBehindIt) {
+TEST_F(ApplyQueueTest, AnInstallIsReportedEvenIfNoEntryFollows) {
   WriteSnapshot(Id(3));
   PushInstall(Id(3));
   Run();
@@ -401,12 +405,12 @@ TEST_F(ApplyQueueTest, ADamagedOrMissingSnapshotStopsTheQueueAndIsKept) {
   EXPECT_THAT(events_[0], HasSubstr("failed NotFound"));
 }
 
-// Another node may begin to send the same one before it is known here that this is not needed.
+// Another node may start sending the same snapshot before this one knows that it is not needed.
 TEST_F(ApplyQueueTest, ASecondTransferOfASnapshotLeavesTheFirstAlone) {
   WriteSnapshot(Id(5, 2), 300'000);
   auto second = SnapshotFileWriter::Create(files_, *engine_, kAppliedRegion, Id(5, 2)).value();
   std::string block;
-  AppendSnapshotRecord(&block, Family::kDefault, "e", std::string(2'000'000, 'x'));
+  AppendSnapshotRecord(&block, ColumnFamily::kDefault, "e", std::string(2'000'000, 'x'));
   ASSERT_TRUE(second->Append(block).ok());
   second->Abandon();
   PushInstall(Id(5, 2));
@@ -416,17 +420,17 @@ TEST_F(ApplyQueueTest, ASecondTransferOfASnapshotLeavesTheFirstAlone) {
               ElementsAre("1=snapshot", "2=snapshot", "3=snapshot", "4=snapshot", "5=snapshot"));
 }
 
-// At every change of the disk during an install: afterwards either the engine has all of it, or it
-// is behind and the files are there to do it again.
-TEST_F(ApplyQueueTest, AnInstallIsWholeOrCanBeRepeatedAfterAPowerCutAnywhere) {
+// Cuts the power at every disk operation of an install. Afterwards either the engine has the whole
+// snapshot, or it has the old position and the files are there to repeat the install.
+TEST_F(ApplyQueueTest, AnInstallIsCompleteOrCanBeRepeatedAfterAPowerCutAnywhere) {
   const std::string path = SnapshotFile(files_, kAppliedRegion, Id(5, 2)).path();
   for (const std::size_t spaces : {std::size_t{0}, std::size_t{300'000}}) {
-    SCOPED_TRACE(spaces == 0 ? "in one file" : "with a table");
-    std::uint64_t cut_at = 1;
-    bool was_cut = true;
-    std::set<bool> installed_at_once;
-    for (; was_cut; ++cut_at) {
-      SCOPED_TRACE(cut_at);
+    SCOPED_TRACE(spaces == 0 ? "in one file" : "with an SST");
+    std::uint64_t fail_after = 1;
+    bool lost_power = true;
+    std::set<bool> installed_before_crash;
+    for (; lost_power; ++fail_after) {
+      SCOPED_TRACE(fail_after);
       files_.Wipe();
       Open(100);
       Push({"old", "old", "old", "old", "old", "old", "old"});
@@ -434,15 +438,16 @@ TEST_F(ApplyQueueTest, AnInstallIsWholeOrCanBeRepeatedAfterAPowerCutAnywhere) {
       ASSERT_TRUE(engine_->Flush().ok());
       WriteSnapshot(Id(5, 2), spaces);
       ASSERT_EQ(files_.Exists(path + ".0"), spaces > 0);
-      files_.FailPowerAfter(cut_at);
-      // The log was reset, so the position goes back in this test: what counts is that it changes.
+      files_.FailPowerAfter(fail_after);
+      // The log was reset, so the position moves backward in this test. It only matters that it
+      // changes.
       PushInstall(Id(5, 2));
       Run(2);
-      was_cut = !files_.has_power();
+      lost_power = !files_.has_power();
       files_.CutPower();
       events_.clear();
       Open(100);
-      installed_at_once.insert(AppliedInEngine() == Id(5, 2));
+      installed_before_crash.insert(AppliedInEngine() == Id(5, 2));
       if (AppliedInEngine() != Id(5, 2)) {
         ASSERT_EQ(AppliedInEngine(), Id(7));
         ASSERT_TRUE(files_.Exists(path));
@@ -454,15 +459,16 @@ TEST_F(ApplyQueueTest, AnInstallIsWholeOrCanBeRepeatedAfterAPowerCutAnywhere) {
                                       "5=snapshot"));
       ASSERT_EQ(AppliedInEngine(), Id(5, 2));
     }
-    EXPECT_GT(cut_at, 4u) << "nothing was tried";
-    EXPECT_THAT(installed_at_once, SizeIs(2)) << "cuts before and after the decisive moment";
+    EXPECT_GT(fail_after, 4u) << "nothing was tried";
+    EXPECT_THAT(installed_before_crash, SizeIs(2))
+        << "the power must fail both before and after the install is durable";
   }
 }
 
-TEST_F(ApplyQueueTest, EachEntryIsAppliedOnceInOrderHoweverPushesAndTurnsInterleave) {
+TEST_F(ApplyQueueTest, EachEntryIsAppliedOnceInOrderHoweverPushesAndTasksInterleave) {
   SeededRandom random(11);
   std::vector<LogId> expected;
-  std::size_t answers = 0;
+  std::size_t replies = 0;
   Open(200);
   for (int step = 0; step < 2000; ++step) {
     if (random.Below(3) == 0) {
@@ -472,12 +478,12 @@ TEST_F(ApplyQueueTest, EachEntryIsAppliedOnceInOrderHoweverPushesAndTurnsInterle
     std::vector<std::string> commands(1 + random.Below(4));
     for (std::string& command : commands) {
       command = random.Below(5) == 0 ? "previous" : std::string(1 + random.Below(80), 'x');
-      ++answers;
+      ++replies;
     }
     Push(commands);
   }
   Run();
-  for (std::size_t i = 1; i <= answers; ++i) expected.push_back(Id(i));
+  for (std::size_t i = 1; i <= replies; ++i) expected.push_back(Id(i));
   EXPECT_EQ(applied_, expected);
   std::size_t answered = 0;
   for (const std::string& event : events_) {
@@ -485,9 +491,9 @@ TEST_F(ApplyQueueTest, EachEntryIsAppliedOnceInOrderHoweverPushesAndTurnsInterle
     ++answered;
     EXPECT_EQ(event.substr(9, event.find(' ', 9) - 9), std::to_string(answered));
   }
-  EXPECT_EQ(answered, answers);
+  EXPECT_EQ(answered, replies);
   EXPECT_GT(engine_->batches().size(), 100u);
-  EXPECT_LT(engine_->batches().size(), answers);
+  EXPECT_LT(engine_->batches().size(), replies);
   for (const engine::WriteBatch& batch : engine_->batches()) PositionIn(batch);
 }
 

@@ -57,11 +57,11 @@ Result<Command> DecodeCommand(std::string_view bytes) {
     Mutation mutation;
     const std::uint8_t kind = reader.Fixed8();
     const std::uint8_t family = reader.Fixed8();
-    if (kind < 1 || kind > 7 || family >= engine::kAllFamilies.size()) {
+    if (kind < 1 || kind > 7 || family >= engine::kAllColumnFamilies.size()) {
       return Status(Code::kCorruption, "command: unknown mutation");
     }
     mutation.kind = static_cast<Mutation::Kind>(kind);
-    mutation.family = static_cast<engine::Family>(family);
+    mutation.family = static_cast<engine::ColumnFamily>(family);
     mutation.key = reader.Bytes();
     if (mutation.kind != Mutation::Kind::kDelete) mutation.value = reader.Bytes();
     if (mutation.kind == Mutation::Kind::kCompareAndSwap) {

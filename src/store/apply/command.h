@@ -12,51 +12,56 @@
 
 namespace rutile::store {
 
-// One change of a region's data. Keys are users' keys; values are as the engine shall hold them.
+// One change to a region's data. The key is a user key, and the value is in its stored form.
 struct Mutation {
   enum class Kind : std::uint8_t {
     kPut = 1,
     kDelete = 2,
-    kDeleteRange = 3,     // [key, value)
-    kCompareAndSwap = 4,  // Raw: compares the live user value, see RawValue.
-    // The region's safe point becomes `value` (see safe_point.h) if it is lower. `key` is any of
-    // the region's.
+    kDeleteRange = 3,     // Deletes [key, value).
+    kCompareAndSwap = 4,  // Raw keys only. Compares the unexpired user value; see RawValue.
+    // Raises the region's safe point to `value` (see safe_point.h) if it is lower. `key` is any key
+    // in the region.
     kRaiseSafePoint = 5,
-    // How far the region is with a flashback (see region_metadata.h): `value`. Goes through whatever
-    // it was if it begins one; otherwise it must be the one that is in progress. `key` as above.
+    // Sets the region's flashback state to `value` (see region_metadata.h). A value that begins a
+    // flashback is accepted in any state. Any other must belong to the flashback in progress. `key`
+    // is any key in the region.
     kSetFlashback = 6,
-    // First in a command: the others are of the flashback that started at `value`, and no others
-    // go through while there is one. `key` as above.
-    kOfFlashback = 7,
+    // As the first mutation of a command, declares that the others belong to the flashback whose
+    // start timestamp is `value`. No other writes are accepted during a flashback. `key` is any key
+    // in the region.
+    kFlashbackWrite = 7,
   };
   Kind kind = Kind::kPut;
-  engine::Family family = engine::Family::kDefault;
+  engine::ColumnFamily family = engine::ColumnFamily::kDefault;
   std::string key = {};
   std::string value = {};
-  // kCompareAndSwap only.
-  std::optional<std::string> expected = {};  // User value; nothing: the key must be absent.
-  bool swap_deletes = false;                 // On a match the key is deleted instead.
+  // The remaining fields are used only by kCompareAndSwap.
+  std::optional<std::string> expected = {};  // A user value. Nullopt requires an absent key.
+  bool swap_deletes = false;                 // If set, a match deletes the key.
 };
 
-// What one log entry of a region does: all its mutations or, on an epoch mismatch, none.
+// The payload of a client write's log entry. Either all mutations are applied or, on an epoch
+// mismatch, none.
 struct Command {
-  RegionEpoch epoch = {};  // The proposer's; checked again when applied.
-  // The proposer's wall clock, in seconds: what "expired" means to every replica that applies it.
+  RegionEpoch epoch = {};  // The epoch at proposal time. Apply checks it again.
+  // The proposer's wall clock time. All replicas use it to decide which raw values have expired.
   std::uint64_t now_seconds = 0;
   std::vector<Mutation> mutations = {};
 
+  // Returns an estimate of the encoded size.
   std::size_t size_bytes() const;
 };
 
-// The stored form; docs/formats/command.md.
+// docs/formats/command.md describes the encoding.
 std::string EncodeCommand(const Command& command);
 Result<Command> DecodeCommand(std::string_view bytes);
 
-// What applying a command gave back to its proposer.
+// The result of applying a command, which is returned to its proposer.
 struct CommandResult {
-  bool swapped = false;                      // kCompareAndSwap.
-  std::optional<std::string> previous = {};  // kCompareAndSwap: the live value before it.
-  std::string payload = {};                  // What a state machine of another kind answers.
+  bool swapped = false;                      // Whether a kCompareAndSwap matched.
+  std::optional<std::string> previous = {};  // The unexpired value before a kCompareAndSwap.
+  // The response of a state machine with its own command format, such as placement's.
+  std::string payload = {};
 };
 
 }  // namespace rutile::store

@@ -10,42 +10,45 @@
 
 namespace rutile::store {
 
-// The marks of a region as its engine has them, for readers who would look them up in every
-// snapshot and nearly always find the same. They are of a version, which a change of them makes odd
-// before it begins and even when it is in the engine: a snapshot that was taken between two looks
-// at the same even version has the marks of that version.
+// Caches a region's metadata (safe point and flashback state), which readers would otherwise look
+// up in every engine snapshot although it rarely changes.
 //
-// Thread-safe; one thread at a time changes.
-class MarksCache {
+// It works like a seqlock. A writer makes the version odd before its engine write and even
+// afterwards. If a reader sees the same even version before and after taking a snapshot, the
+// snapshot has the metadata of that version.
+//
+// Thread-safe, with one writer at a time.
+class RegionMetadataCache {
  public:
-  // Around the write of the engine.
+  // The writer calls these before and after an engine write that changes the metadata.
   void BeginChange() { ++version_; }
   void EndChange() { ++version_; }
 
-  // For a snapshot that is about to be taken, and that was: see above.
+  // A reader calls version() before and after taking its snapshot, and passes both results to
+  // IsStable().
   std::uint64_t version() const { return version_.load(); }
   static bool IsStable(std::uint64_t before, std::uint64_t after) {
     return before == after && before % 2 == 0;
   }
 
-  // What they are is for those to know who remember them here. Null: nobody has remembered any of
-  // that version.
+  // Returns the metadata that is cached for `version`, or null. Its type is known only to the
+  // callers.
   std::shared_ptr<const void> Find(std::uint64_t version) const {
     MutexLock lock(mutex_);
-    return known_version_ == version ? known_ : nullptr;
+    return cached_version_ == version ? cached_ : nullptr;
   }
-  // What a snapshot of that version has.
-  void Remember(std::uint64_t version, std::shared_ptr<const void> marks) {
+  // Caches the metadata that was read from a snapshot of `version`.
+  void Remember(std::uint64_t version, std::shared_ptr<const void> metadata) {
     MutexLock lock(mutex_);
-    known_version_ = version;
-    known_ = std::move(marks);
+    cached_version_ = version;
+    cached_ = std::move(metadata);
   }
 
  private:
   std::atomic<std::uint64_t> version_ = 0;
   mutable Mutex mutex_;
-  std::optional<std::uint64_t> known_version_ GUARDED_BY(mutex_) = {};
-  std::shared_ptr<const void> known_ GUARDED_BY(mutex_);
+  std::optional<std::uint64_t> cached_version_ GUARDED_BY(mutex_) = {};
+  std::shared_ptr<const void> cached_ GUARDED_BY(mutex_);
 };
 
 }  // namespace rutile::store

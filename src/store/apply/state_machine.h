@@ -16,60 +16,63 @@
 
 namespace rutile::store {
 
-// A part of the engine that belongs to one group: [begin, end) of a family.
+// A key range [begin, end) of one column family that belongs to one Raft group.
 struct DataRange {
-  engine::Family family = engine::Family::kDefault;
+  engine::ColumnFamily family = engine::ColumnFamily::kDefault;
   std::string begin = {};
   std::string end = {};
 };
 
-// How a write ended, for the one who asked for it.
+// The outcome of a write, as reported to its caller.
 using WriteOutcome = std::variant<CommandResult, RegionError>;
 using WriteDone = UniqueFunction<void(WriteOutcome)>;
 
-// Where a state machine puts its changes. They reach the engine together with the position in the
-// log that they bring it to, so that no entry is ever applied twice or left out.
+// Collects the changes of a state machine. They are written to the engine atomically with the
+// applied position, so that no entry is ever applied twice or skipped. It is used on the apply
+// executor.
 class ApplyBatch {
  public:
   virtual ~ApplyBatch() = default;
   virtual engine::WriteBatch& changes() = 0;
-  // Reads with all entries before the current one applied. (What the current entry itself has put
-  // into changes() is not seen.)
-  virtual Result<std::optional<std::string>> Get(engine::Family family, std::string_view key) = 0;
-  // Deletes [begin, end), of any size: what one batch cannot hold goes before the current entry, in
-  // writes of its own.
-  virtual Status DeleteRange(engine::Family family, std::string begin, std::string end) {
+  // Reads `key` with all earlier entries applied. It does not see the current entry's own
+  // changes().
+  virtual Result<std::optional<std::string>> Get(engine::ColumnFamily family,
+                                                 std::string_view key) = 0;
+  // Deletes [begin, end), which may have any size. Whatever does not fit into one batch is deleted
+  // in separate writes before the current entry.
+  virtual Status DeleteRange(engine::ColumnFamily family, std::string begin, std::string end) {
     changes().DeleteRange(family, std::move(begin), std::move(end));
     return {};
   }
-  // The changes have, or will have, some of the region's marks: see MarksCache.
-  virtual void NoteMarks() {}
+  // Declares that this batch changes region metadata. See RegionMetadataCache.
+  virtual void RecordMetadataChange() {}
 };
 
-// What the commands in a group's log mean. Deterministic: the same entries from the same state give
-// the same state on every replica. Runs on the group's apply executor only, except for what an
-// implementation says otherwise.
+// Applies the commands in a Raft group's log. It must be deterministic: the same entries applied to
+// the same state give the same state on every replica. Methods run on the group's apply executor
+// unless stated otherwise.
 class StateMachine {
  public:
   virtual ~StateMachine() = default;
-  // A command that does not make sense changes nothing and gives an error; it never fails the
-  // group. A failed Status means that the engine could not be read: the node must stop.
+  // Applies one command. An invalid command changes nothing and returns a RegionError; it never
+  // stops the group. A failed Status means that the engine could not be read, and stops apply.
   virtual Result<WriteOutcome> Apply(LogId id, std::string_view command, ApplyBatch& batch) = 0;
-  // What a snapshot of the group consists of, when `region` is its descriptor. Any thread.
+  // Returns the key ranges that a snapshot of `region` consists of. Any thread.
   virtual std::vector<DataRange> Ranges(const Region& region) const = 0;
-  // Reads from the engine whatever it keeps in memory: at start and after a snapshot was installed.
+  // Reloads the in-memory state from the engine. It is called at startup, and after a snapshot
+  // install, a split or a merge step.
   virtual Status Load(engine::KvEngine& engine) = 0;
-  // The region is about to become `parts`, of which the last is this group's. Whatever of it is not
-  // in ranges of keys goes to each of the others, too. Returns why it cannot be cut now, if there
-  // is a reason; Load() follows when it was.
-  virtual Result<std::optional<RegionError>> Split(const std::vector<Region>& /*parts*/,
+  // Prepares a split into `regions`, the last of which keeps this group's id. It copies any state
+  // that is not stored by key range to each child. Returns an error if the region cannot be split
+  // now. Otherwise Load() follows.
+  virtual Result<std::optional<RegionError>> Split(const std::vector<Region>& /*regions*/,
                                                    ApplyBatch& /*batch*/) {
     return std::optional<RegionError>();
   }
-  // Why the region can be neither frozen nor absorb another now, if there is a reason.
-  virtual std::optional<RegionError> ObstacleToMerge() const { return std::nullopt; }
-  // Takes over what `source` has outside of its ranges of keys. Load() follows.
-  virtual Status Absorb(const Region& /*source*/, ApplyBatch& /*batch*/) { return {}; }
+  // Returns an error if the region can neither prepare nor commit a merge now.
+  virtual std::optional<RegionError> CheckMergeAllowed() const { return std::nullopt; }
+  // Takes over the state of `source` that is not stored by key range. Load() follows.
+  virtual Status CommitMerge(const Region& /*source*/, ApplyBatch& /*batch*/) { return {}; }
 };
 
 }  // namespace rutile::store

@@ -15,13 +15,13 @@ constexpr int kBackgroundStallFactor = 6;
 
 }  // namespace
 
-DiskMonitor::DiskMonitor(const ReplicaOptions& options, const StoreParts& parts,
+DiskMonitor::DiskMonitor(const ReplicaOptions& options, const StoreDeps& deps,
                          const wal::LogStreams& logs, DiskGuard& guard,
                          std::function<void()> on_change)
-    : parts_(parts), logs_(logs), guard_(guard), on_change_(std::move(on_change)) {
-  if (options.late_log == Duration::zero()) return;
-  const Duration limit = std::max(kStallTime, options.late_log);
-  const StoreExecutors& executors = parts.executors;
+    : deps_(deps), logs_(logs), guard_(guard), on_change_(std::move(on_change)) {
+  if (options.slow_log_threshold == Duration::zero()) return;
+  const Duration limit = std::max(kStallTime, options.slow_log_threshold);
+  const StoreExecutors& executors = deps.executors;
   detector_.WatchLog([&logs] { return logs.LongestWait(); }, limit);
   for (Executor* apply : executors.apply) {
     detector_.WatchExecutor("applying entries to the engine", *apply, limit);
@@ -36,18 +36,18 @@ DiskMonitor::DiskMonitor(const ReplicaOptions& options, const StoreParts& parts,
 }
 
 void DiskMonitor::Open() {
-  guard_.Observe(parts_.files.FreeBytes(), logs_.space());
-  if (guard_.refuses_growth()) LogSpace();
+  guard_.Observe(deps_.files.FreeBytes(), logs_.space());
+  if (guard_.rejects_growth()) LogSpace();
   condition_ = ComputeCondition();
 }
 
 void DiskMonitor::Start() {
-  parts_.executors.disk->PostAfter(kMeasureInterval, [this] { MeasureRegularly(); });
-  parts_.executors.control->Post([this] { CheckRegularly(); });
+  deps_.executors.disk->PostAfter(kMeasureInterval, [this] { MeasurePeriodically(); });
+  deps_.executors.control->Post([this] { CheckPeriodically(); });
 }
 
 void DiskMonitor::MeasureSoon() {
-  parts_.executors.disk->Post([this] { MeasureSpace(); });
+  deps_.executors.disk->Post([this] { MeasureSpace(); });
 }
 
 DiskMonitor::Stall DiskMonitor::stall() const {
@@ -55,46 +55,48 @@ DiskMonitor::Stall DiskMonitor::stall() const {
   return stall_;
 }
 
-void DiskMonitor::MeasureRegularly() {
+void DiskMonitor::MeasurePeriodically() {
   MeasureSpace();
-  if (parts_.probe_files != nullptr) WriteProbe();
-  parts_.executors.disk->PostAfter(kMeasureInterval, [this] { MeasureRegularly(); });
+  if (deps_.probe_files != nullptr) WriteProbe();
+  deps_.executors.disk->PostAfter(kMeasureInterval, [this] { MeasurePeriodically(); });
 }
 
 void DiskMonitor::MeasureSpace() {
-  if (!guard_.Observe(parts_.files.FreeBytes(), logs_.space())) return;
+  if (!guard_.Observe(deps_.files.FreeBytes(), logs_.space())) return;
   LogSpace();
-  parts_.executors.control->Post([this] { UpdateCondition(); });
+  deps_.executors.control->Post([this] { UpdateCondition(); });
 }
 
 void DiskMonitor::LogSpace() const {
   const bool is_full = guard_.level() == DiskGuard::Level::kFull;
-  RUTILE_SOMETIMES(guard_.refuses_growth(), "store: a disk is full");
-  RUTILE_SOMETIMES(is_full, "store: a disk is so full that no transaction is ended");
-  RUTILE_SOMETIMES(!guard_.refuses_growth(), "store: a full disk has room again");
-  if (guard_.refuses_growth()) {
-    RUTILE_LOG(
-        parts_.logger, kWarn,
-        is_full ? "writes are refused, but for deletions" : "writes that need space are refused",
-        {"reason", guard_.reason()});
+  RUTILE_SOMETIMES(guard_.rejects_growth(), "store: a disk is full");
+  RUTILE_SOMETIMES(is_full, "store: a disk is too full to finish transactions");
+  RUTILE_SOMETIMES(!guard_.rejects_growth(), "store: a full disk has free space again");
+  if (guard_.rejects_growth()) {
+    RUTILE_LOG(deps_.logger, kWarn,
+               is_full ? "disk is full; writes other than deletions are refused"
+                       : "disk is almost full; writes that add data are refused",
+               {"reason", guard_.reason()});
   } else {
-    RUTILE_LOG(parts_.logger, kInfo, "writes that need space are taken again",
+    RUTILE_LOG(deps_.logger, kInfo, "disk has free space again; all writes are accepted",
                {"free_bytes", std::to_string(guard_.free_bytes())});
   }
 }
 
-// Only the time that this takes matters. A full or failing disk is reported by those that need it.
+// Only the duration of the write matters. Errors are ignored, because the components that need the
+// disk report a full or failing one.
 void DiskMonitor::WriteProbe() {
   if (probe_ == nullptr) {
-    Result<std::unique_ptr<File>> created = parts_.probe_files->Create(kProbeFile);
+    Result<std::unique_ptr<File>> created = deps_.probe_files->Create(kProbeFile);
     if (!created.ok()) return;
     probe_ = std::move(created).value();
   }
   if (!probe_->WriteAt(0, "\n").ok() || !probe_->Sync().ok()) probe_.reset();
 }
 
-void DiskMonitor::CheckRegularly() {
-  parts_.executors.control->PostAfter(StallDetector::kCheckInterval, [this] { CheckRegularly(); });
+void DiskMonitor::CheckPeriodically() {
+  deps_.executors.control->PostAfter(StallDetector::kCheckInterval,
+                                     [this] { CheckPeriodically(); });
   const bool was_stalled = detector_.is_stalled();
   detector_.Check();
   {
@@ -102,25 +104,26 @@ void DiskMonitor::CheckRegularly() {
     stall_ = {.activity = detector_.activity(), .duration = detector_.stalled_for()};
   }
   if (detector_.is_stalled() && !was_stalled) {
-    RUTILE_LOG(parts_.logger, kWarn, "disk writes are blocked; leaders move to other nodes",
+    RUTILE_LOG(deps_.logger, kWarn, "disk writes are blocked; leaders move to other nodes",
                {"blocked", detector_.activity()});
   } else if (was_stalled && !detector_.is_stalled()) {
-    RUTILE_LOG(parts_.logger, kInfo, "the disk has recovered from a stall",
+    RUTILE_LOG(deps_.logger, kInfo, "the disk has recovered from a stall",
                {"free_bytes", std::to_string(guard_.free_bytes())});
   }
   UpdateCondition();
 }
 
 void DiskMonitor::UpdateCondition() {
-  // Whatever has waited for space is about to continue, and is no sign of a stalled device.
-  if (condition() == DiskCondition::kExhausted && !guard_.refuses_growth()) detector_.Reset();
+  // Work that was waiting for free space is about to resume, so its delay does not indicate a
+  // stalled device.
+  if (condition() == DiskCondition::kExhausted && !guard_.rejects_growth()) detector_.Reset();
   const DiskCondition now = ComputeCondition();
   if (condition_.exchange(now) != now) on_change_();
 }
 
 DiskCondition DiskMonitor::ComputeCondition() const {
   const DiskGuard::Level level = guard_.level();
-  if (level == DiskGuard::Level::kRoom) {
+  if (level == DiskGuard::Level::kNormal) {
     return detector_.is_stalled() ? DiskCondition::kStalled : DiskCondition::kHealthy;
   }
   if (detector_.is_stalled()) return DiskCondition::kExhausted;

@@ -20,8 +20,8 @@ namespace rutile::store {
 // Determines the condition of a store's disk.
 //
 // The disk executor reads the free space and writes a small probe file, so that a stall shows on an
-// idle store too. Both can block. The verdict is formed on the control executor, which only watches
-// the others, so it arrives however long the disk hangs.
+// idle store too. Both can block. The condition is computed on the control executor, which only
+// watches the others, so it is updated however long the disk hangs.
 //
 // Thread-safe, except where a method says otherwise.
 class DiskMonitor {
@@ -31,13 +31,13 @@ class DiskMonitor {
   static constexpr Duration kStallTime = Seconds(5);
 
   struct Stall {
-    std::string activity = {};  // What blocked first; empty if the disk is not stalled.
+    std::string activity = {};  // The activity that blocked first, or empty if there is no stall.
     Duration duration = {};
   };
 
   // The references outlive the monitor. `on_change` runs on the control executor after condition()
   // has changed.
-  DiskMonitor(const ReplicaOptions& options, const StoreParts& parts, const wal::LogStreams& logs,
+  DiskMonitor(const ReplicaOptions& options, const StoreDeps& deps, const wal::LogStreams& logs,
               DiskGuard& guard, std::function<void()> on_change);
 
   // Takes the first measurement. Blocking; call it once, before Start().
@@ -51,16 +51,16 @@ class DiskMonitor {
 
  private:
   // These run on the disk executor.
-  void MeasureRegularly();
+  void MeasurePeriodically();
   void MeasureSpace();
   void LogSpace() const;
   void WriteProbe();
   // These run on the control executor.
-  void CheckRegularly();
+  void CheckPeriodically();
   void UpdateCondition();
   DiskCondition ComputeCondition() const;
 
-  const StoreParts& parts_;
+  const StoreDeps& deps_;
   const wal::LogStreams& logs_;
   DiskGuard& guard_;
   const std::function<void()> on_change_;

@@ -29,22 +29,22 @@ void StallDetector::WatchExecutor(std::string activity, Executor& executor, Dura
 
 void StallDetector::Check() {
   if (is_stalled()) stalled_for_ += kCheckInterval;
-  calm_for_ += kCheckInterval;
+  unblocked_for_ += kCheckInterval;
   for (Watched& watched : watched_) {
     const bool is_blocked = watched.is_still_blocked(watched.blocked_for);
     watched.blocked_for = is_blocked ? watched.blocked_for + kCheckInterval : Duration();
     if (watched.blocked_for < watched.limit) continue;
-    calm_for_ = {};
+    unblocked_for_ = {};
     if (!is_stalled()) activity_ = watched.activity;
   }
-  if (is_stalled() && calm_for_ >= kRecoveryTime) Reset();
+  if (is_stalled() && unblocked_for_ >= kRecoveryTime) Reset();
 }
 
 void StallDetector::Reset() {
   for (Watched& watched : watched_) watched.blocked_for = {};
   activity_.clear();
   stalled_for_ = {};
-  calm_for_ = {};
+  unblocked_for_ = {};
 }
 
 }  // namespace rutile::store

@@ -51,7 +51,7 @@ class StallDetector {
   std::vector<Watched> watched_;
   std::string activity_;
   Duration stalled_for_ = {};
-  Duration calm_for_ = {};
+  Duration unblocked_for_ = {};  // The time since any activity was last over its limit.
 };
 
 }  // namespace rutile::store

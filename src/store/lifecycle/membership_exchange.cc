@@ -25,11 +25,11 @@ void MembershipExchange::QueryAll(RegionId region, PeerId peer,
 
 void MembershipExchange::Reply(StoreId to, RegionId region, PeerId peer) {
   const Region known = registry_.LastKnownDescriptor(region);
-  if (!known.IsWaiting()) SendDescriptor(to, peer, known);
+  if (!known.IsUninitialized()) SendDescriptor(to, peer, known);
 }
 
 void MembershipExchange::SendDescriptor(StoreId to, PeerId peer, const Region& descriptor) {
-  transport_.Send(to, Encode(MembershipNews{.to = peer, .region = descriptor}));
+  transport_.Send(to, Encode(MembershipUpdate{.to = peer, .region = descriptor}));
 }
 
 }  // namespace rutile::store

@@ -15,7 +15,7 @@ namespace rutile::store {
 //
 // A removed peer gets no more messages from its leader, and an uninitialized peer does not know its
 // key range. Both send a MembershipQuery. Any store that has a replica or a tombstone of the region
-// replies with MembershipNews. The descriptor in it was applied somewhere, so it is committed.
+// replies with a MembershipUpdate. The descriptor in it was applied somewhere, so it is committed.
 //
 // Thread-safe.
 class MembershipExchange {

@@ -22,7 +22,7 @@ TEST_F(MembershipExchangeTest, OnlyAStoreThatKnowsTheRegionReplies) {
   Start({region});
   membership_.Reply(kOther, RegionId(6), PeerId(62));
   membership_.Reply(kOther, region.id, PeerId(52));
-  const auto replies = transport_.Sent<MembershipNews>();
+  const auto replies = transport_.Sent<MembershipUpdate>();
   ASSERT_EQ(replies.size(), 1U);
   EXPECT_EQ(replies[0].second.region, region);
 }

@@ -38,21 +38,21 @@ void ReplicaCreator::OnMessageForAbsentPeer(StoreId from, Replica* current, Raft
   if (!MayCreatePeer(type) || envelope.message.to.IsZero()) return;
   if (current != nullptr) {
     if (envelope.message.to < current->self()) {
-      RUTILE_SOMETIMES(true, "store: a message for a peer that was here before another");
+      RUTILE_SOMETIMES(true, "store: a message arrives for a peer that a later one has replaced");
       return deps_.membership.Reply(from, region, sender);
     }
     // A group has one peer on a store at a time, so a sender that knows a later peer has applied
     // the removal of the current one. The sender will repeat its message.
-    RUTILE_SOMETIMES(true, "store: a message for a later peer retires the one that is here");
+    RUTILE_SOMETIMES(true, "store: a message for a later peer retires the current one");
     return current->Retire();
   }
-  // The peer may have been removed, and its tombstone lost with the engine. It would then help a
-  // stale member to a majority. Only a leader proves that the peer is wanted.
+  // The peer may have been removed, and its tombstone lost with the engine. Its vote could then
+  // give a stale member a majority. Only a message from a leader proves that the peer is a member.
   if (deps_.options.engine_history != EngineHistory::kComplete && IsVoteRequest(type)) return;
   switch (deps_.registry.HoldMessage(from, std::move(envelope))) {
     case ReplicaRegistry::Delivery::kDropped: return;
     case ReplicaRegistry::Delivery::kTombstoned:
-      RUTILE_SOMETIMES(true, "store: a tombstone refuses a message");
+      RUTILE_SOMETIMES(true, "store: a message for a tombstoned peer is rejected");
       return deps_.membership.Reply(from, region, sender);
     case ReplicaRegistry::Delivery::kHeld: return Advance(region, /*may_query=*/true);
   }
@@ -78,8 +78,9 @@ void ReplicaCreator::Advance(RegionId region, bool may_query) {
 void ReplicaCreator::Open(RegionId region, const UninitializedPeer& peer, bool has_range) {
   RUTILE_SOMETIMES(!peer.recovered, "store: a message creates a replica");
   RUTILE_SOMETIMES(peer.recovered.has_value(),
-                   "store: a replica that waits for its first snapshot starts again");
-  RUTILE_LOG(deps_.logger, kInfo, "a replica waits for its first snapshot",
+                   "store: an uninitialized replica is reopened after a restart");
+  RUTILE_LOG(deps_.logger, kInfo,
+             "created an uninitialized replica; waiting for its first snapshot",
              {"region", ToString(region)}, {"peer", ToString(peer.self)});
   if (!peer.recovered) return StartEmpty({.id = region}, peer.self, {.fresh = true});
   if (peer.snapshot_region && has_range) {
@@ -91,8 +92,10 @@ void ReplicaCreator::Open(RegionId region, const UninitializedPeer& peer, bool h
       log.state.empty() ? raft::HardState{.term = log.last.term} : DecodeHardState(log.state);
   if (!state.ok()) return deps_.on_failure(state.status());
   if (log.last == LogId()) return StartWithHardState(region, peer.self, state.value());
-  RUTILE_SOMETIMES(true, "store: the log of a part is given up, since others split without it");
-  const raft::HardState kept = WithoutLog(std::move(state).value(), log.last);
+  RUTILE_SOMETIMES(
+      true,
+      "store: the log of a child region is discarded because its data must come from a snapshot");
+  const raft::HardState kept = HardStateAfterLogLoss(std::move(state).value(), log.last);
   deps_.destroyer.ResetLog(region, peer.self, kept, [this, region, self = peer.self, kept] {
     StartWithHardState(region, self, kept);
   });
@@ -105,18 +108,19 @@ void ReplicaCreator::OnRegionApplied(const Region& region, const std::vector<Reg
   Result<ReplicaRegistry::SplitResult> split = deps_.registry.ApplyDescriptor(region, children);
   if (!split.ok()) return deps_.on_failure(split.status());
   for (const Region& child : split.value().orphaned) {
-    RUTILE_SOMETIMES(true, "store: a split brings back a part that was removed from here");
+    RUTILE_SOMETIMES(true, "store: a split creates a child region whose peer was already removed");
     deps_.destroyer.DestroyOrphan(child);
   }
-  const bool scatters = children.size() >= kManyParts && deps_.options.replica.quiet_groups;
+  const bool scatters =
+      children.size() >= kMinChildrenToScatter && deps_.options.replica.hibernate_regions;
   for (ReplicaRegistry::NewReplica& created : split.value().created) {
     Replica& replica = *created.replica;
-    RUTILE_LOG(deps_.logger, kInfo, "a part of a region begins as one of its own",
+    RUTILE_LOG(deps_.logger, kInfo, "region created by split",
                {"region", ToString(replica.region_id())}, {"peer", ToString(replica.self())},
                {"of", ToString(region.id)});
-    deps_.runtime.SendHeartbeatsTo(*replica.gate().region);
+    deps_.runtime.SendHeartbeatsTo(*replica.lease_state().region);
     StartWithHeldMessage(created);
-    if (leads || scatters) replica.LeadAtOnce(/*only_in_turn=*/scatters);
+    if (leads || scatters) replica.CampaignImmediately(/*only_if_successor=*/scatters);
   }
 }
 
@@ -131,7 +135,7 @@ void ReplicaCreator::Recreate(const Region& applied, PeerId self, const raft::Ha
 void ReplicaCreator::StartWithHardState(RegionId region, PeerId self,
                                         const raft::HardState& state) {
   StartEmpty({.id = region}, self, {.log = {.peer = self, .state = EncodeHardState(state)}});
-  deps_.heartbeat.NoteTrouble();  // This wakes the leader if it hibernates.
+  deps_.liveness.RecordReplicaFailure();  // This wakes the leader if it hibernates.
 }
 
 void ReplicaCreator::StartEmpty(const Region& region, PeerId self,
@@ -143,7 +147,7 @@ void ReplicaCreator::StartEmpty(const Region& region, PeerId self,
   StartWithHeldMessage(created);
   // The reported descriptor may say that the peer was removed, and then the replica retires.
   if (created.peer && created.peer->recovered) {
-    created.replica->OnNews(std::move(created.peer->known));
+    created.replica->OnRemoteRegion(std::move(created.peer->known));
   }
 }
 

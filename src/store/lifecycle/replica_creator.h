@@ -19,12 +19,12 @@
 
 namespace rutile::store {
 
-// Creates and starts the replicas that join a running store. There are three occasions:
+// Creates and starts the replicas that join a running store. There are three cases:
 //
 //  - A message arrives for a peer that is not here. The peer stays uninitialized until its key
 //    range is known (see UninitializedPeers), and then gets an empty replica.
 //  - A split is applied, and its children get replicas for the data that are already here.
-//  - A replica gives up damaged data, and an empty one takes its place to be re-replicated.
+//  - A replica discards its damaged data, and an empty one takes its place to be re-replicated.
 //
 // ReplicaRegistry makes each decision atomically. This class does what follows outside the
 // registry's mutex: it sends queries, prepares the log, starts the replica, and delivers the
@@ -37,7 +37,7 @@ class ReplicaCreator {
   struct Deps {
     const StoreOptions& options;
     Logger& logger;
-    NodeBeat& heartbeat;
+    StoreLiveness& liveness;
     ReplicaRuntime& runtime;
     ReplicaRegistry& registry;
     ReplicaDestroyer& destroyer;
@@ -53,7 +53,7 @@ class ReplicaCreator {
   // Handles a descriptor that another store has reported for a region without a replica.
   void OnDescriptor(Region descriptor);
   // Forgets idle uninitialized peers, and asks for the descriptors of those that have a log, since
-  // their groups may never write to them. The store calls it periodically.
+  // their groups may never send them a message. The store calls it periodically.
   void PollUninitialized();
 
   // Registers a newly applied descriptor, and starts the `children` that were split off from the

@@ -19,9 +19,9 @@ TEST_F(ReplicaCreatorTest, AMessageCreatesAReplicaOnceTheDescriptorIsKnown) {
 
   creator_.OnDescriptor(region);
   Settle();
-  const GateState gate = registry_.Gate(region.id).value();
-  EXPECT_TRUE(gate.region->IsWaiting());
-  EXPECT_EQ(gate.term, Term(5));  // The held message was delivered.
+  const LeaseState state = registry_.GetLeaseState(region.id).value();
+  EXPECT_TRUE(state.region->IsUninitialized());
+  EXPECT_EQ(state.term, Term(5));  // The held message was delivered.
 }
 
 TEST_F(ReplicaCreatorTest, AVoteRequestCreatesNothingIfTombstonesWereLost) {
@@ -41,11 +41,11 @@ TEST_F(ReplicaCreatorTest, OnlyAMessageForALaterPeerRetiresTheCurrentOne) {
   const std::shared_ptr<Replica> current = registry_.Find(region.id);
   creator_.OnMessageForAbsentPeer(kOther, current.get(), Heartbeat(region, PeerId(50)));
   Settle();
-  EXPECT_FALSE(current->gate().is_retired);
-  EXPECT_EQ(transport_.Sent<MembershipNews>().size(), 1U);
+  EXPECT_FALSE(current->lease_state().is_retired);
+  EXPECT_EQ(transport_.Sent<MembershipUpdate>().size(), 1U);
   creator_.OnMessageForAbsentPeer(kOther, current.get(), Heartbeat(region, PeerId(54)));
   Settle();
-  EXPECT_TRUE(current->gate().is_retired);
+  EXPECT_TRUE(current->lease_state().is_retired);
 }
 
 TEST_F(ReplicaCreatorTest, ARecreatedReplicaIsEmptyAndKeepsItsTerm) {
@@ -55,8 +55,8 @@ TEST_F(ReplicaCreatorTest, ARecreatedReplicaIsEmptyAndKeepsItsTerm) {
   Settle();
   creator_.Recreate(region, PeerId(51), {.term = Term(9)});
   world_.RunFor(Seconds(1));
-  const GateState gate = registry_.Gate(region.id).value();
-  EXPECT_TRUE(gate.region->IsWaiting());
+  const LeaseState state = registry_.GetLeaseState(region.id).value();
+  EXPECT_TRUE(state.region->IsUninitialized());
   EXPECT_EQ(registry_.Find(region.id)->raft().term(), Term(9));
 }
 

@@ -15,7 +15,7 @@ constexpr Duration kReaderPollInterval = Milliseconds(100);
 // If readers remain after this long, the data of a destroyed replica are deleted key by key.
 constexpr Duration kReaderTimeout = Seconds(10);
 // The log of a merge source is kept for this long, so that many merges share one flush.
-constexpr Duration kKeepSourceLog = Seconds(1);
+constexpr Duration kSourceLogRetention = Seconds(1);
 
 }  // namespace
 
@@ -24,10 +24,10 @@ constexpr Duration kKeepSourceLog = Seconds(1);
 void ReplicaDestroyer::Destroy(const Replica& replica, PeerId self, const Region& applied,
                                const Region& last, bool is_removed) {
   Job job{.region = applied.id, .self = self};
-  if (!applied.IsWaiting() || last.HasRemoved(self) || is_removed) {
+  if (!applied.IsUninitialized() || last.HasRemoved(self) || is_removed) {
     job.tombstone = Tombstone{.peer = self, .last = last};
   }
-  if (!applied.IsWaiting()) job.ranges = replica.machine().Ranges(applied);
+  if (!applied.IsUninitialized()) job.ranges = replica.machine().Ranges(applied);
   background().Post([this, job = std::move(job)] {
     StopDataUsers(job.region);
     if (!job.tombstone) return FinishDestroy(job.region, job.self);
@@ -36,23 +36,23 @@ void ReplicaDestroyer::Destroy(const Replica& replica, PeerId self, const Region
 }
 
 void ReplicaDestroyer::WriteTombstone(const Job& job) {
-  engine::KvEngine& engine = deps_.parts.engine;
+  engine::KvEngine& engine = deps_.store.engine;
   engine::WriteBatch batch;
-  batch.Put(engine::Family::kMeta, codec::TombstoneKey(job.region),
+  batch.Put(engine::ColumnFamily::kMeta, codec::TombstoneKey(job.region),
             EncodeTombstone(*job.tombstone));
   // The tombstone must be durable before any data are missing.
   Status status = engine.Write(batch);
   if (status.ok()) status = engine.Flush();
   if (!status.ok()) return FailDestroy(job.region, std::move(status));
-  DeleteAfterReaders(job, engine.WrittenSequence(), deps_.parts.clock.Now() + kReaderTimeout);
+  DeleteAfterReaders(job, engine.WrittenSequence(), deps_.store.clock.Now() + kReaderTimeout);
 }
 
 // Dropping whole SSTs is cheap and leaves nothing for compaction, but it also takes the data away
 // from engine snapshots that are still being read.
 void ReplicaDestroyer::DeleteAfterReaders(const Job& job, std::uint64_t since, Instant deadline) {
-  engine::KvEngine& engine = deps_.parts.engine;
+  engine::KvEngine& engine = deps_.store.engine;
   const bool has_readers = engine.HasSnapshotBefore(since);
-  if (has_readers && deps_.parts.clock.Now() < deadline) {
+  if (has_readers && deps_.store.clock.Now() < deadline) {
     return background().PostAfter(kReaderPollInterval,
                                   [=, this] { DeleteAfterReaders(job, since, deadline); });
   }
@@ -81,39 +81,39 @@ void ReplicaDestroyer::Unregister(RegionId region, PeerId self,
   const std::shared_ptr<Replica> removed = deps_.registry.Remove(region, tombstone);
   // A merge or an unsafe recovery has already unregistered the replica that it replaced.
   if (removed == nullptr) return;
-  RUTILE_LOG(deps_.parts.logger, kInfo, "a replica was destroyed", {"region", ToString(region)},
+  RUTILE_LOG(deps_.store.logger, kInfo, "a replica was destroyed", {"region", ToString(region)},
              {"peer", ToString(self)});
 }
 
 void ReplicaDestroyer::FailDestroy(RegionId region, Status status) const {
-  deps_.on_failure(std::move(status).WithContext("end of region " + ToString(region)));
+  deps_.on_failure(std::move(status).WithContext("destroying region " + ToString(region)));
 }
 
 // --- Splits and merges.
 
 // The source's log must stay until no crash can bring its descriptor back.
 void ReplicaDestroyer::DestroyMergeSource(const Region& source) {
-  const StoreParts& parts = deps_.parts;
-  RUTILE_SOMETIMES(true, "store: a region is absorbed");
-  RUTILE_LOG(parts.logger, kInfo, "a region is merged into the next",
-             {"region", ToString(source.id)}, {"into", ToString(source.frozen->target)});
-  if (parts.data_watcher != nullptr) parts.data_watcher->Forget(source.id);
+  const StoreDeps& store = deps_.store;
+  RUTILE_SOMETIMES(true, "store: a merge source is destroyed");
+  RUTILE_LOG(store.logger, kInfo, "region merged into its right neighbor",
+             {"region", ToString(source.id)}, {"into", ToString(source.pending_merge->target)});
+  if (store.data_watcher != nullptr) store.data_watcher->OnRegionRemoved(source.id);
   auto finish = [this, id = source.id, self = source.PeerOn(deps_.options.id)->id,
-                 written = parts.engine.WrittenSequence()] {
-    engine::KvEngine& engine = deps_.parts.engine;
+                 written = store.engine.WrittenSequence()] {
+    engine::KvEngine& engine = deps_.store.engine;
     deps_.snapshots.StopSending(id);
     if (engine.DurableSequence() < written) {
       if (Status status = engine.Flush(); !status.ok()) return deps_.on_failure(status);
     }
     FinishDestroy(id, self);
   };
-  background().PostAfter(kKeepSourceLog, std::move(finish));
+  background().PostAfter(kSourceLogRetention, std::move(finish));
 }
 
 void ReplicaDestroyer::DestroyOrphan(const Region& child) {
   background().Post([this, child] {
     const Status status =
-        DeleteOrAbandonData(child.id, deps_.options.machine_of(child)->Ranges(child));
+        DeleteOrAbandonData(child.id, deps_.options.make_state_machine(child)->Ranges(child));
     if (!status.ok()) return deps_.on_failure(status);
     deps_.registry.ReleaseOrphanedRange(child.id);
   });
@@ -125,8 +125,9 @@ void ReplicaDestroyer::Wipe(const Region& applied, PeerId self, const raft::Hard
                             Task done) {
   background().Post([this, applied, self, state, done = std::move(done)]() mutable {
     StopDataUsers(applied.id);
-    // Without the log, a crash could not replay the splits that it holds.
-    if (Status status = deps_.parts.engine.Flush(); !status.ok()) return deps_.on_failure(status);
+    // The engine is flushed first, because once the log is reset, a restart can no longer replay
+    // the splits in it.
+    if (Status status = deps_.store.engine.Flush(); !status.ok()) return deps_.on_failure(status);
     ResetLog(applied.id, self, state, [this, applied, done = std::move(done)]() mutable {
       WipeData(applied, std::move(done));
     });
@@ -138,7 +139,7 @@ void ReplicaDestroyer::WipeData(const Region& applied, Task done) {
   const std::shared_ptr<Replica> old = deps_.registry.Find(region);
   if (old == nullptr) return;  // The store has stopped. The next start finishes the work.
   std::vector<DataRange> ranges;
-  if (!applied.IsWaiting()) ranges = old->machine().Ranges(applied);
+  if (!applied.IsUninitialized()) ranges = old->machine().Ranges(applied);
   deps_.repair.Discard(region, std::move(ranges), [this, region, done = std::move(done)]() mutable {
     Status status = DeleteData(region, {});
     if (status.ok()) status = deps_.snapshots.DeleteReceived(region);
@@ -153,19 +154,19 @@ void ReplicaDestroyer::WipeData(const Region& applied, Task done) {
 
 void ReplicaDestroyer::StopDataUsers(RegionId region) {
   deps_.snapshots.StopSending(region);
-  if (deps_.parts.data_watcher != nullptr) deps_.parts.data_watcher->Forget(region);
+  if (deps_.store.data_watcher != nullptr) deps_.store.data_watcher->OnRegionRemoved(region);
 }
 
 Status ReplicaDestroyer::DeleteData(RegionId region, const std::vector<DataRange>& ranges) {
-  engine::KvEngine& engine = deps_.parts.engine;
+  engine::KvEngine& engine = deps_.store.engine;
   engine::WriteBatch batch;
   for (const DataRange& range : ranges) {
     RUTILE_RETURN_IF_ERROR(
         engine::DeleteRange(engine, range.family, range.begin, range.end, &batch));
   }
-  // The descriptor goes last, because it tells the next start which keys may be left.
-  batch.Delete(engine::Family::kMeta, codec::RegionKey(region));
-  batch.Delete(engine::Family::kMeta, codec::AppliedKey(region));
+  // The descriptor is deleted last, because it tells the next start which keys may be left.
+  batch.Delete(engine::ColumnFamily::kMeta, codec::RegionKey(region));
+  batch.Delete(engine::ColumnFamily::kMeta, codec::AppliedKey(region));
   RUTILE_RETURN_IF_ERROR(engine.Write(batch));
   return engine.Flush();
 }

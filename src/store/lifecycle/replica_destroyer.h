@@ -22,11 +22,11 @@
 
 namespace rutile::store {
 
-// Removes what a stopped replica has on disk, in an order that is safe against crashes.
+// Removes what a stopped replica has on disk, in an order that is crash-safe.
 //
-// A destroyed replica goes in four steps, each durable before the next begins: the tombstone is
+// A replica is destroyed in four steps, each durable before the next begins: the tombstone is
 // written; the data are deleted, with the descriptor last; the Raft log is deleted; the snapshot
-// files are deleted. A crash before the first step leaves the replica whole, and it learns again
+// files are deleted. A crash before the first step leaves the replica intact, and it learns again
 // that it was removed. After a later crash, the tombstone tells the next start what to clean up.
 // The replica is unregistered only at the end.
 //
@@ -43,7 +43,7 @@ class ReplicaDestroyer {
   // The references outlive the destroyer.
   struct Deps {
     const StoreOptions& options;
-    const StoreParts& parts;
+    const StoreDeps& store;
     wal::LogStreams& logs;
     ReplicaRegistry& registry;
     SnapshotManager& snapshots;
@@ -55,12 +55,14 @@ class ReplicaDestroyer {
 
   // --- Any thread.
 
-  // Destroys a retired replica. ReplicaHost::OnRetired() describes the other parameters.
+  // Destroys a replica that has stopped permanently. ReplicaHost::OnRetired() describes the other
+  // parameters.
   void Destroy(const Replica& replica, PeerId self, const Region& applied, const Region& last,
                bool is_removed);
   // Deletes the log and the files of a merge source, whose data now belong to the target.
   void DestroyMergeSource(const Region& source);
-  // Deletes the data of a split child that got no replica, and releases its keys.
+  // Deletes the data of a split child that got no replica on this store, and then releases its key
+  // range in the registry.
   void DestroyOrphan(const Region& child);
   // Deletes the entries and the data of a stopped replica, which stays registered. `done` runs on
   // the background executor, unless the store stops or fails first.
@@ -73,26 +75,28 @@ class ReplicaDestroyer {
 
   // Stops the snapshots and the compaction filter that work on the region's data.
   void StopDataUsers(RegionId region);
-  // Deletes the ranges and the descriptor durably. DamageRepair takes over ranges that cannot be
+  // Durably deletes the ranges and the descriptor. DamageRepair takes over ranges that cannot be
   // deleted because of a damaged SST.
   Status DeleteOrAbandonData(RegionId region, const std::vector<DataRange>& ranges);
   // Deletes the log and the files of a replica whose data are gone, and then unregisters it.
   void FinishDestroy(RegionId region, PeerId self, std::optional<Tombstone> tombstone = {});
-  // `done` runs on the log's executor.
+  // Deletes the peer's Raft log. `done` runs on the log's executor.
   void DeleteLog(RegionId region, PeerId self, Task done);
 
  private:
+  // The state of one Destroy() call, which is passed from step to step.
   struct Job {
     RegionId region = {};
     PeerId self = {};
-    // Unset for a peer that never had data and may be wanted again.
+    // This is unset for a peer that never had data, so that the peer can be created again.
     std::optional<Tombstone> tombstone = {};
     std::vector<DataRange> ranges = {};
   };
 
-  Executor& background() const { return *deps_.parts.executors.background; }
+  Executor& background() const { return *deps_.store.executors.background; }
   void WriteTombstone(const Job& job);
-  // Waits until `deadline` for the engine snapshots that are older than the sequence `since`.
+  // Deletes the data once the engine snapshots older than the sequence number `since` are released,
+  // or at `deadline`.
   void DeleteAfterReaders(const Job& job, std::uint64_t since, Instant deadline);
   void Unregister(RegionId region, PeerId self, const std::optional<Tombstone>& tombstone);
   void WipeData(const Region& applied, Task done);

@@ -12,8 +12,8 @@ class ReplicaDestroyerTest : public testing::StoreComponents {
  protected:
   void SetUp() override {
     Start({region_});
-    Put(engine::Family::kDefault, codec::DataKey("b"), "inside");
-    Put(engine::Family::kDefault, codec::DataKey("d"), "outside");
+    Put(engine::ColumnFamily::kDefault, codec::DataKey("b"), "inside");
+    Put(engine::ColumnFamily::kDefault, codec::DataKey("d"), "outside");
     registry_.Find(region_.id)->Retire();
     Settle();
   }
@@ -21,7 +21,9 @@ class ReplicaDestroyerTest : public testing::StoreComponents {
     destroyer_.Destroy(*registry_.Find(region_.id), PeerId(51), applied, region_, false);
     Settle();
   }
-  bool HasKey(std::string_view key) { return Has(engine::Family::kDefault, codec::DataKey(key)); }
+  bool HasKey(std::string_view key) {
+    return Has(engine::ColumnFamily::kDefault, codec::DataKey(key));
+  }
 
   const Region region_ = MakeRegion(5, "a", "d");
 };
@@ -30,8 +32,8 @@ TEST_F(ReplicaDestroyerTest, OnlyATombstoneRemains) {
   Destroy(region_);
   EXPECT_EQ(registry_.Find(region_.id), nullptr);
   EXPECT_TRUE(registry_.WasUsed(region_.id));
-  EXPECT_TRUE(Has(engine::Family::kMeta, codec::TombstoneKey(region_.id)));
-  EXPECT_FALSE(Has(engine::Family::kMeta, codec::RegionKey(region_.id)));
+  EXPECT_TRUE(Has(engine::ColumnFamily::kMeta, codec::TombstoneKey(region_.id)));
+  EXPECT_FALSE(Has(engine::ColumnFamily::kMeta, codec::RegionKey(region_.id)));
   EXPECT_FALSE(HasKey("b"));
   EXPECT_TRUE(HasKey("d"));
 }
@@ -39,13 +41,13 @@ TEST_F(ReplicaDestroyerTest, OnlyATombstoneRemains) {
 TEST_F(ReplicaDestroyerTest, AMemberThatNeverHadDataLeavesNoTombstone) {
   Destroy({.id = region_.id});
   EXPECT_FALSE(registry_.WasUsed(region_.id));
-  EXPECT_FALSE(Has(engine::Family::kMeta, codec::TombstoneKey(region_.id)));
+  EXPECT_FALSE(Has(engine::ColumnFamily::kMeta, codec::TombstoneKey(region_.id)));
 }
 
 TEST_F(ReplicaDestroyerTest, DataAndRegistrationStayWhileAnOlderSnapshotIsRead) {
   engine_.set_has_readers(true);
   Destroy(region_);
-  EXPECT_TRUE(Has(engine::Family::kMeta, codec::TombstoneKey(region_.id)));
+  EXPECT_TRUE(Has(engine::ColumnFamily::kMeta, codec::TombstoneKey(region_.id)));
   EXPECT_TRUE(HasKey("b"));
   EXPECT_NE(registry_.Find(region_.id), nullptr);
   engine_.set_has_readers(false);

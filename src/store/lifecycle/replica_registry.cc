@@ -12,22 +12,24 @@ namespace {
 
 // A store with at most this many replicas starts them without waiting for their tickers.
 constexpr std::size_t kMaxEagerStarts = 256;
-// Gates() holds the mutex for this many replicas at a time, because every request needs it.
-constexpr std::size_t kGatesPerBatch = 1024;
+// ListLeaseStates() holds the mutex for this many replicas at a time, because every request needs
+// it.
+constexpr std::size_t kStatesPerBatch = 1024;
 // Limits the descriptors in the reply to a request with a stale epoch.
 constexpr std::size_t kMaxReportedRegions = 16;
 
 // Returns the state of a new region whose data are already in the engine.
 RecoveredReplica InitialState() {
-  RecoveredReplica state{.applied = kFirstOfGroup, .fresh = true};
-  state.log.base = state.log.last = state.resident.prev = kFirstOfGroup;
+  RecoveredReplica state{.applied = kInitialLogId, .fresh = true};
+  state.log.base = state.log.last = state.resident.prev = kInitialLogId;
   return state;
 }
 
 }  // namespace
 
 ReplicaRegistry::ReplicaRegistry(const StoreOptions& options, const Clock& clock,
-                                 ReplicaRuntime& runtime, std::shared_ptr<RegionBorders> boundaries)
+                                 ReplicaRuntime& runtime,
+                                 std::shared_ptr<RegionBoundaries> boundaries)
     : options_(options), runtime_(runtime), ranges_(std::move(boundaries)), uninitialized_(clock) {}
 
 // --- Startup and shutdown.
@@ -44,10 +46,11 @@ void ReplicaRegistry::Start() {
   MutexLock lock(mutex_);
   started_ = true;
   for (auto& [id, replica] : replicas_) {
-    runtime_.SendHeartbeatsTo(*replica->gate().region);
-    if (!options_.replica.quiet_groups || replicas_.size() <= kMaxEagerStarts) replica->Start();
+    runtime_.SendHeartbeatsTo(*replica->lease_state().region);
+    if (!options_.replica.hibernate_regions || replicas_.size() <= kMaxEagerStarts)
+      replica->Start();
     // The previous process applied the peer's removal, but ended before it destroyed the replica.
-    if (replica->gate().region->HasRemoved(replica->self())) replica->Retire();
+    if (replica->lease_state().region->HasRemoved(replica->self())) replica->Retire();
   }
   runtime_.WakeAll(replicas_);
 }
@@ -66,24 +69,24 @@ std::shared_ptr<Replica> ReplicaRegistry::Find(RegionId region) const {
   return found == replicas_.end() ? nullptr : found->second;
 }
 
-std::optional<GateState> ReplicaRegistry::Gate(RegionId region) const {
+std::optional<LeaseState> ReplicaRegistry::GetLeaseState(RegionId region) const {
   const std::shared_ptr<Replica> replica = Find(region);
   if (replica == nullptr) return std::nullopt;
-  return replica->gate();
+  return replica->lease_state();
 }
 
-std::vector<GateState> ReplicaRegistry::Gates(RegionId after, std::size_t limit) const {
-  std::vector<GateState> gates;
-  while (gates.size() < limit) {
-    const std::size_t until = std::min(limit, gates.size() + kGatesPerBatch);
+std::vector<LeaseState> ReplicaRegistry::ListLeaseStates(RegionId after, std::size_t limit) const {
+  std::vector<LeaseState> states;
+  while (states.size() < limit) {
+    const std::size_t until = std::min(limit, states.size() + kStatesPerBatch);
     MutexLock lock(mutex_);
-    auto next = replicas_.upper_bound(gates.empty() ? after : gates.back().region->id);
-    for (; next != replicas_.end() && gates.size() < until; ++next) {
-      gates.push_back(next->second->gate());
+    auto next = replicas_.upper_bound(states.empty() ? after : states.back().region->id);
+    for (; next != replicas_.end() && states.size() < until; ++next) {
+      states.push_back(next->second->lease_state());
     }
     if (next == replicas_.end()) break;
   }
-  return gates;
+  return states;
 }
 
 void ReplicaRegistry::ForEach(
@@ -99,8 +102,8 @@ std::size_t ReplicaRegistry::CountReplicas() const {
 
 Region ReplicaRegistry::LastKnownDescriptor(RegionId region) const {
   Region known;
-  if (const std::optional<GateState> gate = Gate(region)) known = *gate->region;
-  if (known.IsWaiting()) {
+  if (const std::optional<LeaseState> state = GetLeaseState(region)) known = *state->region;
+  if (known.IsUninitialized()) {
     MutexLock lock(mutex_);
     const auto tombstone = tombstones_.find(region);
     if (tombstone != tombstones_.end()) known = tombstone->second.last;
@@ -164,7 +167,7 @@ std::map<RegionId, std::uint64_t> ReplicaRegistry::TakeRequests() {
 }
 
 void ReplicaRegistry::UpdateLeadership(const Replica& replica) {
-  const bool leads = replica.gate().is_leader && replica.region_id() >= kFirstUserRegion;
+  const bool leads = replica.lease_state().is_leader && replica.region_id() >= kFirstUserRegion;
   MutexLock lock(mutex_);
   if (leads) {
     led_.insert(replica.region_id());
@@ -173,22 +176,22 @@ void ReplicaRegistry::UpdateLeadership(const Replica& replica) {
   }
 }
 
-std::vector<GateState> ReplicaRegistry::LedGates() const {
+std::vector<LeaseState> ReplicaRegistry::ListLeaderLeaseStates() const {
   std::vector<RegionId> led;
   {
     MutexLock lock(mutex_);
     led.assign(led_.begin(), led_.end());
   }
-  std::vector<GateState> gates;
-  gates.reserve(led.size());
+  std::vector<LeaseState> states;
+  states.reserve(led.size());
   for (const RegionId region : led) {
-    std::optional<GateState> gate = Gate(region);
-    if (gate && gate->is_leader) gates.push_back(*std::move(gate));
+    std::optional<LeaseState> state = GetLeaseState(region);
+    if (state && state->is_leader) states.push_back(*std::move(state));
   }
-  return gates;
+  return states;
 }
 
-std::size_t ReplicaRegistry::CountLed() const {
+std::size_t ReplicaRegistry::CountLeaders() const {
   MutexLock lock(mutex_);
   return led_.size();
 }
@@ -225,7 +228,8 @@ Result<ReplicaRegistry::NewReplica> ReplicaRegistry::CreateEmpty(
   NewReplica created;
   MutexLock lock(mutex_);
   if (stopped_) return created;
-  // A fresh replica answers a first message, and another thread may have been quicker.
+  // A fresh replica is created for a peer's first message, and another thread may have done so
+  // already.
   if (recovered.fresh && replicas_.contains(region.id)) return created;
   RUTILE_ASSIGN_OR_RETURN(created.replica, runtime_.Create(region, self, recovered));
   inconsistent_at_.erase(region.id);
@@ -239,8 +243,8 @@ bool ReplicaRegistry::ClaimForSnapshot(RegionId region, const Region& descriptor
   const auto found = replicas_.find(region);
   if (found == replicas_.end()) return false;
   // A replica with data keeps its current keys until the snapshot has replaced them.
-  if (!found->second->gate().region->IsWaiting()) {
-    return ranges_.IsFree(descriptor, /*but_for=*/descriptor.absorbed);
+  if (!found->second->lease_state().region->IsUninitialized()) {
+    return ranges_.IsFree(descriptor, /*ignored=*/descriptor.last_merge_source);
   }
   // The range only grows, because an earlier snapshot may still be on its way into the engine.
   return ranges_.Widen(descriptor);
@@ -279,9 +283,10 @@ Result<ReplicaRegistry::NewReplica> ReplicaRegistry::CreateChild(const Region& c
       created.peer.emplace(uninitialized_.Take(child.id).value_or(UninitializedPeer()));
   RecoveredReplica state = InitialState();
   if (peer.recovered && peer.recovered->log.peer == self->id) {
-    RUTILE_SOMETIMES(true, "store: a split brings the data that a log had lost");
+    RUTILE_SOMETIMES(true,
+                     "store: a split restores the data of a child region that has only a log");
     state = *std::exchange(peer.recovered, std::nullopt);
-    state.applied = kFirstOfGroup;
+    state.applied = kInitialLogId;
   }
   RUTILE_ASSIGN_OR_RETURN(created.replica,
                           runtime_.Create(peer.snapshot_region.value_or(child), self->id, state));
@@ -302,43 +307,47 @@ std::vector<Region> ReplicaRegistry::RegionsSplitSince(const RegionEpoch& known,
        id != RegionId() && regions.size() < kMaxReportedRegions; id = ranges_.Before(id)) {
     const auto found = replicas_.find(id);
     if (found == replicas_.end()) break;
-    const std::shared_ptr<const Region> neighbor = found->second->gate().region;
-    if (neighbor->IsWaiting() || neighbor->epoch.version <= known.version) break;
+    const std::shared_ptr<const Region> neighbor = found->second->lease_state().region;
+    if (neighbor->IsUninitialized() || neighbor->epoch.version <= known.version) break;
     regions.push_back(*neighbor);
   }
   return regions;
 }
 
-Room ReplicaRegistry::TransferToMergeTarget(const Growth& growth) {
-  const RegionId id = growth.target.absorbed;
+RangeTransfer ReplicaRegistry::TransferToMergeTarget(const RangeExpansion& expansion) {
+  const RegionId id = expansion.target.last_merge_source;
   std::shared_ptr<Replica> source;  // Declared before the lock, so that it is freed outside it.
   MutexLock lock(mutex_);
-  if (stopped_) return Room::kNotYet;
+  if (stopped_) return RangeTransfer::kPending;
   if (const auto found = replicas_.find(id); found != replicas_.end()) source = found->second;
-  if (!growth.source) {
+  if (!expansion.source) {
     // The target gets all its data from a snapshot, so the source is destroyed with its own.
-    if (source == nullptr) return ranges_.Widen(growth.target) ? Room::kMade : Room::kNotYet;
-    RUTILE_SOMETIMES(true, "store: a snapshot of the target ends a source");
-    ranges_.Bequeath(id, growth.target);
+    if (source == nullptr)
+      return ranges_.Widen(expansion.target) ? RangeTransfer::kComplete : RangeTransfer::kPending;
+    RUTILE_SOMETIMES(true, "store: a snapshot of the merge target destroys the source");
+    ranges_.TransferOnRelease(id, expansion.target);
     source->Retire();
-    return Room::kNotYet;
+    return RangeTransfer::kPending;
   }
-  const Room room = source == nullptr ? Room::kSourceLost : source->Yield(*growth.source->frozen);
-  if (room != Room::kMade) return room;
+  const RangeTransfer transfer = source == nullptr
+                                     ? RangeTransfer::kSourceLost
+                                     : source->StopForMerge(*expansion.source->pending_merge);
+  if (transfer != RangeTransfer::kComplete) return transfer;
   replicas_.erase(id);
   inconsistent_at_.erase(id);
-  tombstones_[id] = {.peer = growth.source->LastPeer(), .last = AsAbsorbed(*growth.source)};
+  tombstones_[id] = {.peer = expansion.source->LastPeer(),
+                     .last = AsMergedSource(*expansion.source)};
   ranges_.Release(id);
-  RUTILE_CHECK(ranges_.Claim(growth.target), ToString(growth.target));
-  return Room::kMade;
+  RUTILE_CHECK(ranges_.Claim(expansion.target), ToString(expansion.target));
+  return RangeTransfer::kComplete;
 }
 
-bool ReplicaRegistry::MayCommitMerge(const Freeze& freeze) const {
+bool ReplicaRegistry::MayCommitMerge(const PendingMerge& merge) const {
   MutexLock lock(mutex_);
-  const auto found = replicas_.find(freeze.target);
+  const auto found = replicas_.find(merge.target);
   if (found == replicas_.end()) return false;
-  const GateState target = found->second->gate();
-  return !target.is_retired && target.region->epoch == freeze.epoch;
+  const LeaseState target = found->second->lease_state();
+  return !target.is_retired && target.region->epoch == merge.epoch;
 }
 
 // --- Removal and repair.
@@ -367,7 +376,7 @@ Result<std::vector<std::shared_ptr<Replica>>> ReplicaRegistry::CreateSuccessors(
   }
   for (const Region& region : successors) {
     if (!ranges_.Claim(region)) {
-      return Status(Code::kInternal, "another region has keys of " + ToString(region));
+      return Status(Code::kInternal, "another region overlaps " + ToString(region));
     }
     RUTILE_ASSIGN_OR_RETURN(std::shared_ptr<Replica> replica,
                             runtime_.Create(region, region.peers[0].id, InitialState()));
@@ -382,20 +391,21 @@ void ReplicaRegistry::MarkInconsistent(RegionId region, Index at) {
   inconsistent_at_[region] = at;
 }
 
-DamageRepair::ReplicaFacts ReplicaRegistry::Inspect(RegionId region) const {
+DamageRepair::ReplicaInfo ReplicaRegistry::Inspect(RegionId region) const {
   MutexLock lock(mutex_);
   const auto found = replicas_.find(region);
   if (found == replicas_.end()) return {};
   const Replica& replica = *found->second;
-  const GateState gate = replica.gate();
-  if (gate.is_retired) return {};
-  DamageRepair::ReplicaFacts facts{.has_data = !gate.region->IsWaiting(),
-                                   .is_leader = gate.is_leader};
+  const LeaseState state = replica.lease_state();
+  if (state.is_retired) return {};
+  DamageRepair::ReplicaInfo facts{.has_data = !state.region->IsUninitialized(),
+                                  .is_leader = state.is_leader};
   const auto inconsistent = inconsistent_at_.find(region);
   if (replica.is_stuck()) {
     facts.defect = "the replica of region " + ToString(region) + " cannot apply its log";
   } else if (inconsistent != inconsistent_at_.end() && replica.installed() < inconsistent->second) {
-    facts.defect = "region " + ToString(region) + " has other data here than on most nodes";
+    facts.defect =
+        "region " + ToString(region) + " has different data on this node than on the majority";
   }
   return facts;
 }

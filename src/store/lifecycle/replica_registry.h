@@ -45,9 +45,10 @@ namespace rutile::store {
 // constructed while it is held, but they are never waited for.
 class ReplicaRegistry {
  public:
-  // The references outlive the registry. `boundaries` is told of every change to the key ranges.
+  // The references outlive the registry. `boundaries` is updated with every change to the key
+  // ranges.
   ReplicaRegistry(const StoreOptions& options, const Clock& clock, ReplicaRuntime& runtime,
-                  std::shared_ptr<RegionBorders> boundaries);
+                  std::shared_ptr<RegionBoundaries> boundaries);
 
   // --- Startup and shutdown.
 
@@ -70,9 +71,9 @@ class ReplicaRegistry {
   // Returns null if the region has no replica here. The caller may use the replica for as long as
   // it holds it. The replica may retire meanwhile, and then rejects requests.
   std::shared_ptr<Replica> Find(RegionId region) const;
-  std::optional<GateState> Gate(RegionId region) const;
+  std::optional<LeaseState> GetLeaseState(RegionId region) const;
   // Returns up to `limit` states in the order of region ids. It releases the mutex between batches.
-  std::vector<GateState> Gates(RegionId after, std::size_t limit) const;
+  std::vector<LeaseState> ListLeaseStates(RegionId after, std::size_t limit) const;
   // Visits all replicas with the mutex held. `visit` must not block or call the registry.
   void ForEach(const std::function<void(const std::shared_ptr<Replica>&)>& visit) const;
   // Does not count the placement group.
@@ -101,8 +102,8 @@ class ReplicaRegistry {
   std::uint64_t changes() const { return changes_.load(std::memory_order_relaxed); }
   // Records whether `replica` leads its region. The placement group is ignored.
   void UpdateLeadership(const Replica& replica);
-  std::vector<GateState> LedGates() const;
-  std::size_t CountLed() const;
+  std::vector<LeaseState> ListLeaderLeaseStates() const;
+  std::size_t CountLeaders() const;
 
   // --- Uninitialized peers. UninitializedPeers describes the steps.
 
@@ -122,7 +123,7 @@ class ReplicaRegistry {
     std::shared_ptr<Replica> replica = {};
     // The replica that it replaces, if any. It is returned so that it is freed outside the mutex.
     std::shared_ptr<Replica> replaced = {};
-    // What had been recorded for the peer while it had no replica, if anything.
+    // The record that was kept for the peer while it had no replica, if there was one.
     std::optional<UninitializedPeer> peer = {};
   };
   // Registers a replica that waits for a snapshot. Unless `recovered` is fresh, it replaces the
@@ -148,10 +149,10 @@ class ReplicaRegistry {
   // Returns `region` and its neighbors here that were split off after the epoch `known`.
   std::vector<Region> RegionsSplitSince(const RegionEpoch& known, const Region& region) const;
   // Stops the source of a merge and gives its keys to the target. The target calls this until the
-  // result is not kNotYet.
-  Room TransferToMergeTarget(const Growth& growth);
+  // result is not kPending.
+  RangeTransfer TransferToMergeTarget(const RangeExpansion& expansion);
   // Returns true if the target's replica here may still commit the merge from its own log.
-  bool MayCommitMerge(const Freeze& freeze) const;
+  bool MayCommitMerge(const PendingMerge& merge) const;
 
   // --- Removal and repair.
 
@@ -164,7 +165,7 @@ class ReplicaRegistry {
       const std::vector<Region>& successors);
   // Records that the replica failed a consistency check at index `at`.
   void MarkInconsistent(RegionId region, Index at);
-  DamageRepair::ReplicaFacts Inspect(RegionId region) const;
+  DamageRepair::ReplicaInfo Inspect(RegionId region) const;
   // Returns true if some peer has a log and has not got its data back yet.
   bool IsRebuilding() const;
 
@@ -179,7 +180,7 @@ class ReplicaRegistry {
 
   mutable Mutex mutex_;
   ReplicaMap replicas_ GUARDED_BY(mutex_);
-  // The regions whose request counters have left zero since the last TakeRequests().
+  // The regions whose request counters have become nonzero since the last TakeRequests().
   std::vector<RegionId> requested_ GUARDED_BY(mutex_);
   // The regions whose replicas last reported that they lead.
   std::set<RegionId> led_ GUARDED_BY(mutex_);
@@ -188,8 +189,8 @@ class ReplicaRegistry {
   RegionMap ranges_ GUARDED_BY(mutex_);
   UninitializedPeers uninitialized_ GUARDED_BY(mutex_);
   std::map<RegionId, Tombstone> tombstones_ GUARDED_BY(mutex_);
-  // The index of a failed consistency check. It counts until a snapshot at or after it is
-  // installed.
+  // The index of each region's failed consistency check. It applies until a snapshot at or after
+  // that index is installed.
   std::map<RegionId, Index> inconsistent_at_ GUARDED_BY(mutex_);
   bool started_ GUARDED_BY(mutex_) = false;
   bool stopped_ GUARDED_BY(mutex_) = false;

@@ -59,14 +59,14 @@ TEST_F(ReplicaRegistryTest, ATombstonedChildKeepsItsKeysUntilTheyAreReleased) {
 
 TEST_F(ReplicaRegistryTest, TheKeysOfADestroyedMergeSourceGoStraightToTheTarget) {
   Start({MakeRegion(5, "a", "b"), MakeRegion(6, "b", "d")});
-  Growth growth{.target = MakeRegion(6, "a", "d", /*version=*/2)};
-  EXPECT_FALSE(registry_.ClaimForSnapshot(RegionId(6), growth.target));
-  growth.target.absorbed = RegionId(5);
-  EXPECT_TRUE(registry_.ClaimForSnapshot(RegionId(6), growth.target));
-  EXPECT_EQ(registry_.TransferToMergeTarget(growth), Room::kNotYet);
+  RangeExpansion expansion{.target = MakeRegion(6, "a", "d", /*version=*/2)};
+  EXPECT_FALSE(registry_.ClaimForSnapshot(RegionId(6), expansion.target));
+  expansion.target.last_merge_source = RegionId(5);
+  EXPECT_TRUE(registry_.ClaimForSnapshot(RegionId(6), expansion.target));
+  EXPECT_EQ(registry_.TransferToMergeTarget(expansion), RangeTransfer::kPending);
   registry_.Remove(RegionId(5), std::nullopt);
   EXPECT_FALSE(registry_.IsRangeFree(MakeRegion(7, "a", "b")));
-  EXPECT_EQ(registry_.TransferToMergeTarget(growth), Room::kMade);
+  EXPECT_EQ(registry_.TransferToMergeTarget(expansion), RangeTransfer::kComplete);
 }
 
 TEST_F(ReplicaRegistryTest, RequestsAreReportedOnce) {

@@ -32,10 +32,10 @@ class ReplicaRuntime {
   // The references outlive the runtime and its replicas.
   struct Deps {
     const StoreOptions& options;
-    const StoreParts& parts;
+    const StoreDeps& store;
     const StoreObserver& observer;
     wal::LogStreams& logs;
-    NodeBeat& heartbeat;
+    StoreLiveness& liveness;
     LogMemory& log_memory;
     LogMetrics& log_metrics;
     const DiskGuard& disk;

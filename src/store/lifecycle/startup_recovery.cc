@@ -20,7 +20,7 @@ namespace rutile::store {
 namespace {
 
 // Reads the entries in (from, last] with their payloads.
-Result<LogSlice> ReadEnd(wal::Wal& wal, RegionId region, Index from, LogId last) {
+Result<LogSlice> ReadLogSuffix(wal::Wal& wal, RegionId region, Index from, LogId last) {
   LogSlice all;
   all.prev = last;
   for (Index prev = from; prev < last.index; prev = all.last().index) {
@@ -50,15 +50,16 @@ Index LastSplitIn(const LogSlice& slice, const std::map<RegionId, wal::RegionLog
     const Result<SplitCommand> split = DecodeSplit(entry.payload.view());
     if (!split.ok()) continue;
     const bool has_begun = std::ranges::any_of(
-        split.value().parts, [&](const auto& part) { return logs.contains(part.region); });
+        split.value().children, [&](const auto& child) { return logs.contains(child.region); });
     if (has_begun) last = entry.id.index;
   }
   return last;
 }
 
-Status NotWhole(RegionId region, const std::string& why) {
-  return Status(Code::kCorruption, "region " + ToString(region) + ": " + why +
-                                       "; put back all of the data directory as it was");
+Status InconsistentDataError(RegionId region, const std::string& why) {
+  return Status(Code::kCorruption,
+                "region " + ToString(region) + ": " + why +
+                    "; restore the whole data directory from one consistent copy");
 }
 
 // Holds the working state of RecoverReplicas().
@@ -80,9 +81,10 @@ class StartupRecovery {
   Status RemoveLeftoverData();
 
   SnapshotFile FileOf(RegionId region, const wal::RegionLog& log) const {
-    return {deps_.parts.files, region, log.base};
+    return {deps_.store.files, region, log.base};
   }
-  Status ReadInstall(const wal::RegionLog& log, Region* region, RecoveredReplica* recovered) const;
+  Status ReadPendingInstall(const wal::RegionLog& log, Region* region,
+                            RecoveredReplica* recovered) const;
   // Reads the log of a region whose data are at `applied`. If the log begins with a snapshot that
   // must be installed again, `region` is replaced by the snapshot's descriptor.
   Result<RecoveredReplica> ReadLog(const wal::RegionLog& log, LogId applied, Region* region);
@@ -108,9 +110,10 @@ class StartupRecovery {
 };
 
 Status StartupRecovery::LoadTombstones() {
-  const std::unique_ptr<const engine::Snapshot> snapshot = deps_.parts.engine.GetSnapshot();
-  const std::unique_ptr<engine::Iterator> iterator = snapshot->NewIterator(
-      engine::Family::kMeta, {.lower = codec::RegionKeysBegin(), .upper = codec::RegionKeysEnd()});
+  const std::unique_ptr<const engine::Snapshot> snapshot = deps_.store.engine.GetSnapshot();
+  const std::unique_ptr<engine::Iterator> iterator =
+      snapshot->NewIterator(engine::ColumnFamily::kMeta,
+                            {.lower = codec::RegionKeysBegin(), .upper = codec::RegionKeysEnd()});
   for (iterator->Seek(codec::RegionKeysBegin()); iterator->Valid(); iterator->Next()) {
     const RegionId id = codec::RegionOfTombstoneKey(iterator->key());
     if (id == RegionId()) continue;
@@ -120,9 +123,10 @@ Status StartupRecovery::LoadTombstones() {
 }
 
 Status StartupRecovery::LoadRegions() {
-  const std::unique_ptr<const engine::Snapshot> snapshot = deps_.parts.engine.GetSnapshot();
-  const std::unique_ptr<engine::Iterator> iterator = snapshot->NewIterator(
-      engine::Family::kMeta, {.lower = codec::RegionKeysBegin(), .upper = codec::RegionKeysEnd()});
+  const std::unique_ptr<const engine::Snapshot> snapshot = deps_.store.engine.GetSnapshot();
+  const std::unique_ptr<engine::Iterator> iterator =
+      snapshot->NewIterator(engine::ColumnFamily::kMeta,
+                            {.lower = codec::RegionKeysBegin(), .upper = codec::RegionKeysEnd()});
   for (iterator->Seek(codec::RegionKeysBegin()); iterator->Valid(); iterator->Next()) {
     const RegionId id = codec::RegionOfDescriptorKey(iterator->key());
     if (id == RegionId()) continue;
@@ -138,28 +142,29 @@ Status StartupRecovery::LoadRegions() {
                        deps_.options.engine_history != EngineHistory::kComplete;
     if (begun || regions_.contains(region.id) || region.PeerOn(deps_.options.id) == nullptr)
       continue;
-    batch.Put(engine::Family::kMeta, codec::RegionKey(region.id), EncodeRegion(region));
-    batch.Put(engine::Family::kMeta, codec::AppliedKey(region.id), EncodeApplied(kFirstOfGroup));
+    batch.Put(engine::ColumnFamily::kMeta, codec::RegionKey(region.id), EncodeRegion(region));
+    batch.Put(engine::ColumnFamily::kMeta, codec::AppliedKey(region.id),
+              EncodeApplied(kInitialLogId));
     regions_.emplace(region.id, region);
   }
   if (!batch.empty()) {
     // Descriptors must not be lost while their logs are kept.
-    RUTILE_RETURN_IF_ERROR(deps_.parts.engine.Write(batch));
-    RUTILE_RETURN_IF_ERROR(deps_.parts.engine.Flush());
+    RUTILE_RETURN_IF_ERROR(deps_.store.engine.Write(batch));
+    RUTILE_RETURN_IF_ERROR(deps_.store.engine.Flush());
   }
   return {};
 }
 
 Status StartupRecovery::RemoveLeftoverData() {
-  std::vector<Region> left;
+  std::vector<Region> leftovers;
   for (const auto& [id, region] : regions_) {
     const auto log = logs_.find(id);
     // An empty log that is not impaired only holds a vote from before a split brought the data.
     const bool was_wiped =
         log != logs_.end() && log->second.last == LogId{} && IsImpaired(log->second);
     if (!was_wiped) continue;
-    RUTILE_SOMETIMES(true, "store: a crash came before damaged data were gone");
-    left.push_back(region);
+    RUTILE_SOMETIMES(true, "store: a crash interrupted the wipe of a damaged replica");
+    leftovers.push_back(region);
   }
   for (const auto& [id, tombstone] : tombstones_) {
     const auto region = regions_.find(id);
@@ -168,13 +173,14 @@ Status StartupRecovery::RemoveLeftoverData() {
     // A split may have written the descriptor of a peer that had already been destroyed.
     const Peer* local = region->second.PeerOn(deps_.options.id);
     const PeerId peer = log != logs_.end() ? log->second.peer : local ? local->id : PeerId();
-    if (peer <= tombstone.peer) left.push_back(region->second);
+    if (peer <= tombstone.peer) leftovers.push_back(region->second);
   }
-  for (const Region& region : left) {
-    RUTILE_SOMETIMES(true, "store: a crash came between a tombstone and the end of its data");
-    const std::vector<DataRange> ranges = deps_.options.machine_of(region)->Ranges(region);
+  for (const Region& region : leftovers) {
+    RUTILE_SOMETIMES(true,
+                     "store: a crash interrupted the deletion of a tombstoned replica's data");
+    const std::vector<DataRange> ranges = deps_.options.make_state_machine(region)->Ranges(region);
     for (const DataRange& range : ranges) {
-      RUTILE_RETURN_IF_ERROR(deps_.parts.engine.DropFiles(range.family, range.begin, range.end));
+      RUTILE_RETURN_IF_ERROR(deps_.store.engine.DropFiles(range.family, range.begin, range.end));
     }
     RUTILE_RETURN_IF_ERROR(deps_.destroyer.DeleteOrAbandonData(region.id, ranges));
     regions_.erase(region.id);
@@ -182,17 +188,19 @@ Status StartupRecovery::RemoveLeftoverData() {
   return {};
 }
 
-// The log begins with a snapshot that the engine does not hold yet.
-Status StartupRecovery::ReadInstall(const wal::RegionLog& log, Region* region,
-                                    RecoveredReplica* recovered) const {
-  const SnapshotFile file(deps_.parts.files, region->id, log.base);
+// Prepares to repeat the install of the snapshot that the log begins with and that the engine does
+// not hold yet.
+Status StartupRecovery::ReadPendingInstall(const wal::RegionLog& log, Region* region,
+                                           RecoveredReplica* recovered) const {
+  const SnapshotFile file(deps_.store.files, region->id, log.base);
   Result<Region> descriptor = ReadDescriptor(file, region->id);
   if (descriptor.status().code() == Code::kNotFound) {
-    return NotWhole(region->id, "the log begins after " + ToString(log.base) +
-                                    ", the data ends at " + ToString(recovered->applied) + " and " +
-                                    file.path() + " is missing");
+    return InconsistentDataError(
+        region->id, "the log begins after " + ToString(log.base) + ", the data end at " +
+                        ToString(recovered->applied) + " and " + file.path() + " is missing");
   }
-  RUTILE_SOMETIMES(region->IsWaiting(), "store: a crash came before a descriptor was installed");
+  RUTILE_SOMETIMES(region->IsUninitialized(),
+                   "store: a crash interrupted the install of a first snapshot");
   recovered->install_pending = true;
   // This descriptor is in force where the log begins. The engine may still have an older one.
   RUTILE_ASSIGN_OR_RETURN(*region, std::move(descriptor));
@@ -203,12 +211,13 @@ Result<RecoveredReplica> StartupRecovery::ReadLog(const wal::RegionLog& log, Log
                                                   Region* region) {
   RecoveredReplica recovered{.log = log, .applied = applied};
   if (log.base.index > applied.index) {
-    RUTILE_RETURN_IF_ERROR(ReadInstall(log, region, &recovered));
+    RUTILE_RETURN_IF_ERROR(ReadPendingInstall(log, region, &recovered));
   }
   const LogId from = recovered.install_pending ? log.base : applied;
   if (log.lost) repairs_.push_back(PlanLogRepair(region->id, from, &recovered.log));
-  RUTILE_ASSIGN_OR_RETURN(recovered.resident, ReadEnd(deps_.logs.WalOf(region->id), region->id,
-                                                      from.index, recovered.log.last));
+  RUTILE_ASSIGN_OR_RETURN(
+      recovered.resident,
+      ReadLogSuffix(deps_.logs.WalOf(region->id), region->id, from.index, recovered.log.last));
   for (Entry& entry : recovered.resident.entries) {
     if (!entry.payload.empty()) entry.payload = deps_.log_memory.Copy(entry.payload.view(), 1);
   }
@@ -222,16 +231,16 @@ Status StartupRecovery::Open(const Contents& registry, Region region, PeerId sel
   RecoveredReplica recovered;
   RUTILE_ASSIGN_OR_RETURN(
       const std::optional<std::string> stored,
-      deps_.parts.engine.Get(engine::Family::kMeta, codec::AppliedKey(region.id)));
+      deps_.store.engine.Get(engine::ColumnFamily::kMeta, codec::AppliedKey(region.id)));
   LogId applied;
   if (stored) {
     RUTILE_ASSIGN_OR_RETURN(applied, DecodeApplied(*stored));
   }
   if (log != nullptr) {
     RUTILE_ASSIGN_OR_RETURN(recovered, ReadLog(*log, applied, &region));
-  } else if (applied.index > kFirstOfGroup.index) {
-    return NotWhole(region.id,
-                    "the data are at " + ToString(applied) + " and there is no log of it");
+  } else if (applied.index > kInitialLogId.index) {
+    return InconsistentDataError(
+        region.id, "the data are at " + ToString(applied) + " but the Raft log is missing");
   } else {
     recovered.fresh = true;
     recovered.log.base = recovered.log.last = recovered.resident.prev = recovered.applied = applied;
@@ -259,32 +268,33 @@ Status StartupRecovery::Defer(const Contents& registry, RegionId id, const wal::
 
 Status StartupRecovery::OpenRegion(const Contents& registry, const Region& region) {
   if (!registry.ranges.Claim(region)) {
-    return NotWhole(region.id, "another region has some of its keys");
+    return InconsistentDataError(region.id, "its key range overlaps another region");
   }
   const auto log = logs_.find(region.id);
   if (log != logs_.end()) return Open(registry, region, log->second.peer, &log->second);
   if (const Peer* peer = region.PeerOn(deps_.options.id))
     return Open(registry, region, peer->id, nullptr);
-  return NotWhole(region.id, "there is a descriptor, which names no peer of store " +
-                                 ToString(deps_.options.id) + ", and no log");
+  return InconsistentDataError(region.id,
+                               "it has no Raft log, and its descriptor names no peer on store " +
+                                   ToString(deps_.options.id));
 }
 
 Status StartupRecovery::OpenWithoutData(const Contents& registry, RegionId id,
                                         const wal::RegionLog& log) {
   const auto tombstone = registry.tombstones.find(id);
   if (tombstone != registry.tombstones.end() && log.peer <= tombstone->second.peer) {
-    RUTILE_SOMETIMES(true, "store: a crash came between a tombstone and the end of its log");
+    RUTILE_SOMETIMES(true, "store: a crash interrupted the deletion of a tombstoned replica's log");
     deps_.destroyer.DeleteLog(id, log.peer, [] {});
     return {};
   }
   const SnapshotFile file = FileOf(id, log);
-  if (!deps_.parts.files.Exists(file.path())) {
+  if (!deps_.store.files.Exists(file.path())) {
     const bool is_initial =
         std::ranges::any_of(initial_, [&](const Region& region) { return region.id == id; });
     // A power loss has undone the split. The data come back when the parent applies it again.
-    const bool is_child = log.base == kFirstOfGroup && !is_initial;
-    RUTILE_SOMETIMES(is_child, "store: a crash came after a split, and before its data");
-    if (is_child) return Defer(registry, id, log, kFirstOfGroup);
+    const bool is_child = log.base == kInitialLogId && !is_initial;
+    RUTILE_SOMETIMES(is_child, "store: a crash kept a child region's log but lost its split");
+    if (is_child) return Defer(registry, id, log, kInitialLogId);
     if (log.last == LogId()) return Defer(registry, id, log, {});
     if (deps_.options.engine_history == EngineHistory::kRebuilding) {
       // The log stays as it is until another member of the region answers.
@@ -297,7 +307,7 @@ Status StartupRecovery::OpenWithoutData(const Contents& registry, RegionId id,
   RUTILE_ASSIGN_OR_RETURN(const Region descriptor, ReadDescriptor(file, id));
   if (registry.ranges.Claim(descriptor)) return Open(registry, {.id = id}, log.peer, &log);
   // The parent still owns the keys, and must first apply its split again.
-  RUTILE_SOMETIMES(true, "store: a crash came after a split, and before a part's snapshot");
+  RUTILE_SOMETIMES(true, "store: a crash kept a child region's snapshot but lost its split");
   needed_snapshots_.insert(file.path());
   return Defer(registry, id, log, {}, descriptor);
 }
@@ -314,7 +324,7 @@ Status StartupRecovery::Register(const Contents& registry) {
   }
   // No log is truncated before it is known that peers can restore every lost entry.
   for (LogRepair& repair : repairs_) {
-    Report(deps_.parts.logger, repair);
+    ReportLogRepair(deps_.store.logger, repair);
     wal::LogWriter& writer = deps_.logs.WriterOf(repair.write.region);
     writer.Submit(std::move(repair.write), [] {});
   }

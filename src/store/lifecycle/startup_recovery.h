@@ -16,9 +16,10 @@
 
 namespace rutile::store {
 
+// The dependencies of RecoverReplicas().
 struct StartupRecoveryDeps {
   const StoreOptions& options;
-  const StoreParts& parts;
+  const StoreDeps& store;
   wal::LogStreams& logs;
   LogMemory& log_memory;
   ReplicaRuntime& runtime;

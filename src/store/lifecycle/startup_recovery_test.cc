@@ -12,19 +12,21 @@ using StartupRecoveryTest = testing::StoreComponents;
 
 TEST_F(StartupRecoveryTest, AnInterruptedDestructionIsFinishedAndNotUndone) {
   const Region region = MakeRegion(5, "a", "d");
-  Put(engine::Family::kMeta, codec::RegionKey(region.id), EncodeRegion(region));
-  Put(engine::Family::kMeta, codec::TombstoneKey(region.id), EncodeTombstone({.peer = PeerId(51)}));
-  Put(engine::Family::kDefault, codec::DataKey("b"), "value");
+  Put(engine::ColumnFamily::kMeta, codec::RegionKey(region.id), EncodeRegion(region));
+  Put(engine::ColumnFamily::kMeta, codec::TombstoneKey(region.id),
+      EncodeTombstone({.peer = PeerId(51)}));
+  Put(engine::ColumnFamily::kDefault, codec::DataKey("b"), "value");
   ASSERT_TRUE(Recover({region}).ok());
   EXPECT_EQ(registry_.Find(region.id), nullptr);
   EXPECT_EQ(registry_.Tombstones().size(), 1U);
-  EXPECT_FALSE(Has(engine::Family::kDefault, codec::DataKey("b")));
+  EXPECT_FALSE(Has(engine::ColumnFamily::kDefault, codec::DataKey("b")));
 }
 
 TEST_F(StartupRecoveryTest, DataWithoutTheirLogAreCorruption) {
   const Region region = MakeRegion(5, "a", "d");
-  Put(engine::Family::kMeta, codec::RegionKey(region.id), EncodeRegion(region));
-  Put(engine::Family::kMeta, codec::AppliedKey(region.id), EncodeApplied({Term(2), Index(9)}));
+  Put(engine::ColumnFamily::kMeta, codec::RegionKey(region.id), EncodeRegion(region));
+  Put(engine::ColumnFamily::kMeta, codec::AppliedKey(region.id),
+      EncodeApplied({Term(2), Index(9)}));
   EXPECT_EQ(Recover({}).code(), Code::kCorruption);
 }
 
@@ -33,7 +35,7 @@ TEST_F(StartupRecoveryTest, OverlappingRegionsAreCorruption) {
 }
 
 TEST_F(StartupRecoveryTest, TheLogOfASplitChildWaitsForItsData) {
-  const wal::RegionLog log{.peer = PeerId(61), .base = kFirstOfGroup, .last = kFirstOfGroup};
+  const wal::RegionLog log{.peer = PeerId(61), .base = kInitialLogId, .last = kInitialLogId};
   ASSERT_TRUE(Recover({}, {{RegionId(6), log}}).ok());
   EXPECT_EQ(registry_.Find(RegionId(6)), nullptr);
   EXPECT_TRUE(registry_.IsRebuilding());

@@ -9,7 +9,7 @@ namespace rutile::store {
 namespace {
 
 constexpr Duration kDescriptorQueryInterval = Milliseconds(300);
-// A peer that gets no messages for this long is no longer wanted by its group.
+// A peer that gets no messages for this long is assumed to have left its group.
 constexpr Duration kIdlePeerTimeout = Seconds(60);
 // A message with more entry bytes is not held. Its sender repeats it.
 constexpr std::size_t kMaxHeldBytes = std::size_t{64} << 10;
@@ -21,7 +21,7 @@ std::size_t SizeOf(const LogSlice& slice) {
 }
 
 bool IsNewer(const Region& region, const Region& than) {
-  if (than.IsWaiting()) return !region.IsWaiting();
+  if (than.IsUninitialized()) return !region.IsUninitialized();
   return region.epoch.version >= than.epoch.version &&
          region.epoch.conf_version >= than.epoch.conf_version;
 }
@@ -52,14 +52,14 @@ UninitializedPeers::Decision UninitializedPeers::Decide(RegionId region, bool ma
   if (found == peers_.end() || found->second.is_opening) return {};
   UninitializedPeer& peer = found->second;
   const Region& known = peer.known;
-  const bool is_removed = !known.IsWaiting() && known.HasRemoved(peer.self);
+  const bool is_removed = !known.IsUninitialized() && known.HasRemoved(peer.self);
   if (is_removed && !peer.recovered) {
     peers_.erase(found);  // It has left nothing on disk.
     return {};
   }
   const bool has_range = known.FindPeer(peer.self) != nullptr && ranges.IsFree(known);
-  RUTILE_SOMETIMES(!known.IsWaiting() && !ranges.IsFree(known),
-                   "store: a part of a region is spoken to before the split is applied");
+  RUTILE_SOMETIMES(!known.IsUninitialized() && !ranges.IsFree(known),
+                   "store: a message for a child region arrives before the split is applied");
   // The log of a removed peer may hold a split whose children can get their data only through it.
   const bool may_destroy =
       is_removed && (peer.recovered->replay_to.IsZero() || ranges.IsFree(known));

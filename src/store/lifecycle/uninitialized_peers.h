@@ -21,12 +21,13 @@ struct UninitializedPeer {
   PeerId self = {};
   // The newest descriptor that a member has reported. It has no peers until the first report.
   Region known = {};
-  Instant last_query = {};
-  Instant last_heard = {};
+  Instant last_query = {};  // When a descriptor was last requested.
+  Instant last_heard = {};  // When the last message arrived.
   // The store that sent the latest message, and the latest message that was small enough to hold.
   StoreId from = {};
   std::optional<raft::Message> message = {};
-  // The log that a restart found. Its votes and acknowledgments bind the peer however it gets data.
+  // The log that a restart found. Its votes and acknowledgments bind the peer no matter how it gets
+  // its data.
   std::optional<RecoveredReplica> recovered = {};
   // If that log begins with a snapshot whose file is still here, this is the snapshot's descriptor.
   std::optional<Region> snapshot_region = {};
@@ -51,7 +52,7 @@ struct UninitializedPeer {
 // Not thread-safe: ReplicaRegistry guards it with its mutex.
 class UninitializedPeers {
  public:
-  // What to do for a peer. At most one of `query` and `open` is set.
+  // The next step for a peer. At most one of `query` and `open` is set.
   struct Decision {
     // Ask this store for the region's descriptor.
     std::optional<StoreId> query = {};

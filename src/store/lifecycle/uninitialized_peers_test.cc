@@ -13,7 +13,9 @@ class UninitializedPeersTest : public ::testing::Test {
   static constexpr RegionId kRegion{7};
   static constexpr StoreId kSender{2};
 
-  void Hear(std::uint64_t peer) { peers_.OnMessage(kRegion, kSender, {.to = PeerId(peer)}); }
+  void ReceiveMessageFor(std::uint64_t peer) {
+    peers_.OnMessage(kRegion, kSender, {.to = PeerId(peer)});
+  }
   static Region Descriptor(std::uint64_t peer, std::uint64_t conf_version = 1) {
     return {.id = kRegion,
             .start_key = "b",
@@ -31,7 +33,7 @@ class UninitializedPeersTest : public ::testing::Test {
 
 TEST_F(UninitializedPeersTest, QueriesForTheDescriptorAreRateLimited) {
   world_.RunFor(Seconds(1));
-  Hear(71);
+  ReceiveMessageFor(71);
   EXPECT_EQ(Decide().query, kSender);
   EXPECT_FALSE(Decide().query);
   world_.RunFor(Seconds(1));
@@ -41,7 +43,7 @@ TEST_F(UninitializedPeersTest, QueriesForTheDescriptorAreRateLimited) {
 TEST_F(UninitializedPeersTest, APeerIsOpenedOnceAndOnlyWhenItsKeysAreFree) {
   const Region parent{.id = RegionId(5), .start_key = "a", .end_key = "d"};
   ASSERT_TRUE(ranges_.Claim(parent));
-  Hear(71);
+  ReceiveMessageFor(71);
   ASSERT_TRUE(peers_.OnDescriptor(Descriptor(71)));
   EXPECT_FALSE(Decide().open);
   EXPECT_TRUE(peers_.AcceptsSplit(kRegion));
@@ -55,25 +57,25 @@ TEST_F(UninitializedPeersTest, APeerIsOpenedOnceAndOnlyWhenItsKeysAreFree) {
 }
 
 TEST_F(UninitializedPeersTest, AnOlderDescriptorIsIgnored) {
-  Hear(71);
+  ReceiveMessageFor(71);
   EXPECT_TRUE(peers_.OnDescriptor(Descriptor(71, /*conf_version=*/3)));
   EXPECT_FALSE(peers_.OnDescriptor(Descriptor(71, /*conf_version=*/2)));
 }
 
 TEST_F(UninitializedPeersTest, ALaterPeerReplacesOnlyAPeerWithoutALog) {
-  Hear(71);
-  Hear(74);
+  ReceiveMessageFor(71);
+  ReceiveMessageFor(74);
   EXPECT_EQ(peers_.Take(kRegion).value().self, PeerId(74));
 
   peers_.Add(kRegion, {.self = PeerId(71), .recovered = RecoveredReplica()});
-  Hear(74);
+  ReceiveMessageFor(74);
   const UninitializedPeer peer = peers_.Take(kRegion).value();
   EXPECT_EQ(peer.self, PeerId(71));
   EXPECT_FALSE(peer.message);
 }
 
 TEST_F(UninitializedPeersTest, ARemovedPeerIsOpenedOnlyToDestroyItsLog) {
-  Hear(71);
+  ReceiveMessageFor(71);
   peers_.OnDescriptor(Descriptor(74));
   EXPECT_FALSE(Decide().open);
   EXPECT_FALSE(peers_.Take(kRegion));
@@ -86,7 +88,7 @@ TEST_F(UninitializedPeersTest, ARemovedPeerIsOpenedOnlyToDestroyItsLog) {
 }
 
 TEST_F(UninitializedPeersTest, OnlyPeersWithoutALogExpire) {
-  Hear(71);
+  ReceiveMessageFor(71);
   peers_.Add(RegionId(8), {.self = PeerId(81), .recovered = RecoveredReplica()});
   world_.RunFor(Seconds(120));
   peers_.ExpireIdle();

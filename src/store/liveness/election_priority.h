@@ -21,8 +21,9 @@ namespace rutile::store {
 // Not thread-safe: owned by Replica and used on its executor.
 class ElectionPriority {
  public:
-  // Both return true if the state has changed, and the core must be given the new Value().
-  // The log counts as slow from a `wait` of at least `limit` until it has been fast for a while.
+  // Both return true if the state has changed, in which case the core must be given the new
+  // Value(). The log counts as slow from a `wait` of at least `limit` until it has been fast for a
+  // while.
   bool ObserveLogWait(Instant now, Duration wait, Duration limit);
   bool ObserveDisk(DiskCondition condition);
 
@@ -31,6 +32,7 @@ class ElectionPriority {
   bool CouldMoveLeadership(DiskCondition condition, bool is_leader) const {
     return is_leader ? condition > disk_ : condition < disk_;
   }
+  // Returns the priority for the Raft core. It is `configured` if the store is healthy.
   std::int32_t Value(std::int32_t configured, bool is_damaged) const;
   bool is_log_slow() const { return is_log_slow_; }
 

@@ -11,7 +11,7 @@ constexpr int kTimeoutsBeforeMembershipQuery = 3;
 }  // namespace
 
 void Hibernation::Wake(Instant now) {
-  RUTILE_SOMETIMES(true, "store: a quiet region wakes");
+  RUTILE_SOMETIMES(true, "store: a hibernated region wakes");
   is_ticking_ = true;
   leader_contact_ = now;  // The leader had no reason to send anything until now.
 }

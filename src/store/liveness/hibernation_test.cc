@@ -13,7 +13,7 @@ class HibernationTest : public testing::LonePeer {
  protected:
   std::string Report() {
     std::string text;
-    hibernation_.ReportLiveness(region_, kSelf, beat_, [&](PeerId peer, bool is_live) {
+    hibernation_.ReportLiveness(region_, kSelf, liveness_, [&](PeerId peer, bool is_live) {
       text += ToString(peer) + (is_live ? " up;" : " down;");
     });
     return text;
@@ -23,12 +23,12 @@ class HibernationTest : public testing::LonePeer {
 };
 
 TEST_F(HibernationTest, AnOutageDuringHibernationIsReportedAfterwards) {
-  HearStore(2);
+  ReceiveStoreHeartbeat(2);
   EXPECT_EQ("2 up;3 down;", Report());
-  EXPECT_FALSE(hibernation_.IsLivenessStale(beat_));
+  EXPECT_FALSE(hibernation_.IsLivenessStale(liveness_));
   Wait(Seconds(2));
-  HearStore(2);
-  EXPECT_TRUE(hibernation_.IsLivenessStale(beat_));
+  ReceiveStoreHeartbeat(2);
+  EXPECT_TRUE(hibernation_.IsLivenessStale(liveness_));
   EXPECT_EQ("2 down;2 up;3 down;", Report());
   EXPECT_EQ("2 up;3 down;", Report());
 }

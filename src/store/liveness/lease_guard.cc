@@ -12,7 +12,8 @@
 namespace rutile::store {
 namespace {
 
-// If `bytes` is a heartbeat reply, returns it without its pledge and marked as giving no lease.
+// If `bytes` is a heartbeat reply, returns it without its lease promise and marked as giving no
+// lease.
 std::optional<std::string> WithoutLease(std::string_view bytes) {
   Result<PeerMessage> decoded = DecodePeerMessage(bytes);
   if (!decoded.ok()) return std::nullopt;
@@ -20,7 +21,7 @@ std::optional<std::string> WithoutLease(std::string_view bytes) {
   if (envelope == nullptr || envelope->message.type != raft::MessageType::kHeartbeatReply) {
     return std::nullopt;
   }
-  envelope->pledge = 0;
+  envelope->promise_epoch = 0;
   envelope->message.rejected = true;
   return Encode(*envelope);
 }

@@ -30,10 +30,10 @@ class LeaseGuard final : public Transport {
   LeaseGuard(Transport& inner, Duration election_timeout, const Clock& clock, Logger& logger)
       : inner_(inner), election_timeout_(election_timeout), clock_(clock), logger_(logger) {}
 
-  // Notes the election timeout of a peer. The inner transport calls this before it delivers each
+  // Records the election timeout of a peer. The inner transport calls this before it delivers each
   // batch of that peer's messages, on the same thread.
   void ObservePeer(StoreId peer, Duration election_timeout);
-  // Returns a line for each peer that has recently been heard with a shorter timeout.
+  // Returns a warning for each peer that has recently announced a shorter timeout.
   std::vector<std::string> Warnings() const;
 
   void Start(Receiver receiver) override;

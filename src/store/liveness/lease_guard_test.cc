@@ -1,4 +1,4 @@
-// Three simulated stores with different election timeouts.
+// Tests leases on three simulated stores with different election timeouts.
 
 #include "store/liveness/lease_guard.h"
 
@@ -73,7 +73,7 @@ class MixedElectionTimeouts : public testing::SimulatedStores {
   }
 
   bool HoldsLease(std::size_t i) {
-    return store(i).Gate(RegionOf(0))->lease_until > processes_[i].machine->clock().Now();
+    return store(i).GetLeaseState(RegionOf(0))->lease_until > processes_[i].machine->clock().Now();
   }
   bool ServesRead(std::size_t i) {
     const auto served = std::make_shared<bool>(false);

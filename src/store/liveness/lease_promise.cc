@@ -6,26 +6,26 @@
 
 namespace rutile::store {
 
-bool Pledge::Binds(Instant now) const {
-  const NodeLink::State state = link->Get();
-  return state.given == epoch || now < state.owed_until;
+bool LeasePromise::IsBinding(Instant now) const {
+  const StoreLink::State state = link->Get();
+  return state.given_epoch == epoch || now < state.bound_until;
 }
 
-Instant Pledge::Confirmed() const {
-  const NodeLink::State state = link->Get();
-  return state.received == epoch ? state.confirmed : Instant::min();
+Instant LeasePromise::ConfirmedAt() const {
+  const StoreLink::State state = link->Get();
+  return state.received_epoch == epoch ? state.confirmed_at : Instant::min();
 }
 
-const Pledge* Backing::Of(PeerId follower) const {
-  const auto found = std::ranges::find(pledges, follower, &Pledge::peer);
-  return found == pledges.end() ? nullptr : &*found;
+const LeasePromise* LeaseQuorum::Find(PeerId follower) const {
+  const auto found = std::ranges::find(promises, follower, &LeasePromise::peer);
+  return found == promises.end() ? nullptr : &*found;
 }
 
-Instant Backing::LeaseUntil() const {
+Instant LeaseQuorum::LeaseUntil() const {
   const auto until = [this](PeerId voter) {
     if (voter == self) return Instant::max();
-    const Pledge* pledge = Of(voter);
-    return pledge == nullptr ? Instant() : std::max(Instant(), pledge->Confirmed() + lease);
+    const LeasePromise* promise = Find(voter);
+    return promise == nullptr ? Instant() : std::max(Instant(), promise->ConfirmedAt() + lease);
   };
   const std::uint64_t reached = raft::QuorumReached(configuration, [&](PeerId voter) {
     return static_cast<std::uint64_t>(until(voter).time_since_epoch().count());

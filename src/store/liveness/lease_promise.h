@@ -10,34 +10,40 @@
 
 namespace rutile::store {
 
-// A follower's promise to the leader of a term: it votes for nobody for as long as its store's
-// support of the leader's store lasts in one epoch. docs/design/leases.md has the proof.
-struct Pledge {
+// A follower's promise to the leader of a term that it will not vote while its store supports the
+// leader's store in one support epoch. Both sides keep a copy. docs/design/leases.md has the proof
+// of safety.
+struct LeasePromise {
   Term term = {};
-  PeerId peer = {};  // The other one of the two,
+  // The other side: the leader in the follower's copy, and the follower in the leader's.
+  PeerId peer = {};
   StoreId store = {};
-  const NodeLink* link = nullptr;  // and the link to its store.
-  std::uint64_t epoch = 0;
+  const StoreLink* link = nullptr;  // The link to `store`.
+  std::uint64_t epoch = 0;          // The support epoch.
 
-  // Asked by the follower. Once it has acted on a no, the pledge is over.
-  bool Binds(Instant now) const;
-  // Asked by the leader: the follower is bound for a timeout from then. The least instant: unknown.
-  Instant Confirmed() const;
+  // Returns whether the follower is still bound. Once it has acted on a false result, it must drop
+  // the promise.
+  bool IsBinding(Instant now) const;
+  // Returns, on the leader, a time from which the follower is known to be bound for one liveness
+  // timeout. Returns Instant::min() if there is none.
+  Instant ConfirmedAt() const;
 
-  friend bool operator==(const Pledge&, const Pledge&) = default;
+  friend bool operator==(const LeasePromise&, const LeasePromise&) = default;
 };
 
-// The pledges that a leader holds, in one term and one configuration. Never changed once it is
-// shared, so that readers on any thread can ask it while the replica sleeps.
-struct Backing {
+// The lease promises that a leader holds in one term and one configuration. It is immutable once
+// shared, so that readers on any thread can compute the lease while the replica is hibernated.
+struct LeaseQuorum {
   PeerId self = {};
-  LogId since = {};  // The term, and the index of the configuration.
+  LogId since = {};  // The term, and the index of the configuration entry.
   raft::Configuration configuration = {};
-  Duration lease = {};
-  std::vector<Pledge> pledges = {};
+  Duration lease = {};  // How long a confirmed promise extends the lease.
+  std::vector<LeasePromise> promises = {};
 
-  const Pledge* Of(PeerId follower) const;
-  // Nobody else is elected before. A leader that is the only voter has that for ever.
+  // Returns the promise of `follower`, or null.
+  const LeasePromise* Find(PeerId follower) const;
+  // Returns the time before which no other leader can be elected. It is Instant::max() if the
+  // leader is the only voter.
   Instant LeaseUntil() const;
 };
 

@@ -15,7 +15,7 @@ class LeaseTrackerTest : public testing::LonePeer {
   std::uint64_t Promise() {
     Follow(2, Term(1));
     return lease_.Promise(From(1, raft::MessageType::kHeartbeatReply, Term(1)), region_.peers[1],
-                          region_, beat_, raft_);
+                          region_, liveness_, raft_);
   }
 
   LeaseTracker lease_;
@@ -23,7 +23,7 @@ class LeaseTrackerTest : public testing::LonePeer {
 
 TEST_F(LeaseTrackerTest, APromiseLastsAsLongAsTheStoresSupport) {
   EXPECT_EQ(0u, Promise());
-  HearStore(2);
+  ReceiveStoreHeartbeat(2);
   EXPECT_NE(0u, Promise());
   lease_.ReleaseIfExpired(Now(), raft_);
   EXPECT_TRUE(lease_.promise());
@@ -33,7 +33,7 @@ TEST_F(LeaseTrackerTest, APromiseLastsAsLongAsTheStoresSupport) {
 }
 
 TEST_F(LeaseTrackerTest, OnlyTheFormerLeadersCampaignEndsAPromise) {
-  HearStore(2);
+  ReceiveStoreHeartbeat(2);
   Promise();
   EXPECT_TRUE(lease_.OnVoteRequest(From(3, raft::MessageType::kVote, Term(2)), raft_));
   EXPECT_TRUE(lease_.promise());
@@ -42,7 +42,7 @@ TEST_F(LeaseTrackerTest, OnlyTheFormerLeadersCampaignEndsAPromise) {
 }
 
 TEST_F(LeaseTrackerTest, TheEndOfAnotherTermReleasesNothing) {
-  HearStore(2);
+  ReceiveStoreHeartbeat(2);
   Promise();
   lease_.OnTermOver(Term(2), raft_);
   EXPECT_TRUE(lease_.promise());
@@ -52,17 +52,17 @@ TEST_F(LeaseTrackerTest, TheEndOfAnotherTermReleasesNothing) {
 
 TEST_F(LeaseTrackerTest, PromisesOfAQuorumExtendTheLeaseUntilTheLeaderStepsDown) {
   Lead();
-  HearStore(2, /*epoch=*/5);
+  ReceiveStoreHeartbeat(2, /*epoch=*/5);
   lease_.ResetIfOutdated(options_, raft_);
-  const auto shared = lease_.backing();
+  const auto shared = lease_.quorum();
   const raft::Message reply = From(2, raft::MessageType::kHeartbeatReply, raft_.term());
-  EXPECT_TRUE(lease_.OnPromise(StoreId(2), reply, 5, beat_, raft_));
-  EXPECT_FALSE(lease_.OnPromise(StoreId(2), reply, 5, beat_, raft_));
-  EXPECT_GT(lease_.backing()->LeaseUntil(), Now());
-  EXPECT_TRUE(shared->pledges.empty());
+  EXPECT_TRUE(lease_.OnPromise(StoreId(2), reply, 5, liveness_, raft_));
+  EXPECT_FALSE(lease_.OnPromise(StoreId(2), reply, 5, liveness_, raft_));
+  EXPECT_GT(lease_.quorum()->LeaseUntil(), Now());
+  EXPECT_TRUE(shared->promises.empty());
   Follow(2, Term(9));
   lease_.ResetIfOutdated(options_, raft_);
-  EXPECT_EQ(nullptr, lease_.backing());
+  EXPECT_EQ(nullptr, lease_.quorum());
 }
 
 }  // namespace

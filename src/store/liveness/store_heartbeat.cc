@@ -10,203 +10,210 @@
 namespace rutile::store {
 namespace {
 
-// Of one store, more than can have anything on its way.
-constexpr std::size_t kFormerProcesses = 8;
+// The number of earlier incarnations to remember per store. It is more than can have messages in
+// flight.
+constexpr std::size_t kMaxFormerIncarnations = 8;
 
 }  // namespace
 
-NodeBeat::NodeBeat(const Options& options, Parts parts, std::uint64_t incarnation)
+StoreLiveness::StoreLiveness(const Options& options, Deps deps, std::uint64_t incarnation)
     : options_(options),
-      parts_(std::move(parts)),
+      deps_(std::move(deps)),
       own_{.incarnation = incarnation},
       last_epoch_(incarnation >> 1),
-      looked_at_(parts_.clock.Now()) {
-  RUTILE_CHECK(!parts_.executors.empty());
+      checked_at_(deps_.clock.Now()) {
+  RUTILE_CHECK(!deps_.executors.empty());
   RUTILE_CHECK(options_.interval > Duration::zero() && options_.interval * 2 < options_.timeout);
 }
 
-void NodeBeat::Start() {
-  parts_.executors.front()->Post([this] { Round(0); });
+void StoreLiveness::Start() {
+  deps_.executors.front()->Post([this] { VisitExecutor(0); });
 }
 
-void NodeBeat::Stop() {
+void StoreLiveness::Stop() {
   MutexLock lock(mutex_);
   stopped_ = true;
 }
 
-void NodeBeat::Round(std::size_t position) {
-  if (position < parts_.executors.size()) {
-    parts_.executors[position]->Post([this, position] { Round(position + 1); });
+void StoreLiveness::VisitExecutor(std::size_t position) {
+  if (position < deps_.executors.size()) {
+    deps_.executors[position]->Post([this, position] { VisitExecutor(position + 1); });
     return;
   }
   Send();
-  FindDead();
-  parts_.executors.front()->PostAfter(options_.interval, [this] { Round(0); });
+  DetectDownStores();
+  deps_.executors.front()->PostAfter(options_.interval, [this] { VisitExecutor(0); });
 }
 
-void NodeBeat::Send() {
-  const bool may_support = !parts_.may_support || parts_.may_support();
-  std::vector<std::pair<StoreId, Beat>> beats;
+void StoreLiveness::Send() {
+  const bool may_support = !deps_.may_support || deps_.may_support();
+  std::vector<std::pair<StoreId, StoreHeartbeat>> heartbeats;
   {
     MutexLock lock(mutex_);
     if (stopped_) return;
-    sent_at_[++own_.number % sent_at_.size()] = parts_.clock.Now();
-    for (const StoreId store : greeted_) {
-      Beat& beat = beats.emplace_back(store, own_).second;
+    sent_at_[++own_.number % sent_at_.size()] = deps_.clock.Now();
+    for (const StoreId store : recipients_) {
+      StoreHeartbeat& heartbeat = heartbeats.emplace_back(store, own_).second;
       if (!may_support) continue;
-      const Other& other = others_[store];
-      beat.support = Support{.incarnation = other.heard.incarnation,
-                             .number = other.state.live ? other.heard.number : 0,
-                             .epoch = other.state.given};
+      const RemoteStore& remote = remotes_[store];
+      heartbeat.support = Support{.incarnation = remote.latest.incarnation,
+                                  .number = remote.state.live ? remote.latest.number : 0,
+                                  .epoch = remote.state.given_epoch};
     }
   }
-  for (const auto& [store, beat] : beats) parts_.send(store, beat);
+  for (const auto& [store, heartbeat] : heartbeats) deps_.send(store, heartbeat);
 }
 
-void NodeBeat::FindDead() {
-  Duration next = options_.interval;  // Until somebody's time is up.
-  bool tell = false;
+void StoreLiveness::DetectDownStores() {
+  Duration next = options_.interval;  // The time until the next store times out.
+  bool has_changes = false;
   {
     MutexLock lock(mutex_);
-    const Instant now = parts_.clock.Now();
-    // Who did not listen cannot say who was silent.
-    const bool slept = now - looked_at_ > options_.timeout / 2;
-    const bool has_moved = std::exchange(looked_at_, now) < now;
-    for (auto& [store, other] : others_) {
-      if (slept) other.at = now;
-      if (!other.state.live) continue;
-      if (now - other.at < options_.timeout) {
-        if (has_moved) next = std::min(next, other.at + options_.timeout - now);
+    const Instant now = deps_.clock.Now();
+    // If this process was paused, the silence of other stores proves nothing.
+    const bool was_paused = now - checked_at_ > options_.timeout / 2;
+    const bool clock_advanced = std::exchange(checked_at_, now) < now;
+    for (auto& [store, remote] : remotes_) {
+      if (was_paused) remote.received_at = now;
+      if (!remote.state.live) continue;
+      if (now - remote.received_at < options_.timeout) {
+        if (clock_advanced) next = std::min(next, remote.received_at + options_.timeout - now);
         continue;
       }
-      RUTILE_SOMETIMES(true, "store: another store is not heard any more");
-      NoteChange(store, other, false);
+      RUTILE_SOMETIMES(true, "store: a remote store is down");
+      RecordChange(store, remote, false);
     }
-    tell = !changes_.empty();
+    has_changes = !pending_changes_.empty();
   }
-  if (tell) Tell();
-  // On time, so that all who have heard the same last beat are free to vote at the same moment.
+  if (has_changes) NotifyChanges();
+  // Detect a timeout precisely, so that all stores that received the same last heartbeat become
+  // free to vote at the same moment.
   if (next < options_.interval) {
-    parts_.executors.front()->PostAfter(std::max(next, Milliseconds(1)), [this] { FindDead(); });
+    deps_.executors.front()->PostAfter(std::max(next, Milliseconds(1)),
+                                       [this] { DetectDownStores(); });
   }
 }
 
-void NodeBeat::NoteChange(StoreId store, Other& other, bool live) {
-  other.state.live = live;
+void StoreLiveness::RecordChange(StoreId store, RemoteStore& remote, bool live) {
+  remote.state.live = live;
   if (!live) {
-    other.state.died_at = changes() + 1;
-    EndEpoch(other);
+    remote.state.down_at_change = changes() + 1;
+    EndEpoch(remote);
   }
-  // The link first: who sees the new count finds what has changed.
-  other.link.Set(other.state);
+  // The link is updated first, so that a thread that sees the new count also sees the new state.
+  remote.link.Set(remote.state);
   change_count_.fetch_add(1, std::memory_order_release);
-  changes_.emplace_back(store, live);
+  pending_changes_.emplace_back(store, live);
 }
 
-void NodeBeat::EndEpoch(Other& other) const {
-  if (std::exchange(other.state.given, 0) == 0) return;
-  other.state.owed_until = other.at + options_.timeout;
+void StoreLiveness::EndEpoch(RemoteStore& remote) const {
+  if (std::exchange(remote.state.given_epoch, 0) == 0) return;
+  remote.state.bound_until = remote.received_at + options_.timeout;
 }
 
-void NodeBeat::TakeSupport(Other& other, const std::optional<Support>& support) {
+void StoreLiveness::UpdateSupport(RemoteStore& remote, const std::optional<Support>& support) {
   const bool hears_us = support && support->incarnation == own_.incarnation &&
                         support->number != 0 && support->number <= own_.number;
   if (!hears_us) {
-    // Its leaders could neither serve nor be asked to let their followers go.
-    other.state.received = 0;
-    return EndEpoch(other);
+    // The remote store does not hear this one. Its leaders could neither serve requests nor be
+    // asked to release their followers' promises, so the support ends.
+    remote.state.received_epoch = 0;
+    return EndEpoch(remote);
   }
-  if (other.state.given == 0) other.state.given = ++last_epoch_;
+  if (remote.state.given_epoch == 0) remote.state.given_epoch = ++last_epoch_;
   if (own_.number - support->number >= sent_at_.size()) return;
-  other.state.received = support->epoch;
-  other.state.confirmed = sent_at_[support->number % sent_at_.size()];
+  remote.state.received_epoch = support->epoch;
+  remote.state.confirmed_at = sent_at_[support->number % sent_at_.size()];
 }
 
-void NodeBeat::Tell() {
-  parts_.executors.front()->Post([this] {
+void StoreLiveness::NotifyChanges() {
+  deps_.executors.front()->Post([this] {
     std::vector<std::pair<StoreId, bool>> changes;
     {
       MutexLock lock(mutex_);
-      changes.swap(changes_);
+      changes.swap(pending_changes_);
     }
-    for (const auto& [store, live] : changes) parts_.on_change(store, live);
+    for (const auto& [store, live] : changes) deps_.on_change(store, live);
   });
 }
 
-void NodeBeat::Greet(StoreId store) {
+void StoreLiveness::AddStore(StoreId store) {
   MutexLock lock(mutex_);
-  greeted_.insert(store);
+  recipients_.insert(store);
 }
 
-bool NodeBeat::Take(Other& other, const Beat& beat) {
-  if (beat.number == 0) return false;
-  const bool known = other.heard.number != 0;
-  if (!known || beat.incarnation == other.heard.incarnation) {
-    if (known && beat.number <= other.heard.number) return false;
-    other.heard = beat;
+bool StoreLiveness::Accept(RemoteStore& remote, const StoreHeartbeat& heartbeat) {
+  if (heartbeat.number == 0) return false;
+  const bool known = remote.latest.number != 0;
+  if (!known || heartbeat.incarnation == remote.latest.incarnation) {
+    if (known && heartbeat.number <= remote.latest.number) return false;
+    remote.latest = heartbeat;
     return true;
   }
-  const auto former =
-      std::find_if(other.former.begin(), other.former.end(),
-                   [&](const Beat& before) { return before.incarnation == beat.incarnation; });
-  if (former != other.former.end()) {
-    RUTILE_SOMETIMES(true, "store: a beat of a process that is no more");
-    if (beat.number <= former->number) return false;
-    former->number = beat.number;
-    if (other.state.live) return false;
-    RUTILE_SOMETIMES(true, "store: a process is alive that was taken for a former one");
-    other.former.erase(former);
+  const auto former = std::find_if(
+      remote.former_incarnations.begin(), remote.former_incarnations.end(),
+      [&](const StoreHeartbeat& before) { return before.incarnation == heartbeat.incarnation; });
+  if (former != remote.former_incarnations.end()) {
+    RUTILE_SOMETIMES(true, "store: a heartbeat arrives from a former incarnation");
+    if (heartbeat.number <= former->number) return false;
+    former->number = heartbeat.number;
+    if (remote.state.live) return false;
+    RUTILE_SOMETIMES(true, "store: an incarnation that was considered former is alive");
+    remote.former_incarnations.erase(former);
   }
-  other.former.push_back(std::exchange(other.heard, beat));
-  if (other.former.size() > kFormerProcesses) other.former.erase(other.former.begin());
+  remote.former_incarnations.push_back(std::exchange(remote.latest, heartbeat));
+  if (remote.former_incarnations.size() > kMaxFormerIncarnations) {
+    remote.former_incarnations.erase(remote.former_incarnations.begin());
+  }
   return true;
 }
 
-void NodeBeat::OnBeat(StoreId from, const Beat& beat) {
+void StoreLiveness::OnHeartbeat(StoreId from, const StoreHeartbeat& heartbeat) {
   {
     MutexLock lock(mutex_);
-    Other& other = others_[from];
-    const Beat before = other.heard;
-    if (!Take(other, beat)) return;
-    // Who has nothing to do with it yet would leave it in the dark: a store without a replica,
-    // which is to get its first one from there.
-    greeted_.insert(from);
-    const bool another = before.number != 0 &&
-                         (beat.incarnation != before.incarnation || beat.trouble != before.trouble);
-    const bool was_live = other.state.live;
-    RUTILE_SOMETIMES(was_live && another,
-                     "store: another store is another process, or has trouble");
-    if (was_live && another) NoteChange(from, other, false);
-    TakeSupport(other, beat.support);
-    other.at = parts_.clock.Now();
-    if (was_live && !another) return other.link.Set(other.state);
-    NoteChange(from, other, true);
+    RemoteStore& remote = remotes_[from];
+    const StoreHeartbeat before = remote.latest;
+    if (!Accept(remote, heartbeat)) return;
+    // Reply even to a store that shares no region with this one. It may be about to create the
+    // first replica here, and must know that this store is alive.
+    recipients_.insert(from);
+    const bool was_reset =
+        before.number != 0 && (heartbeat.incarnation != before.incarnation ||
+                               heartbeat.replica_failures != before.replica_failures);
+    const bool was_live = remote.state.live;
+    RUTILE_SOMETIMES(was_live && was_reset,
+                     "store: a remote store has restarted or reports a failed replica");
+    if (was_live && was_reset) RecordChange(from, remote, false);
+    UpdateSupport(remote, heartbeat.support);
+    remote.received_at = deps_.clock.Now();
+    if (was_live && !was_reset) return remote.link.Set(remote.state);
+    RecordChange(from, remote, true);
   }
-  Tell();
+  NotifyChanges();
 }
 
-void NodeBeat::NoteTrouble() {
+void StoreLiveness::RecordReplicaFailure() {
   MutexLock lock(mutex_);
-  ++own_.trouble;
+  ++own_.replica_failures;
 }
 
-void NodeBeat::Withdraw() {
+void StoreLiveness::WithdrawSupport() {
   MutexLock lock(mutex_);
-  for (auto& [store, other] : others_) {
-    EndEpoch(other);
-    other.link.Set(other.state);
+  for (auto& [store, remote] : remotes_) {
+    EndEpoch(remote);
+    remote.link.Set(remote.state);
   }
 }
 
-const NodeLink& NodeBeat::LinkTo(StoreId store) {
+const StoreLink& StoreLiveness::LinkTo(StoreId store) {
   MutexLock lock(mutex_);
-  return others_[store].link;
+  return remotes_[store].link;
 }
 
-bool NodeBeat::IsLive(StoreId store) const {
+bool StoreLiveness::IsLive(StoreId store) const {
   MutexLock lock(mutex_);
-  const auto found = others_.find(store);
-  return found != others_.end() && found->second.state.live;
+  const auto found = remotes_.find(store);
+  return found != remotes_.end() && found->second.state.live;
 }
 
 }  // namespace rutile::store

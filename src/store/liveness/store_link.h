@@ -7,19 +7,26 @@
 
 namespace rutile::store {
 
-// How this store stands with another one. NodeBeat writes it; replicas and readers look at it from
-// any thread. docs/design/leases.md explains support.
-class NodeLink {
+// The liveness and support state between this store and one remote store. docs/design/leases.md
+// explains support.
+//
+// Thread-safe: StoreLiveness writes it, and replicas and readers read it from any thread.
+class StoreLink {
  public:
   struct State {
     bool live = false;
-    std::uint64_t died_at = 0;  // NodeBeat::changes() when it last died.
+    // The value of StoreLiveness::changes() when the remote store last went down.
+    std::uint64_t down_at_change = 0;
 
-    std::uint64_t given = 0;  // The epoch in which this store supports it; zero: it does not.
-    Instant owed_until = {};  // So long the epochs that have ended still bind this store.
+    // The epoch in which this store supports the remote store, or zero if it does not.
+    std::uint64_t given_epoch = 0;
+    // Support epochs that have ended still bind this store until this time.
+    Instant bound_until = {};
 
-    std::uint64_t received = 0;  // The epoch in which it supports this store; zero: it does not.
-    Instant confirmed = {};      // When the newest beat left that it has echoed in that epoch.
+    // The epoch in which the remote store supports this store, or zero if it does not.
+    std::uint64_t received_epoch = 0;
+    // When this store sent the newest heartbeat that the remote store has echoed in that epoch.
+    Instant confirmed_at = {};
   };
 
   State Get() const {

@@ -7,26 +7,30 @@
 
 namespace rutile::store {
 
-// How old the cached entries of one replica are, next to those of others of its store: up to which
-// index its log reached at which LogMemory::age(). To a grain, so that a few dozen samples are
-// enough; what is older than `horizon` is not told apart. Empty it owns nothing.
+// Tracks how old a replica's cached entries are, so that they can be compared with those of other
+// replicas on the store. It keeps samples of the last log index at a given LogMemory::age(). The
+// samples are coarse, so a few dozen are enough. An empty instance allocates no memory.
+//
+// Not thread-safe: owned by LogCompactor.
 class LogAges {
  public:
-  // The log, whose payloads before `first` are gone, ends at `last`.
-  void Note(Index first, Index last, std::uint64_t age, std::uint64_t grain,
-            std::uint64_t horizon) {
-    // Cut, or gone.
+  // Records that the entry cache holds [first, last] at `age`. Entries less than `granularity`
+  // apart in age share a sample, and so do all entries older than `horizon`.
+  void Record(Index first, Index last, std::uint64_t age, std::uint64_t granularity,
+              std::uint64_t horizon) {
+    // Drop the samples of entries that were truncated or evicted.
     while (!samples_.empty() && samples_.back().last > last) samples_.pop_back();
     while (!samples_.empty() && samples_.front().last < first) samples_.pop_front();
     while (samples_.size() > 1 && age - samples_[1].age >= horizon) samples_.pop_front();
     if (last < first) return;
-    if (samples_.empty() || (samples_.back().last < last && age - samples_.back().age >= grain)) {
+    if (samples_.empty() ||
+        (samples_.back().last < last && age - samples_.back().age >= granularity)) {
       samples_.emplace_back(last, age);
     } else {
       samples_.back().last = last;
     }
   }
-  // The last entry that is not younger than `age`; zero if there is none.
+  // Returns the last entry that was cached at or before `age`, or zero if there is none.
   Index OlderThan(std::uint64_t age) const {
     Index last;
     for (std::size_t i = 0; i < samples_.size() && samples_[i].age <= age; ++i) {
@@ -39,7 +43,7 @@ class LogAges {
  private:
   struct Sample {
     Index last = {};
-    std::uint64_t age = 0;  // Of the oldest that it stands for.
+    std::uint64_t age = 0;  // The age of the oldest entry that the sample covers.
   };
 
   raft::RingQueue<Sample> samples_ = {};

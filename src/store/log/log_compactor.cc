@@ -29,7 +29,7 @@ Index LogCompactor::Target(const raft::Raft& raft, std::uint64_t kept_entries) c
 }
 
 void LogCompactor::Evict(std::size_t keep_bytes, raft::Raft& raft, LogMemory& memory) {
-  memory.NoteEvicted(raft.Evict(keep_bytes));
+  memory.RecordEvicted(raft.Evict(keep_bytes));
   OnLogChanged(raft.tail(), memory);
 }
 
@@ -45,7 +45,7 @@ std::optional<std::size_t> LogCompactor::BytesToKeep(const LogEviction& eviction
   }
   if (to < tail.first_resident()) return std::nullopt;
   RUTILE_SOMETIMES(eviction.for_followers && raft.is_leader(),
-                   "store: entries that followers need are evicted for want of memory");
+                   "store: entries that followers need are evicted under memory pressure");
   return tail.BytesBetween(to, tail.last().index);
 }
 
@@ -54,7 +54,7 @@ std::optional<raft::Limits> LogCompactor::UpdateThrottle(bool is_memory_scarce,
                                                          const ReplicaOptions& options) {
   const bool throttle = is_memory_scarce && !raft.is_leader();
   if (std::exchange(is_throttled_, throttle) == throttle) return std::nullopt;
-  RUTILE_SOMETIMES(throttle, "store: a follower takes less for want of memory");
+  RUTILE_SOMETIMES(throttle, "store: a follower throttles its leader under memory pressure");
   raft::Limits limits = raft.limits();
   limits.max_backlog_bytes = throttle ? kThrottledBacklogBytes : options.max_backlog_bytes;
   return limits;

@@ -49,12 +49,12 @@ class LogCompactor {
 
   // Records the age of new entries. Must be called after every change to the log.
   void OnLogChanged(const raft::LogTail& tail, const LogMemory& memory) {
-    ages_.Note(tail.first_resident(), tail.last().index, memory.age(), memory.age_grain(),
-               memory.limit_bytes());
+    ages_.Record(tail.first_resident(), tail.last().index, memory.age(), memory.age_granularity(),
+                 memory.limit_bytes());
   }
   // Evicts the oldest entries that are durable and dispatched to apply, down to `keep_bytes`.
   void Evict(std::size_t keep_bytes, raft::Raft& raft, LogMemory& memory);
-  // Returns the size to which `eviction` shrinks the cache, or nothing if it selects no entry.
+  // Returns the size to which `eviction` shrinks the cache, or nullopt if it selects no entry.
   std::optional<std::size_t> BytesToKeep(const LogEviction& eviction, const raft::Raft& raft) const;
   // Returns new limits for the core if a follower must start or stop throttling its leader. A
   // leader is not throttled here, but where writes are admitted.

@@ -9,7 +9,7 @@ namespace {
 
 class LogCompactorTest : public testing::LonePeer {
  protected:
-  // Applies the entries 2 to 5, which peer 3 lacks. Entry n is the engine's write 10 n.
+  // Applies the entries 2 to 5, which peer 3 lacks. Entry n has the engine sequence number 10 * n.
   void FillLog() {
     Lead();
     for (int i = 0; i < 4; ++i) {

@@ -11,7 +11,7 @@
 namespace rutile::store {
 namespace {
 
-// The wait after the last step has not freed enough.
+// How long to wait before starting again if the last step has not freed enough.
 constexpr Duration kEvictionRetryInterval = Milliseconds(50);
 
 struct EvictionStep {
@@ -21,7 +21,8 @@ struct EvictionStep {
 constexpr std::array<EvictionStep, 4> kEvictionSteps = {
     {{false, false}, {true, false}, {false, true}, {true, true}}};
 
-// Runs the steps. The LogMemory owns it through its pressure callback.
+// Runs the eviction steps on the region executors, one step at a time. The LogMemory owns it
+// through its pressure callback.
 class LogEvictor {
  public:
   LogEvictor(LogMemory& memory, std::vector<Executor*> executors, EvictFunction evict)
@@ -40,14 +41,14 @@ class LogEvictor {
 };
 
 void LogEvictor::Run(std::size_t step) {
-  if (!memory_.needs_relief()) return memory_.EndRelief();
+  if (!memory_.needs_eviction()) return memory_.EndEviction();
   if (step == kEvictionSteps.size()) {
     return executors_[0]->PostAfter(kEvictionRetryInterval, [this] { Run(0); });
   }
   const EvictionStep& next = kEvictionSteps[step];
-  evict_(next.all_ages ? std::numeric_limits<std::uint64_t>::max() : memory_.old_age(),
+  evict_(next.all_ages ? std::numeric_limits<std::uint64_t>::max() : memory_.eviction_age(),
          next.for_followers);
-  // The next step runs when every executor has worked off the evictions that were just posted.
+  // The next step runs when every executor has processed the evictions that were just posted.
   const auto remaining = std::make_shared<std::atomic<std::size_t>>(executors_.size());
   for (Executor* executor : executors_) {
     executor->Post([this, step, remaining] {

@@ -16,10 +16,10 @@ using EvictFunction = std::function<void(std::uint64_t age, bool for_followers)>
 // Makes a store's replicas evict cached log entries whenever `memory` is under pressure.
 //
 // Eviction escalates in four steps, each taken only if the previous one did not free enough. It
-// starts with entries that no follower is known to need: first those that are old by the store's
-// standard, whatever their region, and then the rest. It continues in the same order with entries
-// that a lagging follower needs, which must then be read back from disk. What remains waits for a
-// disk, for apply or for a quorum and is freed without help, so eviction only retries periodically.
+// starts with entries that no follower is known to need: first the store's oldest, whatever their
+// region, and then the rest. It continues in the same order with entries that a lagging follower
+// needs, which must then be read back from disk. The remaining entries wait for a disk, for apply
+// or for a quorum and cannot be evicted yet, so eviction then retries periodically.
 //
 // `evict` runs on any of the region `executors`, one call at a time. Call this function before
 // `memory` is used.

@@ -17,7 +17,7 @@ TEST(LogEvictionTest, EvictionEscalatesAndStopsWhenMemoryIsFree) {
   sim::SimExecutor first(world, clock, "first");
   sim::SimExecutor second(world, clock, "second");
   LogMemory memory(1000);
-  std::vector<std::pair<bool, bool>> steps;  // Whether all ages go, and whether followers' entries.
+  std::vector<std::pair<bool, bool>> steps;  // (all ages, for followers) of each step.
   EvictLogsUnderPressure(memory, {&first, &second}, [&](std::uint64_t age, bool for_followers) {
     steps.emplace_back(age == std::numeric_limits<std::uint64_t>::max(), for_followers);
   });

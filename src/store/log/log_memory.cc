@@ -9,21 +9,21 @@
 namespace rutile::store {
 namespace {
 
-constexpr Duration kLongestPause = Milliseconds(100);
+constexpr Duration kMaxWriteDelay = Milliseconds(100);
 
-// Payload with its charge. The quota outlives the charge, whoever is the last to hold it.
-struct Counted {
-  Counted(std::shared_ptr<MemoryQuota> of, QuotaCharge counted, std::string bytes)
-      : quota(std::move(of)), charge(std::move(counted)), data(std::move(bytes)) {}
+// A payload with its charge. It keeps the quota alive until the charge is returned.
+struct ChargedPayload {
+  ChargedPayload(std::shared_ptr<MemoryQuota> owner, QuotaCharge charged, std::string bytes)
+      : quota(std::move(owner)), charge(std::move(charged)), data(std::move(bytes)) {}
 
   const std::shared_ptr<MemoryQuota> quota;
   const QuotaCharge charge;
   const std::string data;
 };
 
-Bytes BytesOf(std::shared_ptr<const Counted> counted) {
-  const std::string_view data = counted->data;
-  return Bytes(std::move(counted), data);
+Bytes BytesOf(std::shared_ptr<const ChargedPayload> charged) {
+  const std::string_view data = charged->data;
+  return Bytes(std::move(charged), data);
 }
 
 }  // namespace
@@ -35,78 +35,78 @@ std::optional<QuotaCharge> LogMemory::TryReserve(std::size_t payload_bytes) {
   const std::size_t bytes = Entry::kOverheadBytes + payload_bytes;
   std::optional<QuotaCharge> charge = QuotaCharge::Try(*quota_, bytes);
   if (charge) {
-    NoteCounted(bytes);
+    RecordCharge(bytes);
     return charge;
   }
-  refused_.fetch_add(1, std::memory_order_relaxed);
-  std::size_t wanted = wanted_.load(std::memory_order_relaxed);
-  while (wanted < bytes && !wanted_.compare_exchange_weak(wanted, bytes)) {
+  rejected_.fetch_add(1, std::memory_order_relaxed);
+  std::size_t largest = largest_rejected_.load(std::memory_order_relaxed);
+  while (largest < bytes && !largest_rejected_.compare_exchange_weak(largest, bytes)) {
   }
-  AskForRelief();
+  RequestEviction();
   return std::nullopt;
 }
 
-Bytes LogMemory::Keep(std::string payload, QuotaCharge reserved) {
+Bytes LogMemory::Adopt(std::string payload, QuotaCharge reserved) {
   if (reserved.bytes() == 0) {
     const std::size_t bytes = Entry::kOverheadBytes + payload.size();
     reserved = QuotaCharge::Force(*quota_, bytes);
-    NoteCounted(bytes);
+    RecordCharge(bytes);
   }
-  return BytesOf(std::make_shared<Counted>(quota_, std::move(reserved), std::move(payload)));
+  return BytesOf(std::make_shared<ChargedPayload>(quota_, std::move(reserved), std::move(payload)));
 }
 
 Bytes LogMemory::Copy(std::string_view shared, std::size_t entries) {
   const std::size_t bytes = shared.size() + entries * Entry::kOverheadBytes;
   QuotaCharge charge = QuotaCharge::Force(*quota_, bytes);
-  NoteCounted(bytes);
-  return BytesOf(std::make_shared<Counted>(quota_, std::move(charge), std::string(shared)));
+  RecordCharge(bytes);
+  return BytesOf(std::make_shared<ChargedPayload>(quota_, std::move(charge), std::string(shared)));
 }
 
-void LogMemory::NoteCounted(std::size_t bytes) {
+void LogMemory::RecordCharge(std::size_t bytes) {
   age_.fetch_add(bytes, std::memory_order_relaxed);
-  if (!needs_relief()) return;
-  if (!scarce() && used_bytes() > plenty_bytes()) {
-    RUTILE_SOMETIMES(true, "store: the memory of the log is scarce");
+  if (!needs_eviction()) return;
+  if (!scarce() && used_bytes() > scarce_threshold_bytes()) {
+    RUTILE_SOMETIMES(true, "store: log memory is scarce");
     scarce_.store(true, std::memory_order_relaxed);
   }
-  AskForRelief();
+  RequestEviction();
 }
 
-void LogMemory::AskForRelief() {
-  if (relieving_.exchange(true)) return;
+void LogMemory::RequestEviction() {
+  if (evicting_.exchange(true)) return;
   if (on_pressure_) on_pressure_();
 }
 
-bool LogMemory::needs_relief() const {
+bool LogMemory::needs_eviction() const {
   const std::size_t limit = limit_bytes();
-  const std::size_t wanted = std::min(limit, wanted_.load(std::memory_order_relaxed));
-  return used_bytes() > std::min(limit / 4 * 3, limit - wanted);
+  const std::size_t largest = std::min(limit, largest_rejected_.load(std::memory_order_relaxed));
+  return used_bytes() > std::min(limit / 4 * 3, limit - largest);
 }
 
-Duration LogMemory::Pause() const {
+Duration LogMemory::WriteDelay() const {
   const std::size_t used = std::min(used_bytes(), limit_bytes());
-  const std::size_t plenty = plenty_bytes();
-  if (used <= plenty) return {};
-  const double part =
-      static_cast<double>(used - plenty) / static_cast<double>(limit_bytes() - plenty);
-  return std::chrono::duration_cast<Duration>(kLongestPause * part);
+  const std::size_t threshold = scarce_threshold_bytes();
+  if (used <= threshold) return {};
+  const double fraction =
+      static_cast<double>(used - threshold) / static_cast<double>(limit_bytes() - threshold);
+  return std::chrono::duration_cast<Duration>(kMaxWriteDelay * fraction);
 }
 
-std::uint64_t LogMemory::old_age() const {
+std::uint64_t LogMemory::eviction_age() const {
   const std::uint64_t now = age();
   return now - std::min<std::uint64_t>(now, limit_bytes() / 2);
 }
 
-void LogMemory::NoteEvicted(std::size_t entry_bytes) {
+void LogMemory::RecordEvicted(std::size_t entry_bytes) {
   evicted_.fetch_add(entry_bytes, std::memory_order_relaxed);
 }
 
-void LogMemory::EndRelief() {
-  wanted_.store(0, std::memory_order_relaxed);
-  relieving_.store(false);
+void LogMemory::EndEviction() {
+  largest_rejected_.store(0, std::memory_order_relaxed);
+  evicting_.store(false);
   scarce_.store(false, std::memory_order_relaxed);
-  // Whoever counted meanwhile has asked in vain.
-  if (needs_relief()) AskForRelief();
+  // Requests for eviction were ignored while this one was running, so check again.
+  if (needs_eviction()) RequestEviction();
 }
 
 }  // namespace rutile::store

@@ -15,86 +15,97 @@
 
 namespace rutile::store {
 
-// Bounds what the log path of one store holds in memory: writes from their arrival, entries in the
-// tails of all replicas, on their way to the log's disk, and on their way to apply.
+// Limits the memory of one store's log path: admitted writes, the entry caches of all replicas, and
+// entries that wait for the log writer or for apply.
 //
-// These share entries by reference, and let go of them in any order. So the charge goes with the
-// memory and not with those who hold it: whatever keeps the payload of an entry alive keeps it
-// counted, once, and the last to let go gives it back. Nobody has to tell when a log is cut,
-// compacted, evicted, replaced by a snapshot or destroyed. An entry that a client wrote counts its
-// payload and Entry::kOverheadBytes; those that came in one message share its memory and count it
-// as a whole until the last of them is gone. Entries that the core makes itself (the empty one of a
-// new leader, changes of members) are few and small and not counted.
+// These stages share entries by reference and release them in any order. So the charge is attached
+// to the payload, not to its holders: it is counted once, and is returned when the last reference
+// is dropped. No accounting is needed when a log is truncated, compacted, evicted, replaced by a
+// snapshot or destroyed.
 //
-// Whoever wants to write is refused at the limit. What exists already (messages of a leader, what a
-// restart reads) can only be counted, and may exceed it by what is on its way; followers that are
-// told that memory is scarce take no more from their leaders than they have worked off.
+// An entry that a client wrote is charged its payload plus Entry::kOverheadBytes. Entries that
+// arrived in one message share its buffer, which is charged in full until the last of them is gone.
+// Entries that the Raft core creates (a new leader's empty entry, configuration changes) are few
+// and small, and are not charged.
 //
-// Safe from any thread. What it has counted may outlive it.
+// Client writes are rejected at the limit. Data that already exists (a leader's messages, entries
+// read at startup) cannot be rejected, so usage may exceed the limit by what is in flight. While
+// memory is scarce, followers accept new entries only after they have persisted and applied the
+// earlier ones.
+//
+// Thread-safe. Charged payloads may outlive this object.
 class LogMemory {
  public:
   explicit LogMemory(std::size_t limit_bytes);
 
-  // Runs when payloads should be evicted, on the thread of whoever needs memory; it should only
-  // post. It runs again after EndRelief(), when it must. To be set before all else.
+  // Sets the callback that requests an eviction. It runs on the thread that needs memory, so it
+  // should only post a task. It does not run again before EndEviction(). Set it before any other
+  // call.
   void SetOnPressure(Task on_pressure) { on_pressure_ = std::move(on_pressure); }
 
-  // For a write of `payload_bytes`. Nothing when memory is full, and then room for it is made.
+  // Reserves memory for a write of `payload_bytes`. If memory is full, it returns nullopt and
+  // requests an eviction that makes space for such a write.
   std::optional<QuotaCharge> TryReserve(std::size_t payload_bytes);
-  // `payload`, counted as what was reserved for it; beyond the limit if that is nothing.
-  Bytes Keep(std::string payload, QuotaCharge reserved);
-  // A copy of what `entries` entries share. Beyond the limit, if it must be.
+  // Returns `payload` as shared bytes that hold the charge `reserved`. If `reserved` is empty, the
+  // payload is charged now, even beyond the limit.
+  Bytes Adopt(std::string payload, QuotaCharge reserved);
+  // Returns a charged copy of a buffer that `entries` entries share. It may exceed the limit.
   Bytes Copy(std::string_view shared, std::size_t entries);
 
-  // Outlives this object as long as something is counted.
+  // Returns the quota, which outlives this object while any charge remains.
   std::shared_ptr<const MemoryQuota> quota() const { return quota_; }
   std::size_t used_bytes() const { return quota_->used_bytes(); }
   std::size_t limit_bytes() const { return quota_->limit_bytes(); }
-  // All bytes that were ever counted: the time by which payloads are told to be older than others.
+  // Returns the total number of bytes ever charged. It is the logical clock that orders payloads by
+  // age.
   std::uint64_t age() const { return age_.load(std::memory_order_relaxed); }
-  // How far apart in age() two payloads are at most that need not be told apart.
-  std::uint64_t age_grain() const { return limit_bytes() / 64 + 1; }
+  // Returns the difference in age() below which payloads may be treated as equally old.
+  std::uint64_t age_granularity() const { return limit_bytes() / 64 + 1; }
 
-  // --- Relief, one at a time: from on_pressure to EndRelief().
+  // --- Eviction. One runs at a time, from the pressure callback until EndEviction().
 
-  // Whether payloads should be evicted: more than three quarters are used, or a write was refused
-  // and would not fit yet.
-  bool needs_relief() const;
-  // What is older leaves no more than the younger half of what may be held.
-  std::uint64_t old_age() const;
-  void NoteEvicted(std::size_t entry_bytes);
-  void EndRelief();
+  // Returns whether payloads should be evicted: more than three quarters of the limit are used, or
+  // a rejected write would still not fit.
+  bool needs_eviction() const;
+  // Returns the age up to which payloads are evicted first. The newer ones take at most half of the
+  // limit.
+  std::uint64_t eviction_age() const;
+  void RecordEvicted(std::size_t entry_bytes);
+  void EndEviction();
 
-  // For how long a region should gather writes before it proposes them: while less than an eighth
-  // is free, the longer the less there is, up to 100 ms at the limit. Clients that wait for answers
-  // write less then, so that what is slow may catch up before anything is refused.
-  Duration Pause() const;
+  // Returns how long a region should delay writes before it proposes them. The delay is zero while
+  // at least an eighth of the limit is free, and grows linearly to 100 ms at the limit. This slows
+  // down clients that wait for responses, so that a slow stage can catch up before writes are
+  // rejected.
+  Duration WriteDelay() const;
 
-  // From when less than an eighth was free until relief ends: see LogCompactor::UpdateThrottle().
+  // Returns true from when less than an eighth of the limit is free until the eviction ends. See
+  // LogCompactor::UpdateThrottle().
   bool scarce() const { return scarce_.load(std::memory_order_relaxed); }
 
   // --- For metrics.
 
-  std::uint64_t refused_writes() const { return refused_.load(std::memory_order_relaxed); }
-  // How often writes had to gather for a while.
-  std::uint64_t pauses() const { return pauses_.load(std::memory_order_relaxed); }
-  void NotePause() { pauses_.fetch_add(1, std::memory_order_relaxed); }
+  std::uint64_t rejected_writes() const { return rejected_.load(std::memory_order_relaxed); }
+  // Returns how many batches of writes were delayed.
+  std::uint64_t write_delays() const { return write_delays_.load(std::memory_order_relaxed); }
+  void RecordWriteDelay() { write_delays_.fetch_add(1, std::memory_order_relaxed); }
   std::uint64_t evicted_bytes() const { return evicted_.load(std::memory_order_relaxed); }
 
  private:
-  // More than this makes it scarce.
-  std::size_t plenty_bytes() const { return limit_bytes() / 8 * 7; }
-  void NoteCounted(std::size_t bytes);
-  void AskForRelief();
+  // Memory is scarce above this usage.
+  std::size_t scarce_threshold_bytes() const { return limit_bytes() / 8 * 7; }
+  void RecordCharge(std::size_t bytes);
+  void RequestEviction();
 
   const std::shared_ptr<MemoryQuota> quota_;
   Task on_pressure_;
   std::atomic<std::uint64_t> age_ = 0;
-  std::atomic<std::size_t> wanted_ = 0;  // The largest that was refused since the last relief.
-  std::atomic<bool> relieving_ = false;
+  // The size of the largest write that was rejected since the last eviction ended.
+  std::atomic<std::size_t> largest_rejected_ = 0;
+  std::atomic<bool> evicting_ = false;
   std::atomic<bool> scarce_ = false;
-  std::atomic<std::uint64_t> refused_ = 0;
-  std::atomic<std::uint64_t> pauses_ = 0;
+  std::atomic<std::uint64_t> rejected_ = 0;
+  std::atomic<std::uint64_t> write_delays_ = 0;
   std::atomic<std::uint64_t> evicted_ = 0;
 };
 

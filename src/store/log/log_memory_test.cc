@@ -1,4 +1,5 @@
-// What the log path holds is counted: once, to the byte, and until nobody holds it.
+// Tests that the memory of the log path is charged exactly once, to the byte, until its last holder
+// releases it.
 
 #include "store/log/log_memory.h"
 
@@ -21,15 +22,15 @@ namespace {
 
 constexpr std::size_t kEntryOverhead = Entry::kOverheadBytes;
 
-TEST(LogMemory, TheChargeGoesWithTheMemoryAndOutlivesWhoeverCounted) {
+TEST(LogMemory, TheChargeFollowsThePayloadAndOutlivesTheLogMemory) {
   auto memory = std::make_unique<LogMemory>(1000);
   const std::shared_ptr<const MemoryQuota> quota = memory->quota();
   std::optional<QuotaCharge> reserved = memory->TryReserve(100);
   ASSERT_TRUE(reserved.has_value());
   EXPECT_EQ(100 + kEntryOverhead, quota->used_bytes());
-  Bytes kept = memory->Keep(std::string(100, 'x'), std::move(*reserved));
+  Bytes kept = memory->Adopt(std::string(100, 'x'), std::move(*reserved));
   EXPECT_EQ(100 + kEntryOverhead, quota->used_bytes());
-  // Shared, it is counted once; and as a whole, whatever part is held.
+  // A shared payload is charged once, and in full while any slice of it is held.
   Bytes part = kept.Slice(10, 20);
   kept = Bytes();
   EXPECT_EQ(100 + kEntryOverhead, quota->used_bytes());
@@ -39,26 +40,26 @@ TEST(LogMemory, TheChargeGoesWithTheMemoryAndOutlivesWhoeverCounted) {
   EXPECT_EQ(0u, quota->used_bytes());
 }
 
-TEST(LogMemory, WhatExistsAlreadyIsCountedBeyondTheLimitAndWritesAreRefused) {
+TEST(LogMemory, ExistingDataIsChargedBeyondTheLimitAndWritesAreRejected) {
   LogMemory memory(1000);
-  const Bytes own = memory.Keep(std::string(500, 'x'), QuotaCharge());
+  const Bytes own = memory.Adopt(std::string(500, 'x'), QuotaCharge());
   const Bytes copy = memory.Copy(std::string(900, 'y'), 3);
   EXPECT_EQ(500 + 900 + 4 * kEntryOverhead, memory.used_bytes());
   EXPECT_FALSE(memory.TryReserve(1).has_value());
-  EXPECT_EQ(1u, memory.refused_writes());
+  EXPECT_EQ(1u, memory.rejected_writes());
 }
 
-TEST(LogMemory, ThePauseGrowsWithWhatIsUsedBeyondSevenEighths) {
+TEST(LogMemory, TheWriteDelayGrowsWithUsageBeyondSevenEighths) {
   LogMemory memory(800);
-  const std::size_t most = 700 - kEntryOverhead;
-  const Bytes plenty = memory.Keep(std::string(most, 'x'), QuotaCharge());
-  EXPECT_EQ(Duration(), memory.Pause());
-  const Bytes half = memory.Keep(std::string(50 - kEntryOverhead, 'x'), QuotaCharge());
-  EXPECT_EQ(Milliseconds(50), memory.Pause());
-  const Bytes full = memory.Keep(std::string(50 - kEntryOverhead, 'x'), QuotaCharge());
-  EXPECT_EQ(Milliseconds(100), memory.Pause());
-  const Bytes beyond = memory.Keep(std::string(500, 'x'), QuotaCharge());
-  EXPECT_EQ(Milliseconds(100), memory.Pause());
+  const std::size_t threshold = 700 - kEntryOverhead;
+  const Bytes at_threshold = memory.Adopt(std::string(threshold, 'x'), QuotaCharge());
+  EXPECT_EQ(Duration(), memory.WriteDelay());
+  const Bytes half = memory.Adopt(std::string(50 - kEntryOverhead, 'x'), QuotaCharge());
+  EXPECT_EQ(Milliseconds(50), memory.WriteDelay());
+  const Bytes full = memory.Adopt(std::string(50 - kEntryOverhead, 'x'), QuotaCharge());
+  EXPECT_EQ(Milliseconds(100), memory.WriteDelay());
+  const Bytes beyond = memory.Adopt(std::string(500, 'x'), QuotaCharge());
+  EXPECT_EQ(Milliseconds(100), memory.WriteDelay());
 }
 
 TEST(LogMemory, EntriesOfAMessageAreCountedUntilTheLastIsGone) {
@@ -72,7 +73,7 @@ TEST(LogMemory, EntriesOfAMessageAreCountedUntilTheLastIsGone) {
   LogMemory memory(1 << 20);
   PeerMessage decoded = DecodePeerMessage(bytes, &memory).value();
   LogSlice slice = std::move(std::get<RaftEnvelope>(decoded).message.slice);
-  decoded = Beat();
+  decoded = StoreHeartbeat();
   EXPECT_GE(memory.used_bytes(), 3 * (1000 + kEntryOverhead));
   EXPECT_LE(memory.used_bytes(), 3 * (1000 + kEntryOverhead) + 20);
   const Entry last = slice.entries.back();
@@ -81,33 +82,33 @@ TEST(LogMemory, EntriesOfAMessageAreCountedUntilTheLastIsGone) {
   EXPECT_EQ(std::string(1000, 'x'), last.payload.view());
 }
 
-TEST(LogMemory, AsksForReliefOnceUntilThatHasEnded) {
+TEST(LogMemory, RequestsOneEvictionAtATime) {
   LogMemory memory(1000);
-  int asked = 0;
-  memory.SetOnPressure([&asked] { ++asked; });
+  int requested = 0;
+  memory.SetOnPressure([&requested] { ++requested; });
   Bytes held = memory.Copy(std::string(700, 'x'), 0);
-  EXPECT_EQ(0, asked);
-  EXPECT_FALSE(memory.needs_relief());
+  EXPECT_EQ(0, requested);
+  EXPECT_FALSE(memory.needs_eviction());
   {
     const Bytes more = memory.Copy(std::string(60, 'x'), 0);
-    EXPECT_EQ(1, asked);
-    EXPECT_TRUE(memory.needs_relief());
+    EXPECT_EQ(1, requested);
+    EXPECT_TRUE(memory.needs_eviction());
     memory.Copy(std::string(1, 'x'), 0);
-    EXPECT_EQ(1, asked);
-    memory.EndRelief();  // It was not enough.
-    EXPECT_EQ(2, asked);
+    EXPECT_EQ(1, requested);
+    memory.EndEviction();  // The eviction did not free enough.
+    EXPECT_EQ(2, requested);
   }
-  memory.EndRelief();
-  EXPECT_EQ(2, asked);
-  // What was refused counts as well: 300 are free, which is not enough for this.
+  memory.EndEviction();
+  EXPECT_EQ(2, requested);
+  // A rejected write also requests an eviction. It does not fit into the 300 free bytes.
   EXPECT_FALSE(memory.TryReserve(400).has_value());
-  EXPECT_EQ(3, asked);
-  EXPECT_TRUE(memory.needs_relief());
+  EXPECT_EQ(3, requested);
+  EXPECT_TRUE(memory.needs_eviction());
   held = memory.Copy(std::string(500, 'x'), 0);
-  EXPECT_FALSE(memory.needs_relief());
+  EXPECT_FALSE(memory.needs_eviction());
 }
 
-TEST(LogMemory, IsScarceFromWhenLittleWasFreeUntilReliefEnds) {
+TEST(LogMemory, StaysScarceUntilTheEvictionEnds) {
   LogMemory memory(800);
   Bytes held = memory.Copy(std::string(700, 'x'), 0);
   EXPECT_FALSE(memory.scarce());
@@ -115,51 +116,51 @@ TEST(LogMemory, IsScarceFromWhenLittleWasFreeUntilReliefEnds) {
   EXPECT_TRUE(memory.scarce());
   held = Bytes();
   EXPECT_TRUE(memory.scarce());
-  memory.EndRelief();
+  memory.EndEviction();
   EXPECT_FALSE(memory.scarce());
 }
 
-TEST(LogAges, KnowsUpToWhereTheLogIsOlder) {
+TEST(LogAges, FindsTheLastEntryOlderThanAnAge) {
   LogAges ages;
-  const auto note = [&](std::uint64_t first, std::uint64_t last, std::uint64_t age) {
-    ages.Note(Index(first), Index(last), age, 10, 1000);
+  const auto record = [&](std::uint64_t first, std::uint64_t last, std::uint64_t age) {
+    ages.Record(Index(first), Index(last), age, 10, 1000);
   };
   EXPECT_EQ(Index(), ages.OlderThan(5000));
-  note(1, 4, 100);
-  note(1, 5, 105);  // Not told apart from the first.
-  note(1, 5, 200);  // Nothing new.
-  note(1, 9, 300);
+  record(1, 4, 100);
+  record(1, 5, 105);  // This shares the first sample.
+  record(1, 5, 200);  // There are no new entries.
+  record(1, 9, 300);
   EXPECT_EQ(Index(), ages.OlderThan(99));
   EXPECT_EQ(Index(5), ages.OlderThan(100));
   EXPECT_EQ(Index(5), ages.OlderThan(299));
   EXPECT_EQ(Index(9), ages.OlderThan(300));
-  note(1, 7, 400);  // Cut to 6 and longer again.
+  record(1, 7, 400);  // The log was truncated to 6 and has grown again.
   EXPECT_EQ(Index(5), ages.OlderThan(399));
   EXPECT_EQ(Index(7), ages.OlderThan(400));
-  note(6, 8, 500);  // Evicted.
+  record(6, 8, 500);  // The entries up to 5 were evicted.
   EXPECT_EQ(Index(), ages.OlderThan(399));
   EXPECT_EQ(Index(7), ages.OlderThan(499));
-  note(9, 8, 600);  // All of it.
+  record(9, 8, 600);  // All entries were evicted.
   EXPECT_EQ(0u, ages.size());
 }
 
 TEST(LogAges, StaysSmallWhileOtherLogsGrow) {
   LogAges ages;
   for (std::uint64_t i = 1; i <= 10'000; ++i) {
-    ages.Note(Index(1), Index(i), 100 * i, 10, 1000);
+    ages.Record(Index(1), Index(i), 100 * i, 10, 1000);
     ASSERT_LE(ages.size(), 12u);
   }
   EXPECT_EQ(Index(9995), ages.OlderThan(999'500));
 }
 
-// --- In stores: after whatever happens to logs nothing is left behind.
+// --- On simulated stores: no operation on a log leaks charged memory.
 
 class LogMemoryOfStores : public testing::SimulatedStores {
  protected:
-  // All that stores hold is what they are told to keep.
+  // Makes the stores evict every entry as soon as they can.
   void KeepNothing() {
     options_.cached_log_bytes = 0;
-    options_.log_collect_every = Milliseconds(100);
+    options_.log_compaction_interval = Milliseconds(100);
   }
   void PutMany(std::size_t i, std::uint64_t number, int count, std::size_t bytes) {
     for (int n = 0; n < count; ++n) {
@@ -173,14 +174,14 @@ class LogMemoryOfStores : public testing::SimulatedStores {
   int served_ = 0;
 };
 
-TEST_F(LogMemoryOfStores, IsWhatTheTailsHoldWhenAllIsDone) {
-  options_.quiet_groups = false;  // A region that sleeps holds nothing.
+TEST_F(LogMemoryOfStores, EqualsTheEntryCacheSizeWhenIdle) {
+  options_.hibernate_regions = false;  // A hibernated region caches nothing.
   Begin(1);
   const std::size_t leader = AwaitLeaderOf(0);
   PutMany(leader, 0, 50, 1000);
   world_.RunFor(Seconds(1));
   ASSERT_EQ(50, served_);
-  // What was measured on the way.
+  // The metrics have recorded the writes.
   const LogMetrics& metrics = store(leader).log_metrics();
   EXPECT_EQ(50u, metrics.commit_time.Read().count);
   EXPECT_GE(metrics.apply_time.Read().count, 1u);
@@ -189,10 +190,10 @@ TEST_F(LogMemoryOfStores, IsWhatTheTailsHoldWhenAllIsDone) {
   EXPECT_EQ(Replica(leader).resident_bytes, store(leader).log_totals().cached_bytes);
   EXPECT_EQ(1u, Replica(leader).log_segments);
   EXPECT_EQ(Replica(leader).last, Replica(leader).submitted);
-  // But for the leader's empty entry.
+  // The leader's empty entry is not charged.
   EXPECT_EQ(Replica(leader).resident_bytes - kEntryOverhead, Used(leader));
   for (std::size_t i = 0; i < kStores; ++i) {
-    // In messages there are a few bytes more to each entry.
+    // Entries that arrived in messages are charged a few extra bytes each.
     EXPECT_GE(Used(i), Replica(i).resident_bytes - kEntryOverhead);
     EXPECT_LE(Used(i), Replica(i).resident_bytes + 50 * 8);
   }
@@ -211,7 +212,7 @@ TEST_F(LogMemoryOfStores, NothingIsLeftAfterEviction) {
   for (std::size_t i = 0; i < kStores; ++i) EXPECT_EQ(0u, Used(i));
 }
 
-TEST_F(LogMemoryOfStores, ARegionThatSleepsHoldsNothing) {
+TEST_F(LogMemoryOfStores, AHibernatedRegionHoldsNothing) {
   Begin(1);
   PutMany(AwaitLeaderOf(0), 0, 20, 1000);
   world_.RunFor(Milliseconds(500));
@@ -221,7 +222,7 @@ TEST_F(LogMemoryOfStores, ARegionThatSleepsHoldsNothing) {
 }
 
 TEST_F(LogMemoryOfStores, NothingIsLeftAfterCompaction) {
-  options_.quiet_groups = false;
+  options_.hibernate_regions = false;
   options_.kept_log_entries = 0;
   Begin(1);
   PutMany(AwaitLeaderOf(0), 0, 20, 1000);
@@ -234,7 +235,7 @@ TEST_F(LogMemoryOfStores, NothingIsLeftAfterCompaction) {
   for (std::size_t i = 0; i < kStores; ++i) EXPECT_EQ(0u, Used(i));
 }
 
-TEST_F(LogMemoryOfStores, NothingIsLeftOfWhatWasCut) {
+TEST_F(LogMemoryOfStores, NothingIsLeftAfterTruncation) {
   KeepNothing();
   Begin(1);
   const std::size_t leader = AwaitLeaderOf(0);
@@ -243,11 +244,12 @@ TEST_F(LogMemoryOfStores, NothingIsLeftOfWhatWasCut) {
   }
   PutMany(leader, 0, 20, 1000);
   world_.RunFor(Milliseconds(200));
-  // Waiting for an answer, in the log, and on disk: each is counted once.
+  // Each entry is charged once, although a proposal, the entry cache and the log writer have used
+  // it.
   EXPECT_EQ(Replica(leader).resident_bytes, Used(leader));
   EXPECT_GT(Used(leader), 20'000u);
   world_.RunFor(Seconds(5));
-  // Others lead meanwhile, and have another opinion of these entries.
+  // Another store has become the leader in the meantime, and overwrites these entries.
   network_.HealAll();
   world_.RunFor(Seconds(5));
   ASSERT_NE(leader, LeaderOf(0));
@@ -255,7 +257,7 @@ TEST_F(LogMemoryOfStores, NothingIsLeftOfWhatWasCut) {
   EXPECT_EQ(0u, Used(leader));
 }
 
-TEST_F(LogMemoryOfStores, NothingIsLeftOfWhatASnapshotReplaces) {
+TEST_F(LogMemoryOfStores, NothingIsLeftAfterASnapshot) {
   options_.kept_log_entries = 0;
   Begin(1);
   const std::size_t leader = AwaitLeaderOf(0);
@@ -265,7 +267,7 @@ TEST_F(LogMemoryOfStores, NothingIsLeftOfWhatASnapshotReplaces) {
   Kill(behind);
   PutMany(leader, 0, 20, 1000);
   world_.RunFor(Seconds(1));
-  // It starts with what it has in its log, and nobody has what follows.
+  // The store loads its own log at startup. The others then compact the entries that it lacks.
   Start(behind);
   EXPECT_GT(Used(behind), 20'000u);
   network_.Partition({StoreId(behind + 1)},
@@ -283,7 +285,7 @@ TEST_F(LogMemoryOfStores, NothingIsLeftOfWhatASnapshotReplaces) {
 }
 
 TEST_F(LogMemoryOfStores, NothingIsLeftOfAReplicaThatIsDestroyed) {
-  options_.quiet_groups = false;  // A region that sleeps holds nothing.
+  options_.hibernate_regions = false;  // A hibernated region caches nothing.
   Begin(1);
   const std::size_t leader = AwaitLeaderOf(0);
   PutMany(leader, 0, 20, 1000);
@@ -299,13 +301,13 @@ TEST_F(LogMemoryOfStores, NothingIsLeftOfAReplicaThatIsDestroyed) {
       });
   world_.RunFor(Seconds(10));
   ASSERT_TRUE(removed);
-  ASSERT_FALSE(store(other).Gate(RegionOf(0)).has_value());
+  ASSERT_FALSE(store(other).GetLeaseState(RegionOf(0)).has_value());
   EXPECT_EQ(0u, Used(other));
   EXPECT_GT(Used(leader), 20'000u);
 }
 
-// With writes in every queue of the log path.
-TEST_F(LogMemoryOfStores, NothingIsLeftOfAStoreThatIsGone) {
+// The stores are killed with writes in every queue of the log path.
+TEST_F(LogMemoryOfStores, NothingIsLeftAfterAStoreIsKilled) {
   Begin(2);
   const std::size_t leader = AwaitLeaderOf(0);
   processes_[leader].log->Pause();

@@ -8,34 +8,35 @@
 
 namespace rutile::store {
 
-// Counts what the replicas of one store do with their logs. Safe from any thread.
+// The log and apply metrics of all replicas on one store. Thread-safe.
 class LogMetrics {
  public:
   LogMetrics();
 
-  // In Prometheus' text format; docs/operations/status.md.
+  // Returns the metrics in the Prometheus text format. See docs/operations/status.md.
   std::string Render() const { return registry_.Render(); }
 
  private:
   MetricRegistry registry_;
 
  public:
-  Histogram& commit_time;  // From a proposal until a majority has it on disk.
-  Histogram& apply_wait;   // From the commit until apply begins.
-  Histogram& apply_time;   // Of all that has gathered, until it is in the engine.
-  Histogram& read_time;    // Of a sample of reads, until their answer is whole.
-  Counter& messages;       // From other stores, of any kind.
-  Counter& appends;        // Messages with entries to followers.
-  Counter& cold_reads;     // Of entries for followers, from disk.
-  Counter& cold_answers;   // Of these what was found, and most likely sent.
+  Histogram& commit_time;     // From a proposal until it is durable on a quorum.
+  Histogram& apply_wait;      // From the commit until apply begins.
+  Histogram& apply_time;      // The duration of one apply task.
+  Histogram& read_time;       // Until a read's response is complete. Reads are sampled.
+  Counter& messages;          // Messages of any type received from other stores.
+  Counter& appends;           // Messages with entries sent to followers.
+  Counter& cold_reads;        // Reads of entries from disk for followers.
+  Counter& cold_reads_found;  // Cold reads that found entries, which were most likely sent.
 };
 
-// Of the replicas of one store together, a moment ago.
+// Totals over all replicas of one store. The values may be slightly stale.
 struct LogTotals {
-  std::size_t cached_bytes = 0;  // Payload in their log tails.
-  std::uint64_t most_ahead = 0;  // Entries that one has applied and not on disk yet, at most.
-  std::size_t poisoned = 0;
-  std::size_t impaired = 0;
+  std::size_t cached_bytes = 0;  // The payload bytes in their entry caches.
+  // The largest number of entries that any one replica has applied but not yet persisted.
+  std::uint64_t max_ahead_entries = 0;
+  std::size_t poisoned = 0;  // The number of poisoned replicas.
+  std::size_t impaired = 0;  // The number of impaired replicas.
 };
 
 }  // namespace rutile::store

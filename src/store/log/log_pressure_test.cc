@@ -1,5 +1,5 @@
-// What happens when the log path of a store holds as much memory as it may: payloads are evicted in
-// order, writes are refused, followers take less; and all of it ends by itself.
+// Tests a store whose log memory is full: payloads are evicted in order, writes are rejected and
+// followers throttle their leaders. All of it ends automatically.
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -23,16 +23,16 @@ constexpr std::size_t kValue = std::size_t{32} << 10;
 
 class LogPressure : public testing::SimulatedStores {
  protected:
-  // All that a region may wait for by itself is more than the store has.
+  // The per-region limits are raised above the store's limit, so that only the latter applies.
   LogPressure() {
     options_.max_backlog_bytes = std::size_t{1} << 30;
     options_.max_waiting_write_bytes = std::size_t{1} << 30;
     options_.max_uncommitted_bytes = std::size_t{1} << 30;
   }
 
-  // Stores with so much memory for their logs, and one region. Returns who leads it; its log is
-  // stuck.
-  std::size_t BeginWithStuckLog(std::size_t limit) {
+  // Starts the stores with one region and `limit` bytes of log memory. Stalls the leader's log and
+  // returns the leader's store.
+  std::size_t BeginWithStalledLog(std::size_t limit) {
     options_.log_memory_bytes = limit;
     Begin(1);
     const std::size_t leader = AwaitLeaderOf(0);
@@ -40,7 +40,7 @@ class LogPressure : public testing::SimulatedStores {
     return leader;
   }
 
-  // One write; nobody waits for it.
+  // Sends one write without waiting for it.
   void PutOne(std::size_t i, std::uint64_t number) {
     const std::string name = std::to_string(next_++);
     Put(i, number, name, std::string(kValue, 'v'),
@@ -59,7 +59,7 @@ class LogPressure : public testing::SimulatedStores {
     for (std::size_t put = 0; put < bytes; put += kValue) {
       PutOne(i, number);
       world_.RunFor(Microseconds(400));
-      for (std::size_t j = 0; j < kStores; ++j) most_[j] = std::max(most_[j], Used(j));
+      for (std::size_t j = 0; j < kStores; ++j) peak_[j] = std::max(peak_[j], Used(j));
     }
   }
   std::size_t Used(std::size_t i) { return store(i).log_memory().used_bytes(); }
@@ -74,23 +74,24 @@ class LogPressure : public testing::SimulatedStores {
     EXPECT_TRUE(world_.RunUntil([&] { return LeaderOf(number) == i; }, Seconds(5)));
     world_.RunFor(Seconds(1));
   }
-  // What was acknowledged can be read, and all replicas have the same.
+  // Expects that all acknowledged writes can be read, and that all replicas have applied the same
+  // index.
   void ExpectNothingLost(std::uint64_t number) {
     const std::size_t leader = AwaitLeaderOf(number);
     std::size_t found = 0;
     bool done = false;
-    store(leader).Read({.region = RegionOf(number)},
-                       [&](const ReadView* view, const RegionError* error) {
-                         done = true;
-                         ASSERT_NE(nullptr, view) << ToString(*error);
-                         for (const std::string& key : acknowledged_) {
-                           const auto value = view->snapshot.Get(engine::Family::kDefault, key);
-                           if (value.ok() && value.value()) ++found;
-                         }
-                       });
+    store(leader).Read(
+        {.region = RegionOf(number)}, [&](const ReadView* view, const RegionError* error) {
+          done = true;
+          ASSERT_NE(nullptr, view) << ToString(*error);
+          for (const std::string& key : acknowledged_) {
+            const auto value = view->snapshot.Get(engine::ColumnFamily::kDefault, key);
+            if (value.ok() && value.value()) ++found;
+          }
+        });
     EXPECT_TRUE(world_.RunUntil([&] { return done; }, Seconds(5)));
     EXPECT_EQ(acknowledged_.size(), found);
-    world_.RunFor(Seconds(1));  // Followers hear of the last commit when the leader is idle.
+    world_.RunFor(Seconds(1));  // Followers learn the last commit index when the leader is idle.
     for (std::size_t i = 0; i < kStores; ++i) {
       EXPECT_EQ(Replicas(leader).front().applied, Replicas(i).front().applied);
     }
@@ -100,24 +101,24 @@ class LogPressure : public testing::SimulatedStores {
   std::set<std::string> acknowledged_;
   std::size_t busy_ = 0;
   std::string reason_;
-  std::size_t most_[kStores] = {};  // That each store ever held.
+  std::size_t peak_[kStores] = {};  // The peak usage of each store.
 };
 
-// A leader applies and acknowledges what a majority has, so a stuck disk of its own stops nobody
-// until memory is full.
-TEST_F(LogPressure, AStormOfWritesWhileTheLeadersLogIsStuck) {
+// A leader applies and acknowledges what a quorum has persisted, so a stall of its own disk blocks
+// no writes until memory is full.
+TEST_F(LogPressure, HeavyWritesWhileTheLeadersLogIsStalled) {
   constexpr std::size_t kLimit = std::size_t{64} << 20;
-  const std::size_t leader = BeginWithStuckLog(kLimit);
+  const std::size_t leader = BeginWithStalledLog(kLimit);
   PutMany(leader, 0, 2 * kLimit);
-  // Until somebody else leads, whom it names from then on.
+  // Writes get ServerIsBusy until leadership moves, and NotLeader after that.
   EXPECT_GT(busy_, 300u);
   EXPECT_THAT(reason_, HasSubstr("the log's memory on this node is full"));
   EXPECT_GT(acknowledged_.size(), 1500u);
-  EXPECT_GT(most_[leader], kLimit - 2 * kValue);
-  for (std::size_t i = 0; i < kStores; ++i) EXPECT_LE(most_[i], kLimit) << i;
+  EXPECT_GT(peak_[leader], kLimit - 2 * kValue);
+  for (std::size_t i = 0; i < kStores; ++i) EXPECT_LE(peak_[i], kLimit) << i;
 
-  // It ends by itself.
-  EXPECT_GT(store(leader).log_totals().most_ahead, 1500u);
+  // The store recovers by itself.
+  EXPECT_GT(store(leader).log_totals().max_ahead_entries, 1500u);
   processes_[leader].log->Resume();
   world_.RunFor(Seconds(2));
   EXPECT_LT(Used(leader), kLimit / 4 * 3);
@@ -130,10 +131,10 @@ TEST_F(LogPressure, AStormOfWritesWhileTheLeadersLogIsStuck) {
   ExpectNothingLost(0);
 }
 
-// A client that waits for its answers fills the last eighth ten times as slowly, or slower.
-TEST_F(LogPressure, WritesSlowDownBeforeTheyAreRefused) {
+// A client that waits for each response fills the last eighth at least ten times more slowly.
+TEST_F(LogPressure, WritesSlowDownBeforeTheyAreRejected) {
   constexpr std::size_t kLimit = std::size_t{4} << 20;
-  const std::size_t leader = BeginWithStuckLog(kLimit);
+  const std::size_t leader = BeginWithStalledLog(kLimit);
   const auto put_and_wait = [&] {
     const Duration begin = world_.Now();
     const std::size_t before = acknowledged_.size() + busy_;
@@ -142,11 +143,11 @@ TEST_F(LogPressure, WritesSlowDownBeforeTheyAreRefused) {
     return world_.Now() - begin;
   };
   while (Used(leader) < kLimit / 8 * 6) EXPECT_LT(put_and_wait(), Milliseconds(5));
-  EXPECT_EQ(0u, store(leader).log_memory().pauses());
+  EXPECT_EQ(0u, store(leader).log_memory().write_delays());
   while (Used(leader) < kLimit / 16 * 15) put_and_wait();
   EXPECT_EQ(0u, busy_);
   EXPECT_GT(put_and_wait(), Milliseconds(45));
-  EXPECT_GT(store(leader).log_memory().pauses(), 0u);
+  EXPECT_GT(store(leader).log_memory().write_delays(), 0u);
 
   processes_[leader].log->Resume();
   world_.RunFor(Seconds(2));
@@ -155,12 +156,13 @@ TEST_F(LogPressure, WritesSlowDownBeforeTheyAreRefused) {
   ExpectNothingLost(0);
 }
 
-// Its apply is stuck: what it has written and cannot apply would fill its memory.
-TEST_F(LogPressure, AFollowerTakesNoMoreThanItWorksOff) {
+// The follower's apply is stalled, so entries that it has persisted but cannot apply would fill its
+// memory.
+TEST_F(LogPressure, AFollowerAcceptsEntriesNoFasterThanItAppliesThem) {
   constexpr std::size_t kLimit = std::size_t{4} << 20;
   options_.log_memory_bytes = kLimit;
   options_.max_inflight_bytes = std::size_t{256} << 10;
-  options_.tick = Milliseconds(200);  // It does not wait for one.
+  options_.tick = Milliseconds(200);  // Throttling must not wait for a tick.
   Begin(2);
   Lead(0, 0);
   Lead(0, 1);
@@ -172,9 +174,9 @@ TEST_F(LogPressure, AFollowerTakesNoMoreThanItWorksOff) {
   world_.RunFor(Seconds(2));
   EXPECT_TRUE(store(1).log_memory().scarce());
   EXPECT_FALSE(store(2).log_memory().scarce());
-  EXPECT_GT(most_[1], kLimit / 2);
-  EXPECT_LE(most_[1], kLimit + 2 * options_.max_inflight_bytes);
-  EXPECT_EQ(0u, store(1).log_totals().most_ahead);
+  EXPECT_GT(peak_[1], kLimit / 2);
+  EXPECT_LE(peak_[1], kLimit + 2 * options_.max_inflight_bytes);
+  EXPECT_EQ(0u, store(1).log_totals().max_ahead_entries);
   // The group has a majority without it.
   EXPECT_EQ(4 * kLimit / kValue, acknowledged_.size());
 
@@ -185,7 +187,7 @@ TEST_F(LogPressure, AFollowerTakesNoMoreThanItWorksOff) {
 }
 
 TEST_F(LogPressure, TheOldestPayloadsOfAllRegionsAreEvictedFirst) {
-  options_.quiet_groups = false;  // A region that sleeps holds nothing.
+  options_.hibernate_regions = false;  // A hibernated region caches nothing.
   constexpr std::size_t kLimit = std::size_t{4} << 20;
   options_.log_memory_bytes = kLimit;
   Begin(3);
@@ -206,7 +208,8 @@ TEST_F(LogPressure, TheOldestPayloadsOfAllRegionsAreEvictedFirst) {
   EXPECT_EQ(0u, busy_);
 }
 
-// The follower of an old region is close behind; what it needs is evicted after what is younger.
+// A follower lags slightly in the region with the oldest entries. The entries that it needs are
+// evicted after newer ones.
 TEST_F(LogPressure, WhatFollowersNeedIsEvictedLast) {
   constexpr std::size_t kLimit = std::size_t{4} << 20;
   options_.log_memory_bytes = kLimit;
@@ -228,15 +231,15 @@ TEST_F(LogPressure, WhatFollowersNeedIsEvictedLast) {
   EXPECT_GE(Cached(0, 0), needed);
   EXPECT_LT(Cached(0, 0), before + needed);
 
-  // There is an end to that: with nothing else to evict it goes too, and is read from disk.
+  // If nothing else can be evicted, those entries are evicted too, and are then read from disk.
   PutMany(0, 0, kLimit);
   network_.Release(StoreId(3), StoreId(1));
   world_.RunFor(Seconds(2));
   ExpectNothingLost(0);
 }
 
-// Larger than all that is free, and than what is evicted for others.
-TEST_F(LogPressure, RoomIsMadeForAWriteThatWasRefused) {
+// The write is larger than the free memory, and than what a regular eviction frees.
+TEST_F(LogPressure, EvictionMakesSpaceForARejectedWrite) {
   options_.log_memory_bytes = 3 * kValue;
   Begin(1);
   const std::size_t leader = AwaitLeaderOf(0);

@@ -26,9 +26,9 @@ namespace rutile::store {
 // Serves a store's reads from engine snapshots.
 //
 // While the leader's lease holds, a read runs on the caller's thread and never involves the
-// replica's executor; ReadGate explains why that is linearizable. Otherwise the replica obtains a
-// read index, and the read runs on the read executor once that index is applied. A read that needs
-// more than one turn continues in LongReads, on the same snapshot.
+// replica's executor; ReadDelegate explains why that is linearizable. Otherwise the replica obtains
+// a read index, and the read runs on the read executor once that index is applied. A read that
+// needs more than one time slice continues in LongReads, on the same snapshot.
 //
 // Thread-safe.
 class LocalReader {
@@ -36,7 +36,7 @@ class LocalReader {
   // The references outlive all calls and all tasks of the executors.
   struct Deps {
     const StoreOptions& options;
-    const StoreParts& parts;
+    const StoreDeps& store;
     ReplicaRegistry& registry;
     LoadSamples& samples;
     Histogram& read_time;
@@ -44,31 +44,33 @@ class LocalReader {
 
   explicit LocalReader(const Deps& deps);
 
-  // These implement Store::Read(), Store::ReadHere() and Store::CatchUp().
-  void Read(const RequestHeader& header, Reader reader, std::string question);
+  // These implement the Store methods with the same names.
+  void Read(const RequestHeader& header, Reader reader, std::string admission_request);
   bool ReadApplied(const RequestHeader& header, Reader& reader);
   void CatchUp(RegionId region, UniqueFunction<void(std::optional<RegionError>)> done);
 
   void SetAdmission(std::weak_ptr<ReadAdmission> admission);
-  // Returns the ReadAdmission's answer to a follower read's question, or an empty string if there
-  // is no ReadAdmission.
-  std::string Admit(RegionId region, std::string_view question);
+  // Returns the ReadAdmission's response to a follower read's admission request, or an empty string
+  // if there is no ReadAdmission.
+  std::string Admit(RegionId region, std::string_view request);
 
   const LongReads& long_reads() const { return long_reads_; }
 
  private:
   struct ConfirmedRead;
 
-  // Returns the error for a request that does not fit the replica's state, whoever leads.
-  std::optional<RegionError> CheckHeader(const RequestHeader& header, const GateState& gate) const;
-  // `ready` was read before the engine snapshot was taken, and `gate` after it.
-  bool LeaseHolds(const GateState& gate, Term ready) const;
+  // Returns the error for a request that does not match the replica's state, regardless of which
+  // peer leads.
+  std::optional<RegionError> CheckHeader(const RequestHeader& header,
+                                         const LeaseState& state) const;
+  // `ready` was read before the engine snapshot was taken, and `state` after it.
+  bool LeaseHolds(const LeaseState& state, Term ready) const;
   void RequestReadIndex(Replica& replica, const RequestHeader& header, Reader reader,
-                        std::string question);
+                        std::string admission_request);
   void ServeConfirmed(ConfirmedRead read, Reader reader);
-  // Runs the reader's first turn, and queues it if it needs more. `marks_before` is the version of
-  // the replica's MarksCache before the engine snapshot was taken.
-  void Serve(Replica& replica, const RequestHeader& header, std::uint64_t marks_before,
+  // Runs the reader's first time slice, and queues it if it needs more. `metadata_version` is the
+  // version of the replica's RegionMetadataCache before the engine snapshot was taken.
+  void Serve(Replica& replica, const RequestHeader& header, std::uint64_t metadata_version,
              LongReads::Read read);
 
   const Deps deps_;

@@ -23,7 +23,7 @@ class LocalReaderTest : public testing::StoreComponents {
   }
 
   LoadSamples samples_;
-  LocalReader reader_{{options_, parts_, registry_, samples_, log_metrics_.read_time}};
+  LocalReader reader_{{options_, deps_, registry_, samples_, log_metrics_.read_time}};
   bool served_ = false;
   std::optional<RegionError> error_;
 };
@@ -43,7 +43,7 @@ TEST_F(LocalReaderTest, WithoutALeaseAReadWaitsForItsReadIndex) {
   EXPECT_TRUE(served_);
 }
 
-TEST_F(LocalReaderTest, AHeaderThatDoesNotFitIsRejected) {
+TEST_F(LocalReaderTest, AMismatchedHeaderIsRejected) {
   StartLeader();
   Read({.region = RegionId(6)});
   EXPECT_TRUE(std::holds_alternative<RegionNotFound>(error_.value()));

@@ -10,34 +10,33 @@
 
 namespace rutile::store {
 
-class LongReads::Duty {
+class LongReads::SliceTask {
  public:
-  explicit Duty(LongReads& reads) : reads_(&reads) {}
-  Duty(Duty&& other) noexcept : reads_(std::exchange(other.reads_, nullptr)) {}
-  Duty& operator=(Duty&&) = delete;
-  ~Duty() {
+  explicit SliceTask(LongReads& reads) : reads_(&reads) {}
+  SliceTask(SliceTask&& other) noexcept : reads_(std::exchange(other.reads_, nullptr)) {}
+  SliceTask& operator=(SliceTask&&) = delete;
+  ~SliceTask() {
     if (reads_ != nullptr) reads_->DropAll();
   }
 
-  void operator()() { std::exchange(reads_, nullptr)->TakeTurn(); }
+  void operator()() { std::exchange(reads_, nullptr)->RunNextSlice(); }
 
  private:
   LongReads* reads_;
 };
 
-void LongReads::Add(Read read, const ReadTurn& first) {
+void LongReads::Add(Read read, const TimeSlice& first) {
   Waiting waiting{.read = std::move(read)};
-  std::optional<QuotaCharge> place = QuotaCharge::Try(reads_, 1);
-  std::optional<RegionError> refusal;
-  if (!place) {
-    refusal =
-        ServerIsBusy{.reason = fmt::format("there are {} long reads under way", options_.max_reads),
-                     .backoff = kBusyBackoff};
+  std::optional<QuotaCharge> slot = QuotaCharge::Try(reads_, 1);
+  std::optional<RegionError> error;
+  if (!slot) {
+    error = ServerIsBusy{.reason = fmt::format("{} long reads are in progress", options_.max_reads),
+                         .backoff = kBusyBackoff};
   } else {
-    waiting.place = *std::move(place);
-    refusal = Charge(waiting, first);
+    waiting.slot = *std::move(slot);
+    error = Charge(waiting, first);
   }
-  if (refusal) return waiting.read.reader(nullptr, &*refusal);
+  if (error) return waiting.read.reader(nullptr, &*error);
   Enqueue(std::move(waiting));
 }
 
@@ -46,12 +45,12 @@ void LongReads::Enqueue(Waiting waiting) {
   {
     MutexLock lock(mutex_);
     waiting_.push_back(std::move(waiting));
-    if (std::exchange(has_duty_, true)) return;
+    if (std::exchange(is_scheduled_, true)) return;
   }
-  executor_.Post(Duty(*this));
+  executor_.Post(SliceTask(*this));
 }
 
-void LongReads::TakeTurn() {
+void LongReads::RunNextSlice() {
   // An exception destroys the reader, which fails its call. The other reads continue.
   static_cast<void>(CatchExceptions("serving a long read", [this] {
     Waiting next;
@@ -61,51 +60,54 @@ void LongReads::TakeTurn() {
       waiting_.pop_front();
     }
     Read& read = next.read;
-    ReadTurn turn(options_.turn, ReadTurn::Kind::kFurther);
-    std::optional<RegionError> refusal;
+    TimeSlice time_slice(options_.time_slice, TimeSlice::Kind::kSubsequent);
+    std::optional<RegionError> error;
     if (read.deadline && clock_.Now() >= *read.deadline) {
-      refusal = TimeIsUp();
+      error = DeadlineExceededError();
     } else {
-      const ReadView view{
-          .snapshot = *read.snapshot, .region = *read.region, .turn = &turn, .answer = read.answer};
+      const ReadView view{.snapshot = *read.snapshot,
+                          .region = *read.region,
+                          .time_slice = &time_slice,
+                          .admission_response = read.admission_response};
       read.reader(&view, nullptr);
-      if (turn.goes_on()) refusal = Charge(next, turn);
+      if (time_slice.has_yielded()) error = Charge(next, time_slice);
     }
-    if (refusal) {
-      read.reader(nullptr, &*refusal);
-    } else if (turn.goes_on()) {
+    if (error) {
+      read.reader(nullptr, &*error);
+    } else if (time_slice.has_yielded()) {
       MutexLock lock(mutex_);
       waiting_.push_back(std::move(next));
     }
   }));
   {
     MutexLock lock(mutex_);
-    has_duty_ = !waiting_.empty();
-    if (!has_duty_) return;
+    is_scheduled_ = !waiting_.empty();
+    if (!is_scheduled_) return;
   }
-  // What else the executor has to do comes in between.
-  executor_.Post(Duty(*this));
+  // Posting each slice separately lets the executor's other tasks run in between.
+  executor_.Post(SliceTask(*this));
 }
 
-std::optional<RegionError> LongReads::Charge(Waiting& waiting, const ReadTurn& turn) {
-  const std::size_t bytes = waiting.answer.bytes() + turn.kept_bytes();
-  if (bytes > options_.max_answer_bytes) {
-    return AnswerTooLarge{.region = waiting.read.region->id,
-                          .limit_bytes = options_.max_answer_bytes};
+std::optional<RegionError> LongReads::Charge(Waiting& waiting, const TimeSlice& time_slice) {
+  const std::size_t bytes = waiting.response.bytes() + time_slice.response_bytes();
+  if (bytes > options_.max_response_bytes) {
+    return ResponseTooLarge{.region = waiting.read.region->id,
+                            .limit_bytes = options_.max_response_bytes};
   }
-  if (!waiting.answer.TryGrow(answers_, turn.kept_bytes())) {
-    return ServerIsBusy{.reason = fmt::format("the answers of long reads take {} of {} bytes",
-                                              answers_.used_bytes(), options_.max_bytes),
+  if (!waiting.response.TryGrow(responses_, time_slice.response_bytes())) {
+    return ServerIsBusy{.reason = fmt::format("the responses of long reads use {} of {} bytes",
+                                              responses_.used_bytes(), options_.max_bytes),
                         .backoff = kBusyBackoff};
   }
   return std::nullopt;
 }
 
 void LongReads::DropAll() {
-  std::deque<Waiting> dropped;  // Goes after the lock: whoever is told may want it.
+  // This is destroyed after the lock is released, because a reader's destructor may need the lock.
+  std::deque<Waiting> dropped;
   MutexLock lock(mutex_);
   dropped.swap(waiting_);
-  has_duty_ = false;
+  is_scheduled_ = false;
 }
 
 }  // namespace rutile::store

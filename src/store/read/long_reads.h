@@ -11,36 +11,40 @@
 #include "base/time.h"
 #include "engine/kv_engine.h"
 #include "env/env.h"
-#include "store/read/time_slice.h"
 #include "store/read/read_view.h"
+#include "store/read/time_slice.h"
 #include "store/region/region.h"
 #include "store/region/region_error.h"
 
 namespace rutile::store {
 
-// Reads that one turn was not enough for. They go on here, one turn of each after the other, on an
-// executor of their own, so that neither short reads nor each other wait for the end of a long one.
+// Continues the reads that did not finish in their first time slice. They run round-robin, one
+// slice at a time, on a separate executor, so that a long read delays neither short reads nor other
+// long ones until it ends.
 //
-// A read is refused as soon as there are too many, as its time is up, or as the answers that are
-// being put together have too many bytes; its reader is told why.
+// A read fails, and its reader gets the error, if there are too many reads, if its deadline passes,
+// or if its response or all unfinished responses together grow too large.
 //
-// Safe from any thread. Shut the executor down first: that destroys what goes on here.
+// Thread-safe. Shut the executor down before destroying this object; that destroys the pending
+// reads.
 class LongReads {
  public:
   struct Options {
-    ReadTurn::Limits turn = {};
+    TimeSlice::Limits time_slice = {};
     std::size_t max_reads = 1000;
-    // Of one answer. What is larger cannot be read at once.
-    std::size_t max_answer_bytes = std::size_t{256} << 20;
-    // Of all answers that are not complete yet.
+    // The limit for one response. A larger result must be read in several requests.
+    std::size_t max_response_bytes = std::size_t{256} << 20;
+    // The limit for all unfinished responses together.
     std::size_t max_bytes = std::size_t{512} << 20;
   };
   struct Read {
     std::unique_ptr<const engine::Snapshot> snapshot = {};
     std::shared_ptr<const Region> region = {};
-    std::string answer = {};  // See ReadView.
+    std::string admission_response = {};  // See ReadView.
     std::optional<Instant> deadline = {};
-    Reader reader = {};  // Last, so that what it keeps of the others goes first.
+    // This is declared last so that it is destroyed first, because it may refer to the other
+    // fields.
+    Reader reader = {};
   };
 
   LongReads(const Clock& clock, Executor& executor, const Options& options)
@@ -48,43 +52,44 @@ class LongReads {
         executor_(executor),
         options_(options),
         reads_(options.max_reads),
-        answers_(options.max_bytes) {}
+        responses_(options.max_bytes) {}
   LongReads(const LongReads&) = delete;
   LongReads& operator=(const LongReads&) = delete;
 
-  const ReadTurn::Limits& turn() const { return options_.turn; }
-  // Takes over a read whose first turn was not enough.
-  void Add(Read read, const ReadTurn& first);
+  const TimeSlice::Limits& time_slice() const { return options_.time_slice; }
+  // Takes over a read that has yielded in its `first` time slice.
+  void Add(Read read, const TimeSlice& first);
 
-  // Under way, and the bytes of their answers.
+  // These return the number of reads in progress and the size of their responses.
   std::size_t reads() const { return reads_.used_bytes(); }
-  std::size_t answer_bytes() const { return answers_.used_bytes(); }
+  std::size_t response_bytes() const { return responses_.used_bytes(); }
 
  private:
   struct Waiting {
-    QuotaCharge place = {};
-    QuotaCharge answer = {};
+    QuotaCharge slot = {};      // One unit of `reads_`.
+    QuotaCharge response = {};  // The response's share of `responses_`.
     Read read = {};
   };
-  // The duty to give the next turn. If it is destroyed instead, the executor has been shut down,
-  // and all reads go with it.
-  class Duty;
+  // The task that runs the next time slice. If it is destroyed without having run, the executor has
+  // shut down, and it drops all reads.
+  class SliceTask;
 
   void Enqueue(Waiting waiting);
-  void TakeTurn();
-  // Counts what a turn has added to the answer. Why the read may not go on, if so.
-  std::optional<RegionError> Charge(Waiting& waiting, const ReadTurn& turn);
+  void RunNextSlice();
+  // Charges the bytes that a slice has added to the response. Returns an error if that exceeds a
+  // limit.
+  std::optional<RegionError> Charge(Waiting& waiting, const TimeSlice& time_slice);
   void DropAll();
 
   const Clock& clock_;
   Executor& executor_;
   const Options options_;
   MemoryQuota reads_;  // Counts reads, not bytes.
-  MemoryQuota answers_;
+  MemoryQuota responses_;
 
   Mutex mutex_;
   std::deque<Waiting> waiting_ GUARDED_BY(mutex_);
-  bool has_duty_ GUARDED_BY(mutex_) = false;  // Somebody is to give the next turn, or gives one.
+  bool is_scheduled_ GUARDED_BY(mutex_) = false;  // A SliceTask is posted or running.
 };
 
 }  // namespace rutile::store

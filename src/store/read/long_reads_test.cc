@@ -1,4 +1,4 @@
-// Reads that take more than one turn, over stores of a simulated world.
+// Tests reads that take more than one time slice, on simulated stores.
 
 #include "store/read/long_reads.h"
 
@@ -31,10 +31,10 @@ class LongReadsTest : public kv::testing::RawStores {
   static constexpr std::size_t kKeys = 50;
 
   void SetUp() override {
-    long_reads_.turn = {.records = 10, .bytes = std::size_t{1} << 20};
+    long_reads_.time_slice = {.records = 10, .bytes = std::size_t{1} << 20};
     Prepare();
   }
-  // With long_reads_ as they are.
+  // Starts the stores with the current `long_reads_` options, and writes the test data.
   void Prepare() {
     RawStores::SetUp();
     if (IsSkipped()) return;
@@ -44,21 +44,21 @@ class LongReadsTest : public kv::testing::RawStores {
   }
   static std::string Key(std::size_t i) { return KeyOf(i); }
 
-  std::shared_ptr<Answer<kv::RawChecksum>> Checksum(const RequestHeader& header = Header()) {
-    auto answer = std::make_shared<Answer<kv::RawChecksum>>();
-    raw().Checksum(header, {{"", ""}}, Into(answer));
-    return answer;
+  std::shared_ptr<PendingReply<kv::RawChecksum>> Checksum(const RequestHeader& header = Header()) {
+    auto pending = std::make_shared<PendingReply<kv::RawChecksum>>();
+    raw().Checksum(header, {{"", ""}}, Into(pending));
+    return pending;
   }
 };
 
-TEST_F(LongReadsTest, AShortReadIsAnsweredDuringTheCall) {
+TEST_F(LongReadsTest, AShortReadCompletesDuringTheCall) {
   EXPECT_TRUE(Scan({{Key(3), ""}}, {.limit = 2})->reply.has_value());
-  const auto answer = std::make_shared<Answer<std::optional<std::string>>>();
-  raw().Get(Header(), Key(3), Into(answer));
-  EXPECT_TRUE(answer->reply.has_value());
+  const auto pending = std::make_shared<PendingReply<std::optional<std::string>>>();
+  raw().Get(Header(), Key(3), Into(pending));
+  EXPECT_TRUE(pending->reply.has_value());
 }
 
-TEST_F(LongReadsTest, ALongOneGoesOnElsewhereOnTheSameData) {
+TEST_F(LongReadsTest, ALongReadContinuesOnTheSameSnapshot) {
   const auto all = Scan({{"", ""}}, {.limit = 1000});
   EXPECT_FALSE(all->reply.has_value());
   MustPut(Key(kKeys - 1), "later");
@@ -70,7 +70,7 @@ TEST_F(LongReadsTest, ALongOneGoesOnElsewhereOnTheSameData) {
   }
 }
 
-TEST_F(LongReadsTest, BytesEndATurnToo) {
+TEST_F(LongReadsTest, TheByteLimitAlsoEndsATimeSlice) {
   MustPut("a", std::string(std::size_t{1} << 20, 'v'));
   MustPut("b", "v");
   const auto two = Scan({{"a", ""}}, {.limit = 2});
@@ -78,16 +78,16 @@ TEST_F(LongReadsTest, BytesEndATurnToo) {
   EXPECT_THAT(std::get<PairList>(Await(two)), SizeIs(2));
 }
 
-TEST_F(LongReadsTest, TheyTakeTurns) {
+TEST_F(LongReadsTest, LongReadsAreInterleaved) {
   const auto longest = Checksum();
   const auto shorter = Scan({{"", ""}}, {.limit = 15});
   EXPECT_FALSE(longest->reply.has_value());
   EXPECT_THAT(std::get<PairList>(Await(shorter)), SizeIs(15));
-  EXPECT_FALSE(longest->reply.has_value()) << "it began earlier, and has more to do";
+  EXPECT_FALSE(longest->reply.has_value()) << "it started earlier, but has more to read";
   EXPECT_EQ(kKeys, std::get<kv::RawChecksum>(Await(longest)).pairs);
 }
 
-TEST_F(LongReadsTest, ATimeLimitEndsThemBetweenTurns) {
+TEST_F(LongReadsTest, TheTimeLimitIsCheckedBetweenTimeSlices) {
   RequestHeader header = Header();
   header.time_limit = Duration(1);
   EXPECT_EQ("server is busy: deadline is exceeded", ErrorOf(Await(Checksum(header))));
@@ -95,9 +95,9 @@ TEST_F(LongReadsTest, ATimeLimitEndsThemBetweenTurns) {
   EXPECT_EQ("none", ErrorOf(Await(Checksum(header))));
 }
 
-TEST_F(LongReadsTest, WhatAStoppedStoreHasNotReadIsNotAnswered) {
+TEST_F(LongReadsTest, AStoppedStoreDropsItsReadsWithoutAReply) {
   const auto all = Checksum();
-  EXPECT_EQ(2, all.use_count()) << "the read has it";
+  EXPECT_EQ(2, all.use_count()) << "the pending read holds a reference";
   Kill(leader_);
   EXPECT_EQ(1, all.use_count());
   EXPECT_FALSE(all->reply.has_value());
@@ -106,47 +106,49 @@ TEST_F(LongReadsTest, WhatAStoppedStoreHasNotReadIsNotAnswered) {
 class FewLongReads : public LongReadsTest {
  protected:
   void SetUp() override {
-    long_reads_ = {.turn = {.records = 10, .bytes = std::size_t{1} << 20},
+    long_reads_ = {.time_slice = {.records = 10, .bytes = std::size_t{1} << 20},
                    .max_reads = 2,
-                   .max_answer_bytes = 6000,
+                   .max_response_bytes = 6000,
                    .max_bytes = 6000};
     Prepare();
   }
 };
 
-TEST_F(FewLongReads, MoreAreRefusedUntilOneHasEnded) {
+TEST_F(FewLongReads, FurtherReadsAreRejectedUntilOneFinishes) {
   const auto first = Checksum();
   const auto second = Checksum();
-  EXPECT_EQ("server is busy: there are 2 long reads under way", ErrorOf(Await(Checksum())));
+  EXPECT_EQ("server is busy: 2 long reads are in progress", ErrorOf(Await(Checksum())));
   EXPECT_EQ("none", ErrorOf(Await(first)));
   EXPECT_EQ("none", ErrorOf(Await(second)));
   EXPECT_EQ("none", ErrorOf(Await(Checksum())));
 }
 
-TEST_F(FewLongReads, AnAnswerThatIsTooLargeIsRefusedForGood) {
+TEST_F(FewLongReads, AnOversizedResponseFailsPermanently) {
   EXPECT_THAT(ErrorOf(Await(Scan({{"", ""}}, {.limit = 1000}))),
-              HasSubstr("the answer is too large: it has more than 6000 bytes"));
+              HasSubstr("the response is too large: it exceeds 6000 bytes"));
   EXPECT_THAT(std::get<PairList>(Await(Scan({{"", ""}}, {.limit = 1000, .key_only = true}))),
               SizeIs(kKeys));
 }
 
-TEST_F(FewLongReads, AnswersShareTheirMemory) {
+TEST_F(FewLongReads, ResponsesShareOneMemoryLimit) {
   const auto first = Scan({{"", ""}}, {.limit = 30});
   const auto second = Scan({{"", ""}}, {.limit = 30});
   std::vector<std::string> errors = {ErrorOf(Await(first)), ErrorOf(Await(second))};
   std::sort(errors.begin(), errors.end());
-  EXPECT_THAT(errors, ElementsAre("none", HasSubstr("server is busy: the answers of long reads")));
+  EXPECT_THAT(errors,
+              ElementsAre("none", HasSubstr("server is busy: the responses of long reads")));
   EXPECT_THAT(std::get<PairList>(Await(Scan({{"", ""}}, {.limit = 30}))), SizeIs(30));
 }
 
-// However short the turns are, and whatever else may come in between, the answers are the same.
-constexpr std::size_t kAnything = 0;
+// The results must not depend on the length of the time slices or on injected faults. The test
+// parameter is the number of records per slice; this special value turns on fault injection.
+constexpr std::size_t kWithBuggify = 0;
 
-class TurnsOfAnyLength : public kv::testing::RawStores,
-                         public ::testing::WithParamInterface<std::size_t> {
+class AnySliceLength : public kv::testing::RawStores,
+                       public ::testing::WithParamInterface<std::size_t> {
  protected:
   void SetUp() override {
-    long_reads_.turn.records = GetParam() == kAnything ? 3 : GetParam();
+    long_reads_.time_slice.records = GetParam() == kWithBuggify ? 3 : GetParam();
     RawStores::SetUp();
   }
   std::vector<std::string> ShowScan(std::vector<kv::RawRange> ranges, kv::RawScanOptions options) {
@@ -154,10 +156,10 @@ class TurnsOfAnyLength : public kv::testing::RawStores,
   }
 };
 
-TEST_P(TurnsOfAnyLength, RawReadsAnswerTheSame) {
+TEST_P(AnySliceLength, RawReadsReturnTheSameResults) {
   for (const char* key : {"a", "b", "c", "d", "e"}) MustPut(key, key);
   MustPut("bb", "gone", 1);
-  const Buggify buggify(1, GetParam() == kAnything ? 100u : 0u);
+  const Buggify buggify(1, GetParam() == kWithBuggify ? 100u : 0u);
   clock(leader_).JumpWall(5000);
   EXPECT_THAT(ShowScan({{"a", "d"}}, {.limit = 9}), ElementsAre("a=a", "b=b", "c=c"));
   EXPECT_THAT(ShowScan({{"", "b"}}, {.limit = 2, .reverse = true}), ElementsAre("e=e", "d=d"));
@@ -165,30 +167,31 @@ TEST_P(TurnsOfAnyLength, RawReadsAnswerTheSame) {
               ElementsAre("b=b", "a=a", "b=b"));
   EXPECT_THAT(ShowScan({{"a", ""}}, {.limit = 0}), ElementsAre());
 
-  const auto some = std::make_shared<Answer<PairList>>();
+  const auto some = std::make_shared<PendingReply<PairList>>();
   raw().BatchGet(Header(), {"d", "x", "bb", "a", "a"}, Into(some));
   EXPECT_THAT(Show(Await(some)), ElementsAre("d=d", "a=a", "a=a"));
 
-  const auto sum = std::make_shared<Answer<kv::RawChecksum>>();
+  const auto sum = std::make_shared<PendingReply<kv::RawChecksum>>();
   raw().Checksum(Header(), {{"a", "c"}, {"d", ""}}, Into(sum));
   EXPECT_EQ(4u, std::get<kv::RawChecksum>(Await(sum)).pairs);
   EXPECT_EQ(8u, std::get<kv::RawChecksum>(Await(sum)).bytes);
 }
 
-INSTANTIATE_TEST_SUITE_P(Records, TurnsOfAnyLength, ::testing::Values(kAnything, 1, 2, 3, 9, 1000));
+INSTANTIATE_TEST_SUITE_P(Records, AnySliceLength,
+                         ::testing::Values(kWithBuggify, 1, 2, 3, 9, 1000));
 
-class TxnTurnsOfAnyLength : public kv::testing::TxnStores,
-                            public ::testing::WithParamInterface<std::size_t> {
+class TxnAnySliceLength : public kv::testing::TxnStores,
+                          public ::testing::WithParamInterface<std::size_t> {
  protected:
   void SetUp() override {
-    long_reads_.turn.records = GetParam() == kAnything ? 3 : GetParam();
+    long_reads_.time_slice.records = GetParam() == kWithBuggify ? 3 : GetParam();
     TxnStores::SetUp();
   }
 };
 
-TEST_P(TxnTurnsOfAnyLength, TransactionalReadsAnswerTheSame) {
-  // With this seed no request is refused, which nobody here would repeat.
-  const Buggify buggify(6, GetParam() == kAnything ? 100u : 0u);
+TEST_P(TxnAnySliceLength, TransactionalReadsReturnTheSameResults) {
+  // With this seed no request is rejected, which matters because the test does not retry.
+  const Buggify buggify(6, GetParam() == kWithBuggify ? 100u : 0u);
   Write({Key("a"), Key("b"), Key("c"), Key("d"), Key("e")}, "one");
   Write({Key("b")}, "two");
   Delete(Key("c"));
@@ -226,8 +229,8 @@ TEST_P(TxnTurnsOfAnyLength, TransactionalReadsAnswerTheSame) {
   EXPECT_THAT(Must(*std::move(flushed)), SizeIs(2));
 }
 
-INSTANTIATE_TEST_SUITE_P(Records, TxnTurnsOfAnyLength,
-                         ::testing::Values(kAnything, 1, 2, 3, 9, 1000));
+INSTANTIATE_TEST_SUITE_P(Records, TxnAnySliceLength,
+                         ::testing::Values(kWithBuggify, 1, 2, 3, 9, 1000));
 
 }  // namespace
 }  // namespace rutile::store

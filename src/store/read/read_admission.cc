@@ -4,13 +4,13 @@
 
 namespace rutile::store {
 
-std::string WriteList(const std::vector<std::string>& items) {
+std::string EncodeStringList(const std::vector<std::string>& items) {
   std::string out;
   for (const std::string& item : items) codec::PutBytes(&out, item);
   return out;
 }
 
-std::vector<std::string> ReadList(std::string_view bytes) {
+std::vector<std::string> DecodeStringList(std::string_view bytes) {
   codec::Reader reader(bytes);
   std::vector<std::string> items;
   while (!reader.rest().empty() && reader.ok()) items.emplace_back(reader.Bytes());

@@ -8,23 +8,29 @@
 
 namespace rutile::store {
 
-// What readers on other stores ask of a region's leader besides where the moment of their read
-// lies. Called on the leader's store, before that moment is named, and so that the leader leads
-// then and in no earlier term. Any thread.
+// Lets the leader's store take part in a follower read beyond providing the read index. For
+// example, a transactional read must raise the leader's max_ts and see its in-memory locks. The
+// request and the response are opaque to the store, and travel in the ReadIndex messages.
+//
+// It is called on the leader's store while the replica leads, in the term that serves the read
+// index and before that index is chosen. Implementations must be thread-safe.
 class ReadAdmission {
  public:
   virtual ~ReadAdmission() = default;
-  // The answer, never empty; empty if the question cannot be read.
-  virtual std::string Admit(RegionId region, std::string_view question) = 0;
+  // Returns a non-empty response, or an empty string to fail the read, for example because the
+  // request is malformed.
+  virtual std::string Admit(RegionId region, std::string_view request) = 0;
 };
 
-// Stands behind the questions of several readers, and behind their answers, where all of them go by
-// locks: such readers see what is locked until the leader has applied it. No question or answer is
-// encoded like that.
-inline constexpr std::string_view kAllGoByLocks = "\xFF";
+// Appended to a batch's admission requests, and to their responses, if every reader in the batch
+// checks locks. Such readers see a key as locked until the leader has applied its write, so they
+// cannot observe anything earlier than the leader's own readers. No real request or response has
+// this encoding.
+inline constexpr std::string_view kAllReadersCheckLocks = "\xFF";
 
-// Several questions, or their answers in the same order, as one string. Nothing, if it is none.
-std::string WriteList(const std::vector<std::string>& items);
-std::vector<std::string> ReadList(std::string_view bytes);
+// These convert a list of admission requests or responses to and from one string. Malformed input
+// decodes as an empty list.
+std::string EncodeStringList(const std::vector<std::string>& items);
+std::vector<std::string> DecodeStringList(std::string_view bytes);
 
 }  // namespace rutile::store

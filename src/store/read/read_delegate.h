@@ -15,62 +15,68 @@
 
 namespace rutile::store {
 
-// What a thread that wants to read a region needs to know of its replica, without asking the
-// replica's executor. The replica publishes; readers take a copy.
-struct GateState {
+// The state that a replica publishes so that other threads can serve reads and route requests
+// without involving its executor. Readers get a copy.
+struct LeaseState {
   std::shared_ptr<const Region> region = {};
   PeerId self = {};
   Term term = {};
   bool is_leader = false;
-  PeerId leader = {};  // Zero: unknown.
-  // Reads are served without a round until then. Nothing: not the leader, or the state machine has
-  // not yet caught up with the term's beginning.
+  PeerId leader = {};  // Zero if the leader is unknown.
+  // Until this time, reads need no ReadIndex round. It is unset if the replica is not the leader,
+  // or has not yet applied an entry of its term.
   std::optional<Instant> lease_until = {};
-  // Changes with the term, and when a snapshot begins to replace the data: a read that was
-  // confirmed before, and takes its engine snapshot after, must be confirmed again.
+  // Changes with the term, and when a snapshot begins to replace the data. A read that was
+  // confirmed in an earlier generation than its engine snapshot must be confirmed again.
   std::uint64_t generation = 0;
-  // The engine holds one state of the region, not parts of two.
-  bool whole = false;
-  bool is_retired = false;  // It takes no further part.
+  // The engine holds the region's data as of one log index. This is false while a snapshot is being
+  // installed, and after the replica has stopped.
+  bool has_consistent_data = false;
+  bool is_retired = false;  // The replica has left its group.
   Index applied = {};
 };
 
-// A reader under the lease takes three steps in this order: ready_term(), its engine snapshot,
-// Get(). If ready_term() was not zero, is the term of the state, and the lease of the state holds
-// after the snapshot was taken, then the snapshot misses nothing that anybody was told or shown
-// before the first step: nobody else can have led since, and what this leader acknowledged, or let
-// a follower show, was in the engine. The replica shuts the gate before it sends the message that
-// lets somebody else lead.
-class ReadGate {
+// Publishes a replica's LeaseState to other threads, so that they can serve lease reads.
+//
+// A lease read takes three steps in this order: it calls ready_term(), takes an engine snapshot,
+// and calls Get(). It may proceed if ready_term() was nonzero and equals the state's term, and the
+// lease still holds after the snapshot was taken. The snapshot then contains every write that was
+// acknowledged or visible to any client before the first step. No other peer can have led since
+// then, and everything that this leader acknowledged, or let a follower serve, was already in the
+// engine. The replica disables lease reads before it sends a message that lets another peer lead.
+//
+// Thread-safe. Only the replica's executor calls Publish().
+class ReadDelegate {
  public:
-  explicit ReadGate(GateState initial) : state_(std::move(initial)) {}
+  explicit ReadDelegate(LeaseState initial) : state_(std::move(initial)) {}
 
-  // `ready`: the leader's engine holds all that a reader of any replica may have been shown.
-  // `backing`, if there is one, prolongs the lease, if there is one.
-  void Publish(const std::shared_ptr<const Region>& region, const GateState& state, bool ready,
-               const std::shared_ptr<const Backing>& backing) {
+  // `ready` says that the leader's engine holds everything that a reader on any replica may have
+  // seen. If the state has a lease, a non-null `lease_quorum` extends it.
+  void Publish(const std::shared_ptr<const Region>& region, const LeaseState& state, bool ready,
+               const std::shared_ptr<const LeaseQuorum>& lease_quorum) {
     const std::uint64_t term = ready && state.lease_until ? state.term.value() : 0;
-    // Shut first, opened last: whoever sees it open finds at least the state that it was opened
-    // with.
+    // The ready term is cleared before the state changes and set after it. So a reader that sees a
+    // nonzero term finds a state at least as new as the one published with that term.
     if (term == 0) ready_term_.store(0, std::memory_order_release);
     {
       MutexLock lock(mutex_);
-      // Pointers are copied only when they change: that takes longer than all the rest.
+      // The shared pointers are copied only when they change, because copying them costs more than
+      // all the rest.
       std::shared_ptr<const Region> kept = std::move(state_.region);
       if (kept != region) kept = region;
-      if (backing_ != backing) backing_ = backing;
+      if (lease_quorum_ != lease_quorum) lease_quorum_ = lease_quorum;
       state_ = state;
       state_.region = std::move(kept);
     }
     if (term != 0) ready_term_.store(term, std::memory_order_release);
   }
-  // Zero: no read can be served under the lease at once.
+  // Returns the term in which lease reads are enabled, or zero if they are disabled.
   Term ready_term() const { return Term(ready_term_.load(std::memory_order_acquire)); }
-  GateState Get() const {
+  LeaseState Get() const {
     MutexLock lock(mutex_);
-    GateState state = state_;
-    if (state.lease_until && backing_ != nullptr) {
-      state.lease_until = std::max(*state.lease_until, backing_->LeaseUntil());
+    LeaseState state = state_;
+    if (state.lease_until && lease_quorum_ != nullptr) {
+      state.lease_until = std::max(*state.lease_until, lease_quorum_->LeaseUntil());
     }
     return state;
   }
@@ -78,8 +84,8 @@ class ReadGate {
  private:
   std::atomic<std::uint64_t> ready_term_ = 0;
   mutable Mutex mutex_;
-  GateState state_ GUARDED_BY(mutex_);
-  std::shared_ptr<const Backing> backing_ GUARDED_BY(mutex_);
+  LeaseState state_ GUARDED_BY(mutex_);
+  std::shared_ptr<const LeaseQuorum> lease_quorum_ GUARDED_BY(mutex_);
 };
 
 }  // namespace rutile::store

@@ -8,13 +8,13 @@
 namespace rutile::store {
 
 ReadQueue::IndexRequest ReadQueue::Add(std::vector<ReadRequest> reads, bool is_leader) {
-  std::vector<std::string> questions;
+  std::vector<std::string> requests;
   for (const ReadRequest& read : reads) {
-    if (!read.question.empty()) questions.push_back(read.question);
+    if (!read.admission_request.empty()) requests.push_back(read.admission_request);
   }
-  if (!is_leader && questions.size() == reads.size()) questions.emplace_back(kAllGoByLocks);
+  if (!is_leader && requests.size() == reads.size()) requests.emplace_back(kAllReadersCheckLocks);
   IndexRequest request{.id = raft::ReadId(next_id_++)};
-  if (!questions.empty()) request.context = WriteList(questions);
+  if (!requests.empty()) request.context = EncodeStringList(requests);
   unconfirmed_.emplace(request.id, std::move(reads));
   return request;
 }
@@ -25,21 +25,21 @@ bool ReadQueue::OnReadIndex(const raft::ReadReady& ready, Term term, const NotLe
   std::vector<ReadRequest> reads = std::move(found->second);
   unconfirmed_.erase(found);
   if (ready.index.IsZero()) {
-    for (ReadRequest& read : reads) read.Refuse(not_leader);
+    for (ReadRequest& read : reads) read.Reject(not_leader);
     return false;
   }
-  std::vector<std::string> answers;
-  if (ready.context) answers = ReadList(*ready.context);
+  std::vector<std::string> responses;
+  if (ready.context) responses = DecodeStringList(*ready.context);
   std::size_t next = 0;
   std::vector<ReadRequest> admitted;
   admitted.reserve(reads.size());
   for (ReadRequest& read : reads) {
-    read.answer.clear();
-    if (!read.question.empty()) {
-      if (next < answers.size()) read.answer = std::move(answers[next++]);
+    read.admission_response.clear();
+    if (!read.admission_request.empty()) {
+      if (next < responses.size()) read.admission_response = std::move(responses[next++]);
       // No leader has admitted this read. A retry may reach one.
-      if (read.answer.empty()) {
-        read.Refuse(not_leader);
+      if (read.admission_response.empty()) {
+        read.Reject(not_leader);
         continue;
       }
     }
@@ -56,20 +56,20 @@ std::optional<ReadQueue::Confirmed> ReadQueue::PopReady(Index applied) {
 
 void ReadQueue::FailAll(const RegionError& error) {
   for (auto& [id, reads] : std::exchange(unconfirmed_, {})) {
-    for (ReadRequest& read : reads) read.Refuse(error);
+    for (ReadRequest& read : reads) read.Reject(error);
   }
   for (auto& [index, confirmed] : std::exchange(confirmed_, {})) {
-    for (ReadRequest& read : confirmed.reads) read.Refuse(error);
+    for (ReadRequest& read : confirmed.reads) read.Reject(error);
   }
 }
 
 void ReadQueue::ObserveOutgoing(const raft::Messages& messages, Term term) {
   for (const raft::Message& message : messages) {
     if (message.type != raft::MessageType::kReadIndexReply || message.read_index.IsZero()) continue;
-    const std::vector<std::string> answers =
-        message.context ? ReadList(*message.context) : std::vector<std::string>();
+    const std::vector<std::string> responses =
+        message.context ? DecodeStringList(*message.context) : std::vector<std::string>();
     // Transactional readers do not count: they see a key as locked until the leader has applied it.
-    if (answers.empty() || answers.back() != kAllGoByLocks) follower_read_term_ = term;
+    if (responses.empty() || responses.back() != kAllReadersCheckLocks) follower_read_term_ = term;
   }
 }
 

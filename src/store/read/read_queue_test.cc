@@ -14,16 +14,16 @@ namespace {
 
 class ReadQueueTest : public ::testing::Test {
  protected:
-  // Adds one read for each question, on a follower.
-  ReadQueue::IndexRequest Add(const std::vector<std::string>& questions) {
-    std::vector<ReadRequest> reads(questions.size());
+  // Adds one read for each admission request, on a follower.
+  ReadQueue::IndexRequest Add(const std::vector<std::string>& admission_requests) {
+    std::vector<ReadRequest> reads(admission_requests.size());
     for (std::size_t i = 0; i < reads.size(); ++i) {
-      reads[i].question = questions[i];
+      reads[i].admission_request = admission_requests[i];
       reads[i].done = [this](const std::optional<RegionError>&, const std::string&) { ++failed_; };
     }
     return queue_.Add(std::move(reads), /*is_leader=*/false);
   }
-  bool Answer(const raft::ReadReady& ready) { return queue_.OnReadIndex(ready, Term(1), {}); }
+  bool Respond(const raft::ReadReady& ready) { return queue_.OnReadIndex(ready, Term(1), {}); }
 
   ReadQueue queue_;
   int failed_ = 0;
@@ -32,22 +32,22 @@ class ReadQueueTest : public ::testing::Test {
 TEST_F(ReadQueueTest, AReadWaitsForItsIndexAndThenForApply) {
   const raft::ReadId id = Add({""}).id;
   EXPECT_FALSE(queue_.PopReady(Index(9)));
-  EXPECT_TRUE(Answer({id, Index(5)}));
-  EXPECT_FALSE(Answer({id, Index(5)}));
+  EXPECT_TRUE(Respond({id, Index(5)}));
+  EXPECT_FALSE(Respond({id, Index(5)}));
   EXPECT_FALSE(queue_.PopReady(Index(4)));
   EXPECT_EQ(1u, queue_.PopReady(Index(5)).value().reads.size());
 }
 
-TEST_F(ReadQueueTest, ReadsFailWithoutAnIndexOrWithoutAnAnswer) {
-  EXPECT_FALSE(Answer({Add({"", ""}).id, Index()}));
+TEST_F(ReadQueueTest, ReadsFailWithoutAnIndexOrWithoutAnAdmissionResponse) {
+  EXPECT_FALSE(Respond({Add({"", ""}).id, Index()}));
   EXPECT_EQ(2, failed_);
-  EXPECT_TRUE(Answer({Add({"a", "", "b"}).id, Index(1), WriteList({"", "B"})}));
+  EXPECT_TRUE(Respond({Add({"a", "", "b"}).id, Index(1), EncodeStringList({"", "B"})}));
   EXPECT_EQ(3, failed_);
-  EXPECT_EQ("B", queue_.PopReady(Index(1)).value().reads.at(1).answer);
+  EXPECT_EQ("B", queue_.PopReady(Index(1)).value().reads.at(1).admission_response);
 }
 
 TEST_F(ReadQueueTest, ANewTermOrASnapshotEndsAConfirmation) {
-  Answer({Add({""}).id, Index(1)});
+  Respond({Add({""}).id, Index(1)});
   const std::uint64_t confirmed = queue_.PopReady(Index(1)).value().generation;
   EXPECT_EQ(confirmed, queue_.Generation(Term(1)));
   EXPECT_LT(confirmed, queue_.Generation(Term(2)));
@@ -69,7 +69,7 @@ TEST_F(ReadQueueTest, OnlyReadersThatIgnoreLocksCountAsFollowerReads) {
 }
 
 TEST_F(ReadQueueTest, FailAllReachesConfirmedAndUnconfirmedReads) {
-  Answer({Add({""}).id, Index(1)});
+  Respond({Add({""}).id, Index(1)});
   Add({""});
   queue_.FailAll(RegionNotFound{});
   EXPECT_EQ(2, failed_);

@@ -12,32 +12,35 @@
 
 namespace rutile::store {
 
-// What a reader sees: the engine at a moment at which it holds every write acknowledged before the
-// read was asked for.
+// The data that a reader sees: an engine snapshot that holds every write acknowledged before the
+// read began.
 struct ReadView {
   const engine::Snapshot& snapshot;
   const Region& region;
-  // What may be used up in this call; null where nobody waits for the thread. Who needs more says
-  // ReadTurn::GoOn() instead of answering, and is called again on the executor for reads, with the
-  // same data. The snapshot stays where it is, so that iterators may be kept.
-  ReadTurn* turn = nullptr;
-  // Of the leader's store to the reader's question, unless this one leads: then it is empty.
-  std::string_view answer = {};
-  // Who may know the region's marks as the snapshot has them, by version; null: nobody.
-  MarksCache* marks = nullptr;
-  std::uint64_t marks_version = 0;
+  // The work budget for this call, or null if nothing else waits for the thread. A reader that
+  // needs more calls TimeSlice::Yield() instead of replying, and is called again on the read
+  // executor. The snapshot keeps its address across calls, so the reader may keep iterators.
+  TimeSlice* time_slice = nullptr;
+  // The response of the leader's ReadAdmission to the read's admission request. It is empty if this
+  // replica is the leader.
+  std::string_view admission_response = {};
+  // A cache that may hold the snapshot's region metadata under `metadata_version`. It is null if
+  // the cache cannot be used for this snapshot.
+  RegionMetadataCache* metadata_cache = nullptr;
+  std::uint64_t metadata_version = 0;
 };
 
-// Of the region, for an iterator that is made in this turn.
+// Returns the region's bounds for an iterator that is created in the current time slice.
 inline engine::Bounds BoundsOf(const ReadView& view) {
   engine::Bounds bounds = BoundsOf(view.region);
-  bounds.max_skipped = view.turn->max_skipped();
-  bounds.is_bulk = !view.turn->is_first();
+  bounds.max_skipped = view.time_slice->max_skipped();
+  bounds.is_bulk = !view.time_slice->is_first();
   return bounds;
 }
 
-// Exactly one of the two is given: a view, valid during the call, or why there is none; to one that
-// goes on, why there is no more. Destroyed without an answer when the store stops.
+// The callback that performs a read. Exactly one argument is non-null: the view, which is valid
+// during the call, or the error that fails the read. A reader that has yielded may also get an
+// error on a later call. If the store stops, the reader is destroyed without being called.
 using Reader = UniqueFunction<void(const ReadView* view, const RegionError* error)>;
 
 }  // namespace rutile::store

@@ -10,78 +10,83 @@
 
 namespace rutile::store {
 
-// What a reader may use up at once, while others wait for the same thread. It is counted and not
-// timed, so that a simulated run stays a function of its seed.
+// The amount of work that a reader may do in one call, before it must let other reads use the
+// thread. Work is counted in records and bytes instead of time, so that a simulated run stays
+// deterministic.
 //
-// The first turn is taken where all clients are served. There an iterator must not lead over any
-// number of deleted keys, which are no records to count: it is made with max_skipped(), and a
-// reader for which the first turn was not enough makes others in the second and begins anew.
-class ReadTurn {
+// The first slice runs on the thread that serves all clients. Deletion tombstones do not count as
+// records, so an iterator created in that slice must be bounded by max_skipped(). A reader that
+// needs a second slice therefore creates new iterators there and starts again from the beginning.
+//
+// Not thread-safe: it is used by one reader during one call.
+class TimeSlice {
  public:
-  enum class Kind : std::uint8_t { kFirst, kFurther };
-  // About a millisecond of work: few reads need a second turn.
+  enum class Kind : std::uint8_t { kFirst, kSubsequent };
+  // The defaults are about a millisecond of work, so few reads need a second slice.
   struct Limits {
-    std::size_t records = 1024;  // Looked at, whether the answer has them or not.
+    std::size_t records = 1024;  // Records examined, whether or not they are returned.
     std::size_t bytes = std::size_t{1} << 20;
   };
 
-  ReadTurn(const Limits& limits, Kind kind) : limits_(limits), is_first_(kind == Kind::kFirst) {}
-  ReadTurn(const ReadTurn&) = delete;
-  ReadTurn& operator=(const ReadTurn&) = delete;
+  TimeSlice(const Limits& limits, Kind kind) : limits_(limits), is_first_(kind == Kind::kFirst) {}
+  TimeSlice(const TimeSlice&) = delete;
+  TimeSlice& operator=(const TimeSlice&) = delete;
 
-  // The reader has stepped to one more record of so many bytes.
-  void Step(std::size_t bytes) {
+  // Counts an iterator step to a record of `bytes`.
+  void CountRecord(std::size_t bytes) {
     ++records_;
     bytes_ += bytes;
   }
-  // It has looked up a record by its key, which costs as much as some steps.
-  void LookUp(std::size_t bytes) {
-    records_ += kStepsOfLookup;
+  // Counts a point lookup, which costs as much as several iterator steps.
+  void CountLookup(std::size_t bytes) {
+    records_ += kRecordsPerLookup;
     bytes_ += bytes;
   }
-  // Its answer has become longer by so many bytes.
-  void Keep(std::size_t bytes) { kept_bytes_ += bytes; }
+  // Counts `bytes` that were added to the response.
+  void CountResponseBytes(std::size_t bytes) { response_bytes_ += bytes; }
 
-  bool IsOver() const { return records_ >= limits_.records || bytes_ >= limits_.bytes; }
-  // How many more records may be looked at; at least one, so that every turn gets somewhere.
+  bool IsExhausted() const { return records_ >= limits_.records || bytes_ >= limits_.bytes; }
+  // Returns how many more records may be examined. It is at least one, so that every slice makes
+  // progress.
   std::size_t records_left() const {
     return records_ < limits_.records ? limits_.records - records_ : 1;
   }
 
   bool is_first() const { return is_first_; }
-  // For engine::Bounds.
+  // Returns the value for engine::Bounds::max_skipped. Zero means no limit.
   std::uint64_t max_skipped() const { return is_first_ ? kMaxSkipped : 0; }
-  // Whether an iterator has ended since it would have led over more.
+  // Returns whether an iterator with this status stopped because it reached max_skipped().
   static bool HasSkippedTooMany(const Status& status) {
     return status.code() == Code::kDeadlineExceeded;
   }
 
-  // The reader has not answered yet, and is to be called again with the same data.
-  void GoOn() { goes_on_ = true; }
-  bool goes_on() const { return goes_on_; }
-  std::size_t kept_bytes() const { return kept_bytes_; }
+  // Declares that the reader has not replied yet, and must be called again with the same snapshot.
+  void Yield() { has_yielded_ = true; }
+  bool has_yielded() const { return has_yielded_; }
+  std::size_t response_bytes() const { return response_bytes_; }
   std::size_t bytes() const { return bytes_; }
 
-  // The read is one of the store's LoadSamples: `*key` gets the first key that its reader notes, in
-  // the form of borders.
-  void WantKey(std::optional<std::string>* key) { key_ = key; }
+  // Marks the read as sampled for LoadSamples. `*key` receives the first key that the reader passes
+  // to RecordKey(), which must be encoded like a region boundary.
+  void CaptureFirstKey(std::optional<std::string>* key) { key_ = key; }
   bool wants_key() const { return key_ != nullptr && !key_->has_value(); }
-  void NoteKey(std::string_view key) {
+  void RecordKey(std::string_view key) {
     if (wants_key()) *key_ = key;
   }
 
  private:
-  static constexpr std::size_t kStepsOfLookup = 8;
-  // Half a millisecond. Transactions leave a deleted lock for each key that they write.
+  static constexpr std::size_t kRecordsPerLookup = 8;
+  // Skipping this many deletion tombstones takes about half a millisecond. Transactions leave one
+  // in the lock CF for each key that they write.
   static constexpr std::uint64_t kMaxSkipped = 4096;
 
   const Limits limits_;
   const bool is_first_;
   std::size_t records_ = 0;
   std::size_t bytes_ = 0;
-  std::size_t kept_bytes_ = 0;
-  bool goes_on_ = false;
-  std::optional<std::string>* key_ = nullptr;
+  std::size_t response_bytes_ = 0;
+  bool has_yielded_ = false;
+  std::optional<std::string>* key_ = nullptr;  // Null unless the read is sampled.
 };
 
 }  // namespace rutile::store

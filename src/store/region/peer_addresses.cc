@@ -25,7 +25,7 @@ void PeerAddresses::Learn(PeerId peer, StoreId store) {
   found->store = store;
 }
 
-void PeerAddresses::Forget(const Region& region) {
+void PeerAddresses::PruneRemoved(const Region& region) {
   std::erase_if(known_, [&](const auto& known) { return region.HasRemoved(known.peer); });
 }
 

@@ -9,21 +9,26 @@
 
 namespace rutile::store {
 
-// On which store each peer of a group lives, as far as one replica knows. Its descriptor is what it
-// has applied; the core acts by configurations that are only appended, and answers whoever asks for
-// a vote or sends entries, who may be members of something newer still (Raft 4.1). So this also
-// takes what configuration entries and senders say. A peer never moves, so nothing here is wrong.
+// Maps the peers of a group to their stores, as far as one replica knows.
+//
+// The region descriptor is not enough, because it reflects only what the replica has applied. The
+// Raft core acts on configurations as soon as they are appended, and replies to any candidate or
+// leader, which may belong to an even newer configuration (Raft dissertation, section 4.1). So
+// addresses are also learned from configuration entries and from the senders of messages. A peer
+// never moves to another store, so an address cannot become wrong.
+//
+// Not thread-safe: used on the replica's executor.
 class PeerAddresses {
  public:
   void Learn(const Region& region);
-  // The peers that configuration entries of `slice` introduce.
+  // Records the peers that the configuration entries in `slice` add.
   void Learn(const LogSlice& slice);
   void Learn(PeerId peer, StoreId store);
-  // Whoever was not a peer of `region`, nor will be, is let go.
-  void Forget(const Region& region);
+  // Forgets the peers that have been permanently removed from `region`.
+  void PruneRemoved(const Region& region);
 
   std::optional<Peer> Find(PeerId peer) const;
-  // Each store once, in order.
+  // Returns the distinct stores in ascending order.
   std::vector<StoreId> Stores() const;
 
  private:
@@ -32,7 +37,7 @@ class PeerAddresses {
     StoreId store = {};
   };
 
-  std::vector<Address> known_;  // A handful.
+  std::vector<Address> known_;  // There are only a few, so a linear search is enough.
 };
 
 }  // namespace rutile::store

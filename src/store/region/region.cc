@@ -10,12 +10,12 @@
 namespace rutile::store {
 namespace {
 
-// The format byte is 1 plus these.
+// The format byte is kRegionFormat plus the flags below.
 constexpr std::uint8_t kRegionFormat = 1;
 constexpr std::uint8_t kJoint = 1;
 constexpr std::uint8_t kHasLastPeer = 2;  // last_peer follows the peers.
 constexpr std::uint8_t kHasMerged = 4;
-constexpr std::uint8_t kFrozen = 8;
+constexpr std::uint8_t kHasPendingMerge = 8;
 constexpr std::uint8_t kAllFlags = 15;
 
 }  // namespace
@@ -46,7 +46,7 @@ std::string EncodeRegion(const Region& region) {
   codec::PutFixed8(&out, static_cast<std::uint8_t>(kRegionFormat + (region.joint ? kJoint : 0) +
                                                    (has_last_peer ? kHasLastPeer : 0) +
                                                    (region.merges > 0 ? kHasMerged : 0) +
-                                                   (region.frozen ? kFrozen : 0)));
+                                                   (region.pending_merge ? kHasPendingMerge : 0)));
   codec::PutVarint(&out, region.id.value());
   codec::PutBytes(&out, region.start_key);
   codec::PutBytes(&out, region.end_key);
@@ -61,14 +61,14 @@ std::string EncodeRegion(const Region& region) {
   if (has_last_peer) codec::PutVarint(&out, region.last_peer.value());
   if (region.merges > 0) {
     codec::PutVarint(&out, region.merges);
-    codec::PutVarint(&out, region.absorbed.value());
+    codec::PutVarint(&out, region.last_merge_source.value());
   }
-  if (region.frozen) {
-    codec::PutVarint(&out, region.frozen->target.value());
-    codec::PutVarint(&out, region.frozen->epoch.conf_version);
-    codec::PutVarint(&out, region.frozen->epoch.version);
-    codec::PutVarint(&out, region.frozen->merges);
-    codec::PutFixed8(&out, region.frozen->is_absorbed ? 1 : 0);
+  if (region.pending_merge) {
+    codec::PutVarint(&out, region.pending_merge->target.value());
+    codec::PutVarint(&out, region.pending_merge->epoch.conf_version);
+    codec::PutVarint(&out, region.pending_merge->epoch.version);
+    codec::PutVarint(&out, region.pending_merge->merges);
+    codec::PutFixed8(&out, region.pending_merge->is_committed ? 1 : 0);
   }
   return out;
 }
@@ -104,15 +104,16 @@ Result<Region> DecodeRegion(std::string_view bytes) {
   if ((flags & kHasLastPeer) != 0) region.last_peer = PeerId(reader.Varint());
   if ((flags & kHasMerged) != 0) {
     region.merges = reader.Varint();
-    region.absorbed = RegionId(reader.Varint());
+    region.last_merge_source = RegionId(reader.Varint());
     if (region.merges == 0)
-      return Status(Code::kCorruption, "region descriptor: no count of merges");
+      return Status(Code::kCorruption, "region descriptor: merge count is zero");
   }
-  if ((flags & kFrozen) != 0) {
-    region.frozen = Freeze{.target = RegionId(reader.Varint()),
-                           .epoch = {.conf_version = reader.Varint(), .version = reader.Varint()},
-                           .merges = reader.Varint(),
-                           .is_absorbed = reader.Fixed8() != 0};
+  if ((flags & kHasPendingMerge) != 0) {
+    region.pending_merge =
+        PendingMerge{.target = RegionId(reader.Varint()),
+                     .epoch = {.conf_version = reader.Varint(), .version = reader.Varint()},
+                     .merges = reader.Varint(),
+                     .is_committed = reader.Fixed8() != 0};
   }
   if (!reader.Done()) return Status(Code::kCorruption, "region descriptor: wrong length");
   return region;
@@ -135,7 +136,7 @@ std::string ToString(const Region& region) {
     }
   }
   if (region.joint) out += " joint";
-  if (region.frozen) out += " frozen for " + ToString(region.frozen->target);
+  if (region.pending_merge) out += " merging into " + ToString(region.pending_merge->target);
   return out;
 }
 

@@ -13,12 +13,13 @@
 
 namespace rutile::store {
 
-// Groups below this id are the system's own; requests of users do not reach them.
+// Groups with ids below kFirstUserRegion are system groups, which user requests cannot reach.
 inline constexpr RegionId kPlacementRegion{1};
 inline constexpr RegionId kFirstUserRegion{2};
 
-// Tells a client whether what it knows of a region is still true: `conf_version` grows with every
-// change of members and each step towards a merge, `version` with every split and merge.
+// Lets a store detect that a client's routing information is stale. `conf_version` increases with
+// every membership change and with each step that prepares or rolls back a merge. `version`
+// increases with every split and merge.
 struct RegionEpoch {
   std::uint64_t conf_version = 0;
   std::uint64_t version = 0;
@@ -26,17 +27,17 @@ struct RegionEpoch {
   friend bool operator==(const RegionEpoch&, const RegionEpoch&) = default;
 };
 
-// The numbers are those of the protocol, except for the last, which it has not.
+// The values match metapb::PeerRole, except for kLeavingVoter, which the protocol does not have.
 enum class PeerRole : std::uint8_t {
   kVoter = 0,
   kLearner = 1,
-  // In a joint configuration only:
-  kIncomingVoter = 2,  // Votes on the new side.
-  kDemotingVoter = 3,  // Votes on the old side, and becomes a learner.
-  kLeavingVoter = 4,   // Votes on the old side, and goes.
+  // The remaining roles occur only in a joint configuration.
+  kIncomingVoter = 2,  // Votes in the new configuration.
+  kDemotingVoter = 3,  // Votes in the old configuration, and becomes a learner.
+  kLeavingVoter = 4,   // Votes in the old configuration, and is then removed.
 };
 
-// One replica of a region, and where it lives.
+// One replica of a region, and the store that it is on.
 struct Peer {
   PeerId id = {};
   StoreId store = {};
@@ -45,58 +46,65 @@ struct Peer {
   friend bool operator==(const Peer&, const Peer&) = default;
 };
 
-// A region stands still, to be absorbed by the one behind it: see merge.h.
-struct Freeze {
+// The state of a merge source that has applied the prepare step. It serves no requests until it is
+// merged into its right neighbor, the target, or the merge is rolled back. See admin/merge.h.
+struct PendingMerge {
   RegionId target = {};
-  RegionEpoch epoch = {};    // In which alone the target may absorb it,
-  std::uint64_t merges = 0;  // and how many it had absorbed by then.
-  bool is_absorbed = false;  // It is no more. Only tombstones and news say so.
+  RegionEpoch epoch = {};    // The target can commit the merge only in this epoch.
+  std::uint64_t merges = 0;  // The target's Region::merges when the merge was prepared.
+  // The merge was committed, so the source no longer exists. This is set only in tombstones and in
+  // MembershipUpdate messages.
+  bool is_committed = false;
 
-  friend bool operator==(const Freeze&, const Freeze&) = default;
+  friend bool operator==(const PendingMerge&, const PendingMerge&) = default;
 };
 
-// A range of keys and its replicas. Borders are the bytes that clients compare with: plain for raw
-// keys, memory-comparable for transactional ones.
+// The region descriptor: a key range and the peers that replicate it. The boundaries are in the
+// encoding that clients compare keys in: plain bytes for raw keys, and memcomparable for
+// transactional keys.
 struct Region {
   RegionId id = {};
-  std::string start_key = {};  // Inclusive; empty is the lowest.
-  std::string end_key = {};    // Exclusive; empty is no end.
+  std::string start_key = {};  // Inclusive. Empty means no lower bound.
+  std::string end_key = {};    // Exclusive. Empty means no upper bound.
   RegionEpoch epoch = {};
   std::vector<Peer> peers = {};
-  bool joint = false;  // Which the roles alone do not tell, if only learners change.
-  // The highest id that any peer of this region ever had; zero if that is one of `peers`. Ids only
-  // grow, so a peer that is not above it and not among `peers` was removed, for good.
+  // The configuration is joint. The roles alone do not show that if only learners change.
+  bool joint = false;
+  // The highest peer id that this region ever had, or zero if that peer is still in `peers`. Peer
+  // ids only increase, so a peer that is not above it and not in `peers` was permanently removed.
   PeerId last_peer = {};
-  std::uint64_t merges = 0;  // How many regions it has absorbed,
-  RegionId absorbed = {};    // and which was the last.
-  Rare<Freeze> frozen = {};
+  std::uint64_t merges = 0;               // The number of regions merged into this one.
+  RegionId last_merge_source = {};        // The source of the latest of those merges.
+  Rare<PendingMerge> pending_merge = {};  // Set while this region is the source of a merge.
 
   bool Contains(std::string_view key) const {
     return key >= start_key && (end_key.empty() || key < end_key);
   }
+  // These return null if there is no such peer.
   const Peer* PeerOn(StoreId store) const;
   const Peer* FindPeer(PeerId id) const;
-  // See last_peer; never zero for a region with peers.
+  // Returns the highest peer id that the region ever had. It is nonzero if the region has peers.
   PeerId LastPeer() const;
-  // Whether `peer` was one and will never be one again.
+  // Returns whether `peer` has been permanently removed, or the whole region has been merged away.
   bool HasRemoved(PeerId peer) const {
-    return IsAbsorbed() || (peer <= LastPeer() && FindPeer(peer) == nullptr);
+    return IsMergedAway() || (peer <= LastPeer() && FindPeer(peer) == nullptr);
   }
-  bool IsAbsorbed() const { return frozen && frozen->is_absorbed; }
-  // A replica that was created by a message and waits for its first snapshot knows no peers.
-  bool IsWaiting() const { return peers.empty(); }
+  bool IsMergedAway() const { return pending_merge && pending_merge->is_committed; }
+  // Returns whether this is the placeholder of a replica that was created by a message and waits
+  // for its first snapshot. Such a replica knows no peers.
+  bool IsUninitialized() const { return peers.empty(); }
 
   friend bool operator==(const Region&, const Region&) = default;
 };
 
-// The stored form; docs/formats/region.md.
+// These convert a descriptor to and from its stored form (docs/formats/region.md).
 std::string EncodeRegion(const Region& region);
 Result<Region> DecodeRegion(std::string_view bytes);
 
 std::string ToString(const RegionEpoch& epoch);
 std::string ToString(const Region& region);
 
-// All that the region has, in families of data.
+// Returns the engine key bounds of the region in the data column families.
 engine::Bounds BoundsOf(const Region& region);
 
 }  // namespace rutile::store

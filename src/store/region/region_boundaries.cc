@@ -4,30 +4,30 @@
 
 namespace rutile::store {
 
-void RegionBorders::Add(std::string_view start, std::string_view end) {
+void RegionBoundaries::Add(std::string_view start, std::string_view end) {
   MutexLock lock(mutex_);
   spans_[codec::DataKey(start)] = codec::DataEndKey(end);
 }
 
-void RegionBorders::Remove(std::string_view start) {
+void RegionBoundaries::Remove(std::string_view start) {
   MutexLock lock(mutex_);
   spans_.erase(codec::DataKey(start));
 }
 
-std::vector<std::string> RegionBorders::Between(std::string_view first,
-                                                std::string_view last) const {
+std::vector<std::string> RegionBoundaries::Between(std::string_view first,
+                                                   std::string_view last) const {
   MutexLock lock(mutex_);
-  std::vector<std::string> borders;
+  std::vector<std::string> boundaries;
   auto span = spans_.upper_bound(first);
-  // The one that `first` lies in may end before `last`.
+  // The region that contains `first` may end before `last`, so start with that region.
   if (span != spans_.begin()) --span;
   for (; span != spans_.end() && span->first <= last; ++span) {
-    for (const std::string& border : {span->first, span->second}) {
-      const bool is_new = borders.empty() || borders.back() < border;
-      if (first < border && border <= last && is_new) borders.push_back(border);
+    for (const std::string& boundary : {span->first, span->second}) {
+      const bool is_new = boundaries.empty() || boundaries.back() < boundary;
+      if (first < boundary && boundary <= last && is_new) boundaries.push_back(boundary);
     }
   }
-  return borders;
+  return boundaries;
 }
 
 }  // namespace rutile::store

@@ -10,10 +10,13 @@
 
 namespace rutile::store {
 
-// Where the regions of a store begin and end, for the engine's threads. Any thread.
-class RegionBorders final : public engine::Borders {
+// Tells the engine where the regions of a store begin and end, so that it can end SSTs at region
+// boundaries. RegionMap keeps it up to date.
+//
+// Thread-safe.
+class RegionBoundaries final : public engine::KeyBoundaries {
  public:
-  // As regions have them: an empty `end` is none.
+  // These take a region's start and end keys. An empty `end` means no upper bound.
   void Add(std::string_view start, std::string_view end);
   void Remove(std::string_view start);
 
@@ -21,7 +24,7 @@ class RegionBorders final : public engine::Borders {
 
  private:
   mutable Mutex mutex_;
-  // Ends by beginnings, as they stand in the engine.
+  // Maps each region's start to its end. Both are engine keys.
   std::map<std::string, std::string, std::less<>> spans_ GUARDED_BY(mutex_);
 };
 

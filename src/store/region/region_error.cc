@@ -19,7 +19,7 @@ struct Describe {
     return "region " + ToString(e.region) + " is not on this store";
   }
   std::string operator()(const EpochNotMatch& e) const {
-    std::string out = "the region has changed; now";
+    std::string out = "region epoch does not match; the current regions are";
     for (const Region& region : e.current) out += " [" + ToString(region) + "]";
     return out;
   }
@@ -31,29 +31,27 @@ struct Describe {
            ToString(e.actual);
   }
   std::string operator()(const MismatchPeerId& e) const {
-    return "request is for peer " + ToString(e.requested) + ", here is peer " + ToString(e.actual);
+    return "request is for peer " + ToString(e.requested) + ", this is peer " + ToString(e.actual);
   }
   std::string operator()(const ServerIsBusy& e) const { return "server is busy: " + e.reason; }
   std::string operator()(const StaleCommand&) const {
-    return "the command was overtaken by a change of leader and not executed";
+    return "stale command: the leader changed and the command was not executed";
   }
   std::string operator()(const RaftEntryTooLarge& e) const {
     return fmt::format("raft entry of {} bytes is too large for region {}; the limit is {}",
                        e.entry_bytes, ToString(e.region), e.limit_bytes);
   }
-  std::string operator()(const AnswerTooLarge& e) const {
+  std::string operator()(const ResponseTooLarge& e) const {
     return fmt::format(
-        "the answer is too large: it has more than {} bytes of region {}; ask for fewer keys at "
-        "once",
+        "the response is too large: it exceeds {} bytes in region {}; request fewer keys at a time",
         e.limit_bytes, ToString(e.region));
   }
   std::string operator()(const DiskFull& e) const {
-    return "store " + ToString(e.store) + " takes nothing that needs space: " + e.reason;
+    return "store " + ToString(e.store) + " rejects writes that need disk space: " + e.reason;
   }
   std::string operator()(const FlashbackInProgress& e) const {
-    return fmt::format(
-        "region {} is being brought back to what it was, by a flashback that started at {}",
-        ToString(e.region), e.start);
+    return fmt::format("a flashback of region {} is in progress (start_ts {})", ToString(e.region),
+                       e.start);
   }
   std::string operator()(const FlashbackNotPrepared& e) const {
     return "region " + ToString(e.region) + " is not prepared for this flashback";
@@ -68,20 +66,20 @@ struct Describe {
 
 }  // namespace
 
-KeyNotInRegion NotIn(const Region& region, std::string key) {
+KeyNotInRegion KeyNotInRegionError(const Region& region, std::string key) {
   return {.region = region.id,
           .key = std::move(key),
           .start_key = region.start_key,
           .end_key = region.end_key};
 }
 
-std::optional<RegionError> OfDamagedRead(const Region& region, const Status& status) {
+std::optional<RegionError> RetryableErrorForDamage(const Region& region, const Status& status) {
   const bool is_damage = status.code() == Code::kCorruption || status.code() == Code::kIoError;
   if (!is_damage || region.peers.size() < 2) return std::nullopt;
   return ServerIsBusy{.reason = status.ToString(), .backoff = kBusyBackoff};
 }
 
-ServerIsBusy TimeIsUp() { return {.reason = "deadline is exceeded"}; }
+ServerIsBusy DeadlineExceededError() { return {.reason = "deadline is exceeded"}; }
 
 std::string ToString(const RegionError& error) { return std::visit(Describe{}, error); }
 

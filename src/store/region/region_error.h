@@ -13,17 +13,21 @@
 
 namespace rutile::store {
 
-// Why a store does not serve a request. Every alternative tells the client what to do next; only
-// Undetermined leaves open whether the request took effect.
+// The reasons why a store does not serve a request, like TiKV's errorpb::Error. Each tells the
+// client what to do next. Only Undetermined leaves open whether the request took effect; after any
+// other error, it was not executed.
 
-struct NotLeader {  // Ask `leader`; without one, wait a little and ask placement.
+// The client should retry at `leader`. If that is unset, it should back off and ask placement.
+struct NotLeader {
   RegionId region = {};
   std::optional<Peer> leader = {};
 };
-struct RegionNotFound {  // Ask placement where the region is.
+// The client should ask placement where the region is.
+struct RegionNotFound {
   RegionId region = {};
 };
-struct EpochNotMatch {  // Retry with what is given here.
+// The client should update its routes from `current` and retry.
+struct EpochNotMatch {
   std::vector<Region> current = {};
 };
 struct KeyNotInRegion {
@@ -40,64 +44,76 @@ struct MismatchPeerId {
   PeerId requested = {};
   PeerId actual = {};
 };
-struct ServerIsBusy {  // Retry after a while.
+// The client should retry after `backoff`.
+struct ServerIsBusy {
   std::string reason = {};
   Duration backoff = {};
 };
-struct StaleCommand {};     // The request was certainly not executed; retry.
-struct RaftEntryTooLarge {  // Final: the request can never succeed.
+// A leader change discarded the request. The client should retry.
+struct StaleCommand {};
+// This error is final: the request can never succeed.
+struct RaftEntryTooLarge {
   RegionId region = {};
   std::uint64_t entry_bytes = 0;
   std::uint64_t limit_bytes = 0;
 };
-struct AnswerTooLarge {  // Final: ask for fewer keys at once.
+// This error is final for the request. The client should request fewer keys at a time.
+struct ResponseTooLarge {
   RegionId region = {};
   std::uint64_t limit_bytes = 0;
 };
-struct DiskFull {  // Not executed. Wait for space; what deletes goes on.
+// The client should wait until space is freed. Deletions are still accepted.
+struct DiskFull {
   StoreId store = {};
   std::string reason = {};
 };
-// The region is being brought back to what it was: nothing was executed. Retry when that is over.
+// A flashback is reverting the region to an earlier version. The client should retry when it has
+// finished.
 struct FlashbackInProgress {
   RegionId region = {};
-  std::uint64_t start = 0;  // Of the flashback; reads below are served.
+  std::uint64_t start = 0;  // The flashback's start_ts. Reads below it are served.
 };
-struct FlashbackNotPrepared {  // Of that flashback. Prepare the region first.
+// The region must be prepared for this flashback first.
+struct FlashbackNotPrepared {
   RegionId region = {};
 };
-struct Merging {  // The region stands still for a moment: nothing was executed.
+// The region is the source of a pending merge. The client should retry shortly.
+struct Merging {
   RegionId region = {};
 };
-struct Undetermined {  // The request may or may not take effect.
+// The request may or may not take effect.
+struct Undetermined {
   std::string reason = {};
 };
 
 using RegionError =
     std::variant<NotLeader, RegionNotFound, EpochNotMatch, KeyNotInRegion, StoreNotMatch,
-                 MismatchPeerId, ServerIsBusy, StaleCommand, RaftEntryTooLarge, AnswerTooLarge,
+                 MismatchPeerId, ServerIsBusy, StaleCommand, RaftEntryTooLarge, ResponseTooLarge,
                  DiskFull, FlashbackInProgress, FlashbackNotPrepared, Undetermined, Merging>;
 
-// A request has waited for longer than it may: nothing of it was executed. The reason is the one by
-// which clients know it, and that tells them not to wait before they ask again.
-ServerIsBusy TimeIsUp();
+// Returns the error for a request that exceeded its time limit and was not executed. Clients
+// recognize it by its reason, and then retry without a backoff.
+ServerIsBusy DeadlineExceededError();
 
-// What a client is told when data of `region` cannot be read here: to come again, if there are
-// other replicas, since one of them leads soon. Nothing: `status` says it all.
-std::optional<RegionError> OfDamagedRead(const Region& region, const Status& status);
-// The same for a reply that has a status, a region error or an answer.
+// Returns a retryable error if `status` reports damaged or unreadable data and the region has other
+// replicas, because one of them will soon lead. Otherwise it returns nothing, and the client should
+// get `status` itself.
+std::optional<RegionError> RetryableErrorForDamage(const Region& region, const Status& status);
+// Applies RetryableErrorForDamage() to a reply, which is a variant of a Status, a RegionError and a
+// result.
 template <class Reply>
-Reply OrComeAgain(const Region& region, Reply reply) {
+Reply MakeDamageRetryable(const Region& region, Reply reply) {
   const auto* status = std::get_if<Status>(&reply);
   std::optional<RegionError> error;
-  if (status != nullptr) error = OfDamagedRead(region, *status);
+  if (status != nullptr) error = RetryableErrorForDamage(region, *status);
   return error ? Reply(*std::move(error)) : std::move(reply);
 }
 
-// That `key`, in the form that borders have or as the user knows it, is not the region's.
-KeyNotInRegion NotIn(const Region& region, std::string key);
+// Returns the error for a `key` outside `region`. The key may be a user key or be encoded like a
+// region boundary.
+KeyNotInRegion KeyNotInRegionError(const Region& region, std::string key);
 
-// One line for people: what happened and to which region.
+// Returns a one-line, human-readable description of the error.
 std::string ToString(const RegionError& error);
 
 }  // namespace rutile::store

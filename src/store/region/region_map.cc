@@ -5,18 +5,18 @@
 
 namespace rutile::store {
 
-RegionMap::Spans::const_iterator RegionMap::FirstFrom(std::string_view key) const {
+RegionMap::Spans::const_iterator RegionMap::FirstEndingAfter(std::string_view key) const {
   auto span = by_start_.upper_bound(key);
   if (span == by_start_.begin()) return span;
   const auto before = std::prev(span);
   return before->second.end.empty() || before->second.end > key ? before : span;
 }
 
-bool RegionMap::IsFree(const Region& region, RegionId but_for) const {
+bool RegionMap::IsFree(const Region& region, RegionId ignored) const {
   if (region.id < kFirstUserRegion) return true;
-  for (auto span = FirstFrom(region.start_key); span != by_start_.end(); ++span) {
+  for (auto span = FirstEndingAfter(region.start_key); span != by_start_.end(); ++span) {
     if (!region.end_key.empty() && span->first >= region.end_key) return true;
-    if (span->second.region != region.id && span->second.region != but_for) return false;
+    if (span->second.region != region.id && span->second.region != ignored) return false;
   }
   return true;
 }
@@ -27,7 +27,7 @@ bool RegionMap::Claim(const Region& region) {
   Erase(region.id);
   by_start_[region.start_key] = {.end = region.end_key, .region = region.id};
   starts_[region.id] = region.start_key;
-  if (borders_ != nullptr) borders_->Add(region.start_key, region.end_key);
+  if (boundaries_ != nullptr) boundaries_->Add(region.start_key, region.end_key);
   return true;
 }
 
@@ -43,20 +43,20 @@ bool RegionMap::Widen(Region region) {
 
 void RegionMap::Release(RegionId region) {
   Erase(region);
-  if (auto heir = heirs_.extract(region)) Widen(std::move(heir.mapped()));
+  if (auto successor = successors_.extract(region)) Widen(std::move(successor.mapped()));
 }
 
 void RegionMap::Erase(RegionId region) {
   const auto start = starts_.find(region);
   if (start == starts_.end()) return;
   by_start_.erase(start->second);
-  if (borders_ != nullptr) borders_->Remove(start->second);
+  if (boundaries_ != nullptr) boundaries_->Remove(start->second);
   starts_.erase(start);
 }
 
 std::vector<RegionId> RegionMap::Overlapping(std::string_view start, std::string_view end) const {
   std::vector<RegionId> regions;
-  for (auto span = FirstFrom(start); span != by_start_.end(); ++span) {
+  for (auto span = FirstEndingAfter(start); span != by_start_.end(); ++span) {
     if (!end.empty() && span->first >= end) break;
     regions.push_back(span->second.region);
   }
@@ -66,7 +66,7 @@ std::vector<RegionId> RegionMap::Overlapping(std::string_view start, std::string
 std::vector<Region> RegionMap::Gaps(std::string_view start, std::string_view end) const {
   std::vector<Region> gaps;
   std::string from(start);
-  for (auto span = FirstFrom(start); span != by_start_.end(); ++span) {
+  for (auto span = FirstEndingAfter(start); span != by_start_.end(); ++span) {
     if (!end.empty() && span->first >= end) break;
     if (from < span->first) gaps.push_back({.start_key = from, .end_key = span->first});
     from = span->second.end;

@@ -13,49 +13,54 @@
 
 namespace rutile::store {
 
-// Which keys the replicas of a store have, or are about to get. No key is ever two regions': a
-// snapshot that brings what another region has here would write over it.
+// Records which region owns, or is about to own, each key range on a store. No key ever has two
+// owners, because a snapshot of one region would overwrite the data of the other.
 //
-// Only of users' keys: the system's own groups have none. A pure value; the owner guards it.
+// It covers only user keys. System groups own none, so their claims always succeed.
+//
+// Not thread-safe: its owner guards it.
 class RegionMap {
  public:
-  // `borders` hears of every change; null: nobody does.
-  explicit RegionMap(std::shared_ptr<RegionBorders> borders = nullptr)
-      : borders_(std::move(borders)) {}
+  // `boundaries` is updated with every change, unless it is null.
+  explicit RegionMap(std::shared_ptr<RegionBoundaries> boundaries = nullptr)
+      : boundaries_(std::move(boundaries)) {}
 
-  // Whether no other region has any of the region's keys.
-  bool IsFree(const Region& region, RegionId but_for = {}) const;
-  // From now on the region has these keys, and no others. False, with nothing changed, where
-  // another has some of them.
+  // Returns whether no other region, apart from `ignored`, owns any key of `region`.
+  bool IsFree(const Region& region, RegionId ignored = {}) const;
+  // Sets the region's range to exactly that of `region`. Returns false and changes nothing if
+  // another region owns part of it.
   bool Claim(const Region& region);
-  // The same, and it keeps those that it had.
+  // Works like Claim(), but the region also keeps its current range and any keys between the two.
   bool Widen(Region region);
   void Release(RegionId region);
-  // When `region` is released, `heir` is widened before anybody else can claim the keys.
-  void Bequeath(RegionId region, const Region& heir) { heirs_[region] = heir; }
+  // Arranges that `successor` is widened as soon as `region` is released, before any other region
+  // can claim the keys.
+  void TransferOnRelease(RegionId region, const Region& successor) {
+    successors_[region] = successor;
+  }
 
   // Returns the regions that have a key in [start, end). An empty `end` means no upper bound.
   std::vector<RegionId> Overlapping(std::string_view start, std::string_view end) const;
-  // Returns the parts of that range that no region has. Only their keys are set.
+  // Returns the parts of [start, end) that no region owns. Only their start and end keys are set.
   std::vector<Region> Gaps(std::string_view start, std::string_view end) const;
-  // The region whose keys end where those of `region` begin; zero: none that is here.
+  // Returns the adjacent left neighbor of `region`, or zero if it has none on this store.
   RegionId Before(RegionId region) const;
 
  private:
   struct Span {
-    std::string end = {};  // Exclusive; empty is no end.
+    std::string end = {};  // Exclusive. Empty means no upper bound.
     RegionId region = {};
   };
   using Spans = std::map<std::string, Span, std::less<>>;
 
   void Erase(RegionId region);
-  // The first that ends behind `key`.
-  Spans::const_iterator FirstFrom(std::string_view key) const;
+  // Returns the first span that ends after `key`.
+  Spans::const_iterator FirstEndingAfter(std::string_view key) const;
 
-  std::shared_ptr<RegionBorders> borders_;
+  std::shared_ptr<RegionBoundaries> boundaries_;
   Spans by_start_;
-  std::map<RegionId, std::string> starts_;
-  std::map<RegionId, Region> heirs_;
+  std::map<RegionId, std::string> starts_;  // Each region's key in `by_start_`.
+  std::map<RegionId, Region> successors_;   // See TransferOnRelease().
 };
 
 }  // namespace rutile::store

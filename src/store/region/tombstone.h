@@ -9,17 +9,20 @@
 
 namespace rutile::store {
 
-// What a store keeps of a region whose replica it has destroyed. Durable before anything of the
-// replica goes, and for good: a message that was on its way for a year must not bring back a peer
-// that has forgotten its votes (docs/design/store.md).
+// The record that a store keeps of a region whose replica it has destroyed. It is durable before
+// any of the replica's state is deleted, and it is kept forever: a message that was delayed for any
+// length of time must not recreate a peer that has forgotten its votes (docs/design/store.md).
 struct Tombstone {
-  PeerId peer = {};  // No peer of the region up to this one will ever live here again.
-  Region last = {};  // The last that was applied here, or was told; without peers if nothing was.
+  // No peer of the region with an id up to this one may ever be created on this store again.
+  PeerId peer = {};
+  // The last descriptor that was applied here or reported by another store. It has no peers if
+  // there was none.
+  Region last = {};
 
   friend bool operator==(const Tombstone&, const Tombstone&) = default;
 };
 
-// The stored form; docs/formats/region.md.
+// These convert a tombstone to and from its stored form (docs/formats/region.md).
 std::string EncodeTombstone(const Tombstone& tombstone);
 Result<Tombstone> DecodeTombstone(std::string_view bytes);
 

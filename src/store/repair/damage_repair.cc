@@ -14,7 +14,7 @@ constexpr Duration kRepairRetryInterval = Milliseconds(200);
 // A damaged replica asks for a new confirmation every second.
 constexpr Duration kConfirmationLifetime = Seconds(5);
 
-// Converts an exclusive end among the engine's keys to one among users' keys.
+// Converts an exclusive upper bound from an engine key to a user key.
 std::string UserEndOf(const std::string& end) {
   return end >= codec::DataEndKey("") ? std::string() : std::string(codec::UserKey(end));
 }
@@ -25,24 +25,24 @@ bool IsUserKey(const std::string& key) {
 
 }  // namespace
 
-DamageRepair::DamageRepair(Parts parts) : parts_(std::move(parts)) {}
+DamageRepair::DamageRepair(Deps deps) : deps_(std::move(deps)) {}
 
 void DamageRepair::Start() {
   ReserveUnownedRanges();
-  parts_.executor.Post([this] { Scrub(); });
+  deps_.executor.Post([this] { Scrub(); });
 }
 
 void DamageRepair::OnDefect(RegionId region) {
-  parts_.executor.Post([this, region] {
-    // The read that has failed tells the engine which SST to verify.
+  deps_.executor.Post([this, region] {
+    // The failed read has told the engine which SST to verify.
     if (watched_.insert(region).second) FindDamage();
     Advance();
   });
 }
 
 void DamageRepair::OnIntactCopy(RegionId region) {
-  parts_.executor.Post([this, region] {
-    confirmed_[region] = parts_.clock.Now();
+  deps_.executor.Post([this, region] {
+    confirmed_[region] = deps_.clock.Now();
     ScheduleAdvance();
   });
 }
@@ -50,23 +50,23 @@ void DamageRepair::OnIntactCopy(RegionId region) {
 void DamageRepair::Discard(RegionId region, std::vector<DataRange> ranges, Task done) {
   // This write separates the snapshots that may read the replica from later ones.
   engine::WriteBatch batch;
-  batch.Delete(engine::Family::kMeta, codec::AppliedKey(region));
-  if (Status status = parts_.engine.Write(batch); !status.ok()) return parts_.on_failure(status);
+  batch.Delete(engine::ColumnFamily::kMeta, codec::AppliedKey(region));
+  if (Status status = deps_.engine.Write(batch); !status.ok()) return deps_.on_failure(status);
   deletions_.push_back({.ranges = std::move(ranges),
-                        .since = parts_.engine.WrittenSequence(),
+                        .since = deps_.engine.WrittenSequence(),
                         .what = "the replica of region " + ToString(region) + " is being rebuilt",
                         .done = std::move(done)});
-  if (Status status = RunDeletions(); !status.ok()) return parts_.on_failure(status);
+  if (Status status = RunDeletions(); !status.ok()) return deps_.on_failure(status);
   ScheduleAdvance();
 }
 
 Status DamageRepair::Abandon(RegionId region, const std::vector<DataRange>& ranges) {
-  RUTILE_SOMETIMES(true, "store: damage is in the way of deleting a replica");
+  RUTILE_SOMETIMES(true, "store: a damaged SST blocks the deletion of a replica");
   for (const DataRange& range : ranges) {
-    if (range.family == engine::Family::kMeta) {
-      RUTILE_RETURN_IF_ERROR(parts_.engine.Discard(range.family, range.begin, range.end));
+    if (range.family == engine::ColumnFamily::kMeta) {
+      RUTILE_RETURN_IF_ERROR(deps_.engine.Discard(range.family, range.begin, range.end));
     } else {
-      RUTILE_RETURN_IF_ERROR(parts_.engine.MarkLost(
+      RUTILE_RETURN_IF_ERROR(deps_.engine.MarkLost(
           {range.family, range.begin, range.end,
            "a damaged SST delays deleting the old data of region " + ToString(region)}));
     }
@@ -80,30 +80,30 @@ std::vector<std::string> DamageRepair::Describe() const {
 }
 
 void DamageRepair::Scrub() {
-  parts_.executor.PostAfter(kScrubInterval, [this] { Scrub(); });
+  deps_.executor.PostAfter(kScrubInterval, [this] { Scrub(); });
   FindDamage();
   Advance();
 }
 
 void DamageRepair::FindDamage() {
-  const std::vector<engine::Damage> known = std::exchange(ssts_, parts_.engine.FindDamage());
+  const std::vector<engine::Damage> known = std::exchange(ssts_, deps_.engine.FindDamage());
   for (const engine::Damage& sst : ssts_) {
     if (std::ranges::find(known, sst.what, &engine::Damage::what) != known.end()) continue;
-    RUTILE_LOG(parts_.logger, kError, "the disk has damaged data", {"what", sst.what},
+    RUTILE_LOG(deps_.logger, kError, "the disk has damaged data", {"what", sst.what},
                {"do", "check the disk"});
   }
 }
 
 void DamageRepair::ScheduleAdvance() {
   if (std::exchange(is_advance_scheduled_, true)) return;
-  parts_.executor.PostAfter(kRepairRetryInterval, [this] {
+  deps_.executor.PostAfter(kRepairRetryInterval, [this] {
     is_advance_scheduled_ = false;
     Advance();
   });
 }
 
 void DamageRepair::Advance() {
-  std::erase_if(confirmed_, [now = parts_.clock.Now()](const auto& one) {
+  std::erase_if(confirmed_, [now = deps_.clock.Now()](const auto& one) {
     return now - one.second > kConfirmationLifetime;
   });
   Status status = DropSsts();
@@ -112,21 +112,21 @@ void DamageRepair::Advance() {
     status = RunDeletions();
   }
   if (!status.ok()) {
-    return parts_.on_failure(std::move(status).WithContext("repair of damaged data"));
+    return deps_.on_failure(std::move(status).WithContext("repair of damaged data"));
   }
   PublishStates();
 }
 
 Status DamageRepair::DropSsts() {
   for (auto sst = ssts_.begin(); sst != ssts_.end();) {
-    Status status = MayDrop(*sst) ? parts_.engine.DropDamaged(*sst)
+    Status status = MayDrop(*sst) ? deps_.engine.DropDamaged(*sst)
                                   : Status(Code::kUnavailable, "a region may need the SST");
     if (status.code() == Code::kUnavailable) {
       ++sst;
       continue;
     }
     RUTILE_RETURN_IF_ERROR(status);
-    RUTILE_LOG(parts_.logger, kWarn, "dropped a damaged SST; other nodes have intact copies",
+    RUTILE_LOG(deps_.logger, kWarn, "dropped a damaged SST; other nodes have intact copies",
                {"what", sst->what});
     sst = ssts_.erase(sst);
   }
@@ -135,20 +135,20 @@ Status DamageRepair::DropSsts() {
 
 bool DamageRepair::MayDrop(const engine::Damage& sst) {
   // No peer has this store's metadata. The engine restores such an SST from its own copy.
-  if (sst.family == engine::Family::kMeta) return false;
+  if (sst.family == engine::ColumnFamily::kMeta) return false;
   const std::vector<RegionId> owners = OwnersOf(sst.first, sst.last + '\0');
-  RUTILE_SOMETIMES(owners.size() > 1, "store: a damaged file has keys of several regions");
+  RUTILE_SOMETIMES(owners.size() > 1, "store: a damaged SST has keys of several regions");
   return std::ranges::all_of(owners, [this](RegionId region) {
-    const ReplicaFacts replica = parts_.inspect(region);
+    const ReplicaInfo replica = deps_.inspect(region);
     return !replica.has_data || (!replica.is_leader && confirmed_.contains(region));
   });
 }
 
 void DamageRepair::ReserveUnownedRanges() {
-  const std::vector<engine::UnreadableRange> lost = parts_.engine.LostRanges();
+  const std::vector<engine::UnreadableRange> lost = deps_.engine.LostRanges();
   if (lost.empty()) return;
   std::vector<Region> reserved;
-  parts_.with_regions([&](RegionMap& regions) {
+  deps_.with_regions([&](RegionMap& regions) {
     for (const engine::UnreadableRange& range : lost) {
       if (!IsUserKey(range.begin)) continue;
       for (Region& gap : regions.Gaps(codec::UserKey(range.begin), UserEndOf(range.end))) {
@@ -159,12 +159,12 @@ void DamageRepair::ReserveUnownedRanges() {
     }
   });
   for (const Region& gap : reserved) {
-    RUTILE_SOMETIMES(true, "store: a lost range has keys of no replica");
-    Deletion deletion{.since = parts_.engine.WrittenSequence(), .done = [this, id = gap.id] {
-                        parts_.with_regions([id](RegionMap& regions) { regions.Release(id); });
+    RUTILE_SOMETIMES(true, "store: a lost range has keys that belong to no replica");
+    Deletion deletion{.since = deps_.engine.WrittenSequence(), .done = [this, id = gap.id] {
+                        deps_.with_regions([id](RegionMap& regions) { regions.Release(id); });
                       }};
-    for (const engine::Family family : engine::kAllFamilies) {
-      if (family == engine::Family::kMeta) continue;
+    for (const engine::ColumnFamily family : engine::kAllColumnFamilies) {
+      if (family == engine::ColumnFamily::kMeta) continue;
       deletion.ranges.push_back(
           {family, codec::DataKey(gap.start_key), codec::DataEndKey(gap.end_key)});
     }
@@ -174,20 +174,20 @@ void DamageRepair::ReserveUnownedRanges() {
 
 Status DamageRepair::RunDeletions() {
   for (auto deletion = deletions_.begin(); deletion != deletions_.end();) {
-    if (parts_.engine.HasSnapshotBefore(deletion->since)) {
+    if (deps_.engine.HasSnapshotBefore(deletion->since)) {
       ScheduleAdvance();
       ++deletion;
       continue;
     }
     Status status = Delete(deletion->ranges);
     if (status.code() == Code::kCorruption) {
-      // The next scrub step reports the SST that is in the way, and tries again.
+      // The next scrub step reports the SST that blocks the deletion, and tries again.
       RUTILE_SOMETIMES(true, "store: a deletion waits for a damaged SST to be dropped");
       ++deletion;
       continue;
     }
     RUTILE_RETURN_IF_ERROR(status);
-    parts_.executor.Post(std::move(deletion->done));
+    deps_.executor.Post(std::move(deletion->done));
     deletion = deletions_.erase(deletion);
   }
   return {};
@@ -197,7 +197,7 @@ Status DamageRepair::Delete(const std::vector<DataRange>& ranges) {
   for (const DataRange& range : ranges) {
     // The range of an SST can reach just beyond the last user key.
     const std::string end = range.end == codec::DataEndKey("") ? std::string() : range.end;
-    RUTILE_RETURN_IF_ERROR(parts_.engine.Discard(range.family, range.begin, end));
+    RUTILE_RETURN_IF_ERROR(deps_.engine.Discard(range.family, range.begin, end));
   }
   return {};
 }
@@ -206,14 +206,14 @@ void DamageRepair::PublishStates() {
   std::set<std::string> lines;
   std::map<RegionId, DataState> states;
   for (const RegionId region : std::exchange(watched_, {})) states[region] = DataState::kIntact;
-  for (const engine::UnreadableRange& range : parts_.engine.LostRanges()) {
+  for (const engine::UnreadableRange& range : deps_.engine.LostRanges()) {
     lines.insert(range.what);
     for (const RegionId region : OwnersOf(range.begin, range.end)) {
       states[region] = DataState::kLost;
     }
   }
   for (const engine::Damage& sst : ssts_) {
-    if (sst.family == engine::Family::kMeta) {
+    if (sst.family == engine::ColumnFamily::kMeta) {
       lines.insert(sst.what + "; this is metadata without an intact copy, so restart the node");
       continue;
     }
@@ -223,7 +223,7 @@ void DamageRepair::PublishStates() {
     }
   }
   for (auto& [region, state] : states) {
-    ReplicaFacts replica = parts_.inspect(region);
+    ReplicaInfo replica = deps_.inspect(region);
     if (!replica.defect.empty()) {
       lines.insert(std::move(replica.defect));
       if (state == DataState::kIntact || !replica.has_data) state = DataState::kLost;
@@ -231,7 +231,7 @@ void DamageRepair::PublishStates() {
       state = DataState::kIntact;
     }
     if (state != DataState::kIntact) watched_.insert(region);
-    parts_.set_state(region, state);
+    deps_.set_state(region, state);
   }
   for (const Deletion& deletion : deletions_) {
     if (!deletion.what.empty()) lines.insert(deletion.what);
@@ -244,7 +244,7 @@ std::vector<RegionId> DamageRepair::OwnersOf(const std::string& begin,
                                              const std::string& end) const {
   std::vector<RegionId> owners;
   if (!IsUserKey(begin)) return owners;
-  parts_.with_regions([&](RegionMap& regions) {
+  deps_.with_regions([&](RegionMap& regions) {
     owners = regions.Overlapping(codec::UserKey(begin), UserEndOf(end));
   });
   return owners;

@@ -23,7 +23,7 @@
 
 namespace rutile::store {
 
-// Finds damaged SSTs in a store's engine and gets rid of them.
+// Finds damaged SSTs in a store's engine and removes them.
 //
 // An SST may hold keys of many regions and can only be dropped as a whole. Repair has two phases,
 // so that no replica ever waits for another one while it is stopped:
@@ -34,11 +34,11 @@ namespace rutile::store {
 //  2. Each replica with keys in a lost range is kLost, and is rebuilt on its own when its leader
 //     permits that. Lost ranges that belong to no replica are deleted.
 //
-// The engine stores the lost ranges, and everything else is found again, so a restart at any point
-// continues the repair. Calls run on `Parts::executor` unless they say otherwise.
+// The engine stores the lost ranges, and everything else is rediscovered, so a restart at any point
+// continues the repair. Methods run on `Deps::executor` unless they say otherwise.
 class DamageRepair {
  public:
-  struct ReplicaFacts {
+  struct ReplicaInfo {
     // False if the region has no replica here, or one that is empty or has stopped.
     bool has_data = false;
     bool is_leader = false;
@@ -46,35 +46,35 @@ class DamageRepair {
     std::string defect = {};
   };
   // The references outlive the repair.
-  struct Parts {
+  struct Deps {
     engine::KvEngine& engine;
     Executor& executor;  // May block on the engine.
     const Clock& clock;
     Logger& logger;
     // Runs its argument with exclusive access to the store's region map.
     std::function<void(const std::function<void(RegionMap&)>&)> with_regions;
-    std::function<ReplicaFacts(RegionId)> inspect;
+    std::function<ReplicaInfo(RegionId)> inspect;
     std::function<void(RegionId, DataState)> set_state;
     std::function<void(const Status&)> on_failure;
   };
 
-  explicit DamageRepair(Parts parts);
+  explicit DamageRepair(Deps deps);
 
-  // Begins to scrub. Called on any thread, once, before replicas can be created by messages.
+  // Starts periodic scrubbing. Call it once, on any thread, before messages can create replicas.
   void Start();
-  // The region's replica has a defect: see ReplicaFacts. Any thread.
+  // Reports that the region's replica has a defect; see ReplicaInfo. Called on any thread.
   void OnDefect(RegionId region);
-  // The region's leader has confirmed that it has an intact copy. Any thread.
+  // Reports that the region's leader has confirmed an intact copy. Called on any thread.
   void OnIntactCopy(RegionId region);
 
-  // Deletes the data of a stopped replica, then runs `done`. Waits for current readers, and for the
-  // damaged SSTs that are in the way to be dropped.
+  // Deletes the data of a stopped replica, then runs `done`. Waits for current readers, and until
+  // the damaged SSTs that block the deletion are dropped.
   void Discard(RegionId region, std::vector<DataRange> ranges, Task done);
   // Takes over data that cannot be deleted now because of damage. The caller may forget them once
   // it has flushed the engine. May also be called before Start().
   Status Abandon(RegionId region, const std::vector<DataRange>& ranges);
 
-  // Returns one line for each damage that has not been repaired yet. Any thread.
+  // Returns one line for each piece of damage that has not been repaired yet. Called on any thread.
   std::vector<std::string> Describe() const;
 
  private:
@@ -101,8 +101,8 @@ class DamageRepair {
   // Returns the regions that have keys in [begin, end), which are keys of the engine.
   std::vector<RegionId> OwnersOf(const std::string& begin, const std::string& end) const;
 
-  const Parts parts_;
-  std::vector<engine::Damage> ssts_;
+  const Deps deps_;
+  std::vector<engine::Damage> ssts_;  // The damaged SSTs that the engine last reported.
   // When each region's leader last confirmed an intact copy.
   std::map<RegionId, Instant> confirmed_;
   // The regions that have a defect, or were last told a state other than kIntact.
@@ -114,7 +114,7 @@ class DamageRepair {
   bool is_advance_scheduled_ = false;
 
   mutable Mutex mutex_;
-  std::vector<std::string> lines_ GUARDED_BY(mutex_);
+  std::vector<std::string> lines_ GUARDED_BY(mutex_);  // The result of Describe().
 };
 
 }  // namespace rutile::store

@@ -23,10 +23,14 @@ std::optional<Term> TermAt(const wal::RegionLog& log, Index index) {
   return term;
 }
 
-void BeginBehind(wal::RegionLog* log, LogId base) {
-  const auto behind = [&](const wal::TermRun& run) { return run.start <= base.index.Next(); };
-  const auto first = std::find_if_not(log->runs.begin(), log->runs.end(), behind);
-  // The last that begins there or before goes on behind it, if anything does.
+void CompactThrough(wal::RegionLog* log, LogId base) {
+  const auto starts_at_or_before_first = [&](const wal::TermRun& run) {
+    return run.start <= base.index.Next();
+  };
+  const auto first =
+      std::find_if_not(log->runs.begin(), log->runs.end(), starts_at_or_before_first);
+  // The last term run that starts at or before the new first entry covers that entry, if there is
+  // one.
   log->runs.erase(log->runs.begin(), first == log->runs.begin() ? first : std::prev(first));
   if (!log->runs.empty())
     log->runs.front().start = std::max(log->runs.front().start, base.index.Next());
@@ -34,14 +38,14 @@ void BeginBehind(wal::RegionLog* log, LogId base) {
   log->base = base;
 }
 
-void CutBehind(wal::RegionLog* log, LogId last) {
+void TruncateAfter(wal::RegionLog* log, LogId last) {
   std::erase_if(log->runs, [&](const wal::TermRun& run) { return run.start > last.index; });
   log->last = last;
 }
 
-std::string LostOf(RegionId region, const wal::LostEntries& lost) {
+std::string DescribeLostEntries(RegionId region, const wal::LostEntries& lost) {
   return "entries of region " + ToString(region) + " from " + ToString(lost.first) + " to " +
-         ToString(lost.last) + " do not verify";
+         ToString(lost.last) + " fail checksum verification";
 }
 
 }  // namespace
@@ -49,7 +53,7 @@ std::string LostOf(RegionId region, const wal::LostEntries& lost) {
 LogRepair PlanLogRepair(RegionId region, LogId applied, wal::RegionLog* log) {
   LogRepair repair{.lost = *std::exchange(log->lost, std::nullopt)};
   const LogId before = log->last;
-  raft::HardState state{.term = before.term};  // As of a replica that has stored none.
+  raft::HardState state{.term = before.term};  // The default if no hard state was stored.
   if (!log->state.empty()) {
     Result<raft::HardState> stored = DecodeHardState(log->state);
     RUTILE_CHECK(stored.ok(), stored.status().ToString());
@@ -62,11 +66,12 @@ LogRepair PlanLogRepair(RegionId region, LogId applied, wal::RegionLog* log) {
   const bool has_applied = TermAt(*log, applied.index) == std::optional(applied.term);
   if (has_applied && applied.index >= repair.lost.last.index) {
     RUTILE_SOMETIMES(true, "store: lost entries were applied long ago");
-    BeginBehind(log, repair.lost.last);
+    CompactThrough(log, repair.lost.last);
     write.compact = log->base;
     write.slice.prev = log->last;
   } else if (!has_applied || applied.index >= repair.lost.first.index) {
-    // Without the entry that was applied nothing on this disk follows it: see LogTail::Recover.
+    // The applied entry is not in the log, so no entry on this disk can follow it; see
+    // LogTail::Recover().
     RUTILE_SOMETIMES(has_applied, "store: some of the lost entries were applied");
     log->base = log->last = applied;
     log->runs.clear();
@@ -74,11 +79,11 @@ LogRepair PlanLogRepair(RegionId region, LogId applied, wal::RegionLog* log) {
     write.slice.prev = applied;
   } else {
     const Index end = repair.lost.first.index.Prev();
-    CutBehind(log, {.term = *TermAt(*log, end), .index = end});
-    write.cut = true;
+    TruncateAfter(log, {.term = *TermAt(*log, end), .index = end});
+    write.truncate = true;
     write.slice.prev = log->last;
   }
-  repair.now_ends = log->last;
+  repair.new_last = log->last;
   repair.impaired = log->last < before;
   if (repair.impaired) {
     state.commit = std::min(state.commit, log->last.index);
@@ -88,7 +93,7 @@ LogRepair PlanLogRepair(RegionId region, LogId applied, wal::RegionLog* log) {
   return repair;
 }
 
-raft::HardState WithoutLog(raft::HardState state, LogId last) {
+raft::HardState HardStateAfterLogLoss(raft::HardState state, LogId last) {
   state.commit = Index();
   state.impaired_until = state.impaired_until ? std::max(*state.impaired_until, last) : last;
   return state;
@@ -99,21 +104,23 @@ Status CheckPeersCanRepair(RegionId region, const LogRepair& repair, const raft:
   const bool alone = !all.IsJoint() && all.voters.size() == 1 && all.IsVoter(raft.id());
   if (!repair.impaired || !alone) return Status();
   return wal::CorruptionAt(repair.lost.path, repair.lost.offset,
-                           LostOf(region, repair.lost) +
-                               ", and the region has no other voter that could bring them back");
+                           DescribeLostEntries(region, repair.lost) +
+                               ", and the region has no other voter that could restore them");
 }
 
-void Report(Logger& logger, const LogRepair& repair) {
-  RUTILE_LOG(logger, kWarn, "the disk has lost entries of a log",
-             {"region", ToString(repair.write.region)}, {"peer", ToString(repair.write.peer)},
-             {"from", ToString(repair.lost.first)}, {"to", ToString(repair.lost.last)},
-             {"file", repair.lost.path}, {"offset", std::to_string(repair.lost.offset)},
-             {"log_ends", ToString(repair.now_ends)},
-             {"follows", repair.impaired
-                             ? "the region's other peers bring them back; until then this replica "
-                               "does not vote"
-                             : "nothing: they are applied, and the log begins behind them"},
-             {"do", "check the disk"});
+void ReportLogRepair(Logger& logger, const LogRepair& repair) {
+  RUTILE_LOG(
+      logger, kWarn, "the disk has lost entries of a log",
+      {"region", ToString(repair.write.region)}, {"peer", ToString(repair.write.peer)},
+      {"from", ToString(repair.lost.first)}, {"to", ToString(repair.lost.last)},
+      {"file", repair.lost.path}, {"offset", std::to_string(repair.lost.offset)},
+      {"log_ends", ToString(repair.new_last)},
+      {"follows",
+       repair.impaired
+           ? "the entries will be re-replicated from other peers; until then this replica does not "
+             "vote"
+           : "no effect: the entries were already applied, and the log now starts after them"},
+      {"do", "check the disk"});
 }
 
 }  // namespace rutile::store

@@ -6,38 +6,41 @@
 #include "raft/raft.h"
 #include "wal/wal.h"
 
-// What a store does about entries of a region's log that its disk has lost, when it is known which
-// (wal::RegionLog::lost). docs/design/wal-recovery.md argues for it.
+// Repairs a region's Raft log when the disk has lost a known range of its entries
+// (wal::RegionLog::lost). docs/design/wal-recovery.md explains why this is safe.
 namespace rutile::store {
 
+// The plan for repairing one log.
 struct LogRepair {
-  // Must come before any other write of the region. It need not be durable before the replica acts:
-  // all that the replica promises is in later writes.
+  // The WAL write that carries out the repair. It must precede any other write of the region. It
+  // need not be durable before the replica acts, because every vote or acknowledgment waits for a
+  // later write.
   wal::RegionWrite write = {};
   wal::LostEntries lost = {};
-  LogId now_ends = {};
-  bool impaired = false;  // Only the region's other peers have what was lost.
+  LogId new_last = {};    // The last entry of the repaired log.
+  bool impaired = false;  // Only the region's other peers still have the lost entries.
 };
 
-// Decides, and makes `log` what it is after the decision. `applied` is what the state machine has
-// durably, or what the log begins with if that is later. Requires log.lost.
+// Plans the repair, and updates `log` to its repaired state. `applied` is the position that the
+// state machine holds durably, or the log's base if that is later. Requires `log->lost`.
 //
-//   all that was lost is applied    only old log is missing: the log begins behind it
-//   some of it is                   the log begins anew where the state machine is
-//   nothing of it is                the log is cut before it
+//  - If all lost entries were applied, the log is compacted past them.
+//  - If some were applied, the log is reset to `applied`.
+//  - If none were applied, the log is truncated before them.
 //
-// In the latter two the hard state says up to where the log went: until it goes there again, the
-// replica does not vote.
+// In the last two cases, the hard state records the former end of the log, and the replica does not
+// vote until its log reaches that point again.
 LogRepair PlanLogRepair(RegionId region, LogId applied, wal::RegionLog* log);
 
-// An error when nobody is there who could bring back what was lost. `raft` is the core that starts
-// with the log as it was planned.
+// Returns an error if the region has no other voter that could restore the lost entries. `raft` is
+// the core that was started with the repaired log.
 Status CheckPeersCanRepair(RegionId region, const LogRepair& repair, const raft::Raft& raft);
 
-// The hard state of a replica that gives up its log, which went up to `last`. As above.
-raft::HardState WithoutLog(raft::HardState state, LogId last);
+// Returns the hard state of a replica that discards its log, which ended at `last`. The replica
+// does not vote until its log reaches `last` again.
+raft::HardState HardStateAfterLogLoss(raft::HardState state, LogId last);
 
-// One warning: which entries of which region, where they should be, and what follows.
-void Report(Logger& logger, const LogRepair& repair);
+// Logs one warning with the region, the lost entries, their location and the consequence.
+void ReportLogRepair(Logger& logger, const LogRepair& repair);
 
 }  // namespace rutile::store

@@ -18,7 +18,8 @@ namespace {
 constexpr LogId At(std::uint64_t term, std::uint64_t index) { return {Term(term), Index(index)}; }
 constexpr RegionId kRegion(7);
 
-// Entries 3 to 12: up to 5 of term 1, up to 8 of term 2, then of term 4.
+// Returns a log with entries 3 to 12. Entries 3 to 5 have term 1, 6 to 8 have term 2, and the rest
+// have term 4.
 wal::RegionLog Log(LogId first_lost, LogId last_lost) {
   return {.peer = PeerId(70),
           .base = At(1, 2),
@@ -38,7 +39,7 @@ std::string RunsOf(const wal::RegionLog& log) {
   return text;
 }
 
-TEST(LogRepair, CutsBeforeWhatWasNotApplied) {
+TEST(LogRepair, TruncatesBeforeLostEntriesThatWereNotApplied) {
   wal::RegionLog log = Log(At(2, 7), At(2, 8));
   const LogRepair repair = PlanLogRepair(kRegion, At(1, 4), &log);
   EXPECT_TRUE(repair.impaired);
@@ -50,14 +51,15 @@ TEST(LogRepair, CutsBeforeWhatWasNotApplied) {
   EXPECT_EQ(state.term, Term(5));
   EXPECT_EQ(state.vote, PeerId(71));
   EXPECT_EQ(state.commit, Index(6));
-  EXPECT_EQ(*state.impaired_until, At(4, 12)) << "all of it was acknowledged, not only the lost";
-  EXPECT_TRUE(repair.write.cut);
+  EXPECT_EQ(*state.impaired_until, At(4, 12))
+      << "the whole log was acknowledged, not only the lost entries";
+  EXPECT_TRUE(repair.write.truncate);
   EXPECT_FALSE(repair.write.reset);
   EXPECT_EQ(repair.write.slice.prev, At(2, 6));
   EXPECT_EQ(*repair.write.state, log.state);
 }
 
-TEST(LogRepair, BeginsAnewInTheMiddleOfWhatWasLost) {
+TEST(LogRepair, ResetsTheLogIfSomeLostEntriesWereApplied) {
   wal::RegionLog log = Log(At(2, 7), At(4, 10));
   const LogRepair repair = PlanLogRepair(kRegion, At(4, 9), &log);
   EXPECT_TRUE(repair.impaired);
@@ -69,7 +71,7 @@ TEST(LogRepair, BeginsAnewInTheMiddleOfWhatWasLost) {
   EXPECT_EQ(repair.write.slice.prev, At(4, 9));
 }
 
-TEST(LogRepair, LetsGoOfWhatTheEngineHas) {
+TEST(LogRepair, CompactsLostEntriesThatWereAllApplied) {
   wal::RegionLog log = Log(At(2, 6), At(2, 7));
   const LogRepair repair = PlanLogRepair(kRegion, At(2, 7), &log);
   EXPECT_FALSE(repair.impaired);
@@ -79,10 +81,10 @@ TEST(LogRepair, LetsGoOfWhatTheEngineHas) {
   EXPECT_FALSE(StateOf(log).impaired_until);
   EXPECT_EQ(StateOf(log).commit, Index(11));
   EXPECT_EQ(*repair.write.compact, At(2, 7));
-  EXPECT_FALSE(repair.write.cut || repair.write.reset);
+  EXPECT_FALSE(repair.write.truncate || repair.write.reset);
 }
 
-TEST(LogRepair, OfAllThatThereWas) {
+TEST(LogRepair, HandlesTheLossOfAllEntries) {
   wal::RegionLog log = Log(At(1, 3), At(4, 12));
   const LogRepair repair = PlanLogRepair(kRegion, At(4, 12), &log);
   EXPECT_FALSE(repair.impaired);
@@ -93,9 +95,9 @@ TEST(LogRepair, OfAllThatThereWas) {
   EXPECT_EQ(other.last, At(1, 2));
 }
 
-// The engine may be ahead of the log, by entries of a term that the log has never seen: all that
-// the log has more is replaced by then.
-TEST(LogRepair, IsNothingToWhoHasAppliedMoreThanTheLogHas) {
+// The engine may be ahead of the log, with entries of a term that the log has never seen. Any
+// further entries in the log have been superseded by then.
+TEST(LogRepair, DoesNotImpairAReplicaThatAppliedPastItsLog) {
   wal::RegionLog log = Log(At(4, 10), At(4, 12));
   const LogRepair repair = PlanLogRepair(kRegion, At(5, 10), &log);
   EXPECT_FALSE(repair.impaired);
@@ -103,7 +105,7 @@ TEST(LogRepair, IsNothingToWhoHasAppliedMoreThanTheLogHas) {
   EXPECT_TRUE(repair.write.reset);
 }
 
-TEST(LogRepair, OfAnImpairedReplicaForgetsNothing) {
+TEST(LogRepair, KeepsAnEarlierHigherImpairedUntil) {
   wal::RegionLog log = Log(At(4, 10), At(4, 12));
   log.state = EncodeHardState({.term = Term(6), .impaired_until = At(6, 30)});
   EXPECT_TRUE(PlanLogRepair(kRegion, At(1, 4), &log).impaired);
@@ -135,8 +137,9 @@ class RepairedStores : public testing::SimulatedStores {
     }
   }
 
-  // Of a stopped store: one bit of the payload of the batch that brought the entry that is the last
-  // but `before` of the region. Returns its index.
+  // Flips one bit in the WAL of stopped store `i`, in the payload of one of the region's batches.
+  // `before` counts back from the region's last batch. Returns the index of that batch's last
+  // entry.
   Index Damage(std::size_t i, std::uint64_t number, std::uint64_t before) {
     struct Block {
       std::string path;
@@ -166,14 +169,14 @@ class RepairedStores : public testing::SimulatedStores {
   std::map<std::string, std::string> Contents(std::size_t i) {
     std::map<std::string, std::string> contents;
     const auto snapshot = processes_[i].engine->GetSnapshot();
-    const auto iterator = snapshot->NewIterator(engine::Family::kDefault, {});
+    const auto iterator = snapshot->NewIterator(engine::ColumnFamily::kDefault, {});
     for (iterator->Seek(""); iterator->Valid(); iterator->Next()) {
       contents.emplace(iterator->key(), iterator->value());
     }
     return contents;
   }
   std::size_t Impaired(std::size_t i) { return store(i).log_totals().impaired; }
-  bool AllAreWhole() {
+  bool NoneIsImpaired() {
     for (std::size_t i = 0; i < kStores; ++i) {
       if (Impaired(i) > 0) return false;
     }
@@ -183,7 +186,7 @@ class RepairedStores : public testing::SimulatedStores {
   std::uint64_t puts_ = 0;
 };
 
-TEST_F(RepairedStores, AFollowerGetsBackWhatItsDiskHasLost) {
+TEST_F(RepairedStores, AFollowerRecoversItsLostEntries) {
   Begin(2);
   for (int i = 0; i < 3; ++i) {
     PutSome(0, 3);
@@ -194,7 +197,7 @@ TEST_F(RepairedStores, AFollowerGetsBackWhatItsDiskHasLost) {
   Kill(follower);
   const Index lost = Damage(follower, 0, 3);
   Start(follower);
-  EXPECT_EQ(Impaired(follower), 1u) << "of two regions, one";
+  EXPECT_EQ(Impaired(follower), 1u) << "only one of the two regions is impaired";
   const std::vector<ReplicaStatus> replicas = Replicas(follower);
   ASSERT_EQ(replicas.size(), 2u);
   for (const ReplicaStatus& replica : replicas) {
@@ -204,11 +207,11 @@ TEST_F(RepairedStores, AFollowerGetsBackWhatItsDiskHasLost) {
   }
   PutSome(0, 2);
   PutSome(1, 2);
-  EXPECT_TRUE(world_.RunUntil([&] { return AllAreWhole(); }, Seconds(20)));
+  EXPECT_TRUE(world_.RunUntil([&] { return NoneIsImpaired(); }, Seconds(20)));
   world_.RunFor(Seconds(2));
   EXPECT_EQ(Contents(follower).size(), 22u);
   EXPECT_EQ(Contents(follower), Contents(AwaitLeaderOf(0)));
-  // And keeps it: the damage is on its disk still, and costs nothing any more.
+  // The repair survives a restart. The damage is still on disk, but no longer has any effect.
   Kill(follower);
   Start(follower);
   EXPECT_EQ(Impaired(follower), 0u);
@@ -216,7 +219,7 @@ TEST_F(RepairedStores, AFollowerGetsBackWhatItsDiskHasLost) {
   EXPECT_EQ(Contents(follower), Contents(AwaitLeaderOf(0)));
 }
 
-TEST_F(RepairedStores, TheLeaderItselfMakesWayAndGetsBackWhatItHasLost) {
+TEST_F(RepairedStores, AFormerLeaderRecoversItsLostEntries) {
   Begin(1);
   PutSome(0, 6);
   const std::size_t leader = AwaitLeaderOf(0);
@@ -224,15 +227,15 @@ TEST_F(RepairedStores, TheLeaderItselfMakesWayAndGetsBackWhatItHasLost) {
   Damage(leader, 0, 2);
   Start(leader);
   ASSERT_EQ(Impaired(leader), 1u);
-  EXPECT_TRUE(world_.RunUntil([&] { return AllAreWhole(); }, Seconds(20)));
+  EXPECT_TRUE(world_.RunUntil([&] { return NoneIsImpaired(); }, Seconds(20)));
   PutSome(0, 1);
   world_.RunFor(Seconds(2));
   for (std::size_t i = 0; i < kStores; ++i) EXPECT_EQ(Contents(i).size(), 7u) << i;
 }
 
-// The one who has it all is down. Of the others one has never had the end of the log, and one has
-// lost it: together they are a majority, and must not go on.
-TEST_F(RepairedStores, WithWhoIsBehindItElectsNobody) {
+// The only replica with the whole log is down. One of the others never had the end of the log, and
+// the other has lost it. Together they are a majority, but they must not elect a leader.
+TEST_F(RepairedStores, AnImpairedAndALaggingReplicaElectNoLeader) {
   Begin(1);
   PutSome(0, 3);
   const std::size_t a = AwaitLeaderOf(0);
@@ -249,7 +252,8 @@ TEST_F(RepairedStores, WithWhoIsBehindItElectsNobody) {
   world_.RunFor(Seconds(60));
   EXPECT_FALSE(LeaderOf(0));
   EXPECT_EQ(Impaired(b), 1u);
-  // Nor does it forget over another restart: what it knows is in the log, not in the damage.
+  // The replica stays impaired across another restart, because that state is stored in the log and
+  // not derived from the damage.
   Kill(b);
   const auto log = wal::ReadLog(processes_[b].machine->disk(), "wal",
                                 {.on_finding = [](const wal::Finding&) { return Status(); }});
@@ -264,7 +268,7 @@ TEST_F(RepairedStores, WithWhoIsBehindItElectsNobody) {
   EXPECT_FALSE(LeaderOf(0));
   Start(a);
   AwaitLeaderOf(0);
-  EXPECT_TRUE(world_.RunUntil([&] { return AllAreWhole(); }, Seconds(20)));
+  EXPECT_TRUE(world_.RunUntil([&] { return NoneIsImpaired(); }, Seconds(20)));
   PutSome(0, 1);
   world_.RunFor(Seconds(2));
   for (std::size_t i = 0; i < kStores; ++i) EXPECT_EQ(Contents(i).size(), 8u) << i;

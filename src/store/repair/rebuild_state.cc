@@ -18,16 +18,17 @@ Index MatchOf(const std::vector<raft::PeerStatus>& peers, PeerId peer) {
   return found == peers.end() ? Index() : found->match;
 }
 
-// Whether the region has enough voters for a rebuild, and none of their nodes is down. Replicas
-// that only lag, or are being rebuilt, may themselves be waiting for a damaged SST to be dropped.
-bool AreAllVotersUp(const Region& region, const LeaderView& view, const NodeBeat& beat) {
+// Returns whether the region has enough voters for a rebuild and none of their nodes is down.
+// Replicas that only lag, or are being rebuilt, may themselves be waiting for a damaged SST to be
+// dropped.
+bool AreAllVotersUp(const Region& region, const LeaderView& view, const StoreLiveness& liveness) {
   std::size_t voters = 0;
   for (const Peer& peer : region.peers) {
     if (peer.role == PeerRole::kLearner) continue;
     ++voters;
     const auto status = std::ranges::find(view.peers, peer.id, &raft::PeerStatus::id);
-    const bool answers = status != view.peers.end() && status->lately_active;
-    if (peer.id != view.self && !answers && !beat.IsLive(peer.store)) return false;
+    const bool is_responsive = status != view.peers.end() && status->lately_active;
+    if (peer.id != view.self && !is_responsive && !liveness.IsLive(peer.store)) return false;
   }
   return voters > 2;
 }
@@ -40,9 +41,10 @@ bool RebuildState::SetDataState(DataState state) {
 }
 
 bool RebuildState::CanDiscardData(const Region& region, bool is_installing) const {
-  // A merge target may count on a frozen region's data, and a snapshot that is being installed
-  // replaces the damaged data. Neither holds if apply is stuck.
-  return data_ == DataState::kLost && (is_apply_stuck_ || (!region.frozen && !is_installing));
+  // A merge target may depend on the data of a source with a pending merge, and a snapshot that is
+  // being installed replaces the damaged data. Neither holds if apply is stuck.
+  return data_ == DataState::kLost &&
+         (is_apply_stuck_ || (!region.pending_merge && !is_installing));
 }
 
 bool RebuildState::RenewQueryTimer(bool is_stopped) {
@@ -62,12 +64,14 @@ std::optional<std::uint64_t> RebuildState::NextQuery(bool may_rebuild, Random& r
 }
 
 bool RebuildState::Permit(const RebuildQuery& query, const Region& region, const LeaderView& view,
-                          const NodeBeat& beat, Instant now) {
+                          const StoreLiveness& liveness, Instant now) {
   if (is_damaged()) return false;  // This leader has no intact copy either.
-  const bool can_spare = CanSpare(region, query.peer, view);
-  RUTILE_SOMETIMES(!can_spare, "store: a damaged replica cannot be spared now");
+  const bool can_spare = HasQuorumWithout(region, query.peer, view);
+  RUTILE_SOMETIMES(
+      !can_spare,
+      "store: a rebuild waits because the group needs the damaged replica for its quorum");
   // Any number of peers may get this confirmation, since they keep working.
-  if (query.number == kIntactCopyQuery) return can_spare || AreAllVotersUp(region, view, beat);
+  if (query.number == kIntactCopyQuery) return can_spare || AreAllVotersUp(region, view, liveness);
   const bool is_next = query.peer == permitted_ || now >= exclusive_until_;
   RUTILE_SOMETIMES(!is_next, "store: a damaged replica waits for the rebuild of another");
   if (!can_spare || !is_next) return false;

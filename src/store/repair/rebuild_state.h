@@ -51,9 +51,9 @@ class RebuildState {
 
   // Returns whether `query` gets a permit.
   bool Permit(const RebuildQuery& query, const Region& region, const LeaderView& view,
-              const NodeBeat& beat, Instant now);
+              const StoreLiveness& liveness, Instant now);
   // Ends the wait for the permitted peer once the leader has seen that its log is empty. From then
-  // on, CanSpare() takes that into account.
+  // on, HasQuorumWithout() takes that into account.
   void OnSnapshotWanted(PeerId peer, const raft::Raft& leader, Instant now);
 
  private:

@@ -12,8 +12,8 @@ namespace {
 class RebuildStateTest : public testing::LonePeer {
  protected:
   bool Permit(std::uint64_t peer, std::uint64_t number, Duration after = {}) {
-    return state_.Permit({region_.id, PeerId(peer), number}, region_, ViewOf(raft_), beat_,
-                         Now() + after);
+    return state_.Permit({region_.id, PeerId(peer), number}, region_, MakeLeaderView(raft_),
+                         liveness_, Now() + after);
   }
 
   RebuildState state_;
@@ -49,7 +49,7 @@ TEST_F(RebuildStateTest, LostDataStayForAnInstallOrAMergeUnlessApplyIsStuck) {
   state_.SetDataState(DataState::kLost);
   EXPECT_TRUE(state_.CanDiscardData(region_, /*is_installing=*/false));
   EXPECT_FALSE(state_.CanDiscardData(region_, /*is_installing=*/true));
-  region_.frozen = Freeze{};
+  region_.pending_merge = PendingMerge{};
   EXPECT_FALSE(state_.CanDiscardData(region_, /*is_installing=*/false));
   state_.OnApplyStuck();
   EXPECT_FALSE(state_.SetDataState(DataState::kIntact));

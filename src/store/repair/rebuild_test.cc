@@ -1,4 +1,4 @@
-// Replicas whose data the disk has damaged.
+// Tests the rebuild of replicas whose data the disk has damaged.
 
 #include <gtest/gtest.h>
 
@@ -35,8 +35,10 @@ class Rebuild : public testing::SimulatedStores {
 
   void Damage(std::size_t i, int put) {
     const std::string key = codec::DataKey(KeyOf(0) + std::to_string(put));
-    processes_[i].damage->push_back(
-        {.family = engine::Family::kDefault, .first = key, .last = key, .what = "a bad block"});
+    processes_[i].damage->push_back({.family = engine::ColumnFamily::kDefault,
+                                     .first = key,
+                                     .last = key,
+                                     .what = "a bad block"});
   }
   // Damages a level 0 SST that has keys of the first two regions, in the block of put number 2.
   void DamageShared(std::size_t i, int scrub_steps = 0) {
@@ -62,63 +64,64 @@ class Rebuild : public testing::SimulatedStores {
                               .expected = std::string(50, 'v')});
     return swap;
   }
-  // Whether store `i` has all that was put, and can read it.
-  bool IsWhole(std::size_t i) {
+  // Returns whether store `i` has every key that was put, and can read it.
+  bool IsIntact(std::size_t i) {
     if (processes_[i].store == nullptr || !processes_[i].damage->empty()) return false;
     if (store(i).IsRebuilding() || !store(i).damage().empty()) return false;
     const auto snapshot = processes_[i].engine->GetSnapshot();
-    const auto iterator = snapshot->NewIterator(engine::Family::kDefault, {});
+    const auto iterator = snapshot->NewIterator(engine::ColumnFamily::kDefault, {});
     int found = 0;
     for (iterator->Seek(""); iterator->Valid(); iterator->Next()) ++found;
     return iterator->status().ok() && found == puts_;
   }
-  bool BecomesWhole(std::size_t i) {
-    return world_.RunUntil([&] { return IsWhole(i); }, Seconds(60));
+  bool BecomesIntact(std::size_t i) {
+    return world_.RunUntil([&] { return IsIntact(i); }, Seconds(60));
   }
 
   int puts_ = 0;
 };
 
-TEST_F(Rebuild, AFollowerGetsItsDataAnew) {
+TEST_F(Rebuild, ADamagedFollowerIsRebuilt) {
   Begin(1);
   PutSome(5);
   const std::size_t leader = AwaitLeaderOf(0);
   const std::size_t follower = (leader + 1) % kStores;
   Damage(follower, 3);
-  EXPECT_TRUE(BecomesWhole(follower));
+  EXPECT_TRUE(BecomesIntact(follower));
   EXPECT_TRUE(store(follower).damage().empty() ||
               world_.RunUntil([&] { return store(follower).damage().empty(); }, Seconds(10)));
   EXPECT_EQ(AwaitLeaderOf(0), leader);
-  EXPECT_EQ(store(leader).Gate(RegionOf(0))->region->epoch.conf_version, 1u) << "still a member";
+  EXPECT_EQ(store(leader).GetLeaseState(RegionOf(0))->region->epoch.conf_version, 1u)
+      << "still a member";
   PutSome(2);
-  EXPECT_TRUE(BecomesWhole(follower));
+  EXPECT_TRUE(BecomesIntact(follower));
 }
 
-TEST_F(Rebuild, ALeaderMakesWayFirst) {
+TEST_F(Rebuild, ADamagedLeaderStepsDownFirst) {
   Begin(1);
   PutSome(5);
   const std::size_t leader = AwaitLeaderOf(0);
   Damage(leader, 1);
-  EXPECT_TRUE(BecomesWhole(leader));
+  EXPECT_TRUE(BecomesIntact(leader));
   PutSome(1);
-  EXPECT_TRUE(BecomesWhole(leader));
+  EXPECT_TRUE(BecomesIntact(leader));
 }
 
-// The file goes when both have given up what they have in it.
-TEST_F(Rebuild, AFileMayHaveDataOfSeveralRegions) {
+// The repair of the SST involves the replicas of both regions.
+TEST_F(Rebuild, AnSstMayHaveDataOfSeveralRegions) {
   Begin(2);
   PutSome(5);
   const std::size_t damaged = (AwaitLeaderOf(0) + 1) % kStores;
   AwaitLeaderOf(1);
-  processes_[damaged].damage->push_back({.family = engine::Family::kDefault,
+  processes_[damaged].damage->push_back({.family = engine::ColumnFamily::kDefault,
                                          .first = codec::DataKey(KeyOf(0) + "2"),
                                          .last = codec::DataKey(KeyOf(1) + "x"),
                                          .what = "a bad file"});
-  EXPECT_TRUE(BecomesWhole(damaged));
-  EXPECT_TRUE(world_.RunUntil([&] { return CountLed() == 2; }, Seconds(20)));
+  EXPECT_TRUE(BecomesIntact(damaged));
+  EXPECT_TRUE(world_.RunUntil([&] { return CountLeaders() == 2; }, Seconds(20)));
 }
 
-TEST_F(Rebuild, WaitsForTheOthers) {
+TEST_F(Rebuild, WaitsWhileAnotherVoterIsDown) {
   Begin(1);
   PutSome(3);
   const std::size_t leader = AwaitLeaderOf(0);
@@ -128,34 +131,34 @@ TEST_F(Rebuild, WaitsForTheOthers) {
   Damage(damaged, 1);
   world_.RunFor(Seconds(60));
   EXPECT_FALSE(processes_[damaged].damage->empty());
-  PutSome(2);  // It is one of the two that can write.
+  PutSome(2);  // The damaged replica is still needed for the quorum.
   Start(away);
-  EXPECT_TRUE(BecomesWhole(damaged));
-  EXPECT_TRUE(BecomesWhole(away));
+  EXPECT_TRUE(BecomesIntact(damaged));
+  EXPECT_TRUE(BecomesIntact(away));
 }
 
 TEST_F(Rebuild, ACrashAtAnyMomentLosesNothing) {
   Begin(1);
   PutSome(4);
-  for (int moment = 0; moment < 40; ++moment) {
+  for (int step = 0; step < 40; ++step) {
     const std::size_t damaged = (AwaitLeaderOf(0) + 1) % kStores;
-    Damage(damaged, 1 + moment % puts_);
-    world_.RunFor(Milliseconds(3900 + 10 * moment));
+    Damage(damaged, 1 + step % puts_);
+    world_.RunFor(Milliseconds(3900 + 10 * step));
     Kill(damaged);
     Start(damaged);
-    ASSERT_TRUE(BecomesWhole(damaged)) << moment;
+    ASSERT_TRUE(BecomesIntact(damaged)) << step;
   }
 }
 
-// What is applied may have to read.
-TEST_F(Rebuild, WhoCannotApplyGetsItsDataAnew) {
+// Applying a compare-and-swap has to read the damaged key.
+TEST_F(Rebuild, AReplicaThatCannotApplyIsRebuilt) {
   Begin(1);
   PutSome(4);
   const std::size_t leader = AwaitLeaderOf(0);
   const std::size_t follower = (leader + 1) % kStores;
   Damage(follower, 2);
   ASSERT_TRUE(std::holds_alternative<CommandResult>(Run(leader, SwapOfPut2())));
-  EXPECT_TRUE(BecomesWhole(follower));
+  EXPECT_TRUE(BecomesIntact(follower));
 }
 
 TEST_F(Rebuild, ApplyMeetsASharedSstBeforeTheScrubber) {
@@ -163,7 +166,7 @@ TEST_F(Rebuild, ApplyMeetsASharedSstBeforeTheScrubber) {
   const std::size_t follower = (leader + 1) % kStores;
   DamageShared(follower, /*scrub_steps=*/1000);
   ASSERT_TRUE(std::holds_alternative<CommandResult>(Run(leader, SwapOfPut2())));
-  EXPECT_TRUE(BecomesWhole(follower));
+  EXPECT_TRUE(BecomesIntact(follower));
 }
 
 TEST_F(Rebuild, RemovalMeetsASharedSstBeforeTheScrubber) {
@@ -173,9 +176,9 @@ TEST_F(Rebuild, RemovalMeetsASharedSstBeforeTheScrubber) {
   store(leader).ChangeMembers({.region = RegionOf(0)},
                               {{MemberStep::Kind::kRemove, {.id = PeerOf(0, follower)}}},
                               [](const ChangeOutcome&) {});
-  puts_ = 0;  // It keeps none of them.
-  EXPECT_TRUE(BecomesWhole(follower));
-  EXPECT_FALSE(store(follower).Gate(RegionOf(0)));
+  puts_ = 0;  // The removed replica keeps none of the keys.
+  EXPECT_TRUE(BecomesIntact(follower));
+  EXPECT_FALSE(store(follower).GetLeaseState(RegionOf(0)));
 }
 
 TEST_F(Rebuild, ASnapshotMeetsASharedSstOnBothSides) {
@@ -192,8 +195,8 @@ TEST_F(Rebuild, ASnapshotMeetsASharedSstOnBothSides) {
   DamageShared(leader, /*scrub_steps=*/1000);
   DamageShared(behind, /*scrub_steps=*/1000);
   Start(behind);
-  EXPECT_TRUE(BecomesWhole(behind));
-  EXPECT_TRUE(BecomesWhole(leader));
+  EXPECT_TRUE(BecomesIntact(behind));
+  EXPECT_TRUE(BecomesIntact(leader));
 }
 
 TEST_F(Rebuild, TwoStoresWithSharedSstsAreBothRepaired) {
@@ -204,21 +207,21 @@ TEST_F(Rebuild, TwoStoresWithSharedSstsAreBothRepaired) {
     DamageShared(one);
     world_.RunFor(Milliseconds(450) * static_cast<int>(round));
     DamageShared(other);
-    ASSERT_TRUE(BecomesWhole(one)) << round;
-    ASSERT_TRUE(BecomesWhole(other)) << round;
+    ASSERT_TRUE(BecomesIntact(one)) << round;
+    ASSERT_TRUE(BecomesIntact(other)) << round;
   }
 }
 
 TEST_F(Rebuild, ARestartAtAnyPointContinuesTheRepairOfASharedSst) {
   BeginTwo();
-  for (int moment = 0; moment < 40; ++moment) {
+  for (int step = 0; step < 40; ++step) {
     const std::size_t damaged = AwaitLeaderOf(1);
     DamageShared(damaged);
     ASSERT_TRUE(world_.RunUntil([&] { return processes_[damaged].damage->empty(); }, Seconds(30)));
-    world_.RunFor(Microseconds(25) * moment * moment);
+    world_.RunFor(Microseconds(25) * step * step);
     Kill(damaged);
     Start(damaged);
-    ASSERT_TRUE(BecomesWhole(damaged)) << moment;
+    ASSERT_TRUE(BecomesIntact(damaged)) << step;
   }
 }
 
@@ -231,7 +234,7 @@ TEST_F(Rebuild, NothingIsDroppedWhileEveryCopyIsDamaged) {
   for (std::size_t i = 0; i < kStores; ++i) {
     EXPECT_EQ(store(i).damage(), std::vector<std::string>{"a bad file"});
     EXPECT_TRUE(processes_[i]
-                    .engine->Get(engine::Family::kDefault, codec::DataKey(KeyOf(0) + "3"))
+                    .engine->Get(engine::ColumnFamily::kDefault, codec::DataKey(KeyOf(0) + "3"))
                     .value());
   }
 }
@@ -246,14 +249,14 @@ TEST_F(Rebuild, AnSstStaysWhileOneOfItsRegionsHasNoOtherReplica) {
                                  [](const ChangeOutcome&) {});
     world_.RunFor(Seconds(2));
   }
-  ASSERT_EQ(store(leader).WhatIsKnown(RegionOf(1)).peers.size(), 1u);
+  ASSERT_EQ(store(leader).LastKnownDescriptor(RegionOf(1)).peers.size(), 1u);
   DamageShared(damaged);
   world_.RunFor(Seconds(60));
   EXPECT_EQ(processes_[damaged].damage->size(), 1u);
   EXPECT_TRUE(processes_[damaged].engine->LostRanges().empty());
 }
 
-TEST_F(Rebuild, AReplicaAloneGoesOnWithWhatItHas) {
+TEST_F(Rebuild, ASoleReplicaKeepsServingItsIntactData) {
   regions_.push_back({.id = RegionOf(0),
                       .start_key = KeyOf(0),
                       .end_key = KeyOf(1),

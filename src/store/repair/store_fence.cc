@@ -17,7 +17,7 @@ constexpr std::uint8_t kFenceFormat = 1;  // See docs/formats/keys.md.
 
 Status StoreFence::Load(engine::KvEngine& engine) {
   RUTILE_ASSIGN_OR_RETURN(const std::optional<std::string> stored,
-                          engine.Get(engine::Family::kMeta, codec::StoreFenceKey()));
+                          engine.Get(engine::ColumnFamily::kMeta, codec::StoreFenceKey()));
   if (!stored) return {};
   codec::Reader reader(*stored);
   const std::uint8_t format = reader.Fixed8();
@@ -41,7 +41,7 @@ Status StoreFence::Update(engine::KvEngine& engine, const std::set<StoreId>& sto
   codec::PutFixed8(&value, is_recovering ? 1 : 0);
   for (const StoreId store : fenced) codec::PutVarint(&value, store.value());
   engine::WriteBatch batch;
-  batch.Put(engine::Family::kMeta, codec::StoreFenceKey(), std::move(value));
+  batch.Put(engine::ColumnFamily::kMeta, codec::StoreFenceKey(), std::move(value));
   RUTILE_RETURN_IF_ERROR(engine.Write(batch));
   RUTILE_RETURN_IF_ERROR(engine.Flush());
   Publish(std::move(fenced), is_recovering);

@@ -23,7 +23,7 @@ class StoreFence {
   // Takes no lock while no store is fenced.
   bool Contains(StoreId store) const;
   std::set<StoreId> stores() const;
-  // Whether a recovery has begun and has not been verified as complete.
+  // Returns whether a recovery has begun and has not been verified as complete.
   bool is_recovering() const;
 
  private:

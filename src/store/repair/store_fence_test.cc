@@ -25,7 +25,7 @@ TEST_F(StoreFenceTest, FencedStoresAddUpAndSurviveACrash) {
   StoreFence fence;
   ASSERT_TRUE(fence.Update(*Open(), {StoreId(2)}, /*is_recovering=*/false).ok());
   ASSERT_TRUE(fence.Update(*Open(), {StoreId(300)}, /*is_recovering=*/true).ok());
-  EXPECT_EQ(Open()->Get(engine::Family::kMeta, codec::StoreFenceKey()).value(),
+  EXPECT_EQ(Open()->Get(engine::ColumnFamily::kMeta, codec::StoreFenceKey()).value(),
             "\x01\x01\x02\xac\x02");
 
   StoreFence loaded;
@@ -40,7 +40,7 @@ TEST_F(StoreFenceTest, FencedStoresAddUpAndSurviveACrash) {
 TEST_F(StoreFenceTest, AnUnknownFormatIsAnError) {
   const std::unique_ptr<engine::KvEngine> engine = Open();
   engine::WriteBatch batch;
-  batch.Put(engine::Family::kMeta, codec::StoreFenceKey(), "\x02\x01");
+  batch.Put(engine::ColumnFamily::kMeta, codec::StoreFenceKey(), "\x02\x01");
   ASSERT_TRUE(engine->Write(batch).ok());
   EXPECT_EQ(StoreFence().Load(*engine).code(), Code::kCorruption);
 }

@@ -16,47 +16,49 @@
 namespace rutile::store {
 namespace {
 
-KeyRange SalvagedRange(const Region& region) { return {region.start_key, region.end_key}; }
+KeyRange KeyRangeOf(const Region& region) { return {region.start_key, region.end_key}; }
 
-// Returns the parts of `old` that no successor has. `successors` are in order and within `old`.
-std::vector<Region> AbandonedParts(const Region& old, const std::vector<Region>& successors) {
-  std::vector<Region> parts;
+// Returns the ranges of `old` that no successor covers. `successors` are in order and within `old`.
+std::vector<Region> AbandonedRanges(const Region& old, const std::vector<Region>& successors) {
+  std::vector<Region> gaps;
   std::string from = old.start_key;
   for (const Region& successor : successors) {
     if (from < successor.start_key) {
-      parts.push_back({.id = old.id, .start_key = from, .end_key = successor.start_key});
+      gaps.push_back({.id = old.id, .start_key = from, .end_key = successor.start_key});
     }
-    if (successor.end_key == old.end_key) return parts;
+    if (successor.end_key == old.end_key) return gaps;
     from = successor.end_key;
   }
-  parts.push_back({.id = old.id, .start_key = from, .end_key = old.end_key});
-  return parts;
+  gaps.push_back({.id = old.id, .start_key = from, .end_key = old.end_key});
+  return gaps;
 }
 
-Tombstone TombstoneAfterSalvage(PeerId self, const Region& applied) {
+Tombstone TombstoneOfReplaced(PeerId self, const Region& applied) {
   return {.peer = std::max(self, applied.LastPeer()), .last = applied};
 }
 
 }  // namespace
 
 // Replicas are destroyed on the same executor, and the snapshot sender and receiver live there.
-Executor& UnsafeRecovery::executor() const { return *deps_.parts.executors.background; }
+Executor& UnsafeRecovery::executor() const { return *deps_.store.executors.background; }
 
 void UnsafeRecovery::Fence(std::set<StoreId> stores, bool is_recovering,
                            UniqueFunction<void(Status)> done) {
   if (stores.contains(deps_.options.id)) {
-    return done(Status(Code::kInvalidArgument, "a store that answers is not lost"));
+    return done(
+        Status(Code::kInvalidArgument,
+               "the store that received this request is running, so it cannot be declared lost"));
   }
   executor().Post(
       [this, stores = std::move(stores), is_recovering, done = std::move(done)]() mutable {
-        done(fence_.Update(deps_.parts.engine, stores, is_recovering));
+        done(fence_.Update(deps_.store.engine, stores, is_recovering));
       });
 }
 
 void UnsafeRecovery::TakeOver(RegionId region, std::vector<std::string> first_commands,
                               UniqueFunction<void(Status)> done) {
   const std::shared_ptr<Replica> replica = deps_.registry.Find(region);
-  if (replica != nullptr) return replica->TakeOver(std::move(first_commands), std::move(done));
+  if (replica != nullptr) return replica->ForceLeader(std::move(first_commands), std::move(done));
   done(Status(Code::kNotFound, "region " + ToString(region) + " is not on this store"));
 }
 
@@ -67,10 +69,11 @@ void UnsafeRecovery::ForceCommit(RegionId region) {
 Status UnsafeRecovery::CheckNew(const Region& region) const {
   const bool is_own = region.peers.size() == 1 && region.peers[0].store == deps_.options.id &&
                       region.peers[0].role == PeerRole::kVoter && !region.peers[0].id.IsZero();
-  if (!is_own || region.joint || region.frozen || region.id <= kFirstUserRegion ||
-      SalvagedRange(region).empty()) {
-    return Status(Code::kInvalidArgument,
-                  ToString(region) + " is not a range of keys with one voter, on this store");
+  if (!is_own || region.joint || region.pending_merge || region.id <= kFirstUserRegion ||
+      KeyRangeOf(region).empty()) {
+    return Status(
+        Code::kInvalidArgument,
+        ToString(region) + " must be a non-empty user key range with a single voter on this store");
   }
   if (deps_.registry.WasUsed(region.id)) {
     return Status(Code::kAlreadyExists, "region id " + ToString(region.id) + " was used before");
@@ -81,20 +84,21 @@ Status UnsafeRecovery::CheckNew(const Region& region) const {
 Status UnsafeRecovery::Replace(RegionId region, PeerId peer, RegionEpoch epoch,
                                std::vector<Region> successors) {
   if (region < kFirstUserRegion) {
-    return Status(Code::kInvalidArgument, "only a region of keys can be replaced");
+    return Status(Code::kInvalidArgument, "only a user region can be replaced");
   }
   const std::shared_ptr<Replica> replica = deps_.registry.Find(region);
-  const GateState gate = replica != nullptr ? replica->gate() : GateState();
-  if (replica == nullptr || gate.is_retired || gate.self != peer || gate.region->epoch != epoch) {
+  const LeaseState state = replica != nullptr ? replica->lease_state() : LeaseState();
+  if (replica == nullptr || state.is_retired || state.self != peer ||
+      state.region->epoch != epoch) {
     return Status(Code::kUnavailable, "region " + ToString(region) + " has changed on this store");
   }
   std::optional<KeyRange> rest;
-  if (!gate.region->IsWaiting()) rest = SalvagedRange(*gate.region);
+  if (!state.region->IsUninitialized()) rest = KeyRangeOf(*state.region);
   for (const Region& successor : successors) {
     RUTILE_RETURN_IF_ERROR(CheckNew(successor));
-    if (!rest || !rest->Contains(SalvagedRange(successor))) {
+    if (!rest || !rest->Contains(KeyRangeOf(successor))) {
       return Status(Code::kInvalidArgument, "the successors of region " + ToString(region) +
-                                                " are not in order, or not within it");
+                                                " are out of order or outside its key range");
     }
     rest->lower = successor.end_key;
     if (successor.end_key.empty()) rest.reset();
@@ -116,16 +120,16 @@ Status UnsafeRecovery::Create(const Region& region) {
   bool is_claimed = false;
   deps_.registry.WithRanges([&](RegionMap& ranges) { is_claimed = ranges.Claim(region); });
   if (!is_claimed) {
-    return Status(Code::kUnavailable, "a replica on this store has keys of " + ToString(region));
+    return Status(Code::kUnavailable, "a replica on this store overlaps " + ToString(region));
   }
   Enqueue({.successors = {region}});
   return {};
 }
 
 bool UnsafeRecovery::IsFree(const KeyRange& range) const {
-  const Region stranger{
+  const Region probe{
       .id = RegionId(~std::uint64_t{0}), .start_key = range.lower, .end_key = range.upper};
-  return deps_.registry.IsRangeFree(stranger);
+  return deps_.registry.IsRangeFree(probe);
 }
 
 std::vector<Tombstone> UnsafeRecovery::Tombstones() const { return deps_.registry.Tombstones(); }
@@ -152,7 +156,7 @@ bool UnsafeRecovery::TakeRetired(const std::shared_ptr<Replica>& replica, const 
     if (found == replacements_.end() || found->second.replica.lock() != replica) return false;
     // The replica may have applied a split while it stopped. The new regions then have those keys.
     for (Region& successor : std::exchange(found->second.successors, {})) {
-      const KeyRange kept = SalvagedRange(successor).Within(SalvagedRange(applied));
+      const KeyRange kept = KeyRangeOf(successor).Intersect(KeyRangeOf(applied));
       if (kept.empty()) continue;
       successor.start_key = kept.lower;
       successor.end_key = kept.upper;
@@ -181,7 +185,7 @@ void UnsafeRecovery::WriteReady() {
     changes.swap(ready_);
   }
   const auto write = [&]() -> Status {
-    engine::KvEngine& engine = deps_.parts.engine;
+    engine::KvEngine& engine = deps_.store.engine;
     engine::WriteBatch batch;
     for (const Change& change : changes) RUTILE_RETURN_IF_ERROR(Prepare(change, &batch));
     RUTILE_RETURN_IF_ERROR(engine.Write(batch));
@@ -191,39 +195,39 @@ void UnsafeRecovery::WriteReady() {
     return {};
   };
   if (Status status = write(); !status.ok()) {
-    return deps_.on_failure(std::move(status).WithContext("recovery of regions"));
+    return deps_.on_failure(std::move(status).WithContext("unsafe recovery of regions"));
   }
   MutexLock lock(mutex_);
   unfinished_ -= changes.size();
 }
 
 Status UnsafeRecovery::Prepare(const Change& change, engine::WriteBatch* batch) {
-  using engine::Family;
-  engine::KvEngine& engine = deps_.parts.engine;
-  std::optional<std::string> marks;
+  using engine::ColumnFamily;
+  engine::KvEngine& engine = deps_.store.engine;
+  std::optional<std::string> metadata;
   if (change.old != nullptr) {
     const RegionId old = change.applied.id;
     deps_.destroyer.StopDataUsers(old);
-    // A crash may leave these parts half deleted. Other stores have newer data for them.
-    for (const Region& part : AbandonedParts(change.applied, change.successors)) {
-      for (const DataRange& range : change.old->machine().Ranges(part)) {
-        if (range.family == Family::kMeta) continue;
+    // A crash may leave these ranges half deleted. Other stores have newer data for them.
+    for (const Region& gap : AbandonedRanges(change.applied, change.successors)) {
+      for (const DataRange& range : change.old->machine().Ranges(gap)) {
+        if (range.family == ColumnFamily::kMeta) continue;
         Status status = engine::DeleteRange(engine, range.family, range.begin, range.end, batch);
         if (status.code() == Code::kCorruption) status = deps_.repair.Abandon(old, {range});
         RUTILE_RETURN_IF_ERROR(std::move(status));
       }
     }
-    RUTILE_ASSIGN_OR_RETURN(marks, engine.Get(Family::kMeta, codec::SafePointKey(old)));
-    batch->Put(Family::kMeta, codec::TombstoneKey(old),
-               EncodeTombstone(TombstoneAfterSalvage(change.old->self(), change.applied)));
-    batch->Delete(Family::kMeta, codec::RegionKey(old));
-    batch->Delete(Family::kMeta, codec::AppliedKey(old));
-    batch->Delete(Family::kMeta, codec::SafePointKey(old));
+    RUTILE_ASSIGN_OR_RETURN(metadata, engine.Get(ColumnFamily::kMeta, codec::SafePointKey(old)));
+    batch->Put(ColumnFamily::kMeta, codec::TombstoneKey(old),
+               EncodeTombstone(TombstoneOfReplaced(change.old->self(), change.applied)));
+    batch->Delete(ColumnFamily::kMeta, codec::RegionKey(old));
+    batch->Delete(ColumnFamily::kMeta, codec::AppliedKey(old));
+    batch->Delete(ColumnFamily::kMeta, codec::SafePointKey(old));
   }
   for (const Region& region : change.successors) {
-    batch->Put(Family::kMeta, codec::RegionKey(region.id), EncodeRegion(region));
-    batch->Put(Family::kMeta, codec::AppliedKey(region.id), EncodeApplied(kFirstOfGroup));
-    if (marks) batch->Put(Family::kMeta, codec::SafePointKey(region.id), *marks);
+    batch->Put(ColumnFamily::kMeta, codec::RegionKey(region.id), EncodeRegion(region));
+    batch->Put(ColumnFamily::kMeta, codec::AppliedKey(region.id), EncodeApplied(kInitialLogId));
+    if (metadata) batch->Put(ColumnFamily::kMeta, codec::SafePointKey(region.id), *metadata);
   }
   return {};
 }
@@ -231,12 +235,12 @@ Status UnsafeRecovery::Prepare(const Change& change, engine::WriteBatch* batch) 
 Status UnsafeRecovery::Start(const Change& change) {
   const RegionId old = change.applied.id;
   std::optional<Tombstone> tombstone;
-  if (change.old != nullptr) tombstone = TombstoneAfterSalvage(change.old->self(), change.applied);
+  if (change.old != nullptr) tombstone = TombstoneOfReplaced(change.old->self(), change.applied);
   RUTILE_ASSIGN_OR_RETURN(const std::vector<std::shared_ptr<Replica>> started,
                           deps_.registry.CreateSuccessors(old, tombstone, change.successors));
   if (started.empty()) return {};  // The store has stopped.
   for (const std::shared_ptr<Replica>& replica : started) {
-    RUTILE_LOG(deps_.parts.logger, kWarn, "region created by recovery",
+    RUTILE_LOG(deps_.store.logger, kWarn, "region created by recovery",
                {"region", ToString(replica->region_id())},
                {"data", change.old != nullptr ? "from region " + ToString(old) : "none"});
     replica->Start();

@@ -37,7 +37,7 @@ class UnsafeRecovery {
   // The references outlive the recovery.
   struct Deps {
     const StoreOptions& options;
-    const StoreParts& parts;
+    const StoreDeps& store;
     ReplicaRegistry& registry;
     ReplicaDestroyer& destroyer;
     DamageRepair& repair;
@@ -46,12 +46,12 @@ class UnsafeRecovery {
 
   explicit UnsafeRecovery(Deps deps) : deps_(std::move(deps)) {}
 
-  Status LoadFence() { return fence_.Load(deps_.parts.engine); }  // Blocks; before Start().
+  Status LoadFence() { return fence_.Load(deps_.store.engine); }  // Blocks; before Start().
   const StoreFence& fence() const { return fence_; }
   // See StoreFence::Update(). `done` runs when the change is durable.
   void Fence(std::set<StoreId> stores, bool is_recovering, UniqueFunction<void(Status)> done);
 
-  // Makes the replica here the leader and only member of its group (see raft::Raft::TakeOver).
+  // Makes the replica here the leader and only member of its group (see raft::Raft::ForceLeader).
   // `done` gets kFailedPrecondition if the group has a leader.
   void TakeOver(RegionId region, std::vector<std::string> first_commands,
                 UniqueFunction<void(Status)> done);
@@ -63,10 +63,11 @@ class UnsafeRecovery {
   // Starts an empty region. Fails if a replica here has any of its keys.
   Status Create(const Region& region);
 
-  // Whether no replica here has, or is about to get, a key of the range.
+  // Returns whether no replica here owns, or is about to own, a key of the range.
   bool IsFree(const KeyRange& range) const;
   std::vector<Tombstone> Tombstones() const;
-  // If so, a request for a vote creates no replica here.
+  // Returns whether tombstones were lost with the engine. If so, a vote request creates no replica
+  // here.
   bool has_lost_tombstones() const {
     return deps_.options.engine_history != EngineHistory::kComplete;
   }

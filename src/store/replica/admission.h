@@ -10,19 +10,19 @@
 
 namespace rutile::store {
 
-// What one request holds of the bounds below until it has been answered. Move-only; goes with the
-// request through every queue, and gives back on destruction.
-struct Admitted {
+// One request's share of the Admission limits. It is move-only, travels with the request through
+// every queue, and returns the share when it is destroyed.
+struct AdmissionPermit {
   QuotaCharge count = {};
   QuotaCharge bytes = {};
-  QuotaCharge log_memory = {};  // Until the log keeps it, and then as long as anybody does.
+  QuotaCharge log_memory = {};  // Moves to the payload when the write is proposed.
 };
 
-// Bounds what waits for an answer in one replica: writes from their arrival until they are applied
-// (queued, parked, proposed, committed), and reads that wait for a round or for apply. Without it a
-// disk or an engine that is slower than its clients would fill the memory.
+// Limits the outstanding requests of one replica: writes from their arrival until they are applied
+// (queued, parked, proposed or committed), and reads that wait for ReadIndex or for apply. Without
+// it, a disk or an engine that is slower than the clients would exhaust memory.
 //
-// Safe from any thread. Outlives what it has admitted.
+// Thread-safe. It must outlive its permits.
 class Admission {
  public:
   struct Limits {
@@ -30,19 +30,20 @@ class Admission {
     std::size_t write_bytes = 0;
     std::size_t reads = 0;
   };
-  // `log_memory`, if any, is what the writes of all replicas of the store take their memory from,
-  // and outlives this.
+  // `log_memory` is the memory limit that the writes of all replicas on the store share. It may be
+  // null, and must otherwise outlive this object.
   Admission(const Limits& limits, LogMemory* log_memory)
       : writes_(limits.writes),
         write_bytes_(limits.write_bytes),
         reads_(limits.reads),
         log_memory_(log_memory) {}
 
-  // Nothing when a bound is reached, as it is for the priority; `reason` then says which, for a
-  // person. Where nothing waits, a write of any size is admitted. The log's memory, of which most
-  // is in use as a rule, is the same for all.
-  std::optional<Admitted> AdmitWrite(std::size_t bytes, Priority priority, std::string* reason);
-  std::optional<Admitted> AdmitRead(Priority priority, std::string* reason);
+  // Both return nullopt if a limit for `priority` is reached, and set `reason` to a message that
+  // names the limit. If no write is outstanding, one of any size is admitted. The log memory limit
+  // is the same for all priorities, because most of that memory is normally in use.
+  std::optional<AdmissionPermit> AdmitWrite(std::size_t bytes, Priority priority,
+                                            std::string* reason);
+  std::optional<AdmissionPermit> AdmitRead(Priority priority, std::string* reason);
 
   std::size_t writes() const { return writes_.used_bytes(); }
   std::size_t write_bytes() const { return write_bytes_.used_bytes(); }
@@ -51,7 +52,7 @@ class Admission {
  private:
   MemoryQuota writes_;  // Counts requests, not bytes.
   MemoryQuota write_bytes_;
-  MemoryQuota reads_;  // Likewise.
+  MemoryQuota reads_;  // Counts requests, not bytes.
   LogMemory* const log_memory_;
 };
 

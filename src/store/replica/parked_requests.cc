@@ -32,7 +32,7 @@ bool ParkedRequests::TryPark(ReadRequest& request, const raft::Raft& raft, const
 
 std::optional<RequestBatch> ParkedRequests::Release(const raft::Raft& raft, const Clock& clock) {
   if (empty() || (raft.leader().IsZero() && clock.Now() < deadline_)) return std::nullopt;
-  RUTILE_SOMETIMES(raft.leader().IsZero(), "store: nobody came to lead in time");
+  RUTILE_SOMETIMES(raft.leader().IsZero(), "store: parked requests time out without a leader");
   return TakeAll();
 }
 

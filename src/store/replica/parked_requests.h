@@ -26,7 +26,8 @@ class ParkedRequests {
   bool TryPark(ReadRequest& request, const raft::Raft& raft, const Clock& clock,
                const ReplicaOptions& options);
 
-  // Returns the parked requests, if there are any, once a leader is known or the deadline is past.
+  // Returns the parked requests, if there are any, once a leader is known or the deadline has
+  // passed.
   std::optional<RequestBatch> Release(const raft::Raft& raft, const Clock& clock);
   RequestBatch TakeAll();
 
@@ -36,7 +37,7 @@ class ParkedRequests {
   bool Admit(const raft::Raft& raft, const Clock& clock, const ReplicaOptions& options);
 
   RequestBatch parked_;
-  Instant deadline_ = {};  // It has no meaning while nothing is parked.
+  Instant deadline_ = {};  // Valid only while requests are parked.
 };
 
 }  // namespace rutile::store

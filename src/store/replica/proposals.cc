@@ -7,7 +7,7 @@
 namespace rutile::store {
 namespace {
 
-// Those that are not to be kept, in their order.
+// Removes and returns, in order, the proposals for which `keep` is false.
 template <class Keep>
 std::vector<Proposal> TakeUnless(raft::RingQueue<Proposal>& proposals, const Keep& keep) {
   std::vector<Proposal> taken;
@@ -25,69 +25,71 @@ std::vector<Proposal> TakeUnless(raft::RingQueue<Proposal>& proposals, const Kee
 
 void Proposals::Push(Proposal proposal) {
   waiting_.push_back(std::move(proposal));
-  Changed();
+  PublishSize();
 }
 
-// Terms only rise along a log. So when an entry of a later term is committed, all that will ever be
-// there of earlier terms is committed as well. That another entry stands in the place of a proposal
-// says nothing before: it may be cut in its turn, and that of the proposal come back.
-void Proposals::RefuseOverruled(const raft::LogTail& tail) {
+// Terms never decrease along a log. So once an entry of a later term is committed, every entry of
+// an earlier term that will ever be committed already is. Until then, another entry at a proposal's
+// index proves nothing: it may be truncated too, and the proposal's entry may return.
+void Proposals::RejectSuperseded(const raft::LogTail& tail) {
   if (waiting_.empty()) return;
   const Term decided = tail.TermAt(tail.committed()).value_or(Term());
   if (decided <= settled_) return;
   settled_ = decided;
-  std::vector<Proposal> overruled = TakeUnless(waiting_, [&](const Proposal& proposal) {
+  std::vector<Proposal> superseded = TakeUnless(waiting_, [&](const Proposal& proposal) {
     return proposal.id.term >= decided || tail.Contains(proposal.id);
   });
-  Changed();
-  RUTILE_SOMETIMES(!overruled.empty(), "store: another entry was committed in a write's place");
-  for (Proposal& proposal : overruled) proposal.done(RegionError(StaleCommand()));
+  PublishSize();
+  RUTILE_SOMETIMES(!superseded.empty(), "store: another entry was committed at a proposal's index");
+  for (Proposal& proposal : superseded) proposal.done(RegionError(StaleCommand()));
 }
 
-void Proposals::SettleBySnapshot(LogId id) {
-  // What has a later term than the snapshot is not in it, whatever its index.
+void Proposals::FailCoveredBySnapshot(LogId id) {
+  // A proposal of a later term than the snapshot is not in it, whatever its index.
   std::vector<Proposal> covered = TakeUnless(waiting_, [&](const Proposal& proposal) {
     return proposal.id.index > id.index || proposal.id.term > id.term;
   });
-  Changed();
-  RUTILE_SOMETIMES(!covered.empty(), "store: a snapshot covers a write that was not decided");
+  PublishSize();
+  RUTILE_SOMETIMES(!covered.empty(), "store: a snapshot covers an undecided proposal");
   for (Proposal& proposal : covered) {
-    proposal.done(RegionError(
-        Undetermined{.reason = "region " + ToString(region_) +
-                               " came back as a snapshot, which does not tell of single writes"}));
+    proposal.done(RegionError(Undetermined{
+        .reason =
+            "region " + ToString(region_) +
+            " was restored from a snapshot, which does not show whether this write was applied"}));
   }
 }
 
-std::vector<Proposal> Proposals::Take(LogId last) {
+std::vector<Proposal> Proposals::TakeCommitted(LogId last) {
   std::vector<Proposal> taken;
-  // All up to there are in the log: see RefuseOverruled().
+  // All of these are in the log. See RejectSuperseded().
   while (!waiting_.empty() && waiting_.front().id <= last) {
     taken.push_back(std::move(waiting_.front()));
     waiting_.pop_front();
   }
-  Changed();
+  PublishSize();
   return taken;
 }
 
-void Proposals::OnOfficeLost() {
-  RUTILE_SOMETIMES(!waiting_.empty(), "store: leadership is lost with writes undecided");
-  std::vector<Task> told;
+void Proposals::OnStepDown() {
+  RUTILE_SOMETIMES(!waiting_.empty(), "store: a leader steps down with undecided proposals");
+  std::vector<Task> callbacks;
   for (std::size_t i = 0; i < waiting_.size(); ++i) {
     Proposal& proposal = waiting_[i];
-    // The payload is the log's. What is kept here is small, and still counts as a write that waits.
+    // The log owns the payload now. The proposal itself is small, and still counts as an
+    // outstanding write.
     proposal.admitted.bytes.Reset();
-    if (proposal.on_office_lost) told.push_back(std::exchange(proposal.on_office_lost, {}));
+    if (proposal.on_step_down) callbacks.push_back(std::exchange(proposal.on_step_down, {}));
   }
-  for (Task& task : told) task();
+  for (Task& task : callbacks) task();
 }
 
-void Proposals::Abandon(const std::string& why) {
+void Proposals::Abandon(const std::string& reason) {
   std::vector<Proposal> undecided = TakeUnless(waiting_, [](const Proposal&) { return false; });
-  Changed();
+  PublishSize();
   for (Proposal& proposal : undecided) {
-    proposal.done(
-        RegionError(Undetermined{.reason = "what becomes of it in region " + ToString(region_) +
-                                           " cannot be known here: " + why}));
+    proposal.done(RegionError(
+        Undetermined{.reason = "the outcome of the write in region " + ToString(region_) +
+                               " cannot be determined on this store: " + reason}));
   }
 }
 

@@ -12,42 +12,44 @@
 
 namespace rutile::store {
 
-// What a replica has proposed and not handed out to apply, and what becomes of it.
+// Holds a replica's proposals until their entries are dispatched to apply, or until they fail.
 //
-// Whoever loses its office keeps its proposals: the next leader may have their entries and commit
-// them, or put others in their place. The log tells as soon as it reaches this store again: those
-// that are committed are applied and answered as if nothing had happened, the others were certainly
-// never executed, and never will be.
+// A leader that steps down keeps its proposals, because the next leader may either commit or
+// replace their entries. The outcome is known once the next leader's log reaches this store.
+// Committed proposals are applied and answered as usual. The others were never executed and never
+// will be.
 //
-// Only on the replica's executor, but for size().
+// Not thread-safe: used on the replica's executor. Only size() may be called from any thread.
 class Proposals {
  public:
   explicit Proposals(RegionId region) : region_(region) {}
 
-  // Above all others: by term, then by index.
+  // Adds a proposal. Its id must be higher than all others, by term and then by index.
   void Push(Proposal proposal);
-  // After every change of the log, before what is committed is taken: those that are overruled are
-  // told StaleCommand.
-  void RefuseOverruled(const raft::LogTail& tail);
-  // The log begins anew after `id`: nobody tells any more what was there before. What comes after
-  // it, or was proposed in a later term, is decided as ever.
-  void SettleBySnapshot(LogId id);
-  // Those of the entries up to `last`, which are committed.
-  std::vector<Proposal> Take(LogId last);
-  // Whoever leads next decides about what is here.
-  void OnOfficeLost();
-  // Nobody will ever tell what becomes of them: they are told Undetermined.
-  void Abandon(const std::string& why);
+  // Fails with StaleCommand the proposals whose entries can no longer be committed. Call this after
+  // every change to the log, before TakeCommitted().
+  void RejectSuperseded(const raft::LogTail& tail);
+  // Fails with Undetermined the proposals that the snapshot at `id` may contain, since the log that
+  // would show their outcome is gone. Proposals with a higher index or a later term are kept.
+  void FailCoveredBySnapshot(LogId id);
+  // Removes and returns the proposals up to `last`, which is committed.
+  std::vector<Proposal> TakeCommitted(LogId last);
+  // Runs the proposals' step-down callbacks. The proposals stay until the next leader's log decides
+  // them.
+  void OnStepDown();
+  // Fails all proposals with Undetermined, because this replica will never learn their outcome.
+  void Abandon(const std::string& reason);
 
   std::size_t size() const { return size_.load(std::memory_order_relaxed); }
 
  private:
-  void Changed() { size_.store(waiting_.size(), std::memory_order_relaxed); }
+  void PublishSize() { size_.store(waiting_.size(), std::memory_order_relaxed); }
 
   const RegionId region_;
-  // Of all terms in which this peer led. None of a term below `settled_` that is not in the log.
+  // The proposals of all terms in which this peer led, in order. Invariant: the entry of each
+  // proposal with a term below `settled_` is in the log.
   raft::RingQueue<Proposal> waiting_;
-  Term settled_ = {};
+  Term settled_ = {};  // The term of the commit index at the last RejectSuperseded().
   std::atomic<std::size_t> size_ = 0;
 };
 

@@ -7,24 +7,24 @@ namespace rutile::store {
 PublishedState::PublishedState(const raft::Raft& raft, std::shared_ptr<const Region> region)
     : committed_(raft.tail().committed().value()),
       impaired_(raft.hard_state().impaired_until.has_value()),
-      gate_(GateState{.region = std::move(region), .self = raft.id()}) {}
+      read_delegate_(LeaseState{.region = std::move(region), .self = raft.id()}) {}
 
-void PublishedState::PublishGate(const raft::Raft& raft,
-                                 const std::shared_ptr<const Region>& region,
-                                 const Conditions& conditions,
-                                 const std::shared_ptr<const Backing>& backing) {
+void PublishedState::PublishLeaseState(const raft::Raft& raft,
+                                       const std::shared_ptr<const Region>& region,
+                                       const Conditions& conditions,
+                                       const std::shared_ptr<const LeaseQuorum>& quorum) {
   const raft::LogTail& tail = raft.tail();
-  GateState state{.self = raft.id(),
-                  .term = raft.term(),
-                  .is_leader = raft.is_leader() && !conditions.is_stopped,
-                  .leader = conditions.is_stopped ? PeerId() : raft.leader(),
-                  .lease_until = {},
-                  .generation = conditions.generation,
-                  .whole = !conditions.is_installing && !conditions.is_stopped,
-                  .is_retired = conditions.is_stopped,
-                  .applied = tail.applied()};
+  LeaseState state{.self = raft.id(),
+                   .term = raft.term(),
+                   .is_leader = raft.is_leader() && !conditions.is_stopped,
+                   .leader = conditions.is_stopped ? PeerId() : raft.leader(),
+                   .lease_until = {},
+                   .generation = conditions.generation,
+                   .has_consistent_data = !conditions.is_installing && !conditions.is_stopped,
+                   .is_retired = conditions.is_stopped,
+                   .applied = tail.applied()};
   // During a split or a merge, another region's leader may already serve some of these keys.
-  const bool owns_keys = !conditions.is_splitting && !region->frozen;
+  const bool owns_keys = !conditions.is_splitting && !region->pending_merge;
   // The state machine has every write that earlier leaders acknowledged once it has applied an
   // entry of this leader's term (Raft 6.4).
   if (state.is_leader && owns_keys && tail.TermAt(tail.applied()) == state.term) {
@@ -33,7 +33,7 @@ void PublishedState::PublishGate(const raft::Raft& raft,
   // A follower can apply a committed entry, and show it to a reader, before the leader does. That
   // is observable only if followers serve reads.
   const bool ready = !conditions.has_follower_reads || tail.applied() == tail.committed();
-  gate_.Publish(region, state, ready, backing);
+  read_delegate_.Publish(region, state, ready, quorum);
 }
 
 void PublishedState::PublishCommitted(const raft::LogTail& tail) {

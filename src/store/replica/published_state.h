@@ -23,27 +23,29 @@ struct ReplicaLogHint {
 
 // The view of a replica that other threads may read without going through its executor.
 //
-// The replica derives it from the Raft core after every step. The read gate is exact, because lease
-// reads depend on it, and this class decides when it is open. The other values are relaxed atomics.
+// The replica derives it from the Raft core after every step. The lease state in the read delegate
+// is exact, because lease reads depend on it, and this class decides when they are allowed. The
+// other values are relaxed atomics.
 //
 // The mutators run on the replica's executor. The accessors are safe from any thread.
 class PublishedState {
  public:
-  // What the read gate depends on besides the Raft core and the region.
+  // The inputs to the lease state besides the Raft core and the region.
   struct Conditions {
-    std::uint64_t generation = 0;  // See GateState::generation.
+    std::uint64_t generation = 0;  // See LeaseState::generation.
     bool is_stopped = false;
-    bool is_installing = false;       // The engine may hold a part of a snapshot.
+    bool is_installing = false;       // The engine may hold a partial snapshot.
     bool is_splitting = false;        // A split is committed but not applied.
     bool has_follower_reads = false;  // Followers have been given a read index in this term.
   };
 
   PublishedState(const raft::Raft& raft, std::shared_ptr<const Region> region);
 
-  // Must be called before sending any message that could let another peer lead. `backing`, if not
+  // Must be called before sending any message that could let another peer lead. `quorum`, if not
   // null, extends the core's lease.
-  void PublishGate(const raft::Raft& raft, const std::shared_ptr<const Region>& region,
-                   const Conditions& conditions, const std::shared_ptr<const Backing>& backing);
+  void PublishLeaseState(const raft::Raft& raft, const std::shared_ptr<const Region>& region,
+                         const Conditions& conditions,
+                         const std::shared_ptr<const LeaseQuorum>& quorum);
   void PublishCommitted(const raft::LogTail& tail);
   void PublishLogSizes(const raft::LogTail& tail);  // See ReplicaLogHint.
   void MarkPoisoned() { poisoned_.store(true, std::memory_order_relaxed); }
@@ -52,7 +54,7 @@ class PublishedState {
 
   // --- Any thread.
 
-  const ReadGate& gate() const { return gate_; }
+  const ReadDelegate& read_delegate() const { return read_delegate_; }
   Index committed() const { return Index(committed_.load(std::memory_order_relaxed)); }
   ReplicaLogHint log_hint() const;
   std::atomic<std::uint64_t>& requests() { return requests_; }  // See Store::TakeRequests().
@@ -63,7 +65,7 @@ class PublishedState {
   std::atomic<std::uint64_t> committed_;
   std::atomic<bool> poisoned_ = false;
   std::atomic<bool> impaired_;  // It only changes from true to false. See raft::HardState.
-  ReadGate gate_;
+  ReadDelegate read_delegate_;
   std::atomic<std::uint64_t> requests_ = 0;
 };
 

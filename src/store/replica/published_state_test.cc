@@ -11,38 +11,39 @@ namespace {
 
 class PublishedStateTest : public testing::LonePeer {
  protected:
-  // Leads, and gets a lease from a heartbeat round.
+  // Becomes the leader, and gets a lease from a heartbeat round.
   PublishedStateTest() {
     Lead();
     raft::Message reply = From(2, raft::MessageType::kHeartbeatReply, raft_.term());
-    reply.round = raft_.Beat(Now()).messages.front().round;
-    Take(raft_.Step(Now(), reply));
+    reply.round = raft_.BroadcastHeartbeat(Now()).messages.front().round;
+    RecordEffects(raft_.Step(Now(), reply));
   }
-  bool IsGateOpen(const PublishedState::Conditions& conditions) {
-    published_.PublishGate(raft_, std::make_shared<const Region>(region_), conditions, nullptr);
-    return !published_.gate().ready_term().IsZero();
+  bool AllowsLeaseReads(const PublishedState::Conditions& conditions) {
+    published_.PublishLeaseState(raft_, std::make_shared<const Region>(region_), conditions,
+                                 nullptr);
+    return !published_.read_delegate().ready_term().IsZero();
   }
 
   PublishedState published_{raft_, std::make_shared<const Region>(region_)};
 };
 
-TEST_F(PublishedStateTest, ASplitAMergeOrAStopClosesTheGate) {
-  EXPECT_TRUE(IsGateOpen({}));
-  EXPECT_FALSE(IsGateOpen({.is_splitting = true}));
-  EXPECT_FALSE(IsGateOpen({.is_stopped = true}));
-  EXPECT_TRUE(published_.gate().Get().leader.IsZero());
-  region_.frozen = Freeze{};
-  EXPECT_FALSE(IsGateOpen({}));
+TEST_F(PublishedStateTest, ASplitAMergeOrAStopBlocksLeaseReads) {
+  EXPECT_TRUE(AllowsLeaseReads({}));
+  EXPECT_FALSE(AllowsLeaseReads({.is_splitting = true}));
+  EXPECT_FALSE(AllowsLeaseReads({.is_stopped = true}));
+  EXPECT_TRUE(published_.read_delegate().Get().leader.IsZero());
+  region_.pending_merge = PendingMerge{};
+  EXPECT_FALSE(AllowsLeaseReads({}));
 }
 
-TEST_F(PublishedStateTest, UnappliedCommitsCloseTheGateOnlyIfFollowersServeReads) {
+TEST_F(PublishedStateTest, UnappliedCommitsBlockLeaseReadsOnlyIfFollowersServeReads) {
   Propose();
   Persist();
   Acknowledge(2);
-  EXPECT_TRUE(IsGateOpen({}));
-  EXPECT_FALSE(IsGateOpen({.has_follower_reads = true}));
+  EXPECT_TRUE(AllowsLeaseReads({}));
+  EXPECT_FALSE(AllowsLeaseReads({.has_follower_reads = true}));
   Apply();
-  EXPECT_TRUE(IsGateOpen({.has_follower_reads = true}));
+  EXPECT_TRUE(AllowsLeaseReads({.has_follower_reads = true}));
 }
 
 TEST_F(PublishedStateTest, CountsEntriesThatAreAppliedBeforeTheyAreDurable) {

@@ -45,10 +45,10 @@ raft::HardState HardStateOf(const wal::RegionLog& log) {
   return state.value();
 }
 
-RegionError TooMuchWaits(RegionId region) {
-  return ServerIsBusy{
-      .reason = "too many bytes wait to be committed or applied in region " + ToString(region),
-      .backoff = kBusyBackoff};
+RegionError BacklogFullError(RegionId region) {
+  return ServerIsBusy{.reason = "too many bytes are waiting to be committed or applied in region " +
+                                ToString(region),
+                      .backoff = kBusyBackoff};
 }
 
 // The setting limits what clients write. Placement keeps at least the default, as far as the log's
@@ -75,8 +75,8 @@ raft::Options RaftOptions(const ReplicaOptions& options, RegionId region, PeerId
           .apply_before_durable = options.apply_before_durable,
           // Placement's followers serve local reads, and the next heartbeat may be a second away.
           .announce_commit = region == kPlacementRegion,
-          .quiet = options.quiet_groups,
-          .node_leases = options.quiet_groups,
+          .quiet = options.hibernate_regions,
+          .node_leases = options.hibernate_regions,
           .priority = options.leader_priority,
           .observer = observer};
 }
@@ -98,46 +98,47 @@ raft::Raft::Start RaftStart(const Region& region, const RecoveredReplica& recove
   return start;
 }
 
-// Passes readers' questions to the store's ReadAdmission. Both lists are encoded by WriteList().
-std::string AnswerQuestions(std::string_view questions, bool is_leader, RegionId region,
-                            ReplicaHost& host) {
-  std::vector<std::string> answers;
-  for (const std::string& question : ReadList(questions)) {
-    if (question == kAllGoByLocks) {
-      answers.push_back(question);
+// Passes the admission requests of reads to the store's ReadAdmission, and returns the responses.
+// Both lists are encoded by EncodeStringList().
+std::string AdmitReads(std::string_view requests, bool is_leader, RegionId region,
+                       ReplicaHost& host) {
+  std::vector<std::string> responses;
+  for (const std::string& request : DecodeStringList(requests)) {
+    if (request == kAllReadersCheckLocks) {
+      responses.push_back(request);
     } else {
-      answers.push_back(is_leader ? host.AdmitRead(region, question) : "");
+      responses.push_back(is_leader ? host.AdmitRead(region, request) : "");
     }
   }
-  return WriteList(answers);
+  return EncodeStringList(responses);
 }
 
-void RecordCommitLatency(const std::vector<Proposal>& committed, const ReplicaParts& parts) {
+void RecordCommitLatency(const std::vector<Proposal>& committed, const ReplicaDeps& deps) {
   if (committed.empty()) return;
-  const Instant now = parts.clock.Now();
+  const Instant now = deps.clock.Now();
   for (const Proposal& proposal : committed) {
-    parts.log_metrics.commit_time.Observe(now - proposal.since);
+    deps.log_metrics.commit_time.Observe(now - proposal.proposed_at);
     if (proposal.trace) proposal.trace->Enter(RequestTrace::Stage::kApply, now);
   }
 }
 
 void LogNoLongerImpaired(const Replica& replica, Logger& logger) {
-  RUTILE_SOMETIMES(true, "store: a replica has back what its disk had lost");
-  RUTILE_LOG(logger, kInfo, "the replica has back what its disk had lost, and votes again",
-             {"region", ToString(replica.region_id())}, {"peer", ToString(replica.self())},
-             {"term", ToString(replica.raft().term())},
-             {"last", ToString(replica.raft().tail().last())});
+  RUTILE_SOMETIMES(true, "store: an impaired replica has recovered its lost entries");
+  RUTILE_LOG(
+      logger, kInfo, "replica has recovered the log entries that its disk lost and votes again",
+      {"region", ToString(replica.region_id())}, {"peer", ToString(replica.self())},
+      {"term", ToString(replica.raft().term())}, {"last", ToString(replica.raft().tail().last())});
 }
 
 // Blocks on the file system.
-void RemoveUnusedSnapshot(RegionId region, LogId snapshot, const ReplicaParts& parts) {
-  const SnapshotFile file(parts.files, region, snapshot);
-  if (!parts.files.Exists(file.path())) return;
-  RUTILE_SOMETIMES(true, "store: a snapshot that came for nothing is removed");
+void RemoveUnusedSnapshot(RegionId region, LogId snapshot, const ReplicaDeps& deps) {
+  const SnapshotFile file(deps.files, region, snapshot);
+  if (!deps.files.Exists(file.path())) return;
+  RUTILE_SOMETIMES(true, "store: an unused snapshot is removed");
   // If this fails, the next start removes the file.
   if (const Status status = file.Remove(); !status.ok()) {
-    RUTILE_LOG(parts.logger, kWarn, "a snapshot that is not needed could not be removed",
-               {"file", file.path()}, {"error", status.ToString()});
+    RUTILE_LOG(deps.logger, kWarn, "cannot remove an unused snapshot file", {"file", file.path()},
+               {"error", status.ToString()});
   }
 }
 
@@ -145,49 +146,49 @@ void RemoveUnusedSnapshot(RegionId region, LogId snapshot, const ReplicaParts& p
 
 // --- Construction.
 
-Replica::Replica(const ReplicaOptions& options, const Parts& parts, Host& host, Region region,
+Replica::Replica(const ReplicaOptions& options, const Deps& deps, Host& host, Region region,
                  PeerId self, std::uint64_t seed, const Recovered& recovered,
                  std::unique_ptr<StateMachine> machine)
     : options_(options),
-      parts_(parts),
+      deps_(deps),
       host_(host),
       // Placement's few small writes must not wait for memory that clients' writes hold.
       admission_({.writes = options.max_waiting_writes,
                   .write_bytes = options.max_waiting_write_bytes,
                   .reads = options.max_waiting_reads},
-                 region.id < kFirstUserRegion ? nullptr : &parts.log_memory),
+                 region.id < kFirstUserRegion ? nullptr : &deps.log_memory),
       members_(std::move(region), self, recovered.resident),
       random_(seed),
-      raft_(RaftOptions(options, members_.region_id(), self, parts.observer),
-            RaftStart(members_.region(), recovered), random_, parts.clock.Now()),
+      raft_(RaftOptions(options, members_.region_id(), self, deps.observer),
+            RaftStart(members_.region(), recovered), random_, deps.clock.Now()),
       proposals_(members_.region_id()),
-      hibernation_(parts.clock.Now(), options),
+      hibernation_(deps.clock.Now(), options),
       compactor_(recovered.applied.index),
       split_merge_(recovered.replay_to),
       published_(raft_, members_.shared_region()),
       apply_({.region = members_.region_id(),
               .self = self,
               .max_batch_bytes = options.max_apply_batch_bytes,
-              .clock = &parts.clock,
-              .metrics = &parts.log_metrics,
-              .watcher = parts.data_watcher,
-              .background = &parts.background,
-              .group = &parts.apply_group},
-             members_.region(), parts.engine, parts.files, parts.apply_executor, std::move(machine),
+              .clock = &deps.clock,
+              .metrics = &deps.log_metrics,
+              .watcher = deps.data_watcher,
+              .background = &deps.background,
+              .group = &deps.apply_group},
+             members_.region(), deps.engine, deps.files, deps.apply_executor, std::move(machine),
              recovered.applied, ApplyCallbacks()) {
   if (recovered.install_pending) installing_ = recovered.log.base;
 }
 
-std::shared_ptr<Replica> Replica::Create(const ReplicaOptions& options, const Parts& parts,
+std::shared_ptr<Replica> Replica::Create(const ReplicaOptions& options, const Deps& deps,
                                          Host& host, Region region, PeerId self, std::uint64_t seed,
                                          const Recovered& recovered,
                                          std::unique_ptr<StateMachine> machine) {
-  auto replica = std::make_shared<Replica>(options, parts, host, std::move(region), self, seed,
+  auto replica = std::make_shared<Replica>(options, deps, host, std::move(region), self, seed,
                                            recovered, std::move(machine));
   replica->apply_.SetOwner(replica);
   if (recovered.install_pending) {
     replica->apply_.PushInstall(recovered.log.base);
-    parts.executor.Post(replica->WhileAlive([&apply = replica->apply_] { apply.MayInstall(); }));
+    deps.executor.Post(replica->WhileAlive([&apply = replica->apply_] { apply.AllowInstall(); }));
   }
   return replica;
 }
@@ -199,9 +200,9 @@ ApplyQueue::Callbacks Replica::ApplyCallbacks() {
             if (!inbox_.OnApplied(index)) return;
             Task flush = WhileAlive([this] { FlushApplied(); });
             if (RUTILE_BUGGIFY("buggify store: it takes long to hear of what is applied")) {
-              return parts_.executor.PostAfter(kBuggifyDelay, std::move(flush));
+              return deps_.executor.PostAfter(kBuggifyDelay, std::move(flush));
             }
-            parts_.executor.Post(std::move(flush));
+            deps_.executor.Post(std::move(flush));
           },
       .on_region =
           [this](const Region& changed, std::vector<Region> children) {
@@ -209,34 +210,35 @@ ApplyQueue::Callbacks Replica::ApplyCallbacks() {
           },
       .on_failure = [this](const Status& status) { host_.OnFailure(status); },
       .on_damage = [this](const Status& status, bool is_stuck) { OnApplyDamage(status, is_stuck); },
-      .make_room =
-          [this](Growth growth) {
-            parts_.executor.Post(
-                WhileAlive([this, growth = std::move(growth)] { MakeRoom(growth); }));
+      .acquire_range =
+          [this](RangeExpansion expansion) {
+            deps_.executor.Post(
+                WhileAlive([this, expansion = std::move(expansion)] { AcquireRange(expansion); }));
           },
-      .on_absorbed = [this](const Region& source) { host_.OnAbsorbed(source); }};
+      .on_merge_committed = [this](const Region& source) { host_.OnMergeCommitted(source); }};
 }
 
 // --- Client requests.
 
 std::optional<RegionError> Replica::CheckRequest(const std::optional<RegionEpoch>& epoch,
                                                  PeerId peer) const {
-  if (teardown_.is_stopped() || region().IsWaiting()) return RegionNotFound{region_id()};
-  if (region().frozen) return Merging{region_id()};
+  if (teardown_.is_stopped() || region().IsUninitialized()) return RegionNotFound{region_id()};
+  if (region().pending_merge) return Merging{region_id()};
   if (!peer.IsZero() && peer != self()) return MismatchPeerId{.requested = peer, .actual = self()};
-  if (epoch && *epoch != region().epoch) return EpochNotMatch{host_.PartsSince(*epoch, region())};
+  if (epoch && *epoch != region().epoch)
+    return EpochNotMatch{host_.RegionsSplitSince(*epoch, region())};
   return std::nullopt;
 }
 
 void Replica::Write(WriteRequest request) {
   std::string reason;
-  std::optional<Admitted> admitted =
+  std::optional<AdmissionPermit> admitted =
       admission_.AdmitWrite(request.payload.size(), request.priority, &reason);
   if (RUTILE_BUGGIFY("buggify store: a write is refused")) admitted.reset();
   if (!admitted) {
     // The undecided proposals of a partitioned former leader can use up the quota for a long time.
     // Redirecting the client helps it more than asking it to wait.
-    const GateState state = gate();
+    const LeaseState state = lease_state();
     if (!state.is_leader) {
       return request.done(RegionError(members_.NotLeaderIn(*state.region, state.leader)));
     }
@@ -255,16 +257,16 @@ void Replica::Enqueue(WriteRequest request) {
     case ReplicaInbox::Pushed::kFirst: break;
   }
   Task flush = WhileAlive([this] { FlushWrites(); });
-  if (const Duration pause = parts_.log_memory.Pause(); pause > Duration::zero()) {
-    RUTILE_SOMETIMES(true, "store: writes gather for want of memory");
-    parts_.log_memory.NotePause();
-    return parts_.executor.PostAfter(pause, std::move(flush));
+  if (const Duration delay = deps_.log_memory.WriteDelay(); delay > Duration::zero()) {
+    RUTILE_SOMETIMES(true, "store: writes are delayed under memory pressure");
+    deps_.log_memory.RecordWriteDelay();
+    return deps_.executor.PostAfter(delay, std::move(flush));
   }
-  // A lone write is proposed at once. With others in flight, waiting lets a batch form.
+  // A single write is proposed immediately. With others in flight, waiting lets a batch form.
   if (proposals_.size() == 0) {
-    parts_.executor.Dispatch(std::move(flush));
+    deps_.executor.Dispatch(std::move(flush));
   } else {
-    parts_.executor.Post(std::move(flush));
+    deps_.executor.Post(std::move(flush));
   }
 }
 
@@ -273,20 +275,20 @@ void Replica::FlushWrites() {
   std::vector<WriteRequest> requests = inbox_.TakeWrites();
   std::vector<Bytes> payloads;
   std::vector<Proposal> accepted;
-  bool merges = false;
+  bool has_merge = false;
   const std::size_t max_entry_bytes = MaxEntryBytes(options_, region_id());
   for (WriteRequest& request : requests) {
     std::optional<RegionError> error = CheckRequest(request.epoch, request.peer);
     if (IsMerge(region_id(), request.payload)) {
       if (error && std::holds_alternative<Merging>(*error)) error.reset();
-      merges = true;
+      has_merge = true;
     }
     if (!error && !raft_.is_leader()) {
-      if (parked_.TryPark(request, raft_, parts_.clock, options_)) continue;
+      if (parked_.TryPark(request, raft_, deps_.clock, options_)) continue;
       error = members_.NotLeaderError(raft_.leader());
     }
     if (!error && request.term != Term() && request.term != raft_.term()) {
-      RUTILE_SOMETIMES(true, "store: a write for an older term of this leader");
+      RUTILE_SOMETIMES(true, "store: a write names an older term of this leader");
       error = StaleCommand{};
     }
     if (!error && request.payload.size() > max_entry_bytes) {
@@ -299,32 +301,32 @@ void Replica::FlushWrites() {
       continue;
     }
     payloads.push_back(
-        parts_.log_memory.Keep(std::move(request.payload), std::move(request.admitted.log_memory)));
+        deps_.log_memory.Adopt(std::move(request.payload), std::move(request.admitted.log_memory)));
     accepted.push_back({.done = std::move(request.done),
                         .admitted = std::move(request.admitted),
-                        .on_office_lost = std::move(request.on_office_lost),
+                        .on_step_down = std::move(request.on_step_down),
                         .trace = std::move(request.trace)});
   }
   if (payloads.empty()) return;
 
   CheckLogMemory();
-  const Instant now = parts_.clock.Now();
+  const Instant now = deps_.clock.Now();
   auto [outcome, effects] = raft_.Propose(now, std::move(payloads));
   if (const auto* proposed = std::get_if<raft::Proposed>(&outcome)) {
-    if (merges) split_merge_.OnMergeProposed(raft_.tail().last());
+    if (has_merge) split_merge_.OnMergeProposed(raft_.tail().last());
     LogId id = proposed->id;
     for (Proposal& proposal : accepted) {
       proposal.id = id;
-      proposal.since = now;
+      proposal.proposed_at = now;
       if (proposal.trace) proposal.trace->Enter(RequestTrace::Stage::kReplicate, now);
       proposals_.Push(std::move(proposal));
       id.index = id.index.Next();
     }
   } else {
     const bool busy = std::get<raft::ProposeError>(outcome) == raft::ProposeError::kBusy;
-    RUTILE_SOMETIMES(!busy, "store: a write comes during a transfer of leadership");
+    RUTILE_SOMETIMES(!busy, "store: a write arrives during a leader transfer");
     const RegionError error =
-        busy ? TooMuchWaits(region_id()) : RegionError(members_.NotLeaderError(raft_.leader()));
+        busy ? BacklogFullError(region_id()) : RegionError(members_.NotLeaderError(raft_.leader()));
     for (Proposal& proposal : accepted) proposal.done(error);
   }
   Handle(std::move(effects));
@@ -332,10 +334,10 @@ void Replica::FlushWrites() {
 
 void Replica::Read(ReadRequest request) {
   std::string reason;
-  std::optional<Admitted> admitted = admission_.AdmitRead(request.priority, &reason);
+  std::optional<AdmissionPermit> admitted = admission_.AdmitRead(request.priority, &reason);
   if (RUTILE_BUGGIFY("buggify store: a read is refused")) admitted.reset();
   if (!admitted) {
-    return request.Refuse(
+    return request.Reject(
         RegionError(ServerIsBusy{.reason = std::move(reason), .backoff = kBusyBackoff}));
   }
   request.admitted = std::move(*admitted);
@@ -344,11 +346,11 @@ void Replica::Read(ReadRequest request) {
 
 void Replica::Enqueue(ReadRequest request) {
   switch (inbox_.Push(request)) {
-    case ReplicaInbox::Pushed::kClosed: return request.Refuse(RegionNotFound{region_id()});
+    case ReplicaInbox::Pushed::kClosed: return request.Reject(RegionNotFound{region_id()});
     case ReplicaInbox::Pushed::kJoined: return;
     case ReplicaInbox::Pushed::kFirst: break;
   }
-  parts_.executor.Dispatch(WhileAlive([this] { FlushReads(); }));
+  deps_.executor.Dispatch(WhileAlive([this] { FlushReads(); }));
 }
 
 void Replica::FlushReads() {
@@ -358,22 +360,22 @@ void Replica::FlushReads() {
   for (ReadRequest& read : requests) {
     std::optional<RegionError> error = CheckRequest(read.epoch, read.peer);
     if (!error && !raft_.is_leader()) {
-      if (parked_.TryPark(read, raft_, parts_.clock, options_)) continue;
+      if (parked_.TryPark(read, raft_, deps_.clock, options_)) continue;
       if (!read.from_follower) error = members_.NotLeaderError(raft_.leader());
     }
     if (error) {
-      read.Refuse(*std::move(error));
+      read.Reject(*std::move(error));
     } else {
       accepted.push_back(std::move(read));
     }
   }
   if (accepted.empty()) return;
   auto [id, context] = reads_.Add(std::move(accepted), raft_.is_leader());
-  // A follower sends the questions to the leader. The leader answers its own right here.
+  // A follower forwards the admission requests to the leader. The leader handles its own here.
   if (context && raft_.is_leader()) {
-    context = AnswerQuestions(*context, /*is_leader=*/true, region_id(), host_);
+    context = AdmitReads(*context, /*is_leader=*/true, region_id(), host_);
   }
-  Handle(raft_.ReadIndex(parts_.clock.Now(), id, std::move(context)));
+  Handle(raft_.ReadIndex(deps_.clock.Now(), id, std::move(context)));
 }
 
 void Replica::ServeReads() {
@@ -383,19 +385,19 @@ void Replica::ServeReads() {
   while (std::optional<ReadQueue::Confirmed> ready = reads_.PopReady(applied)) {
     for (ReadRequest& read : ready->reads) {
       if (ready->generation != reads_.Generation(raft_.term())) {
-        RUTILE_SOMETIMES(true, "store: a confirmed read has to ask again");
+        RUTILE_SOMETIMES(true, "store: a confirmed read must be confirmed again");
         Enqueue(std::move(read));
       } else {
         // The region may have changed while the read waited.
-        read.done(CheckRequest(read.epoch, read.peer), std::move(read.answer));
+        read.done(CheckRequest(read.epoch, read.peer), std::move(read.admission_response));
       }
     }
   }
 }
 
-// Resubmits the parked requests when a leader is known, or fails them when their time is up.
+// Resubmits the parked requests when a leader is known, or fails them at their deadline.
 void Replica::ResumeParked() {
-  std::optional<RequestBatch> batch = parked_.Release(raft_, parts_.clock);
+  std::optional<RequestBatch> batch = parked_.Release(raft_, deps_.clock);
   if (!batch) return;
   if (raft_.leader().IsZero()) return batch->Fail(NotLeader{.region = region_id()});
   // They go through the executor, because this may run in the middle of Handle().
@@ -405,69 +407,73 @@ void Replica::ResumeParked() {
 
 // --- Messages and completions.
 
-void Replica::OnMessage(StoreId from, raft::Message message, std::uint64_t pledge) {
-  parts_.executor.Dispatch(WhileAlive([this, from, pledge, message = std::move(message)]() mutable {
+void Replica::OnMessage(StoreId from, raft::Message message, std::uint64_t promise_epoch) {
+  deps_.executor.Dispatch(WhileAlive([this, from, promise_epoch,
+                                      message = std::move(message)]() mutable {
     if (teardown_.is_stopped() || !members_.Accepts(message)) return;
     if (message.snapshot && DeferSnapshot(from, message)) return;
-    if (members_.OnMessage(from, message)) host_.SendNews(from, message.from, region());
+    if (members_.OnMessage(from, message)) host_.NotifyRemovedPeer(from, message.from, region());
     SyncLiveness();
-    if (pledge != 0 && lease_.OnPromise(from, message, pledge, parts_.beat, raft_)) {
-      lease_.UpdateBacked(parts_.clock.Now(), region(), parts_.beat, options_, raft_);
+    if (promise_epoch != 0 &&
+        lease_.OnPromise(from, message, promise_epoch, deps_.liveness, raft_)) {
+      lease_.UpdateLeaseQuorum(deps_.clock.Now(), region(), deps_.liveness, options_, raft_);
     }
     if (message.type == raft::MessageType::kPreVote || message.type == raft::MessageType::kVote) {
-      hibernation_.DelayEarlyElection(parts_.clock.Now(), options_);
-      CheckPromise(parts_.clock.Now());
+      hibernation_.DelayEarlyElection(deps_.clock.Now(), options_);
+      CheckPromise(deps_.clock.Now());
       if (lease_.OnVoteRequest(message, raft_)) {
-        const Pledge& promise = *lease_.promise();
-        host_.Send(promise.store, Encode(PledgeQuery{.region = region_id(), .term = promise.term}));
+        const LeasePromise& promise = *lease_.promise();
+        host_.Send(promise.store,
+                   Encode(LeasePromiseQuery{.region = region_id(), .term = promise.term}));
       }
     }
     if (!message.slice.empty()) CheckLogMemory();
     if (message.type == raft::MessageType::kReadIndex && message.context) {
       // This must happen just before the step. See raft::Message::context.
-      *message.context = AnswerQuestions(*message.context, raft_.is_leader(), region_id(), host_);
+      *message.context = AdmitReads(*message.context, raft_.is_leader(), region_id(), host_);
     }
 
     const PeerId sender = message.from;
     const std::optional<LogId> snapshot =
         message.snapshot ? std::optional(message.snapshot->id) : std::nullopt;
-    Handle(raft_.Step(parts_.clock.Now(), std::move(message)));
+    Handle(raft_.Step(deps_.clock.Now(), std::move(message)));
 
     // A snapshot is useless if the log has reached its index without it. The apply queue removes
     // the file of the one that it has installed.
     if (snapshot && !installing_ && !teardown_.is_stopped() &&
         snapshot->index <= raft_.tail().committed() && snapshot->index != installed()) {
-      parts_.background.Post(
-          WhileAlive([this, id = *snapshot] { RemoveUnusedSnapshot(region_id(), id, parts_); }));
+      deps_.background.Post(
+          WhileAlive([this, id = *snapshot] { RemoveUnusedSnapshot(region_id(), id, deps_); }));
     }
-    if (sender == raft_.leader()) hibernation_.OnLeaderContact(parts_.clock.Now());
+    if (sender == raft_.leader()) hibernation_.OnLeaderContact(deps_.clock.Now());
   }));
 }
 
-void Replica::OnPledgeQuery(const PledgeQuery& query) {
-  parts_.executor.Post(WhileAlive([this, query] {
+void Replica::OnPromiseQuery(const LeasePromiseQuery& query) {
+  deps_.executor.Post(WhileAlive([this, query] {
     if (teardown_.is_stopped()) return;
     if (query.is_over) return lease_.OnTermOver(query.term, raft_);
-    Handle(raft_.Beat(parts_.clock.Now()));
+    Handle(raft_.BroadcastHeartbeat(deps_.clock.Now()));
   }));
 }
 
 void Replica::OnSnapshotSent(PeerId to, LogId id, bool sent) {
-  parts_.executor.Post(WhileAlive([this, to, id, sent] {
-    if (!teardown_.is_stopped()) Handle(raft_.OnSnapshotSent(parts_.clock.Now(), to, id, sent));
+  deps_.executor.Post(WhileAlive([this, to, id, sent] {
+    if (!teardown_.is_stopped()) Handle(raft_.OnSnapshotSent(deps_.clock.Now(), to, id, sent));
   }));
 }
 
 void Replica::FlushDurable() {
   const raft::Mark mark = inbox_.TakeDurable();
   if (teardown_.is_stopped()) return MaybeFinishTeardown();
-  Handle(raft_.OnDurable(parts_.clock.Now(), mark));
+  Handle(raft_.OnDurable(deps_.clock.Now(), mark));
   ReportRegion();
 }
 
 void Replica::FlushApplied() {
   const Index index = inbox_.TakeApplied();
-  // In the other order, a descriptor that arrived in between would wait for the next entry.
+  // The index is taken first. In the other order, a descriptor that arrived in between would wait
+  // for the next entry.
   const bool changed = split_merge_.AddUpdate(inbox_.TakeRegionUpdate());
   if (teardown_.is_stopped()) return ReportRegion();
   if (changed) {
@@ -476,19 +482,20 @@ void Replica::FlushApplied() {
     split_merge_.HoldUntilDurable(raft_.tail().applying());
   }
   if (installing_ && installing_->index <= index) installing_.reset();
-  compactor_.OnApplied(parts_.engine.WrittenSequence(), index);
+  compactor_.OnApplied(deps_.engine.WrittenSequence(), index);
   // An install reports the snapshot's index, which the tail has counted as applied all along.
   if (index > raft_.tail().applied()) {
-    Handle(raft_.OnApplied(parts_.clock.Now(), index));
+    Handle(raft_.OnApplied(deps_.clock.Now(), index));
   } else {
-    PublishGate();
+    PublishLeaseState();
   }
   if (changed) {
     SyncLiveness(/*force=*/true);
     ReportRegion();
     host_.OnStateChanged(*this);
     // Clients wait until the followers have applied a merge step too.
-    if (split_merge_.HasProposedMerge(raft_.term())) Handle(raft_.Beat(parts_.clock.Now()));
+    if (split_merge_.HasProposedMerge(raft_.term()))
+      Handle(raft_.BroadcastHeartbeat(deps_.clock.Now()));
   }
   ServeReads();
   if (teardown_.is_retiring() || (changed && region().HasRemoved(self()))) BeginRetirement();
@@ -499,19 +506,19 @@ void Replica::FlushApplied() {
 void Replica::Handle(raft::Effects effects) {
   reads_.ObserveOutgoing(effects.messages, raft_.term());
   if (effects.install) reads_.Invalidate();
-  // The gate comes first, because a message may let another peer lead.
-  PublishGate();
+  // The lease state is published first, because a message may let another peer lead.
+  PublishLeaseState();
   SendMessages(effects.messages);
   if (effects.write) SubmitWrite(std::move(*effects.write), effects.install.has_value());
   if (effects.install) {
     installing_ = effects.install->id;
     apply_.PushInstall(effects.install->id);
-    proposals_.SettleBySnapshot(effects.install->id);
+    proposals_.FailCoveredBySnapshot(effects.install->id);
   }
-  proposals_.RefuseOverruled(raft_.tail());
+  proposals_.RejectSuperseded(raft_.tail());
   if (!effects.committed.empty()) {
-    std::vector<Proposal> committed = proposals_.Take(effects.committed.last());
-    RecordCommitLatency(committed, parts_);
+    std::vector<Proposal> committed = proposals_.TakeCommitted(effects.committed.last());
+    RecordCommitLatency(committed, deps_);
     apply_.PushEntries(std::move(effects.committed), std::move(committed));
   }
   for (const raft::ReadReady& ready : effects.reads) {
@@ -520,7 +527,7 @@ void Replica::Handle(raft::Effects effects) {
   }
   for (const raft::ColdRead& read : effects.cold_reads) StartColdRead(read);
   for (const raft::SnapshotWanted& wanted : effects.snapshots) {
-    rebuild_.OnSnapshotWanted(wanted.to_peer, raft_, parts_.clock.Now());
+    rebuild_.OnSnapshotWanted(wanted.to_peer, raft_, deps_.clock.Now());
     if (const std::optional<Peer> peer = members_.Find(wanted.to_peer)) {
       host_.SendSnapshot(region_id(), self(), *peer, raft_.term());
     } else {
@@ -528,40 +535,40 @@ void Replica::Handle(raft::Effects effects) {
     }
   }
   if (!effects.poisoned.empty()) {
-    RUTILE_LOG(parts_.logger, kError, "replica is poisoned: it takes no further part in its region",
+    RUTILE_LOG(deps_.logger, kError, "replica is poisoned and no longer takes part in its region",
                {"region", ToString(region_id())}, {"peer", ToString(self())},
                {"reason", effects.poisoned});
     published_.MarkPoisoned();
-    proposals_.Abandon("its replica on this store takes no further part");
-    parts_.beat.NoteTrouble();  // Hibernating followers would not notice otherwise.
+    proposals_.Abandon("the replica on this store is poisoned");
+    deps_.liveness.RecordReplicaFailure();  // Hibernated followers would not notice otherwise.
     host_.OnReplicaStopped(*this);
   }
   if (effects.state_changed) {
-    if (!raft_.is_leader()) proposals_.OnOfficeLost();
+    if (!raft_.is_leader()) proposals_.OnStepDown();
     host_.OnStateChanged(*this);
-    if (published_.ClearImpaired(raft_.hard_state())) LogNoLongerImpaired(*this, parts_.logger);
+    if (published_.ClearImpaired(raft_.hard_state())) LogNoLongerImpaired(*this, deps_.logger);
     if (raft_.is_leader()) {
-      const std::vector<RegionId> children = split_merge_.TakeLeaderless(parts_.clock.Now());
-      if (!children.empty()) host_.LeadParts(children);
+      const std::vector<RegionId> children = split_merge_.TakeLeaderless(deps_.clock.Now());
+      if (!children.empty()) host_.CampaignInChildren(children);
     }
     ResumeParked();
   }
-  compactor_.OnLogChanged(raft_.tail(), parts_.log_memory);
+  compactor_.OnLogChanged(raft_.tail(), deps_.log_memory);
   published_.PublishLogSizes(raft_.tail());
   published_.PublishCommitted(raft_.tail());
   WakeIfNeeded();
 }
 
-void Replica::PublishGate() {
+void Replica::PublishLeaseState() {
   lease_.ResetIfOutdated(options_, raft_);
   const Term term = raft_.term();
-  published_.PublishGate(raft_, members_.shared_region(),
-                         {.generation = reads_.Generation(term),
-                          .is_stopped = teardown_.is_stopped(),
-                          .is_installing = is_installing(),
-                          .is_splitting = split_merge_.IsSplitting(raft_.tail()),
-                          .has_follower_reads = reads_.HasFollowerReads(term)},
-                         lease_.backing());
+  published_.PublishLeaseState(raft_, members_.shared_region(),
+                               {.generation = reads_.Generation(term),
+                                .is_stopped = teardown_.is_stopped(),
+                                .is_installing = is_installing(),
+                                .is_splitting = split_merge_.IsSplitting(raft_.tail()),
+                                .has_follower_reads = reads_.HasFollowerReads(term)},
+                               lease_.quorum());
 }
 
 void Replica::SendMessages(const raft::Messages& messages) {
@@ -569,10 +576,11 @@ void Replica::SendMessages(const raft::Messages& messages) {
     if (RUTILE_BUGGIFY("buggify store: a message to a peer is dropped")) continue;
     const std::optional<Peer> peer = members_.Find(message.to);
     if (!peer) continue;
-    if (!message.slice.empty()) parts_.log_metrics.appends.Add();
-    const std::uint64_t pledge =
-        options_.quiet_groups ? lease_.Promise(message, *peer, region(), parts_.beat, raft_) : 0;
-    host_.Send(peer->store, Encode(region_id(), message, pledge));
+    if (!message.slice.empty()) deps_.log_metrics.appends.Add();
+    const std::uint64_t promise_epoch =
+        options_.hibernate_regions ? lease_.Promise(message, *peer, region(), deps_.liveness, raft_)
+                                   : 0;
+    host_.Send(peer->store, Encode(region_id(), message, promise_epoch));
   }
 }
 
@@ -582,36 +590,36 @@ void Replica::SubmitWrite(raft::LogWrite write, bool installs) {
                        .term = write.log.mark.term,
                        .epoch = write.log.mark.epoch.value(),
                        .reset = write.log.reset,
-                       .cut = write.log.cut,
+                       .truncate = write.log.cut,
                        .slice = std::move(write.log.slice)};
   if (write.hard_state) out.state = EncodeHardState(*write.hard_state);
   Task on_durable = WhileAlive([this, installs, mark = write.log.mark] {
-    if (installs) apply_.MayInstall();
+    if (installs) apply_.AllowInstall();
     if (!inbox_.OnLogWriteDurable(mark)) return;
     Task flush = WhileAlive([this] { FlushDurable(); });
     if (RUTILE_BUGGIFY("buggify store: it takes long to hear of a durable write")) {
-      return parts_.executor.PostAfter(kBuggifyDelay, std::move(flush));
+      return deps_.executor.PostAfter(kBuggifyDelay, std::move(flush));
     }
-    parts_.executor.Post(std::move(flush));
+    deps_.executor.Post(std::move(flush));
   });
   inbox_.OnLogWriteSubmitted();
-  parts_.log_writer.Submit(std::move(out), std::move(on_durable));
+  deps_.log_writer.Submit(std::move(out), std::move(on_durable));
 }
 
 void Replica::StartColdRead(const raft::ColdRead& read) {
-  parts_.log_metrics.cold_reads.Add();
-  parts_.background.Post(WhileAlive([this, read] {
-    Result<LogSlice> slice = parts_.wal.Read(region_id(), read.prev.index, read.to, read.max_bytes);
+  deps_.log_metrics.cold_reads.Add();
+  deps_.background.Post(WhileAlive([this, read] {
+    Result<LogSlice> slice = deps_.wal.Read(region_id(), read.prev.index, read.to, read.max_bytes);
     if (!slice.ok()) {
-      RUTILE_LOG(parts_.logger, kWarn, "cannot read the log for a peer that is behind",
+      RUTILE_LOG(deps_.logger, kWarn, "cannot read the log for a lagging peer",
                  {"region", ToString(region_id())}, {"prev", ToString(read.prev)},
                  {"error", slice.status().ToString()});
     }
-    parts_.executor.Post(WhileAlive(
+    deps_.executor.Post(WhileAlive(
         [this, read, found = slice.ok() ? std::move(slice).value() : LogSlice{}]() mutable {
-          if (!found.empty()) parts_.log_metrics.cold_answers.Add();
+          if (!found.empty()) deps_.log_metrics.cold_reads_found.Add();
           if (teardown_.is_stopped()) return;
-          Handle(raft_.OnColdRead(parts_.clock.Now(), read, std::move(found)));
+          Handle(raft_.OnColdRead(deps_.clock.Now(), read, std::move(found)));
         }));
   }));
 }
@@ -619,7 +627,7 @@ void Replica::StartColdRead(const raft::ColdRead& read) {
 // --- Status.
 
 void Replica::CollectStatus(UniqueFunction<void(std::optional<ReplicaStatus>)> done) {
-  parts_.executor.Post([this, weak = weak_from_this(), done = std::move(done)]() mutable {
+  deps_.executor.Post([this, weak = weak_from_this(), done = std::move(done)]() mutable {
     const auto alive = weak.lock();
     if (alive == nullptr || teardown_.is_stopped()) return done(std::nullopt);
     const raft::LogTail& tail = raft_.tail();
@@ -639,9 +647,9 @@ void Replica::CollectStatus(UniqueFunction<void(std::optional<ReplicaStatus>)> d
         .submitted = tail.submitted(),
         .first_resident = tail.first_resident(),
         .resident_bytes = tail.resident_bytes(),
-        .log_segments = parts_.wal.SegmentsSince(region_id()),
+        .log_segments = deps_.wal.PinnedSegmentCount(region_id()),
         .peers = raft_.Peers(),
-        .quiet = raft_.is_quiet(),
+        .hibernated = raft_.is_hibernated(),
         .impaired_until = raft_.hard_state().impaired_until
                               ? std::optional(raft_.hard_state().impaired_until->index)
                               : std::nullopt,

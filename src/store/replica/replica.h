@@ -42,7 +42,7 @@ namespace rutile::store {
 //
 //   replica.cc        client requests, peer messages and the core's effects
 //   replica_tick.cc   ticks, hibernation, election priority and log compaction
-//   replica_admin.cc  membership changes, splits, merges, re-replication and teardown
+//   replica_admin.cc  membership changes, splits, merges, rebuilds and teardown
 //
 // All state changes on the replica's executor. The methods marked "any thread" post to it.
 //
@@ -50,19 +50,19 @@ namespace rutile::store {
 // weakly: they keep it alive while they run, and do nothing once it is gone.
 class Replica final : public Ticker::Client, public std::enable_shared_from_this<Replica> {
  public:
-  using Parts = ReplicaParts;
+  using Deps = ReplicaDeps;
   using Host = ReplicaHost;
   using Recovered = RecoveredReplica;
   using Eviction = LogEviction;
   using LogHint = ReplicaLogHint;
 
   // If `region` has no peers, the replica is uninitialized and waits for its first snapshot.
-  static std::shared_ptr<Replica> Create(const ReplicaOptions& options, const Parts& parts,
+  static std::shared_ptr<Replica> Create(const ReplicaOptions& options, const Deps& deps,
                                          Host& host, Region region, PeerId self, std::uint64_t seed,
                                          const Recovered& recovered,
                                          std::unique_ptr<StateMachine> machine);
   // Only Create() calls this.
-  Replica(const ReplicaOptions& options, const Parts& parts, Host& host, Region region, PeerId self,
+  Replica(const ReplicaOptions& options, const Deps& deps, Host& host, Region region, PeerId self,
           std::uint64_t seed, const Recovered& recovered, std::unique_ptr<StateMachine> machine);
   Replica(const Replica&) = delete;
   Replica& operator=(const Replica&) = delete;
@@ -71,12 +71,15 @@ class Replica final : public Ticker::Client, public std::enable_shared_from_this
 
   // Wakes a new replica. Otherwise it starts with its first request, or when its Ticker wakes it.
   void Start();
-  // If too many requests are waiting, `done` runs at once with ServerIsBusy.
+  // If too many requests are waiting, `done` runs immediately with ServerIsBusy.
   void Write(WriteRequest request);
   void Read(ReadRequest request);
-  // `from` is zero for a local message. `pledge` is the epoch of a lease promise, or zero.
-  void OnMessage(StoreId from, raft::Message message, std::uint64_t pledge = 0);
-  void OnPledgeQuery(const PledgeQuery& query);
+  // `from` is zero for a local message. `promise_epoch` is the support epoch of the lease promise
+  // that came with the message, or zero.
+  void OnMessage(StoreId from, raft::Message message, std::uint64_t promise_epoch = 0);
+  // Handles a follower's query whether its lease promise is still needed, or the reply that it is
+  // not.
+  void OnPromiseQuery(const LeasePromiseQuery& query);
   // `sent` is false if the transfer was abandoned.
   void OnSnapshotSent(PeerId to, LogId id, bool sent);
 
@@ -85,42 +88,48 @@ class Replica final : public Ticker::Client, public std::enable_shared_from_this
   void TransferLeadership(PeerId to);
   void ChangeMembers(ChangeRequest request);
   void Split(SplitRequest request);
-  // Campaigns at once in a region that has just been created. With `only_in_turn`, only one peer of
-  // the region does so, which spreads the leaders of many new regions over the stores.
-  void LeadAtOnce(bool only_in_turn = false);
-  // Stops the replica and leaves its data to the target of `freeze`. The caller polls until the
-  // result is not kNotYet.
-  Room Yield(const Freeze& freeze);
-  // Takes a descriptor that another store has applied, and retires if it has removed this peer.
-  void OnNews(Region region);
-  // Ends a peer that its group has removed, and fails its requests. Host::OnRetired() follows when
-  // nothing is in flight any more.
+  // Campaigns immediately in a region that has just been created. With `only_if_successor`, only
+  // one peer of the region does so (see GroupMembers::IsSuccessor()), which spreads the leaders of
+  // many new regions over the stores.
+  void CampaignImmediately(bool only_if_successor = false);
+  // Stops the replica and leaves its data to the target of the pending merge. The caller polls
+  // until the result is not kPending.
+  RangeTransfer StopForMerge(const PendingMerge& merge);
+  // Handles a descriptor that another store has applied. The replica retires if this peer has been
+  // removed.
+  void OnRemoteRegion(Region region);
+  // Shuts down a peer that its group has removed, and fails its requests. Host::OnRetired() follows
+  // when nothing is in flight any more.
   void Retire();
-  // These two are steps of unsafe recovery. See Store::Salvage.
-  void TakeOver(std::vector<std::string> first_commands, UniqueFunction<void(Status)> done);
+  // These two are steps of unsafe recovery. See UnsafeRecovery.
+  void ForceLeader(std::vector<std::string> first_commands, UniqueFunction<void(Status)> done);
   void ForceCommit();
-  // Unless its data are intact, the replica gives up leadership and asks to be re-replicated.
+  // Unless `state` says that its data is intact, the replica gives up leadership and asks to be
+  // rebuilt.
   void OnDamage(DataState state);
   void OnRebuildQuery(StoreId from, const RebuildQuery& query);
   void OnRebuildPermit(const RebuildPermit& permit);
-  // Compacts the log of a hibernating replica, which would otherwise pin old WAL segments.
-  void CollectIfQuiet();
+  // Compacts the log of a hibernated replica, which would otherwise pin old WAL segments.
+  void CompactLogIfHibernated();
   void EvictLog(const Eviction& eviction);
 
   // --- Any thread: inspection.
 
-  // `done` gets nothing if the replica has stopped by then.
+  // `done` gets nullopt if the replica has stopped by then.
   void CollectStatus(UniqueFunction<void(std::optional<ReplicaStatus>)> done);
-  void LookAt(Index at, ApplyQueue::Look look) { apply_.PushLook(at, std::move(look)); }
+  // See ApplyQueue::PushViewRequest().
+  void RequestView(Index at, ApplyQueue::ViewCallback done) {
+    apply_.PushViewRequest(at, std::move(done));
+  }
   RegionId region_id() const { return members_.region_id(); }
   PeerId self() const { return members_.self(); }
-  GateState gate() const { return published_.gate().Get(); }
-  Term ready_term() const { return published_.gate().ready_term(); }
+  LeaseState lease_state() const { return published_.read_delegate().Get(); }
+  Term ready_term() const { return published_.read_delegate().ready_term(); }
   Index committed() const { return published_.committed(); }
   LogHint log_hint() const { return published_.log_hint(); }
   std::atomic<std::uint64_t>& requests() { return published_.requests(); }
   const StateMachine& machine() const { return apply_.machine(); }
-  MarksCache& marks() { return apply_.marks(); }
+  RegionMetadataCache& metadata_cache() { return apply_.metadata_cache(); }
   Index installed() const { return apply_.installed(); }
   std::uint64_t records_changed() const { return apply_.records_changed(); }
   bool is_stuck() const { return apply_.is_stuck(); }
@@ -129,7 +138,7 @@ class Replica final : public Ticker::Client, public std::enable_shared_from_this
 
   const raft::Raft& raft() const { return raft_; }
   const Region& region() const { return members_.region(); }
-  // Returns whether the log starts after a snapshot whose data are not in the engine yet.
+  // Returns whether the log starts after a snapshot whose data is not in the engine yet.
   bool is_installing() const { return installing_.has_value(); }
 
  private:
@@ -152,16 +161,17 @@ class Replica final : public Ticker::Client, public std::enable_shared_from_this
   void FlushReads();
   void FlushDurable();
   void FlushApplied();
-  // Returns why no request for this epoch and peer can be served here, whoever leads.
+  // Returns an error if a request with this epoch and peer cannot be served here, regardless of who
+  // is the leader.
   std::optional<RegionError> CheckRequest(const std::optional<RegionEpoch>& epoch,
                                           PeerId peer) const;
   void ResumeParked();
   void ServeReads();
-  // Carries out what the Raft core asks for.
+  // Carries out the effects of a step of the Raft core.
   void Handle(raft::Effects effects);
-  void PublishGate();
+  void PublishLeaseState();
   void SendMessages(const raft::Messages& messages);
-  // `installs` says that the write resets the log to a snapshot.
+  // `installs` is true if the write resets the log to a snapshot.
   void SubmitWrite(raft::LogWrite write, bool installs);
   void StartColdRead(const raft::ColdRead& read);
 
@@ -169,16 +179,17 @@ class Replica final : public Ticker::Client, public std::enable_shared_from_this
 
   // Ticker::Client.
   bool Tick() override;
-  bool LetsOthersFirst() const override;
-  void Rouse() override;
-  bool GiveWay() override;
+  bool ShouldDefer() const override;
+  void Wake() override;
+  bool TryYield() override;
 
   void WakeIfNeeded();
   void WakeForRequest();
   // Campaigns without waiting for the election timer if the leader is unknown or its store is down.
-  void HastenElection();
+  void MaybeCampaignEarly();
   // Tells the core which peers are on live stores, if that may have changed or `force` is set.
   void SyncLiveness(bool force = false);
+  // Releases an expired lease promise, or asks a silent leader's store whether it is still needed.
   void CheckPromise(Instant now);
   void UpdatePriority();
   void CheckLogMemory();
@@ -186,13 +197,15 @@ class Replica final : public Ticker::Client, public std::enable_shared_from_this
 
   // --- replica_admin.cc
 
-  // Tells the peers of `before` that have been removed, and repeats that `times` times in all.
+  // Notifies the peers of `before` that have been removed since. The notice is sent `times` times
+  // in total.
   void NotifyRemoved(const Region& before, int times = 5);
   // Reports an applied descriptor to the store, which starts any child regions.
   void ReportRegion();
   // Returns true, and moves from `message`, if its snapshot has to wait for a split.
   bool DeferSnapshot(StoreId from, raft::Message& message);
-  void MakeRoom(Growth growth);
+  // Polls the store for the key range of a merge source, and then resumes apply.
+  void AcquireRange(RangeExpansion expansion);
   void OnApplyDamage(const Status& status, bool is_stuck);  // Runs on the apply executor.
   void SetDataState(DataState state);
   bool MayRebuild() const;
@@ -204,7 +217,7 @@ class Replica final : public Ticker::Client, public std::enable_shared_from_this
 
   // These belong to the store, and outlive the replica.
   const ReplicaOptions& options_;
-  const Parts parts_;
+  const Deps deps_;
   Host& host_;
 
   // Thread-safe. It is declared before everything that holds an admitted request, to outlive them.
@@ -214,7 +227,7 @@ class Replica final : public Ticker::Client, public std::enable_shared_from_this
   GroupMembers members_;
   SeededRandom random_;
   raft::Raft raft_;
-  std::optional<LogId> installing_;  // The newest snapshot, until its data are in the engine.
+  std::optional<LogId> installing_;  // The newest snapshot, until its data is in the engine.
   Proposals proposals_;
   ReadQueue reads_;
   ParkedRequests parked_;

@@ -1,4 +1,5 @@
-// What changes or ends a replica: membership changes, splits, merges, re-replication and teardown.
+// The parts of Replica that change or end it: membership changes, splits, merges, rebuilds and
+// teardown.
 
 #include <utility>
 
@@ -12,19 +13,20 @@ namespace {
 
 constexpr Duration kRemovalNoticeInterval = Seconds(1);
 constexpr Duration kDeferredSnapshotInterval = Milliseconds(5);
-constexpr Duration kMakeRoomInterval = Milliseconds(2);
+constexpr Duration kAcquireRangeInterval = Milliseconds(2);
 constexpr Duration kRebuildQueryInterval = Seconds(1);
 
-WriteDone AnswerMemberChange(ChangeDone done) {
+WriteDone WrapChangeDone(ChangeDone done) {
   return [done = std::move(done)](WriteOutcome outcome) mutable {
     if (auto* error = std::get_if<RegionError>(&outcome)) return done(std::move(*error));
     done(Status());
   };
 }
 
-// A split applies only to the epoch that it was proposed in, so its `regions` are known in advance.
-// The answer goes through the replica's executor, so that the store learns of them first.
-WriteDone AnswerSplit(std::vector<Region> regions, SplitDone done, Executor& executor) {
+// A split applies only in the epoch in which it was proposed, so its `regions` are known in
+// advance. The response goes through the replica's executor, so that the store learns of them
+// first.
+WriteDone WrapSplitDone(std::vector<Region> regions, SplitDone done, Executor& executor) {
   return [&executor, regions = std::move(regions),
           done = std::move(done)](WriteOutcome outcome) mutable {
     executor.Post([regions = std::move(regions), done = std::move(done),
@@ -40,103 +42,105 @@ WriteDone AnswerSplit(std::vector<Region> regions, SplitDone done, Executor& exe
 // --- Leadership and unsafe recovery.
 
 void Replica::TransferLeadership(PeerId to) {
-  parts_.executor.Post(WhileAlive([this, to] {
-    if (!teardown_.is_stopped()) Handle(raft_.TransferLeadership(parts_.clock.Now(), to));
+  deps_.executor.Post(WhileAlive([this, to] {
+    if (!teardown_.is_stopped()) Handle(raft_.TransferLeadership(deps_.clock.Now(), to));
   }));
 }
 
 // Skipping the pre-vote is safe, because no peer of a new region has promised a lease.
-void Replica::LeadAtOnce(bool only_in_turn) {
-  parts_.executor.Post(WhileAlive([this, only_in_turn] {
-    if (only_in_turn && !members_.IsSuccessor(parts_.beat)) return;
-    const bool is_new = raft_.tail().last() == kFirstOfGroup && raft_.leader().IsZero() &&
+void Replica::CampaignImmediately(bool only_if_successor) {
+  deps_.executor.Post(WhileAlive([this, only_if_successor] {
+    if (only_if_successor && !members_.IsSuccessor(deps_.liveness)) return;
+    const bool is_new = raft_.tail().last() == kInitialLogId && raft_.leader().IsZero() &&
                         raft_.hard_state().vote.IsZero();
-    if (is_new && !teardown_.is_stopped()) Handle(raft_.Campaign(parts_.clock.Now()));
+    if (is_new && !teardown_.is_stopped()) Handle(raft_.Campaign(deps_.clock.Now()));
   }));
 }
 
-void Replica::TakeOver(std::vector<std::string> first_commands, UniqueFunction<void(Status)> done) {
-  parts_.executor.Post(
-      WhileAlive([this, commands = std::move(first_commands), done = std::move(done)]() mutable {
-        const std::string name = "region " + ToString(region_id());
-        if (teardown_.is_stopped() || region().IsWaiting()) {
-          return done(Status(Code::kFailedPrecondition, name + " has no data here"));
-        }
-        std::vector<Bytes> entries;
-        entries.reserve(commands.size());
-        for (std::string& command : commands) entries.emplace_back(std::move(command));
-        const Term before = raft_.term();
-        const LogId last = raft_.tail().last();
-        Handle(raft_.TakeOver(parts_.clock.Now(), std::move(entries)));
-        if (raft_.term() == before) {
-          return done(Status(Code::kFailedPrecondition,
-                             name + " has a leader, peer " + ToString(raft_.leader())));
-        }
-        RUTILE_LOG(parts_.logger, kWarn, "a region goes on without its majority, by order",
-                   {"region", ToString(region_id())}, {"last", ToString(last)},
-                   {"without", ToString(raft_.configuration())});
-        done({});
-      }));
+void Replica::ForceLeader(std::vector<std::string> first_commands,
+                          UniqueFunction<void(Status)> done) {
+  deps_.executor.Post(WhileAlive([this, commands = std::move(first_commands),
+                                  done = std::move(done)]() mutable {
+    const std::string name = "region " + ToString(region_id());
+    if (teardown_.is_stopped() || region().IsUninitialized()) {
+      return done(Status(Code::kFailedPrecondition, name + " has no data on this store"));
+    }
+    std::vector<Bytes> entries;
+    entries.reserve(commands.size());
+    for (std::string& command : commands) entries.emplace_back(std::move(command));
+    const Term before = raft_.term();
+    const LogId last = raft_.tail().last();
+    Handle(raft_.ForceLeader(deps_.clock.Now(), std::move(entries)));
+    if (raft_.term() == before) {
+      return done(Status(Code::kFailedPrecondition,
+                         name + " has a leader, peer " + ToString(raft_.leader())));
+    }
+    RUTILE_LOG(deps_.logger, kWarn,
+               "unsafe recovery: forced a leader, and the region continues without its majority",
+               {"region", ToString(region_id())}, {"last", ToString(last)},
+               {"without", ToString(raft_.configuration())});
+    done({});
+  }));
 }
 
 void Replica::ForceCommit() {
-  parts_.executor.Post(WhileAlive([this] {
-    if (teardown_.is_stopped() || region().IsWaiting()) return;
-    // A replica that applied its own removal would destroy the data that are to be saved.
+  deps_.executor.Post(WhileAlive([this] {
+    if (teardown_.is_stopped() || region().IsUninitialized()) return;
+    // A replica that applied its own removal would destroy the data that is being recovered.
     if (!raft_.configuration().IsMember(self())) return;
-    Handle(raft_.ForceCommit(parts_.clock.Now()));
+    Handle(raft_.ForceCommit(deps_.clock.Now()));
   }));
 }
 
 // --- Membership changes.
 
 void Replica::ChangeMembers(ChangeRequest request) {
-  parts_.executor.Post(WhileAlive([this, request = std::move(request)]() mutable {
+  deps_.executor.Post(WhileAlive([this, request = std::move(request)]() mutable {
     SyncLiveness();
     std::optional<RegionError> error = CheckRequest(request.epoch, request.peer);
     if (!error && !raft_.is_leader()) error = members_.NotLeaderError(raft_.leader());
     if (error) return request.done(*std::move(error));
-    Result<raft::ConfigurationChange> change = PlanChange(region(), request.steps, ViewOf(raft_));
+    Result<raft::ConfigurationChange> change =
+        PlanChange(region(), request.steps, MakeLeaderView(raft_));
     if (!change.ok()) return request.done(change.status());
-    if (split_merge_.MayBeFrozen(raft_)) {
-      return request.done(Status(
-          Code::kUnavailable, "region " + ToString(region_id()) + " has entries to apply first"));
+    if (split_merge_.MayHavePendingMerge(raft_)) {
+      return request.done(Status(Code::kUnavailable, "region " + ToString(region_id()) +
+                                                         " must first apply its pending entries"));
     }
-    auto [proposed, effects] = raft_.ProposeChange(parts_.clock.Now(), change.value());
+    auto [proposed, effects] = raft_.ProposeChange(deps_.clock.Now(), change.value());
     if (!proposed.ok()) {
       RUTILE_SOMETIMES(proposed.status().code() == Code::kUnavailable,
-                       "store: a change of members has to wait for the last one");
+                       "store: a membership change waits for the previous one");
       return request.done(proposed.status());
     }
     for (const MemberStep& step : request.steps) members_.Learn(step.peer);
-    RUTILE_LOG(parts_.logger, kInfo, "a change of members is proposed",
-               {"region", ToString(region_id())}, {"at", ToString(proposed.value().id)},
-               {"now", ToString(raft_.configuration())});
+    RUTILE_LOG(deps_.logger, kInfo, "membership change proposed", {"region", ToString(region_id())},
+               {"at", ToString(proposed.value().id)}, {"now", ToString(raft_.configuration())});
     proposals_.Push({.id = proposed.value().id,
-                     .done = AnswerMemberChange(std::move(request.done)),
-                     .since = parts_.clock.Now()});
+                     .done = WrapChangeDone(std::move(request.done)),
+                     .proposed_at = deps_.clock.Now()});
     Handle(std::move(effects));
   }));
 }
 
-// A removed peer does not receive the entry that removes it. It would ask when its leader falls
-// silent, but a hibernating peer expects silence.
+// A removed peer does not receive the entry that removes it. It would query its membership when its
+// leader falls silent, but a hibernated peer expects silence.
 void Replica::NotifyRemoved(const Region& before, int times) {
   const std::vector<Peer> removed = members_.RemovedSince(before);
-  for (const Peer& peer : removed) host_.SendNews(peer.store, peer.id, region());
+  for (const Peer& peer : removed) host_.NotifyRemovedPeer(peer.store, peer.id, region());
   if (removed.empty() || times == 1) return;
-  parts_.executor.PostAfter(kRemovalNoticeInterval, WhileAlive([this, before, times] {
-                              if (!teardown_.is_stopped()) NotifyRemoved(before, times - 1);
-                            }));
+  deps_.executor.PostAfter(kRemovalNoticeInterval, WhileAlive([this, before, times] {
+                             if (!teardown_.is_stopped()) NotifyRemoved(before, times - 1);
+                           }));
 }
 
-void Replica::OnNews(Region region) {
-  parts_.executor.Post(WhileAlive([this, remote = std::move(region)] {
+void Replica::OnRemoteRegion(Region region) {
+  deps_.executor.Post(WhileAlive([this, remote = std::move(region)] {
     teardown_.OnRemoteRegion(remote);
     if (teardown_.is_stopped()) return;
     // A merge source stays while the target on this store may still need its data.
-    const Rare<Freeze>& frozen = members_.region().frozen;
-    if (remote.IsAbsorbed() && frozen && host_.AwaitsSource(*frozen)) return;
+    const Rare<PendingMerge>& frozen = members_.region().pending_merge;
+    if (remote.IsMergedAway() && frozen && host_.IsAwaitingMergeSource(*frozen)) return;
     if (members_.OnRemoteRegion(remote, raft_)) BeginRetirement();
   }));
 }
@@ -144,18 +148,20 @@ void Replica::OnNews(Region region) {
 // --- Splits. SplitMergeState describes their stages.
 
 void Replica::Split(SplitRequest request) {
-  parts_.executor.Post(WhileAlive([this, request = std::move(request)]() mutable {
+  deps_.executor.Post(WhileAlive([this, request = std::move(request)]() mutable {
     std::optional<RegionError> error = CheckRequest(request.epoch, request.peer);
     if (!error && !raft_.is_leader()) error = members_.NotLeaderError(raft_.leader());
     if (error) return request.done(*std::move(error));
     Result<SplitCommand> split = PlanSplit(region(), request.keys, request.first_id);
     if (!split.ok()) return request.done(split.status());
-    const Instant now = parts_.clock.Now();
+    const Instant now = deps_.clock.Now();
     if (Status status = split_merge_.CheckSplit(region(), raft_, now); !status.ok()) {
       return request.done(status);
     }
     if (request.ids < IdsForSplit(region(), request.keys.size())) {
-      return request.done(Status(Code::kUnavailable, "the region has more members by now"));
+      return request.done(
+          Status(Code::kUnavailable,
+                 "the region has gained peers since the ids for the split were allocated"));
     }
     std::vector<Bytes> payloads;
     payloads.emplace_back(EncodeSplit(split.value()));
@@ -170,11 +176,11 @@ void Replica::Split(SplitRequest request) {
       return request.done(RegionError(members_.NotLeaderError(raft_.leader())));
     }
     split_merge_.OnSplitProposed(proposed->id, now);
-    RUTILE_LOG(parts_.logger, kInfo, "a region is split", {"region", ToString(region_id())},
+    RUTILE_LOG(deps_.logger, kInfo, "region split proposed", {"region", ToString(region_id())},
                {"at", ToString(proposed->id)}, {"parts", std::to_string(request.keys.size() + 1)});
-    WriteDone done =
-        AnswerSplit(PartsOf(region(), split.value()), std::move(request.done), parts_.executor);
-    proposals_.Push({.id = proposed->id, .done = std::move(done), .since = now});
+    WriteDone done = WrapSplitDone(RegionsAfterSplit(region(), split.value()),
+                                   std::move(request.done), deps_.executor);
+    proposals_.Push({.id = proposed->id, .done = std::move(done), .proposed_at = now});
     Handle(std::move(effects));
   }));
 }
@@ -186,67 +192,69 @@ void Replica::ReportRegion() {
   host_.OnRegionApplied(*update.region, update.children, leads);
   if (update.children.empty()) return;
   RUTILE_SOMETIMES(!leads, "store: a follower splits its region");
-  split_merge_.OnChildrenStarted(parts_.engine.WrittenSequence());
+  split_merge_.OnChildrenStarted(deps_.engine.WrittenSequence());
   // A heartbeat tells the followers that the split is committed, so they can vote in the children.
-  if (leads) return Handle(raft_.Beat(parts_.clock.Now()));
-  split_merge_.RememberLeaderless(update.children, parts_.clock.Now());
+  if (leads) return Handle(raft_.BroadcastHeartbeat(deps_.clock.Now()));
+  split_merge_.RememberLeaderless(update.children, deps_.clock.Now());
 }
 
 bool Replica::DeferSnapshot(StoreId from, raft::Message& message) {
   const bool awaits_apply = split_merge_.MayHaveUnappliedSplit(raft_, rebuild_.is_apply_stuck());
-  if (!awaits_apply && !split_merge_.HasUnflushedSplit(parts_.engine.DurableSequence())) {
+  if (!awaits_apply && !split_merge_.HasUnflushedSplit(deps_.engine.DurableSequence())) {
     return false;
   }
   auto retry = [this, from, deferred = std::move(message)]() mutable {
     OnMessage(from, std::move(deferred));
   };
   if (awaits_apply) {
-    parts_.executor.PostAfter(kDeferredSnapshotInterval, WhileAlive(std::move(retry)));
+    deps_.executor.PostAfter(kDeferredSnapshotInterval, WhileAlive(std::move(retry)));
   } else {
-    parts_.background.Post(WhileAlive([this, retry = std::move(retry)]() mutable {
-      if (Status status = parts_.engine.Flush(); !status.ok()) return host_.OnFailure(status);
+    deps_.background.Post(WhileAlive([this, retry = std::move(retry)]() mutable {
+      if (Status status = deps_.engine.Flush(); !status.ok()) return host_.OnFailure(status);
       retry();
     }));
   }
   return true;
 }
 
-// --- Merges. The two replicas may run on different executors, so the target waits before it
-// commits the merge until the source has stopped. See docs/design/merge.md.
+// --- Merges. The two replicas may run on different executors, so the target waits for the source
+// to stop before it commits the merge. See docs/design/merge.md.
 
-void Replica::MakeRoom(Growth growth) {
-  // An earlier descriptor that reached the store afterwards would take the keys away again.
+void Replica::AcquireRange(RangeExpansion expansion) {
+  // An earlier descriptor must be reported first, or it would shrink the key range again.
   if (teardown_.is_stopped()) ReportRegion();
   const bool has_unreported = inbox_.HasRegionUpdate() || !split_merge_.unreported().empty();
-  const Room room = has_unreported ? Room::kNotYet : host_.MakeRoom(growth);
-  if (room != Room::kNotYet) return apply_.OnRoom(room);
-  parts_.executor.PostAfter(kMakeRoomInterval,
-                            WhileAlive([this, growth = std::move(growth)] { MakeRoom(growth); }));
+  const RangeTransfer result =
+      has_unreported ? RangeTransfer::kPending : host_.AcquireRange(expansion);
+  if (result != RangeTransfer::kPending) return apply_.OnRangeTransfer(result);
+  deps_.executor.PostAfter(
+      kAcquireRangeInterval,
+      WhileAlive([this, expansion = std::move(expansion)] { AcquireRange(expansion); }));
 }
 
-Room Replica::Yield(const Freeze& freeze) {
-  parts_.executor.Post(WhileAlive([this, freeze] {
-    if (teardown_.AcceptMerge(region(), freeze)) Stop(Teardown::Disposal::kMerge);
+RangeTransfer Replica::StopForMerge(const PendingMerge& merge) {
+  deps_.executor.Post(WhileAlive([this, merge] {
+    if (teardown_.AcceptMerge(region(), merge)) Stop(Teardown::Disposal::kMerge);
   }));
   return teardown_.merge_result();
 }
 
-// --- Re-replication. RebuildState describes the protocol.
+// --- Rebuilds. RebuildState describes the protocol.
 
 void Replica::OnDamage(DataState state) {
-  parts_.executor.Post(WhileAlive([this, state] { SetDataState(state); }));
+  deps_.executor.Post(WhileAlive([this, state] { SetDataState(state); }));
 }
 
 void Replica::OnApplyDamage(const Status& status, bool is_stuck) {
-  RUTILE_LOG(parts_.logger, kError,
-             is_stuck ? "the replica cannot go on, since its data are damaged"
-                      : "a command is given up, since it concerns damaged data",
+  RUTILE_LOG(deps_.logger, kError,
+             is_stuck ? "replica has stopped applying its log because its data is damaged"
+                      : "skipped a command because it touches damaged data",
              {"region", ToString(region_id())}, {"peer", ToString(self())},
              {"error", status.ToString()});
   if (!is_stuck) return;
   // A sole replica has no peer to get its data from.
-  if (gate().region->peers.size() == 1) return host_.OnFailure(status);
-  parts_.executor.Post(WhileAlive([this] {
+  if (lease_state().region->peers.size() == 1) return host_.OnFailure(status);
+  deps_.executor.Post(WhileAlive([this] {
     rebuild_.OnApplyStuck();
     if (!rebuild_.is_damaged()) SetDataState(DataState::kDamaged);
     host_.OnStuck(region_id());
@@ -268,7 +276,7 @@ bool Replica::MayRebuild() const {
 
 void Replica::RepeatRebuildQuery() {
   if (!rebuild_.RenewQueryTimer(teardown_.is_stopped())) return;
-  parts_.executor.PostAfter(kRebuildQueryInterval, WhileAlive([this] { RepeatRebuildQuery(); }));
+  deps_.executor.PostAfter(kRebuildQueryInterval, WhileAlive([this] { RepeatRebuildQuery(); }));
   SendRebuildQuery();
 }
 
@@ -282,22 +290,24 @@ void Replica::SendRebuildQuery() {
 }
 
 void Replica::OnRebuildQuery(StoreId from, const RebuildQuery& query) {
-  parts_.executor.Post(WhileAlive([this, from, query] {
+  deps_.executor.Post(WhileAlive([this, from, query] {
     if (teardown_.is_stopped() || !raft_.is_leader()) return;
-    if (!rebuild_.Permit(query, region(), ViewOf(raft_), parts_.beat, parts_.clock.Now())) return;
+    if (!rebuild_.Permit(query, region(), MakeLeaderView(raft_), deps_.liveness, deps_.clock.Now()))
+      return;
     host_.Send(from, Encode(RebuildPermit{
                          .region = region_id(), .peer = query.peer, .number = query.number}));
   }));
 }
 
 void Replica::OnRebuildPermit(const RebuildPermit& permit) {
-  parts_.executor.Post(WhileAlive([this, permit] {
+  deps_.executor.Post(WhileAlive([this, permit] {
     if (!MayRebuild() || !rebuild_.AnswersLastQuery(permit)) return;
-    RUTILE_SOMETIMES(true, "store: a damaged replica starts over");
-    RUTILE_LOG(parts_.logger, kWarn, "the replica's data are damaged: it gets them anew",
+    RUTILE_SOMETIMES(true, "store: a damaged replica is rebuilt");
+    RUTILE_LOG(deps_.logger, kWarn,
+               "replica data is damaged: rebuilding the replica from a snapshot",
                {"region", ToString(region_id())}, {"peer", ToString(self())},
                {"last", ToString(raft_.tail().last())});
-    parts_.beat.Withdraw();  // The new replica will not know of this one's lease promise.
+    deps_.liveness.WithdrawSupport();  // The new replica will not know of this one's lease promise.
     Stop(Teardown::Disposal::kRebuild);
   }));
 }
@@ -305,7 +315,7 @@ void Replica::OnRebuildPermit(const RebuildPermit& permit) {
 // --- Teardown.
 
 void Replica::Retire() {
-  parts_.executor.Post(WhileAlive([this] {
+  deps_.executor.Post(WhileAlive([this] {
     teardown_.MarkRemoved();
     BeginRetirement();
   }));
@@ -315,11 +325,11 @@ void Replica::Retire() {
 void Replica::BeginRetirement() {
   if (teardown_.is_stopped()) return;
   // A committed entry may be a split, and no other store may have the data of the child region.
-  if (teardown_.BeginRetiring() && !region().IsWaiting()) {
+  if (teardown_.BeginRetiring() && !region().IsUninitialized()) {
     split_merge_.RequireReplay(raft_.tail().committed());
   }
   if (split_merge_.MustReplay(raft_, rebuild_.is_apply_stuck())) return;
-  RUTILE_LOG(parts_.logger, kInfo, "a replica is not needed here any more",
+  RUTILE_LOG(deps_.logger, kInfo, "replica is no longer needed on this store and will be destroyed",
              {"region", ToString(region_id())}, {"peer", ToString(self())});
   Stop(Teardown::Disposal::kDestroy);
 }
@@ -330,9 +340,10 @@ void Replica::Stop(Teardown::Disposal disposal) {
                    "store: a replica is retired while entries are being applied");
   RUTILE_SOMETIMES(is_installing(),
                    "store: a replica is retired while a snapshot is being installed");
-  // A confirmed read that has not taken its engine snapshot yet must ask again, and then fails.
+  // A confirmed read that has not taken its engine snapshot yet must be confirmed again, and then
+  // fails.
   reads_.Invalidate();
-  PublishGate();
+  PublishLeaseState();
 
   proposals_.Abandon("the replica was removed from this store");
   const RegionError gone = RegionNotFound{region_id()};
@@ -343,7 +354,7 @@ void Replica::Stop(Teardown::Disposal disposal) {
 
   host_.OnReplicaStopped(*this);
   apply_.PushStop([this](const Region& applied) {
-    parts_.executor.Post(WhileAlive([this, applied] {
+    deps_.executor.Post(WhileAlive([this, applied] {
       teardown_.OnApplyStopped(applied);
       MaybeFinishTeardown();
     }));
@@ -356,11 +367,11 @@ void Replica::MaybeFinishTeardown() {
   split_merge_.AddUpdate(inbox_.TakeRegionUpdate());
   ReportRegion();
   const Region& applied = teardown_.applied_region();
-  switch (teardown_.Dispose(rebuild_.is_apply_stuck())) {
-    case Teardown::Disposal::kMerge: return;  // The target learns of it through Yield().
+  switch (teardown_.FinalizeDisposal(rebuild_.is_apply_stuck())) {
+    case Teardown::Disposal::kMerge: return;  // The target learns of it through StopForMerge().
     case Teardown::Disposal::kRebuild:
-      return host_.OnStartsOver(applied, self(),
-                                WithoutLog(raft_.hard_state(), raft_.tail().last()));
+      return host_.OnReadyToRebuild(applied, self(),
+                                    HardStateAfterLogLoss(raft_.hard_state(), raft_.tail().last()));
     case Teardown::Disposal::kDestroy:
       return host_.OnRetired(self(), applied, teardown_.newest_region(), teardown_.is_removed());
   }

@@ -23,35 +23,35 @@ namespace rutile::store {
 
 class DiskMonitor;
 
-// What a replica uses. All outlive it.
-struct ReplicaParts {
+// The dependencies of a replica. All of them outlive it.
+struct ReplicaDeps {
   const Clock& clock;
   FileSystem& files;
   engine::KvEngine& engine;
   wal::LogWriter& log_writer;
   wal::Wal& wal;
-  Executor& executor;
+  Executor& executor;  // The region's executor, which owns the replica's state.
   Ticker& ticker;
-  NodeBeat& beat;
+  StoreLiveness& liveness;
   Executor& apply_executor;
   ApplyGroup& apply_group;
-  Executor& background;
+  Executor& background;  // Runs blocking work.
   Logger& logger;
-  LogMemory& log_memory;  // Of all regions together, as the next two.
+  LogMemory& log_memory;  // This and the next two are shared by all regions.
   LogMetrics& log_metrics;
-  DataWatcher* data_watcher = nullptr;  // None: nobody asks for it.
+  DataWatcher* data_watcher = nullptr;  // Optional.
   const DiskGuard& disk;
   const DiskMonitor& disk_monitor;
-  raft::Observer* observer = nullptr;  // Of its core.
+  raft::Observer* observer = nullptr;  // An optional observer of the Raft core.
 };
 
-// What a restart found.
+// The state of a replica that recovery found on disk.
 struct RecoveredReplica {
-  wal::RegionLog log = {};  // Empty for a new replica.
-  LogSlice resident = {};   // The entries after the applied position.
-  LogId applied = {};
-  bool fresh = false;
-  bool install_pending = false;  // The log begins with a snapshot the engine does not hold yet.
+  wal::RegionLog log = {};       // Empty for a new replica.
+  LogSlice resident = {};        // The entries after the applied position.
+  LogId applied = {};            // The position that the engine holds.
+  bool fresh = false;            // See raft::Raft::Start.
+  bool install_pending = false;  // The log starts after a snapshot that the engine lacks.
   Index replay_to = {};          // See SplitMergeState.
 };
 

@@ -15,47 +15,59 @@ namespace rutile::store {
 
 class Replica;
 
-// What a replica asks of the store. Called on the replica's executor.
+// The interface through which a replica uses its store. Methods are called on the replica's
+// executor unless they are marked "any thread".
 class ReplicaHost {
  public:
   virtual ~ReplicaHost() = default;
   virtual void Send(StoreId to, std::string message) = 0;
   virtual void SendSnapshot(RegionId region, PeerId from, const Peer& to, Term term) = 0;
-  // It would do `to` no good any more. OnSnapshotSent() follows if it was on its way.
+  // Cancels a snapshot that is no longer useful to `to`. Replica::OnSnapshotSent() follows if it
+  // was in transit.
   virtual void DropSnapshot(RegionId region, PeerId to) = 0;
-  // The engine or the log failed. Any thread.
+  // Reports a failure of the engine or the log. Any thread.
   virtual void OnFailure(const Status& status) = 0;
-  // Leader, term or members of the region have changed.
+  // Reports that the region's leader, term or members have changed.
   virtual void OnStateChanged(const Replica& replica) = 0;
-  // The region's descriptor has changed, and the engine has all that it says. `parts` were split
-  // off from it, and are there as regions of their own; `leads`: from here.
-  virtual void OnRegionApplied(const Region& region, const std::vector<Region>& parts,
+  // Reports that a new descriptor has been applied to the engine. `children` were split off from
+  // the region and are in the engine as regions of their own. `leads` is true if this replica is
+  // the leader.
+  virtual void OnRegionApplied(const Region& region, const std::vector<Region>& children,
                                bool leads) = 0;
-  // What the region was when it had the epoch `known`, as far as that is here: itself, and what was
-  // split off since.
-  virtual std::vector<Region> PartsSince(const RegionEpoch& known, const Region& region) const = 0;
-  // Of earlier splits: whoever leads what was left leads these, too, where nobody does yet.
-  virtual void LeadParts(const std::vector<RegionId>& parts) = 0;
-  // Asked until it is made: the source has stopped or is gone, and its keys are the target's.
-  virtual Room MakeRoom(const Growth& growth) = 0;
-  virtual void OnAbsorbed(const Region& source) = 0;  // See ApplyQueue::Callbacks. Any thread.
-  // Whether the target's replica here may still come to absorb the source by its log.
-  virtual bool AwaitsSource(const Freeze& freeze) const = 0;
-  // What the store's ReadAdmission says; on the replica's executor. Empty: nobody is there to.
-  virtual std::string AdmitRead(RegionId region, std::string_view question) = 0;
-  // The replica takes no further part in its region.
+  // Returns the regions on this store that make up what `region` was in the epoch `known`: the
+  // region itself and those that were split off since.
+  virtual std::vector<Region> RegionsSplitSince(const RegionEpoch& known,
+                                                const Region& region) const = 0;
+  // Starts elections in those `children` of an earlier split that have no leader yet. The parent's
+  // new leader calls this.
+  virtual void CampaignInChildren(const std::vector<RegionId>& children) = 0;
+  // Moves the key range of a merge source to its target. The target polls until the result is not
+  // kPending. kComplete means that the source has stopped or is gone, and that the target owns its
+  // keys.
+  virtual RangeTransfer AcquireRange(const RangeExpansion& expansion) = 0;
+  virtual void OnMergeCommitted(
+      const Region& source) = 0;  // See ApplyQueue::Callbacks. Any thread.
+  // Returns whether the target's replica on this store may still commit `merge` from its log.
+  virtual bool IsAwaitingMergeSource(const PendingMerge& merge) const = 0;
+  // Returns the response of the store's ReadAdmission to `request`, or an empty string if there is
+  // no ReadAdmission.
+  virtual std::string AdmitRead(RegionId region, std::string_view request) = 0;
+  // Reports that the replica no longer takes part in its region.
   virtual void OnReplicaStopped(const Replica& replica) = 0;
-  // Tells `peer` on store `to`, which does not know that it was removed.
-  virtual void SendNews(StoreId to, PeerId peer, const Region& region) = 0;
-  // Asks stores, which had members at least once, whether `self` is a member still.
-  virtual void AskMembers(RegionId region, PeerId self, const std::vector<StoreId>& stores) = 0;
-  // The replica cannot apply its log any more, because of damaged data.
+  // Sends `region` to `peer` on store `to`, which does not know that it was removed.
+  virtual void NotifyRemovedPeer(StoreId to, PeerId peer, const Region& region) = 0;
+  // Asks `stores`, which have or had peers of the region, whether `self` is still a member.
+  virtual void QueryMembership(RegionId region, PeerId self,
+                               const std::vector<StoreId>& stores) = 0;
+  // Reports that corrupt data keeps the replica from applying its log.
   virtual void OnStuck(RegionId region) = 0;
-  // Nothing of this replica is at work any more: it gives up its log and its data, and another
-  // takes its place that begins with `state`.
-  virtual void OnStartsOver(const Region& applied, PeerId self, const raft::HardState& state) = 0;
-  // Nothing of this replica is at work any more, and nothing will be: what it has on disk may be
-  // destroyed. `last` is the newest descriptor that it knows; `is_removed`: whatever that says.
+  // Reports that a replica that is to be rebuilt has nothing in flight. The store discards its log
+  // and data, and replaces it with an empty replica that starts with `state`.
+  virtual void OnReadyToRebuild(const Region& applied, PeerId self,
+                                const raft::HardState& state) = 0;
+  // Reports that a retired replica has nothing in flight, so that its log and data may be
+  // destroyed. `last` is the newest descriptor that it knows. If `is_removed` is set, the peer was
+  // removed regardless of what `last` says.
   virtual void OnRetired(PeerId self, const Region& applied, const Region& last,
                          bool is_removed) = 0;
 };

@@ -46,7 +46,7 @@ void ReplicaInbox::OnLogWriteSubmitted() {
 bool ReplicaInbox::OnLogWriteDurable(const raft::Mark& mark) {
   MutexLock lock(mutex_);
   --log_writes_in_flight_;
-  // Writes become durable in order, so the newest mark covers all earlier ones.
+  // Writes become durable in order, so the newest write token covers all earlier ones.
   return !std::exchange(durable_, mark).has_value();
 }
 

@@ -13,8 +13,8 @@
 
 namespace rutile::store {
 
-// Collects what other threads have for a replica: client requests, completed log writes and the
-// progress of apply.
+// Collects the input that other threads send to a replica: client requests, completed log writes
+// and the progress of apply.
 //
 // Input of one kind is coalesced. A producer learns whether its input is the first since the last
 // Take, and only then schedules a task. That task takes everything that has accumulated, so a busy
@@ -43,10 +43,11 @@ class ReplicaInbox {
   void OnLogWriteSubmitted();
   // Returns true if the caller must schedule a task that calls TakeDurable().
   bool OnLogWriteDurable(const raft::Mark& mark);
-  // Completes a write that only compacted the log, which the Raft core need not hear of. Returns
+  // Completes a write that only compacted the log, which is not reported to the Raft core. Returns
   // true if it was the last write that DrainLogWrites() was waiting for.
   bool OnCompactionDurable();
-  // Returns the newest durable mark. REQUIRES: OnLogWriteDurable() has asked for this call.
+  // Returns the newest durable write token. REQUIRES: OnLogWriteDurable() has returned true since
+  // the last call.
   raft::Mark TakeDurable();
   // Returns whether no log write is in flight, and starts waiting for that.
   bool DrainLogWrites();
@@ -55,9 +56,10 @@ class ReplicaInbox {
 
   // Returns true if the caller must schedule a task that calls TakeApplied().
   bool OnApplied(Index index);
-  // Returns the newest applied index. REQUIRES: OnApplied() has asked for this call.
+  // Returns the newest applied index. REQUIRES: OnApplied() has returned true since the last call.
   Index TakeApplied();
-  // Needs no task of its own, because OnApplied() or the end of apply follows.
+  // Queues a descriptor change. It needs no task of its own, because OnApplied() or the end of
+  // apply follows.
   void OnRegionUpdate(RegionUpdate update);
   RegionUpdate TakeRegionUpdate();
   bool HasRegionUpdate() const;
@@ -71,7 +73,7 @@ class ReplicaInbox {
   std::vector<WriteRequest> writes_ GUARDED_BY(mutex_);
   std::vector<ReadRequest> reads_ GUARDED_BY(mutex_);
   bool is_closed_ GUARDED_BY(mutex_) = false;
-  bool is_draining_ GUARDED_BY(mutex_) = false;
+  bool is_draining_ GUARDED_BY(mutex_) = false;  // Set by DrainLogWrites().
   std::size_t log_writes_in_flight_ GUARDED_BY(mutex_) = 0;
   // Each of these two is set exactly while a task that takes it is scheduled.
   std::optional<raft::Mark> durable_ GUARDED_BY(mutex_);

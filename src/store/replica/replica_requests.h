@@ -20,40 +20,45 @@
 
 namespace rutile::store {
 
-// A command on its way into the log.
+// A command that is to be proposed to a region's log.
 struct WriteRequest {
   std::string payload = {};  // Encoded for the group's state machine.
-  // What the client believed; zero or absent parts are not compared.
+  // The client's view of the region. A field that is zero or absent is not checked.
   std::optional<RegionEpoch> epoch = {};
   PeerId peer = {};
   Term term = {};
   Priority priority = Priority::kNormal;
   WriteDone done = {};
-  // Once, before `done`: see Store::Write().
-  Task on_office_lost = {};
+  // Runs at most once, before `done`, if the leader steps down with the write undecided. See
+  // Store::Write().
+  Task on_step_down = {};
   std::shared_ptr<RequestTrace> trace = {};
-  Admitted admitted = {};  // By the replica.
+  AdmissionPermit admitted = {};  // Set by the replica.
 };
 
-// Where the moment of a linearizable read lies: `done` runs once the state machine holds every
-// write that was acknowledged, or shown by another replica, before the question. Runs on the
-// replica's executor: it should only post. What it finds holds for an engine snapshot that is taken
-// while gate().generation is the same as in `done`.
+// A request to confirm a linearizable read through ReadIndex. `done` runs once the state machine
+// holds every write that was acknowledged, or exposed by another replica, before the request. It
+// runs on the replica's executor, so it should only post a task.
+//
+// The confirmation is valid for any engine snapshot that is taken while
+// Replica::lease_state().generation is the same as it was in `done`.
 struct ReadRequest {
-  // `answer`: to `question`, if there was one, by the store of the leader that named the moment,
-  // at that moment or before.
-  using Done = UniqueFunction<void(std::optional<RegionError> error, std::string answer)>;
+  // `admission_response` is the reply to `admission_request`, if there was one. The leader's store
+  // produced it no later than the leader chose the read index.
+  using Done =
+      UniqueFunction<void(std::optional<RegionError> error, std::string admission_response)>;
 
+  // The client's view of the region, as in WriteRequest.
   std::optional<RegionEpoch> epoch = {};
   PeerId peer = {};
-  bool from_follower = false;  // A follower may ask the leader on the reader's behalf.
+  bool from_follower = false;  // If set, a follower may serve the read.
   Priority priority = Priority::kNormal;
-  std::string question = {};  // For the ReadAdmission of the leader's store; or empty.
+  std::string admission_request = {};  // For the leader's ReadAdmission. It may be empty.
   Done done = {};
-  std::string answer = {};  // Once the replica has it.
-  Admitted admitted = {};   // By the replica.
+  std::string admission_response = {};  // Set by the replica.
+  AdmissionPermit admitted = {};        // Set by the replica.
 
-  void Refuse(RegionError error) { done(std::move(error), {}); }
+  void Reject(RegionError error) { done(std::move(error), {}); }
 };
 
 // Client requests that a replica has admitted but not yet given to the Raft core.
@@ -64,13 +69,13 @@ struct RequestBatch {
   std::size_t size() const { return writes.size() + reads.size(); }
   void Fail(const RegionError& error) {
     for (WriteRequest& write : writes) write.done(error);
-    for (ReadRequest& read : reads) read.Refuse(error);
+    for (ReadRequest& read : reads) read.Reject(error);
   }
 };
 
-// Cuts the region at `keys`, in the form that borders have. The parts get ids from `first_id` on,
-// of which there are `ids`, all new. `done` runs on an executor of the store, once the parts are
-// applied on the leader.
+// A request to split a region at `keys`, which are encoded like region boundaries. The `ids` unused
+// ids from `first_id` on are available for the children and their peers. `done` runs on an executor
+// of the store, once the leader has applied the split.
 struct SplitRequest {
   std::vector<std::string> keys = {};
   std::uint64_t first_id = 0;
@@ -80,8 +85,8 @@ struct SplitRequest {
   SplitDone done = {};
 };
 
-// A change of the group's members. The parts that say what the client believed are as in
-// WriteRequest. `done` runs on an executor of the replica: it should only post.
+// A request for a membership change. `epoch` and `peer` are checked as in WriteRequest. `done` runs
+// on an executor of the replica, so it should only post a task.
 struct ChangeRequest {
   std::vector<MemberStep> steps = {};
   std::optional<RegionEpoch> epoch = {};

@@ -12,7 +12,8 @@
 
 namespace rutile::store {
 
-// Numbers of one replica, for status pages and metrics.
+// A point-in-time copy of one replica's state, for status pages and metrics. raft::LogTail defines
+// the log positions.
 struct ReplicaStatus {
   Region region = {};
   PeerId self = {};
@@ -24,17 +25,17 @@ struct ReplicaStatus {
   Index committed = {};
   Index durable = {};
   Index last = {};
-  std::vector<raft::TermRun> terms = {};  // Of the end of the log: the newest runs, in their order.
+  std::vector<raft::TermRun> terms = {};  // The newest terms in the log, oldest first.
   Index applying = {};
   Index submitted = {};
-  Index first_resident = {};  // last + 1: no payload is in memory.
+  Index first_resident = {};  // It is last + 1 if no payload is cached.
   std::size_t resident_bytes = 0;
-  std::uint64_t log_segments = 0;            // See wal::Wal::SegmentsSince().
-  std::vector<raft::PeerStatus> peers = {};  // On the leader.
-  bool quiet = false;                        // Its clock is stopped: there is nothing to do.
+  std::uint64_t log_segments = 0;            // See wal::Wal::PinnedSegmentCount().
+  std::vector<raft::PeerStatus> peers = {};  // Set only on the leader.
+  bool hibernated = false;                   // The region is idle and gets no ticks.
   std::optional<Index> impaired_until = {};  // See raft::HardState.
-  std::string poisoned = {};
-  // What waits for an answer: see Admission.
+  std::string poisoned = {};                 // Not empty if the replica is poisoned.
+  // The admitted requests that have not completed. See Admission.
   std::size_t waiting_writes = 0;
   std::size_t waiting_write_bytes = 0;
   std::size_t waiting_reads = 0;

@@ -10,11 +10,11 @@ bool Teardown::BeginRetiring() {
   return true;
 }
 
-bool Teardown::AcceptMerge(const Region& region, const Freeze& freeze) {
+bool Teardown::AcceptMerge(const Region& region, const PendingMerge& merge) {
   if (disposal_ == Disposal::kMerge) return false;  // The target repeats its request.
-  if (!is_stopped() && region.frozen && *region.frozen == freeze) return true;
-  RUTILE_SOMETIMES(true, "store: a source has lost its data before it is absorbed");
-  merge_result_.store(Room::kSourceLost);
+  if (!is_stopped() && region.pending_merge && *region.pending_merge == merge) return true;
+  RUTILE_SOMETIMES(true, "store: a merge source loses its data before the merge is committed");
+  merge_result_.store(RangeTransfer::kSourceLost);
   return false;
 }
 
@@ -23,9 +23,9 @@ void Teardown::Stop(Disposal disposal) {
   disposal_ = disposal;
 }
 
-Teardown::Disposal Teardown::Dispose(bool is_apply_stuck) {
+Teardown::Disposal Teardown::FinalizeDisposal(bool is_apply_stuck) {
   if (disposal_ != Disposal::kMerge) return disposal_;
-  merge_result_.store(is_apply_stuck ? Room::kSourceLost : Room::kMade);
+  merge_result_.store(is_apply_stuck ? RangeTransfer::kSourceLost : RangeTransfer::kComplete);
   return is_apply_stuck ? Disposal::kDestroy : Disposal::kMerge;
 }
 

@@ -9,7 +9,7 @@
 
 namespace rutile::store {
 
-// Tracks the steps by which a replica ends, and decides what becomes of its data.
+// Tracks the steps by which a replica shuts down, and decides what happens to its data.
 //
 //   running -> retiring -> stopped -> finished
 //
@@ -22,18 +22,18 @@ namespace rutile::store {
 // from any thread.
 class Teardown {
  public:
-  // What becomes of the replica's data.
+  // The final treatment of the replica's data.
   enum class Disposal : std::uint8_t {
     kDestroy,  // The peer is not a member any more.
-    kMerge,    // The target of a merge takes them over.
-    kRebuild,  // They are damaged. An empty replica takes this one's place.
+    kMerge,    // The target of a merge takes the data over.
+    kRebuild,  // The data is corrupt. An empty replica replaces this one.
   };
 
   // Returns true if the replica was running until now.
   bool BeginRetiring();
-  // Decides on a merge target's request for the data. Returns true if the replica must now stop
-  // with kMerge. If it is not frozen for that merge, merge_result() reports the source as lost.
-  bool AcceptMerge(const Region& region, const Freeze& freeze);
+  // Handles a merge target's request for the data. Returns true if the replica must now stop with
+  // kMerge. If it has not prepared that merge, merge_result() reports the source as lost.
+  bool AcceptMerge(const Region& region, const PendingMerge& merge);
   // REQUIRES: !is_stopped().
   void Stop(Disposal disposal);
   // Records the descriptor that the apply queue ended with.
@@ -44,7 +44,7 @@ class Teardown {
   void Finish() { phase_ = Phase::kFinished; }
   // Returns the final disposal, and sets merge_result() for a merge source. A source that could not
   // apply its whole log is of no use to the target, and is destroyed.
-  Disposal Dispose(bool is_apply_stuck);
+  Disposal FinalizeDisposal(bool is_apply_stuck);
 
   // Records that the peer was removed, whatever the known descriptors say.
   void MarkRemoved() { is_removed_ = true; }
@@ -54,7 +54,7 @@ class Teardown {
   bool is_retiring() const { return phase_ == Phase::kRetiring; }
   bool is_stopped() const { return phase_ >= Phase::kStopped; }
   bool is_removed() const { return is_removed_; }
-  Room merge_result() const { return merge_result_.load(); }
+  RangeTransfer merge_result() const { return merge_result_.load(); }
   // These two require that OnApplyStopped() was called.
   const Region& applied_region() const { return *applied_region_; }
   const Region& newest_region() const;
@@ -63,11 +63,11 @@ class Teardown {
   enum class Phase : std::uint8_t { kRunning, kRetiring, kStopped, kFinished };
 
   Rare<Region> applied_region_;
-  Rare<Region> remote_region_;              // The one with the highest conf_version.
+  Rare<Region> remote_region_;              // The remote descriptor with the highest conf_version.
   Phase phase_ = Phase::kRunning;           // It only advances.
   Disposal disposal_ = Disposal::kDestroy;  // It is set once, by Stop().
   bool is_removed_ = false;
-  std::atomic<Room> merge_result_ = Room::kNotYet;
+  std::atomic<RangeTransfer> merge_result_ = RangeTransfer::kPending;
 };
 
 }  // namespace rutile::store

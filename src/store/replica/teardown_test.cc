@@ -20,24 +20,25 @@ TEST(Teardown, FinishesOnceAndOnlyAfterApplyHasStopped) {
 }
 
 TEST(Teardown, AMergeSourceHandsOverItsDataUnlessApplyIsStuck) {
-  const Freeze freeze{.target = RegionId(8)};
-  const Region source{.frozen = freeze};
+  const PendingMerge merge{.target = RegionId(8)};
+  const Region source{.pending_merge = merge};
   for (const bool is_stuck : {false, true}) {
     Teardown teardown;
-    ASSERT_TRUE(teardown.AcceptMerge(source, freeze));
+    ASSERT_TRUE(teardown.AcceptMerge(source, merge));
     teardown.Stop(Teardown::Disposal::kMerge);
-    EXPECT_FALSE(teardown.AcceptMerge(source, freeze));
-    EXPECT_EQ(Room::kNotYet, teardown.merge_result());
+    EXPECT_FALSE(teardown.AcceptMerge(source, merge));
+    EXPECT_EQ(RangeTransfer::kPending, teardown.merge_result());
     EXPECT_EQ(is_stuck ? Teardown::Disposal::kDestroy : Teardown::Disposal::kMerge,
-              teardown.Dispose(is_stuck));
-    EXPECT_EQ(is_stuck ? Room::kSourceLost : Room::kMade, teardown.merge_result());
+              teardown.FinalizeDisposal(is_stuck));
+    EXPECT_EQ(is_stuck ? RangeTransfer::kSourceLost : RangeTransfer::kComplete,
+              teardown.merge_result());
   }
 }
 
-TEST(Teardown, ASourceThatIsFrozenForAnotherMergeIsLost) {
+TEST(Teardown, ASourceThatPreparedAnotherMergeIsLost) {
   Teardown teardown;
-  EXPECT_FALSE(teardown.AcceptMerge({.frozen = Freeze{}}, {.target = RegionId(8)}));
-  EXPECT_EQ(Room::kSourceLost, teardown.merge_result());
+  EXPECT_FALSE(teardown.AcceptMerge({.pending_merge = PendingMerge{}}, {.target = RegionId(8)}));
+  EXPECT_EQ(RangeTransfer::kSourceLost, teardown.merge_result());
 }
 
 TEST(Teardown, TheNewestDescriptorMayComeFromAnotherStore) {

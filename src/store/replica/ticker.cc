@@ -6,8 +6,9 @@
 namespace rutile::store {
 namespace {
 
-// Most of those in the queue find that they have nothing to do, which is quick.
-constexpr std::size_t kLooksForOneAdmitted = 8;
+// Most clients in the queue quickly find that they have nothing to do, so more are visited than may
+// become active.
+constexpr std::size_t kMaxVisitsPerWakeup = 8;
 
 }  // namespace
 
@@ -16,7 +17,7 @@ void Ticker::Add(std::shared_ptr<Client> client) {
   Schedule();
 }
 
-void Ticker::RouseAll(std::deque<std::weak_ptr<Client>> clients) {
+void Ticker::WakeAll(std::deque<std::weak_ptr<Client>> clients) {
   executor_.Post([this, clients = std::move(clients)]() mutable {
     queue_.clear();
     for (std::weak_ptr<Client>& client : clients) queue_.push_back({.client = std::move(client)});
@@ -32,41 +33,42 @@ void Ticker::Run() {
   is_scheduled_ = false;
   if (awake_.empty() && queue_.empty()) return;
   Schedule();
-  const bool is_crowded = !queue_.empty() || awake_.size() > options_.places;
+  const bool is_crowded = !queue_.empty() || awake_.size() > options_.max_active;
   std::vector<Awake> due = std::exchange(awake_, {});
   awake_.reserve(due.size());
-  std::size_t taken = 0;
-  for (Awake& one : due) {
-    if (!one.client->Tick()) continue;
-    if (++one.ticks == options_.turn_ticks) {
-      if (is_crowded && one.client->GiveWay()) {
-        queue_.push_back({.client = one.client, .has_waited = true});
+  std::size_t used_slots = 0;
+  for (Awake& entry : due) {
+    if (!entry.client->Tick()) continue;
+    if (++entry.ticks == options_.slice_ticks) {
+      if (is_crowded && entry.client->TryYield()) {
+        queue_.push_back({.client = entry.client, .was_deferred = true});
         continue;
       }
-      one.ticks = 0;
-      one.has_place = false;
+      entry.ticks = 0;
+      entry.holds_slot = false;
     }
-    if (one.has_place) ++taken;
-    awake_.push_back(std::move(one));
+    if (entry.holds_slot) ++used_slots;
+    awake_.push_back(std::move(entry));
   }
-  Admit(std::min(options_.admitted_a_tick, options_.places - std::min(taken, options_.places)));
+  Admit(std::min(options_.max_wakeups_per_tick,
+                 options_.max_active - std::min(used_slots, options_.max_active)));
 }
 
-void Ticker::Admit(std::size_t most) {
+void Ticker::Admit(std::size_t limit) {
   const std::size_t first = awake_.size();
-  for (std::size_t looks = most * kLooksForOneAdmitted;
-       looks > 0 && !queue_.empty() && awake_.size() < first + most; --looks) {
+  for (std::size_t visits = limit * kMaxVisitsPerWakeup;
+       visits > 0 && !queue_.empty() && awake_.size() < first + limit; --visits) {
     const std::shared_ptr<Client> client = queue_.front().client.lock();
-    const bool has_waited = queue_.front().has_waited;
+    const bool was_deferred = queue_.front().was_deferred;
     queue_.pop_front();
     if (client == nullptr) continue;
-    if (!has_waited && client->LetsOthersFirst()) {
-      queue_.push_back({.client = client, .has_waited = true});
+    if (!was_deferred && client->ShouldDefer()) {
+      queue_.push_back({.client = client, .was_deferred = true});
     } else {
-      client->Rouse();
+      client->Wake();
     }
   }
-  for (std::size_t i = first; i < awake_.size(); ++i) awake_[i].has_place = true;
+  for (std::size_t i = first; i < awake_.size(); ++i) awake_[i].holds_slot = true;
 }
 
 }  // namespace rutile::store

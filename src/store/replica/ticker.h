@@ -10,58 +10,64 @@
 
 namespace rutile::store {
 
-// The one timer of all replicas of an executor. Those that sleep are not on its list.
+// The single timer for all replicas on one executor. Hibernated replicas are not on its list.
 //
-// When a store starts, dies or returns, a hundred thousand replicas may have something to do. If
-// all began at once, their elections would time out behind each other. So they wait in a queue, and
-// only so many are at work at a time. One that a client or a peer asks for wakes by itself, and so
-// is first.
+// When a store starts, goes down or comes back, a hundred thousand replicas may have work to do. If
+// all started at once, they would delay each other until their elections time out. So they wait in
+// a wake-up queue, and only a limited number is active at a time. A replica that gets a request or
+// a message wakes by itself and skips the queue.
+//
+// WakeAll() is thread-safe. Everything else runs on the executor.
 class Ticker {
  public:
-  // Called on the executor.
+  // A replica as the Ticker sees it. All methods are called on the executor.
   class Client {
    public:
     virtual ~Client() = default;
-    // False: it needs no more ticks, and calls Add() when it does.
+    // Returns false if the client needs no more ticks. It calls Add() when it needs them again.
     virtual bool Tick() = 0;
-    // True: another store is likely to do its work, so it goes to the back of the queue, once.
-    virtual bool LetsOthersFirst() const = 0;
-    // Its turn in the queue has come. It calls Add() if it has something to do.
-    virtual void Rouse() = 0;
-    // Others wait. True: it gets nowhere and nobody waits for it, so it goes to the back of the
-    // queue.
-    virtual bool GiveWay() = 0;
+    // Returns true if another store is likely to do the client's work. The client then moves to the
+    // back of the queue, at most once.
+    virtual bool ShouldDefer() const = 0;
+    // Called when the client reaches the front of the queue. It calls Add() if it has work to do.
+    virtual void Wake() = 0;
+    // Called at the end of a time slice while other clients are waiting. Returns true if the client
+    // is making no progress and no request waits for it. It then moves to the back of the queue.
+    virtual bool TryYield() = 0;
   };
   struct Options {
     Duration tick = Milliseconds(50);
-    int turn_ticks = 80;  // For so long one from the queue keeps its place, unless it falls asleep.
-    std::size_t places = 4096;
-    std::size_t admitted_a_tick = 768;
+    // The length of a time slice. A client from the queue holds its slot for this many ticks,
+    // unless it hibernates.
+    int slice_ticks = 80;
+    std::size_t max_active = 4096;  // The number of slots for clients from the queue.
+    std::size_t max_wakeups_per_tick = 768;
   };
 
-  // The executor is shut down before this is destroyed.
+  // `executor` must be shut down before the Ticker is destroyed.
   Ticker(const Options& options, Executor& executor) : options_(options), executor_(executor) {}
 
-  // On the executor, for one that is not on the list.
+  // Starts ticking `client`, which must not be on the list yet.
   void Add(std::shared_ptr<Client> client);
-  // Any thread. These are the queue from now on.
-  void RouseAll(std::deque<std::weak_ptr<Client>> clients);
+  // Replaces the wake-up queue with `clients`. Any thread.
+  void WakeAll(std::deque<std::weak_ptr<Client>> clients);
 
  private:
   struct Awake {
     std::shared_ptr<Client> client = {};
-    int ticks = 0;  // Of this turn.
-    bool has_place = false;
+    int ticks = 0;            // The ticks in the current time slice.
+    bool holds_slot = false;  // It counts against Options::max_active.
   };
 
   struct Queued {
     std::weak_ptr<Client> client = {};
-    bool has_waited = false;
+    bool was_deferred = false;
   };
 
   void Schedule();
   void Run();
-  void Admit(std::size_t most);
+  // Wakes clients from the queue until `limit` of them have become active.
+  void Admit(std::size_t limit);
 
   const Options options_;
   Executor& executor_;

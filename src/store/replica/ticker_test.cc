@@ -13,54 +13,55 @@
 namespace rutile::store {
 namespace {
 
-struct Sleeper final : Ticker::Client, std::enable_shared_from_this<Sleeper> {
-  Sleeper(Ticker& its_ticker, int its_work) : ticker(its_ticker), work(its_work) {}
+struct FakeClient final : Ticker::Client, std::enable_shared_from_this<FakeClient> {
+  FakeClient(Ticker& owner, int work_ticks) : ticker(owner), work(work_ticks) {}
   bool Tick() override { return is_awake = ++ticks < work; }
-  bool LetsOthersFirst() const override { return is_polite; }
-  void Rouse() override {
+  bool ShouldDefer() const override { return should_defer; }
+  void Wake() override {
     if (!std::exchange(is_awake, true)) ticker.Add(shared_from_this());
   }
-  bool GiveWay() override { return std::exchange(is_awake, false); }
+  bool TryYield() override { return std::exchange(is_awake, false); }
 
   Ticker& ticker;
-  const int work;  // In ticks.
+  const int work;  // The number of ticks until it hibernates.
   int ticks = 0;
   bool is_awake = false;
-  bool is_polite = false;
+  bool should_defer = false;
 };
 
 class TickerTest : public ::testing::Test {
  protected:
-  static constexpr std::ptrdiff_t kPlaces = 4;
+  static constexpr std::ptrdiff_t kMaxActive = 4;
 
-  void RouseTwenty(int work) {
-    for (int i = 0; i < 20; ++i) all_.push_back(std::make_shared<Sleeper>(ticker_, work));
-    ticker_.RouseAll({all_.begin(), all_.end()});
+  void WakeTwenty(int work) {
+    for (int i = 0; i < 20; ++i) all_.push_back(std::make_shared<FakeClient>(ticker_, work));
+    ticker_.WakeAll({all_.begin(), all_.end()});
     for (int tick = 0; tick < 100; ++tick) {
       world_.RunFor(Milliseconds(50));
-      ASSERT_LE(std::ranges::count(all_, true, &Sleeper::is_awake), kPlaces);
+      ASSERT_LE(std::ranges::count(all_, true, &FakeClient::is_awake), kMaxActive);
     }
   }
 
   sim::World world_{1};
   sim::SimClock clock_{world_};
   sim::SimExecutor executor_{world_, clock_, "region"};
-  Ticker ticker_{{.turn_ticks = 10, .places = kPlaces, .admitted_a_tick = 2}, executor_};
-  std::vector<std::shared_ptr<Sleeper>> all_;
+  Ticker ticker_{{.slice_ticks = 10, .max_active = kMaxActive, .max_wakeups_per_tick = 2},
+                 executor_};
+  std::vector<std::shared_ptr<FakeClient>> all_;
 };
 
-TEST_F(TickerTest, FewWorkAtATimeAndThenTheTimerStops) {
-  RouseTwenty(/*work=*/5);
-  EXPECT_EQ(std::ranges::count(all_, 5, &Sleeper::ticks), 20);
+TEST_F(TickerTest, LimitsActiveClientsAndStopsTheTimerWhenIdle) {
+  WakeTwenty(/*work=*/5);
+  EXPECT_EQ(std::ranges::count(all_, 5, &FakeClient::ticks), 20);
   const auto events = world_.events();
   world_.RunFor(Seconds(10));
   EXPECT_EQ(world_.events(), events);
 }
 
-TEST_F(TickerTest, WhoLetsOthersFirstHasItsTurnAfterThem) {
-  for (int i = 0; i < 3; ++i) all_.push_back(std::make_shared<Sleeper>(ticker_, 100));
-  all_.front()->is_polite = true;
-  ticker_.RouseAll({all_.begin(), all_.end()});
+TEST_F(TickerTest, ADeferredClientWakesAfterTheOthers) {
+  for (int i = 0; i < 3; ++i) all_.push_back(std::make_shared<FakeClient>(ticker_, 100));
+  all_.front()->should_defer = true;
+  ticker_.WakeAll({all_.begin(), all_.end()});
   world_.RunFor(Milliseconds(75));
   EXPECT_FALSE(all_.front()->is_awake);
   EXPECT_TRUE(all_.back()->is_awake);
@@ -68,9 +69,9 @@ TEST_F(TickerTest, WhoLetsOthersFirstHasItsTurnAfterThem) {
   EXPECT_TRUE(all_.front()->is_awake);
 }
 
-TEST_F(TickerTest, ThoseThatGetNowhereTakeTurns) {
-  RouseTwenty(/*work=*/1'000'000);
-  for (const auto& one : all_) EXPECT_GE(one->ticks, 10);
+TEST_F(TickerTest, ClientsWithoutProgressShareTheSlots) {
+  WakeTwenty(/*work=*/1'000'000);
+  for (const auto& client : all_) EXPECT_GE(client->ticks, 10);
 }
 
 }  // namespace

@@ -1,4 +1,4 @@
-// What becomes of the log, and of files, around a snapshot that takes its time.
+// Tests how the Raft log and the snapshot files are handled during a slow snapshot transfer.
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -22,8 +22,8 @@ class SlowSnapshotTest : public testing::SimulatedStores {
  protected:
   SlowSnapshotTest() {
     options_.kept_log_entries = 5;
-    options_.log_collect_every = Milliseconds(100);
-    options_.snapshot_part_bytes = 200;
+    options_.log_compaction_interval = Milliseconds(100);
+    options_.snapshot_chunk_bytes = 200;
     options_.snapshot_window = 1;
     options_.disk_reserve_bytes = kReserveOfLeader;
   }
@@ -44,7 +44,7 @@ class SlowSnapshotTest : public testing::SimulatedStores {
     }
     world_.RunFor(Milliseconds(500));
   }
-  // One store misses more than the others keep, and is heard again.
+  // Stops one store until it lags by more entries than the others keep, and then restarts it.
   void BeginSnapshot() {
     Begin(1);
     leader_ = AwaitLeaderOf(0);
@@ -60,7 +60,7 @@ class SlowSnapshotTest : public testing::SimulatedStores {
     }
     return "not led";
   }
-  // Its first part has come.
+  // Returns whether the snapshot's first chunk has arrived.
   bool HasBegun() { return !FilesOfBehind().empty(); }
   bool HasCaughtUp() { return At(behind_).applied == At(leader_).applied; }
   std::vector<std::string> FilesOfBehind() {
@@ -72,7 +72,7 @@ class SlowSnapshotTest : public testing::SimulatedStores {
   int next_key_ = 0;
 };
 
-TEST_F(SlowSnapshotTest, IsGivenUpWhenTheLeaderHasNoRoomForTheLogBehindIt) {
+TEST_F(SlowSnapshotTest, IsAbortedWhenTheLeaderHasNoSpaceToKeepTheLog) {
   BeginSnapshot();
   network_.SetAllLinks({.min_delay = Milliseconds(100), .max_delay = Milliseconds(100)});
   EXPECT_TRUE(world_.RunUntil([this] { return HasBegun(); }, Seconds(20)));
@@ -81,9 +81,10 @@ TEST_F(SlowSnapshotTest, IsGivenUpWhenTheLeaderHasNoRoomForTheLogBehindIt) {
   PutAndFlush(20);
   PutAndFlush(20);
   ASSERT_EQ("snapshot", StateOfBehind());
-  EXPECT_LE(At(leader_).base, position) << "what follows the snapshot is kept";
+  EXPECT_LE(At(leader_).base, position) << "the entries after the snapshot are kept";
 
-  // The third store has even less space, or the leader would hand over to it.
+  // The third store gets even less space, because the leader would otherwise transfer leadership to
+  // it.
   sim::SimFileSystem& third = processes_[(behind_ + 1) % kStores].machine->disk();
   third.SetCapacity(third.used_bytes() + kReserveOfLeader / 4);
   world_.RunFor(Seconds(2));
@@ -99,7 +100,7 @@ TEST_F(SlowSnapshotTest, IsGivenUpWhenTheLeaderHasNoRoomForTheLogBehindIt) {
 }
 
 // A crash may come after the engine was flushed and before the file was removed.
-TEST_F(SlowSnapshotTest, AStartRemovesItsFileWhenTheEngineHasTheData) {
+TEST_F(SlowSnapshotTest, ARestartRemovesTheFileWhenTheEngineHasTheData) {
   BeginSnapshot();
   world_.RunFor(Seconds(10));
   ASSERT_TRUE(HasCaughtUp());

@@ -13,22 +13,23 @@
 namespace rutile::store {
 namespace {
 
-// A block in the file: length of the records, u32; their crc32c, u32; the records.
-constexpr std::size_t kBlockHeader = 8;
-constexpr std::size_t kMaxBlock = std::size_t{64} << 20;
+// A block in the file consists of the length of its records (u32), their CRC-32C (u32), and the
+// records.
+constexpr std::size_t kBlockHeaderBytes = 8;
+constexpr std::size_t kMaxBlockBytes = std::size_t{64} << 20;
 
-constexpr char kUnfinished[] = ".part";
-// As large as those that the engine makes itself.
-constexpr std::uint64_t kTableBytes = std::uint64_t{16} << 20;
-// Marks a record that names a table.
-constexpr std::uint8_t kTable = 0x80;
+constexpr char kUnfinishedSuffix[] = ".part";
+// This matches the size of the SSTs that the engine writes itself.
+constexpr std::uint64_t kTargetSstBytes = std::uint64_t{16} << 20;
+// This bit of the column family byte marks a record that refers to an SST.
+constexpr std::uint8_t kSstFlag = 0x80;
 
 std::string PathOf(RegionId region, LogId id) {
   return std::string(SnapshotFile::Directory()) + "/" + ToString(region) + "-" +
          ToString(id.index) + "-" + ToString(id.term);
 }
 
-std::string TablePath(const std::string& path, std::uint64_t number) {
+std::string SstPath(const std::string& path, std::uint64_t number) {
   return fmt::format("{}.{}", path, number);
 }
 
@@ -38,21 +39,22 @@ struct RecordView {
   std::string_view value = {};
 };
 
-// Moves `*block` behind its first record; nothing when that is broken.
-std::optional<RecordView> TakeRecord(std::string_view* block) {
+// Parses the first record of `*block` and advances `*block` past it. Returns nothing if the record
+// is malformed.
+std::optional<RecordView> ConsumeRecord(std::string_view* block) {
   codec::Reader reader(*block);
   RecordView record;
   record.family = reader.Fixed8();
   record.key = reader.Bytes();
   record.value = reader.Bytes();
-  if (!reader.ok() || (record.family & ~kTable) >= engine::kAllFamilies.size()) return {};
+  if (!reader.ok() || (record.family & ~kSstFlag) >= engine::kAllColumnFamilies.size()) return {};
   *block = reader.rest();
   return record;
 }
 
 }  // namespace
 
-void AppendSnapshotRecord(std::string* out, engine::Family family, std::string_view key,
+void AppendSnapshotRecord(std::string* out, engine::ColumnFamily family, std::string_view key,
                           std::string_view value) {
   codec::PutFixed8(out, static_cast<std::uint8_t>(family));
   codec::PutBytes(out, key);
@@ -66,15 +68,15 @@ Status SnapshotReader::FillBuffer() {
   const auto damaged = [this](const char* what) {
     return Status(Code::kCorruption, fmt::format("{} at {}: {}", path_, offset_, what));
   };
-  RUTILE_ASSIGN_OR_RETURN(const std::string header, file_->ReadAt(offset_, kBlockHeader));
-  if (header.size() < kBlockHeader) return damaged("no room for a block header");
+  RUTILE_ASSIGN_OR_RETURN(const std::string header, file_->ReadAt(offset_, kBlockHeaderBytes));
+  if (header.size() < kBlockHeaderBytes) return damaged("block header is truncated");
   const std::uint32_t length = codec::DecodeFixed32(header.data());
   const std::uint32_t checksum = codec::DecodeFixed32(header.data() + 4);
-  if (length > kMaxBlock) return damaged("impossible block length");
-  RUTILE_ASSIGN_OR_RETURN(block_, file_->ReadAt(offset_ + kBlockHeader, length));
-  if (block_.size() < length) return damaged("block is cut off");
-  if (codec::Crc32c(block_) != checksum) return damaged("block does not verify");
-  offset_ += kBlockHeader + length;
+  if (length > kMaxBlockBytes) return damaged("invalid block length");
+  RUTILE_ASSIGN_OR_RETURN(block_, file_->ReadAt(offset_ + kBlockHeaderBytes, length));
+  if (block_.size() < length) return damaged("block is truncated");
+  if (codec::Crc32c(block_) != checksum) return damaged("block checksum mismatch");
+  offset_ += kBlockHeaderBytes + length;
   position_ = 0;
   return {};
 }
@@ -86,17 +88,17 @@ Result<bool> SnapshotReader::Next(SnapshotRecord* record) {
       RUTILE_RETURN_IF_ERROR(FillBuffer());
     }
     std::string_view rest = std::string_view(block_).substr(position_);
-    const std::optional<RecordView> next = TakeRecord(&rest);
-    if (!next) return Status(Code::kCorruption, path_ + ": broken record");
+    const std::optional<RecordView> next = ConsumeRecord(&rest);
+    if (!next) return Status(Code::kCorruption, path_ + ": malformed record");
     position_ = block_.size() - rest.size();
-    const auto family = static_cast<engine::Family>(next->family & ~kTable);
-    if ((next->family & kTable) == 0) {
+    const auto family = static_cast<engine::ColumnFamily>(next->family & ~kSstFlag);
+    if ((next->family & kSstFlag) == 0) {
       *record = {
           .family = family, .key = std::string(next->key), .value = std::string(next->value)};
       return true;
     }
-    tables_.push_back({.table = {.family = family, .path = TablePath(path_, tables_.size())},
-                       .records = codec::Reader(next->value).Varint()});
+    ssts_.push_back({.file = {.family = family, .path = SstPath(path_, ssts_.size())},
+                     .records = codec::Reader(next->value).Varint()});
   }
 }
 
@@ -122,19 +124,19 @@ Result<SnapshotReader> SnapshotFile::OpenForReading() const {
 }
 
 Status SnapshotFile::Remove() const {
-  // First, so that what is left after a crash belongs to nothing.
+  // The file is removed first, so that any SSTs left by a crash are recognized as orphans.
   RUTILE_RETURN_IF_ERROR(files_.Remove(path_));
-  for (std::uint64_t number = 0; files_.Exists(TablePath(path_, number)); ++number) {
-    RUTILE_RETURN_IF_ERROR(files_.Remove(TablePath(path_, number)));
+  for (std::uint64_t number = 0; files_.Exists(SstPath(path_, number)); ++number) {
+    RUTILE_RETURN_IF_ERROR(files_.Remove(SstPath(path_, number)));
   }
   return files_.SyncDirectory(Directory());
 }
 
 std::string SnapshotFile::FileOf(const std::string& path) {
   const std::size_t dot = path.rfind('.');
-  const bool is_table = dot != std::string::npos && dot + 1 < path.size() &&
-                        path.find_first_not_of("0123456789", dot + 1) == std::string::npos;
-  return is_table ? path.substr(0, dot) : path;
+  const bool is_sst = dot != std::string::npos && dot + 1 < path.size() &&
+                      path.find_first_not_of("0123456789", dot + 1) == std::string::npos;
+  return is_sst ? path.substr(0, dot) : path;
 }
 
 SnapshotFileWriter::SnapshotFileWriter(FileSystem& files, engine::KvEngine& engine,
@@ -143,48 +145,50 @@ SnapshotFileWriter::SnapshotFileWriter(FileSystem& files, engine::KvEngine& engi
       engine_(engine),
       file_(std::move(file)),
       path_(std::move(path)),
-      most_for_file_(RUTILE_BUGGIFY("buggify store: a snapshot comes in tables") ? 0
-                                                                                 : kMostForFile) {}
+      max_inline_bytes_(
+          RUTILE_BUGGIFY("buggify store: a snapshot comes in tables") ? 0 : kMaxInlineBytes) {}
 
 Result<std::unique_ptr<SnapshotFileWriter>> SnapshotFileWriter::Create(FileSystem& files,
                                                                        engine::KvEngine& engine,
                                                                        RegionId region, LogId id) {
   RUTILE_RETURN_IF_ERROR(files.CreateDirectories(SnapshotFile::Directory()));
   std::string path = PathOf(region, id);
-  RUTILE_ASSIGN_OR_RETURN(std::unique_ptr<File> file, files.Create(path + kUnfinished));
+  RUTILE_ASSIGN_OR_RETURN(std::unique_ptr<File> file, files.Create(path + kUnfinishedSuffix));
   return std::unique_ptr<SnapshotFileWriter>(
       new SnapshotFileWriter(files, engine, std::move(file), std::move(path)));
 }
 
 Status SnapshotFileWriter::Append(std::string_view block) {
-  if (tables_.empty() && small_.size() + block.size() <= most_for_file_) {
-    small_.append(block);
+  if (ssts_.empty() && inline_buffer_.size() + block.size() <= max_inline_bytes_) {
+    inline_buffer_.append(block);
     return {};
   }
-  if (!small_.empty()) RUTILE_RETURN_IF_ERROR(AppendToTables(std::exchange(small_, {})));
-  return AppendToTables(block);
+  if (!inline_buffer_.empty())
+    RUTILE_RETURN_IF_ERROR(AppendBlockToSsts(std::exchange(inline_buffer_, {})));
+  return AppendBlockToSsts(block);
 }
 
-Status SnapshotFileWriter::AppendToTables(std::string_view block) {
-  std::string for_file;
+Status SnapshotFileWriter::AppendBlockToSsts(std::string_view block) {
+  std::string inline_records;
   while (!block.empty()) {
-    const std::optional<RecordView> record = TakeRecord(&block);
-    if (!record) return Status(Code::kCorruption, path_ + ": a broken record came");
-    const auto family = static_cast<engine::Family>(record->family);
-    // Of which there is little, and between what others have.
-    if (family == engine::Family::kMeta) {
-      AppendSnapshotRecord(&for_file, family, record->key, record->value);
+    const std::optional<RecordView> record = ConsumeRecord(&block);
+    if (!record) return Status(Code::kCorruption, path_ + ": received a malformed record");
+    const auto family = static_cast<engine::ColumnFamily>(record->family);
+    // Metadata records stay in the file. There are few of them, and their keys lie between those of
+    // other regions.
+    if (family == engine::ColumnFamily::kMeta) {
+      AppendSnapshotRecord(&inline_records, family, record->key, record->value);
     } else {
-      RUTILE_RETURN_IF_ERROR(AppendToTable(family, record->key, record->value));
+      RUTILE_RETURN_IF_ERROR(AppendRecordToSst(family, record->key, record->value));
     }
   }
-  return AppendToFile(for_file);
+  return AppendToFile(inline_records);
 }
 
 Status SnapshotFileWriter::AppendToFile(std::string_view block) {
   if (block.empty()) return {};
   std::string bytes;
-  bytes.reserve(kBlockHeader + block.size());
+  bytes.reserve(kBlockHeaderBytes + block.size());
   codec::PutFixed32(&bytes, static_cast<std::uint32_t>(block.size()));
   codec::PutFixed32(&bytes, codec::Crc32c(block));
   bytes.append(block);
@@ -193,62 +197,65 @@ Status SnapshotFileWriter::AppendToFile(std::string_view block) {
   return {};
 }
 
-Status SnapshotFileWriter::AppendToTable(engine::Family family, std::string_view key,
-                                         std::string_view value) {
-  if (table_ != nullptr && (table_bytes_ >= kTableBytes || tables_.back().table.family != family)) {
-    RUTILE_RETURN_IF_ERROR(FinishTable());
+Status SnapshotFileWriter::AppendRecordToSst(engine::ColumnFamily family, std::string_view key,
+                                             std::string_view value) {
+  if (sst_writer_ != nullptr &&
+      (sst_bytes_ >= kTargetSstBytes || ssts_.back().file.family != family)) {
+    RUTILE_RETURN_IF_ERROR(FinishSst());
   }
-  if (table_ == nullptr) {
-    tables_.push_back(
-        {.table = {.family = family, .path = TablePath(path_ + kUnfinished, tables_.size())}});
-    RUTILE_ASSIGN_OR_RETURN(table_, engine_.NewTable(tables_.back().table));
-    table_bytes_ = 0;
+  if (sst_writer_ == nullptr) {
+    ssts_.push_back(
+        {.file = {.family = family, .path = SstPath(path_ + kUnfinishedSuffix, ssts_.size())}});
+    RUTILE_ASSIGN_OR_RETURN(sst_writer_, engine_.NewSstWriter(ssts_.back().file));
+    sst_bytes_ = 0;
   }
-  ++tables_.back().records;
-  table_bytes_ += key.size() + value.size();
-  return table_->Put(key, value);
+  ++ssts_.back().records;
+  sst_bytes_ += key.size() + value.size();
+  return sst_writer_->Put(key, value);
 }
 
-Status SnapshotFileWriter::FinishTable() {
-  RUTILE_RETURN_IF_ERROR(table_->Finish());
-  table_.reset();
+Status SnapshotFileWriter::FinishSst() {
+  RUTILE_RETURN_IF_ERROR(sst_writer_->Finish());
+  sst_writer_.reset();
   return {};
 }
 
 Status SnapshotFileWriter::Finish() {
-  if (table_ != nullptr) RUTILE_RETURN_IF_ERROR(FinishTable());
-  RUTILE_RETURN_IF_ERROR(AppendToFile(small_));
-  // Only now: one of the same position may be complete, and on its way into the engine.
-  for (std::size_t number = 0; number < tables_.size(); ++number) {
-    RUTILE_RETURN_IF_ERROR(files_.Rename(tables_[number].table.path, TablePath(path_, number)));
+  if (sst_writer_ != nullptr) RUTILE_RETURN_IF_ERROR(FinishSst());
+  RUTILE_RETURN_IF_ERROR(AppendToFile(inline_buffer_));
+  // The SSTs get their final names only now, because a complete snapshot of the same log position
+  // may be in the middle of its install.
+  for (std::size_t number = 0; number < ssts_.size(); ++number) {
+    RUTILE_RETURN_IF_ERROR(files_.Rename(ssts_[number].file.path, SstPath(path_, number)));
   }
   std::string names;
-  for (const SnapshotTable& table : tables_) {
-    codec::PutFixed8(&names, static_cast<std::uint8_t>(table.table.family) | kTable);
+  for (const SnapshotSst& sst : ssts_) {
+    codec::PutFixed8(&names, static_cast<std::uint8_t>(sst.file.family) | kSstFlag);
     codec::PutBytes(&names, {});
     std::string records;
-    codec::PutVarint(&records, table.records);
+    codec::PutVarint(&records, sst.records);
     codec::PutBytes(&names, records);
   }
   RUTILE_RETURN_IF_ERROR(AppendToFile(names));
   RUTILE_RETURN_IF_ERROR(file_->Sync());
-  RUTILE_RETURN_IF_ERROR(files_.Rename(path_ + kUnfinished, path_));
+  RUTILE_RETURN_IF_ERROR(files_.Rename(path_ + kUnfinishedSuffix, path_));
   return files_.SyncDirectory(SnapshotFile::Directory());
 }
 
 void SnapshotFileWriter::Abandon() {
   file_.reset();
-  table_.reset();
-  // Leftovers are removed at the next start as well.
-  static_cast<void>(files_.Remove(path_ + kUnfinished));
-  for (const SnapshotTable& table : tables_) static_cast<void>(files_.Remove(table.table.path));
+  sst_writer_.reset();
+  // Errors are ignored, because the next start removes leftovers too.
+  static_cast<void>(files_.Remove(path_ + kUnfinishedSuffix));
+  for (const SnapshotSst& sst : ssts_) static_cast<void>(files_.Remove(sst.file.path));
 }
 
 Result<Region> ReadDescriptor(const SnapshotFile& file, RegionId region) {
   RUTILE_ASSIGN_OR_RETURN(SnapshotReader reader, file.OpenForReading());
   SnapshotRecord record;
   RUTILE_ASSIGN_OR_RETURN(const bool any, reader.Next(&record));
-  if (!any || record.family != engine::Family::kMeta || record.key != codec::RegionKey(region)) {
+  if (!any || record.family != engine::ColumnFamily::kMeta ||
+      record.key != codec::RegionKey(region)) {
     return Status(Code::kCorruption, file.path() + " does not begin with the region's descriptor");
   }
   return DecodeRegion(record.value);

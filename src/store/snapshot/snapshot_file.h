@@ -14,32 +14,32 @@
 
 namespace rutile::store {
 
-// One pair of a snapshot.
+// One key-value pair of a snapshot.
 struct SnapshotRecord {
-  engine::Family family = engine::Family::kDefault;
+  engine::ColumnFamily family = engine::ColumnFamily::kDefault;
   std::string key = {};
   std::string value = {};
 };
 
 // Appends a record to `out`, in the form that a snapshot has on the wire and in its file.
-void AppendSnapshotRecord(std::string* out, engine::Family family, std::string_view key,
+void AppendSnapshotRecord(std::string* out, engine::ColumnFamily family, std::string_view key,
                           std::string_view value);
 
-// Records of a snapshot that lie in a file of their own.
-struct SnapshotTable {
-  engine::Table table = {};
+// An SST that holds some of a snapshot's records, next to the snapshot file.
+struct SnapshotSst {
+  engine::SstFile file = {};
   std::uint64_t records = 0;
 };
 
-// Walks over a received snapshot. Used by one executor.
+// Iterates over the records of a received snapshot file. Not thread-safe.
 class SnapshotReader {
  public:
   SnapshotReader(std::unique_ptr<File> file, std::uint64_t size, std::string path);
-  // To the next record that is not in a table. Returns false at the end. kCorruption when the file
-  // does not verify.
+  // Reads the next record that is stored in the file itself, not in an SST. Returns false at the
+  // end, and kCorruption if the file is damaged.
   Result<bool> Next(SnapshotRecord* record);
-  // All of them, once Next() has come to the end.
-  const std::vector<SnapshotTable>& tables() const { return tables_; }
+  // Returns the snapshot's SSTs. The list is complete once Next() has returned false.
+  const std::vector<SnapshotSst>& ssts() const { return ssts_; }
 
  private:
   Status FillBuffer();
@@ -47,28 +47,29 @@ class SnapshotReader {
   std::unique_ptr<File> file_;
   std::uint64_t size_;
   std::string path_;
-  std::uint64_t offset_ = 0;  // Of the next block in the file.
+  std::uint64_t offset_ = 0;  // The file offset of the next block.
   std::string block_;
-  std::size_t position_ = 0;  // In block_.
-  std::vector<SnapshotTable> tables_;
+  std::size_t position_ = 0;  // The offset of the next record in `block_`.
+  std::vector<SnapshotSst> ssts_;
 };
 
-// The file in which the data of a snapshot waits to be installed:
-// "snapshot/<region>-<index>-<term>". It is complete and durable from the moment it has that name
-// until the engine has flushed what was in it; docs/formats/snapshot.md. Its tables' names begin
-// with its own.
+// The file in which a received snapshot waits to be installed, named
+// "snapshot/<region>-<index>-<term>" (docs/formats/snapshot.md). It is complete and durable from
+// the moment it has that name, and is kept until the engine has flushed its contents. The names of
+// its SSTs begin with its own.
 class SnapshotFile {
  public:
   SnapshotFile(FileSystem& files, RegionId region, LogId id);
 
   Result<SnapshotReader> OpenForReading() const;
+  // Removes the file and its SSTs.
   Status Remove() const;
 
   const std::string& path() const { return path_; }
-  // All files of a region, whole or not.
+  // Returns the paths of all snapshot files and SSTs of a region, complete or not.
   static Result<std::vector<std::string>> PathsOf(FileSystem& files, RegionId region);
   static const char* Directory() { return "snapshot"; }
-  // The file that `path` belongs to, be it that or one of its tables.
+  // Returns the path of the snapshot file, given that path itself or the path of one of its SSTs.
   static std::string FileOf(const std::string& path);
 
  private:
@@ -76,25 +77,30 @@ class SnapshotFile {
   std::string path_;
 };
 
-// The region as it was at the snapshot's place: its first record. kCorruption when it is not.
+// Reads the region descriptor at the snapshot's log position, which is its first record. Returns
+// kCorruption if the first record is anything else.
 Result<Region> ReadDescriptor(const SnapshotFile& file, RegionId region);
 
-// Receives blocks, and gives the file its name when all are there and durable.
+// Writes an incoming snapshot under a temporary name, and renames it once it is complete and
+// durable.
 //
-// A snapshot of up to a megabyte is in the file, and written to the engine as anything is. The data
-// of a larger one are in tables, which the engine takes as they are: so they are written once, and
-// nobody else waits for them.
+// A snapshot of up to kMaxInlineBytes is stored in the file itself, and is later installed with
+// ordinary engine writes. The data of a larger one go into SSTs that the engine ingests, so they
+// are written only once and do not delay other writes.
+//
+// Not thread-safe.
 class SnapshotFileWriter {
  public:
-  static constexpr std::uint64_t kMostForFile = std::uint64_t{1} << 20;
-  // `engine` is the one that will take the snapshot, and outlives the writer.
+  static constexpr std::uint64_t kMaxInlineBytes = std::uint64_t{1} << 20;
+  // `engine` is the engine that will ingest the snapshot. It must outlive the writer.
   static Result<std::unique_ptr<SnapshotFileWriter>> Create(FileSystem& files,
                                                             engine::KvEngine& engine,
                                                             RegionId region, LogId id);
   // `block` is a sequence of whole records, in the order of the snapshot.
   Status Append(std::string_view block);
+  // Makes the snapshot durable and renames the file to its final name.
   Status Finish();
-  // Removes what was written. For a transfer that was given up.
+  // Removes what was written. Call it when the transfer is aborted.
   void Abandon();
 
  private:
@@ -102,20 +108,22 @@ class SnapshotFileWriter {
                      std::string path);
 
   Status AppendToFile(std::string_view block);
-  Status AppendToTables(std::string_view block);
-  Status AppendToTable(engine::Family family, std::string_view key, std::string_view value);
-  Status FinishTable();
+  Status AppendBlockToSsts(std::string_view block);
+  Status AppendRecordToSst(engine::ColumnFamily family, std::string_view key,
+                           std::string_view value);
+  Status FinishSst();
 
   FileSystem& files_;
   engine::KvEngine& engine_;
   std::unique_ptr<File> file_;
-  const std::string path_;  // When it is complete.
+  const std::string path_;  // The final name of the file.
   std::uint64_t offset_ = 0;
-  const std::uint64_t most_for_file_;
-  std::string small_;  // All that came, while it may be for the file.
-  std::vector<SnapshotTable> tables_;
-  std::unique_ptr<engine::TableWriter> table_;  // The last of them, while it grows.
-  std::uint64_t table_bytes_ = 0;
+  const std::uint64_t max_inline_bytes_;
+  // Buffers all records for as long as the snapshot may still fit into the file itself.
+  std::string inline_buffer_;
+  std::vector<SnapshotSst> ssts_;
+  std::unique_ptr<engine::SstWriter> sst_writer_;  // Writes the last of `ssts_`. Null between SSTs.
+  std::uint64_t sst_bytes_ = 0;
 };
 
 }  // namespace rutile::store

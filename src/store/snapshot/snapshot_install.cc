@@ -28,48 +28,48 @@ Result<std::unique_ptr<SnapshotInstall>> SnapshotInstall::Begin(
       new SnapshotInstall(engine, region, id, std::move(file), std::move(reader)));
   for (const DataRange& range : held) {
     RUTILE_RETURN_IF_ERROR(
-        engine::DeleteRange(engine, range.family, range.begin, range.end, &install->changes_));
+        engine::DeleteRange(engine, range.family, range.begin, range.end, &install->batch_));
   }
   return install;
 }
 
-Result<bool> SnapshotInstall::WriteSome(std::size_t bytes) {
+Result<bool> SnapshotInstall::WriteNextBatch(std::size_t bytes) {
   SnapshotRecord record;
   while (true) {
     RUTILE_ASSIGN_OR_RETURN(const bool more, reader_.Next(&record));
     if (!more) break;
-    if (record.family == engine::Family::kWrite) ++records_changed_;
-    changes_.Put(record.family, std::move(record.key), std::move(record.value));
-    if (changes_.size_bytes() >= bytes ||
+    if (record.family == engine::ColumnFamily::kWrite) ++records_changed_;
+    batch_.Put(record.family, std::move(record.key), std::move(record.value));
+    if (batch_.size_bytes() >= bytes ||
         RUTILE_BUGGIFY("buggify store: a snapshot is installed in more steps")) {
       RUTILE_RETURN_IF_ERROR(Write());
       return true;
     }
   }
-  // Only the deletions have to come before the tables, but then all may.
-  if (has_tables()) RUTILE_RETURN_IF_ERROR(Write());
+  // The deletions must be written before the SSTs are ingested. The other records may go with them.
+  if (has_ssts()) RUTILE_RETURN_IF_ERROR(Write());
   return false;
 }
 
 Status SnapshotInstall::Write() {
-  RUTILE_RETURN_IF_ERROR(engine_.Write(changes_));
-  changes_.Clear();
+  RUTILE_RETURN_IF_ERROR(engine_.Write(batch_));
+  batch_.Clear();
   return {};
 }
 
-Status SnapshotInstall::TakeTables() {
-  RUTILE_SOMETIMES(true, "store: a snapshot is installed from tables");
-  std::vector<engine::Table> tables;
-  for (const SnapshotTable& one : reader_.tables()) {
-    tables.push_back(one.table);
-    if (one.table.family == engine::Family::kWrite) records_changed_ += one.records;
+Status SnapshotInstall::IngestSsts() {
+  RUTILE_SOMETIMES(true, "store: a snapshot is installed by ingesting SSTs");
+  std::vector<engine::SstFile> ssts;
+  for (const SnapshotSst& one : reader_.ssts()) {
+    ssts.push_back(one.file);
+    if (one.file.family == engine::ColumnFamily::kWrite) records_changed_ += one.records;
   }
   RUTILE_RETURN_IF_ERROR(engine_.Flush());
-  return engine_.Ingest(tables);
+  return engine_.Ingest(ssts);
 }
 
 Status SnapshotInstall::Finish() {
-  changes_.Put(engine::Family::kMeta, codec::AppliedKey(region_), EncodeApplied(id_));
+  batch_.Put(engine::ColumnFamily::kMeta, codec::AppliedKey(region_), EncodeApplied(id_));
   return Write();
 }
 

@@ -13,32 +13,39 @@
 
 namespace rutile::store {
 
-// Puts a received snapshot in the place of what the engine has of the region, in steps, so that
-// others have their turn in between.
+// Replaces a region's data in the engine with a received snapshot. It works in steps, so that other
+// tasks can run in between: Begin(), WriteNextBatch() until that returns false, IngestSsts() if
+// there are SSTs, and Finish().
 //
-// Until Finish() the engine holds a mixture under the old applied position. A crash in between is
-// repaired at start: the log says that it begins after the snapshot, the engine is behind that, so
-// the install is repeated from the file, which stays until the result is durable.
+// Until Finish(), the engine holds a mixture of old and new data under the old applied position. A
+// crash in between is repaired at the next start: the log begins after the snapshot and the engine
+// is behind that, so the install is repeated from the file, which is kept until the result is
+// durable.
+//
+// Not thread-safe.
 class SnapshotInstall {
  public:
-  // `held` is what the region may have in the engine. The references must outlive the install.
+  // `held` are the ranges in which the region may have old data; they are deleted. The references
+  // must outlive the install.
   static Result<std::unique_ptr<SnapshotInstall>> Begin(engine::KvEngine& engine, FileSystem& files,
                                                         RegionId region, LogId id,
                                                         const std::vector<DataRange>& held);
 
-  // Writes the next records, up to about `bytes`. True: there are more.
-  Result<bool> WriteSome(std::size_t bytes);
-  // What is left after that is in tables. Blocking: first all that was written before becomes
-  // durable. Else a crash could leave their records among data from when the keys still belonged to
-  // another region, which would apply its log to that once more.
-  bool has_tables() const { return !reader_.tables().empty(); }
-  Status TakeTables();
-  // Then all is in the engine, and the snapshot's position with it.
+  // Writes the next records, up to about `bytes`. Returns true if there are more.
+  Result<bool> WriteNextBatch(std::size_t bytes);
+  // Returns whether the rest of the snapshot is in SSTs. Call it once all records are written.
+  bool has_ssts() const { return !reader_.ssts().empty(); }
+  // Flushes the engine and then ingests the SSTs, blocking meanwhile. Without the flush, a crash
+  // could leave the ingested records among data from when the keys belonged to another region,
+  // which would then replay its log on top of them.
+  Status IngestSsts();
+  // Writes the remaining records together with the snapshot's applied position.
   Status Finish();
 
   LogId id() const { return id_; }
   const SnapshotFile& file() const { return file_; }
-  // Versions of keys that were written so far; what was deleted for them counts as one.
+  // Returns the number of write CF records installed so far, plus one for the deletion of the old
+  // data.
   std::uint64_t records_changed() const { return records_changed_; }
 
  private:
@@ -51,7 +58,7 @@ class SnapshotInstall {
   const LogId id_;
   const SnapshotFile file_;
   SnapshotReader reader_;
-  engine::WriteBatch changes_;
+  engine::WriteBatch batch_;
   std::uint64_t records_changed_ = 1;
 };
 

@@ -11,9 +11,9 @@ namespace rutile::store {
 SnapshotManager::SnapshotManager(const Deps& deps, std::uint64_t first_transfer_number)
     : deps_(deps),
       sender_(
-          deps.options, deps.parts.engine, deps.parts.clock, background(), first_transfer_number,
+          deps.options, deps.store.engine, deps.store.clock, background(), first_transfer_number,
           [this](StoreId to, std::string message) {
-            deps_.parts.transport.SendBulk(to, std::move(message));
+            deps_.store.transport.SendBulk(to, std::move(message));
           },
           [this](RegionId region, PeerId to, LogId id, bool sent) {
             if (const auto replica = deps_.registry.Find(region)) {
@@ -21,13 +21,13 @@ SnapshotManager::SnapshotManager(const Deps& deps, std::uint64_t first_transfer_
             }
           }),
       receiver_(
-          deps.options, deps.parts.files, deps.parts.engine, deps.parts.clock, deps.disk,
-          deps.parts.logger,
+          deps.options, deps.store.files, deps.store.engine, deps.store.clock, deps.disk,
+          deps.store.logger,
           [this](StoreId to, std::string message) {
-            deps_.parts.transport.Send(to, std::move(message));
+            deps_.store.transport.Send(to, std::move(message));
           },
-          [this](const SnapshotPart& last) { return ClaimRange(last); },
-          [this](const SnapshotPart& last) { NotifyReplica(last); }) {}
+          [this](const SnapshotChunk& last) { return ClaimRange(last); },
+          [this](const SnapshotChunk& last) { NotifyReplica(last); }) {}
 
 // --- Sending.
 
@@ -45,36 +45,36 @@ void SnapshotManager::Send(RegionId region, PeerId from, const Peer& to, Term te
 }
 
 void SnapshotManager::Cancel(RegionId region, PeerId to) {
-  background().Post([this, region, to] { sender_.GiveUp(region, to); });
+  background().Post([this, region, to] { sender_.Cancel(region, to); });
 }
 
-void SnapshotManager::OnReply(const SnapshotPartReply& reply) {
+void SnapshotManager::OnReply(const SnapshotChunkReply& reply) {
   background().Post([this, reply] { sender_.OnReply(reply); });
 }
 
 // --- Receiving.
 
-void SnapshotManager::OnChunk(StoreId from, SnapshotPart chunk) {
+void SnapshotManager::OnChunk(StoreId from, SnapshotChunk chunk) {
   background().Post([this, from, chunk = std::move(chunk)] { Receive(from, chunk); });
 }
 
-void SnapshotManager::Receive(StoreId from, const SnapshotPart& chunk) {
+void SnapshotManager::Receive(StoreId from, const SnapshotChunk& chunk) {
   const std::shared_ptr<Replica> replica = deps_.registry.Find(chunk.region);
   if (replica == nullptr || replica->self() != chunk.to) return;
-  if (deps_.disk.Spend(chunk.data.size())) deps_.disk_monitor.MeasureSoon();
+  if (deps_.disk.RecordWrite(chunk.data.size())) deps_.disk_monitor.MeasureSoon();
   const bool is_needed = replica->committed() < chunk.meta.id.index;
-  receiver_.OnPart(from, chunk, is_needed);
+  receiver_.OnChunk(from, chunk, is_needed);
   // The replica's reply to an obsolete snapshot tells the leader how far its log reaches.
   if (!is_needed) NotifyReplica(chunk);
 }
 
-bool SnapshotManager::ClaimRange(const SnapshotPart& last) {
+bool SnapshotManager::ClaimRange(const SnapshotChunk& last) {
   const Result<Region> descriptor =
-      ReadDescriptor(SnapshotFile(deps_.parts.files, last.region, last.meta.id), last.region);
+      ReadDescriptor(SnapshotFile(deps_.store.files, last.region, last.meta.id), last.region);
   return descriptor.ok() && deps_.registry.ClaimForSnapshot(last.region, descriptor.value());
 }
 
-void SnapshotManager::NotifyReplica(const SnapshotPart& chunk) {
+void SnapshotManager::NotifyReplica(const SnapshotChunk& chunk) {
   const std::shared_ptr<Replica> replica = deps_.registry.Find(chunk.region);
   if (replica == nullptr) return;
   raft::Message message;

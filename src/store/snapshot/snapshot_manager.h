@@ -31,7 +31,7 @@ class SnapshotManager {
   // The references outlive the executors' tasks.
   struct Deps {
     const ReplicaOptions& options;
-    const StoreParts& parts;
+    const StoreDeps& store;
     ReplicaRegistry& registry;
     DiskGuard& disk;
     DiskMonitor& disk_monitor;
@@ -44,11 +44,11 @@ class SnapshotManager {
 
   // --- Any thread.
 
-  // Both end in Replica::OnSnapshotSent() if a transfer was under way.
+  // If a transfer is in progress, both end with a call of Replica::OnSnapshotSent().
   void Send(RegionId region, PeerId from, const Peer& to, Term term);
   void Cancel(RegionId region, PeerId to);
-  void OnChunk(StoreId from, SnapshotPart chunk);
-  void OnReply(const SnapshotPartReply& reply);
+  void OnChunk(StoreId from, SnapshotChunk chunk);
+  void OnReply(const SnapshotChunkReply& reply);
 
   // --- The background executor, or recovery at startup.
 
@@ -62,10 +62,10 @@ class SnapshotManager {
   }
 
  private:
-  Executor& background() const { return *deps_.parts.executors.background; }
-  void Receive(StoreId from, const SnapshotPart& chunk);
-  bool ClaimRange(const SnapshotPart& last);
-  void NotifyReplica(const SnapshotPart& chunk);
+  Executor& background() const { return *deps_.store.executors.background; }
+  void Receive(StoreId from, const SnapshotChunk& chunk);
+  bool ClaimRange(const SnapshotChunk& last);
+  void NotifyReplica(const SnapshotChunk& chunk);
 
   const Deps deps_;
   SnapshotSender sender_;

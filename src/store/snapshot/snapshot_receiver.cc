@@ -10,7 +10,8 @@
 namespace rutile::store {
 namespace {
 
-constexpr Duration kTryLargeSnapshotAfter = Seconds(600);
+// For this long, a snapshot is assumed to be no smaller than the last one that did not fit.
+constexpr Duration kSizeEstimateLifetime = Seconds(600);
 
 }  // namespace
 
@@ -39,130 +40,135 @@ Status SnapshotReceiver::RemoveLeftovers(const std::set<std::string>& needed) {
   return {};
 }
 
-void SnapshotReceiver::Reply(StoreId to, const SnapshotPart& part, std::uint64_t next,
+void SnapshotReceiver::Reply(StoreId to, const SnapshotChunk& chunk, std::uint64_t next,
                              bool refused) {
-  send_(to, Encode(SnapshotPartReply{.region = part.region,
-                                     .from = part.to,
-                                     .to = part.from,
-                                     .transfer = part.transfer,
-                                     .next = next,
-                                     .refused = refused}));
+  send_(to, Encode(SnapshotChunkReply{.region = chunk.region,
+                                      .from = chunk.to,
+                                      .to = chunk.from,
+                                      .transfer = chunk.transfer,
+                                      .next = next,
+                                      .refused = refused}));
 }
 
-void SnapshotReceiver::OnPart(StoreId from, const SnapshotPart& part, bool is_needed) {
-  DropSilent();
-  const std::pair<PeerId, std::uint64_t> identity{part.from, part.transfer};
-  if (const auto done = completed_.find(part.region);
+void SnapshotReceiver::OnChunk(StoreId from, const SnapshotChunk& chunk, bool is_needed) {
+  DropTimedOut();
+  const std::pair<PeerId, std::uint64_t> identity{chunk.from, chunk.transfer};
+  if (const auto done = completed_.find(chunk.region);
       done != completed_.end() && done->second == identity) {
-    RUTILE_SOMETIMES(true, "store: a part of a snapshot that is complete");
-    return Reply(from, part, part.number + 1, false);
+    RUTILE_SOMETIMES(true, "store: a chunk arrives for a snapshot that is already complete");
+    return Reply(from, chunk, chunk.number + 1, false);
   }
   if (!is_needed) {
-    const auto found = transfers_.find(part.region);
-    const bool begun = found != transfers_.end() && found->second.from == part.from;
-    RUTILE_SOMETIMES(begun, "store: the log overtakes a snapshot that is coming in");
+    const auto found = transfers_.find(chunk.region);
+    const bool begun = found != transfers_.end() && found->second.from == chunk.from;
+    RUTILE_SOMETIMES(begun, "store: the log catches up with an incoming snapshot");
     if (begun) Drop(found);
-    return Reply(from, part, 0, true);
+    return Reply(from, chunk, 0, true);
   }
-  const auto found = FindOrBegin(from, part);
+  const auto found = FindOrBegin(from, chunk);
   if (found == transfers_.end()) return;
   Transfer& transfer = found->second;
-  if (part.number != transfer.next_part) return Reply(from, part, transfer.next_part, false);
-  if (!HasRoom(part, transfer.bytes)) {
+  if (chunk.number != transfer.next_chunk) return Reply(from, chunk, transfer.next_chunk, false);
+  if (!HasSpaceFor(chunk, transfer.bytes)) {
     Drop(found);
-    return Reply(from, part, 0, true);
+    return Reply(from, chunk, 0, true);
   }
-  if (Status status = Accept(transfer, part); !status.ok()) {
+  if (Status status = Accept(transfer, chunk); !status.ok()) {
     RUTILE_SOMETIMES(status.code() != Code::kFailedPrecondition,
-                     "store: the disk does not take a snapshot");
+                     "store: writing an incoming snapshot fails");
     Drop(found);
-    return Reply(from, part, 0, true);
+    return Reply(from, chunk, 0, true);
   }
-  Reply(from, part, transfer.next_part, false);
-  if (!part.last) return;
+  Reply(from, chunk, transfer.next_chunk, false);
+  if (!chunk.last) return;
   transfers_.erase(found);
-  if (refusals_.erase(part.region) > 0) {
-    RUTILE_LOG(logger_, kInfo, "a snapshot that was refused for want of space has been taken",
-               {"region", ToString(part.region)}, {"from", ToString(part.from)});
+  if (space_rejections_.erase(chunk.region) > 0) {
+    RUTILE_LOG(logger_, kInfo,
+               "received a snapshot that was earlier rejected for lack of disk space",
+               {"region", ToString(chunk.region)}, {"from", ToString(chunk.from)});
   }
-  completed_[part.region] = identity;
-  on_complete_(part);
+  completed_[chunk.region] = identity;
+  on_complete_(chunk);
 }
 
 SnapshotReceiver::Transfers::iterator SnapshotReceiver::FindOrBegin(StoreId from,
-                                                                    const SnapshotPart& part) {
-  const auto answer = [&](std::uint64_t next, bool refused) {
-    Reply(from, part, next, refused);
+                                                                    const SnapshotChunk& chunk) {
+  const auto reply = [&](std::uint64_t next, bool refused) {
+    Reply(from, chunk, next, refused);
     return transfers_.end();
   };
-  const auto found = transfers_.find(part.region);
+  const auto found = transfers_.find(chunk.region);
   if (found != transfers_.end()) {
     const Transfer& other = found->second;
-    if (other.from == part.from && other.number == part.transfer) return found;
-    // A new attempt of the same sender replaces its old one; another sender has to wait.
-    if (other.from != part.from || part.transfer < other.number) {
-      RUTILE_SOMETIMES(other.from != part.from, "store: a second sender of a snapshot waits");
-      RUTILE_SOMETIMES(other.from == part.from, "store: a part of an attempt that was given up");
-      return answer(0, true);
+    if (other.from == chunk.from && other.number == chunk.transfer) return found;
+    // A new attempt by the same sender replaces its old one. Another sender has to wait.
+    if (other.from != chunk.from || chunk.transfer < other.number) {
+      RUTILE_SOMETIMES(other.from != chunk.from, "store: a second sender of a snapshot waits");
+      RUTILE_SOMETIMES(other.from == chunk.from,
+                       "store: a snapshot chunk of an aborted attempt arrives");
+      return reply(0, true);
     }
-    if (part.number != 0) return answer(0, false);
-    RUTILE_SOMETIMES(true, "store: a new attempt replaces a snapshot halfway");
+    if (chunk.number != 0) return reply(0, false);
+    RUTILE_SOMETIMES(true, "store: a new attempt replaces an unfinished snapshot");
     Drop(found);
   }
-  // Its beginning is late, or it is not here any more.
-  RUTILE_SOMETIMES(part.acknowledged > 0, "store: a crash took the beginning of a snapshot");
-  RUTILE_SOMETIMES(part.number > part.acknowledged, "store: the first part of a snapshot is late");
-  if (part.number != 0) return answer(0, part.acknowledged > 0);
-  if (RUTILE_BUGGIFY("buggify store: a snapshot is refused")) return answer(0, true);
-  if (!HasRoom(part, 0)) return answer(0, true);
+  // For a chunk other than the first, either the first chunk is delayed, or it was acknowledged and
+  // has been lost since.
+  RUTILE_SOMETIMES(chunk.acknowledged > 0, "store: a crash lost the first chunks of a snapshot");
+  RUTILE_SOMETIMES(chunk.number > chunk.acknowledged,
+                   "store: the first chunk of a snapshot is delayed");
+  if (chunk.number != 0) return reply(0, chunk.acknowledged > 0);
+  if (RUTILE_BUGGIFY("buggify store: a snapshot is refused")) return reply(0, true);
+  if (!HasSpaceFor(chunk, 0)) return reply(0, true);
   Result<std::unique_ptr<SnapshotFileWriter>> writer =
-      SnapshotFileWriter::Create(files_, engine_, part.region, part.meta.id);
-  if (!writer.ok()) return answer(0, true);
-  Transfer transfer{.number = part.transfer, .from = part.from};
+      SnapshotFileWriter::Create(files_, engine_, chunk.region, chunk.meta.id);
+  if (!writer.ok()) return reply(0, true);
+  Transfer transfer{.number = chunk.transfer, .from = chunk.from};
   transfer.writer = std::move(writer).value();
-  return transfers_.emplace(part.region, std::move(transfer)).first;
+  return transfers_.emplace(chunk.region, std::move(transfer)).first;
 }
 
-// The engine takes tables over. What is in the file it writes once more.
-bool SnapshotReceiver::HasRoom(const SnapshotPart& part, std::uint64_t received) {
-  std::uint64_t size = received + part.data.size();  // At least.
-  const auto refusal = refusals_.find(part.region);
-  const bool is_known = received == 0 && refusal != refusals_.end();
-  // With a quarter more than did not fit: what is refused and tried again must not go to and fro.
-  // But the data may have become fewer, and only trying can tell.
-  if (is_known && clock_.Now() - refusal->second.since < kTryLargeSnapshotAfter) {
-    size = std::max(size, refusal->second.size + refusal->second.size / 4);
+// The engine ingests SSTs without copying them, but writes the file's inline records a second time.
+bool SnapshotReceiver::HasSpaceFor(const SnapshotChunk& chunk, std::uint64_t received) {
+  std::uint64_t size = received + chunk.data.size();  // This is a lower bound.
+  const auto rejection = space_rejections_.find(chunk.region);
+  const bool is_known = received == 0 && rejection != space_rejections_.end();
+  // A retry needs 25% more than the size that did not fit, so that it does not fail in the same way
+  // again. The estimate expires, because the region may have shrunk, which only a new attempt can
+  // show.
+  if (is_known && clock_.Now() - rejection->second.since < kSizeEstimateLifetime) {
+    size = std::max(size, rejection->second.size + rejection->second.size / 4);
   }
-  const std::uint64_t to_come = size - received + std::min(size, SnapshotFileWriter::kMostForFile);
-  if (disk_.HasRoomFor(to_come)) return true;
-  RUTILE_SOMETIMES(received == 0, "store: a snapshot is refused for want of space");
-  RUTILE_SOMETIMES(received > 0, "store: the space ends while a snapshot comes in");
+  const std::uint64_t needed_bytes =
+      size - received + std::min(size, SnapshotFileWriter::kMaxInlineBytes);
+  if (disk_.HasSpaceFor(needed_bytes)) return true;
+  RUTILE_SOMETIMES(received == 0, "store: a snapshot is rejected for lack of disk space");
+  RUTILE_SOMETIMES(received > 0, "store: the disk fills up during a snapshot transfer");
   if (is_known) return false;
-  refusals_[part.region] = {.size = size, .since = clock_.Now()};
+  space_rejections_[chunk.region] = {.size = size, .since = clock_.Now()};
   RUTILE_LOG(logger_, kWarn,
-             "a snapshot is refused: the disk has no room for it, so this replica stays behind. It "
-             "is taken when there is room",
-             {"region", ToString(part.region)}, {"from", ToString(part.from)},
+             "snapshot rejected for lack of disk space; this replica lags until space is freed",
+             {"region", ToString(chunk.region)}, {"from", ToString(chunk.from)},
              {"free_bytes", std::to_string(disk_.free_bytes())},
              {"received_bytes", std::to_string(received)},
-             {"more_needed_bytes", std::to_string(to_come)});
+             {"more_needed_bytes", std::to_string(needed_bytes)});
   return false;
 }
 
-Status SnapshotReceiver::Accept(Transfer& transfer, const SnapshotPart& part) {
-  RUTILE_RETURN_IF_ERROR(transfer.writer->Append(part.data));
-  if (part.last) {
+Status SnapshotReceiver::Accept(Transfer& transfer, const SnapshotChunk& chunk) {
+  RUTILE_RETURN_IF_ERROR(transfer.writer->Append(chunk.data));
+  if (chunk.last) {
     RUTILE_RETURN_IF_ERROR(transfer.writer->Finish());
-    const bool has_place = claim_(part);
-    RUTILE_SOMETIMES(!has_place, "store: a snapshot brings what another region has");
-    if (!has_place) {
-      // It is older than a split. The next one may be newer.
-      static_cast<void>(SnapshotFile(files_, part.region, part.meta.id).Remove());
-      return Status(Code::kFailedPrecondition, "another region has these keys");
+    const bool is_claimed = claim_(chunk);
+    RUTILE_SOMETIMES(!is_claimed, "store: a snapshot overlaps another region");
+    if (!is_claimed) {
+      // The snapshot predates a split. The next one may be newer.
+      static_cast<void>(SnapshotFile(files_, chunk.region, chunk.meta.id).Remove());
+      return Status(Code::kFailedPrecondition, "the snapshot overlaps another region");
     }
   }
-  ++transfer.next_part;
-  transfer.bytes += part.data.size();
+  ++transfer.next_chunk;
+  transfer.bytes += chunk.data.size();
   transfer.last_progress = clock_.Now();
   return {};
 }
@@ -174,23 +180,23 @@ void SnapshotReceiver::Drop(Transfers::iterator transfer) {
 
 Status SnapshotReceiver::Forget(RegionId region) {
   if (const auto found = transfers_.find(region); found != transfers_.end()) {
-    RUTILE_SOMETIMES(true, "store: a replica is destroyed while a snapshot comes in");
+    RUTILE_SOMETIMES(true, "store: a replica is destroyed during an incoming snapshot");
     Drop(found);
   }
   completed_.erase(region);
-  refusals_.erase(region);
+  space_rejections_.erase(region);
   RUTILE_ASSIGN_OR_RETURN(const std::vector<std::string> paths,
                           SnapshotFile::PathsOf(files_, region));
   for (const std::string& path : paths) RUTILE_RETURN_IF_ERROR(files_.Remove(path));
   return paths.empty() ? Status() : files_.SyncDirectory(SnapshotFile::Directory());
 }
 
-void SnapshotReceiver::DropSilent() {
+void SnapshotReceiver::DropTimedOut() {
   const Instant now = clock_.Now();
   for (auto it = transfers_.begin(); it != transfers_.end();) {
     if (now - it->second.last_progress > options_.snapshot_timeout &&
         it->second.last_progress != Instant()) {
-      RUTILE_SOMETIMES(true, "store: the sender of a snapshot fell silent");
+      RUTILE_SOMETIMES(true, "store: an incoming snapshot times out");
       it->second.writer->Abandon();
       it = transfers_.erase(it);
     } else {

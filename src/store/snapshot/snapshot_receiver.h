@@ -21,56 +21,64 @@
 
 namespace rutile::store {
 
-// Takes snapshots in: writes parts to a file as they come and, when the file is complete and
-// durable, hands the snapshot to its replica. Everything runs on the background executor.
+// Receives snapshots. It writes chunks to a file as they arrive, and passes the snapshot to its
+// replica once the file is complete and durable. Each region has at most one transfer at a time.
 //
-// A snapshot takes its size before the data that it replaces go. One that would eat into the disk's
-// reserve is refused, and what came of it is removed. It is sent again until there is room.
+// A snapshot needs disk space before the data that it replaces are deleted. One that would use the
+// disk's reserve is rejected, and its partial files are removed. The sender retries until there is
+// enough free space.
+//
+// Not thread-safe: used on the background executor.
 class SnapshotReceiver {
  public:
   using Send = UniqueFunction<void(StoreId to, std::string message)>;
-  // Whether there is a place for what the file has, which is durable: no other region has it here.
-  using Claim = UniqueFunction<bool(const SnapshotPart& last)>;
-  // The replica may be told.
-  using OnComplete = UniqueFunction<void(const SnapshotPart& last)>;
+  // Claims the key range of the snapshot, whose file is durable. Returns false if another region on
+  // this store owns part of it.
+  using Claim = UniqueFunction<bool(const SnapshotChunk& last)>;
+  // Called when the replica may install the snapshot.
+  using OnComplete = UniqueFunction<void(const SnapshotChunk& last)>;
 
   SnapshotReceiver(const ReplicaOptions& options, FileSystem& files, engine::KvEngine& engine,
                    const Clock& clock, const DiskGuard& disk, Logger& logger, Send send,
                    Claim claim, OnComplete on_complete);
 
-  // Of the sender on store `from`. `is_needed`: the log has not come as far as that by itself.
-  void OnPart(StoreId from, const SnapshotPart& part, bool is_needed = true);
-  // Drops what is under way, or lies here, for replicas of this region, which are destroyed.
+  // Handles a chunk from store `from`. `is_needed` is false if the replica's log has already
+  // reached the snapshot's position.
+  void OnChunk(StoreId from, const SnapshotChunk& chunk, bool is_needed = true);
+  // Drops the region's transfer and deletes its snapshot files. Call it when the replica is
+  // destroyed.
   Status Forget(RegionId region);
-  // Removes the files that a crash left, except those `needed` for an install that it interrupted.
-  // Before the first part.
+  // Removes the files that a crash left, except those `needed` to repeat an interrupted install.
+  // Call it before the first chunk arrives.
   Status RemoveLeftovers(const std::set<std::string>& needed);
 
  private:
   struct Transfer {
-    std::uint64_t number = 0;
+    std::uint64_t number = 0;  // The sender's number for this transfer.
     PeerId from = {};
-    std::uint64_t next_part = 0;
-    std::uint64_t bytes = 0;  // So far.
+    std::uint64_t next_chunk = 0;
+    std::uint64_t bytes = 0;  // Received so far.
     std::unique_ptr<SnapshotFileWriter> writer = {};
     Instant last_progress = {};
   };
 
-  // A snapshot for which there was no room. Nobody knows its size before it is here.
-  struct Refusal {
-    std::uint64_t size = 0;  // At least, by what had come when it was refused.
+  // Remembers a snapshot that did not fit on the disk. A snapshot's size is unknown until it has
+  // arrived, so this is the only estimate for the next attempt.
+  struct SpaceRejection {
+    std::uint64_t size = 0;  // A lower bound, from what had arrived by then.
     Instant since = {};
   };
   using Transfers = std::map<RegionId, Transfer>;
 
-  // The transfer that the part belongs to, perhaps a new one; none if the part was answered.
-  Transfers::iterator FindOrBegin(StoreId from, const SnapshotPart& part);
-  Status Accept(Transfer& transfer, const SnapshotPart& part);
-  // `received`: of the snapshot, without this part.
-  bool HasRoom(const SnapshotPart& part, std::uint64_t received);
+  // Returns the chunk's transfer, which may be a new one. Returns end() if it has already replied
+  // to the chunk.
+  Transfers::iterator FindOrBegin(StoreId from, const SnapshotChunk& chunk);
+  Status Accept(Transfer& transfer, const SnapshotChunk& chunk);
+  // `received` is the number of bytes of the snapshot that arrived before this chunk.
+  bool HasSpaceFor(const SnapshotChunk& chunk, std::uint64_t received);
   void Drop(Transfers::iterator transfer);
-  void Reply(StoreId to, const SnapshotPart& part, std::uint64_t next, bool refused);
-  void DropSilent();
+  void Reply(StoreId to, const SnapshotChunk& chunk, std::uint64_t next, bool refused);
+  void DropTimedOut();
 
   const ReplicaOptions options_;
   FileSystem& files_;
@@ -82,8 +90,9 @@ class SnapshotReceiver {
   const DiskGuard& disk_;
   Logger& logger_;
   Transfers transfers_;
-  std::map<RegionId, Refusal> refusals_;
-  // The last transfer that was completed, whose final reply may have been lost.
+  std::map<RegionId, SpaceRejection> space_rejections_;
+  // The sender and number of each region's last completed transfer, whose final reply may have been
+  // lost.
   std::map<RegionId, std::pair<PeerId, std::uint64_t>> completed_;
 };
 

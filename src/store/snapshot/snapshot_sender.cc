@@ -13,9 +13,9 @@
 namespace rutile::store {
 namespace {
 
-// How often transfers are looked at for parts to repeat. A part unanswered for this long is sent
-// again.
-constexpr Duration kWatchEvery = Milliseconds(500);
+// Transfers are checked at this interval, and a chunk that has been unacknowledged for this long is
+// sent again.
+constexpr Duration kResendInterval = Milliseconds(500);
 
 }  // namespace
 
@@ -32,56 +32,60 @@ SnapshotSender::SnapshotSender(const ReplicaOptions& options, engine::KvEngine& 
 
 void SnapshotSender::Start(Request request) {
   const Key key{request.region, request.to.id};
-  RUTILE_SOMETIMES(transfers_.contains(key), "store: a snapshot is wanted that is under way");
+  RUTILE_SOMETIMES(transfers_.contains(key),
+                   "store: a snapshot is requested while its transfer is in progress");
   if (transfers_.contains(key)) return;
   Transfer& transfer = transfers_[key];
   transfer.request = std::move(request);
   transfer.number = next_number_++;
   transfer.last_progress = clock_.Now();
   Status status = Open(transfer);
-  if (status.ok()) status = Fill(transfer);
+  if (status.ok()) status = FillWindow(transfer);
   if (!status.ok()) return End(key, false);
-  if (watching_) return;
-  watching_ = true;
-  background_.PostAfter(kWatchEvery, [this] { Watch(); });
+  if (is_check_scheduled_) return;
+  is_check_scheduled_ = true;
+  background_.PostAfter(kResendInterval, [this] { CheckTransfers(); });
 }
 
 Status SnapshotSender::Open(Transfer& transfer) {
   transfer.snapshot = engine_.GetSnapshot();
-  RUTILE_ASSIGN_OR_RETURN(
-      const std::optional<std::string> applied,
-      transfer.snapshot->Get(engine::Family::kMeta, codec::AppliedKey(transfer.request.region)));
-  if (!applied) return Status(Code::kNotFound, "nothing was applied yet");
+  RUTILE_ASSIGN_OR_RETURN(const std::optional<std::string> applied,
+                          transfer.snapshot->Get(engine::ColumnFamily::kMeta,
+                                                 codec::AppliedKey(transfer.request.region)));
+  if (!applied) return Status(Code::kNotFound, "the region has no applied position yet");
   RUTILE_ASSIGN_OR_RETURN(transfer.meta.id, DecodeApplied(*applied));
-  // Somebody else may lead by now, and have brought this store what it applied last.
+  // Another peer may lead by now, and this store may have applied entries of that later term.
   transfer.term = std::max(transfer.request.term, transfer.meta.id.term);
-  // Written together with the position: who was a member there, whatever has been appended since.
+  // The descriptor is written together with the applied position, so it lists the members at that
+  // position, regardless of configuration entries appended since.
   const std::string key = codec::RegionKey(transfer.request.region);
   RUTILE_ASSIGN_OR_RETURN(const std::optional<std::string> descriptor,
-                          transfer.snapshot->Get(engine::Family::kMeta, key));
-  if (!descriptor) return Status(Code::kNotFound, "there is no descriptor");
+                          transfer.snapshot->Get(engine::ColumnFamily::kMeta, key));
+  if (!descriptor) return Status(Code::kNotFound, "the region has no descriptor");
   RUTILE_ASSIGN_OR_RETURN(const Region region, DecodeRegion(*descriptor));
-  // The receiver goes by this descriptor, and would find that it is not wanted. Its addition will
-  // be applied here soon: no commit waits for a peer that has no data yet (PlanChange).
+  // The receiver would conclude from this descriptor that it is not a member. Its addition will be
+  // applied here soon, because no commit waits for a peer that has no data yet (see PlanChange).
   if (region.FindPeer(transfer.request.to.id) == nullptr) {
     RUTILE_SOMETIMES(true, "store: a snapshot for a peer whose addition is not applied yet");
     return Status(Code::kNotFound, "the receiver is not a member yet");
   }
   transfer.meta.configuration = ConfigurationOf(region);
-  // First of all, so that a restart in the middle of the install finds it at once.
-  transfer.ranges = {{engine::Family::kMeta, key, key + '\0'}};
+  // The descriptor comes first, so that a restart during the install finds it immediately.
+  transfer.ranges = {{engine::ColumnFamily::kMeta, key, key + '\0'}};
   for (DataRange& range : std::exchange(transfer.request.ranges_of, {})(region)) {
     transfer.ranges.push_back(std::move(range));
   }
   return {};
 }
 
-Result<std::string> SnapshotSender::NextPart(Transfer& transfer) {
+Result<std::string> SnapshotSender::ReadNextChunk(Transfer& transfer) {
   std::string data;
-  // Who needs a second part is likely to fill it. Its last record goes beyond the limit.
-  if (transfer.taken) data.reserve(options_.snapshot_part_bytes + options_.snapshot_part_bytes / 8);
+  // A snapshot that needs a second chunk is likely to fill it. The last record overshoots the
+  // limit.
+  if (transfer.accepted)
+    data.reserve(options_.snapshot_chunk_bytes + options_.snapshot_chunk_bytes / 8);
   const std::vector<DataRange>& ranges = transfer.ranges;
-  while (data.size() < options_.snapshot_part_bytes) {
+  while (data.size() < options_.snapshot_chunk_bytes) {
     if (transfer.iterator == nullptr) {
       if (transfer.range == ranges.size()) {
         transfer.complete = true;
@@ -106,32 +110,32 @@ Result<std::string> SnapshotSender::NextPart(Transfer& transfer) {
   return data;
 }
 
-Status SnapshotSender::Fill(Transfer& transfer) {
-  const std::uint64_t window = transfer.taken ? options_.snapshot_window : 1;
+Status SnapshotSender::FillWindow(Transfer& transfer) {
+  const std::uint64_t window = transfer.accepted ? options_.snapshot_window : 1;
   while (!transfer.complete && transfer.sent.size() < window) {
-    RUTILE_ASSIGN_OR_RETURN(std::string data, NextPart(transfer));
-    SnapshotPart part{.region = transfer.request.region,
-                      .from = transfer.request.from,
-                      .to = transfer.request.to.id,
-                      .transfer = transfer.number,
-                      .number = transfer.next_part,
-                      .last = transfer.complete,
-                      .meta = transfer.meta,
-                      .term = transfer.term,
-                      .data = std::move(data)};
-    const auto [sent, _] = transfer.sent.emplace(transfer.next_part++, std::move(part));
+    RUTILE_ASSIGN_OR_RETURN(std::string data, ReadNextChunk(transfer));
+    SnapshotChunk chunk{.region = transfer.request.region,
+                        .from = transfer.request.from,
+                        .to = transfer.request.to.id,
+                        .transfer = transfer.number,
+                        .number = transfer.next_chunk,
+                        .last = transfer.complete,
+                        .meta = transfer.meta,
+                        .term = transfer.term,
+                        .data = std::move(data)};
+    const auto [sent, _] = transfer.sent.emplace(transfer.next_chunk++, std::move(chunk));
     transfer.last_sent = clock_.Now();
-    SendPart(transfer, &sent->second);
+    SendChunk(transfer, &sent->second);
   }
   return {};
 }
 
-void SnapshotSender::SendPart(const Transfer& transfer, SnapshotPart* part) {
-  part->acknowledged = transfer.sent.begin()->first;
-  send_(transfer.request.to.store, Encode(*part));
+void SnapshotSender::SendChunk(const Transfer& transfer, SnapshotChunk* chunk) {
+  chunk->acknowledged = transfer.sent.begin()->first;
+  send_(transfer.request.to.store, Encode(*chunk));
 }
 
-void SnapshotSender::OnReply(const SnapshotPartReply& reply) {
+void SnapshotSender::OnReply(const SnapshotChunkReply& reply) {
   const Key key{reply.region, reply.from};
   const auto found = transfers_.find(key);
   if (found == transfers_.end() || found->second.number != reply.transfer) return;
@@ -142,18 +146,18 @@ void SnapshotSender::OnReply(const SnapshotPartReply& reply) {
     transfer.sent.clear();
     transfer.iterator.reset();
     transfer.snapshot.reset();
-    return;  // Watch() ends it.
+    return;  // CheckTransfers() ends it.
   }
   const auto acknowledged = transfer.sent.lower_bound(reply.next);
   if (acknowledged == transfer.sent.begin()) return;
   transfer.sent.erase(transfer.sent.begin(), acknowledged);
   transfer.last_progress = clock_.Now();
-  transfer.taken = true;
-  if (Status status = Fill(transfer); !status.ok()) return End(key, false);
+  transfer.accepted = true;
+  if (Status status = FillWindow(transfer); !status.ok()) return End(key, false);
   if (transfer.complete && transfer.sent.empty()) End(key, true);
 }
 
-void SnapshotSender::GiveUp(RegionId region, PeerId to) {
+void SnapshotSender::Cancel(RegionId region, PeerId to) {
   const Key key{region, to};
   if (transfers_.contains(key)) End(key, false);
 }
@@ -169,24 +173,24 @@ void SnapshotSender::End(const Key& key, bool sent) {
   on_end_(key.first, key.second, id, sent);
 }
 
-void SnapshotSender::Watch() {
+void SnapshotSender::CheckTransfers() {
   const Instant now = clock_.Now();
-  std::vector<Key> over;
+  std::vector<Key> ended;
   for (auto& [key, transfer] : transfers_) {
     if (transfer.refused) {
-      over.push_back(key);
+      ended.push_back(key);
     } else if (now - transfer.last_progress > options_.snapshot_timeout) {
-      RUTILE_SOMETIMES(true, "store: the receiver of a snapshot fell silent");
-      over.push_back(key);
-    } else if (now - transfer.last_sent >= kWatchEvery) {
-      RUTILE_SOMETIMES(true, "store: parts of a snapshot are sent again");
+      RUTILE_SOMETIMES(true, "store: an outgoing snapshot times out");
+      ended.push_back(key);
+    } else if (now - transfer.last_sent >= kResendInterval) {
+      RUTILE_SOMETIMES(true, "store: snapshot chunks are resent");
       transfer.last_sent = now;
-      for (auto& [number, part] : transfer.sent) SendPart(transfer, &part);
+      for (auto& [number, chunk] : transfer.sent) SendChunk(transfer, &chunk);
     }
   }
-  for (const Key& key : over) End(key, false);
-  watching_ = !transfers_.empty();
-  if (watching_) background_.PostAfter(kWatchEvery, [this] { Watch(); });
+  for (const Key& key : ended) End(key, false);
+  is_check_scheduled_ = !transfers_.empty();
+  if (is_check_scheduled_) background_.PostAfter(kResendInterval, [this] { CheckTransfers(); });
 }
 
 }  // namespace rutile::store

@@ -20,21 +20,23 @@
 
 namespace rutile::store {
 
-// Streams the data of groups to peers that need it: reads one engine snapshot part by part and
-// keeps a window of parts on their way, so that a slow receiver costs no memory. One transfer per
-// peer of a region at a time; a lost part or reply is repeated, a silent receiver is given up. One
-// that refuses is asked again at its sender's leisure, with a single part: it may lack room for
-// long, or be busy with another sender.
+// Streams snapshots to the peers that need them.
 //
-// Everything runs on the background executor.
+// A transfer reads one engine snapshot chunk by chunk and keeps only a window of chunks in flight,
+// so a slow receiver does not increase memory use. There is at most one transfer per peer.
+// Unacknowledged chunks are resent, and a transfer that makes no progress times out. A rejected
+// transfer ends only at the next periodic check, and every attempt begins with a single chunk. This
+// keeps retries cheap while the receiver lacks space or is busy with another sender.
+//
+// Not thread-safe: used on the background executor.
 class SnapshotSender {
  public:
-  // Where a transfer ends up; called on the background executor.
+  // Reports the outcome of a transfer. Called on the background executor.
   using OnEnd = UniqueFunction<void(RegionId region, PeerId to, LogId id, bool sent)>;
   using Send = UniqueFunction<void(StoreId to, std::string message)>;
 
-  // Transfers are numbered from `first_number`, which should differ from one start of the process
-  // to the next: receivers remember numbers.
+  // Transfers are numbered from `first_number`. It should differ between starts of the process,
+  // because receivers remember the numbers.
   SnapshotSender(const ReplicaOptions& options, engine::KvEngine& engine, const Clock& clock,
                  Executor& background, std::uint64_t first_number, Send send, OnEnd on_end);
 
@@ -43,45 +45,46 @@ class SnapshotSender {
     PeerId from = {};
     Peer to = {};
     Term term = {};
-    // All that a region has; the descriptor goes with it. Called once, before Start() returns.
+    // Returns the region's data ranges; the sender adds the descriptor. Called once, before Start()
+    // returns.
     std::function<std::vector<DataRange>(const Region&)> ranges_of = {};
   };
-  // Begins unless a transfer to that peer is under way.
+  // Starts a transfer, unless one to that peer is in progress.
   void Start(Request request);
-  void OnReply(const SnapshotPartReply& reply);
-  // The transfer to that peer, if any, is in vain.
-  void GiveUp(RegionId region, PeerId to);
-  // Gives up, without a word, what this store was sending of a replica that is destroyed.
+  void OnReply(const SnapshotChunkReply& reply);
+  // Ends the transfer to that peer, if there is one, and reports it as failed.
+  void Cancel(RegionId region, PeerId to);
+  // Drops the region's transfers without reporting them. Call it when the replica is destroyed.
   void Forget(RegionId region);
 
  private:
   using Key = std::pair<RegionId, PeerId>;
   struct Transfer {
     Request request = {};
-    std::uint64_t number = 0;  // Of this transfer.
+    std::uint64_t number = 0;  // See SnapshotChunk::transfer.
     raft::SnapshotMeta meta = {};
     Term term = {};
     std::unique_ptr<const engine::Snapshot> snapshot = {};
     std::vector<DataRange> ranges = {};
     std::unique_ptr<engine::Iterator> iterator = {};
-    std::size_t range = 0;                            // The one that `iterator` walks.
-    std::map<std::uint64_t, SnapshotPart> sent = {};  // Not acknowledged, by number.
-    std::uint64_t next_part = 0;
-    bool complete = false;  // The last part has been built.
-    bool taken = false;     // The first part has been.
-    bool refused = false;   // Nothing is left of it but its end.
+    std::size_t range = 0;                             // The index in `ranges` of `iterator`.
+    std::map<std::uint64_t, SnapshotChunk> sent = {};  // Unacknowledged chunks by number.
+    std::uint64_t next_chunk = 0;
+    bool complete = false;  // The last chunk has been built.
+    bool accepted = false;  // The receiver has acknowledged the first chunk.
+    bool refused = false;   // The receiver rejected it; CheckTransfers() will end it.
     Instant last_progress = {};
     Instant last_sent = {};
   };
 
   Status Open(Transfer& transfer);
-  // Builds and sends parts until the window is full.
-  Status Fill(Transfer& transfer);
-  void SendPart(const Transfer& transfer, SnapshotPart* part);
-  // The next records, at most a part's worth; sets `complete` at the end.
-  Result<std::string> NextPart(Transfer& transfer);
+  // Builds and sends chunks until the window is full.
+  Status FillWindow(Transfer& transfer);
+  void SendChunk(const Transfer& transfer, SnapshotChunk* chunk);
+  // Returns the records for the next chunk, and sets `complete` at the end of the snapshot.
+  Result<std::string> ReadNextChunk(Transfer& transfer);
   void End(const Key& key, bool sent);
-  void Watch();
+  void CheckTransfers();
 
   const ReplicaOptions options_;
   engine::KvEngine& engine_;
@@ -91,7 +94,7 @@ class SnapshotSender {
   OnEnd on_end_;
   std::map<Key, Transfer> transfers_;
   std::uint64_t next_number_;
-  bool watching_ = false;
+  bool is_check_scheduled_ = false;
 };
 
 }  // namespace rutile::store

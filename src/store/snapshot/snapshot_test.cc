@@ -1,4 +1,5 @@
-// Snapshots on their way: whole, or not at all, whatever the link, the disks and the processes do.
+// Tests that a snapshot arrives completely or not at all, despite faults of the network, the disks
+// and the processes.
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -25,7 +26,7 @@
 namespace rutile::store {
 namespace {
 
-using engine::Family;
+using engine::ColumnFamily;
 using ::testing::ElementsAre;
 using ::testing::IsEmpty;
 using ::testing::SizeIs;
@@ -35,13 +36,13 @@ constexpr PeerId kFrom{11}, kTo{12}, kOther{13};
 constexpr StoreId kSender{1}, kReceiver{2};
 constexpr LogId kPosition{Term(3), Index(40)};
 
-using Pairs = std::map<std::pair<Family, std::string>, std::string>;
+using Pairs = std::map<std::pair<ColumnFamily, std::string>, std::string>;
 
-// A sender and a receiver, each on a machine of its own.
+// A sender and a receiver, each with its own disk and executor.
 class SnapshotTest : public ::testing::Test {
  protected:
   SnapshotTest() {
-    options_.snapshot_part_bytes = 1000;
+    options_.snapshot_chunk_bytes = 1000;
     options_.snapshot_window = 4;
     BootSender();
     BootReceiver();
@@ -52,7 +53,7 @@ class SnapshotTest : public ::testing::Test {
     sender_ = std::make_unique<SnapshotSender>(
         options_, *engine_, clock_, *sender_executor_, first_number,
         [this](StoreId to, std::string message) {
-          ++parts_sent_;
+          ++chunks_sent_;
           from_sender_->Send(to, std::move(message));
         },
         [this](RegionId, PeerId to, LogId id, bool sent) {
@@ -67,21 +68,22 @@ class SnapshotTest : public ::testing::Test {
           EXPECT_EQ(to, kSender);
           from_receiver_->Send(to, std::move(message));
         },
-        [this](const SnapshotPart&) { return has_place_; },
-        [this](const SnapshotPart& last) { complete_.push_back(last); });
+        [this](const SnapshotChunk&) { return claim_succeeds_; },
+        [this](const SnapshotChunk& last) { complete_.push_back(last); });
     ASSERT_TRUE(receiver_->RemoveLeftovers({}).ok());
   }
-  // As the receiver's store does: whatever comes goes to the background executor.
+  // Connects both sides. As in a real store, incoming messages are posted to the background
+  // executor.
   void Connect() {
     from_receiver_->Start([this](StoreId from, std::string_view bytes) {
       auto message = DecodePeerMessage(bytes).value();
-      receiver_executor_.Post([this, from, part = std::get<SnapshotPart>(std::move(message))] {
-        receiver_->OnPart(from, part);
+      receiver_executor_.Post([this, from, chunk = std::get<SnapshotChunk>(std::move(message))] {
+        receiver_->OnChunk(from, chunk);
       });
     });
     from_sender_->Start([this](StoreId, std::string_view bytes) {
       auto message = DecodePeerMessage(bytes).value();
-      sender_executor_->Post([this, reply = std::get<SnapshotPartReply>(message)] {
+      sender_executor_->Post([this, reply = std::get<SnapshotChunkReply>(message)] {
         last_reply_ = reply;
         sender_->OnReply(reply);
       });
@@ -91,23 +93,23 @@ class SnapshotTest : public ::testing::Test {
   void Fill(int pairs) {
     engine::WriteBatch batch;
     for (int i = 0; i < pairs; ++i) {
-      for (const Family family : {Family::kDefault, Family::kWrite}) {
+      for (const ColumnFamily family : {ColumnFamily::kDefault, ColumnFamily::kWrite}) {
         const std::string key = codec::DataKey("k" + std::to_string(i));
         const std::string value(static_cast<std::size_t>(i % 90), static_cast<char>('a' + i % 26));
         batch.Put(family, key, value);
         data_[{family, key}] = value;
       }
     }
-    // Of others: not to be sent.
-    batch.Put(Family::kDefault, codec::DataKey("a"), "left of the region");
-    batch.Put(Family::kDefault, codec::DataKey("z"), "right of the region");
-    batch.Put(Family::kLock, codec::DataKey("k1"), "not among the ranges");
-    batch.Put(Family::kMeta, codec::AppliedKey(kSentRegion), EncodeApplied(kPosition));
+    // These keys are outside the snapshot's ranges and must not be sent.
+    batch.Put(ColumnFamily::kDefault, codec::DataKey("a"), "left of the region");
+    batch.Put(ColumnFamily::kDefault, codec::DataKey("z"), "right of the region");
+    batch.Put(ColumnFamily::kLock, codec::DataKey("k1"), "not among the ranges");
+    batch.Put(ColumnFamily::kMeta, codec::AppliedKey(kSentRegion), EncodeApplied(kPosition));
     const std::string descriptor = EncodeRegion(
         {.id = kSentRegion,
          .peers = {{kFrom, kSender}, {kTo, kReceiver}, {kOther, kSender, PeerRole::kLearner}}});
-    batch.Put(Family::kMeta, codec::RegionKey(kSentRegion), descriptor);
-    data_[{Family::kMeta, codec::RegionKey(kSentRegion)}] = descriptor;
+    batch.Put(ColumnFamily::kMeta, codec::RegionKey(kSentRegion), descriptor);
+    data_[{ColumnFamily::kMeta, codec::RegionKey(kSentRegion)}] = descriptor;
     ASSERT_TRUE(engine_->Write(batch).ok());
   }
   void Start(PeerId to = kTo, Term term = Term(9)) {
@@ -115,7 +117,7 @@ class SnapshotTest : public ::testing::Test {
         .region = kSentRegion, .from = kFrom, .to = {.id = to, .store = kReceiver}, .term = term};
     request.ranges_of = [](const Region&) {
       std::vector<DataRange> ranges;
-      for (const Family family : {Family::kDefault, Family::kWrite}) {
+      for (const ColumnFamily family : {ColumnFamily::kDefault, ColumnFamily::kWrite}) {
         ranges.push_back({family, codec::DataKey("b"), codec::DataEndKey("y")});
       }
       return ranges;
@@ -127,7 +129,7 @@ class SnapshotTest : public ::testing::Test {
     return world_.RunUntil([&] { return ends_.size() >= ends; }, Seconds(600));
   }
 
-  // What the file holds, each pair once.
+  // Returns the pairs in the snapshot file, and checks that none occurs twice.
   Pairs Received(LogId id = kPosition) {
     Pairs pairs;
     auto reader = SnapshotFile(files_, kSentRegion, id).OpenForReading().value();
@@ -139,23 +141,24 @@ class SnapshotTest : public ::testing::Test {
     return pairs;
   }
   std::vector<std::string> Files() { return files_.List(SnapshotFile::Directory()).value(); }
-  // To the receiver, without a link.
-  SnapshotPart Part(std::uint64_t transfer, std::uint64_t number, bool last, PeerId from = kFrom) {
-    SnapshotPart part{.region = kSentRegion,
-                      .from = from,
-                      .to = kTo,
-                      .transfer = transfer,
-                      .number = number,
-                      .last = last,
-                      .meta = {.id = kPosition},
-                      .term = Term(9)};
+  // Returns a chunk that a test can pass directly to the receiver.
+  SnapshotChunk MakeChunk(std::uint64_t transfer, std::uint64_t number, bool last,
+                          PeerId from = kFrom) {
+    SnapshotChunk chunk{.region = kSentRegion,
+                        .from = from,
+                        .to = kTo,
+                        .transfer = transfer,
+                        .number = number,
+                        .last = last,
+                        .meta = {.id = kPosition},
+                        .term = Term(9)};
     const std::string key = "t" + std::to_string(transfer) + "n" + std::to_string(number);
-    AppendSnapshotRecord(&part.data, Family::kDefault, key, "first of the part");
-    AppendSnapshotRecord(&part.data, Family::kDefault, key + "z", "");
-    return part;
+    AppendSnapshotRecord(&chunk.data, ColumnFamily::kDefault, key, "first of the chunk");
+    AppendSnapshotRecord(&chunk.data, ColumnFamily::kDefault, key + "z", "");
+    return chunk;
   }
-  SnapshotPartReply Give(const SnapshotPart& part) {
-    receiver_->OnPart(kSender, part);
+  SnapshotChunkReply Deliver(const SnapshotChunk& chunk) {
+    receiver_->OnChunk(kSender, chunk);
     Run(Milliseconds(10));
     return last_reply_;
   }
@@ -164,29 +167,29 @@ class SnapshotTest : public ::testing::Test {
   sim::SimNetwork network_{world_};
   sim::SimClock clock_{world_};
   sim::SimFileSystem sender_files_{world_};
-  sim::SimFileSystem files_{world_};                   // The receiver's.
-  std::unique_ptr<sim::SimExecutor> sender_executor_;  // Of the sender's process.
+  sim::SimFileSystem files_{world_};                   // The receiver's disk.
+  std::unique_ptr<sim::SimExecutor> sender_executor_;  // Replaced when the sender restarts.
   sim::SimExecutor receiver_executor_{world_, clock_, "receiver"};
   std::unique_ptr<Transport> from_sender_ = network_.NewTransport(kSender);
   std::unique_ptr<Transport> from_receiver_ = network_.NewTransport(kReceiver);
   std::unique_ptr<engine::KvEngine> engine_ = engine::OpenMemoryEngine(sender_files_, "kv").value();
   ReplicaOptions options_;
-  bool has_place_ = true;
+  bool claim_succeeds_ = true;
   std::unique_ptr<SnapshotSender> sender_;
-  DiskGuard disk_{1000};  // The receiver's, as the next two.
+  DiskGuard disk_{1000};  // This and the logger belong to the receiver.
   sim::SimLogSink sink_{world_, kReceiver, nullptr};
   Logger logger_{sink_, LogLevel::kError};
   std::unique_ptr<engine::KvEngine> receiver_engine_ =
       engine::OpenMemoryEngine(files_, "kv").value();
   std::unique_ptr<SnapshotReceiver> receiver_;
-  Pairs data_;  // That a snapshot has to bring.
+  Pairs data_;  // The pairs that a snapshot must contain.
   std::vector<std::string> ends_;
-  std::vector<SnapshotPart> complete_;
-  SnapshotPartReply last_reply_;
-  std::uint64_t parts_sent_ = 0;
+  std::vector<SnapshotChunk> complete_;
+  SnapshotChunkReply last_reply_;
+  std::uint64_t chunks_sent_ = 0;
 };
 
-TEST_F(SnapshotTest, BringsAllOfTheRangesInParts) {
+TEST_F(SnapshotTest, TransfersAllRangesInChunks) {
   Connect();
   Fill(300);
   Start();
@@ -194,7 +197,7 @@ TEST_F(SnapshotTest, BringsAllOfTheRangesInParts) {
   EXPECT_THAT(ends_, ElementsAre("sent 40@3 to 12"));
   ASSERT_THAT(complete_, SizeIs(1));
   EXPECT_EQ(complete_[0].meta.id, kPosition);
-  // Of the descriptor that was written with the position.
+  // The configuration comes from the descriptor that was written with the applied position.
   EXPECT_EQ(ToString(complete_[0].meta.configuration), "voters (11,12) learners (13)");
   const SnapshotFile file(files_, kSentRegion, kPosition);
   EXPECT_THAT(ReadDescriptor(file, kSentRegion).value().peers, SizeIs(3));
@@ -202,12 +205,12 @@ TEST_F(SnapshotTest, BringsAllOfTheRangesInParts) {
   EXPECT_EQ(complete_[0].term, Term(9));
   EXPECT_EQ(Received(), data_);
   EXPECT_THAT(Files(), ElementsAre("7-40-3"));
-  EXPECT_GT(parts_sent_, 20u) << "one part is no test";
-  EXPECT_EQ(parts_sent_, complete_[0].number + 1) << "parts were repeated on a link without loss";
+  EXPECT_GT(chunks_sent_, 20u) << "the test needs many chunks";
+  EXPECT_EQ(chunks_sent_, complete_[0].number + 1) << "chunks were resent on a link without loss";
 }
 
-// The core would not look at a snapshot of an entry that is later than its message.
-TEST_F(SnapshotTest, IsOfTheTermOfWhatItHolds) {
+// The Raft core would ignore a snapshot whose last entry has a higher term than its message.
+TEST_F(SnapshotTest, CarriesAtLeastTheTermOfItsLastEntry) {
   Connect();
   Fill(3);
   Start(kTo, Term(2));
@@ -227,33 +230,34 @@ TEST_F(SnapshotTest, AGroupWithoutDataHasASnapshotToo) {
   EXPECT_EQ(Received(), data_) << "the descriptor";
 }
 
-TEST_F(SnapshotTest, IsOfOneMomentWhateverIsWrittenMeanwhile) {
+TEST_F(SnapshotTest, IsUnaffectedByConcurrentWrites) {
   Connect();
   Fill(300);
   Start();
-  ASSERT_TRUE(world_.RunUntil([this] { return parts_sent_ > 4; }, Seconds(10)));
+  ASSERT_TRUE(world_.RunUntil([this] { return chunks_sent_ > 4; }, Seconds(10)));
   engine::WriteBatch batch;
-  batch.DeleteRange(Family::kDefault, codec::DataKey("b"), codec::DataKey("y"));
-  batch.Put(Family::kWrite, codec::DataKey("x"), "new");
-  batch.Put(Family::kMeta, codec::AppliedKey(kSentRegion), EncodeApplied({Term(3), Index(41)}));
+  batch.DeleteRange(ColumnFamily::kDefault, codec::DataKey("b"), codec::DataKey("y"));
+  batch.Put(ColumnFamily::kWrite, codec::DataKey("x"), "new");
+  batch.Put(ColumnFamily::kMeta, codec::AppliedKey(kSentRegion),
+            EncodeApplied({Term(3), Index(41)}));
   ASSERT_TRUE(engine_->Write(batch).ok());
   Run();
   EXPECT_THAT(ends_, ElementsAre("sent 40@3 to 12"));
   EXPECT_EQ(Received(), data_);
 }
 
-TEST_F(SnapshotTest, NoMoreThanTheWindowIsOnItsWay) {
+TEST_F(SnapshotTest, AtMostAWindowOfChunksIsInFlight) {
   Fill(300);
-  Start();  // To nobody.
+  Start();  // No receiver is connected.
   Run(Milliseconds(400));
-  EXPECT_EQ(parts_sent_, 1u) << "it may be refused";
+  EXPECT_EQ(chunks_sent_, 1u) << "the first chunk is sent alone because it may be rejected";
   sender_->OnReply({.region = kSentRegion, .from = kTo, .to = kFrom, .transfer = 1, .next = 1});
-  EXPECT_EQ(parts_sent_, 1 + options_.snapshot_window);
+  EXPECT_EQ(chunks_sent_, 1 + options_.snapshot_window);
   Run(Seconds(1));
-  EXPECT_EQ(parts_sent_, 1 + 2 * options_.snapshot_window) << "the same ones again";
+  EXPECT_EQ(chunks_sent_, 1 + 2 * options_.snapshot_window) << "the same chunks are resent";
 }
 
-TEST_F(SnapshotTest, ComesWholeOverALinkThatLosesReordersAndDuplicates) {
+TEST_F(SnapshotTest, ArrivesIntactOverALinkThatLosesReordersAndDuplicates) {
   Connect();
   Fill(300);
   for (int round = 0; round < 20; ++round) {
@@ -278,11 +282,11 @@ TEST_F(SnapshotTest, ComesWholeOverALinkThatLosesReordersAndDuplicates) {
   }
 }
 
-TEST_F(SnapshotTest, AReceiverThatComesBackHalfwayGetsAFreshTransfer) {
+TEST_F(SnapshotTest, AReceiverThatRestartsHalfwayGetsAFreshTransfer) {
   Connect();
   Fill(300);
   Start();
-  ASSERT_TRUE(world_.RunUntil([this] { return parts_sent_ > 10; }, Seconds(10)));
+  ASSERT_TRUE(world_.RunUntil([this] { return chunks_sent_ > 10; }, Seconds(10)));
   EXPECT_THAT(Files(), ElementsAre("7-40-3.part"));
   receiver_.reset();
   files_.CutPower();
@@ -300,35 +304,35 @@ TEST_F(SnapshotTest, AReceiverThatComesBackHalfwayGetsAFreshTransfer) {
   EXPECT_EQ(Received(), data_);
 }
 
-TEST_F(SnapshotTest, ASenderThatComesBackHalfwayBeginsAnew) {
+TEST_F(SnapshotTest, ASenderThatRestartsHalfwayStartsAFreshTransfer) {
   Connect();
   Fill(300);
   Start();
-  ASSERT_TRUE(world_.RunUntil([this] { return parts_sent_ > 10; }, Seconds(10)));
+  ASSERT_TRUE(world_.RunUntil([this] { return chunks_sent_ > 10; }, Seconds(10)));
   BootSender(1000);
   Start();
   ASSERT_TRUE(RunUntilEnd());
   EXPECT_THAT(ends_, ElementsAre("sent 40@3 to 12"));
   ASSERT_THAT(complete_, SizeIs(1));
   EXPECT_EQ(complete_[0].transfer, 1000u);
-  EXPECT_EQ(Received(), data_) << "nothing of the transfer that was begun before is in it";
+  EXPECT_EQ(Received(), data_) << "nothing of the earlier transfer is in the file";
   EXPECT_THAT(Files(), ElementsAre("7-40-3"));
 }
 
-TEST_F(SnapshotTest, ASenderGivesUpAReceiverThatIsSilent) {
+TEST_F(SnapshotTest, TheSenderTimesOutWithoutReplies) {
   Fill(300);
   Start();
   Run(options_.snapshot_timeout);
   EXPECT_THAT(ends_, IsEmpty());
   Run(Seconds(1));
   EXPECT_THAT(ends_, ElementsAre("gave up 40@3 to 12"));
-  const std::uint64_t sent = parts_sent_;
+  const std::uint64_t sent = chunks_sent_;
   Run();
-  EXPECT_EQ(parts_sent_, sent) << "it goes on sending";
+  EXPECT_EQ(chunks_sent_, sent) << "the sender must stop sending";
   EXPECT_EQ(sender_executor_->queued(), 0u);
 }
 
-TEST_F(SnapshotTest, ALinkThatIsSlowButProgressesIsNotGivenUp) {
+TEST_F(SnapshotTest, ASlowTransferThatProgressesDoesNotTimeOut) {
   Connect();
   Fill(300);
   network_.SetAllLinks({.min_delay = Seconds(2), .max_delay = Seconds(3)});
@@ -339,7 +343,7 @@ TEST_F(SnapshotTest, ALinkThatIsSlowButProgressesIsNotGivenUp) {
   EXPECT_EQ(Received(), data_);
 }
 
-TEST_F(SnapshotTest, ATransferThatIsUnderWayIsNotBegunAgain) {
+TEST_F(SnapshotTest, ATransferInProgressIsNotStartedAgain) {
   Connect();
   Fill(300);
   Start();
@@ -354,81 +358,83 @@ TEST_F(SnapshotTest, AGroupThatHasAppliedNothingHasNoSnapshot) {
   Start();
   Run();
   EXPECT_THAT(ends_, ElementsAre("gave up 0@0 to 12"));
-  EXPECT_EQ(parts_sent_, 0u);
+  EXPECT_EQ(chunks_sent_, 0u);
 }
 
-TEST_F(SnapshotTest, PartsCountOnceAndInOrder) {
+TEST_F(SnapshotTest, ChunksAreAcceptedOnceAndInOrder) {
   Connect();
-  EXPECT_EQ(Give(Part(5, 0, false)).next, 1u);
-  EXPECT_EQ(Give(Part(5, 0, false)).next, 1u);
-  EXPECT_EQ(Give(Part(5, 2, true)).next, 1u) << "out of order";
+  EXPECT_EQ(Deliver(MakeChunk(5, 0, false)).next, 1u);
+  EXPECT_EQ(Deliver(MakeChunk(5, 0, false)).next, 1u);
+  EXPECT_EQ(Deliver(MakeChunk(5, 2, true)).next, 1u) << "out of order";
   EXPECT_THAT(complete_, IsEmpty());
-  EXPECT_EQ(Give(Part(5, 1, false)).next, 2u);
-  EXPECT_EQ(Give(Part(5, 2, true)).next, 3u);
+  EXPECT_EQ(Deliver(MakeChunk(5, 1, false)).next, 2u);
+  EXPECT_EQ(Deliver(MakeChunk(5, 2, true)).next, 3u);
   EXPECT_THAT(complete_, SizeIs(1));
-  // Its reply may have been lost.
-  const SnapshotPartReply again = Give(Part(5, 2, true));
+  // The last chunk is acknowledged again, because the first reply may have been lost.
+  const SnapshotChunkReply again = Deliver(MakeChunk(5, 2, true));
   EXPECT_EQ(again.next, 3u);
   EXPECT_FALSE(again.refused);
   EXPECT_THAT(complete_, SizeIs(1));
   EXPECT_THAT(Received(), SizeIs(6));
 }
 
-TEST_F(SnapshotTest, APartWithoutItsBeginningIsRefusedOnlyIfTheBeginningWasHere) {
+TEST_F(SnapshotTest, ALaterChunkIsRejectedOnlyIfAcknowledgedChunksWereLost) {
   Connect();
-  SnapshotPart part = Part(5, 1, false);
-  EXPECT_FALSE(Give(part).refused) << "it may still come";
+  SnapshotChunk chunk = MakeChunk(5, 1, false);
+  EXPECT_FALSE(Deliver(chunk).refused) << "the first chunk may still arrive";
   EXPECT_EQ(last_reply_.next, 0u);
-  part.acknowledged = 1;
-  EXPECT_TRUE(Give(part).refused);
+  chunk.acknowledged = 1;
+  EXPECT_TRUE(Deliver(chunk).refused);
   EXPECT_THAT(Files(), IsEmpty());
 }
 
 TEST_F(SnapshotTest, ASecondSenderWaitsAndTheFirstOnesNextAttemptDoesNot) {
   Connect();
-  EXPECT_FALSE(Give(Part(5, 0, false)).refused);
-  EXPECT_TRUE(Give(Part(6, 0, false, kOther)).refused);
-  EXPECT_EQ(Give(Part(8, 1, false)).next, 0u) << "an attempt whose beginning is still to come";
-  EXPECT_EQ(Give(Part(5, 1, false)).next, 2u) << "the first goes on";
-  EXPECT_EQ(Give(Part(9, 0, false)).next, 1u) << "a new attempt of the first";
-  EXPECT_TRUE(Give(Part(5, 2, true)).refused) << "which ends the old one";
-  EXPECT_EQ(Give(Part(9, 1, true)).next, 2u);
+  EXPECT_FALSE(Deliver(MakeChunk(5, 0, false)).refused);
+  EXPECT_TRUE(Deliver(MakeChunk(6, 0, false, kOther)).refused);
+  EXPECT_EQ(Deliver(MakeChunk(8, 1, false)).next, 0u)
+      << "the first chunk of this attempt has not arrived yet";
+  EXPECT_EQ(Deliver(MakeChunk(5, 1, false)).next, 2u) << "the first attempt continues";
+  EXPECT_EQ(Deliver(MakeChunk(9, 0, false)).next, 1u) << "the first sender starts a new attempt";
+  EXPECT_TRUE(Deliver(MakeChunk(5, 2, true)).refused) << "the new attempt has ended the old one";
+  EXPECT_EQ(Deliver(MakeChunk(9, 1, true)).next, 2u);
   ASSERT_THAT(complete_, SizeIs(1));
   EXPECT_EQ(complete_[0].transfer, 9u);
   EXPECT_THAT(Received(), SizeIs(4));
-  EXPECT_FALSE(Give(Part(6, 0, false, kOther)).refused) << "now it is the second one's turn";
+  EXPECT_FALSE(Deliver(MakeChunk(6, 0, false, kOther)).refused)
+      << "the second sender is accepted now";
 }
 
-TEST_F(SnapshotTest, ASilentSenderMakesRoomForAnother) {
+TEST_F(SnapshotTest, ATimedOutSenderIsReplacedByAnother) {
   Connect();
-  EXPECT_FALSE(Give(Part(5, 0, false)).refused);
+  EXPECT_FALSE(Deliver(MakeChunk(5, 0, false)).refused);
   Run(options_.snapshot_timeout + Seconds(1));
-  EXPECT_FALSE(Give(Part(6, 0, true, kOther)).refused);
+  EXPECT_FALSE(Deliver(MakeChunk(6, 0, true, kOther)).refused);
   ASSERT_THAT(complete_, SizeIs(1));
   EXPECT_THAT(Received(), SizeIs(2));
   EXPECT_THAT(Files(), ElementsAre("7-40-3"));
 }
 
-TEST_F(SnapshotTest, WhatADiskDoesNotTakeIsRefusedAndLeavesNothing) {
+TEST_F(SnapshotTest, ADiskErrorRejectsTheTransferAndLeavesNoFiles) {
   Connect();
   for (const auto operation :
        {sim::SimFileSystem::Operation::kWrite, sim::SimFileSystem::Operation::kSync}) {
-    EXPECT_FALSE(Give(Part(5, 0, false)).refused);
+    EXPECT_FALSE(Deliver(MakeChunk(5, 0, false)).refused);
     files_.FailNext(operation);
-    EXPECT_TRUE(Give(Part(5, 1, true)).refused);
+    EXPECT_TRUE(Deliver(MakeChunk(5, 1, true)).refused);
     EXPECT_THAT(complete_, IsEmpty());
     EXPECT_THAT(Files(), IsEmpty());
   }
   files_.FailNext(sim::SimFileSystem::Operation::kWrite);
-  EXPECT_TRUE(Give(Part(5, 0, true)).refused) << "the file cannot be created";
+  EXPECT_TRUE(Deliver(MakeChunk(5, 0, true)).refused) << "the file cannot be created";
   EXPECT_THAT(Files(), IsEmpty());
 }
 
-TEST_F(SnapshotTest, ARefusalEndsTheTransfer) {
+TEST_F(SnapshotTest, ARejectionEndsTheTransfer) {
   Connect();
   Fill(300);
   Start();
-  ASSERT_TRUE(world_.RunUntil([this] { return parts_sent_ > 10; }, Seconds(10)));
+  ASSERT_TRUE(world_.RunUntil([this] { return chunks_sent_ > 10; }, Seconds(10)));
   files_.FailNext(sim::SimFileSystem::Operation::kWrite);
   Run();
   EXPECT_THAT(ends_, ElementsAre("gave up 40@3 to 12"));
@@ -436,18 +442,18 @@ TEST_F(SnapshotTest, ARefusalEndsTheTransfer) {
   EXPECT_THAT(Files(), IsEmpty());
 }
 
-TEST_F(SnapshotTest, IsRefusedBeforeItTouchesTheReserveOfTheDiskAndTakenWhenThereIsRoom) {
+TEST_F(SnapshotTest, IsRejectedBeforeItUsesTheDiskReserveAndAcceptedWhenSpaceIsFree) {
   Connect();
   Fill(300);
   const auto attempt = [this] {
-    parts_sent_ = 0;
+    chunks_sent_ = 0;
     Start();
     EXPECT_TRUE(RunUntilEnd(ends_.size() + 1));
-    return ends_.back() + " after " + (parts_sent_ > 1 ? "many" : "one");
+    return ends_.back() + " after " + (chunks_sent_ > 1 ? "many" : "one");
   };
   disk_.Observe(std::uint64_t{21'000}, {});
   EXPECT_EQ(attempt(), "gave up 40@3 to 12 after many");
-  EXPECT_THAT(Files(), IsEmpty()) << "what came of it takes no space";
+  EXPECT_THAT(Files(), IsEmpty()) << "the partial files are removed";
   disk_.Observe(std::uint64_t{41'000}, {});
   EXPECT_EQ(attempt(), "gave up 40@3 to 12 after one") << "it is known to be larger";
   disk_.Observe(std::uint64_t{1'000'000}, {});
@@ -455,14 +461,14 @@ TEST_F(SnapshotTest, IsRefusedBeforeItTouchesTheReserveOfTheDiskAndTakenWhenTher
   EXPECT_EQ(Received(), data_);
 }
 
-TEST_F(SnapshotTest, OneThatWasTooLargeIsTriedNowAndThenSinceDataBecomeFewer) {
+TEST_F(SnapshotTest, AnOversizedSnapshotIsRetriedLaterBecauseItMayHaveShrunk) {
   Connect();
   Fill(300);
   disk_.Observe(std::uint64_t{21'000}, {});
   Start();
   ASSERT_TRUE(RunUntilEnd());
   engine::WriteBatch batch;
-  for (const Family family : {Family::kDefault, Family::kWrite}) {
+  for (const ColumnFamily family : {ColumnFamily::kDefault, ColumnFamily::kWrite}) {
     batch.DeleteRange(family, codec::DataKey("b"), codec::DataKey("y"));
   }
   ASSERT_TRUE(engine_->Write(batch).ok());
@@ -472,29 +478,30 @@ TEST_F(SnapshotTest, OneThatWasTooLargeIsTriedNowAndThenSinceDataBecomeFewer) {
   EXPECT_THAT(ends_, ElementsAre("gave up 40@3 to 12", "sent 40@3 to 12"));
 }
 
-TEST_F(SnapshotTest, IsDroppedWhenTheLogHasComeThereByItself) {
+TEST_F(SnapshotTest, IsDroppedWhenTheLogHasCaughtUp) {
   Connect();
-  EXPECT_FALSE(Give(Part(5, 0, false)).refused);
-  receiver_->OnPart(kSender, Part(5, 1, false), false);
+  EXPECT_FALSE(Deliver(MakeChunk(5, 0, false)).refused);
+  receiver_->OnChunk(kSender, MakeChunk(5, 1, false), false);
   Run(Milliseconds(10));
   EXPECT_TRUE(last_reply_.refused);
   EXPECT_THAT(Files(), IsEmpty());
   EXPECT_THAT(complete_, IsEmpty());
 }
 
-// What is told to the replica is on disk, at whatever change of the disk the power goes.
-TEST_F(SnapshotTest, IsToldOnlyWhenAPowerCutCannotTakeItBack) {
+// A snapshot that was reported to the replica is durable, at whichever disk operation the power
+// fails.
+TEST_F(SnapshotTest, IsReportedCompleteOnlyWhenDurable) {
   bool was_cut = true;
-  std::set<bool> told;
+  std::set<bool> reported;
   for (std::uint64_t cut_at = 1; was_cut; ++cut_at) {
     files_.Wipe();
     BootReceiver();
     complete_.clear();
     files_.FailPowerAfter(cut_at);
     for (std::uint64_t number = 0; number < 3; ++number) {
-      receiver_->OnPart(kSender, Part(cut_at, number, number == 2));
+      receiver_->OnChunk(kSender, MakeChunk(cut_at, number, number == 2));
     }
-    told.insert(!complete_.empty());
+    reported.insert(!complete_.empty());
     was_cut = !files_.has_power();
     receiver_.reset();
     files_.CutPower();
@@ -502,16 +509,16 @@ TEST_F(SnapshotTest, IsToldOnlyWhenAPowerCutCannotTakeItBack) {
       ASSERT_THAT(Received(), SizeIs(6)) << cut_at;
     }
   }
-  EXPECT_THAT(told, SizeIs(2));
+  EXPECT_THAT(reported, SizeIs(2));
 }
 
 TEST_F(SnapshotTest, LeftoversAreRemovedAtStartExceptWhatIsNeeded) {
   Connect();
-  EXPECT_FALSE(Give(Part(5, 0, true)).refused);
-  SnapshotPart other = Part(6, 0, true);
+  EXPECT_FALSE(Deliver(MakeChunk(5, 0, true)).refused);
+  SnapshotChunk other = MakeChunk(6, 0, true);
   other.meta.id = {Term(4), Index(50)};
-  EXPECT_FALSE(Give(other).refused);
-  EXPECT_FALSE(Give(Part(7, 0, false)).refused);
+  EXPECT_FALSE(Deliver(other).refused);
+  EXPECT_FALSE(Deliver(MakeChunk(7, 0, false)).refused);
   EXPECT_THAT(Files(), ElementsAre("7-40-3", "7-40-3.part", "7-50-4"));
   EXPECT_TRUE(receiver_->RemoveLeftovers({"snapshot/7-50-4"}).ok());
   EXPECT_THAT(Files(), ElementsAre("7-50-4"));

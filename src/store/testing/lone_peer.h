@@ -19,8 +19,9 @@
 
 namespace rutile::store::testing {
 
-// A fixture for the parts of a replica: the Raft core of peer 1 in a group of three, and the store
-// heartbeats of its node. There is no store. The test plays the other peers, the disk and apply.
+// A fixture for testing the components of a replica. It has the Raft core of peer 1 in a group of
+// three, and the StoreLiveness of its node. There is no store; the test simulates the other peers,
+// the disk and apply.
 class LonePeer : public ::testing::Test {
  protected:
   static constexpr PeerId kSelf{1};
@@ -36,7 +37,7 @@ class LonePeer : public ::testing::Test {
   }
 
   LonePeer() {
-    beat_.Start();
+    liveness_.Start();
     Wait(Milliseconds(1));
   }
 
@@ -44,24 +45,25 @@ class LonePeer : public ::testing::Test {
   void Wait(Duration duration) { world_.RunFor(duration); }
 
   // Delivers a store heartbeat that echoes this store's first one, with support in `epoch`.
-  void HearStore(std::uint64_t store, std::uint64_t epoch = 5) {
-    beat_.OnBeat(StoreId(store),
-                 {.incarnation = store,
-                  .number = ++heartbeats_,
-                  .support = Support{.incarnation = kIncarnation, .number = 1, .epoch = epoch}});
+  void ReceiveStoreHeartbeat(std::uint64_t store, std::uint64_t epoch = 5) {
+    liveness_.OnHeartbeat(
+        StoreId(store),
+        {.incarnation = store,
+         .number = ++heartbeats_,
+         .support = Support{.incarnation = kIncarnation, .number = 1, .epoch = epoch}});
   }
 
   void Follow(std::uint64_t leader, Term term) {
-    Take(raft_.Step(Now(), From(leader, raft::MessageType::kHeartbeat, term)));
+    RecordEffects(raft_.Step(Now(), From(leader, raft::MessageType::kHeartbeat, term)));
     Persist();
   }
-  // Wins an election. The term's first entry is on all peers, and applied.
+  // Wins an election, and replicates and applies the term's first entry.
   void Lead() {
-    Take(raft_.Campaign(Now()));
+    RecordEffects(raft_.Campaign(Now()));
     Persist();
     raft::Message vote = From(2, raft::MessageType::kVoteReply, raft_.term());
     vote.granted = true;
-    Take(raft_.Step(Now(), vote));
+    RecordEffects(raft_.Step(Now(), vote));
     Persist();
     Acknowledge(2);
     Acknowledge(3);
@@ -69,10 +71,10 @@ class LonePeer : public ::testing::Test {
   }
   LogId Propose() {
     auto [outcome, effects] = raft_.Propose(Now(), {Bytes("command")});
-    Take(effects);
+    RecordEffects(effects);
     return std::get<raft::Proposed>(outcome).id;
   }
-  // Proposes an entry, and takes it through the disk, peer 2 and apply. Peer 3 falls behind.
+  // Proposes an entry, persists it, has peer 2 acknowledge it, and applies it. Peer 3 falls behind.
   LogId Replicate() {
     const LogId id = Propose();
     Persist();
@@ -81,15 +83,16 @@ class LonePeer : public ::testing::Test {
     return id;
   }
   void Persist() {
-    while (unpersisted_) Take(raft_.OnDurable(Now(), *std::exchange(unpersisted_, std::nullopt)));
+    while (unpersisted_)
+      RecordEffects(raft_.OnDurable(Now(), *std::exchange(unpersisted_, std::nullopt)));
   }
   void Acknowledge(std::uint64_t peer) {
     raft::Message reply = From(peer, raft::MessageType::kAppendReply, raft_.term());
     reply.match = raft_.tail().last().index;
-    Take(raft_.Step(Now(), reply));
+    RecordEffects(raft_.Step(Now(), reply));
   }
-  void Apply() { Take(raft_.OnApplied(Now(), raft_.tail().applying())); }
-  void Take(const raft::Effects& effects) {
+  void Apply() { RecordEffects(raft_.OnApplied(Now(), raft_.tail().applying())); }
+  void RecordEffects(const raft::Effects& effects) {
     if (effects.write) unpersisted_ = effects.write->log.mark;
   }
 
@@ -100,12 +103,12 @@ class LonePeer : public ::testing::Test {
   sim::World world_{1};
   sim::SimClock clock_{world_};
   sim::SimExecutor executor_{world_, clock_, "region"};
-  NodeBeat beat_{{},
-                 {.clock = clock_,
-                  .executors = {&executor_},
-                  .send = [](StoreId, const Beat&) {},
-                  .on_change = [](StoreId, bool) {}},
-                 kIncarnation};
+  StoreLiveness liveness_{{},
+                          {.clock = clock_,
+                           .executors = {&executor_},
+                           .send = [](StoreId, const StoreHeartbeat&) {},
+                           .on_change = [](StoreId, bool) {}},
+                          kIncarnation};
   SeededRandom random_{1};
   raft::Raft raft_{{.id = kSelf, .quiet = true, .node_leases = true},
                    {.configuration = ConfigurationOf(region_), .fresh = true},

@@ -25,8 +25,8 @@
 
 namespace rutile::store::testing {
 
-// Three stores in a simulated world, with regions that all have a replica on each, and two
-// executors for them.
+// A fixture with three stores in a simulated world. Every region has a replica on each store, and
+// each store has two region executors.
 class SimulatedStores : public ::testing::Test {  // NOLINT(*-virtual-class-destructor): gtest's.
  protected:
   static constexpr std::size_t kStores = 3;
@@ -34,10 +34,10 @@ class SimulatedStores : public ::testing::Test {  // NOLINT(*-virtual-class-dest
 
   struct Process {
     std::unique_ptr<sim::Machine> machine;
-    // What its disk has damaged.
-    std::shared_ptr<engine::DamagedRanges> damage = std::make_shared<engine::DamagedRanges>();
+    // The key ranges that the simulated disk has damaged.
+    std::shared_ptr<engine::DamagedSsts> damage = std::make_shared<engine::DamagedSsts>();
     std::unique_ptr<engine::KvEngine> engine;
-    std::shared_ptr<kv::GarbageFilter> garbage_filter;
+    std::shared_ptr<kv::GcCompactionFilter> gc_filter;
     std::unique_ptr<Store> store;
     sim::SimExecutor* log = nullptr;
     sim::SimExecutor* apply = nullptr;
@@ -61,18 +61,18 @@ class SimulatedStores : public ::testing::Test {  // NOLINT(*-virtual-class-dest
     return PeerId(10 * RegionOf(number).value() + i + 1);
   }
 
-  // Where region `number` begins. Transactional keys have theirs in another form.
-  virtual std::string BorderOf(std::uint64_t number) const { return KeyOf(number); }
+  // Returns the start key of region `number`. Tests with transactional keys override the encoding.
+  virtual std::string StartKeyOf(std::uint64_t number) const { return KeyOf(number); }
 
   // Returns the transport for a process of store `i` that is starting.
   virtual Transport& TransportOf(std::size_t i) { return processes_[i].machine->transport(); }
 
-  // Region `n` holds the keys that begin with KeyOf(n).
+  // Creates the regions and starts the stores. Region `n` holds the keys that begin with KeyOf(n).
   void Begin(std::uint64_t regions) {
     for (std::uint64_t n = 0; n < regions; ++n) {
       Region region{.id = RegionOf(n),
-                    .start_key = BorderOf(n),
-                    .end_key = BorderOf(n + 1),
+                    .start_key = StartKeyOf(n),
+                    .end_key = StartKeyOf(n + 1),
                     .epoch = {.conf_version = 1, .version = 1}};
       for (std::size_t i = 0; i < kStores; ++i) {
         region.peers.push_back({.id = PeerOf(n, i), .store = StoreId(i + 1)});
@@ -107,8 +107,8 @@ class SimulatedStores : public ::testing::Test {  // NOLINT(*-virtual-class-dest
     process.engine = engine::WithDamagedSsts(engine::OpenMemoryEngine(machine.disk(), "kv").value(),
                                              process.damage)
                          .value();
-    process.garbage_filter = std::make_shared<kv::GarbageFilter>(*process.engine);
-    process.engine->SetFilter(process.garbage_filter);
+    process.gc_filter = std::make_shared<kv::GcCompactionFilter>(*process.engine);
+    process.engine->SetCompactionFilter(process.gc_filter);
     RUTILE_ASSIGN_OR_RETURN(
         wal::LogStreams::Opened opened,
         wal::LogStreams::Open(machine.disk(), {.segment_bytes = std::uint64_t{16} << 20}));
@@ -118,7 +118,7 @@ class SimulatedStores : public ::testing::Test {  // NOLINT(*-virtual-class-dest
         {.id = machine.store(),
          .replica = options_,
          .long_reads = long_reads_,
-         .machine_of =
+         .make_state_machine =
              [](const Region& region) { return std::make_unique<kv::KvStateMachine>(region); }},
         {.clock = machine.clock(),
          .random = machine.random(),
@@ -127,7 +127,7 @@ class SimulatedStores : public ::testing::Test {  // NOLINT(*-virtual-class-dest
          .engine = *process.engine,
          .executors = executors,
          .logger = logger_,
-         .data_watcher = process.garbage_filter.get()},
+         .data_watcher = process.gc_filter.get()},
         std::move(opened), regions_, std::move(observer));
     if (!store.ok()) return store.status();
     process.store = std::move(store).value();
@@ -140,7 +140,7 @@ class SimulatedStores : public ::testing::Test {  // NOLINT(*-virtual-class-dest
     if (process.machine == nullptr || !process.machine->is_running()) return;
     process.machine->Kill();
     process.store = nullptr;
-    process.engine->SetFilter(nullptr);
+    process.engine->SetCompactionFilter(nullptr);
     process.engine = nullptr;
   }
 
@@ -158,16 +158,16 @@ class SimulatedStores : public ::testing::Test {  // NOLINT(*-virtual-class-dest
     return found;
   }
 
-  // The store that leads region `number`, of those that say so the one with the highest term.
+  // Returns the store that leads region `number`. If several claim to, the highest term wins.
   std::optional<std::size_t> LeaderOf(std::uint64_t number) {
     std::optional<std::size_t> leader;
     Term term;
     for (std::size_t i = 0; i < kStores; ++i) {
       if (processes_[i].store == nullptr) continue;
-      const std::optional<GateState> gate = store(i).Gate(RegionOf(number));
-      if (!gate || !gate->is_leader || gate->term <= term) continue;
+      const std::optional<LeaseState> state = store(i).GetLeaseState(RegionOf(number));
+      if (!state || !state->is_leader || state->term <= term) continue;
       leader = i;
-      term = gate->term;
+      term = state->term;
     }
     return leader;
   }
@@ -177,22 +177,23 @@ class SimulatedStores : public ::testing::Test {  // NOLINT(*-virtual-class-dest
     return LeaderOf(number).value_or(0);
   }
 
-  // By store, how many regions it leads.
+  // Returns the number of leaders on each running store.
   std::map<std::size_t, std::size_t> Leaders() {
     std::map<std::size_t, std::size_t> leaders;
     for (std::size_t i = 0; i < kStores; ++i) {
       if (processes_[i].store == nullptr) continue;
-      for (const GateState& gate : store(i).Gates()) leaders[i] += gate.is_leader ? 1 : 0;
+      for (const LeaseState& state : store(i).ListLeaseStates())
+        leaders[i] += state.is_leader ? 1 : 0;
     }
     return leaders;
   }
-  std::size_t CountLed() {
+  std::size_t CountLeaders() {
     std::size_t all = 0;
     for (const auto& [store, led] : Leaders()) all += led;
     return all;
   }
 
-  // Puts `value` under a key of region `number`, by way of store `i`.
+  // Writes `value` under a key of region `number`, through store `i`.
   void Put(std::size_t i, std::uint64_t number, std::string suffix, std::string value,
            WriteDone done) {
     Command command;

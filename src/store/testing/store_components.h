@@ -61,19 +61,19 @@ class PassiveHost final : public ReplicaHost {
   void DropSnapshot(RegionId, PeerId) override {}
   void OnStateChanged(const Replica&) override {}
   void OnRegionApplied(const Region&, const std::vector<Region>&, bool) override {}
-  std::vector<Region> PartsSince(const RegionEpoch&, const Region& region) const override {
+  std::vector<Region> RegionsSplitSince(const RegionEpoch&, const Region& region) const override {
     return {region};
   }
-  void LeadParts(const std::vector<RegionId>&) override {}
-  Room MakeRoom(const Growth&) override { return Room::kMade; }
-  void OnAbsorbed(const Region&) override {}
-  bool AwaitsSource(const Freeze&) const override { return false; }
+  void CampaignInChildren(const std::vector<RegionId>&) override {}
+  RangeTransfer AcquireRange(const RangeExpansion&) override { return RangeTransfer::kComplete; }
+  void OnMergeCommitted(const Region&) override {}
+  bool IsAwaitingMergeSource(const PendingMerge&) const override { return false; }
   std::string AdmitRead(RegionId, std::string_view) override { return {}; }
   void OnReplicaStopped(const Replica&) override {}
-  void SendNews(StoreId, PeerId, const Region&) override {}
-  void AskMembers(RegionId, PeerId, const std::vector<StoreId>&) override {}
+  void NotifyRemovedPeer(StoreId, PeerId, const Region&) override {}
+  void QueryMembership(RegionId, PeerId, const std::vector<StoreId>&) override {}
   void OnStuck(RegionId) override {}
-  void OnStartsOver(const Region&, PeerId, const raft::HardState&) override {}
+  void OnReadyToRebuild(const Region&, PeerId, const raft::HardState&) override {}
   void OnRetired(PeerId, const Region&, const Region&, bool) override {}
 
  private:
@@ -128,7 +128,7 @@ class StoreComponents : public ::testing::Test {  // NOLINT(*-virtual-class-dest
   Status Recover(const std::vector<Region>& initial,
                  const std::map<RegionId, wal::RegionLog>& logs = {}) {
     return RecoverReplicas(
-        {options_, parts_, *logs_, log_memory_, runtime_, registry_, destroyer_, snapshots_}, logs,
+        {options_, deps_, *logs_, log_memory_, runtime_, registry_, destroyer_, snapshots_}, logs,
         initial);
   }
   void Start(const std::vector<Region>& initial) {
@@ -137,12 +137,12 @@ class StoreComponents : public ::testing::Test {  // NOLINT(*-virtual-class-dest
   }
   void Settle() { world_.RunFor(Milliseconds(200)); }
 
-  void Put(engine::Family family, std::string key, std::string value) {
+  void Put(engine::ColumnFamily family, std::string key, std::string value) {
     engine::WriteBatch batch;
     batch.Put(family, std::move(key), std::move(value));
     ASSERT_TRUE(engine_.Write(batch).ok());
   }
-  bool Has(engine::Family family, const std::string& key) {
+  bool Has(engine::ColumnFamily family, const std::string& key) {
     return engine_.Get(family, key).value().has_value();
   }
 
@@ -159,37 +159,37 @@ class StoreComponents : public ::testing::Test {  // NOLINT(*-virtual-class-dest
   std::unique_ptr<wal::LogStreams> logs_ =
       wal::LogStreams::Open(files_, {.segment_bytes = std::uint64_t{1} << 20}).value().logs;
 
-  StoreOptions options_{.id = kSelf, .machine_of = [](const Region& region) {
+  StoreOptions options_{.id = kSelf, .make_state_machine = [](const Region& region) {
                           return std::make_unique<kv::KvStateMachine>(region);
                         }};
-  StoreParts parts_{.clock = clock_,
-                    .random = random_,
-                    .files = files_,
-                    .transport = transport_,
-                    .engine = engine_,
-                    .executors = {.regions = {&executor_},
-                                  .apply = {&executor_},
-                                  .background = &executor_,
-                                  .reads = &executor_,
-                                  .control = &executor_,
-                                  .disk = &executor_},
-                    .logger = logger_};
+  StoreDeps deps_{.clock = clock_,
+                  .random = random_,
+                  .files = files_,
+                  .transport = transport_,
+                  .engine = engine_,
+                  .executors = {.regions = {&executor_},
+                                .apply = {&executor_},
+                                .background = &executor_,
+                                .reads = &executor_,
+                                .control = &executor_,
+                                .disk = &executor_},
+                  .logger = logger_};
   StoreObserver observer_;
   DiskGuard disk_{0};
-  DiskMonitor disk_monitor_{options_.replica, parts_, *logs_, disk_, [] {}};
-  NodeBeat heartbeat_{{},
-                      {.clock = clock_,
-                       .executors = {&executor_},
-                       .send = [](StoreId, const Beat&) {},
-                       .on_change = [](StoreId, bool) {}},
-                      1};
+  DiskMonitor disk_monitor_{options_.replica, deps_, *logs_, disk_, [] {}};
+  StoreLiveness liveness_{{},
+                          {.clock = clock_,
+                           .executors = {&executor_},
+                           .send = [](StoreId, const StoreHeartbeat&) {},
+                           .on_change = [](StoreId, bool) {}},
+                          1};
   LogMemory log_memory_{options_.replica.log_memory_bytes};
   LogMetrics log_metrics_;
 
-  ReplicaRuntime runtime_{{options_, parts_, observer_, *logs_, heartbeat_, log_memory_,
-                           log_metrics_, disk_, disk_monitor_, host_}};
+  ReplicaRuntime runtime_{{options_, deps_, observer_, *logs_, liveness_, log_memory_, log_metrics_,
+                           disk_, disk_monitor_, host_}};
   ReplicaRegistry registry_{options_, clock_, runtime_, nullptr};
-  SnapshotManager snapshots_{{options_.replica, parts_, registry_, disk_, disk_monitor_}, 1};
+  SnapshotManager snapshots_{{options_.replica, deps_, registry_, disk_, disk_monitor_}, 1};
   DamageRepair repair_{{.engine = engine_,
                         .executor = executor_,
                         .clock = clock_,
@@ -198,12 +198,12 @@ class StoreComponents : public ::testing::Test {  // NOLINT(*-virtual-class-dest
                         .inspect = [this](RegionId region) { return registry_.Inspect(region); },
                         .set_state = [](RegionId, DataState) {},
                         .on_failure = Fail}};
-  ReplicaDestroyer destroyer_{{options_, parts_, *logs_, registry_, snapshots_, repair_, Fail}};
+  ReplicaDestroyer destroyer_{{options_, deps_, *logs_, registry_, snapshots_, repair_, Fail}};
   MembershipExchange membership_{kSelf, transport_, registry_, [] {
                                    return std::vector{kSelf, kOther};
                                  }};
   ReplicaCreator creator_{
-      {options_, logger_, heartbeat_, runtime_, registry_, destroyer_, membership_, Fail}};
+      {options_, logger_, liveness_, runtime_, registry_, destroyer_, membership_, Fail}};
 };
 
 }  // namespace rutile::store::testing

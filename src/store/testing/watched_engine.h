@@ -10,16 +10,17 @@
 
 namespace rutile::store::testing {
 
-// Keeps the batches that were written, and fails when told to. Of the thread that uses it.
+// An engine wrapper that records the batches written to it and can inject write failures. Not
+// thread-safe.
 class WatchedEngine final : public engine::ForwardingEngine {
  public:
   explicit WatchedEngine(std::unique_ptr<engine::KvEngine> engine)
       : ForwardingEngine(std::move(engine)) {}
 
-  // In the order of writing.
+  // Returns the batches in the order in which they were written.
   const std::vector<engine::WriteBatch>& batches() const { return batches_; }
   std::uint64_t flushes() const { return flushes_; }
-  // The write after the next `writes` fails, and so do all that follow.
+  // Lets the next `writes` writes succeed, and fails all later ones.
   void FailAfter(std::uint64_t writes) { writes_left_ = writes; }
 
   Status Write(const engine::WriteBatch& batch) override {

@@ -7,15 +7,16 @@
 
 namespace rutile::transport {
 
-// A client's connected, non-blocking socket on its way to a new owner, who must close it.
+// A client's connected, non-blocking socket that is being passed to a new owner, which must close
+// it.
 struct AcceptedSocket {
   int fd = -1;
   std::string peer = {};
   // Null if the connection is not encrypted. Otherwise the handshake is complete.
   std::unique_ptr<TlsSession> tls = {};
-  // What the previous owner has already read, decrypted.
+  // The plaintext that the previous owner has already read.
   std::string received = {};
-  // What the previous owner has not written yet, encrypted.
+  // The bytes that the previous owner has not written yet, already encrypted.
   std::string unsent = {};
 };
 

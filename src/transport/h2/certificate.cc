@@ -13,25 +13,26 @@ namespace {
 
 using Bio = std::unique_ptr<BIO, int (*)(BIO*)>;
 
-std::string TakeText(const Bio& bio) {
+std::string BioToString(const Bio& bio) {
   char* text = nullptr;
   const long size = ::BIO_get_mem_data(bio.get(), &text);
   return size > 0 ? std::string(text, static_cast<std::size_t>(size)) : std::string();
 }
 
-std::string ToText(const ASN1_TIME* time) {
+std::string FormatTime(const ASN1_TIME* time) {
   const Bio bio(::BIO_new(::BIO_s_mem()), ::BIO_free);
   ::ASN1_TIME_print(bio.get(), time);
-  return TakeText(bio);
+  return BioToString(bio);
 }
 
-// "DNS:a.example, IP Address:10.0.0.1", or nothing.
+// Returns the subject alternative names, as in "DNS:a.example, IP Address:10.0.0.1", or an empty
+// string.
 std::string NamesOf(X509* certificate) {
   const int at = ::X509_get_ext_by_NID(certificate, NID_subject_alt_name, -1);
   if (at < 0) return {};
   const Bio bio(::BIO_new(::BIO_s_mem()), ::BIO_free);
   ::X509V3_EXT_print(bio.get(), ::X509_get_ext(certificate, at), 0, 0);
-  return TakeText(bio);
+  return BioToString(bio);
 }
 
 using Certificate = std::unique_ptr<X509, void (*)(X509*)>;
@@ -47,7 +48,7 @@ Certificate FirstCertificateOf(const std::string& path) {
 
 }  // namespace
 
-std::int64_t ExpiryOfCertificate(const std::string& path) {
+std::int64_t GetCertificateExpiry(const std::string& path) {
   const Certificate certificate = FirstCertificateOf(path);
   std::tm end = {};
   if (certificate == nullptr ||
@@ -66,10 +67,10 @@ Status CheckCertificate(const std::string& path, const std::string& host,
   auto now = static_cast<std::time_t>(wall_millis / 1000);
   const ASN1_TIME* end = ::X509_get0_notAfter(certificate.get());
   if (::X509_cmp_time(end, &now) < 0) {
-    return Status(Code::kInvalidArgument, what + "has expired on " + ToText(end) +
-                                              ": nobody will trust it; have a new one signed");
+    return Status(Code::kInvalidArgument, what + "has expired on " + FormatTime(end) +
+                                              ": no client will trust it; have a new one signed");
   }
-  // As TlsSession has it: a name only counts where no IP address is dialled.
+  // As in TlsSession, host names are checked only if `host` is not an IP address.
   constexpr int kNoIpAddress = -2;
   int matches = ::X509_check_ip_asc(certificate.get(), host.c_str(), 0);
   if (matches == kNoIpAddress) {
@@ -81,11 +82,11 @@ Status CheckCertificate(const std::string& path, const std::string& host,
     return Status(Code::kInvalidArgument,
                   what + "is not for " + host + ", which clients and other nodes dial, but for " +
                       (names.empty() ? "no host" : names) +
-                      "; have one signed that names it, or let them dial another name");
+                      "; get a certificate that names this host, or have them dial another name");
   }
   const ASN1_TIME* begin = ::X509_get0_notBefore(certificate.get());
   if (::X509_cmp_time(begin, &now) > 0) {
-    return Status(Code::kUnavailable, what + "is not valid before " + ToText(begin) +
+    return Status(Code::kUnavailable, what + "is not valid before " + FormatTime(begin) +
                                           ": is this machine's clock right?");
   }
   return {};

@@ -7,14 +7,15 @@
 
 namespace rutile::transport {
 
-// Why whoever dials `host` will not trust the first certificate of the file, as far as that can be
-// told from it: it has expired, or names other hosts (kInvalidArgument); or, kUnavailable, it is
-// not valid yet, which ends by itself, or when this machine's clock is set. `wall_millis`: now,
-// since the Unix epoch.
+// Checks for reasons why a client that dials `host` would reject the first certificate in the file.
+// Returns kInvalidArgument if it is unreadable, has expired or names other hosts. Returns
+// kUnavailable if it is not valid yet, which time or a clock correction fixes. `wall_millis` is the
+// current time since the Unix epoch.
 Status CheckCertificate(const std::string& path, const std::string& host,
                         std::uint64_t wall_millis);
 
-// When the first certificate of the file expires, in seconds since 1970; 0 if there is none.
-std::int64_t ExpiryOfCertificate(const std::string& path);
+// Returns when the first certificate in the file expires, in seconds since the Unix epoch, or 0 if
+// there is none.
+std::int64_t GetCertificateExpiry(const std::string& path);
 
 }  // namespace rutile::transport

@@ -17,8 +17,8 @@ namespace rutile::transport {
 
 namespace {
 
-// Looking a name up blocks, for seconds when nobody answers. Never ends: it may be in the middle of
-// that when the process wants to.
+// Returns the thread for name lookups, which can block for seconds. It is never destroyed, because
+// a lookup may be in progress when the process exits.
 posix::ThreadExecutor& Resolver() {
   // NOLINTNEXTLINE(cppcoreguidelines-avoid-non-const-global-variables): one for the process.
   static auto* const resolver = new posix::ThreadExecutor("resolver");
@@ -53,7 +53,7 @@ void Resolve(const std::string& address, posix::EventLoop& loop,
   if (numeric.ok() || numeric.status().code() == Code::kInvalidArgument) {
     return done(std::move(numeric));
   }
-  // It may take longer than the loop lives.
+  // The lookup may outlive the loop.
   Resolver().Post([address, post = loop.Poster(), done = std::move(done)]() mutable {
     post(
         [found = LookUp(address, 0), done = std::move(done)]() mutable { done(std::move(found)); });

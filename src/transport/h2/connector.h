@@ -9,19 +9,21 @@
 
 namespace rutile::transport {
 
-// An address in the form that the system takes.
+// A resolved address in the form that socket calls accept.
 struct SocketAddress {
   int family = 0;
-  std::string bytes = {};  // A sockaddr.
+  std::string bytes = {};  // The bytes of a sockaddr.
 };
 
-// Finds what "host:port" stands for and calls `done` as owner of `loop`: at once when it is a
-// number; names are looked up on a thread for that, and `done` is not called if the loop ends
-// meanwhile. kInvalidArgument or kUnavailable, naming the address. Owner.
+// Resolves "host:port" and calls `done` on the owner of `loop`. A numeric address resolves
+// immediately. A name is looked up on a resolver thread, and `done` is not called if the loop stops
+// in the meantime. Errors are kInvalidArgument or kUnavailable, and name the address. Only the
+// loop's owner may call this.
 void Resolve(const std::string& address, posix::EventLoop& loop,
              std::function<void(Result<std::vector<SocketAddress>>)> done);
 
-// A socket that is being connected to `address`. kUnavailable when that fails at once.
+// Starts a non-blocking connect to `address` and returns the socket. Returns kUnavailable if that
+// fails immediately.
 Result<int> BeginConnect(const SocketAddress& address);
 
 }  // namespace rutile::transport

@@ -85,13 +85,13 @@ Status FromGrpcCode(int code, std::string_view message, std::string_view context
     case 6: return make(Code::kAlreadyExists);
     case 7:
     case 9:
-    case 16: return make(Code::kFailedPrecondition);  // 7, 16: who asks may not.
+    case 16: return make(Code::kFailedPrecondition);  // 7: PERMISSION_DENIED; 16: UNAUTHENTICATED.
     case 8: return make(Code::kResourceExhausted);
     case 11: return make(Code::kOutOfRange);
     case 12: return make(Code::kUnimplemented);
     case 1:
     case 10:
-    case 14: return make(Code::kUnavailable);  // 1: cancelled; 10: aborted.
+    case 14: return make(Code::kUnavailable);  // 1: CANCELLED; 10: ABORTED.
     case 15: return make(Code::kCorruption);
     default: return make(Code::kInternal);
   }
@@ -129,23 +129,23 @@ std::string PercentDecode(std::string_view text) {
 }
 
 std::string EncodeTimeout(Duration timeout) {
-  static constexpr std::int64_t kMost = 99'999'999;
+  static constexpr std::int64_t kMaxValue = 99'999'999;
   const std::int64_t millis = std::max<std::int64_t>(ToMilliseconds(timeout), 1);
-  if (millis <= kMost) return std::to_string(millis) + "m";
-  return std::to_string(std::min(millis / 1000, kMost)) + "S";
+  if (millis <= kMaxValue) return std::to_string(millis) + "m";
+  return std::to_string(std::min(millis / 1000, kMaxValue)) + "S";
 }
 
 Duration DecodeTimeout(std::string_view text) {
-  constexpr std::size_t kMostDigits = 8;
-  constexpr std::int64_t kMostHours = 1'000'000;  // More are no number of nanoseconds.
+  constexpr std::size_t kMaxDigits = 8;
+  constexpr std::int64_t kMaxHours = 1'000'000;  // Keeps the nanosecond count from overflowing.
   std::int64_t number = 0;
   const char* const end = text.data() + text.size();
   const auto [unit, error] = std::from_chars(text.data(), end, number);
-  if (error != std::errc() || number < 0 || unit != end - 1 || text.size() > kMostDigits + 1) {
+  if (error != std::errc() || number < 0 || unit != end - 1 || text.size() > kMaxDigits + 1) {
     return {};
   }
   switch (*unit) {
-    case 'H': return Seconds(std::min(number, kMostHours) * 3600);
+    case 'H': return Seconds(std::min(number, kMaxHours) * 3600);
     case 'M': return Seconds(number * 60);
     case 'S': return Seconds(number);
     case 'm': return Milliseconds(number);
@@ -162,7 +162,7 @@ bool IsGrpc(std::string_view content_type) {
   return content_type.empty() || content_type[0] == '+' || content_type[0] == ';';
 }
 
-bool CanUnfold(std::string_view encoding) {
+bool IsSupportedEncoding(std::string_view encoding) {
   return encoding == "identity" || encoding == "gzip" || encoding == "deflate";
 }
 

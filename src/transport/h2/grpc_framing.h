@@ -10,40 +10,44 @@
 #include "base/time.h"
 #include "transport/stream.h"
 
-// How gRPC lies in HTTP/2: github.com/grpc/grpc, doc/PROTOCOL-HTTP2.md and doc/statuscodes.md.
+// The encoding of gRPC over HTTP/2. See doc/PROTOCOL-HTTP2.md and doc/statuscodes.md in
+// github.com/grpc/grpc.
 namespace rutile::transport {
 
 inline constexpr std::size_t kPrefixBytes = 5;
 
-// What a prefix says.
+// The decoded prefix of a length-prefixed gRPC message.
 struct MessagePrefix {
   bool compressed = false;
   std::size_t size = 0;
 };
-// Requires `bytes` to hold a prefix.
+// Requires at least kPrefixBytes of `bytes`.
 MessagePrefix DecodePrefix(std::string_view bytes);
-// The prefix of an uncompressed message.
+// Returns the prefix of an uncompressed message of `size` bytes.
 std::array<char, kPrefixBytes> EncodePrefix(std::size_t size);
-// Appends `message` with its prefix. kInternal when it is too large to be encoded at all.
+// Appends `message` with its prefix. Returns kInternal if it is too large to serialize.
 Status AppendFramed(const Message& message, std::string* out);
 void AppendFramed(std::string_view message, std::string* out);
 
 int ToGrpcCode(Code code);
-// OK for 0; else with `context`, which names the call, in front of the message.
+// Converts a gRPC status. Unless it is OK, its message is prefixed with `context`, which names the
+// call.
 Status FromGrpcCode(int code, std::string_view message, std::string_view context);
 
-// Of the header grpc-message.
+// Encode and decode the grpc-message header.
 std::string PercentEncode(std::string_view text);
 std::string PercentDecode(std::string_view text);
-// Of the header grpc-timeout, which has at most eight digits. What is none is read as 0.
+// Encode and decode the grpc-timeout header, which has at most eight digits. An invalid value
+// decodes as zero.
 std::string EncodeTimeout(Duration timeout);
 Duration DecodeTimeout(std::string_view text);
 
-// Whether a content type is that of gRPC: others, as that of gRPC-Web, are framed in other ways.
+// Returns whether the content type is gRPC. Similar types, such as gRPC-Web, use a different
+// framing.
 bool IsGrpc(std::string_view content_type);
-// How messages may be compressed (grpc-accept-encoding), and whether one of the header
-// grpc-encoding can be read.
-inline constexpr std::string_view kTakenEncodings = "identity,deflate,gzip";
-bool CanUnfold(std::string_view encoding);
+// The value of the grpc-accept-encoding header.
+inline constexpr std::string_view kAcceptedEncodings = "identity,deflate,gzip";
+// Returns whether messages with this grpc-encoding can be decompressed.
+bool IsSupportedEncoding(std::string_view encoding);
 
 }  // namespace rutile::transport

@@ -23,12 +23,12 @@ namespace rutile::transport {
 
 namespace {
 
-// How long one attempt to connect may take, and how soon a failed one is made again.
-constexpr Duration kConnectTime = Seconds(3);
+// The time limit of one connection attempt, and the bounds of the backoff after a failed one.
+constexpr Duration kConnectTimeout = Seconds(3);
 constexpr Duration kBackoffMin = Milliseconds(100);
 constexpr Duration kBackoffMax = Seconds(1);
 
-// Without brackets.
+// Returns the host of `address`, without IPv6 brackets.
 std::string HostOf(const std::string& address) {
   const Result<HostAndPort> parts = SplitAddress(address);
   return parts.ok() ? parts.value().host : address;
@@ -38,7 +38,8 @@ Instant Now() { return posix::PosixClock().Now(); }
 
 class Core;
 
-// A call of either kind, as its channel sees it. Owner.
+// The base of unary and streaming client calls. It collects the response's status. Used only by the
+// loop's owner.
 class ClientCall : public H2Stream {
  public:
   ClientCall(std::string path, std::string what, Duration timeout)
@@ -47,26 +48,26 @@ class ClientCall : public H2Stream {
   const std::string& path() const { return path_; }
   Duration timeout() const { return timeout_; }
   void SetCore(std::shared_ptr<Core> core) { core_ = std::move(core); }
-  // The request has been made on a connection.
+  // Called when the request has been submitted on a connection.
   virtual void OnOpened() = 0;
-  // It never got that far.
+  // Fails a call that was never submitted.
   void Fail(const Status& why) { OnClosed(why); }
-  // Whether somebody still waits for it.
-  virtual bool is_wanted() const { return true; }
+  // Returns whether the caller still waits for the result.
+  virtual bool is_pending() const { return true; }
 
  protected:
   bool has_status() const { return grpc_status_.has_value(); }
-  // The status from the server, or else why there is none.
+  // Returns the server's status, or the reason why there is none.
   Status FinalStatus(const Status& lost) const {
     if (grpc_status_) return FromGrpcCode(*grpc_status_, grpc_message_, what_);
     if (!lost.ok()) return Status(lost).WithContext(what_);
     return Status(Code::kUnavailable,
-                  "answered without a status of gRPC; HTTP status " + std::to_string(http_status_))
+                  "the response has no gRPC status; HTTP status " + std::to_string(http_status_))
         .WithContext(what_);
   }
   const std::string& what() const { return what_; }
-  // At the end of OnClosed.
-  void Leave();
+  // Tells the channel that the call has ended. Subclasses call it at the end of OnClosed().
+  void Detach();
 
  private:
   void OnHeader(std::string_view name, std::string_view value) override {
@@ -85,12 +86,12 @@ class ClientCall : public H2Stream {
   }
   void OnHeaders() override {}
   void OnEnd() override {
-    if (unsent() > 0 || !is_open()) Reset();  // What we still had to say is not wanted.
+    if (unsent() > 0 || !is_open()) Reset();  // The server no longer wants our remaining output.
     HalfClose();
   }
 
   const std::string path_;
-  const std::string what_;  // For messages.
+  const std::string what_;  // Describes the call in error messages.
   const Duration timeout_;
   std::shared_ptr<Core> core_;
   int http_status_ = 0;
@@ -98,7 +99,7 @@ class ClientCall : public H2Stream {
   std::string grpc_message_;
 };
 
-// A unary call under way.
+// A unary call in progress.
 class ClientUnary final : public ClientCall {
  public:
   using Completion = std::function<void(Status, std::string_view response)>;
@@ -109,19 +110,19 @@ class ClientUnary final : public ClientCall {
         deadline_(Now() + timeout),
         request_(std::move(framed)),
         completion_(std::move(completion)) {}
-  // Not completed only if the loop has thrown it away.
+  // The call is still incomplete here only if the loop has discarded it.
   ~ClientUnary() override { Complete(Status(Code::kUnavailable, "the process is stopping"), {}); }
 
   Instant deadline() const { return deadline_; }
   void Expire() {
     if (completion_ == nullptr) return;
-    Complete(Status(has_said_all() ? Code::kDeadlineExceeded : Code::kIoError,
-                    "no answer within " + std::to_string(ToMilliseconds(timeout())) + " ms")
+    Complete(Status(has_sent_all() ? Code::kDeadlineExceeded : Code::kIoError,
+                    "no response within " + std::to_string(ToMilliseconds(timeout())) + " ms")
                  .WithContext(what()),
              {});
     Reset();
   }
-  bool is_wanted() const override { return completion_ != nullptr; }
+  bool is_pending() const override { return completion_ != nullptr; }
 
  private:
   void OnOpened() override {
@@ -136,12 +137,13 @@ class ClientUnary final : public ClientCall {
   void OnClosed(const Status& lost) override {
     Status status = FinalStatus(lost);
     if (status.ok() && !response_) {
-      status = Status(Code::kCorruption, "OK without an answer").WithContext(what());
+      status = Status(Code::kCorruption, "the server returned OK without a response")
+                   .WithContext(what());
     }
-    // It was never sent as a whole.
-    if (!has_status() && !has_said_all()) status = Status(Code::kIoError, status.message());
+    // The request was never sent completely, so the server cannot have executed it.
+    if (!has_status() && !has_sent_all()) status = Status(Code::kIoError, status.message());
     Complete(std::move(status), response_ ? *response_ : std::string_view());
-    Leave();
+    Detach();
   }
   void Complete(Status status, std::string_view response) {
     if (completion_ == nullptr) return;
@@ -151,11 +153,11 @@ class ClientUnary final : public ClientCall {
 
   const Instant deadline_;
   std::string request_;
-  Completion completion_;  // Null once called.
+  Completion completion_;  // Null once it has been called.
   std::optional<std::string> response_;
 };
 
-// A stream under way.
+// A streaming call in progress.
 class ClientStream final : public ClientCall {
  public:
   // NOLINTNEXTLINE(cppcoreguidelines-pro-type-member-init): block_ is the arena's to fill.
@@ -165,7 +167,7 @@ class ClientStream final : public ClientCall {
         prototype_(received),
         handler_(std::move(handler)),
         sender_(std::move(sender)) {}
-  // Not closed only if the loop has thrown it away.
+  // The stream is still open here only if the loop has discarded it.
   ~ClientStream() override { Close(Status(Code::kUnavailable, "the process is stopping")); }
 
  private:
@@ -174,7 +176,7 @@ class ClientStream final : public ClientCall {
   void OnOpened() override {
     sender_->Open(weak_from_this(), [this](const Status& status) {
       if (status.ok()) return HalfClose();
-      GiveUp(status);
+      Cancel(status);
     });
   }
   void OnMessage(std::string_view bytes) override {
@@ -187,16 +189,16 @@ class ClientStream final : public ClientCall {
     if (failure_.ok()) handler_->OnMessage(*message);
     arena_.Reset();
   }
-  void OnBadMessage(Status why) override { GiveUp(std::move(why).WithContext(what())); }
+  void OnBadMessage(Status why) override { Cancel(std::move(why).WithContext(what())); }
   void OnDrained() override {
     sender_->OnDrained();
     handler_->OnDrained();
   }
   void OnClosed(const Status& lost) override {
     Close(failure_.ok() ? FinalStatus(lost) : failure_);
-    Leave();
+    Detach();
   }
-  void GiveUp(Status why) {
+  void Cancel(Status why) {
     if (failure_.ok()) failure_ = std::move(why);
     Reset();
   }
@@ -207,30 +209,31 @@ class ClientStream final : public ClientCall {
   }
 
   const Message& prototype_;
-  std::unique_ptr<StreamHandler> handler_;  // Null once closed.
+  std::unique_ptr<StreamHandler> handler_;  // Null once the stream is closed.
   const std::shared_ptr<H2Sender> sender_;
-  Status failure_;  // Ours, which the server's status does not override.
+  Status failure_;  // A local error, which takes precedence over the server's status.
   alignas(std::max_align_t) char block_[kArenaBytes];
-  google::protobuf::Arena arena_{block_, kArenaBytes};  // Of the message being handled.
+  google::protobuf::Arena arena_{block_, kArenaBytes};  // Holds the message that is being handled.
 };
 
-// What a channel and its calls share: the connection, and the way to it. Owner only.
+// The state that a channel shares with its calls: the connection, reconnection with backoff, and
+// the deadlines of unary calls. Calls are queued while it connects. Used only by the loop's owner.
 class Core final : public std::enable_shared_from_this<Core> {
  public:
   Core(std::string address, posix::EventLoop& loop, const ChannelOptions& options)
       : address_(std::move(address)),
         loop_(loop),
         options_(options),
-        metadata_(ShowingToken(options.token)) {}
+        metadata_(MakeAuthMetadata(options.token)) {}
 
   const std::string& address() const { return address_; }
   posix::EventLoop& loop() { return loop_; }
   const ChannelOptions& options() const { return options_; }
 
   void Start(std::shared_ptr<ClientCall> call);
-  // Ends `call` when it is not over by then.
-  void Watch(const std::shared_ptr<ClientUnary>& call);
-  // The channel is gone: the connection ends with its last call.
+  // Makes `call` expire if it has not completed by its deadline.
+  void WatchDeadline(const std::shared_ptr<ClientUnary>& call);
+  // Records that the channel is destroyed. The connection closes when its last call ends.
   void Abandon() {
     abandoned_ = true;
     OnCallEnded();
@@ -245,24 +248,25 @@ class Core final : public std::enable_shared_from_this<Core> {
   void OnConnected();
   void OnLost(const Connection* connection, const Status& why);
   void FailWaiting(const Status& why);
-  void WatchTime();
+  void ScheduleDeadlineCheck();
 
   const std::string address_;
   posix::EventLoop& loop_;
   const ChannelOptions options_;
   const Metadata metadata_;
-  std::shared_ptr<Connection> connection_;            // Being connected, or open for new calls.
-  bool connecting_ = false;                           // From the first look-up on.
-  std::vector<SocketAddress> addresses_;              // Not tried yet; the next one last.
-  std::vector<std::shared_ptr<ClientCall>> waiting_;  // For the connection.
-  int failures_ = 0;                                  // Attempts in a row.
-  Instant retry_at_ = {};
+  std::shared_ptr<Connection> connection_;  // It is connecting, or open for new calls.
+  bool connecting_ = false;                 // Set from name resolution until the attempt ends.
+  std::vector<SocketAddress> addresses_;    // The addresses not tried yet, in reverse order.
+  std::vector<std::shared_ptr<ClientCall>> waiting_;  // The calls that wait for the connection.
+  int failures_ = 0;                                  // The number of consecutive failed attempts.
+  Instant retry_at_ = {};  // Until this time, calls fail immediately with last_failure_.
   Status last_failure_;
   std::multimap<Instant, std::weak_ptr<ClientUnary>> deadlines_;
-  Instant next_look_ = Instant::max();  // At deadlines_.
+  Instant next_check_ = Instant::max();  // When deadlines_ is checked next.
   bool abandoned_ = false;
 };
 
+// Forwards the events of a client connection to its Core.
 class Core::Connection final : public H2Connection {
  public:
   Connection(std::shared_ptr<Core> core, const Options& options)
@@ -274,7 +278,7 @@ class Core::Connection final : public H2Connection {
     was_connected_ = true;
     core_->OnConnected();
   }
-  // Calls that are under way go on here; new ones find another connection.
+  // Calls in progress continue on this connection. New calls open another one.
   void OnGoAway() override {
     if (core_->connection_.get() == this) core_->connection_ = nullptr;
   }
@@ -291,13 +295,13 @@ void Core::OnCallEnded() {
   }
 }
 
-void ClientCall::Leave() {
+void ClientCall::Detach() {
   if (core_ != nullptr) core_->OnCallEnded();
   core_ = nullptr;
 }
 
 void Core::Start(std::shared_ptr<ClientCall> call) {
-  if (!call->is_wanted()) return;
+  if (!call->is_pending()) return;
   call->SetCore(shared_from_this());
   if (!connecting_ && connection_ != nullptr && connection_->is_open()) {
     connection_->Request(address_, call->path(), call->timeout(), metadata_, call);
@@ -339,12 +343,12 @@ void Core::TryNextAddress() {
                                                   .tls = options_.tls,
                                                   .host = HostOf(address_)});
     connection_->Start(socket.value(), address_);
-    loop_.PostAfter(kConnectTime, [weak = std::weak_ptr<Connection>(connection_)] {
+    loop_.PostAfter(kConnectTimeout, [weak = std::weak_ptr<Connection>(connection_)] {
       const std::shared_ptr<Connection> connection = weak.lock();
       if (connection != nullptr && !connection->was_connected()) {
         connection->Close(
-            Status(Code::kUnavailable,
-                   "no connection within " + std::to_string(ToMilliseconds(kConnectTime)) + " ms")
+            Status(Code::kUnavailable, "no connection within " +
+                                           std::to_string(ToMilliseconds(kConnectTimeout)) + " ms")
                 .WithContext(connection->peer()));
       }
     });
@@ -367,10 +371,10 @@ void Core::OnConnected() {
 
 void Core::OnLost(const Connection* connection, const Status& why) {
   if (connection_.get() != connection) return;
-  const std::shared_ptr<Connection> stay = std::move(connection_);
-  if (stay->was_connected()) return;
+  const std::shared_ptr<Connection> dropped = std::move(connection_);
+  if (dropped->was_connected()) return;
   last_failure_ = why;
-  if (loop_.HasEnded()) addresses_.clear();
+  if (loop_.IsShutDown()) addresses_.clear();
   TryNextAddress();
 }
 
@@ -380,28 +384,29 @@ void Core::FailWaiting(const Status& why) {
   for (const std::shared_ptr<ClientCall>& call : waiting) call->Fail(why);
 }
 
-void Core::Watch(const std::shared_ptr<ClientUnary>& call) {
+void Core::WatchDeadline(const std::shared_ptr<ClientUnary>& call) {
   deadlines_.emplace(call->deadline(), call);
-  if (call->deadline() < next_look_) WatchTime();
+  if (call->deadline() < next_check_) ScheduleDeadlineCheck();
 }
 
-void Core::WatchTime() {
+void Core::ScheduleDeadlineCheck() {
   while (!deadlines_.empty() && deadlines_.begin()->second.expired()) {
     deadlines_.erase(deadlines_.begin());
   }
-  next_look_ = deadlines_.empty() ? Instant::max() : deadlines_.begin()->first;
+  next_check_ = deadlines_.empty() ? Instant::max() : deadlines_.begin()->first;
   if (deadlines_.empty()) return;
-  loop_.PostAfter(next_look_ - Now(), [core = shared_from_this(), due = next_look_] {
-    if (core->next_look_ != due) return;  // Another look has been taken.
+  loop_.PostAfter(next_check_ - Now(), [core = shared_from_this(), due = next_check_] {
+    if (core->next_check_ != due) return;  // A newer timer has replaced this one.
     while (!core->deadlines_.empty() && core->deadlines_.begin()->first <= due) {
       const std::shared_ptr<ClientUnary> call = core->deadlines_.begin()->second.lock();
       core->deadlines_.erase(core->deadlines_.begin());
       if (call != nullptr) call->Expire();
     }
-    core->WatchTime();
+    core->ScheduleDeadlineCheck();
   });
 }
 
+// Implements Channel by posting each call to the event loop that runs its Core. Thread-safe.
 class H2Channel final : public Channel {
  public:
   H2Channel(const std::string& address, posix::EventLoop& loop, const ChannelOptions& options)
@@ -438,25 +443,27 @@ class H2Channel final : public Channel {
   std::shared_ptr<StreamSender> OpenStream(const std::string& method, const Message& received,
                                            std::unique_ptr<StreamHandler> handler) override {
     auto sender = std::make_shared<H2Sender>(core_->loop(), core_->options().stream_limit_bytes);
-    auto stream =
-        std::make_shared<ClientStream>(method, What(method), received, std::move(handler), sender);
+    auto stream = std::make_shared<ClientStream>(method, DescribeCall(method), received,
+                                                 std::move(handler), sender);
     Run([core = core_, stream = std::move(stream)]() mutable { core->Start(std::move(stream)); });
     return sender;
   }
 
  private:
-  std::string What(const std::string& method) const { return method + " at " + core_->address(); }
+  std::string DescribeCall(const std::string& method) const {
+    return method + " at " + core_->address();
+  }
 
-  // As owner: in the order of the calls, and not from within one of them.
+  // Runs `task` on the loop's owner. Posting preserves the order of calls and avoids reentrancy.
   void Run(Task task) { core_->loop().Post(std::move(task)); }
 
   void Start(std::string method, std::string framed, Duration timeout,
              ClientUnary::Completion completion) {
-    std::string what = What(method);
+    std::string what = DescribeCall(method);
     auto call = std::make_shared<ClientUnary>(std::move(method), std::move(what), timeout,
                                               std::move(framed), std::move(completion));
     Run([core = core_, call = std::move(call)]() mutable {
-      core->Watch(call);
+      core->WatchDeadline(call);
       core->Start(std::move(call));
     });
   }

@@ -8,13 +8,13 @@
 
 namespace rutile::transport {
 
-// A channel of its own connection to `address`, "host:port", over HTTP/2, and TLS if the options
-// have it. Does not connect yet. Its callbacks run as owner of `loop`, which outlives the channel
-// and its streams.
+// Creates a channel with its own HTTP/2 connection to `address` ("host:port"), using TLS if the
+// options say so. It connects on first use. Its callbacks run on the owner of `loop`, which must
+// outlive the channel and its streams.
 std::unique_ptr<Channel> NewH2Channel(const std::string& address, posix::EventLoop& loop,
                                       const ChannelOptions& options = {});
 
-// A loop for those who have none. It never ends.
+// Returns a process-wide event loop for clients that have none of their own. It is never destroyed.
 posix::EventLoop& SharedClientLoop();
 
 }  // namespace rutile::transport

@@ -16,32 +16,36 @@ namespace rutile::transport {
 
 namespace {
 
-// So large that a sender seldom waits for permission; what arrives is taken at once, so little of
-// it is ever used. A stream that is not read from holds as much at most.
+// The flow control windows are large so that a sender rarely stalls. Input is normally consumed
+// immediately, so little of them is used. A paused stream buffers at most one stream window.
 constexpr std::int32_t kStreamWindow = 4 << 20;
 constexpr std::int32_t kConnectionWindow = 64 << 20;
 constexpr std::size_t kReadBytes = 64u << 10;
-// A socket that goes on giving does not keep the others waiting.
+// Limits the reads per event, so that a busy socket does not starve the others.
 constexpr int kReadsPerEvent = 4;
-// A server looks after so many bytes whether answers have waited for so long: see Decode().
+// After decoding each kDecodeBytes, a server checks whether responses have waited for
+// kMaxResponseDelay; see Decode().
 constexpr std::size_t kDecodeBytes = 512;
-constexpr Duration kHoldAnswers = Microseconds(150);
+constexpr Duration kMaxResponseDelay = Microseconds(150);
+// Encoding pauses when this much output is buffered.
 constexpr std::size_t kWriteBytes = 256u << 10;
-constexpr std::size_t kKeptBytes = 16u << 10;
-constexpr std::string_view kUnimplemented = "12";  // A status of gRPC.
-constexpr Duration kLeastWait = Seconds(1);
-// Cancelled calls that a client may have in a row, and a second: far above what a busy one does.
+// ClearBuffer() frees a buffer whose capacity is larger than this.
+constexpr std::size_t kMaxRetainedBytes = 16u << 10;
+constexpr std::string_view kUnimplemented = "12";  // A gRPC status code.
+constexpr Duration kMinKeepAliveCheckDelay = Seconds(1);
+// The burst and the rate per second of stream resets that a client may send. Both are far above
+// what a busy client needs.
 constexpr std::uint64_t kResetBurst = 100'000;
 constexpr std::uint64_t kResetRate = 20'000;
 // A status may quote a request. Clients reset a stream whose trailers are larger than 8 KiB, and
 // percent-encoding can triple the size.
 constexpr std::size_t kMaxStatusMessageBytes = 2048;
-// Clients queue further calls of a connection until one ends.
+// A client queues calls beyond this limit until one ends.
 constexpr std::uint32_t kMaxConcurrentStreams = 20'000;
 
 nghttp2_nv Header(std::string_view name, std::string_view value,
                   std::uint8_t flags = NGHTTP2_NV_FLAG_NONE) {
-  // nghttp2 changes neither, although it asks for pointers to non-const.
+  // nghttp2 modifies neither the name nor the value, although it takes pointers to non-const.
   const auto bytes = [](std::string_view text) {
     return const_cast<std::uint8_t*>(  // NOLINT(cppcoreguidelines-pro-type-const-cast)
         reinterpret_cast<const std::uint8_t*>(text.data()));
@@ -53,9 +57,9 @@ std::string_view View(const std::uint8_t* bytes, std::size_t size) {
   return {reinterpret_cast<const char*>(bytes), size};
 }
 
-// A large buffer is not kept for what may never come again.
-void Empty(std::string* buffer) {
-  if (buffer->capacity() > kKeptBytes) {
+// Empties the buffer, and frees it if it is large, because that capacity may never be needed again.
+void ClearBuffer(std::string* buffer) {
+  if (buffer->capacity() > kMaxRetainedBytes) {
     std::string().swap(*buffer);
   } else {
     buffer->clear();
@@ -66,7 +70,8 @@ Status Unavailable(const std::string& why) { return Status(Code::kUnavailable, w
 
 }  // namespace
 
-// What nghttp2 calls. `user_data` is the connection, a stream's user data its H2Stream.
+// The callbacks of nghttp2. `user_data` is the H2Connection, and a stream's user data is its
+// H2Stream.
 struct H2Callbacks {
   static H2Stream* StreamOf(nghttp2_session* session, std::int32_t id) {
     return static_cast<H2Stream*>(nghttp2_session_get_stream_user_data(session, id));
@@ -84,10 +89,10 @@ struct H2Callbacks {
     stream->out_sent_ += size;
     Connection(user_data).DropUnsent(size);
     if (stream->unsent() > 0) return static_cast<ssize_t>(size);
-    Empty(&stream->out_);
+    ClearBuffer(&stream->out_);
     stream->out_sent_ = 0;
     if (stream->finishing_) {
-      stream->has_said_all_ = true;
+      stream->has_sent_all_ = true;
       *flags |= NGHTTP2_DATA_FLAG_EOF;
       if (stream->has_trailers_) {
         *flags |= NGHTTP2_DATA_FLAG_NO_END_STREAM;
@@ -95,8 +100,8 @@ struct H2Callbacks {
       }
       return static_cast<ssize_t>(size);
     }
-    if (!stream->drain_noted_) {
-      stream->drain_noted_ = true;
+    if (!stream->drain_queued_) {
+      stream->drain_queued_ = true;
       Connection(user_data).drained_.push_back(stream->shared_from_this());
     }
     if (size > 0) return static_cast<ssize_t>(size);
@@ -136,7 +141,7 @@ struct H2Callbacks {
     } else {
       nghttp2_session_consume_stream(session, id, length);
     }
-    if (!stream->deaf_) stream->Receive(View(data, length));
+    if (!stream->discard_input_) stream->Receive(View(data, length));
     return 0;
   }
 
@@ -156,7 +161,7 @@ struct H2Callbacks {
     return 0;
   }
 
-  // A server that has sent its status is not interested in what the client might still send.
+  // Once a server has sent its status, it resets the stream so that the client stops sending.
   static int OnFrameSent(nghttp2_session* session, const nghttp2_frame* frame, void* user_data) {
     if (!Connection(user_data).is_server_ || frame->hd.type != NGHTTP2_HEADERS ||
         (frame->hd.flags & NGHTTP2_FLAG_END_STREAM) == 0) {
@@ -174,14 +179,15 @@ struct H2Callbacks {
     H2Stream* stream = StreamOf(session, id);
     if (stream == nullptr) return 0;
     nghttp2_session_set_stream_user_data(session, id, nullptr);
-    Connection(user_data).Forget(stream, WhyClosed(error));
+    Connection(user_data).RemoveStream(stream, StreamCloseStatus(error));
     return 0;
   }
 
-  static Status WhyClosed(std::uint32_t error) {
+  static Status StreamCloseStatus(std::uint32_t error) {
     if (error == NGHTTP2_NO_ERROR) return {};
     std::string text = std::string("the stream was reset: ") + nghttp2_http2_strerror(error);
-    // Also what nghttp2 says of streams that the other side has not got to when it says goodbye.
+    // nghttp2 also reports REFUSED_STREAM for streams that the peer had not processed when it sent
+    // GOAWAY. Such a call was not executed.
     return Status(error == NGHTTP2_REFUSED_STREAM ? Code::kIoError : Code::kUnavailable, text);
   }
 
@@ -217,8 +223,9 @@ struct H2Callbacks {
     return table;
   }
 
-  // gRPC has its own rules for headers: an authority may be missing or be no name of a host, and
-  // values may end with spaces. Whoever looks at them here takes any text.
+  // Turns off HTTP header validation, because gRPC has its own rules: the authority may be missing
+  // or not be a host name, and values may end with spaces. The code that reads headers accepts any
+  // string.
   static const nghttp2_option* ServerOptions() {
     // NOLINTNEXTLINE(cppcoreguidelines-avoid-non-const-global-variables): filled once.
     static nghttp2_option* const table = [] {
@@ -232,20 +239,20 @@ struct H2Callbacks {
 
 void H2Stream::Receive(std::string_view data) {
   Guarded([&] {
-    if (!TakeRaw(data)) reader_.Receive(data, *this);
+    if (!ConsumeRaw(data)) reader_.Receive(data, *this);
   });
   if (Status status = OnReceiveBuffer(reader_.memory_bytes()); !status.ok()) {
     Fail(std::move(status));
   }
-  if (!deaf_) return;
+  if (!discard_input_) return;
   // Assigning an empty reader could keep the buffers.
   static_cast<void>(std::exchange(reader_, MessageReader()));
   static_cast<void>(OnReceiveBuffer(0));
 }
 
 void H2Stream::Fail(Status why) {
-  deaf_ = true;
-  end_told_ = true;  // What was received is incomplete, so its end means nothing.
+  discard_input_ = true;
+  end_notified_ = true;  // The input is incomplete, so its end must not be reported.
   OnBadMessage(std::move(why));
 }
 
@@ -266,7 +273,7 @@ void H2Stream::Write(std::string framed) {
     out_ += framed;
   }
   connection_->AddUnsent(bytes);
-  drain_noted_ = false;
+  drain_queued_ = false;
   Resume();
 }
 
@@ -310,15 +317,15 @@ void H2Stream::EndWithCode(std::string code, std::string encoded_message) {
   if (!trailer_message_.empty()) {
     headers[count++] = Header("grpc-message", trailer_message_, NGHTTP2_NV_FLAG_NO_INDEX);
   }
-  // Who has compressed a message in another way learns what would be taken.
+  // This tells a client that used an unsupported compression which ones are accepted.
   if (trailer_code_ == kUnimplemented) {
-    headers[count++] = Header("grpc-accept-encoding", kTakenEncodings);
+    headers[count++] = Header("grpc-accept-encoding", kAcceptedEncodings);
   }
   nghttp2_submit_response(connection_->session_, id_, headers.data(), count, nullptr);
   connection_->MarkDirty();
 }
 
-void H2Stream::RefuseAsHttp(int status) {
+void H2Stream::RejectWithHttpStatus(int status) {
   if (!is_open() || finishing_ || responded_) return;
   finishing_ = true;
   responded_ = true;
@@ -328,7 +335,7 @@ void H2Stream::RefuseAsHttp(int status) {
   connection_->MarkDirty();
 }
 
-void H2Stream::AnswerAsHttp(int status, const Metadata& metadata, std::string body) {
+void H2Stream::SendHttpResponse(int status, const Metadata& metadata, std::string body) {
   if (!is_open() || finishing_ || responded_) return;
   const std::string code = std::to_string(status);
   std::vector<nghttp2_nv> headers = {Header(":status", code)};
@@ -346,9 +353,9 @@ void H2Stream::AnswerAsHttp(int status, const Metadata& metadata, std::string bo
 void H2Stream::Reset() {
   if (!is_open()) return;
   finishing_ = true;
-  deaf_ = true;
+  discard_input_ = true;
   connection_->DropUnsent(unsent());
-  Empty(&out_);
+  ClearBuffer(&out_);
   out_sent_ = 0;
   nghttp2_submit_rst_stream(connection_->session_, NGHTTP2_FLAG_NONE, id_, NGHTTP2_CANCEL);
   connection_->MarkDirty();
@@ -358,24 +365,24 @@ void H2Stream::ResumeReading() {
   if (!paused_) return;
   paused_ = false;
   if (!is_open()) return;
-  const std::shared_ptr<H2Stream> stay = shared_from_this();
+  const std::shared_ptr<H2Stream> self = shared_from_this();
   Guarded([this] { reader_.Continue(*this); });
   if (Status status = OnReceiveBuffer(reader_.memory_bytes()); !status.ok()) {
     Fail(std::move(status));
   }
   if (!is_open()) return;
-  // It may have been paused again after the first message: what is still kept makes no room for
-  // more, or each turn would let another window in.
-  const std::size_t kept = paused_ ? std::min(unconsumed_, reader_.kept_bytes()) : 0;
+  // The stream may have paused again after the first message. Bytes that are still buffered must
+  // not open the window, or each resume would admit another full window.
+  const std::size_t kept = paused_ ? std::min(unconsumed_, reader_.buffered_bytes()) : 0;
   nghttp2_session_consume_stream(connection_->session_, id_, unconsumed_ - kept);
   unconsumed_ = kept;
-  connection_->MarkDirty();  // The permission to send more.
+  connection_->MarkDirty();  // Sends the WINDOW_UPDATE.
   EndIfComplete();
 }
 
 void H2Stream::EndIfComplete() {
-  if (!end_received_ || end_told_ || paused_ || !is_open()) return;
-  end_told_ = true;
+  if (!end_received_ || end_notified_ || paused_ || !is_open()) return;
+  end_notified_ = true;
   Guarded([this] { OnEnd(); });
 }
 
@@ -383,7 +390,7 @@ H2Connection::H2Connection(posix::EventLoop& loop, const Options& options, bool 
     : loop_(loop),
       options_(options),
       is_server_(is_server),
-      detector_(options.takes_http1),
+      detector_(options.accepts_http1),
       keepalive_(options.keepalive_interval, options.keepalive_timeout) {}
 
 H2Connection::~H2Connection() { nghttp2_session_del(session_); }
@@ -449,7 +456,7 @@ void H2Connection::Request(const std::string& authority, const std::string& path
   const std::int32_t id = nghttp2_submit_request(session_, nullptr, headers.data(), headers.size(),
                                                  &body, stream.get());
   if (id < 0) {
-    // Ids run out after 2^30 calls: another connection has new ones.
+    // Stream IDs run out after 2^30 calls. A new connection starts with fresh ones.
     Break(Unavailable(nghttp2_strerror(id)));
     return stream->OnClosed(Unavailable(nghttp2_strerror(id)));
   }
@@ -460,14 +467,14 @@ void H2Connection::Request(const std::string& authority, const std::string& path
   MarkDirty();
 }
 
-void H2Connection::Forget(H2Stream* stream, const Status& lost) {
+void H2Connection::RemoveStream(H2Stream* stream, const Status& lost) {
   const auto found = streams_.find(stream->id_);
   if (found == streams_.end()) return;
-  const std::shared_ptr<H2Stream> stay = std::move(found->second);
+  const std::shared_ptr<H2Stream> removed = std::move(found->second);
   streams_.erase(found);
-  DropUnsent(stay->unsent());
-  stay->connection_ = nullptr;
-  stay->OnClosed(lost);
+  DropUnsent(removed->unsent());
+  removed->connection_ = nullptr;
+  removed->OnClosed(lost);
 }
 
 void H2Connection::GoAway() {
@@ -500,7 +507,7 @@ void H2Connection::MarkDirty() {
 void H2Connection::OnShutdown() {
   watch_ = 0;
   broken_ = Unavailable("the process is stopping");
-  Lose();
+  TearDown();
 }
 
 void H2Connection::OnEvents(std::uint32_t events) {
@@ -516,36 +523,38 @@ void H2Connection::OnEvents(std::uint32_t events) {
   if (must_read) ReadSocket();
 }
 
-Status H2Connection::Ended(std::string how) const {
-  // Before it has said anything that could not be understood.
-  const bool is_greeting = tls_ != nullptr && !tls_->is_ready() && !is_server_;
-  if (is_greeting) how += " before TLS was agreed on: it seems to speak no TLS, or has stopped";
+Status H2Connection::DisconnectError(std::string how) const {
+  // A server without TLS closes the connection before it sends anything that TLS could report as
+  // invalid.
+  const bool is_handshaking = tls_ != nullptr && !tls_->is_ready() && !is_server_;
+  if (is_handshaking)
+    how += " during the TLS handshake: it does not seem to use TLS, or has stopped";
   return Unavailable(how);
 }
 
 void H2Connection::ReadSocket() {
   static thread_local std::array<char, kReadBytes> buffer;
-  const std::shared_ptr<H2Connection> stay = shared_from_this();
+  const std::shared_ptr<H2Connection> self = shared_from_this();
   for (int reads = 0; is_open() && (broken_.ok() || closing_); ++reads) {
-    // In the next round: this one flushes first, and other sockets have their turn.
-    if (reads == kReadsPerEvent) return loop_.PostAfter(Duration(), [stay] { stay->ReadSocket(); });
+    // Continue in the next round, so that this one can flush and other sockets are served.
+    if (reads == kReadsPerEvent) return loop_.PostAfter(Duration(), [self] { self->ReadSocket(); });
     const Result<BufferedSocket::Received> received = socket_.Read(buffer);
-    if (!received.ok()) return Break(Ended(std::string(received.status().message())));
+    if (!received.ok()) return Break(DisconnectError(std::string(received.status().message())));
     if (std::string_view bytes = received.value().bytes; !bytes.empty()) {
       keepalive_.OnReceived(posix::PosixClock().Now());
       std::string decrypted;
       if (tls_ != nullptr) bytes = decrypted = Decrypt(bytes);
-      if (!Hear(bytes)) return;
-      MarkDirty();  // Window updates and acknowledgements.
+      if (!ProcessPlaintext(bytes)) return;
+      MarkDirty();  // Sends window updates and acknowledgments.
     }
     if (!received.value().has_more) return;
   }
 }
 
-bool H2Connection::Hear(std::string_view said) {
+bool H2Connection::ProcessPlaintext(std::string_view plaintext) {
   using Protocol = ProtocolDetector::Protocol;
-  if (detector_.is_http2()) return Decode(said);
-  const Protocol protocol = detector_.Feed(said);
+  if (detector_.is_http2()) return Decode(plaintext);
+  const Protocol protocol = detector_.Feed(plaintext);
   if (protocol == Protocol::kUnknown) return true;
   if (protocol == Protocol::kHttp1) {
     ReleaseToHttp1(detector_.TakeBuffered());
@@ -565,47 +574,49 @@ void H2Connection::ReleaseToHttp1(std::string received) {
            .received = std::move(received),
            .unsent = std::string(socket_.unsent())});
   broken_ = Unavailable("the client speaks HTTP/1");
-  Lose();
+  TearDown();
 }
 
 // NOLINTNEXTLINE(performance-unnecessary-value-param): overrides move it.
 void H2Connection::OnHttp1(AcceptedSocket socket) { ::close(socket.fd); }
 
-// A server that answered only at the end of the round would take turns with its client: each would
-// wait while the other works through all calls. So the first answers leave while it goes on.
-bool H2Connection::Decode(std::string_view said) {
-  std::size_t step = is_server_ ? kDecodeBytes : said.size();
-  Instant answered = keepalive_.last_received();
-  while (!said.empty()) {
-    const std::string_view part = said.substr(0, step);
-    said.remove_prefix(part.size());
-    const ssize_t taken = nghttp2_session_mem_recv(
+// If a server responded only at the end of the round, it would alternate with its client, each idle
+// while the other works through all calls. So it writes the first responses while it is still
+// decoding.
+bool H2Connection::Decode(std::string_view plaintext) {
+  std::size_t step = is_server_ ? kDecodeBytes : plaintext.size();
+  Instant last_write = keepalive_.last_received();
+  while (!plaintext.empty()) {
+    const std::string_view part = plaintext.substr(0, step);
+    plaintext.remove_prefix(part.size());
+    const ssize_t consumed = nghttp2_session_mem_recv(
         session_, reinterpret_cast<const std::uint8_t*>(part.data()), part.size());
-    if (taken < 0) {
-      Break(Unavailable(nghttp2_strerror(static_cast<int>(taken))));
+    if (consumed < 0) {
+      Break(Unavailable(nghttp2_strerror(static_cast<int>(consumed))));
       return false;
     }
-    if (streams_.size() <= 1) step *= 2;  // One call, or a stream of them: nothing waits behind it.
-    if (unsent_ == 0 || said.size() < step || !broken_.ok()) continue;
-    if (posix::PosixClock().Now() - answered < kHoldAnswers) continue;
+    // With a single stream, no other call is waiting, so check less and less often.
+    if (streams_.size() <= 1) step *= 2;
+    if (unsent_ == 0 || plaintext.size() < step || !broken_.ok()) continue;
+    if (posix::PosixClock().Now() - last_write < kMaxResponseDelay) continue;
     WriteSocket();
-    answered = posix::PosixClock().Now();
+    last_write = posix::PosixClock().Now();
   }
   return true;
 }
 
 std::string H2Connection::Decrypt(std::string_view received) {
-  std::string said;
-  if (tls_->has_failed()) return said;
+  std::string plaintext;
+  if (tls_->has_failed()) return plaintext;
   const bool was_ready = tls_->is_ready();
-  Status status = tls_->Receive(received, &said);
+  Status status = tls_->Receive(received, &plaintext);
   if (!status.ok()) {
-    // The other side is told why before it is left.
+    // Close() first writes the pending TLS alert, so the peer learns the reason.
     Close(std::move(status).WithContext(peer_));
-    said.clear();
+    plaintext.clear();
   }
   if (!was_ready && tls_->is_ready() && !tls_->has_failed() && !is_server_) OnConnected();
-  return said;
+  return plaintext;
 }
 
 bool H2Connection::Encode() {
@@ -615,9 +626,9 @@ bool H2Connection::Encode() {
 
 bool H2Connection::EncodeEncrypted() {
   if (tls_->is_ready() && !tls_->has_failed() && socket_.unsent().size() < kWriteBytes) {
-    std::string said;
-    if (!EncodeTo(&said, 0)) return false;
-    if (Status status = tls_->Say(said); !status.ok()) {
+    std::string plaintext;
+    if (!EncodeTo(&plaintext, 0)) return false;
+    if (Status status = tls_->Encrypt(plaintext); !status.ok()) {
       Break(std::move(status));
       return false;
     }
@@ -649,7 +660,7 @@ void H2Connection::WriteSocket() {
   }
 }
 
-void H2Connection::TellDrained() {
+void H2Connection::NotifyDrained() {
   std::vector<std::shared_ptr<H2Stream>> drained;
   drained.swap(drained_);
   for (const std::shared_ptr<H2Stream>& stream : drained) {
@@ -658,25 +669,25 @@ void H2Connection::TellDrained() {
 }
 
 void H2Connection::Flush() {
-  const std::shared_ptr<H2Connection> stay = shared_from_this();
+  const std::shared_ptr<H2Connection> self = shared_from_this();
   dirty_ = false;
   if (!is_open()) return;
   if (socket_.is_connected() && (broken_.ok() || closing_)) WriteSocket();
-  if (!broken_.ok()) return Lose();
-  TellDrained();
+  if (!broken_.ok()) return TearDown();
+  NotifyDrained();
   OnFlushed();
-  // The other side says goodbye, or we do, and all is done.
+  // nghttp2 wants neither once either side has sent GOAWAY and all streams have ended.
   const bool is_over =
       nghttp2_session_want_read(session_) == 0 && nghttp2_session_want_write(session_) == 0;
   if (is_over) {
     broken_ = Unavailable("the connection is closed");
-    Lose();
+    TearDown();
   }
 }
 
-void H2Connection::Lose() {
+void H2Connection::TearDown() {
   if (!is_open()) return;
-  const std::shared_ptr<H2Connection> stay = std::exchange(self_, nullptr);
+  const std::shared_ptr<H2Connection> self = std::exchange(self_, nullptr);
   nghttp2_session_del(std::exchange(session_, nullptr));
   if (watch_ != 0) loop_.Unwatch(socket_.fd(), watch_);
   socket_.Close();
@@ -691,7 +702,7 @@ void H2Connection::Lose() {
 }
 
 void H2Connection::ScheduleKeepAliveCheck(Duration delay) {
-  loop_.PostAfter(std::max(delay, kLeastWait), [weak = weak_from_this()] {
+  loop_.PostAfter(std::max(delay, kMinKeepAliveCheckDelay), [weak = weak_from_this()] {
     const std::shared_ptr<H2Connection> connection = weak.lock();
     if (connection == nullptr || !connection->is_open()) return;
     connection->ScheduleKeepAliveCheck(connection->CheckKeepAlive());
@@ -707,7 +718,7 @@ Duration H2Connection::CheckKeepAlive() {
     nghttp2_submit_ping(session_, NGHTTP2_FLAG_NONE, nullptr);
     MarkDirty();
   } else if (action == KeepAliveMonitor::Action::kClose) {
-    Break(Unavailable("no sign of life for " +
+    Break(Unavailable("keepalive timed out: nothing received for " +
                       std::to_string(ToMilliseconds(now - keepalive_.last_received())) + " ms"));
   }
   return next_check;

@@ -28,54 +28,58 @@ namespace rutile::transport {
 
 class H2Connection;
 
-// One stream of HTTP/2 that carries a call of gRPC: messages with a prefix of five bytes, and a
-// status in the trailers (github.com/grpc/grpc, doc/PROTOCOL-HTTP2.md). Everything happens on the
-// loop's owner.
-class H2Stream : public MessageReader::Taker, public std::enable_shared_from_this<H2Stream> {
+// One HTTP/2 stream that carries a gRPC call: messages with a five-byte prefix, and a status in the
+// trailers (doc/PROTOCOL-HTTP2.md in github.com/grpc/grpc). Client and server calls derive from it.
+//
+// Not thread-safe: used only by the owner of its event loop.
+class H2Stream : public MessageReader::Sink, public std::enable_shared_from_this<H2Stream> {
  public:
-  // False once it has ended; then all of the following do nothing.
+  // Returns false once the stream has ended. The methods below then do nothing.
   bool is_open() const { return connection_ != nullptr; }
-  // Sends framed messages, together with what else is sent in this round.
+  // Queues framed messages. They are sent with the other output of this round of the loop.
   void Write(std::string framed);
-  // What waits to be sent.
+  // Returns the number of bytes that are waiting to be sent.
   std::size_t unsent() const { return out_.size() - out_sent_; }
-  // Of a client: all that it had to say has left, as far as can be told. Before that no server acts
-  // on a unary call.
-  bool has_said_all() const { return has_said_all_; }
-  // Of a client: has no more to send.
+  // On a client, returns whether the whole request has been passed to nghttp2 for sending. Before
+  // that, no server can have executed a unary call.
+  bool has_sent_all() const { return has_sent_all_; }
+  // On a client, ends the sending side of the stream.
   void HalfClose();
-  // Of a server: sends the status after what was written before, and ends the stream. Without
-  // HasResponse() before, it goes out alone.
+  // On a server, sends the status after all queued output and ends the stream. If StartResponse()
+  // has not been called, this sends a trailers-only response.
   void EndWithStatus(const Status& status);
-  // The same, in the words of gRPC, as another server has said them.
+  // Like EndWithStatus(), with the raw values of grpc-status and grpc-message, such as those that
+  // another server has returned.
   void EndWithCode(std::string code, std::string encoded_message);
-  // Of a server: answers with a status of HTTP and nothing else, as it was no call of gRPC.
-  void RefuseAsHttp(int status);
-  // Answers with a status, headers and a body. Header names may be in any case.
-  void AnswerAsHttp(int status, const Metadata& metadata, std::string body);
-  // Of a server: sends the headers of the response. Once, before Write.
+  // On a server, responds with only an HTTP status. It is for requests that are not gRPC calls.
+  void RejectWithHttpStatus(int status);
+  // On a server, sends a plain HTTP response. Header names may be in any case.
+  void SendHttpResponse(int status, const Metadata& metadata, std::string body);
+  // On a server, sends the response headers. Call it once, before Write().
   void StartResponse();
-  // Drops what waits, in both directions, and tells the other side.
+  // Discards queued data in both directions and sends RST_STREAM.
   void Reset();
-  // While reading is paused, no message is handed out and the other side is slowed down.
+  // While reading is paused, no message is delivered, and flow control slows the peer down.
   void PauseReading() { paused_ = true; }
   void ResumeReading();
   bool is_paused() const { return paused_; }
 
  protected:
-  // One header or trailer.
+  // Receives one header or trailer.
   virtual void OnHeader(std::string_view name, std::string_view value) = 0;
-  // A block of headers or trailers is complete.
+  // Reports that a block of headers or trailers is complete.
   virtual void OnHeaders() = 0;
-  // From now on large messages come in parts.
-  void TakeInParts(std::size_t bytes) { reader_.TakeInParts(bytes); }
-  // Takes what comes as it is, in place of messages. False: it does not.
-  virtual bool TakeRaw(std::string_view /*bytes*/) { return false; }
-  // The incomplete messages of the stream now take `bytes`. An error fails the call.
+  // From now on, delivers messages that are larger than `bytes` in parts; see MessageReader.
+  void EnablePartialDelivery(std::size_t bytes) { reader_.EnablePartialDelivery(bytes); }
+  // Lets a subclass consume received bytes without parsing them as messages. Returns whether it
+  // did.
+  virtual bool ConsumeRaw(std::string_view /*bytes*/) { return false; }
+  // Reports that the stream's incomplete messages now occupy `bytes` of memory. An error fails the
+  // call.
   virtual Status OnReceiveBuffer(std::size_t /*bytes*/) { return {}; }
-  // Asked before `bytes` of a stream's messages are queued. An error fails the call.
+  // Called before `bytes` of messages are queued for sending. An error fails the call.
   virtual Status AdmitUnsent(std::size_t /*bytes*/) { return {}; }
-  // Runs work for this call. On a server, an exception fails the call and nothing else.
+  // Runs `work` for this call. On a server, an exception fails only this call.
   template <class Work>
   void Guarded(const Work& work) {
     if (!is_server_) return work();
@@ -83,13 +87,14 @@ class H2Stream : public MessageReader::Taker, public std::enable_shared_from_thi
       Fail(std::move(status));
     }
   }
-  // The other side has no more to say.
+  // Reports that the peer has finished sending (END_STREAM).
   virtual void OnEnd() = 0;
-  // All that was written has been sent.
+  // Reports that all queued output has been sent.
   virtual void OnDrained() {}
-  // Somebody has asked for it, from any thread: see StreamSender::ReadOn.
-  virtual void OnReadOn() {}
-  // The stream has ended. `lost` is OK unless it was reset, or the connection was lost.
+  // Called on the loop after any thread has called StreamSender::RequestResume().
+  virtual void OnResumeRequested() {}
+  // Reports that the stream has ended. `lost` is OK unless the stream was reset or the connection
+  // was lost.
   virtual void OnClosed(const Status& lost) = 0;
 
  private:
@@ -97,34 +102,36 @@ class H2Stream : public MessageReader::Taker, public std::enable_shared_from_thi
   friend class H2Sender;
   friend struct H2Callbacks;
 
-  bool TakesMore() const final { return !deaf_ && !paused_ && is_open(); }
+  bool CanReceive() const final { return !discard_input_ && !paused_ && is_open(); }
   void Receive(std::string_view data);
-  // Ends the call with an error and ignores what else arrives.
+  // Ends the call with an error and ignores further input.
   void Fail(Status why);
+  // Calls OnEnd() once, when the peer has finished sending and reading is not paused.
   void EndIfComplete();
-  // There is something to send.
+  // Tells nghttp2 and the connection that there is output to send.
   void Resume();
 
-  H2Connection* connection_ = nullptr;
+  H2Connection* connection_ = nullptr;  // Null unless the stream is open.
   std::int32_t id_ = 0;
   bool is_server_ = false;
   std::string out_;
-  std::size_t out_sent_ = 0;
-  bool responded_ = false;  // The headers of the response are sent.
-  bool finishing_ = false;  // Nothing follows what is in out_,
-  bool has_said_all_ = false;
-  bool has_trailers_ = false;
-  std::string trailer_code_;  // but these.
+  std::size_t out_sent_ = 0;  // How much of out_ nghttp2 has taken.
+  bool responded_ = false;    // The response headers have been submitted.
+  bool finishing_ = false;    // No data will follow what is in out_.
+  bool has_sent_all_ = false;
+  bool has_trailers_ = false;  // The two values below are sent as trailers after out_.
+  std::string trailer_code_;
   std::string trailer_message_;
-  bool deferred_ = false;  // nghttp2 asks for nothing until resumed.
-  bool drain_noted_ = false;
+  bool deferred_ = false;      // nghttp2 does not request data until it is resumed.
+  bool drain_queued_ = false;  // The stream was added to drained_ since the last Write().
   MessageReader reader_;
-  // Received while paused and not handed out since; the other side may not send as much more.
+  // The bytes that arrived while reading was paused and have not been delivered since. They still
+  // count against the stream's flow control window.
   std::size_t unconsumed_ = 0;
   bool paused_ = false;
-  bool deaf_ = false;  // What comes is thrown away.
-  bool end_received_ = false;
-  bool end_told_ = false;
+  bool discard_input_ = false;  // Received data is dropped.
+  bool end_received_ = false;   // The peer has sent END_STREAM.
+  bool end_notified_ = false;   // OnEnd() has been called, or must not be.
 };
 
 // One HTTP/2 connection, of a server or a client, and its streams.
@@ -142,19 +149,20 @@ class H2Connection : public posix::EventLoop::Watcher,
                      public std::enable_shared_from_this<H2Connection> {
  public:
   struct Options {
-    // The largest message that is taken.
+    // The largest message that is accepted.
     std::size_t max_receive_bytes = 0;
-    // A silent connection is probed after this time and given up when no sign of life comes back
-    // within the other. A server gives one without streams more time before the first.
+    // A connection that receives nothing for the interval is pinged, and is closed if nothing
+    // arrives within the timeout. A server uses a longer interval for a connection without streams.
     Duration keepalive_interval = Seconds(10);
     Duration keepalive_timeout = Seconds(5);
-    // Counts what waits to be sent, of all connections that share it; may be null.
+    // Tracks the unsent bytes of all connections that share it. It may be null.
     std::shared_ptr<MemoryQuota> unsent = {};
-    // Null: what is sent and received is not encrypted. Of a client, `host` is whom it dials.
+    // If `tls` is null, the connection is not encrypted. On a client, `host` is the name that the
+    // server's certificate must match.
     std::shared_ptr<const TlsContext> tls = {};
     std::string host = {};
-    // Of a server: a client may speak HTTP/1 instead; see OnHttp1.
-    bool takes_http1 = false;
+    // On a server, allows clients to speak HTTP/1 instead; see OnHttp1().
+    bool accepts_http1 = false;
   };
 
   H2Connection(posix::EventLoop& loop, const Options& options, bool is_server);
@@ -166,20 +174,22 @@ class H2Connection : public posix::EventLoop::Watcher,
   const Options& options() const { return options_; }
   bool is_open() const { return session_ != nullptr; }
   std::size_t stream_count() const { return streams_.size(); }
-  // What waits to be sent, of all streams.
+  // Returns the number of bytes that are waiting to be sent, over all streams.
   std::size_t unsent() const { return unsent_; }
-  // The address of the other end as text.
+  // Returns the remote address.
   const std::string& peer() const { return peer_; }
-  // See TlsSession::certified_name().
-  std::string certified_name() const { return tls_ == nullptr ? "" : tls_->certified_name(); }
+  // See TlsSession::peer_common_name().
+  std::string peer_common_name() const { return tls_ == nullptr ? "" : tls_->peer_common_name(); }
 
-  // Begins to serve `fd`, a connected socket, or one that is being connected.
+  // Takes ownership of `fd` and starts the session. On a client, the socket may still be
+  // connecting.
   void Start(int fd, std::string peer);
-  // Tells the other side to open no further streams.
+  // Sends GOAWAY, which tells the peer to open no more streams.
   void GoAway();
-  // Ends the connection at the end of this round, after what was written; its streams hear `why`.
+  // Closes the connection at the end of this round, after writing pending output. Its streams
+  // receive `why`.
   void Close(const Status& why);
-  // Calls `visit` with all streams that are open.
+  // Calls `visit` for each open stream.
   template <class Visit>
   void ForEachStream(const Visit& visit) {
     std::vector<std::shared_ptr<H2Stream>> streams;
@@ -188,22 +198,22 @@ class H2Connection : public posix::EventLoop::Watcher,
     for (const auto& stream : streams) visit(*stream);
   }
 
-  // Of a client: opens a stream. `timeout` zero: none is told to the server.
+  // On a client, opens a stream. If `timeout` is zero, no grpc-timeout header is sent.
   void Request(const std::string& authority, const std::string& path, Duration timeout,
                const Metadata& metadata, std::shared_ptr<H2Stream> stream);
 
  protected:
-  // Of a server: somebody opens a stream.
+  // On a server, creates the object for a stream that the client has opened.
   virtual std::shared_ptr<H2Stream> OnStream() { return nullptr; }
   // The client speaks HTTP/1. The override takes over the socket, and OnLost follows.
   virtual void OnHttp1(AcceptedSocket socket);
-  // The socket is connected, and what goes over it is encrypted if it is to be. Of a client.
+  // On a client, reports that the socket is connected and any TLS handshake is complete.
   virtual void OnConnected() {}
-  // The other side wants no further streams.
+  // Reports that the peer has sent GOAWAY.
   virtual void OnGoAway() {}
-  // At the end of a round in which something was sent or received. May begin to send more.
+  // Called at the end of a round in which data was sent or received. It may queue more output.
   virtual void OnFlushed() {}
-  // Once, when all its streams have been told.
+  // Reports that the connection has ended. It is called once, after all its streams are closed.
   virtual void OnLost(const Status& why) = 0;
 
  private:
@@ -216,33 +226,38 @@ class H2Connection : public posix::EventLoop::Watcher,
 
   void MarkDirty();
   void ReadSocket();
-  // Hands on what has come, decrypted. False when the connection breaks.
-  bool Hear(std::string_view said);
-  // Likewise, to nghttp2.
-  bool Decode(std::string_view said);
+  // Passes received plaintext to the protocol detector or to nghttp2. Returns false if reading must
+  // stop.
+  bool ProcessPlaintext(std::string_view plaintext);
+  // Feeds plaintext to nghttp2. Returns false if that breaks the connection.
+  bool Decode(std::string_view plaintext);
   // Passes the socket to OnHttp1, and ends this connection.
   void ReleaseToHttp1(std::string received);
-  // Why the other side is gone, for people.
-  Status Ended(std::string how) const;
-  // What has come, decrypted; empty if there is nothing yet, or the connection breaks.
+  // Returns the error for a peer that has disconnected, with a hint if that happened during the TLS
+  // handshake.
+  Status DisconnectError(std::string how) const;
+  // Returns the plaintext of `received`. It is empty if no TLS record is complete yet or if TLS
+  // fails.
   std::string Decrypt(std::string_view received);
   void WriteSocket();
-  // Lets nghttp2 encode what waits, up to a bound. False when it failed.
+  // Makes nghttp2 encode pending frames into the write buffer, up to a limit. Returns false on
+  // failure.
   bool Encode();
   bool EncodeEncrypted();
   // Appends frames to `out`, which already holds `queued` unsent bytes.
   bool EncodeTo(std::string* out, std::size_t queued);
-  void TellDrained();
+  void NotifyDrained();
+  // Records an error. The next flush tears the connection down without writing.
   void Break(Status why);
-  void Lose();
+  void TearDown();
   void ScheduleKeepAliveCheck(Duration delay);
   // Pings or breaks the connection if that is due. Returns the delay until the next check.
   Duration CheckKeepAlive();
   void AddUnsent(std::size_t bytes);
   void DropUnsent(std::size_t bytes);
   void Adopt(std::int32_t id, std::shared_ptr<H2Stream> stream);
-  // The stream has ended; forgets it.
-  void Forget(H2Stream* stream, const Status& lost);
+  // Removes a stream that has ended, and calls its OnClosed().
+  void RemoveStream(H2Stream* stream, const Status& lost);
 
   posix::EventLoop& loop_;
   const Options options_;
@@ -267,7 +282,7 @@ class H2Connection : public posix::EventLoop::Watcher,
   bool dirty_ = false;  // A flush is scheduled.
   // If this is an error, the next flush tears the connection down and reports it to the streams.
   Status broken_;
-  bool closing_ = false;  // That flush writes the pending output first.
+  bool closing_ = false;  // The teardown writes the pending output first.
 };
 
 }  // namespace rutile::transport

@@ -10,21 +10,21 @@
 namespace rutile::transport {
 
 std::size_t H2Sender::Send(const Message& message) {
-  bool move = false;
+  bool should_flush = false;
   std::size_t waiting = 0;
   {
     MutexLock lock(mutex_);
     if (closed_ || finished_) return 0;
-    const bool is_alone = pending_.size() + in_stream_ == 0;
+    const bool was_empty = pending_.size() + in_stream_ == 0;
     Status encoded;
     const Status caught =
         CatchExceptions("encoding a message", [&] { encoded = AppendFramed(message, &pending_); });
     if (!caught.ok()) encoded = caught;
     waiting = pending_.size() + in_stream_;
-    if (encoded.ok() && waiting > limit_bytes_ && !is_alone) {
-      encoded = Status(Code::kResourceExhausted, std::to_string(waiting) +
-                                                     " bytes wait on a stream that takes " +
-                                                     std::to_string(limit_bytes_));
+    if (encoded.ok() && waiting > limit_bytes_ && !was_empty) {
+      encoded = Status(Code::kResourceExhausted,
+                       std::to_string(waiting) + " bytes are queued on a stream whose limit is " +
+                           std::to_string(limit_bytes_));
     }
     if (!encoded.ok()) {
       pending_.clear();
@@ -32,48 +32,48 @@ std::size_t H2Sender::Send(const Message& message) {
       finish_ = std::move(encoded);
       waiting = 0;
     }
-    move = Schedule();
+    should_flush = Schedule();
   }
-  if (move) Move();
+  if (should_flush) FlushPending();
   return waiting;
 }
 
 void H2Sender::Finish(Status status) {
-  bool move = false;
+  bool should_flush = false;
   {
     MutexLock lock(mutex_);
     if (closed_ || finished_) return;
     finished_ = true;
     finish_ = std::move(status);
-    move = Schedule();
+    should_flush = Schedule();
   }
-  if (move) Move();
+  if (should_flush) FlushPending();
 }
 
-void H2Sender::ReadOn() {
+void H2Sender::RequestResume() {
   MutexLock lock(mutex_);
-  if (!open_ || closed_ || reads_on_) return;
-  reads_on_ = true;
-  // Never at once: the caller may be in the middle of what the stream has asked of him.
+  if (!open_ || closed_ || resume_posted_) return;
+  resume_posted_ = true;
+  // Always post, because the caller may be inside a callback of the stream.
   loop_.Post([self = shared_from_this()] {
     {
       MutexLock again(self->mutex_);
-      self->reads_on_ = false;
+      self->resume_posted_ = false;
       if (self->closed_) return;
     }
     if (const std::shared_ptr<H2Stream> stream = self->stream_.lock()) {
-      stream->Guarded([&] { stream->OnReadOn(); });
+      stream->Guarded([&] { stream->OnResumeRequested(); });
     }
   });
 }
 
-// Under the lock, so that the loop is there: Close comes before it goes.
+// Holding the lock keeps the loop valid, because Close() runs before the loop is destroyed.
 bool H2Sender::Schedule() {
   if (!open_) return false;
   if (loop_.IsOwner()) return true;
   if (scheduled_) return false;
   scheduled_ = true;
-  loop_.Post([self = shared_from_this()] { self->Move(); });
+  loop_.Post([self = shared_from_this()] { self->FlushPending(); });
   return false;
 }
 
@@ -92,10 +92,10 @@ void H2Sender::Open(std::weak_ptr<H2Stream> stream, Finisher finisher) {
     MutexLock lock(mutex_);
     open_ = true;
   }
-  Move();
+  FlushPending();
 }
 
-void H2Sender::Move() {
+void H2Sender::FlushPending() {
   std::string pending;
   std::optional<Status> finish;
   const std::shared_ptr<H2Stream> stream = stream_.lock();

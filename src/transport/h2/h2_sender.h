@@ -14,11 +14,13 @@
 
 namespace rutile::transport {
 
-// The sending side of a stream of HTTP/2: messages are encoded by who sends them and written by the
-// loop of the connection, in their order.
+// The sending side of an HTTP/2 stream. The sending thread serializes each message into a buffer,
+// and the connection's event loop moves that buffer to the stream, in order.
+//
+// The StreamSender methods are thread-safe. Only the loop's owner may call the others.
 class H2Sender final : public StreamSender, public std::enable_shared_from_this<H2Sender> {
  public:
-  // What the stream does when asked to finish. Owner of the loop.
+  // Finishes the stream. It runs on the loop's owner.
   using Finisher = std::function<void(const Status& status)>;
 
   H2Sender(posix::EventLoop& loop, std::size_t limit_bytes,
@@ -27,42 +29,46 @@ class H2Sender final : public StreamSender, public std::enable_shared_from_this<
 
   std::size_t Send(const Message& message) override;
   void Finish(Status status) override;
-  void ReadOn() override;
+  void RequestResume() override;
   std::shared_ptr<const Caller> caller() const override { return caller_; }
 
-  // --- Owner of the loop.
+  // --- Only the loop's owner may call these.
 
-  // All that was given to the stream has been sent. False: there was nothing since the last time.
+  // Records that the stream has sent everything it was given. Returns whether anything was written
+  // since the last call.
   bool OnDrained();
-  // Begins to write to `stream`; what was sent before waited for this.
+  // Starts writing to `stream`, beginning with the messages that were queued before.
   void Open(std::weak_ptr<H2Stream> stream, Finisher finisher);
-  // The stream has ended. The loop is not used any more, and may go.
+  // Records that the stream has ended. The sender no longer uses the loop, which may then be
+  // destroyed.
   void Close();
-  // Drops what waits and finishes with `status` unless the stream is finishing already.
+  // Discards queued messages, and finishes with `status` unless the stream is already finishing.
   void Abort(const Status& status);
-  // What was sent and is not on its way.
+  // Returns the number of unsent bytes in this sender and its stream.
   std::size_t waiting() const;
 
  private:
-  // Sees to it that the owner moves what waits. Returns whether the caller is he.
+  // Makes sure that the loop's owner calls FlushPending(). Returns true if the caller is the owner
+  // and must call it after unlocking.
   bool Schedule() REQUIRES(mutex_);
-  // Gives to the stream what waits. Owner.
-  void Move();
+  // Passes the queued messages and any finish request to the stream. Only the owner may call it.
+  void FlushPending();
 
   posix::EventLoop& loop_;
   const std::size_t limit_bytes_;
   const std::shared_ptr<const Caller> caller_;
-  std::weak_ptr<H2Stream> stream_;  // Owner.
-  Finisher finisher_;               // Owner.
-  bool has_written_ = false;        // Owner. Since OnDrained.
+  // Only the loop's owner accesses the next three fields.
+  std::weak_ptr<H2Stream> stream_;
+  Finisher finisher_;
+  bool has_written_ = false;  // Set by a write and cleared by OnDrained().
 
   mutable Mutex mutex_;
-  std::string pending_ GUARDED_BY(mutex_);  // Framed.
+  std::string pending_ GUARDED_BY(mutex_);  // Framed messages that the stream does not have yet.
   std::optional<Status> finish_ GUARDED_BY(mutex_);
-  std::size_t in_stream_ GUARDED_BY(mutex_) = 0;  // Given to the stream, as of the last look.
-  bool finished_ GUARDED_BY(mutex_) = false;      // Asked to finish: nothing is taken any more.
-  bool scheduled_ GUARDED_BY(mutex_) = false;
-  bool reads_on_ GUARDED_BY(mutex_) = false;  // The owner is on his way to the stream.
+  std::size_t in_stream_ GUARDED_BY(mutex_) = 0;   // The stream's unsent bytes at the last update.
+  bool finished_ GUARDED_BY(mutex_) = false;       // No more messages are accepted.
+  bool scheduled_ GUARDED_BY(mutex_) = false;      // A FlushPending() task is posted.
+  bool resume_posted_ GUARDED_BY(mutex_) = false;  // A RequestResume() task is posted.
   bool open_ GUARDED_BY(mutex_) = false;
   bool closed_ GUARDED_BY(mutex_) = false;
 };

@@ -11,7 +11,7 @@ namespace rutile::transport {
 
 namespace {
 
-// The largest window, and whichever of the two headers comes.
+// Selects the largest window, and automatic detection of the gzip or zlib header.
 constexpr int kAnyHeader = MAX_WBITS + 32;
 
 }  // namespace
@@ -32,7 +32,7 @@ Result<std::size_t> Inflater::Step(std::string_view compressed, std::string* out
   const std::size_t offered = std::min<std::size_t>(compressed.size(), INT_MAX);
   const std::size_t before = out->size();
   out->resize(before + kStepBytes);
-  // zlib does not change what it reads, although it asks for a pointer to non-const.
+  // zlib does not modify its input, although it takes a pointer to non-const.
   z.next_in = const_cast<Bytef*>(  // NOLINT(cppcoreguidelines-pro-type-const-cast)
       reinterpret_cast<const Bytef*>(compressed.data()));
   z.avail_in = static_cast<uInt>(offered);
@@ -41,10 +41,10 @@ Result<std::size_t> Inflater::Step(std::string_view compressed, std::string* out
   const int result = ::inflate(&z, Z_NO_FLUSH);
   out->resize(before + kStepBytes - z.avail_out);
   ended_ = result == Z_STREAM_END;
-  // No progress: more is to come.
+  // Z_BUF_ERROR means only that no progress is possible without more input.
   if (result != Z_OK && result != Z_STREAM_END && result != Z_BUF_ERROR) {
-    return Status(Code::kInternal, std::string("a compressed message cannot be unfolded: ") +
-                                       (z.msg == nullptr ? "it is damaged" : z.msg));
+    return Status(Code::kInternal, std::string("cannot decompress a message: ") +
+                                       (z.msg == nullptr ? "the data is corrupt" : z.msg));
   }
   return offered - z.avail_in;
 }

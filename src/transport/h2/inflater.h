@@ -9,10 +9,10 @@
 
 namespace rutile::transport {
 
-// Unfolds what was compressed with gzip or deflate, piece by piece.
+// Decompresses gzip or deflate data incrementally. Not thread-safe.
 class Inflater {
  public:
-  // Of what one step appends.
+  // The maximum output of one Step().
   static constexpr std::size_t kStepBytes = std::size_t{64} << 10;
 
   Inflater();
@@ -20,10 +20,10 @@ class Inflater {
   Inflater(const Inflater&) = delete;
   Inflater& operator=(const Inflater&) = delete;
 
-  // Appends the next bytes to `out`, at most kStepBytes. Returns how many of `compressed` it has
-  // used: the next call begins behind them. kInternal when these are not what gzip makes.
+  // Appends up to kStepBytes of output to `out`. Returns how many bytes of `compressed` it
+  // consumed; the next call must continue after them. Returns kInternal if the data is corrupt.
   Result<std::size_t> Step(std::string_view compressed, std::string* out);
-  // All has been unfolded; what else comes is not a part of it.
+  // Returns whether the compressed stream is complete. Further input is not part of it.
   bool has_ended() const { return ended_; }
 
  private:

@@ -18,7 +18,7 @@ namespace rutile::transport {
 
 namespace {
 
-// "[::1]:80" -> "::1", "80".
+// Splits an address such as "[::1]:80" into "::1" and "80".
 void Split(const std::string& address, std::string* host, std::string* port) {
   const HostPortView written = SplitHostPort(address);
   *host = written.host;
@@ -28,7 +28,7 @@ void Split(const std::string& address, std::string* host, std::string* port) {
   }
 }
 
-// The errno of binding to it, 0 when that works.
+// Tries to bind and listen. Returns errno, or 0 on success.
 int TryBind(const addrinfo& address) {
   const int socket = ::socket(address.ai_family, address.ai_socktype, address.ai_protocol);
   if (socket < 0) return errno;
@@ -96,7 +96,7 @@ Result<HostAndPort> SplitAddress(const std::string& address) {
   std::string host;
   std::string port;
   Split(address, &host, &port);
-  // Clusters and clients have such addresses, and can be dialled from here.
+  // Existing clusters and clients use IPv6 addresses without brackets, and they can be dialed.
   in6_addr bare = {};
   const bool is_bare_ipv6 =
       !address.starts_with('[') && ::inet_pton(AF_INET6, host.c_str(), &bare) == 1;
@@ -105,13 +105,13 @@ Result<HostAndPort> SplitAddress(const std::string& address) {
   return HostAndPort{.host = std::move(host), .port = std::to_string(parts.value().port)};
 }
 
-Status CheckNameIsHere(const std::string& address) {
+Status CheckHostIsLocal(const std::string& address) {
   RUTILE_ASSIGN_OR_RETURN(const HostAndPort parts, SplitAddress(address));
   addrinfo hints = {};
   hints.ai_socktype = SOCK_STREAM;
   hints.ai_flags = AI_PASSIVE | AI_NUMERICHOST;
   addrinfo* found = nullptr;
-  // Any port: it is not the port that is asked about.
+  // Only the host matters, so any port will do.
   if (::getaddrinfo(parts.host.c_str(), "0", &hints, &found) == 0) {
     ::freeaddrinfo(found);
     return {};
@@ -129,10 +129,10 @@ Status CheckNameIsHere(const std::string& address) {
   return Status(Code::kUnavailable, parts.host + " is an address of another machine");
 }
 
-Result<std::string> LocalHostTowards(const std::string& address) {
+Result<std::string> FindSourceAddress(const std::string& address) {
   RUTILE_ASSIGN_OR_RETURN(const HostAndPort parts, SplitAddress(address));
   addrinfo hints = {};
-  hints.ai_socktype = SOCK_DGRAM;  // Which is connected without a packet.
+  hints.ai_socktype = SOCK_DGRAM;  // Connecting a UDP socket sends no packet.
   addrinfo* found = nullptr;
   if (const int error = ::getaddrinfo(parts.host.c_str(), parts.port.c_str(), &hints, &found);
       error != 0) {
@@ -154,7 +154,7 @@ Result<std::string> LocalHostTowards(const std::string& address) {
     ::close(socket);
   }
   ::freeaddrinfo(found);
-  if (host.empty()) return Status(Code::kUnavailable, "there is no way to " + address);
+  if (host.empty()) return Status(Code::kUnavailable, "there is no route to " + address);
   return host;
 }
 

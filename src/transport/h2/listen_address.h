@@ -7,28 +7,30 @@
 
 namespace rutile::transport {
 
-// The parts of an address; the host without brackets.
+// A parsed address. An IPv6 host has no brackets.
 struct HostAndPort {
   std::string host = {};
   std::string port = {};
 };
 
-// As ParseHostPort has it (base/host_port.h); an IPv6 address may also stand without its brackets
-// here, as in "::1:20160".
+// Parses an address like ParseHostPort (base/host_port.h), but also accepts an IPv6 address without
+// brackets, as in "::1:20160".
 Result<HostAndPort> SplitAddress(const std::string& address);
 
-// OK if SplitAddress takes it.
+// Returns OK if SplitAddress accepts the address.
 Status CheckListenAddress(const std::string& address);
 
-// kUnavailable while the host of `address` is a name that cannot be looked up, or that stands for
-// addresses of other machines: records of a new machine may come after it.
-Status CheckNameIsHere(const std::string& address);
+// Returns kUnavailable if the host of `address` is a name that does not resolve, or that resolves
+// only to other machines. This may be temporary, because the DNS records of a new machine can lag
+// behind it. A numeric IP address is accepted without a check.
+Status CheckHostIsLocal(const std::string& address);
 
-// The address of this machine from which it would reach `address`: a number, and for others the way
-// back. Sends nothing. kUnavailable: there is no way, or the name cannot be looked up.
-Result<std::string> LocalHostTowards(const std::string& address);
+// Returns the local IP address from which this machine would reach `address`, and so the one at
+// which others can reach it. Sends nothing. Returns kUnavailable if there is no route or the name
+// does not resolve.
+Result<std::string> FindSourceAddress(const std::string& address);
 
-// What the host of an address stands for on this machine.
+// The result of resolving a host on this machine.
 struct ResolvedHost {
   std::string ip = {};       // The first of its IP addresses.
   bool is_loopback = false;  // All of them are loopback addresses.
@@ -40,10 +42,10 @@ Result<ResolvedHost> ResolveHost(const std::string& address);
 // Returns whether a TCP connection to `address` is established within `timeout`. Sends nothing.
 bool AcceptsConnections(const std::string& address, Duration timeout);
 
-// Why `address`, which could not be listened on, could not: asks the system once more.
+// Returns the reason why listening on `address` has failed, by trying to bind it again.
 Status ExplainBindFailure(const std::string& address);
 
-// Whether only this machine can reach it, as far as the text tells.
+// Returns whether `address` is a loopback address, judging by its text alone.
 bool IsLoopback(const std::string& address);
 
 }  // namespace rutile::transport

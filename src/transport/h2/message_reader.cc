@@ -16,29 +16,29 @@ namespace {
 
 using google::protobuf::internal::WireFormatLite;
 
-// Of a field that is too large: enough to see what it is.
+// How much of an oversized field is delivered. It is enough to identify the field.
 constexpr std::size_t kHeadBytes = 64;
-// A tag, and the length after it.
-constexpr std::size_t kMostPrefixBytes = 16;
+// An upper bound on the size of a field's tag and length.
+constexpr std::size_t kMaxFieldHeaderBytes = 16;
 
-Status TooLarge(std::size_t bytes, std::size_t most) {
+Status TooLarge(std::size_t bytes, std::size_t limit) {
   return Status(Code::kResourceExhausted, "a message of " + std::to_string(bytes) +
-                                              " bytes is larger than the " + std::to_string(most) +
-                                              " that are taken");
+                                              " bytes exceeds the limit of " +
+                                              std::to_string(limit) + " bytes");
 }
 
-Status NoMessage() {
-  return Status(Code::kInternal, "a large message is not what protocol buffers make");
+Status MalformedMessage() {
+  return Status(Code::kInternal, "a large message is not a valid protobuf message");
 }
 
-// How many bytes the field takes that `bytes` begin with. Nothing when that cannot be seen yet; 0
-// when it is none.
+// Returns the size of the field at the start of `bytes`, 0 if it is malformed, or nullopt if more
+// bytes are needed to tell.
 std::optional<std::size_t> MeasureField(std::string_view bytes) {
-  const auto size = static_cast<int>(std::min(bytes.size(), kMostPrefixBytes));
+  const auto size = static_cast<int>(std::min(bytes.size(), kMaxFieldHeaderBytes));
   google::protobuf::io::CodedInputStream in(reinterpret_cast<const std::uint8_t*>(bytes.data()),
                                             size);
   const std::optional<std::size_t> unknown =
-      bytes.size() < kMostPrefixBytes ? std::nullopt : std::optional<std::size_t>(0);
+      bytes.size() < kMaxFieldHeaderBytes ? std::nullopt : std::optional<std::size_t>(0);
   const std::uint32_t tag = in.ReadTag();
   if (tag == 0) return unknown;
   std::uint64_t number = 0;
@@ -50,7 +50,7 @@ std::optional<std::size_t> MeasureField(std::string_view bytes) {
     case WireFormatLite::WIRETYPE_FIXED32: return at() + 4;
     case WireFormatLite::WIRETYPE_LENGTH_DELIMITED:
       if (!in.ReadVarint64(&number)) return unknown;
-      // No message is as large as that; the sum stays a number.
+      // No message is that large, and this check keeps the sum from overflowing.
       if (number > UINT32_MAX) return 0;
       return at() + static_cast<std::size_t>(number);
     default: return 0;
@@ -59,42 +59,42 @@ std::optional<std::size_t> MeasureField(std::string_view bytes) {
 
 }  // namespace
 
-void MessageReader::Receive(std::string_view data, Taker& taker) {
-  if (refused_) return;
-  if (!kept_.empty()) {
-    kept_ += data;
-    if (kept_.size() >= want_) Continue(taker);
+void MessageReader::Receive(std::string_view data, Sink& sink) {
+  if (failed_) return;
+  if (!buffer_.empty()) {
+    buffer_ += data;
+    if (buffer_.size() >= want_) Continue(sink);
     return;
   }
-  while (Step(&data, taker)) {
+  while (Step(&data, sink)) {
   }
-  if (!refused_) kept_ = data;
-  if (want_ > kept_.size()) kept_.reserve(want_);
+  if (!failed_) buffer_ = data;
+  if (want_ > buffer_.size()) buffer_.reserve(want_);
 }
 
-void MessageReader::Continue(Taker& taker) {
+void MessageReader::Continue(Sink& sink) {
   std::string received;
-  received.swap(kept_);
+  received.swap(buffer_);
   std::string_view data = received;
-  while (Step(&data, taker)) {
+  while (Step(&data, sink)) {
   }
-  if (refused_) return;
+  if (failed_) return;
   if (data.size() == received.size()) {
-    kept_ = std::move(received);
+    buffer_ = std::move(received);
   } else {
-    kept_ = data;
+    buffer_ = data;
   }
-  if (want_ > kept_.size()) kept_.reserve(want_);
+  if (want_ > buffer_.size()) buffer_.reserve(want_);
 }
 
-bool MessageReader::Step(std::string_view* data, Taker& taker) {
+bool MessageReader::Step(std::string_view* data, Sink& sink) {
   want_ = 0;
-  if (refused_ || !taker.TakesMore()) return false;
-  if (!inside_) return BeginMessage(data, taker);
-  return inflater_ == nullptr ? TakePart(data, taker) : Unfold(data, taker);
+  if (failed_ || !sink.CanReceive()) return false;
+  if (!in_message_) return BeginMessage(data, sink);
+  return inflater_ == nullptr ? ReadPart(data, sink) : Inflate(data, sink);
 }
 
-bool MessageReader::BeginMessage(std::string_view* data, Taker& taker) {
+bool MessageReader::BeginMessage(std::string_view* data, Sink& sink) {
   if (data->size() < kPrefixBytes) {
     want_ = kPrefixBytes;
     return false;
@@ -102,88 +102,88 @@ bool MessageReader::BeginMessage(std::string_view* data, Taker& taker) {
   const MessagePrefix prefix = DecodePrefix(*data);
   if (prefix.compressed || (part_bytes_ > 0 && prefix.size > part_bytes_)) {
     if (part_bytes_ == 0 && prefix.size > max_bytes_) {
-      return Refuse(TooLarge(prefix.size, max_bytes_), taker);
+      return Reject(TooLarge(prefix.size, max_bytes_), sink);
     }
-    inside_ = true;
+    in_message_ = true;
     left_ = prefix.size;
     if (prefix.compressed) inflater_ = std::make_unique<Inflater>();
     data->remove_prefix(kPrefixBytes);
     return true;
   }
-  if (prefix.size > max_bytes_) return Refuse(TooLarge(prefix.size, max_bytes_), taker);
+  if (prefix.size > max_bytes_) return Reject(TooLarge(prefix.size, max_bytes_), sink);
   if (data->size() - kPrefixBytes < prefix.size) {
     want_ = kPrefixBytes + prefix.size;
     return false;
   }
   const std::string_view message = data->substr(kPrefixBytes, prefix.size);
   data->remove_prefix(kPrefixBytes + prefix.size);
-  taker.OnMessage(message);
+  sink.OnMessage(message);
   return true;
 }
 
-bool MessageReader::TakePart(std::string_view* data, Taker& taker) {
-  const std::size_t taken = TakeFields(data->substr(0, left_), taker);
-  left_ -= taken;
-  data->remove_prefix(taken);
-  if (refused_ || !taker.TakesMore()) return false;
+bool MessageReader::ReadPart(std::string_view* data, Sink& sink) {
+  const std::size_t consumed = DeliverFields(data->substr(0, left_), sink);
+  left_ -= consumed;
+  data->remove_prefix(consumed);
+  if (failed_ || !sink.CanReceive()) return false;
   if (left_ == 0) {
-    inside_ = false;
-    taker.OnPartsEnd();
+    in_message_ = false;
+    sink.OnPartsEnd();
     return true;
   }
-  // All of it is here, and the last field is not whole.
-  if (taken == 0 && data->size() >= left_) return Refuse(NoMessage(), taker);
-  return taken > 0;
+  // The whole message has arrived, but its last field is incomplete.
+  if (consumed == 0 && data->size() >= left_) return Reject(MalformedMessage(), sink);
+  return consumed > 0;
 }
 
-bool MessageReader::Unfold(std::string_view* data, Taker& taker) {
-  const std::size_t before = unfolded_.size();
-  const Result<std::size_t> used = inflater_->Step(data->substr(0, left_), &unfolded_);
-  if (!used.ok()) return Refuse(used.status(), taker);
-  const std::size_t unfolded = unfolded_.size() - before;
+bool MessageReader::Inflate(std::string_view* data, Sink& sink) {
+  const std::size_t before = inflated_.size();
+  const Result<std::size_t> used = inflater_->Step(data->substr(0, left_), &inflated_);
+  if (!used.ok()) return Reject(used.status(), sink);
+  const std::size_t inflated = inflated_.size() - before;
   left_ -= used.value();
   data->remove_prefix(used.value());
-  std::size_t taken = 0;
+  std::size_t consumed = 0;
   if (part_bytes_ > 0) {
-    taken = TakeFields(unfolded_, taker);
-    unfolded_.erase(0, taken);
-    if (refused_ || !taker.TakesMore()) return false;
-  } else if (unfolded_.size() > max_bytes_) {
-    return Refuse(TooLarge(unfolded_.size(), max_bytes_), taker);
+    consumed = DeliverFields(inflated_, sink);
+    inflated_.erase(0, consumed);
+    if (failed_ || !sink.CanReceive()) return false;
+  } else if (inflated_.size() > max_bytes_) {
+    return Reject(TooLarge(inflated_.size(), max_bytes_), sink);
   }
-  if (used.value() + unfolded + taken > 0) return true;
-  return (left_ == 0 || inflater_->has_ended()) && EndUnfolded(taker);
+  if (used.value() + inflated + consumed > 0) return true;
+  return (left_ == 0 || inflater_->has_ended()) && FinishInflated(sink);
 }
 
-bool MessageReader::EndUnfolded(Taker& taker) {
+bool MessageReader::FinishInflated(Sink& sink) {
   const bool is_whole = left_ == 0 && inflater_->has_ended();
-  if (!is_whole || (part_bytes_ > 0 && (!unfolded_.empty() || skip_ > 0))) {
-    return Refuse(Status(Code::kInternal, "a compressed message is not what its prefix says"),
-                  taker);
+  if (!is_whole || (part_bytes_ > 0 && (!inflated_.empty() || skip_ > 0))) {
+    return Reject(Status(Code::kInternal, "a compressed message is truncated or has trailing data"),
+                  sink);
   }
-  inside_ = false;
+  in_message_ = false;
   inflater_.reset();
   std::string message;
-  message.swap(unfolded_);
+  message.swap(inflated_);
   if (part_bytes_ > 0) {
-    taker.OnPartsEnd();
+    sink.OnPartsEnd();
   } else {
-    taker.OnMessage(message);
+    sink.OnMessage(message);
   }
   return true;
 }
 
-std::size_t MessageReader::TakeFields(std::string_view bytes, Taker& taker) {
+std::size_t MessageReader::DeliverFields(std::string_view bytes, Sink& sink) {
   const std::size_t skipped = std::min(skip_, bytes.size());
   skip_ -= skipped;
   if (skip_ > 0) return skipped;
-  std::size_t end = skipped;  // Of the fields that are whole.
-  std::size_t large = 0;      // The size of the one behind them, if it is too large.
+  std::size_t end = skipped;  // The end of the complete fields.
+  std::size_t large = 0;      // The size of the next field, if it is too large.
   while (end < bytes.size()) {
     const std::optional<std::size_t> size = MeasureField(bytes.substr(end));
-    const std::size_t most = inflater_ == nullptr ? left_ - end : SIZE_MAX;
-    if (size && (*size == 0 || *size > most)) {
-      Refuse(NoMessage(), taker);
+    const std::size_t limit = inflater_ == nullptr ? left_ - end : SIZE_MAX;
+    if (size && (*size == 0 || *size > limit)) {
+      Reject(MalformedMessage(), sink);
       return 0;
     }
     if (size && *size > max_bytes_) large = *size;
@@ -195,20 +195,20 @@ std::size_t MessageReader::TakeFields(std::string_view bytes, Taker& taker) {
     end += *size;
   }
   if (end > skipped) {
-    taker.OnPart(bytes.substr(skipped, end - skipped));
+    sink.OnPart(bytes.substr(skipped, end - skipped));
     return end;
   }
   if (large == 0 || bytes.size() - end < std::min(large, kHeadBytes)) return end;
   const std::size_t here = std::min(large, bytes.size() - end);
   skip_ = large - here;
-  taker.OnLargeField(bytes.substr(end, kHeadBytes), large);
+  sink.OnLargeField(bytes.substr(end, kHeadBytes), large);
   return end + here;
 }
 
-bool MessageReader::Refuse(Status why, Taker& taker) {
-  refused_ = true;
-  kept_.clear();
-  taker.OnBadMessage(std::move(why));
+bool MessageReader::Reject(Status why, Sink& sink) {
+  failed_ = true;
+  buffer_.clear();
+  sink.OnBadMessage(std::move(why));
   return false;
 }
 

@@ -10,66 +10,72 @@
 
 namespace rutile::transport {
 
-// Makes messages out of the bytes that come on a stream of gRPC: each has a prefix of five bytes,
-// and may be compressed. Keeps what is not whole yet.
+// Parses the bytes of a gRPC stream into messages. Each has a five-byte prefix and may be
+// compressed. It buffers incomplete input, and can deliver a large message in parts that end at
+// protobuf field boundaries.
+//
+// Not thread-safe: owned by H2Stream and used on its event loop.
 class MessageReader {
  public:
-  // Who gets what has been read.
-  class Taker {
+  // Receives the parsed messages.
+  class Sink {
    public:
-    virtual ~Taker() = default;
-    // While false, nothing is handed out.
-    virtual bool TakesMore() const = 0;
+    virtual ~Sink() = default;
+    // Nothing is delivered while this returns false.
+    virtual bool CanReceive() const = 0;
     virtual void OnMessage(std::string_view message) = 0;
-    // What came is no message that could be taken. Nothing more can be read.
+    // Reports a malformed or oversized message. Nothing more is delivered afterwards.
     virtual void OnBadMessage(Status why) = 0;
 
-    // A large message in parts, where it may come so: whole fields of it, in their order, which
-    // parse as a message that has only these,
+    // Receives the next complete fields of a message that is delivered in parts. They parse as a
+    // message with only those fields.
     virtual void OnPart(std::string_view /*fields*/) {}
-    // the beginning of a field that is too large to be taken, instead of it,
+    // Replaces OnPart() for a field that exceeds the size limit. It receives the field's first
+    // bytes and its size.
     virtual void OnLargeField(std::string_view /*head*/, std::size_t /*bytes*/) {}
-    // and in the end this.
+    // Marks the end of a message that was delivered in parts.
     virtual void OnPartsEnd() {}
   };
 
-  // `max_bytes`: of a message; of one that comes in parts, of a field. Compressed ones are measured
-  // as they are when unfolded.
+  // `max_bytes` limits the size of a message, or of one field if the message is delivered in parts.
+  // It applies after decompression.
   explicit MessageReader(std::size_t max_bytes = 0) : max_bytes_(max_bytes) {}
 
-  // Messages of more than `bytes` come in parts, and so do those that are compressed.
-  void TakeInParts(std::size_t bytes) { part_bytes_ = bytes; }
+  // Delivers messages in parts if they are compressed or larger than `bytes`.
+  void EnablePartialDelivery(std::size_t bytes) { part_bytes_ = bytes; }
 
-  void Receive(std::string_view data, Taker& taker);
-  // The taker takes more again.
-  void Continue(Taker& taker);
-  // Received and not handed out.
-  std::size_t kept_bytes() const { return kept_.size(); }
-  // The memory of the buffers, including what is reserved for the rest of a message.
-  std::size_t memory_bytes() const { return kept_.capacity() + unfolded_.capacity(); }
+  // Parses `data` and delivers as much as the sink accepts. The rest is buffered.
+  void Receive(std::string_view data, Sink& sink);
+  // Resumes delivery from the buffer once the sink can receive again.
+  void Continue(Sink& sink);
+  // Returns the number of bytes that were received but not delivered.
+  std::size_t buffered_bytes() const { return buffer_.size(); }
+  // Returns the memory of the buffers, including what is reserved for the rest of a message.
+  std::size_t memory_bytes() const { return buffer_.capacity() + inflated_.capacity(); }
 
  private:
-  // Each does one step, and takes what it has used off `data`. False when there is none to do.
-  bool Step(std::string_view* data, Taker& taker);
-  bool BeginMessage(std::string_view* data, Taker& taker);
-  bool TakePart(std::string_view* data, Taker& taker);
-  bool Unfold(std::string_view* data, Taker& taker);
-  bool EndUnfolded(Taker& taker);
-  // Hands out the whole fields that `bytes` begins with; returns how many bytes that were.
-  std::size_t TakeFields(std::string_view bytes, Taker& taker);
-  bool Refuse(Status why, Taker& taker);
+  // Each of these performs one step and removes the bytes that it consumed from `data`. It returns
+  // false if it cannot make progress.
+  bool Step(std::string_view* data, Sink& sink);
+  bool BeginMessage(std::string_view* data, Sink& sink);
+  bool ReadPart(std::string_view* data, Sink& sink);
+  bool Inflate(std::string_view* data, Sink& sink);
+  bool FinishInflated(Sink& sink);
+  // Delivers the complete fields at the start of `bytes`, and returns the number of bytes consumed.
+  std::size_t DeliverFields(std::string_view bytes, Sink& sink);
+  bool Reject(Status why, Sink& sink);
 
   std::size_t max_bytes_;
-  std::size_t part_bytes_ = 0;  // 0: all messages are handed out whole.
-  std::string kept_;            // Received and not handed out.
-  std::size_t want_ = 0;        // With less than this in kept_ there is nothing to do.
-  bool refused_ = false;
-  // Of a message that is being taken apart or unfolded.
-  bool inside_ = false;
-  std::size_t left_ = 0;  // Of its bytes, as they come.
-  std::size_t skip_ = 0;  // Of a field that is too large.
+  std::size_t part_bytes_ = 0;  // Zero means that all messages are delivered whole.
+  std::string buffer_;          // The bytes that were received but not delivered.
+  std::size_t want_ = 0;        // Parsing cannot continue until buffer_ has this many bytes.
+  bool failed_ = false;
+  // The remaining fields describe a message that is being delivered in parts or decompressed.
+  bool in_message_ = false;
+  std::size_t left_ = 0;  // Its remaining bytes on the wire.
+  std::size_t skip_ = 0;  // The remaining bytes of an oversized field.
   std::unique_ptr<Inflater> inflater_;
-  std::string unfolded_;
+  std::string inflated_;
 };
 
 }  // namespace rutile::transport

@@ -19,31 +19,31 @@ using ::testing::HasSubstr;
 using ::testing::IsEmpty;
 using tikvpb::BatchCommandsRequest;
 
-constexpr std::size_t kMost = 10'000;
+constexpr std::size_t kMaxBytes = 10'000;
 
-// Notes what it is given, and can stop taking in the middle.
-struct Notes final : MessageReader::Taker {
-  bool TakesMore() const override { return room > 0; }
+// Records what it receives. Each delivery uses one credit, and it pauses when none is left.
+struct RecordingSink final : MessageReader::Sink {
+  bool CanReceive() const override { return credits > 0; }
   void OnMessage(std::string_view message) override {
     messages.emplace_back(message);
-    --room;
+    --credits;
   }
   void OnBadMessage(Status why) override { refused = std::move(why); }
   void OnPart(std::string_view fields) override {
     ASSERT_TRUE(parts.MergeFromString(std::string(fields)));
-    --room;
+    --credits;
   }
   void OnLargeField(std::string_view head, std::size_t bytes) override {
     large.emplace_back(head.substr(0, 1), bytes);
-    --room;
+    --credits;
   }
   void OnPartsEnd() override {
     messages.push_back(parts.SerializeAsString());
     parts.Clear();
-    --room;
+    --credits;
   }
 
-  int room = 1 << 20;
+  int credits = 1 << 20;
   std::vector<std::string> messages = {};
   BatchCommandsRequest parts = {};
   std::vector<std::pair<std::string, std::size_t>> large = {};
@@ -72,7 +72,7 @@ std::string Framed(const std::string& message, bool compressed = false) {
   return framed;
 }
 
-// Puts of values of so many bytes.
+// Returns a serialized batch of puts whose values have the given sizes.
 std::string Batch(const std::vector<std::size_t>& value_bytes) {
   BatchCommandsRequest batch;
   for (const std::size_t bytes : value_bytes) {
@@ -82,110 +82,111 @@ std::string Batch(const std::vector<std::size_t>& value_bytes) {
   return batch.SerializeAsString();
 }
 
-// Gives `bytes` in pieces of `piece`.
-void Feed(MessageReader& reader, Notes& notes, std::string_view bytes, std::size_t piece) {
+// Feeds `bytes` to the reader in pieces of `piece` bytes.
+void Feed(MessageReader& reader, RecordingSink& sink, std::string_view bytes, std::size_t piece) {
   while (!bytes.empty()) {
-    reader.Receive(bytes.substr(0, piece), notes);
+    reader.Receive(bytes.substr(0, piece), sink);
     bytes.remove_prefix(std::min(piece, bytes.size()));
   }
 }
 
 TEST(MessageReader, PiecesOfAnySizeMakeTheSameMessages) {
-  const std::vector<std::string> sent = {"", "a", std::string(kMost, 'b'), Batch({1, 2000, 30})};
+  const std::vector<std::string> sent = {"", "a", std::string(kMaxBytes, 'b'),
+                                         Batch({1, 2000, 30})};
   std::string bytes;
   for (const std::string& message : sent) bytes += Framed(message) + Framed(message, true);
   for (const std::size_t piece : {1u, 7u, 1000u, 1u << 20}) {
-    MessageReader reader(kMost);
-    Notes notes;
-    Feed(reader, notes, bytes, piece);
-    EXPECT_TRUE(notes.refused.ok()) << notes.refused.ToString();
-    ASSERT_EQ(notes.messages.size(), 2 * sent.size()) << piece;
-    for (std::size_t i = 0; i < notes.messages.size(); ++i) {
-      EXPECT_EQ(notes.messages[i], sent[i / 2]) << i << " by " << piece;
+    MessageReader reader(kMaxBytes);
+    RecordingSink sink;
+    Feed(reader, sink, bytes, piece);
+    EXPECT_TRUE(sink.refused.ok()) << sink.refused.ToString();
+    ASSERT_EQ(sink.messages.size(), 2 * sent.size()) << piece;
+    for (std::size_t i = 0; i < sink.messages.size(); ++i) {
+      EXPECT_EQ(sink.messages[i], sent[i / 2]) << i << " by " << piece;
     }
   }
 }
 
-TEST(MessageReader, LargeMessagesComeInPartsHoweverLargeTheyAre) {
+TEST(MessageReader, MessagesAboveTheLimitAreDeliveredInParts) {
   const std::string large = Batch(std::vector<std::size_t>(50, 9'000));
   const std::string small = Batch({5});
   for (const bool compressed : {false, true}) {
     const std::string bytes = Framed(large, compressed) + Framed(small, compressed);
     for (const std::size_t piece : {1u, 777u, 20'000u, 1u << 20}) {
-      MessageReader reader(kMost);
-      reader.TakeInParts(kMost);
-      Notes notes;
-      Feed(reader, notes, bytes, piece);
-      EXPECT_TRUE(notes.refused.ok()) << notes.refused.ToString();
-      EXPECT_THAT(notes.messages, ElementsAre(large, small)) << compressed << " by " << piece;
+      MessageReader reader(kMaxBytes);
+      reader.EnablePartialDelivery(kMaxBytes);
+      RecordingSink sink;
+      Feed(reader, sink, bytes, piece);
+      EXPECT_TRUE(sink.refused.ok()) << sink.refused.ToString();
+      EXPECT_THAT(sink.messages, ElementsAre(large, small)) << compressed << " by " << piece;
     }
   }
 }
 
-TEST(MessageReader, AFieldAboveTheLimitIsLeftOutAndTheOthersCome) {
-  const std::string bytes = Framed(Batch({100, kMost + 1, 9'000}));
+TEST(MessageReader, AnOversizedFieldIsSkippedAndTheOthersAreDelivered) {
+  const std::string bytes = Framed(Batch({100, kMaxBytes + 1, 9'000}));
   for (const bool compressed : {false, true}) {
-    const std::string sent = compressed ? Framed(Batch({100, kMost + 1, 9'000}), true) : bytes;
+    const std::string sent = compressed ? Framed(Batch({100, kMaxBytes + 1, 9'000}), true) : bytes;
     for (const std::size_t piece : {1u, 777u, 1u << 20}) {
-      MessageReader reader(kMost);
-      reader.TakeInParts(kMost);
-      Notes notes;
-      Feed(reader, notes, sent, piece);
-      EXPECT_TRUE(notes.refused.ok()) << notes.refused.ToString();
-      ASSERT_EQ(notes.large.size(), 1u);
-      EXPECT_EQ(notes.large[0].first, "\x0a");
-      EXPECT_GT(notes.large[0].second, kMost);
-      ASSERT_EQ(notes.messages.size(), 1u);
+      MessageReader reader(kMaxBytes);
+      reader.EnablePartialDelivery(kMaxBytes);
+      RecordingSink sink;
+      Feed(reader, sink, sent, piece);
+      EXPECT_TRUE(sink.refused.ok()) << sink.refused.ToString();
+      ASSERT_EQ(sink.large.size(), 1u);
+      EXPECT_EQ(sink.large[0].first, "\x0a");
+      EXPECT_GT(sink.large[0].second, kMaxBytes);
+      ASSERT_EQ(sink.messages.size(), 1u);
       BatchCommandsRequest rest;
-      ASSERT_TRUE(rest.ParseFromString(notes.messages[0]));
+      ASSERT_TRUE(rest.ParseFromString(sink.messages[0]));
       EXPECT_EQ(rest.requests_size(), 2);
       EXPECT_EQ(rest.request_ids_size(), 3);
     }
   }
 }
 
-TEST(MessageReader, NothingIsHandedOutWhileNothingIsTaken) {
+TEST(MessageReader, NothingIsDeliveredWhileTheSinkIsPaused) {
   for (const bool compressed : {false, true}) {
     const std::string large = Batch(std::vector<std::size_t>(9, 9'000));
     const std::string bytes = Framed(large, compressed) + Framed(Batch({5}), compressed);
-    MessageReader reader(kMost);
-    reader.TakeInParts(kMost);
-    Notes notes;
-    notes.room = 0;
-    Feed(reader, notes, bytes, 5'000);
-    EXPECT_THAT(notes.messages, IsEmpty());
-    EXPECT_EQ(notes.parts.requests_size(), 0);
-    // One thing at a time.
-    for (int i = 0; i < 100 && notes.messages.size() < 2; ++i) {
-      notes.room = 1;
-      reader.Continue(notes);
-      EXPECT_EQ(notes.room, 0);
+    MessageReader reader(kMaxBytes);
+    reader.EnablePartialDelivery(kMaxBytes);
+    RecordingSink sink;
+    sink.credits = 0;
+    Feed(reader, sink, bytes, 5'000);
+    EXPECT_THAT(sink.messages, IsEmpty());
+    EXPECT_EQ(sink.parts.requests_size(), 0);
+    // Allow one delivery at a time.
+    for (int i = 0; i < 100 && sink.messages.size() < 2; ++i) {
+      sink.credits = 1;
+      reader.Continue(sink);
+      EXPECT_EQ(sink.credits, 0);
     }
-    EXPECT_THAT(notes.messages, ElementsAre(large, Batch({5}))) << compressed;
+    EXPECT_THAT(sink.messages, ElementsAre(large, Batch({5}))) << compressed;
   }
 }
 
-TEST(MessageReader, WhatUnfoldsToMoreThanTheLimitIsRefused) {
-  MessageReader reader(kMost);
-  Notes notes;
-  Feed(reader, notes, Framed(std::string(50'000'000, 'x'), true), 100);
-  EXPECT_EQ(notes.refused.code(), Code::kResourceExhausted) << notes.refused.ToString();
-  EXPECT_THAT(notes.messages, IsEmpty());
+TEST(MessageReader, AMessageThatInflatesBeyondTheLimitIsRejected) {
+  MessageReader reader(kMaxBytes);
+  RecordingSink sink;
+  Feed(reader, sink, Framed(std::string(50'000'000, 'x'), true), 100);
+  EXPECT_EQ(sink.refused.code(), Code::kResourceExhausted) << sink.refused.ToString();
+  EXPECT_THAT(sink.messages, IsEmpty());
 }
 
-TEST(MessageReader, NonsenseIsRefusedWithWhatItIs) {
+TEST(MessageReader, MalformedInputIsRejectedWithAReason) {
   const auto refusal = [](std::string bytes, bool parts) {
-    MessageReader reader(kMost);
-    if (parts) reader.TakeInParts(100);
-    Notes notes;
-    Feed(reader, notes, bytes, 333);
-    EXPECT_THAT(notes.messages, IsEmpty());
-    return notes.refused;
+    MessageReader reader(kMaxBytes);
+    if (parts) reader.EnablePartialDelivery(100);
+    RecordingSink sink;
+    Feed(reader, sink, bytes, 333);
+    EXPECT_THAT(sink.messages, IsEmpty());
+    return sink.refused;
   };
   std::string plain = Framed("no gzip at all");
   plain[0] = 1;
   EXPECT_EQ(refusal(plain, false).code(), Code::kInternal);
-  // A compressed message that ends before it is over, and one with something behind it.
+  // These are a truncated compressed message and one with trailing data.
   const std::string gzip = Gzip(Batch({5'000}));
   for (const std::string& body : {gzip.substr(0, gzip.size() - 9), gzip + "more"}) {
     std::string framed;
@@ -194,10 +195,11 @@ TEST(MessageReader, NonsenseIsRefusedWithWhatItIs) {
     EXPECT_EQ(refusal(framed, false).code(), Code::kInternal);
     EXPECT_EQ(refusal(framed, true).code(), Code::kInternal);
   }
-  // Fields that are longer than their message, or of a kind that there is not.
+  // These are a field that is longer than its message and one with an invalid wire type.
   EXPECT_EQ(refusal(Framed("\x0a\xff\x7f" + std::string(1000, 'v')), true).code(), Code::kInternal);
   EXPECT_EQ(refusal(Framed(std::string(1000, '\x0f')), true).code(), Code::kInternal);
-  EXPECT_THAT(refusal(Framed(std::string(kMost + 1, 'x')), false).ToString(), HasSubstr("10001"));
+  EXPECT_THAT(refusal(Framed(std::string(kMaxBytes + 1, 'x')), false).ToString(),
+              HasSubstr("10001"));
 }
 
 }  // namespace

@@ -10,12 +10,13 @@
 
 namespace rutile::transport {
 
-// Further headers of a call, with names in lower case.
+// The custom headers of a call, with names in lower case.
 using Metadata = std::vector<std::pair<std::string, std::string>>;
 
-// A token is shown as "authorization: Bearer TOKEN".
+// A token is sent as "authorization: Bearer TOKEN".
 inline constexpr std::string_view kAuthorization = "authorization";
 inline constexpr std::string_view kBearer = "Bearer ";
+// Names the user for whom a node forwards a call.
 inline constexpr std::string_view kOnBehalfOf = "rutile-on-behalf-of";
 
 // Returns the token of an Authorization header, or an empty string. The scheme may be in any case.
@@ -27,8 +28,8 @@ inline std::string_view BearerToken(std::string_view header) {
   return header.substr(std::min(header.find_first_not_of(' ', kBearer.size()), header.size()));
 }
 
-// None for an empty token.
-inline Metadata ShowingToken(const std::string& token) {
+// Returns the header that carries `token`, or no headers if it is empty.
+inline Metadata MakeAuthMetadata(const std::string& token) {
   if (token.empty()) return {};
   return {{std::string(kAuthorization), std::string(kBearer) + token}};
 }

@@ -18,17 +18,17 @@
 namespace rutile::transport {
 namespace {
 
-// "h2", as ALPN has it.
+// The protocol list "h2" in ALPN's wire format.
 constexpr std::array<unsigned char, 3> kHttp2 = {2, 'h', '2'};
-// In this order: some clients of gRPC offer both.
-constexpr std::array<unsigned char, 12> kServed = {2,   'h', '2', 8,   'h', 't',
-                                                   't', 'p', '/', '1', '.', '1'};
+// The server's ALPN protocols. HTTP/2 comes first because some gRPC clients offer both.
+constexpr std::array<unsigned char, 12> kServerProtocols = {2,   'h', '2', 8,   'h', 't',
+                                                            't', 'p', '/', '1', '.', '1'};
 
-// What OpenSSL has to say of the last failure on this thread, in a few words.
+// Returns OpenSSL's reason for the last error on this thread, and clears the error queue.
 std::string TakeReason() {
   const unsigned long error = ::ERR_peek_last_error();
   const char* reason = error == 0 ? nullptr : ::ERR_reason_error_string(error);
-  std::string text = reason != nullptr ? reason : "no reason is known";
+  std::string text = reason != nullptr ? reason : "unknown reason";
   ::ERR_clear_error();
   return text;
 }
@@ -43,7 +43,7 @@ Status CheckReadable(const char* what, const std::string& path) {
   errno = 0;
   std::ifstream in(path);
   if (in && in.peek() != std::ifstream::traits_type::eof()) {
-    // OpenSSL would pass over what is behind it, up to the next certificate, without a word.
+    // After a byte-order mark, OpenSSL would silently skip everything up to the next certificate.
     std::array<char, 3> first = {};
     in.read(first.data(), first.size());
     const std::string_view mark(first.data(), first.size());
@@ -56,24 +56,24 @@ Status CheckReadable(const char* what, const std::string& path) {
   const std::string why = errno != 0     ? std::strerror(errno)
                           : in.is_open() ? "the file is empty"
                                          : "it cannot be read";
-  return BadFile(what, path, why, "name a file in PEM that this process may read");
+  return BadFile(what, path, why, "name a file in PEM format that this process can read");
 }
 
-// A key that asks for a password would make a server wait for somebody to type it.
+// Supplies no password. Otherwise an encrypted key would make the server wait at a prompt.
 int NoPassword(char*, int, int, void*) { return 0; }
 
 int ChooseProtocol(SSL*, const unsigned char** chosen, unsigned char* size,
                    const unsigned char* offered, unsigned int offered_size, void*) {
   unsigned char* found = nullptr;
-  if (::SSL_select_next_proto(&found, size, kServed.data(), kServed.size(), offered,
-                              offered_size) != OPENSSL_NPN_NEGOTIATED) {
+  if (::SSL_select_next_proto(&found, size, kServerProtocols.data(), kServerProtocols.size(),
+                              offered, offered_size) != OPENSSL_NPN_NEGOTIATED) {
     return SSL_TLSEXT_ERR_ALERT_FATAL;
   }
   *chosen = found;
   return SSL_TLSEXT_ERR_OK;
 }
 
-// Empty unless it has exactly one.
+// Returns the certificate's common name, or an empty string unless it has exactly one.
 std::string CommonNameOf(const X509* certificate) {
   if (certificate == nullptr) return {};
   const X509_NAME* subject = ::X509_get_subject_name(certificate);
@@ -87,11 +87,11 @@ std::string CommonNameOf(const X509* certificate) {
   return name;
 }
 
-Status LoadOwn(SSL_CTX* context, const TlsFiles& files) {
+Status LoadCertificateAndKey(SSL_CTX* context, const TlsFiles& files) {
   RUTILE_RETURN_IF_ERROR(CheckReadable("the certificate", files.cert));
   if (::SSL_CTX_use_certificate_chain_file(context, files.cert.c_str()) != 1) {
     return BadFile("the certificate", files.cert, TakeReason(),
-                   "it must be in PEM, followed by what signs it");
+                   "it must be in PEM format, followed by its issuer chain");
   }
   RUTILE_RETURN_IF_ERROR(CheckReadable("the key", files.key));
   ::SSL_CTX_set_default_passwd_cb(context, NoPassword);
@@ -102,7 +102,7 @@ Status LoadOwn(SSL_CTX* context, const TlsFiles& files) {
   return {};
 }
 
-Status LoadTrusted(SSL_CTX* context, const std::string& ca) {
+Status LoadCa(SSL_CTX* context, const std::string& ca) {
   if (ca.empty()) {
     ::SSL_CTX_set_default_verify_paths(context);
     return {};
@@ -114,25 +114,25 @@ Status LoadTrusted(SSL_CTX* context, const std::string& ca) {
   return {};
 }
 
-Status Set(SSL_CTX* context, const TlsFiles& files, TlsContext::Side side) {
+Status Configure(SSL_CTX* context, const TlsFiles& files, TlsContext::Side side) {
   ::SSL_CTX_set_min_proto_version(context, TLS1_2_VERSION);
-  // Every connection lives long: to resume one would save little, and be one thing more to trust.
+  // Connections are long-lived, so session resumption would save little and add attack surface.
   ::SSL_CTX_set_options(context,
                         SSL_OP_NO_TICKET | SSL_OP_NO_RENEGOTIATION | SSL_OP_NO_COMPRESSION);
   ::SSL_CTX_set_session_cache_mode(context, SSL_SESS_CACHE_OFF);
   ::SSL_CTX_set_num_tickets(context, 0);
-  // A side shows what is in its file: whom it trusts is its own affair.
+  // Present only the chain from the certificate file, and do not complete it from the trusted CAs.
   ::SSL_CTX_set_mode(context, SSL_MODE_RELEASE_BUFFERS | SSL_MODE_NO_AUTO_CHAIN);
   if (files.cert.empty() != files.key.empty()) {
     return Status(Code::kInvalidArgument,
                   files.cert.empty() ? "the key " + files.key + " has no certificate; name both"
                                      : "the certificate " + files.cert + " has no key; name both");
   }
-  if (!files.cert.empty()) RUTILE_RETURN_IF_ERROR(LoadOwn(context, files));
+  if (!files.cert.empty()) RUTILE_RETURN_IF_ERROR(LoadCertificateAndKey(context, files));
   if (side == TlsContext::Side::kClient) {
     ::SSL_CTX_set_verify(context, SSL_VERIFY_PEER, nullptr);
     ::SSL_CTX_set_alpn_protos(context, kHttp2.data(), kHttp2.size());
-    return LoadTrusted(context, files.ca);
+    return LoadCa(context, files.ca);
   }
   if (files.cert.empty()) {
     return Status(Code::kInvalidArgument,
@@ -141,7 +141,7 @@ Status Set(SSL_CTX* context, const TlsFiles& files, TlsContext::Side side) {
   ::SSL_CTX_set_alpn_select_cb(context, ChooseProtocol, nullptr);
   if (files.ca.empty()) return {};
   ::SSL_CTX_set_verify(context, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, nullptr);
-  return LoadTrusted(context, files.ca);
+  return LoadCa(context, files.ca);
 }
 
 }  // namespace
@@ -152,13 +152,13 @@ Result<std::shared_ptr<TlsContext>> TlsContext::Load(const TlsFiles& files, Side
       ::SSL_CTX_new(side == Side::kServer ? ::TLS_server_method() : ::TLS_client_method());
   RUTILE_CHECK(context != nullptr, "OpenSSL: no memory");
   std::shared_ptr<TlsContext> loaded(new TlsContext(context, side));
-  RUTILE_RETURN_IF_ERROR(Set(context, files, side).WithContext("TLS"));
+  RUTILE_RETURN_IF_ERROR(Configure(context, files, side).WithContext("TLS"));
   return loaded;
 }
 
 TlsContext::~TlsContext() { ::SSL_CTX_free(context_); }
 
-// Sessions keep the one that they were made from.
+// Existing sessions keep a reference to the SSL_CTX that created them.
 void TlsContext::SwapWith(TlsContext& other) {
   MutexLock own(mutex_);
   MutexLock others(other.mutex_);
@@ -182,12 +182,12 @@ TlsSession::TlsSession(std::shared_ptr<const TlsContext> context, const std::str
   X509_VERIFY_PARAM* verified = ::SSL_get0_param(ssl_);
   if (::X509_VERIFY_PARAM_set1_ip_asc(verified, host.c_str()) != 1) {
     ::SSL_set1_host(ssl_, host.c_str());
-    // What the macro of OpenSSL does, without its cast.
+    // This sets SNI like SSL_set_tlsext_host_name, but without that macro's C-style cast.
     ::SSL_ctrl(ssl_, SSL_CTRL_SET_TLSEXT_HOSTNAME, TLSEXT_NAMETYPE_host_name,
                const_cast<char*>(host.c_str()));
   }
   ::ERR_clear_error();
-  // Says hello; there is nothing yet that could fail.
+  // This generates the ClientHello, which cannot fail yet.
   ::SSL_do_handshake(ssl_);
 }
 
@@ -201,7 +201,7 @@ Status TlsSession::Fail(int result, const std::string& what) {
   if (verified != X509_V_OK) why = ::X509_verify_cert_error_string(verified);
   if (error == SSL_ERROR_ZERO_RETURN) why = "the other side ended the connection";
   if (why == "wrong version number" || why == "http request") {
-    why += "; the other side seems to speak no TLS";
+    why += "; the other side does not seem to use TLS";
   }
   return Status(Code::kUnavailable, "TLS: " + what + ": " + why);
 }
@@ -210,7 +210,7 @@ Status TlsSession::Handshake() {
   const int result = ::SSL_do_handshake(ssl_);
   if (result != 1) {
     if (::SSL_get_error(ssl_, result) == SSL_ERROR_WANT_READ) return {};
-    return Fail(result, "no connection");
+    return Fail(result, "handshake failed");
   }
   const unsigned char* protocol = nullptr;
   unsigned int size = 0;
@@ -220,12 +220,12 @@ Status TlsSession::Handshake() {
     has_failed_ = true;
     return Status(Code::kUnavailable, "TLS: the other side does not offer HTTP/2");
   }
-  certified_name_ = CommonNameOf(::SSL_get0_peer_certificate(ssl_));
+  peer_common_name_ = CommonNameOf(::SSL_get0_peer_certificate(ssl_));
   is_ready_ = true;
   return {};
 }
 
-Status TlsSession::Receive(std::string_view bytes, std::string* said) {
+Status TlsSession::Receive(std::string_view bytes, std::string* plaintext) {
   ::ERR_clear_error();
   ::BIO_write(::SSL_get_rbio(ssl_), bytes.data(), static_cast<int>(bytes.size()));
   if (!is_ready_) {
@@ -234,27 +234,27 @@ Status TlsSession::Receive(std::string_view bytes, std::string* said) {
   }
   constexpr std::size_t kRecord = 16u << 10;
   while (true) {
-    const std::size_t before = said->size();
-    said->resize(before + kRecord);
+    const std::size_t before = plaintext->size();
+    plaintext->resize(before + kRecord);
     std::size_t size = 0;
-    const int result = ::SSL_read_ex(ssl_, said->data() + before, kRecord, &size);
-    said->resize(before + size);
+    const int result = ::SSL_read_ex(ssl_, plaintext->data() + before, kRecord, &size);
+    plaintext->resize(before + size);
     if (result == 1) continue;
     const int error = ::SSL_get_error(ssl_, result);
-    // What follows a goodbye is the end of the socket, which is seen there.
+    // After close_notify, the peer closes the socket, and the socket's reader detects that.
     if (error == SSL_ERROR_WANT_READ || error == SSL_ERROR_ZERO_RETURN) return {};
     return Fail(result, "the connection broke");
   }
 }
 
-Status TlsSession::Say(std::string_view words) {
+Status TlsSession::Encrypt(std::string_view plaintext) {
   ::ERR_clear_error();
-  while (!words.empty()) {
+  while (!plaintext.empty()) {
     std::size_t size = 0;
-    // Memory takes all there is.
-    const int result = ::SSL_write_ex(ssl_, words.data(), words.size(), &size);
+    // A memory BIO accepts any amount of data.
+    const int result = ::SSL_write_ex(ssl_, plaintext.data(), plaintext.size(), &size);
     if (result != 1) return Fail(result, "the connection broke");
-    words.remove_prefix(size);
+    plaintext.remove_prefix(size);
   }
   return {};
 }

@@ -13,21 +13,21 @@ struct ssl_st;
 
 namespace rutile::transport {
 
-// What connections of one side have in common: certificates, keys, whom to trust. TLS 1.2 or later,
-// and HTTP/2 by ALPN. Safe from any thread.
+// The TLS configuration that the connections of a client or server share: its certificate, key and
+// trusted CAs. It requires TLS 1.2 or later and negotiates HTTP/2 with ALPN. Thread-safe.
 class TlsContext {
  public:
   enum class Side : unsigned char { kClient, kServer };
 
-  // Reads the files. A server needs a certificate and its key, and asks clients for theirs if
-  // `files.ca` is given. kInvalidArgument names the file, what is wrong with it, and what to do.
+  // Reads the files. A server needs a certificate and its key, and requires client certificates if
+  // `files.ca` is set. A kInvalidArgument error names the file, the problem and the remedy.
   static Result<std::shared_ptr<TlsContext>> Load(const TlsFiles& files, Side side);
   ~TlsContext();
   TlsContext(const TlsContext&) = delete;
   TlsContext& operator=(const TlsContext&) = delete;
 
   Side side() const { return side_; }
-  // Connections that begin from now on use what `other` has, and it gets what this had.
+  // Exchanges the configuration with that of `other`. Only new connections are affected.
   void SwapWith(TlsContext& other);
   ssl_st* NewSession() const;
 
@@ -39,28 +39,28 @@ class TlsContext {
   const Side side_;
 };
 
-// The encryption of one connection, between what the socket carries and what HTTP/2 says. Knows no
-// socket. One thread at a time.
+// The TLS state of one connection. It converts between ciphertext and plaintext in memory, and does
+// no I/O. Not thread-safe.
 class TlsSession {
  public:
-  // `host`: whom a client dials, which the other side's certificate must name.
+  // On a client, `host` is the name or IP address that the server's certificate must match.
   TlsSession(std::shared_ptr<const TlsContext> context, const std::string& host);
   ~TlsSession();
   TlsSession(const TlsSession&) = delete;
   TlsSession& operator=(const TlsSession&) = delete;
 
-  // Both sides know each other: what is said is encrypted from here on.
+  // Returns whether the handshake is complete.
   bool is_ready() const { return is_ready_; }
-  // The common name in the certificate of the other side, once it is verified; else empty.
-  const std::string& certified_name() const { return certified_name_; }
-  // After an error nothing is taken any more.
+  // Returns the common name in the peer's verified certificate, or an empty string.
+  const std::string& peer_common_name() const { return peer_common_name_; }
+  // Returns whether an error has occurred. The session then accepts no more data.
   bool has_failed() const { return has_failed_; }
-  // Takes what came from the socket, and appends what it says to `said`. kUnavailable when the
-  // other side is not to be trusted, does not trust this one, or speaks no TLS.
-  Status Receive(std::string_view bytes, std::string* said);
-  // Appends `words`, encrypted, to what TakeOutput() gives. Requires is_ready().
-  Status Say(std::string_view words);
-  // Appends what is to go to the socket.
+  // Consumes bytes from the socket and appends their plaintext to `plaintext`. Returns kUnavailable
+  // if either side rejects the other's certificate, or if the peer does not use TLS.
+  Status Receive(std::string_view bytes, std::string* plaintext);
+  // Encrypts `plaintext` for the next TakeOutput(). Requires is_ready().
+  Status Encrypt(std::string_view plaintext);
+  // Appends the bytes that must be written to the socket.
   void TakeOutput(std::string* out);
 
  private:
@@ -69,7 +69,7 @@ class TlsSession {
 
   const std::shared_ptr<const TlsContext> context_;
   ssl_st* const ssl_;
-  std::string certified_name_;
+  std::string peer_common_name_;
   bool is_ready_ = false;
   bool has_failed_ = false;
 };

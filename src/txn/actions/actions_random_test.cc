@@ -1,7 +1,7 @@
-// Clients that read, lock, prewrite, commit, die between any two steps and repeat themselves, and
-// that resolve each other's locks, in two phases, asynchronously and in one phase: the history must
-// be one of snapshot isolation, and what a pessimistic client was told of a key must hold until it
-// commits.
+// A randomized test in which clients read, lock, prewrite and commit with 2PC, async commit and
+// 1PC. They crash between any two steps, repeat requests and resolve each other's locks. The
+// history must satisfy snapshot isolation, and what a pessimistic client read under a lock must
+// stay valid until it commits.
 
 #include <gtest/gtest.h>
 
@@ -29,7 +29,7 @@ using engine::testing::EngineKind;
 using engine::testing::EngineUnderTest;
 using engine::testing::FromEnvironment;
 
-// After the time to live of everything.
+// A time at which every lock's TTL has expired.
 constexpr Timestamp kMuchLater{std::uint64_t{9} << mvcc::kLogicalBits};
 
 // One transaction, as its client sees it.
@@ -38,36 +38,39 @@ struct Client {
   enum class Protocol : std::uint8_t { kTwoPhases, kAsync, kOnePhase };
   State state = State::kPrewriting;
   Protocol protocol = Protocol::kTwoPhases;
-  Timestamp start = {};
-  Timestamp max_commit = {};
-  Timestamp commit = {};
+  Timestamp start_ts = {};
+  Timestamp max_commit_ts = {};
+  Timestamp commit_ts = {};
   std::vector<Mutation> mutations = {};  // The first one's key is the primary.
-  std::size_t next = 0;                  // Of the mutations: to be locked, prewritten or committed.
-  bool has_prewritten = true;            // A request for that may be on its way.
+  std::size_t next = 0;                  // The mutation to lock, prewrite or commit next.
+  bool has_prewritten = true;            // A prewrite request may be in flight.
 
-  // Of a pessimistic one. Some take keys with conflict, and all of those know what they hold.
+  // These are for pessimistic transactions. Some use allow_lock_with_conflict, and those always
+  // send the for_update_ts that they expect of each lock.
   bool is_pessimistic = false;
   bool with_conflict = false;
-  Timestamp for_update = {};
-  std::vector<Timestamp> asked_at = {};   // By mutation: zero, or when the lock was asked for last.
-  std::vector<Timestamp> locked_at = {};  // Likewise: since when nobody else may have written.
+  Timestamp for_update_ts = {};
+  // By mutation: the for_update_ts of the latest lock request, or zero.
+  std::vector<Timestamp> requested_at = {};
+  // By mutation: the timestamp after which no other transaction may have written the key.
+  std::vector<Timestamp> locked_at = {};
 
-  // What the model knows. Answers count also when the client has not lived to hear them.
-  bool fell_back = false;                             // To two phases.
-  bool is_committed = false;                          // At `commit`, whatever becomes of anybody.
+  // The model's knowledge. It includes responses that the client did not live to receive.
+  bool fell_back = false;     // The transaction fell back to 2PC.
+  bool is_committed = false;  // Committed at `commit_ts`, whichever client crashes.
   std::map<std::size_t, Timestamp> min_commits = {};  // By mutation.
 
   const std::string& primary() const { return mutations.front().key; }
   PrewriteRequest PrewriteOf(std::size_t i) const {
     PrewriteRequest request = {.mutations = {mutations[i]},
                                .primary = primary(),
-                               .start = start,
+                               .start_ts = start_ts,
                                .ttl_ms = 1,
                                .use_async_commit = protocol == Protocol::kAsync,
-                               .try_one_phase = protocol == Protocol::kOnePhase,
-                               .max_commit = max_commit,
-                               .for_update = for_update};
-    if (request.try_one_phase) request.mutations = mutations;
+                               .try_one_pc = protocol == Protocol::kOnePhase,
+                               .max_commit_ts = max_commit_ts,
+                               .for_update_ts = for_update_ts};
+    if (request.try_one_pc) request.mutations = mutations;
     for (std::size_t k = 1; request.use_async_commit && k < mutations.size(); ++k) {
       request.secondaries.push_back(mutations[k].key);
     }
@@ -76,8 +79,8 @@ struct Client {
   PessimisticLockRequest LockOf(std::size_t i) const {
     return {.keys = {{.key = mutations[i].key, .is_shared = Shares(i)}},
             .primary = primary(),
-            .start = start,
-            .for_update = asked_at[i],
+            .start_ts = start_ts,
+            .for_update_ts = requested_at[i],
             .ttl_ms = 1,
             .return_values = true,
             .allow_lock_with_conflict = with_conflict};
@@ -94,6 +97,7 @@ struct Read {
   std::optional<std::string> value = {};
 };
 
+// The clients, the engine and the model of one run.
 class World {
  public:
   explicit World(std::uint64_t seed) : random_(seed) {}
@@ -101,7 +105,7 @@ class World {
   void Step() {
     if (clients_.size() < 400 && random_.OneIn(16)) Begin();
     if (clients_.empty()) return;
-    // Mostly young ones, so that there is contention; sometimes an old one wakes up.
+    // Mostly pick a recent client, to create contention, and sometimes an old one.
     const std::size_t recent = std::min<std::size_t>(clients_.size(), 6);
     Client& client = random_.OneIn(12) ? clients_[random_.Below(clients_.size())]
                                        : clients_[clients_.size() - 1 - random_.Below(recent)];
@@ -117,9 +121,9 @@ class World {
     }
   }
 
-  // Everything that is locked is resolved, and every read compared with the history.
+  // Resolves all remaining locks, and compares every read with the committed history.
   void Check() {
-    is_over_ = true;
+    is_finished_ = true;
     for (int i = 0; i < kKeys; ++i) {
       while (const std::optional<mvcc::Lock> lock = LockOn(Key(i))) {
         ResolveLock(Key(i), *lock, true);
@@ -134,7 +138,7 @@ class World {
     }
     for (const Read& read : reads_) {
       ASSERT_EQ(read.value, History(read.key, read.at))
-          << read.key << " was read otherwise at " << ToString(read.at);
+          << read.key << " had a different value when it was read at " << ToString(read.at);
     }
     for (const Client::Protocol protocol :
          {Client::Protocol::kTwoPhases, Client::Protocol::kAsync, Client::Protocol::kOnePhase}) {
@@ -146,13 +150,13 @@ class World {
     EXPECT_GT(committed_.size(), clients_.size() / 10);
     EXPECT_LT(committed_.size(), clients_.size());
     EXPECT_GT(reads_.size(), 100u);
-    const auto is_pessimistic = [&](const auto& commit) {
-      return clients_[commit.second].is_pessimistic;
+    const auto is_pessimistic = [&](const auto& commit_ts) {
+      return clients_[commit_ts.second].is_pessimistic;
     };
     EXPECT_GT(std::ranges::count_if(committed_, is_pessimistic), 30);
   }
 
-  // How many had a key while another one had it, too, and were both committed.
+  // Returns how often two committed transactions held a shared lock on a key at the same time.
   std::size_t shared() const { return shared_; }
 
  private:
@@ -165,8 +169,9 @@ class World {
   Timestamp Tick() { return Timestamp(++now_); }
 
   void Begin() {
-    Client client = {.protocol = static_cast<Client::Protocol>(random_.Below(3)), .start = Tick()};
-    if (random_.OneIn(5)) client.max_commit = client.start.Plus(1 + random_.Below(60));
+    Client client = {.protocol = static_cast<Client::Protocol>(random_.Below(3)),
+                     .start_ts = Tick()};
+    if (random_.OneIn(5)) client.max_commit_ts = client.start_ts.Plus(1 + random_.Below(60));
     std::set<std::string> keys;
     for (std::uint64_t left = 1 + random_.Below(3); left > 0; --left) {
       keys.insert(Key(static_cast<int>(random_.Below(kKeys))));
@@ -179,14 +184,14 @@ class World {
       } else if (kind < 3) {
         mutation.kind = Mutation::Kind::kDelete;
       } else {
-        // Every value is another one; some are long.
-        mutation.value = ToString(client.start) + std::string(random_.OneIn(3) ? 300 : 0, '.');
+        // All values are distinct, and some are long.
+        mutation.value = ToString(client.start_ts) + std::string(random_.OneIn(3) ? 300 : 0, '.');
       }
       client.mutations.push_back(std::move(mutation));
     }
     std::swap(client.mutations.front(), client.mutations[random_.Below(client.mutations.size())]);
     if (random_.OneIn(2)) BecomePessimistic(client);
-    by_start_.emplace(client.start, clients_.size());
+    by_start_.emplace(client.start_ts, clients_.size());
     clients_.push_back(std::move(client));
   }
 
@@ -195,15 +200,15 @@ class World {
     client.has_prewritten = false;
     client.is_pessimistic = true;
     client.with_conflict = random_.OneIn(2);
-    client.for_update = client.start;
-    client.asked_at.resize(client.mutations.size());
-    client.locked_at.resize(client.mutations.size(), client.start);
+    client.for_update_ts = client.start_ts;
+    client.requested_at.resize(client.mutations.size());
+    client.locked_at.resize(client.mutations.size(), client.start_ts);
     for (std::size_t i = 0; i < client.mutations.size(); ++i) {
       // The primary key is always locked.
       const bool late = i > 0 && random_.OneIn(4);
       client.mutations[i].check = late ? Mutation::Check::kConstraint : Mutation::Check::kLocked;
       if (late || i == 0 || !random_.OneIn(2)) continue;
-      // Others may have it, too. Mostly it is the same key, or they would seldom meet.
+      // Request a shared lock. Most of them go to one key, or they would rarely overlap.
       const auto is_hot = [](const Mutation& mutation) { return mutation.key == Key(0); };
       if (std::ranges::none_of(client.mutations, is_hot)) client.mutations[i].key = Key(0);
       client.mutations[i].kind = Mutation::Kind::kSharedLock;
@@ -212,10 +217,10 @@ class World {
     }
   }
 
-  // A request that was sent before arrives again, or only now.
+  // Delivers an earlier request again, or late.
   void Repeat(Client& client) {
     const std::size_t i = random_.Below(client.mutations.size());
-    if (client.Locks(i) && !client.asked_at[i].IsZero() && random_.OneIn(2)) {
+    if (client.Locks(i) && !client.requested_at[i].IsZero() && random_.OneIn(2)) {
       Lock(client.LockOf(i));
     } else if (client.has_prewritten) {
       SendPrewrite(client, i);
@@ -223,13 +228,13 @@ class World {
   }
 
   PessimisticLockOutcome Lock(const PessimisticLockRequest& request) {
-    max_ts_ = std::max(max_ts_, request.for_update);
+    max_ts_ = std::max(max_ts_, request.for_update_ts);
     const auto snapshot = engine_->GetSnapshot();
     mvcc::Reader reader(*snapshot);
     Result<PessimisticLockOutcome> result = PessimisticLock(reader, request);
     RUTILE_CHECK(result.ok(), result.status().ToString());
     engine_.Write(result.value().outcome.changes);
-    // Of those who want a key alone that is shared some wait, and let nobody join.
+    // Some requests that are blocked by a shared lock wait, which closes it to new holders.
     if (random_.OneIn(2)) engine_.Write(result.value().closing);
     return std::move(result).value();
   }
@@ -246,18 +251,18 @@ class World {
       ++client.next;
       return;
     }
-    // Each statement may begin as of now, or as of when the last one did.
-    if (random_.OneIn(3)) client.for_update = Tick();
-    client.asked_at[i] = client.for_update;
+    // A statement either takes a new for_update_ts or reuses the previous one.
+    if (random_.OneIn(3)) client.for_update_ts = Tick();
+    client.requested_at[i] = client.for_update_ts;
     const PessimisticLockOutcome result = Lock(client.LockOf(i));
     if (!result.outcome.errors.empty()) return OnLockError(client, result.outcome.errors.front());
     const LockedKey& locked = result.keys.front();
     Timestamp& at = client.locked_at[i];
-    at = std::max(client.for_update, locked.locked_with_conflict_at);
-    // A timestamp of the transaction, now that it has seen this.
-    client.for_update = std::max(client.for_update, at);
+    at = std::max(client.for_update_ts, locked.locked_with_conflict_at);
+    // The transaction has now seen this timestamp, so its for_update_ts must not be lower.
+    client.for_update_ts = std::max(client.for_update_ts, at);
     reads_.push_back({client.mutations[i].key, at, locked.value});
-    if (client.with_conflict || random_.OneIn(2)) client.mutations[i].locked_for_update = at;
+    if (client.with_conflict || random_.OneIn(2)) client.mutations[i].expected_for_update_ts = at;
     ++client.next;
   }
 
@@ -267,18 +272,18 @@ class World {
     } else if (const auto* conflict = std::get_if<WriteConflict>(&error);
                conflict != nullptr &&
                conflict->reason == WriteConflict::Reason::kPessimisticRetry) {
-      client.for_update = Tick();
+      client.for_update_ts = Tick();
     } else {
       client.state = Client::State::kFailed;
     }
-    // The statement fails, or the whole transaction is given up.
+    // Usually only the statement fails, but sometimes the client abandons the transaction.
     if (random_.OneIn(20)) client.state = Client::State::kFailed;
     if (client.state != Client::State::kFailed) return;
     for (const Mutation& mutation : client.mutations) {
-      EXPECT_TRUE(
-          Run(PessimisticRollback,
-              {.keys = {mutation.key}, .start = client.start, .for_update = client.for_update})
-              .empty());
+      EXPECT_TRUE(Run(PessimisticRollback, {.keys = {mutation.key},
+                                            .start_ts = client.start_ts,
+                                            .for_update_ts = client.for_update_ts})
+                      .empty());
     }
   }
 
@@ -293,9 +298,9 @@ class World {
     return std::move(outcome).value().errors;
   }
 
-  // Others may come between two requests of one of them.
+  // Lets other clients run between two requests of the current one.
   void Interleave() {
-    if (is_over_ || depth_ == 3 || !random_.OneIn(3)) return;
+    if (is_finished_ || depth_ == 3 || !random_.OneIn(3)) return;
     ++depth_;
     Step();
     --depth_;
@@ -304,48 +309,50 @@ class World {
   std::vector<KeyError> SendPrewrite(Client& client, std::size_t i) {
     const auto snapshot = engine_->GetSnapshot();
     mvcc::Reader reader(*snapshot);
-    // Sometimes nobody knows what was read: a leader is new.
+    // Sometimes max_ts is unknown, as on a new leader.
     const std::optional<Timestamp> max_ts =
         random_.OneIn(12) ? std::nullopt : std::optional(max_ts_);
     const Result<PrewriteOutcome> result = Prewrite(reader, client.PrewriteOf(i), max_ts);
     RUTILE_CHECK(result.ok(), result.status().ToString());
     engine_.Write(result.value().outcome.changes);
-    if (result.value().outcome.errors.empty()) NotePrewritten(client, i, result.value());
+    if (result.value().outcome.errors.empty()) RecordPrewrite(client, i, result.value());
     return result.value().outcome.errors;
   }
 
-  // An asynchronous commit is done with the last of its prewrites, whoever has sent it and when.
-  void NotePrewritten(Client& client, std::size_t i, const PrewriteOutcome& result) {
+  // An async commit takes effect with its last prewrite, even if that is a repeated or late
+  // request.
+  void RecordPrewrite(Client& client, std::size_t i, const PrewriteOutcome& result) {
     if (client.protocol == Client::Protocol::kTwoPhases) return;
     if (client.protocol == Client::Protocol::kOnePhase) {
-      EXPECT_TRUE(result.min_commit.IsZero());
-      if (!result.one_phase_commit.IsZero()) return NoteCommit(client, result.one_phase_commit);
+      EXPECT_TRUE(result.min_commit_ts.IsZero());
+      if (!result.one_pc_commit_ts.IsZero()) return RecordCommit(client, result.one_pc_commit_ts);
       client.fell_back = true;
       return;
     }
-    EXPECT_TRUE(result.one_phase_commit.IsZero());
-    const Timestamp told = client.min_commits.try_emplace(i, result.min_commit).first->second;
-    if (told != result.min_commit) {
+    EXPECT_TRUE(result.one_pc_commit_ts.IsZero());
+    const Timestamp first_returned =
+        client.min_commits.try_emplace(i, result.min_commit_ts).first->second;
+    if (first_returned != result.min_commit_ts) {
       EXPECT_TRUE(client.is_committed);
-      EXPECT_EQ(result.min_commit, client.commit);
+      EXPECT_EQ(result.min_commit_ts, client.commit_ts);
     }
-    if (result.min_commit.IsZero()) client.fell_back = true;
+    if (result.min_commit_ts.IsZero()) client.fell_back = true;
     if (client.fell_back || client.min_commits.size() < client.mutations.size()) return;
-    Timestamp commit;
-    for (const auto& [mutation, min_commit] : client.min_commits) {
-      commit = std::max(commit, min_commit);
+    Timestamp commit_ts;
+    for (const auto& [mutation, min_commit_ts] : client.min_commits) {
+      commit_ts = std::max(commit_ts, min_commit_ts);
     }
-    NoteCommit(client, commit);
+    RecordCommit(client, commit_ts);
   }
 
-  void NoteCommit(Client& client, Timestamp commit) {
+  void RecordCommit(Client& client, Timestamp commit_ts) {
     if (client.is_committed) {
-      EXPECT_EQ(client.commit, commit);
+      EXPECT_EQ(client.commit_ts, commit_ts);
       return;
     }
     client.is_committed = true;
-    client.commit = commit;
-    committed_.emplace(commit, by_start_.at(client.start));
+    client.commit_ts = commit_ts;
+    committed_.emplace(commit_ts, by_start_.at(client.start_ts));
   }
 
   void Advance(Client& client) {
@@ -357,7 +364,7 @@ class World {
       if (++client.next < client.mutations.size() && !all_at_once) return;
       client.next = 0;
       client.state = Client::State::kCommitting;
-      if (!client.is_committed) client.commit = Tick();
+      if (!client.is_committed) client.commit_ts = Tick();
       if (client.is_committed && all_at_once) client.state = Client::State::kDone;
     } else if (const auto* locked = std::get_if<KeyIsLocked>(&errors.front())) {
       ResolveLock(locked->key, locked->lock, random_.OneIn(8));
@@ -365,28 +372,28 @@ class World {
       client.state = Client::State::kFailed;
       std::vector<std::string> keys;
       for (const Mutation& mutation : client.mutations) keys.push_back(mutation.key);
-      EXPECT_TRUE(Run(Rollback, {.keys = keys, .start = client.start}).empty());
+      EXPECT_TRUE(Run(Rollback, {.keys = keys, .start_ts = client.start_ts}).empty());
     }
   }
 
   void CommitNext(Client& client) {
     const std::string& key = client.mutations[client.next].key;
     const std::vector<KeyError> errors =
-        Run(Commit, {.keys = {key}, .start = client.start, .commit = client.commit});
-    if (!errors.empty() && std::holds_alternative<CommitTooEarly>(errors.front())) {
-      // What it has seen was committed at a timestamp that had not been given out yet.
+        Run(Commit, {.keys = {key}, .start_ts = client.start_ts, .commit_ts = client.commit_ts});
+    if (!errors.empty() && std::holds_alternative<CommitTsExpired>(errors.front())) {
+      // The transaction has seen a commit at a timestamp that the TSO had not issued yet.
       EXPECT_TRUE(client.is_pessimistic && client.next == 0);
-      client.commit = Tick();
+      client.commit_ts = Tick();
       return;
     }
     if (!errors.empty()) {
-      // Somebody lost patience. That is possible only before the transaction is committed.
+      // Another client rolled the transaction back, which is possible only before it is committed.
       EXPECT_FALSE(client.is_committed);
       EXPECT_TRUE(std::holds_alternative<LockNotFound>(errors.front()));
       client.state = Client::State::kFailed;
       return;
     }
-    if (client.next == 0) NoteCommit(client, client.commit);
+    if (client.next == 0) RecordCommit(client, client.commit_ts);
     if (++client.next == client.mutations.size()) client.state = Client::State::kDone;
   }
 
@@ -395,7 +402,7 @@ class World {
     return mvcc::Reader(*snapshot).LoadLock(key).value();
   }
 
-  StatusOutcome AskStatus(const StatusRequest& request) {
+  StatusOutcome SendCheckStatus(const StatusRequest& request) {
     const auto snapshot = engine_->GetSnapshot();
     mvcc::Reader reader(*snapshot);
     StatusOutcome result = CheckStatus(reader, request).value();
@@ -403,145 +410,148 @@ class World {
     return result;
   }
 
-  SecondaryLocksOutcome AskSecondary(const std::string& key, Timestamp start) {
+  SecondaryLocksOutcome SendCheckSecondary(const std::string& key, Timestamp start_ts) {
     const auto snapshot = engine_->GetSnapshot();
     mvcc::Reader reader(*snapshot);
     SecondaryLocksOutcome result =
-        CheckSecondaryLocks(reader, {.keys = {key}, .start = start}).value();
+        CheckSecondaryLocks(reader, {.keys = {key}, .start_ts = start_ts}).value();
     EXPECT_TRUE(result.outcome.errors.empty());
     engine_.Write(result.outcome.changes);
     return result;
   }
 
-  // Finishes the lock's transaction on `key` as its primary key says. While that is undecided, only
-  // the impatient act.
-  void ResolveLock(const std::string& key, const mvcc::Lock& lock, bool impatient) {
+  // Resolves the lock on `key` according to its primary. An undecided transaction is left alone
+  // unless `force` is set, which treats its TTL as expired.
+  void ResolveLock(const std::string& key, const mvcc::Lock& lock, bool force) {
     if (lock.kind == mvcc::Lock::Kind::kShared) {
-      for (const mvcc::Lock& holder : lock.holders) ResolveLock(key, holder, impatient);
+      for (const mvcc::Lock& holder : lock.holders) ResolveLock(key, holder, force);
       return;
     }
-    if (lock.kind == mvcc::Lock::Kind::kPessimistic)
-      return ResolvePessimistic(key, lock, impatient);
-    const StatusOutcome result = AskStatus({.primary = lock.primary,
-                                            .start = lock.start,
-                                            .now = impatient ? kMuchLater : Timestamp(),
-                                            .rollback_if_absent = impatient});
+    if (lock.kind == mvcc::Lock::Kind::kPessimistic) return ResolvePessimistic(key, lock, force);
+    const StatusOutcome result = SendCheckStatus({.primary = lock.primary,
+                                                  .start_ts = lock.start_ts,
+                                                  .current_ts = force ? kMuchLater : Timestamp(),
+                                                  .rollback_if_absent = force});
     if (!result.outcome.errors.empty()) return;
     Interleave();
     if (!result.status.lock) {
-      EndLocks({key}, lock.start, result.status.commit);
-    } else if (impatient) {
+      ResolveKeys({key}, lock.start_ts, result.status.commit_ts);
+    } else if (force) {
       EXPECT_TRUE(result.status.lock->is_async_commit);
-      if (const std::optional<Timestamp> commit = FateOfAsync(*result.status.lock)) {
+      if (const std::optional<Timestamp> commit_ts = AsyncCommitStatus(*result.status.lock)) {
         std::vector<std::string> keys = result.status.lock->secondaries;
         keys.push_back(lock.primary);
-        EndLocks(std::move(keys), lock.start, *commit);
+        ResolveKeys(std::move(keys), lock.start_ts, *commit_ts);
       }
     }
   }
 
-  void ResolvePessimistic(const std::string& key, const mvcc::Lock& lock, bool impatient) {
-    const StatusOutcome found = AskStatus({.primary = lock.primary,
-                                           .start = lock.start,
-                                           .now = impatient ? kMuchLater : Timestamp(),
-                                           .rollback_if_absent = true,
-                                           .must_be_primary = true,
-                                           .resolving_pessimistic = random_.OneIn(2)});
+  void ResolvePessimistic(const std::string& key, const mvcc::Lock& lock, bool force) {
+    const StatusOutcome found = SendCheckStatus({.primary = lock.primary,
+                                                 .start_ts = lock.start_ts,
+                                                 .current_ts = force ? kMuchLater : Timestamp(),
+                                                 .rollback_if_absent = true,
+                                                 .must_be_primary = true,
+                                                 .resolving_pessimistic = random_.OneIn(2)});
     EXPECT_TRUE(found.outcome.errors.empty());
     if (!found.status.lock) {
-      EndPessimistic(key, lock, found.status);
-    } else if (impatient) {
-      // Its transaction has gone on to commit asynchronously, and has no need of this lock, or will
-      // miss it.
+      ReleasePessimistic(key, lock, found.status);
+    } else if (force) {
+      // The transaction has started an async commit. It either does not need this lock, or will
+      // detect that the lock is missing.
       EXPECT_TRUE(found.status.lock->is_async_commit);
-      Run(PessimisticRollback, {.keys = {key}, .start = lock.start, .for_update = lock.for_update});
+      Run(PessimisticRollback,
+          {.keys = {key}, .start_ts = lock.start_ts, .for_update_ts = lock.for_update_ts});
     }
   }
 
-  void EndPessimistic(const std::string& key, const mvcc::Lock& lock,
-                      const TransactionStatus& status) {
+  void ReleasePessimistic(const std::string& key, const mvcc::Lock& lock,
+                          const TransactionStatus& status) {
     Interleave();
     using Action = TransactionStatus::Action;
-    const bool is_open =
-        status.action == Action::kAbsentLeft || status.action == Action::kPessimisticExpired;
+    const bool is_open = status.action == Action::kLockNotExistDoNothing ||
+                         status.action == Action::kTtlExpirePessimisticRollback;
     if (is_open || random_.OneIn(2)) {
-      // What stands in the way need not be the same lock any more.
-      Run(PessimisticRollback, {.keys = {key}, .start = lock.start, .for_update = lock.for_update});
+      // The key's lock may have been replaced in the meantime.
+      Run(PessimisticRollback,
+          {.keys = {key}, .start_ts = lock.start_ts, .for_update_ts = lock.for_update_ts});
     } else {
-      EndLocks({key}, lock.start, status.commit);
+      ResolveKeys({key}, lock.start_ts, status.commit_ts);
     }
   }
 
-  // From the locks of all keys, asked for one by one. Zero: rolled back. Nothing: who asks has
-  // died, or nobody knows yet.
-  std::optional<Timestamp> FateOfAsync(const mvcc::Lock& primary) {
-    Timestamp commit = primary.min_commit;
+  // Determines the commit_ts of an async commit by checking its secondaries one by one. Returns
+  // zero if it is rolled back, and nullopt if the resolver crashes partway.
+  std::optional<Timestamp> AsyncCommitStatus(const mvcc::Lock& primary) {
+    Timestamp commit_ts = primary.min_commit_ts;
     for (const std::string& key : primary.secondaries) {
-      const SecondaryLocksOutcome result = AskSecondary(key, primary.start);
+      const SecondaryLocksOutcome result = SendCheckSecondary(key, primary.start_ts);
       if (random_.OneIn(10)) return std::nullopt;
       Interleave();
-      if (result.locks.empty()) return result.commit;
+      if (result.locks.empty()) return result.commit_ts;
       const mvcc::Lock& lock = result.locks.front().lock;
       if (!lock.is_async_commit) {
-        const StatusOutcome forced = AskStatus({.primary = primary.primary,
-                                                .start = primary.start,
-                                                .now = kMuchLater,
-                                                .rollback_if_absent = true,
-                                                .force_sync_commit = true});
+        const StatusOutcome forced = SendCheckStatus({.primary = primary.primary,
+                                                      .start_ts = primary.start_ts,
+                                                      .current_ts = kMuchLater,
+                                                      .rollback_if_absent = true,
+                                                      .force_sync_commit = true});
         EXPECT_FALSE(forced.status.lock);
-        return forced.status.commit;
+        return forced.status.commit_ts;
       }
-      commit = std::max(commit, lock.min_commit);
+      commit_ts = std::max(commit_ts, lock.min_commit_ts);
     }
-    return commit;
+    return commit_ts;
   }
 
-  // In any order, and perhaps not all.
-  void EndLocks(std::vector<std::string> keys, Timestamp start, Timestamp commit) {
-    const Client& client = clients_[by_start_.at(start)];
-    EXPECT_EQ(client.is_committed, !commit.IsZero());
+  // Resolves the keys in random order, and may stop early.
+  void ResolveKeys(std::vector<std::string> keys, Timestamp start_ts, Timestamp commit_ts) {
+    const Client& client = clients_[by_start_.at(start_ts)];
+    EXPECT_EQ(client.is_committed, !commit_ts.IsZero());
     if (client.is_committed) {
-      EXPECT_EQ(client.commit, commit);
+      EXPECT_EQ(client.commit_ts, commit_ts);
     }
     for (; !keys.empty(); Interleave()) {
       std::swap(keys.back(), keys[random_.Below(keys.size())]);
-      EXPECT_TRUE(Run(Resolve, {.keys = {keys.back()}, .start = start, .commit = commit}).empty());
+      EXPECT_TRUE(
+          Run(Resolve, {.keys = {keys.back()}, .start_ts = start_ts, .commit_ts = commit_ts})
+              .empty());
       keys.pop_back();
       if (random_.OneIn(8)) return;
     }
   }
 
-  // Of a key that is not locked.
-  static std::optional<std::string> ValueOf(const mvcc::ReadAnswer& answer) {
-    const auto& found = std::get<std::optional<mvcc::Found>>(answer);
+  // REQUIRES: the read was not blocked by a lock.
+  static std::optional<std::string> ValueOf(const mvcc::ReadResult& read_result) {
+    const auto& found = std::get<std::optional<mvcc::FoundValue>>(read_result);
     return found ? std::optional(found->value) : std::nullopt;
   }
 
   void ReadSomething() {
     const std::string key = Key(static_cast<int>(random_.Below(kKeys)));
-    // Now, or at some moment of the past.
+    // Read at a fresh timestamp or at a past one.
     const Timestamp at = random_.OneIn(2) ? Tick() : Timestamp(1 + random_.Below(now_));
     max_ts_ = std::max(max_ts_, at);
     const auto snapshot = engine_->GetSnapshot();
-    const mvcc::ReadAnswer answer = mvcc::Reader(*snapshot).Get(key, {.at = at}).value();
-    if (const auto* locked = std::get_if<KeyIsLocked>(&answer)) {
+    const mvcc::ReadResult read_result = mvcc::Reader(*snapshot).Get(key, {.at = at}).value();
+    if (const auto* locked = std::get_if<KeyIsLocked>(&read_result)) {
       ResolveLock(key, locked->lock, random_.OneIn(4));
     } else {
-      reads_.push_back({key, at, ValueOf(answer)});
+      reads_.push_back({key, at, ValueOf(read_result)});
     }
   }
 
   std::optional<std::string> ValueAt(const std::string& key, Timestamp at) {
     const auto snapshot = engine_->GetSnapshot();
-    const mvcc::ReadAnswer answer = mvcc::Reader(*snapshot).Get(key, {.at = at}).value();
-    return std::holds_alternative<KeyIsLocked>(answer) ? "locked" : ValueOf(answer);
+    const mvcc::ReadResult read_result = mvcc::Reader(*snapshot).Get(key, {.at = at}).value();
+    return std::holds_alternative<KeyIsLocked>(read_result) ? "locked" : ValueOf(read_result);
   }
 
-  // What the committed transactions alone make of a key.
+  // Returns the value that the committed transactions give the key at `at`.
   std::optional<std::string> History(const std::string& key, Timestamp at) const {
     std::optional<std::string> value;
-    for (const auto& [commit, client] : committed_) {
-      if (commit > at) break;
+    for (const auto& [commit_ts, client] : committed_) {
+      if (commit_ts > at) break;
       for (const Mutation& mutation : clients_[client].mutations) {
         if (mutation.key != key || mutation.kind == Mutation::Kind::kLock ||
             mutation.kind == Mutation::Kind::kSharedLock) {
@@ -554,24 +564,24 @@ class World {
     return value;
   }
 
-  // Of two transactions that overlap in time and touch one key, one is not committed. One that
-  // starts at the very commit of another has seen it. A pessimistic one begins, for a key that it
-  // locks, with the lock's timestamp. Those who have only shared a key do not exclude each other.
+  // Checks that no two committed transactions overlap in time on one key. A transaction that starts
+  // exactly at another's commit_ts has seen that commit. For a key that it locks pessimistically, a
+  // transaction starts at the lock's for_update_ts. Shared locks do not exclude each other.
   void CheckFirstCommitterWon() {
     std::map<std::string, Timestamp> last, last_shared;
-    for (const auto& [commit, client] : committed_) {
+    for (const auto& [commit_ts, client] : committed_) {
       const Client& committed = clients_[client];
       for (std::size_t i = 0; i < committed.mutations.size(); ++i) {
         const std::string& key = committed.mutations[i].key;
-        const Timestamp since = committed.Locks(i) ? committed.locked_at[i] : committed.start;
+        const Timestamp since = committed.Locks(i) ? committed.locked_at[i] : committed.start_ts;
         ASSERT_LE(last[key], since) << key;
         if (committed.Shares(i)) {
           if (last_shared[key] > since) ++shared_;
-          last_shared[key] = commit;
+          last_shared[key] = commit_ts;
           continue;
         }
         ASSERT_LE(last_shared[key], since) << key;
-        last[key] = commit;
+        last[key] = commit_ts;
       }
     }
   }
@@ -579,17 +589,17 @@ class World {
   EngineUnderTest engine_{EngineKind::kMemory};
   SeededRandom random_;
   std::uint64_t now_ = 0;
-  Timestamp max_ts_ = {};  // Of all reads.
-  int depth_ = 0;          // Of steps within steps.
-  bool is_over_ = false;
+  Timestamp max_ts_ = {};  // The highest timestamp of any read.
+  int depth_ = 0;          // The nesting depth of Interleave().
+  bool is_finished_ = false;
   std::deque<Client> clients_;
-  std::map<Timestamp, std::size_t> by_start_;        // Places in clients_.
-  std::multimap<Timestamp, std::size_t> committed_;  // By commit; likewise.
+  std::map<Timestamp, std::size_t> by_start_;        // Indexes into clients_, by start_ts.
+  std::multimap<Timestamp, std::size_t> committed_;  // Indexes into clients_, by commit_ts.
   std::vector<Read> reads_;
   std::size_t shared_ = 0;
 };
 
-TEST(TxnActions, HistoryIsOneOfSnapshotIsolation) {
+TEST(TxnActions, HistoriesSatisfySnapshotIsolation) {
   const std::uint64_t first = FromEnvironment("RUTILE_SEED", 1);
   const std::uint64_t seeds = 30 * FromEnvironment("RUTILE_TEST_SCALE", 1);
   std::size_t shared = 0;
@@ -601,7 +611,7 @@ TEST(TxnActions, HistoryIsOneOfSnapshotIsolation) {
     if (HasFailure()) return;
     shared += world.shared();
   }
-  EXPECT_GT(shared, 0u) << "nobody had a key together with others";
+  EXPECT_GT(shared, 0u) << "no shared lock ever had two holders";
 }
 
 }  // namespace

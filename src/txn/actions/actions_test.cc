@@ -1,4 +1,4 @@
-// The actions over an engine: scripts in testdata.
+// Runs the transaction actions against an engine, driven by the scripts in src/txn/testdata.
 
 #include <fmt/core.h>
 #include <gtest/gtest.h>
@@ -28,11 +28,11 @@
 namespace rutile::txn {
 namespace {
 
-using engine::Family;
+using engine::ColumnFamily;
 using engine::testing::EngineKind;
 using engine::testing::EngineUnderTest;
 
-// As the scripts have it: a count, or so many seconds.
+// Formats a timestamp as the scripts write it: a logical counter, or seconds as in "3s+1".
 std::string ShowTime(Timestamp time) {
   const std::uint64_t physical = mvcc::PhysicalMillis(time);
   const std::uint64_t logical = time.value() - (physical << mvcc::kLogicalBits);
@@ -47,63 +47,65 @@ std::string Show(const KeyError& error) {
                        ShowTime(e->owner));
   }
   if (const auto* e = std::get_if<SharedLockLost>(&error)) {
-    return fmt::format("{} is not shared by {} any more", e->key, ShowTime(e->start));
+    return fmt::format("{} is not shared by {} any more", e->key, ShowTime(e->start_ts));
   }
   if (const auto* e = std::get_if<KeyIsLocked>(&error);
       e != nullptr && e->lock.kind == mvcc::Lock::Kind::kShared) {
     std::string by;
     for (const mvcc::Lock& holder : e->lock.holders) {
-      by += (by.empty() ? "" : " and ") + ShowTime(holder.start);
+      by += (by.empty() ? "" : " and ") + ShowTime(holder.start_ts);
     }
     return fmt::format("{} is shared by {}", e->key, by);
   }
   if (const auto* e = std::get_if<KeyIsLocked>(&error)) {
-    return fmt::format("{} is locked by {}, primary {}", e->key, ShowTime(e->lock.start),
+    return fmt::format("{} is locked by {}, primary {}", e->key, ShowTime(e->lock.start_ts),
                        e->lock.primary);
   }
   if (const auto* e = std::get_if<WriteConflict>(&error)) {
     if (e->reason == WriteConflict::Reason::kRolledBack) {
-      return fmt::format("{} at {} was rolled back", e->key, ShowTime(e->start));
+      return fmt::format("{} at {} was rolled back", e->key, ShowTime(e->start_ts));
     }
     const bool retry = e->reason == WriteConflict::Reason::kPessimisticRetry;
-    return fmt::format("{} at {} conflicts with {}, committed at {}{}", e->key, ShowTime(e->start),
-                       ShowTime(e->other_start), ShowTime(e->other_commit),
-                       retry ? ": retry the statement" : "");
+    return fmt::format("{} at {} conflicts with {}, committed at {}{}", e->key,
+                       ShowTime(e->start_ts), ShowTime(e->conflict_start_ts),
+                       ShowTime(e->conflict_commit_ts), retry ? ": retry the statement" : "");
   }
-  if (const auto* e = std::get_if<LockAfterRollback>(&error)) {
-    return fmt::format("{} at {} was rolled back", e->key, ShowTime(e->start));
+  if (const auto* e = std::get_if<PessimisticLockRolledBack>(&error)) {
+    return fmt::format("{} at {} was rolled back", e->key, ShowTime(e->start_ts));
   }
   if (const auto* e = std::get_if<PessimisticLockNotFound>(&error)) {
-    return fmt::format("{} is not locked by {} as it should be", e->key, ShowTime(e->start));
+    return fmt::format("{} is not locked by {} as it should be", e->key, ShowTime(e->start_ts));
   }
   if (const auto* e = std::get_if<AlreadyExists>(&error)) {
-    return fmt::format("{} exists since {}", e->key, ShowTime(e->existing_commit));
+    return fmt::format("{} exists since {}", e->key, ShowTime(e->existing_commit_ts));
   }
-  if (const auto* e = std::get_if<CommitTooEarly>(&error)) {
-    return fmt::format("{} cannot commit at {}, below {}", e->key, ShowTime(e->commit),
-                       ShowTime(e->min_commit));
+  if (const auto* e = std::get_if<CommitTsExpired>(&error)) {
+    return fmt::format("{} cannot commit at {}, below {}", e->key, ShowTime(e->commit_ts),
+                       ShowTime(e->min_commit_ts));
   }
   if (const auto* e = std::get_if<LockNotFound>(&error)) {
-    return fmt::format("{} has no lock of {}", e->key, ShowTime(e->start));
+    return fmt::format("{} has no lock of {}", e->key, ShowTime(e->start_ts));
   }
   if (const auto* e = std::get_if<TransactionNotFound>(&error)) {
-    return fmt::format("nothing is known of {} at {}", ShowTime(e->start), e->primary);
+    return fmt::format("nothing is known of {} at {}", ShowTime(e->start_ts), e->primary);
   }
   if (const auto* e = std::get_if<PrimaryMismatch>(&error)) {
-    return fmt::format("{} is not the primary of {}: {} is", e->key, ShowTime(e->lock.start),
+    return fmt::format("{} is not the primary of {}: {} is", e->key, ShowTime(e->lock.start_ts),
                        e->lock.primary);
   }
   if (const auto* e = std::get_if<AssertionFailed>(&error)) {
     const std::string claim = e->assertion == Assertion::kExists ? "exist" : "be absent";
-    if (e->existing_commit.IsZero()) return e->key + " was said to " + claim + ": nothing is there";
+    if (e->existing_commit_ts.IsZero())
+      return e->key + " was said to " + claim + ": nothing is there";
     return fmt::format("{} was said to {}: {} has committed at {}", e->key, claim,
-                       ShowTime(e->existing_start), ShowTime(e->existing_commit));
+                       ShowTime(e->existing_start_ts), ShowTime(e->existing_commit_ts));
   }
   if (const auto* e = std::get_if<Deadlock>(&error)) return e->key + " would never be free";
   const auto& e = std::get<AlreadyCommitted>(error);
-  return fmt::format("{} is committed at {}", e.key, ShowTime(e.commit));
+  return fmt::format("{} is committed at {}", e.key, ShowTime(e.commit_ts));
 }
 
+// Runs the commands of a script against an in-memory engine.
 class Script {
  public:
   std::string Run(const rutile::testing::Directive& directive) {
@@ -118,27 +120,30 @@ class Script {
     }
     if (directive.command == "commit") {
       return Finish(Commit(
-          reader, {.keys = directive.words, .start = Time("start"), .commit = Time("commit")}));
+          reader,
+          {.keys = directive.words, .start_ts = Time("start"), .commit_ts = Time("commit")}));
     }
     if (directive.command == "rollback") {
       return Finish(Rollback(reader, {.keys = directive.words,
-                                      .start = Time("start"),
-                                      .unless_alive_at = Time("unless-alive-at")}));
+                                      .start_ts = Time("start"),
+                                      .current_ts = Time("unless-alive-at")}));
     }
     if (directive.command == "resolve") {
       return Finish(Resolve(
-          reader, {.keys = directive.words, .start = Time("start"), .commit = Time("commit")}));
+          reader,
+          {.keys = directive.words, .start_ts = Time("start"), .commit_ts = Time("commit")}));
     }
     if (directive.command == "secondaries") {
       return FinishSecondaries(
-          CheckSecondaryLocks(reader, {.keys = directive.words, .start = Time("start")}));
+          CheckSecondaryLocks(reader, {.keys = directive.words, .start_ts = Time("start")}));
     }
     if (directive.command == "status") return FinishStatus(CheckStatus(reader, ToStatus()));
     if (directive.command == "heartbeat") {
-      const Result<HeartbeatOutcome> result = Heartbeat(reader, {.primary = directive.words.at(0),
-                                                                 .start = Time("start"),
-                                                                 .ttl_ms = Number("ttl"),
-                                                                 .min_commit = Time("min-commit")});
+      const Result<HeartbeatOutcome> result =
+          Heartbeat(reader, {.primary = directive.words.at(0),
+                             .start_ts = Time("start"),
+                             .ttl_ms = Number("ttl"),
+                             .min_commit_ts = Time("min-commit")});
       if (!result.ok()) return result.status().ToString();
       const std::string finished = Finish(result.value().outcome);
       return result.value().outcome.errors.empty()
@@ -149,9 +154,9 @@ class Script {
       return FinishPessimisticLock(PessimisticLock(reader, ToPessimisticLock()));
     }
     if (directive.command == "pessimistic-rollback") {
-      return Finish(PessimisticRollback(
-          reader,
-          {.keys = directive.words, .start = Time("start"), .for_update = Time("for-update")}));
+      return Finish(PessimisticRollback(reader, {.keys = directive.words,
+                                                 .start_ts = Time("start"),
+                                                 .for_update_ts = Time("for-update")}));
     }
     if (directive.command == "flashback") return FinishFlashback(Flashback(reader, ToFlashback()));
     if (directive.command == "roll-back-locks") {
@@ -166,7 +171,7 @@ class Script {
     const auto found = directive_.args.find(name);
     return found == directive_.args.end() ? 0 : std::strtoull(found->second.c_str(), nullptr, 10);
   }
-  // A count, or so many seconds: "3s", "3s+1". "max" is the maximum.
+  // Parses a timestamp: a logical counter, seconds ("3s", "3s+1"), or "max".
   Timestamp Time(const char* name) const {
     const auto found = directive_.args.find(name);
     if (found == directive_.args.end()) return {};
@@ -178,10 +183,10 @@ class Script {
                      std::strtoull(count.c_str(), nullptr, 10));
   }
 
-  // Words are kind:key or kind:key:value; a value "long" stands for one of 300 bytes. Of a
-  // pessimistic transaction the kind may have the key's check behind it: "put+locked", or
-  // "put+locked@12" with the timestamp of the lock, or "put+constraint". Any kind may have an
-  // assertion behind it: "put+exists", "put+locked+absent".
+  // Parses kind:key or kind:key:value. The value "long" stands for 300 bytes. In a pessimistic
+  // transaction the kind may be followed by the key's check: "put+locked", "put+locked@12" with the
+  // lock's for_update_ts, or "put+constraint". Any kind may end with an assertion: "put+exists",
+  // "put+locked+absent".
   static Mutation ToMutation(const std::string& word) {
     static const std::map<std::string, Mutation::Kind> kKinds = {
         {"put", Mutation::Kind::kPut},           {"insert", Mutation::Kind::kInsert},
@@ -201,7 +206,8 @@ class Script {
     if (kind.ends_with("+exists")) mutation.assertion = Assertion::kExists;
     if (kind.ends_with("+absent")) mutation.assertion = Assertion::kAbsent;
     if (const std::size_t at = kind.find('@'); at != std::string::npos) {
-      mutation.locked_for_update = Timestamp(std::strtoull(kind.c_str() + at + 1, nullptr, 10));
+      mutation.expected_for_update_ts =
+          Timestamp(std::strtoull(kind.c_str() + at + 1, nullptr, 10));
     }
     if (end < word.size()) mutation.value = word.substr(end + 1);
     if (mutation.value == "long") mutation.value = std::string(300, 'x');
@@ -209,13 +215,13 @@ class Script {
   }
 
   PrewriteRequest ToPrewrite() const {
-    PrewriteRequest request = {.start = Time("start"),
+    PrewriteRequest request = {.start_ts = Time("start"),
                                .ttl_ms = 3000,
-                               .min_commit = Time("min-commit"),
+                               .min_commit_ts = Time("min-commit"),
                                .use_async_commit = directive_.args.contains("async"),
-                               .try_one_phase = directive_.args.contains("one-phase"),
-                               .max_commit = Time("max-commit"),
-                               .for_update = Time("for-update"),
+                               .try_one_pc = directive_.args.contains("one-phase"),
+                               .max_commit_ts = Time("max-commit"),
+                               .for_update_ts = Time("for-update"),
                                .generation = Number("generation")};
     if (directive_.args.contains("assertions")) {
       request.assertions = directive_.args.at("assertions") == "fast"
@@ -230,7 +236,7 @@ class Script {
     return request;
   }
 
-  // Between commas; "none" are none.
+  // Parses a comma-separated list. "none" is the empty list.
   static std::vector<std::string> KeysIn(const std::string& list) {
     std::vector<std::string> keys;
     if (list == "none") return keys;
@@ -247,15 +253,15 @@ class Script {
     return Time("max-ts");
   }
 
-  // Words are keys; "absent:key" is one that must not exist, "shared:key" one that others may have,
-  // too, "still:key" one that was shared when the request began to wait.
+  // Each word is a key. "absent:key" must not exist, "shared:key" requests a shared lock, and
+  // "still:key" is an upgrade that has waited and must still hold its shared lock.
   PessimisticLockRequest ToPessimisticLock() const {
     PessimisticLockRequest request = {
         .primary = directive_.args.contains("primary") ? directive_.args.at("primary") : "",
-        .start = Time("start"),
-        .for_update = Time("for-update"),
+        .start_ts = Time("start"),
+        .for_update_ts = Time("for-update"),
         .ttl_ms = directive_.args.contains("ttl") ? Number("ttl") : 3000,
-        .min_commit = Time("min-commit"),
+        .min_commit_ts = Time("min-commit"),
         .return_values = directive_.args.contains("values"),
         .check_existence = directive_.args.contains("existence"),
         .lock_only_if_exists = directive_.args.contains("if-exists"),
@@ -265,7 +271,7 @@ class Script {
       request.keys.push_back({.key = colon == std::string::npos ? word : word.substr(colon + 1),
                               .must_not_exist = word.starts_with("absent:"),
                               .is_shared = word.starts_with("shared:"),
-                              .must_have_share = word.starts_with("still:")});
+                              .must_hold_shared_lock = word.starts_with("still:")});
     }
     return request;
   }
@@ -288,8 +294,8 @@ class Script {
   FlashbackRequest ToFlashback() const {
     return {.keys = directive_.words,
             .version = Time("version"),
-            .start = Time("start"),
-            .commit = Time("commit"),
+            .start_ts = Time("start"),
+            .commit_ts = Time("commit"),
             .max_bytes = directive_.args.contains("bytes") ? Number("bytes") : 10'000};
   }
 
@@ -300,9 +306,9 @@ class Script {
 
   StatusRequest ToStatus() const {
     return {.primary = directive_.words.at(0),
-            .start = Time("start"),
-            .caller = Time("caller"),
-            .now = Time("now"),
+            .start_ts = Time("start"),
+            .caller_start_ts = Time("caller"),
+            .current_ts = Time("now"),
             .rollback_if_absent = directive_.args.contains("rollback-if-absent"),
             .must_be_primary = directive_.args.contains("must-be-primary"),
             .force_sync_commit = directive_.args.contains("force-sync-commit"),
@@ -311,23 +317,23 @@ class Script {
 
   std::string FinishPrewrite(const Result<PrewriteOutcome>& result) {
     if (!result.ok()) return result.status().ToString();
-    const auto& [outcome, min_commit, one_phase_commit] = result.value();
+    const auto& [outcome, min_commit_ts, one_pc_commit_ts] = result.value();
     std::string finished = Finish(outcome);
-    if (!min_commit.IsZero()) finished += ", commits at " + ShowTime(min_commit);
-    if (!one_phase_commit.IsZero()) finished += ", committed at " + ShowTime(one_phase_commit);
+    if (!min_commit_ts.IsZero()) finished += ", commits at " + ShowTime(min_commit_ts);
+    if (!one_pc_commit_ts.IsZero()) finished += ", committed at " + ShowTime(one_pc_commit_ts);
     return finished;
   }
 
   std::string FinishSecondaries(const Result<SecondaryLocksOutcome>& result) {
     if (!result.ok()) return result.status().ToString();
-    const auto& [outcome, locks, commit] = result.value();
+    const auto& [outcome, locks, commit_ts] = result.value();
     std::string out = Finish(outcome) + ": ";
-    if (!commit.IsZero()) return out + "committed at " + ShowTime(commit);
+    if (!commit_ts.IsZero()) return out + "committed at " + ShowTime(commit_ts);
     if (locks.empty()) return out + "rolled back";
     out += "locked\n";
     for (const KeyIsLocked& one : locks) {
       out += fmt::format("{} {} {}\n", one.key, one.lock.is_async_commit ? "commits at" : "sync",
-                         ShowTime(one.lock.min_commit));
+                         ShowTime(one.lock.min_commit_ts));
     }
     return out;
   }
@@ -340,16 +346,16 @@ class Script {
     using Action = TransactionStatus::Action;
     static const std::map<Action, const char*> kActions = {
         {Action::kNone, ""},
-        {Action::kExpired, ", since it has expired"},
-        {Action::kAbsent, ", since it was absent"},
+        {Action::kTtlExpireRollback, ", since it has expired"},
+        {Action::kLockNotExistRollback, ", since it was absent"},
         {Action::kMinCommitPushed, ", after who asks"},
-        {Action::kPessimisticExpired, ", its lock has expired and leaves nothing"},
-        {Action::kAbsentLeft, " or not begun, and that is left open"}};
-    std::string fate = "rolled back";
+        {Action::kTtlExpirePessimisticRollback, ", its lock has expired and leaves nothing"},
+        {Action::kLockNotExistDoNothing, " or not begun, and that is left open"}};
+    std::string txn_record = "rolled back";
     if (status.lock)
-      fate = "undecided, commits at " + ShowTime(status.lock->min_commit) + " or later";
-    if (!status.commit.IsZero()) fate = "committed at " + ShowTime(status.commit);
-    return finished + ": " + fate + kActions.at(status.action);
+      txn_record = "undecided, commits at " + ShowTime(status.lock->min_commit_ts) + " or later";
+    if (!status.commit_ts.IsZero()) txn_record = "committed at " + ShowTime(status.commit_ts);
+    return finished + ": " + txn_record + kActions.at(status.action);
   }
 
   std::string Locks(const engine::Snapshot& snapshot) const {
@@ -363,7 +369,7 @@ class Script {
     if (!found.ok()) return found.status().ToString();
     std::string out;
     for (const KeyIsLocked& one : found.value()) {
-      out += fmt::format("{} of {}\n", one.key, ShowTime(one.lock.start));
+      out += fmt::format("{} of {}\n", one.key, ShowTime(one.lock.start_ts));
     }
     return out.empty() ? "none" : out;
   }
@@ -383,18 +389,18 @@ class Script {
 
   std::string Clear() {
     engine::WriteBatch batch;
-    for (const Family family : engine::kAllFamilies) batch.DeleteRange(family, "", "");
+    for (const ColumnFamily family : engine::kAllColumnFamilies) batch.DeleteRange(family, "", "");
     engine_.Write(batch);
     return "";
   }
 
   std::string Get() {
     const auto snapshot = engine_->GetSnapshot();
-    const Result<mvcc::ReadAnswer> answer =
+    const Result<mvcc::ReadResult> read_result =
         mvcc::Reader(*snapshot).Get(directive_.words.at(0), {.at = Time("at")});
-    if (!answer.ok()) return answer.status().ToString();
-    if (const auto* locked = std::get_if<KeyIsLocked>(&answer.value())) return Show(*locked);
-    const auto& found = std::get<std::optional<mvcc::Found>>(answer.value());
+    if (!read_result.ok()) return read_result.status().ToString();
+    if (const auto* locked = std::get_if<KeyIsLocked>(&read_result.value())) return Show(*locked);
+    const auto& found = std::get<std::optional<mvcc::FoundValue>>(read_result.value());
     if (!found) return "absent";
     const std::string& value = found->value;
     return value.size() < 20 ? value : fmt::format("{} bytes", value.size());
@@ -403,7 +409,8 @@ class Script {
   std::string Dump() {
     std::string out;
     const auto snapshot = engine_->GetSnapshot();
-    for (const Family family : {Family::kLock, Family::kWrite, Family::kDefault}) {
+    for (const ColumnFamily family :
+         {ColumnFamily::kLock, ColumnFamily::kWrite, ColumnFamily::kDefault}) {
       const auto iterator = snapshot->NewIterator(family, {});
       for (iterator->Seek(""); iterator->Valid(); iterator->Next()) {
         out += ShowRecord(family, iterator->key(), iterator->value()) + "\n";
@@ -420,31 +427,32 @@ class Script {
       return shown;
     }
     std::string shown =
-        fmt::format("{} start={} primary={} {}", static_cast<char>(lock.kind), ShowTime(lock.start),
-                    lock.primary, lock.short_value.value_or("-"));
-    if (lock.is_async_commit) shown += " async, commits at " + ShowTime(lock.min_commit);
+        fmt::format("{} start={} primary={} {}", static_cast<char>(lock.kind),
+                    ShowTime(lock.start_ts), lock.primary, lock.short_value.value_or("-"));
+    if (lock.is_async_commit) shown += " async, commits at " + ShowTime(lock.min_commit_ts);
     if (lock.generation != 0) {
       shown += fmt::format(" generation={} ttl={} min-commit={}", lock.generation, lock.ttl_ms,
-                           ShowTime(lock.min_commit));
+                           ShowTime(lock.min_commit_ts));
     }
     for (const std::string& secondary : lock.secondaries) shown += " with " + secondary;
-    if (lock.for_update.IsZero()) return shown;
-    return shown + fmt::format(" for-update={} ttl={} min-commit={}", ShowTime(lock.for_update),
-                               lock.ttl_ms, ShowTime(lock.min_commit));
+    if (lock.for_update_ts.IsZero()) return shown;
+    return shown + fmt::format(" for-update={} ttl={} min-commit={}", ShowTime(lock.for_update_ts),
+                               lock.ttl_ms, ShowTime(lock.min_commit_ts));
   }
 
-  static std::string ShowRecord(Family family, std::string_view key, std::string_view value) {
-    if (family == Family::kLock) {
+  static std::string ShowRecord(ColumnFamily family, std::string_view key, std::string_view value) {
+    if (family == ColumnFamily::kLock) {
       return fmt::format("lock {}: {}", mvcc::UserKeyOf(key).value(),
                          ShowLock(mvcc::DecodeLock(value).value()));
     }
     const mvcc::VersionKeyParts parts = mvcc::SplitVersionKey(key).value();
     const std::string place =
         fmt::format("{}@{}", mvcc::UserKeyOf(parts.lock_key).value(), ShowTime(parts.timestamp));
-    if (family == Family::kDefault) return fmt::format("value {}: {} bytes", place, value.size());
+    if (family == ColumnFamily::kDefault)
+      return fmt::format("value {}: {} bytes", place, value.size());
     const mvcc::Write write = mvcc::DecodeWrite(value).value();
     return fmt::format("write {}: {} start={} {}{}", place, static_cast<char>(write.kind),
-                       ShowTime(write.start), write.short_value.value_or("-"),
+                       ShowTime(write.start_ts), write.short_value.value_or("-"),
                        write.has_overlapped_rollback ? " and a rollback" : "");
   }
 

@@ -11,23 +11,25 @@ namespace rutile::txn {
 
 struct SecondaryLocksRequest {
   std::vector<std::string> keys = {};
-  Timestamp start = {};
+  Timestamp start_ts = {};
 };
 
 struct SecondaryLocksOutcome {
-  Outcome outcome = {};  // Without errors.
-  // Of every key, in their order. None: at least one has no lock, and the transaction is decided.
+  Outcome outcome = {};  // Never has errors.
+  // The lock of every key, in request order. Empty if some key has no lock, in which case the
+  // transaction's status is decided.
   std::vector<KeyIsLocked> locks = {};
-  Timestamp commit = {};  // Decided: committed then, or, if zero, rolled back.
+  // If `locks` is empty: the commit_ts, or zero if the transaction is rolled back.
+  Timestamp commit_ts = {};
 };
 
-// Looks for the locks of an asynchronous commit, for somebody who has met its undecided primary.
-// Where one is missing and nothing tells why, its prewrite has not come: it is rolled back in
-// advance on that key, and with it the whole transaction.
+// Checks the secondary locks of an async-commit transaction whose primary is still locked. If a key
+// has neither a lock nor a record of the transaction, its prewrite has not arrived. The key is then
+// rolled back in advance, which rolls back the whole transaction.
 //
-// With the locks of all its keys in hand the transaction is committed, at the highest least commit
-// timestamp of them; unless one of them is not of an asynchronous commit: then it is in two phases
-// after all, and CheckStatus() decides (`force_sync_commit`). Terms as for Prewrite().
+// If all keys are locked, the transaction is committed at the highest min_commit_ts of the locks.
+// But if one of them is not an async-commit lock, the transaction has fallen back to 2PC, and
+// CheckStatus() with `force_sync_commit` decides. The general contract of Prewrite() applies.
 Result<SecondaryLocksOutcome> CheckSecondaryLocks(mvcc::Reader& reader,
                                                   const SecondaryLocksRequest& request);
 

@@ -15,44 +15,46 @@ using Action = TransactionStatus::Action;
 Result<StatusOutcome> RollBack(mvcc::Reader& reader, const StatusRequest& request, Action action) {
   StatusOutcome result;
   result.status.action = action;
-  RUTILE_ASSIGN_OR_RETURN(result.outcome,
-                          Rollback(reader, {.keys = {request.primary}, .start = request.start}));
+  RUTILE_ASSIGN_OR_RETURN(
+      result.outcome, Rollback(reader, {.keys = {request.primary}, .start_ts = request.start_ts}));
   return result;
 }
 
 // Removes an expired pessimistic lock and leaves no record.
-StatusOutcome Unlock(const KeyLock& at) {
+StatusOutcome Unlock(const KeyLock& key_lock) {
   StatusOutcome result;
-  result.status.action = Action::kPessimisticExpired;
-  at.Remove(&result.outcome.changes);
+  result.status.action = Action::kTtlExpirePessimisticRollback;
+  key_lock.Remove(&result.outcome.changes);
   return result;
 }
 
-// Who comes from a prewritten lock has been told the transaction's last word on its primary key. A
-// pessimistic lock that names another is of a statement that was given up.
-bool IsLeftover(const mvcc::Lock& lock, const StatusRequest& request) {
+// A caller that encountered a prewritten lock knows the transaction's final primary key. A
+// pessimistic lock on that key that names another primary is left over from an abandoned statement.
+bool IsStalePessimisticLock(const mvcc::Lock& lock, const StatusRequest& request) {
   return request.must_be_primary && !request.resolving_pessimistic &&
          lock.kind == mvcc::Lock::Kind::kPessimistic && lock.primary != request.primary;
 }
 
-// Readers below the least commit timestamp need not wait: so it is raised above the one who asks.
-// Only of a transaction that has one: another's client does not know that it must not commit below.
-// The locks of an asynchronous commit are its commit timestamp.
-bool IsToBePushed(const mvcc::Lock& lock, const StatusRequest& request) {
-  return !lock.is_async_commit && !lock.min_commit.IsZero() &&
-         request.caller != mvcc::kMaxTimestamp && request.caller >= lock.min_commit;
+// Readers below min_commit_ts need not wait, so it is pushed above the caller. That is done only if
+// the lock has a min_commit_ts, since otherwise its client does not expect a lower bound. It is
+// never done for async commit, where the locks' min_commit_ts values define the commit_ts.
+bool ShouldPushMinCommitTs(const mvcc::Lock& lock, const StatusRequest& request) {
+  return !lock.is_async_commit && !lock.min_commit_ts.IsZero() &&
+         request.caller_start_ts != mvcc::kMaxTimestamp &&
+         request.caller_start_ts >= lock.min_commit_ts;
 }
 
-StatusOutcome Undecided(const StatusRequest& request, const KeyLock& at) {
+StatusOutcome ReportUndecided(const StatusRequest& request, const KeyLock& key_lock) {
   StatusOutcome result;
-  mvcc::Lock lock = *at.own();
-  if (IsToBePushed(lock, request)) {
-    lock.min_commit = std::max(request.caller.Next(), request.now);
-    at.Put(lock, &result.outcome.changes);
+  mvcc::Lock lock = *key_lock.own();
+  if (ShouldPushMinCommitTs(lock, request)) {
+    lock.min_commit_ts = std::max(request.caller_start_ts.Next(), request.current_ts);
+    key_lock.Put(lock, &result.outcome.changes);
   }
-  // Who reads whatever is newest (the maximum) is not kept from it by what will commit later.
-  const bool is_pushed = request.caller == mvcc::kMaxTimestamp ||
-                         (!request.caller.IsZero() && lock.min_commit > request.caller);
+  // A read of the latest version (at kMaxTimestamp) need not wait for a later commit.
+  const bool is_pushed =
+      request.caller_start_ts == mvcc::kMaxTimestamp ||
+      (!request.caller_start_ts.IsZero() && lock.min_commit_ts > request.caller_start_ts);
   if (is_pushed) result.status.action = Action::kMinCommitPushed;
   result.status.lock = std::move(lock);
   return result;
@@ -62,11 +64,12 @@ StatusOutcome Undecided(const StatusRequest& request, const KeyLock& at) {
 
 Result<StatusOutcome> CheckStatus(mvcc::Reader& reader, const StatusRequest& request) {
   RUTILE_RETURN_IF_ERROR(CheckKeys({request.primary}, "status"));
-  if (request.start.IsZero()) return Status(Code::kInvalidArgument, "status at timestamp zero");
-  RUTILE_ASSIGN_OR_RETURN(const KeyLock at, KeyLock::Load(reader, request.primary, request.start));
-  const std::optional<mvcc::Lock>& lock = at.own();
+  if (request.start_ts.IsZero()) return Status(Code::kInvalidArgument, "status at timestamp zero");
+  RUTILE_ASSIGN_OR_RETURN(const KeyLock key_lock,
+                          KeyLock::Load(reader, request.primary, request.start_ts));
+  const std::optional<mvcc::Lock>& lock = key_lock.own();
   StatusOutcome result;
-  if (lock && !IsLeftover(*lock, request)) {
+  if (lock && !IsStalePessimisticLock(*lock, request)) {
     if (request.must_be_primary && lock->primary != request.primary) {
       result.outcome.errors.emplace_back(PrimaryMismatch{.key = request.primary, .lock = *lock});
       return result;
@@ -75,24 +78,25 @@ Result<StatusOutcome> CheckStatus(mvcc::Reader& reader, const StatusRequest& req
       result.status.lock = lock;
       return result;
     }
-    if (lock->IsExpired(request.now)) {
+    if (lock->IsExpired(request.current_ts)) {
       const bool is_pessimistic = lock->kind == mvcc::Lock::Kind::kPessimistic;
-      if (is_pessimistic && request.resolving_pessimistic) return Unlock(at);
-      return RollBack(reader, request, Action::kExpired);
+      if (is_pessimistic && request.resolving_pessimistic) return Unlock(key_lock);
+      return RollBack(reader, request, Action::kTtlExpireRollback);
     }
-    return Undecided(request, at);
+    return ReportUndecided(request, key_lock);
   }
-  RUTILE_ASSIGN_OR_RETURN(const mvcc::Fate fate, reader.FateOf(request.primary, request.start));
-  if (const auto* committed = std::get_if<mvcc::Committed>(&fate)) {
-    result.status.commit = committed->commit;
-  } else if (std::holds_alternative<mvcc::Unknown>(fate)) {
+  RUTILE_ASSIGN_OR_RETURN(const mvcc::TxnCommitRecord txn_record,
+                          reader.GetTxnCommitRecord(request.primary, request.start_ts));
+  if (const auto* committed = std::get_if<mvcc::Committed>(&txn_record)) {
+    result.status.commit_ts = committed->commit_ts;
+  } else if (std::holds_alternative<mvcc::Unknown>(txn_record)) {
     if (request.rollback_if_absent && request.resolving_pessimistic) {
-      result.status.action = Action::kAbsentLeft;
+      result.status.action = Action::kLockNotExistDoNothing;
       return result;
     }
-    if (request.rollback_if_absent) return RollBack(reader, request, Action::kAbsent);
+    if (request.rollback_if_absent) return RollBack(reader, request, Action::kLockNotExistRollback);
     result.outcome.errors.emplace_back(
-        TransactionNotFound{.primary = request.primary, .start = request.start});
+        TransactionNotFound{.primary = request.primary, .start_ts = request.start_ts});
   }
   return result;
 }

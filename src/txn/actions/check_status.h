@@ -12,51 +12,55 @@ namespace rutile::txn {
 
 struct StatusRequest {
   std::string primary = {};
-  Timestamp start = {};
-  Timestamp caller = {};  // The start of who asks: a reader, mostly. Zero: nobody waits.
-  Timestamp now = {};     // By which a silent client is judged.
-  // Of a transaction of which nothing is known: roll it back, so that its prewrite, if it comes
-  // yet, fails. Otherwise that is an error.
+  Timestamp start_ts = {};
+  // The start_ts of the caller, usually a reader. Zero means that no reader is waiting.
+  Timestamp caller_start_ts = {};
+  Timestamp current_ts = {};  // The time against which the TTL is checked.
+  // If there is no trace of the transaction, roll it back so that a late prewrite fails. Otherwise
+  // that case is a TransactionNotFound error.
   bool rollback_if_absent = false;
-  // The lock that led here may be of an older statement: it must name this key as its primary.
+  // Verify that the lock on `primary` names this key as the primary. The lock that the caller
+  // encountered may be from an earlier statement that had another primary.
   bool must_be_primary = false;
-  // A lock of an asynchronous commit is judged as any other: some other key of the transaction has
-  // one that is not.
+  // Treat an async-commit lock like any other, because another key of the transaction has fallen
+  // back to 2PC.
   bool force_sync_commit = false;
-  // The lock that led here is a pessimistic one: its transaction may have gone on with another
-  // primary key, so nothing may stay behind that keeps it from this one.
+  // The caller encountered a pessimistic lock. Its transaction may have continued with another
+  // primary, so no rollback record may be left that would keep it from locking this key.
   bool resolving_pessimistic = false;
 };
 
-// What became of a transaction, by its primary key, and what was done about it.
+// The status of a transaction according to its primary key, and the action that the check took.
 struct TransactionStatus {
   enum class Action : std::uint8_t {
     kNone,
-    kExpired,          // Rolled back: its client is silent for too long.
-    kAbsent,           // Rolled back before its prewrite has come.
-    kMinCommitPushed,  // It will commit after who asks has read: no need to wait for it.
-    // With `resolving_pessimistic`: the lock is removed and nothing else; or there was nothing, and
-    // is nothing now.
-    kPessimisticExpired,
-    kAbsentLeft,
+    kTtlExpireRollback,     // Rolled back because the lock's TTL has expired.
+    kLockNotExistRollback,  // Rolled back before its prewrite arrived.
+    kMinCommitPushed,       // It will commit above the caller, which need not wait.
+    // These two occur only with `resolving_pessimistic`, and leave no rollback record. The first
+    // removed an expired pessimistic lock. The second found no lock and did nothing.
+    kTtlExpirePessimisticRollback,
+    kLockNotExistDoNothing,
   };
   Action action = Action::kNone;
-  std::optional<mvcc::Lock> lock = {};  // Undecided: as it now is.
-  Timestamp commit = {};                // Not zero: committed. With no lock either: rolled back.
+  // The primary lock after the check, if the transaction is still undecided.
+  std::optional<mvcc::Lock> lock = {};
+  // Nonzero if the transaction is committed. With neither this nor `lock`, it is rolled back.
+  Timestamp commit_ts = {};
 };
 
 struct StatusOutcome {
-  Outcome outcome = {};  // With at most one error.
+  Outcome outcome = {};  // Has at most one error.
   TransactionStatus status = {};
 };
 
-// Decides, for somebody who has met one of a transaction's locks, whether it is committed, and ends
-// it when its client seems to be dead: the primary key's records are the transaction's fate.
+// Implements CheckTxnStatus. It determines a transaction's status from its primary key, for a
+// caller that has encountered one of its locks, and rolls it back if its TTL has expired.
 //
-// A lock of an asynchronous commit is left as it is, whatever its age: the transaction may be
-// committed by the locks of all its keys, and is asked for by CheckSecondaryLocks().
+// An async-commit lock is left alone whatever its age, because the transaction may already be
+// committed by the locks on all its keys. CheckSecondaryLocks() decides that.
 //
-// Terms as for Prewrite().
+// The general contract of Prewrite() applies.
 Result<StatusOutcome> CheckStatus(mvcc::Reader& reader, const StatusRequest& request);
 
 }  // namespace rutile::txn

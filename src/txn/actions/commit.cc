@@ -19,41 +19,50 @@ Write::Kind KindOf(Lock::Kind kind) {
     case Lock::Kind::kPut: return Write::Kind::kPut;
     case Lock::Kind::kDelete: return Write::Kind::kDelete;
     case Lock::Kind::kLock: return Write::Kind::kLock;
-    case Lock::Kind::kPessimistic:    // Not prewritten.
-    case Lock::Kind::kShared: break;  // Nobody's own.
+    case Lock::Kind::kPessimistic:    // The key was not prewritten.
+    case Lock::Kind::kShared: break;  // A transaction's own lock is never kShared.
   }
   RUTILE_UNREACHABLE();
 }
 
+// Replaces the transaction's lock on `key` with a commit record. It is idempotent. If the key
+// cannot be committed, it adds an error to `outcome`.
 Status CommitKey(mvcc::Reader& reader, const CommitRequest& request, const std::string& key,
                  Outcome* outcome) {
-  RUTILE_ASSIGN_OR_RETURN(const KeyLock at, KeyLock::Load(reader, key, request.start));
-  const std::optional<Lock>& lock = at.own();
+  RUTILE_ASSIGN_OR_RETURN(const KeyLock key_lock, KeyLock::Load(reader, key, request.start_ts));
+  const std::optional<Lock>& lock = key_lock.own();
   if (lock && lock->kind == Lock::Kind::kPessimistic) {
-    // Who commits has prewritten all that it writes: a request for this lock has come late, or one
-    // to give it up was lost.
-    at.Remove(&outcome->changes);
+    // A committing transaction has prewritten every key that it writes, so this pessimistic lock is
+    // left over: its request arrived late, or the request to release it was lost. Remove it without
+    // a commit record.
+    key_lock.Remove(&outcome->changes);
     return {};
   }
   if (!lock) {
-    RUTILE_ASSIGN_OR_RETURN(const mvcc::Fate fate, reader.FateOf(key, request.start));
-    if (!std::holds_alternative<mvcc::Committed>(fate)) {
-      outcome->errors.emplace_back(LockNotFound{.key = key, .start = request.start});
+    RUTILE_ASSIGN_OR_RETURN(const mvcc::TxnCommitRecord txn_record,
+                            reader.GetTxnCommitRecord(key, request.start_ts));
+    if (!std::holds_alternative<mvcc::Committed>(txn_record)) {
+      outcome->errors.emplace_back(LockNotFound{.key = key, .start_ts = request.start_ts});
     }
     return {};
   }
-  // A pessimistic transaction has seen what was committed up to `for_update`.
-  const Timestamp seen = lock->for_update.IsZero() ? Timestamp() : lock->for_update.Next();
-  const Timestamp least = std::max(lock->min_commit, seen);
-  if (request.commit < least) {
-    outcome->errors.emplace_back(CommitTooEarly{
-        .key = key, .start = request.start, .commit = request.commit, .min_commit = least});
+  // A pessimistic transaction has seen the commits up to `for_update_ts`, so its commit_ts must be
+  // greater.
+  const Timestamp above_for_update =
+      lock->for_update_ts.IsZero() ? Timestamp() : lock->for_update_ts.Next();
+  const Timestamp min_commit_ts = std::max(lock->min_commit_ts, above_for_update);
+  if (request.commit_ts < min_commit_ts) {
+    outcome->errors.emplace_back(CommitTsExpired{.key = key,
+                                                 .start_ts = request.start_ts,
+                                                 .commit_ts = request.commit_ts,
+                                                 .min_commit_ts = min_commit_ts});
     return {};
   }
   Write write = {
-      .kind = KindOf(lock->kind), .start = request.start, .short_value = lock->short_value};
-  RUTILE_RETURN_IF_ERROR(AddCommitRecord(reader, key, request.commit, std::move(write), outcome));
-  at.Remove(&outcome->changes);
+      .kind = KindOf(lock->kind), .start_ts = request.start_ts, .short_value = lock->short_value};
+  RUTILE_RETURN_IF_ERROR(
+      AddCommitRecord(reader, key, request.commit_ts, std::move(write), outcome));
+  key_lock.Remove(&outcome->changes);
   return {};
 }
 
@@ -61,10 +70,10 @@ Status CommitKey(mvcc::Reader& reader, const CommitRequest& request, const std::
 
 Result<Outcome> Commit(mvcc::Reader& reader, const CommitRequest& request) {
   RUTILE_RETURN_IF_ERROR(CheckKeys(request.keys, "commit"));
-  if (request.commit <= request.start) {
-    return Status(Code::kInvalidArgument, "commit at " + ToString(request.commit) +
+  if (request.commit_ts <= request.start_ts) {
+    return Status(Code::kInvalidArgument, "commit at " + ToString(request.commit_ts) +
                                               ", not after its start at " +
-                                              ToString(request.start));
+                                              ToString(request.start_ts));
   }
   Outcome outcome;
   for (const std::string& key : request.keys) {

@@ -7,18 +7,20 @@
 
 namespace rutile::txn {
 
-Status AddCommitRecord(mvcc::Reader& reader, const std::string& key, Timestamp commit,
+Status AddCommitRecord(mvcc::Reader& reader, const std::string& key, Timestamp commit_ts,
                        mvcc::Write write, Outcome* outcome) {
-  // A transaction that started at this one's commit may have been rolled back here.
-  RUTILE_ASSIGN_OR_RETURN(const std::optional<mvcc::Write> there, reader.RecordAt(key, commit));
-  if (there && there->kind != mvcc::Write::Kind::kRollback) {
-    // It would have met the lock, or this transaction its commit.
-    return Status(Code::kCorruption, "a lock that started at " + ToString(write.start) +
-                                         " beside another transaction's commit at " +
-                                         ToString(commit));
+  // A transaction whose start_ts equals this commit_ts may have been rolled back on this key.
+  RUTILE_ASSIGN_OR_RETURN(const std::optional<mvcc::Write> existing,
+                          reader.RecordAt(key, commit_ts));
+  if (existing && existing->kind != mvcc::Write::Kind::kRollback) {
+    // This is impossible: one of the two transactions would have hit the other's lock or commit.
+    return Status(Code::kCorruption, "cannot commit the transaction with start_ts " +
+                                         ToString(write.start_ts) +
+                                         ": another transaction has already committed the key at " +
+                                         ToString(commit_ts));
   }
-  write.has_overlapped_rollback = there.has_value();
-  outcome->changes.Put(engine::Family::kWrite, mvcc::VersionKey(key, commit),
+  write.has_overlapped_rollback = existing.has_value();
+  outcome->changes.Put(engine::ColumnFamily::kWrite, mvcc::VersionKey(key, commit_ts),
                        mvcc::EncodeWrite(write));
   return {};
 }

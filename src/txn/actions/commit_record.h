@@ -8,9 +8,9 @@
 
 namespace rutile::txn {
 
-// Adds the record of a commit at `commit` to the changes. A rollback whose record stands there
-// goes on protecting: the new record tells of both. kCorruption when another commit stands there.
-Status AddCommitRecord(mvcc::Reader& reader, const std::string& key, Timestamp commit,
+// Adds `write` at `commit_ts` to the changes. If a rollback record is already there, the new record
+// preserves it as an overlapped rollback. Returns kCorruption if another commit is there.
+Status AddCommitRecord(mvcc::Reader& reader, const std::string& key, Timestamp commit_ts,
                        mvcc::Write write, Outcome* outcome);
 
 }  // namespace rutile::txn

@@ -18,29 +18,32 @@ Status FlashbackKey(mvcc::Reader& reader, const FlashbackRequest& request, const
                     Outcome* outcome) {
   RUTILE_ASSIGN_OR_RETURN(const std::optional<Version> newest,
                           reader.NewestVersion(key, mvcc::kMaxTimestamp));
-  if (newest && newest->commit == request.commit) return {};
+  if (newest && newest->commit_ts == request.commit_ts) return {};
   RUTILE_ASSIGN_OR_RETURN(const std::optional<Version> old,
                           reader.NewestVersion(key, request.version));
-  Write write = {.kind = Write::Kind::kDelete, .start = request.start};
+  Write write = {.kind = Write::Kind::kDelete, .start_ts = request.start_ts};
   if (old && old->write.kind == Write::Kind::kPut) {
     write.kind = Write::Kind::kPut;
     write.short_value = old->write.short_value;
     if (!write.short_value) {
       RUTILE_ASSIGN_OR_RETURN(std::string value, reader.LoadValue(key, old->write));
-      outcome->changes.Put(engine::Family::kDefault, mvcc::VersionKey(key, request.start),
+      outcome->changes.Put(engine::ColumnFamily::kDefault, mvcc::VersionKey(key, request.start_ts),
                            std::move(value));
     }
   }
-  return AddCommitRecord(reader, key, request.commit, std::move(write), outcome);
+  return AddCommitRecord(reader, key, request.commit_ts, std::move(write), outcome);
 }
 
-// All but the lock itself, which goes with those of others.
-Status RollBackLock(mvcc::Reader& reader, const std::string& key, Timestamp start,
+// Adds all changes of the rollback except the one to the lock CF. The caller deletes the lock
+// record once for all its holders.
+Status RollBackLock(mvcc::Reader& reader, const std::string& key, Timestamp start_ts,
                     Outcome* outcome) {
-  RUTILE_ASSIGN_OR_RETURN(const Outcome one, Rollback(reader, {.keys = {key}, .start = start}));
-  RUTILE_CHECK(one.errors.empty(), "a lock of what is committed");
-  for (const engine::WriteBatch::Change& change : one.changes.changes()) {
-    if (change.family == engine::Family::kLock) continue;
+  RUTILE_ASSIGN_OR_RETURN(const Outcome rollback,
+                          Rollback(reader, {.keys = {key}, .start_ts = start_ts}));
+  RUTILE_CHECK(rollback.errors.empty(),
+               "rollback of a locked key failed: its transaction is committed");
+  for (const engine::WriteBatch::Change& change : rollback.changes.changes()) {
+    if (change.family == engine::ColumnFamily::kLock) continue;
     if (change.kind == engine::WriteBatch::Kind::kPut) {
       outcome->changes.Put(change.family, change.key, change.value);
     } else {
@@ -70,12 +73,12 @@ Result<Outcome> RollBackLocks(mvcc::Reader& reader, const std::vector<std::strin
     RUTILE_ASSIGN_OR_RETURN(const std::optional<mvcc::Lock> lock, reader.LoadLock(key));
     if (!lock) continue;
     if (lock->kind != mvcc::Lock::Kind::kShared) {
-      RUTILE_RETURN_IF_ERROR(RollBackLock(reader, key, lock->start, &outcome));
+      RUTILE_RETURN_IF_ERROR(RollBackLock(reader, key, lock->start_ts, &outcome));
     }
     for (const mvcc::Lock& holder : lock->holders) {
-      RUTILE_RETURN_IF_ERROR(RollBackLock(reader, key, holder.start, &outcome));
+      RUTILE_RETURN_IF_ERROR(RollBackLock(reader, key, holder.start_ts, &outcome));
     }
-    outcome.changes.Delete(engine::Family::kLock, mvcc::LockKey(key));
+    outcome.changes.Delete(engine::ColumnFamily::kLock, mvcc::LockKey(key));
   }
   return outcome;
 }

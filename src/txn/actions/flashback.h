@@ -10,28 +10,29 @@
 
 namespace rutile::txn {
 
-// Keys that shall be again what they were.
+// Restores keys to the state that they had at an earlier timestamp.
 struct FlashbackRequest {
   std::vector<std::string> keys = {};
-  Timestamp version = {};  // As of this.
-  Timestamp start = {};    // Of the flashback, which is a transaction like any other.
-  Timestamp commit = {};
-  std::size_t max_bytes = 0;  // Of changes, or a little more; at least one key is done.
+  Timestamp version = {};   // The timestamp to restore.
+  Timestamp start_ts = {};  // The flashback is a transaction with its own timestamps.
+  Timestamp commit_ts = {};
+  // A soft limit on the size of the changes. At least one key is always processed.
+  std::size_t max_bytes = 0;
 };
 
 struct FlashbackOutcome {
   Outcome outcome = {};
-  std::size_t done = 0;  // Of the keys, so many.
+  std::size_t done = 0;  // The number of keys processed, from the front.
 };
 
-// Writes what each key had at `version` once more, at `commit`: its value, or its deletion. Later
-// versions stay, and are read between the two. Keys that have a change at `commit` have been done
-// before.
+// Writes the state that each key had at `version`, a value or a delete, as a new version at
+// `commit_ts`. The versions in between are kept and stay readable at their timestamps. Keys that
+// already have a version at `commit_ts` are skipped, so the call is idempotent.
 //
-// Requires that no key is locked. Terms as for Prewrite().
+// REQUIRES: none of the keys is locked. The general contract of Prewrite() applies.
 Result<FlashbackOutcome> Flashback(mvcc::Reader& reader, const FlashbackRequest& request);
 
-// Rolls the transactions back that have a lock on the keys, whoever's they are, on these keys.
+// Rolls back every lock on `keys`, whichever transaction holds it.
 Result<Outcome> RollBackLocks(mvcc::Reader& reader, const std::vector<std::string>& keys);
 
 }  // namespace rutile::txn

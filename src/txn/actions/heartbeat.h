@@ -11,20 +11,21 @@ namespace rutile::txn {
 
 struct HeartbeatRequest {
   std::string primary = {};
-  Timestamp start = {};
+  Timestamp start_ts = {};
   std::uint64_t ttl_ms = 0;
-  // Of a pipelined transaction: it will not be committed below, and others are told so.
-  Timestamp min_commit = {};
+  // Only for pipelined transactions: a new lower bound on the commit_ts, which the client then
+  // broadcasts to all stores.
+  Timestamp min_commit_ts = {};
 };
 
 struct HeartbeatOutcome {
-  Outcome outcome = {};  // With at most one error.
+  Outcome outcome = {};  // Has at most one error.
   std::uint64_t ttl_ms = 0;
 };
 
-// The client of a long transaction lives: its primary lock's time to live becomes at least
-// `ttl_ms`, and is what is answered; its least commit timestamp likewise at least `min_commit`.
-// Fails when the lock is gone. Terms as for Prewrite().
+// Implements TxnHeartBeat, which keeps a long transaction alive. It raises the primary lock's TTL
+// to at least `ttl_ms` and returns the resulting TTL. For a pipelined transaction it also raises
+// min_commit_ts. Fails if the lock no longer exists. The general contract of Prewrite() applies.
 Result<HeartbeatOutcome> Heartbeat(mvcc::Reader& reader, const HeartbeatRequest& request);
 
 }  // namespace rutile::txn

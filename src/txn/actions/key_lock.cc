@@ -8,50 +8,51 @@
 
 namespace rutile::txn {
 
-using engine::Family;
+using engine::ColumnFamily;
 using mvcc::Lock;
 
 Result<KeyLock> KeyLock::Load(mvcc::Reader& reader, const std::string& key,
-                              mvcc::Timestamp transaction) {
+                              mvcc::Timestamp txn_start_ts) {
   KeyLock found(key);
   RUTILE_ASSIGN_OR_RETURN(std::optional<Lock> lock, reader.LoadLock(key));
   if (!lock) return found;
-  if (lock->kind != Lock::Kind::kShared && lock->start == transaction) {
+  if (lock->kind != Lock::Kind::kShared && lock->start_ts == txn_start_ts) {
     found.own_ = std::move(lock);
     return found;
   }
-  if (const Lock* own = lock->Of(transaction)) found.own_ = *own;
-  found.there_ = std::move(lock);
+  if (const Lock* own = lock->FindByStartTs(txn_start_ts)) found.own_ = *own;
+  found.other_ = std::move(lock);
   return found;
 }
 
 void KeyLock::Put(Lock lock, engine::WriteBatch* changes) const {
-  if (!own_ || !is_shared()) return PutAlone(lock, changes);
-  Lock all = *there_;
-  const auto place = std::ranges::find(all.holders, lock.start, &Lock::start);
-  *place = std::move(lock);
-  PutAlone(all, changes);
+  if (!own_ || !is_shared()) return Overwrite(lock, changes);
+  Lock shared_lock = *other_;
+  const auto it = std::ranges::find(shared_lock.holders, lock.start_ts, &Lock::start_ts);
+  *it = std::move(lock);
+  Overwrite(shared_lock, changes);
 }
 
-void KeyLock::PutAlone(const Lock& lock, engine::WriteBatch* changes) const {
-  changes->Put(Family::kLock, mvcc::LockKey(key_), mvcc::EncodeLock(lock));
+void KeyLock::Overwrite(const Lock& lock, engine::WriteBatch* changes) const {
+  changes->Put(ColumnFamily::kLock, mvcc::LockKey(key_), mvcc::EncodeLock(lock));
 }
 
 void KeyLock::Join(Lock lock, engine::WriteBatch* changes) const {
-  Lock all = is_shared() ? *there_ : Lock{.kind = Lock::Kind::kShared};
-  const auto place = std::ranges::upper_bound(all.holders, lock.start, {}, &Lock::start);
-  all.holders.insert(place, std::move(lock));
-  PutAlone(all, changes);
+  Lock shared_lock = is_shared() ? *other_ : Lock{.kind = Lock::Kind::kShared};
+  const auto it = std::ranges::upper_bound(shared_lock.holders, lock.start_ts, {}, &Lock::start_ts);
+  shared_lock.holders.insert(it, std::move(lock));
+  Overwrite(shared_lock, changes);
 }
 
 void KeyLock::Remove(engine::WriteBatch* changes) const {
-  if (is_shared() && there_->holders.size() > 1) {
-    Lock all = *there_;
-    std::erase_if(all.holders, [&](const Lock& holder) { return holder.start == own_->start; });
-    if (all.upgrader == own_->start) all.upgrader = {};
-    return PutAlone(all, changes);
+  if (is_shared() && other_->holders.size() > 1) {
+    Lock shared_lock = *other_;
+    std::erase_if(shared_lock.holders,
+                  [&](const Lock& holder) { return holder.start_ts == own_->start_ts; });
+    if (shared_lock.upgrader == own_->start_ts) shared_lock.upgrader = {};
+    return Overwrite(shared_lock, changes);
   }
-  changes->Delete(Family::kLock, mvcc::LockKey(key_));
+  changes->Delete(ColumnFamily::kLock, mvcc::LockKey(key_));
 }
 
 }  // namespace rutile::txn

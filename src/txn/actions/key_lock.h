@@ -10,30 +10,31 @@
 
 namespace rutile::txn {
 
-// The lock on a key as one transaction sees it: its own, which it may have together with others, or
-// what stands in its way. Changes are those of the whole record, made from what the reader shows.
+// The lock record of one key from the point of view of one transaction: its own lock, which may be
+// part of a shared lock, or the lock that blocks it. The mutating methods add a change of the whole
+// record to a batch. They build it from the loaded state, which they do not update.
 class KeyLock {
  public:
   static Result<KeyLock> Load(mvcc::Reader& reader, const std::string& key,
-                              mvcc::Timestamp transaction);
+                              mvcc::Timestamp txn_start_ts);
 
-  // The transaction's.
+  // Returns the transaction's own lock, if it has one.
   const std::optional<mvcc::Lock>& own() const { return own_; }
-  // Whether others have the key together with own(), or may have.
-  bool is_shared() const { return there_ && there_->kind == mvcc::Lock::Kind::kShared; }
-  // Of others, where the transaction has none; null: the key is free, or its own.
-  const mvcc::Lock* in_the_way() const { return own_ || !there_ ? nullptr : &*there_; }
-  // Only where it is shared: the whole of it.
-  const mvcc::Lock& shared() const { return *there_; }
+  // Returns whether the record is a shared lock, whether or not this transaction is a holder.
+  bool is_shared() const { return other_ && other_->kind == mvcc::Lock::Kind::kShared; }
+  // Returns the lock of other transactions, or null if the key is unlocked or own() is set.
+  const mvcc::Lock* blocking_lock() const { return own_ || !other_ ? nullptr : &*other_; }
+  // Returns the whole shared lock. REQUIRES: is_shared().
+  const mvcc::Lock& shared() const { return *other_; }
 
-  // Takes the place of own(), or is new on a free key.
+  // Replaces own(), or locks an unlocked key.
   void Put(mvcc::Lock lock, engine::WriteBatch* changes) const;
-  // Takes the place of everything.
-  void PutAlone(const mvcc::Lock& lock, engine::WriteBatch* changes) const;
-  // A new one beside those of others, or of the first to share the key. Requires that nobody has
-  // the key for himself.
+  // Replaces the whole record, including any other holders.
+  void Overwrite(const mvcc::Lock& lock, engine::WriteBatch* changes) const;
+  // Adds a holder to the shared lock, or creates a shared lock with one holder. REQUIRES: the key
+  // has no exclusive lock.
   void Join(mvcc::Lock lock, engine::WriteBatch* changes) const;
-  // own() goes.
+  // Removes own() and keeps any other holders.
   void Remove(engine::WriteBatch* changes) const;
 
  private:
@@ -41,7 +42,7 @@ class KeyLock {
 
   std::string key_;
   std::optional<mvcc::Lock> own_ = {};
-  std::optional<mvcc::Lock> there_ = {};  // Another's, or a shared one.
+  std::optional<mvcc::Lock> other_ = {};  // Another transaction's lock, or a shared lock.
 };
 
 }  // namespace rutile::txn

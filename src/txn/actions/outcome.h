@@ -14,133 +14,139 @@ namespace rutile::txn {
 using mvcc::KeyIsLocked;
 using mvcc::Timestamp;
 
-// Why an action cannot be carried out on a key. Answers that a client acts on, not failures: those
-// are a Status. Keys are users'.
+// The reasons why an action can fail on a key. They are normal results that the client acts on;
+// internal failures are reported as a Status. All keys are user keys.
 
-// Another transaction's commit came between, or this one was rolled back. Start anew.
+// Another transaction committed to the key, or this one was rolled back. The client must retry.
 struct WriteConflict {
   enum class Reason : std::uint8_t {
-    kOptimistic,  // `other_start` committed at `other_commit`, after this one's start.
-    kRolledBack,  // This transaction, by somebody who met its locks or looked for them.
-    // `other_commit` is above the timestamp at which a pessimistic lock was asked for: ask again at
-    // a later one, and read again what the statement depends on.
+    kOptimistic,  // The other transaction committed after `start_ts`.
+    kRolledBack,  // Another client has rolled this transaction back.
+    // `conflict_commit_ts` is above the for_update_ts of a pessimistic lock request. The client
+    // retries the statement, including its reads, with a newer for_update_ts.
     kPessimisticRetry,
-    kDeferredConstraint,  // As kOptimistic, where a pessimistic transaction left it to its end.
+    // Like kOptimistic, on a key whose check a pessimistic transaction deferred to its prewrite.
+    kDeferredConstraint,
   };
   std::string key = {};
-  std::string primary = {};  // Of this transaction, as are `key` and `start`.
-  Timestamp start = {};
-  Timestamp other_start = {};
-  Timestamp other_commit = {};
+  std::string primary = {};  // `primary` and `start_ts` are this transaction's.
+  Timestamp start_ts = {};
+  Timestamp conflict_start_ts = {};
+  Timestamp conflict_commit_ts = {};
   Reason reason = Reason::kOptimistic;
 };
-// The key was not to exist, and does.
+// The key exists although the request required that it does not.
 struct AlreadyExists {
   std::string key = {};
-  Timestamp existing_commit = {};  // Zero: by an earlier flush of this very transaction.
+  // Zero if an earlier flush of the same transaction wrote the key.
+  Timestamp existing_commit_ts = {};
 };
-// Readers were told that the commit would not come below `min_commit`. Commit at a later one.
-struct CommitTooEarly {
+// Readers were promised that the transaction would not commit below `min_commit_ts`. The client
+// retries with a newer commit_ts.
+struct CommitTsExpired {
   std::string key = {};
-  Timestamp start = {};
-  Timestamp commit = {};
-  Timestamp min_commit = {};
+  Timestamp start_ts = {};
+  Timestamp commit_ts = {};
+  Timestamp min_commit_ts = {};
 };
-// A prewrite of a key that its transaction should have locked, and that it has not, or at another
-// timestamp: somebody lost patience with the transaction, or a request for the lock was lost. And
-// the key may have been changed since.
+// A prewrite found the transaction's pessimistic lock missing or at another for_update_ts, and the
+// key may have changed since. Either another client removed the lock after its TTL, or the lock was
+// lost.
 struct PessimisticLockNotFound {
   std::string key = {};
-  Timestamp start = {};
+  Timestamp start_ts = {};
 };
-// A request for a pessimistic lock of a transaction that was rolled back on the key: no later
-// timestamp helps it.
-struct LockAfterRollback {
+// A pessimistic lock was requested on a key where the transaction is rolled back. A newer
+// for_update_ts does not help.
+struct PessimisticLockRolledBack {
   std::string key = {};
-  Timestamp start = {};
+  Timestamp start_ts = {};
 };
-// The transaction asks for a key for itself that it shares, and `owner`, who shares it too, has
-// done so before: each would wait for the other.
+// The transaction tried to upgrade its shared lock, but the holder `owner` is already waiting to do
+// the same. The two would deadlock.
 struct LockUpgradeConflict {
   std::string key = {};
-  Timestamp start = {};
+  Timestamp start_ts = {};
   Timestamp owner = {};
 };
-// Likewise, and while it waited for the others its own part of the lock was taken away: somebody
-// may have written the key since.
+// The transaction lost its shared lock while it waited to upgrade it, so the key may have changed.
 struct SharedLockLost {
   std::string key = {};
-  Timestamp start = {};
+  Timestamp start_ts = {};
 };
-// A commit without the lock of its prewrite, and without a commit: it was rolled back or never
-// prewritten.
+// A commit found neither the transaction's lock nor its commit record. The key was rolled back or
+// never prewritten.
 struct LockNotFound {
   std::string key = {};
-  Timestamp start = {};
+  Timestamp start_ts = {};
 };
-// A rollback of what is committed.
+// A rollback found that the transaction is committed.
 struct AlreadyCommitted {
   std::string key = {};
-  Timestamp commit = {};
+  Timestamp commit_ts = {};
 };
 
-// Nothing is known of the transaction at its primary key: its prewrite has not come, or was lost.
+// The primary key has no trace of the transaction. Its prewrite has not arrived or was lost.
 struct TransactionNotFound {
   std::string primary = {};
-  Timestamp start = {};
+  Timestamp start_ts = {};
 };
-// What was taken for the transaction's primary key is another of its keys: `lock` names the right
-// one. Whoever asks by a lock of old must not decide the transaction here.
+// The key is not the transaction's primary, and `lock` names the real one. The caller followed a
+// stale lock and must not decide the transaction's status from this key.
 struct PrimaryMismatch {
   std::string key = {};
   mvcc::Lock lock = {};
 };
 
-// What a client claims to know of a key that it writes, and what is there instead.
+// A client's assertion about a key that it writes.
 enum class Assertion : std::uint8_t { kNone, kExists, kAbsent };
+// A client's assertion is false.
 struct AssertionFailed {
   std::string key = {};
-  Timestamp start = {};
+  Timestamp start_ts = {};
   Assertion assertion = Assertion::kNone;
-  // The newest put or deletion; zero: there is none.
-  Timestamp existing_start = {};
-  Timestamp existing_commit = {};
+  // The key's newest put or delete. Both are zero if there is none.
+  Timestamp existing_start_ts = {};
+  Timestamp existing_commit_ts = {};
 };
 
-// One transaction waits for another.
+// An edge of the wait-for graph. Transactions are identified by start_ts.
 struct WaitFor {
   Timestamp waiter = {};
   Timestamp holder = {};
   std::string key = {};
-  std::uint64_t key_hash = 0;  // Fingerprint64 of the key: clients compare it with their keys'.
-  std::string tag = {};        // What the waiter's client calls its statement; not looked at.
+  // Fingerprint64 of the key. Clients compare it with the hashes of their keys.
+  std::uint64_t key_hash = 0;
+  std::string tag = {};  // The client's opaque label for the waiting statement.
 
   friend bool operator==(const WaitFor&, const WaitFor&) = default;
 };
-// To wait for the lock would be to wait for oneself.
+// Waiting for the lock would close a cycle in the wait-for graph.
 struct Deadlock {
-  std::string key = {};   // That was asked for,
-  Timestamp holder = {};  // and who has it.
-  WaitFor closing = {};   // Who waits for the transaction that asked, and for which key of it.
-  // Each waits for the next one: from `holder`, by way of `closing`, to the request itself.
+  std::string key = {};   // The requested key.
+  Timestamp holder = {};  // The transaction that holds it.
+  // The edge that leads back to the requesting transaction, with the key that it waits for.
+  WaitFor closing = {};
+  // The cycle in order. It starts at `holder` and ends with `closing` and then the request itself.
   std::vector<WaitFor> chain = {};
 
   friend bool operator==(const Deadlock&, const Deadlock&) = default;
 };
 
-using KeyError =
-    std::variant<KeyIsLocked, WriteConflict, AlreadyExists, CommitTooEarly, LockNotFound,
-                 AlreadyCommitted, TransactionNotFound, PrimaryMismatch, PessimisticLockNotFound,
-                 LockAfterRollback, LockUpgradeConflict, SharedLockLost, Deadlock, AssertionFailed>;
+using KeyError = std::variant<KeyIsLocked, WriteConflict, AlreadyExists, CommitTsExpired,
+                              LockNotFound, AlreadyCommitted, TransactionNotFound, PrimaryMismatch,
+                              PessimisticLockNotFound, PessimisticLockRolledBack,
+                              LockUpgradeConflict, SharedLockLost, Deadlock, AssertionFailed>;
 
-// What an action comes to. With errors, nothing is to be written; otherwise `changes` (which may be
-// empty when all has been done before) are, in one step.
+// The result of an action. If there are errors, nothing may be written. Otherwise `changes` must be
+// written atomically; it is empty if the request has already been carried out.
 struct Outcome {
   std::vector<KeyError> errors = {};  // In the order of the request's keys.
   engine::WriteBatch changes = {};
 };
 
-// OK for keys that an action can take: at least one, and none twice. `what` is for the message.
+// Returns kInvalidArgument if `keys` is empty or has duplicates. `what` names the action in the
+// error message.
 Status CheckKeys(const std::vector<std::string>& keys, const char* what);
 
 }  // namespace rutile::txn

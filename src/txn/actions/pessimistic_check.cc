@@ -11,82 +11,84 @@ using mvcc::Write;
 using Check = Mutation::Check;
 
 KeyError NotFound(const PrewriteRequest& request, const Mutation& mutation) {
-  return PessimisticLockNotFound{.key = mutation.key, .start = request.start};
+  return PessimisticLockNotFound{.key = mutation.key, .start_ts = request.start_ts};
 }
 
-// Why the records keep the transaction from a key that no lock protects.
+// Checks the write records of a key that has no pessimistic lock for a rollback or a conflict.
 Result<std::optional<KeyError>> CheckRecords(mvcc::Reader& reader, const PrewriteRequest& request,
                                              const Mutation& mutation) {
   const bool from_start = mutation.check == Check::kConstraint;
   WriteConflict conflict = {
-      .key = mutation.key, .primary = request.primary, .start = request.start};
+      .key = mutation.key, .primary = request.primary, .start_ts = request.start_ts};
   RUTILE_ASSIGN_OR_RETURN(const bool rolled_back,
-                          WasRolledBack(reader, mutation.key, request.start));
+                          WasRolledBack(reader, mutation.key, request.start_ts));
   if (rolled_back) {
-    conflict.other_start = conflict.other_commit = request.start;
+    conflict.conflict_start_ts = conflict.conflict_commit_ts = request.start_ts;
     conflict.reason = WriteConflict::Reason::kRolledBack;
     return std::optional<KeyError>(std::move(conflict));
   }
   RUTILE_ASSIGN_OR_RETURN(
       const std::optional<mvcc::Version> newer,
-      NewestChange(reader, mutation.key, from_start ? request.start : request.for_update));
+      NewestChange(reader, mutation.key, from_start ? request.start_ts : request.for_update_ts));
   if (!newer) return std::optional<KeyError>();
   if (!from_start) return std::optional(NotFound(request, mutation));
-  conflict.other_start = newer->write.start;
-  conflict.other_commit = newer->commit;
+  conflict.conflict_start_ts = newer->write.start_ts;
+  conflict.conflict_commit_ts = newer->commit_ts;
   conflict.reason = WriteConflict::Reason::kDeferredConstraint;
   return std::optional<KeyError>(std::move(conflict));
 }
 
-// A lock that is not there: it was lost, or somebody lost patience. If nobody has been at the key
-// since the transaction's start, what it read of it under the lock is still true.
+// Handles a missing pessimistic lock, which was lost or removed after its TTL. If the key has no
+// record at or above start_ts, what the transaction read under the lock is still valid.
 Result<std::optional<KeyError>> CheckWithoutLock(mvcc::Reader& reader,
                                                  const PrewriteRequest& request,
                                                  const Mutation& mutation) {
   RUTILE_ASSIGN_OR_RETURN(const std::optional<mvcc::Version> newest,
                           reader.NewestRecord(mutation.key, mvcc::kMaxTimestamp));
-  if (!newest || newest->commit < request.start) return std::optional<KeyError>();
+  if (!newest || newest->commit_ts < request.start_ts) return std::optional<KeyError>();
   return std::optional(NotFound(request, mutation));
 }
 
 Result<std::optional<KeyError>> FindError(mvcc::Reader& reader, const PrewriteRequest& request,
-                                          const Mutation& mutation, const KeyLock& at) {
-  // Nothing stands in for a lock that others have had, too: they leave records there.
+                                          const Mutation& mutation, const KeyLock& key_lock) {
+  // A missing shared lock cannot be replaced by a check of the records, because the other holders
+  // leave records too.
   const bool is_shared = mutation.kind == Mutation::Kind::kSharedLock;
-  if (is_shared && !at.own()) return std::optional(NotFound(request, mutation));
+  if (is_shared && !key_lock.own()) return std::optional(NotFound(request, mutation));
   const bool must_be_locked = is_shared || mutation.check == Check::kLocked;
-  if (const Lock* other = at.in_the_way()) {
+  if (const Lock* other = key_lock.blocking_lock()) {
     if (must_be_locked) return std::optional(NotFound(request, mutation));
     KeyIsLocked locked = {.key = mutation.key, .lock = *other};
-    // What protects such a key is locked elsewhere by this transaction. So the other one cannot be
-    // alive: without a time to live, clients end it whatever its age.
+    // This transaction holds the lock on another key that protects this one, so the other
+    // transaction cannot be alive. A TTL of zero makes clients resolve its lock immediately.
     if (mutation.check == Check::kNone) locked.lock.ttl_ms = 0;
     return std::optional<KeyError>(std::move(locked));
   }
   if (!must_be_locked) return CheckRecords(reader, request, mutation);
-  if (!at.own()) return CheckWithoutLock(reader, request, mutation);
-  const std::optional<Timestamp>& expected = mutation.locked_for_update;
-  if (!expected || *expected == at.own()->for_update) return std::optional<KeyError>();
+  if (!key_lock.own()) return CheckWithoutLock(reader, request, mutation);
+  const std::optional<Timestamp>& expected = mutation.expected_for_update_ts;
+  if (!expected || *expected == key_lock.own()->for_update_ts) return std::optional<KeyError>();
   return std::optional(NotFound(request, mutation));
 }
 
 }  // namespace
 
 Result<PessimisticCheck> CheckPessimistic(mvcc::Reader& reader, const PrewriteRequest& request,
-                                          const Mutation& mutation, const KeyLock& at) {
+                                          const Mutation& mutation, const KeyLock& key_lock) {
   PessimisticCheck check;
-  RUTILE_ASSIGN_OR_RETURN(check.error, FindError(reader, request, mutation, at));
+  RUTILE_ASSIGN_OR_RETURN(check.error, FindError(reader, request, mutation, key_lock));
   if (!check.error) return check;
-  // What came after its commit is no reason to fail.
-  RUTILE_ASSIGN_OR_RETURN(const mvcc::Fate fate, reader.FateOf(mutation.key, request.start));
-  if (const auto* committed = std::get_if<mvcc::Committed>(&fate)) {
-    check = PessimisticCheck{.committed = committed->commit};
+  // If the transaction has already committed the key, later changes are no reason to fail.
+  RUTILE_ASSIGN_OR_RETURN(const mvcc::TxnCommitRecord txn_record,
+                          reader.GetTxnCommitRecord(mutation.key, request.start_ts));
+  if (const auto* committed = std::get_if<mvcc::Committed>(&txn_record)) {
+    check = PessimisticCheck{.committed = committed->commit_ts};
   }
   return check;
 }
 
-Result<bool> WasRolledBack(mvcc::Reader& reader, const std::string& key, Timestamp start) {
-  RUTILE_ASSIGN_OR_RETURN(const std::optional<Write> record, reader.RecordAt(key, start));
+Result<bool> WasRolledBack(mvcc::Reader& reader, const std::string& key, Timestamp start_ts) {
+  RUTILE_ASSIGN_OR_RETURN(const std::optional<Write> record, reader.RecordAt(key, start_ts));
   return record && (record->kind == Write::Kind::kRollback || record->has_overlapped_rollback);
 }
 
@@ -94,9 +96,9 @@ Result<std::optional<mvcc::Version>> NewestChange(mvcc::Reader& reader, const st
                                                   Timestamp since) {
   for (Timestamp at = mvcc::kMaxTimestamp; at > since;) {
     RUTILE_ASSIGN_OR_RETURN(std::optional<mvcc::Version> record, reader.NewestRecord(key, at));
-    if (!record || record->commit <= since) break;
+    if (!record || record->commit_ts <= since) break;
     if (record->write.kind != Write::Kind::kRollback) return record;
-    at = record->commit.Prev();
+    at = record->commit_ts.Prev();
   }
   return std::optional<mvcc::Version>();
 }

@@ -10,21 +10,23 @@
 
 namespace rutile::txn {
 
-// What a key says to the prewrite of a pessimistic transaction.
+// The result of checking one key for the prewrite of a pessimistic transaction.
 struct PessimisticCheck {
-  Timestamp committed = {};  // Not zero: by this very transaction, the request comes twice.
+  // The commit_ts if this transaction has already committed the key, so the request is a duplicate.
+  Timestamp committed = {};
   std::optional<KeyError> error = {};
 };
 
-// `at` is the lock on the mutation's key, of which this transaction has none that is prewritten.
-// Terms as for Prewrite().
+// Checks whether the mutation may be prewritten, according to its Mutation::Check. REQUIRES:
+// `key_lock` is the lock on the mutation's key and contains no prewritten lock of this transaction.
+// The general contract of Prewrite() applies.
 Result<PessimisticCheck> CheckPessimistic(mvcc::Reader& reader, const PrewriteRequest& request,
-                                          const Mutation& mutation, const KeyLock& at);
+                                          const Mutation& mutation, const KeyLock& key_lock);
 
-// Whether the transaction was rolled back on the key.
-Result<bool> WasRolledBack(mvcc::Reader& reader, const std::string& key, Timestamp start);
+// Returns whether the transaction was rolled back on the key.
+Result<bool> WasRolledBack(mvcc::Reader& reader, const std::string& key, Timestamp start_ts);
 
-// The newest record above `since` that tells of more than a rollback.
+// Returns the newest write record above `since` that is not a rollback.
 Result<std::optional<mvcc::Version>> NewestChange(mvcc::Reader& reader, const std::string& key,
                                                   Timestamp since);
 

@@ -16,11 +16,11 @@ using mvcc::Write;
 
 Status CheckRequest(const PessimisticLockRequest& request, Timestamp safe_point) {
   const auto invalid = [](const char* what) { return Status(Code::kInvalidArgument, what); };
-  if (request.start.IsZero()) return invalid("pessimistic lock at timestamp zero");
+  if (request.start_ts.IsZero()) return invalid("pessimistic lock at timestamp zero");
   if (request.primary.empty()) return invalid("pessimistic lock without a primary");
-  // Its own rollback may have been removed.
-  RUTILE_RETURN_IF_ERROR(mvcc::CheckNotCollected(request.start, safe_point));
-  if (request.for_update.IsZero()) return invalid("pessimistic lock without a for_update_ts");
+  // Below the safe point, GC may have removed the transaction's own rollback record.
+  RUTILE_RETURN_IF_ERROR(mvcc::CheckSafePoint(request.start_ts, safe_point));
+  if (request.for_update_ts.IsZero()) return invalid("pessimistic lock without a for_update_ts");
   if (request.lock_only_if_exists && !request.return_values) {
     return invalid("a lock of what exists only is asked for without its value");
   }
@@ -31,86 +31,93 @@ KeyError ConflictWith(const PessimisticLockRequest& request, const std::string& 
                       const Version& newer) {
   return WriteConflict{.key = key,
                        .primary = request.primary,
-                       .start = request.start,
-                       .other_start = newer.write.start,
-                       .other_commit = newer.commit,
+                       .start_ts = request.start_ts,
+                       .conflict_start_ts = newer.write.start_ts,
+                       .conflict_commit_ts = newer.commit_ts,
                        .reason = WriteConflict::Reason::kPessimisticRetry};
 }
 
-// One key of a request, and what is found out about it.
+// Acquires the pessimistic lock on one key of a request. Run() checks for other holders, then for
+// write conflicts, then the key's value, and finally adds the lock to the changes.
 class KeyLocker {
  public:
-  // `at` is what the transaction sees of the key's lock.
   KeyLocker(mvcc::Reader& reader, const PessimisticLockRequest& request,
-            const PessimisticLockRequest::Key& asked, const KeyLock& at)
-      : reader_(reader), request_(request), asked_(asked), key_(asked.key), at_(at) {}
+            const PessimisticLockRequest::Key& requested, const KeyLock& key_lock)
+      : reader_(reader),
+        request_(request),
+        requested_(requested),
+        key_(requested.key),
+        key_lock_(key_lock) {}
 
   Status Run(PessimisticLockOutcome* result) {
-    std::optional<KeyError> error = FindOthers(&result->closing);
+    std::optional<KeyError> error = CheckOtherHolders(&result->closing);
     if (!error) {
       RUTILE_ASSIGN_OR_RETURN(error, FindConflict());
     }
     if (!error) {
-      RUTILE_ASSIGN_OR_RETURN(error, LookAtValue());
+      RUTILE_ASSIGN_OR_RETURN(error, CheckAndLoadValue());
     }
     if (error) {
       result->outcome.errors.push_back(*std::move(error));
       return {};
     }
     AddLock(&result->outcome.changes);
-    result->keys.push_back(std::move(answer_));
+    result->keys.push_back(std::move(locked_key_));
     return {};
   }
 
  private:
-  const std::optional<Lock>& own() const { return at_.own(); }
-  // Whether it shares the key, and asks for it alone. A request for what is prewritten comes late.
-  bool Upgrades() const {
-    return own() && at_.is_shared() && !asked_.is_shared && own()->kind == Lock::Kind::kPessimistic;
+  const std::optional<Lock>& own() const { return key_lock_.own(); }
+  // Returns whether the request upgrades a shared lock to an exclusive one. If the transaction's
+  // lock is already prewritten, the request is merely late.
+  bool IsUpgrade() const {
+    return own() && key_lock_.is_shared() && !requested_.is_shared &&
+           own()->kind == Lock::Kind::kPessimistic;
   }
 
-  // Who has the key in a way that leaves no room for this one.
-  std::optional<KeyError> FindOthers(engine::WriteBatch* closing) const {
-    if (asked_.must_have_share && !own()) {
-      return SharedLockLost{.key = key_, .start = request_.start};
+  // Returns an error if the locks of other transactions are incompatible with the request.
+  std::optional<KeyError> CheckOtherHolders(engine::WriteBatch* closing) const {
+    if (requested_.must_hold_shared_lock && !own()) {
+      return SharedLockLost{.key = key_, .start_ts = request_.start_ts};
     }
-    if (const Lock* other = at_.in_the_way()) {
-      const bool may_join = at_.is_shared() && !other->is_closed;
-      if (may_join && asked_.is_shared && other->holders.size() < kMostSharers) return std::nullopt;
+    if (const Lock* other = key_lock_.blocking_lock()) {
+      const bool may_join = key_lock_.is_shared() && !other->is_closed;
+      if (may_join && requested_.is_shared && other->holders.size() < kMaxSharedLockHolders)
+        return std::nullopt;
       KeyIsLocked locked{.key = key_, .lock = *other};
-      if (may_join && !asked_.is_shared) locked.lock = Close({}, closing);
+      if (may_join && !requested_.is_shared) locked.lock = CloseSharedLock({}, closing);
       return locked;
     }
-    if (!Upgrades() || at_.shared().holders.size() == 1) return std::nullopt;
-    const Timestamp upgrader = at_.shared().upgrader;
-    if (!upgrader.IsZero() && upgrader != request_.start) {
-      return LockUpgradeConflict{.key = key_, .start = request_.start, .owner = upgrader};
+    if (!IsUpgrade() || key_lock_.shared().holders.size() == 1) return std::nullopt;
+    const Timestamp upgrader = key_lock_.shared().upgrader;
+    if (!upgrader.IsZero() && upgrader != request_.start_ts) {
+      return LockUpgradeConflict{.key = key_, .start_ts = request_.start_ts, .owner = upgrader};
     }
-    KeyIsLocked locked{.key = key_, .lock = at_.shared()};
-    if (upgrader.IsZero()) locked.lock = Close(request_.start, closing);
-    // It waits for the others alone.
+    KeyIsLocked locked{.key = key_, .lock = key_lock_.shared()};
+    if (upgrader.IsZero()) locked.lock = CloseSharedLock(request_.start_ts, closing);
+    // An upgrade waits only for the other holders.
     std::erase_if(locked.lock.holders,
-                  [&](const Lock& holder) { return holder.start == request_.start; });
+                  [&](const Lock& holder) { return holder.start_ts == request_.start_ts; });
     return locked;
   }
 
-  // Returns the lock as it is then.
-  Lock Close(Timestamp upgrader, engine::WriteBatch* closing) const {
-    Lock closed = at_.shared();
+  // Stops new holders from joining the shared lock, and returns the updated lock.
+  Lock CloseSharedLock(Timestamp upgrader, engine::WriteBatch* closing) const {
+    Lock closed = key_lock_.shared();
     closed.is_closed = true;
     closed.upgrader = std::max(closed.upgrader, upgrader);
-    at_.PutAlone(closed, closing);
+    key_lock_.Overwrite(closed, closing);
     return closed;
   }
 
-  // Decides as of when the key is locked.
+  // Checks for a write conflict or a rollback, and sets locked_at_.
   Result<std::optional<KeyError>> FindConflict() {
-    locked_at_ = request_.for_update;
-    RUTILE_ASSIGN_OR_RETURN(newer_, NewestChange(reader_, key_, request_.for_update));
-    if (own() && at_.is_shared()) {
-      // Beside its lock the others commit that they have had theirs, and nothing else. Who has the
-      // key alone from now on commits above that.
-      if (newer_ && Upgrades()) locked_at_ = newer_->commit;
+    locked_at_ = request_.for_update_ts;
+    RUTILE_ASSIGN_OR_RETURN(newer_, NewestChange(reader_, key_, request_.for_update_ts));
+    if (own() && key_lock_.is_shared()) {
+      // While this transaction shares the lock, other holders can only commit lock records, which
+      // are not conflicts. An upgraded lock must still commit above them.
+      if (newer_ && IsUpgrade()) locked_at_ = newer_->commit_ts;
       newer_.reset();
       return std::optional<KeyError>();
     }
@@ -118,78 +125,82 @@ class KeyLocker {
       return std::optional(ConflictWith(request_, key_, *newer_));
     }
     if (newer_) {
-      // The request may come late, after its own commit, which others have followed. It must not
-      // take the key again: who met such a lock would take the transaction for undecided.
-      RUTILE_ASSIGN_OR_RETURN(const mvcc::Fate fate, reader_.FateOf(key_, request_.start));
-      if (std::holds_alternative<mvcc::Committed>(fate)) {
+      // The request may be late, arriving after its own commit and after later commits by others.
+      // It must not lock the key again, or the transaction would appear to be undecided.
+      RUTILE_ASSIGN_OR_RETURN(const mvcc::TxnCommitRecord txn_record,
+                              reader_.GetTxnCommitRecord(key_, request_.start_ts));
+      if (std::holds_alternative<mvcc::Committed>(txn_record)) {
         return std::optional(ConflictWith(request_, key_, *newer_));
       }
-      locked_at_ = newer_->commit;
+      locked_at_ = newer_->commit_ts;
     }
-    // What was locked with a conflict before: the answer may have been lost.
+    // The key may already be locked with conflict by an earlier attempt whose response was lost.
     if (own() && request_.allow_lock_with_conflict) {
-      locked_at_ = std::max(locked_at_, own()->for_update);
+      locked_at_ = std::max(locked_at_, own()->for_update_ts);
     }
-    has_conflict_ = locked_at_ > request_.for_update;
+    has_conflict_ = locked_at_ > request_.for_update_ts;
     if (own()) return std::optional<KeyError>();
-    RUTILE_ASSIGN_OR_RETURN(const bool rolled_back, WasRolledBack(reader_, key_, request_.start));
+    RUTILE_ASSIGN_OR_RETURN(const bool rolled_back,
+                            WasRolledBack(reader_, key_, request_.start_ts));
     if (!rolled_back) return std::optional<KeyError>();
-    return std::optional<KeyError>(LockAfterRollback{.key = key_, .start = request_.start});
+    return std::optional<KeyError>(
+        PessimisticLockRolledBack{.key = key_, .start_ts = request_.start_ts});
   }
 
-  Result<std::optional<KeyError>> LookAtValue() {
+  Result<std::optional<KeyError>> CheckAndLoadValue() {
     const bool wants_value = request_.return_values || has_conflict_;
-    if (!wants_value && !request_.check_existence && !asked_.must_not_exist) {
+    if (!wants_value && !request_.check_existence && !requested_.must_not_exist) {
       return std::optional<KeyError>();
     }
     RUTILE_ASSIGN_OR_RETURN(const std::optional<Version> version,
                             reader_.NewestVersion(key_, locked_at_));
-    answer_.exists = version && version->write.kind == Write::Kind::kPut;
+    locked_key_.exists = version && version->write.kind == Write::Kind::kPut;
     if (has_conflict_) {
-      answer_.locked_with_conflict_at = locked_at_;
-    } else if (asked_.must_not_exist && answer_.exists) {
+      locked_key_.locked_with_conflict_at = locked_at_;
+    } else if (requested_.must_not_exist && locked_key_.exists) {
       return std::optional<KeyError>(
-          AlreadyExists{.key = key_, .existing_commit = version->commit});
+          AlreadyExists{.key = key_, .existing_commit_ts = version->commit_ts});
     }
-    if (!answer_.exists && request_.lock_only_if_exists && newer_) {
-      // There would be no lock that keeps the absence true.
+    if (!locked_key_.exists && request_.lock_only_if_exists && newer_) {
+      // No lock would be taken to keep the key absent, so the newer commit must be reported.
       return std::optional(ConflictWith(request_, key_, *newer_));
     }
-    if (answer_.exists && wants_value) {
-      RUTILE_ASSIGN_OR_RETURN(answer_.value, reader_.LoadValue(key_, version->write));
+    if (locked_key_.exists && wants_value) {
+      RUTILE_ASSIGN_OR_RETURN(locked_key_.value, reader_.LoadValue(key_, version->write));
     }
     return std::optional<KeyError>();
   }
 
   void AddLock(engine::WriteBatch* changes) const {
-    if (request_.lock_only_if_exists && !answer_.exists) return;
-    if (own() && own()->kind != Lock::Kind::kPessimistic) return;  // Prewritten: it comes late.
-    if (own() && own()->for_update >= locked_at_ && !Upgrades()) return;
+    if (request_.lock_only_if_exists && !locked_key_.exists) return;
+    // The key is already prewritten, so this request is late.
+    if (own() && own()->kind != Lock::Kind::kPessimistic) return;
+    if (own() && own()->for_update_ts >= locked_at_ && !IsUpgrade()) return;
     Lock lock = {.kind = Lock::Kind::kPessimistic,
                  .primary = request_.primary,
-                 .start = request_.start,
+                 .start_ts = request_.start_ts,
                  .ttl_ms = request_.ttl_ms,
-                 .min_commit = request_.min_commit,
-                 .for_update = locked_at_};
+                 .min_commit_ts = request_.min_commit_ts,
+                 .for_update_ts = locked_at_};
     if (own()) {
       lock.ttl_ms = std::max(lock.ttl_ms, own()->ttl_ms);
-      lock.min_commit = std::max(lock.min_commit, own()->min_commit);
-      lock.for_update = std::max(lock.for_update, own()->for_update);
+      lock.min_commit_ts = std::max(lock.min_commit_ts, own()->min_commit_ts);
+      lock.for_update_ts = std::max(lock.for_update_ts, own()->for_update_ts);
     }
-    if (Upgrades()) return at_.PutAlone(lock, changes);
-    if (asked_.is_shared && !own()) return at_.Join(std::move(lock), changes);
-    at_.Put(std::move(lock), changes);
+    if (IsUpgrade()) return key_lock_.Overwrite(lock, changes);
+    if (requested_.is_shared && !own()) return key_lock_.Join(std::move(lock), changes);
+    key_lock_.Put(std::move(lock), changes);
   }
 
   mvcc::Reader& reader_;
   const PessimisticLockRequest& request_;
-  const PessimisticLockRequest::Key& asked_;
+  const PessimisticLockRequest::Key& requested_;
   const std::string& key_;
-  const KeyLock& at_;
-  std::optional<Version> newer_ = {};  // What was committed above `for_update`.
-  Timestamp locked_at_ = {};
-  bool has_conflict_ = false;  // It is locked as of a commit that its client does not know.
-  LockedKey answer_ = {};
+  const KeyLock& key_lock_;
+  std::optional<Version> newer_ = {};  // The newest commit above `for_update_ts`.
+  Timestamp locked_at_ = {};           // The for_update_ts that the lock gets.
+  bool has_conflict_ = false;  // The key is locked at a commit that the client has not seen.
+  LockedKey locked_key_ = {};
 };
 
 }  // namespace
@@ -206,8 +217,9 @@ Result<PessimisticLockOutcome> PessimisticLock(mvcc::Reader& reader,
   RUTILE_RETURN_IF_ERROR(CheckRequest(request, reader.safe_point()));
   PessimisticLockOutcome result;
   for (const auto& key : request.keys) {
-    RUTILE_ASSIGN_OR_RETURN(const KeyLock at, KeyLock::Load(reader, key.key, request.start));
-    RUTILE_RETURN_IF_ERROR(KeyLocker(reader, request, key, at).Run(&result));
+    RUTILE_ASSIGN_OR_RETURN(const KeyLock key_lock,
+                            KeyLock::Load(reader, key.key, request.start_ts));
+    RUTILE_RETURN_IF_ERROR(KeyLocker(reader, request, key, key_lock).Run(&result));
   }
   if (!result.outcome.errors.empty()) {
     result.outcome.changes.Clear();

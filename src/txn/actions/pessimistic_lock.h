@@ -12,65 +12,69 @@
 
 namespace rutile::txn {
 
-// So many transactions may share a key: each that comes or goes writes all of them anew. The next
-// one waits, as for somebody who has the key alone.
-inline constexpr std::size_t kMostSharers = 256;
+// The maximum number of holders of a shared lock. It is bounded because every change rewrites the
+// whole record. Further requests wait as they would for an exclusive lock.
+inline constexpr std::size_t kMaxSharedLockHolders = 256;
 
 struct PessimisticLockRequest {
   struct Key {
     std::string key = {};
     bool must_not_exist = false;
-    // Others who ask so may have the key at the same time; nobody can write it.
+    // Requests a shared lock, which other shared requests may join and which blocks all writes.
     bool is_shared = false;
-    // The transaction had the key together with others when it asked for it alone, and has waited
-    // for them since.
-    bool must_have_share = false;
+    // Set on the retry of an upgrade that has waited for the other holders. The request fails with
+    // SharedLockLost if the transaction's shared lock is gone.
+    bool must_hold_shared_lock = false;
   };
   std::vector<Key> keys = {};
   std::string primary = {};
-  Timestamp start = {};
-  Timestamp for_update = {};  // As of when the client knows the keys. It may precede `start`.
-  std::uint64_t ttl_ms = 0;   // After `start`, as in every lock.
-  Timestamp min_commit = {};
+  Timestamp start_ts = {};
+  // The timestamp at which the client has read the keys. It may be below `start_ts`.
+  Timestamp for_update_ts = {};
+  std::uint64_t ttl_ms = 0;  // Counted from `start_ts`, as in every lock.
+  Timestamp min_commit_ts = {};
   bool return_values = false;
   bool check_existence = false;
-  bool lock_only_if_exists = false;  // Only with `return_values`.
-  // A commit above `for_update` is no conflict: the key is locked as of that commit.
+  bool lock_only_if_exists = false;  // Requires `return_values`.
+  // If true, a commit above `for_update_ts` is not a conflict, and the key is locked at that
+  // commit_ts instead.
   bool allow_lock_with_conflict = false;
 };
 
-// Which are asked for, in the order of the request.
+// Returns the keys in request order.
 std::vector<std::string> KeysOf(const PessimisticLockRequest& request);
 
-// What is told of a key that is locked.
+// The result for one successfully locked key.
 struct LockedKey {
-  bool exists = false;                     // As far as it was asked for.
-  std::optional<std::string> value = {};   // Likewise; always where it was locked with conflict.
-  Timestamp locked_with_conflict_at = {};  // Not zero: above `for_update`, by that commit.
+  bool exists = false;  // Valid only if the request had to read the key.
+  // Set if the key exists and either `return_values` is true or it was locked with conflict.
+  std::optional<std::string> value = {};
+  // If nonzero, the commit_ts above `for_update_ts` at which the key was locked.
+  Timestamp locked_with_conflict_at = {};
 
   friend bool operator==(const LockedKey&, const LockedKey&) = default;
 };
 
 struct PessimisticLockOutcome {
   Outcome outcome = {};
-  std::vector<LockedKey> keys = {};  // In the order of the request; empty with errors.
-  // For a request that goes on to wait, though it has failed: nobody else joins those who share the
-  // keys that it wants alone.
+  std::vector<LockedKey> keys = {};  // In request order. Empty if there are errors.
+  // The changes to write if the request is blocked and is going to wait. They close the shared
+  // locks on the keys that it wants exclusively, so that no new holder joins.
   engine::WriteBatch closing = {};
 };
 
-// Takes keys before their transaction knows what it will write, so that what it reads of them is
-// still true when it commits. Nobody else can write them from then on, or lock them unless all who
-// do share them; readers pass.
+// Locks keys before the transaction knows what it will write, so that what it reads from them stays
+// valid until it commits. Other transactions can then neither write nor lock the keys, unless all
+// the locks are shared. Readers are not blocked.
 //
-// Who shares a key can ask for it alone, and has it when the others have gone: of two who do the
-// second one fails (LockUpgradeConflict).
+// A holder of a shared lock can upgrade to an exclusive lock once the other holders are gone. If
+// two holders try, the second fails with LockUpgradeConflict.
 //
-// Fails on a key with another transaction's lock, with a commit above `for_update` (reason
-// kPessimisticRetry), where it must not exist and does, or where this transaction was rolled back.
-// Doing it again changes nothing; with a larger `for_update` a lock is raised to it.
+// Fails on a key that another transaction has locked, that has a commit above `for_update_ts`
+// (kPessimisticRetry), that exists but must not, or on which this transaction was rolled back. It
+// is idempotent, except that a higher `for_update_ts` raises that of the lock.
 //
-// Terms as for Prewrite().
+// The general contract of Prewrite() applies.
 Result<PessimisticLockOutcome> PessimisticLock(mvcc::Reader& reader,
                                                const PessimisticLockRequest& request);
 

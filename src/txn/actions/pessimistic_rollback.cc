@@ -11,13 +11,13 @@ Result<Outcome> PessimisticRollback(mvcc::Reader& reader,
   RUTILE_RETURN_IF_ERROR(CheckKeys(request.keys, "pessimistic rollback"));
   Outcome outcome;
   for (const std::string& key : request.keys) {
-    RUTILE_ASSIGN_OR_RETURN(const KeyLock at, KeyLock::Load(reader, key, request.start));
-    const std::optional<mvcc::Lock>& lock = at.own();
+    RUTILE_ASSIGN_OR_RETURN(const KeyLock key_lock, KeyLock::Load(reader, key, request.start_ts));
+    const std::optional<mvcc::Lock>& lock = key_lock.own();
     if (!lock || lock->kind != mvcc::Lock::Kind::kPessimistic ||
-        lock->for_update > request.for_update) {
+        lock->for_update_ts > request.for_update_ts) {
       continue;
     }
-    at.Remove(&outcome.changes);
+    key_lock.Remove(&outcome.changes);
   }
   return outcome;
 }

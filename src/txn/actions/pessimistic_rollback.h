@@ -11,13 +11,13 @@ namespace rutile::txn {
 
 struct PessimisticRollbackRequest {
   std::vector<std::string> keys = {};
-  Timestamp start = {};
-  Timestamp for_update = {};  // Locks of later statements stay.
+  Timestamp start_ts = {};
+  Timestamp for_update_ts = {};  // Locks with a higher for_update_ts are kept.
 };
 
-// Gives up pessimistic locks of a transaction that goes on, or that has nothing else. No record
-// stays behind: the keys can be locked again. Keys without such a lock are left alone. Terms as for
-// Prewrite().
+// Releases pessimistic locks, after a failed statement or for a transaction that has prewritten
+// nothing. It writes no rollback record, so the keys can be locked again. Keys without such a lock
+// are skipped. The general contract of Prewrite() applies.
 Result<Outcome> PessimisticRollback(mvcc::Reader& reader,
                                     const PessimisticRollbackRequest& request);
 

@@ -13,134 +13,143 @@
 namespace rutile::txn {
 namespace {
 
-using engine::Family;
+using engine::ColumnFamily;
 using mvcc::Lock;
 using mvcc::Write;
 
-bool SharesLocks(const PrewriteRequest& request) {
+bool HasSharedLocks(const PrewriteRequest& request) {
   return std::ranges::any_of(request.mutations, [](const Mutation& mutation) {
     return mutation.kind == Mutation::Kind::kSharedLock;
   });
 }
 
 Status CheckRequest(const PrewriteRequest& request, Timestamp safe_point) {
-  if (request.start.IsZero()) return Status(Code::kInvalidArgument, "prewrite at timestamp zero");
+  if (request.start_ts.IsZero())
+    return Status(Code::kInvalidArgument, "prewrite at timestamp zero");
   if (request.primary.empty()) return Status(Code::kInvalidArgument, "prewrite without a primary");
   const bool is_plain =
-      request.for_update.IsZero() && !request.use_async_commit && !request.try_one_phase;
+      request.for_update_ts.IsZero() && !request.use_async_commit && !request.try_one_pc;
   if (request.generation != 0 && !is_plain) {
     return Status(Code::kInvalidArgument,
                   "a flush of a transaction that is pessimistic or does not commit in two phases");
   }
-  if (request.for_update.IsZero() && SharesLocks(request)) {
+  if (request.for_update_ts.IsZero() && HasSharedLocks(request)) {
     return Status(Code::kInvalidArgument, "an optimistic prewrite of a lock that others share");
   }
-  // What it would conflict with, or its own rollback, may have been removed.
-  RUTILE_RETURN_IF_ERROR(mvcc::CheckNotCollected(request.start, safe_point));
+  // Below the safe point, GC may have removed conflicting commits or the transaction's own rollback
+  // record.
+  RUTILE_RETURN_IF_ERROR(mvcc::CheckSafePoint(request.start_ts, safe_point));
   return CheckKeys(KeysOf(request), "prewrite");
 }
 
-// How the keys get to their commit.
+// The commit protocol that the prewrite uses.
 struct Plan {
   enum class Kind : std::uint8_t { kTwoPhases, kAsync, kOnePhase };
   Kind kind = Kind::kTwoPhases;
-  Timestamp min_commit = {};  // Of a lock; in one phase, the commit.
+  Timestamp min_commit_ts = {};  // For the locks. With 1PC, it is the commit_ts.
 };
 
-// What others may have been told of the pessimistic locks that are replaced, and what was committed
-// before they were taken: the transaction does not commit below.
-Result<Timestamp> ToldOfLocks(mvcc::Reader& reader, const PrewriteRequest& request) {
-  Timestamp told;
-  if (request.for_update.IsZero()) return told;
+// Returns the lower bound on the commit_ts that the pessimistic locks being replaced impose: their
+// min_commit_ts, which readers may rely on, and the timestamp after their for_update_ts.
+Result<Timestamp> MinCommitTsFromLocks(mvcc::Reader& reader, const PrewriteRequest& request) {
+  Timestamp locks_min_commit_ts;
+  if (request.for_update_ts.IsZero()) return locks_min_commit_ts;
   for (const Mutation& mutation : request.mutations) {
-    RUTILE_ASSIGN_OR_RETURN(const KeyLock at, KeyLock::Load(reader, mutation.key, request.start));
-    const std::optional<Lock>& lock = at.own();
+    RUTILE_ASSIGN_OR_RETURN(const KeyLock key_lock,
+                            KeyLock::Load(reader, mutation.key, request.start_ts));
+    const std::optional<Lock>& lock = key_lock.own();
     if (lock && lock->kind == Lock::Kind::kPessimistic) {
-      told = std::max({told, lock->min_commit, lock->for_update.Next()});
+      locks_min_commit_ts =
+          std::max({locks_min_commit_ts, lock->min_commit_ts, lock->for_update_ts.Next()});
     }
   }
-  return told;
+  return locks_min_commit_ts;
 }
 
-// `told`: see above.
-Plan PlanOf(const PrewriteRequest& request, std::optional<Timestamp> max_ts, Timestamp told) {
-  const Plan two_phases = {.min_commit = request.min_commit};
-  if (!request.try_one_phase && !request.use_async_commit) return two_phases;
-  // Others commit to the same key, each at a timestamp of the oracle's.
-  if (SharesLocks(request)) return two_phases;
-  // Of the maximum there is no next; and a reader at it sees whatever is newest.
-  const Timestamp known = std::max(request.start, request.for_update);
-  if (!max_ts || std::max(*max_ts, known) >= mvcc::kMaxTimestamp.Prev()) return two_phases;
-  const Timestamp least = std::max({known.Next(), request.min_commit, told, max_ts->Next()});
-  if (!request.max_commit.IsZero() && least > request.max_commit) return two_phases;
-  return {.kind = request.try_one_phase ? Plan::Kind::kOnePhase : Plan::Kind::kAsync,
-          .min_commit = least};
+// Chooses 1PC or async commit if requested and safe, and 2PC otherwise.
+Plan ChoosePlan(const PrewriteRequest& request, std::optional<Timestamp> max_ts,
+                Timestamp locks_min_commit_ts) {
+  const Plan two_phases = {.min_commit_ts = request.min_commit_ts};
+  if (!request.try_one_pc && !request.use_async_commit) return two_phases;
+  // Other holders commit to the same key, so each needs a unique commit_ts from the TSO.
+  if (HasSharedLocks(request)) return two_phases;
+  // The commit_ts must stay below kMaxTimestamp, which means "read the latest version".
+  const Timestamp latest_ts = std::max(request.start_ts, request.for_update_ts);
+  if (!max_ts || std::max(*max_ts, latest_ts) >= mvcc::kMaxTimestamp.Prev()) return two_phases;
+  const Timestamp commit_ts_floor =
+      std::max({latest_ts.Next(), request.min_commit_ts, locks_min_commit_ts, max_ts->Next()});
+  if (!request.max_commit_ts.IsZero() && commit_ts_floor > request.max_commit_ts) return two_phases;
+  return {.kind = request.try_one_pc ? Plan::Kind::kOnePhase : Plan::Kind::kAsync,
+          .min_commit_ts = commit_ts_floor};
 }
 
-// What the keys come to.
+// The result accumulated over the keys of a request.
 struct Progress {
   Outcome outcome = {};
   std::optional<AssertionFailed> failed_assertion = {};  // The first one.
-  bool met_own_lock = false;
-  bool has_two_phase_lock = false;  // Of this transaction, old or new; also the next.
-  Timestamp min_commit = {};        // The highest of the asynchronous locks.
-  Timestamp committed = {};         // Not zero: it is committed already, the request comes twice.
+  bool found_own_lock = false;
+  bool has_two_phase_lock = false;  // This transaction has a 2PC lock, old or new.
+  Timestamp min_commit_ts = {};     // The highest among its async-commit locks, old or new.
+  Timestamp committed = {};  // The commit_ts if it is already committed (a duplicate request).
 
-  void Count(const Lock& own) {
+  void RecordLock(const Lock& own) {
     if (!own.is_async_commit) has_two_phase_lock = true;
-    if (own.is_async_commit) min_commit = std::max(min_commit, own.min_commit);
+    if (own.is_async_commit) min_commit_ts = std::max(min_commit_ts, own.min_commit_ts);
   }
 };
 
-// What the records at and above the start say to a prewrite.
+// The result of checking a key's write records at and above start_ts.
 struct Newer {
   std::optional<KeyError> error = {};
-  Timestamp committed = {};  // Not zero: by this very transaction.
+  Timestamp committed = {};  // The commit_ts if this transaction has committed the key.
 };
 
 Result<Newer> CheckNewer(mvcc::Reader& reader, const PrewriteRequest& request,
                          const std::string& key) {
-  const Timestamp start = request.start;
-  for (Timestamp at = mvcc::kMaxTimestamp; at >= start;) {
+  const Timestamp start_ts = request.start_ts;
+  for (Timestamp at = mvcc::kMaxTimestamp; at >= start_ts;) {
     RUTILE_ASSIGN_OR_RETURN(const std::optional<mvcc::Version> record,
                             reader.NewestRecord(key, at));
-    if (!record || record->commit < start) break;
+    if (!record || record->commit_ts < start_ts) break;
     const bool is_rollback = record->write.kind == Write::Kind::kRollback;
     WriteConflict conflict = {.key = key,
                               .primary = request.primary,
-                              .start = start,
-                              .other_start = record->write.start,
-                              .other_commit = record->commit};
-    if (record->commit == start) {
+                              .start_ts = start_ts,
+                              .conflict_start_ts = record->write.start_ts,
+                              .conflict_commit_ts = record->commit_ts};
+    if (record->commit_ts == start_ts) {
       if (!is_rollback && !record->write.has_overlapped_rollback) break;
       conflict.reason = WriteConflict::Reason::kRolledBack;
       return Newer{.error = std::move(conflict)};
     }
     if (!is_rollback) {
-      if (record->write.start == start) return Newer{.committed = record->commit};
+      if (record->write.start_ts == start_ts) return Newer{.committed = record->commit_ts};
       return Newer{.error = std::move(conflict)};
     }
-    // Another's rollback wrote nothing. This one's own stands further down, at the start.
-    at = record->commit.Prev();
+    // Another transaction's rollback is not a conflict. This one's own would be at start_ts, so
+    // continue with older records.
+    at = record->commit_ts.Prev();
   }
   return Newer();
 }
 
 Result<std::optional<KeyError>> CheckAbsent(mvcc::Reader& reader, const std::string& key,
-                                            Timestamp start) {
+                                            Timestamp start_ts) {
   RUTILE_ASSIGN_OR_RETURN(const std::optional<mvcc::Version> version,
-                          reader.NewestVersion(key, start));
+                          reader.NewestVersion(key, start_ts));
   if (!version || version->write.kind == Write::Kind::kDelete) return std::optional<KeyError>();
-  return std::optional<KeyError>(AlreadyExists{.key = key, .existing_commit = version->commit});
+  return std::optional<KeyError>(
+      AlreadyExists{.key = key, .existing_commit_ts = version->commit_ts});
 }
 
-// Whether the records bear the mutation's assertion out, if they are to be looked at for it.
-// `have_been`: they were, for another reason. Else the failure is noted.
-Result<bool> BearsOutAssertion(mvcc::Reader& reader, const PrewriteRequest& request,
-                               const Mutation& mutation, bool have_been, Progress* progress) {
+// Returns whether the mutation's assertion holds or need not be checked. Otherwise it records the
+// failure in `progress`. `records_were_read` says whether the key's records were read anyway, which
+// kFast depends on.
+Result<bool> CheckAssertion(mvcc::Reader& reader, const PrewriteRequest& request,
+                            const Mutation& mutation, bool records_were_read, Progress* progress) {
   using Assertions = PrewriteRequest::Assertions;
   if (mutation.assertion == Assertion::kNone || request.assertions == Assertions::kOff ||
-      (request.assertions == Assertions::kFast && !have_been)) {
+      (request.assertions == Assertions::kFast && !records_were_read)) {
     return true;
   }
   RUTILE_ASSIGN_OR_RETURN(const std::optional<mvcc::Version> version,
@@ -148,43 +157,45 @@ Result<bool> BearsOutAssertion(mvcc::Reader& reader, const PrewriteRequest& requ
   const bool exists = version && version->write.kind == Write::Kind::kPut;
   if (exists == (mutation.assertion == Assertion::kExists)) return true;
   if (!progress->failed_assertion) {
-    progress->failed_assertion = {.key = mutation.key,
-                                  .start = request.start,
-                                  .assertion = mutation.assertion,
-                                  .existing_start = version ? version->write.start : Timestamp(),
-                                  .existing_commit = version ? version->commit : Timestamp()};
+    progress->failed_assertion = {
+        .key = mutation.key,
+        .start_ts = request.start_ts,
+        .assertion = mutation.assertion,
+        .existing_start_ts = version ? version->write.start_ts : Timestamp(),
+        .existing_commit_ts = version ? version->commit_ts : Timestamp()};
   }
   return false;
 }
 
-bool HasValueBeside(const Lock& lock) { return lock.kind == Lock::Kind::kPut && !lock.short_value; }
+bool HasLongValue(const Lock& lock) { return lock.kind == Lock::Kind::kPut && !lock.short_value; }
 
-// Leaves a value that is too long for a record beside it; a short one is returned.
-std::optional<std::string> PlaceValue(const PrewriteRequest& request, const Mutation& mutation,
+// Returns the value if it is short enough to inline. Otherwise adds it to the default CF.
+std::optional<std::string> StoreValue(const PrewriteRequest& request, const Mutation& mutation,
                                       Outcome* outcome) {
   if (mutation.value.size() <= mvcc::kShortValueMaxBytes) return mutation.value;
-  outcome->changes.Put(Family::kDefault, mvcc::VersionKey(mutation.key, request.start),
+  outcome->changes.Put(ColumnFamily::kDefault, mvcc::VersionKey(mutation.key, request.start_ts),
                        mutation.value);
   return std::nullopt;
 }
 
-// What is replaced is the transaction's own lock: a pessimistic one, or that of an earlier flush.
-// Its client may have prolonged it, and others have been told of its least commit timestamp.
+// Adds the prewrite lock. It may replace the transaction's pessimistic lock or the lock of an
+// earlier flush. It then keeps that lock's TTL, which a heartbeat may have raised, and its
+// min_commit_ts, which readers may rely on.
 void AddLock(const PrewriteRequest& request, const Plan& plan, const Mutation& mutation,
-             const KeyLock& at, Progress* progress) {
-  const std::optional<Lock>& replaced = at.own();
+             const KeyLock& key_lock, Progress* progress) {
+  const std::optional<Lock>& replaced = key_lock.own();
   Lock lock = {.primary = request.primary,
-               .start = request.start,
+               .start_ts = request.start_ts,
                .ttl_ms = request.ttl_ms,
-               .transaction_keys = request.transaction_keys,
-               .min_commit = plan.min_commit,
+               .txn_size = request.txn_size,
+               .min_commit_ts = plan.min_commit_ts,
                .is_async_commit = plan.kind == Plan::Kind::kAsync,
-               .for_update = request.for_update,
+               .for_update_ts = request.for_update_ts,
                .generation = request.generation};
   if (replaced) {
     lock.ttl_ms = std::max(lock.ttl_ms, replaced->ttl_ms);
-    lock.min_commit = std::max(lock.min_commit, replaced->min_commit);
-    lock.for_update = std::max(lock.for_update, replaced->for_update);
+    lock.min_commit_ts = std::max(lock.min_commit_ts, replaced->min_commit_ts);
+    lock.for_update_ts = std::max(lock.for_update_ts, replaced->for_update_ts);
   }
   if (lock.is_async_commit && mutation.key == request.primary) {
     lock.secondaries = request.secondaries;
@@ -197,20 +208,20 @@ void AddLock(const PrewriteRequest& request, const Plan& plan, const Mutation& m
     case Mutation::Kind::kPut:
     case Mutation::Kind::kInsert:
       lock.kind = Lock::Kind::kPut;
-      lock.short_value = PlaceValue(request, mutation, &progress->outcome);
+      lock.short_value = StoreValue(request, mutation, &progress->outcome);
       break;
   }
-  if (replaced && HasValueBeside(*replaced) && !HasValueBeside(lock)) {
-    progress->outcome.changes.Delete(Family::kDefault,
-                                     mvcc::VersionKey(mutation.key, request.start));
+  if (replaced && HasLongValue(*replaced) && !HasLongValue(lock)) {
+    progress->outcome.changes.Delete(ColumnFamily::kDefault,
+                                     mvcc::VersionKey(mutation.key, request.start_ts));
   }
-  progress->Count(lock);
-  at.Put(std::move(lock), &progress->outcome.changes);
+  progress->RecordLock(lock);
+  key_lock.Put(std::move(lock), &progress->outcome.changes);
 }
 
 Status AddCommit(mvcc::Reader& reader, const PrewriteRequest& request, const Plan& plan,
                  const Mutation& mutation, Outcome* outcome) {
-  Write write = {.start = request.start};
+  Write write = {.start_ts = request.start_ts};
   switch (mutation.kind) {
     case Mutation::Kind::kCheckNotExists: return {};
     case Mutation::Kind::kDelete: write.kind = Write::Kind::kDelete; break;
@@ -219,10 +230,10 @@ Status AddCommit(mvcc::Reader& reader, const PrewriteRequest& request, const Pla
     case Mutation::Kind::kPut:
     case Mutation::Kind::kInsert:
       write.kind = Write::Kind::kPut;
-      write.short_value = PlaceValue(request, mutation, outcome);
+      write.short_value = StoreValue(request, mutation, outcome);
       break;
   }
-  return AddCommitRecord(reader, mutation.key, plan.min_commit, std::move(write), outcome);
+  return AddCommitRecord(reader, mutation.key, plan.min_commit_ts, std::move(write), outcome);
 }
 
 bool MustBeAbsent(const Mutation& mutation) {
@@ -230,68 +241,74 @@ bool MustBeAbsent(const Mutation& mutation) {
          mutation.kind == Mutation::Kind::kCheckNotExists;
 }
 
-// Nothing stands against the key.
+// Adds the lock, or with 1PC the commit record, for a key that has passed all checks.
 Status AddChange(mvcc::Reader& reader, const PrewriteRequest& request, const Plan& plan,
-                 const Mutation& mutation, const KeyLock& at, Progress* progress) {
+                 const Mutation& mutation, const KeyLock& key_lock, Progress* progress) {
   if (plan.kind != Plan::Kind::kOnePhase) {
-    AddLock(request, plan, mutation, at, progress);
+    AddLock(request, plan, mutation, key_lock, progress);
     return {};
   }
-  if (at.own()) at.Remove(&progress->outcome.changes);
+  if (key_lock.own()) key_lock.Remove(&progress->outcome.changes);
   return AddCommit(reader, request, plan, mutation, &progress->outcome);
 }
 
 Status PrewritePessimistic(mvcc::Reader& reader, const PrewriteRequest& request, const Plan& plan,
-                           const Mutation& mutation, const KeyLock& at, Progress* progress) {
-  RUTILE_ASSIGN_OR_RETURN(PessimisticCheck check, CheckPessimistic(reader, request, mutation, at));
+                           const Mutation& mutation, const KeyLock& key_lock, Progress* progress) {
+  RUTILE_ASSIGN_OR_RETURN(PessimisticCheck check,
+                          CheckPessimistic(reader, request, mutation, key_lock));
   if (!check.committed.IsZero()) {
     progress->committed = check.committed;
     return {};
   }
-  // Of a key that is locked it was looked at when it was.
+  // For a locked key, existence was checked when the lock was acquired.
   if (!check.error && MustBeAbsent(mutation) && mutation.check != Mutation::Check::kLocked) {
-    RUTILE_ASSIGN_OR_RETURN(check.error, CheckAbsent(reader, mutation.key, request.for_update));
+    RUTILE_ASSIGN_OR_RETURN(check.error, CheckAbsent(reader, mutation.key, request.for_update_ts));
   }
   if (check.error) {
     progress->outcome.errors.push_back(*std::move(check.error));
     return {};
   }
-  const bool looked_at = mutation.check == Mutation::Check::kConstraint ||
-                         (mutation.check == Mutation::Check::kLocked && !at.own());
-  RUTILE_ASSIGN_OR_RETURN(const bool is_borne_out,
-                          BearsOutAssertion(reader, request, mutation, looked_at, progress));
-  if (!is_borne_out) return {};
-  return AddChange(reader, request, plan, mutation, at, progress);
+  const bool records_were_checked = mutation.check == Mutation::Check::kConstraint ||
+                                    (mutation.check == Mutation::Check::kLocked && !key_lock.own());
+  RUTILE_ASSIGN_OR_RETURN(
+      const bool assertion_holds,
+      CheckAssertion(reader, request, mutation, records_were_checked, progress));
+  if (!assertion_holds) return {};
+  return AddChange(reader, request, plan, mutation, key_lock, progress);
 }
 
-// A flush of a key that an earlier one has locked. Nobody else has changed it since, and what the
-// client claimed to know of it was looked at then.
-Status FlushAgain(mvcc::Reader& reader, const PrewriteRequest& request, const Plan& plan,
-                  const Mutation& mutation, const KeyLock& at, Progress* progress) {
-  const Lock& own = *at.own();
-  if (mutation.kind == Mutation::Kind::kLock) return {};  // It is locked, and keeps what it has.
+// Flushes a key that an earlier flush has locked. No other transaction can have changed it since,
+// and its assertion was checked by the first flush.
+Status OverwriteEarlierFlush(mvcc::Reader& reader, const PrewriteRequest& request, const Plan& plan,
+                             const Mutation& mutation, const KeyLock& key_lock,
+                             Progress* progress) {
+  const Lock& own = *key_lock.own();
+  // The key is already locked, and keeps its pending value.
+  if (mutation.kind == Mutation::Kind::kLock) return {};
   if (MustBeAbsent(mutation) && own.kind != Lock::Kind::kDelete) {
     std::optional<KeyError> error = AlreadyExists{.key = mutation.key};
     if (own.kind != Lock::Kind::kPut) {
-      RUTILE_ASSIGN_OR_RETURN(error, CheckAbsent(reader, mutation.key, request.start));
+      RUTILE_ASSIGN_OR_RETURN(error, CheckAbsent(reader, mutation.key, request.start_ts));
     }
     if (error) {
       progress->outcome.errors.push_back(*std::move(error));
       return {};
     }
   }
-  AddLock(request, plan, mutation, at, progress);
+  AddLock(request, plan, mutation, key_lock, progress);
   return {};
 }
 
-// A transaction that is committed without its client may have been overtaken since: what others did
-// to the key then is no reason to fail a request that comes again.
+// Records `error`, unless the transaction has already committed the key. Async commit and 1PC can
+// commit without the client's knowledge, so a retried request must not fail because of what other
+// transactions did afterwards.
 Status AddError(mvcc::Reader& reader, const PrewriteRequest& request, const std::string& key,
                 KeyError error, Progress* progress) {
-  if (request.use_async_commit || request.try_one_phase) {
-    RUTILE_ASSIGN_OR_RETURN(const mvcc::Fate fate, reader.FateOf(key, request.start));
-    if (const auto* committed = std::get_if<mvcc::Committed>(&fate)) {
-      progress->committed = committed->commit;
+  if (request.use_async_commit || request.try_one_pc) {
+    RUTILE_ASSIGN_OR_RETURN(const mvcc::TxnCommitRecord txn_record,
+                            reader.GetTxnCommitRecord(key, request.start_ts));
+    if (const auto* committed = std::get_if<mvcc::Committed>(&txn_record)) {
+      progress->committed = committed->commit_ts;
       return {};
     }
   }
@@ -301,29 +318,30 @@ Status AddError(mvcc::Reader& reader, const PrewriteRequest& request, const std:
 
 Status PrewriteKey(mvcc::Reader& reader, const PrewriteRequest& request, const Plan& plan,
                    const Mutation& mutation, Progress* progress) {
-  RUTILE_ASSIGN_OR_RETURN(const KeyLock at, KeyLock::Load(reader, mutation.key, request.start));
-  const std::optional<Lock>& own = at.own();
-  if (own && at.is_shared() && mutation.kind != Mutation::Kind::kSharedLock) {
+  RUTILE_ASSIGN_OR_RETURN(const KeyLock key_lock,
+                          KeyLock::Load(reader, mutation.key, request.start_ts));
+  const std::optional<Lock>& own = key_lock.own();
+  if (own && key_lock.is_shared() && mutation.kind != Mutation::Kind::kSharedLock) {
     return Status(Code::kInvalidArgument,
                   "a prewrite of a key that others have locked together with its transaction: it "
                   "has to lock the key for itself first, or to leave it as it is");
   }
   if (own && own->kind != Lock::Kind::kPessimistic) {
     if (request.generation > own->generation) {
-      return FlushAgain(reader, request, plan, mutation, at, progress);
+      return OverwriteEarlierFlush(reader, request, plan, mutation, key_lock, progress);
     }
-    progress->met_own_lock = true;
-    progress->Count(*own);
+    progress->found_own_lock = true;
+    progress->RecordLock(*own);
     return {};
   }
-  if (!request.for_update.IsZero()) {
-    return PrewritePessimistic(reader, request, plan, mutation, at, progress);
+  if (!request.for_update_ts.IsZero()) {
+    return PrewritePessimistic(reader, request, plan, mutation, key_lock, progress);
   }
   if (own) {
     return Status(Code::kInvalidArgument,
                   "an optimistic prewrite where its transaction has a pessimistic lock");
   }
-  if (const Lock* other = at.in_the_way()) {
+  if (const Lock* other = key_lock.blocking_lock()) {
     return AddError(reader, request, mutation.key, KeyIsLocked{.key = mutation.key, .lock = *other},
                     progress);
   }
@@ -333,15 +351,15 @@ Status PrewriteKey(mvcc::Reader& reader, const PrewriteRequest& request, const P
     return {};
   }
   if (!newer.error && MustBeAbsent(mutation)) {
-    RUTILE_ASSIGN_OR_RETURN(newer.error, CheckAbsent(reader, mutation.key, request.start));
+    RUTILE_ASSIGN_OR_RETURN(newer.error, CheckAbsent(reader, mutation.key, request.start_ts));
   }
   if (newer.error) {
     return AddError(reader, request, mutation.key, *std::move(newer.error), progress);
   }
-  RUTILE_ASSIGN_OR_RETURN(const bool is_borne_out,
-                          BearsOutAssertion(reader, request, mutation, true, progress));
-  if (!is_borne_out) return {};
-  return AddChange(reader, request, plan, mutation, at, progress);
+  RUTILE_ASSIGN_OR_RETURN(const bool assertion_holds,
+                          CheckAssertion(reader, request, mutation, true, progress));
+  if (!assertion_holds) return {};
+  return AddChange(reader, request, plan, mutation, key_lock, progress);
 }
 
 Result<Progress> PrewriteKeys(mvcc::Reader& reader, const PrewriteRequest& request,
@@ -360,24 +378,24 @@ Result<Progress> PrewriteKeys(mvcc::Reader& reader, const PrewriteRequest& reque
   return progress;
 }
 
-// For a client that asked for less than two phases.
-void TellCommit(const PrewriteRequest& request, const Plan& plan, const Progress& progress,
-                PrewriteOutcome* result) {
+// Fills in the timestamps of the result, for a request that asked for async commit or 1PC.
+void SetCommitTimestamps(const PrewriteRequest& request, const Plan& plan, const Progress& progress,
+                         PrewriteOutcome* result) {
   if (!progress.committed.IsZero()) {
     result->outcome = {};
-    (request.try_one_phase ? result->one_phase_commit : result->min_commit) = progress.committed;
+    (request.try_one_pc ? result->one_pc_commit_ts : result->min_commit_ts) = progress.committed;
     return;
   }
   if (!result->outcome.errors.empty()) return;
   if (plan.kind == Plan::Kind::kOnePhase) {
-    result->one_phase_commit = plan.min_commit;
-  } else if (!progress.has_two_phase_lock && !progress.min_commit.IsZero()) {
-    result->min_commit = progress.min_commit;
-  } else if (!progress.has_two_phase_lock && !request.try_one_phase) {
-    // A client that tried one phase falls back to two, and accepts no timestamp here.
-    // No lock tells of keys that were only looked at. Whoever computes the commit from the locks
-    // must come to the same as the client: so nothing here is above any of them.
-    result->min_commit = request.start.Next();
+    result->one_pc_commit_ts = plan.min_commit_ts;
+  } else if (!progress.has_two_phase_lock && !progress.min_commit_ts.IsZero()) {
+    result->min_commit_ts = progress.min_commit_ts;
+  } else if (!progress.has_two_phase_lock && !request.try_one_pc) {
+    // The request only checked keys, which leaves no locks. A resolver must compute the same
+    // commit_ts from the locks as the client does, so return a value that is not above any of them.
+    // A client that tried 1PC falls back to 2PC, and accepts no timestamp here.
+    result->min_commit_ts = request.start_ts.Next();
   }
 }
 
@@ -393,18 +411,19 @@ std::vector<std::string> KeysOf(const PrewriteRequest& request) {
 Result<PrewriteOutcome> Prewrite(mvcc::Reader& reader, const PrewriteRequest& request,
                                  std::optional<Timestamp> max_ts) {
   RUTILE_RETURN_IF_ERROR(CheckRequest(request, reader.safe_point()));
-  RUTILE_ASSIGN_OR_RETURN(const Timestamp told, ToldOfLocks(reader, request));
-  Plan plan = PlanOf(request, max_ts, told);
+  RUTILE_ASSIGN_OR_RETURN(const Timestamp locks_min_commit_ts,
+                          MinCommitTsFromLocks(reader, request));
+  Plan plan = ChoosePlan(request, max_ts, locks_min_commit_ts);
   RUTILE_ASSIGN_OR_RETURN(Progress progress, PrewriteKeys(reader, request, plan));
-  if (plan.kind == Plan::Kind::kOnePhase && progress.met_own_lock) {
-    // It has begun in two phases, and goes on so.
-    plan = {.min_commit = request.min_commit};
+  if (plan.kind == Plan::Kind::kOnePhase && progress.found_own_lock) {
+    // An earlier attempt has already fallen back to 2PC, so this one does too.
+    plan = {.min_commit_ts = request.min_commit_ts};
     RUTILE_ASSIGN_OR_RETURN(progress, PrewriteKeys(reader, request, plan));
   }
   PrewriteOutcome result = {.outcome = std::move(progress.outcome)};
   if (!result.outcome.errors.empty()) result.outcome.changes.Clear();
-  if (request.use_async_commit || request.try_one_phase) {
-    TellCommit(request, plan, progress, &result);
+  if (request.use_async_commit || request.try_one_pc) {
+    SetCommitTimestamps(request, plan, progress, &result);
   }
   return result;
 }

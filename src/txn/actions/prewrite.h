@@ -11,93 +11,94 @@
 
 namespace rutile::txn {
 
-// One key of a transaction.
+// A transaction's operation on one key.
 struct Mutation {
   enum class Kind : std::uint8_t {
     kPut,
     kInsert,  // A put of a key that must not exist.
     kDelete,
     kLock,            // Writes nothing, but conflicts as a write does.
-    kSharedLock,      // Likewise, of a key that others have locked together with this transaction.
-    kCheckNotExists,  // Only looks.
+    kSharedLock,      // Like kLock, on a key that the transaction holds a shared lock on.
+    kCheckNotExists,  // Only checks that the key does not exist, and takes no lock.
   };
   Kind kind = Kind::kPut;
   std::string key = {};
-  std::string value = {};  // kPut, kInsert.
+  std::string value = {};  // Only for kPut and kInsert.
 
-  // Of a pessimistic transaction: what keeps others from the key.
+  // How a pessimistic transaction protects the key from others (TiKV's PessimisticAction).
   enum class Check : std::uint8_t {
-    kNone,  // Another key: this one has no lock, and nobody else comes here.
-    // The lock. If there is none, that nobody has changed the key since the start stands in for it.
+    kNone,  // The key has no lock, because the lock on another key protects it.
+    // The key has a pessimistic lock. If the lock is missing, it is enough that the key has not
+    // changed since start_ts.
     kLocked,
-    kConstraint,  // Nothing yet: the key must not have changed since the start.
+    kConstraint,  // The check was deferred: the key must not have changed since start_ts.
   };
   Check check = Check::kNone;
-  // With kLocked, when it is known: the timestamp of the lock.
-  std::optional<Timestamp> locked_for_update = {};
+  // For kLocked: the for_update_ts that the lock must have, if the client knows it.
+  std::optional<Timestamp> expected_for_update_ts = {};
   Assertion assertion = Assertion::kNone;
 };
 
 struct PrewriteRequest {
   std::vector<Mutation> mutations = {};
   std::string primary = {};
-  Timestamp start = {};
+  Timestamp start_ts = {};
   std::uint64_t ttl_ms = 0;
-  std::uint64_t transaction_keys = 0;
-  Timestamp min_commit = {};
-  // Asynchronous commit: committed as soon as every key of the transaction is prewritten so.
+  std::uint64_t txn_size = 0;
+  Timestamp min_commit_ts = {};
+  // With async commit, the transaction is committed as soon as all its keys are prewritten.
   bool use_async_commit = false;
-  // Where the primary is among the mutations: all other keys of the transaction that get a lock.
+  // For async commit, if the primary is among the mutations: all other keys that get a lock.
   std::vector<std::string> secondaries = {};
-  // The mutations are the whole transaction: commit it here and now, without locks.
-  bool try_one_phase = false;
-  // Asynchronously or in one phase only up to here; zero: there is no bound.
-  Timestamp max_commit = {};
-  Timestamp for_update = {};  // The last one of a pessimistic transaction; zero: an optimistic one.
-  // Whose assertions are looked at: nobody's; those of keys of which the newest record is looked at
-  // anyhow, which are not the ones that a lock protects, nor those with Check::kNone; or all.
+  // The mutations are the whole transaction, so try to commit it immediately without locks (1PC).
+  bool try_one_pc = false;
+  // Async commit and 1PC fall back to 2PC if the commit_ts would exceed this. Zero means no limit.
+  Timestamp max_commit_ts = {};
+  // The latest for_update_ts of a pessimistic transaction, or zero for an optimistic one.
+  Timestamp for_update_ts = {};
+  // Which assertions are checked. kFast checks only keys whose newest record is read anyway, which
+  // excludes keys that have their pessimistic lock and keys with Check::kNone. kStrict checks all.
   enum class Assertions : std::uint8_t { kOff, kFast, kStrict };
   Assertions assertions = Assertions::kOff;
-  // Not zero: one flush of a pipelined transaction, which prewrites while it still works and may
-  // write a key again in a flush of a higher number. Optimistic, and commits in two phases.
+  // If nonzero, the request is the flush with this number of a pipelined transaction. Such a
+  // transaction prewrites while it is still running, and a later flush may overwrite a key. It is
+  // always optimistic and uses 2PC.
   std::uint64_t generation = 0;
 };
 
 struct PrewriteOutcome {
   Outcome outcome = {};
-  // Asynchronous: the transaction commits at the highest that it is told, if it is told one for all
-  // its keys. Zero: at least one key is locked for an ordinary commit in two phases.
-  Timestamp min_commit = {};
-  // Not zero: committed here in one phase. Zero though asked for: as ordinary.
-  Timestamp one_phase_commit = {};
+  // For async commit: the transaction commits at the highest value returned by its prewrites,
+  // provided that none returns zero. Zero means that at least one key has fallen back to 2PC.
+  Timestamp min_commit_ts = {};
+  // Nonzero if the transaction was committed with 1PC. Zero despite `try_one_pc` means 2PC.
+  Timestamp one_pc_commit_ts = {};
 };
 
-// Of the mutations, in their order.
+// Returns the keys of the mutations, in order.
 std::vector<std::string> KeysOf(const PrewriteRequest& request);
 
-// The first phase of a commit: locks the keys and leaves the values beside them. (Peng and Dabek:
-// "Large-scale incremental processing using distributed transactions and notifications", 2010.)
+// The first phase of 2PC: locks the keys and stores their new values. (Peng and Dabek: "Large-scale
+// incremental processing using distributed transactions and notifications", 2010.)
 //
-// Fails on a key with another transaction's lock, with a commit above `start`, or where this
-// transaction was rolled back before. Doing it again changes nothing, not even after the commit,
-// and gives the same answer. A pessimistic transaction's own locks are replaced; on how it is kept
-// apart from others see Mutation::Check.
+// Fails on a key that another transaction has locked, that has a commit above `start_ts`, or on
+// which this transaction was rolled back. It is idempotent, even after the commit. A pessimistic
+// transaction's own locks are replaced; see Mutation::Check for its conflict checks.
 //
-// A key that is locked together with others can only be prewritten as such, and while the lock is
-// there; its transaction commits in two phases.
+// A key with a shared lock can only be prewritten as kSharedLock, and only while the transaction is
+// still a holder. Such a transaction always uses 2PC.
 //
-// A failed assertion is told when nothing but locks stands against the keys, the first one instead
-// of them: it is a mistake of the client's, whatever becomes of the locks.
+// If the only other errors are KeyIsLocked, the first failed assertion is reported in their place,
+// because it is a client bug however the locks are resolved.
 //
-// A flush replaces what earlier ones of its transaction have left on its keys, and leaves what
-// later ones have.
+// A flush overwrites what earlier flushes of its transaction wrote, but not what later ones wrote.
 //
-// `max_ts`: no read of these keys above it was served, nor will be before the changes are applied
-// without waiting for them. Nothing: it is not known, and who asked for less than two phases gets
-// two.
+// `max_ts` guarantees that no read of these keys above it has been served, and that such reads wait
+// until the changes are applied. If it is nullopt (unknown), async commit and 1PC fall back to 2PC.
 //
-// A function of what `reader` shows. What it shows of the keys must stay so until the changes are
-// applied: that is what latches are for. kInvalidArgument for what no client should send.
+// General contract of all actions: an action is a pure function of what `reader` returns. The
+// caller must hold the keys' latches, so that this stays valid until the changes are applied. A
+// malformed request returns kInvalidArgument.
 Result<PrewriteOutcome> Prewrite(mvcc::Reader& reader, const PrewriteRequest& request,
                                  std::optional<Timestamp> max_ts = std::nullopt);
 

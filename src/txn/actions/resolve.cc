@@ -13,14 +13,15 @@ Result<Outcome> Resolve(mvcc::Reader& reader, const ResolveRequest& request) {
   std::vector<std::string> locked;
   for (const std::string& key : request.keys) {
     RUTILE_ASSIGN_OR_RETURN(const std::optional<mvcc::Lock> lock, reader.LoadLock(key));
-    if (lock && lock->Of(request.start) != nullptr) locked.push_back(key);
+    if (lock && lock->FindByStartTs(request.start_ts) != nullptr) locked.push_back(key);
   }
   if (locked.empty()) return Outcome();
-  if (request.commit.IsZero()) {
-    return Rollback(reader, {.keys = std::move(locked), .start = request.start});
+  if (request.commit_ts.IsZero()) {
+    return Rollback(reader, {.keys = std::move(locked), .start_ts = request.start_ts});
   }
-  return Commit(reader,
-                {.keys = std::move(locked), .start = request.start, .commit = request.commit});
+  return Commit(
+      reader,
+      {.keys = std::move(locked), .start_ts = request.start_ts, .commit_ts = request.commit_ts});
 }
 
 }  // namespace rutile::txn

@@ -11,12 +11,13 @@ namespace rutile::txn {
 
 struct ResolveRequest {
   std::vector<std::string> keys = {};
-  Timestamp start = {};
-  Timestamp commit = {};  // Zero: the transaction was rolled back.
+  Timestamp start_ts = {};
+  Timestamp commit_ts = {};  // Zero if the transaction was rolled back.
 };
 
-// Brings the locks of a transaction whose fate is known to their end, for whoever has met them.
-// Keys without a lock of it are left alone: somebody else was faster. Terms as for Prewrite().
+// Implements ResolveLock: commits or rolls back the locks of a transaction whose status is known.
+// Keys without a lock of that transaction are skipped, because another client has already resolved
+// them. The general contract of Prewrite() applies.
 Result<Outcome> Resolve(mvcc::Reader& reader, const ResolveRequest& request);
 
 }  // namespace rutile::txn

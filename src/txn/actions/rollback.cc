@@ -11,40 +11,45 @@
 namespace rutile::txn {
 namespace {
 
-using engine::Family;
+using engine::ColumnFamily;
 using mvcc::Lock;
 using mvcc::Write;
 
+// Removes the transaction's lock on `key`, if there is one, and records the rollback so that a late
+// prewrite fails. It is idempotent. If the key cannot be rolled back, it adds an error to
+// `outcome`.
 Status RollbackKey(mvcc::Reader& reader, const RollbackRequest& request, const std::string& key,
                    Outcome* outcome) {
-  const Timestamp start = request.start;
-  RUTILE_ASSIGN_OR_RETURN(const KeyLock at, KeyLock::Load(reader, key, start));
-  if (const std::optional<Lock>& lock = at.own()) {
-    const Timestamp now = request.unless_alive_at;
+  const Timestamp start_ts = request.start_ts;
+  RUTILE_ASSIGN_OR_RETURN(const KeyLock key_lock, KeyLock::Load(reader, key, start_ts));
+  if (const std::optional<Lock>& lock = key_lock.own()) {
+    const Timestamp now = request.current_ts;
     if (!now.IsZero() && (lock->is_async_commit || !lock->IsExpired(now))) {
       outcome->errors.emplace_back(KeyIsLocked{.key = key, .lock = *lock});
       return {};
     }
-    at.Remove(&outcome->changes);
+    key_lock.Remove(&outcome->changes);
     if (lock->kind == Lock::Kind::kPut && !lock->short_value) {
-      outcome->changes.Delete(Family::kDefault, mvcc::VersionKey(key, start));
+      outcome->changes.Delete(ColumnFamily::kDefault, mvcc::VersionKey(key, start_ts));
     }
   } else {
-    RUTILE_ASSIGN_OR_RETURN(const mvcc::Fate fate, reader.FateOf(key, start));
-    if (const auto* committed = std::get_if<mvcc::Committed>(&fate)) {
-      outcome->errors.emplace_back(AlreadyCommitted{.key = key, .commit = committed->commit});
+    RUTILE_ASSIGN_OR_RETURN(const mvcc::TxnCommitRecord txn_record,
+                            reader.GetTxnCommitRecord(key, start_ts));
+    if (const auto* committed = std::get_if<mvcc::Committed>(&txn_record)) {
+      outcome->errors.emplace_back(AlreadyCommitted{.key = key, .commit_ts = committed->commit_ts});
       return {};
     }
-    if (std::holds_alternative<mvcc::RolledBack>(fate)) return {};
+    if (std::holds_alternative<mvcc::RolledBack>(txn_record)) return {};
   }
-  // Where another transaction has committed at this one's start, its record tells of both.
-  RUTILE_ASSIGN_OR_RETURN(std::optional<Write> record, reader.RecordAt(key, start));
+  // If another transaction committed at this start_ts, flag its record as an overlapped rollback.
+  RUTILE_ASSIGN_OR_RETURN(std::optional<Write> record, reader.RecordAt(key, start_ts));
   if (record) {
     record->has_overlapped_rollback = true;
   } else {
-    record = Write{.kind = Write::Kind::kRollback, .start = start};
+    record = Write{.kind = Write::Kind::kRollback, .start_ts = start_ts};
   }
-  outcome->changes.Put(Family::kWrite, mvcc::VersionKey(key, start), mvcc::EncodeWrite(*record));
+  outcome->changes.Put(ColumnFamily::kWrite, mvcc::VersionKey(key, start_ts),
+                       mvcc::EncodeWrite(*record));
   return {};
 }
 
@@ -52,7 +57,8 @@ Status RollbackKey(mvcc::Reader& reader, const RollbackRequest& request, const s
 
 Result<Outcome> Rollback(mvcc::Reader& reader, const RollbackRequest& request) {
   RUTILE_RETURN_IF_ERROR(CheckKeys(request.keys, "rollback"));
-  if (request.start.IsZero()) return Status(Code::kInvalidArgument, "rollback at timestamp zero");
+  if (request.start_ts.IsZero())
+    return Status(Code::kInvalidArgument, "rollback at timestamp zero");
   Outcome outcome;
   for (const std::string& key : request.keys) {
     RUTILE_RETURN_IF_ERROR(RollbackKey(reader, request, key, &outcome));

@@ -11,16 +11,17 @@ namespace rutile::txn {
 
 struct RollbackRequest {
   std::vector<std::string> keys = {};
-  Timestamp start = {};
-  // Not zero: a lock whose client may still live by then is left, which is an error; and so is one
-  // of an asynchronous commit, which may be committed (see CheckSecondaryLocks()).
-  Timestamp unless_alive_at = {};
+  Timestamp start_ts = {};
+  // Nonzero for a Cleanup request. The rollback then fails with KeyIsLocked on a lock whose TTL has
+  // not expired at this time, and on an async-commit lock, whose transaction may be committed (see
+  // CheckSecondaryLocks()).
+  Timestamp current_ts = {};
 };
 
-// Takes back a prewrite, and keeps one that has not arrived yet from succeeding: on every key a
-// record stays behind at `start`.
+// Undoes a prewrite. It writes a rollback record at `start_ts` on every key, so that a prewrite
+// that arrives later fails.
 //
-// Fails on a key where the transaction is committed. Terms as for Prewrite().
+// Fails on a key that the transaction has committed. The general contract of Prewrite() applies.
 Result<Outcome> Rollback(mvcc::Reader& reader, const RollbackRequest& request);
 
 }  // namespace rutile::txn

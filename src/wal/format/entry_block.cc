@@ -13,35 +13,35 @@ namespace rutile::wal {
 namespace {
 
 constexpr std::size_t kCrcBytes = 4;
-// Where the type of the first entry would stand: what follows is compressed.
-constexpr std::uint8_t kCompressedMark = 0xFF;
-// Less saved than this part of a block is not worth decompressing it for.
-constexpr std::size_t kLeastSaved = 16;
-// No byte of LZ4's can stand for more than this many (lz4_Block_format.md: a length grows by at
-// most 255 with each further byte).
-constexpr std::size_t kMostOfAByte = 255;
+// In place of the first entry's type, this byte marks a compressed block.
+constexpr std::uint8_t kCompressedMarker = 0xFF;
+// Compression must save at least 1/16 of a block to be worth the cost of decompression.
+constexpr std::size_t kMinSavingsDivisor = 16;
+// The maximum expansion of one LZ4 byte (lz4_Block_format.md: each additional length byte adds at
+// most 255).
+constexpr std::size_t kMaxLz4Ratio = 255;
 
 std::uint32_t BlockCrc(std::string_view body, RegionId region, Index first,
                        std::uint32_t signature) {
-  char place[16];
-  codec::EncodeFixed64(place, region.value());
-  codec::EncodeFixed64(place + 8, first.value());
-  return codec::Crc32c(body, codec::Crc32c({place, sizeof place}, signature));
+  char identity[16];
+  codec::EncodeFixed64(identity, region.value());
+  codec::EncodeFixed64(identity + 8, first.value());
+  return codec::Crc32c(body, codec::Crc32c({identity, sizeof identity}, signature));
 }
 
-// Replaces what stands behind `start` by something smaller, if that can be.
+// Compresses the bytes of `out` from `start` on, in place, if that saves enough.
 void Compress(std::string* out, std::size_t start) {
   const std::size_t plain = out->size() - start;
   if (plain > LZ4_MAX_INPUT_SIZE) return;
   std::string compressed;
-  codec::PutFixed8(&compressed, kCompressedMark);
+  codec::PutFixed8(&compressed, kCompressedMarker);
   codec::PutVarint(&compressed, plain);
   const std::size_t head = compressed.size();
-  const std::size_t most = plain - plain / kLeastSaved;
-  if (most <= head) return;
-  compressed.resize(most);
+  const std::size_t max_size = plain - plain / kMinSavingsDivisor;
+  if (max_size <= head) return;
+  compressed.resize(max_size);
   const int size = LZ4_compress_default(out->data() + start, compressed.data() + head,
-                                        static_cast<int>(plain), static_cast<int>(most - head));
+                                        static_cast<int>(plain), static_cast<int>(max_size - head));
   RUTILE_SOMETIMES(size > 0, "wal: a block is compressed");
   RUTILE_SOMETIMES(size <= 0, "wal: compressing a block would save too little");
   if (size <= 0) return;
@@ -49,22 +49,23 @@ void Compress(std::string* out, std::size_t start) {
   out->replace(start, plain, compressed);
 }
 
-// The bytes behind the checksum of a compressed block, and what they are to become.
+// The LZ4 data of a compressed block, and its declared uncompressed size.
 struct Compressed {
   std::string_view bytes;
   std::size_t plain_bytes = 0;
 };
 
 bool IsCompressed(std::string_view body) {
-  return !body.empty() && static_cast<std::uint8_t>(body.front()) == kCompressedMark;
+  return !body.empty() && static_cast<std::uint8_t>(body.front()) == kCompressedMarker;
 }
 
-// Nothing for a size that no compressor can have had before it: nothing is allocated for that.
+// Parses the header of a compressed block. Returns nullopt if the declared size is impossible, so
+// that corrupt input cannot cause a huge allocation.
 std::optional<Compressed> ReadCompressed(std::string_view body) {
   codec::Reader reader(body.substr(1));
   const std::uint64_t plain = reader.Varint();
   const std::string_view rest = reader.rest();
-  if (!reader.ok() || plain > LZ4_MAX_INPUT_SIZE || plain / kMostOfAByte > rest.size()) {
+  if (!reader.ok() || plain > LZ4_MAX_INPUT_SIZE || plain / kMaxLz4Ratio > rest.size()) {
     return std::nullopt;
   }
   return Compressed{.bytes = rest, .plain_bytes = static_cast<std::size_t>(plain)};
@@ -81,7 +82,7 @@ std::optional<Bytes> Decompress(std::string_view body) {
   return Bytes(std::move(plain));
 }
 
-// The payloads share `block`; the first entry stands at `offset`.
+// Decodes uncompressed entries, starting at `offset`. The payloads share the memory of `block`.
 std::optional<Entries> DecodePlain(const Bytes& block, std::size_t offset, std::uint32_t skip,
                                    Index first, Term term, std::uint32_t count) {
   Entries entries;
@@ -133,7 +134,7 @@ bool VerifyBlock(std::string_view block, RegionId region, Index first, std::uint
          BlockCrc(block.substr(kCrcBytes), region, first, signature);
 }
 
-std::optional<std::size_t> PlainBytes(std::string_view block) {
+std::optional<std::size_t> UncompressedSize(std::string_view block) {
   const std::string_view body = block.substr(std::min(kCrcBytes, block.size()));
   if (!IsCompressed(body)) return body.size();
   const std::optional<Compressed> compressed = ReadCompressed(body);

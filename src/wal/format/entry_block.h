@@ -9,28 +9,29 @@
 #include "base/ids.h"
 #include "base/log_slice.h"
 
-// The entries of one item of a batch, as bytes: docs/formats/wal.md, payload blocks. Beside
-// format.h this is all that this room knows of bytes.
+// Encodes and decodes payload blocks, which hold the entries of one item. See "Payload blocks" in
+// docs/formats/wal.md. format.h defines the rest of the on-disk format.
 namespace rutile::wal {
 
-// Nothing for a number that stands for none.
+// Returns the entry type with this on-disk value, or nullopt if there is none.
 std::optional<EntryType> EntryTypeOf(std::uint8_t number);
 
-// Appends the block and returns its size. Requires an entry. The checksum covers the region and the
-// first index too, so that a block is never taken for another's.
+// Appends a block to `out` and returns its size. `entries` must not be empty. The checksum also
+// covers the region and the first index, so one block cannot be mistaken for another.
 //
-// A block of `compress_from` bytes or more (0: none) is compressed (LZ4), by itself: reading one
-// region's entries never costs the decompression of another's. It stays as it is where that saves
-// little.
+// A block of at least `compress_from` bytes is compressed with LZ4, unless that saves too little.
+// Zero disables compression. Each block is compressed separately, so reading one region never
+// decompresses another region's entries.
 std::size_t PutBlock(std::string* out, RegionId region, const Entries& entries,
                      std::uint32_t signature, std::size_t compress_from);
+// Returns whether the block's checksum matches its contents, region and first index.
 bool VerifyBlock(std::string_view block, RegionId region, Index first, std::uint32_t signature);
-// What the entries of the block take before they are compressed, types and lengths included.
-// Nothing for a block that can not have been written.
-std::optional<std::size_t> PlainBytes(std::string_view block);
-// `count` entries of one term, the first of them with index `first`, behind `skip` entries that are
-// passed over. The payloads share `block`, or what it is decompressed to. Nothing when the block
-// does not hold as many.
+// Returns the uncompressed size of the block's entries, including their types and lengths. Returns
+// nullopt if the block declares an impossible size.
+std::optional<std::size_t> UncompressedSize(std::string_view block);
+// Skips `skip` entries and decodes the next `count`, assigning them `term` and indexes from
+// `first`. The payloads share the memory of `block` or of its decompressed form. Returns nullopt if
+// the block is malformed or has too few entries.
 std::optional<Entries> DecodeBlock(const Bytes& block, std::uint32_t skip, Index first, Term term,
                                    std::uint32_t count);
 

@@ -42,7 +42,7 @@ TEST(EntryBlock, RoundTripAndBinding) {
   const std::size_t size = PutBlock(&bytes, RegionId(7), entries, 99, 0);
   const std::string block = bytes.substr(6);
   EXPECT_EQ(block.size(), size);
-  EXPECT_EQ(PlainBytes(block), size - 4);
+  EXPECT_EQ(UncompressedSize(block), size - 4);
   EXPECT_TRUE(VerifyBlock(block, RegionId(7), Index(11), 99));
   EXPECT_FALSE(VerifyBlock(block, RegionId(8), Index(11), 99));
   EXPECT_FALSE(VerifyBlock(block, RegionId(7), Index(12), 99));
@@ -57,22 +57,22 @@ TEST(EntryBlock, CompressedRoundTripAndBinding) {
   const std::string plain = BlockOf(entries, 0);
   const std::string block = BlockOf(entries, 1);
   EXPECT_LT(block.size(), plain.size() / 20);
-  EXPECT_EQ(PlainBytes(block), plain.size() - 4);
+  EXPECT_EQ(UncompressedSize(block), plain.size() - 4);
   EXPECT_TRUE(VerifyBlock(block, RegionId(7), Index(11), 99));
   EXPECT_FALSE(VerifyBlock(block, RegionId(8), Index(11), 99));
   EXPECT_EQ(Decoded(block, 0, 4), entries);
   EXPECT_EQ(Decoded(block, 2, 1), Entries{entries[2]});
   EXPECT_FALSE(Decoded(block, 1, 4));
-  // What stands before it in the same buffer stays.
+  // Earlier contents of the buffer are preserved.
   std::string bytes = "before";
   PutBlock(&bytes, RegionId(7), entries, 99, 1);
   EXPECT_EQ(bytes, "before" + block);
 }
 
-TEST(EntryBlock, StaysAsItIsWhereThatIsSmallOrSavesLittle) {
+TEST(EntryBlock, IsNotCompressedIfSmallOrIfItSavesLittle) {
   const Entries noise = {MakeEntry(11, 4, Noise(5000))};
   EXPECT_EQ(BlockOf(noise, 1), BlockOf(noise, 0));
-  // A saving of less than a sixteenth.
+  // Compression would save less than 1/16.
   const Entries nearly = {MakeEntry(11, 4, Noise(5000) + std::string(200, 'a'))};
   EXPECT_EQ(BlockOf(nearly, 1), BlockOf(nearly, 0));
   const Entries tiny = {MakeEntry(11, 4, "")};
@@ -83,21 +83,22 @@ TEST(EntryBlock, StaysAsItIsWhereThatIsSmallOrSavesLittle) {
 }
 
 TEST(EntryBlock, GoldenBlocks) {
-  // Bytes that nodes in the field have on disk: a change here needs a new format version.
+  // Deployed nodes have these bytes on disk. Changing them requires a new format version.
   std::string block;
   PutBlock(&block, RegionId(7), {MakeEntry(11, 4, "ab"), MakeEntry(12, 5, "")}, SignatureOf(1), 0);
   EXPECT_EQ(Hex(block),
             "99e85c20"
             "010261620000");
-  // An entry of twenty times 'a', by hand: compressors may differ, what they mean may not.
+  // This block holds one entry of 20 'a' bytes. It is compressed by hand, because compressor output
+  // may vary between versions but decompression may not.
   const std::string compressed(
-      "\x00\x00\x00\x00"           // The checksum, which this does not look at.
+      "\x00\x00\x00\x00"           // The checksum, which decoding ignores.
       "\xff\x16"                   // Compressed, from 22 bytes.
       "\x3a\x01\x14\x61\x01\x00"   // Type, length and 'a'; the last byte 14 times more.
       "\x50\x61\x61\x61\x61\x61",  // Five times 'a'.
       18);
   EXPECT_EQ(Decoded(compressed, 0, 1), (Entries{MakeEntry(11, 4, std::string(20, 'a'))}));
-  EXPECT_EQ(PlainBytes(compressed), 22u);
+  EXPECT_EQ(UncompressedSize(compressed), 22u);
 }
 
 TEST(EntryBlock, EveryChangeOfACompressedBlockIsFound) {
@@ -106,7 +107,8 @@ TEST(EntryBlock, EveryChangeOfACompressedBlockIsFound) {
     std::string bad = block;
     bad[bit / 8] = static_cast<char>(bad[bit / 8] ^ (1 << (bit % 8)));
     ASSERT_FALSE(VerifyBlock(bad, RegionId(7), Index(11), 99)) << bit;
-    // Nobody decodes what does not verify; if somebody did, it would be no worse than a wrong text.
+    // Production code never decodes a block that fails its checksum, but decoding one must still be
+    // safe.
     const auto entries = Decoded(bad, 0, 4);
     ASSERT_TRUE(!entries || entries->size() == 4) << bit;
   }
@@ -115,12 +117,12 @@ TEST(EntryBlock, EveryChangeOfACompressedBlockIsFound) {
   }
 }
 
-TEST(EntryBlock, NothingIsAllocatedForASizeThatCanNotBe) {
+TEST(EntryBlock, NothingIsAllocatedForAnImpossibleSize) {
   for (const std::uint64_t size : {std::uint64_t{3000}, std::uint64_t{1} << 30, UINT64_MAX}) {
     std::string block("\x00\x00\x00\x00\xff", 5);
     codec::PutVarint(&block, size);
     block += std::string("\x10\x61", 2);
-    EXPECT_FALSE(PlainBytes(block)) << size;
+    EXPECT_FALSE(UncompressedSize(block)) << size;
     EXPECT_FALSE(Decoded(block, 0, 1)) << size;
   }
 }

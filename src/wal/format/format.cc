@@ -13,11 +13,11 @@ namespace {
 
 constexpr std::string_view kSegmentMagic = "RutileWL";
 constexpr std::uint32_t kBatchMagic = 0x4C574252;  // "RBWL"
-constexpr std::size_t kSegmentFieldBytes = 64;     // Of the header block; the rest is zero.
+constexpr std::size_t kSegmentFieldBytes = 64;     // The rest of the header page is zero.
 
 enum ItemFlag : std::uint8_t {
   kReset = 1,
-  kCut = 2,
+  kTruncate = 2,
   kClean = 4,
   kCompact = 8,
   kState = 16,
@@ -32,9 +32,9 @@ LogId ReadLogId(codec::Reader& reader) {
 
 std::uint32_t BatchHeaderCrc(std::string_view fields, std::uint32_t signature,
                              std::uint64_t offset) {
-  std::string place;
-  codec::PutFixed64(&place, offset);
-  return codec::Crc32c(fields, codec::Crc32c(place, signature));
+  std::string position;
+  codec::PutFixed64(&position, offset);
+  return codec::Crc32c(fields, codec::Crc32c(position, signature));
 }
 
 bool ReadItem(codec::Reader& reader, Item* item) {
@@ -44,7 +44,7 @@ bool ReadItem(codec::Reader& reader, Item* item) {
   item->term = Term(reader.Varint());
   item->epoch = reader.Varint();
   item->reset = (flags & kReset) != 0;
-  item->cut = (flags & kCut) != 0;
+  item->truncate = (flags & kTruncate) != 0;
   item->clean = (flags & kClean) != 0;
   item->compact = (flags & kCompact) != 0;
   item->moved = (flags & kMoved) != 0;
@@ -54,7 +54,7 @@ bool ReadItem(codec::Reader& reader, Item* item) {
   if ((flags & kState) != 0) item->state = std::string(reader.Bytes());
   if ((flags & kEntries) == 0) return reader.ok();
   const std::uint64_t runs = reader.Varint();
-  // Each run takes two bytes at least: a count that cannot be is refused before it is allocated.
+  // Each run takes at least two bytes. Reject an impossible count before allocating memory for it.
   if (!reader.ok() || runs == 0 || runs > reader.rest().size() / 2) return false;
   item->runs.reserve(runs);
   for (std::uint64_t i = 0; i < runs; ++i) {
@@ -72,8 +72,8 @@ bool ReadItem(codec::Reader& reader, Item* item) {
 }  // namespace
 
 std::uint32_t SignatureOf(std::uint64_t segment) {
-  // A bijection of 32 bits (the finalizer of MurmurHash3), so that neighbours differ in many bits
-  // and no two of four thousand million consecutive segments share a signature.
+  // The MurmurHash3 finalizer is a bijection on 32 bits. So adjacent numbers differ in many bits,
+  // and 2^32 consecutive segments all have different signatures.
   auto x = static_cast<std::uint32_t>(segment);
   x ^= x >> 16;
   x *= 0x85EBCA6Bu;
@@ -102,24 +102,24 @@ std::string EncodeSegmentHeader(const SegmentHeader& header) {
 }
 
 Result<SegmentHeader> DecodeSegmentHeader(std::string_view bytes) {
-  if (bytes.size() < kPageBytes) return Status(Code::kCorruption, "the header block is cut short");
+  if (bytes.size() < kPageBytes)
+    return Status(Code::kCorruption, "the segment header is truncated");
   if (bytes.find_first_not_of('\0', kSegmentFieldBytes) < kPageBytes) {
-    return Status(Code::kCorruption, "the header block is not padded with zeroes");
+    return Status(Code::kCorruption, "the segment header is not padded with zeros");
   }
   codec::Reader reader(bytes.substr(0, kSegmentFieldBytes));
   const std::string_view magic = reader.Raw(kSegmentMagic.size());
   const std::uint32_t zero = reader.Fixed32();
   const std::uint32_t crc = reader.Fixed32();
   if (magic != kSegmentMagic || zero != 0 || crc != codec::Crc32c(reader.rest())) {
-    return Status(Code::kCorruption, "the header does not verify");
+    return Status(Code::kCorruption, "checksum mismatch in the segment header");
   }
   const std::uint32_t version = reader.Fixed32();
   if (version < kOldestFormatVersion || version > kFormatVersion) {
-    return Status(
-        Code::kFailedPrecondition,
-        fmt::format(
-            "written in format {}, this build knows formats {} to {} only: start the newer build",
-            version, kOldestFormatVersion, kFormatVersion));
+    return Status(Code::kFailedPrecondition,
+                  fmt::format("written in format {}, but this build supports only formats {} to "
+                              "{}: start the newer build",
+                              version, kOldestFormatVersion, kFormatVersion));
   }
   const std::uint32_t signature = reader.Fixed32();
   SegmentHeader header{.version = version, .segment = reader.Fixed64()};
@@ -128,7 +128,7 @@ Result<SegmentHeader> DecodeSegmentHeader(std::string_view bytes) {
   header.previous_end = reader.Fixed64();
   header.first_live = reader.Fixed64();
   if (signature != SignatureOf(header.segment) || header.bytes <= kFirstBatchOffset) {
-    return Status(Code::kCorruption, "the header contradicts itself");
+    return Status(Code::kCorruption, "the segment header is inconsistent");
   }
   return header;
 }
@@ -192,7 +192,7 @@ LogId Item::LastEntry() const {
 void PutItem(std::string* out, const Item& item) {
   std::uint8_t flags = 0;
   if (item.reset) flags |= kReset;
-  if (item.cut) flags |= kCut;
+  if (item.truncate) flags |= kTruncate;
   if (item.clean) flags |= kClean;
   if (item.compact) flags |= kCompact;
   if (item.state) flags |= kState;
@@ -216,8 +216,8 @@ void PutItem(std::string* out, const Item& item) {
   codec::PutVarint(out, item.block_bytes);
 }
 
-std::size_t MostItemBytes(const Item& item) {
-  constexpr std::size_t kVarints = 13;  // All that there can be, but for runs.
+std::size_t MaxItemBytes(const Item& item) {
+  constexpr std::size_t kVarints = 13;  // The maximum number of varints, excluding runs.
   const std::size_t varints = kVarints + 2 * item.runs.size();
   return 1 + varints * codec::kMaxVarintBytes + (item.state ? item.state->size() : 0);
 }
@@ -240,7 +240,7 @@ std::string FileName(std::uint64_t number, std::string_view suffix) {
   return name.append(suffix);
 }
 
-std::optional<std::uint64_t> NumberIn(std::string_view name, std::string_view suffix) {
+std::optional<std::uint64_t> ParseFileNumber(std::string_view name, std::string_view suffix) {
   if (name.size() != 16 + suffix.size() || !name.ends_with(suffix)) return std::nullopt;
   std::uint64_t number = 0;
   for (const char c : name.substr(0, 16)) {

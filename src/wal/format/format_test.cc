@@ -14,7 +14,7 @@ Item SampleItem() {
           .peer = PeerId(300),
           .term = Term(5),
           .epoch = 2,
-          .cut = true,
+          .truncate = true,
           .compact = true,
           .base = {.term = Term(3), .index = Index(8)},
           .prev = {.term = Term(4), .index = Index(10)},
@@ -32,7 +32,7 @@ TEST(Format, SegmentHeaderRoundTrip) {
 }
 
 TEST(Format, SegmentHeaderOfNewerVersionIsNotDamage) {
-  // A newer version keeps magic and checksum where they are, so that an older build can say so.
+  // A newer version keeps the magic and checksum in place, so an older build can recognize it.
   const std::string ours = EncodeSegmentHeader({.segment = 1, .bytes = 65536, .first_live = 1});
   std::string fields = ours.substr(16, 48);
   fields[0] = kFormatVersion + 1;
@@ -65,19 +65,19 @@ TEST(Format, BatchHeaderRoundTripAndBinding) {
                            .sequence = 77,
                            .synced_to = 4096,
                            .first_live = 3};
-  EXPECT_EQ(header.TotalBytes(), 184u);  // 48 + 133, up to a multiple of 8.
+  EXPECT_EQ(header.TotalBytes(), 184u);  // 48 + 133, rounded up to a multiple of 8.
   const std::uint32_t signature = SignatureOf(5);
   const std::string bytes = EncodeBatchHeader(header, signature, 8192);
   BatchHeader decoded;
   EXPECT_EQ(DecodeBatchHeader(bytes, signature, 8192, &decoded), HeaderState::kValid);
   EXPECT_EQ(decoded, header);
-  // At another place, it is somebody's misdirected write.
+  // At any other offset, the header would be a misdirected write.
   EXPECT_EQ(DecodeBatchHeader(bytes, signature, 8200, &decoded), HeaderState::kDamaged);
   const std::string zeroes(kBatchHeaderBytes, '\0');
   EXPECT_EQ(DecodeBatchHeader(zeroes, signature, 8192, &decoded), HeaderState::kForeign);
 }
 
-TEST(Format, NoBatchOfAnotherLifeOfTheFileVerifies) {
+TEST(Format, StaleBatchesInARecycledFileNeverVerify) {
   const BatchHeader header{.item_count = 1, .sequence = 9, .synced_to = 4096, .first_live = 1};
   BatchHeader decoded;
   for (std::uint64_t old = 1; old < 300; ++old) {
@@ -92,7 +92,7 @@ TEST(Format, NoBatchOfAnotherLifeOfTheFileVerifies) {
 TEST(Format, ItemsRoundTrip) {
   const Item plain = SampleItem();
   Item moved = SampleItem();
-  moved.cut = false;
+  moved.truncate = false;
   moved.moved = true;
   moved.last = {.term = Term(9), .index = Index(99)};
   moved.state.reset();
@@ -108,28 +108,28 @@ TEST(Format, ItemsRoundTrip) {
   EXPECT_EQ(plain.LastEntry(), (LogId{.term = Term(5), .index = Index(13)}));
 }
 
-TEST(Format, NoItemIsLargerThanIsSaid) {
-  const LogId most{.term = Term(UINT64_MAX), .index = Index(UINT64_MAX)};
+TEST(Format, NoItemExceedsMaxItemBytes) {
+  const LogId largest{.term = Term(UINT64_MAX), .index = Index(UINT64_MAX)};
   Item item{.region = RegionId(UINT64_MAX),
             .peer = PeerId(UINT64_MAX),
             .term = Term(UINT64_MAX),
             .epoch = UINT64_MAX,
             .moved = true,
-            .base = most,
-            .prev = most,
-            .last = most,
+            .base = largest,
+            .prev = largest,
+            .last = largest,
             .state = std::string(300, 's'),
             .block_bytes = UINT32_MAX};
   for (int runs = 0; runs < 3; ++runs) {
     std::string bytes;
     PutItem(&bytes, item);
-    EXPECT_LE(bytes.size(), MostItemBytes(item));
-    EXPECT_GT(bytes.size() + 40, MostItemBytes(item));
+    EXPECT_LE(bytes.size(), MaxItemBytes(item));
+    EXPECT_GT(bytes.size() + 40, MaxItemBytes(item));
     item.runs.push_back({.term = Term(UINT64_MAX), .count = UINT32_MAX});
   }
 }
 
-TEST(Format, ItemsCutShortOrWithMoreBehindAreRefused) {
+TEST(Format, TruncatedItemsAndTrailingBytesAreRejected) {
   std::string bytes;
   PutItem(&bytes, SampleItem());
   for (std::size_t size = 0; size < bytes.size(); ++size) {
@@ -141,7 +141,7 @@ TEST(Format, ItemsCutShortOrWithMoreBehindAreRefused) {
 }
 
 TEST(Format, GoldenBatch) {
-  // Bytes that nodes in the field have on disk: a change here needs a new format version.
+  // Deployed nodes have these bytes on disk. Changing them requires a new format version.
   std::string items;
   PutItem(&items, SampleItem());
   EXPECT_EQ(Hex(items),
@@ -149,7 +149,7 @@ TEST(Format, GoldenBatch) {
             "ac02"
             "3a"
             "05"
-            "02"  // Region, peer, flags, mark.
+            "02"  // Region, peer, flags and write token.
             "0803"
             "0a04"        // Base and prev: index, term.
             "04766f7465"  // State.
@@ -192,10 +192,10 @@ TEST(Format, GoldenBatch) {
 
 TEST(Format, FileNames) {
   EXPECT_EQ(FileName(42, kLogSuffix), "000000000000002a.log");
-  EXPECT_EQ(NumberIn("000000000000002a.log", kLogSuffix), 42u);
-  EXPECT_FALSE(NumberIn("000000000000002a.spare", kLogSuffix));
-  EXPECT_FALSE(NumberIn("000000000000002A.log", kLogSuffix));
-  EXPECT_FALSE(NumberIn("2a.log", kLogSuffix));
+  EXPECT_EQ(ParseFileNumber("000000000000002a.log", kLogSuffix), 42u);
+  EXPECT_FALSE(ParseFileNumber("000000000000002a.spare", kLogSuffix));
+  EXPECT_FALSE(ParseFileNumber("000000000000002A.log", kLogSuffix));
+  EXPECT_FALSE(ParseFileNumber("2a.log", kLogSuffix));
 }
 
 }  // namespace

@@ -9,18 +9,19 @@
 
 namespace rutile::wal {
 
-Result<Entries> ReadPiece(const Segment& segment, RegionId region, const Piece& piece) {
-  RUTILE_ASSIGN_OR_RETURN(std::string read, segment.file->ReadAt(piece.offset, piece.block_bytes));
+Result<Entries> ReadExtentEntries(const Segment& segment, RegionId region, const Extent& extent) {
+  RUTILE_ASSIGN_OR_RETURN(std::string read,
+                          segment.file->ReadAt(extent.offset, extent.block_bytes));
   const Bytes block(std::move(read));
-  const Index first(piece.first.value() - piece.skip);
+  const Index first(extent.first.value() - extent.skip);
   std::optional<Entries> entries;
   if (VerifyBlock(block.view(), region, first, segment.signature)) {
-    entries = DecodeBlock(block, piece.skip, piece.first, piece.term, piece.count);
+    entries = DecodeBlock(block, extent.skip, extent.first, extent.term, extent.count);
   }
   if (!entries) {
     return CorruptionAt(
-        segment.path, piece.offset,
-        "entries of region " + ToString(region) + " from " + ToString(first) + " do not verify");
+        segment.path, extent.offset,
+        "entries of region " + ToString(region) + " from " + ToString(first) + " are corrupt");
   }
   return *std::move(entries);
 }

@@ -7,7 +7,8 @@
 
 namespace rutile::wal {
 
-// The entries of one piece, read from its segment and verified. kCorruption names file and offset.
-Result<Entries> ReadPiece(const Segment& segment, RegionId region, const Piece& piece);
+// Reads the entries of `extent` from its segment and verifies their checksum. A kCorruption error
+// includes the file and offset.
+Result<Entries> ReadExtentEntries(const Segment& segment, RegionId region, const Extent& extent);
 
 }  // namespace rutile::wal

@@ -12,21 +12,22 @@
 namespace rutile::wal {
 namespace {
 
-// Synced as it goes, so that no sync has more than this to write.
+// Zero-filling syncs after each step of this size, so that no sync has much to flush.
 constexpr std::uint64_t kFillStep = std::uint64_t{1} << 20;
-// A segment is at least as long, even when the log has to go on before its file is ready: at the
-// first start, and after one that was soon killed.
-constexpr std::uint64_t kLeastBytes = std::uint64_t{4} << 20;
+// The minimum size of a segment that is needed before its file is fully prepared. That happens at
+// the first start, and after a process that was killed soon after it started.
+constexpr std::uint64_t kMinSegmentBytes = std::uint64_t{4} << 20;
 
 }  // namespace
 
 Status SegmentFiles::Adopt(const std::string& name) {
-  if (const auto number = NumberIn(name, kNewSuffix)) {
+  if (const auto number = ParseFileNumber(name, kNewSuffix)) {
     next_new_ = std::max(next_new_, *number + 1);
   }
   RUTILE_ASSIGN_OR_RETURN(std::unique_ptr<File> file, files_.Open(Path(name)));
   RUTILE_ASSIGN_OR_RETURN(const std::uint64_t size, file->Size());
-  // A file that was not filled to the end, or is of another size than segments have now.
+  // Delete files that are incompletely filled, have another size than segment_bytes, or are
+  // surplus.
   if (size != options_.segment_bytes || !wants_spare()) return files_.Remove(Path(name));
   spares_.push_back({.name = name, .bytes = size});
   return Status();
@@ -52,7 +53,7 @@ Status SegmentFiles::Discard(std::uint64_t bytes) {
     if (file.bytes > bytes) {
       file.bytes -= bytes;
       RUTILE_ASSIGN_OR_RETURN(const std::unique_ptr<File> opened, files_.Open(path));
-      return opened->Truncate(file.bytes).WithContext("making " + path + " shorter");
+      return opened->Truncate(file.bytes).WithContext("truncating " + path);
     }
     RUTILE_RETURN_IF_ERROR(files_.Remove(path));
     bytes -= file.bytes;
@@ -68,7 +69,7 @@ Status SegmentFiles::SyncDirectory() {
   return Status();
 }
 
-bool SegmentFiles::Ready(std::uint64_t bytes) const {
+bool SegmentFiles::HasSpare(std::uint64_t bytes) const {
   return !spares_.empty() && spares_.front().bytes >= bytes;
 }
 
@@ -77,21 +78,21 @@ bool SegmentFiles::wants_spare() const {
 }
 
 Status SegmentFiles::StartFilling(std::uint64_t bytes, std::uint64_t free_bytes) {
-  RUTILE_ASSIGN_OR_RETURN(const std::uint64_t now, files_.FreeBytesIn(options_.directory));
-  if (now < free_bytes) {
+  RUTILE_ASSIGN_OR_RETURN(const std::uint64_t available, files_.FreeBytesIn(options_.directory));
+  if (available < free_bytes) {
     return Status(Code::kResourceExhausted,
-                  fmt::format("no space for the next segment of the log in {}: {} bytes free, {} "
-                              "needed; free some space, writing goes on by itself then",
-                              options_.directory, now, free_bytes));
+                  fmt::format("no space for the next WAL segment in {}: {} bytes free, {} needed; "
+                              "free some space, and writes resume automatically",
+                              options_.directory, available, free_bytes));
   }
   const std::string name = FileName(next_new_++, kNewSuffix);
   RUTILE_ASSIGN_OR_RETURN(std::unique_ptr<File> file, files_.Create(Path(name)));
-  filling_ = Filling{.name = name, .file = std::move(file), .bytes = bytes};
-  // A quota shows here, and not after megabytes that were written in vain.
+  filling_ = PendingSpare{.name = name, .file = std::move(file), .bytes = bytes};
+  // Reserving the space detects an exceeded quota now, before megabytes are written in vain.
   Status status = filling_->file->Reserve(bytes);
   if (status.ok() && copies_on_write_) {
     status = filling_->file->Truncate(bytes);
-    filling_->done = bytes;
+    filling_->filled = bytes;
   }
   if (!status.ok()) AbandonFilling();
   return std::move(status).WithContext("preparing " + Path(name));
@@ -100,15 +101,15 @@ Status SegmentFiles::StartFilling(std::uint64_t bytes, std::uint64_t free_bytes)
 void SegmentFiles::AbandonFilling() {
   const std::string path = Path(filling_->name);
   filling_.reset();
-  // What fails here is found and removed by the next start.
+  // If this fails, the next start finds and removes the file.
   static_cast<void>(files_.Remove(path));
 }
 
 Status SegmentFiles::Fill(std::uint64_t bytes) {
-  const std::uint64_t until = std::min(filling_->bytes, filling_->done + bytes);
-  while (filling_->done < until) {
-    const std::uint64_t step = std::min(kFillStep, until - filling_->done);
-    Status status = filling_->file->WriteAt(filling_->done, std::string(step, '\0'));
+  const std::uint64_t until = std::min(filling_->bytes, filling_->filled + bytes);
+  while (filling_->filled < until) {
+    const std::uint64_t step = std::min(kFillStep, until - filling_->filled);
+    Status status = filling_->file->WriteAt(filling_->filled, std::string(step, '\0'));
     if (status.ok()) {
       ++syncs_;
       status = filling_->file->Sync();
@@ -118,10 +119,10 @@ Status SegmentFiles::Fill(std::uint64_t bytes) {
       AbandonFilling();
       return std::move(status).WithContext("preparing " + path);
     }
-    filling_->done += step;
+    filling_->filled += step;
     written_bytes_ += step;
   }
-  if (filling_->done == filling_->bytes) {
+  if (filling_->filled == filling_->bytes) {
     Spare spare{.name = filling_->name, .bytes = filling_->bytes};
     filling_.reset();
     spares_.push_back(std::move(spare));
@@ -132,7 +133,7 @@ Status SegmentFiles::Fill(std::uint64_t bytes) {
 Status SegmentFiles::Prefill(std::uint64_t bytes) {
   if (!filling_) {
     if (!wants_spare()) return Status();
-    // The segment in use needs room, too, where all that is written again is copied.
+    // On a copy-on-write file system, writes to the active segment also need free space.
     const std::uint64_t bytes_needed = options_.segment_bytes * (copies_on_write_ ? 2 : 1);
     RUTILE_RETURN_IF_ERROR(StartFilling(options_.segment_bytes, bytes_needed));
   }
@@ -140,31 +141,32 @@ Status SegmentFiles::Prefill(std::uint64_t bytes) {
 }
 
 Status SegmentFiles::Prepare(std::uint64_t bytes) {
-  if (Ready(bytes)) return Status();
+  if (HasSpare(bytes)) return Status();
   const bool is_short = RUTILE_BUGGIFY("buggify wal: a segment for one batch");
-  if (!is_short) bytes = std::max(bytes, std::min(kLeastBytes, options_.segment_bytes));
+  if (!is_short) bytes = std::max(bytes, std::min(kMinSegmentBytes, options_.segment_bytes));
   bytes = (bytes + kPageBytes - 1) / kPageBytes * kPageBytes;
   if (bytes > options_.segment_bytes) {
     if (filling_) AbandonFilling();
     RUTILE_RETURN_IF_ERROR(StartFilling(bytes, bytes));
   }
   if (!filling_) RUTILE_RETURN_IF_ERROR(StartFilling(bytes, options_.segment_bytes));
-  if (const std::uint64_t end = std::max(bytes, filling_->done); end < filling_->bytes) {
-    // Gives back what was reserved for the rest.
-    RUTILE_RETURN_IF_ERROR(filling_->file->Truncate(filling_->done));
+  if (const std::uint64_t end = std::max(bytes, filling_->filled); end < filling_->bytes) {
+    // Release the space that was reserved for the rest of the file.
+    RUTILE_RETURN_IF_ERROR(filling_->file->Truncate(filling_->filled));
     filling_->bytes = end;
   }
   RUTILE_SOMETIMES(filling_->bytes < options_.segment_bytes, "wal: a short segment");
   RUTILE_RETURN_IF_ERROR(Fill(filling_->bytes));
-  // Before others that a lack has left: they may be too short for what waits.
+  // Move the new spare to the front. Spares left over from an earlier shortage may be too small for
+  // the waiting write.
   std::rotate(spares_.begin(), std::prev(spares_.end()), spares_.end());
   return Status();
 }
 
-void SegmentFiles::GiveUpPrepared() {
+void SegmentFiles::ReleasePreallocated() {
   copies_on_write_ = true;
   if (filling_) AbandonFilling();
-  // What fails here is found by the next start.
+  // If a removal fails, the next start finds the file.
   for (const Spare& spare : spares_) static_cast<void>(files_.Remove(Path(spare.name)));
   spares_.clear();
 }
@@ -178,9 +180,10 @@ Status SegmentFiles::WriteHeader(const SegmentHeader& header, File* file) {
   return file->Sync().WithContext("sync of the header of " + path);
 }
 
-Result<std::shared_ptr<Segment>> SegmentFiles::Begin(SegmentHeader header) {
-  RUTILE_CHECK(!spares_.empty(), "Prepare() comes first");
-  // What it was called as a segment must not come back once it has another header.
+Result<std::shared_ptr<Segment>> SegmentFiles::CreateSegment(SegmentHeader header) {
+  RUTILE_CHECK(!spares_.empty(), "Prepare() must be called first");
+  // Make the rename to ".spare" durable first. A crash must not restore the file's old segment name
+  // after it has a new header.
   if (has_retired_) RUTILE_RETURN_IF_ERROR(SyncDirectory());
   const Spare spare = spares_.front();
   header.bytes = spare.bytes;
@@ -189,16 +192,17 @@ Result<std::shared_ptr<Segment>> SegmentFiles::Begin(SegmentHeader header) {
   segment->path = Path(FileName(header.segment, kLogSuffix));
   segment->signature = SignatureOf(header.segment);
   RUTILE_ASSIGN_OR_RETURN(std::unique_ptr<File> file, files_.Open(Path(spare.name)));
-  // The header is durable under the spare's name: a file that has a segment's name always has a
-  // header that verifies, unless the disk has damaged it.
+  // Sync the header while the file still has its spare name. So a file with a segment name always
+  // has a valid header, unless the disk has corrupted it.
   if (Status status = WriteHeader(header, file.get()); !status.ok()) {
-    // This file among them: after a failed sync it is of no use.
-    if (MayTryAgain(status)) GiveUpPrepared();
+    // This also deletes the current file, which is unusable after a failed sync.
+    if (IsRetryableError(status)) ReleasePreallocated();
     return status;
   }
   RUTILE_RETURN_IF_ERROR(files_.Rename(Path(spare.name), segment->path));
   spares_.pop_front();
-  // By its new name, which errors then tell. Without a descriptor for that the first one will do.
+  // Reopen the file so that errors show its new name. If no descriptor is available, keep the old
+  // one.
   Result<std::unique_ptr<File>> renamed = files_.Open(segment->path);
   segment->file = renamed.ok() ? std::move(renamed).value() : std::move(file);
   return segment;

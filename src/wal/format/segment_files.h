@@ -15,8 +15,9 @@
 
 namespace rutile::wal {
 
-// One file of the log. The header and the file never change; `retired` is set before the file is
-// given up, so that a reader that finds foreign bytes knows why.
+// An open segment file, shared by the writer and readers. Only `retired` changes after creation. It
+// is set before the file is recycled, so a reader that finds invalid data can tell that from
+// corruption.
 struct Segment {
   SegmentHeader header = {};
   std::string path = {};
@@ -25,56 +26,60 @@ struct Segment {
   std::atomic<bool> retired = false;
 };
 
-// Makes segments out of spare files, and spare files out of segments. Belongs to one executor.
+// Manages the files of a WAL directory: turns spare files into segments, and retired segments into
+// spare files.
 //
-// A new file is written full of zeroes, synced, and only then used: syncing an overwrite is about
-// twice as fast as syncing a file that grows. That costs as much as writing a segment, so it is
-// done in small steps ahead of need. It also means that a full disk does not stop the log in the
+// A new file is zero-filled and synced before it is used, because syncing an overwrite is about
+// twice as fast as syncing a growing file. Filling costs as much as writing a segment, so it is
+// done ahead of time in small steps. It also means that a full disk does not stop the log in the
 // middle of a segment.
 //
-// Neither is true of disks that write every block to a new place, such as btrfs and ZFS. They are
-// known by a prepared file that finds no space for what is written into it. Then room is reserved
-// for new files, which is good for one use, and no file is used twice.
+// Neither benefit applies to copy-on-write file systems such as btrfs and ZFS. They are detected
+// when a write to a preallocated file runs out of space. From then on, space for new files is only
+// reserved, which covers one write of each block, and files are not recycled.
 //
-// Errors for which MayTryAgain() is true leave everything as it was.
+// Retryable errors (see IsRetryableError) leave the log unchanged. Not thread-safe: it is used only
+// on the log executor.
 class SegmentFiles {
  public:
   SegmentFiles(FileSystem& files, const Options& options) : files_(files), options_(options) {}
 
   std::string Path(const std::string& name) const { return options_.directory + "/" + name; }
 
-  // Takes over a ".spare" or ".new" file found in the directory; removes it when it is of no use.
+  // Takes over a ".spare" or ".new" file found in the directory, or deletes it if it is not usable
+  // or not needed.
   Status Adopt(const std::string& name);
-  // A segment that is not part of the log any more becomes a spare file, or is left for Discard()
-  // when there are enough. Durable only after SyncDirectory(), which Begin() sees to when nobody
-  // else has.
+  // Turns a segment that is no longer part of the log into a spare file, or queues it for Discard()
+  // if it is not needed as one. The change is durable only after SyncDirectory(), which
+  // CreateSegment() calls if necessary.
   Status Retire(std::uint64_t segment, std::uint64_t bytes);
-  // Gives back up to `bytes` of the files that are left for it. To remove a whole one takes a file
-  // system up to a tenth of a second.
+  // Frees up to `bytes` of the queued files by truncating or deleting them. This is incremental
+  // because deleting a whole segment can take the file system 100 ms.
   Status Discard(std::uint64_t bytes);
   bool has_discards() const { return !discards_.empty(); }
   Status SyncDirectory();
 
-  // Whether a spare file of this size is ready.
-  bool Ready(std::uint64_t bytes) const;
-  // Makes at least `bytes` more of the next spare file, when spares are wanting.
+  // Returns whether the next spare file is ready and has at least `bytes`.
+  bool HasSpare(std::uint64_t bytes) const;
+  // Zero-fills up to `bytes` more of the pending spare file. Starts a new one if more spares are
+  // wanted.
   Status Prefill(std::uint64_t bytes);
-  // How much there is of the spare file in the making.
-  std::uint64_t prefilled() const { return filling_ ? filling_->done : 0; }
+  // Returns how many bytes of the pending spare file are filled.
+  std::uint64_t prefilled() const { return filling_ ? filling_->filled : 0; }
   bool wants_spare() const;
-  // Has a spare of at least `bytes` ready afterwards, for somebody who waits: one that is being
-  // made ends where it is, unless that is too short.
+  // Ensures that a spare of at least `bytes` is ready, for a write that is waiting. To save time, a
+  // pending spare is finished at its current size if that is large enough.
   Status Prepare(std::uint64_t bytes);
-  // There was no space in a file that had been prepared. What others hold is of more use as free
-  // space.
-  void GiveUpPrepared();
+  // Switches to copy-on-write mode after a write to a preallocated file ran out of space. Deletes
+  // all spare files, because they are more useful as free space.
+  void ReleasePreallocated();
 
-  // Turns the spare that Prepare() made ready into the segment that `header` describes
-  // (header.bytes is filled in). Its name survives a power cut only after SyncDirectory().
-  Result<std::shared_ptr<Segment>> Begin(SegmentHeader header);
+  // Turns the spare from Prepare() into the segment that `header` describes, and fills in
+  // header.bytes. The new name survives a power failure only after SyncDirectory().
+  Result<std::shared_ptr<Segment>> CreateSegment(SegmentHeader header);
 
   std::size_t spares() const { return spares_.size(); }
-  // Written by Prefill and Begin since the start.
+  // These count the bytes written and the syncs made for zero-filling and for segment headers.
   std::uint64_t written_bytes() const { return written_bytes_; }
   std::uint64_t syncs() const { return syncs_; }
 
@@ -83,15 +88,15 @@ class SegmentFiles {
     std::string name;
     std::uint64_t bytes = 0;
   };
-  // A file that is being written full of zeroes.
-  struct Filling {
+  // A spare file that is being zero-filled.
+  struct PendingSpare {
     std::string name;
     std::unique_ptr<File> file;
     std::uint64_t bytes = 0;
-    std::uint64_t done = 0;
+    std::uint64_t filled = 0;
   };
 
-  // Only if `free_bytes` are free.
+  // Creates a pending spare of size `bytes`. Fails unless the disk has `free_bytes` free.
   Status StartFilling(std::uint64_t bytes, std::uint64_t free_bytes);
   Status Fill(std::uint64_t bytes);
   void AbandonFilling();
@@ -100,11 +105,11 @@ class SegmentFiles {
   FileSystem& files_;
   const Options options_;
   std::deque<Spare> spares_;
-  std::deque<Spare> discards_;  // Segments still by their names, which say that they are old.
-  std::optional<Filling> filling_;
+  std::deque<Spare> discards_;  // Retired segments that still have their ".log" names.
+  std::optional<PendingSpare> filling_;
   bool copies_on_write_ = false;
-  bool has_retired_ = false;    // Since the directory was synced.
-  std::uint64_t next_new_ = 1;  // For names of new files.
+  bool has_retired_ = false;    // A segment was retired since the last directory sync.
+  std::uint64_t next_new_ = 1;  // The number for the next ".new" file.
   std::uint64_t written_bytes_ = 0;
   std::uint64_t syncs_ = 0;
 };

@@ -2,58 +2,60 @@
 #include "wal/testing/rig.h"
 #include "wal/wal.h"
 
-// A disk that damages what it has acknowledged. Whatever it does, the answer is right or there is
-// none.
+// These tests corrupt acknowledged data on disk. The WAL must either return correct data or report
+// an error.
 namespace rutile::wal {
 namespace {
 
 using ::testing::HasSubstr;
 using testing::Id;
-using testing::LogTwin;
+using testing::LogModel;
+using testing::MakeAppend;
 using testing::Rig;
-using testing::WriteOf;
 using Contents = std::map<std::string, std::string>;
 
-struct Story {
+struct SampleLog {
   Contents files = {};
-  std::vector<std::string> texts = {};  // After each batch.
-  LogTwin twin = {};                    // Likewise after the last.
+  std::vector<std::string> dumps = {};  // The model's dump after each batch.
+  LogModel model = {};                  // The model after the last batch.
   std::vector<std::string> segments = {};
 };
 
-// Three segments; with `watermark` the last batch says that all before it is synced.
-Story MakeStory(bool watermark, std::uint64_t segment_bytes = 8192) {
+// Writes a log of several segments. With `watermark`, a final empty batch records that everything
+// before it is synced.
+SampleLog MakeSampleLog(bool watermark, std::uint64_t segment_bytes = 8192) {
   Rig rig;
   rig.options.segment_bytes = segment_bytes;
   EXPECT_TRUE(rig.Open().ok());
-  Story story;
-  LogTwin& twin = story.twin;
+  SampleLog sample;
+  LogModel& model = sample.model;
   LogId last;
   for (int i = 0; i < 5; ++i) {
-    RegionWrite write = WriteOf(1, last, 1, 2, 700);
+    RegionWrite write = MakeAppend(1, last, 1, 2, 700);
     last = write.slice.last();
     write.state = "state " + std::to_string(i);
     rig.Append(write);
-    twin.Apply(write);
-    story.texts.push_back(twin.Text());
+    model.Apply(write);
+    sample.dumps.push_back(model.Dump());
   }
-  const Status collected = watermark ? rig.opened.wal->Collect() : Status();
+  const Status collected = watermark ? rig.opened.wal->Purge() : Status();
   EXPECT_TRUE(collected.ok());
-  story.files = rig.Files();
-  story.segments = rig.Segments();
-  return story;
+  sample.files = rig.Files();
+  sample.segments = rig.Segments();
+  return sample;
 }
 
-Rig& With(Rig& rig, const Contents& files) {
+Rig& InstallFiles(Rig& rig, const Contents& files) {
   rig.options.segment_bytes = 8192;
   rig.SetFiles(files);
   return rig;
 }
 
-// The log opened, and says that one batch has lost its two entries: all else is as it was.
-void ExpectLossIsAllThatIsMissing(Rig& rig, const Story& story, const std::string& path) {
+// Checks a log that has opened and reports the two entries of one batch as lost. Everything else
+// must be intact.
+void ExpectOnlyReportedEntriesAreLost(Rig& rig, const SampleLog& sample, const std::string& path) {
   const RegionLog& log = rig.opened.regions.at(RegionId(1));
-  const testing::TwinRegion& before = story.twin.regions().at(RegionId(1));
+  const testing::ModelRegion& before = sample.model.regions().at(RegionId(1));
   EXPECT_EQ(log.base, before.base);
   EXPECT_EQ(log.last, before.last);
   EXPECT_EQ(log.state, before.state);
@@ -73,24 +75,24 @@ void ExpectLossIsAllThatIsMissing(Rig& rig, const Story& story, const std::strin
 }
 
 TEST(Damage, EveryFlippedByteIsFoundOrDoesNotMatter) {
-  const Story story = MakeStory(true);
-  ASSERT_GE(story.segments.size(), 2u);
+  const SampleLog sample = MakeSampleLog(true);
+  ASSERT_GE(sample.segments.size(), 2u);
   int found = 0;
   int repaired = 0;
-  for (const std::string& path : story.segments) {
-    for (std::size_t at = 0; at < story.files.at(path).size(); at += testing::kStride) {
-      Contents files = story.files;
+  for (const std::string& path : sample.segments) {
+    for (std::size_t at = 0; at < sample.files.at(path).size(); at += testing::kStride) {
+      Contents files = sample.files;
       files[path][at] = static_cast<char>(files[path][at] ^ (1 << (at % 8)));
       Rig rig;
-      const Status status = With(rig, files).Open();
+      const Status status = InstallFiles(rig, files).Open();
       if (status.ok() && rig.opened.regions.at(RegionId(1)).lost) {
         ++repaired;
-        ExpectLossIsAllThatIsMissing(rig, story, path);
+        ExpectOnlyReportedEntriesAreLost(rig, sample, path);
         ASSERT_FALSE(HasFailure()) << path << " " << at;
         continue;
       }
       if (status.ok()) {
-        ASSERT_EQ(rig.Reopened(), story.texts.back()) << path << " " << at;
+        ASSERT_EQ(rig.ReopenAndDump(), sample.dumps.back()) << path << " " << at;
         continue;
       }
       ++found;
@@ -99,33 +101,33 @@ TEST(Damage, EveryFlippedByteIsFoundOrDoesNotMatter) {
       ASSERT_THAT(status.ToString(), HasSubstr("leave this node stopped"));
     }
   }
-  // Headers of segments and of batches; the payload.
+  // `found` counts damage to segment and batch headers, and `repaired` damage to payloads.
   EXPECT_GT(static_cast<std::size_t>(found) * testing::kStride, 2u * 4096 + 5 * kBatchHeaderBytes);
   EXPECT_GT(static_cast<std::size_t>(repaired) * testing::kStride, 5u * 1400);
 }
 
-TEST(Damage, WithoutAWatermarkOnlyTheLastBatchCanPassForTorn) {
-  const Story story = MakeStory(false);
-  const std::string& path = story.segments.back();
-  for (std::size_t at = 0; at < story.files.at(path).size(); at += testing::kStride) {
-    Contents files = story.files;
+TEST(Damage, WithoutAWatermarkOnlyTheLastBatchCanBeMistakenForTorn) {
+  const SampleLog sample = MakeSampleLog(false);
+  const std::string& path = sample.segments.back();
+  for (std::size_t at = 0; at < sample.files.at(path).size(); at += testing::kStride) {
+    Contents files = sample.files;
     files[path][at] = static_cast<char>(files[path][at] ^ (1 << (at % 8)));
     Rig rig;
-    const std::string text = With(rig, files).Reopened();
-    if (text == story.texts.back()) continue;
-    if (text == story.texts[story.texts.size() - 2]) continue;
+    const std::string text = InstallFiles(rig, files).ReopenAndDump();
+    if (text == sample.dumps.back()) continue;
+    if (text == sample.dumps[sample.dumps.size() - 2]) continue;
     ASSERT_THAT(text, HasSubstr("the log is damaged")) << at;
   }
 }
 
 TEST(Damage, EveryShorterFileIsFound) {
-  const Story story = MakeStory(true);
-  for (const std::string& path : story.segments) {
-    for (std::size_t size = 0; size < story.files.at(path).size(); size += 61) {
-      Contents files = story.files;
+  const SampleLog sample = MakeSampleLog(true);
+  for (const std::string& path : sample.segments) {
+    for (std::size_t size = 0; size < sample.files.at(path).size(); size += 61) {
+      Contents files = sample.files;
       files[path].resize(size);
       Rig rig;
-      const Status status = With(rig, files).Open();
+      const Status status = InstallFiles(rig, files).Open();
       ASSERT_EQ(status.code(), Code::kCorruption) << path << " " << size;
       ASSERT_THAT(status.ToString(), HasSubstr(path));
     }
@@ -133,60 +135,60 @@ TEST(Damage, EveryShorterFileIsFound) {
 }
 
 TEST(Damage, AMissingOrRenamedSegmentIsFound) {
-  const Story story = MakeStory(true);
-  for (std::size_t i = 0; i + 1 < story.segments.size(); ++i) {
-    Contents files = story.files;
-    files.erase(story.segments[i]);
+  const SampleLog sample = MakeSampleLog(true);
+  for (std::size_t i = 0; i + 1 < sample.segments.size(); ++i) {
+    Contents files = sample.files;
+    files.erase(sample.segments[i]);
     Rig rig;
-    const Status status = With(rig, files).Open();
+    const Status status = InstallFiles(rig, files).Open();
     EXPECT_EQ(status.code(), Code::kCorruption);
-    EXPECT_THAT(status.ToString(), HasSubstr(story.segments[i]));
+    EXPECT_THAT(status.ToString(), HasSubstr(sample.segments[i]));
   }
-  Contents files = story.files;
-  std::swap(files[story.segments[0]], files[story.segments[1]]);
+  Contents files = sample.files;
+  std::swap(files[sample.segments[0]], files[sample.segments[1]]);
   Rig rig;
-  EXPECT_EQ(With(rig, files).Open().code(), Code::kCorruption);
+  EXPECT_EQ(InstallFiles(rig, files).Open().code(), Code::kCorruption);
 }
 
-// What an earlier life of a recycled file left behind is not taken for the log, wherever it ends.
+// Stale batches in a recycled file are never mistaken for part of the log, wherever the log ends.
 TEST(Damage, StaleBatchesOfARecycledFileAreNotTheLog) {
-  const Story story = MakeStory(false, 16384);
-  ASSERT_EQ(story.segments.size(), 1u);
+  const SampleLog sample = MakeSampleLog(false, 16384);
+  ASSERT_EQ(sample.segments.size(), 1u);
   Rig rig;
   ASSERT_TRUE(rig.Open().ok());
-  LogTwin twin;
+  LogModel model;
   LogId last;
   for (int i = 0; i < 8; ++i) {
-    // A spare that is full of valid batches of another segment; the next reopening takes it.
+    // Plant a spare that is full of valid batches of another segment. The next reopen uses it.
     Contents files = rig.Files();
     std::erase_if(files, [](const auto& file) { return file.first.ends_with(".spare"); });
-    files["wal/0000000000000009.spare"] = story.files.at(story.segments[0]);
+    files["wal/0000000000000009.spare"] = sample.files.at(sample.segments[0]);
     rig.SetFiles(files);
-    ASSERT_EQ(rig.Reopened(), twin.Text());
-    ASSERT_EQ(rig.Reopened(), twin.Text());
-    const RegionWrite write = WriteOf(1, last, 1, 1, i % 2 == 0 ? 700 : 20);
+    ASSERT_EQ(rig.ReopenAndDump(), model.Dump());
+    ASSERT_EQ(rig.ReopenAndDump(), model.Dump());
+    const RegionWrite write = MakeAppend(1, last, 1, 1, i % 2 == 0 ? 700 : 20);
     last = write.slice.last();
     rig.Append(write);
-    twin.Apply(write);
-    ASSERT_EQ(rig.Reopened(), twin.Text());
+    model.Apply(write);
+    ASSERT_EQ(rig.ReopenAndDump(), model.Dump());
     ASSERT_EQ(rig.opened.dropped_tail_bytes, 0u);
   }
 }
 
-// Segment numbers begin again when all segments are gone; then no spare may be left from before.
+// Segment numbers restart when no segment is left, so old spare files must not be reused.
 TEST(Damage, SparesAloneAreNotUsed) {
-  const Story story = MakeStory(false);
+  const SampleLog sample = MakeSampleLog(false);
   Rig rig;
-  With(rig, {{"wal/0000000000000001.spare", story.files.at(story.segments[0])}});
+  InstallFiles(rig, {{"wal/0000000000000001.spare", sample.files.at(sample.segments[0])}});
   ASSERT_TRUE(rig.Open().ok());
   rig.Append({.region = RegionId(5), .peer = PeerId(1)});
-  EXPECT_EQ(rig.Reopened(), "region 5 peer 1 base 0@0 last 0@0 state  entries\n");
+  EXPECT_EQ(rig.ReopenAndDump(), "region 5 peer 1 base 0@0 last 0@0 state  entries\n");
 }
 
-TEST(Damage, AReadOfDamagedEntriesSaysSo) {
+TEST(Damage, ReadingDamagedEntriesReportsCorruption) {
   Rig rig;
   ASSERT_TRUE(rig.Open().ok());
-  rig.Append(WriteOf(1, Id(0, 0), 1, 1, 500));
+  rig.Append(MakeAppend(1, Id(0, 0), 1, 1, 500));
   rig.files.FlipBit(rig.Segments().back(), (kFirstBatchOffset + 300) * 8);
   const Status status = rig.opened.wal->Read(RegionId(1), Index(0), Index(1), 1000).status();
   EXPECT_EQ(status.code(), Code::kCorruption);
@@ -196,18 +198,18 @@ TEST(Damage, AReadOfDamagedEntriesSaysSo) {
 TEST(Damage, AFailedSyncIsFinal) {
   Rig rig;
   ASSERT_TRUE(rig.Open().ok());
-  rig.Append(WriteOf(1, Id(0, 0), 1, 1));
-  ASSERT_TRUE(rig.Write({WriteOf(1, Id(1, 1), 1, 1)}).ok());
+  rig.Append(MakeAppend(1, Id(0, 0), 1, 1));
+  ASSERT_TRUE(rig.Write({MakeAppend(1, Id(1, 1), 1, 1)}).ok());
   rig.files.FailNext(sim::SimFileSystem::Operation::kSync);
   const Status first = rig.opened.wal->Sync();
   EXPECT_EQ(first.code(), Code::kIoError);
   EXPECT_THAT(first.ToString(), HasSubstr(rig.Segments().back()));
   EXPECT_THAT(first.ToString(), HasSubstr("Input/output error"));
   EXPECT_THAT(first.ToString(), HasSubstr("must stop"));
-  // A second sync would succeed, and lie.
+  // A second fsync would falsely report success.
   EXPECT_EQ(rig.opened.wal->Sync().ToString(), first.ToString());
-  EXPECT_EQ(rig.Write({WriteOf(1, Id(2, 1), 1, 1)}).ToString(), first.ToString());
-  EXPECT_EQ(rig.opened.wal->Collect().ToString(), first.ToString());
+  EXPECT_EQ(rig.Write({MakeAppend(1, Id(2, 1), 1, 1)}).ToString(), first.ToString());
+  EXPECT_EQ(rig.opened.wal->Purge().ToString(), first.ToString());
   EXPECT_EQ(rig.opened.wal->Prefill().ToString(), first.ToString());
 }
 
@@ -215,7 +217,7 @@ TEST(Damage, AFailedWriteIsFinal) {
   Rig rig;
   ASSERT_TRUE(rig.Open().ok());
   rig.files.FailNext(sim::SimFileSystem::Operation::kWrite);
-  const Status first = rig.Write({WriteOf(1, Id(0, 0), 1, 1)});
+  const Status first = rig.Write({MakeAppend(1, Id(0, 0), 1, 1)});
   EXPECT_EQ(first.code(), Code::kIoError);
   EXPECT_EQ(rig.opened.wal->Sync().ToString(), first.ToString());
 }

@@ -6,14 +6,14 @@ namespace rutile::wal {
 namespace {
 
 constexpr std::string_view kReplaceNode =
-    "check the disk, and leave this node stopped until it can be replaced: its peers go on without "
-    "it; a node without peers needs a backup";
-constexpr std::string_view kPutBack =
-    "if files were copied from another node or another time, put all of the data directory back as "
-    "it was; otherwise check the disk, and leave this node stopped until it can be replaced";
-constexpr std::string_view kBringBack =
-    "check the disk; a node that starts on this log has what it still needs of them brought back "
-    "by its peers";
+    "check the disk, and leave this node stopped until it can be replaced: its peers continue "
+    "without it; a node without peers must be restored from a backup";
+constexpr std::string_view kRestoreDirectory =
+    "if files were copied from another node or from an older copy, restore the whole original data "
+    "directory; otherwise check the disk, and leave this node stopped until it can be replaced";
+constexpr std::string_view kRepairFromPeers =
+    "check the disk; when the node starts, it fetches the entries that it still needs from its "
+    "peers";
 
 }  // namespace
 
@@ -28,10 +28,10 @@ std::string_view Name(FindingKind kind) {
     case FindingKind::kShortFile: return "short-file";
     case FindingKind::kMissingBatch: return "missing-batch";
     case FindingKind::kBrokenBatch: return "broken-batch";
-    case FindingKind::kHoledBatch: return "holed-batch";
+    case FindingKind::kBadPayloadBatch: return "holed-batch";
     case FindingKind::kMisplacedBatch: return "misplaced-batch";
     case FindingKind::kTornTail: return "torn-tail";
-    case FindingKind::kUnsearched: return "unsearched";
+    case FindingKind::kScanAborted: return "unsearched";
     case FindingKind::kWrongSequence: return "wrong-sequence";
     case FindingKind::kContradiction: return "contradiction";
     case FindingKind::kIncompleteRegion: return "incomplete-region";
@@ -52,20 +52,20 @@ std::string_view Remedy(const Finding& finding) {
     case FindingKind::kForeignFile: return "move it elsewhere";
     case FindingKind::kNewerFormat: return "start the newer build";
     case FindingKind::kUnreadable:
-      return "mend what the system names, then verify again; a disk that fails is copied first";
+      return "fix the reported error, then verify again; if the disk is failing, copy it first";
     case FindingKind::kLeftover:
-    case FindingKind::kTornTail: return "nothing, the next start puts it in order";
+    case FindingKind::kTornTail: return "nothing, the next start cleans it up";
     case FindingKind::kMissingSegment:
-    case FindingKind::kMisplacedBatch:  // No disk does that by itself.
+    case FindingKind::kMisplacedBatch:  // A disk fault alone does not cause this.
     case FindingKind::kWrongSequence:
     case FindingKind::kContradiction:
-    case FindingKind::kIncompleteRegion: return kPutBack;
-    case FindingKind::kHoledBatch: return kBringBack;
+    case FindingKind::kIncompleteRegion: return kRestoreDirectory;
+    case FindingKind::kBadPayloadBatch: return kRepairFromPeers;
     case FindingKind::kBadHeader:
     case FindingKind::kShortFile:
     case FindingKind::kMissingBatch:
     case FindingKind::kBrokenBatch:
-    case FindingKind::kUnsearched: return kReplaceNode;
+    case FindingKind::kScanAborted: return kReplaceNode;
   }
   RUTILE_UNREACHABLE();
 }
@@ -75,7 +75,7 @@ Status ToStatus(const Finding& finding) {
   switch (finding.kind) {
     case FindingKind::kForeignFile:
       return Status(Code::kFailedPrecondition,
-                    "the log's directory holds a file that is not the log's: " + finding.path +
+                    "the WAL directory contains an unexpected file: " + finding.path +
                         "; move it elsewhere and start again");
     case FindingKind::kNewerFormat:
       return Status(Code::kFailedPrecondition, finding.path + ": " + finding.what);
@@ -88,9 +88,9 @@ Status CorruptionAt(const std::string& path, std::uint64_t offset, std::string_v
   return Status(
       Code::kCorruption,
       fmt::format(
-          "the log is damaged: {} at offset {}: {}. The node does not start, because what it had "
-          "acknowledged is not all there. Check the disk, and leave this node stopped until it can "
-          "be replaced: its peers go on without it; a node without peers needs a backup",
+          "the log is damaged: {} at offset {}: {}. The node cannot start, because acknowledged "
+          "data is missing. Check the disk, and leave this node stopped until it can be replaced: "
+          "its peers continue without it; a node without peers must be restored from a backup",
           path, offset, finding));
 }
 

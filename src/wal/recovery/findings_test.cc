@@ -8,8 +8,8 @@
 #include "wal/testing/rig.h"
 #include "wal/wal.h"
 
-// What those see who look at a log: each kind of damage, made here, has its line, and hides nothing
-// behind it.
+// Tests the findings that the `rutile wal` tools print. Each kind of damage produces its own line,
+// and the scan continues past it.
 namespace rutile::wal {
 namespace {
 
@@ -19,41 +19,41 @@ using ::testing::ElementsAre;
 using ::testing::HasSubstr;
 using testing::Id;
 using ::testing::IsEmpty;
+using testing::MakeAppend;
 using ::testing::Not;
 using testing::Rig;
 using ::testing::SizeIs;
 using ::testing::StartsWith;
-using testing::WriteOf;
 
-struct Seen {
+struct ScanResult {
   std::vector<std::string> lines = {};
   std::vector<std::uint64_t> batches = {};  // Sequence numbers.
-  bool stops = false;
+  bool prevents_startup = false;
 };
 
-Seen Look(
+ScanResult InspectLog(
     Rig& rig, const std::function<void()>& at_each_batch = [] {}) {
-  Seen seen;
+  ScanResult result;
   const std::uint64_t changes = rig.files.changes();
   const LogVisitor visitor{.on_finding =
                                [&](const Finding& finding) {
-                                 seen.lines.push_back(ToString(finding));
-                                 seen.stops |= finding.StopsNode();
+                                 result.lines.push_back(ToString(finding));
+                                 result.prevents_startup |= finding.PreventsStartup();
                                  return Status();
                                },
                            .on_batch =
                                [&](const Segment&, const ScannedBatch& batch) {
-                                 seen.batches.push_back(batch.header.sequence);
+                                 result.batches.push_back(batch.header.sequence);
                                  at_each_batch();
                                  return Status();
                                }};
   const Result<Recovered> log = ReadLog(rig.files, rig.options.directory, visitor);
   EXPECT_TRUE(log.ok()) << log.status().ToString();
-  EXPECT_EQ(rig.files.changes(), changes) << "looking changed the disk";
-  return seen;
+  EXPECT_EQ(rig.files.changes(), changes) << "the scan modified the disk";
+  return result;
 }
 
-// Segments of two batches each, of region 1; a last batch says that all is synced.
+// Provides a log of region 1 with two batches per segment, ending in a watermark batch.
 class Findings : public ::testing::Test {
  protected:
   void SetUp() override {
@@ -62,17 +62,17 @@ class Findings : public ::testing::Test {
     ASSERT_TRUE(rig_.Open().ok());
     LogId last;
     for (int i = 0; i < 7; ++i) {
-      RegionWrite write = WriteOf(1, last, 1, 2, 700);
+      RegionWrite write = MakeAppend(1, last, 1, 2, 700);
       last = write.slice.last();
       write.state = "state";
       rig_.Append(write);
     }
-    ASSERT_TRUE(rig_.opened.wal->Collect().ok());
+    ASSERT_TRUE(rig_.opened.wal->Purge().ok());
     segments_ = rig_.Segments();
     ASSERT_EQ(segments_.size(), 4u);
   }
 
-  void Change(const std::string& path, std::uint64_t offset, std::string_view bytes) {
+  void Overwrite(const std::string& path, std::uint64_t offset, std::string_view bytes) {
     rig_.Kill();
     ASSERT_TRUE(rig_.files.Open(path).value()->WriteAt(offset, bytes).ok());
   }
@@ -83,65 +83,65 @@ class Findings : public ::testing::Test {
   std::vector<std::string> segments_;
 };
 
-TEST_F(Findings, AWholeLogHasNone) {
-  const Seen seen = Look(rig_);
-  EXPECT_THAT(seen.lines, IsEmpty());
-  EXPECT_THAT(seen.batches, ElementsAre(1, 2, 3, 4, 5, 6, 7, 8));
+TEST_F(Findings, AnIntactLogHasNone) {
+  const ScanResult result = InspectLog(rig_);
+  EXPECT_THAT(result.lines, IsEmpty());
+  EXPECT_THAT(result.batches, ElementsAre(1, 2, 3, 4, 5, 6, 7, 8));
 }
 
 TEST_F(Findings, AnEmptyDirectoryHasNone) {
   Rig rig;
   ASSERT_TRUE(rig.files.CreateDirectories("wal").ok());
-  EXPECT_THAT(Look(rig).lines, IsEmpty());
+  EXPECT_THAT(InspectLog(rig).lines, IsEmpty());
 }
 
 TEST_F(Findings, BrokenBatch) {
   Flip(segments_[1], 4096 + 50);
-  const Seen seen = Look(rig_);
-  EXPECT_THAT(seen.lines,
+  const ScanResult result = InspectLog(rig_);
+  EXPECT_THAT(result.lines,
               Contains(AllOf(StartsWith("broken-batch " + segments_[1] + " at offset 4096: "),
                              HasSubstr("; do: check the disk"))));
-  // What is behind is seen all the same, and does not follow.
-  EXPECT_THAT(seen.batches, ElementsAre(1, 2, 4, 5, 6, 7, 8));
-  EXPECT_THAT(seen.lines, Contains(StartsWith("contradiction " + segments_[1])));
-  EXPECT_THAT(seen.lines, SizeIs(2));
+  // The later batches are still visited, and the first of them contradicts the earlier records.
+  EXPECT_THAT(result.batches, ElementsAre(1, 2, 4, 5, 6, 7, 8));
+  EXPECT_THAT(result.lines, Contains(StartsWith("contradiction " + segments_[1])));
+  EXPECT_THAT(result.lines, SizeIs(2));
 }
 
-TEST_F(Findings, EveryDamagedPlaceIsNamed) {
+TEST_F(Findings, EveryDamagedPositionIsReported) {
   Flip(segments_[0], 4096 + 50);
   Flip(segments_[1], 4096 + 50);
   Flip(segments_[3], 4096 + 50);
-  const Seen seen = Look(rig_);
+  const ScanResult result = InspectLog(rig_);
   for (const std::size_t i : {0u, 1u, 3u}) {
-    EXPECT_THAT(seen.lines, Contains(StartsWith("broken-batch " + segments_[i])));
+    EXPECT_THAT(result.lines, Contains(StartsWith("broken-batch " + segments_[i])));
   }
-  EXPECT_THAT(seen.batches, ElementsAre(2, 4, 5, 6, 8));
+  EXPECT_THAT(result.batches, ElementsAre(2, 4, 5, 6, 8));
 }
 
-TEST_F(Findings, HoledBatch) {
+TEST_F(Findings, BadPayloadBatch) {
   Flip(segments_[1], 4096 + 500);
-  const Seen seen = Look(rig_);
-  EXPECT_THAT(seen.lines,
+  const ScanResult result = InspectLog(rig_);
+  EXPECT_THAT(result.lines,
               ElementsAre(AllOf(StartsWith("holed-batch " + segments_[1] + " at offset 4096: "),
                                 HasSubstr("entries of region 1 from 5@1 to 6@1 were durable"),
                                 HasSubstr("; do: check the disk"))));
-  // It is known what it was, so all that is behind follows.
-  EXPECT_THAT(seen.batches, ElementsAre(1, 2, 3, 4, 5, 6, 7, 8));
-  EXPECT_FALSE(seen.stops);
+  // The damaged batch's items are known, so the later batches are consistent with it.
+  EXPECT_THAT(result.batches, ElementsAre(1, 2, 3, 4, 5, 6, 7, 8));
+  EXPECT_FALSE(result.prevents_startup);
 }
 
 TEST_F(Findings, MissingBatch) {
-  Change(segments_[0], 4096, std::string(4, '\0'));
-  const Seen seen = Look(rig_);
-  EXPECT_THAT(seen.lines,
+  Overwrite(segments_[0], 4096, std::string(4, '\0'));
+  const ScanResult result = InspectLog(rig_);
+  EXPECT_THAT(result.lines,
               Contains(StartsWith("missing-batch " + segments_[0] + " at offset 4096")));
-  EXPECT_THAT(seen.lines, Contains(StartsWith("incomplete-region ")));
+  EXPECT_THAT(result.lines, Contains(StartsWith("incomplete-region ")));
 }
 
 TEST_F(Findings, MisplacedBatch) {
   const std::uint32_t signature = SignatureOf(2);
-  Change(segments_[1], 4096, EncodeBatchHeader({.sequence = 99}, signature, 4096));
-  EXPECT_THAT(Look(rig_).lines,
+  Overwrite(segments_[1], 4096, EncodeBatchHeader({.sequence = 99}, signature, 4096));
+  EXPECT_THAT(InspectLog(rig_).lines,
               Contains(StartsWith("misplaced-batch " + segments_[1] + " at offset 4096")));
 }
 
@@ -151,9 +151,9 @@ TEST_F(Findings, BadHeader) {
     rig.options = rig_.options;
     rig.SetFiles(rig_.Files());
     rig.files.FlipBit(path, 30 * 8);
-    const Seen seen = Look(rig);
-    EXPECT_THAT(seen.lines, Contains(StartsWith("bad-header " + path + " at offset 0: ")));
-    EXPECT_THAT(seen.batches, Not(IsEmpty()));
+    const ScanResult result = InspectLog(rig);
+    EXPECT_THAT(result.lines, Contains(StartsWith("bad-header " + path + " at offset 0: ")));
+    EXPECT_THAT(result.batches, Not(IsEmpty()));
   }
 }
 
@@ -161,9 +161,9 @@ TEST_F(Findings, AHeaderOfAnotherSegment) {
   auto files = rig_.Files();
   std::swap(files[segments_[1]], files[segments_[2]]);
   rig_.SetFiles(files);
-  const Seen seen = Look(rig_);
-  EXPECT_THAT(seen.lines, Contains(AllOf(StartsWith("bad-header " + segments_[1]),
-                                         HasSubstr("segment 3 by its header"))));
+  const ScanResult result = InspectLog(rig_);
+  EXPECT_THAT(result.lines, Contains(AllOf(StartsWith("bad-header " + segments_[1]),
+                                           HasSubstr("segment 3 by its header"))));
 }
 
 TEST_F(Findings, NewerFormat) {
@@ -172,18 +172,19 @@ TEST_F(Findings, NewerFormat) {
   std::string crc;
   codec::PutFixed32(&crc, codec::Crc32c(std::string_view(header).substr(16)));
   header.replace(12, 4, crc);
-  Change(segments_[2], 0, header);
-  const Seen seen = Look(rig_);
-  EXPECT_THAT(seen.lines, Contains(AllOf(StartsWith("newer-format " + segments_[2]),
-                                         HasSubstr("format 3"), HasSubstr("do: start the newer"))));
+  Overwrite(segments_[2], 0, header);
+  const ScanResult result = InspectLog(rig_);
+  EXPECT_THAT(result.lines,
+              Contains(AllOf(StartsWith("newer-format " + segments_[2]), HasSubstr("format 3"),
+                             HasSubstr("do: start the newer"))));
 }
 
 TEST_F(Findings, ShortFile) {
   auto files = rig_.Files();
   files[segments_[1]].resize(5000);
   rig_.SetFiles(files);
-  const Seen seen = Look(rig_);
-  EXPECT_THAT(seen.lines,
+  const ScanResult result = InspectLog(rig_);
+  EXPECT_THAT(result.lines,
               Contains(AllOf(StartsWith("short-file " + segments_[1] + " at offset 5000"),
                              HasSubstr("it had 8192 bytes"))));
 }
@@ -193,70 +194,70 @@ TEST_F(Findings, MissingSegments) {
   files.erase(segments_[1]);
   files.erase(segments_[2]);
   rig_.SetFiles(files);
-  const Seen seen = Look(rig_);
-  EXPECT_THAT(seen.lines, Contains(AllOf(StartsWith("missing-segment " + segments_[1]),
-                                         HasSubstr("and all up to 0000000000000003.log"))));
-  EXPECT_THAT(seen.batches, ElementsAre(1, 2, 7, 8));
-  EXPECT_TRUE(seen.stops);
+  const ScanResult result = InspectLog(rig_);
+  EXPECT_THAT(result.lines, Contains(AllOf(StartsWith("missing-segment " + segments_[1]),
+                                           HasSubstr("and all up to 0000000000000003.log"))));
+  EXPECT_THAT(result.batches, ElementsAre(1, 2, 7, 8));
+  EXPECT_TRUE(result.prevents_startup);
 }
 
 TEST_F(Findings, ForeignFile) {
   ASSERT_TRUE(rig_.files.Create("wal/notes.txt").ok());
-  const Seen seen = Look(rig_);
-  EXPECT_THAT(seen.lines, ElementsAre(AllOf(StartsWith("foreign-file wal/notes.txt"),
-                                            HasSubstr("do: move it"))));
-  EXPECT_TRUE(seen.stops);
-  EXPECT_THAT(seen.batches, SizeIs(8));
+  const ScanResult result = InspectLog(rig_);
+  EXPECT_THAT(result.lines, ElementsAre(AllOf(StartsWith("foreign-file wal/notes.txt"),
+                                              HasSubstr("do: move it"))));
+  EXPECT_TRUE(result.prevents_startup);
+  EXPECT_THAT(result.batches, SizeIs(8));
 }
 
 TEST_F(Findings, Unreadable) {
   rig_.Kill();
   bool failed = false;
-  const Seen seen = Look(rig_, [&] {
+  const ScanResult result = InspectLog(rig_, [&] {
     if (!std::exchange(failed, true)) {
       rig_.files.FailNext(sim::SimFileSystem::Operation::kRead);
     }
   });
-  EXPECT_THAT(seen.lines, Contains(AllOf(StartsWith("unreadable " + segments_[1]),
-                                         HasSubstr("Input/output error"))));
-  EXPECT_THAT(seen.batches, ElementsAre(1, 2, 5, 6, 7, 8));
+  EXPECT_THAT(result.lines, Contains(AllOf(StartsWith("unreadable " + segments_[1]),
+                                           HasSubstr("Input/output error"))));
+  EXPECT_THAT(result.batches, ElementsAre(1, 2, 5, 6, 7, 8));
 }
 
 TEST_F(Findings, WrongSequence) {
   SegmentHeader header =
       DecodeSegmentHeader(rig_.Files()[segments_[2]].substr(0, kPageBytes)).value();
   header.first_batch += 10;
-  Change(segments_[2], 0, EncodeSegmentHeader(header));
-  EXPECT_THAT(Look(rig_).lines,
+  Overwrite(segments_[2], 0, EncodeSegmentHeader(header));
+  EXPECT_THAT(InspectLog(rig_).lines,
               Contains(AllOf(StartsWith("wrong-sequence " + segments_[2] + " at offset 0"),
                              HasSubstr("begins with batch 15, the one before ends with batch 4"))));
 }
 
 TEST_F(Findings, ASegmentOfAnotherNode) {
-  // The same number, the same signature, and a log that is not this one's.
+  // The other node's segment has the same number and signature, but belongs to a different log.
   Rig other;
   other.options = rig_.options;
   ASSERT_TRUE(other.Open().ok());
   for (int i = 0; i < 30; ++i) other.Append({.region = RegionId(7), .peer = PeerId(3)});
-  other.Append(WriteOf(7, Id(0, 0), 1, 4, 900));
+  other.Append(MakeAppend(7, Id(0, 0), 1, 4, 900));
   ASSERT_EQ(other.Segments().size(), 2u);
   auto files = rig_.Files();
   files[segments_[1]] = other.Files()[other.Segments()[1]];
   rig_.SetFiles(files);
-  const Seen seen = Look(rig_);
-  EXPECT_THAT(seen.lines, Contains(AllOf(StartsWith("misplaced-batch " + segments_[1]),
-                                         HasSubstr("copied from another node"))));
+  const ScanResult result = InspectLog(rig_);
+  EXPECT_THAT(result.lines, Contains(AllOf(StartsWith("misplaced-batch " + segments_[1]),
+                                           HasSubstr("copied from another node"))));
 }
 
 TEST_F(Findings, TornTail) {
   ASSERT_TRUE(rig_.Open().ok());
-  ASSERT_TRUE(rig_.Write({WriteOf(1, Id(14, 1), 1, 1, 100)}).ok());
+  ASSERT_TRUE(rig_.Write({MakeAppend(1, Id(14, 1), 1, 1, 100)}).ok());
   rig_.Kill();
   Flip(rig_.Segments().back(), 4096 + 80);
-  const Seen seen = Look(rig_);
-  EXPECT_THAT(seen.lines, ElementsAre(AllOf(StartsWith("torn-tail " + rig_.Segments().back()),
-                                            HasSubstr("do: nothing"))));
-  EXPECT_FALSE(seen.stops);
+  const ScanResult result = InspectLog(rig_);
+  EXPECT_THAT(result.lines, ElementsAre(AllOf(StartsWith("torn-tail " + rig_.Segments().back()),
+                                              HasSubstr("do: nothing"))));
+  EXPECT_FALSE(result.prevents_startup);
 }
 
 TEST_F(Findings, Leftover) {
@@ -268,23 +269,24 @@ TEST_F(Findings, Leftover) {
                .compact = Id(14, 1)});
   rig_.Append(
       {.region = RegionId(1), .peer = PeerId(1), .slice = {.prev = Id(14, 1)}, .state = "new"});
-  ASSERT_TRUE(rig_.opened.wal->Collect().ok());
+  ASSERT_TRUE(rig_.opened.wal->Purge().ok());
   auto files = rig_.Files();
   ASSERT_FALSE(files.contains(segments_[0]));
   files[segments_[0]] = before.at(segments_[0]);
   rig_.SetFiles(files);
-  const Seen seen = Look(rig_);
-  EXPECT_THAT(seen.lines, ElementsAre(StartsWith("leftover " + segments_[0])));
-  EXPECT_FALSE(seen.stops);
+  const ScanResult result = InspectLog(rig_);
+  EXPECT_THAT(result.lines, ElementsAre(StartsWith("leftover " + segments_[0])));
+  EXPECT_FALSE(result.prevents_startup);
 }
 
 class FindingsInABatch : public ::testing::TestWithParam<std::uint64_t> {};
 
-TEST_P(FindingsInABatch, ASegmentFullOfDamageIsGivenUp) {
+TEST_P(FindingsInABatch, TheScanOfAHeavilyDamagedSegmentIsAborted) {
   Rig rig;
   rig.options.segment_bytes = 65536;
   ASSERT_TRUE(rig.Open().ok());
-  for (std::uint64_t i = 0; i < 150; ++i) rig.Append(WriteOf(1, Id(i, i == 0 ? 0 : 1), 1, 1, 60));
+  for (std::uint64_t i = 0; i < 150; ++i)
+    rig.Append(MakeAppend(1, Id(i, i == 0 ? 0 : 1), 1, 1, 60));
   std::vector<std::uint64_t> offsets;
   rig.Kill();
   const LogVisitor visitor{.on_finding = StopAtDamage,
@@ -295,23 +297,23 @@ TEST_P(FindingsInABatch, ASegmentFullOfDamageIsGivenUp) {
   ASSERT_TRUE(ReadLog(rig.files, "wal", visitor).ok());
   for (const std::uint64_t offset : offsets)
     rig.files.FlipBit(rig.Segments().back(), (offset + GetParam()) * 8);
-  const Seen seen = Look(rig);
-  EXPECT_THAT(seen.lines, Contains(StartsWith("unsearched ")));
-  EXPECT_THAT(seen.lines, SizeIs(101));
-  EXPECT_TRUE(seen.stops);
+  const ScanResult result = InspectLog(rig);
+  EXPECT_THAT(result.lines, Contains(StartsWith("unsearched ")));
+  EXPECT_THAT(result.lines, SizeIs(101));
+  EXPECT_TRUE(result.prevents_startup);
 }
 
-// In the items, and in the payload.
+// Offset 50 is in the items, and offset 100 is in the payload.
 INSTANTIATE_TEST_SUITE_P(Places, FindingsInABatch, ::testing::Values(50, 100));
 
-// The tools and the node read by the same rules: what keeps a node from starting has a line, and
-// nothing else stops anybody.
-TEST_F(Findings, StopTheNodeExactlyWhenItDoesNotStart) {
-  const auto whole = rig_.Files();
+// The tools and the node apply the same rules: a finding prevents startup exactly when opening the
+// log fails.
+TEST_F(Findings, PreventStartupExactlyWhenOpenFails) {
+  const auto intact = rig_.Files();
   int stopped = 0;
   for (std::uint64_t seed = 1; seed <= 600; ++seed) {
     SeededRandom random(seed);
-    auto files = whole;
+    auto files = intact;
     for (std::uint64_t n = 1 + random.Below(3); n > 0; --n) {
       const std::string& path = segments_[random.Below(segments_.size())];
       std::string& bytes = files[path];
@@ -328,30 +330,31 @@ TEST_F(Findings, StopTheNodeExactlyWhenItDoesNotStart) {
     Rig rig;
     rig.options = rig_.options;
     rig.SetFiles(files);
-    const Seen seen = Look(rig);
+    const ScanResult result = InspectLog(rig);
     const Status opened = rig.Open();
-    ASSERT_EQ(seen.stops, !opened.ok()) << "seed " << seed << ": " << opened.ToString();
-    stopped += seen.stops ? 1 : 0;
+    ASSERT_EQ(result.prevents_startup, !opened.ok())
+        << "seed " << seed << ": " << opened.ToString();
+    stopped += result.prevents_startup ? 1 : 0;
   }
   EXPECT_GT(stopped, 100);
   EXPECT_LT(stopped, 600);
 }
 
-// Logs with everything in them that replicas write, and with what collection has moved.
-TEST(FindingsOfRandomLogs, StopTheNodeExactlyWhenItDoesNotStart) {
+// These logs contain every kind of write, as well as entries that purges have rewritten.
+TEST(FindingsOfRandomLogs, PreventStartupExactlyWhenOpenFails) {
   int stopped = 0;
   for (std::uint64_t seed = 1; seed <= 120; ++seed) {
     Rig rig(seed);
     rig.options = {.segment_bytes = 8192, .spare_segments = 1, .max_segments = 3};
     ASSERT_TRUE(rig.Open().ok());
     SeededRandom random(seed);
-    testing::LogTwin twin;
+    testing::LogModel model;
     testing::RandomWrites writes(random, {});
     for (int i = 0; i < 80; ++i) {
-      const std::vector<RegionWrite> batch = writes.Batch(twin);
+      const std::vector<RegionWrite> batch = writes.Batch(model);
       ASSERT_TRUE(rig.Write(batch).ok());
-      twin.Apply(batch);
-      const Status collected = i % 8 == 0 ? rig.opened.wal->Collect() : Status();
+      model.Apply(batch);
+      const Status collected = i % 8 == 0 ? rig.opened.wal->Purge() : Status();
       ASSERT_TRUE(collected.ok());
     }
     ASSERT_TRUE(rig.opened.wal->Sync().ok());
@@ -360,10 +363,11 @@ TEST(FindingsOfRandomLogs, StopTheNodeExactlyWhenItDoesNotStart) {
       const std::string& path = segments[random.Below(segments.size())];
       rig.files.FlipBit(path, random.Below(8192 * 8));
     }
-    const Seen seen = Look(rig);
+    const ScanResult result = InspectLog(rig);
     const Status opened = rig.Open();
-    ASSERT_EQ(seen.stops, !opened.ok()) << "seed " << seed << ": " << opened.ToString();
-    stopped += seen.stops ? 1 : 0;
+    ASSERT_EQ(result.prevents_startup, !opened.ok())
+        << "seed " << seed << ": " << opened.ToString();
+    stopped += result.prevents_startup ? 1 : 0;
   }
   EXPECT_GT(stopped, 5);
   EXPECT_LT(stopped, 110);
@@ -371,7 +375,7 @@ TEST(FindingsOfRandomLogs, StopTheNodeExactlyWhenItDoesNotStart) {
 
 TEST_F(Findings, SpaceIsCountedByRegionAndSegment) {
   ASSERT_TRUE(rig_.Open().ok());
-  rig_.Append(WriteOf(2, Id(0, 0), 1, 1, 100));
+  rig_.Append(MakeAppend(2, Id(0, 0), 1, 1, 100));
   rig_.Append({.region = RegionId(1),
                .peer = PeerId(1),
                .slice = {.prev = Id(14, 1)},
@@ -380,24 +384,24 @@ TEST_F(Findings, SpaceIsCountedByRegionAndSegment) {
   const auto spare =
       rig_.files.Create("wal/0000000000000009.spare").value()->WriteAt(0, std::string(8192, '\0'));
   ASSERT_TRUE(spare.ok());
-  const Result<LogUse> measured = MeasureLog(rig_.files, "wal", StopAtDamage);
+  const Result<LogUsage> measured = MeasureLog(rig_.files, "wal", StopAtDamage);
   ASSERT_TRUE(measured.ok());
-  const LogUse& use = measured.value();
-  ASSERT_THAT(use.regions, SizeIs(2));
-  const RegionUse& first = use.regions.at(RegionId(1));
+  const LogUsage& usage = measured.value();
+  ASSERT_THAT(usage.regions, SizeIs(2));
+  const RegionUsage& first = usage.regions.at(RegionId(1));
   EXPECT_EQ(first.log.base, Id(3, 1));
   EXPECT_EQ(first.log.last, Id(14, 1));
-  // Eleven of fourteen entries of 700 bytes.
+  // Eleven of the fourteen 700-byte entries are live.
   EXPECT_GT(first.live_bytes, 11 * 700u);
   EXPECT_LT(first.live_bytes, 12 * 710u);
   EXPECT_GT(first.garbage_bytes, 3 * 700u);
   EXPECT_LT(first.garbage_bytes, 4 * 710u);
-  EXPECT_EQ(use.regions.at(RegionId(2)).garbage_bytes, 0u);
-  EXPECT_THAT(use.Pinning(), ElementsAre(RegionId(1)));
-  EXPECT_EQ(use.live_bytes(), first.live_bytes + use.regions.at(RegionId(2)).live_bytes);
-  EXPECT_EQ(use.file_bytes(), 8192 * use.segments.size());
-  EXPECT_EQ(use.spare_files, 1u);
-  EXPECT_EQ(use.spare_bytes, 8192u);
+  EXPECT_EQ(usage.regions.at(RegionId(2)).garbage_bytes, 0u);
+  EXPECT_THAT(usage.PinningRegions(), ElementsAre(RegionId(1)));
+  EXPECT_EQ(usage.live_bytes(), first.live_bytes + usage.regions.at(RegionId(2)).live_bytes);
+  EXPECT_EQ(usage.file_bytes(), 8192 * usage.segments.size());
+  EXPECT_EQ(usage.spare_files, 1u);
+  EXPECT_EQ(usage.spare_bytes, 8192u);
 }
 
 }  // namespace

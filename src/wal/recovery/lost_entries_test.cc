@@ -5,39 +5,41 @@
 #include "wal/testing/rig.h"
 #include "wal/wal.h"
 
-// A batch of which the header and the items verify and a payload block does not: what it has cost
-// is known, and whether it still matters is decided by what was written after it.
+// Tests batches whose header and items are valid but that have a corrupt payload block. The lost
+// entries are known, and later writes determine whether the loss still matters.
 namespace rutile::wal {
 namespace {
 
 using ::testing::HasSubstr;
 using testing::Id;
+using testing::MakeAppend;
 using testing::Rig;
-using testing::WriteOf;
 
-// Of a batch of one region without a state, where its payload surely is.
+// An offset that is certain to be in the payload of a batch with one region and no state.
 constexpr std::uint64_t kInPayload = 400;
 
-// Three batches of two entries each, of region 1; the second is damaged.
+// Provides a log of region 1 with three batches of two entries each.
 class LostEntriesTest : public ::testing::Test {
  protected:
   void SetUp() override {
     ASSERT_TRUE(rig_.Open().ok());
     LogId last;
     for (int i = 0; i < 3; ++i) {
-      const RegionWrite write = WriteOf(1, last, 1, 2, 700);
+      const RegionWrite write = MakeAppend(1, last, 1, 2, 700);
       last = write.slice.last();
       rig_.Append(write);
     }
   }
 
-  // So that all which was written is in a sealed segment.
+  // Reopens the log, which seals the segment that holds all earlier writes.
   void Seal() { ASSERT_TRUE(rig_.Open().ok()); }
   void Damage(std::uint64_t batch) {
-    const std::uint64_t bytes = 1480;  // Of one batch, at least; the next begins before 1520.
+    const std::uint64_t bytes = 1480;  // One batch takes between 1480 and 1520 bytes.
     rig_.files.FlipBit(segment_, (kFirstBatchOffset + batch * bytes + kInPayload) * 8);
   }
-  const std::optional<LostEntries>& Lost() { return rig_.opened.regions.at(RegionId(1)).lost; }
+  const std::optional<LostEntries>& GetLostEntries() {
+    return rig_.opened.regions.at(RegionId(1)).lost;
+  }
   RegionWrite Write(LogId prev) {
     return {.region = RegionId(1), .peer = PeerId(1), .slice = {.prev = prev}};
   }
@@ -46,7 +48,7 @@ class LostEntriesTest : public ::testing::Test {
   const std::string segment_ = "wal/0000000000000001.log";
 };
 
-TEST_F(LostEntriesTest, AreToldOfASealedSegment) {
+TEST_F(LostEntriesTest, AreReportedInASealedSegment) {
   Seal();
   Damage(1);
   ASSERT_TRUE(rig_.Open().ok());
@@ -60,38 +62,39 @@ TEST_F(LostEntriesTest, AreToldOfASealedSegment) {
   EXPECT_GT(log.lost->offset, kFirstBatchOffset + 1400);
 }
 
-TEST_F(LostEntriesTest, AreToldOfTheNewestSegmentUpToItsWatermark) {
+TEST_F(LostEntriesTest, AreReportedInTheNewestSegmentUpToItsWatermark) {
   Damage(1);
   ASSERT_TRUE(rig_.Open().ok());
-  ASSERT_TRUE(Lost());
-  EXPECT_EQ(Lost()->first, Id(3, 1));
+  ASSERT_TRUE(GetLostEntries());
+  EXPECT_EQ(GetLostEntries()->first, Id(3, 1));
   EXPECT_EQ(rig_.opened.regions.at(RegionId(1)).last, Id(6, 1));
   EXPECT_EQ(rig_.opened.dropped_tail_bytes, 0u);
 }
 
-TEST_F(LostEntriesTest, BehindTheLastWatermarkABatchIsTornWithItsPayload) {
+TEST_F(LostEntriesTest, ABadPayloadAfterTheLastWatermarkIsATornTail) {
   Damage(2);
   ASSERT_TRUE(rig_.Open().ok());
-  EXPECT_FALSE(Lost());
+  EXPECT_FALSE(GetLostEntries());
   EXPECT_EQ(rig_.opened.regions.at(RegionId(1)).last, Id(4, 1));
   EXPECT_GT(rig_.opened.dropped_tail_bytes, 0u);
 }
 
-TEST_F(LostEntriesTest, AreFromTheFirstToTheLastThatIsLost) {
+TEST_F(LostEntriesTest, SpanFromTheFirstToTheLastLostEntry) {
   Seal();
   Damage(0);
   Damage(2);
   ASSERT_TRUE(rig_.Open().ok());
-  ASSERT_TRUE(Lost());
-  EXPECT_EQ(Lost()->first, Id(1, 1));
-  EXPECT_EQ(Lost()->last, Id(6, 1));
+  ASSERT_TRUE(GetLostEntries());
+  EXPECT_EQ(GetLostEntries()->first, Id(1, 1));
+  EXPECT_EQ(GetLostEntries()->last, Id(6, 1));
 }
 
-// Whoever shares a batch with what was lost has lost nothing.
-TEST_F(LostEntriesTest, AreThoseOfTheBlockThatDoesNotVerify) {
+// Other regions in the same batch lose nothing.
+TEST_F(LostEntriesTest, AreLimitedToTheCorruptBlock) {
   Rig rig;
   ASSERT_TRUE(rig.Open().ok());
-  ASSERT_TRUE(rig.Write({WriteOf(1, Id(0, 0), 1, 2, 700), WriteOf(2, Id(0, 0), 1, 2, 700)}).ok());
+  ASSERT_TRUE(
+      rig.Write({MakeAppend(1, Id(0, 0), 1, 2, 700), MakeAppend(2, Id(0, 0), 1, 2, 700)}).ok());
   ASSERT_TRUE(rig.opened.wal->Sync().ok());
   ASSERT_TRUE(rig.Open().ok());
   rig.files.FlipBit(segment_, (kFirstBatchOffset + 2000) * 8);
@@ -102,78 +105,78 @@ TEST_F(LostEntriesTest, AreThoseOfTheBlockThatDoesNotVerify) {
   EXPECT_TRUE(rig.opened.wal->Read(RegionId(1), Index(0), Index(2), 10000).ok());
 }
 
-TEST_F(LostEntriesTest, ThatWereCutOffByThenAreNotMissed) {
-  rig_.Append(WriteOf(1, Id(2, 1), 2, 2, 700));
+TEST_F(LostEntriesTest, AreNotReportedIfAlreadyTruncated) {
+  rig_.Append(MakeAppend(1, Id(2, 1), 2, 2, 700));
   Seal();
   Damage(1);
   ASSERT_TRUE(rig_.Open().ok());
-  EXPECT_FALSE(Lost());
+  EXPECT_FALSE(GetLostEntries());
   EXPECT_EQ(rig_.opened.regions.at(RegionId(1)).last, Id(4, 2));
   EXPECT_TRUE(rig_.opened.wal->Read(RegionId(1), Index(0), Index(4), 10000).ok());
 }
 
-TEST_F(LostEntriesTest, ThatWereCompactedByThenAreNotMissed) {
+TEST_F(LostEntriesTest, AreNotReportedIfAlreadyCompacted) {
   RegionWrite write = Write(Id(6, 1));
   write.compact = Id(4, 1);
   rig_.Append(write);
   Seal();
   Damage(1);
   ASSERT_TRUE(rig_.Open().ok());
-  EXPECT_FALSE(Lost());
+  EXPECT_FALSE(GetLostEntries());
   EXPECT_EQ(rig_.opened.regions.at(RegionId(1)).base, Id(4, 1));
 }
 
-TEST_F(LostEntriesTest, AreTheRestOfABlockOfWhichThereIsAPartOnly) {
+TEST_F(LostEntriesTest, ExcludeTheCompactedPartOfABlock) {
   RegionWrite write = Write(Id(6, 1));
   write.compact = Id(3, 1);
   rig_.Append(write);
   Seal();
   Damage(1);
   ASSERT_TRUE(rig_.Open().ok());
-  ASSERT_TRUE(Lost());
-  EXPECT_EQ(Lost()->first, Id(4, 1));
-  EXPECT_EQ(Lost()->last, Id(4, 1));
+  ASSERT_TRUE(GetLostEntries());
+  EXPECT_EQ(GetLostEntries()->first, Id(4, 1));
+  EXPECT_EQ(GetLostEntries()->last, Id(4, 1));
 }
 
-TEST_F(LostEntriesTest, AreGoneForGoodOnceTheyWereCutOff) {
+TEST_F(LostEntriesTest, AreNeverReportedAgainAfterTruncation) {
   Seal();
   Damage(1);
   ASSERT_TRUE(rig_.Open().ok());
-  ASSERT_TRUE(Lost());
-  RegionWrite cut = Write(Id(2, 1));
-  cut.cut = true;
-  cut.state = "owes 6@1";
-  rig_.Append(cut);
-  rig_.Append(WriteOf(1, Id(2, 1), 1, 1, 10));
+  ASSERT_TRUE(GetLostEntries());
+  RegionWrite truncation = Write(Id(2, 1));
+  truncation.truncate = true;
+  truncation.state = "owes 6@1";
+  rig_.Append(truncation);
+  rig_.Append(MakeAppend(1, Id(2, 1), 1, 1, 10));
   for (int i = 0; i < 2; ++i) {
     ASSERT_TRUE(rig_.Open().ok());
-    EXPECT_FALSE(Lost());
+    EXPECT_FALSE(GetLostEntries());
     EXPECT_EQ(rig_.opened.regions.at(RegionId(1)).last, Id(3, 1));
     EXPECT_EQ(rig_.opened.regions.at(RegionId(1)).state, "owes 6@1");
     EXPECT_TRUE(rig_.opened.wal->Read(RegionId(1), Index(0), Index(3), 10000).ok());
   }
 }
 
-TEST_F(LostEntriesTest, AreNeverCopiedAndKeepTheirSegment) {
+TEST_F(LostEntriesTest, AreNeverRewrittenAndPinTheirSegment) {
   rig_.options.max_segments = 2;
   Seal();
   Damage(1);
   ASSERT_TRUE(rig_.Open().ok());
-  // So many segments later the first would have to be emptied, and has to be kept.
+  // With this many segments, the first would normally be rewritten, but it must be kept.
   for (std::uint64_t i = 0; i < 40; ++i) {
-    RegionWrite write = WriteOf(2, Id(i, i == 0 ? 0 : 1), 1, 1, 3000);
+    RegionWrite write = MakeAppend(2, Id(i, i == 0 ? 0 : 1), 1, 1, 3000);
     write.compact = write.slice.last();
     rig_.Append(write);
   }
-  const Status collected = rig_.opened.wal->Collect();
+  const Status collected = rig_.opened.wal->Purge();
   EXPECT_EQ(collected.code(), Code::kCorruption) << collected.ToString();
   EXPECT_THAT(collected.ToString(), HasSubstr(segment_));
   EXPECT_EQ(rig_.Segments().front(), segment_);
   ASSERT_TRUE(rig_.Open().ok());
-  EXPECT_TRUE(Lost());
+  EXPECT_TRUE(GetLostEntries());
 }
 
-TEST_F(LostEntriesTest, AreInNoCopyOfARegion) {
+TEST_F(LostEntriesTest, PreventExportAndImport) {
   Seal();
   Damage(1);
   EXPECT_EQ(CopyRegion(rig_.files, "wal", RegionId(1)).status().code(), Code::kCorruption);
@@ -181,16 +184,16 @@ TEST_F(LostEntriesTest, AreInNoCopyOfARegion) {
   EXPECT_EQ(ImportRegion(rig_.files, rig_.options, copy, true).code(), Code::kCorruption);
 }
 
-// A collection has copied entries; the block that they were copied from is damaged, or the copy is.
-TEST_F(LostEntriesTest, OfWhatWasMovedAreThoseOfTheCopy) {
+// After a purge has rewritten entries, damage to the new copy is reported at the copy's location.
+TEST_F(LostEntriesTest, AreReportedAtTheRewrittenCopy) {
   rig_.options.max_segments = 2;
   for (std::uint64_t i = 0; i < 40; ++i) {
-    RegionWrite write = WriteOf(2, Id(i, i == 0 ? 0 : 1), 1, 1, 3000);
+    RegionWrite write = MakeAppend(2, Id(i, i == 0 ? 0 : 1), 1, 1, 3000);
     write.compact = write.slice.last();
     rig_.Append(write);
   }
   const auto with_the_original = rig_.Files();
-  for (int i = 0; i < 8; ++i) ASSERT_TRUE(rig_.opened.wal->Collect().ok());
+  for (int i = 0; i < 8; ++i) ASSERT_TRUE(rig_.opened.wal->Purge().ok());
   Seal();
   ASSERT_FALSE(rig_.Files().contains(segment_));
   const std::vector<std::string> segments = rig_.Segments();
@@ -200,9 +203,9 @@ TEST_F(LostEntriesTest, OfWhatWasMovedAreThoseOfTheCopy) {
     for (std::uint64_t at = kFirstBatchOffset; at < whole.size(); at += 500) {
       rig_.Kill();
       rig_.files.FlipBit(path, at * 8);
-      if (rig_.Open().ok() && Lost()) {
+      if (rig_.Open().ok() && GetLostEntries()) {
         ++lost;
-        EXPECT_EQ(Lost()->path, path);
+        EXPECT_EQ(GetLostEntries()->path, path);
       }
       rig_.Kill();
       ASSERT_TRUE(rig_.files.Open(path).value()->WriteAt(0, whole).ok());

@@ -9,6 +9,9 @@
 namespace rutile::wal {
 namespace {
 
+// Implements ReadLog(). It scans the newest segment to learn which segments are live, and then
+// replays all batches into a LogIndex, oldest first. Every anomaly goes to the visitor, which
+// decides whether to continue. Single use and not thread-safe.
 class LogReader {
  public:
   LogReader(FileSystem& files, std::string directory, const LogVisitor& visitor)
@@ -17,7 +20,8 @@ class LogReader {
   Result<Recovered> Run() {
     RUTILE_ASSIGN_OR_RETURN(std::vector<std::uint64_t> numbers, ListDirectory());
     if (numbers.empty()) {
-      // Numbers will start from 1 again, so no file with bytes of an earlier segment 1 may be left.
+      // Segment numbers will restart at 1, so no file with data from an earlier segment 1 may be
+      // reused.
       std::swap(out_.leftovers, out_.spares);
       return std::move(out_);
     }
@@ -44,27 +48,28 @@ class LogReader {
     RUTILE_ASSIGN_OR_RETURN(std::vector<std::string> names, files_.List(directory_));
     std::sort(names.begin(), names.end());
     for (const std::string& name : names) {
-      if (const auto number = NumberIn(name, kLogSuffix)) {
+      if (const auto number = ParseFileNumber(name, kLogSuffix)) {
         numbers.push_back(*number);
-      } else if (NumberIn(name, kSpareSuffix) || NumberIn(name, kNewSuffix)) {
+      } else if (ParseFileNumber(name, kSpareSuffix) || ParseFileNumber(name, kNewSuffix)) {
         out_.spares.push_back(name);
       } else if (name != "lost+found") {
-        RUTILE_RETURN_IF_ERROR(
-            Report(FindingKind::kForeignFile, Path(name), 0, "a file that is not the log's"));
+        RUTILE_RETURN_IF_ERROR(Report(FindingKind::kForeignFile, Path(name), 0,
+                                      "this file does not belong to the log"));
       }
     }
     return numbers;
   }
 
-  // `*out` stays empty when the segment cannot be read and the visitor accepts that.
+  // Opens a segment and verifies its header. Leaves `*out` null if the segment is unusable and the
+  // visitor accepts that.
   Status OpenSegment(std::uint64_t number, std::shared_ptr<Segment>* out) {
     auto segment = std::make_shared<Segment>();
     segment->path = Path(FileName(number, kLogSuffix));
     Result<std::unique_ptr<File>> file = files_.Open(segment->path);
-    if (!file.ok()) return Unreadable(segment->path, 0, file.status());
+    if (!file.ok()) return ReportUnreadable(segment->path, 0, file.status());
     segment->file = std::move(file).value();
     const Result<std::string> block = segment->file->ReadAt(0, kPageBytes);
-    if (!block.ok()) return Unreadable(segment->path, 0, block.status());
+    if (!block.ok()) return ReportUnreadable(segment->path, 0, block.status());
     const Result<SegmentHeader> header = DecodeSegmentHeader(block.value());
     if (!header.ok()) {
       const bool damaged = header.status().code() == Code::kCorruption;
@@ -74,26 +79,29 @@ class LogReader {
     segment->header = header.value();
     segment->signature = SignatureOf(number);
     if (segment->header.segment != number) {
-      return Report(FindingKind::kBadHeader, segment->path, 0,
-                    fmt::format("the file is segment {} by its header, not by its name",
-                                segment->header.segment));
+      return Report(
+          FindingKind::kBadHeader, segment->path, 0,
+          fmt::format("the file is segment {} by its header, which does not match its name",
+                      segment->header.segment));
     }
     const Result<std::uint64_t> size = segment->file->Size();
-    if (!size.ok()) return Unreadable(segment->path, 0, size.status());
+    if (!size.ok()) return ReportUnreadable(segment->path, 0, size.status());
     if (size.value() < segment->header.bytes) {
       RUTILE_RETURN_IF_ERROR(
           Report(FindingKind::kShortFile, segment->path, size.value(),
-                 fmt::format("the file was cut short; it had {} bytes", segment->header.bytes)));
+                 fmt::format("the file is truncated; it had {} bytes", segment->header.bytes)));
     }
     *out = std::move(segment);
     return Status();
   }
 
-  Status Unreadable(const std::string& path, std::uint64_t offset, const Status& why) const {
-    return Report(FindingKind::kUnreadable, path, offset, why.message());
+  Status ReportUnreadable(const std::string& path, std::uint64_t offset,
+                          const Status& cause) const {
+    return Report(FindingKind::kUnreadable, path, offset, cause.message());
   }
 
-  // Its headers tell which segments are part of the log, so it is read first and replayed last.
+  // The newest segment's headers say which segments are live, so it is scanned first and replayed
+  // last.
   Status ScanNewest(const std::vector<std::uint64_t>& numbers) {
     std::shared_ptr<Segment> segment;
     for (auto number = numbers.rbegin(); number != numbers.rend() && !segment; ++number) {
@@ -104,7 +112,7 @@ class LogReader {
     out_.segments.emplace(number, segment);
     Result<std::string> image = segment->file->ReadAt(0, segment->header.bytes);
     if (!image.ok()) {
-      RUTILE_RETURN_IF_ERROR(Unreadable(segment->path, 0, image.status()));
+      RUTILE_RETURN_IF_ERROR(ReportUnreadable(segment->path, 0, image.status()));
       out_.end.first_live = segment->header.first_live;
     } else {
       out_.newest_image = std::move(image).value();
@@ -119,7 +127,7 @@ class LogReader {
     if (out_.end.first_live == 0 || out_.end.first_live > number) {
       out_.end.first_live = numbers.front();
       return Report(FindingKind::kBadHeader, segment->path, 0,
-                    "it says that it is not part of the log itself");
+                    "its first live segment number is invalid");
     }
     return Status();
   }
@@ -132,7 +140,7 @@ class LogReader {
       if (number < out_.end.first_live) {
         out_.leftovers.push_back(FileName(number, kLogSuffix));
         RUTILE_RETURN_IF_ERROR(Report(FindingKind::kLeftover, Path(FileName(number, kLogSuffix)), 0,
-                                      "a segment that is not part of the log any more"));
+                                      "a segment that is no longer part of the log"));
         continue;
       }
       if (number != expected) RUTILE_RETURN_IF_ERROR(ReportMissing(expected, number));
@@ -154,15 +162,15 @@ class LogReader {
   Status Apply(const Segment& segment, const ScannedBatch& batch) {
     if (visitor_.on_batch) RUTILE_RETURN_IF_ERROR(visitor_.on_batch(segment, batch));
     std::uint64_t block = batch.payload_offset;
-    auto holed = batch.holed.begin();
+    auto bad_blocks = batch.bad_blocks.begin();
     for (std::size_t i = 0; i < batch.items.size(); ++i) {
       const Item& item = batch.items[i];
       const std::uint64_t at = std::exchange(block, block + item.block_bytes);
-      if (holed != batch.holed.end() && *holed == i) {
+      if (bad_blocks != batch.bad_blocks.end() && *bad_blocks == i) {
         out_.index.MarkLost(segment.header.segment, at);
-        ++holed;
+        ++bad_blocks;
       }
-      if (IsBeyondBelief(item)) continue;
+      if (ShouldSkip(item)) continue;
       if (Status status = out_.index.Apply(item, segment.header.segment, at); !status.ok()) {
         out_.contradicted.insert(item.region);
         RUTILE_RETURN_IF_ERROR(
@@ -172,13 +180,14 @@ class LogReader {
     return Status();
   }
 
-  // After a contradiction only a record with which the region begins anew can be understood.
-  bool IsBeyondBelief(const Item& item) {
+  // After a contradiction, a region's items are skipped until one restarts its log. Such an item
+  // also clears the contradiction.
+  bool ShouldSkip(const Item& item) {
     if (!out_.contradicted.contains(item.region)) return false;
     const RegionIndex* known = out_.index.Find(item.region);
-    const bool anew = item.clean || item.reset || known == nullptr || known->peer != item.peer;
-    if (anew) out_.contradicted.erase(item.region);
-    return !anew;
+    const bool restarts = item.clean || item.reset || known == nullptr || known->peer != item.peer;
+    if (restarts) out_.contradicted.erase(item.region);
+    return !restarts;
   }
 
   Status ReplayOlder() {
@@ -186,31 +195,33 @@ class LogReader {
     for (auto it = out_.segments.begin(); std::next(it) != out_.segments.end(); ++it) {
       const Segment& segment = *it->second;
       RUTILE_RETURN_IF_ERROR(CheckSequence(segment));
-      sequence_ = 0;
+      expected_sequence_ = 0;
       std::optional<std::uint64_t> end;
       const Segment& next = *std::next(it)->second;
       if (next.header.segment == segment.header.segment + 1) end = next.header.previous_end;
       const std::uint64_t bytes =
           std::min(end.value_or(segment.header.bytes), segment.header.bytes);
       if (const Status read = segment.file->ReadInto(0, bytes, &image); !read.ok()) {
-        RUTILE_RETURN_IF_ERROR(Unreadable(segment.path, 0, read));
+        RUTILE_RETURN_IF_ERROR(ReportUnreadable(segment.path, 0, read));
         continue;
       }
       const LogVisitor apply{.on_finding = visitor_.on_finding,
                              .on_batch = [&](const Segment&, const ScannedBatch& batch) {
                                return Apply(segment, batch);
                              }};
-      RUTILE_ASSIGN_OR_RETURN(const SegmentEnd scanned, ScanSegment(segment, image, end, apply));
-      if (scanned.whole && end) sequence_ = scanned.next_sequence;
+      RUTILE_ASSIGN_OR_RETURN(const SegmentScanResult scanned,
+                              ScanSegment(segment, image, end, apply));
+      if (scanned.is_complete && end) expected_sequence_ = scanned.next_sequence;
     }
     return CheckSequence(newest());
   }
 
   Status CheckSequence(const Segment& segment) const {
-    if (sequence_ == 0 || sequence_ == segment.header.first_batch) return Status();
+    if (expected_sequence_ == 0 || expected_sequence_ == segment.header.first_batch)
+      return Status();
     return Report(FindingKind::kWrongSequence, segment.path, 0,
                   fmt::format("it begins with batch {}, the one before ends with batch {}",
-                              segment.header.first_batch, sequence_ - 1));
+                              segment.header.first_batch, expected_sequence_ - 1));
   }
 
   Status ReplayNewest() {
@@ -237,8 +248,8 @@ class LogReader {
   const LogVisitor& visitor_;
   Recovered out_;
   std::vector<ScannedBatch> newest_batches_;
-  // Of the batch with which the next segment must begin. Zero: nobody knows.
-  std::uint64_t sequence_ = 0;
+  // The sequence number with which the next segment must begin, or zero if it is unknown.
+  std::uint64_t expected_sequence_ = 0;
 };
 
 }  // namespace
@@ -250,11 +261,11 @@ Result<Recovered> ReadLog(FileSystem& files, const std::string& directory,
 
 Result<Recovered> Recover(FileSystem& files, const Options& options) {
   const LogVisitor visitor{.on_finding = [](const Finding& finding) {
-    return finding.StopsNode() ? ToStatus(finding) : Status();
+    return finding.PreventsStartup() ? ToStatus(finding) : Status();
   }};
   RUTILE_ASSIGN_OR_RETURN(Recovered recovered, ReadLog(files, options.directory, visitor));
-  // What was read may be only in the system's cache: after a failed sync it counts there as
-  // written, and no later sync brings it to the disk. Writing it again does.
+  // The data may exist only in the page cache. After a failed sync, the kernel marks the pages
+  // clean, and no later sync writes them to disk. Writing them again does.
   if (!recovered.segments.empty()) {
     const Segment& newest = *recovered.segments.rbegin()->second;
     const std::string_view image(recovered.newest_image);

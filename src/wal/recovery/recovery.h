@@ -16,28 +16,29 @@
 
 namespace rutile::wal {
 
+// The result of reading a WAL directory.
 struct Recovered {
   LogIndex index = {};
-  std::map<std::uint64_t, std::shared_ptr<Segment>> segments = {};  // Contiguous numbers.
-  SegmentEnd end = {};                                              // Of the newest segment.
-  std::vector<std::string> spares = {};                             // Names of files to adopt.
-  std::vector<std::string> leftovers = {};  // Names of files that hold nothing any more.
-  // Regions whose records contradict each other, so that `index` is not to be believed about them.
+  std::map<std::uint64_t, std::shared_ptr<Segment>> segments = {};  // Keyed by segment number.
+  SegmentScanResult end = {};               // Where the log ends in the newest segment.
+  std::vector<std::string> spares = {};     // The names of reusable spare files.
+  std::vector<std::string> leftovers = {};  // The names of files with no live data.
+  // Regions whose records contradict each other. `index` is unreliable for them.
   std::set<RegionId> contradicted = {};
-  std::string newest_image = {};  // Of the newest segment.
+  std::string newest_image = {};  // The contents of the newest segment file.
 };
 
-// Reads the log in `directory` and verifies all of it. Changes nothing on disk, and does not keep
-// others from changing it: the caller holds the data directory's lock. The one reader for those who
-// start on the log and for those who look at it; they differ in what the visitor answers. With a
-// visitor that accepts damage, segments that do not open are not in the result.
+// Reads and verifies the whole log in `directory` without modifying it. The caller must hold the
+// data directory's lock to prevent concurrent changes. Node startup and the `rutile wal` tools both
+// use this function and differ only in their visitors. If the visitor accepts damage, segments that
+// cannot be opened are left out of the result. Otherwise the segment numbers are contiguous.
 Result<Recovered> ReadLog(FileSystem& files, const std::string& directory,
                           const LogVisitor& visitor);
 
-// Reads the log in `options.directory` back; damage of which nobody knows what it has taken is an
-// error, other damage is in the index. Changes nothing on disk but that
-// it writes and syncs the newest segment again: what was read may have come from the page cache of
-// a process that was killed.
+// Reads the log in `options.directory` for a starting node. Damage of unknown extent is an error.
+// Damage to known entries is recorded in the index. The only write is to rewrite and sync the
+// newest segment, because its data may have been only in the page cache when the previous process
+// died.
 Result<Recovered> Recover(FileSystem& files, const Options& options);
 
 }  // namespace rutile::wal

@@ -9,57 +9,57 @@
 
 #include "wal/format/format.h"
 
-// What recovery does at one place of the log, as a table. docs/design/wal-recovery.md argues for
-// each row.
+// The decision table that tells recovery what to do at each position in a segment.
+// docs/design/wal-recovery.md justifies each row.
 namespace rutile::wal {
 
-// What stands at the place where the next batch would begin.
-enum class Found : std::uint8_t {
-  kNothing,    // No batch was begun here by this life of the file.
-  kBroken,     // A batch was begun here; its header or its items do not verify.
-  kHoled,      // The next in sequence, and it is known whose entries it has; but one of its
-               // payload blocks does not verify.
-  kWhole,      // A batch that verifies in full and is the next one in sequence.
-  kMisplaced,  // A header that verifies but cannot stand here: a wrong number, or beyond the end.
+// The state of the position where the next batch would begin.
+enum class BatchState : std::uint8_t {
+  kAbsent,      // No batch of this segment starts here.
+  kBroken,      // A batch starts here, but its header or items are corrupt.
+  kBadPayload,  // The next batch in sequence, with valid items but a corrupt payload block.
+  kIntact,      // The next batch in sequence, and fully valid.
+  kMisplaced,   // A valid header with the wrong sequence number, or extending past the end.
 };
 
+// The inputs of the decision for one position.
 struct Facts {
-  // A later segment says where the log ends in this one. It was synced up to there.
+  // The next segment's header records where the log ends in this one. It was synced up to there.
   bool sealed = false;
-  // Sealed: the place is that end. Otherwise: no batch fits behind it.
+  // In a sealed segment, the position is that recorded end. Otherwise, no further batch fits.
   bool at_end = false;
-  Found found = Found::kNothing;
-  // A header behind this place verifies.
-  bool valid_behind = false;
-  // One of those says that this place was synced when it was written.
+  BatchState found = BatchState::kAbsent;
+  // There is a valid batch header after this position.
+  bool has_later_header = false;
+  // The watermark in one of those later headers shows that this position had been synced.
   bool synced = false;
 
   friend bool operator==(const Facts&, const Facts&) = default;
 };
 
 enum class Decision : std::uint8_t {
-  kKeep,      // Take the batch and go on behind it.
+  kKeep,      // Accept the batch and continue.
   kEnd,       // The log ends here, and nothing is lost.
-  kRepair,    // Take the batch and go on behind it, and report the entries that it has lost.
-  kDropTail,  // The log ends here; what was begun behind it was never acknowledged.
-  kCorrupt,   // What was durable does not verify, and nobody knows what it was. Do not start.
+  kRepair,    // Accept the batch, report its lost entries and continue.
+  kDropTail,  // The log ends here. The data that follows was never acknowledged.
+  kCorrupt,   // Durable data of unknown content is corrupt. The node must not start.
 };
 
-// One row; an unset field matches both.
+// One row of the table. An unset field matches any value.
 struct Row {
   std::string_view name;
   std::optional<bool> sealed, at_end;
-  std::optional<Found> found;
-  std::optional<bool> valid_behind, synced;
+  std::optional<BatchState> found;
+  std::optional<bool> has_later_header, synced;
   Decision decision;
 
   bool Matches(const Facts& facts) const;
 };
 std::span<const Row> RecoveryTable();
 
-// Whether the facts can be true together: `synced` is said by a header behind.
-bool Possible(const Facts& facts);
-// The one row that matches. Requires Possible(facts).
+// Returns whether the facts are consistent: `synced` requires a later header.
+bool IsPossible(const Facts& facts);
+// Returns the only row that matches. Requires IsPossible(facts).
 const Row& Decide(const Facts& facts);
 
 }  // namespace rutile::wal

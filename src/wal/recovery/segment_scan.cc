@@ -13,57 +13,61 @@
 namespace rutile::wal {
 namespace {
 
-// Damaged places that are looked for in one segment.
-constexpr std::uint64_t kMaxDamages = 100;
+// The scan of a segment is aborted after this many damaged positions.
+constexpr std::uint64_t kMaxCorruptions = 100;
 
-// What the headers behind a damaged place tell.
-struct Behind {
+// A summary of the valid batch headers after a damaged position.
+struct LaterHeaders {
   bool any = false;
-  std::uint64_t synced_to = 0;  // The furthest that one of them names.
-  std::uint64_t end = 0;        // Where the last of them ends.
+  std::uint64_t synced_to = 0;  // The highest BatchHeader::synced_to in those headers.
+  std::uint64_t end = 0;        // The offset at which the last of those batches ends.
 };
 
-class Walk {
+// Parses and verifies batches at given offsets in a segment image. It is immutable, and the image
+// must outlive it.
+class BatchParser {
  public:
-  Walk(std::string_view image, const SegmentHeader& header)
+  BatchParser(std::string_view image, const SegmentHeader& header)
       : image_(image),
         signature_(SignatureOf(header.segment)),
         magic_(codec::DecodeFixed32(EncodeBatchHeader({}, signature_, 0).data())) {}
 
-  // Reads what stands at `offset`. `limit` is where batches must end, at the latest.
-  Found Look(std::uint64_t offset, std::uint64_t limit, std::uint64_t sequence,
-             ScannedBatch* batch) const {
-    if (offset > limit || limit - offset < kBatchHeaderBytes) return Found::kNothing;
+  // Classifies the batch at `offset` and fills in `batch` as far as it is valid. The batch must
+  // have number `sequence` and end at or before `limit`.
+  BatchState ParseBatch(std::uint64_t offset, std::uint64_t limit, std::uint64_t sequence,
+                        ScannedBatch* batch) const {
+    if (offset > limit || limit - offset < kBatchHeaderBytes) return BatchState::kAbsent;
     switch (DecodeBatchHeader(image_.substr(offset), signature_, offset, &batch->header)) {
-      case HeaderState::kForeign: return Found::kNothing;
-      case HeaderState::kDamaged: return Found::kBroken;
+      case HeaderState::kForeign: return BatchState::kAbsent;
+      case HeaderState::kDamaged: return BatchState::kBroken;
       case HeaderState::kValid: break;
     }
     if (batch->header.sequence != sequence || batch->header.TotalBytes() > limit - offset) {
-      return Found::kMisplaced;
+      return BatchState::kMisplaced;
     }
     batch->offset = offset;
     batch->payload_offset = offset + kBatchHeaderBytes + batch->header.items_bytes;
-    if (!ItemsVerify(batch)) return Found::kBroken;
-    return batch->holed.empty() ? Found::kWhole : Found::kHoled;
+    if (!VerifyItems(batch)) return BatchState::kBroken;
+    return batch->bad_blocks.empty() ? BatchState::kIntact : BatchState::kBadPayload;
   }
 
-  // Batches begin at multiples of eight, so every header that the file holds is found, however
-  // much before it is damaged.
-  Behind LookBehind(std::uint64_t offset, std::uint64_t sequence) const {
-    Behind behind;
+  // Summarizes the valid headers after `offset` whose sequence numbers are above `sequence`.
+  // Batches are 8-byte aligned, so this finds every later header, however much data before it is
+  // damaged.
+  LaterHeaders FindLaterHeaders(std::uint64_t offset, std::uint64_t sequence) const {
+    LaterHeaders later;
     BatchHeader header;
     for (auto at = NextHeader(offset, sequence, &header); at;
          at = NextHeader(*at, sequence, &header)) {
-      behind.any = true;
-      behind.synced_to = std::max(behind.synced_to, header.synced_to);
-      behind.end = std::max(
-          behind.end, *at + std::min<std::uint64_t>(header.TotalBytes(), image_.size() - *at));
+      later.any = true;
+      later.synced_to = std::max(later.synced_to, header.synced_to);
+      later.end = std::max(later.end,
+                           *at + std::min<std::uint64_t>(header.TotalBytes(), image_.size() - *at));
     }
-    return behind;
+    return later;
   }
 
-  // Where the first header behind `offset` is that verifies and is of a later batch than
+  // Returns the offset of the first valid header after `offset` with a sequence number above
   // `sequence`.
   std::optional<std::uint64_t> NextHeader(std::uint64_t offset, std::uint64_t sequence,
                                           BatchHeader* header) const {
@@ -79,8 +83,8 @@ class Walk {
   }
 
  private:
-  // Whether it is known what the batch has; `holed` tells which blocks of it do not verify.
-  bool ItemsVerify(ScannedBatch* batch) const {
+  // Returns whether the batch's items are valid. Records corrupt payload blocks in `bad_blocks`.
+  bool VerifyItems(ScannedBatch* batch) const {
     const BatchHeader& header = batch->header;
     const std::string_view items =
         image_.substr(batch->offset + kBatchHeaderBytes, header.items_bytes);
@@ -95,7 +99,7 @@ class Walk {
       if (item.block_bytes > payload.size()) return false;
       if (!VerifyBlock(payload.substr(0, item.block_bytes), item.region, item.prev.index.Next(),
                        signature_)) {
-        batch->holed.push_back(i);
+        batch->bad_blocks.push_back(i);
       }
       payload.remove_prefix(item.block_bytes);
     }
@@ -109,10 +113,10 @@ class Walk {
   const std::uint32_t magic_;
 };
 
-// "entries of region 2 from 5@1 to 7@1": of the blocks that do not verify.
-std::string LostOf(const ScannedBatch& batch) {
+// Describes the entries in corrupt blocks, for example "entries of region 2 from 5@1 to 7@1".
+std::string DescribeLostEntries(const ScannedBatch& batch) {
   std::string lost;
-  for (const std::size_t i : batch.holed) {
+  for (const std::size_t i : batch.bad_blocks) {
     const Item& item = batch.items[i];
     const LogId first{item.runs.front().term, item.prev.index.Next()};
     lost.append(lost.empty() ? "entries" : ",")
@@ -122,34 +126,35 @@ std::string LostOf(const ScannedBatch& batch) {
   return lost;
 }
 
-Finding DamageAt(const std::string& path, std::uint64_t offset, Found found) {
+Finding DamageAt(const std::string& path, std::uint64_t offset, BatchState found) {
   Finding finding{.path = path, .offset = offset};
   switch (found) {
-    case Found::kNothing:
+    case BatchState::kAbsent:
       finding.kind = FindingKind::kMissingBatch;
       finding.what = "a batch that was durable is missing";
       return finding;
-    case Found::kBroken:
+    case BatchState::kBroken:
       finding.kind = FindingKind::kBrokenBatch;
-      finding.what = "a batch that was durable does not verify";
+      finding.what = "a batch that was durable is corrupt";
       return finding;
-    case Found::kMisplaced:
+    case BatchState::kMisplaced:
       finding.kind = FindingKind::kMisplacedBatch;
-      finding.what = "a batch stands where it was not written";
+      finding.what = "a batch has an unexpected sequence number or size";
       return finding;
-    case Found::kHoled:
-    case Found::kWhole: break;
+    case BatchState::kBadPayload:
+    case BatchState::kIntact: break;
   }
   RUTILE_UNREACHABLE();
 }
 
-// One segment, from its first batch to its end.
-class Scan {
+// Implements ScanSegment(). At each position it gathers the Facts, looks up the decision in the
+// table of recovery_table.h, and acts on it. An object scans once and is not thread-safe.
+class SegmentScanner {
  public:
-  Scan(const Segment& segment, std::string_view image, std::optional<std::uint64_t> sealed_end,
-       const LogVisitor& visitor)
+  SegmentScanner(const Segment& segment, std::string_view image,
+                 std::optional<std::uint64_t> sealed_end, const LogVisitor& visitor)
       : segment_(segment),
-        walk_(image, segment.header),
+        parser_(image, segment.header),
         image_bytes_(image.size()),
         sealed_end_(sealed_end),
         visitor_(visitor),
@@ -157,17 +162,17 @@ class Scan {
                 .next_sequence = segment.header.first_batch,
                 .first_live = segment.header.first_live} {}
 
-  Result<SegmentEnd> Run() {
+  Result<SegmentScanResult> Run() {
     limit_ = sealed_end_.value_or(segment_.header.bytes);
     if (limit_ > segment_.header.bytes || limit_ < kFirstBatchOffset) {
-      result_.whole = false;
+      result_.is_complete = false;
       RUTILE_RETURN_IF_ERROR(visitor_.on_finding(
           {.kind = FindingKind::kShortFile,
            .path = segment_.path,
            .offset = segment_.header.bytes,
            .what = fmt::format("the next segment says that this one ends at {}", limit_)}));
     }
-    if (image_bytes_ < limit_) result_.whole = false;
+    if (image_bytes_ < limit_) result_.is_complete = false;
     limit_ = std::min<std::uint64_t>({limit_, segment_.header.bytes, image_bytes_});
     while (!ended_ && limit_ >= kFirstBatchOffset) RUTILE_RETURN_IF_ERROR(Step());
     return result_;
@@ -178,21 +183,21 @@ class Scan {
     ScannedBatch batch;
     Facts facts{.sealed = sealed_end_.has_value()};
     facts.at_end = facts.sealed ? result_.end == limit_ : limit_ - result_.end < kBatchHeaderBytes;
-    facts.found = walk_.Look(result_.end, limit_, result_.next_sequence, &batch);
-    Behind behind;
-    // A whole batch is kept whatever follows it, and in a sealed segment nothing is dropped: there
-    // is no need to look further.
-    if (!facts.sealed && !facts.at_end && facts.found != Found::kWhole) {
-      behind = walk_.LookBehind(result_.end, result_.next_sequence);
-      facts.valid_behind = behind.any;
-      facts.synced = behind.synced_to > result_.end;
+    facts.found = parser_.ParseBatch(result_.end, limit_, result_.next_sequence, &batch);
+    LaterHeaders later;
+    // Search for later headers only if they affect the decision. An intact batch is always kept,
+    // and nothing is dropped from a sealed segment.
+    if (!facts.sealed && !facts.at_end && facts.found != BatchState::kIntact) {
+      later = parser_.FindLaterHeaders(result_.end, result_.next_sequence);
+      facts.has_later_header = later.any;
+      facts.synced = later.synced_to > result_.end;
     }
     switch (Decide(facts).decision) {
       case Decision::kKeep: return Keep(batch);
-      case Decision::kRepair: return KeepWhatThereIs(batch);
+      case Decision::kRepair: return KeepDamagedBatch(batch);
       case Decision::kEnd: ended_ = true; return Status();
-      case Decision::kDropTail: return DropTail(behind, batch);
-      case Decision::kCorrupt: return PassDamage(facts.found);
+      case Decision::kDropTail: return DropTail(later, batch);
+      case Decision::kCorrupt: return SkipDamage(facts.found);
     }
     RUTILE_UNREACHABLE();
   }
@@ -206,28 +211,28 @@ class Scan {
     return Status();
   }
 
-  Status KeepWhatThereIs(const ScannedBatch& batch) {
-    RUTILE_RETURN_IF_ERROR(
-        visitor_.on_finding({.kind = FindingKind::kHoledBatch,
-                             .path = segment_.path,
-                             .offset = batch.offset,
-                             .what = LostOf(batch) + " were durable and do not verify"}));
+  Status KeepDamagedBatch(const ScannedBatch& batch) {
+    RUTILE_RETURN_IF_ERROR(visitor_.on_finding(
+        {.kind = FindingKind::kBadPayloadBatch,
+         .path = segment_.path,
+         .offset = batch.offset,
+         .what = DescribeLostEntries(batch) + " were durable but are corrupt"}));
     RUTILE_RETURN_IF_ERROR(Keep(batch));
-    return ++damages_ == kMaxDamages ? GiveUp(result_.end) : Status();
+    return ++corruptions_ == kMaxCorruptions ? AbortScan(result_.end) : Status();
   }
 
-  Status GiveUp(std::uint64_t offset) {
+  Status AbortScan(std::uint64_t offset) {
     ended_ = true;
-    result_.whole = false;
+    result_.is_complete = false;
     return visitor_.on_finding(
-        {.kind = FindingKind::kUnsearched,
+        {.kind = FindingKind::kScanAborted,
          .path = segment_.path,
          .offset = offset,
-         .what = fmt::format("after {} damaged places the rest was not looked at", kMaxDamages)});
+         .what = fmt::format("the scan was aborted after {} damaged positions", kMaxCorruptions)});
   }
 
-  Status DropTail(const Behind& behind, const ScannedBatch& batch) {
-    std::uint64_t end = std::max(behind.end, result_.end + kBatchHeaderBytes);
+  Status DropTail(const LaterHeaders& later, const ScannedBatch& batch) {
+    std::uint64_t end = std::max(later.end, result_.end + kBatchHeaderBytes);
     if (batch.offset != 0) end = std::max(end, result_.end + batch.header.TotalBytes());
     result_.dropped_bytes = end - result_.end;
     ended_ = true;
@@ -235,32 +240,32 @@ class Scan {
         {.kind = FindingKind::kTornTail,
          .path = segment_.path,
          .offset = result_.end,
-         .what = fmt::format("{} bytes that a crash tore and that were never acknowledged",
+         .what = fmt::format("{} bytes of an incomplete write that was never acknowledged",
                              result_.dropped_bytes)});
   }
 
-  Status PassDamage(Found found) {
-    result_.whole = false;
+  Status SkipDamage(BatchState found) {
+    result_.is_complete = false;
     RUTILE_RETURN_IF_ERROR(visitor_.on_finding(DamageAt(segment_.path, result_.end, found)));
     BatchHeader header;
-    const auto next = walk_.NextHeader(result_.end, result_.next_sequence, &header);
+    const auto next = parser_.NextHeader(result_.end, result_.next_sequence, &header);
     ended_ = !next || *next >= limit_;
     if (ended_) return Status();
-    if (++damages_ == kMaxDamages) return GiveUp(*next);
+    if (++corruptions_ == kMaxCorruptions) return AbortScan(*next);
     result_.end = *next;
     result_.next_sequence = header.sequence;
     return Status();
   }
 
   const Segment& segment_;
-  const Walk walk_;
+  const BatchParser parser_;
   const std::uint64_t image_bytes_;
   const std::optional<std::uint64_t> sealed_end_;
   const LogVisitor& visitor_;
-  std::uint64_t limit_ = 0;  // Where batches must end, at the latest.
-  std::uint64_t damages_ = 0;
+  std::uint64_t limit_ = 0;  // All batches must end at or before this offset.
+  std::uint64_t corruptions_ = 0;
   bool ended_ = false;
-  SegmentEnd result_;
+  SegmentScanResult result_;
 };
 
 }  // namespace
@@ -269,9 +274,10 @@ Status StopAtDamage(const Finding& finding) {
   return finding.IsDamage() ? ToStatus(finding) : Status();
 }
 
-Result<SegmentEnd> ScanSegment(const Segment& segment, std::string_view image,
-                               std::optional<std::uint64_t> sealed_end, const LogVisitor& visitor) {
-  return Scan(segment, image, sealed_end, visitor).Run();
+Result<SegmentScanResult> ScanSegment(const Segment& segment, std::string_view image,
+                                      std::optional<std::uint64_t> sealed_end,
+                                      const LogVisitor& visitor) {
+  return SegmentScanner(segment, image, sealed_end, visitor).Run();
 }
 
 }  // namespace rutile::wal

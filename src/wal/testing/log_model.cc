@@ -7,19 +7,19 @@
 namespace rutile::wal::testing {
 namespace {
 
-std::string Text(const Entry& entry) {
+std::string Dump(const Entry& entry) {
   return " " + ToString(entry.id) + ":" + std::to_string(static_cast<int>(entry.type)) + ":" +
          std::to_string(entry.payload.size()) + ":" +
          std::to_string(codec::Crc32c(entry.payload.view()));
 }
 
-std::string Text(RegionId id, PeerId peer, const LogId& base, const LogId& last,
+std::string Dump(RegionId id, PeerId peer, const LogId& base, const LogId& last,
                  const std::string& state) {
   return "region " + ToString(id) + " peer " + ToString(peer) + " base " + ToString(base) +
          " last " + ToString(last) + " state " + state + " entries";
 }
 
-// The term of an entry by the runs of a recovered region.
+// Returns the term at `index` according to the term runs of a recovered region.
 Term TermByRuns(const std::vector<TermRun>& runs, Index index) {
   Term term;
   for (const TermRun& run : runs) {
@@ -36,7 +36,7 @@ Entry MakeEntry(std::uint64_t index, std::uint64_t term, std::string payload) {
           .payload = Bytes(std::move(payload))};
 }
 
-void LogTwin::Apply(const RegionWrite& write) {
+void LogModel::Apply(const RegionWrite& write) {
   if (write.clean) {
     regions_.erase(write.region);
     return;
@@ -46,11 +46,11 @@ void LogTwin::Apply(const RegionWrite& write) {
     regions_[write.region] = {
         .peer = write.peer, .base = write.slice.prev, .last = write.slice.prev};
   }
-  TwinRegion& region = regions_[write.region];
+  ModelRegion& region = regions_[write.region];
   if (write.reset) {
     region.entries.clear();
     region.base = region.last = write.slice.prev;
-  } else if (write.cut || !write.slice.empty()) {
+  } else if (write.truncate || !write.slice.empty()) {
     region.entries.erase(region.entries.upper_bound(write.slice.prev.index), region.entries.end());
     region.last = write.slice.prev;
   }
@@ -63,38 +63,38 @@ void LogTwin::Apply(const RegionWrite& write) {
   }
 }
 
-void LogTwin::Apply(const std::vector<RegionWrite>& batch) {
+void LogModel::Apply(const std::vector<RegionWrite>& batch) {
   for (const RegionWrite& write : batch) Apply(write);
 }
 
-std::string LogTwin::Text() const {
+std::string LogModel::Dump() const {
   std::string out;
   for (const auto& [id, region] : regions_) {
-    out += testing::Text(id, region.peer, region.base, region.last, region.state);
-    for (const auto& [index, entry] : region.entries) out += testing::Text(entry);
+    out += testing::Dump(id, region.peer, region.base, region.last, region.state);
+    for (const auto& [index, entry] : region.entries) out += testing::Dump(entry);
     out += "\n";
   }
   return out;
 }
 
-Result<std::string> TextOf(Wal& wal, const std::map<RegionId, RegionLog>& regions) {
+Result<std::string> DumpLog(Wal& wal, const std::map<RegionId, RegionLog>& regions) {
   std::string out;
   for (const auto& [id, region] : regions) {
-    out += Text(id, region.peer, region.base, region.last, region.state);
+    out += Dump(id, region.peer, region.base, region.last, region.state);
     LogId prev = region.base;
     while (prev.index < region.last.index) {
       RUTILE_ASSIGN_OR_RETURN(const LogSlice slice,
                               wal.Read(id, prev.index, region.last.index, 1000));
       if (slice.empty() || slice.prev != prev || !slice.Validate()) {
         return Status(Code::kInternal, "read of region " + ToString(id) + " after " +
-                                           ToString(prev) + " is no continuation");
+                                           ToString(prev) + " does not continue the log");
       }
       for (const Entry& entry : slice.entries) {
         if (TermByRuns(region.runs, entry.id.index) != entry.id.term) {
           return Status(Code::kInternal,
                         "runs of region " + ToString(id) + " at " + ToString(entry.id));
         }
-        out += Text(entry);
+        out += Dump(entry);
       }
       prev = slice.last();
     }
@@ -104,8 +104,8 @@ Result<std::string> TextOf(Wal& wal, const std::map<RegionId, RegionLog>& region
   return out;
 }
 
-void RandomWrites::AddEntries(RegionWrite* write, Term at_least) {
-  Term term = at_least;
+void RandomWrites::AddEntries(RegionWrite* write, Term min_term) {
+  Term term = min_term;
   Index index = write->slice.prev.index;
   for (std::uint64_t n = 1 + random_.Below(options_.max_entries); n > 0; --n) {
     if (term.IsZero() || random_.OneIn(8)) term = term.Next();
@@ -119,29 +119,29 @@ void RandomWrites::AddEntries(RegionWrite* write, Term at_least) {
   }
 }
 
-LogId RandomWrites::IdIn(const TwinRegion& region) {
+LogId RandomWrites::RandomLogId(const ModelRegion& region) {
   const std::uint64_t length = region.last.index.DistanceFrom(region.base.index);
   const Index index = region.base.index.Plus(random_.Below(length + 1));
   if (index == region.base.index) return region.base;
   return region.entries.at(index).id;
 }
 
-RegionWrite RandomWrites::One(const LogTwin& twin) {
+RegionWrite RandomWrites::RandomWrite(const LogModel& model) {
   RegionWrite write{.region = RegionId(1 + random_.Below(options_.regions)),
                     .term = Term(random_.Below(9)),
                     .epoch = random_.Below(5)};
-  const auto found = twin.regions().find(write.region);
+  const auto found = model.regions().find(write.region);
   if (random_.OneIn(3)) write.state = "s" + std::to_string(random_.Below(1000));
-  if (found == twin.regions().end()) {
+  if (found == model.regions().end()) {
     write.peer = PeerId(10 + random_.Below(3));
     if (random_.OneIn(2)) AddEntries(&write, Term(1));
     return write;
   }
-  const TwinRegion& region = found->second;
+  const ModelRegion& region = found->second;
   write.peer = region.peer;
   write.slice.prev = region.last;
   if (random_.OneIn(options_.compact_one_in)) {
-    write.compact = IdIn(region);
+    write.compact = RandomLogId(region);
     return write;
   }
   switch (random_.Below(30)) {
@@ -163,13 +163,13 @@ RegionWrite RandomWrites::One(const LogTwin& twin) {
       break;
     case 4:
     case 5:
-      write.cut = true;
-      write.slice.prev = IdIn(region);
+      write.truncate = true;
+      write.slice.prev = RandomLogId(region);
       break;
     case 6:
     case 7:
     case 8:
-      write.slice.prev = IdIn(region);
+      write.slice.prev = RandomLogId(region);
       AddEntries(&write, Term(region.last.term.value() + 1));
       break;
     default: AddEntries(&write, region.last.term); break;
@@ -177,11 +177,11 @@ RegionWrite RandomWrites::One(const LogTwin& twin) {
   return write;
 }
 
-std::vector<RegionWrite> RandomWrites::Batch(const LogTwin& twin) {
+std::vector<RegionWrite> RandomWrites::Batch(const LogModel& model) {
   std::vector<RegionWrite> batch;
-  LogTwin after = twin;
+  LogModel after = model;
   for (std::uint64_t n = 1 + random_.Below(4); n > 0; --n) {
-    batch.push_back(One(after));
+    batch.push_back(RandomWrite(after));
     after.Apply(batch.back());
   }
   return batch;

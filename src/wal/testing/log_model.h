@@ -7,10 +7,10 @@
 #include "base/random.h"
 #include "wal/wal.h"
 
-// What the log is compared with: the logs of all regions as plain maps, and random writes to them.
+// A reference model of the WAL, and a generator of random writes for it.
 namespace rutile::wal::testing {
 
-struct TwinRegion {
+struct ModelRegion {
   PeerId peer = {};
   LogId base = {};
   LogId last = {};
@@ -18,26 +18,27 @@ struct TwinRegion {
   std::string state = {};
 };
 
-// The regions after a sequence of writes, by the rules of RegionWrite and nothing else.
-class LogTwin {
+// The expected logs of all regions after a sequence of writes. It applies the rules of RegionWrite
+// to plain in-memory maps. Not thread-safe.
+class LogModel {
  public:
   void Apply(const RegionWrite& write);
   void Apply(const std::vector<RegionWrite>& batch);
-  const std::map<RegionId, TwinRegion>& regions() const { return regions_; }
-  // Everything that can be read, as text: equal texts, equal logs.
-  std::string Text() const;
+  const std::map<RegionId, ModelRegion>& regions() const { return regions_; }
+  // Returns a canonical text form of all regions. Two logs are equal if their dumps are equal.
+  std::string Dump() const;
 
  private:
-  std::map<RegionId, TwinRegion> regions_;
+  std::map<RegionId, ModelRegion> regions_;
 };
 
-// The same text of a log on disk: of `regions` as recovery described them, with every entry read
-// back. Also checks that reads agree with the descriptions.
-Result<std::string> TextOf(Wal& wal, const std::map<RegionId, RegionLog>& regions);
+// Returns a real log in the format of LogModel::Dump(), by reading back every entry of `regions`.
+// Fails if the reads disagree with `regions`.
+Result<std::string> DumpLog(Wal& wal, const std::map<RegionId, RegionLog>& regions);
 
 Entry MakeEntry(std::uint64_t index, std::uint64_t term, std::string payload);
 
-// Writes that a set of replicas could submit on top of `twin`.
+// Generates random but valid writes, such as a set of replicas could submit. Not thread-safe.
 class RandomWrites {
  public:
   struct Options {
@@ -47,13 +48,13 @@ class RandomWrites {
     std::uint64_t compact_one_in = 6;
   };
   RandomWrites(Random& random, const Options& options) : random_(random), options_(options) {}
-  // One to four writes, perhaps several to one region.
-  std::vector<RegionWrite> Batch(const LogTwin& twin);
+  // Returns one to four writes that are valid on top of `model`. Several may be for one region.
+  std::vector<RegionWrite> Batch(const LogModel& model);
 
  private:
-  RegionWrite One(const LogTwin& twin);
-  void AddEntries(RegionWrite* write, Term at_least);
-  LogId IdIn(const TwinRegion& region);
+  RegionWrite RandomWrite(const LogModel& model);
+  void AddEntries(RegionWrite* write, Term min_term);
+  LogId RandomLogId(const ModelRegion& region);
 
   Random& random_;
   const Options options_;

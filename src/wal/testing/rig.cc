@@ -19,9 +19,9 @@ void Rig::Kill() {
   files.KillProcess();
 }
 
-std::string Rig::Reopened() {
+std::string Rig::ReopenAndDump() {
   if (const Status status = Open(); !status.ok()) return status.ToString();
-  Result<std::string> text = TextOf(*opened.wal, opened.regions);
+  Result<std::string> text = DumpLog(*opened.wal, opened.regions);
   return text.ok() ? text.value() : text.status().ToString();
 }
 
@@ -64,8 +64,8 @@ std::vector<std::string> Rig::Segments() {
   return segments;
 }
 
-RegionWrite WriteOf(std::uint64_t region, LogId prev, std::uint64_t term, std::uint64_t count,
-                    std::size_t bytes) {
+RegionWrite MakeAppend(std::uint64_t region, LogId prev, std::uint64_t term, std::uint64_t count,
+                       std::size_t bytes) {
   RegionWrite write{.region = RegionId(region), .peer = PeerId(1), .slice = {.prev = prev}};
   for (std::uint64_t i = 1; i <= count; ++i) {
     const std::uint64_t index = prev.index.value() + i;

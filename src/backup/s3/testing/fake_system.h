@@ -10,8 +10,8 @@
 
 namespace rutile::backup::s3 {
 
-// A System without any I/O. It records requests and answers them from a queue.
-// Not thread-safe.
+// A System without any I/O. It records requests and returns responses from a queue. Not
+// thread-safe.
 class FakeSystem final : public System {
  public:
   struct Sent {
@@ -45,11 +45,11 @@ class FakeSystem final : public System {
   std::int64_t UnixSeconds() const override { return now; }
   void Sleep(Duration duration) const override { sleeps.push_back(duration); }
 
-  void Answer(long status, std::string body = {}, Fields headers = {}) {
+  void QueueResponse(long status, std::string body = {}, Fields headers = {}) {
     responses.push_back({.status = status, .headers = std::move(headers), .body = std::move(body)});
   }
-  void Refuse(long status, const std::string& code) {
-    Answer(status, "<Error><Code>" + code + "</Code></Error>");
+  void QueueError(long status, const std::string& code) {
+    QueueResponse(status, "<Error><Code>" + code + "</Code></Error>");
   }
   void SetConfigFile(std::string text) { files["/home/.aws/config"] = std::move(text); }
   void SetCredentialsFile(std::string text) { files["/home/.aws/credentials"] = std::move(text); }

@@ -24,8 +24,9 @@ namespace {
 constexpr std::uint64_t kScrubStepBytes = std::uint64_t{16} << 20;
 constexpr std::uint64_t kScrubMinSstBytes = std::uint64_t{256} << 10;
 
-// "... in /data/kv/000012.sst offset 5 size 9": all that RocksDB tells of where it is.
-std::optional<std::uint64_t> TableNumberIn(const std::string& text) {
+// Extracts the file number from a message such as "... in /data/kv/000012.sst offset 5 size 9".
+// RocksDB reports the location of an error only in this form.
+std::optional<std::uint64_t> ParseSstNumber(const std::string& text) {
   const std::size_t end = text.rfind(".sst");
   if (end == std::string::npos || end == 0) return std::nullopt;
   const std::size_t begin = text.find_last_not_of("0123456789", end - 1) + 1;
@@ -66,117 +67,118 @@ rocksdb::Status VerifySst(rocksdb::Env& env, const std::string& path) {
   return rocksdb::VerifySstFileChecksum(options, rocksdb::EnvOptions(), path);
 }
 
-void RocksSuspects::Note(const rocksdb::Status& status) {
+void RocksSuspects::Record(const rocksdb::Status& status) {
   if (status.ok() || !IsDamage(status)) return;
-  const std::optional<std::uint64_t> number = TableNumberIn(status.ToString());
+  const std::optional<std::uint64_t> number = ParseSstNumber(status.ToString());
   if (!number) return;
   MutexLock lock(mutex_);
   numbers_.insert(*number);
 }
 
-std::set<std::uint64_t> RocksSuspects::Take() {
+std::set<std::uint64_t> RocksSuspects::TakeAll() {
   MutexLock lock(mutex_);
   return std::exchange(numbers_, {});
 }
 
-std::vector<Damage> RocksScrub::Step() {
-  const std::set<std::uint64_t> suspects = families_.suspects.Take();
-  auto next = tables_.upper_bound(verified_);
-  if (next == tables_.end() || !suspects.empty() || !damaged_.empty()) {
-    // Listing them all holds RocksDB up for a moment: so only when there is a need.
-    if (next == tables_.end()) verified_ = 0;
-    ListTables();
-    next = tables_.upper_bound(verified_);
+std::vector<Damage> RocksScrubber::Step() {
+  const std::set<std::uint64_t> suspects = families_.suspects.TakeAll();
+  auto next = ssts_.upper_bound(last_verified_);
+  if (next == ssts_.end() || !suspects.empty() || !damaged_.empty()) {
+    // Listing all SSTs blocks RocksDB briefly, so it is done only when necessary.
+    if (next == ssts_.end()) last_verified_ = 0;
+    ListSsts();
+    next = ssts_.upper_bound(last_verified_);
   }
-  for (std::uint64_t bytes = 0; next != tables_.end() && bytes < kScrubStepBytes;) {
-    verified_ = next->first;
+  for (std::uint64_t bytes = 0; next != ssts_.end() && bytes < kScrubStepBytes;) {
+    last_verified_ = next->first;
     bytes += std::max(next->second.bytes, kScrubMinSstBytes);
-    Verify(verified_);  // This may list the SSTs again.
-    next = tables_.upper_bound(verified_);
+    Verify(last_verified_);  // This may list the SSTs again.
+    next = ssts_.upper_bound(last_verified_);
   }
-  if (next == tables_.end()) passes_.fetch_add(1, std::memory_order_relaxed);
+  if (next == ssts_.end()) passes_.fetch_add(1, std::memory_order_relaxed);
   for (const std::uint64_t number : suspects) Verify(number);
-  PauseCompactions();
+  UpdateCompactionPauses();
   std::vector<Damage> all;
   all.reserve(damaged_.size());
   for (const auto& [number, damage] : damaged_) all.push_back(damage);
   return all;
 }
 
-void RocksScrub::ListTables() {
-  tables_.clear();
-  for (const Family family : kAllFamilies) {
+void RocksScrubber::ListSsts() {
+  ssts_.clear();
+  for (const ColumnFamily family : kAllColumnFamilies) {
     rocksdb::ColumnFamilyMetaData metadata;
     families_.db.GetColumnFamilyMetaData(families_.Of(family).handle, &metadata);
     for (const rocksdb::LevelMetaData& level : metadata.levels) {
       for (std::size_t i = 0; i < level.files.size(); ++i) {
         const rocksdb::SstFileMetaData& file = level.files[i];
         auto [first, last] = DropRangeOf(level, i);
-        tables_[file.file_number] = {.family = family,
-                                     .path = file.db_path + file.name,
-                                     .first = std::move(first),
-                                     .last = std::move(last),
-                                     .bytes = file.size,
-                                     .level = level.level};
+        ssts_[file.file_number] = {.family = family,
+                                   .path = file.db_path + file.name,
+                                   .first = std::move(first),
+                                   .last = std::move(last),
+                                   .bytes = file.size,
+                                   .level = level.level};
       }
     }
   }
-  std::erase_if(damaged_, [&](const auto& one) { return !tables_.contains(one.first); });
+  std::erase_if(damaged_, [&](const auto& one) { return !ssts_.contains(one.first); });
 }
 
-void RocksScrub::Verify(std::uint64_t number) {
-  const auto found = tables_.find(number);
-  if (found == tables_.end() || damaged_.contains(number)) return;
-  const Table table = found->second;
-  const bool is_meta = table.family == Family::kMeta;
-  const rocksdb::Status status = VerifySst(*families_.db.GetEnv(), table.path);
-  if (status.ok() && is_meta) families_.meta_copies.Refresh(table.path);
+void RocksScrubber::Verify(std::uint64_t number) {
+  const auto found = ssts_.find(number);
+  if (found == ssts_.end() || damaged_.contains(number)) return;
+  const SstInfo info = found->second;
+  const bool is_meta = info.family == ColumnFamily::kMeta;
+  const rocksdb::Status status = VerifySst(*families_.db.GetEnv(), info.path);
+  if (status.ok() && is_meta) families_.meta_copies.Refresh(info.path);
   if (!IsDamage(status)) return;
   // It may have been compacted, and removed, since it was listed.
-  ListTables();
-  if (!tables_.contains(number)) return;
-  if (is_meta && families_.meta_copies.Restore(table.path, status.ToString())) return;
-  damaged_[number] = {.family = table.family,
-                      .first = table.first,
-                      .last = table.last,
-                      .what = table.path + ": " + status.ToString(),
+  ListSsts();
+  if (!ssts_.contains(number)) return;
+  if (is_meta && families_.meta_copies.Restore(info.path, status.ToString())) return;
+  damaged_[number] = {.family = info.family,
+                      .first = info.first,
+                      .last = info.last,
+                      .what = info.path + ": " + status.ToString(),
                       .file = number};
 }
 
-void RocksScrub::VerifyMeta() {
-  ListTables();
+void RocksScrubber::VerifyMeta() {
+  ListSsts();
   std::vector<std::uint64_t> numbers;
-  for (const auto& [number, table] : tables_) {
-    if (table.family == Family::kMeta) numbers.push_back(number);
+  for (const auto& [number, info] : ssts_) {
+    if (info.family == ColumnFamily::kMeta) numbers.push_back(number);
   }
   for (const std::uint64_t number : numbers) Verify(number);
-  tables_.clear();  // The first step lists them again.
+  ssts_.clear();  // The first step lists them again.
 }
 
-Status RocksScrub::Drop(const Damage& sst) {
-  ListTables();
-  const auto found = tables_.find(sst.file);
-  if (found == tables_.end()) return {};
-  const Table table = found->second;
-  if (table.first < sst.first || sst.last < table.last) {
-    // More would go than the caller expects. The next step reports the new range.
+Status RocksScrubber::Drop(const Damage& sst) {
+  ListSsts();
+  const auto found = ssts_.find(sst.file);
+  if (found == ssts_.end()) return {};
+  const SstInfo info = found->second;
+  if (info.first < sst.first || sst.last < info.last) {
+    // The drop would lose more keys than the caller expects. The next step reports the new range.
     damaged_.erase(sst.file);
     Verify(sst.file);
-    return Status(Code::kUnavailable, table.path + " has new neighbors");
+    return Status(Code::kUnavailable, info.path + " has new neighbors");
   }
-  RUTILE_RETURN_IF_ERROR(dropper_.Drop(families_.Of(table.family), table.path, table.level));
-  ListTables();
-  PauseCompactions();
+  RUTILE_RETURN_IF_ERROR(dropper_.Drop(families_.Of(info.family), info.path, info.level));
+  ListSsts();
+  UpdateCompactionPauses();
   return {};
 }
 
-void RocksScrub::PauseCompactions() {
-  for (const Family family : kAllFamilies) {
+void RocksScrubber::UpdateCompactionPauses() {
+  for (const ColumnFamily family : kAllColumnFamilies) {
     bool pause = false;
     for (const auto& [number, damage] : damaged_) pause = pause || damage.family == family;
     bool& paused = paused_[static_cast<std::size_t>(family)];
     if (pause == paused) continue;
-    // If it fails, they fail one after the other, and it is tried again.
+    // If this call fails, compactions keep failing on the damaged SST, and the next step retries
+    // it.
     if (families_.db
             .SetOptions(families_.Of(family).handle,
                         {{"disable_auto_compactions", pause ? "true" : "false"}})
@@ -186,7 +188,8 @@ void RocksScrub::PauseCompactions() {
   }
 }
 
-Status DropTables(const RocksFamily& family, const std::string& begin, const std::string& end) {
+Status DropSstsInRange(const RocksColumnFamily& family, const std::string& begin,
+                       const std::string& end) {
   rocksdb::DB& db = family.db;
   const rocksdb::Slice lower(begin);
   const rocksdb::Slice upper(end);

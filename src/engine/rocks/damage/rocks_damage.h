@@ -23,25 +23,30 @@ class RocksSstDropper;
 // Reads the SST at `path` from disk and verifies the checksums of all its blocks.
 rocksdb::Status VerifySst(rocksdb::Env& env, const std::string& path);
 
-// The table files that somebody has failed to read, by number. Any thread.
+// Collects the file numbers of the SSTs on which a read has failed, for the scrubber to verify.
+// Thread-safe.
 class RocksSuspects {
  public:
-  // Notes the file that `status` names, if that says that it is damaged.
-  void Note(const rocksdb::Status& status);
-  std::set<std::uint64_t> Take();
+  // If `status` reports damage and names an SST, records that SST.
+  void Record(const rocksdb::Status& status);
+  // Returns the recorded file numbers and clears them.
+  std::set<std::uint64_t> TakeAll();
 
  private:
   Mutex mutex_;
   std::set<std::uint64_t> numbers_ GUARDED_BY(mutex_);
 };
 
-// Looks for damaged table files: first at those that are suspected, then at one after the other.
-// For as long as a family has any, it is not compacted by RocksDB, which would begin with the same
-// one again and again. One thread at a time.
-class RocksScrub {
+// Finds damaged SSTs. Each step verifies the next few SSTs in file number order, and all suspects.
+//
+// While a column family has a damaged SST, its automatic compactions are disabled, because RocksDB
+// would pick the same SST again and again.
+//
+// Only one thread at a time may use it.
+class RocksScrubber {
  public:
   // The arguments outlive the scrubber.
-  RocksScrub(RocksFamilies& families, RocksSstDropper& dropper)
+  RocksScrubber(RocksColumnFamilies& families, RocksSstDropper& dropper)
       : families_(families), dropper_(dropper) {}
 
   // See KvEngine::FindDamage().
@@ -50,34 +55,37 @@ class RocksScrub {
   void VerifyMeta();
   // See KvEngine::DropDamaged().
   Status Drop(const Damage& sst);
-  // Returns how often it has gone through all SSTs. Any thread may call this.
+  // Returns the number of completed passes over all SSTs. Any thread may call this.
   std::uint64_t passes() const { return passes_.load(std::memory_order_relaxed); }
 
  private:
-  struct Table {
-    Family family = Family::kDefault;
+  struct SstInfo {
+    ColumnFamily family = ColumnFamily::kDefault;
     std::string path = {};
+    // The inclusive key range that is lost if the SST is dropped.
     std::string first = {};
     std::string last = {};
     std::uint64_t bytes = 0;
     int level = 0;
   };
 
-  void ListTables();
+  void ListSsts();
   void Verify(std::uint64_t number);
-  void PauseCompactions();
+  // Disables automatic compactions for exactly the column families that have a damaged SST.
+  void UpdateCompactionPauses();
 
-  RocksFamilies& families_;
+  RocksColumnFamilies& families_;
   RocksSstDropper& dropper_;
-  std::map<std::uint64_t, Table> tables_;  // As they were when last listed.
-  std::uint64_t verified_ = 0;             // In this turn through all of them.
-  std::map<std::uint64_t, Damage> damaged_;
-  std::array<bool, kAllFamilies.size()> paused_ = {};
+  std::map<std::uint64_t, SstInfo> ssts_;    // The last listing, by file number.
+  std::uint64_t last_verified_ = 0;          // The file number that the current pass has reached.
+  std::map<std::uint64_t, Damage> damaged_;  // The key is the file number.
+  std::array<bool, kAllColumnFamilies.size()> paused_ = {};
   std::atomic<std::uint64_t> passes_ = 0;
 };
 
-// Removes the table files that have nothing but keys of [begin, end), unread. An empty `end` means
-// the end of the family. Files that are being compacted stay, and so do those of level 0.
-Status DropTables(const RocksFamily& family, const std::string& begin, const std::string& end);
+// Deletes the SSTs that lie entirely within [begin, end), without reading them. An empty `end`
+// means the end of the column family. It skips level 0 and SSTs that are being compacted.
+Status DropSstsInRange(const RocksColumnFamily& family, const std::string& begin,
+                       const std::string& end);
 
 }  // namespace rutile::engine

@@ -1,5 +1,5 @@
-// Damaged table files, also those of earlier versions, which wrote range deletions: a read is right
-// or fails, and never leaves keys out.
+// Tests damaged SSTs, including those of earlier Rutile versions, which wrote range tombstones. A
+// read must be correct or fail; it must never omit keys silently.
 
 #include <gtest/gtest.h>
 #include <rocksdb/db.h>
@@ -28,44 +28,45 @@ using testing::TemporaryDirectory;
 
 std::string KeyOf(int i) { return "key" + std::to_string(10'000 + i); }
 
-// A database as earlier versions left them, with files on two levels and a range deleted across
-// them.
-class EarlierDatabase {
+// A database as earlier versions wrote it, with SSTs on two levels and a range tombstone that
+// covers keys in both.
+class LegacyDatabase {
  public:
-  explicit EarlierDatabase(const std::string& directory) {
+  explicit LegacyDatabase(const std::string& directory) {
     rocksdb::Options options;
     options.create_if_missing = options.create_missing_column_families = true;
     options.compression = rocksdb::kNoCompression;
     options.disable_auto_compactions = true;
     std::vector<rocksdb::ColumnFamilyDescriptor> families;
-    for (const Family family : kAllFamilies) {
+    for (const ColumnFamily family : kAllColumnFamilies) {
       families.emplace_back(std::string(ToString(family)), options);
     }
     rocksdb::DB* db = nullptr;
     Check(rocksdb::DB::Open(options, directory, families, &handles_, &db));
     db_.reset(db);
   }
-  ~EarlierDatabase() {
+  ~LegacyDatabase() {
     for (rocksdb::ColumnFamilyHandle* handle : handles_) {
       Check(db_->DestroyColumnFamilyHandle(handle));
     }
   }
-  EarlierDatabase(const EarlierDatabase&) = delete;
-  EarlierDatabase& operator=(const EarlierDatabase&) = delete;
+  LegacyDatabase(const LegacyDatabase&) = delete;
+  LegacyDatabase& operator=(const LegacyDatabase&) = delete;
 
-  // What is left in it.
+  // Fills the database and returns its expected contents.
   Model Fill() {
     for (int i = 0; i < 600; ++i) {
       Put(KeyOf(i), std::string(100, 'a'));
       if (i % 100 != 99) continue;
-      const std::string from = KeyOf(i - 99), to = KeyOf(i);  // A file of their own.
+      const std::string from = KeyOf(i - 99), to = KeyOf(i);  // These keys get their own SST.
       const rocksdb::Slice lower(from), upper(to);
       Check(db_->CompactRange({}, handles_[0], &lower, &upper));
     }
     for (int i = 0; i < 600; i += 40) Put(KeyOf(i), "newer");
     Check(db_->DeleteRange({}, handles_[0], KeyOf(200), KeyOf(300)));
-    for (auto it = model_.of(Family::kDefault).lower_bound(KeyOf(200)); it->first < KeyOf(300);) {
-      it = model_.of(Family::kDefault).erase(it);
+    for (auto it = model_.of(ColumnFamily::kDefault).lower_bound(KeyOf(200));
+         it->first < KeyOf(300);) {
+      it = model_.of(ColumnFamily::kDefault).erase(it);
     }
     Check(db_->Flush({}, handles_[0]));
     return model_;
@@ -83,7 +84,7 @@ class EarlierDatabase {
   static void Check(const rocksdb::Status& status) { RUTILE_CHECK(status.ok(), status.ToString()); }
   void Put(const std::string& key, const std::string& value) {
     Check(db_->Put({}, handles_[0], key, value));
-    model_.of(Family::kDefault)[key] = value;
+    model_.of(ColumnFamily::kDefault)[key] = value;
   }
 
   std::unique_ptr<rocksdb::DB> db_;
@@ -91,14 +92,15 @@ class EarlierDatabase {
   Model model_;
 };
 
-// Reads all there is, every way there is.
-struct Reading {
-  Reading(const KvEngine& engine, const Model& model) {
-    const auto& expected = model.of(Family::kDefault);
+// Reads the default column family with scans in both directions and with point lookups, and
+// compares the results with the model.
+struct ReadCheck {
+  ReadCheck(const KvEngine& engine, const Model& model) {
+    const auto& expected = model.of(ColumnFamily::kDefault);
     const auto snapshot = engine.GetSnapshot();
     for (const bool forward : {true, false}) {
       std::map<std::string, std::string> seen;
-      const auto iterator = snapshot->NewIterator(Family::kDefault, {});
+      const auto iterator = snapshot->NewIterator(ColumnFamily::kDefault, {});
       for (forward ? iterator->Seek("") : iterator->SeekBefore(""); iterator->Valid();
            forward ? iterator->Next() : iterator->Prev()) {
         seen.emplace(iterator->key(), iterator->value());
@@ -111,7 +113,7 @@ struct Reading {
       }
     }
     for (const int i : {0, 40, 199, 200, 299, 300, 599}) {
-      const auto value = engine.Get(Family::kDefault, KeyOf(i));
+      const auto value = engine.Get(ColumnFamily::kDefault, KeyOf(i));
       const auto at = expected.find(KeyOf(i));
       const auto right =
           at == expected.end() ? std::optional<std::string>() : std::optional(at->second);
@@ -120,11 +122,11 @@ struct Reading {
     }
   }
 
-  std::string wrong;  // Read without an error.
+  std::string wrong;  // Describes the reads that succeeded with a wrong result.
   bool has_failed = false;
 };
 
-std::vector<std::filesystem::path> TableFiles(const std::string& directory) {
+std::vector<std::filesystem::path> ListSstFiles(const std::string& directory) {
   std::vector<std::filesystem::path> files;
   for (const auto& entry : std::filesystem::directory_iterator(directory)) {
     if (entry.path().extension() == ".sst") files.push_back(entry.path());
@@ -147,33 +149,33 @@ void DropWhenIdle(KvEngine& engine, const Damage& sst) {
   ASSERT_TRUE(status.ok()) << status.ToString();
 }
 
-// RUTILE_DAMAGE_STEP=1: each byte, which takes half an hour in memory (TMPDIR=/dev/shm).
-TEST(RocksDamage, AFlippedByteLeavesNoKeyOut) {
-  TemporaryDirectory earlier;
-  const Model model = EarlierDatabase(earlier.path()).Fill();
+// RUTILE_DAMAGE_STEP=1 flips every byte, which takes half an hour on a RAM disk (TMPDIR=/dev/shm).
+TEST(RocksDamage, AFlippedByteNeverHidesKeys) {
+  TemporaryDirectory legacy;
+  const Model model = LegacyDatabase(legacy.path()).Fill();
   const std::uintmax_t step = FromEnvironment("RUTILE_DAMAGE_STEP", 1999);
   // RocksDB pauses for a second after a compaction that fails.
   const std::string overrides = step < 100 ? "disable_auto_compactions=true" : "";
   std::uintmax_t at = 0;
   int failures = 0;
-  for (const auto& file : TableFiles(earlier.path())) {
+  for (const auto& file : ListSstFiles(legacy.path())) {
     const std::uintmax_t size = std::filesystem::file_size(file);
     for (; at < size; at += step) {
       TemporaryDirectory damaged;
-      std::filesystem::copy(earlier.path(), damaged.path());
+      std::filesystem::copy(legacy.path(), damaged.path());
       FlipByte(std::filesystem::path(damaged.path()) / file.filename(), at);
       const auto engine = OpenRocksEngine({.directory = damaged.path(), .overrides = overrides});
       ASSERT_TRUE(engine.ok()) << engine.status().ToString();
-      const Reading reading(*engine.value(), model);
-      EXPECT_EQ(reading.wrong, "") << file.filename() << ", byte " << at;
-      failures += reading.has_failed ? 1 : 0;
+      const ReadCheck check(*engine.value(), model);
+      EXPECT_EQ(check.wrong, "") << file.filename() << ", byte " << at;
+      failures += check.has_failed ? 1 : 0;
     }
     at -= size;
   }
   EXPECT_GT(failures, 5);
 }
 
-// A file system that fails one read: a disk that is sick for a moment, no descriptor left.
+// A file system that fails one read, as a transient disk error or a lack of descriptors would.
 class FailsOnce final : public rocksdb::FileSystemWrapper {
  public:
   FailsOnce() : FileSystemWrapper(rocksdb::FileSystem::Default()) {}
@@ -187,7 +189,7 @@ class FailsOnce final : public rocksdb::FileSystemWrapper {
     return status;
   }
 
-  std::atomic<int> reads_left = 0;  // Until the one that fails; 0: none does.
+  std::atomic<int> reads_left = 0;  // Counts down to the read that fails; 0 disables the fault.
 
  private:
   class File final : public rocksdb::FSRandomAccessFileOwnerWrapper {
@@ -206,26 +208,27 @@ class FailsOnce final : public rocksdb::FileSystemWrapper {
   };
 };
 
-TEST(RocksDamage, AReadThatFailsOnceLeavesNoKeyOut) {
-  TemporaryDirectory earlier;
-  const Model model = EarlierDatabase(earlier.path()).Fill();
+TEST(RocksDamage, ATransientReadErrorNeverHidesKeys) {
+  TemporaryDirectory legacy;
+  const Model model = LegacyDatabase(legacy.path()).Fill();
   int failures = 0;
   for (int reads = 1; reads <= 40; ++reads) {
     TemporaryDirectory directory;
-    std::filesystem::copy(earlier.path(), directory.path());
+    std::filesystem::copy(legacy.path(), directory.path());
     const auto files = std::make_shared<FailsOnce>();
     const std::unique_ptr<rocksdb::Env> env = rocksdb::NewCompositeEnv(files);
     const auto engine = OpenRocksEngine({.directory = directory.path(), .env = env.get()}).value();
     files->reads_left = reads;
-    const Reading reading(*engine, model);
-    EXPECT_EQ(reading.wrong, "") << "read " << reads;
-    failures += reading.has_failed ? 1 : 0;
+    const ReadCheck check(*engine, model);
+    EXPECT_EQ(check.wrong, "") << "read " << reads;
+    failures += check.has_failed ? 1 : 0;
   }
   EXPECT_GT(failures, 0);
 }
 
-// A database with one damaged table file, of the highest level or of a lower one.
-class DamagedTable : public ::testing::TestWithParam<bool> {
+// A database with one damaged SST. It is in level 0 if the parameter is false, and in a lower level
+// otherwise.
+class OneDamagedSst : public ::testing::TestWithParam<bool> {
  protected:
   void SetUp() override {
     {
@@ -233,18 +236,18 @@ class DamagedTable : public ::testing::TestWithParam<bool> {
       for (const int from : {0, 200, 400}) {
         WriteBatch batch;
         for (int i = from; i < from + 200; ++i) {
-          batch.Put(Family::kDefault, KeyOf(i), std::string(100, 'a'));
+          batch.Put(ColumnFamily::kDefault, KeyOf(i), std::string(100, 'a'));
         }
-        batch.Put(Family::kMeta, "position", std::to_string(from));
+        batch.Put(ColumnFamily::kMeta, "position", std::to_string(from));
         ASSERT_TRUE(engine->Write(batch).ok());
         ASSERT_TRUE(engine->Flush().ok());
       }
       if (GetParam()) {
-        ASSERT_TRUE(engine->Compact(Family::kDefault, {}).ok());
+        ASSERT_TRUE(engine->Compact(ColumnFamily::kDefault, {}).ok());
       }
     }
-    // The largest are those of kDefault.
-    std::vector<std::filesystem::path> files = TableFiles(directory_.path());
+    // The largest SSTs belong to kDefault.
+    std::vector<std::filesystem::path> files = ListSstFiles(directory_.path());
     std::stable_sort(files.begin(), files.end(), [](const auto& a, const auto& b) {
       return std::filesystem::file_size(a) > std::filesystem::file_size(b);
     });
@@ -255,7 +258,7 @@ class DamagedTable : public ::testing::TestWithParam<bool> {
 
   bool ReadsAll() const {
     const auto snapshot = engine_->GetSnapshot();
-    const auto iterator = snapshot->NewIterator(Family::kDefault, {});
+    const auto iterator = snapshot->NewIterator(ColumnFamily::kDefault, {});
     iterator->Seek("");
     while (iterator->Valid()) iterator->Next();
     return iterator->status().ok();
@@ -266,65 +269,65 @@ class DamagedTable : public ::testing::TestWithParam<bool> {
   std::unique_ptr<KvEngine> engine_;
 };
 
-TEST_P(DamagedTable, IsFoundByLookingAtAll) {
+TEST_P(OneDamagedSst, IsFoundByTheScrubber) {
   std::vector<Damage> found;
   for (std::size_t i = 0; i < files_ && found.empty(); ++i) found = engine_->FindDamage();
   ASSERT_EQ(found.size(), 1u);
-  EXPECT_EQ(found[0].family, Family::kDefault);
+  EXPECT_EQ(found[0].family, ColumnFamily::kDefault);
   EXPECT_NE(found[0].what.find(".sst"), std::string::npos) << found[0].what;
   EXPECT_EQ(engine_->FindDamage().size(), 1u) << "still there";
 }
 
-TEST_P(DamagedTable, IsFoundAtOnceByWhoReadsIt) {
+TEST_P(OneDamagedSst, IsFoundImmediatelyAfterAFailedRead) {
   ASSERT_FALSE(ReadsAll());
   const std::vector<Damage> found = engine_->FindDamage();
   ASSERT_EQ(found.size(), 1u);
   EXPECT_LE(found[0].first, KeyOf(400));
 }
 
-TEST_P(DamagedTable, EndsNeitherWritesNorCompactions) {
-  EXPECT_FALSE(engine_->Compact(Family::kDefault, {}).ok());
+TEST_P(OneDamagedSst, DoesNotStopTheEngine) {
+  EXPECT_FALSE(engine_->Compact(ColumnFamily::kDefault, {}).ok());
   EXPECT_EQ(engine_->FindDamage().size(), 1u);
   WriteBatch batch;
-  batch.Put(Family::kDefault, "new", "value");
+  batch.Put(ColumnFamily::kDefault, "new", "value");
   EXPECT_TRUE(engine_->Write(batch).ok());
   EXPECT_TRUE(engine_->Flush().ok());
-  EXPECT_EQ(engine_->Get(Family::kDefault, "new").value(), "value");
+  EXPECT_EQ(engine_->Get(ColumnFamily::kDefault, "new").value(), "value");
   WriteBatch range;
-  range.DeleteRange(Family::kDefault, "", "");
+  range.DeleteRange(ColumnFamily::kDefault, "", "");
   EXPECT_EQ(engine_->Write(range).code(), Code::kCorruption);
-  EXPECT_TRUE(engine_->Write(batch).ok()) << "a read that fails is no failed write";
+  EXPECT_TRUE(engine_->Write(batch).ok()) << "a failed read must not count as a failed write";
 }
 
-TEST_P(DamagedTable, IsDiscardedWithWhatItHad) {
+TEST_P(OneDamagedSst, CanBeDroppedAndItsRangeDiscarded) {
   ASSERT_FALSE(ReadsAll());
   const std::vector<Damage> found = engine_->FindDamage();
   ASSERT_EQ(found.size(), 1u);
   DropWhenIdle(*engine_, found[0]);
   EXPECT_FALSE(ReadsAll()) << "its range is lost";
-  ASSERT_TRUE(engine_->Discard(Family::kDefault, "", "").ok());
+  ASSERT_TRUE(engine_->Discard(ColumnFamily::kDefault, "", "").ok());
   EXPECT_EQ(engine_->FindDamage().size(), 0u);
   EXPECT_TRUE(ReadsAll());
-  EXPECT_FALSE(engine_->Get(Family::kDefault, KeyOf(1)).value());
-  EXPECT_EQ(engine_->Get(Family::kMeta, "position").value(), "400");
+  EXPECT_FALSE(engine_->Get(ColumnFamily::kDefault, KeyOf(1)).value());
+  EXPECT_EQ(engine_->Get(ColumnFamily::kMeta, "position").value(), "400");
   WriteBatch batch;
-  batch.Put(Family::kDefault, KeyOf(1), "new");
+  batch.Put(ColumnFamily::kDefault, KeyOf(1), "new");
   EXPECT_TRUE(engine_->Write(batch).ok());
   EXPECT_TRUE(engine_->Flush().ok());
-  EXPECT_TRUE(engine_->Compact(Family::kDefault, {}).ok());
-  EXPECT_EQ(engine_->Get(Family::kDefault, KeyOf(1)).value(), "new");
+  EXPECT_TRUE(engine_->Compact(ColumnFamily::kDefault, {}).ok());
+  EXPECT_EQ(engine_->Get(ColumnFamily::kDefault, KeyOf(1)).value(), "new");
 }
 
-INSTANTIATE_TEST_SUITE_P(Levels, DamagedTable, ::testing::Bool());
+INSTANTIATE_TEST_SUITE_P(Levels, OneDamagedSst, ::testing::Bool());
 
-// Returns the SST that the next flush writes for the only family that `batch` changes.
+// Writes and flushes `batch`, which must change only one column family, and returns the new SST.
 std::filesystem::path FlushAsSst(KvEngine& engine, const std::string& directory,
                                  const WriteBatch& batch) {
   RUTILE_CHECK(engine.Write(batch).ok() && engine.Flush().ok());
-  return TableFiles(directory).back();
+  return ListSstFiles(directory).back();
 }
 
-WriteBatch PutsOf(Family family, int from, int to, const std::string& value) {
+WriteBatch PutsOf(ColumnFamily family, int from, int to, const std::string& value) {
   WriteBatch batch;
   for (int i = from; i < to; ++i) batch.Put(family, KeyOf(i), value);
   return batch;
@@ -337,11 +340,11 @@ TEST(RocksDamage, AnSstThatFailsReadsIsFoundAndCanBeDropped) {
   std::filesystem::path sst;
   {
     const auto engine = OpenRocksEngine({.directory = intact.path()}).value();
-    FlushAsSst(*engine, intact.path(), PutsOf(Family::kDefault, 0, 600, "oldest"));
-    ASSERT_TRUE(engine->Compact(Family::kDefault, {}).ok());
-    FlushAsSst(*engine, intact.path(), PutsOf(Family::kDefault, 0, 600, "older"));
-    sst = FlushAsSst(*engine, intact.path(), PutsOf(Family::kDefault, 200, 400, "damaged"));
-    FlushAsSst(*engine, intact.path(), PutsOf(Family::kDefault, 300, 500, "newer"));
+    FlushAsSst(*engine, intact.path(), PutsOf(ColumnFamily::kDefault, 0, 600, "oldest"));
+    ASSERT_TRUE(engine->Compact(ColumnFamily::kDefault, {}).ok());
+    FlushAsSst(*engine, intact.path(), PutsOf(ColumnFamily::kDefault, 0, 600, "older"));
+    sst = FlushAsSst(*engine, intact.path(), PutsOf(ColumnFamily::kDefault, 200, 400, "damaged"));
+    FlushAsSst(*engine, intact.path(), PutsOf(ColumnFamily::kDefault, 300, 500, "newer"));
   }
   const std::uintmax_t size = std::filesystem::file_size(sst);
   int dropped = 0;
@@ -354,15 +357,15 @@ TEST(RocksDamage, AnSstThatFailsReadsIsFoundAndCanBeDropped) {
     for (const Damage& found : engine->FindDamage()) {
       ++dropped;
       DropWhenIdle(*engine, found);
-      EXPECT_EQ(engine->Get(Family::kDefault, KeyOf(200)).status().code(), Code::kCorruption);
-      ASSERT_TRUE(engine->Discard(Family::kDefault, KeyOf(200), KeyOf(300)).ok());
-      ASSERT_TRUE(engine->Discard(Family::kDefault, KeyOf(300), KeyOf(400)).ok());
+      EXPECT_EQ(engine->Get(ColumnFamily::kDefault, KeyOf(200)).status().code(), Code::kCorruption);
+      ASSERT_TRUE(engine->Discard(ColumnFamily::kDefault, KeyOf(200), KeyOf(300)).ok());
+      ASSERT_TRUE(engine->Discard(ColumnFamily::kDefault, KeyOf(300), KeyOf(400)).ok());
     }
-    ASSERT_TRUE(engine->Get(Family::kDefault, KeyOf(250)).ok());
-    ASSERT_TRUE(engine->Compact(Family::kDefault, {}).ok());
+    ASSERT_TRUE(engine->Get(ColumnFamily::kDefault, KeyOf(250)).ok());
+    ASSERT_TRUE(engine->Compact(ColumnFamily::kDefault, {}).ok());
     EXPECT_TRUE(engine->LostRanges().empty());
-    EXPECT_EQ(engine->Get(Family::kDefault, KeyOf(199)).value(), "older");
-    EXPECT_EQ(engine->Get(Family::kDefault, KeyOf(400)).value(), "newer");
+    EXPECT_EQ(engine->Get(ColumnFamily::kDefault, KeyOf(199)).value(), "older");
+    EXPECT_EQ(engine->Get(ColumnFamily::kDefault, KeyOf(400)).value(), "newer");
   }
   EXPECT_GT(dropped, 10);
 }
@@ -371,12 +374,12 @@ class DamagedMeta : public ::testing::Test {
  protected:
   void SetUp() override {
     Open();
-    sst_ = FlushAsSst(*engine_, directory_.path(), PutsOf(Family::kMeta, 0, 100, "position"));
+    sst_ = FlushAsSst(*engine_, directory_.path(), PutsOf(ColumnFamily::kMeta, 0, 100, "position"));
     copy_ = std::filesystem::path(sst_).replace_extension(".copy");
   }
   void Open() { engine_ = OpenRocksEngine({.directory = directory_.path()}).value(); }
   void ExpectIntact() {
-    EXPECT_EQ(engine_->Get(Family::kMeta, KeyOf(1)).value(), "position");
+    EXPECT_EQ(engine_->Get(ColumnFamily::kMeta, KeyOf(1)).value(), "position");
     EXPECT_TRUE(engine_->FindDamage().empty());
   }
 
@@ -413,24 +416,24 @@ TEST_F(DamagedMeta, TheScrubberRepairsEitherFileFromTheOther) {
 TEST_F(DamagedMeta, IsReportedIfItsCopyIsDamagedToo) {
   FlipByte(sst_, 10);
   FlipByte(copy_, 10);
-  EXPECT_EQ(engine_->Get(Family::kMeta, KeyOf(1)).status().code(), Code::kCorruption);
+  EXPECT_EQ(engine_->Get(ColumnFamily::kMeta, KeyOf(1)).status().code(), Code::kCorruption);
   EXPECT_EQ(engine_->FindDamage().size(), 1u);
 }
 
-TEST_F(DamagedMeta, ACopyGoesWithItsSst) {
+TEST_F(DamagedMeta, ACopyIsDeletedWithItsSst) {
   ASSERT_TRUE(std::filesystem::exists(copy_));
-  ASSERT_TRUE(engine_->Write(PutsOf(Family::kMeta, 0, 100, "position")).ok());
-  ASSERT_TRUE(engine_->Compact(Family::kMeta, {}).ok());
+  ASSERT_TRUE(engine_->Write(PutsOf(ColumnFamily::kMeta, 0, 100, "position")).ok());
+  ASSERT_TRUE(engine_->Compact(ColumnFamily::kMeta, {}).ok());
   engine_ = nullptr;
   Open();
   EXPECT_FALSE(std::filesystem::exists(copy_));
   EXPECT_TRUE(
-      std::filesystem::exists(TableFiles(directory_.path()).back().replace_extension(".copy")));
+      std::filesystem::exists(ListSstFiles(directory_.path()).back().replace_extension(".copy")));
 }
 
-// RocksDB lets a compaction choose a file of the uppermost level while it deletes that one, and
-// takes no more writes after that.
-TEST(RocksDamage, FilesAreDroppedWhileCompactionsChooseTheirs) {
+// RocksDB lets a compaction pick a level 0 file that is being deleted, and then rejects all writes.
+// Dropping files must not trigger this.
+TEST(RocksDamage, FilesCanBeDroppedWhileCompactionsPickInputs) {
   TemporaryDirectory directory;
   const auto engine = OpenRocksEngine({.directory = directory.path(),
                                        .overrides = "level0_file_num_compaction_trigger=2"})
@@ -438,15 +441,15 @@ TEST(RocksDamage, FilesAreDroppedWhileCompactionsChooseTheirs) {
   std::atomic<bool> is_over = false;
   std::thread dropper([&] {
     for (int i = 0; !is_over; ++i) {
-      const Status status = i % 2 == 0 ? engine->DropFiles(Family::kDefault, "", "")
-                                       : engine->Discard(Family::kDefault, "", "");
+      const Status status = i % 2 == 0 ? engine->DropFiles(ColumnFamily::kDefault, "", "")
+                                       : engine->Discard(ColumnFamily::kDefault, "", "");
       ASSERT_TRUE(status.ok()) << status.ToString();
     }
   });
   Status status;
   for (int i = 0; i < 200 && status.ok(); ++i) {
     WriteBatch batch;
-    batch.Put(Family::kDefault, "key", "value");
+    batch.Put(ColumnFamily::kDefault, "key", "value");
     status = engine->Write(batch);
     if (status.ok()) status = engine->Flush();
   }
@@ -455,13 +458,13 @@ TEST(RocksDamage, FilesAreDroppedWhileCompactionsChooseTheirs) {
   EXPECT_TRUE(status.ok()) << status.ToString();
 }
 
-TEST(RocksOldRanges, AreHeededAndThenRemoved) {
+TEST(RocksRangeTombstones, AreHonoredAndThenRemoved) {
   TemporaryDirectory directory;
-  const Model model = EarlierDatabase(directory.path()).Fill();
-  ASSERT_GT(EarlierDatabase(directory.path()).RangeDeletions(), 0u);
+  const Model model = LegacyDatabase(directory.path()).Fill();
+  ASSERT_GT(LegacyDatabase(directory.path()).RangeDeletions(), 0u);
   {
     const auto engine = OpenRocksEngine({.directory = directory.path()}).value();
-    EXPECT_EQ(Reading(*engine, model).wrong, "");
+    EXPECT_EQ(ReadCheck(*engine, model).wrong, "");
     const auto may_have_some = [&] {
       for (const auto& [name, number] : engine->Statistics()) {
         if (name == "may_have_range_deletions") return number != 0;
@@ -469,9 +472,9 @@ TEST(RocksOldRanges, AreHeededAndThenRemoved) {
       return true;
     };
     while (may_have_some()) std::this_thread::yield();
-    EXPECT_EQ(Reading(*engine, model).wrong, "");
+    EXPECT_EQ(ReadCheck(*engine, model).wrong, "");
   }
-  EXPECT_EQ(EarlierDatabase(directory.path()).RangeDeletions(), 0u);
+  EXPECT_EQ(LegacyDatabase(directory.path()).RangeDeletions(), 0u);
 }
 
 }  // namespace

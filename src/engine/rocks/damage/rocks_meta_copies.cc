@@ -63,14 +63,14 @@ bool RocksMetaCopies::Restore(const std::string& sst, const std::string& error) 
     return false;
   }
   if (logger_ != nullptr) {
-    RUTILE_LOG(*logger_, kWarn, "the disk has damaged data, which were restored from a local copy",
+    RUTILE_LOG(*logger_, kWarn, "damaged data in an SST was restored from a local copy",
                {"file", sst}, {"error", error}, {"do", "check the disk"});
   }
   return true;
 }
 
 // A crash can leave the copy of an obsolete SST. RocksDB then deletes the restored SST as an
-// orphan, and the copy goes with it.
+// orphan, and the copy is deleted with it.
 void RocksMetaCopies::RestoreAll() const {
   std::vector<std::string> names;
   if (!RawFiles().GetChildren(directory_, &names).ok()) return;

@@ -19,7 +19,7 @@ namespace rutile::engine {
 // All calls are thread-safe, may block, and leave things as they are if they fail.
 class RocksMetaCopies {
  public:
-  // `env` reads the database's files. It and `logger`, which may be null, outlive this object.
+  // `env` reads the database's files. `logger` may be null. Both must outlive this object.
   RocksMetaCopies(std::string directory, rocksdb::Env& env, Logger* logger);
 
   // Copies an SST that has just been written.

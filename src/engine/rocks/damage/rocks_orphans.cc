@@ -15,9 +15,9 @@
 namespace rutile::engine {
 namespace {
 
-// The names of all table files that the database has, as "/000012.sst".
-rocksdb::Status ListTables(const rocksdb::Options& options, const std::string& directory,
-                           std::set<std::string>* names) {
+// Collects the names of the database's live SSTs, in the form "/000012.sst".
+rocksdb::Status ListLiveSsts(const rocksdb::Options& options, const std::string& directory,
+                             std::set<std::string>* names) {
   std::vector<std::string> families;
   rocksdb::Status status = rocksdb::DB::ListColumnFamilies(options, directory, &families);
   if (!status.ok()) return status;
@@ -39,12 +39,12 @@ rocksdb::Status ListTables(const rocksdb::Options& options, const std::string& d
 
 }  // namespace
 
-Result<std::uint64_t> RemoveOrphanedTables(const std::string& directory, rocksdb::Env* env) {
+Result<std::uint64_t> RemoveOrphanedSsts(const std::string& directory, rocksdb::Env* env) {
   rocksdb::Options options;
   if (env != nullptr) options.env = env;
   options.info_log = NewRocksLog(nullptr);
   std::set<std::string> known;
-  const rocksdb::Status listed = ListTables(options, directory, &known);
+  const rocksdb::Status listed = ListLiveSsts(options, directory, &known);
   if (!listed.ok()) return FromRocks(listed, directory);
   std::vector<std::string> found;
   const rocksdb::Status read = options.env->GetChildren(directory, &found);

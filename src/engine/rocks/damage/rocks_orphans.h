@@ -11,13 +11,12 @@ class Env;
 
 namespace rutile::engine {
 
-// Removes the table files in `directory` that belong to nothing, and returns how many bytes they
-// had. A process that ends in the middle of a compaction leaves some. Opening the engine removes
-// them as well, but needs space for that; this needs none.
+// Deletes the SSTs in `directory` that the MANIFEST does not list, and returns their total size. A
+// process that exits during a compaction leaves such files. Opening the engine deletes them too,
+// but needs free space to do so; this function needs none.
 //
-// No engine may be open there. Nothing is removed where there is no engine, or a damaged one.
-// `env`: as in RocksOptions.
-Result<std::uint64_t> RemoveOrphanedTables(const std::string& directory,
-                                           rocksdb::Env* env = nullptr);
+// The engine must not be open. Nothing is deleted if the directory has no database or a damaged
+// one. `env` has the same meaning as in RocksOptions.
+Result<std::uint64_t> RemoveOrphanedSsts(const std::string& directory, rocksdb::Env* env = nullptr);
 
 }  // namespace rutile::engine

@@ -39,7 +39,7 @@ RocksSstDropper::RocksSstDropper(rocksdb::DBOptions* options)
   options->compaction_service = service_;
 }
 
-Status RocksSstDropper::Drop(const RocksFamily& family, const std::string& path, int level) {
+Status RocksSstDropper::Drop(const RocksColumnFamily& family, const std::string& path, int level) {
   rocksdb::CompactionOptions options;
   options.max_subcompactions = 1;
   service_->dropping = std::this_thread::get_id();

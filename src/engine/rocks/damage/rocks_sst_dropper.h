@@ -25,7 +25,7 @@ class RocksSstDropper {
 
   // Drops the SST at `path`, and any neighbors in `level` that share a boundary key with it.
   // Returns kUnavailable while a compaction uses them. Only one thread at a time may call this.
-  Status Drop(const RocksFamily& family, const std::string& path, int level);
+  Status Drop(const RocksColumnFamily& family, const std::string& path, int level);
 
  private:
   class Service;

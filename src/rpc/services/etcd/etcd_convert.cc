@@ -12,23 +12,23 @@ namespace {
 
 namespace etcd = etcdserverpb;
 
-using placement::CompareValues;
-using placement::ReadValues;
-using placement::ValueError;
-using placement::ValueOperation;
-using placement::ValueTxn;
+using placement::EtcdCompare;
+using placement::EtcdError;
+using placement::EtcdOp;
+using placement::EtcdRangeOp;
+using placement::EtcdTxn;
 
-// As etcd has them by default.
+// These are etcd's default limits.
 constexpr std::size_t kMaxRequestBytes = 3u << 19;
 constexpr int kMaxOperations = 128;
 
 Status EmptyKey() { return Status(Code::kInvalidArgument, "etcdserver: key is not provided"); }
 
-Result<CompareValues> ToCompare(const etcd::Compare& compare) {
+Result<EtcdCompare> ToCompare(const etcd::Compare& compare) {
   if (compare.key().empty()) return EmptyKey();
-  CompareValues out{.keys = {.key = compare.key(), .end = compare.range_end()},
-                    .result = static_cast<CompareValues::Result>(compare.result()),
-                    .target = static_cast<CompareValues::Target>(compare.target())};
+  EtcdCompare out{.keys = {.key = compare.key(), .end = compare.range_end()},
+                  .result = static_cast<EtcdCompare::Result>(compare.result()),
+                  .target = static_cast<EtcdCompare::Target>(compare.target())};
   switch (compare.target()) {
     case etcd::Compare::VERSION: out.number = compare.version(); break;
     case etcd::Compare::CREATE: out.number = compare.create_revision(); break;
@@ -37,56 +37,56 @@ Result<CompareValues> ToCompare(const etcd::Compare& compare) {
     case etcd::Compare::VALUE: out.value = compare.value(); break;
     default:
       return Status(Code::kInvalidArgument,
-                    "a comparison with an unknown target: " + std::to_string(compare.target()));
+                    "unknown compare target: " + std::to_string(compare.target()));
   }
   if (!etcd::Compare::CompareResult_IsValid(compare.result())) {
     return Status(Code::kInvalidArgument,
-                  "a comparison for an unknown result: " + std::to_string(compare.result()));
+                  "unknown compare result: " + std::to_string(compare.result()));
   }
   return out;
 }
 
-Result<ValueTxn> ToTxnOf(const etcd::TxnRequest& request, int most);
+Result<EtcdTxn> ToLimitedTxn(const etcd::TxnRequest& request, int max_operations);
 
 template <class T>
-Result<ValueOperation> ToOperation(Result<T> operation) {
+Result<EtcdOp> ToOperation(Result<T> operation) {
   if (!operation.ok()) return operation.status();
-  return ValueOperation(std::move(operation).value());
+  return EtcdOp(std::move(operation).value());
 }
 
-Result<ValueOperation> ToOperation(const etcd::RequestOp& op, int most) {
+Result<EtcdOp> ToOperation(const etcd::RequestOp& op, int max_operations) {
   switch (op.request_case()) {
-    case etcd::RequestOp::kRequestRange: return ToOperation(ToRead(op.request_range()));
-    case etcd::RequestOp::kRequestPut: return ToOperation(ToWrite(op.request_put()));
+    case etcd::RequestOp::kRequestRange: return ToOperation(ToRangeOp(op.request_range()));
+    case etcd::RequestOp::kRequestPut: return ToOperation(ToPutOp(op.request_put()));
     case etcd::RequestOp::kRequestDeleteRange:
-      return ToOperation(ToDelete(op.request_delete_range()));
+      return ToOperation(ToDeleteOp(op.request_delete_range()));
     case etcd::RequestOp::kRequestTxn: {
-      RUTILE_ASSIGN_OR_RETURN(ValueTxn txn, ToTxnOf(op.request_txn(), most));
-      std::vector<ValueTxn> nested;
+      RUTILE_ASSIGN_OR_RETURN(EtcdTxn txn, ToLimitedTxn(op.request_txn(), max_operations));
+      std::vector<EtcdTxn> nested;
       nested.push_back(std::move(txn));
-      return ValueOperation(std::move(nested));
+      return EtcdOp(std::move(nested));
     }
     case etcd::RequestOp::REQUEST_NOT_SET: break;
   }
-  return Status(Code::kInvalidArgument, "an operation of a transaction that is none");
+  return Status(Code::kInvalidArgument, "a transaction contains an empty or unknown operation");
 }
 
-// `most`: operations, over all levels.
-Result<ValueTxn> ToTxnOf(const etcd::TxnRequest& request, int most) {
+// `max_operations` limits the operations of this level and the nested levels together.
+Result<EtcdTxn> ToLimitedTxn(const etcd::TxnRequest& request, int max_operations) {
   const int size =
       std::max({request.compare_size(), request.success_size(), request.failure_size()});
-  if (size > most) {
+  if (size > max_operations) {
     return Status(Code::kInvalidArgument, "etcdserver: too many operations in txn request");
   }
-  ValueTxn txn;
+  EtcdTxn txn;
   for (const etcd::Compare& compare : request.compare()) {
-    RUTILE_ASSIGN_OR_RETURN(CompareValues out, ToCompare(compare));
+    RUTILE_ASSIGN_OR_RETURN(EtcdCompare out, ToCompare(compare));
     txn.compare.push_back(std::move(out));
   }
   for (const auto& [from, to] :
        {std::pair(&request.success(), &txn.success), std::pair(&request.failure(), &txn.failure)}) {
     for (const etcd::RequestOp& op : *from) {
-      RUTILE_ASSIGN_OR_RETURN(ValueOperation out, ToOperation(op, most - size));
+      RUTILE_ASSIGN_OR_RETURN(EtcdOp out, ToOperation(op, max_operations - size));
       to->push_back(std::move(out));
     }
   }
@@ -94,7 +94,7 @@ Result<ValueTxn> ToTxnOf(const etcd::TxnRequest& request, int most) {
 }
 
 void FillOperation(const placement::Placement& placement, placement::Revision revision,
-                   const etcd::RequestOp& op, const placement::ValueResult& result,
+                   const etcd::RequestOp& op, const placement::EtcdOpResult& result,
                    etcd::ResponseOp* out) {
   switch (op.request_case()) {
     case etcd::RequestOp::kRequestRange:
@@ -121,27 +121,27 @@ void FillHeader(const placement::Placement& placement, placement::Revision revis
   header->set_revision(revision);
 }
 
-Status ToStatus(ValueError error) {
+Status ToStatus(EtcdError error) {
   switch (error) {
-    case ValueError::kNone: return {};
-    case ValueError::kCompacted:
+    case EtcdError::kNone: return {};
+    case EtcdError::kCompacted:
       return Status(Code::kOutOfRange, "etcdserver: mvcc: required revision has been compacted");
-    case ValueError::kFutureRevision:
+    case EtcdError::kFutureRevision:
       return Status(Code::kOutOfRange, "etcdserver: mvcc: required revision is a future revision");
-    case ValueError::kKeyNotFound:
+    case EtcdError::kKeyNotFound:
       return Status(Code::kInvalidArgument, "etcdserver: key not found");
-    case ValueError::kLeaseNotFound:
+    case EtcdError::kLeaseNotFound:
       return Status(Code::kNotFound, "etcdserver: requested lease not found");
-    case ValueError::kLeaseExists:
+    case EtcdError::kLeaseExists:
       return Status(Code::kFailedPrecondition, "etcdserver: lease already exists");
-    case ValueError::kNoSpace:
+    case EtcdError::kNoSpace:
       return Status(Code::kResourceExhausted, "etcdserver: mvcc: database space exceeded");
-    case ValueError::kTooManyLeases:
+    case EtcdError::kTooManyLeases:
       return Status(Code::kResourceExhausted, "etcdserver: too many requests");
-    case ValueError::kDuplicateKey:
+    case EtcdError::kDuplicateKey:
       return Status(Code::kInvalidArgument, "etcdserver: duplicate key given in txn request");
   }
-  return Status(Code::kInternal, "an unknown answer of a newer version");
+  return Status(Code::kInternal, "unknown etcd error code; it may come from a newer version");
 }
 
 Status ToEtcdStatus(const Status& status) {
@@ -154,10 +154,10 @@ Status ToEtcdStatus(const Status& status) {
   return status;
 }
 
-Result<placement::ValueOutcome> ToOutcome(const Result<std::string>& result) {
+Result<placement::EtcdOutcome> ToOutcome(const Result<std::string>& result) {
   if (!result.ok()) return ToEtcdStatus(result.status());
-  RUTILE_ASSIGN_OR_RETURN(placement::ValueOutcome outcome,
-                          placement::DecodeValueOutcome(result.value()));
+  RUTILE_ASSIGN_OR_RETURN(placement::EtcdOutcome outcome,
+                          placement::DecodeEtcdOutcome(result.value()));
   if (Status status = ToStatus(outcome.error); !status.ok()) return status;
   return outcome;
 }
@@ -167,25 +167,25 @@ Status CheckSize(const google::protobuf::Message& request) {
   return Status(Code::kInvalidArgument, "etcdserver: request is too large");
 }
 
-Result<ReadValues> ToRead(const etcd::RangeRequest& request) {
+Result<EtcdRangeOp> ToRangeOp(const etcd::RangeRequest& request) {
   if (request.key().empty()) return EmptyKey();
   if (!etcd::RangeRequest::SortOrder_IsValid(request.sort_order()) ||
       !etcd::RangeRequest::SortTarget_IsValid(request.sort_target())) {
     return Status(Code::kInvalidArgument, "etcdserver: invalid sort option");
   }
-  return ReadValues{.keys = {.key = request.key(), .end = request.range_end()},
-                    .revision = request.revision(),
-                    .limit = request.limit(),
-                    .sort = static_cast<ReadValues::Sort>(request.sort_order()),
-                    .sort_by = static_cast<ReadValues::SortBy>(request.sort_target()),
-                    .count_only = request.count_only(),
-                    .min_modified = request.min_mod_revision(),
-                    .max_modified = request.max_mod_revision(),
-                    .min_created = request.min_create_revision(),
-                    .max_created = request.max_create_revision()};
+  return EtcdRangeOp{.keys = {.key = request.key(), .end = request.range_end()},
+                     .revision = request.revision(),
+                     .limit = request.limit(),
+                     .sort = static_cast<EtcdRangeOp::Sort>(request.sort_order()),
+                     .sort_by = static_cast<EtcdRangeOp::SortBy>(request.sort_target()),
+                     .count_only = request.count_only(),
+                     .min_mod_revision = request.min_mod_revision(),
+                     .max_mod_revision = request.max_mod_revision(),
+                     .min_create_revision = request.min_create_revision(),
+                     .max_create_revision = request.max_create_revision()};
 }
 
-Result<placement::WriteValue> ToWrite(const etcd::PutRequest& request) {
+Result<placement::EtcdPutOp> ToPutOp(const etcd::PutRequest& request) {
   if (request.key().empty()) return EmptyKey();
   if (request.ignore_value() && !request.value().empty()) {
     return Status(Code::kInvalidArgument, "etcdserver: value is provided");
@@ -194,39 +194,39 @@ Result<placement::WriteValue> ToWrite(const etcd::PutRequest& request) {
     return Status(Code::kInvalidArgument, "etcdserver: lease is provided");
   }
   RUTILE_RETURN_IF_ERROR(CheckSize(request));
-  return placement::WriteValue{.key = request.key(),
-                               .value = request.value(),
-                               .lease = request.lease(),
-                               .keeps_value = request.ignore_value(),
-                               .keeps_lease = request.ignore_lease(),
-                               .wants_previous = request.prev_kv()};
+  return placement::EtcdPutOp{.key = request.key(),
+                              .value = request.value(),
+                              .lease = request.lease(),
+                              .ignore_value = request.ignore_value(),
+                              .ignore_lease = request.ignore_lease(),
+                              .prev_kv = request.prev_kv()};
 }
 
-Result<placement::DeleteValues> ToDelete(const etcd::DeleteRangeRequest& request) {
+Result<placement::EtcdDeleteOp> ToDeleteOp(const etcd::DeleteRangeRequest& request) {
   if (request.key().empty()) return EmptyKey();
   RUTILE_RETURN_IF_ERROR(CheckSize(request));
-  return placement::DeleteValues{.keys = {.key = request.key(), .end = request.range_end()},
-                                 .wants_previous = request.prev_kv()};
+  return placement::EtcdDeleteOp{.keys = {.key = request.key(), .end = request.range_end()},
+                                 .prev_kv = request.prev_kv()};
 }
 
-Result<ValueTxn> ToTxn(const etcd::TxnRequest& request) {
+Result<EtcdTxn> ToTxn(const etcd::TxnRequest& request) {
   RUTILE_RETURN_IF_ERROR(CheckSize(request));
-  RUTILE_ASSIGN_OR_RETURN(ValueTxn txn, ToTxnOf(request, kMaxOperations));
+  RUTILE_ASSIGN_OR_RETURN(EtcdTxn txn, ToLimitedTxn(request, kMaxOperations));
   // This comes first because the search for duplicates takes quadratic time.
   RUTILE_RETURN_IF_ERROR(placement::CheckTxnShape(txn));
-  if (placement::WritesTwice(txn)) return ToStatus(ValueError::kDuplicateKey);
+  if (placement::HasDuplicateKey(txn)) return ToStatus(EtcdError::kDuplicateKey);
   return txn;
 }
 
-ValueTxn Alone(ValueOperation operation) {
-  ValueTxn txn;
+EtcdTxn SingleOpTxn(EtcdOp operation) {
+  EtcdTxn txn;
   txn.success.push_back(std::move(operation));
   return txn;
 }
 
-void FillRange(const etcd::RangeRequest& request, const placement::ValueResult& result,
+void FillRange(const etcd::RangeRequest& request, const placement::EtcdOpResult& result,
                etcd::RangeResponse* response) {
-  for (const placement::ValuePtr& pair : result.pairs) {
+  for (const placement::EtcdKeyValuePtr& pair : result.kvs) {
     mvccpb::KeyValue* out = response->add_kvs();
     FillPair(*pair, out);
     // Clearing the value would keep its memory.
@@ -236,27 +236,28 @@ void FillRange(const etcd::RangeRequest& request, const placement::ValueResult& 
   response->set_count(result.count);
 }
 
-void FillPut(const placement::ValueResult& result, etcd::PutResponse* response) {
-  for (const placement::ValuePtr& pair : result.pairs) {
+void FillPut(const placement::EtcdOpResult& result, etcd::PutResponse* response) {
+  for (const placement::EtcdKeyValuePtr& pair : result.kvs) {
     FillPair(*pair, response->mutable_prev_kv());
   }
 }
 
-void FillDelete(const placement::ValueResult& result, etcd::DeleteRangeResponse* response) {
-  for (const placement::ValuePtr& pair : result.pairs) FillPair(*pair, response->add_prev_kvs());
+void FillDelete(const placement::EtcdOpResult& result, etcd::DeleteRangeResponse* response) {
+  for (const placement::EtcdKeyValuePtr& pair : result.kvs)
+    FillPair(*pair, response->add_prev_kvs());
   response->set_deleted(result.count);
 }
 
 void FillTxn(const placement::Placement& placement, placement::Revision revision,
-             const etcd::TxnRequest& request, const placement::ValueResult& result,
+             const etcd::TxnRequest& request, const placement::EtcdOpResult& result,
              etcd::TxnResponse* response) {
   FillHeader(placement, revision, response->mutable_header());
   response->set_succeeded(result.succeeded);
   const auto& operations = result.succeeded ? request.success() : request.failure();
   for (int i = 0; i < operations.size(); ++i) {
-    const auto place = static_cast<std::size_t>(i);
-    if (place == result.results.size()) return;
-    FillOperation(placement, revision, operations[i], result.results[place],
+    const auto position = static_cast<std::size_t>(i);
+    if (position == result.results.size()) return;
+    FillOperation(placement, revision, operations[i], result.results[position],
                   response->add_responses());
   }
 }

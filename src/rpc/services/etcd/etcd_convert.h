@@ -7,46 +7,48 @@
 
 namespace rutile::rpc {
 
-// etcd's messages as placement's commands, and back. Errors have etcd's own words and codes:
-// clients compare them.
+// Conversions between etcd's protobuf messages and placement's commands. Errors use etcd's exact
+// messages and codes, because clients compare them.
 
 void FillHeader(const placement::Placement& placement, placement::Revision revision,
                 etcdserverpb::ResponseHeader* header);
 
-Status ToStatus(placement::ValueError error);
-// What kept placement from answering, where `status` says so; else the same.
+Status ToStatus(placement::EtcdError error);
+// Translates "no leader" and timeout errors of placement into etcd's. Returns any other status
+// unchanged.
 Status ToEtcdStatus(const Status& status);
-// Of a command about values.
-Result<placement::ValueOutcome> ToOutcome(const Result<std::string>& result);
+// Decodes the result of an etcd command. An etcd error in it becomes the returned status.
+Result<placement::EtcdOutcome> ToOutcome(const Result<std::string>& result);
 
-// Whether a request that writes is as small as those that etcd takes.
+// Checks a request against etcd's default size limit.
 Status CheckSize(const google::protobuf::Message& request);
 
-Result<placement::ReadValues> ToRead(const etcdserverpb::RangeRequest& request);
-Result<placement::WriteValue> ToWrite(const etcdserverpb::PutRequest& request);
-Result<placement::DeleteValues> ToDelete(const etcdserverpb::DeleteRangeRequest& request);
-Result<placement::ValueTxn> ToTxn(const etcdserverpb::TxnRequest& request);
-// A transaction of that alone.
-placement::ValueTxn Alone(placement::ValueOperation operation);
+// These functions validate a request and convert it.
+Result<placement::EtcdRangeOp> ToRangeOp(const etcdserverpb::RangeRequest& request);
+Result<placement::EtcdPutOp> ToPutOp(const etcdserverpb::PutRequest& request);
+Result<placement::EtcdDeleteOp> ToDeleteOp(const etcdserverpb::DeleteRangeRequest& request);
+Result<placement::EtcdTxn> ToTxn(const etcdserverpb::TxnRequest& request);
+// Returns a transaction that consists of only this operation.
+placement::EtcdTxn SingleOpTxn(placement::EtcdOp operation);
 
-// Into a mvccpb::KeyValue, or what has the same fields.
+// `out` is an mvccpb::KeyValue or a message with the same fields.
 template <class KeyValue>
-void FillPair(const placement::ValueVersion& pair, KeyValue* out) {
+void FillPair(const placement::EtcdKeyValue& pair, KeyValue* out) {
   out->set_key(pair.key);
   out->set_value(pair.value);
-  out->set_create_revision(pair.created);
-  out->set_mod_revision(pair.modified);
+  out->set_create_revision(pair.create_revision);
+  out->set_mod_revision(pair.mod_revision);
   out->set_version(pair.version);
   out->set_lease(pair.lease);
 }
 
-void FillRange(const etcdserverpb::RangeRequest& request, const placement::ValueResult& result,
+void FillRange(const etcdserverpb::RangeRequest& request, const placement::EtcdOpResult& result,
                etcdserverpb::RangeResponse* response);
-void FillPut(const placement::ValueResult& result, etcdserverpb::PutResponse* response);
-void FillDelete(const placement::ValueResult& result, etcdserverpb::DeleteRangeResponse* response);
-// `result` is what came of `request`.
+void FillPut(const placement::EtcdOpResult& result, etcdserverpb::PutResponse* response);
+void FillDelete(const placement::EtcdOpResult& result, etcdserverpb::DeleteRangeResponse* response);
+// `result` is the result of executing `request`.
 void FillTxn(const placement::Placement& placement, placement::Revision revision,
-             const etcdserverpb::TxnRequest& request, const placement::ValueResult& result,
+             const etcdserverpb::TxnRequest& request, const placement::EtcdOpResult& result,
              etcdserverpb::TxnResponse* response);
 
 }  // namespace rutile::rpc

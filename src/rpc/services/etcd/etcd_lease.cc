@@ -13,24 +13,25 @@ namespace {
 
 namespace etcd = etcdserverpb;
 
+using placement::EtcdOutcome;
 using placement::Placement;
-using placement::ValueOutcome;
 using View = std::shared_ptr<const placement::State>;
 
-constexpr std::int64_t kMaxSeconds = 9'000'000'000;
-// Renewals under way on one stream. Clients send one for each lease every third of its time.
+constexpr std::int64_t kMaxLeaseTtlSeconds = 9'000'000'000;
+// The limit on renewals in progress on one stream. Clients renew each lease after a third of its
+// TTL.
 constexpr std::size_t kMaxRenewals = 10'000;
 
 void Grant(Placement& placement, const etcd::LeaseGrantRequest& request,
            etcd::LeaseGrantResponse* response, Done done) {
-  if (request.ttl() > kMaxSeconds) {
+  if (request.ttl() > kMaxLeaseTtlSeconds) {
     return done(Status(Code::kOutOfRange, "etcdserver: too large lease TTL"));
   }
   placement.Execute(
-      placement::ValueCommand(
+      placement::EtcdCommand(
           placement::GrantLease{.id = request.id(), .ttl_seconds = request.ttl()}),
       [&placement, response, done = std::move(done)](const Result<std::string>& result) mutable {
-        const Result<ValueOutcome> outcome = ToOutcome(result);
+        const Result<EtcdOutcome> outcome = ToOutcome(result);
         if (!outcome.ok()) return done(outcome.status());
         FillHeader(placement, outcome.value().revision, response->mutable_header());
         response->set_id(outcome.value().lease.id);
@@ -42,21 +43,22 @@ void Grant(Placement& placement, const etcd::LeaseGrantRequest& request,
 void Revoke(Placement& placement, const etcd::LeaseRevokeRequest& request,
             etcd::LeaseRevokeResponse* response, Done done) {
   placement.Execute(
-      placement::ValueCommand(placement::EndLeases{.leases = {{.id = request.id()}}}),
+      placement::EtcdCommand(placement::RevokeLeases{.leases = {{.id = request.id()}}}),
       [&placement, response, done = std::move(done)](const Result<std::string>& result) mutable {
-        const Result<ValueOutcome> outcome = ToOutcome(result);
+        const Result<EtcdOutcome> outcome = ToOutcome(result);
         if (!outcome.ok()) return done(outcome.status());
         FillHeader(placement, outcome.value().revision, response->mutable_header());
         done();
       });
 }
 
-// The lease is there; its time is the leader's knowledge.
-void FillTime(Placement& placement, const View& view, const etcd::LeaseTimeToLiveRequest& request,
-              etcd::LeaseTimeToLiveResponse* response, Done done) {
-  response->set_grantedttl(view->values.FindLease(request.id())->ttl_seconds);
+// Fills the response for a lease that exists in `view`. Only the leader knows the remaining TTL.
+void FillLeaseTtl(Placement& placement, const View& view,
+                  const etcd::LeaseTimeToLiveRequest& request,
+                  etcd::LeaseTimeToLiveResponse* response, Done done) {
+  response->set_grantedttl(view->etcd.FindLease(request.id())->ttl_seconds);
   if (request.keys()) {
-    view->values.VisitKeysOf(request.id(), [&](const std::string& key) {
+    view->etcd.VisitLeaseKeys(request.id(), [&](const std::string& key) {
       response->add_keys(key);
       return true;
     });
@@ -74,23 +76,23 @@ void TimeToLive(Placement& placement, const etcd::LeaseTimeToLiveRequest& reques
   placement.CurrentView(
       [&placement, &request, response, done = std::move(done)](Result<View> view) mutable {
         if (!view.ok()) return done(ToEtcdStatus(view.status()));
-        const placement::Values& values = view.value()->values;
-        FillHeader(placement, values.revision(), response->mutable_header());
+        const placement::EtcdStore& etcd_store = view.value()->etcd;
+        FillHeader(placement, etcd_store.revision(), response->mutable_header());
         response->set_id(request.id());
-        if (values.FindLease(request.id()) != nullptr) {
-          return FillTime(placement, view.value(), request, response, std::move(done));
+        if (etcd_store.FindLease(request.id()) != nullptr) {
+          return FillLeaseTtl(placement, view.value(), request, response, std::move(done));
         }
         response->set_ttl(-1);
         done();
       });
 }
 
-void List(Placement& placement, etcd::LeaseLeasesResponse* response, Done done) {
+void ListLeases(Placement& placement, etcd::LeaseLeasesResponse* response, Done done) {
   placement.CurrentView([&placement, response, done = std::move(done)](Result<View> view) mutable {
     if (!view.ok()) return done(ToEtcdStatus(view.status()));
-    const placement::Values& values = view.value()->values;
-    FillHeader(placement, values.revision(), response->mutable_header());
-    values.VisitLeases([&](const std::shared_ptr<const placement::Lease>& lease) {
+    const placement::EtcdStore& etcd_store = view.value()->etcd;
+    FillHeader(placement, etcd_store.revision(), response->mutable_header());
+    etcd_store.VisitLeases([&](const std::shared_ptr<const placement::Lease>& lease) {
       response->add_leases()->set_id(lease->id);
       return true;
     });
@@ -98,7 +100,8 @@ void List(Placement& placement, etcd::LeaseLeasesResponse* response, Done done) 
   });
 }
 
-// The renewals of one stream. Shared with those under way, which may outlive it.
+// The lease renewals of one LeaseKeepAlive stream. Renewals in progress share ownership of it,
+// because they may outlive the stream. Thread-safe.
 class Renewals : public std::enable_shared_from_this<Renewals> {
  public:
   Renewals(Placement& placement, std::shared_ptr<transport::StreamSender> sender)
@@ -108,39 +111,40 @@ class Renewals : public std::enable_shared_from_this<Renewals> {
     bool full = false;
     {
       MutexLock lock(mutex_);
-      full = waiting_ == kMaxRenewals;
-      if (!full) ++waiting_;
+      full = in_progress_ == kMaxRenewals;
+      if (!full) ++in_progress_;
     }
     if (full) {
       return sender_->Finish(Status(Code::kResourceExhausted, "etcdserver: too many requests"));
     }
-    // From before: the lease may have ended by the time that the answer is made.
+    // The header is filled before the renewal, because the lease may have expired by the time the
+    // response is sent.
     etcd::LeaseKeepAliveResponse response;
-    FillHeader(placement_, placement_.View()->values.revision(), response.mutable_header());
+    FillHeader(placement_, placement_.View()->etcd.revision(), response.mutable_header());
     response.set_id(id);
     placement_.lessor().RenewLease(
         id, [self = shared_from_this(), response](const Result<std::int64_t>& seconds) mutable {
           if (!seconds.ok()) return self->sender_->Finish(ToEtcdStatus(seconds.status()));
           response.set_ttl(seconds.value());
           self->sender_->Send(response);
-          self->OnAnswered();
+          self->OnResponseSent();
         });
   }
   void OnHalfClosed() {
     {
       MutexLock lock(mutex_);
       half_closed_ = true;
-      if (waiting_ > 0) return;
+      if (in_progress_ > 0) return;
     }
     sender_->Finish(Status());
   }
 
  private:
-  void OnAnswered() {
+  void OnResponseSent() {
     {
       MutexLock lock(mutex_);
-      --waiting_;
-      if (waiting_ > 0 || !half_closed_) return;
+      --in_progress_;
+      if (in_progress_ > 0 || !half_closed_) return;
     }
     sender_->Finish(Status());
   }
@@ -148,10 +152,11 @@ class Renewals : public std::enable_shared_from_this<Renewals> {
   Placement& placement_;
   const std::shared_ptr<transport::StreamSender> sender_;
   Mutex mutex_;
-  std::size_t waiting_ GUARDED_BY(mutex_) = 0;
+  std::size_t in_progress_ GUARDED_BY(mutex_) = 0;
   bool half_closed_ GUARDED_BY(mutex_) = false;
 };
 
+// The handler of one LeaseKeepAlive stream.
 class KeepAliveStream final : public transport::TypedStreamHandler<etcd::LeaseKeepAliveRequest> {
  public:
   KeepAliveStream(Placement& placement, std::shared_ptr<transport::StreamSender> sender)
@@ -185,7 +190,7 @@ void RegisterEtcdLeases(Placement& placement, Methods* methods) {
       });
   methods->Handle<etcd::LeaseLeasesRequest, etcd::LeaseLeasesResponse>(
       service + "LeaseLeases", [&placement](const auto&, auto* response, Done done) {
-        List(placement, response, std::move(done));
+        ListLeases(placement, response, std::move(done));
       });
   methods->HandleStream<etcd::LeaseKeepAliveRequest>(
       service + "LeaseKeepAlive",

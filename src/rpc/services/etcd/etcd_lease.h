@@ -5,7 +5,8 @@
 
 namespace rutile::rpc {
 
-// etcdserverpb.Lease: what keys are written with so that they end with their writer.
+// Registers etcdserverpb.Lease. Keys that are attached to a lease are deleted when their writer
+// stops renewing it.
 void RegisterEtcdLeases(placement::Placement& placement, Methods* methods);
 
 }  // namespace rutile::rpc

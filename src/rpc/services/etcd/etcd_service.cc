@@ -15,22 +15,22 @@ namespace {
 
 namespace etcd = etcdserverpb;
 
+using placement::EtcdOutcome;
 using placement::Placement;
-using placement::ValueOutcome;
 using View = std::shared_ptr<const placement::State>;
 
-Result<ValueOutcome> ReadFrom(const placement::State& state, const placement::ValueTxn& txn) {
-  RUTILE_ASSIGN_OR_RETURN(ValueOutcome outcome, placement::ReadTxn(state.values, txn));
+Result<EtcdOutcome> ReadFrom(const placement::State& state, const placement::EtcdTxn& txn) {
+  RUTILE_ASSIGN_OR_RETURN(EtcdOutcome outcome, placement::ReadTxn(state.etcd, txn));
   RUTILE_RETURN_IF_ERROR(ToStatus(outcome.error));
   return outcome;
 }
 
-// Runs a transaction wherever that can be; `done` gets what came of it, or an error in etcd's
-// words.
-void Run(Placement& placement, placement::ValueTxn txn,
-         UniqueFunction<void(Result<ValueOutcome>)> done) {
-  if (!placement::OnlyReads(txn)) {
-    return placement.Execute(placement::ValueCommand(std::move(txn)),
+// Runs a read-only transaction as a linearizable local read, and proposes any other. `done` gets
+// the outcome or an etcd error.
+void RunEtcdTxn(Placement& placement, placement::EtcdTxn txn,
+                UniqueFunction<void(Result<EtcdOutcome>)> done) {
+  if (!placement::IsReadOnly(txn)) {
+    return placement.Execute(placement::EtcdCommand(std::move(txn)),
                              [done = std::move(done)](const Result<std::string>& result) mutable {
                                done(ToOutcome(result));
                              });
@@ -41,13 +41,15 @@ void Run(Placement& placement, placement::ValueTxn txn,
   });
 }
 
-// Answers a request that is a transaction of one operation: `fill` takes its result.
+// Runs one operation as a transaction and completes the call. `fill` puts the operation's result
+// into the response.
 template <class Response, class Operation, class Fill>
-void RunAlone(Placement& placement, Result<Operation> operation, Response* response, Done done,
-              Fill fill) {
+void RunSingleOp(Placement& placement, Result<Operation> operation, Response* response, Done done,
+                 Fill fill) {
   if (!operation.ok()) return done(operation.status());
-  Run(placement, Alone(std::move(operation).value()),
-      [&placement, response, fill, done = std::move(done)](Result<ValueOutcome> outcome) mutable {
+  RunEtcdTxn(
+      placement, SingleOpTxn(std::move(operation).value()),
+      [&placement, response, fill, done = std::move(done)](Result<EtcdOutcome> outcome) mutable {
         if (!outcome.ok()) return done(outcome.status());
         FillHeader(placement, outcome.value().revision, response->mutable_header());
         fill(outcome.value().result.results.front());
@@ -57,39 +59,40 @@ void RunAlone(Placement& placement, Result<Operation> operation, Response* respo
 
 void Range(Placement& placement, const etcd::RangeRequest& request, etcd::RangeResponse* response,
            Done done) {
-  Result<placement::ReadValues> read = ToRead(request);
+  Result<placement::EtcdRangeOp> read = ToRangeOp(request);
   if (request.serializable() && read.ok()) {
-    // From what this member has.
-    const Result<ValueOutcome> outcome =
-        ReadFrom(*placement.View(), Alone(std::move(read).value()));
+    // A serializable read uses this member's state, which may be stale.
+    const Result<EtcdOutcome> outcome =
+        ReadFrom(*placement.View(), SingleOpTxn(std::move(read).value()));
     if (!outcome.ok()) return done(outcome.status());
     FillHeader(placement, outcome.value().revision, response->mutable_header());
     FillRange(request, outcome.value().result.results.front(), response);
     return done();
   }
-  RunAlone(placement, std::move(read), response, std::move(done),
-           [&request, response](const auto& result) { FillRange(request, result, response); });
+  RunSingleOp(placement, std::move(read), response, std::move(done),
+              [&request, response](const auto& result) { FillRange(request, result, response); });
 }
 
 void Txn(Placement& placement, const etcd::TxnRequest& request, etcd::TxnResponse* response,
          Done done) {
-  Result<placement::ValueTxn> txn = ToTxn(request);
+  Result<placement::EtcdTxn> txn = ToTxn(request);
   if (!txn.ok()) return done(txn.status());
-  Run(placement, std::move(txn).value(),
-      [&placement, &request, response,
-       done = std::move(done)](Result<ValueOutcome> outcome) mutable {
-        if (!outcome.ok()) return done(outcome.status());
-        FillTxn(placement, outcome.value().revision, request, outcome.value().result, response);
-        done();
-      });
+  RunEtcdTxn(placement, std::move(txn).value(),
+             [&placement, &request, response,
+              done = std::move(done)](Result<EtcdOutcome> outcome) mutable {
+               if (!outcome.ok()) return done(outcome.status());
+               FillTxn(placement, outcome.value().revision, request, outcome.value().result,
+                       response);
+               done();
+             });
 }
 
 void Compact(Placement& placement, const etcd::CompactionRequest& request,
              etcd::CompactionResponse* response, Done done) {
   placement.Execute(
-      placement::ValueCommand(placement::CompactValues{.revision = request.revision()}),
+      placement::EtcdCommand(placement::CompactHistory{.revision = request.revision()}),
       [&placement, response, done = std::move(done)](const Result<std::string>& result) mutable {
-        const Result<ValueOutcome> outcome = ToOutcome(result);
+        const Result<EtcdOutcome> outcome = ToOutcome(result);
         if (!outcome.ok()) return done(outcome.status());
         FillHeader(placement, outcome.value().revision, response->mutable_header());
         done();
@@ -103,13 +106,13 @@ void RegisterKv(Placement& placement, Methods* methods) {
       });
   methods->Handle<etcd::PutRequest, etcd::PutResponse>(
       "/etcdserverpb.KV/Put", [&placement](const auto& request, auto* response, Done done) {
-        RunAlone(placement, ToWrite(request), response, std::move(done),
-                 [response](const auto& result) { FillPut(result, response); });
+        RunSingleOp(placement, ToPutOp(request), response, std::move(done),
+                    [response](const auto& result) { FillPut(result, response); });
       });
   methods->Handle<etcd::DeleteRangeRequest, etcd::DeleteRangeResponse>(
       "/etcdserverpb.KV/DeleteRange", [&placement](const auto& request, auto* response, Done done) {
-        RunAlone(placement, ToDelete(request), response, std::move(done),
-                 [response](const auto& result) { FillDelete(result, response); });
+        RunSingleOp(placement, ToDeleteOp(request), response, std::move(done),
+                    [response](const auto& result) { FillDelete(result, response); });
       });
   methods->Handle<etcd::TxnRequest, etcd::TxnResponse>(
       "/etcdserverpb.KV/Txn", [&placement](const auto& request, auto* response, Done done) {
@@ -132,7 +135,7 @@ void RegisterEtcdCalls(Placement& placement, const Clock& clock, const std::stri
       "/etcdserverpb.Cluster/MemberList",
       [&placement, scheme](const etcd::MemberListRequest&, etcd::MemberListResponse* response,
                            Done done) {
-        FillHeader(placement, placement.View()->values.revision(), response->mutable_header());
+        FillHeader(placement, placement.View()->etcd.revision(), response->mutable_header());
         for (const placement::Member& member : placement.members()) {
           etcd::Member* out = response->add_members();
           out->set_id(member.store.value());

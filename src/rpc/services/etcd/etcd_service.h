@@ -8,9 +8,9 @@
 
 namespace rutile::rpc {
 
-// The part of etcd's API that clients use at placement's address: values with revisions and
-// transactions, leases, watches, and the list of members. Any member serves all of it. `scheme`: of
-// the members' URLs.
+// Registers the part of etcd's API that clients use at PD's address: the revisioned key-value store
+// with transactions, leases, watches and the member list. Any member serves all of it. `scheme` is
+// the scheme of the members' URLs.
 void RegisterEtcdCalls(placement::Placement& placement, const Clock& clock,
                        const std::string& scheme, Methods* methods);
 

@@ -70,14 +70,14 @@ class EtcdTest : public ::testing::Test {
     grant.set_ttl(seconds);
     return rig_.server.Call<etcd::LeaseGrantResponse>(kLease + std::string("Grant"), grant);
   }
-  // The code and etcd's own words, without what our client says of the call.
+  // Returns the status code and etcd's message, without the prefix that Rutile's client adds.
   template <class Response, class Request>
-  std::string Refused(const std::string& method, const Request& request) {
+  std::string EtcdErrorOf(const std::string& method, const Request& request) {
     const Status status = rig_.server.Refusal<Response>(method, request);
     const std::string message(status.message());
-    const std::size_t words = message.find("etcdserver: ");
+    const std::size_t etcd_prefix = message.find("etcdserver: ");
     return std::string(ToString(status.code())) + ": " +
-           message.substr(words == std::string::npos ? 0 : words);
+           message.substr(etcd_prefix == std::string::npos ? 0 : etcd_prefix);
   }
 
   OneNode rig_;
@@ -116,7 +116,7 @@ TEST_F(EtcdTest, Ranges) {
   EXPECT_EQ(Range(range).count(), 4);
 }
 
-TEST_F(EtcdTest, WhatWasBeforeIsToldToWhoAsks) {
+TEST_F(EtcdTest, PreviousValuesAreReturnedOnRequest) {
   Put("a", "1");
   etcd::PutRequest put = PutOf("a", "2");
   EXPECT_FALSE(Put(put).has_prev_kv());
@@ -125,31 +125,32 @@ TEST_F(EtcdTest, WhatWasBeforeIsToldToWhoAsks) {
   etcd::DeleteRangeRequest erase;
   erase.set_key("a");
   erase.set_prev_kv(true);
-  const auto gone = rig_.server.Call<etcd::DeleteRangeResponse>(kDelete, erase);
-  EXPECT_EQ(gone.deleted(), 1);
-  EXPECT_EQ(gone.prev_kvs(0).version(), 3);
+  const auto deleted_range = rig_.server.Call<etcd::DeleteRangeResponse>(kDelete, erase);
+  EXPECT_EQ(deleted_range.deleted(), 1);
+  EXPECT_EQ(deleted_range.prev_kvs(0).version(), 3);
   EXPECT_THAT(Pairs(RangeOf("a")), IsEmpty());
 }
 
-// etcd's api/v3rpc/rpctypes: clients compare the words.
-TEST_F(EtcdTest, RefusalsAreInItsWords) {
-  EXPECT_EQ(Refused<etcd::PutResponse>(kPut, PutOf("", "v")),
+// The messages come from etcd's api/v3rpc/rpctypes, and clients compare them.
+TEST_F(EtcdTest, ErrorsHaveEtcdsCodesAndMessages) {
+  EXPECT_EQ(EtcdErrorOf<etcd::PutResponse>(kPut, PutOf("", "v")),
             "InvalidArgument: etcdserver: key is not provided");
-  EXPECT_EQ(Refused<etcd::RangeResponse>(kRange, RangeOf("")),
+  EXPECT_EQ(EtcdErrorOf<etcd::RangeResponse>(kRange, RangeOf("")),
             "InvalidArgument: etcdserver: key is not provided");
-  EXPECT_EQ(Refused<etcd::PutResponse>(kPut, PutOf("k", std::string(2u << 20, 'v'))),
+  EXPECT_EQ(EtcdErrorOf<etcd::PutResponse>(kPut, PutOf("k", std::string(2u << 20, 'v'))),
             "InvalidArgument: etcdserver: request is too large");
-  EXPECT_EQ(Refused<etcd::PutResponse>(kPut, PutOf("k", "v", 17)),
+  EXPECT_EQ(EtcdErrorOf<etcd::PutResponse>(kPut, PutOf("k", "v", 17)),
             "NotFound: etcdserver: requested lease not found");
   etcd::PutRequest keeps = PutOf("k", "");
   keeps.set_ignore_value(true);
-  EXPECT_EQ(Refused<etcd::PutResponse>(kPut, keeps), "InvalidArgument: etcdserver: key not found");
+  EXPECT_EQ(EtcdErrorOf<etcd::PutResponse>(kPut, keeps),
+            "InvalidArgument: etcdserver: key not found");
   keeps.set_value("v");
-  EXPECT_EQ(Refused<etcd::PutResponse>(kPut, keeps),
+  EXPECT_EQ(EtcdErrorOf<etcd::PutResponse>(kPut, keeps),
             "InvalidArgument: etcdserver: value is provided");
   etcd::RangeRequest range = RangeOf("k");
   range.set_revision(1000);
-  EXPECT_EQ(Refused<etcd::RangeResponse>(kRange, range),
+  EXPECT_EQ(EtcdErrorOf<etcd::RangeResponse>(kRange, range),
             "OutOfRange: etcdserver: mvcc: required revision is a future revision");
   const std::int64_t last = Put("k", "1");
   Put("k", "2");
@@ -157,15 +158,15 @@ TEST_F(EtcdTest, RefusalsAreInItsWords) {
   compact.set_revision(last + 1);
   rig_.server.Call<etcd::CompactionResponse>("/etcdserverpb.KV/Compact", compact);
   range.set_revision(last);
-  EXPECT_EQ(Refused<etcd::RangeResponse>(kRange, range),
+  EXPECT_EQ(EtcdErrorOf<etcd::RangeResponse>(kRange, range),
             "OutOfRange: etcdserver: mvcc: required revision has been compacted");
   etcd::TxnRequest txn;
   for (int i = 0; i < 129; ++i) *txn.add_success()->mutable_request_range() = RangeOf("k");
-  EXPECT_EQ(Refused<etcd::TxnResponse>(kTxnPath, txn),
+  EXPECT_EQ(EtcdErrorOf<etcd::TxnResponse>(kTxnPath, txn),
             "InvalidArgument: etcdserver: too many operations in txn request");
   txn.Clear();
   for (int i = 0; i < 2; ++i) *txn.add_success()->mutable_request_put() = PutOf("k", "v");
-  EXPECT_EQ(Refused<etcd::TxnResponse>(kTxnPath, txn),
+  EXPECT_EQ(EtcdErrorOf<etcd::TxnResponse>(kTxnPath, txn),
             "InvalidArgument: etcdserver: duplicate key given in txn request");
   EXPECT_EQ(ToEtcdStatus(Status(Code::kUnavailable, "not leader")).ToString(),
             "Unavailable: etcdserver: no leader");
@@ -195,7 +196,7 @@ TEST_F(EtcdTest, ATransactionAnswersEachOperation) {
   EXPECT_EQ(found.responses(0).response_range().kvs(0).value(), "mine");
   EXPECT_EQ(found.responses(1).response_delete_range().deleted(), 1);
   EXPECT_EQ(found.responses(2).response_txn().responses(0).response_range().count(), 0);
-  // One that only reads is no write.
+  // A read-only transaction does not advance the revision.
   txn.clear_success();
   txn.clear_failure();
   *txn.add_failure()->mutable_request_range() = RangeOf("k");
@@ -225,11 +226,11 @@ TEST_F(EtcdTest, LeasesAreGrantedListedAndRevoked) {
   rig_.server.Call<etcd::LeaseRevokeResponse>(kLease + std::string("Revoke"), revoke);
   EXPECT_THAT(Pairs(RangeOf("k")), IsEmpty());
   EXPECT_EQ(left().ttl(), -1);
-  EXPECT_EQ(Refused<etcd::LeaseRevokeResponse>(kLease + std::string("Revoke"), revoke),
+  EXPECT_EQ(EtcdErrorOf<etcd::LeaseRevokeResponse>(kLease + std::string("Revoke"), revoke),
             "NotFound: etcdserver: requested lease not found");
   etcd::LeaseGrantRequest grant;
   grant.set_ttl(9'000'000'001);
-  EXPECT_EQ(Refused<etcd::LeaseGrantResponse>(kLease + std::string("Grant"), grant),
+  EXPECT_EQ(EtcdErrorOf<etcd::LeaseGrantResponse>(kLease + std::string("Grant"), grant),
             "OutOfRange: etcdserver: too large lease TTL");
 }
 
@@ -243,14 +244,14 @@ TEST_F(EtcdTest, LeasesAreKeptAliveOnAStream) {
   EXPECT_EQ(stream.Take().ttl(), 60);
   renew.set_id(17);
   stream.Send(renew);
-  const etcd::LeaseKeepAliveResponse nobody = stream.Take();
-  EXPECT_EQ(nobody.id(), 17);
-  EXPECT_EQ(nobody.ttl(), 0);
+  const etcd::LeaseKeepAliveResponse unknown_lease = stream.Take();
+  EXPECT_EQ(unknown_lease.id(), 17);
+  EXPECT_EQ(unknown_lease.ttl(), 0);
   stream.HalfClose();
   EXPECT_TRUE(stream.TakeEnd().ok());
 }
 
-TEST_F(EtcdTest, AnExpiredLeaseTakesItsKeysWithIt) {
+TEST_F(EtcdTest, AnExpiredLeaseDeletesItsKeys) {
   StreamClient<etcd::WatchResponse> stream(*rig_.server.channel, "/etcdserverpb.Watch/Watch");
   etcd::WatchRequest watch;
   watch.mutable_create_request()->set_key("k");
@@ -261,12 +262,12 @@ TEST_F(EtcdTest, AnExpiredLeaseTakesItsKeysWithIt) {
   EXPECT_EQ(stream.Take().events(0).type(), mvccpb::Event::DELETE);
 }
 
-TEST_F(EtcdTest, MembersAreThoseOfPlacement) {
-  const auto answer = rig_.server.Call<etcd::MemberListResponse>("/etcdserverpb.Cluster/MemberList",
-                                                                 etcd::MemberListRequest());
-  ASSERT_THAT(answer.members(), SizeIs(1));
-  EXPECT_EQ(answer.members(0).name(), "n1");
-  EXPECT_THAT(answer.members(0).clienturls(), ElementsAre("http://127.0.0.1:20160"));
+TEST_F(EtcdTest, MemberListReturnsThePlacementMembers) {
+  const auto response = rig_.server.Call<etcd::MemberListResponse>(
+      "/etcdserverpb.Cluster/MemberList", etcd::MemberListRequest());
+  ASSERT_THAT(response.members(), SizeIs(1));
+  EXPECT_EQ(response.members(0).name(), "n1");
+  EXPECT_THAT(response.members(0).clienturls(), ElementsAre("http://127.0.0.1:20160"));
 }
 
 TEST(EtcdFollower, ServesAllThatTheLeaderServes) {
@@ -287,14 +288,14 @@ TEST(EtcdFollower, ServesAllThatTheLeaderServes) {
                                                     kLease + std::string("KeepAlive"));
   stream.Send(renew);
   EXPECT_EQ(stream.Take().ttl(), 60);
-  // Placement's other commands as well.
+  // A follower also serves placement's other commands.
   EXPECT_GE(server.Call<pdpb::AllocIDResponse>("/pdpb.PD/AllocID", pdpb::AllocIDRequest()).id(),
             placement::State::kFirstFreeId);
 }
 
-// A cluster that is replaced node by node. The third is of the version before, and sends what that
-// one did.
-TEST(EtcdUpgrade, NobodyWritesWhatWouldStopANodeOfAnEarlierVersion) {
+// This simulates a rolling upgrade. The third node runs the previous version and sends that
+// version's store heartbeat.
+TEST(EtcdUpgrade, NewCommandsWaitUntilAllNodesAreUpgraded) {
   const auto spec = node::ClusterSpec::Parse("n1=a:1,n2=b:1,n3=c:1", "t").value();
   LocalNet net;
   TestNode one(spec, "n1", net);
@@ -306,29 +307,30 @@ TEST(EtcdUpgrade, NobodyWritesWhatWouldStopANodeOfAnEarlierVersion) {
   codec::PutFixed8(&report, 1);
   codec::PutVarint(&report, third.value());
   for (const char* text : {"n3", "c:1", "8.5.0"}) codec::PutBytes(&report, text);
-  const auto is_heard = [&](TestNode& node) {
+  const auto has_heartbeat = [&](TestNode& node) {
     for (const placement::StoreStatus& store : node.placement().Stores()) {
-      if (store.info.id == third) return store.silent_for.has_value();
+      if (store.info.id == third) return store.heartbeat_age.has_value();
     }
     return false;
   };
   for (TestNode* node : {&one, &two}) {
     node->placement().heartbeats().OnReport(report);
-    while (!is_heard(*node)) std::this_thread::yield();
+    while (!has_heartbeat(*node)) std::this_thread::yield();
   }
 
   const auto execute = [&one](const placement::Command& command, Inbox<bool>* done) {
     one.placement().Execute(command,
                             [done](const Result<std::string>& result) { done->Put(result.ok()); });
   };
-  Inbox<bool> put, as_before;
-  execute(placement::ValueCommand(Alone(placement::WriteValue{.key = "k", .value = "2"})), &put);
-  execute(placement::PutValue{.key = "k", .value = "1"}, &as_before);
-  EXPECT_TRUE(as_before.Take());
+  Inbox<bool> put, legacy_put;
+  execute(placement::EtcdCommand(SingleOpTxn(placement::EtcdPutOp{.key = "k", .value = "2"})),
+          &put);
+  execute(placement::PutValue{.key = "k", .value = "1"}, &legacy_put);
+  EXPECT_TRUE(legacy_put.Take());
   EXPECT_TRUE(put.empty());
-  // The third node is of this version, too.
+  // The third node is upgraded too.
   for (TestNode* node : {&one, &two}) {
-    node->placement().heartbeats().OnReport(placement::Encode(placement::NodeNews{
+    node->placement().heartbeats().OnReport(placement::Encode(placement::StoreHeartbeat{
         .store = third, .cluster_version = placement::cluster_version::kNewest}));
   }
   EXPECT_TRUE(put.Take());

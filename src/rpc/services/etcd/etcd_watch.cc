@@ -19,36 +19,39 @@ namespace {
 namespace etcd = etcdserverpb;
 
 using placement::Placement;
-using placement::ValueEvent;
-using placement::ValueFeed;
+using placement::WatchEvent;
+using placement::WatchFeed;
 
-// What one answer has, unless a single revision is larger.
-constexpr std::size_t kAnswerBytes = 1u << 20;
-// Clients who asked for it are told how far they are after so much silence.
-constexpr Duration kProgressEvery = Seconds(600);
+// The size limit of one response, unless a single revision is larger.
+constexpr std::size_t kWatchResponseBytes = 1u << 20;
+// A watch with `progress_notify` gets a progress notification after this long without events.
+constexpr Duration kProgressNotifyInterval = Seconds(600);
 constexpr std::size_t kMaxWatches = 10'000;
-// The keys of all watches of a stream.
+// The limit on the total size of the watched keys of one stream.
 constexpr std::size_t kMaxWatchKeyBytes = std::size_t{16} << 20;
-// Replies that wait for a client that keeps sending requests without reading.
+// The limit on queued replies, for a client that keeps sending requests without reading.
 constexpr std::size_t kMaxWaitingReplies = 4 * kMaxWatches;
-// For all watches, or for one that there is not.
+// The watch id of a response that concerns all watches, or a watch that was not created.
 constexpr std::int64_t kNoWatch = -1;
 
-void FillEvent(const ValueEvent& event, mvccpb::Event* out) {
-  if (event.now->deleted) {
+void FillEvent(const WatchEvent& event, mvccpb::Event* out) {
+  if (event.kv->deleted) {
     out->set_type(mvccpb::Event::DELETE);
-    out->mutable_kv()->set_key(event.now->key);
-    out->mutable_kv()->set_mod_revision(event.now->modified);
+    out->mutable_kv()->set_key(event.kv->key);
+    out->mutable_kv()->set_mod_revision(event.kv->mod_revision);
   } else {
-    FillPair(*event.now, out->mutable_kv());
+    FillPair(*event.kv, out->mutable_kv());
   }
-  if (event.before != nullptr) FillPair(*event.before, out->mutable_prev_kv());
+  if (event.prev_kv != nullptr) FillPair(*event.prev_kv, out->mutable_prev_kv());
 }
 
-class Watches final : public ValueStream {
+// The watches of one stream. It polls their feeds round-robin and queues the responses in
+// `replies_`. Thread-safe.
+class WatchSet final : public WatchSender {
  public:
-  Watches(Placement& placement, const Clock& clock, std::shared_ptr<transport::StreamSender> sender)
-      : ValueStream(placement, std::move(sender)), clock_(clock) {}
+  WatchSet(Placement& placement, const Clock& clock,
+           std::shared_ptr<transport::StreamSender> sender)
+      : WatchSender(placement, std::move(sender)), clock_(clock) {}
 
   void OnRequest(const etcd::WatchRequest& request) {
     if (HasTooManyReplies()) {
@@ -56,18 +59,18 @@ class Watches final : public ValueStream {
     }
     {
       MutexLock lock(mutex_);
-      const placement::Revision now = placement().View()->values.revision();
+      const placement::Revision now = placement().View()->etcd.revision();
       switch (request.request_union_case()) {
         case etcd::WatchRequest::kCreateRequest: Create(request.create_request(), now); break;
         case etcd::WatchRequest::kCancelRequest:
           if (const auto found = watches_.find(request.cancel_request().watch_id());
               found != watches_.end()) {
             Erase(found);
-            Reply(request.cancel_request().watch_id(), now).set_canceled(true);
+            AddReply(request.cancel_request().watch_id(), now).set_canceled(true);
           }
           break;
         case etcd::WatchRequest::kProgressRequest: progress_wanted_ = true; break;
-        case etcd::WatchRequest::REQUEST_UNION_NOT_SET: break;  // Of a newer client.
+        case etcd::WatchRequest::REQUEST_UNION_NOT_SET: break;  // A newer client sent it.
       }
     }
     Pump();
@@ -75,10 +78,10 @@ class Watches final : public ValueStream {
 
  private:
   struct Watch {
-    ValueFeed feed;
+    WatchFeed feed;
     bool wants_progress = false;
-    bool takes_fragments = false;
-    Instant told = {};
+    bool allows_fragments = false;
+    Instant last_sent = {};  // When the watch last got a response.
     std::size_t key_bytes = 0;
   };
 
@@ -92,43 +95,43 @@ class Watches final : public ValueStream {
     watches_.erase(watch);
   }
 
-  // The last of those that wait.
-  etcd::WatchResponse& Reply(std::int64_t id, placement::Revision revision) REQUIRES(mutex_) {
+  // Queues a new response and returns it for the caller to fill.
+  etcd::WatchResponse& AddReply(std::int64_t id, placement::Revision revision) REQUIRES(mutex_) {
     etcd::WatchResponse& response = replies_.emplace_back();
     FillHeader(placement(), revision, response.mutable_header());
     response.set_watch_id(id);
     return response;
   }
 
-  void Refuse(placement::Revision now, const char* reason) REQUIRES(mutex_) {
-    etcd::WatchResponse& response = Reply(kNoWatch, now);
+  void RejectWatch(placement::Revision now, const char* reason) REQUIRES(mutex_) {
+    etcd::WatchResponse& response = AddReply(kNoWatch, now);
     response.set_created(true);
     response.set_canceled(true);
     response.set_cancel_reason(reason);
   }
 
   void Create(const etcd::WatchCreateRequest& request, placement::Revision now) REQUIRES(mutex_) {
-    ValueFeed::Options options{
+    WatchFeed::Options options{
         .keys = {.key = request.key().empty() ? std::string(1, '\0') : request.key(),
                  .end = request.range_end()},
         .from = request.start_revision() == 0 ? now + 1 : request.start_revision(),
-        .previous = request.prev_kv()};
+        .prev_kv = request.prev_kv()};
     for (const int filter : request.filters()) {
       (filter == etcd::WatchCreateRequest::NOPUT ? options.puts : options.deletions) = false;
     }
     const std::string& end = options.keys.end;
     if (request.start_revision() < 0) {
-      return Refuse(now, "etcdserver: mvcc: required revision has been compacted");
+      return RejectWatch(now, "etcdserver: mvcc: required revision has been compacted");
     }
     if (!end.empty() && end != std::string(1, '\0') && end <= options.keys.key) {
-      return Refuse(now, "mvcc: watcher range is empty");
+      return RejectWatch(now, "mvcc: watcher range is empty");
     }
     if (watches_.contains(request.watch_id()) && request.watch_id() != 0) {
-      return Refuse(now, "mvcc: duplicate watch ID provided on the WatchStream");
+      return RejectWatch(now, "mvcc: duplicate watch ID provided on the WatchStream");
     }
     const std::size_t key_bytes = options.keys.key.size() + end.size();
     if (watches_.size() == kMaxWatches || key_bytes_ + key_bytes > kMaxWatchKeyBytes) {
-      return Refuse(now, "etcdserver: too many requests");
+      return RejectWatch(now, "etcdserver: too many requests");
     }
     key_bytes_ += key_bytes;
     std::int64_t id = request.watch_id();
@@ -136,74 +139,77 @@ class Watches final : public ValueStream {
       while (watches_.contains(next_id_)) ++next_id_;
       id = next_id_++;
     }
-    watches_.emplace(id, Watch{.feed = ValueFeed(std::move(options)),
+    watches_.emplace(id, Watch{.feed = WatchFeed(std::move(options)),
                                .wants_progress = request.progress_notify(),
-                               .takes_fragments = request.fragment(),
-                               .told = clock_.Now(),
+                               .allows_fragments = request.fragment(),
+                               .last_sent = clock_.Now(),
                                .key_bytes = key_bytes});
-    Reply(id, now).set_created(true);
+    AddReply(id, now).set_created(true);
   }
 
-  std::unique_ptr<transport::Message> Next(const placement::State& state) override
+  std::unique_ptr<transport::Message> NextMessage(const placement::State& state) override
       REQUIRES(mutex_) {
     while (replies_.empty()) {
-      // One after the other has its turn, so that none waits for a busy one.
-      const auto watch = watches_.upper_bound(turn_);
+      // The watches are polled round-robin, so that a busy one cannot starve the others.
+      const auto watch = watches_.upper_bound(last_polled_id_);
       if (watch == watches_.end()) {
-        turn_ = kBeforeAll;
-        const bool more = std::exchange(more_, false) || (progress_wanted_ && !AllKnow(state));
+        last_polled_id_ = kBeforeFirstId;
+        const bool more =
+            std::exchange(has_more_, false) || (progress_wanted_ && !AllUpToDate(state));
         if (!more && std::exchange(progress_wanted_, false)) {
-          Reply(kNoWatch, state.values.revision());
+          AddReply(kNoWatch, state.etcd.revision());
         } else if (!more) {
           return nullptr;
         }
         continue;
       }
-      turn_ = watch->first;
-      Look(state.values, watch);
+      last_polled_id_ = watch->first;
+      PollWatch(state.etcd, watch);
     }
     auto message = std::make_unique<etcd::WatchResponse>(std::move(replies_.front()));
     replies_.pop_front();
     return message;
   }
 
-  bool AllKnow(const placement::State& state) const REQUIRES(mutex_) {
-    return std::all_of(watches_.begin(), watches_.end(), [&](const auto& watch) {
-      return watch.second.feed.IsUpToDate(state.values);
-    });
+  bool AllUpToDate(const placement::State& state) const REQUIRES(mutex_) {
+    return std::all_of(watches_.begin(), watches_.end(),
+                       [&](const auto& watch) { return watch.second.feed.IsUpToDate(state.etcd); });
   }
 
-  void Look(const placement::Values& values, std::map<std::int64_t, Watch>::iterator found)
-      REQUIRES(mutex_) {
+  // Queues the watch's new events, or a progress notification if one is due. Cancels the watch if
+  // its revision has been compacted.
+  void PollWatch(const placement::EtcdStore& etcd_store,
+                 std::map<std::int64_t, Watch>::iterator found) REQUIRES(mutex_) {
     const std::int64_t id = found->first;
     Watch& watch = found->second;
-    const ValueFeed::News news = watch.feed.Take(values, kAnswerBytes);
-    if (news.compacted) {
-      etcd::WatchResponse& response = Reply(id, values.revision());
+    const WatchFeed::Batch batch = watch.feed.Poll(etcd_store, kWatchResponseBytes);
+    if (batch.compacted) {
+      etcd::WatchResponse& response = AddReply(id, etcd_store.revision());
       response.set_canceled(true);
-      response.set_compact_revision(values.compacted());
+      response.set_compact_revision(etcd_store.compacted());
       Erase(found);
       return;
     }
-    more_ = more_ || news.more;
+    has_more_ = has_more_ || batch.more;
     const Instant now = clock_.Now();
-    if (!news.events.empty()) {
-      Tell(id, watch.takes_fragments, news);
-    } else if (watch.wants_progress && now - watch.told >= kProgressEvery) {
-      Reply(id, news.up_to);
+    if (!batch.events.empty()) {
+      AddEvents(id, watch.allows_fragments, batch);
+    } else if (watch.wants_progress && now - watch.last_sent >= kProgressNotifyInterval) {
+      AddReply(id, batch.up_to);
     } else {
       return;
     }
-    watch.told = now;
+    watch.last_sent = now;
   }
 
-  void Tell(std::int64_t id, bool in_fragments, const ValueFeed::News& news) REQUIRES(mutex_) {
-    etcd::WatchResponse* response = &Reply(id, news.up_to);
+  void AddEvents(std::int64_t id, bool in_fragments, const WatchFeed::Batch& batch)
+      REQUIRES(mutex_) {
+    etcd::WatchResponse* response = &AddReply(id, batch.up_to);
     std::size_t bytes = 0;
-    for (const ValueEvent& event : news.events) {
-      if (in_fragments && bytes >= kAnswerBytes) {
+    for (const WatchEvent& event : batch.events) {
+      if (in_fragments && bytes >= kWatchResponseBytes) {
         response->set_fragment(true);
-        response = &Reply(id, news.up_to);
+        response = &AddReply(id, batch.up_to);
         bytes = 0;
       }
       mvccpb::Event* out = response->add_events();
@@ -212,29 +218,34 @@ class Watches final : public ValueStream {
     }
   }
 
-  static constexpr std::int64_t kBeforeAll = std::numeric_limits<std::int64_t>::min();
+  static constexpr std::int64_t kBeforeFirstId = std::numeric_limits<std::int64_t>::min();
 
   const Clock& clock_;
   std::map<std::int64_t, Watch> watches_ GUARDED_BY(mutex_);
   std::size_t key_bytes_ GUARDED_BY(mutex_) = 0;  // The sum over watches_.
   std::int64_t next_id_ GUARDED_BY(mutex_) = 0;
-  // Ready to be sent. No more than came of one request, or of one look at one watch.
+  // The responses that are ready to be sent. A watch is polled only while this is empty.
   std::deque<etcd::WatchResponse> replies_ GUARDED_BY(mutex_);
-  std::int64_t turn_ GUARDED_BY(mutex_) = kBeforeAll;  // Who had the last one.
-  bool more_ GUARDED_BY(mutex_) = false;               // Somebody has more to say at once.
+  // The round-robin cursor in `watches_`.
+  std::int64_t last_polled_id_ GUARDED_BY(mutex_) = kBeforeFirstId;
+  // Whether a watch that was polled in this round has more events ready.
+  bool has_more_ GUARDED_BY(mutex_) = false;
+  // Whether the client has requested a progress notification. It is sent once all watches are up to
+  // date.
   bool progress_wanted_ GUARDED_BY(mutex_) = false;
 };
 
+// The handler of one Watch stream.
 class WatchStream final : public transport::TypedStreamHandler<etcd::WatchRequest> {
  public:
-  explicit WatchStream(std::shared_ptr<Watches> watches) : watches_(std::move(watches)) {}
+  explicit WatchStream(std::shared_ptr<WatchSet> watches) : watches_(std::move(watches)) {}
 
   void OnTyped(const etcd::WatchRequest& request) override { watches_->OnRequest(request); }
   void OnDrained() override { watches_->OnDrained(); }
   void OnClosed(const Status& /*status*/) override { watches_->Close(); }
 
  private:
-  const std::shared_ptr<Watches> watches_;
+  const std::shared_ptr<WatchSet> watches_;
 };
 
 }  // namespace
@@ -243,7 +254,7 @@ void RegisterEtcdWatches(Placement& placement, const Clock& clock, Methods* meth
   methods->HandleStream<etcd::WatchRequest>(
       "/etcdserverpb.Watch/Watch",
       [&placement, &clock](const std::string&, std::shared_ptr<transport::StreamSender> sender) {
-        auto watches = std::make_shared<Watches>(placement, clock, std::move(sender));
+        auto watches = std::make_shared<WatchSet>(placement, clock, std::move(sender));
         placement.watchers().Add(watches);
         return std::make_unique<WatchStream>(std::move(watches));
       });

@@ -6,8 +6,8 @@
 
 namespace rutile::rpc {
 
-// etcdserverpb.Watch: any number of watches on a stream, each of which tells every write to its
-// keys from its revision on, in order.
+// Registers etcdserverpb.Watch. A stream carries many watches. Each one reports every write to its
+// keys in order, beginning at its start revision.
 void RegisterEtcdWatches(placement::Placement& placement, const Clock& clock, Methods* methods);
 
 }  // namespace rutile::rpc

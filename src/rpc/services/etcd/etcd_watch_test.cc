@@ -21,18 +21,18 @@ using ::testing::SizeIs;
 
 class EtcdWatchTest : public ::testing::Test {
  protected:
-  // The revision of the write.
+  // Returns the revision of the write.
   std::int64_t Put(const std::string& key, const std::string& value) {
-    return Run(Alone(placement::WriteValue{.key = key, .value = value}));
+    return Run(SingleOpTxn(placement::EtcdPutOp{.key = key, .value = value}));
   }
-  std::int64_t Run(const placement::ValueCommand& command) {
+  std::int64_t Run(const placement::EtcdCommand& command) {
     Inbox<std::int64_t> revisions;
     rig_.node.placement().Execute(command, [&](const Result<std::string>& result) {
       revisions.Put(ToOutcome(result).value().revision);
     });
     return revisions.Take();
   }
-  // Asks for a watch, and takes what is said to that.
+  // Creates a watch and returns the response.
   etcd::WatchResponse Create(const etcd::WatchCreateRequest& create) {
     etcd::WatchRequest request;
     *request.mutable_create_request() = create;
@@ -74,11 +74,11 @@ TEST_F(EtcdWatchTest, ManyWatchesShareAStream) {
   const etcd::WatchResponse b = stream_.Take();
   EXPECT_EQ(b.watch_id(), 1);
   EXPECT_THAT(EventLines(b), ElementsAre("PUT b=1"));
-  Run(Alone(placement::DeleteValues{.keys = {.key = "a"}}));
-  const etcd::WatchResponse gone = stream_.Take();
-  EXPECT_EQ(gone.watch_id(), 0);
-  EXPECT_THAT(EventLines(gone), ElementsAre("DELETE a= was 1"));
-  EXPECT_EQ(gone.events(0).kv().mod_revision(), first + 2);
+  Run(SingleOpTxn(placement::EtcdDeleteOp{.keys = {.key = "a"}}));
+  const etcd::WatchResponse deleted_event = stream_.Take();
+  EXPECT_EQ(deleted_event.watch_id(), 0);
+  EXPECT_THAT(EventLines(deleted_event), ElementsAre("DELETE a= was 1"));
+  EXPECT_EQ(deleted_event.events(0).kv().mod_revision(), first + 2);
 
   etcd::WatchRequest cancel;
   cancel.mutable_cancel_request()->set_watch_id(0);
@@ -89,10 +89,10 @@ TEST_F(EtcdWatchTest, ManyWatchesShareAStream) {
   EXPECT_THAT(EventLines(stream_.Take()), ElementsAre("PUT b=2"));
 }
 
-TEST_F(EtcdWatchTest, WhoComesTooLateIsToldFromWhereItGoesOn) {
+TEST_F(EtcdWatchTest, AWatchOfACompactedRevisionGetsTheCompactRevision) {
   const std::int64_t first = Put("a", "1");
   Put("a", "2");
-  Run(placement::CompactValues{.revision = first + 1});
+  Run(placement::CompactHistory{.revision = first + 1});
   EXPECT_TRUE(Create(WatchOf("a", first)).created());
   const etcd::WatchResponse late = stream_.Take();
   EXPECT_TRUE(late.canceled());
@@ -112,13 +112,13 @@ TEST_F(EtcdWatchTest, ProgressIsWhatAllWatchesHaveSeen) {
   EXPECT_EQ(progress.header().revision(), last);
 }
 
-TEST_F(EtcdWatchTest, WhatCannotBeWatchedIsRefusedAlone) {
+TEST_F(EtcdWatchTest, AnInvalidWatchIsRejectedWithoutEndingTheStream) {
   etcd::WatchCreateRequest empty = WatchOf("b");
   empty.set_range_end("a");
-  const etcd::WatchResponse refused = Create(empty);
-  EXPECT_TRUE(refused.created() && refused.canceled());
-  EXPECT_EQ(refused.watch_id(), -1);
-  EXPECT_THAT(refused.cancel_reason(), HasSubstr("range is empty"));
+  const etcd::WatchResponse rejected = Create(empty);
+  EXPECT_TRUE(rejected.created() && rejected.canceled());
+  EXPECT_EQ(rejected.watch_id(), -1);
+  EXPECT_THAT(rejected.cancel_reason(), HasSubstr("range is empty"));
   etcd::WatchCreateRequest named = WatchOf("a");
   named.set_watch_id(7);
   EXPECT_EQ(Create(named).watch_id(), 7);
@@ -128,8 +128,8 @@ TEST_F(EtcdWatchTest, WhatCannotBeWatchedIsRefusedAlone) {
   EXPECT_EQ(stream_.Take().watch_id(), 7);
 }
 
-// More than the client is sent before it has read: the rest comes from the history.
-TEST_F(EtcdWatchTest, AllOfALongHistoryComesInOrder) {
+// The events exceed the send queue's limit, so the rest is read from the history later.
+TEST_F(EtcdWatchTest, ALongHistoryArrivesCompleteAndInOrder) {
   constexpr int kMany = 12;
   const std::string large(1u << 20, 'x');
   const std::int64_t first = Put("a", large);
@@ -144,11 +144,10 @@ TEST_F(EtcdWatchTest, AllOfALongHistoryComesInOrder) {
   }
 }
 
-TEST_F(EtcdWatchTest, LargeAnswersComeInFragmentsToWhoTakesThem) {
-  placement::ValueTxn txn;
+TEST_F(EtcdWatchTest, LargeResponsesAreFragmentedOnRequest) {
+  placement::EtcdTxn txn;
   for (const char* key : {"a1", "a2", "a3"}) {
-    txn.success.emplace_back(
-        placement::WriteValue{.key = key, .value = std::string(1u << 20, 'x')});
+    txn.success.emplace_back(placement::EtcdPutOp{.key = key, .value = std::string(1u << 20, 'x')});
   }
   const std::int64_t revision = Run(txn);
   etcd::WatchCreateRequest create = WatchOf("a", revision);

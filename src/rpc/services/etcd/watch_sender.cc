@@ -6,27 +6,27 @@
 
 namespace rutile::rpc {
 
-void ValueStream::OnLeaderLost() {
-  // In etcd's words. Its client opens the watches again where there is a leader, and goes on where
-  // they were.
+void WatchSender::OnLeaderLost() {
+  // This is etcd's error message. Its client then reopens the watches on a member that has a
+  // leader, and resumes at their last revisions.
   sender_->Finish(Status(Code::kUnavailable, "etcdserver: no leader"));
 }
 
-void ValueStream::OnDrained() {
+void WatchSender::OnDrained() {
   {
     MutexLock lock(mutex_);
-    ++drained_;
-    held_ = false;
+    ++drain_count_;
+    paused_ = false;
   }
   Pump();
 }
 
-void ValueStream::Close() {
+void WatchSender::Close() {
   MutexLock lock(mutex_);
   closed_ = true;
 }
 
-void ValueStream::Pump() {
+void WatchSender::Pump() {
   Status status = CatchExceptions("sending the events of a watch", [this] { SendPending(); });
   if (status.ok()) return;
   // Events may have been lost, so the stream cannot continue.
@@ -34,10 +34,10 @@ void ValueStream::Pump() {
   sender_->Finish(std::move(status));
 }
 
-void ValueStream::SendPending() {
+void WatchSender::SendPending() {
   {
     MutexLock lock(mutex_);
-    again_ = true;
+    poll_again_ = true;
     if (pumping_) return;
     pumping_ = true;
   }
@@ -47,23 +47,23 @@ void ValueStream::SendPending() {
     std::uint64_t drained = 0;
     {
       MutexLock lock(mutex_);
-      while (message == nullptr && again_ && !held_ && !closed_) {
-        again_ = false;
-        message = Next(*placement_.View());
+      while (message == nullptr && poll_again_ && !paused_ && !closed_) {
+        poll_again_ = false;
+        message = NextMessage(*placement_.View());
       }
       if (message == nullptr) {
         pumping_ = false;
         return;
       }
-      again_ = true;
-      drained = drained_;
-      end.swap(end_);
+      poll_again_ = true;
+      drained = drain_count_;
+      end.swap(final_status_);
       closed_ = closed_ || end;
     }
-    const std::size_t waiting = sender_->Send(*message);
+    const std::size_t queued_bytes = sender_->Send(*message);
     if (end) sender_->Finish(std::move(*end));
     MutexLock lock(mutex_);
-    held_ = waiting > kEnoughBytes && drained == drained_;
+    paused_ = queued_bytes > kMaxQueuedBytes && drained == drain_count_;
   }
 }
 

@@ -14,31 +14,33 @@
 
 namespace rutile::rpc {
 
-// A stream that tells a client what happens to placement's values, as fast as it reads. What it has
-// not read yet is in the history of the values, not here: a slow client costs no memory.
+// The base class of streams that send etcd watch events to a client, as fast as the client reads
+// them. Unsent events stay in the etcd store's history and are not queued here, so a slow client
+// costs no memory.
 //
-// Safe from any thread. Whoever makes one calls placement's WatchValues with it.
-class ValueStream : public placement::ValueWatcher {
+// Thread-safe. Its creator adds it to Placement::watchers().
+class WatchSender : public placement::EtcdWatcher {
  public:
-  ValueStream(placement::Placement& placement, std::shared_ptr<transport::StreamSender> sender)
+  WatchSender(placement::Placement& placement, std::shared_ptr<transport::StreamSender> sender)
       : placement_(placement), sender_(std::move(sender)) {}
 
-  void OnValues() final { Pump(); }
+  void OnChange() final { Pump(); }
   void OnLeaderLost() final;
-  // The stream's OnDrained.
+  // The stream's handler forwards its OnDrained() here.
   void OnDrained();
-  // Says nothing from now on.
+  // Stops sending messages.
   void Close();
 
  protected:
-  // What is to be said next, from a state that does not get older; null: nothing at the moment.
-  // Called by one thread at a time.
-  virtual std::unique_ptr<transport::Message> Next(const placement::State& state)
+  // Returns the next message to send, or null if there is none now. `state` is never older than in
+  // the previous call.
+  virtual std::unique_ptr<transport::Message> NextMessage(const placement::State& state)
       REQUIRES(mutex_) = 0;
-  // For Next(): what it returns is the last message, and the stream ends so.
-  void EndAfterThis(Status status) REQUIRES(mutex_) { end_ = std::move(status); }
-  // Sends what Next() gives until there is nothing, or the client has enough to read. Whoever comes
-  // while another one is at it only has it look again.
+  // NextMessage() calls this to make its result the last message. The stream then ends with
+  // `status`.
+  void EndAfterThis(Status status) REQUIRES(mutex_) { final_status_ = std::move(status); }
+  // Sends what NextMessage() returns until there is nothing left or the send queue is full. If
+  // another thread is already pumping, this only makes that thread poll again.
   void Pump();
 
   placement::Placement& placement() const { return placement_; }
@@ -47,20 +49,21 @@ class ValueStream : public placement::ValueWatcher {
   Mutex mutex_;
 
  private:
-  // Waiting for the client: then it is asked whether it wants more.
-  static constexpr std::size_t kEnoughBytes = 1u << 20;
+  // Sending pauses while more than this many bytes are queued for the client.
+  static constexpr std::size_t kMaxQueuedBytes = 1u << 20;
 
   // Does the work of Pump(), which catches its exceptions.
   void SendPending();
 
   placement::Placement& placement_;
   const std::shared_ptr<transport::StreamSender> sender_;
-  bool pumping_ GUARDED_BY(mutex_) = false;
-  bool again_ GUARDED_BY(mutex_) = false;
-  bool held_ GUARDED_BY(mutex_) = false;  // Until the client has read what it has.
+  bool pumping_ GUARDED_BY(mutex_) = false;     // A thread is in SendPending().
+  bool poll_again_ GUARDED_BY(mutex_) = false;  // NextMessage() may have something new.
+  bool paused_ GUARDED_BY(mutex_) = false;      // Sending waits for OnDrained().
   bool closed_ GUARDED_BY(mutex_) = false;
-  std::uint64_t drained_ GUARDED_BY(mutex_) = 0;  // How often.
-  std::optional<Status> end_ GUARDED_BY(mutex_);
+  // The number of OnDrained() calls. It detects a drain that races with a send.
+  std::uint64_t drain_count_ GUARDED_BY(mutex_) = 0;
+  std::optional<Status> final_status_ GUARDED_BY(mutex_);  // EndAfterThis() sets it.
 };
 
 }  // namespace rutile::rpc

@@ -24,7 +24,7 @@ std::string GlobalConfigPath(const std::string& requested) {
   return requested.empty() ? "/global/config/" : requested;
 }
 
-// Joins the two with exactly one slash.
+// Joins the path and the name with exactly one slash.
 std::string GlobalConfigKey(const std::string& requested_path, std::string_view name) {
   std::string key = GlobalConfigPath(requested_path);
   while (key.ends_with('/')) key.pop_back();
@@ -41,8 +41,8 @@ Status CheckGlobalConfigRequest(const std::string& path, int items) {
           kMaxGlobalConfigPathBytes, kMaxGlobalConfigNames));
 }
 
-// Goes through an etcd transaction, so that the limits of those apply.
-Result<placement::ValueTxn> GlobalConfigTxn(const pdpb::StoreGlobalConfigRequest& request) {
+// Builds an etcd transaction request first, so that etcd's limits apply.
+Result<placement::EtcdTxn> GlobalConfigTxn(const pdpb::StoreGlobalConfigRequest& request) {
   RUTILE_RETURN_IF_ERROR(CheckGlobalConfigRequest(request.config_path(), request.changes_size()));
   etcdserverpb::TxnRequest txn;
   for (const pdpb::GlobalConfigItem& item : request.changes()) {
@@ -60,17 +60,17 @@ Result<placement::ValueTxn> GlobalConfigTxn(const pdpb::StoreGlobalConfigRequest
   return ToTxn(txn);
 }
 
-// Adds the values of `keys` to the response. They get `name`, or their keys if that is null.
-// `bytes` is the size of the items so far.
-Status AddGlobalConfigItems(const placement::State& state, placement::ValueKeys keys,
+// Adds the values of `keys` to the response. Each item is named `name`, or after its key if `name`
+// is null. `bytes` accumulates the size of the items.
+Status AddGlobalConfigItems(const placement::State& state, placement::EtcdKeyRange keys,
                             const std::string* name, std::size_t* bytes,
                             pdpb::LoadGlobalConfigResponse* response) {
   RUTILE_ASSIGN_OR_RETURN(
-      const placement::ValueOutcome outcome,
-      placement::ReadTxn(state.values, Alone(placement::ReadValues{.keys = std::move(keys)})));
+      const placement::EtcdOutcome outcome,
+      placement::ReadTxn(state.etcd, SingleOpTxn(placement::EtcdRangeOp{.keys = std::move(keys)})));
   RUTILE_RETURN_IF_ERROR(ToStatus(outcome.error));
   response->set_revision(outcome.revision);
-  for (const placement::ValuePtr& pair : outcome.result.results.front().pairs) {
+  for (const placement::EtcdKeyValuePtr& pair : outcome.result.results.front().kvs) {
     *bytes += pair->key.size() + pair->value.size();
     if (*bytes > kMaxGlobalConfigResponseBytes) {
       return Status(Code::kOutOfRange,
@@ -89,7 +89,7 @@ Status LoadGlobalConfig(const pdpb::LoadGlobalConfigRequest& request, const plac
   RUTILE_RETURN_IF_ERROR(CheckGlobalConfigRequest(path, request.names_size()));
   std::size_t bytes = 0;
   if (request.names().empty()) {
-    return AddGlobalConfigItems(state, placement::ValueKeys::WithPrefix(GlobalConfigPath(path)),
+    return AddGlobalConfigItems(state, placement::EtcdKeyRange::WithPrefix(GlobalConfigPath(path)),
                                 nullptr, &bytes, response);
   }
   for (const std::string& name : request.names()) {
@@ -116,9 +116,9 @@ void RegisterGlobalConfigCalls(placement::Placement& placement, Methods* methods
   methods->Handle<pdpb::StoreGlobalConfigRequest, pdpb::StoreGlobalConfigResponse>(
       "/pdpb.PD/StoreGlobalConfig",
       [&placement](const auto& request, auto* /*response*/, Done done) {
-        Result<placement::ValueTxn> txn = GlobalConfigTxn(request);
+        Result<placement::EtcdTxn> txn = GlobalConfigTxn(request);
         if (!txn.ok()) return done(txn.status());
-        placement.Execute(placement::ValueCommand(std::move(txn).value()),
+        placement.Execute(placement::EtcdCommand(std::move(txn).value()),
                           [done = std::move(done)](const Result<std::string>& result) mutable {
                             done(ToOutcome(result).status());
                           });

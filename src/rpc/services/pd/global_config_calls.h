@@ -5,10 +5,10 @@
 
 namespace rutile::rpc {
 
-// Registers PD's StoreGlobalConfig and LoadGlobalConfig. As in PD, the items are values of the etcd
-// API below a path, which is /global/config/ by default.
+// Registers PD's StoreGlobalConfig and LoadGlobalConfig. As in PD, the items are etcd keys under a
+// path, which is /global/config/ by default.
 //
-// TiDB stores variables such as tidb_source_id there after SET GLOBAL has returned, so a refusal
+// TiDB stores variables such as tidb_source_id there after SET GLOBAL has returned, so an error
 // would never reach the user. `placement` outlives the server.
 void RegisterGlobalConfigCalls(placement::Placement& placement, Methods* methods);
 

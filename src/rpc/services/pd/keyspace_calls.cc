@@ -30,25 +30,25 @@ void FillKeyspace(const Keyspace& keyspace, keyspacepb::KeyspaceMeta* out) {
   for (const auto& [key, value] : keyspace.config) (*out->mutable_config())[key] = value;
 }
 
-// Clients know by the type that there is none.
+// Clients recognize a missing keyspace by the error type ENTRY_NOT_FOUND.
 template <class Response>
-void AnswerFound(const Keyspace* found, const std::string& asked, Response* response) {
+void FillKeyspaceOrError(const Keyspace* found, const std::string& requested, Response* response) {
   if (found != nullptr) return FillKeyspace(*found, response->mutable_keyspace());
-  SetHeaderError(
-      pdpb::ENTRY_NOT_FOUND,
-      "keyspace does not exist: " + asked +
-          "; 'rutile keyspace list' has those that do, 'rutile keyspace create' makes one",
-      response);
+  SetHeaderError(pdpb::ENTRY_NOT_FOUND,
+                 "keyspace does not exist: " + requested +
+                     "; list keyspaces with 'rutile keyspace list', or create one with 'rutile "
+                     "keyspace create'",
+                 response);
 }
 
-std::string Refusal(const KeyspaceOutcome& outcome, keyspacepb::KeyspaceState wanted) {
+std::string StateChangeError(const KeyspaceOutcome& outcome, keyspacepb::KeyspaceState wanted) {
   const Keyspace& keyspace = outcome.keyspace;
   if (keyspace.id == placement::kDefaultKeyspaceId) {
     return "cannot modify default keyspace's state: it stays enabled";
   }
   return "cannot change keyspace state from " + std::string(ToString(keyspace.state)) + " to " +
          keyspacepb::KeyspaceState_Name(wanted) + ": keyspace " + keyspace.name +
-         " is disabled first, then archived, then a tombstone";
+         " must be disabled first, then archived, and only then made a tombstone";
 }
 
 void UpdateState(Placement& placement, std::uint64_t now_seconds,
@@ -63,12 +63,12 @@ void UpdateState(Placement& placement, std::uint64_t now_seconds,
         if (!result.ok()) return done(result.status());
         const Result<KeyspaceOutcome> outcome = placement::DecodeKeyspaceOutcome(result.value());
         if (!outcome.ok()) return done(outcome.status());
-        if (outcome.value().kind == OutcomeKind::kRefused) {
-          SetHeaderError(pdpb::UNKNOWN, Refusal(outcome.value(), wanted), response);
+        if (outcome.value().kind == OutcomeKind::kRejected) {
+          SetHeaderError(pdpb::UNKNOWN, StateChangeError(outcome.value(), wanted), response);
         } else {
           const bool found = outcome.value().kind == OutcomeKind::kDone;
-          AnswerFound(found ? &outcome.value().keyspace : nullptr, fmt::format("id {}", id),
-                      response);
+          FillKeyspaceOrError(found ? &outcome.value().keyspace : nullptr, fmt::format("id {}", id),
+                              response);
         }
         done();
       });
@@ -128,15 +128,16 @@ void RegisterReads(Placement& placement, Methods* methods) {
       methods, cluster, service + "LoadKeyspace",
       FromView<LoadKeyspaceRequest, LoadKeyspaceResponse>(
           placement, [](const auto& request, const State& state, auto* response) {
-            AnswerFound(FindKeyspace(state.keyspaces, request.name()), request.name(), response);
+            FillKeyspaceOrError(FindKeyspace(state.keyspaces, request.name()), request.name(),
+                                response);
             return Status();
           }));
   HandlePlacementCall<LoadKeyspaceByIDRequest, LoadKeyspaceResponse>(
       methods, cluster, service + "LoadKeyspaceByID",
       FromView<LoadKeyspaceByIDRequest, LoadKeyspaceResponse>(
           placement, [](const auto& request, const State& state, auto* response) {
-            AnswerFound(FindKeyspace(state.keyspaces, request.id()),
-                        fmt::format("id {}", request.id()), response);
+            FillKeyspaceOrError(FindKeyspace(state.keyspaces, request.id()),
+                                fmt::format("id {}", request.id()), response);
             return Status();
           }));
   HandlePlacementCall<GetAllKeyspacesRequest, GetAllKeyspacesResponse>(

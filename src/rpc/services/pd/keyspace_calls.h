@@ -6,11 +6,11 @@
 
 namespace rutile::rpc {
 
-// The calls about keyspaces: PD's, which list them, find them and change their states, and one of
-// ours that makes them. Any member answers, with what was answered before. Not watched: clients of
-// PD do not know how to, either.
+// Registers PD's calls that list keyspaces, look them up and change their state, and Rutile's own
+// call that creates one. Any member serves them, and reads are linearizable. Watching keyspaces is
+// not supported; PD's clients do not implement it either.
 //
-// Both outlive the server.
+// `placement` and `clock` outlive the server.
 void RegisterKeyspaceCalls(placement::Placement& placement, const Clock& clock, Methods* methods);
 
 }  // namespace rutile::rpc

@@ -53,8 +53,8 @@ class KeyspaceCallsTest : public ::testing::Test {
     request.set_start_id(from);
     request.set_limit(limit);
     std::vector<std::string> names;
-    const auto answer = Call<keyspacepb::GetAllKeyspacesResponse>("GetAllKeyspaces", request);
-    for (const auto& keyspace : answer.keyspaces()) {
+    const auto response = Call<keyspacepb::GetAllKeyspacesResponse>("GetAllKeyspaces", request);
+    for (const auto& keyspace : response.keyspaces()) {
       names.push_back(keyspace.name());
     }
     return names;
@@ -63,14 +63,14 @@ class KeyspaceCallsTest : public ::testing::Test {
   OneNode rig_;
 };
 
-TEST_F(KeyspaceCallsTest, TheDefaultKeyspaceIsThere) {
+TEST_F(KeyspaceCallsTest, TheDefaultKeyspaceExists) {
   const auto loaded = Load("DEFAULT");
   EXPECT_FALSE(loaded.header().has_error());
   EXPECT_EQ(loaded.keyspace().id(), 0u);
   EXPECT_EQ(loaded.keyspace().state(), keyspacepb::ENABLED);
 }
 
-TEST_F(KeyspaceCallsTest, OneThatDoesNotExistIsAnEntryNotFound) {
+TEST_F(KeyspaceCallsTest, AMissingKeyspaceIsEntryNotFound) {
   const auto loaded = Load("nobody");
   EXPECT_EQ(loaded.header().error().type(), pdpb::ENTRY_NOT_FOUND);
   EXPECT_THAT(loaded.header().error().message(), HasSubstr("keyspace does not exist: nobody"));
@@ -79,10 +79,10 @@ TEST_F(KeyspaceCallsTest, OneThatDoesNotExistIsAnEntryNotFound) {
   EXPECT_EQ(Update(5, keyspacepb::DISABLED).header().error().type(), pdpb::ENTRY_NOT_FOUND);
 }
 
-TEST_F(KeyspaceCallsTest, OneThatWasMadeIsFoundByNameAndId) {
-  const auto made = Create("tenant-a");
-  EXPECT_EQ(made.error(), "");
-  EXPECT_EQ(made.id(), 1u);
+TEST_F(KeyspaceCallsTest, ACreatedKeyspaceIsFoundByNameAndId) {
+  const auto created = Create("tenant-a");
+  EXPECT_EQ(created.error(), "");
+  EXPECT_EQ(created.id(), 1u);
   const auto by_name = Load("tenant-a").keyspace();
   EXPECT_EQ(by_name.id(), 1u);
   EXPECT_EQ(by_name.config().at("made-by"), "test");
@@ -91,30 +91,30 @@ TEST_F(KeyspaceCallsTest, OneThatWasMadeIsFoundByNameAndId) {
 
   EXPECT_THAT(Create("tenant-a").error(), HasSubstr("already exists"));
   EXPECT_EQ(Create("tenant-a").id(), 1u);
-  EXPECT_THAT(Create("no/name").error(), HasSubstr("is no name"));
+  EXPECT_THAT(Create("no/name").error(), HasSubstr("invalid keyspace name"));
 }
 
-TEST_F(KeyspaceCallsTest, TheyAreListedInTheOrderOfIds) {
+TEST_F(KeyspaceCallsTest, KeyspacesAreListedInIdOrder) {
   for (const char* name : {"b", "a", "c"}) Create(name);
   EXPECT_THAT(Names(0, 0), ElementsAre("DEFAULT", "b", "a", "c"));
   EXPECT_THAT(Names(1, 2), ElementsAre("b", "a"));
   EXPECT_THAT(Names(7, 0), ElementsAre());
 }
 
-TEST_F(KeyspaceCallsTest, StatesChangeAsTheirOrderAllows) {
+TEST_F(KeyspaceCallsTest, OnlyValidStateTransitionsAreAllowed) {
   Create("a");
   EXPECT_EQ(Update(1, keyspacepb::DISABLED).keyspace().state(), keyspacepb::DISABLED);
   EXPECT_EQ(Load(1).keyspace().state(), keyspacepb::DISABLED);
-  const auto refused = Update(1, keyspacepb::TOMBSTONE);
-  EXPECT_EQ(refused.header().error().type(), pdpb::UNKNOWN);
-  EXPECT_THAT(refused.header().error().message(),
+  const auto rejected = Update(1, keyspacepb::TOMBSTONE);
+  EXPECT_EQ(rejected.header().error().type(), pdpb::UNKNOWN);
+  EXPECT_THAT(rejected.header().error().message(),
               HasSubstr("cannot change keyspace state from DISABLED to TOMBSTONE"));
   EXPECT_THAT(Update(0, keyspacepb::DISABLED).header().error().message(),
               HasSubstr("cannot modify default keyspace's state"));
 }
 
-// Transactional clients of a keyspace ask at their start, and do not start without an answer.
-TEST_F(KeyspaceCallsTest, AKeyspaceHasAStateOfCollection) {
+// Transactional clients of a keyspace request its GC state at startup, and do not start without it.
+TEST_F(KeyspaceCallsTest, AKeyspaceHasAGcState) {
   pdpb::GetGCStateRequest request;
   request.mutable_keyspace_scope()->set_keyspace_id(1);
   EXPECT_THAT(rig_.server.Call<pdpb::GetGCStateResponse>("/pdpb.PD/GetGCState", request)

@@ -12,6 +12,8 @@
 namespace rutile::rpc {
 namespace {
 
+// One run of UpdateKeyspaceGc(), as a loop of linearizable reads and compare-and-put commands. Its
+// callbacks keep it alive and run one at a time.
 class KeyspaceGcUpdate : public std::enable_shared_from_this<KeyspaceGcUpdate> {
  public:
   KeyspaceGcUpdate(placement::Placement& placement, std::uint32_t keyspace, KeyspaceGcChange change,
@@ -51,13 +53,13 @@ class KeyspaceGcUpdate : public std::enable_shared_from_this<KeyspaceGcUpdate> {
     }
     const std::string key = fmt::format("/keyspaces/tidb/{}{}", keyspace_, kTxnSafePointKey);
     const std::uint64_t safe_point = gc.value().txn_safe_point;
-    if (NumberOf(ValueAt(state, key).value_or("")) >= safe_point) return done_(Status());
+    if (ParseUintOrZero(ValueAt(state, key).value_or("")) >= safe_point) return done_(Status());
     Replace(state, key, std::to_string(safe_point));
   }
 
   static std::optional<std::string> ValueAt(const placement::State& state, const std::string& key) {
-    const auto found = state.values.find(key);
-    if (found == state.values.end()) return std::nullopt;
+    const auto found = state.etcd.find(key);
+    if (found == state.etcd.end()) return std::nullopt;
     return found->second;
   }
 
@@ -78,7 +80,7 @@ class KeyspaceGcUpdate : public std::enable_shared_from_this<KeyspaceGcUpdate> {
   const KeyspaceGcChange change_;
   UniqueFunction<void(Status)> done_;
   int steps_left_ = 12;
-  bool is_applied_ = false;
+  bool is_applied_ = false;  // The change is stored, or it modified nothing.
 };
 
 }  // namespace

@@ -15,8 +15,8 @@ using KeyspaceGcChange =
     std::function<Status(const placement::State& state, placement::KeyspaceGc& gc)>;
 
 // Applies `change` atomically to the current GC state of a keyspace. It runs `change` again if the
-// state was modified concurrently. Afterwards it copies the transactions' safe point to the etcd
-// key that older clients read. `done` runs once, on any thread.
+// state was modified concurrently. Afterwards it copies the txn safe point to the etcd key that
+// older clients read. `done` runs once, on any thread.
 void UpdateKeyspaceGc(placement::Placement& placement, std::uint32_t keyspace,
                       KeyspaceGcChange change, UniqueFunction<void(Status)> done);
 

@@ -17,23 +17,23 @@ namespace {
 
 namespace meta = meta_storagepb;
 
+using placement::EtcdError;
+using placement::EtcdOutcome;
 using placement::Placement;
-using placement::ValueError;
-using placement::ValueOutcome;
 
-// What one answer of a watch has, unless a single revision is larger.
-constexpr std::size_t kMetaAnswerBytes = 1u << 20;
+// The size limit of one watch response, unless a single revision is larger.
+constexpr std::size_t kMetaResponseBytes = 1u << 20;
 
-void SetMetaError(ValueError error, meta::ResponseHeader* header) {
-  header->mutable_error()->set_type(error == ValueError::kCompacted ? meta::DATA_COMPACTED
-                                                                    : meta::UNKNOWN);
+void SetMetaError(EtcdError error, meta::ResponseHeader* header) {
+  header->mutable_error()->set_type(error == EtcdError::kCompacted ? meta::DATA_COMPACTED
+                                                                   : meta::UNKNOWN);
   header->mutable_error()->set_message(std::string(ToStatus(error).message()));
 }
 
-// Whether there is a result. What was refused is told in the header.
-bool HasResult(const ValueOutcome& outcome, meta::ResponseHeader* header) {
+// Puts the revision and any error into the header. Returns whether the operation succeeded.
+bool FillMetaHeader(const EtcdOutcome& outcome, meta::ResponseHeader* header) {
   header->set_revision(outcome.revision);
-  if (outcome.error == ValueError::kNone) return true;
+  if (outcome.error == EtcdError::kNone) return true;
   SetMetaError(outcome.error, header);
   return false;
 }
@@ -42,45 +42,45 @@ Status Get(const meta::GetRequest& request, const placement::State& state,
            meta::GetResponse* response) {
   if (request.key().empty()) return Status(Code::kInvalidArgument, "key is not provided");
   RUTILE_ASSIGN_OR_RETURN(
-      const ValueOutcome outcome,
-      placement::ReadTxn(
-          state.values,
-          Alone(placement::ReadValues{.keys = {.key = request.key(), .end = request.range_end()},
-                                      .revision = request.revision(),
-                                      .limit = request.limit()})));
-  if (!HasResult(outcome, response->mutable_header())) return {};
-  const placement::ValueResult& found = outcome.result.results.front();
-  for (const placement::ValuePtr& pair : found.pairs) FillPair(*pair, response->add_kvs());
+      const EtcdOutcome outcome,
+      placement::ReadTxn(state.etcd, SingleOpTxn(placement::EtcdRangeOp{
+                                         .keys = {.key = request.key(), .end = request.range_end()},
+                                         .revision = request.revision(),
+                                         .limit = request.limit()})));
+  if (!FillMetaHeader(outcome, response->mutable_header())) return {};
+  const placement::EtcdOpResult& found = outcome.result.results.front();
+  for (const placement::EtcdKeyValuePtr& pair : found.kvs) FillPair(*pair, response->add_kvs());
   response->set_more(found.more);
   response->set_count(found.count);
   return {};
 }
 
-// Carries out a write; `fill` takes its result.
+// Executes a write and completes the call. `fill` puts the operation's result into the response.
 template <class Request, class Response, class Fill>
-void Write(Placement& placement, const Request& request, placement::ValueOperation operation,
+void Write(Placement& placement, const Request& request, placement::EtcdOp operation,
            Response* response, Done done, Fill fill) {
   if (request.key().empty()) return done(Status(Code::kInvalidArgument, "key is not provided"));
   if (Status size = CheckSize(request); !size.ok()) return done(std::move(size));
   placement.Execute(
-      placement::ValueCommand(Alone(std::move(operation))),
+      placement::EtcdCommand(SingleOpTxn(std::move(operation))),
       [response, fill, done = std::move(done)](const Result<std::string>& result) mutable {
         if (!result.ok()) return done(result.status());
-        const Result<ValueOutcome> outcome = placement::DecodeValueOutcome(result.value());
+        const Result<EtcdOutcome> outcome = placement::DecodeEtcdOutcome(result.value());
         if (!outcome.ok()) return done(outcome.status());
-        if (HasResult(outcome.value(), response->mutable_header())) {
+        if (FillMetaHeader(outcome.value(), response->mutable_header())) {
           fill(outcome.value().result.results.front());
         }
         done();
       });
 }
 
-class MetaWatch final : public ValueStream {
+// The single watch of a MetaStorage Watch stream. Thread-safe.
+class MetaWatch final : public WatchSender {
  public:
   MetaWatch(Placement& placement, std::shared_ptr<transport::StreamSender> sender)
-      : ValueStream(placement, std::move(sender)) {}
+      : WatchSender(placement, std::move(sender)) {}
 
-  // The first request counts; a client has no other.
+  // Starts the watch. Clients send only one request, and any later one is ignored.
   void Begin(const meta::WatchRequest& request) {
     Status status = CheckCluster(request.header().cluster_id(), placement().cluster());
     if (status.ok()) status = CheckSize(request);
@@ -89,42 +89,44 @@ class MetaWatch final : public ValueStream {
       MutexLock lock(mutex_);
       if (feed_) return;
       const placement::Revision from = request.start_revision();
-      feed_.emplace(placement::ValueFeed::Options{
+      feed_.emplace(placement::WatchFeed::Options{
           .keys = {.key = request.key().empty() ? std::string(1, '\0') : request.key(),
                    .end = request.range_end()},
-          .from = from > 0 ? from : placement().View()->values.revision() + 1,
-          .previous = request.prev_kv()});
+          .from = from > 0 ? from : placement().View()->etcd.revision() + 1,
+          .prev_kv = request.prev_kv()});
     }
     Pump();
   }
 
  private:
-  std::unique_ptr<transport::Message> Next(const placement::State& state) override
+  std::unique_ptr<transport::Message> NextMessage(const placement::State& state) override
       REQUIRES(mutex_) {
     if (!feed_) return nullptr;
-    const placement::ValueFeed::News news = feed_->Take(state.values, kMetaAnswerBytes);
-    if (news.events.empty() && !news.compacted) return nullptr;
+    const placement::WatchFeed::Batch batch = feed_->Poll(state.etcd, kMetaResponseBytes);
+    if (batch.events.empty() && !batch.compacted) return nullptr;
     auto response = std::make_unique<meta::WatchResponse>();
     response->mutable_header()->set_cluster_id(placement().cluster().value());
-    response->mutable_header()->set_revision(news.up_to);
-    if (news.compacted) {
+    response->mutable_header()->set_revision(batch.up_to);
+    if (batch.compacted) {
       feed_.reset();
-      EndAfterThis(ToStatus(ValueError::kCompacted));
-      SetMetaError(ValueError::kCompacted, response->mutable_header());
-      response->set_compact_revision(state.values.compacted());
+      EndAfterThis(ToStatus(EtcdError::kCompacted));
+      SetMetaError(EtcdError::kCompacted, response->mutable_header());
+      response->set_compact_revision(state.etcd.compacted());
     }
-    for (const placement::ValueEvent& event : news.events) {
+    for (const placement::WatchEvent& event : batch.events) {
       meta::Event* out = response->add_events();
-      out->set_type(event.now->deleted ? meta::Event::DELETE : meta::Event::PUT);
-      FillPair(*event.now, out->mutable_kv());
-      if (event.before != nullptr) FillPair(*event.before, out->mutable_prev_kv());
+      out->set_type(event.kv->deleted ? meta::Event::DELETE : meta::Event::PUT);
+      FillPair(*event.kv, out->mutable_kv());
+      if (event.prev_kv != nullptr) FillPair(*event.prev_kv, out->mutable_prev_kv());
     }
     return response;
   }
 
-  std::optional<placement::ValueFeed> feed_ GUARDED_BY(mutex_);
+  // It is empty before the request arrives and after the watched revision has been compacted.
+  std::optional<placement::WatchFeed> feed_ GUARDED_BY(mutex_);
 };
 
+// The handler of one MetaStorage Watch stream.
 class MetaWatchStream final : public transport::TypedStreamHandler<meta::WatchRequest> {
  public:
   explicit MetaWatchStream(std::shared_ptr<MetaWatch> watch) : watch_(std::move(watch)) {}
@@ -148,23 +150,23 @@ void RegisterMetaStorageCalls(Placement& placement, Methods* methods) {
       methods, placement.cluster(), service + "Put",
       [&placement](const meta::PutRequest& request, meta::PutResponse* response, Done done) {
         Write(placement, request,
-              placement::WriteValue{.key = request.key(),
-                                    .value = request.value(),
-                                    .lease = request.lease(),
-                                    .wants_previous = request.prev_kv()},
-              response, std::move(done), [response](const placement::ValueResult& result) {
-                for (const auto& pair : result.pairs) FillPair(*pair, response->mutable_prev_kv());
+              placement::EtcdPutOp{.key = request.key(),
+                                   .value = request.value(),
+                                   .lease = request.lease(),
+                                   .prev_kv = request.prev_kv()},
+              response, std::move(done), [response](const placement::EtcdOpResult& result) {
+                for (const auto& pair : result.kvs) FillPair(*pair, response->mutable_prev_kv());
               });
       });
   HandlePlacementCall<meta::DeleteRequest, meta::DeleteResponse>(
       methods, placement.cluster(), service + "Delete",
       [&placement](const meta::DeleteRequest& request, meta::DeleteResponse* response, Done done) {
         Write(placement, request,
-              placement::DeleteValues{.keys = {.key = request.key(), .end = request.range_end()},
-                                      .wants_previous = request.prev_kv()},
-              response, std::move(done), [response](const placement::ValueResult& result) {
+              placement::EtcdDeleteOp{.keys = {.key = request.key(), .end = request.range_end()},
+                                      .prev_kv = request.prev_kv()},
+              response, std::move(done), [response](const placement::EtcdOpResult& result) {
                 response->set_deleted(result.count);
-                for (const auto& pair : result.pairs) FillPair(*pair, response->add_prev_kvs());
+                for (const auto& pair : result.kvs) FillPair(*pair, response->add_prev_kvs());
               });
       });
   methods->HandleStream<meta::WatchRequest>(

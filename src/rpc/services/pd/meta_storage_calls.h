@@ -5,8 +5,8 @@
 
 namespace rutile::rpc {
 
-// The values that placement keeps for its clients, in the words of PD's MetaStorage. They are those
-// of etcd's API (etcd_service.h). Any member serves them.
+// Registers PD's MetaStorage service. It accesses the same key-value store as the etcd API in
+// etcd_service.h. Any member serves it.
 void RegisterMetaStorageCalls(placement::Placement& placement, Methods* methods);
 
 }  // namespace rutile::rpc

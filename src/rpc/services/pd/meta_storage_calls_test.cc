@@ -36,7 +36,7 @@ class MetaStorageTest : public ::testing::Test {
   OneNode rig_;
 };
 
-TEST_F(MetaStorageTest, ValuesAreThoseOfEtcdsApi) {
+TEST_F(MetaStorageTest, SharesItsKeysWithTheEtcdApi) {
   Put("a/1", "1");
   const meta::PutResponse again = Put("a/1", "2");
   EXPECT_EQ(again.prev_kv().value(), "1");
@@ -64,13 +64,13 @@ TEST_F(MetaStorageTest, ValuesAreThoseOfEtcdsApi) {
   EXPECT_EQ(Call<meta::GetResponse>("Get", get).count(), 0);
 }
 
-TEST_F(MetaStorageTest, WhatIsRefusedIsToldInTheHeader) {
+TEST_F(MetaStorageTest, EtcdErrorsAreReportedInTheHeader) {
   meta::PutRequest put;
   put.set_key("k");
   put.set_lease(17);
-  const auto refused = Call<meta::PutResponse>("Put", put);
-  EXPECT_EQ(refused.header().error().type(), meta::UNKNOWN);
-  EXPECT_EQ(refused.header().error().message(), "etcdserver: requested lease not found");
+  const auto rejected = Call<meta::PutResponse>("Put", put);
+  EXPECT_EQ(rejected.header().error().type(), meta::UNKNOWN);
+  EXPECT_EQ(rejected.header().error().message(), "etcdserver: requested lease not found");
   EXPECT_EQ(
       rig_.server.Refusal<meta::PutResponse>(kService + std::string("Put"), meta::PutRequest())
           .code(),
@@ -82,7 +82,7 @@ TEST_F(MetaStorageTest, WhatIsRefusedIsToldInTheHeader) {
       HasSubstr("request is too large"));
 }
 
-TEST_F(MetaStorageTest, AWatchTellsWritesUntilItIsTooLate) {
+TEST_F(MetaStorageTest, AWatchReportsWritesUnlessItsRevisionIsCompacted) {
   const std::int64_t first = Put("k", "1").header().revision();
   Put("k", "2");
   meta::WatchRequest watch;
@@ -100,7 +100,7 @@ TEST_F(MetaStorageTest, AWatchTellsWritesUntilItIsTooLate) {
 
   Inbox<bool> compacted;
   rig_.node.placement().Execute(
-      placement::ValueCommand(placement::CompactValues{.revision = first + 1}),
+      placement::EtcdCommand(placement::CompactHistory{.revision = first + 1}),
       [&](const Result<std::string>& result) { compacted.Put(result.ok()); });
   EXPECT_TRUE(compacted.Take());
   StreamClient<meta::WatchResponse> late(*rig_.server.channel, kService + std::string("Watch"));

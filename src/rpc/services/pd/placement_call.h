@@ -13,16 +13,17 @@
 
 namespace rutile::rpc {
 
-// What all calls of placement's protocol have in common.
+// Helpers that all calls of PD's protocol share.
 
-// OK when a request that names `asked` is meant for `ours`; 0: the client does not know yet.
-inline Status CheckCluster(std::uint64_t asked, ClusterId ours) {
-  if (asked == 0 || asked == ours.value()) return {};
-  return Status(Code::kFailedPrecondition, "mismatch cluster id, need " + ToString(ours) +
-                                               " but got " + std::to_string(asked));
+// Checks the cluster id of a request. Zero is accepted, because it means that the client does not
+// know the id yet.
+inline Status CheckCluster(std::uint64_t requested, ClusterId actual) {
+  if (requested == 0 || requested == actual.value()) return {};
+  return Status(Code::kFailedPrecondition, "mismatch cluster id, need " + ToString(actual) +
+                                               " but got " + std::to_string(requested));
 }
 
-// What PD refuses it tells in the header, not as an error of the call.
+// PD reports a rejected request in the response header, not as a gRPC error.
 template <class Response>
 void SetHeaderError(pdpb::ErrorType type, std::string message, Response* response) {
   pdpb::Error* error = response->mutable_header()->mutable_error();
@@ -30,8 +31,8 @@ void SetHeaderError(pdpb::ErrorType type, std::string message, Response* respons
   error->set_message(std::move(message));
 }
 
-// Adds a unary call whose messages have headers: a request for another cluster is refused, and
-// every answer says which cluster it is from, as clients insist.
+// Registers a unary call whose messages have PD headers. It rejects requests for another cluster
+// and puts the cluster id into every response, as clients require.
 template <class Request, class Response>
 void HandlePlacementCall(Methods* methods, ClusterId cluster, std::string name,
                          std::function<void(const Request&, Response*, Done)> handler) {
@@ -45,17 +46,18 @@ void HandlePlacementCall(Methods* methods, ClusterId cluster, std::string name,
       });
 }
 
-// A handler that answers from a state that holds every command answered before the call.
+// Returns a handler that runs `reader` as a linearizable read: the state includes every command
+// that was acknowledged before the call.
 template <class Request, class Response>
 std::function<void(const Request&, Response*, Done)> FromView(
     placement::Placement& placement,
-    std::function<Status(const Request&, const placement::State&, Response*)> answer) {
-  return [&placement, answer = std::move(answer)](const Request& request, Response* response,
+    std::function<Status(const Request&, const placement::State&, Response*)> reader) {
+  return [&placement, reader = std::move(reader)](const Request& request, Response* response,
                                                   Done done) {
-    placement.CurrentView([&request, response, answer, done = std::move(done)](
+    placement.CurrentView([&request, response, reader, done = std::move(done)](
                               Result<std::shared_ptr<const placement::State>> view) mutable {
       if (!view.ok()) return done(view.status());
-      done(answer(request, *view.value(), response));
+      done(reader(request, *view.value(), response));
     });
   };
 }

@@ -38,44 +38,47 @@ void FillStore(const placement::StoreStatus& status, std::uint64_t now_ms, metap
   out->set_address(status.info.address);
   out->set_peer_address(status.info.address);
   out->set_version(status.info.version);
-  out->set_status_address(status.news.status_address);
-  // A store that is silent is still a member: clients find out by themselves whether it answers.
+  out->set_status_address(status.heartbeat.status_address);
+  // A disconnected store is still reported as up. Clients detect unreachable stores themselves.
   ToProto(status.state, out);
-  if (!status.news.zone.empty()) {
+  if (!status.heartbeat.zone.empty()) {
     metapb::StoreLabel* zone = out->add_labels();
     zone->set_key("zone");
-    zone->set_value(status.news.zone);
+    zone->set_value(status.heartbeat.zone);
   }
-  if (status.silent_for) {
+  if (status.heartbeat_age) {
     const auto now = std::chrono::milliseconds(now_ms);
-    out->set_last_heartbeat((now - *status.silent_for).count());
+    out->set_last_heartbeat((now - *status.heartbeat_age).count());
   }
 }
 
-template <class Answer>
-void FillRoute(const Route& route, Answer* out) {
+template <class Response>
+void FillRoute(const Route& route, Response* out) {
   ToProto(route.region, out->mutable_region());
   if (route.leader) ToProto(*route.leader, out->mutable_leader());
 }
 
-// Absent when nothing is known: clients ask again.
-void AnswerRoute(const std::optional<Route>& route, pdpb::GetRegionResponse* response) {
+// Leaves the response empty if the route is unknown, which makes clients retry.
+void FillRouteIfKnown(const std::optional<Route>& route, pdpb::GetRegionResponse* response) {
   if (route) FillRoute(*route, response);
 }
 
 Status CheckRange(const std::string& start, const std::string& end) {
   if (end.empty() || start <= end) return {};
-  return Status(Code::kInvalidArgument, "the range ends before it starts");
+  return Status(Code::kInvalidArgument, "the range's end key is less than its start key");
 }
 
-std::size_t Limit(std::int32_t asked) { return asked > 0 ? static_cast<std::size_t>(asked) : 0; }
+// Returns zero for no limit.
+std::size_t ToScanLimit(std::int32_t requested) {
+  return requested > 0 ? static_cast<std::size_t>(requested) : 0;
+}
 
 void ScanRegions(const Placement& placement, const pdpb::ScanRegionsRequest& request,
                  pdpb::ScanRegionsResponse* response, Done done) {
   Status status = CheckRange(request.start_key(), request.end_key());
   if (!status.ok()) return done(std::move(status));
   for (const Route& route : placement.regions().ScanRoutes(request.start_key(), request.end_key(),
-                                                           Limit(request.limit()))) {
+                                                           ToScanLimit(request.limit()))) {
     pdpb::Region* region = response->add_regions();
     FillRoute(route, region);
     *response->add_region_metas() = region->region();
@@ -84,7 +87,7 @@ void ScanRegions(const Placement& placement, const pdpb::ScanRegionsRequest& req
   done();
 }
 
-// Whether `routes`, which are in order and meet the range, leave no key of it out.
+// Returns whether `routes`, which are sorted and overlap the range, cover it without a gap.
 bool CoversRange(const std::vector<Route>& routes, std::string_view start, std::string_view end) {
   std::string_view covered = start;
   for (const Route& route : routes) {
@@ -97,18 +100,20 @@ bool CoversRange(const std::vector<Route>& routes, std::string_view start, std::
 
 void BatchScanRegions(const Placement& placement, const pdpb::BatchScanRegionsRequest& request,
                       pdpb::BatchScanRegionsResponse* response, Done done) {
-  const std::size_t limit = Limit(request.limit());
+  const std::size_t limit = ToScanLimit(request.limit());
   // Ranges may overlap, so a small request can name all regions many times.
   constexpr std::size_t kMaxBytes = std::size_t{128} << 20;
   constexpr std::size_t kRouteBytes = 512;  // A route in the response, without its keys.
   std::size_t bytes = 0;
-  std::uint64_t last = 0;  // A region that two ranges meet is given once.
+  // The id of the last region added. A region that overlaps two consecutive ranges is returned
+  // once.
+  std::uint64_t last = 0;
   for (const pdpb::KeyRange& range : request.ranges()) {
     Status status = CheckRange(range.start_key(), range.end_key());
     if (!status.ok()) return done(std::move(status));
     const auto found = static_cast<std::size_t>(response->regions_size());
     if (limit != 0 && found >= limit) break;
-    // One more, as the first may be the last one's.
+    // Scan one extra route, because the first may repeat the last region of the previous range.
     const std::size_t wanted = limit == 0 ? 0 : limit - found + 1;
     const std::vector<Route> routes =
         placement.regions().ScanRoutes(range.start_key(), range.end_key(), wanted);
@@ -117,7 +122,7 @@ void BatchScanRegions(const Placement& placement, const pdpb::BatchScanRegionsRe
       response->clear_regions();
       pdpb::Error* error = response->mutable_header()->mutable_error();
       error->set_type(pdpb::REGIONS_NOT_CONTAIN_ALL_KEY_RANGE);
-      error->set_message("the regions known do not hold the whole range");
+      error->set_message("the known regions do not cover the whole key range");
       return done();
     }
     for (const Route& route : routes) {
@@ -139,13 +144,14 @@ void BatchScanRegions(const Placement& placement, const pdpb::BatchScanRegionsRe
 
 void GetMembers(const Placement& placement, const std::string& scheme,
                 pdpb::GetMembersResponse* response) {
-  // Clients look the leader up among the members by comparing all that is said of it.
+  // Clients find the leader among the members by comparing all fields, so both must be filled
+  // identically.
   for (const placement::Member& member : placement.members()) {
     FillMember(member, scheme, response->add_members());
   }
   const std::optional<placement::Member> leader = placement.Leader();
   if (!leader) {
-    // Clients in Rust and Python end with a panic where they find neither a leader nor an error.
+    // The Rust and Python clients panic if a response has neither a leader nor an error.
     return SetHeaderError(pdpb::UNKNOWN, std::string(placement.NotLeader().message()), response);
   }
   FillMember(*leader, scheme, response->mutable_leader());
@@ -198,7 +204,7 @@ void PlacementService::RegisterMembers(Methods* methods) {
             static_cast<std::uint32_t>(placement_.replicas()));
         done();
       });
-  // A cluster of ours is complete from its first moment on.
+  // A Rutile cluster is bootstrapped from the moment it is created.
   HandlePlacementCall<pdpb::IsBootstrappedRequest, pdpb::IsBootstrappedResponse>(
       methods, cluster, service + "IsBootstrapped", [](const auto&, auto* response, Done done) {
         response->set_bootstrapped(true);
@@ -250,21 +256,21 @@ void PlacementService::RegisterStores(Methods* methods) {
   HandlePlacementCall<pdpb::GetStoreRequest, pdpb::GetStoreResponse>(
       methods, cluster, service + "GetStore",
       [this](const pdpb::GetStoreRequest& request, auto* response, Done done) {
-        for (const placement::StoreStatus& store : placement_.Stores(/*with_gone=*/true)) {
+        for (const placement::StoreStatus& store : placement_.Stores(/*with_tombstones=*/true)) {
           if (store.info.id.value() != request.store_id()) continue;
           FillStore(store, clock_.WallMillis(), response->mutable_store());
           return done();
         }
-        // Clients know by these words that the store is gone. A status, since some take an answer
-        // without a store for a broken one.
+        // Clients recognize a removed store by this message. It is a gRPC error, because some
+        // clients treat a response without a store as malformed.
         done(Status(Code::kNotFound,
                     fmt::format("invalid store ID {}, not found", request.store_id())));
       });
   HandlePlacementCall<pdpb::GetAllStoresRequest, pdpb::GetAllStoresResponse>(
       methods, cluster, service + "GetAllStores",
       [this](const pdpb::GetAllStoresRequest& request, auto* response, Done done) {
-        const bool with_gone = !request.exclude_tombstone_stores();
-        for (const placement::StoreStatus& store : placement_.Stores(with_gone)) {
+        const bool with_tombstones = !request.exclude_tombstone_stores();
+        for (const placement::StoreStatus& store : placement_.Stores(with_tombstones)) {
           FillStore(store, clock_.WallMillis(), response->add_stores());
         }
         done();
@@ -277,19 +283,19 @@ void PlacementService::RegisterRoutes(Methods* methods) {
   HandlePlacementCall<pdpb::GetRegionRequest, pdpb::GetRegionResponse>(
       methods, cluster, service + "GetRegion",
       [this](const pdpb::GetRegionRequest& request, auto* response, Done done) {
-        AnswerRoute(placement_.regions().FindRoute(request.region_key()), response);
+        FillRouteIfKnown(placement_.regions().FindRoute(request.region_key()), response);
         done();
       });
   HandlePlacementCall<pdpb::GetRegionRequest, pdpb::GetRegionResponse>(
       methods, cluster, service + "GetPrevRegion",
       [this](const pdpb::GetRegionRequest& request, auto* response, Done done) {
-        AnswerRoute(placement_.regions().FindRouteBefore(request.region_key()), response);
+        FillRouteIfKnown(placement_.regions().FindRouteBefore(request.region_key()), response);
         done();
       });
   HandlePlacementCall<pdpb::GetRegionByIDRequest, pdpb::GetRegionResponse>(
       methods, cluster, service + "GetRegionByID",
       [this](const pdpb::GetRegionByIDRequest& request, auto* response, Done done) {
-        AnswerRoute(placement_.regions().FindRoute(RegionId(request.region_id())), response);
+        FillRouteIfKnown(placement_.regions().FindRoute(RegionId(request.region_id())), response);
         done();
       });
   methods->HandleStream<pdpb::QueryRegionRequest>(

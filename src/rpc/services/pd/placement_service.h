@@ -6,18 +6,20 @@
 
 namespace rutile::rpc {
 
-// The calls of placement's protocol (PD's) that clients make: members, timestamps, ids, stores,
-// routes, safe points, and the corners of neighbouring services that they also use (keyspaces,
-// etcd's keys and members).
+// Serves the client-facing calls of PD's protocol: members, TSO, ids, stores, regions and safe
+// points. It also registers the related services that clients use at PD's address: keyspaces,
+// MetaStorage and the etcd API.
 //
-// Every member answers everything but calls for timestamps, which only the leader can give: another
-// one answers UNAVAILABLE with the words "not leader", upon which clients look for the leader. The
-// calls by which a store of another make would join (PutStore, heartbeats, splits) are not served:
-// our nodes report by a way of their own.
+// Any member serves every call except TSO requests. A follower answers those with UNAVAILABLE and
+// the words "not leader", which makes clients look for the leader. The calls that a TiKV store
+// would make (PutStore, heartbeats, splits) are not supported, because Rutile's nodes use their own
+// protocol.
+//
+// The handlers are thread-safe.
 class PlacementService {
  public:
-  // Both outlive the service.
-  // `scheme`: of the members' URLs; "https" where connections are encrypted.
+  // `placement` and `clock` outlive the service. `scheme` is the scheme of the members' URLs,
+  // "https" with TLS.
   PlacementService(placement::Placement& placement, const Clock& clock, std::string scheme = "http")
       : placement_(placement), clock_(clock), scheme_(std::move(scheme)) {}
 

@@ -37,18 +37,18 @@ class PlacementServiceTest : public ::testing::Test {
 };
 OneNode* PlacementServiceTest::rig_ = nullptr;
 
-TEST_F(PlacementServiceTest, TheLeaderIsAMemberFieldForField) {
-  const auto answer = Call<pdpb::GetMembersResponse, pdpb::GetMembersRequest>("GetMembers");
-  ASSERT_THAT(answer.members(), SizeIs(1));
-  const pdpb::Member& member = answer.members(0);
+TEST_F(PlacementServiceTest, TheLeaderEqualsAMemberInEveryField) {
+  const auto response = Call<pdpb::GetMembersResponse, pdpb::GetMembersRequest>("GetMembers");
+  ASSERT_THAT(response.members(), SizeIs(1));
+  const pdpb::Member& member = response.members(0);
   EXPECT_EQ(member.name(), "n1");
   EXPECT_NE(member.member_id(), 0u);
   EXPECT_THAT(member.client_urls(), ElementsAre("http://127.0.0.1:20160"));
-  EXPECT_EQ(answer.leader().SerializeAsString(), member.SerializeAsString());
-  EXPECT_EQ(answer.etcd_leader().SerializeAsString(), member.SerializeAsString());
+  EXPECT_EQ(response.leader().SerializeAsString(), member.SerializeAsString());
+  EXPECT_EQ(response.etcd_leader().SerializeAsString(), member.SerializeAsString());
 }
 
-TEST_F(PlacementServiceTest, TheClusterIsCompleteFromTheBeginning) {
+TEST_F(PlacementServiceTest, TheClusterIsAlreadyBootstrapped) {
   EXPECT_THAT((Call<pdpb::GetClusterInfoResponse, pdpb::GetClusterInfoRequest>("GetClusterInfo"))
                   .servicemodes(),
               ElementsAre(pdpb::PD_SVC_MODE));
@@ -60,18 +60,18 @@ TEST_F(PlacementServiceTest, TheClusterIsCompleteFromTheBeginning) {
   const auto config =
       Call<pdpb::GetClusterConfigResponse, pdpb::GetClusterConfigRequest>("GetClusterConfig");
   EXPECT_EQ(config.cluster().id(), rig_->node.placement().cluster().value());
-  EXPECT_EQ(config.cluster().max_peer_count(), 3u);  // As soon as there are nodes for them.
+  EXPECT_EQ(config.cluster().max_peer_count(), 3u);  // The target, even with one node.
 }
 
-TEST_F(PlacementServiceTest, AnotherClustersRequestIsRefused) {
+TEST_F(PlacementServiceTest, ARequestForAnotherClusterIsRejected) {
   const std::uint64_t ours = rig_->node.placement().cluster().value();
   pdpb::GetRegionRequest request;
   request.mutable_header()->set_cluster_id(ours);
   EXPECT_TRUE((Call<pdpb::GetRegionResponse>("GetRegion", request)).has_region());
   request.mutable_header()->set_cluster_id(ours + 1);
-  const Status refusal = Refusal<pdpb::GetRegionResponse>("GetRegion", request);
-  EXPECT_EQ(refusal.code(), Code::kFailedPrecondition);
-  EXPECT_THAT(std::string(refusal.message()),
+  const Status rejection = Refusal<pdpb::GetRegionResponse>("GetRegion", request);
+  EXPECT_EQ(rejection.code(), Code::kFailedPrecondition);
+  EXPECT_THAT(std::string(rejection.message()),
               HasSubstr("mismatch cluster id, need " + std::to_string(ours) + " but got " +
                         std::to_string(ours + 1)));
 }
@@ -100,22 +100,22 @@ TEST_F(PlacementServiceTest, RoutesByKeyAndById) {
   }
 }
 
-TEST_F(PlacementServiceTest, WhatIsNotKnownIsAbsent) {
+TEST_F(PlacementServiceTest, AnUnknownRegionGivesAnEmptyResponse) {
   pdpb::GetRegionByIDRequest by_id;
   by_id.set_region_id(999);
   const auto unknown = Call<pdpb::GetRegionResponse>("GetRegionByID", by_id);
   EXPECT_FALSE(unknown.has_region());
   EXPECT_FALSE(unknown.has_leader());
-  // Nothing lies before the first region.
+  // The first region has no previous region.
   pdpb::GetRegionRequest by_key;
   by_key.set_region_key("k");
   EXPECT_FALSE((Call<pdpb::GetRegionResponse>("GetPrevRegion", by_key)).has_region());
-  // Placement's own group is not a place for keys.
+  // Placement's own Raft group is not a data region.
   by_id.set_region_id(store::kPlacementRegion.value());
   EXPECT_FALSE((Call<pdpb::GetRegionResponse>("GetRegionByID", by_id)).has_region());
 }
 
-// As clients do that were built since 2026: they find regions by this call alone.
+// Clients built since 2026 find regions only through QueryRegion.
 TEST_F(PlacementServiceTest, ManyRoutesAreFoundInOneMessage) {
   const auto one = Call<pdpb::GetRegionResponse, pdpb::GetRegionRequest>("GetRegion");
   const std::uint64_t id = one.region().id();
@@ -124,7 +124,7 @@ TEST_F(PlacementServiceTest, ManyRoutesAreFoundInOneMessage) {
   request.mutable_header()->set_cluster_id(rig_->node.placement().cluster().value());
   request.set_need_buckets(true);
   for (const char* key : {"", "k", "\xff"}) request.add_keys(key);
-  request.add_prev_keys("k");  // Nothing lies before the first region.
+  request.add_prev_keys("k");  // The first region has no previous region.
   request.add_ids(id);
   request.add_ids(999);
   stream.Send(request);
@@ -135,7 +135,7 @@ TEST_F(PlacementServiceTest, ManyRoutesAreFoundInOneMessage) {
   ASSERT_THAT(all.regions_by_id(), SizeIs(1));
   ExpectTheRegion(all.regions_by_id().at(id).region(), all.regions_by_id().at(id).leader());
 
-  // Messages are answered one by one, and the last one before the end.
+  // Each request gets its own response, and the last one is sent before the stream ends.
   pdpb::QueryRegionRequest by_id;
   by_id.add_ids(id);
   stream.Send(by_id);
@@ -146,7 +146,7 @@ TEST_F(PlacementServiceTest, ManyRoutesAreFoundInOneMessage) {
   EXPECT_TRUE(stream.TakeEnd().ok());
 }
 
-TEST_F(PlacementServiceTest, AStreamOfRoutesForAnotherClusterEnds) {
+TEST_F(PlacementServiceTest, AQueryRegionStreamForAnotherClusterEnds) {
   StreamClient<pdpb::QueryRegionResponse> stream(*rig_->server.channel, "/pdpb.PD/QueryRegion");
   pdpb::QueryRegionRequest request;
   request.mutable_header()->set_cluster_id(rig_->node.placement().cluster().value() + 1);
@@ -154,14 +154,14 @@ TEST_F(PlacementServiceTest, AStreamOfRoutesForAnotherClusterEnds) {
   EXPECT_THAT(std::string(stream.TakeEnd().message()), HasSubstr("mismatch cluster id"));
 }
 
-// client-go asks at each start for settings of resource control, and waits for an answer.
-TEST_F(PlacementServiceTest, ValuesAreFoundInTheWordsOfMetaStorage) {
+// At every start, client-go requests the resource control settings and waits for the response.
+TEST_F(PlacementServiceTest, EtcdKeysAreReadableThroughMetaStorage) {
   for (const char* key : {"meta/a", "meta/b", "meta/c"}) {
     etcdserverpb::PutRequest put;
     put.set_key(key);
     put.set_value(std::string("value of ") + key);
-    etcdserverpb::PutResponse answer;
-    ASSERT_TRUE(CallAndWait(*rig_->server.channel, "/etcdserverpb.KV/Put", put, &answer).ok());
+    etcdserverpb::PutResponse response;
+    ASSERT_TRUE(CallAndWait(*rig_->server.channel, "/etcdserverpb.KV/Put", put, &response).ok());
   }
   const auto get = [](const char* key, const char* end, std::int64_t limit) {
     meta_storagepb::GetRequest request;
@@ -187,19 +187,19 @@ TEST_F(PlacementServiceTest, ScansAnswerForOldAndNewClients) {
   request.set_start_key("a");
   request.set_end_key("b");
   request.set_limit(10);
-  const auto answer = Call<pdpb::ScanRegionsResponse>("ScanRegions", request);
-  ASSERT_THAT(answer.regions(), SizeIs(1));
-  ExpectTheRegion(answer.regions(0).region(), answer.regions(0).leader());
-  ASSERT_THAT(answer.region_metas(), SizeIs(1));
-  ASSERT_THAT(answer.leaders(), SizeIs(1));
-  ExpectTheRegion(answer.region_metas(0), answer.leaders(0));
+  const auto response = Call<pdpb::ScanRegionsResponse>("ScanRegions", request);
+  ASSERT_THAT(response.regions(), SizeIs(1));
+  ExpectTheRegion(response.regions(0).region(), response.regions(0).leader());
+  ASSERT_THAT(response.region_metas(), SizeIs(1));
+  ASSERT_THAT(response.leaders(), SizeIs(1));
+  ExpectTheRegion(response.region_metas(0), response.leaders(0));
 
   request.set_start_key("c");
   EXPECT_EQ(Refusal<pdpb::ScanRegionsResponse>("ScanRegions", request).code(),
             Code::kInvalidArgument);
 }
 
-TEST_F(PlacementServiceTest, ARegionThatTwoRangesMeetIsGivenOnce) {
+TEST_F(PlacementServiceTest, ARegionThatOverlapsTwoRangesIsReturnedOnce) {
   pdpb::BatchScanRegionsRequest request;
   for (const auto& [start, end] :
        std::vector<std::pair<std::string, std::string>>{{"a", "b"}, {"c", "d"}, {"e", ""}}) {
@@ -210,16 +210,16 @@ TEST_F(PlacementServiceTest, ARegionThatTwoRangesMeetIsGivenOnce) {
   request.set_contain_all_key_range(true);
   for (const int limit : {0, 1, 2, 10}) {
     request.set_limit(limit);
-    const auto answer = Call<pdpb::BatchScanRegionsResponse>("BatchScanRegions", request);
-    ASSERT_THAT(answer.regions(), SizeIs(1)) << limit;
-    EXPECT_FALSE(answer.header().has_error()) << answer.header().error().message();
+    const auto response = Call<pdpb::BatchScanRegionsResponse>("BatchScanRegions", request);
+    ASSERT_THAT(response.regions(), SizeIs(1)) << limit;
+    EXPECT_FALSE(response.header().has_error()) << response.header().error().message();
   }
   request.mutable_ranges(0)->set_end_key("A");
   EXPECT_EQ(Refusal<pdpb::BatchScanRegionsResponse>("BatchScanRegions", request).code(),
             Code::kInvalidArgument);
 }
 
-TEST_F(PlacementServiceTest, StoresCanBeDialled) {
+TEST_F(PlacementServiceTest, StoresReportTheirAddressAndState) {
   const auto all = Call<pdpb::GetAllStoresResponse, pdpb::GetAllStoresRequest>("GetAllStores");
   ASSERT_THAT(all.stores(), SizeIs(1));
   pdpb::GetStoreRequest request;
@@ -230,19 +230,19 @@ TEST_F(PlacementServiceTest, StoresCanBeDialled) {
   EXPECT_EQ(store.state(), metapb::Up);
   EXPECT_EQ(store.node_state(), metapb::Serving);
   EXPECT_EQ(store.version(), node::kReportedVersion);
-  // It has reported: within the test's time, and not in some other unit.
+  // The last heartbeat is recent and is given in nanoseconds.
   const auto now_ns = static_cast<std::int64_t>(rig_->node.clock().WallMillis()) * 1'000'000;
   EXPECT_NEAR(static_cast<double>(store.last_heartbeat()), static_cast<double>(now_ns), 600e9);
 }
 
-TEST_F(PlacementServiceTest, AnUnknownStoreIsSaidInTheWordsThatClientsKnow) {
+TEST_F(PlacementServiceTest, AnUnknownStoreHasTheErrorThatClientsMatch) {
   pdpb::GetStoreRequest request;
   request.set_store_id(77);
   EXPECT_THAT(std::string(Refusal<pdpb::GetStoreResponse>("GetStore", request).message()),
               HasSubstr("invalid store ID 77, not found"));
 }
 
-TEST_F(PlacementServiceTest, IdsAreGivenOnceAndTheLastIsNamed) {
+TEST_F(PlacementServiceTest, AllocIdReturnsTheLastOfUniqueIds) {
   pdpb::AllocIDRequest request;
   const std::uint64_t first = Call<pdpb::AllocIDResponse>("AllocID", request).id();
   request.set_count(10);
@@ -253,18 +253,19 @@ TEST_F(PlacementServiceTest, IdsAreGivenOnceAndTheLastIsNamed) {
   EXPECT_EQ(Call<pdpb::AllocIDResponse>("AllocID", request).id(), first + 11);
 }
 
-TEST_F(PlacementServiceTest, TimestampsGrowOverStreams) {
+TEST_F(PlacementServiceTest, TimestampsIncreaseAcrossStreams) {
   std::uint64_t last = 0;
   for (int stream = 0; stream < 2; ++stream) {
     TsoClient client(*rig_->server.channel);
     const std::vector<std::uint32_t> counts = {1, 1, 10, 1000, 1};
     for (const std::uint32_t count : counts) client.Ask(count);
     for (const std::uint32_t count : counts) {
-      const pdpb::TsoResponse answer = client.Take();
-      EXPECT_EQ(answer.header().cluster_id(), rig_->node.placement().cluster().value());
-      EXPECT_EQ(answer.count(), count);
-      const std::uint64_t end = (static_cast<std::uint64_t>(answer.timestamp().physical()) << 18) +
-                                static_cast<std::uint64_t>(answer.timestamp().logical());
+      const pdpb::TsoResponse response = client.Take();
+      EXPECT_EQ(response.header().cluster_id(), rig_->node.placement().cluster().value());
+      EXPECT_EQ(response.count(), count);
+      const std::uint64_t end =
+          (static_cast<std::uint64_t>(response.timestamp().physical()) << 18) +
+          static_cast<std::uint64_t>(response.timestamp().logical());
       EXPECT_GT(end - count + 1, last);
       last = end;
     }
@@ -283,7 +284,7 @@ TEST_F(PlacementServiceTest, ARequestForNoTimestampEndsTheStream) {
   EXPECT_EQ(client.TakeEnd().code(), Code::kInvalidArgument);
 }
 
-// One of three members runs, so nobody leads.
+// Only one of three members runs, so there is no leader.
 TEST(PlacementWithoutLeader, AnswersWhatItKnowsAndNamesNoLeader) {
   const auto spec = node::ClusterSpec::Parse("n1=a:1,n2=b:1,n3=c:1", "t").value();
   LocalNet net;
@@ -318,7 +319,7 @@ TEST(PlacementWithoutLeader, AnswersWhatItKnowsAndNamesNoLeader) {
                                                                  pdpb::GetGCSafePointRequest()));
 }
 
-TEST(PlacementFollower, ServesReadsThatAreNeverStaleAndSendsWritersOn) {
+TEST(PlacementFollower, ServesLinearizableReadsAndRedirectsTsoRequests) {
   const auto spec = node::ClusterSpec::Parse("n1=a:1,n2=b:1", "t").value();
   LocalNet net;
   TestNode one(spec, "n1", net);
@@ -350,8 +351,9 @@ TEST(PlacementFollower, ServesReadsThatAreNeverStaleAndSendsWritersOn) {
   }
 }
 
-// Each grants timestamps above the last one's bound, which is ahead of the time then.
-TEST(PlacementTime, DoesNotLeapWhereLeadersFollowEachOtherAtOnce) {
+// Each new leader allocates timestamps above its predecessor's bound, which is ahead of the wall
+// clock.
+TEST(PlacementTime, DoesNotJumpAheadAfterRapidLeaderChanges) {
   const auto spec = node::ClusterSpec::Parse("n1=a:1,n2=b:1", "t").value();
   LocalNet net;
   TestNode one(spec, "n1", net);
@@ -359,7 +361,7 @@ TEST(PlacementTime, DoesNotLeapWhereLeadersFollowEachOtherAtOnce) {
   one.AwaitLeaders();
   two.AwaitLeaders();
   const auto lead = [](TestNode& next, TestNode& last) {
-    const PeerId peer = next.node().store().Gate(store::kPlacementRegion)->self;
+    const PeerId peer = next.node().store().GetLeaseState(store::kPlacementRegion)->self;
     Inbox<bool> granted;
     do {
       last.node().store().TransferLeadership(store::kPlacementRegion, peer);

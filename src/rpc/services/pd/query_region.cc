@@ -13,7 +13,8 @@ namespace {
 using placement::Placement;
 using placement::Route;
 
-// Adds the region once, however many look-ups lead to it. Returns its id, 0 for none.
+// Adds the region to the response unless it is already there. Returns its id, or 0 if there is no
+// route.
 std::uint64_t AddRegion(const std::optional<Route>& route, pdpb::QueryRegionResponse* response) {
   if (!route) return 0;
   const std::uint64_t id = route->region.id.value();
@@ -25,8 +26,8 @@ std::uint64_t AddRegion(const std::optional<Route>& route, pdpb::QueryRegionResp
   return id;
 }
 
-pdpb::QueryRegionResponse Answer(const Placement& placement,
-                                 const pdpb::QueryRegionRequest& request) {
+pdpb::QueryRegionResponse LookUpRegions(const Placement& placement,
+                                        const pdpb::QueryRegionRequest& request) {
   pdpb::QueryRegionResponse response;
   response.mutable_header()->set_cluster_id(placement.cluster().value());
   for (const std::string& key : request.keys()) {
@@ -49,7 +50,7 @@ class QueryRegionStream final : public transport::TypedStreamHandler<pdpb::Query
   void OnTyped(const pdpb::QueryRegionRequest& request) override {
     Status status = CheckCluster(request.header().cluster_id(), placement_.cluster());
     if (!status.ok()) return sender_->Finish(std::move(status));
-    sender_->Send(Answer(placement_, request));
+    sender_->Send(LookUpRegions(placement_, request));
   }
   void OnHalfClosed() override { sender_->Finish(Status()); }
   void OnClosed(const Status& /*status*/) override {}

@@ -7,9 +7,9 @@
 
 namespace rutile::rpc {
 
-// The handler of one QueryRegion stream: an answer for each message, in their order, with the
-// regions of all keys and ids that it asks for. Any member answers, from the routes that it knows.
-// `placement` outlives the handler.
+// Returns the handler of one QueryRegion stream. It answers each request in order, with the regions
+// of all its keys and ids. Any member serves it from the routes that it knows. `placement` outlives
+// the handler.
 std::unique_ptr<transport::StreamHandler> NewQueryRegionStream(
     const placement::Placement& placement, std::shared_ptr<transport::StreamSender> sender);
 

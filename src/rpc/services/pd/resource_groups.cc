@@ -29,18 +29,20 @@ void DescribeDefaultGroup(groups::ResourceGroup* group) {
   SetNoLimits(group->mutable_r_u_settings()->mutable_r_u());
 }
 
+// The handler of one AcquireTokenBuckets stream. It grants all requested tokens.
 class TokenStream final : public transport::TypedStreamHandler<groups::TokenBucketsRequest> {
  public:
   explicit TokenStream(std::shared_ptr<transport::StreamSender> sender)
       : sender_(std::move(sender)) {}
 
-  void OnTyped(const groups::TokenBucketsRequest& all) override {
+  void OnTyped(const groups::TokenBucketsRequest& batch) override {
     groups::TokenBucketsResponse response;
-    for (const groups::TokenBucketRequest& request : all.requests()) {
-      groups::TokenBucketResponse* answer = response.add_responses();
-      answer->set_resource_group_name(request.resource_group_name());
+    for (const groups::TokenBucketRequest& request : batch.requests()) {
+      groups::TokenBucketResponse* group_response = response.add_responses();
+      group_response->set_resource_group_name(request.resource_group_name());
       for (const groups::RequestUnitItem& item : request.ru_items().request_r_u()) {
-        groups::TokenBucket* granted = answer->add_granted_r_u_tokens()->mutable_granted_tokens();
+        groups::TokenBucket* granted =
+            group_response->add_granted_r_u_tokens()->mutable_granted_tokens();
         SetNoLimits(granted);
         granted->set_tokens(item.value());
       }
@@ -72,7 +74,7 @@ void RegisterResourceGroups(Methods* methods, UnsupportedCalls* unsupported) {
         DescribeDefaultGroup(response->add_groups());
         done();
       });
-  const auto refuse = [unsupported](const std::string& method) {
+  const auto reject = [unsupported](const std::string& method) {
     return [unsupported, method](const auto&, auto* response, Done done) {
       if (unsupported != nullptr) unsupported->Record(UnsupportedCalls::Protocol::kGrpc, method);
       response->mutable_error()->set_message(kOnlyDefault);
@@ -81,10 +83,10 @@ void RegisterResourceGroups(Methods* methods, UnsupportedCalls* unsupported) {
   };
   for (const char* call : {"AddResourceGroup", "ModifyResourceGroup"}) {
     methods->Handle<groups::PutResourceGroupRequest, groups::PutResourceGroupResponse>(
-        service + call, refuse(service + call));
+        service + call, reject(service + call));
   }
   methods->Handle<groups::DeleteResourceGroupRequest, groups::DeleteResourceGroupResponse>(
-      service + "DeleteResourceGroup", refuse(service + "DeleteResourceGroup"));
+      service + "DeleteResourceGroup", reject(service + "DeleteResourceGroup"));
   methods->HandleStream<groups::TokenBucketsRequest>(
       service + "AcquireTokenBuckets",
       [](const std::string& /*peer*/, std::shared_ptr<transport::StreamSender> sender) {

@@ -5,9 +5,9 @@
 
 namespace rutile::rpc {
 
-// Resource groups, without which TiDB runs no statement. There is one, `default`, and it has no
-// limits: whoever asks gets what he asks for, from any node. Changes are refused.
-// Attempts to change groups are recorded in `unsupported`, which may be null.
+// Registers the ResourceManager service, without which TiDB runs no statement. There is only the
+// group `default`, and it has no limits: any node grants every token request in full. Attempts to
+// change groups are rejected and recorded in `unsupported`, which may be null.
 void RegisterResourceGroups(Methods* methods, UnsupportedCalls* unsupported = nullptr);
 
 }  // namespace rutile::rpc

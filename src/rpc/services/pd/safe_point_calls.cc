@@ -24,32 +24,33 @@ using placement::State;
 using View = std::shared_ptr<const State>;
 
 constexpr std::uint32_t kNoKeyspace = 0xFFFF'FFFF;
-// Where the external timestamp is, as decimal text among the values.
+// The etcd key that holds the external timestamp as a decimal string.
 constexpr char kExternalTimestampKey[] = "/rutile/external_timestamp";
 
 std::uint64_t NumberAt(const State& state, const std::string& key) {
-  const auto found = state.values.find(key);
-  return found == state.values.end() ? 0 : NumberOf(found->second);
+  const auto found = state.etcd.find(key);
+  return found == state.etcd.end() ? 0 : ParseUintOrZero(found->second);
 }
 
-// A need lasts at least as long as was asked for, though only seconds are stored.
+// Returns the expiry time in seconds. It rounds up, so that a barrier lasts at least as long as
+// requested.
 std::uint64_t ExpiryAfter(std::int64_t ttl_seconds, std::uint64_t now_ms) {
   if (ttl_seconds <= 0) return 0;
   if (ttl_seconds == std::numeric_limits<std::int64_t>::max()) return ServiceSafePoint::kNever;
   return (now_ms + 999) / 1000 + static_cast<std::uint64_t>(ttl_seconds);
 }
 
-// In whole seconds, and no more than there are.
-std::int64_t TimeLeft(const ServiceSafePoint& point, std::uint64_t now_ms) {
+// Returns the remaining TTL, rounded down to whole seconds.
+std::int64_t SecondsLeft(const ServiceSafePoint& point, std::uint64_t now_ms) {
   if (point.expires_at == ServiceSafePoint::kNever) return std::numeric_limits<std::int64_t>::max();
   const std::uint64_t now_seconds = (now_ms + 999) / 1000;
   return static_cast<std::int64_t>(point.expires_at - std::min(point.expires_at, now_seconds));
 }
 
-// What PD refuses it tells in the header, in words that programs may look for. What it could not do
-// now is an error of the call.
+// Completes the call with an error. As in PD, a rejection goes into the header, where clients may
+// match its message, and a transient failure becomes a gRPC error.
 template <class Response>
-void RefuseInHeader(const Status& why, Response* response, Done& done) {
+void RejectInHeader(const Status& why, Response* response, Done& done) {
   if (why.code() == Code::kUnavailable || why.code() == Code::kInternal) return done(why);
   SetHeaderError(pdpb::UNKNOWN, std::string(why.message()), response);
   done();
@@ -58,12 +59,13 @@ void RefuseInHeader(const Status& why, Response* response, Done& done) {
 void FillLowest(const std::string& service, const ServiceSafePoint& point, std::uint64_t now_ms,
                 pdpb::UpdateServiceGCSafePointResponse* response) {
   response->set_service_id(service);
-  response->set_ttl(TimeLeft(point, now_ms));
+  response->set_ttl(SecondsLeft(point, now_ms));
   response->set_min_safe_point(point.safe_point);
 }
 
-// The collector's own: it asks how far it may go, and clients are told that it will. Where it wants
-// to go back it hears how far it is.
+// Handles the service safe point "gc_worker", with which older GC workers advance the txn safe
+// point. The response tells the worker how far it may collect. A target below the current txn safe
+// point returns the current value.
 void UpdateWorkerSafePoint(Placement& placement, std::uint64_t now_ms,
                            const pdpb::UpdateServiceGCSafePointRequest& request,
                            pdpb::UpdateServiceGCSafePointResponse* response, Done done) {
@@ -111,7 +113,7 @@ void FillBarrier(const std::string& id, const ServiceSafePoint& point, std::uint
                  pdpb::GCBarrierInfo* out) {
   out->set_barrier_id(id);
   out->set_barrier_ts(point.safe_point);
-  out->set_ttl_seconds(TimeLeft(point, now_ms));
+  out->set_ttl_seconds(SecondsLeft(point, now_ms));
 }
 
 // All keyspaces without keyspace-level GC share this state.
@@ -145,11 +147,13 @@ bool HasOwnGcState(const State& state, const pdpb::KeyspaceScope& scope) {
   return keyspace != nullptr && placement::HasKeyspaceLevelGc(*keyspace);
 }
 
-// Whoever looks or has needs may name any keyspace that exists. A collector may not: it would take
-// versions from the others as well.
-enum class Scope { kAny, kCollector };
+// How a call uses the GC state. Any existing keyspace may be named to read the state or to change a
+// barrier. Advancing a safe point requires keyspace-level GC, because advancing the shared one
+// would also remove versions of other keyspaces.
+enum class GcAccess { kReadOrBarrier, kAdvance };
 
-Status CheckKeyspace(const State& state, const pdpb::KeyspaceScope& scope, Scope kind) {
+// Checks the scope of a request that uses the shared GC state.
+Status CheckKeyspace(const State& state, const pdpb::KeyspaceScope& scope, GcAccess kind) {
   constexpr std::uint32_t kIdBits = 0x00FF'FFFF;
   const bool is_named = scope.keyspace_case() == pdpb::KeyspaceScope::kKeyspaceId;
   const std::uint32_t id = is_named ? scope.keyspace_id() : kNoKeyspace;
@@ -159,29 +163,29 @@ Status CheckKeyspace(const State& state, const pdpb::KeyspaceScope& scope, Scope
     return Status(Code::kNotFound,
                   fmt::format("[PD:keyspace:ErrKeyspaceNotFound]keyspace {} does not exist", id));
   }
-  if (kind == Scope::kAny) return {};
+  if (kind == GcAccess::kReadOrBarrier) return {};
   return Status(Code::kInvalidArgument,
                 fmt::format("[PD:gc:ErrGCOnInvalidKeyspace]trying to manage GC in keyspace {} (id: "
                             "{}) where keyspace level GC is not enabled",
                             keyspace->name, id));
 }
 
-// Answers a request for a keyspace with keyspace-level GC. It may run more than once.
+// Handles a request for a keyspace with keyspace-level GC. It may run more than once.
 template <class Request, class Response>
 using KeyspaceHandler = Status (*)(const Request&, const State&, std::uint64_t now_ms, KeyspaceGc&,
                                    Response*);
 
 // Registers a call that names a keyspace. `in_keyspace` handles keyspaces with their own GC state,
-// and `answer` all others that exist.
+// and `handler` handles all other existing ones.
 template <class Request, class Response>
 void HandleScoped(Placement& placement, const Clock& clock, Methods* methods, std::string name,
-                  Scope kind, KeyspaceHandler<Request, Response> in_keyspace,
-                  std::function<void(const Request&, const State&, Response*, Done)> answer) {
+                  GcAccess kind, KeyspaceHandler<Request, Response> in_keyspace,
+                  std::function<void(const Request&, const State&, Response*, Done)> handler) {
   HandlePlacementCall<Request, Response>(
       methods, placement.cluster(), std::move(name),
-      [&placement, &clock, kind, in_keyspace, answer = std::move(answer)](
+      [&placement, &clock, kind, in_keyspace, handler = std::move(handler)](
           const Request& request, Response* response, Done done) {
-        placement.CurrentView([&placement, &clock, &request, response, kind, in_keyspace, answer,
+        placement.CurrentView([&placement, &clock, &request, response, kind, in_keyspace, handler,
                                done = std::move(done)](Result<View> view) mutable {
           if (!view.ok()) return done(view.status());
           if (HasOwnGcState(*view.value(), request.keyspace_scope())) {
@@ -192,22 +196,22 @@ void HandleScoped(Placement& placement, const Clock& clock, Methods* methods, st
                 },
                 [response, done = std::move(done)](const Status& status) mutable {
                   if (status.ok()) return done();
-                  RefuseInHeader(status, response, done);
+                  RejectInHeader(status, response, done);
                 });
           }
           const Status scope = CheckKeyspace(*view.value(), request.keyspace_scope(), kind);
-          if (!scope.ok()) return RefuseInHeader(scope, response, done);
-          answer(request, *view.value(), response, std::move(done));
+          if (!scope.ok()) return RejectInHeader(scope, response, done);
+          handler(request, *view.value(), response, std::move(done));
         });
       });
 }
 
-// One attempt to raise the external timestamp from what `state` has.
+// Makes one attempt to raise the external timestamp from its value in `state`.
 void RaiseExternalTimestamp(Placement& placement, std::uint64_t wanted, const State& state,
                             Done done) {
-  const auto found = state.values.find(kExternalTimestampKey);
-  const bool known = found != state.values.end();
-  if (known && NumberOf(found->second) > wanted) {
+  const auto found = state.etcd.find(kExternalTimestampKey);
+  const bool known = found != state.etcd.end();
+  if (known && ParseUintOrZero(found->second) > wanted) {
     return done(Status(Code::kInvalidArgument,
                        fmt::format("the external timestamp is at {} and cannot go back to {}",
                                    found->second, wanted)));
@@ -220,7 +224,7 @@ void RaiseExternalTimestamp(Placement& placement, std::uint64_t wanted, const St
         if (!result.ok()) return done(result.status());
         if (result.value() == "1") return done();
         done(Status(Code::kFailedPrecondition,
-                    "the external timestamp was set by somebody else at the same time; try again"));
+                    "the external timestamp was changed concurrently; try again"));
       });
 }
 
@@ -229,9 +233,10 @@ void SetExternalTimestamp(Placement& placement, std::uint64_t wanted, Done done)
                                        Result<placement::Timestamp> now) mutable {
     if (!now.ok()) return done(now.status());
     if (wanted == 0 || wanted > now.value().Compose()) {
-      return done(Status(Code::kInvalidArgument,
-                         fmt::format("the external timestamp {} is not one of the past; now is {}",
-                                     wanted, now.value().Compose())));
+      return done(
+          Status(Code::kInvalidArgument, fmt::format("the external timestamp {} must be greater "
+                                                     "than 0 and at most the current timestamp {}",
+                                                     wanted, now.value().Compose())));
     }
     placement.CurrentView([&placement, wanted, done = std::move(done)](Result<View> view) mutable {
       if (!view.ok()) return done(view.status());
@@ -252,7 +257,7 @@ Status CheckBarrierId(const std::string& id) {
                 "[PD:common:ErrInvalidArgument]a GC barrier needs a barrier ID");
 }
 
-Status BarrierTooLate(std::uint64_t wanted, std::uint64_t safe_point) {
+Status BarrierBehindError(std::uint64_t wanted, std::uint64_t safe_point) {
   return Status(Code::kInvalidArgument,
                 fmt::format("[PD:gc:ErrGCBarrierTSBehindTxnSafePoint]trying to set a GC barrier on "
                             "ts {} which is already behind the txn safe point {}",
@@ -260,17 +265,17 @@ Status BarrierTooLate(std::uint64_t wanted, std::uint64_t safe_point) {
 }
 
 Status CheckBarrier(const pdpb::SetGCBarrierRequest& request, std::uint64_t txn_safe_point) {
-  Status refusal = CheckBarrierId(request.barrier_id());
+  Status rejection = CheckBarrierId(request.barrier_id());
   if (request.ttl_seconds() <= 0) {
-    refusal = Status(
+    rejection = Status(
         Code::kInvalidArgument,
         fmt::format(
             "[PD:common:ErrInvalidArgument]a GC barrier needs a time to live, not {} seconds",
             request.ttl_seconds()));
-  } else if (refusal.ok() && request.barrier_ts() < txn_safe_point) {
-    refusal = BarrierTooLate(request.barrier_ts(), txn_safe_point);
+  } else if (rejection.ok() && request.barrier_ts() < txn_safe_point) {
+    rejection = BarrierBehindError(request.barrier_ts(), txn_safe_point);
   }
-  return refusal;
+  return rejection;
 }
 
 Status SetKeyspaceBarrier(const pdpb::SetGCBarrierRequest& request, const State& /*state*/,
@@ -280,7 +285,7 @@ Status SetKeyspaceBarrier(const pdpb::SetGCBarrierRequest& request, const State&
   constexpr std::size_t kMaxStateBytes = std::size_t{64} << 10;
   RUTILE_RETURN_IF_ERROR(CheckBarrier(request, gc.txn_safe_point));
   std::erase_if(gc.barriers,
-                [&](const auto& one) { return one.second.expires_at <= now_ms / 1000; });
+                [&](const auto& barrier) { return barrier.second.expires_at <= now_ms / 1000; });
   const ServiceSafePoint point = {.safe_point = request.barrier_ts(),
                                   .expires_at = ExpiryAfter(request.ttl_seconds(), now_ms)};
   gc.barriers[request.barrier_id()] = point;
@@ -305,8 +310,8 @@ Status DeleteKeyspaceBarrier(const pdpb::DeleteGCBarrierRequest& request, const 
 void SetBarrier(Placement& placement, std::uint64_t now_ms,
                 const pdpb::SetGCBarrierRequest& request, const State& state,
                 pdpb::SetGCBarrierResponse* response, Done done) {
-  const Status refusal = CheckBarrier(request, TxnSafePoint(state));
-  if (!refusal.ok()) return RefuseInHeader(refusal, response, done);
+  const Status rejection = CheckBarrier(request, TxnSafePoint(state));
+  if (!rejection.ok()) return RejectInHeader(rejection, response, done);
   const ServiceSafePoint point = {.safe_point = request.barrier_ts(),
                                   .expires_at = ExpiryAfter(request.ttl_seconds(), now_ms)};
   placement.Execute(
@@ -317,10 +322,11 @@ void SetBarrier(Placement& placement, std::uint64_t now_ms,
         if (!result.ok()) return done(result.status());
         const Result<LowestSafePoint> lowest = placement::DecodeLowestSafePoint(result.value());
         if (!lowest.ok()) return done(lowest.status());
-        // It is one of those that the lowest is of, if it was taken.
-        const std::uint64_t reached = lowest.value().point.safe_point;
-        if (point.safe_point < reached) {
-          return RefuseInHeader(BarrierTooLate(point.safe_point, reached), response, done);
+        // If the barrier was accepted, the minimum of all service safe points cannot be above it.
+        const std::uint64_t min_safe_point = lowest.value().point.safe_point;
+        if (point.safe_point < min_safe_point) {
+          return RejectInHeader(BarrierBehindError(point.safe_point, min_safe_point), response,
+                                done);
         }
         FillBarrier(id, point, now_ms, response->mutable_new_barrier_info());
         done();
@@ -330,8 +336,8 @@ void SetBarrier(Placement& placement, std::uint64_t now_ms,
 void DeleteBarrier(Placement& placement, std::uint64_t now_ms,
                    const pdpb::DeleteGCBarrierRequest& request, const State& state,
                    pdpb::DeleteGCBarrierResponse* response, Done done) {
-  const Status refusal = CheckBarrierId(request.barrier_id());
-  if (!refusal.ok()) return RefuseInHeader(refusal, response, done);
+  const Status rejection = CheckBarrierId(request.barrier_id());
+  if (!rejection.ok()) return RejectInHeader(rejection, response, done);
   const auto found = state.service_safe_points.find(request.barrier_id());
   if (found == state.service_safe_points.end()) return done();
   FillBarrier(found->first, found->second, now_ms, response->mutable_deleted_barrier_info());
@@ -345,12 +351,14 @@ void DeleteBarrier(Placement& placement, std::uint64_t now_ms,
 
 void RegisterBarriers(Placement& placement, const Clock& clock, Methods* methods) {
   HandleScoped<pdpb::SetGCBarrierRequest, pdpb::SetGCBarrierResponse>(
-      placement, clock, methods, "/pdpb.PD/SetGCBarrier", Scope::kAny, SetKeyspaceBarrier,
+      placement, clock, methods, "/pdpb.PD/SetGCBarrier", GcAccess::kReadOrBarrier,
+      SetKeyspaceBarrier,
       [&placement, &clock](const auto& request, const State& state, auto* response, Done done) {
         SetBarrier(placement, clock.WallMillis(), request, state, response, std::move(done));
       });
   HandleScoped<pdpb::DeleteGCBarrierRequest, pdpb::DeleteGCBarrierResponse>(
-      placement, clock, methods, "/pdpb.PD/DeleteGCBarrier", Scope::kAny, DeleteKeyspaceBarrier,
+      placement, clock, methods, "/pdpb.PD/DeleteGCBarrier", GcAccess::kReadOrBarrier,
+      DeleteKeyspaceBarrier,
       [&placement, &clock](const auto& request, const State& state, auto* response, Done done) {
         DeleteBarrier(placement, clock.WallMillis(), request, state, response, std::move(done));
       });
@@ -367,7 +375,8 @@ Status GetKeyspaceGcState(const pdpb::GetGCStateRequest& request, const State& /
 
 void RegisterGcStates(Placement& placement, const Clock& clock, Methods* methods) {
   HandleScoped<pdpb::GetGCStateRequest, pdpb::GetGCStateResponse>(
-      placement, clock, methods, "/pdpb.PD/GetGCState", Scope::kAny, GetKeyspaceGcState,
+      placement, clock, methods, "/pdpb.PD/GetGCState", GcAccess::kReadOrBarrier,
+      GetKeyspaceGcState,
       [&clock](const auto& request, const State& state, auto* response, Done done) {
         FillGcState(state, !request.exclude_gc_barriers(), clock.WallMillis(),
                     response->mutable_gc_state());
@@ -396,38 +405,40 @@ void RaiseGcSafePoint(Placement& placement, std::uint64_t target,
   placement.Execute(placement::RaiseGcSafePoint{target},
                     [done = std::move(done)](const Result<std::string>& result) mutable {
                       if (!result.ok()) return done(result.status());
-                      done(NumberOf(result.value()));
+                      done(ParseUintOrZero(result.value()));
                     });
 }
 
-std::string ValuesOf(std::uint64_t present, std::uint64_t target) {
-  return fmt::format("current value: {}, given: {}", present, target);
+std::string DescribeValues(std::uint64_t current, std::uint64_t target) {
+  return fmt::format("current value: {}, given: {}", current, target);
 }
 
-// `kind` as PD has it in the error's name, and `name` in its text.
-Status Decreasing(const std::string& kind, const std::string& name, std::uint64_t present,
-                  std::uint64_t target) {
+// `kind` is the safe point's spelling in PD's error name, and `name` is its spelling in the
+// message.
+Status DecreasingSafePointError(const std::string& kind, const std::string& name,
+                                std::uint64_t current, std::uint64_t target) {
   return Status(Code::kInvalidArgument,
                 "[PD:gc:ErrDecreasing" + kind + "SafePoint]trying to update " + name +
-                    " safe point to a smaller value, " + ValuesOf(present, target));
+                    " safe point to a smaller value, " + DescribeValues(current, target));
 }
 
-// Why the stores' safe point cannot be raised to `target`.
-Status CheckGcTarget(std::uint64_t present, std::uint64_t txn_safe_point, std::uint64_t target) {
-  if (target < present) return Decreasing("GC", "GC", present, target);
+// Checks that the GC safe point may be advanced to `target`.
+Status CheckGcTarget(std::uint64_t current, std::uint64_t txn_safe_point, std::uint64_t target) {
+  if (target < current) return DecreasingSafePointError("GC", "GC", current, target);
   if (target <= txn_safe_point) return {};
   return Status(
       Code::kInvalidArgument,
       fmt::format("[PD:gc:ErrGCSafePointExceedsTxnSafePoint]trying to update GC safe point to a "
                   "too large value that exceeds the txn safe point, {}, current txn safe point: {}",
-                  ValuesOf(present, target), txn_safe_point));
+                  DescribeValues(current, target), txn_safe_point));
 }
 
 Status AdvanceKeyspaceTxnSafePoint(const pdpb::AdvanceTxnSafePointRequest& request,
                                    const State& state, std::uint64_t now_ms, KeyspaceGc& gc,
                                    pdpb::AdvanceTxnSafePointResponse* response) {
   const std::uint64_t target = request.target();
-  if (target < gc.txn_safe_point) return Decreasing("Txn", "txn", gc.txn_safe_point, target);
+  if (target < gc.txn_safe_point)
+    return DecreasingSafePointError("Txn", "txn", gc.txn_safe_point, target);
   RUTILE_RETURN_IF_ERROR(CheckSafePointTarget(state, target, now_ms / 1000));
   const std::optional<Blocker> blocker = FindBarrier(gc.barriers, target, now_ms / 1000);
   response->set_old_txn_safe_point(gc.txn_safe_point);
@@ -448,7 +459,7 @@ Status AdvanceKeyspaceGcSafePoint(const pdpb::AdvanceGCSafePointRequest& request
 
 void RegisterAdvances(Placement& placement, const Clock& clock, Methods* methods) {
   HandleScoped<pdpb::AdvanceTxnSafePointRequest, pdpb::AdvanceTxnSafePointResponse>(
-      placement, clock, methods, "/pdpb.PD/AdvanceTxnSafePoint", Scope::kCollector,
+      placement, clock, methods, "/pdpb.PD/AdvanceTxnSafePoint", GcAccess::kAdvance,
       AdvanceKeyspaceTxnSafePoint,
       [&placement, &clock](const auto& request, const State&, auto* response, Done done) {
         AdvanceTxnSafePoint(
@@ -457,8 +468,9 @@ void RegisterAdvances(Placement& placement, const Clock& clock, Methods* methods
              done = std::move(done)](const Result<TxnSafePointMove>& move) mutable {
               if (!move.ok()) return done(move.status());
               if (target < move.value().before) {
-                return RefuseInHeader(Decreasing("Txn", "txn", move.value().before, target),
-                                      response, done);
+                return RejectInHeader(
+                    DecreasingSafePointError("Txn", "txn", move.value().before, target), response,
+                    done);
               }
               response->set_old_txn_safe_point(move.value().before);
               response->set_new_txn_safe_point(move.value().after);
@@ -469,14 +481,15 @@ void RegisterAdvances(Placement& placement, const Clock& clock, Methods* methods
             });
       });
   HandleScoped<pdpb::AdvanceGCSafePointRequest, pdpb::AdvanceGCSafePointResponse>(
-      placement, clock, methods, "/pdpb.PD/AdvanceGCSafePoint", Scope::kCollector,
+      placement, clock, methods, "/pdpb.PD/AdvanceGCSafePoint", GcAccess::kAdvance,
       AdvanceKeyspaceGcSafePoint,
       [&placement, &clock](const auto& request, const State& state, auto* response, Done done) {
-        Status refusal = CheckGcTarget(state.gc_safe_point, TxnSafePoint(state), request.target());
-        if (refusal.ok()) {
-          refusal = CheckSafePointTarget(state, request.target(), clock.WallMillis() / 1000);
+        Status rejection =
+            CheckGcTarget(state.gc_safe_point, TxnSafePoint(state), request.target());
+        if (rejection.ok()) {
+          rejection = CheckSafePointTarget(state, request.target(), clock.WallMillis() / 1000);
         }
-        if (!refusal.ok()) return RefuseInHeader(refusal, response, done);
+        if (!rejection.ok()) return RejectInHeader(rejection, response, done);
         response->set_old_gc_safe_point(state.gc_safe_point);
         RaiseGcSafePoint(placement, request.target(),
                          [response, done = std::move(done)](Result<std::uint64_t> point) mutable {
@@ -487,8 +500,8 @@ void RegisterAdvances(Placement& placement, const Clock& clock, Methods* methods
       });
 }
 
-// For collectors that know of one safe point only: the transactions' goes first, and as far as
-// nobody needs what is older. Below what it is nothing happens.
+// Serves older GC workers, which know only one safe point. It advances the txn safe point as far as
+// the barriers allow, and then the GC safe point. A target below the current value has no effect.
 void UpdateGcSafePoint(Placement& placement, std::uint64_t now_seconds, std::uint64_t target,
                        UniqueFunction<void(Result<std::uint64_t>)> done) {
   AdvanceTxnSafePoint(

@@ -6,12 +6,13 @@
 
 namespace rutile::rpc {
 
-// Adds the calls on safe points and on the external timestamp. Both outlive the server.
+// Registers PD's calls for safe points, GC barriers and the external timestamp. `placement` and
+// `clock` outlive the server.
 //
-// There are two safe points, and those who need what is older. The transactions' tells clients
-// below what they must not read; the stores' lets old versions be removed. The first never passes
-// what somebody needs, the second never the first, and neither goes back. Clients speak of needs
-// in two ways, as of services' safe points and as of barriers: these are the same.
+// There are two safe points. Clients must not read below the txn safe point, and stores may remove
+// old versions below the GC safe point. The txn safe point never passes a barrier, the GC safe
+// point never passes the txn safe point, and neither decreases. The service safe points of the
+// older calls and the GC barriers of the newer calls are the same records.
 void RegisterSafePointCalls(placement::Placement& placement, const Clock& clock, Methods* methods);
 
 }  // namespace rutile::rpc

@@ -16,7 +16,7 @@ using ::testing::HasSubstr;
 using ::testing::IsEmpty;
 using ::testing::SizeIs;
 
-constexpr std::int64_t kForEver = std::numeric_limits<std::int64_t>::max();
+constexpr std::int64_t kInfiniteTtl = std::numeric_limits<std::int64_t>::max();
 
 class SafePointCallsTest : public ::testing::Test {
  protected:
@@ -63,13 +63,13 @@ class SafePointCallsTest : public ::testing::Test {
     request.set_barrier_id(id);
     return Call<pdpb::DeleteGCBarrierResponse>("DeleteGCBarrier", request);
   }
-  // What PD's clients make an error of.
+  // Returns the header's error message, which PD's clients turn into an error.
   template <class Response>
   static std::string ErrorOf(const Response& response) {
     EXPECT_EQ(response.header().has_error(), response.header().error().type() == pdpb::UNKNOWN);
     return response.header().error().message();
   }
-  // As clients see it that read etcd's key, which those do that are older than GetGCState.
+  // Returns the txn safe point from its etcd key, where clients that predate GetGCState read it.
   std::string SavedSafePoint() {
     etcdserverpb::RangeRequest request;
     request.set_key(kTxnSafePointKey);
@@ -92,29 +92,30 @@ TEST_F(SafePointCallsTest, TheSafePointOnlyRises) {
   EXPECT_EQ(SafePoint(), 100u);
 }
 
-TEST_F(SafePointCallsTest, AServiceHoldsItBackUntilItWithdraws) {
-  auto answer = SetService("gc_worker", kForEver, 100);
-  EXPECT_EQ(answer.min_safe_point(), 100u);
-  EXPECT_EQ(answer.ttl(), kForEver);
-  // Too late for what may be gone.
-  answer = SetService("backup", 1000, 99);
-  EXPECT_EQ(answer.service_id(), "gc_worker");
-  EXPECT_EQ(answer.min_safe_point(), 100u);
+TEST_F(SafePointCallsTest, AServiceSafePointBlocksGcUntilItIsRemoved) {
+  auto response = SetService("gc_worker", kInfiniteTtl, 100);
+  EXPECT_EQ(response.min_safe_point(), 100u);
+  EXPECT_EQ(response.ttl(), kInfiniteTtl);
+  // A service safe point below the txn safe point is not stored, because those versions may be
+  // gone.
+  response = SetService("backup", 1000, 99);
+  EXPECT_EQ(response.service_id(), "gc_worker");
+  EXPECT_EQ(response.min_safe_point(), 100u);
 
   SetService("backup", 1000, 150);
-  answer = SetService("gc_worker", kForEver, 200);
-  EXPECT_EQ(answer.service_id(), "backup");
-  EXPECT_EQ(answer.min_safe_point(), 150u);
-  EXPECT_GT(answer.ttl(), 0);
-  EXPECT_LE(answer.ttl(), 1000);
+  response = SetService("gc_worker", kInfiniteTtl, 200);
+  EXPECT_EQ(response.service_id(), "backup");
+  EXPECT_EQ(response.min_safe_point(), 150u);
+  EXPECT_GT(response.ttl(), 0);
+  EXPECT_LE(response.ttl(), 1000);
   ASSERT_THAT(GcState().gc_barriers(), SizeIs(1));
   EXPECT_EQ(GcState().gc_barriers(0).barrier_id(), "backup");
   EXPECT_EQ(GcState().gc_barriers(0).barrier_ts(), 150u);
 
-  answer = SetService("backup", 0, 0);
-  EXPECT_EQ(answer.service_id(), "gc_worker");
-  EXPECT_EQ(answer.min_safe_point(), 150u);
-  EXPECT_EQ(SetService("gc_worker", kForEver, 200).min_safe_point(), 200u);
+  response = SetService("backup", 0, 0);
+  EXPECT_EQ(response.service_id(), "gc_worker");
+  EXPECT_EQ(response.min_safe_point(), 150u);
+  EXPECT_EQ(SetService("gc_worker", kInfiniteTtl, 200).min_safe_point(), 200u);
   EXPECT_THAT(GcState().gc_barriers(), SizeIs(0));
 }
 
@@ -134,7 +135,7 @@ TEST_F(SafePointCallsTest, NoSafePointMovesFarAheadOfTheOracle) {
       "/pdpb.PD/AdvanceTxnSafePoint", advance));
   EXPECT_EQ(GcState().txn_safe_point(), 0u);
 
-  // Older collectors write the transactions' safe point themselves.
+  // Older GC workers write the txn safe point themselves.
   etcdserverpb::PutRequest put;
   put.set_key(kTxnSafePointKey);
   put.set_value(std::to_string(kFuture));
@@ -151,7 +152,7 @@ TEST_F(SafePointCallsTest, AServiceNeedsAName) {
             Code::kInvalidArgument);
 }
 
-TEST_F(SafePointCallsTest, TheSafePointOfTransactionsIsWhatCollectorsKeepAmongTheValues) {
+TEST_F(SafePointCallsTest, TheTxnSafePointIsStoredInEtcd) {
   EXPECT_EQ(GcState().txn_safe_point(), 0u);
   EXPECT_EQ(GcState().keyspace_scope().keyspace_id(), 0xFFFFFFFFu);
   Raise(10);
@@ -178,8 +179,9 @@ TEST_F(SafePointCallsTest, OnlyTheKeyspacesThatExistHaveAState) {
               HasSubstr("ErrKeyspaceNotFound"));
 }
 
-// client-go's KVStore.GC, which JuiceFS calls: the transactions' safe point, then the stores'.
-TEST_F(SafePointCallsTest, CollectorsRaiseTheTransactionsSafePointFirst) {
+// client-go's KVStore.GC, which JuiceFS calls, advances the txn safe point and then the GC safe
+// point.
+TEST_F(SafePointCallsTest, TheTxnSafePointAdvancesBeforeTheGcSafePoint) {
   const auto moved = AdvanceTxn(100);
   EXPECT_EQ("", ErrorOf(moved));
   EXPECT_EQ(0u, moved.old_txn_safe_point());
@@ -200,26 +202,26 @@ TEST_F(SafePointCallsTest, CollectorsRaiseTheTransactionsSafePointFirst) {
   EXPECT_EQ(60u, SafePoint());
 }
 
-TEST_F(SafePointCallsTest, TheTransactionsSafePointPassesNoBarrier) {
+TEST_F(SafePointCallsTest, TheTxnSafePointPassesNoBarrier) {
   AdvanceTxn(100);
   const auto set = SetBarrier("backup", 150);
   EXPECT_EQ("", ErrorOf(set));
   EXPECT_EQ("backup", set.new_barrier_info().barrier_id());
   EXPECT_EQ(150u, set.new_barrier_info().barrier_ts());
   EXPECT_EQ(1000, set.new_barrier_info().ttl_seconds());
-  SetBarrier("slower", 180, kForEver);
+  SetBarrier("slower", 180, kInfiniteTtl);
 
   const auto held = AdvanceTxn(200);
   EXPECT_EQ(150u, held.new_txn_safe_point());
   EXPECT_THAT(held.blocker_description(), HasSubstr("\"backup\", BarrierTS: 150"));
   EXPECT_EQ("150", SavedSafePoint());
-  // Collectors of before hear it by the older names of the same.
-  const auto worker = SetService("gc_worker", kForEver, 200);
+  // Older GC workers see the barrier as a service safe point.
+  const auto worker = SetService("gc_worker", kInfiniteTtl, 200);
   EXPECT_EQ("backup", worker.service_id());
   EXPECT_EQ(150u, worker.min_safe_point());
   EXPECT_EQ(150u, Raise(200));
 
-  // What is over holds nothing, and leaves the safe point where it is: others may yet come above.
+  // Deleting a barrier does not move the safe point, so new barriers may still be set above it.
   EXPECT_EQ(150u, DeleteBarrier("backup").deleted_barrier_info().barrier_ts());
   EXPECT_FALSE(DeleteBarrier("backup").has_deleted_barrier_info());
   EXPECT_EQ(150u, GcState().txn_safe_point());
@@ -227,17 +229,17 @@ TEST_F(SafePointCallsTest, TheTransactionsSafePointPassesNoBarrier) {
               HasSubstr("[PD:gc:ErrGCBarrierTSBehindTxnSafePoint]"));
   EXPECT_EQ("", ErrorOf(SetBarrier("other", 151)));
   EXPECT_THAT(GcState().gc_barriers(), SizeIs(2));
-  EXPECT_EQ(kForEver, GcState().gc_barriers(1).ttl_seconds());
+  EXPECT_EQ(kInfiniteTtl, GcState().gc_barriers(1).ttl_seconds());
   EXPECT_EQ(151u, AdvanceTxn(200).new_txn_safe_point());
 }
 
-TEST_F(SafePointCallsTest, BarriersNeedANameAndATime) {
+TEST_F(SafePointCallsTest, BarriersNeedAnIdAndATtl) {
   EXPECT_THAT(ErrorOf(SetBarrier("gc_worker", 5)), HasSubstr("[PD:gc:ErrReservedGCBarrierID]"));
   EXPECT_THAT(ErrorOf(DeleteBarrier("gc_worker")), HasSubstr("[PD:gc:ErrReservedGCBarrierID]"));
   EXPECT_THAT(ErrorOf(SetBarrier("", 5)), HasSubstr("[PD:common:ErrInvalidArgument]"));
   EXPECT_THAT(ErrorOf(SetBarrier("backup", 5, 0)), HasSubstr("[PD:common:ErrInvalidArgument]"));
   EXPECT_THAT(GcState().gc_barriers(), IsEmpty());
-  // The collector's own point of before neither expires nor goes.
+  // The service safe point of gc_worker can neither expire nor be deleted.
   pdpb::UpdateServiceGCSafePointRequest request;
   request.set_service_id("gc_worker");
   request.set_safe_point(5);
@@ -248,7 +250,7 @@ TEST_F(SafePointCallsTest, BarriersNeedANameAndATime) {
               HasSubstr("must be infinity"));
 }
 
-TEST_F(SafePointCallsTest, ServersOfTiDBThatKnowNoBarriersHoldItBackByTheirOldestTransaction) {
+TEST_F(SafePointCallsTest, TidbsMinStartTsBlocksTheTxnSafePoint) {
   etcdserverpb::PutRequest put;
   put.set_key("/tidb/server/minstartts/one");
   put.set_value("70");
@@ -258,7 +260,7 @@ TEST_F(SafePointCallsTest, ServersOfTiDBThatKnowNoBarriersHoldItBackByTheirOldes
   EXPECT_THAT(held.blocker_description(), HasSubstr("TiDBMinStartTS"));
 }
 
-TEST_F(SafePointCallsTest, OneKeyspaceAloneCannotBeCollected) {
+TEST_F(SafePointCallsTest, AKeyspaceWithoutKeyspaceLevelGcCannotAdvance) {
   pdpb::AdvanceTxnSafePointRequest request;
   request.set_target(5);
   request.mutable_keyspace_scope()->set_keyspace_id(0);
@@ -374,8 +376,8 @@ TEST_F(KeyspaceLevelGcTest, StoresKeepItsVersionsUntilItIsArchived) {
   EXPECT_EQ(100u, Effective());
 }
 
-// As earlier versions have left it: the collector's wish stands above what a service needs.
-TEST_F(SafePointCallsTest, WhatWasStoredBeforeKeepsItsMeaning) {
+// Earlier versions could store the safe point of gc_worker above another service's.
+TEST_F(SafePointCallsTest, StateFromEarlierVersionsKeepsItsMeaning) {
   const auto execute = [this](const placement::Command& command) {
     Inbox<Result<std::string>> result;
     rig_.node.placement().Execute(command, [&](auto outcome) { result.Put(std::move(outcome)); });
@@ -398,7 +400,7 @@ TEST_F(SafePointCallsTest, TheExternalTimestampRisesUpToNow) {
         .timestamp();
   };
   pdpb::SetExternalTimestampRequest request;
-  const auto refusal = [&] {
+  const auto rejection = [&] {
     return rig_.server.Refusal<pdpb::SetExternalTimestampResponse>("/pdpb.PD/SetExternalTimestamp",
                                                                    request);
   };
@@ -409,11 +411,11 @@ TEST_F(SafePointCallsTest, TheExternalTimestampRisesUpToNow) {
     EXPECT_EQ(get(), point);
   }
   request.set_timestamp(8);
-  EXPECT_THAT(std::string(refusal().message()), HasSubstr("cannot go back"));
+  EXPECT_THAT(std::string(rejection().message()), HasSubstr("cannot go back"));
   request.set_timestamp(std::numeric_limits<std::uint64_t>::max());
-  EXPECT_EQ(refusal().code(), Code::kInvalidArgument);
+  EXPECT_EQ(rejection().code(), Code::kInvalidArgument);
   request.set_timestamp(0);
-  EXPECT_EQ(refusal().code(), Code::kInvalidArgument);
+  EXPECT_EQ(rejection().code(), Code::kInvalidArgument);
   EXPECT_EQ(get(), 9u);
 }
 

@@ -12,28 +12,33 @@
 namespace rutile::rpc {
 namespace {
 
-// No client has more than a few requests under way; this many are a fault or an attack.
-constexpr std::size_t kMaxWaiting = 10'000;
+// Clients have only a few requests in progress, so this many indicate a bug or an attack.
+constexpr std::size_t kMaxQueuedTsoRequests = 10'000;
 
-// The requests of a stream. Shared with the one under way, which may outlive the stream.
+// The queued requests of one Tso stream. The request in progress shares ownership of it, because it
+// may outlive the stream.
 //
-// One request at a time is with the source: two at once could get their timestamps in either order,
-// and a client stops for good when it sees time go back.
-class Requests : public std::enable_shared_from_this<Requests> {
+// The source gets one request at a time. Two concurrent requests could get their timestamps in
+// either order, and a client fails permanently when it sees timestamps go backwards.
+//
+// Thread-safe.
+class TsoRequestQueue : public std::enable_shared_from_this<TsoRequestQueue> {
  public:
-  Requests(TimestampSource source, ClusterId cluster,
-           std::shared_ptr<transport::StreamSender> sender)
+  TsoRequestQueue(TimestampSource source, ClusterId cluster,
+                  std::shared_ptr<transport::StreamSender> sender)
       : source_(std::move(source)), cluster_(cluster), sender_(std::move(sender)) {}
 
   void Push(std::uint32_t count) {
     bool full = false;
     {
       MutexLock lock(mutex_);
-      full = waiting_.size() == kMaxWaiting;
+      full = waiting_.size() == kMaxQueuedTsoRequests;
       if (!full) waiting_.push_back(count);
-      if (!full && std::exchange(busy_, true)) return;
+      if (!full && std::exchange(pumping_, true)) return;
     }
-    if (full) return Refuse(Status(Code::kResourceExhausted, "too many requests wait"));
+    if (full)
+      return Abort(
+          Status(Code::kResourceExhausted, "too many TSO requests are queued on this stream"));
     Pump();
   }
 
@@ -41,13 +46,13 @@ class Requests : public std::enable_shared_from_this<Requests> {
     {
       MutexLock lock(mutex_);
       half_closed_ = true;
-      if (busy_) return;
+      if (pumping_) return;
     }
     sender_->Finish(Status());
   }
 
-  // Ends the stream; what waits gets no answer.
-  void Refuse(Status status) {
+  // Ends the stream and drops the queued requests without a response.
+  void Abort(Status status) {
     {
       MutexLock lock(mutex_);
       ended_ = true;
@@ -57,22 +62,23 @@ class Requests : public std::enable_shared_from_this<Requests> {
   }
 
  private:
-  // Hands requests to the source until one has to wait there, or none is left.
+  // Passes requests to the source until one does not complete immediately or the queue is empty.
   void Pump() {
-    while (const std::optional<std::uint32_t> count = Next()) {
-      // The source may answer during the call or later; whoever is second goes on.
-      auto first_is_through = std::make_shared<std::atomic<bool>>(false);
+    while (const std::optional<std::uint32_t> count = PopNext()) {
+      // The callback may run during the call or later. Whichever of the callback and this loop
+      // finishes second continues pumping.
+      auto other_side_done = std::make_shared<std::atomic<bool>>(false);
       source_(*count, [self = shared_from_this(), count = *count,
-                       first_is_through](Result<placement::Timestamp> result) {
-        self->Answer(count, std::move(result));
-        if (first_is_through->exchange(true)) self->Pump();
+                       other_side_done](Result<placement::Timestamp> result) {
+        self->Respond(count, std::move(result));
+        if (other_side_done->exchange(true)) self->Pump();
       });
-      if (!first_is_through->exchange(true)) return;
+      if (!other_side_done->exchange(true)) return;
     }
   }
 
-  // Nothing: the pump stops.
-  std::optional<std::uint32_t> Next() {
+  // Returns the timestamp count of the next request, or nothing if pumping has to stop.
+  std::optional<std::uint32_t> PopNext() {
     bool finish = false;
     {
       MutexLock lock(mutex_);
@@ -81,15 +87,15 @@ class Requests : public std::enable_shared_from_this<Requests> {
         waiting_.pop_front();
         return count;
       }
-      busy_ = false;
+      pumping_ = false;
       finish = half_closed_ && !ended_;
     }
     if (finish) sender_->Finish(Status());
     return std::nullopt;
   }
 
-  void Answer(std::uint32_t count, Result<placement::Timestamp> result) {
-    if (!result.ok()) return Refuse(result.status());
+  void Respond(std::uint32_t count, Result<placement::Timestamp> result) {
+    if (!result.ok()) return Abort(result.status());
     pdpb::TsoResponse response;
     response.mutable_header()->set_cluster_id(cluster_.value());
     response.set_count(count);
@@ -103,36 +109,40 @@ class Requests : public std::enable_shared_from_this<Requests> {
   const ClusterId cluster_;
   const std::shared_ptr<transport::StreamSender> sender_;
   Mutex mutex_;
-  std::deque<std::uint32_t> waiting_ GUARDED_BY(mutex_);  // Counts.
-  bool busy_ GUARDED_BY(mutex_) = false;                  // Somebody pumps, or will.
+  // The timestamp count of each queued request.
+  std::deque<std::uint32_t> waiting_ GUARDED_BY(mutex_);
+  // Whether Pump() is running or a pending callback will run it.
+  bool pumping_ GUARDED_BY(mutex_) = false;
   bool half_closed_ GUARDED_BY(mutex_) = false;
   bool ended_ GUARDED_BY(mutex_) = false;
 };
 
+// The handler of one Tso stream.
 class TsoStream final : public transport::TypedStreamHandler<pdpb::TsoRequest> {
  public:
   TsoStream(TimestampSource source, ClusterId cluster,
             std::shared_ptr<transport::StreamSender> sender)
       : cluster_(cluster),
-        requests_(std::make_shared<Requests>(std::move(source), cluster, std::move(sender))) {}
+        requests_(
+            std::make_shared<TsoRequestQueue>(std::move(source), cluster, std::move(sender))) {}
 
   void OnTyped(const pdpb::TsoRequest& request) override {
     if (Status status = CheckCluster(request.header().cluster_id(), cluster_); !status.ok()) {
-      return requests_->Refuse(std::move(status));
+      return requests_->Abort(std::move(status));
     }
     if (!request.dc_location().empty() && request.dc_location() != "global") {
-      return requests_->Refuse(
-          Status(Code::kInvalidArgument, "timestamps of location '" + request.dc_location() +
-                                             "' are not served; there are global ones only"));
+      return requests_->Abort(Status(
+          Code::kInvalidArgument, "local TSO for dc-location '" + request.dc_location() +
+                                      "' is not supported; only global timestamps are available"));
     }
     requests_->Push(request.count());
   }
   void OnHalfClosed() override { requests_->OnHalfClosed(); }
-  void OnClosed(const Status& status) override { requests_->Refuse(status); }
+  void OnClosed(const Status& status) override { requests_->Abort(status); }
 
  private:
   const ClusterId cluster_;
-  const std::shared_ptr<Requests> requests_;
+  const std::shared_ptr<TsoRequestQueue> requests_;
 };
 
 }  // namespace

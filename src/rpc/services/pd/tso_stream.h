@@ -9,12 +9,11 @@
 
 namespace rutile::rpc {
 
-// Where timestamps come from: placement::Tso::GetTimestamps.
+// Allocates timestamps. In production it is placement::Tso::GetTimestamps().
 using TimestampSource = std::function<void(std::uint32_t count, placement::TimestampDone done)>;
 
-// The handler of one Tso stream: an answer for each request, in the order of the requests and with
-// timestamps that only grow. What cannot be answered ends the stream, so that the client looks for
-// the leader.
+// Returns the handler of one Tso stream. It answers the requests in order, with strictly increasing
+// timestamps. Any failure ends the stream, which makes the client look for the leader.
 std::unique_ptr<transport::StreamHandler> NewTsoStream(
     TimestampSource source, ClusterId cluster, std::shared_ptr<transport::StreamSender> sender);
 

@@ -1,5 +1,5 @@
-// Clusters of API version V2: whose requests are served, and that raw keys and transactional ones,
-// and keyspaces, do not see each other.
+// Tests API V2: which requests a cluster accepts, that raw and transactional keys are isolated from
+// each other, and that keyspaces are too.
 
 #include <gmock/gmock.h>
 #include <google/protobuf/descriptor.h>
@@ -29,7 +29,7 @@ using namespace std::string_literals;
 constexpr KeyMode kRaw = KeyMode::kRaw;
 constexpr KeyMode kTxn = KeyMode::kTransactional;
 
-// --- Who is served.
+// --- Request validation.
 
 kvrpcpb::Context ContextOf(kvrpcpb::APIVersion version) {
   kvrpcpb::Context context;
@@ -37,48 +37,48 @@ kvrpcpb::Context ContextOf(kvrpcpb::APIVersion version) {
   return context;
 }
 
-TEST(Served, AClusterServesItsOwnApiVersionOnly) {
-  const Served v1{.cluster = ClusterId(7)};
-  const Served v2{.cluster = ClusterId(7), .api = ApiVersion::kV2};
+TEST(ServingConfig, AClusterServesItsOwnApiVersionOnly) {
+  const ServingConfig v1{.cluster = ClusterId(7)};
+  const ServingConfig v2{.cluster = ClusterId(7), .api = ApiVersion::kV2};
   for (const KeyMode mode : {kRaw, kTxn}) {
-    EXPECT_EQ(Unserved(ContextOf(kvrpcpb::V1), v1, mode), std::nullopt);
-    EXPECT_EQ(Unserved(ContextOf(kvrpcpb::V2), v2, mode), std::nullopt);
-    EXPECT_THAT(Unserved(ContextOf(kvrpcpb::V2), v1, mode).value_or(""),
+    EXPECT_EQ(ValidateRequest(ContextOf(kvrpcpb::V1), v1, mode), std::nullopt);
+    EXPECT_EQ(ValidateRequest(ContextOf(kvrpcpb::V2), v2, mode), std::nullopt);
+    EXPECT_THAT(ValidateRequest(ContextOf(kvrpcpb::V2), v1, mode).value_or(""),
                 HasSubstr("ApiVersionNotMatched: API version V2"));
-    EXPECT_THAT(Unserved(ContextOf(kvrpcpb::V1), v2, mode).value_or(""),
+    EXPECT_THAT(ValidateRequest(ContextOf(kvrpcpb::V1), v2, mode).value_or(""),
                 HasSubstr("ApiVersionNotMatched: API version V1 "));
-    EXPECT_THAT(Unserved(ContextOf(kvrpcpb::V1TTL), v2, mode).value_or(""),
+    EXPECT_THAT(ValidateRequest(ContextOf(kvrpcpb::V1TTL), v2, mode).value_or(""),
                 HasSubstr("ApiVersionNotMatched: API version V1TTL"));
   }
 }
 
-TEST(Served, V1WithTtlIsOfRawKeysOnly) {
-  const Served v1{.cluster = ClusterId(7)};
-  EXPECT_EQ(Unserved(ContextOf(kvrpcpb::V1TTL), v1, kRaw), std::nullopt);
-  EXPECT_THAT(Unserved(ContextOf(kvrpcpb::V1TTL), v1, kTxn).value_or(""),
+TEST(ServingConfig, V1TtlIsOnlyForRawKeys) {
+  const ServingConfig v1{.cluster = ClusterId(7)};
+  EXPECT_EQ(ValidateRequest(ContextOf(kvrpcpb::V1TTL), v1, kRaw), std::nullopt);
+  EXPECT_THAT(ValidateRequest(ContextOf(kvrpcpb::V1TTL), v1, kTxn).value_or(""),
               HasSubstr("ApiVersionNotMatched"));
 }
 
-TEST(Served, KeysOfV1MayBeAnything) {
+TEST(ServingConfig, V1AcceptsAnyKey) {
   kvrpcpb::RawPutRequest request;
   for (const char* key : {"x", "r", "user1", "\xff"}) {
     request.set_key(key);
-    EXPECT_EQ(Unserved(request, Served{.cluster = ClusterId(7)}, kRaw), std::nullopt);
+    EXPECT_EQ(ValidateRequest(request, ServingConfig{.cluster = ClusterId(7)}, kRaw), std::nullopt);
   }
 }
 
-// Bytes of requests that are no keys.
-const std::set<std::string>& NoKeys() {
+// Returns the names of the `bytes` fields of requests that do not hold keys.
+const std::set<std::string>& NonKeyFields() {
   static const std::set<std::string> kNames = {"value", "previous_value"};
   return kNames;
 }
 
-// Sets every key in `message` to one of `mode`, each repeated field to one element; borders are in
-// the order of a range. Calls `visit(change)` for every key, where `change` makes another of it.
-class Keys {
+// Fills every key field of a message with a valid key of `mode`, and gives each repeated field one
+// element. changes() then returns one setter for each key.
+class KeyFiller {
  public:
   using Change = std::function<void(const std::string&)>;
-  explicit Keys(KeyMode mode) : good_(codec::KeyspacePrefix(mode, 0)) {}
+  explicit KeyFiller(KeyMode mode) : good_(codec::KeyspacePrefix(mode, 0)) {}
 
   void Fill(google::protobuf::Message* message) {
     const auto* reflection = message->GetReflection();
@@ -89,7 +89,7 @@ class Keys {
         if (!field->is_repeated()) continue;
         Fill(reflection->AddMessage(message, field));
       } else if (field->type() == google::protobuf::FieldDescriptor::TYPE_BYTES &&
-                 !NoKeys().contains(std::string(field->name()))) {
+                 !NonKeyFields().contains(std::string(field->name()))) {
         FillKey(message, field);
       }
     }
@@ -115,67 +115,68 @@ class Keys {
   std::vector<Change> changes_;
 };
 
-// Every key of a request, one after the other, is replaced by one that must not be served.
+// Replaces each key of a request in turn with an invalid one, and expects a rejection.
 template <class Request>
-void ExpectEveryKeyIsLookedAt(KeyMode mode, std::size_t keys) {
+void ExpectEveryKeyIsChecked(KeyMode mode, std::size_t keys) {
   const KeyMode other = mode == kRaw ? kTxn : kRaw;
-  const Served served{.cluster = ClusterId(7), .api = ApiVersion::kV2};
+  const ServingConfig config{.cluster = ClusterId(7), .api = ApiVersion::kV2};
   Request request;
   request.mutable_context()->set_api_version(kvrpcpb::V2);
-  Keys filled(mode);
+  KeyFiller filled(mode);
   filled.Fill(&request);
   EXPECT_EQ(filled.changes().size(), keys) << request.GetTypeName();
-  EXPECT_EQ(Unserved(request, served, mode), std::nullopt) << request.GetTypeName();
+  EXPECT_EQ(ValidateRequest(request, config, mode), std::nullopt) << request.GetTypeName();
   for (const auto& change : filled.changes()) {
     for (const std::string& bad : {codec::KeyspacePrefix(other, 0), "user"s}) {
       change(bad);
-      EXPECT_THAT(Unserved(request, served, mode).value_or("served"), HasSubstr("InvalidKey"))
+      EXPECT_THAT(ValidateRequest(request, config, mode).value_or("served"),
+                  HasSubstr("InvalidKey"))
           << request.ShortDebugString();
       change(filled.good());
     }
   }
 }
 
-TEST(Served, EveryKeyOfARawCallIsLookedAt) {
-  ExpectEveryKeyIsLookedAt<kvrpcpb::RawGetRequest>(kRaw, 1);
-  ExpectEveryKeyIsLookedAt<kvrpcpb::RawBatchGetRequest>(kRaw, 1);
-  ExpectEveryKeyIsLookedAt<kvrpcpb::RawPutRequest>(kRaw, 1);
-  ExpectEveryKeyIsLookedAt<kvrpcpb::RawBatchPutRequest>(kRaw, 1);
-  ExpectEveryKeyIsLookedAt<kvrpcpb::RawDeleteRequest>(kRaw, 1);
-  ExpectEveryKeyIsLookedAt<kvrpcpb::RawBatchDeleteRequest>(kRaw, 1);
-  ExpectEveryKeyIsLookedAt<kvrpcpb::RawDeleteRangeRequest>(kRaw, 2);
-  ExpectEveryKeyIsLookedAt<kvrpcpb::RawScanRequest>(kRaw, 2);
-  ExpectEveryKeyIsLookedAt<kvrpcpb::RawBatchScanRequest>(kRaw, 2);
-  ExpectEveryKeyIsLookedAt<kvrpcpb::RawGetKeyTTLRequest>(kRaw, 1);
-  ExpectEveryKeyIsLookedAt<kvrpcpb::RawCASRequest>(kRaw, 1);
-  ExpectEveryKeyIsLookedAt<kvrpcpb::RawChecksumRequest>(kRaw, 2);
+TEST(ServingConfig, EveryKeyOfARawCallIsChecked) {
+  ExpectEveryKeyIsChecked<kvrpcpb::RawGetRequest>(kRaw, 1);
+  ExpectEveryKeyIsChecked<kvrpcpb::RawBatchGetRequest>(kRaw, 1);
+  ExpectEveryKeyIsChecked<kvrpcpb::RawPutRequest>(kRaw, 1);
+  ExpectEveryKeyIsChecked<kvrpcpb::RawBatchPutRequest>(kRaw, 1);
+  ExpectEveryKeyIsChecked<kvrpcpb::RawDeleteRequest>(kRaw, 1);
+  ExpectEveryKeyIsChecked<kvrpcpb::RawBatchDeleteRequest>(kRaw, 1);
+  ExpectEveryKeyIsChecked<kvrpcpb::RawDeleteRangeRequest>(kRaw, 2);
+  ExpectEveryKeyIsChecked<kvrpcpb::RawScanRequest>(kRaw, 2);
+  ExpectEveryKeyIsChecked<kvrpcpb::RawBatchScanRequest>(kRaw, 2);
+  ExpectEveryKeyIsChecked<kvrpcpb::RawGetKeyTTLRequest>(kRaw, 1);
+  ExpectEveryKeyIsChecked<kvrpcpb::RawCASRequest>(kRaw, 1);
+  ExpectEveryKeyIsChecked<kvrpcpb::RawChecksumRequest>(kRaw, 2);
 }
 
-TEST(Served, EveryKeyOfATransactionalCallIsLookedAt) {
-  ExpectEveryKeyIsLookedAt<kvrpcpb::GetRequest>(kTxn, 1);
-  ExpectEveryKeyIsLookedAt<kvrpcpb::BatchGetRequest>(kTxn, 1);
-  ExpectEveryKeyIsLookedAt<kvrpcpb::ScanRequest>(kTxn, 2);
-  ExpectEveryKeyIsLookedAt<kvrpcpb::PrewriteRequest>(kTxn, 3);
-  ExpectEveryKeyIsLookedAt<kvrpcpb::CommitRequest>(kTxn, 2);
-  ExpectEveryKeyIsLookedAt<kvrpcpb::CleanupRequest>(kTxn, 1);
-  ExpectEveryKeyIsLookedAt<kvrpcpb::BatchRollbackRequest>(kTxn, 1);
-  ExpectEveryKeyIsLookedAt<kvrpcpb::ScanLockRequest>(kTxn, 2);
-  ExpectEveryKeyIsLookedAt<kvrpcpb::ResolveLockRequest>(kTxn, 1);
-  ExpectEveryKeyIsLookedAt<kvrpcpb::CheckTxnStatusRequest>(kTxn, 1);
-  ExpectEveryKeyIsLookedAt<kvrpcpb::PessimisticLockRequest>(kTxn, 2);
-  ExpectEveryKeyIsLookedAt<kvrpcpb::PessimisticRollbackRequest>(kTxn, 1);
-  ExpectEveryKeyIsLookedAt<kvrpcpb::CheckSecondaryLocksRequest>(kTxn, 1);
-  ExpectEveryKeyIsLookedAt<kvrpcpb::TxnHeartBeatRequest>(kTxn, 1);
-  ExpectEveryKeyIsLookedAt<kvrpcpb::FlushRequest>(kTxn, 2);
-  ExpectEveryKeyIsLookedAt<kvrpcpb::BufferBatchGetRequest>(kTxn, 1);
-  ExpectEveryKeyIsLookedAt<kvrpcpb::PrepareFlashbackToVersionRequest>(kTxn, 2);
-  ExpectEveryKeyIsLookedAt<kvrpcpb::FlashbackToVersionRequest>(kTxn, 2);
-  ExpectEveryKeyIsLookedAt<kvrpcpb::UnsafeDestroyRangeRequest>(kTxn, 2);
-  ExpectEveryKeyIsLookedAt<kvrpcpb::DeleteRangeRequest>(kTxn, 2);
-  ExpectEveryKeyIsLookedAt<kvrpcpb::MvccGetByKeyRequest>(kTxn, 1);
+TEST(ServingConfig, EveryKeyOfATransactionalCallIsChecked) {
+  ExpectEveryKeyIsChecked<kvrpcpb::GetRequest>(kTxn, 1);
+  ExpectEveryKeyIsChecked<kvrpcpb::BatchGetRequest>(kTxn, 1);
+  ExpectEveryKeyIsChecked<kvrpcpb::ScanRequest>(kTxn, 2);
+  ExpectEveryKeyIsChecked<kvrpcpb::PrewriteRequest>(kTxn, 3);
+  ExpectEveryKeyIsChecked<kvrpcpb::CommitRequest>(kTxn, 2);
+  ExpectEveryKeyIsChecked<kvrpcpb::CleanupRequest>(kTxn, 1);
+  ExpectEveryKeyIsChecked<kvrpcpb::BatchRollbackRequest>(kTxn, 1);
+  ExpectEveryKeyIsChecked<kvrpcpb::ScanLockRequest>(kTxn, 2);
+  ExpectEveryKeyIsChecked<kvrpcpb::ResolveLockRequest>(kTxn, 1);
+  ExpectEveryKeyIsChecked<kvrpcpb::CheckTxnStatusRequest>(kTxn, 1);
+  ExpectEveryKeyIsChecked<kvrpcpb::PessimisticLockRequest>(kTxn, 2);
+  ExpectEveryKeyIsChecked<kvrpcpb::PessimisticRollbackRequest>(kTxn, 1);
+  ExpectEveryKeyIsChecked<kvrpcpb::CheckSecondaryLocksRequest>(kTxn, 1);
+  ExpectEveryKeyIsChecked<kvrpcpb::TxnHeartBeatRequest>(kTxn, 1);
+  ExpectEveryKeyIsChecked<kvrpcpb::FlushRequest>(kTxn, 2);
+  ExpectEveryKeyIsChecked<kvrpcpb::BufferBatchGetRequest>(kTxn, 1);
+  ExpectEveryKeyIsChecked<kvrpcpb::PrepareFlashbackToVersionRequest>(kTxn, 2);
+  ExpectEveryKeyIsChecked<kvrpcpb::FlashbackToVersionRequest>(kTxn, 2);
+  ExpectEveryKeyIsChecked<kvrpcpb::UnsafeDestroyRangeRequest>(kTxn, 2);
+  ExpectEveryKeyIsChecked<kvrpcpb::DeleteRangeRequest>(kTxn, 2);
+  ExpectEveryKeyIsChecked<kvrpcpb::MvccGetByKeyRequest>(kTxn, 1);
 }
 
-// --- What is served.
+// --- Requests against a V2 node.
 
 class ApiV2Test : public ::testing::Test {
  protected:
@@ -184,9 +185,10 @@ class ApiV2Test : public ::testing::Test {
     node_ = new TestNode(node::ClusterSpec::Single("n1", "127.0.0.1:20160", "t", ApiVersion::kV2),
                          "n1", *net_);
     node_->AwaitLeaders();
-    const Served served{.cluster = node_->node().cluster().id, .api = node_->node().identity().api};
-    raw_ = new RawService(node_->node().raw(), served);
-    txn_ = new TxnService(node_->node().txn(), served);
+    const ServingConfig config{.cluster = node_->node().cluster().id,
+                               .api = node_->node().identity().api};
+    raw_ = new RawService(node_->node().raw(), config);
+    txn_ = new TxnService(node_->node().txn(), config);
   }
   static void TearDownTestSuite() {
     delete std::exchange(txn_, nullptr);
@@ -208,7 +210,7 @@ class ApiV2Test : public ::testing::Test {
     EXPECT_FALSE(response.has_region_error()) << response.ShortDebugString();
     return response;
   }
-  // Each test has a keyspace of its own.
+  // Each test uses its own keyspace.
   static std::string Raw(const std::string& key) {
     return codec::KeyspacePrefix(kRaw, Keyspace()) + key;
   }
@@ -234,9 +236,9 @@ class ApiV2Test : public ::testing::Test {
   static std::string Get(const std::string& key) {
     kvrpcpb::RawGetRequest request;
     request.set_key(key);
-    const auto answer = Call(*raw_, &RawService::Get, request);
-    EXPECT_EQ(answer.error(), "");
-    return answer.not_found() ? "nothing" : answer.value();
+    const auto response = Call(*raw_, &RawService::Get, request);
+    EXPECT_EQ(response.error(), "");
+    return response.not_found() ? "nothing" : response.value();
   }
   static std::vector<std::string> Scan(const std::string& start, const std::string& end,
                                        bool reverse = false) {
@@ -246,8 +248,8 @@ class ApiV2Test : public ::testing::Test {
     request.set_limit(100);
     request.set_reverse(reverse);
     std::vector<std::string> keys;
-    const auto answer = Call(*raw_, &RawService::Scan, request);
-    for (const auto& pair : answer.kvs()) {
+    const auto response = Call(*raw_, &RawService::Scan, request);
+    for (const auto& pair : response.kvs()) {
       keys.push_back(pair.has_error() ? pair.error().abort() : pair.key());
     }
     return keys;
@@ -275,9 +277,9 @@ class ApiV2Test : public ::testing::Test {
     kvrpcpb::GetRequest request;
     request.set_key(key);
     request.set_version(version);
-    const auto answer = Call(*txn_, &TxnService::Get, request);
-    if (answer.has_error()) return answer.error().abort();
-    return answer.not_found() ? "nothing" : answer.value();
+    const auto response = Call(*txn_, &TxnService::Get, request);
+    if (response.has_error()) return response.error().abort();
+    return response.not_found() ? "nothing" : response.value();
   }
 
   static inline LocalNet* net_ = nullptr;
@@ -325,14 +327,15 @@ TEST_F(ApiV2Test, KeyspacesDoNotSeeEachOther) {
 }
 
 TEST_F(ApiV2Test, RawAndTransactionalKeysDoNotSeeEachOther) {
-  const std::string large(1000, 'l');  // Has a place of its own among the raw values' family.
+  // This value is too long to inline, so it goes into the default CF, like raw values.
+  const std::string large(1000, 'l');
   EXPECT_EQ(Put(Raw("k"), "raw"), "");
   Commit(Txn("k"), 100, large);
   EXPECT_EQ(Get(Raw("k")), "raw");
   EXPECT_EQ(TxnGet(Txn("k"), 200), large);
   EXPECT_THAT(Scan(codec::ModeBegin(kRaw), codec::ModeEnd(kRaw)),
               ::testing::Each(::testing::StartsWith("r")));
-  // Whatever is deleted of the one, the other stays.
+  // Deleting all keys of one mode leaves the other mode intact.
   kvrpcpb::RawDeleteRangeRequest all_raw;
   all_raw.set_start_key(codec::ModeBegin(kRaw));
   all_raw.set_end_key(codec::ModeEnd(kRaw));
@@ -360,9 +363,9 @@ TEST_F(ApiV2Test, AWriteWithOneWrongKeyWritesNothing) {
   for (const std::string& key : {Txn("good"), Raw("bad")}) prewrite.add_mutations()->set_key(key);
   prewrite.set_primary_lock(Txn("good"));
   prewrite.set_start_version(100);
-  const auto refused = Call(*txn_, &TxnService::Prewrite, prewrite);
-  ASSERT_EQ(refused.errors_size(), 1);
-  EXPECT_THAT(refused.errors(0).abort(), HasSubstr("InvalidKeyMode"));
+  const auto rejected = Call(*txn_, &TxnService::Prewrite, prewrite);
+  ASSERT_EQ(rejected.errors_size(), 1);
+  EXPECT_THAT(rejected.errors(0).abort(), HasSubstr("InvalidKeyMode"));
   EXPECT_EQ(TxnGet(Txn("good"), 200), "nothing");
 }
 
@@ -370,10 +373,10 @@ TEST_F(ApiV2Test, RawKeysExpire) {
   EXPECT_EQ(Put(Raw("k"), "v", /*ttl=*/1000), "");
   kvrpcpb::RawGetKeyTTLRequest request;
   request.set_key(Raw("k"));
-  const auto answer = Call(*raw_, &RawService::GetKeyTtl, request);
-  EXPECT_FALSE(answer.not_found());
-  EXPECT_GT(answer.ttl(), 900u);
-  EXPECT_LE(answer.ttl(), 1000u);
+  const auto response = Call(*raw_, &RawService::GetKeyTtl, request);
+  EXPECT_FALSE(response.not_found());
+  EXPECT_GT(response.ttl(), 900u);
+  EXPECT_LE(response.ttl(), 1000u);
 }
 
 TEST_F(ApiV2Test, RawKeysAreComparedAndSwapped) {
@@ -388,16 +391,16 @@ TEST_F(ApiV2Test, RawKeysAreComparedAndSwapped) {
   EXPECT_EQ(Get(Raw("k")), "1");
 }
 
-// A sum over pairs is the same wherever they are kept: that of the keys as clients see them.
-TEST_F(ApiV2Test, ChecksumsAreOfTheKeysThatClientsSend) {
+// The checksum covers keys as clients see them, so it does not depend on how they are stored.
+TEST_F(ApiV2Test, ChecksumsCoverTheKeysAsClientsSendThem) {
   EXPECT_EQ(Put(Raw("k"), "value"), "");
   kvrpcpb::RawChecksumRequest request;
   auto* range = request.add_ranges();
   range->set_start_key(Raw(""));
   range->set_end_key(codec::KeyspaceEnd(kRaw, Keyspace()));
-  const auto answer = Call(*raw_, &RawService::Checksum, request);
-  EXPECT_EQ(answer.total_kvs(), 1u);
-  EXPECT_EQ(answer.total_bytes(), Raw("k").size() + 5);
+  const auto response = Call(*raw_, &RawService::Checksum, request);
+  EXPECT_EQ(response.total_kvs(), 1u);
+  EXPECT_EQ(response.total_bytes(), Raw("k").size() + 5);
 }
 
 TEST_F(ApiV2Test, ARangeOfEitherKindIsDestroyed) {
@@ -422,16 +425,16 @@ TEST_F(ApiV2Test, ARangeOfEitherKindIsDestroyed) {
               HasSubstr("InvalidKeyRangeMode"));
 }
 
-TEST_F(ApiV2Test, LocksAreFoundWithinAKeyspaceAndWithinAll) {
+TEST_F(ApiV2Test, LocksAreScannedInOneKeyspaceOrInAll) {
   EXPECT_EQ(Prewrite(Txn("k"), 300).errors_size(), 0);
   kvrpcpb::ScanLockRequest request;
   request.set_max_version(400);
   request.set_limit(10);
   request.set_start_key(Txn(""));
   request.set_end_key(codec::KeyspaceEnd(kTxn, Keyspace()));
-  auto answer = Call(*txn_, &TxnService::ScanLock, request);
-  ASSERT_EQ(answer.locks_size(), 1) << answer.ShortDebugString();
-  EXPECT_EQ(answer.locks(0).key(), Txn("k"));
+  auto response = Call(*txn_, &TxnService::ScanLock, request);
+  ASSERT_EQ(response.locks_size(), 1) << response.ShortDebugString();
+  EXPECT_EQ(response.locks(0).key(), Txn("k"));
   request.set_start_key(codec::ModeBegin(kTxn));
   request.set_end_key(codec::ModeEnd(kTxn));
   EXPECT_GE(Call(*txn_, &TxnService::ScanLock, request).locks_size(), 1);

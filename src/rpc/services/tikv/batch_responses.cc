@@ -11,287 +11,295 @@ namespace rutile::rpc {
 
 namespace {
 
-// Each answer makes the memory of larger ones before it fade by this part.
-constexpr std::size_t kFading = 16;
-// A message that was larger is not kept for the next one.
-constexpr std::size_t kKeptBytes = std::size_t{16} << 10;
-// An answer up to this size is never dropped under overload.
-constexpr std::size_t kSmallAnswerBytes = std::size_t{4} << 10;
+// With each response, the recent response size decays by one part in this many.
+constexpr std::size_t kSizeDecayDivisor = 16;
+// The memory of a larger outgoing message is freed instead of reused.
+constexpr std::size_t kMaxReusedMessageBytes = std::size_t{16} << 10;
+// A response up to this size is never dropped under overload.
+constexpr std::size_t kSmallResponseBytes = std::size_t{4} << 10;
 
-using AnyResponse = google::protobuf::Message*;
+using AnyMessage = google::protobuf::Message*;
 using AnyField = const google::protobuf::FieldDescriptor*;
 
-// What `answer` has for the command; null if there is none of that number.
-AnyResponse ResponseOf(int command, BatchAnswers::Answer* answer) {
-  const AnyField field = answer->GetDescriptor()->FindFieldByNumber(command);
-  return field == nullptr ? nullptr : answer->GetReflection()->MutableMessage(answer, field);
+// Returns the field of `response` for this command, or null if no field has that number.
+AnyMessage MutablePayload(int command, BatchResponses::Response* response) {
+  const AnyField field = response->GetDescriptor()->FindFieldByNumber(command);
+  return field == nullptr ? nullptr : response->GetReflection()->MutableMessage(response, field);
 }
 
-// Clients retry a command whose answer is empty. In TiKV's protocol, a response has the field
+// Clients retry a command whose response is empty. In TiKV's protocol, a response has the field
 // number of its request and carries the region error in its own field 1. So a command can be
-// refused without knowing its type, with the one region error that clients do not retry.
-std::unique_ptr<BatchAnswers::Answer> RefuseUndeclaredCommand(int command) {
-  auto answer = std::make_unique<BatchAnswers::Answer>();
-  if (command == 0) return answer;
-  kvrpcpb::GCResponse response;  // Any response with the region error in field 1 would do.
-  errorpb::Error& error = *response.mutable_region_error();
-  error.set_message(fmt::format("command {} of BatchCommands is not served", command));
+// rejected without knowing its type, with the one region error that clients do not retry.
+std::unique_ptr<BatchResponses::Response> UndeclaredCommandResponse(int command) {
+  auto response = std::make_unique<BatchResponses::Response>();
+  if (command == 0) return response;
+  kvrpcpb::GCResponse payload;  // Any response with the region error in field 1 would do.
+  errorpb::Error& error = *payload.mutable_region_error();
+  error.set_message(fmt::format("command {} of BatchCommands is not supported", command));
   error.mutable_raft_entry_too_large();
-  answer->GetReflection()
-      ->MutableUnknownFields(answer.get())
-      ->AddLengthDelimited(command, response.SerializeAsString());
-  return answer;
+  response->GetReflection()
+      ->MutableUnknownFields(response.get())
+      ->AddLengthDelimited(command, payload.SerializeAsString());
+  return response;
 }
 
-std::unique_ptr<BatchAnswers::Answer> RegionErrorAnswer(int command, const errorpb::Error& error) {
-  auto answer = std::make_unique<BatchAnswers::Answer>();
-  AnyResponse response = ResponseOf(command, answer.get());
-  if (response == nullptr) return answer;
-  const AnyField place = response->GetDescriptor()->FindFieldByName("region_error");
-  if (place == nullptr) return answer;
-  response->GetReflection()->MutableMessage(response, place)->CopyFrom(error);
-  return answer;
+std::unique_ptr<BatchResponses::Response> RegionErrorResponse(int command,
+                                                              const errorpb::Error& error) {
+  auto response = std::make_unique<BatchResponses::Response>();
+  AnyMessage payload = MutablePayload(command, response.get());
+  if (payload == nullptr) return response;
+  const AnyField field = payload->GetDescriptor()->FindFieldByName("region_error");
+  if (field == nullptr) return response;
+  payload->GetReflection()->MutableMessage(payload, field)->CopyFrom(error);
+  return response;
 }
 
-// Every command with a large answer can be repeated: it is a read, or it takes pessimistic locks,
+// Every command with a large response can be retried: it is a read, or it takes pessimistic locks,
 // or it reports conflicts and has written nothing.
-std::unique_ptr<BatchAnswers::Answer> BusyAnswer(int command) {
+std::unique_ptr<BatchResponses::Response> BusyResponse(int command) {
   errorpb::Error error;
   error.set_message("too many responses wait for their clients to read them");
   error.mutable_server_is_busy()->set_reason(error.message());
-  return RegionErrorAnswer(command, error);
+  return RegionErrorResponse(command, error);
 }
 
 }  // namespace
 
-BatchAnswers::~BatchAnswers() {
+BatchResponses::~BatchResponses() {
   Close();
-  // Of commands that an executor has thrown away when it was shut down.
+  // Release the charges of commands that an executor dropped when it shut down.
   MutexLock lock(mutex_);
-  quotas_->commands.Release(commands_);
-  quotas_->answers.Release(answers_);
+  quotas_->commands.Release(command_bytes_);
+  quotas_->responses.Release(response_bytes_);
 }
 
-void BatchAnswers::Expect() {
+void BatchResponses::Expect() {
   MutexLock lock(mutex_);
-  ++expected_;
+  ++pending_commands_;
 }
 
-BatchAnswers::Charge BatchAnswers::Begin(std::size_t command_bytes, std::size_t least_answer) {
+BatchResponses::Charge BatchResponses::Reserve(std::size_t command_bytes,
+                                               std::size_t min_response_bytes) {
   MutexLock lock(mutex_);
-  Charge charge{.command = command_bytes, .answer = 0};
-  if (least_answer > 0) charge.answer = std::max(least_answer, usual_);
-  commands_ += charge.command;
+  Charge charge{.command = command_bytes, .response = 0};
+  if (min_response_bytes > 0)
+    charge.response = std::max(min_response_bytes, recent_response_bytes_);
+  command_bytes_ += charge.command;
   quotas_->commands.Acquire(charge.command);
-  HoldAnswers(charge.answer);
+  ChargeResponses(charge.response);
   return charge;
 }
 
-void BatchAnswers::Add(const Place& place, std::unique_ptr<Answer> answer, const Charge& charge) {
-  std::size_t bytes = answer->ByteSizeLong();
-  if (bytes > limits_.answer) {
-    answer = RefuseForGood(
-        static_cast<int>(answer->cmd_case()),
-        fmt::format(
-            "an answer of {} bytes is larger than the {} that are sent; ask for fewer keys at once",
-            bytes, limits_.answer));
-    bytes = answer->ByteSizeLong();
+void BatchResponses::Add(const Destination& destination, std::unique_ptr<Response> response,
+                         const Charge& charge) {
+  std::size_t bytes = response->ByteSizeLong();
+  if (bytes > limits_.response) {
+    response = NonRetryableResponse(static_cast<int>(response->cmd_case()),
+                                    fmt::format("the response has {} bytes, larger than the limit "
+                                                "of {} bytes; request fewer keys at once",
+                                                bytes, limits_.response));
+    bytes = response->ByteSizeLong();
   }
   MutexLock lock(mutex_);
-  commands_ -= charge.command;
+  command_bytes_ -= charge.command;
   quotas_->commands.Release(charge.command);
-  DropAnswers(charge.answer);
-  --expected_;
+  ReleaseResponses(charge.response);
+  --pending_commands_;
   if (closed_) return;
-  if (bytes > kSmallAnswerBytes && IsOverloaded()) {
-    answer = BusyAnswer(static_cast<int>(answer->cmd_case()));
-    bytes = answer->ByteSizeLong();
+  if (bytes > kSmallResponseBytes && IsOverloaded()) {
+    response = BusyResponse(static_cast<int>(response->cmd_case()));
+    bytes = response->ByteSizeLong();
   }
-  if (place.message == nullptr) {
-    PushLocked(place.id, std::move(answer), bytes);
-  } else if (place.id < place.message->ids.size()) {
-    PushLocked(place.message->ids[place.id], std::move(answer), bytes);
+  if (destination.message == nullptr) {
+    PushLocked(destination.id, std::move(response), bytes);
+  } else if (destination.id < destination.message->ids.size()) {
+    PushLocked(destination.message->ids[destination.id], std::move(response), bytes);
   } else {
-    HoldAnswers(bytes);
-    place.message->answers.emplace(place.id, std::move(answer));
+    ChargeResponses(bytes);
+    destination.message->responses.emplace(destination.id, std::move(response));
   }
   SendIfIdle();
   FinishIfDone();
-  ReadOnIfRoom();
+  ResumeIfUnblocked();
 }
 
-void BatchAnswers::Name(Unnamed& message, const std::vector<std::uint64_t>& ids) {
+void BatchResponses::AddIds(PartialMessage& message, const std::vector<std::uint64_t>& ids) {
   MutexLock lock(mutex_);
   if (closed_) return;
   message.ids.insert(message.ids.end(), ids.begin(), ids.end());
-  while (!message.answers.empty() && message.answers.begin()->first < message.ids.size()) {
-    auto first = message.answers.extract(message.answers.begin());
+  while (!message.responses.empty() && message.responses.begin()->first < message.ids.size()) {
+    auto first = message.responses.extract(message.responses.begin());
     const std::size_t bytes = first.mapped()->ByteSizeLong();
-    DropAnswers(bytes);
+    ReleaseResponses(bytes);
     PushLocked(message.ids[first.key()], std::move(first.mapped()), bytes);
   }
   SendIfIdle();
 }
 
-void BatchAnswers::Hold() {
+void BatchResponses::Cork() {
   MutexLock lock(mutex_);
-  ++held_;
+  ++cork_depth_;
 }
 
-void BatchAnswers::Release() {
+void BatchResponses::Uncork() {
   MutexLock lock(mutex_);
-  --held_;
+  --cork_depth_;
   SendIfIdle();
 }
 
-void BatchAnswers::OnDrained() {
+void BatchResponses::OnDrained() {
   MutexLock lock(mutex_);
   sending_ = false;
-  DropAnswers(std::exchange(sent_, 0));
+  ReleaseResponses(std::exchange(sending_bytes_, 0));
   SendIfIdle();
   FinishIfDone();
 }
 
-void BatchAnswers::OnHalfClosed() {
+void BatchResponses::OnHalfClosed() {
   MutexLock lock(mutex_);
   half_closed_ = true;
   FinishIfDone();
 }
 
-void BatchAnswers::Close() {
+void BatchResponses::Close() {
   std::deque<Ready> ready;
   MutexLock lock(mutex_);
   closed_ = true;
-  std::size_t waiting = std::exchange(sent_, 0);
-  for (const Ready& one : ready_) waiting += one.bytes;
-  DropAnswers(waiting);
+  std::size_t waiting = std::exchange(sending_bytes_, 0);
+  for (const Ready& entry : ready_) waiting += entry.bytes;
+  ReleaseResponses(waiting);
   ready.swap(ready_);
 }
 
-bool BatchAnswers::HasRoomForCommands() {
+bool BatchResponses::CanAcceptCommands() {
   MutexLock lock(mutex_);
-  wants_commands_ = !CommandsFit();
-  return !wants_commands_;
+  commands_blocked_ = !CommandsFit();
+  return !commands_blocked_;
 }
 
-bool BatchAnswers::HasRoomForAnswers() {
+bool BatchResponses::CanStartReads() {
   MutexLock lock(mutex_);
-  wants_answers_ = !AnswersFit();
-  return !wants_answers_;
+  reads_blocked_ = !ResponsesFit();
+  return !reads_blocked_;
 }
 
-void BatchAnswers::PushLocked(std::uint64_t id, std::unique_ptr<Answer> answer, std::size_t bytes) {
-  usual_ = std::max(bytes, usual_ - usual_ / kFading);
-  HoldAnswers(bytes);
-  ready_.push_back({.id = id, .bytes = bytes, .answer = std::move(answer)});
+void BatchResponses::PushLocked(std::uint64_t id, std::unique_ptr<Response> response,
+                                std::size_t bytes) {
+  recent_response_bytes_ =
+      std::max(bytes, recent_response_bytes_ - recent_response_bytes_ / kSizeDecayDivisor);
+  ChargeResponses(bytes);
+  ready_.push_back({.id = id, .bytes = bytes, .response = std::move(response)});
 }
 
-bool BatchAnswers::IsOverloaded() const {
-  return answers_ >= limits_.stream_answers &&
-         quotas_->answers.used_bytes() >= limits_.node_answers_hard;
+bool BatchResponses::IsOverloaded() const {
+  return response_bytes_ >= limits_.stream_responses &&
+         quotas_->responses.used_bytes() >= limits_.node_responses_hard;
 }
 
-void BatchAnswers::SendIfIdle() {
-  if (!sending_ && held_ == 0 && !ready_.empty()) SendLocked();
+void BatchResponses::SendIfIdle() {
+  if (!sending_ && cork_depth_ == 0 && !ready_.empty()) SendLocked();
 }
 
-void BatchAnswers::SendLocked() {
-  // client-go takes the score only from the message itself, even when it has asked for it.
+void BatchResponses::SendLocked() {
+  // client-go reads the slow score only from the enclosing message, even after GetHealthFeedback.
   bool reports_health = false;
-  while (!ready_.empty() && (sent_ == 0 || sent_ + ready_.front().bytes <= limits_.message)) {
+  while (!ready_.empty() &&
+         (sending_bytes_ == 0 || sending_bytes_ + ready_.front().bytes <= limits_.message)) {
     Ready& next = ready_.front();
-    sent_ += next.bytes;
-    reports_health = reports_health || next.answer->has_gethealthfeedback();
-    message_.mutable_responses()->AddAllocated(next.answer.release());
+    sending_bytes_ += next.bytes;
+    reports_health = reports_health || next.response->has_gethealthfeedback();
+    message_.mutable_responses()->AddAllocated(next.response.release());
     message_.add_request_ids(next.id);
     ready_.pop_front();
   }
   const std::int32_t score = store_.SlowScore();
-  if (score != std::exchange(told_score_, score) || reports_health) {
+  if (score != std::exchange(reported_score_, score) || reports_health) {
     store_.FillHealth(message_.mutable_health_feedback());
   }
   sending_ = true;
   sender_->Send(message_);
-  if (sent_ > kKeptBytes) {
+  if (sending_bytes_ > kMaxReusedMessageBytes) {
     tikvpb::BatchCommandsResponse().Swap(&message_);
   } else {
     message_.Clear();
   }
 }
 
-void BatchAnswers::FinishIfDone() {
-  if (half_closed_ && expected_ == 0 && ready_.empty()) sender_->Finish(Status());
+void BatchResponses::FinishIfDone() {
+  if (half_closed_ && pending_commands_ == 0 && ready_.empty()) sender_->Finish(Status());
 }
 
-void BatchAnswers::ReadOnIfRoom() {
-  const bool commands = wants_commands_ && CommandsFit();
-  const bool answers = wants_answers_ && AnswersFit();
-  if (!commands && !answers) return;
-  wants_commands_ = wants_commands_ && !commands;
-  wants_answers_ = wants_answers_ && !answers;
-  sender_->ReadOn();
+void BatchResponses::ResumeIfUnblocked() {
+  const bool commands = commands_blocked_ && CommandsFit();
+  const bool responses = reads_blocked_ && ResponsesFit();
+  if (!commands && !responses) return;
+  commands_blocked_ = commands_blocked_ && !commands;
+  reads_blocked_ = reads_blocked_ && !responses;
+  sender_->RequestResume();
 }
 
-bool BatchAnswers::CommandsFit() const {
-  if (commands_ == 0) return true;
-  return commands_ < limits_.stream_commands &&
+bool BatchResponses::CommandsFit() const {
+  if (command_bytes_ == 0) return true;
+  return command_bytes_ < limits_.stream_commands &&
          quotas_->commands.used_bytes() < quotas_->commands.limit_bytes();
 }
 
-bool BatchAnswers::AnswersFit() const {
-  if (answers_ == 0) return true;
-  return answers_ < limits_.stream_answers &&
-         quotas_->answers.used_bytes() < quotas_->answers.limit_bytes();
+bool BatchResponses::ResponsesFit() const {
+  if (response_bytes_ == 0) return true;
+  return response_bytes_ < limits_.stream_responses &&
+         quotas_->responses.used_bytes() < quotas_->responses.limit_bytes();
 }
 
-void BatchAnswers::HoldAnswers(std::size_t bytes) {
-  answers_ += bytes;
-  quotas_->answers.Acquire(bytes);
+void BatchResponses::ChargeResponses(std::size_t bytes) {
+  response_bytes_ += bytes;
+  quotas_->responses.Acquire(bytes);
 }
 
-void BatchAnswers::DropAnswers(std::size_t bytes) {
-  answers_ -= bytes;
-  quotas_->answers.Release(bytes);
+void BatchResponses::ReleaseResponses(std::size_t bytes) {
+  response_bytes_ -= bytes;
+  quotas_->responses.Release(bytes);
 }
 
-std::unique_ptr<BatchAnswers::Answer> RefuseForGood(int command, const std::string& why) {
-  // Of the errors that clients know, the one that ends a request: the next try would be as large.
+std::unique_ptr<BatchResponses::Response> NonRetryableResponse(int command,
+                                                               const std::string& why) {
+  // Clients do not retry this error, because the next attempt would be just as large.
   errorpb::Error error;
   error.set_message(why);
   error.mutable_raft_entry_too_large();
-  return RegionErrorAnswer(command, error);
+  return RegionErrorResponse(command, error);
 }
 
-std::unique_ptr<BatchAnswers::Answer> UndeterminedAnswer(int command, const std::string& why) {
+std::unique_ptr<BatchResponses::Response> UndeterminedResponse(int command,
+                                                               const std::string& why) {
   errorpb::Error error;
   error.set_message(why);
   error.mutable_undetermined_result()->set_message(why);
-  return RegionErrorAnswer(command, error);
+  return RegionErrorResponse(command, error);
 }
 
-std::unique_ptr<BatchAnswers::Answer> NotServedHere(int command) {
-  BatchAnswers::Answer answer;
-  AnyResponse response = ResponseOf(command, &answer);
-  if (response == nullptr) return RefuseUndeclaredCommand(command);
-  return RefuseInWords(command,
-                       response->GetDescriptor()->full_name() + ": this command is not served");
+std::unique_ptr<BatchResponses::Response> UnsupportedResponse(int command) {
+  BatchResponses::Response response;
+  AnyMessage payload = MutablePayload(command, &response);
+  if (payload == nullptr) return UndeclaredCommandResponse(command);
+  return ErrorTextResponse(
+      command, payload->GetDescriptor()->full_name() + ": this command is not supported");
 }
 
-std::unique_ptr<BatchAnswers::Answer> RefuseInWords(int command, const std::string& why) {
-  auto answer = std::make_unique<BatchAnswers::Answer>();
-  AnyResponse response = ResponseOf(command, answer.get());
-  if (response == nullptr) return answer;
-  const google::protobuf::Descriptor* type = response->GetDescriptor();
-  // What has a text for errors of its own is taken for answered by it.
+std::unique_ptr<BatchResponses::Response> ErrorTextResponse(int command, const std::string& why) {
+  auto response = std::make_unique<BatchResponses::Response>();
+  AnyMessage payload = MutablePayload(command, response.get());
+  if (payload == nullptr) return response;
+  const google::protobuf::Descriptor* type = payload->GetDescriptor();
+  // Clients treat an error string in the response as final.
   for (const char* name : {"other_error", "error"}) {
-    const AnyField place = type->FindFieldByName(name);
-    if (place == nullptr) continue;
-    if (place->type() == google::protobuf::FieldDescriptor::TYPE_STRING) {
-      response->GetReflection()->SetString(response, place, why);
-      return answer;
+    const AnyField field = type->FindFieldByName(name);
+    if (field == nullptr) continue;
+    if (field->type() == google::protobuf::FieldDescriptor::TYPE_STRING) {
+      payload->GetReflection()->SetString(payload, field, why);
+      return response;
     }
   }
-  return RefuseForGood(command, why);
+  return NonRetryableResponse(command, why);
 }
 
 }  // namespace rutile::rpc

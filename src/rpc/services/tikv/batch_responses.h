@@ -16,78 +16,88 @@
 
 namespace rutile::rpc {
 
-// The answers of one stream of BatchCommands, from the moment when their commands come in. One
-// message is on its way at a time and the next gathers meanwhile, so that the busier a stream is
-// the fuller its messages are. Shared with the commands under way, which may outlive the stream.
+// Collects and sends the responses of one BatchCommands stream, and accounts for the memory of its
+// commands and responses. One message is in flight at a time while the next one accumulates, so a
+// busier stream sends fuller messages. Commands in progress share ownership of it, because they may
+// outlive the stream.
 //
-// Safe from any thread.
-class BatchAnswers {
+// Thread-safe.
+class BatchResponses {
  public:
-  using Answer = tikvpb::BatchCommandsResponse::Response;
+  using Response = tikvpb::BatchCommandsResponse::Response;
 
-  // The commands of a message that comes in parts: their ids are in the last one.
-  struct Unnamed {
-    std::vector<std::uint64_t> ids = {};
-    std::map<std::size_t, std::unique_ptr<Answer>> answers = {};  // Without an id so far.
+  // A request message that arrives in parts. Its request ids come after all its commands.
+  struct PartialMessage {
+    std::vector<std::uint64_t> ids = {};  // The ids received so far.
+    // The responses that still lack an id, by the index of their command.
+    std::map<std::size_t, std::unique_ptr<Response>> responses = {};
   };
-  // Whom an answer is for.
-  struct Place {
-    std::uint64_t id = 0;                        // Or, in `message`,
-    std::shared_ptr<Unnamed> message = nullptr;  // its index.
+  // Identifies the command that a response belongs to.
+  struct Destination {
+    // The request id, or the command's index in `message` if that is set.
+    std::uint64_t id = 0;
+    std::shared_ptr<PartialMessage> message = nullptr;
   };
-  // What a command holds until it is answered.
+  // The bytes that are reserved for a command until it is answered.
   struct Charge {
     std::size_t command = 0;
-    std::size_t answer = 0;  // As large as it may become.
+    std::size_t response = 0;  // An estimate of the response's size.
   };
 
-  // `store` says how it is: beside the answers, whenever that has changed. It outlives the sender.
-  BatchAnswers(std::shared_ptr<transport::StreamSender> sender, const StoreService& store,
-               std::shared_ptr<BatchQuotas> quotas, const BatchLimits& limits)
+  // `store` supplies the health feedback, which is attached to a message whenever the slow score
+  // has changed. It outlives the sender.
+  BatchResponses(std::shared_ptr<transport::StreamSender> sender, const StoreService& store,
+                 std::shared_ptr<BatchQuotas> quotas, const BatchLimits& limits)
       : sender_(std::move(sender)), store_(store), quotas_(std::move(quotas)), limits_(limits) {}
-  ~BatchAnswers();
-  BatchAnswers(const BatchAnswers&) = delete;
-  BatchAnswers& operator=(const BatchAnswers&) = delete;
+  ~BatchResponses();
+  BatchResponses(const BatchResponses&) = delete;
+  BatchResponses& operator=(const BatchResponses&) = delete;
 
-  // A command has come in: there will be one answer to it.
+  // Records that a command has arrived. Exactly one Add() must follow.
   void Expect();
-  // It is started. `least_answer`: how large its answer may well be; larger if others have been.
-  Charge Begin(std::size_t command_bytes, std::size_t least_answer);
-  void Add(const Place& place, std::unique_ptr<Answer> answer, const Charge& charge);
-  // The next ids of the message have come.
-  void Name(Unnamed& message, const std::vector<std::uint64_t>& ids);
+  // Reserves memory for a command that is starting. `min_response_bytes` estimates its response,
+  // and is raised to the size of recent responses. Zero reserves nothing for the response.
+  Charge Reserve(std::size_t command_bytes, std::size_t min_response_bytes);
+  // Queues the response of a command and releases its charge.
+  void Add(const Destination& destination, std::unique_ptr<Response> response,
+           const Charge& charge);
+  // Appends the next request ids of `message`, and queues the responses that were waiting for them.
+  void AddIds(PartialMessage& message, const std::vector<std::uint64_t>& ids);
 
-  // While a message is taken apart, its answers wait for each other.
-  void Hold();
-  void Release();
+  // Nothing is sent between Cork() and Uncork(), so that the responses to one request message are
+  // batched.
+  void Cork();
+  void Uncork();
   void OnDrained();
-  // The client has no more commands: the stream ends when the last answer is on its way.
+  // Records that the client will send no more commands. The stream ends once the last response has
+  // been sent.
   void OnHalfClosed();
-  // The stream has ended. Nobody waits for answers any more.
+  // Records that the stream has ended. Queued and later responses are dropped.
   void Close();
 
-  // Whether more can be taken. If not, the sender is asked to read on as soon as that has changed.
-  bool HasRoomForCommands();
-  bool HasRoomForAnswers();
+  // These return whether memory is available for more commands, or for the responses of more reads.
+  // After they return false, the sender is asked to resume reading as soon as that changes.
+  bool CanAcceptCommands();
+  bool CanStartReads();
 
  private:
   struct Ready {
     std::uint64_t id;
     std::size_t bytes;
-    std::unique_ptr<Answer> answer;
+    std::unique_ptr<Response> response;
   };
 
-  void PushLocked(std::uint64_t id, std::unique_ptr<Answer> answer, std::size_t bytes)
+  void PushLocked(std::uint64_t id, std::unique_ptr<Response> response, std::size_t bytes)
       REQUIRES(mutex_);
   bool IsOverloaded() const REQUIRES(mutex_);
   void SendLocked() REQUIRES(mutex_);
   void SendIfIdle() REQUIRES(mutex_);
   void FinishIfDone() REQUIRES(mutex_);
-  void ReadOnIfRoom() REQUIRES(mutex_);
+  void ResumeIfUnblocked() REQUIRES(mutex_);
   bool CommandsFit() const REQUIRES(mutex_);
-  bool AnswersFit() const REQUIRES(mutex_);
-  void HoldAnswers(std::size_t bytes) REQUIRES(mutex_);
-  void DropAnswers(std::size_t bytes) REQUIRES(mutex_);
+  bool ResponsesFit() const REQUIRES(mutex_);
+  void ChargeResponses(std::size_t bytes) REQUIRES(mutex_);
+  void ReleaseResponses(std::size_t bytes) REQUIRES(mutex_);
 
   const std::shared_ptr<transport::StreamSender> sender_;
   const StoreService& store_;
@@ -95,32 +105,41 @@ class BatchAnswers {
   const BatchLimits limits_;
   Mutex mutex_;
   std::deque<Ready> ready_ GUARDED_BY(mutex_);
-  tikvpb::BatchCommandsResponse message_ GUARDED_BY(mutex_);  // Empty but while it is sent.
-  std::size_t commands_ GUARDED_BY(mutex_) = 0;               // Bytes under way.
-  std::size_t answers_ GUARDED_BY(mutex_) = 0;  // Bytes that wait, are sent, or are to come.
-  std::size_t sent_ GUARDED_BY(mutex_) = 0;     // Those on their way to the client.
-  std::size_t usual_ GUARDED_BY(mutex_) = 0;    // The size of answers lately.
-  std::int32_t told_score_ GUARDED_BY(mutex_) = StoreService::kPromptScore;
-  int held_ GUARDED_BY(mutex_) = 0;
-  int expected_ GUARDED_BY(mutex_) = 0;
-  bool sending_ GUARDED_BY(mutex_) = false;
+  // The outgoing message. It is empty except during a send, and is kept to reuse its memory.
+  tikvpb::BatchCommandsResponse message_ GUARDED_BY(mutex_);
+  // The size of the commands in progress.
+  std::size_t command_bytes_ GUARDED_BY(mutex_) = 0;
+  // The size of the responses that are reserved, queued or in flight.
+  std::size_t response_bytes_ GUARDED_BY(mutex_) = 0;
+  // The size of the responses in flight.
+  std::size_t sending_bytes_ GUARDED_BY(mutex_) = 0;
+  // A decaying maximum of recent response sizes.
+  std::size_t recent_response_bytes_ GUARDED_BY(mutex_) = 0;
+  // The slow score that the client last received.
+  std::int32_t reported_score_ GUARDED_BY(mutex_) = StoreService::kHealthyScore;
+  int cork_depth_ GUARDED_BY(mutex_) = 0;
+  int pending_commands_ GUARDED_BY(mutex_) = 0;  // Commands without a response yet.
+  bool sending_ GUARDED_BY(mutex_) = false;      // A message is in flight.
   bool half_closed_ GUARDED_BY(mutex_) = false;
   bool closed_ GUARDED_BY(mutex_) = false;
-  bool wants_commands_ GUARDED_BY(mutex_) = false;  // Somebody waits for room.
-  bool wants_answers_ GUARDED_BY(mutex_) = false;
+  // Whether the last CanAcceptCommands() or CanStartReads() returned false and reading has not been
+  // resumed since.
+  bool commands_blocked_ GUARDED_BY(mutex_) = false;
+  bool reads_blocked_ GUARDED_BY(mutex_) = false;
 };
 
-// Answers to the command with this number in BatchCommandsRequest.Request that end it: clients ask
-// again when an answer has nothing set, and after most errors. If nobody knows the command, nothing
-// is set.
+// The functions below build error responses. `command` is the field number of the command in
+// BatchCommandsRequest.Request. Clients retry after an empty response and after most errors, so the
+// error must be chosen with care. The response is empty if the command is unknown.
 
-// Not now and not later: it is too large.
-std::unique_ptr<BatchAnswers::Answer> RefuseForGood(int command, const std::string& why);
-// For any other reason.
-std::unique_ptr<BatchAnswers::Answer> RefuseInWords(int command, const std::string& why);
-// The command was interrupted, and a write may have taken effect.
-std::unique_ptr<BatchAnswers::Answer> UndeterminedAnswer(int command, const std::string& why);
-// Refuses an unsupported command, even one that proto/tikvpb.proto does not declare.
-std::unique_ptr<BatchAnswers::Answer> NotServedHere(int command);
+// Returns RaftEntryTooLarge, the only region error that clients do not retry.
+std::unique_ptr<BatchResponses::Response> NonRetryableResponse(int command, const std::string& why);
+// Puts `why` into the response's error string. If it has none, this is the same as
+// NonRetryableResponse().
+std::unique_ptr<BatchResponses::Response> ErrorTextResponse(int command, const std::string& why);
+// Reports that the command was interrupted and that a write may have taken effect.
+std::unique_ptr<BatchResponses::Response> UndeterminedResponse(int command, const std::string& why);
+// Rejects an unsupported command, even one that proto/tikvpb.proto does not declare.
+std::unique_ptr<BatchResponses::Response> UnsupportedResponse(int command);
 
 }  // namespace rutile::rpc

@@ -21,39 +21,40 @@ namespace {
 
 using google::protobuf::internal::WireFormatLite;
 using tikvpb::BatchCommandsRequest;
-using BatchAnswer = BatchAnswers::Answer;
+using CommandResponse = BatchResponses::Response;
 
 constexpr char kBatchCommands[] = "/tikvpb.Tikv/BatchCommands";
 
-// "RawGet" of a RawGetRequest.
-std::string_view CallOf(const google::protobuf::Descriptor& request) {
+// Returns the call name for a request type, such as "RawGet" for RawGetRequest.
+std::string_view CallNameOf(const google::protobuf::Descriptor& request) {
   const std::string_view name = request.name();
   return name.substr(0, name.rfind("Request"));
 }
 
-// How large the answer to a read may well be, before others have shown it. 0: it is no read, and
-// its answer is small.
-std::size_t LeastAnswer(const BatchCommandsRequest::Request& request) {
+// Returns the initial estimate for the size of a read's response. Returns 0 for other commands,
+// whose responses are small.
+std::size_t EstimateResponseBytes(const BatchCommandsRequest::Request& request) {
   using Request = BatchCommandsRequest::Request;
-  constexpr std::size_t kOne = std::size_t{4} << 10;
-  constexpr std::size_t kMany = std::size_t{1} << 20;
+  constexpr std::size_t kPointReadBytes = std::size_t{4} << 10;
+  constexpr std::size_t kScanBytes = std::size_t{1} << 20;
   switch (request.cmd_case()) {
     case Request::kGet:
     case Request::kRawGet:
     case Request::kCoprocessor:
     case Request::kBatchGet:
     case Request::kRawBatchGet:
-    case Request::kBufferBatchGet: return kOne;
+    case Request::kBufferBatchGet: return kPointReadBytes;
     case Request::kScan:
     case Request::kScanLock:
     case Request::kRawScan:
-    case Request::kRawBatchScan: return kMany;
+    case Request::kRawBatchScan: return kScanBytes;
     default: return 0;
   }
 }
 
-// The number of the command that a field of BatchCommandsRequest begins with; 0 if it has none.
-int CommandOf(std::string_view field) {
+// Returns the command's field number from the first bytes of an encoded field of
+// BatchCommandsRequest, or 0 if the field holds no command.
+int PeekCommandNumber(std::string_view field) {
   google::protobuf::io::CodedInputStream in(reinterpret_cast<const std::uint8_t*>(field.data()),
                                             static_cast<int>(field.size()));
   std::uint64_t size = 0;
@@ -81,37 +82,43 @@ std::string BatchCommandName(int command) {
          (field == nullptr ? std::to_string(command) : field->name());
 }
 
-// The answer to a command that is under way. If an exception destroys it before it is sent, the
-// client is told so, and the other commands of the stream are not affected.
-class PendingAnswer {
+// The response of a command in progress. If an exception destroys it before it is sent, the client
+// gets an undetermined result, and the other commands of the stream are not affected.
+class PendingResponse {
  public:
-  PendingAnswer(std::shared_ptr<BatchAnswers> answers, BatchAnswers::Place place,
-                const BatchAnswers::Charge& charge)
-      : answers_(std::move(answers)), place_(std::move(place)), charge_(charge) {}
-  PendingAnswer(PendingAnswer&&) noexcept = default;
-  PendingAnswer& operator=(PendingAnswer&&) = delete;
-  ~PendingAnswer() {
-    if (answer_ == nullptr || !IsUnwinding()) return;
-    answers_->Add(
-        place_,
-        UndeterminedAnswer(static_cast<int>(answer_->cmd_case()),
-                           "the command was interrupted by an exception; see the node's log"),
+  PendingResponse(std::shared_ptr<BatchResponses> responses,
+                  BatchResponses::Destination destination, const BatchResponses::Charge& charge)
+      : responses_(std::move(responses)), destination_(std::move(destination)), charge_(charge) {}
+  PendingResponse(PendingResponse&&) noexcept = default;
+  PendingResponse& operator=(PendingResponse&&) = delete;
+  ~PendingResponse() {
+    if (response_ == nullptr || !IsUnwinding()) return;
+    responses_->Add(
+        destination_,
+        UndeterminedResponse(static_cast<int>(response_->cmd_case()),
+                             "the command was interrupted by an exception; see the node's log"),
         charge_);
   }
 
-  BatchAnswer* answer() { return answer_.get(); }
-  void Send() { answers_->Add(place_, std::move(answer_), charge_); }
+  CommandResponse* response() { return response_.get(); }
+  void Send() { responses_->Add(destination_, std::move(response_), charge_); }
 
  private:
-  std::shared_ptr<BatchAnswers> answers_;
-  BatchAnswers::Place place_;
-  BatchAnswers::Charge charge_;
-  std::unique_ptr<BatchAnswer> answer_ = std::make_unique<BatchAnswer>();  // Null once it is sent.
+  std::shared_ptr<BatchResponses> responses_;
+  BatchResponses::Destination destination_;
+  BatchResponses::Charge charge_;
+  // It is null once the response is sent.
+  std::unique_ptr<CommandResponse> response_ = std::make_unique<CommandResponse>();
 };
 
-// Writes are started as soon as they are there. Reads wait until there is room for their answers.
+// The handler of one BatchCommands stream. It starts writes as soon as they arrive, and defers
+// reads until there is memory for their responses. A large message arrives in parts, with its
+// request ids last.
+//
+// The server passes it one message or part at a time. OnDrained() may run concurrently, and uses
+// only the thread-safe BatchResponses.
 class BatchStream final : public transport::TypedStreamHandler<BatchCommandsRequest>,
-                          public transport::PartTaker {
+                          public transport::PartialMessageHandler {
  public:
   BatchStream(RawService& raw, TxnService& txn, StoreService& store,
               std::shared_ptr<transport::StreamSender> sender, std::shared_ptr<BatchQuotas> quotas,
@@ -124,7 +131,7 @@ class BatchStream final : public transport::TypedStreamHandler<BatchCommandsRequ
         unsupported_(unsupported),
         caller_(sender->caller()),
         quotas_(std::move(quotas)),
-        answers_(std::make_shared<BatchAnswers>(sender, store, quotas_, limits)),
+        responses_(std::make_shared<BatchResponses>(sender, store, quotas_, limits)),
         sender_(std::move(sender)) {}
 
   void OnTyped(const BatchCommandsRequest& batch) override {
@@ -132,66 +139,73 @@ class BatchStream final : public transport::TypedStreamHandler<BatchCommandsRequ
                   static_cast<std::size_t>(batch.request_ids_size()))) {
       return;
     }
-    answers_->Hold();
+    responses_->Cork();
     for (int i = 0; i < batch.requests_size(); ++i) {
-      Take(batch.requests(i), {.id = batch.request_ids(i)});
+      Accept(batch.requests(i), {.id = batch.request_ids(i)});
     }
-    answers_->Release();
+    responses_->Uncork();
   }
-  void OnDrained() override { answers_->OnDrained(); }
-  void OnHalfClosed() override { answers_->OnHalfClosed(); }
-  void OnClosed(const Status& /*status*/) override { answers_->Close(); }
+  void OnDrained() override { responses_->OnDrained(); }
+  void OnHalfClosed() override { responses_->OnHalfClosed(); }
+  void OnClosed(const Status& /*status*/) override { responses_->Close(); }
 
-  transport::PartTaker* part_taker() override { return this; }
+  transport::PartialMessageHandler* partial_handler() override { return this; }
   void OnPart(const transport::Message& message) override;
   void OnLargeField(std::string_view head, std::size_t bytes) override;
   void OnPartsEnd() override;
-  bool Proceed() override;
+  bool ProcessPending() override;
 
  private:
   using Request = BatchCommandsRequest::Request;
-  using Place = BatchAnswers::Place;
+  using Destination = BatchResponses::Destination;
 
-  struct PutOff {
+  struct DeferredRead {
     Request request;
-    Place place;
+    Destination destination;
     QuotaCharge charge;
   };
 
-  // Ends the stream when there is not one id for each request: nobody knows whom to answer.
+  // Ends the stream unless there is one id for each request, because the responses could not be
+  // matched otherwise. Returns whether the counts agree.
   bool CheckIds(std::size_t requests, std::size_t ids);
-  // Ends the stream if the message that is coming in parts would have too many commands or IDs.
+  // Ends the stream and returns false if the message that is arriving in parts has too many
+  // commands or IDs.
   bool CheckMessageSize(std::size_t commands);
-  // The place of the next command of a message that comes in parts.
-  Place NextPlace();
-  // For `more` bytes where `held` wait already. Who holds nothing has room.
-  bool HasRoomToPutOff(std::size_t held, std::size_t more) const {
-    return held + more <= limits_.put_off &&
-           (held == 0 || quotas_->put_off.used_bytes() < quotas_->put_off.limit_bytes());
+  // Returns the destination for the next command of a message that arrives in parts.
+  Destination NextDestination();
+  // Returns whether `more` bytes of reads may be deferred in addition to `held`. The node-wide
+  // limit does not apply if `held` is zero.
+  bool CanDefer(std::size_t held, std::size_t more) const {
+    return held + more <= limits_.deferred &&
+           (held == 0 || quotas_->deferred.used_bytes() < quotas_->deferred.limit_bytes());
   }
-  // Starts a command, or puts it off.
-  void Take(const Request& request, Place place);
-  void Start(const Request& request, Place place, std::size_t bytes);
-  void Refuse(int command, const Place& place, const std::string& why);
-  // Return whether the request was one of theirs.
-  bool DispatchRaw(const Request& request, Place& place, const BatchAnswers::Charge& charge);
-  bool DispatchTxn(const Request& request, Place& place, const BatchAnswers::Charge& charge);
-  bool DispatchStore(const Request& request, Place& place, const BatchAnswers::Charge& charge);
+  // Checks access, and then starts the command or defers it.
+  void Accept(const Request& request, Destination destination);
+  void Start(const Request& request, Destination destination, std::size_t bytes);
+  void Reject(int command, const Destination& destination, const std::string& why);
+  // Each of these starts the command and returns true if it belongs to that service.
+  bool DispatchRaw(const Request& request, Destination& destination,
+                   const BatchResponses::Charge& charge);
+  bool DispatchTxn(const Request& request, Destination& destination,
+                   const BatchResponses::Charge& charge);
+  bool DispatchStore(const Request& request, Destination& destination,
+                     const BatchResponses::Charge& charge);
 
-  // True, for those. `more` goes to the service after the usual.
+  // Invokes a service method and always returns true. `more` holds extra arguments, which follow
+  // the callback.
   template <class Service, class Handle, class In, class Out, class... More>
-  bool Call(Service& service, Handle call, const In& request, Out* (BatchAnswer::*member)(),
-            Place& place, const BatchAnswers::Charge& charge, const More&... more) {
-    // An exception destroys the pending answer, which tells the client.
+  bool Call(Service& service, Handle call, const In& request, Out* (CommandResponse::*member)(),
+            Destination& destination, const BatchResponses::Charge& charge, const More&... more) {
+    // An exception destroys the pending response, which notifies the client.
     static_cast<void>(CatchExceptions("starting a command of BatchCommands", [&] {
-      PendingAnswer pending(answers_, std::move(place), charge);
-      Out* response = (pending.answer()->*member)();
+      PendingResponse pending(responses_, std::move(destination), charge);
+      Out* response = (pending.response()->*member)();
       const std::shared_ptr<RequestTrace> trace = slow_ == nullptr ? nullptr : slow_->Begin();
       const RequestTrace::Scope scope(trace);
       (service.*call)(
           request, response,
           [pending = std::move(pending), slow = slow_, trace]() mutable {
-            if (trace) slow->End(*trace, CallOf(*In::descriptor()));
+            if (trace) slow->End(*trace, CallNameOf(*In::descriptor()));
             pending.Send();
           },
           more...);
@@ -207,16 +221,16 @@ class BatchStream final : public transport::TypedStreamHandler<BatchCommandsRequ
   UnsupportedCalls* const unsupported_;
   const std::shared_ptr<const transport::Caller> caller_;
   const std::shared_ptr<BatchQuotas> quotas_;
-  const std::shared_ptr<BatchAnswers> answers_;
+  const std::shared_ptr<BatchResponses> responses_;
   const std::shared_ptr<transport::StreamSender> sender_;
-  std::deque<PutOff> put_off_;
-  std::size_t put_off_bytes_ = 0;
-  // The message that is coming in parts; null: none.
-  std::shared_ptr<BatchAnswers::Unnamed> coming_;
-  std::size_t came_ = 0;  // Commands of it.
-  std::size_t named_ = 0;
-  std::size_t coming_bytes_ = 0;  // Of its reads, which are all put off.
-  bool has_ended_ = false;        // A message was too large, and the rest of it is ignored.
+  std::deque<DeferredRead> deferred_;
+  std::size_t deferred_bytes_ = 0;
+  // The message that is arriving in parts, or null if there is none.
+  std::shared_ptr<BatchResponses::PartialMessage> partial_;
+  std::size_t partial_commands_ = 0;    // The commands of `partial_` received so far.
+  std::size_t partial_ids_ = 0;         // The ids of `partial_` received so far.
+  std::size_t partial_read_bytes_ = 0;  // The size of its reads, which are all deferred.
+  bool has_ended_ = false;              // A message was too large, and the rest of it is ignored.
 };
 
 bool BatchStream::CheckIds(std::size_t requests, std::size_t ids) {
@@ -236,208 +250,220 @@ bool BatchStream::CheckMessageSize(std::size_t commands) {
   return !has_ended_;
 }
 
-BatchStream::Place BatchStream::NextPlace() {
-  if (coming_ == nullptr) coming_ = std::make_shared<BatchAnswers::Unnamed>();
-  return {.id = came_++, .message = coming_};
+BatchStream::Destination BatchStream::NextDestination() {
+  if (partial_ == nullptr) partial_ = std::make_shared<BatchResponses::PartialMessage>();
+  return {.id = partial_commands_++, .message = partial_};
 }
 
 void BatchStream::OnPart(const transport::Message& message) {
   const auto& part = static_cast<const BatchCommandsRequest&>(message);
-  if (!CheckMessageSize(std::max(came_ + static_cast<std::size_t>(part.requests_size()),
-                                 named_ + static_cast<std::size_t>(part.request_ids_size())))) {
+  if (!CheckMessageSize(
+          std::max(partial_commands_ + static_cast<std::size_t>(part.requests_size()),
+                   partial_ids_ + static_cast<std::size_t>(part.request_ids_size())))) {
     return;
   }
-  for (const Request& request : part.requests()) Take(request, NextPlace());
-  if (part.request_ids_size() == 0 || coming_ == nullptr) return;
-  named_ += static_cast<std::size_t>(part.request_ids_size());
-  answers_->Name(*coming_, {part.request_ids().begin(), part.request_ids().end()});
+  for (const Request& request : part.requests()) Accept(request, NextDestination());
+  if (part.request_ids_size() == 0 || partial_ == nullptr) return;
+  partial_ids_ += static_cast<std::size_t>(part.request_ids_size());
+  responses_->AddIds(*partial_, {part.request_ids().begin(), part.request_ids().end()});
 }
 
 void BatchStream::OnLargeField(std::string_view head, std::size_t bytes) {
-  if (!CheckMessageSize(came_ + 1)) return;
-  const Place place = NextPlace();
-  answers_->Expect();
-  Refuse(CommandOf(head), place,
-         fmt::format("a request of {} bytes is larger than what is taken", bytes));
+  if (!CheckMessageSize(partial_commands_ + 1)) return;
+  const Destination destination = NextDestination();
+  responses_->Expect();
+  Reject(PeekCommandNumber(head), destination,
+         fmt::format(
+             "the request has {} bytes, larger than the server's limit; send less data at once",
+             bytes));
 }
 
 void BatchStream::OnPartsEnd() {
-  coming_.reset();
-  coming_bytes_ = 0;
-  CheckIds(std::exchange(came_, 0), std::exchange(named_, 0));
+  partial_.reset();
+  partial_read_bytes_ = 0;
+  CheckIds(std::exchange(partial_commands_, 0), std::exchange(partial_ids_, 0));
 }
 
-bool BatchStream::Proceed() {
-  while (!put_off_.empty() && answers_->HasRoomForAnswers()) {
-    // As long as its client cannot be answered, there is no end to what would wait.
-    if (coming_ != nullptr && put_off_.front().place.message == coming_) break;
-    PutOff next = std::move(put_off_.front());
-    put_off_.pop_front();
+bool BatchStream::ProcessPending() {
+  while (!deferred_.empty() && responses_->CanStartReads()) {
+    // Reads wait for their message's ids. Until then their responses cannot be sent and would
+    // accumulate without bound.
+    if (partial_ != nullptr && deferred_.front().destination.message == partial_) break;
+    DeferredRead next = std::move(deferred_.front());
+    deferred_.pop_front();
     const std::size_t bytes = next.charge.bytes();
     next.charge.Reset();
-    put_off_bytes_ -= bytes;
-    Start(next.request, std::move(next.place), bytes);
+    deferred_bytes_ -= bytes;
+    Start(next.request, std::move(next.destination), bytes);
   }
-  // The end of a message has what is needed to answer its beginning.
-  return answers_->HasRoomForCommands() &&
-         (coming_ != nullptr || HasRoomToPutOff(put_off_bytes_, 0));
+  // A partial message must be read to its end, because its ids are needed to answer its first
+  // commands.
+  return responses_->CanAcceptCommands() && (partial_ != nullptr || CanDefer(deferred_bytes_, 0));
 }
 
-void BatchStream::Take(const Request& request, Place place) {
-  answers_->Expect();
+void BatchStream::Accept(const Request& request, Destination destination) {
+  responses_->Expect();
   if (const auto denial = caller_ ? caller_->Admit(kBatchCommands, &request) : std::nullopt) {
-    return answers_->Add(place, RefuseInWords(static_cast<int>(request.cmd_case()), denial->why),
-                         {});
+    return responses_->Add(
+        destination, ErrorTextResponse(static_cast<int>(request.cmd_case()), denial->why), {});
   }
   // An empty command takes memory too.
   constexpr std::size_t kMinCommandBytes = 32;
   const std::size_t bytes = std::max(request.ByteSizeLong(), kMinCommandBytes);
-  if (LeastAnswer(request) == 0 ||
-      (place.message == nullptr && put_off_.empty() && answers_->HasRoomForAnswers())) {
-    return Start(request, std::move(place), bytes);
+  if (EstimateResponseBytes(request) == 0 ||
+      (destination.message == nullptr && deferred_.empty() && responses_->CanStartReads())) {
+    return Start(request, std::move(destination), bytes);
   }
-  if (place.message != nullptr) {
-    if (!HasRoomToPutOff(coming_bytes_, bytes)) {
-      return Refuse(static_cast<int>(request.cmd_case()), place,
-                    fmt::format("the reads of one message take more than the {} bytes that there "
-                                "are for them, or the node is busy; send fewer at once",
-                                limits_.put_off));
+  if (destination.message != nullptr) {
+    if (!CanDefer(partial_read_bytes_, bytes)) {
+      return Reject(static_cast<int>(request.cmd_case()), destination,
+                    fmt::format("the reads in one message exceed the limit of {} bytes, or the "
+                                "node is busy; send fewer at once",
+                                limits_.deferred));
     }
-    coming_bytes_ += bytes;
+    partial_read_bytes_ += bytes;
   }
-  put_off_bytes_ += bytes;
-  put_off_.push_back({.request = request,
-                      .place = std::move(place),
-                      .charge = QuotaCharge::Force(quotas_->put_off, bytes)});
+  deferred_bytes_ += bytes;
+  deferred_.push_back({.request = request,
+                       .destination = std::move(destination),
+                       .charge = QuotaCharge::Force(quotas_->deferred, bytes)});
 }
 
-void BatchStream::Start(const Request& request, Place place, std::size_t bytes) {
-  const BatchAnswers::Charge charge = answers_->Begin(bytes, LeastAnswer(request));
-  if (DispatchRaw(request, place, charge) || DispatchTxn(request, place, charge) ||
-      DispatchStore(request, place, charge)) {
+void BatchStream::Start(const Request& request, Destination destination, std::size_t bytes) {
+  const BatchResponses::Charge charge = responses_->Reserve(bytes, EstimateResponseBytes(request));
+  if (DispatchRaw(request, destination, charge) || DispatchTxn(request, destination, charge) ||
+      DispatchStore(request, destination, charge)) {
     return;
   }
-  std::unique_ptr<BatchAnswer> answer;
+  std::unique_ptr<CommandResponse> response;
   if (request.cmd_case() == Request::kEmpty) {
-    answer = std::make_unique<BatchAnswer>();
-    answer->mutable_empty()->set_test_id(request.empty().test_id());
+    response = std::make_unique<CommandResponse>();
+    response->mutable_empty()->set_test_id(request.empty().test_id());
   } else {
     const int command = CommandNumber(request);
-    answer = NotServedHere(command);
+    response = UnsupportedResponse(command);
     if (unsupported_ != nullptr) {
       unsupported_->Record(UnsupportedCalls::Protocol::kGrpc, BatchCommandName(command));
     }
   }
-  answers_->Add(place, std::move(answer), charge);
+  responses_->Add(destination, std::move(response), charge);
 }
 
-void BatchStream::Refuse(int command, const Place& place, const std::string& why) {
-  std::unique_ptr<BatchAnswer> answer = RefuseForGood(command, why);
-  answers_->Add(place, std::move(answer), {});
+void BatchStream::Reject(int command, const Destination& destination, const std::string& why) {
+  std::unique_ptr<CommandResponse> response = NonRetryableResponse(command, why);
+  responses_->Add(destination, std::move(response), {});
 }
 
-bool BatchStream::DispatchRaw(const Request& all, Place& place,
-                              const BatchAnswers::Charge& charge) {
+bool BatchStream::DispatchRaw(const Request& command, Destination& destination,
+                              const BatchResponses::Charge& charge) {
   using Service = RawService;
   const auto call = [&](auto handle, const auto& request, auto member) {
-    return Call(raw_, handle, request, member, place, charge);
+    return Call(raw_, handle, request, member, destination, charge);
   };
-  switch (all.cmd_case()) {
-    case Request::kRawGet: return call(&Service::Get, all.rawget(), &BatchAnswer::mutable_rawget);
+  switch (command.cmd_case()) {
+    case Request::kRawGet:
+      return call(&Service::Get, command.rawget(), &CommandResponse::mutable_rawget);
     case Request::kRawBatchGet:
-      return call(&Service::BatchGet, all.rawbatchget(), &BatchAnswer::mutable_rawbatchget);
-    case Request::kRawPut: return call(&Service::Put, all.rawput(), &BatchAnswer::mutable_rawput);
+      return call(&Service::BatchGet, command.rawbatchget(), &CommandResponse::mutable_rawbatchget);
+    case Request::kRawPut:
+      return call(&Service::Put, command.rawput(), &CommandResponse::mutable_rawput);
     case Request::kRawBatchPut:
-      return call(&Service::BatchPut, all.rawbatchput(), &BatchAnswer::mutable_rawbatchput);
+      return call(&Service::BatchPut, command.rawbatchput(), &CommandResponse::mutable_rawbatchput);
     case Request::kRawDelete:
-      return call(&Service::Delete, all.rawdelete(), &BatchAnswer::mutable_rawdelete);
+      return call(&Service::Delete, command.rawdelete(), &CommandResponse::mutable_rawdelete);
     case Request::kRawBatchDelete:
-      return call(&Service::BatchDelete, all.rawbatchdelete(),
-                  &BatchAnswer::mutable_rawbatchdelete);
+      return call(&Service::BatchDelete, command.rawbatchdelete(),
+                  &CommandResponse::mutable_rawbatchdelete);
     case Request::kRawScan:
-      return call(&Service::Scan, all.rawscan(), &BatchAnswer::mutable_rawscan);
+      return call(&Service::Scan, command.rawscan(), &CommandResponse::mutable_rawscan);
     case Request::kRawDeleteRange:
-      return call(&Service::DeleteRange, all.rawdeleterange(),
-                  &BatchAnswer::mutable_rawdeleterange);
+      return call(&Service::DeleteRange, command.rawdeleterange(),
+                  &CommandResponse::mutable_rawdeleterange);
     case Request::kRawBatchScan:
-      return call(&Service::BatchScan, all.rawbatchscan(), &BatchAnswer::mutable_rawbatchscan);
+      return call(&Service::BatchScan, command.rawbatchscan(),
+                  &CommandResponse::mutable_rawbatchscan);
     case Request::kRawCoprocessor:
-      return call(&Service::Coprocessor, all.rawcoprocessor(),
-                  &BatchAnswer::mutable_rawcoprocessor);
+      return call(&Service::Coprocessor, command.rawcoprocessor(),
+                  &CommandResponse::mutable_rawcoprocessor);
     default: return false;
   }
 }
 
-bool BatchStream::DispatchTxn(const Request& all, Place& place,
-                              const BatchAnswers::Charge& charge) {
+bool BatchStream::DispatchTxn(const Request& command, Destination& destination,
+                              const BatchResponses::Charge& charge) {
   using Service = TxnService;
   const auto call = [&](auto handle, const auto& request, auto member, const auto&... more) {
-    return Call(txn_, handle, request, member, place, charge, more...);
+    return Call(txn_, handle, request, member, destination, charge, more...);
   };
-  switch (all.cmd_case()) {
-    case Request::kGet: return call(&Service::Get, all.get(), &BatchAnswer::mutable_get);
+  switch (command.cmd_case()) {
+    case Request::kGet: return call(&Service::Get, command.get(), &CommandResponse::mutable_get);
     case Request::kBatchGet:
-      return call(&Service::BatchGet, all.batchget(), &BatchAnswer::mutable_batchget);
-    case Request::kScan: return call(&Service::Scan, all.scan(), &BatchAnswer::mutable_scan);
+      return call(&Service::BatchGet, command.batchget(), &CommandResponse::mutable_batchget);
+    case Request::kScan:
+      return call(&Service::Scan, command.scan(), &CommandResponse::mutable_scan);
     case Request::kPrewrite:
-      return call(&Service::Prewrite, all.prewrite(), &BatchAnswer::mutable_prewrite);
+      return call(&Service::Prewrite, command.prewrite(), &CommandResponse::mutable_prewrite);
     case Request::kCommit:
-      return call(&Service::Commit, all.commit(), &BatchAnswer::mutable_commit);
+      return call(&Service::Commit, command.commit(), &CommandResponse::mutable_commit);
     case Request::kCleanup:
-      return call(&Service::Cleanup, all.cleanup(), &BatchAnswer::mutable_cleanup);
+      return call(&Service::Cleanup, command.cleanup(), &CommandResponse::mutable_cleanup);
     case Request::kBatchRollback:
-      return call(&Service::BatchRollback, all.batchrollback(),
-                  &BatchAnswer::mutable_batchrollback);
+      return call(&Service::BatchRollback, command.batchrollback(),
+                  &CommandResponse::mutable_batchrollback);
     case Request::kScanLock:
-      return call(&Service::ScanLock, all.scanlock(), &BatchAnswer::mutable_scanlock);
+      return call(&Service::ScanLock, command.scanlock(), &CommandResponse::mutable_scanlock);
     case Request::kResolveLock:
-      return call(&Service::ResolveLock, all.resolvelock(), &BatchAnswer::mutable_resolvelock,
-                  caller_);
+      return call(&Service::ResolveLock, command.resolvelock(),
+                  &CommandResponse::mutable_resolvelock, caller_);
     case Request::kCheckTxnStatus:
-      return call(&Service::CheckTxnStatus, all.checktxnstatus(),
-                  &BatchAnswer::mutable_checktxnstatus);
+      return call(&Service::CheckTxnStatus, command.checktxnstatus(),
+                  &CommandResponse::mutable_checktxnstatus);
     case Request::kPessimisticLock:
-      return call(&Service::PessimisticLock, all.pessimisticlock(),
-                  &BatchAnswer::mutable_pessimisticlock);
+      return call(&Service::PessimisticLock, command.pessimisticlock(),
+                  &CommandResponse::mutable_pessimisticlock);
     case Request::kPessimisticRollback:
-      return call(&Service::PessimisticRollback, all.pessimisticrollback(),
-                  &BatchAnswer::mutable_pessimisticrollback, caller_);
+      return call(&Service::PessimisticRollback, command.pessimisticrollback(),
+                  &CommandResponse::mutable_pessimisticrollback, caller_);
     case Request::kCheckSecondaryLocks:
-      return call(&Service::CheckSecondaryLocks, all.checksecondarylocks(),
-                  &BatchAnswer::mutable_checksecondarylocks);
+      return call(&Service::CheckSecondaryLocks, command.checksecondarylocks(),
+                  &CommandResponse::mutable_checksecondarylocks);
     case Request::kTxnHeartBeat:
-      return call(&Service::TxnHeartBeat, all.txnheartbeat(), &BatchAnswer::mutable_txnheartbeat);
-    case Request::kFlush: return call(&Service::Flush, all.flush(), &BatchAnswer::mutable_flush);
+      return call(&Service::TxnHeartBeat, command.txnheartbeat(),
+                  &CommandResponse::mutable_txnheartbeat);
+    case Request::kFlush:
+      return call(&Service::Flush, command.flush(), &CommandResponse::mutable_flush);
     case Request::kBufferBatchGet:
-      return call(&Service::BufferBatchGet, all.bufferbatchget(),
-                  &BatchAnswer::mutable_bufferbatchget);
+      return call(&Service::BufferBatchGet, command.bufferbatchget(),
+                  &CommandResponse::mutable_bufferbatchget);
     case Request::kPrepareFlashbackToVersion:
-      return call(&Service::PrepareFlashbackToVersion, all.prepareflashbacktoversion(),
-                  &BatchAnswer::mutable_prepareflashbacktoversion);
+      return call(&Service::PrepareFlashbackToVersion, command.prepareflashbacktoversion(),
+                  &CommandResponse::mutable_prepareflashbacktoversion);
     case Request::kFlashbackToVersion:
-      return call(&Service::FlashbackToVersion, all.flashbacktoversion(),
-                  &BatchAnswer::mutable_flashbacktoversion);
+      return call(&Service::FlashbackToVersion, command.flashbacktoversion(),
+                  &CommandResponse::mutable_flashbacktoversion);
     case Request::kBroadcastTxnStatus:
-      return call(&Service::BroadcastTxnStatus, all.broadcasttxnstatus(),
-                  &BatchAnswer::mutable_broadcasttxnstatus);
+      return call(&Service::BroadcastTxnStatus, command.broadcasttxnstatus(),
+                  &CommandResponse::mutable_broadcasttxnstatus);
     case Request::kDeleteRange:
-      return call(&Service::DeleteRange, all.deleterange(), &BatchAnswer::mutable_deleterange);
+      return call(&Service::DeleteRange, command.deleterange(),
+                  &CommandResponse::mutable_deleterange);
     default: return false;
   }
 }
 
-bool BatchStream::DispatchStore(const Request& all, Place& place,
-                                const BatchAnswers::Charge& charge) {
+bool BatchStream::DispatchStore(const Request& command, Destination& destination,
+                                const BatchResponses::Charge& charge) {
   using Service = StoreService;
   const auto call = [&](auto handle, const auto& request, auto member) {
-    return Call(store_, handle, request, member, place, charge);
+    return Call(store_, handle, request, member, destination, charge);
   };
-  switch (all.cmd_case()) {
+  switch (command.cmd_case()) {
     case Request::kCoprocessor:
-      return call(&Service::Coprocessor, all.coprocessor(), &BatchAnswer::mutable_coprocessor);
+      return call(&Service::Coprocessor, command.coprocessor(),
+                  &CommandResponse::mutable_coprocessor);
     case Request::kGetHealthFeedback:
-      return call(&Service::GetHealthFeedback, all.gethealthfeedback(),
-                  &BatchAnswer::mutable_gethealthfeedback);
+      return call(&Service::GetHealthFeedback, command.gethealthfeedback(),
+                  &CommandResponse::mutable_gethealthfeedback);
     default: return false;
   }
 }

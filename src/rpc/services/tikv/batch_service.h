@@ -12,12 +12,13 @@
 
 namespace rutile::rpc {
 
-// The BatchCommands stream: many requests in a message, answered one by one in any order, as many
-// answers in a message as are there when it is sent. Requests of one stream are independent.
+// Serves the BatchCommands stream. A message carries many independent requests, which are answered
+// in any order. Each response message carries all responses that are ready when it is sent. Streams
+// run concurrently and share the node's memory quotas.
 class BatchService {
  public:
-  // What carries requests out outlives the service, which outlives the server. So do
-  // `slow` and `unsupported`, which may be null.
+  // `raw`, `txn` and `store` outlive the service, which outlives the server. So do `slow` and
+  // `unsupported`, which may be null.
   BatchService(RawService& raw, TxnService& txn, StoreService& store,
                const BatchLimits& limits = {}, SlowRequests* slow = nullptr,
                UnsupportedCalls* unsupported = nullptr)
@@ -38,7 +39,7 @@ class BatchService {
   const BatchLimits limits_;
   SlowRequests* const slow_;
   UnsupportedCalls* const unsupported_;
-  const std::shared_ptr<BatchQuotas> quotas_;  // Shared with the commands under way.
+  const std::shared_ptr<BatchQuotas> quotas_;  // Commands in progress share them.
 };
 
 }  // namespace rutile::rpc

@@ -1,5 +1,5 @@
-// Messages and answers of BatchCommands as large as clients make them, over a real connection to a
-// real node; and what the service does within small limits.
+// Tests BatchCommands over a real connection to a real node, with requests and responses as large
+// as clients make them, and with small memory limits.
 
 #include "rpc/services/tikv/batch_service.h"
 
@@ -25,16 +25,16 @@ using ::testing::Le;
 using ::testing::SizeIs;
 using tikvpb::BatchCommandsRequest;
 using tikvpb::BatchCommandsResponse;
-using Answer = BatchCommandsResponse::Response;
+using CommandResponse = BatchCommandsResponse::Response;
 using Command = BatchCommandsRequest::Request;
 
 constexpr char kStream[] = "/tikvpb.Tikv/BatchCommands";
-constexpr std::size_t kBlock = std::size_t{4} << 20;  // As JuiceFS keeps its files.
+constexpr std::size_t kBlock = std::size_t{4} << 20;  // JuiceFS's block size.
 
-// Of a stream: its answers one by one, and how it ended.
+// The responses and the final status that the client side of a stream has received.
 struct Client {
-  Inbox<std::pair<std::uint64_t, Answer>> answers = {};
-  Inbox<std::size_t> messages = {};  // Their sizes.
+  Inbox<std::pair<std::uint64_t, CommandResponse>> responses = {};
+  Inbox<std::size_t> messages = {};  // The size of each message.
   Inbox<kvrpcpb::HealthFeedback> health = {};
   Inbox<Status> closed = {};
 };
@@ -46,7 +46,7 @@ class ClientHandler final : public transport::TypedStreamHandler<BatchCommandsRe
     client_->messages.Put(response.ByteSizeLong());
     if (response.has_health_feedback()) client_->health.Put(response.health_feedback());
     for (int i = 0; i < response.request_ids_size(); ++i) {
-      client_->answers.Put({response.request_ids(i), response.responses(i)});
+      client_->responses.Put({response.request_ids(i), response.responses(i)});
     }
   }
   void OnClosed(const Status& status) override { client_->closed.Put(status); }
@@ -61,10 +61,10 @@ class BatchTest : public ::testing::Test {
     net_ = new LocalNet();
     node_ = new TestNode(node::ClusterSpec::Single("n1", "127.0.0.1:20160", "t"), "n1", *net_);
     node_->AwaitLeaders();
-    const Served served{.cluster = node_->node().cluster().id};
-    raw_ = new RawService(node_->node().raw(), served);
-    txn_ = new TxnService(node_->node().txn(), served);
-    store_ = new StoreService(node_->node().store(), node_->node().txn(), served, {});
+    const ServingConfig config{.cluster = node_->node().cluster().id};
+    raw_ = new RawService(node_->node().raw(), config);
+    txn_ = new TxnService(node_->node().txn(), config);
+    store_ = new StoreService(node_->node().store(), node_->node().txn(), config, {});
   }
   static void TearDownTestSuite() {
     delete std::exchange(store_, nullptr);
@@ -110,7 +110,8 @@ class BatchTest : public ::testing::Test {
     return command;
   }
 
-  // In one message. Returns the id of the first; the others follow it.
+  // Sends the commands in one message. Returns the id of the first; the others have consecutive
+  // ids.
   std::uint64_t Send(std::vector<Command> commands) {
     BatchCommandsRequest batch;
     for (Command& command : commands) {
@@ -120,24 +121,24 @@ class BatchTest : public ::testing::Test {
     stream_->Send(batch);
     return next_id_ - commands.size();
   }
-  // The answers to all that was sent and not received, in the order of their commands.
-  std::vector<Answer> Receive(std::size_t count) {
-    std::map<std::uint64_t, Answer> answers;
-    while (answers.size() < count) {
-      auto [id, answer] = client_->answers.Take();
-      EXPECT_TRUE(answers.emplace(id, std::move(answer)).second) << id << " was answered twice";
+  // Waits for `count` responses and returns them in the order of their commands.
+  std::vector<CommandResponse> Receive(std::size_t count) {
+    std::map<std::uint64_t, CommandResponse> responses;
+    while (responses.size() < count) {
+      auto [id, response] = client_->responses.Take();
+      EXPECT_TRUE(responses.emplace(id, std::move(response)).second) << id << " was answered twice";
     }
-    std::vector<Answer> in_order;
-    for (auto& [id, answer] : answers) in_order.push_back(std::move(answer));
+    std::vector<CommandResponse> in_order;
+    for (auto& [id, response] : responses) in_order.push_back(std::move(response));
     return in_order;
   }
   void PutAll(const std::string& prefix, int count, std::size_t bytes) {
     std::vector<Command> puts;
     for (int i = 0; i < count; ++i) puts.push_back(Put(Key(prefix, i), bytes));
     Send(std::move(puts));
-    for (const Answer& answer : Receive(static_cast<std::size_t>(count))) {
-      EXPECT_FALSE(answer.rawput().has_region_error()) << answer.ShortDebugString();
-      EXPECT_EQ(answer.rawput().error(), "");
+    for (const CommandResponse& response : Receive(static_cast<std::size_t>(count))) {
+      EXPECT_FALSE(response.rawput().has_region_error()) << response.ShortDebugString();
+      EXPECT_EQ(response.rawput().error(), "");
     }
   }
   static std::string Key(const std::string& prefix, int i) {
@@ -157,7 +158,7 @@ class BatchTest : public ::testing::Test {
   std::uint64_t next_id_ = 1;
 };
 
-TEST_F(BatchTest, BlocksOfFourMebibytesAreWrittenAndReadAsManyAtOnceAsClientsLike) {
+TEST_F(BatchTest, ManyFourMibValuesAreWrittenAndReadInOneMessage) {
   Serve();
   PutAll("five", 5, kBlock);
   PutAll("twenty", 20, kBlock);
@@ -165,8 +166,8 @@ TEST_F(BatchTest, BlocksOfFourMebibytesAreWrittenAndReadAsManyAtOnceAsClientsLik
     std::vector<Command> gets;
     for (int i = 0; i < count; ++i) gets.push_back(Get(Key("twenty", i % 20)));
     Send(std::move(gets));
-    for (const Answer& answer : Receive(static_cast<std::size_t>(count))) {
-      ASSERT_EQ(answer.rawget().value().size(), kBlock);
+    for (const CommandResponse& response : Receive(static_cast<std::size_t>(count))) {
+      ASSERT_EQ(response.rawget().value().size(), kBlock);
     }
   }
   EXPECT_TRUE(client_->closed.empty());
@@ -189,51 +190,51 @@ TEST_F(BatchTest, AScanOfMoreThanSixtyFourMebibytesIsAnsweredBesideSmallCalls) {
   PutAll("scan", 18, kBlock);
   Send({Scan("scan", 18), Get("scanAa"), Put("scanned", 3)});
   const std::uint64_t small = Send({Get("scanned")});
-  const std::vector<Answer> answers = Receive(4);
-  EXPECT_EQ(answers[0].rawscan().kvs_size(), 18);
-  EXPECT_GT(answers[0].ByteSizeLong(), std::size_t{64} << 20);
-  EXPECT_EQ(answers[1].rawget().value().size(), kBlock);
-  EXPECT_TRUE(answers[2].has_rawput());
-  EXPECT_TRUE(answers[3].has_rawget()) << small;
+  const std::vector<CommandResponse> responses = Receive(4);
+  EXPECT_EQ(responses[0].rawscan().kvs_size(), 18);
+  EXPECT_GT(responses[0].ByteSizeLong(), std::size_t{64} << 20);
+  EXPECT_EQ(responses[1].rawget().value().size(), kBlock);
+  EXPECT_TRUE(responses[2].has_rawput());
+  EXPECT_TRUE(responses[3].has_rawget()) << small;
 }
 
-TEST_F(BatchTest, WithinLimitsOfAFewKilobytesEverythingIsServedAllTheSame) {
+TEST_F(BatchTest, EverythingIsServedWithLimitsOfAFewKilobytes) {
   const BatchLimits limits{.stream_commands = 3000,
                            .node_commands = 4000,
-                           .stream_answers = 5000,
-                           .node_answers = 6000,
-                           .put_off = 1 << 20,
+                           .stream_responses = 5000,
+                           .node_responses = 6000,
+                           .deferred = 1 << 20,
                            .message = 2000};
   Serve(limits);
-  PutAll("little", 100, 40'000);  // More than a message that comes whole.
-  // Writes and reads in one such message: the reads wait for the ids at its end.
+  PutAll("little", 100, 40'000);  // The message is large enough to arrive in parts.
+  // In such a message with writes and reads, the reads wait for the ids at its end.
   std::vector<Command> mixed;
   for (int i = 0; i < 100; ++i) {
     mixed.push_back(Put(Key("mixed", i), 20'000));
     mixed.push_back(Get(Key("little", i)));
   }
   Send(std::move(mixed));
-  const std::vector<Answer> answers = Receive(200);
-  for (std::size_t i = 0; i < answers.size(); i += 2) {
-    EXPECT_EQ(answers[i].rawput().ShortDebugString(), "");
-    EXPECT_EQ(answers[i + 1].rawget().value().size(), 40'000u);
+  const std::vector<CommandResponse> responses = Receive(200);
+  for (std::size_t i = 0; i < responses.size(); i += 2) {
+    EXPECT_EQ(responses[i].rawput().ShortDebugString(), "");
+    EXPECT_EQ(responses[i + 1].rawget().value().size(), 40'000u);
   }
   stream_->Finish(Status());
   EXPECT_EQ(client_->closed.Take().ToString(), Status().ToString());
 }
 
-// client-go asks in the stream itself.
-TEST_F(BatchTest, AStoreSaysHowItIs) {
+// client-go requests health feedback on the stream itself.
+TEST_F(BatchTest, HealthFeedbackIsServedOnTheStream) {
   Serve();
-  Command ask;
-  ask.mutable_gethealthfeedback();
-  Send({std::move(ask)});
-  const Answer answer = Receive(1).front();
-  EXPECT_EQ(answer.gethealthfeedback().health_feedback().store_id(),
+  Command health_request;
+  health_request.mutable_gethealthfeedback();
+  Send({std::move(health_request)});
+  const CommandResponse response = Receive(1).front();
+  EXPECT_EQ(response.gethealthfeedback().health_feedback().store_id(),
             node_->node().store().id().value());
 }
 
-TEST_F(BatchTest, AnswersArePutIntoMessagesByBytes) {
+TEST_F(BatchTest, ResponsesAreSplitIntoMessagesBySize) {
   Serve({.message = 10'000});
   PutAll("bytes", 50, 3'000);
   while (!client_->messages.empty()) client_->messages.Take();
@@ -246,43 +247,42 @@ TEST_F(BatchTest, AnswersArePutIntoMessagesByBytes) {
   EXPECT_GE(messages, 50 / 3);
 }
 
-TEST_F(BatchTest, WhatIsTooLargeEndsAloneWithAnErrorThatClientsDoNotRepeat) {
-  // client-go's onRegionError gives up after raft_entry_too_large, and tries again after most
-  // others.
-  Serve({.answer = 100'000}, {.max_receive_bytes = 2u << 20});
+TEST_F(BatchTest, OnlyAnOversizedCommandFailsAndIsNotRetried) {
+  // client-go's onRegionError gives up after raft_entry_too_large, but retries after most other
+  // errors.
+  Serve({.response = 100'000}, {.max_receive_bytes = 2u << 20});
   PutAll("large", 3, 60'000);
   Send({Put("small", 3), Put("too large", 3u << 20), Get("largeAa"), Scan("large", 3)});
-  const std::vector<Answer> answers = Receive(4);
-  EXPECT_EQ(answers[0].rawput().ShortDebugString(), "");
-  EXPECT_TRUE(answers[1].rawput().region_error().has_raft_entry_too_large());
-  EXPECT_THAT(answers[1].rawput().region_error().message(), HasSubstr("larger than"));
-  EXPECT_EQ(answers[2].rawget().value().size(), 60'000u);
-  EXPECT_TRUE(answers[3].rawscan().region_error().has_raft_entry_too_large());
-  EXPECT_THAT(answers[3].rawscan().region_error().message(), HasSubstr("100000"));
-  // The stream goes on.
+  const std::vector<CommandResponse> responses = Receive(4);
+  EXPECT_EQ(responses[0].rawput().ShortDebugString(), "");
+  EXPECT_TRUE(responses[1].rawput().region_error().has_raft_entry_too_large());
+  EXPECT_THAT(responses[1].rawput().region_error().message(), HasSubstr("larger than"));
+  EXPECT_EQ(responses[2].rawget().value().size(), 60'000u);
+  EXPECT_TRUE(responses[3].rawscan().region_error().has_raft_entry_too_large());
+  EXPECT_THAT(responses[3].rawscan().region_error().message(), HasSubstr("100000"));
+  // The stream is still usable.
   Send({Get("too large")});
   EXPECT_TRUE(Receive(1)[0].rawget().not_found());
 }
 
-TEST_F(BatchTest, ACommandThatIsNotServedIsAnsweredSoThatNobodyAsksAgain) {
-  // client-go takes an answer without a command for a broken call, and repeats it until its time is
-  // up.
+TEST_F(BatchTest, AnUnsupportedCommandGetsANonRetryableError) {
+  // client-go treats an empty response as a failed call, and retries it until its deadline.
   Serve();
   Command coprocessor;
   coprocessor.mutable_coprocessor();
-  Command collect;
-  collect.mutable_gc();
+  Command gc_command;
+  gc_command.mutable_gc();
   Command empty;
   empty.mutable_empty()->set_test_id(77);
-  Send({coprocessor, collect, empty});
-  const std::vector<Answer> answers = Receive(3);
-  EXPECT_THAT(answers[0].coprocessor().other_error(), HasSubstr("not supported"));
-  EXPECT_TRUE(answers[1].gc().region_error().has_raft_entry_too_large());
-  EXPECT_THAT(answers[1].gc().region_error().message(), HasSubstr("not served"));
-  EXPECT_EQ(answers[2].empty().test_id(), 77u);
+  Send({coprocessor, gc_command, empty});
+  const std::vector<CommandResponse> responses = Receive(3);
+  EXPECT_THAT(responses[0].coprocessor().other_error(), HasSubstr("not supported"));
+  EXPECT_TRUE(responses[1].gc().region_error().has_raft_entry_too_large());
+  EXPECT_THAT(responses[1].gc().region_error().message(), HasSubstr("not supported"));
+  EXPECT_EQ(responses[2].empty().test_id(), 77u);
 }
 
-// In place of a wire.
+// Stands in for a connection and records the messages sent.
 class SentMessages final : public transport::StreamSender {
  public:
   std::size_t Send(const transport::Message& message) override {
@@ -294,15 +294,16 @@ class SentMessages final : public transport::StreamSender {
   Inbox<BatchCommandsResponse> messages = {};
 };
 
-// They were refused for good when others had filled the room before them.
+// Regression test: such reads were rejected permanently when earlier reads had used up the limit
+// for deferred reads.
 TEST_F(BatchTest, ReadsOfALargeMessageWaitBehindOthers) {
-  BatchService service(*raw_, *txn_, *store_, {.stream_answers = 1, .put_off = 2000});
+  BatchService service(*raw_, *txn_, *store_, {.stream_responses = 1, .deferred = 2000});
   Methods methods;
   service.Register(&methods);
   const auto sent = std::make_shared<SentMessages>();
   const auto stream = std::get<Methods::Stream>(*methods.Find(kStream)).open("client", sent);
-  transport::PartTaker& parts = *stream->part_taker();
-  // The client does not take the answer to the first one.
+  transport::PartialMessageHandler& parts = *stream->partial_handler();
+  // The client does not read the response to the first command, so the other two are deferred.
   const std::string long_key(900, 'k');
   BatchCommandsRequest whole;
   for (const std::string& key : {std::string("absent"), long_key, long_key}) {
@@ -310,7 +311,7 @@ TEST_F(BatchTest, ReadsOfALargeMessageWaitBehindOthers) {
     whole.add_request_ids(next_id_++);
   }
   stream->OnMessage(whole);
-  ASSERT_TRUE(parts.Proceed());
+  ASSERT_TRUE(parts.ProcessPending());
   BatchCommandsRequest reads;
   *reads.add_requests() = Get(long_key);
   parts.OnPart(reads);
@@ -320,28 +321,28 @@ TEST_F(BatchTest, ReadsOfALargeMessageWaitBehindOthers) {
   parts.OnPartsEnd();
   for (int answered = 0; answered < 4;) {
     const BatchCommandsResponse message = sent->messages.Take();
-    for (const Answer& answer : message.responses()) {
-      EXPECT_TRUE(answer.rawget().not_found()) << answer.ShortDebugString();
+    for (const CommandResponse& response : message.responses()) {
+      EXPECT_TRUE(response.rawget().not_found()) << response.ShortDebugString();
       ++answered;
     }
     stream->OnDrained();
-    parts.Proceed();
+    parts.ProcessPending();
   }
   stream->OnClosed(Status());
 }
 
 TEST_F(BatchTest, AnExceptionFailsOneCommandOfTheStream) {
   TxnService throwing(node_->node().txn(),
-                      {.shares_locks = []() -> bool { throw std::bad_alloc(); }});
+                      {.shared_locks_enabled = []() -> bool { throw std::bad_alloc(); }});
   TxnService* const regular = std::exchange(txn_, &throwing);
   Serve();
   txn_ = regular;
   Command prewrite;
   prewrite.mutable_prewrite()->add_mutations()->set_op(kvrpcpb::SharedLock);
   Send({prewrite, Get("absent")});
-  const std::vector<Answer> answers = Receive(2);
-  EXPECT_TRUE(answers[0].prewrite().region_error().has_undetermined_result());
-  EXPECT_TRUE(answers[1].rawget().not_found());
+  const std::vector<CommandResponse> responses = Receive(2);
+  EXPECT_TRUE(responses[0].prewrite().region_error().has_undetermined_result());
+  EXPECT_TRUE(responses[1].rawget().not_found());
 }
 
 TEST_F(BatchTest, AMessageWithTooManyCommandsEndsTheStream) {
@@ -350,24 +351,24 @@ TEST_F(BatchTest, AMessageWithTooManyCommandsEndsTheStream) {
   EXPECT_EQ(client_->closed.Take().code(), Code::kResourceExhausted);
 }
 
-TEST_F(BatchTest, LargeAnswersTurnIntoBusyUnderOverload) {
-  // These answers wait for their IDs, which are at the end of their message.
-  const BatchLimits limits = {.stream_answers = 10'000, .node_answers_hard = 10'000};
+TEST_F(BatchTest, LargeResponsesBecomeServerIsBusyUnderOverload) {
+  // These responses wait for their IDs, which are at the end of their message.
+  const BatchLimits limits = {.stream_responses = 10'000, .node_responses_hard = 10'000};
   const auto quotas = std::make_shared<BatchQuotas>(limits);
-  BatchAnswers answers(nullptr, *store_, quotas, limits);
-  const auto message = std::make_shared<BatchAnswers::Unnamed>();
+  BatchResponses responses(nullptr, *store_, quotas, limits);
+  const auto message = std::make_shared<BatchResponses::PartialMessage>();
   for (std::uint64_t i = 0; i < 2; ++i) {
-    auto answer = std::make_unique<Answer>();
-    answer->mutable_pessimisticlock()->add_values(std::string(20'000, 'v'));
-    answers.Expect();
-    answers.Add({.id = i, .message = message}, std::move(answer), {});
+    auto response = std::make_unique<CommandResponse>();
+    response->mutable_pessimisticlock()->add_values(std::string(20'000, 'v'));
+    responses.Expect();
+    responses.Add({.id = i, .message = message}, std::move(response), {});
   }
-  EXPECT_EQ(message->answers[0]->pessimisticlock().values_size(), 1);
-  EXPECT_TRUE(message->answers[1]->pessimisticlock().region_error().has_server_is_busy());
+  EXPECT_EQ(message->responses[0]->pessimisticlock().values_size(), 1);
+  EXPECT_TRUE(message->responses[1]->pessimisticlock().region_error().has_server_is_busy());
 }
 
 TEST_F(BatchTest, RequestsWithoutTheirIdsEndTheStream) {
-  for (const std::size_t bytes : {10u, 2'000'000u}) {  // Whole, and in parts.
+  for (const std::size_t bytes : {10u, 2'000'000u}) {  // It arrives whole, then in parts.
     Serve();
     BatchCommandsRequest batch;
     *batch.add_requests() = Put("one", bytes);

@@ -24,18 +24,18 @@ namespace {
 
 using ProtoRanges = google::protobuf::RepeatedPtrField<coprocessor::KeyRange>;
 
-// Of a request that names no limit.
-constexpr Duration kLongestQuery = Seconds(60);
+// The time limit of a request that sets none.
+constexpr Duration kDefaultQueryTimeout = Seconds(60);
 
-// A response has at most this many further tasks. TiDB sends 4 by default, and 25,000 at most.
+// The limit on batched tasks in one request. TiDB sends 4 by default, and 25,000 at most.
 constexpr int kMaxBatchedTasks = 25'000;
-// The further tasks of a request share an eighth of the node's memory for queries, and its own task
-// may take the rest. So they cannot starve it, and TiDB sends each one that is refused on its own.
+// The batched tasks of a request share an eighth of the node's query memory, and its main task may
+// use the rest. So they cannot starve the main task, and TiDB resends each rejected one separately.
 constexpr std::size_t kBatchedTasksShare = 8;
-// An answer counts twice, since it is copied into a gRPC message. This keeps it below a gibibyte.
+// A result counts twice, because it is copied into a gRPC message. This limit keeps it below 1 GiB.
 constexpr std::size_t kMaxQueryBytes = std::size_t{2} << 30;
 
-// The memory and the answer of one region's query.
+// The memory budget and the result of one region's query.
 struct QueryTask {
   QueryTask(std::size_t max_bytes, cop::MemoryBudget::Quotas quotas, bool is_batched_in)
       : budget(max_bytes, std::move(quotas)), is_batched(is_batched_in) {}
@@ -44,7 +44,7 @@ struct QueryTask {
   // Covers the task's part of the request and of the response.
   cop::Reservation messages{budget};
   const bool is_batched;
-  cop::Answer answer;
+  cop::Response result;
 };
 
 // Returns the memory of a task before it has a plan: its iterators or its error, and the copies of
@@ -68,16 +68,17 @@ std::size_t LockBytes(const mvcc::Lock& lock) {
   return bytes;
 }
 
-// A query of one region, turn after turn.
-class QueryWalk {
+// Executes the query of one region, one step for each call from TxnKv::Walk(). A call returns
+// whether the query is done, and the result is left in the task. Calls do not overlap.
+class RegionQuery {
  public:
-  QueryWalk(cop::Request request, const Clock& clock, std::shared_ptr<QueryTask> task)
+  RegionQuery(cop::Request request, const Clock& clock, std::shared_ptr<QueryTask> task)
       : request_(std::move(request)), clock_(clock), task_(std::move(task)) {}
 
   Result<bool> operator()(const store::ReadView& data, const mvcc::View& view,
                           const mvcc::LockMap& locks) {
-    // That turn is on a thread that serves point reads.
-    if (data.turn->is_first()) return false;
+    // The first time slice runs on a thread that serves point reads, so the query yields it.
+    if (data.time_slice->is_first()) return false;
     Result<bool> is_done = Step(data, view, locks);
     if (!is_done.ok()) query_ = nullptr;
     task_->budget.Trim();
@@ -96,21 +97,22 @@ class QueryWalk {
                                .resources = {.memory = task_->budget, .clock = clock_}};
       RUTILE_ASSIGN_OR_RETURN(query_, cop::Query::Prepare(request_, source));
     }
-    kv::NoteKey(data, request_.ranges.front().lower);
+    kv::SampleTxnKey(data, request_.ranges.front().lower);
     RUTILE_ASSIGN_OR_RETURN(const cop::Query::Progress progress, query_->Step());
-    data.turn->Step(progress.read_bytes);
+    data.time_slice->CountRecord(progress.read_bytes);
     if (!progress.is_done) return false;
-    RUTILE_ASSIGN_OR_RETURN(cop::Answer answer, query_->Finish());
-    // The answer takes over the memory that the query releases.
+    RUTILE_ASSIGN_OR_RETURN(cop::Response result, query_->Finish());
+    // The result takes over the memory that the query releases.
     query_ = nullptr;
     const std::size_t bytes =
-        answer.lock ? 3 * LockBytes(answer.lock->lock) : 2 * answer.data.size();
+        result.lock ? 3 * LockBytes(result.lock->lock) : 2 * result.data.size();
     if (!task_->messages.Grow(bytes)) return task_->budget.status();
-    task_->answer = std::move(answer);
+    task_->result = std::move(result);
     return true;
   }
 
-  // What lies beyond the region would be left out without a word.
+  // Rejects a range that extends past the region, whose remainder would otherwise be skipped
+  // silently.
   Status CheckWithin(const store::Region& region) const {
     const bool fits = std::ranges::all_of(request_.ranges, [&](const KeyRange& range) {
       return region.end_key.empty() ||
@@ -140,27 +142,27 @@ void FillQueryFailure(const Status& status, const QueryTask& task, Response* out
 }
 
 template <class Response>
-void FillQueryAnswer(const kv::TxnReply<kv::Walked>& reply, QueryTask& task, Response* out) {
-  cop::Answer& answer = task.answer;
+void FillQueryResponse(const kv::TxnReply<kv::Walked>& reply, QueryTask& task, Response* out) {
+  cop::Response& result = task.result;
   if (const auto* error = std::get_if<store::RegionError>(&reply)) {
     return ToProto(*error, out->mutable_region_error());
   }
   if (const auto* status = std::get_if<Status>(&reply)) {
     return FillQueryFailure(*status, task, out);
   }
-  if (answer.lock) return ToProto(*answer.lock, out->mutable_locked());
-  out->set_data(std::move(answer.data));
+  if (result.lock) return ToProto(*result.lock, out->mutable_locked());
+  out->set_data(std::move(result.data));
   // TiDB enforces tidb_max_keys_read with this count.
   out->mutable_exec_details_v2()->mutable_scan_detail_v2()->set_processed_versions(
-      answer.processed_keys);
+      result.processed_keys);
   if constexpr (requires { out->mutable_range(); }) {
-    if (!answer.page) return;
-    out->mutable_range()->set_start(std::move(answer.page->lower));
-    out->mutable_range()->set_end(std::move(answer.page->upper));
+    if (!result.page) return;
+    out->mutable_range()->set_start(std::move(result.page->lower));
+    out->mutable_range()->set_end(std::move(result.page->upper));
   }
 }
 
-// From the lowest to the highest key of any.
+// Returns the smallest range that contains all of `ranges`, which must not be empty.
 KeyRange SpanOf(const std::vector<KeyRange>& ranges) {
   KeyRange span = ranges.front();
   for (const KeyRange& range : ranges) {
@@ -172,18 +174,19 @@ KeyRange SpanOf(const std::vector<KeyRange>& ranges) {
   return span;
 }
 
-// The regions of one request. It is answered when all of them are.
-class QueryOfRegions : public std::enable_shared_from_this<QueryOfRegions> {
+// Runs the tasks of one request, one for each region, and calls `done` when all have finished. One
+// thread starts the tasks, and they may finish on any thread.
+class MultiRegionQuery : public std::enable_shared_from_this<MultiRegionQuery> {
  public:
-  QueryOfRegions(const CoprocessorParts& parts, int regions, UniqueFunction<void()> done)
-      : parts_(parts), left_(regions), done_(std::move(done)) {}
+  MultiRegionQuery(const CoprocessorDeps& deps, int regions, UniqueFunction<void()> done)
+      : deps_(deps), tasks_left_(regions), done_(std::move(done)) {}
 
   template <class Response>
-  void Ask(const kvrpcpb::Context& context, const ProtoRanges& ranges, cop::Request request,
-           const mvcc::View& view, std::shared_ptr<QueryTask> task, Response* response) {
+  void StartTask(const kvrpcpb::Context& context, const ProtoRanges& ranges, cop::Request request,
+                 const mvcc::View& view, std::shared_ptr<QueryTask> task, Response* response) {
     if (!task->messages.Grow(TaskBytes(ranges, view))) {
       FillQueryFailure(task->budget.status(), *task, response);
-      return EndOne();
+      return OnTaskDone();
     }
     tasks_.push_back(task);
     request.ranges.reserve(static_cast<std::size_t>(ranges.size()));
@@ -192,43 +195,44 @@ class QueryOfRegions : public std::enable_shared_from_this<QueryOfRegions> {
     }
     if (request.ranges.empty()) {
       response->set_other_error("a coprocessor request needs a range of keys");
-      return EndOne();
+      return OnTaskDone();
     }
     store::RequestHeader header = ToHeader(context);
     header.is_query = true;
-    if (header.time_limit == Duration()) header.time_limit = kLongestQuery;
+    if (header.time_limit == Duration()) header.time_limit = kDefaultQueryTimeout;
     const KeyRange span = SpanOf(request.ranges);
-    parts_.txn.Walk(
-        header, span, view, QueryWalk(std::move(request), parts_.clock, task),
+    deps_.txn.Walk(
+        header, span, view, RegionQuery(std::move(request), deps_.clock, task),
         [self = shared_from_this(), task, response](const kv::TxnReply<kv::Walked>& reply) {
-          FillQueryAnswer(reply, *task, response);
-          self->EndOne();
+          FillQueryResponse(reply, *task, response);
+          self->OnTaskDone();
         });
   }
 
  private:
-  void EndOne() {
-    if (--left_ == 0) done_();
+  void OnTaskDone() {
+    if (--tasks_left_ == 0) done_();
   }
 
-  const CoprocessorParts parts_;
+  const CoprocessorDeps deps_;
   // A finished task keeps its memory until the whole response is handed over.
   std::vector<std::shared_ptr<QueryTask>> tasks_;
-  std::atomic<int> left_;
+  std::atomic<int> tasks_left_;
   UniqueFunction<void()> done_;
 };
 
-Result<mvcc::View> ViewOfQuery(const Served& served, const coprocessor::Request& request) {
-  if (const auto why = Unserved(request.context(), served, codec::KeyMode::kTransactional)) {
+Result<mvcc::View> ViewOfQuery(const ServingConfig& config, const coprocessor::Request& request) {
+  if (const auto why = ValidateRequest(request.context(), config, codec::KeyMode::kTransactional)) {
     return Status(Code::kInvalidArgument, *why);
   }
-  if (served.api != codec::ApiVersion::kV1) {
+  if (config.api != codec::ApiVersion::kV1) {
     return Status(Code::kUnimplemented,
                   "coprocessor requests are not supported in keyspaces; start the cluster with "
                   "--api-version v1");
   }
   if (request.versioned_ranges_size() > 0) {
-    return Status(Code::kUnimplemented, "ranges with timestamps of their own are not supported");
+    return Status(Code::kUnimplemented,
+                  "versioned ranges are not supported in coprocessor requests");
   }
   if (request.tasks_size() > kMaxBatchedTasks) {
     return Status(
@@ -238,54 +242,55 @@ Result<mvcc::View> ViewOfQuery(const Served& served, const coprocessor::Request&
             kMaxBatchedTasks));
   }
   RUTILE_RETURN_IF_ERROR(cop::Query::CheckType(request.tp()));
-  return ToView(request.context(), request.start_ts(), /*needs_commits=*/false);
+  return ToView(request.context(), request.start_ts(), /*needs_commit_ts=*/false);
 }
 
 }  // namespace
 
-void AnswerCoprocessor(const CoprocessorParts& parts, const coprocessor::Request& request,
-                       coprocessor::Response* response, UniqueFunction<void()> done) {
-  const Result<mvcc::View> view = ViewOfQuery(parts.served, request);
+void HandleCoprocessorRequest(const CoprocessorDeps& deps, const coprocessor::Request& request,
+                              coprocessor::Response* response, UniqueFunction<void()> done) {
+  const Result<mvcc::View> view = ViewOfQuery(deps.config, request);
   if (!view.ok()) {
     response->set_other_error(std::string(view.status().message()));
     return done();
   }
-  const std::size_t batched_bytes = parts.memory->limit_bytes() / kBatchedTasksShare;
-  auto own = std::make_shared<QueryTask>(
-      std::min(parts.memory->limit_bytes() - batched_bytes, kMaxQueryBytes),
-      cop::MemoryBudget::Quotas{parts.memory}, /*is_batched_in=*/false);
+  const std::size_t batched_bytes = deps.memory->limit_bytes() / kBatchedTasksShare;
+  auto main_task = std::make_shared<QueryTask>(
+      std::min(deps.memory->limit_bytes() - batched_bytes, kMaxQueryBytes),
+      cop::MemoryBudget::Quotas{deps.memory}, /*is_batched_in=*/false);
   constexpr std::size_t kTaskResponseBytes = 768;
-  if (!own->messages.Grow(request.data().size() +
-                          static_cast<std::size_t>(request.tasks_size()) * kTaskResponseBytes)) {
-    FillQueryFailure(own->budget.status(), *own, response);
+  if (!main_task->messages.Grow(request.data().size() +
+                                static_cast<std::size_t>(request.tasks_size()) *
+                                    kTaskResponseBytes)) {
+    FillQueryFailure(main_task->budget.status(), *main_task, response);
     return done();
   }
   const auto regions =
-      std::make_shared<QueryOfRegions>(parts, 1 + request.tasks_size(), std::move(done));
+      std::make_shared<MultiRegionQuery>(deps, 1 + request.tasks_size(), std::move(done));
   cop::Request query{.type = request.tp(),
                      .data = std::make_shared<const std::string>(request.data()),
                      .fills_cache = !request.context().not_fill_cache()};
   if (request.tasks_size() > 0) {
     const cop::MemoryBudget::Quotas quotas = {
         std::make_shared<MemoryQuota>(std::min(batched_bytes, kMaxQueryBytes / kBatchedTasksShare)),
-        parts.memory};
+        deps.memory};
     kvrpcpb::Context context = request.context();
     context.clear_term();
     for (const coprocessor::StoreBatchTask& task : request.tasks()) {
       context.set_region_id(task.region_id());
       *context.mutable_region_epoch() = task.region_epoch();
       *context.mutable_peer() = task.peer();
-      coprocessor::StoreBatchTaskResponse* answer = response->add_batch_responses();
-      answer->set_task_id(task.task_id());
-      regions->Ask(context, task.ranges(), query, view.value(),
-                   std::make_shared<QueryTask>(quotas.front()->limit_bytes(), quotas,
-                                               /*is_batched_in=*/true),
-                   answer);
+      coprocessor::StoreBatchTaskResponse* task_response = response->add_batch_responses();
+      task_response->set_task_id(task.task_id());
+      regions->StartTask(context, task.ranges(), query, view.value(),
+                         std::make_shared<QueryTask>(quotas.front()->limit_bytes(), quotas,
+                                                     /*is_batched_in=*/true),
+                         task_response);
     }
   }
   query.page_rows = request.paging_size();
-  regions->Ask(request.context(), request.ranges(), std::move(query), view.value(), std::move(own),
-               response);
+  regions->StartTask(request.context(), request.ranges(), std::move(query), view.value(),
+                     std::move(main_task), response);
 }
 
 }  // namespace rutile::rpc

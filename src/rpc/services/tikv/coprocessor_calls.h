@@ -11,21 +11,22 @@
 
 namespace rutile::rpc {
 
-struct CoprocessorParts {
+// The dependencies of HandleCoprocessorRequest(). The referenced objects outlive all requests.
+struct CoprocessorDeps {
   kv::TxnKv& txn;
-  const Served& served;
+  const ServingConfig& config;
   const Clock& clock;
   // All queries of the node reserve their memory here, until their responses are handed over.
   std::shared_ptr<MemoryQuota> memory;
 };
 
-// Runs a request as a transactional read of its region, and of each further one that it names, on
-// the store's executors for queries. Takes the request apart during the call; fills `response`
-// later and then runs `done`, on any thread.
+// Runs a coprocessor request as a transactional read of its region, and of the region of each
+// batched task, on the store's query executors. `request` is used only during the call. `response`
+// is filled later, and then `done` runs, on any thread.
 //
-// A task that could never fit into `parts.memory` fails with an error. One that does not fit beside
-// the others gets ServerIsBusy.
-void AnswerCoprocessor(const CoprocessorParts& parts, const coprocessor::Request& request,
-                       coprocessor::Response* response, UniqueFunction<void()> done);
+// A task that could never fit into `deps.memory` fails with an error. One that does not fit because
+// of other queries gets ServerIsBusy.
+void HandleCoprocessorRequest(const CoprocessorDeps& deps, const coprocessor::Request& request,
+                              coprocessor::Response* response, UniqueFunction<void()> done);
 
 }  // namespace rutile::rpc

@@ -1,3 +1,5 @@
+// Tests the ImportSST/DuplicateDetect stream on simulated stores.
+
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
@@ -33,7 +35,7 @@ class DuplicateResponses final : public transport::StreamSender {
   std::optional<Status> end;
 };
 
-// Two regions on three simulated stores.
+// The cluster has two regions on three simulated stores.
 class DuplicateDetect : public kv::testing::TxnStores {
  protected:
   using Pairs = std::map<std::string, std::string>;
@@ -49,11 +51,11 @@ class DuplicateDetect : public kv::testing::TxnStores {
     const auto imports = std::make_shared<kv::Imports>(
         store(leader_), processes_[leader_].machine->NewExecutor("import"), kv::Imports::Options());
     const mvcc::Timestamp commit = Now();
-    auto load = imports->Begin(kRegion);
+    auto staged = imports->Begin(kRegion);
     for (const auto& [suffix, value] : pairs) {
-      EXPECT_TRUE(load->Add(Key(suffix), value, commit).ok());
+      EXPECT_TRUE(staged->Add(Key(suffix), value, commit).ok());
     }
-    imports->Keep("id", std::move(load));
+    imports->Retain("id", std::move(staged));
     std::optional<kv::TxnReply<kv::Ingested>> reply;
     imports->Ingest(Header(), {"id"}, [&](auto outcome) { reply = std::move(outcome); });
     EXPECT_TRUE(world_.RunUntil([&] { return reply.has_value(); }, Seconds(10)));
@@ -72,7 +74,7 @@ class DuplicateDetect : public kv::testing::TxnStores {
   Call Open(std::size_t i) {
     Call call;
     call.handler = NewDuplicateStream(
-        {.store = store(i), .served = served_, .unsent = quota_, .limits = page_}, call.responses);
+        {.store = store(i), .config = config_, .unsent = quota_, .limits = page_}, call.responses);
     return call;
   }
   // Returns when the call has sent what it can without the client reading.
@@ -89,7 +91,7 @@ class DuplicateDetect : public kv::testing::TxnStores {
     for (std::size_t read = 0; !responses.end; ++read) {
       if (!world_.RunUntil([&] { return responses.end || responses.sent.size() > read; },
                            Seconds(10))) {
-        return {"no answer"};
+        return {"no response"};
       }
       call.handler->OnDrained();
     }
@@ -108,7 +110,7 @@ class DuplicateDetect : public kv::testing::TxnStores {
     return ReadAll(Send(request));
   }
 
-  Served served_;
+  ServingConfig config_;
   kv::DuplicateScan::Limits page_;
   const std::shared_ptr<MemoryQuota> quota_ = std::make_shared<MemoryQuota>(std::size_t{1} << 20);
 };
@@ -143,8 +145,9 @@ TEST_F(DuplicateDetect, StaysWithinTheRangeAndTheRegion) {
   for (const char* value : {"1", "2"}) Import({{"a", value}, {"b", value}, {"c", value}});
   engine::WriteBatch next_region;
   for (const std::uint64_t commit : {2U, 4U}) {
-    next_region.Put(engine::Family::kWrite, mvcc::VersionKey(KeyOf(1), mvcc::Timestamp(commit)),
-                    mvcc::EncodeWrite({.start = mvcc::Timestamp(commit), .short_value = "v"}));
+    next_region.Put(engine::ColumnFamily::kWrite,
+                    mvcc::VersionKey(KeyOf(1), mvcc::Timestamp(commit)),
+                    mvcc::EncodeWrite({.start_ts = mvcc::Timestamp(commit), .short_value = "v"}));
   }
   ASSERT_TRUE(processes_[leader_].engine->Write(next_region).ok());
   EXPECT_THAT(Detect(Request(Key("b"), Key("c"))), ElementsAre("b=2", "b=1"));
@@ -153,7 +156,7 @@ TEST_F(DuplicateDetect, StaysWithinTheRangeAndTheRegion) {
   EXPECT_THAT(Detect(Request(KeyOf(1))), ElementsAre(HasSubstr("key_not_in_region")));
 }
 
-TEST_F(DuplicateDetect, TheAnswerDoesNotDependOnPagesAndTurns) {
+TEST_F(DuplicateDetect, TheResultDoesNotDependOnPagesAndTimeSlices) {
   SeededRandom random(1);
   std::map<std::string, std::vector<std::string>> versions;
   for (int round = 0; round < 4; ++round) {
@@ -245,13 +248,13 @@ class DuplicateDetectInKeyspaces : public DuplicateDetect {
     return codec::KeyspacePrefix(codec::KeyMode::kTransactional,
                                  7 + static_cast<std::uint32_t>(number));
   }
-  std::string BorderOf(std::uint64_t number) const override {
+  std::string StartKeyOf(std::uint64_t number) const override {
     return codec::EncodeMemcomparable(Prefix(number));
   }
 };
 
 TEST_F(DuplicateDetectInKeyspaces, TheKeysNameTheKeyspaceAndTheApiVersionIsOptional) {
-  served_.api = codec::ApiVersion::kV2;
+  config_.api = codec::ApiVersion::kV2;
   for (const char* value : {"1", "2"}) Write({Prefix(0) + "key-a"}, value);
   DuplicateDetectRequest request = Request(Prefix(0), Prefix(1));
   EXPECT_THAT(Detect(request), ElementsAre("a=2", "a=1"));

@@ -18,8 +18,8 @@ namespace {
 using import_sstpb::DuplicateDetectRequest;
 using import_sstpb::DuplicateDetectResponse;
 
-// Moves the pages of a scan to the client. It outlives the stream's handler while a page is being
-// read. Safe from any thread.
+// Sends the pages of a scan to the client, one at a time. It outlives the stream's handler while a
+// page is being read. Thread-safe.
 class DuplicatePump : public std::enable_shared_from_this<DuplicatePump> {
  public:
   DuplicatePump(std::shared_ptr<kv::DuplicateScan> scan, std::shared_ptr<MemoryQuota> quota,
@@ -72,7 +72,7 @@ class DuplicatePump : public std::enable_shared_from_this<DuplicatePump> {
       import_sstpb::KvPair* pair = response.add_pairs();
       pair->set_key(std::move(duplicate.key));
       pair->set_value(std::move(duplicate.value));
-      pair->set_commit_ts(duplicate.commit.value());
+      pair->set_commit_ts(duplicate.commit_ts.value());
     }
     {
       MutexLock lock(mutex_);
@@ -98,40 +98,41 @@ class DuplicatePump : public std::enable_shared_from_this<DuplicatePump> {
   const std::shared_ptr<MemoryQuota> quota_;
   const std::shared_ptr<transport::StreamSender> sender_;
   Mutex mutex_;
-  QuotaCharge unsent_ GUARDED_BY(mutex_);
+  QuotaCharge unsent_ GUARDED_BY(mutex_);  // The charge for the page that is being sent.
   bool awaits_drain_ GUARDED_BY(mutex_) = false;
   bool is_closed_ GUARDED_BY(mutex_) = false;
 };
 
-Status CheckDuplicateRequest(const DuplicateDetectRequest& request, const Served& served) {
+Status CheckDuplicateRequest(const DuplicateDetectRequest& request, const ServingConfig& config) {
   constexpr codec::KeyMode kMode = codec::KeyMode::kTransactional;
-  const bool has_keyspaces = served.api == codec::ApiVersion::kV2;
+  const bool has_keyspaces = config.api == codec::ApiVersion::kV2;
   kvrpcpb::Context context = request.context();
   // TiDB leaves the API version of this call unset, even when its keys are in a keyspace.
   if (has_keyspaces && context.api_version() == kvrpcpb::V1) context.set_api_version(kvrpcpb::V2);
-  if (const auto why = Unserved(context, served, kMode)) {
+  if (const auto why = ValidateRequest(context, config, kMode)) {
     return Status(Code::kInvalidArgument, *why);
   }
   return has_keyspaces ? CheckKeys(request, kMode) : Status();
 }
 
+// The handler of one DuplicateDetect stream. It validates the request and starts a DuplicatePump.
 class DuplicateStream final : public transport::TypedStreamHandler<DuplicateDetectRequest> {
  public:
-  DuplicateStream(DuplicateStreamParts parts, std::shared_ptr<transport::StreamSender> sender)
-      : parts_(std::move(parts)), sender_(std::move(sender)) {}
+  DuplicateStream(DuplicateStreamDeps deps, std::shared_ptr<transport::StreamSender> sender)
+      : deps_(std::move(deps)), sender_(std::move(sender)) {}
 
   void OnTyped(const DuplicateDetectRequest& request) override {
     if (std::exchange(has_request_, true)) return RejectRequestCount();
-    if (Status status = CheckDuplicateRequest(request, parts_.served); !status.ok()) {
+    if (Status status = CheckDuplicateRequest(request, deps_.config); !status.ok()) {
       return sender_->Finish(std::move(status));
     }
     auto scan = std::make_shared<kv::DuplicateScan>(
-        parts_.store, ToHeader(request.context()),
+        deps_.store, ToHeader(request.context()),
         kv::DuplicateRequest{.range = {.lower = request.start_key(), .upper = request.end_key()},
                              .min_commit = mvcc::Timestamp(request.min_commit_ts()),
                              .key_only = request.key_only()},
-        parts_.limits);
-    pump_ = std::make_shared<DuplicatePump>(std::move(scan), parts_.unsent, sender_);
+        deps_.limits);
+    pump_ = std::make_shared<DuplicatePump>(std::move(scan), deps_.unsent, sender_);
     pump_->ReadPage();
   }
 
@@ -151,7 +152,7 @@ class DuplicateStream final : public transport::TypedStreamHandler<DuplicateDete
     sender_->Finish(Status(Code::kInvalidArgument, "DuplicateDetect takes exactly one request"));
   }
 
-  const DuplicateStreamParts parts_;
+  const DuplicateStreamDeps deps_;
   const std::shared_ptr<transport::StreamSender> sender_;
   bool has_request_ = false;
   std::shared_ptr<DuplicatePump> pump_;
@@ -160,8 +161,8 @@ class DuplicateStream final : public transport::TypedStreamHandler<DuplicateDete
 }  // namespace
 
 std::unique_ptr<transport::StreamHandler> NewDuplicateStream(
-    const DuplicateStreamParts& parts, std::shared_ptr<transport::StreamSender> sender) {
-  return std::make_unique<DuplicateStream>(parts, std::move(sender));
+    const DuplicateStreamDeps& deps, std::shared_ptr<transport::StreamSender> sender) {
+  return std::make_unique<DuplicateStream>(deps, std::move(sender));
 }
 
 }  // namespace rutile::rpc

@@ -10,10 +10,10 @@
 
 namespace rutile::rpc {
 
-// What the DuplicateDetect streams of a node share.
-struct DuplicateStreamParts {
-  store::Store& store;  // Outlives the streams.
-  Served served = {};
+// The dependencies that all DuplicateDetect streams of a node share.
+struct DuplicateStreamDeps {
+  store::Store& store;  // It outlives the streams.
+  ServingConfig config = {};
   // Counts the pages that clients have not read yet. A page that does not fit ends its stream with
   // ServerIsBusy.
   std::shared_ptr<MemoryQuota> unsent = std::make_shared<MemoryQuota>(std::size_t{128} << 20);
@@ -23,6 +23,6 @@ struct DuplicateStreamParts {
 // Returns the handler of one ImportSST/DuplicateDetect call: one request, answered with a stream of
 // pages. The next page is read only after the previous one was written to the connection.
 std::unique_ptr<transport::StreamHandler> NewDuplicateStream(
-    const DuplicateStreamParts& parts, std::shared_ptr<transport::StreamSender> sender);
+    const DuplicateStreamDeps& deps, std::shared_ptr<transport::StreamSender> sender);
 
 }  // namespace rutile::rpc

@@ -13,12 +13,13 @@ namespace {
 
 using import_sstpb::IngestResponse;
 
-// A description of the load, then its pairs, then one answer.
-class LoadStream final : public transport::TypedStreamHandler<import_sstpb::WriteRequest> {
+// The handler of one ImportSST/Write stream. The client sends the SST metadata and then batches of
+// pairs, which are staged for a later ingest. One response follows when the client half-closes.
+class ImportWriteStream final : public transport::TypedStreamHandler<import_sstpb::WriteRequest> {
  public:
-  LoadStream(kv::Imports& imports, const Served& served,
-             std::shared_ptr<transport::StreamSender> sender)
-      : imports_(imports), served_(served), sender_(std::move(sender)) {}
+  ImportWriteStream(kv::Imports& imports, const ServingConfig& config,
+                    std::shared_ptr<transport::StreamSender> sender)
+      : imports_(imports), config_(config), sender_(std::move(sender)) {}
 
   void OnTyped(const import_sstpb::WriteRequest& request) override {
     if (has_failed_) return;
@@ -28,8 +29,9 @@ class LoadStream final : public transport::TypedStreamHandler<import_sstpb::Writ
 
   void OnHalfClosed() override {
     if (has_failed_) return;
-    if (!meta_) return Fail(Status(Code::kInvalidArgument, "a load without a description"));
-    if (load_ != nullptr) imports_.Keep(meta_->uuid(), std::move(load_));
+    if (!meta_)
+      return Fail(Status(Code::kInvalidArgument, "the import stream ended without SST metadata"));
+    if (staged_ != nullptr) imports_.Retain(meta_->uuid(), std::move(staged_));
     meta_->set_cf_name("write");
     meta_->set_length(meta_->total_bytes());
     import_sstpb::WriteResponse response;
@@ -42,50 +44,53 @@ class LoadStream final : public transport::TypedStreamHandler<import_sstpb::Writ
 
  private:
   Status Begin(const import_sstpb::SSTMeta& meta) {
-    if (meta_) return Status(Code::kInvalidArgument, "a load is described twice");
+    if (meta_)
+      return Status(Code::kInvalidArgument, "the import stream sent its SST metadata twice");
     kvrpcpb::Context context;
     context.set_api_version(meta.api_version());
-    if (const auto why = Unserved(context, served_, codec::KeyMode::kTransactional)) {
+    if (const auto why = ValidateRequest(context, config_, codec::KeyMode::kTransactional)) {
       return Status(Code::kInvalidArgument, *why);
     }
-    // The description is kept outside of the quota for imports. It can hold two boundary keys.
+    // The metadata is not charged to the import quota. It can hold two boundary keys.
     constexpr std::size_t kMaxMetaBytes = std::size_t{256} << 10;
     constexpr std::size_t kMaxUuidBytes = 256;
     if (meta.uuid().size() > kMaxUuidBytes || meta.ByteSizeLong() > kMaxMetaBytes) {
       return Status(Code::kInvalidArgument, "the SST's metadata or its UUID is too large");
     }
     meta_ = meta;
-    load_ = imports_.Begin(RegionId(meta.region_id()));
+    staged_ = imports_.Begin(RegionId(meta.region_id()));
     return {};
   }
 
   Status Add(const import_sstpb::WriteBatch& batch) {
-    if (!meta_) return Status(Code::kInvalidArgument, "pairs come before their load's description");
-    if (served_.api == codec::ApiVersion::kV2) {
+    if (!meta_)
+      return Status(Code::kInvalidArgument, "the import stream sent pairs before its SST metadata");
+    if (config_.api == codec::ApiVersion::kV2) {
       RUTILE_RETURN_IF_ERROR(CheckKeys(batch, codec::KeyMode::kTransactional));
     }
     for (const import_sstpb::Pair& pair : batch.pairs()) {
       meta_->set_total_kvs(meta_->total_kvs() + 1);
       meta_->set_total_bytes(meta_->total_bytes() + pair.key().size() + pair.value().size());
-      if (load_ == nullptr) continue;
+      if (staged_ == nullptr) continue;
       std::optional<std::string_view> value;
       if (pair.op() == import_sstpb::Pair::Put) value = pair.value();
-      RUTILE_RETURN_IF_ERROR(load_->Add(pair.key(), value, mvcc::Timestamp(batch.commit_ts())));
+      RUTILE_RETURN_IF_ERROR(staged_->Add(pair.key(), value, mvcc::Timestamp(batch.commit_ts())));
     }
     return {};
   }
 
   void Fail(Status status) {
     has_failed_ = true;
-    load_ = nullptr;
+    staged_ = nullptr;
     sender_->Finish(std::move(status));
   }
 
   kv::Imports& imports_;
-  const Served& served_;
+  const ServingConfig& config_;
   const std::shared_ptr<transport::StreamSender> sender_;
   std::optional<import_sstpb::SSTMeta> meta_;
-  std::unique_ptr<kv::Imports::Load> load_;  // Null: the pairs are not kept.
+  // It is null if the pairs are discarded, as on a store that does not lead the region.
+  std::unique_ptr<kv::Imports::StagedImport> staged_;
   bool has_failed_ = false;
 };
 
@@ -106,13 +111,13 @@ void Ingest(kv::Imports& imports, const kvrpcpb::Context& context, std::vector<s
 
 void ImportService::Register(Methods* methods) {
   const std::string service = "/import_sstpb.ImportSST/";
-  // Loads are ordinary writes to the engine, which needs no other mode for them.
+  // Imports are ordinary engine writes, so there is no import mode to switch to.
   methods->Handle<import_sstpb::SwitchModeRequest, import_sstpb::SwitchModeResponse>(
       service + "SwitchMode", [](const auto&, auto*, Done done) { done(); });
   methods->HandleStream<import_sstpb::WriteRequest>(
       service + "Write",
       [this](const std::string& /*peer*/, std::shared_ptr<transport::StreamSender> sender) {
-        return std::make_unique<LoadStream>(*imports_, served_, std::move(sender));
+        return std::make_unique<ImportWriteStream>(*imports_, config_, std::move(sender));
       });
   methods->Handle<import_sstpb::IngestRequest, IngestResponse>(
       service + "Ingest", [this](const auto& request, IngestResponse* response, Done done) {

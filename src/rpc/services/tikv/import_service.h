@@ -10,21 +10,22 @@
 
 namespace rutile::rpc {
 
-// The calls of ImportSST with which TiDB builds an index or loads a table; see kv::Imports.
+// Serves the ImportSST calls with which TiDB builds an index or imports a table. kv::Imports does
+// the work. The handlers are thread-safe.
 class ImportService {
  public:
-  // The references outlive the service, and the service the server.
-  ImportService(store::Store& store, Executor& executor, Served served)
+  // `store` and `executor` outlive the service, which outlives the server.
+  ImportService(store::Store& store, Executor& executor, ServingConfig config)
       : imports_(std::make_shared<kv::Imports>(store, executor, kv::Imports::Options())),
-        served_(std::move(served)),
-        duplicates_{.store = store, .served = served_} {}
+        config_(std::move(config)),
+        duplicates_{.store = store, .config = config_} {}
 
   void Register(Methods* methods);
 
  private:
   const std::shared_ptr<kv::Imports> imports_;
-  const Served served_;
-  const DuplicateStreamParts duplicates_;
+  const ServingConfig config_;
+  const DuplicateStreamDeps duplicates_;
 };
 
 }  // namespace rutile::rpc

@@ -16,14 +16,14 @@ namespace {
 
 using kv::RawReply;
 
-// Where a response keeps an error that is not about the region: most have a text, those with pairs
-// only a pair with an error in it.
+// Most raw responses have a string field for errors other than region errors. The others, which
+// return pairs, carry the error in a pair.
 template <class Response>
-concept HasErrorText = requires(Response r) { r.set_error(std::string()); };
+concept HasRawErrorString = requires(Response r) { r.set_error(std::string()); };
 
 template <class Response>
-void SetError(const std::string& text, Response* response) {
-  if constexpr (HasErrorText<Response>) {
+void SetRawError(const std::string& text, Response* response) {
+  if constexpr (HasRawErrorString<Response>) {
     response->set_error(text);
   } else if constexpr (requires { response->add_pairs(); }) {
     response->add_pairs()->mutable_error()->set_abort(text);
@@ -32,33 +32,36 @@ void SetError(const std::string& text, Response* response) {
   }
 }
 
-// Refuses what is not served here. Returns whether it did.
+// If the request is invalid, sets the error, runs `done` and returns true.
 template <class Request, class Response>
-bool Refused(const Request& request, const Served& served, Response* response,
-             RawService::Finished& done) {
-  std::optional<std::string> why = Unserved(request, served, codec::KeyMode::kRaw);
+bool RejectIfInvalidRaw(const Request& request, const ServingConfig& config, Response* response,
+                        RawService::Finished& done) {
+  std::optional<std::string> why = ValidateRequest(request, config, codec::KeyMode::kRaw);
   if constexpr (requires { request.cf(); }) {
-    if (const std::string& family = request.cf(); !why && !family.empty() && family != "default") {
-      why = "column family '" + family + "' does not hold raw data; use default";
+    if (const std::string& cf_name = request.cf();
+        !why && !cf_name.empty() && cf_name != "default") {
+      why = "column family '" + cf_name + "' does not hold raw data; use default";
     }
   }
   if (!why) return false;
-  SetError(*why, response);
+  SetRawError(*why, response);
   done();
   return true;
 }
 
-// Turns a reply into a response: errors here, the value by `fill`.
+// Returns a callback that completes the call. It converts errors itself and passes a value to
+// `fill`.
 template <class T, class Response, class Fill>
-kv::RawDone<T> AnswerRaw(Response* response, RawService::Finished done, Fill fill) {
+kv::RawDone<T> RawCallback(Response* response, RawService::Finished done, Fill fill) {
   return [response, done = std::move(done), fill = std::move(fill)](RawReply<T> reply) mutable {
     if (auto* error = std::get_if<store::RegionError>(&reply)) {
       ToProto(*error, response->mutable_region_error());
     } else if (const auto* status = std::get_if<Status>(&reply)) {
-      // There is only a text: by its first word our clients tell damage from what they did wrong.
-      const bool is_damage =
+      // The error is only a string, so Rutile's client recognizes corruption and I/O errors by the
+      // status code at its start.
+      const bool is_storage_error =
           status->code() == Code::kCorruption || status->code() == Code::kIoError;
-      SetError(is_damage ? status->ToString() : std::string(status->message()), response);
+      SetRawError(is_storage_error ? status->ToString() : std::string(status->message()), response);
     } else {
       FillResponse(response, [&] { fill(std::get<T>(std::move(reply)), response); });
     }
@@ -67,8 +70,8 @@ kv::RawDone<T> AnswerRaw(Response* response, RawService::Finished done, Fill fil
 }
 
 template <class Response>
-kv::RawDone<kv::Done> AnswerDone(Response* response, RawService::Finished done) {
-  return AnswerRaw<kv::Done>(response, std::move(done), [](kv::Done, Response*) {});
+kv::RawDone<kv::Done> RawWriteCallback(Response* response, RawService::Finished done) {
+  return RawCallback<kv::Done>(response, std::move(done), [](kv::Done, Response*) {});
 }
 
 template <class Pairs>
@@ -81,7 +84,7 @@ void FillPairs(std::vector<kv::KeyValue> found, Pairs* pairs) {
   }
 }
 
-// The field is deprecated for clients, not for servers: old ones still set it.
+// The `ttl` field is deprecated, but older clients still set it.
 #pragma GCC diagnostic push
 #pragma GCC diagnostic ignored "-Wdeprecated-declarations"
 std::uint64_t CommonTtl(const kvrpcpb::RawBatchPutRequest& request) { return request.ttl(); }
@@ -91,9 +94,9 @@ std::uint64_t CommonTtl(const kvrpcpb::RawBatchPutRequest& request) { return req
 
 void RawService::Get(const kvrpcpb::RawGetRequest& request, kvrpcpb::RawGetResponse* response,
                      Finished done) {
-  if (Refused(request, served_, response, done)) return;
+  if (RejectIfInvalidRaw(request, config_, response, done)) return;
   raw_.Get(ToHeader(request.context()), request.key(),
-           AnswerRaw<std::optional<std::string>>(
+           RawCallback<std::optional<std::string>>(
                response, std::move(done),
                [](std::optional<std::string> value, kvrpcpb::RawGetResponse* out) {
                  if (value) {
@@ -106,9 +109,9 @@ void RawService::Get(const kvrpcpb::RawGetRequest& request, kvrpcpb::RawGetRespo
 
 void RawService::BatchGet(const kvrpcpb::RawBatchGetRequest& request,
                           kvrpcpb::RawBatchGetResponse* response, Finished done) {
-  if (Refused(request, served_, response, done)) return;
+  if (RejectIfInvalidRaw(request, config_, response, done)) return;
   raw_.BatchGet(ToHeader(request.context()), ToVector(request.keys()),
-                AnswerRaw<std::vector<kv::KeyValue>>(
+                RawCallback<std::vector<kv::KeyValue>>(
                     response, std::move(done),
                     [](std::vector<kv::KeyValue> found, kvrpcpb::RawBatchGetResponse* out) {
                       FillPairs(std::move(found), out->mutable_pairs());
@@ -117,20 +120,24 @@ void RawService::BatchGet(const kvrpcpb::RawBatchGetRequest& request,
 
 void RawService::Put(const kvrpcpb::RawPutRequest& request, kvrpcpb::RawPutResponse* response,
                      Finished done) {
-  if (Refused(request, served_, response, done)) return;
+  if (RejectIfInvalidRaw(request, config_, response, done)) return;
   std::vector<kv::RawPair> pairs;
   pairs.push_back({request.key(), request.value(), request.ttl()});
-  raw_.Put(ToHeader(request.context()), std::move(pairs), AnswerDone(response, std::move(done)));
+  raw_.Put(ToHeader(request.context()), std::move(pairs),
+           RawWriteCallback(response, std::move(done)));
 }
 
 void RawService::BatchPut(const kvrpcpb::RawBatchPutRequest& request,
                           kvrpcpb::RawBatchPutResponse* response, Finished done) {
-  if (Refused(request, served_, response, done)) return;
-  // One ttl for each pair, one for all, or none; `ttl` is how older clients say one for all.
+  if (RejectIfInvalidRaw(request, config_, response, done)) return;
+  // `ttls` holds one TTL for each pair, one for all pairs, or none. Older clients put the common
+  // TTL into `ttl`.
   const int count = request.pairs_size();
   if (const int ttls = request.ttls_size(); ttls > 1 && ttls != count) {
-    SetError(
-        fmt::format("{} ttls for {} pairs; give one for each, one for all, or none", ttls, count),
+    SetRawError(
+        fmt::format(
+            "the request has {} TTLs for {} pairs; give one for each pair, one for all, or none",
+            ttls, count),
         response);
     return done();
   }
@@ -142,36 +149,38 @@ void RawService::BatchPut(const kvrpcpb::RawBatchPutRequest& request,
                                   : request.ttls(request.ttls_size() == 1 ? 0 : i);
     pairs.push_back({request.pairs(i).key(), request.pairs(i).value(), ttl});
   }
-  raw_.Put(ToHeader(request.context()), std::move(pairs), AnswerDone(response, std::move(done)));
+  raw_.Put(ToHeader(request.context()), std::move(pairs),
+           RawWriteCallback(response, std::move(done)));
 }
 
 void RawService::Delete(const kvrpcpb::RawDeleteRequest& request,
                         kvrpcpb::RawDeleteResponse* response, Finished done) {
-  if (Refused(request, served_, response, done)) return;
-  raw_.Delete(ToHeader(request.context()), {request.key()}, AnswerDone(response, std::move(done)));
+  if (RejectIfInvalidRaw(request, config_, response, done)) return;
+  raw_.Delete(ToHeader(request.context()), {request.key()},
+              RawWriteCallback(response, std::move(done)));
 }
 
 void RawService::BatchDelete(const kvrpcpb::RawBatchDeleteRequest& request,
                              kvrpcpb::RawBatchDeleteResponse* response, Finished done) {
-  if (Refused(request, served_, response, done)) return;
+  if (RejectIfInvalidRaw(request, config_, response, done)) return;
   raw_.Delete(ToHeader(request.context()), ToVector(request.keys()),
-              AnswerDone(response, std::move(done)));
+              RawWriteCallback(response, std::move(done)));
 }
 
 void RawService::DeleteRange(const kvrpcpb::RawDeleteRangeRequest& request,
                              kvrpcpb::RawDeleteRangeResponse* response, Finished done) {
-  if (Refused(request, served_, response, done)) return;
+  if (RejectIfInvalidRaw(request, config_, response, done)) return;
   raw_.DeleteRange(ToHeader(request.context()), request.start_key(), request.end_key(),
-                   AnswerDone(response, std::move(done)));
+                   RawWriteCallback(response, std::move(done)));
 }
 
 void RawService::Scan(const kvrpcpb::RawScanRequest& request, kvrpcpb::RawScanResponse* response,
                       Finished done) {
-  if (Refused(request, served_, response, done)) return;
+  if (RejectIfInvalidRaw(request, config_, response, done)) return;
   raw_.Scan(
       ToHeader(request.context()), {{request.start_key(), request.end_key()}},
       {.limit = request.limit(), .key_only = request.key_only(), .reverse = request.reverse()},
-      AnswerRaw<std::vector<kv::KeyValue>>(
+      RawCallback<std::vector<kv::KeyValue>>(
           response, std::move(done),
           [](std::vector<kv::KeyValue> found, kvrpcpb::RawScanResponse* out) {
             FillPairs(std::move(found), out->mutable_kvs());
@@ -180,7 +189,7 @@ void RawService::Scan(const kvrpcpb::RawScanRequest& request, kvrpcpb::RawScanRe
 
 void RawService::BatchScan(const kvrpcpb::RawBatchScanRequest& request,
                            kvrpcpb::RawBatchScanResponse* response, Finished done) {
-  if (Refused(request, served_, response, done)) return;
+  if (RejectIfInvalidRaw(request, config_, response, done)) return;
   std::vector<kv::RawRange> ranges;
   for (const kvrpcpb::KeyRange& range : request.ranges()) {
     ranges.push_back({range.start_key(), range.end_key()});
@@ -188,7 +197,7 @@ void RawService::BatchScan(const kvrpcpb::RawBatchScanRequest& request,
   raw_.Scan(
       ToHeader(request.context()), std::move(ranges),
       {.limit = request.each_limit(), .key_only = request.key_only(), .reverse = request.reverse()},
-      AnswerRaw<std::vector<kv::KeyValue>>(
+      RawCallback<std::vector<kv::KeyValue>>(
           response, std::move(done),
           [](std::vector<kv::KeyValue> found, kvrpcpb::RawBatchScanResponse* out) {
             FillPairs(std::move(found), out->mutable_kvs());
@@ -197,18 +206,19 @@ void RawService::BatchScan(const kvrpcpb::RawBatchScanRequest& request,
 
 void RawService::GetKeyTtl(const kvrpcpb::RawGetKeyTTLRequest& request,
                            kvrpcpb::RawGetKeyTTLResponse* response, Finished done) {
-  if (Refused(request, served_, response, done)) return;
-  raw_.GetTtl(ToHeader(request.context()), request.key(),
-              AnswerRaw<kv::RawTtl>(response, std::move(done),
-                                    [](const kv::RawTtl& ttl, kvrpcpb::RawGetKeyTTLResponse* out) {
-                                      out->set_not_found(!ttl.found);
-                                      out->set_ttl(ttl.seconds);
-                                    }));
+  if (RejectIfInvalidRaw(request, config_, response, done)) return;
+  raw_.GetTtl(
+      ToHeader(request.context()), request.key(),
+      RawCallback<kv::RawTtl>(response, std::move(done),
+                              [](const kv::RawTtl& ttl, kvrpcpb::RawGetKeyTTLResponse* out) {
+                                out->set_not_found(!ttl.found);
+                                out->set_ttl(ttl.seconds);
+                              }));
 }
 
 void RawService::CompareAndSwap(const kvrpcpb::RawCASRequest& request,
                                 kvrpcpb::RawCASResponse* response, Finished done) {
-  if (Refused(request, served_, response, done)) return;
+  if (RejectIfInvalidRaw(request, config_, response, done)) return;
   kv::RawCompareAndSwap swap{.key = request.key(),
                              .expected = {},
                              .value = request.value(),
@@ -217,7 +227,7 @@ void RawService::CompareAndSwap(const kvrpcpb::RawCASRequest& request,
   if (!request.previous_not_exist()) swap.expected = request.previous_value();
   raw_.CompareAndSwap(
       ToHeader(request.context()), std::move(swap),
-      AnswerRaw<store::CommandResult>(
+      RawCallback<store::CommandResult>(
           response, std::move(done), [](store::CommandResult result, kvrpcpb::RawCASResponse* out) {
             out->set_succeed(result.swapped);
             out->set_previous_not_exist(!result.previous);
@@ -227,25 +237,25 @@ void RawService::CompareAndSwap(const kvrpcpb::RawCASRequest& request,
 
 void RawService::Checksum(const kvrpcpb::RawChecksumRequest& request,
                           kvrpcpb::RawChecksumResponse* response, Finished done) {
-  if (Refused(request, served_, response, done)) return;
+  if (RejectIfInvalidRaw(request, config_, response, done)) return;
   std::vector<kv::RawRange> ranges;
   for (const kvrpcpb::KeyRange& range : request.ranges()) {
     ranges.push_back({range.start_key(), range.end_key()});
   }
-  raw_.Checksum(
-      ToHeader(request.context()), std::move(ranges),
-      AnswerRaw<kv::RawChecksum>(response, std::move(done),
-                                 [](const kv::RawChecksum& sum, kvrpcpb::RawChecksumResponse* out) {
-                                   out->set_checksum(sum.crc64_xor);
-                                   out->set_total_kvs(sum.pairs);
-                                   out->set_total_bytes(sum.bytes);
-                                 }));
+  raw_.Checksum(ToHeader(request.context()), std::move(ranges),
+                RawCallback<kv::RawChecksum>(
+                    response, std::move(done),
+                    [](const kv::RawChecksum& sum, kvrpcpb::RawChecksumResponse* out) {
+                      out->set_checksum(sum.crc64_xor);
+                      out->set_total_kvs(sum.pairs);
+                      out->set_total_bytes(sum.bytes);
+                    }));
 }
 
 void RawService::Coprocessor(const kvrpcpb::RawCoprocessorRequest& request,
                              kvrpcpb::RawCoprocessorResponse* response, Finished done) {
   response->set_error("coprocessor '" + request.copr_name() +
-                      "' is not supported: this store runs no code of its clients");
+                      "' is not supported: Rutile does not run coprocessor plugins");
   done();
 }
 

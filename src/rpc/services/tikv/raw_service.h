@@ -10,17 +10,19 @@
 
 namespace rutile::rpc {
 
-// The raw calls of TiKV's protocol. Each takes its request apart during the call, fills `response`
-// later and then runs `done`, on any thread, once. What is wrong with the place goes into
-// region_error, what is wrong with the request into error; there is no other failure.
+// Serves the RawKV calls of TiKV's protocol by translating them to kv::RawKv.
+//
+// Each method uses its request only during the call, fills `response` later and then runs `done`
+// once, on any thread. Routing errors go into `region_error` and all other errors into `error`; the
+// gRPC call itself never fails. Thread-safe.
 class RawService {
  public:
   using Finished = UniqueFunction<void()>;
 
   // `raw` outlives the service.
-  RawService(kv::RawKv& raw, Served served) : raw_(raw), served_(std::move(served)) {}
+  RawService(kv::RawKv& raw, ServingConfig config) : raw_(raw), config_(std::move(config)) {}
 
-  // Serves all of them as unary calls. The service outlives the server.
+  // Registers all methods as unary calls. The service outlives the server.
   void Register(Methods* methods);
 
   void Get(const kvrpcpb::RawGetRequest&, kvrpcpb::RawGetResponse*, Finished done);
@@ -39,13 +41,13 @@ class RawService {
                  Finished done);
   void CompareAndSwap(const kvrpcpb::RawCASRequest&, kvrpcpb::RawCASResponse*, Finished done);
   void Checksum(const kvrpcpb::RawChecksumRequest&, kvrpcpb::RawChecksumResponse*, Finished done);
-  // Answered with 'not supported'.
+  // Always responds with a "not supported" error.
   void Coprocessor(const kvrpcpb::RawCoprocessorRequest&, kvrpcpb::RawCoprocessorResponse*,
                    Finished done);
 
  private:
   kv::RawKv& raw_;
-  const Served served_;
+  const ServingConfig config_;
 };
 
 }  // namespace rutile::rpc

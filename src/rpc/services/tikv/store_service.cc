@@ -14,13 +14,14 @@
 namespace rutile::rpc {
 namespace {
 
-// Of the oldest write that is not durable: as it should be below, and a disk that stands still.
-constexpr Duration kPrompt = Milliseconds(100);
-constexpr Duration kStandstill = Seconds(1);
-constexpr std::int32_t kSlowest = 100;
+// Thresholds for the age of the oldest log write that is not durable yet. The disk is healthy below
+// the first and stalled from the second on.
+constexpr Duration kSlowLogWait = Milliseconds(100);
+constexpr Duration kStalledLogWait = Seconds(1);
+constexpr std::int32_t kMaxSlowScore = 100;
 
-// Where to split; older clients name one key in a field of its own.
-std::vector<std::string> KeysOf(const kvrpcpb::SplitRegionRequest& request) {
+// Returns the requested split keys. Older clients send a single key in a separate field.
+std::vector<std::string> SplitKeysOf(const kvrpcpb::SplitRegionRequest& request) {
 #pragma GCC diagnostic push
 #pragma GCC diagnostic ignored "-Wdeprecated-declarations"
   if (!request.split_key().empty()) return {request.split_key()};
@@ -28,10 +29,10 @@ std::vector<std::string> KeysOf(const kvrpcpb::SplitRegionRequest& request) {
   return ToVector(request.split_keys());
 }
 
-// As borders, in their order, each once.
-std::vector<std::string> BordersOf(const kvrpcpb::SplitRegionRequest& request,
-                                   codec::ApiVersion api) {
-  std::vector<std::string> keys = KeysOf(request);
+// Returns the split keys encoded as region boundaries, sorted and without duplicates.
+std::vector<std::string> EncodedSplitKeysOf(const kvrpcpb::SplitRegionRequest& request,
+                                            codec::ApiVersion api) {
+  std::vector<std::string> keys = SplitKeysOf(request);
   if (!request.is_raw_kv() || api == codec::ApiVersion::kV2) {
     for (std::string& key : keys) key = codec::EncodeMemcomparable(key);
   }
@@ -40,14 +41,14 @@ std::vector<std::string> BordersOf(const kvrpcpb::SplitRegionRequest& request,
   return keys;
 }
 
-void Answer(const store::SplitOutcome& outcome, kvrpcpb::SplitRegionResponse* response) {
+void FillSplitResponse(const store::SplitOutcome& outcome, kvrpcpb::SplitRegionResponse* response) {
   if (const auto* error = std::get_if<store::RegionError>(&outcome)) {
     ToProto(*error, response->mutable_region_error());
   } else if (const auto* status = std::get_if<Status>(&outcome)) {
     response->mutable_region_error()->set_message(std::string(status->message()));
   } else {
-    for (const store::Region& part : std::get<std::vector<store::Region>>(outcome)) {
-      ToProto(part, response->add_regions());
+    for (const store::Region& child : std::get<std::vector<store::Region>>(outcome)) {
+      ToProto(child, response->add_regions());
     }
   }
 }
@@ -58,31 +59,32 @@ void StoreService::SplitRegion(const kvrpcpb::SplitRegionRequest& request,
                                kvrpcpb::SplitRegionResponse* response, Finished done) {
   const codec::KeyMode mode =
       request.is_raw_kv() ? codec::KeyMode::kRaw : codec::KeyMode::kTransactional;
-  if (const std::optional<std::string> why = Unserved(request.context(), served_, mode)) {
+  if (const std::optional<std::string> why = ValidateRequest(request.context(), config_, mode)) {
     response->mutable_region_error()->set_message(*why);
     return done();
   }
-  if (const Status status = CheckSplitKeys(KeysOf(request)); !status.ok()) {
+  if (const Status status = CheckSplitKeys(SplitKeysOf(request)); !status.ok()) {
     // Clients do not retry this error.
     response->mutable_region_error()->mutable_raft_entry_too_large();
-    Answer(status, response);
+    FillSplitResponse(status, response);
     return done();
   }
   store::RequestHeader header = ToHeader(request.context());
   header.from_follower = false;
-  // First whoever knows the region wrong is told so.
-  store_.Read(header, [this, header, response, keys = BordersOf(request, served_.api),
+  // Read first, so that a client with stale routing gets the region error before any error about
+  // its keys.
+  store_.Read(header, [this, header, response, keys = EncodedSplitKeysOf(request, config_.api),
                        done = std::move(done)](const store::ReadView* data,
                                                const store::RegionError* error) mutable {
     if (data == nullptr) {
-      Answer(*error, response);
+      FillSplitResponse(*error, response);
       return done();
     }
     const store::Region& region = data->region;
     std::erase(keys, region.start_key);
     for (const std::string& key : keys) {
       if (region.Contains(key)) continue;
-      Answer(store::RegionError(store::NotIn(region, key)), response);
+      FillSplitResponse(store::RegionError(store::KeyNotInRegionError(region, key)), response);
       return done();
     }
     if (keys.empty()) {
@@ -92,7 +94,7 @@ void StoreService::SplitRegion(const kvrpcpb::SplitRegionRequest& request,
     header.epoch = region.epoch;
     split_(header, std::move(keys),
            [response, done = std::move(done)](const store::SplitOutcome& outcome) mutable {
-             Answer(outcome, response);
+             FillSplitResponse(outcome, response);
              done();
            });
   });
@@ -101,18 +103,20 @@ void StoreService::SplitRegion(const kvrpcpb::SplitRegionRequest& request,
 void StoreService::GetStoreSafeTs(const kvrpcpb::StoreSafeTSRequest& request,
                                   kvrpcpb::StoreSafeTSResponse* response, Finished done) {
   const kvrpcpb::KeyRange& range = request.key_range();
-  response->set_safe_ts(txn_.ResolvedIn(range.start_key(), range.end_key()).value());
+  response->set_safe_ts(txn_.MinResolvedTs(range.start_key(), range.end_key()).value());
   done();
 }
 
 std::int32_t StoreService::SlowScoreOf(Duration wait) {
-  if (wait < kPrompt) return kPromptScore;
-  return static_cast<std::int32_t>(std::min(wait, kStandstill) * kSlowest / kStandstill);
+  if (wait < kSlowLogWait) return kHealthyScore;
+  return static_cast<std::int32_t>(std::min(wait, kStalledLogWait) * kMaxSlowScore /
+                                   kStalledLogWait);
 }
 
 void StoreService::FillHealth(kvrpcpb::HealthFeedback* out) const {
   out->set_store_id(store_.id().value());
-  out->set_feedback_seq_no(store_.clock().WallMillis());  // Which of two came later.
+  // Clients use the sequence number to tell which of two reports is newer.
+  out->set_feedback_seq_no(store_.clock().WallMillis());
   out->set_slow_score(SlowScore());
 }
 
@@ -124,8 +128,8 @@ void StoreService::GetHealthFeedback(const kvrpcpb::GetHealthFeedbackRequest& /*
 
 void StoreService::Coprocessor(const coprocessor::Request& request, coprocessor::Response* response,
                                Finished done) {
-  AnswerCoprocessor(
-      {.txn = txn_, .served = served_, .clock = store_.clock(), .memory = query_memory_}, request,
+  HandleCoprocessorRequest(
+      {.txn = txn_, .config = config_, .clock = store_.clock(), .memory = query_memory_}, request,
       response, std::move(done));
 }
 

@@ -19,42 +19,44 @@
 
 namespace rutile::rpc {
 
-// The calls of TiKV's protocol that are about a store or its regions, not about keys. Terms as for
-// TxnService.
+// Serves the calls of TiKV's protocol that concern a store or whole regions: splits, the safe
+// timestamp, health feedback and the coprocessor. Its methods follow the same contract as those of
+// TxnService. Thread-safe.
 class StoreService {
  public:
   using Finished = UniqueFunction<void()>;
 
-  // Has a region split at keys that are in the form of borders.
+  // Splits a region at `keys`, which are encoded like region boundaries.
   using Split = std::function<void(const store::RequestHeader& header,
                                    std::vector<std::string> keys, store::SplitDone done)>;
 
-  // Store and transactions outlive the service. All queries together may hold `query_memory_bytes`.
-  StoreService(store::Store& store, kv::TxnKv& txn, Served served, Split split,
+  // `store` and `txn` outlive the service. All queries together may hold `query_memory_bytes`.
+  StoreService(store::Store& store, kv::TxnKv& txn, ServingConfig config, Split split,
                std::size_t query_memory_bytes = std::size_t{1} << 30)
       : store_(store),
         txn_(txn),
-        served_(std::move(served)),
+        config_(std::move(config)),
         split_(std::move(split)),
         query_memory_(std::make_shared<MemoryQuota>(query_memory_bytes)) {}
 
   void Register(Methods* methods);
 
-  // A key at which the region begins already is passed over. The answer has all parts, in the order
-  // of keys.
+  // Ignores a split key that equals the region's start key. The response lists all resulting
+  // regions in key order.
   void SplitRegion(const kvrpcpb::SplitRegionRequest&, kvrpcpb::SplitRegionResponse*,
                    Finished done);
-  // Up to which timestamp stale reads are served here without asking anybody.
+  // Returns the timestamp up to which this store can serve stale reads locally.
   void GetStoreSafeTs(const kvrpcpb::StoreSafeTSRequest&, kvrpcpb::StoreSafeTSResponse*,
                       Finished done);
   void GetHealthFeedback(const kvrpcpb::GetHealthFeedbackRequest&,
                          kvrpcpb::GetHealthFeedbackResponse*, Finished done);
-  // See AnswerCoprocessor().
+  // See HandleCoprocessorRequest().
   void Coprocessor(const coprocessor::Request&, coprocessor::Response*, Finished done);
 
-  // How slow the disk of the log is just now, on which a write has been waiting for so long: from
-  // 1, as it should be, to 100 from a second on. Clients read elsewhere from 80 on.
-  static constexpr std::int32_t kPromptScore = 1;
+  // The slow score rates the Raft log's disk by how long its oldest pending write has waited. It
+  // ranges from 1 (healthy) to 100 (a second or more). Clients read from other replicas at 80 and
+  // above.
+  static constexpr std::int32_t kHealthyScore = 1;
   static std::int32_t SlowScoreOf(Duration wait);
   std::int32_t SlowScore() const { return SlowScoreOf(store_.LongestLogWait()); }
   void FillHealth(kvrpcpb::HealthFeedback* out) const;
@@ -62,7 +64,7 @@ class StoreService {
  private:
   store::Store& store_;
   kv::TxnKv& txn_;
-  const Served served_;
+  const ServingConfig config_;
   const Split split_;
   const std::shared_ptr<MemoryQuota> query_memory_;
 };

@@ -1,5 +1,5 @@
-// What a client has left behind that died in the middle of a large transaction costs whoever meets
-// it one round, not one for each key: calls are counted between our client and a real node.
+// Tests that the locks of a client that died during a large transaction are resolved in one round
+// trip, not in one for each key. The tests count the calls between Rutile's client and a real node.
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -33,7 +33,7 @@ using client::TxnResult;
 
 constexpr std::size_t kKeys = 1000;
 
-// How often each method was called.
+// Counts the calls of each method.
 class Calls {
  public:
   void Add(const std::string& method) {
@@ -78,7 +78,7 @@ class DeadTransactionTest : public ::testing::Test {
     server_ = StartLocal(std::move(methods));
     client_ = std::make_unique<client::TxnClient>(
         client::TxnClientOptions{.endpoints = {"any"}},
-        // Wherever the node says that it is.
+        // Connect to the test server, whatever address the node advertises.
         [this](const std::string&) {
           return std::make_unique<CountedChannel>(NewChannel(LocalAddress(*server_)), calls_);
         },
@@ -92,7 +92,7 @@ class DeadTransactionTest : public ::testing::Test {
   }
 
   static std::string Key(std::size_t i) { return "k" + std::to_string(10'000 + i); }
-  // Of an hour ago, so that its client is silent.
+  // Returns a start_ts from an hour ago, so that the transaction's locks have expired.
   std::uint64_t OldStart() {
     constexpr std::uint64_t kHourMs = 3'600'000;
     return (clock_.WallMillis() - kHourMs) << client::kTimestampCountBits;
@@ -135,7 +135,7 @@ class DeadTransactionTest : public ::testing::Test {
   LocalNet net_;
   TestNode node_{node::ClusterSpec::Single("n1", "127.0.0.1:20160", "t"), "n1", net_};
   PlacementService placement_{node_.placement(), node_.clock()};
-  TxnService txn_{node_.node().txn(), Served{.cluster = node_.node().cluster().id}};
+  TxnService txn_{node_.node().txn(), ServingConfig{.cluster = node_.node().cluster().id}};
   Calls calls_;
   const posix::PosixClock clock_;
   SeededRandom random_{1};
@@ -144,7 +144,7 @@ class DeadTransactionTest : public ::testing::Test {
   std::unique_ptr<client::TxnClient> client_;
 };
 
-TEST_F(DeadTransactionTest, WhoReadsItsKeysOneByOneEndsItOnce) {
+TEST_F(DeadTransactionTest, PointReadsResolveItOnce) {
   LeavePrewritten();
   const auto reader = Begin();
   for (std::size_t i = 0; i < kKeys; ++i) {
@@ -156,7 +156,7 @@ TEST_F(DeadTransactionTest, WhoReadsItsKeysOneByOneEndsItOnce) {
   EXPECT_EQ(1u, calls_.Of("KvResolveLock"));
 }
 
-TEST_F(DeadTransactionTest, WhoScansOverItEndsItOnce) {
+TEST_F(DeadTransactionTest, AScanResolvesItOnce) {
   LeavePrewritten();
   const auto reader = Begin();
   const auto pairs = client::Await(*reader, &Transaction::Scan, "", "", kKeys);
@@ -165,7 +165,7 @@ TEST_F(DeadTransactionTest, WhoScansOverItEndsItOnce) {
   EXPECT_EQ(1u, calls_.Of("KvResolveLock"));
 }
 
-TEST_F(DeadTransactionTest, WhoLocksItsKeysOneByOneTakesAllFromItAtOnce) {
+TEST_F(DeadTransactionTest, PessimisticLockingRollsItBackOnce) {
   auto locks = LocksOfAll<kvrpcpb::PessimisticLockRequest>(OldStart(), kvrpcpb::PessimisticLock);
   locks.set_for_update_ts(locks.start_version());
   ASSERT_EQ(0, Call(&TxnService::PessimisticLock, locks).errors_size());
@@ -179,8 +179,8 @@ TEST_F(DeadTransactionTest, WhoLocksItsKeysOneByOneTakesAllFromItAtOnce) {
   EXPECT_EQ(1u, calls_.Of("KVPessimisticRollback"));
 }
 
-// What client-go goes by: below sixteen it ends one lock after the other.
-TEST_F(DeadTransactionTest, ClientsAreToldThatItIsLarge) {
+// client-go decides by txn_size: below 16, it resolves the locks one by one.
+TEST_F(DeadTransactionTest, ItsLocksReportItsSize) {
   LeavePrewritten();
   kvrpcpb::ScanRequest scan;
   scan.set_version(Begin()->start().value());

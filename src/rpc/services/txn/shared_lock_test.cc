@@ -1,4 +1,4 @@
-// Keys that several transactions have at the same time, in the protocol's words.
+// Tests shared locks, which several transactions hold concurrently, at the protocol level.
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -16,8 +16,8 @@ using ::testing::SizeIs;
 
 class SharedLockServiceTest : public TxnServiceFixture {
  protected:
-  kvrpcpb::PessimisticLockResponse Take(kvrpcpb::Op op, const std::string& key, std::uint64_t start,
-                                        bool is_forced = false) const {
+  kvrpcpb::PessimisticLockResponse AcquireLock(kvrpcpb::Op op, const std::string& key,
+                                               std::uint64_t start, bool is_forced = false) const {
     kvrpcpb::PessimisticLockRequest request;
     request.add_mutations()->set_op(op);
     request.mutable_mutations(0)->set_key(key);
@@ -32,17 +32,17 @@ class SharedLockServiceTest : public TxnServiceFixture {
   std::string Primary(std::uint64_t start) const { return Key("p" + std::to_string(start)); }
 };
 
-// client-go ends those of `shared_lock_infos`. Older clients, and those in other languages, know
-// the message alone: they end one after the other.
-TEST_F(SharedLockServiceTest, WhoMeetsOneIsToldOfAllWhoHaveIt) {
+// client-go resolves all locks in `shared_lock_infos`. Older clients and those in other languages
+// read only the top-level fields, and resolve one holder after another.
+TEST_F(SharedLockServiceTest, AConflictReportsAllHolders) {
   const std::string key = Key("k");
   const std::uint64_t first = Now(), second = Now();
   for (const std::uint64_t start : {first, second}) {
-    EXPECT_THAT(Take(kvrpcpb::SharedPessimisticLock, key, start).errors(), IsEmpty());
+    EXPECT_THAT(AcquireLock(kvrpcpb::SharedPessimisticLock, key, start).errors(), IsEmpty());
   }
-  const auto met = Take(kvrpcpb::PessimisticLock, key, Now());
-  ASSERT_THAT(met.errors(), SizeIs(1));
-  const kvrpcpb::LockInfo& lock = met.errors(0).locked();
+  const auto blocked = AcquireLock(kvrpcpb::PessimisticLock, key, Now());
+  ASSERT_THAT(blocked.errors(), SizeIs(1));
+  const kvrpcpb::LockInfo& lock = blocked.errors(0).locked();
   EXPECT_EQ(lock.lock_type(), kvrpcpb::SharedLock);
   EXPECT_EQ(lock.lock_version(), first);
   EXPECT_EQ(lock.primary_lock(), Primary(first));
@@ -67,11 +67,11 @@ TEST_F(SharedLockServiceTest, WhoMeetsOneIsToldOfAllWhoHaveIt) {
   EXPECT_THAT(Call(&TxnService::ScanLock, scan).locks(), SizeIs(1));
 }
 
-TEST_F(SharedLockServiceTest, EachCommitsForItself) {
+TEST_F(SharedLockServiceTest, HoldersCommitAndRollBackIndependently) {
   const std::string key = Key("k");
   const std::uint64_t first = Now(), second = Now();
   for (const std::uint64_t start : {first, second}) {
-    EXPECT_THAT(Take(kvrpcpb::SharedPessimisticLock, key, start).errors(), IsEmpty());
+    EXPECT_THAT(AcquireLock(kvrpcpb::SharedPessimisticLock, key, start).errors(), IsEmpty());
   }
   kvrpcpb::PrewriteRequest prewrite = Prewrite({key}, first, kvrpcpb::SharedLock);
   prewrite.set_primary_lock(Primary(first));
@@ -83,18 +83,18 @@ TEST_F(SharedLockServiceTest, EachCommitsForItself) {
   rollback.add_keys(key);
   rollback.set_start_version(second);
   EXPECT_FALSE(Call(&TxnService::BatchRollback, rollback).has_error());
-  EXPECT_THAT(Take(kvrpcpb::PessimisticLock, key, Now()).errors(), IsEmpty());
+  EXPECT_THAT(AcquireLock(kvrpcpb::PessimisticLock, key, Now()).errors(), IsEmpty());
 }
 
-// client-go takes a lock in an answer to WakeUpModeForceLock for a broken one unless there is a
-// result that has failed.
-TEST_F(SharedLockServiceTest, AForcedRequestThatFailsHasAResultThatSaysSo) {
+// With WakeUpModeForceLock, client-go treats a lock error as a malformed response unless there is
+// also a failed result.
+TEST_F(SharedLockServiceTest, AFailedForceLockHasAFailedResult) {
   const std::string key = Key("k");
-  EXPECT_THAT(Take(kvrpcpb::PessimisticLock, key, Now()).errors(), IsEmpty());
-  const auto answer = Take(kvrpcpb::PessimisticLock, key, Now(), true);
-  EXPECT_THAT(answer.errors(), SizeIs(1));
-  ASSERT_THAT(answer.results(), SizeIs(1));
-  EXPECT_EQ(answer.results(0).type(), kvrpcpb::LockResultFailed);
+  EXPECT_THAT(AcquireLock(kvrpcpb::PessimisticLock, key, Now()).errors(), IsEmpty());
+  const auto response = AcquireLock(kvrpcpb::PessimisticLock, key, Now(), true);
+  EXPECT_THAT(response.errors(), SizeIs(1));
+  ASSERT_THAT(response.results(), SizeIs(1));
+  EXPECT_EQ(response.results(0).type(), kvrpcpb::LockResultFailed);
 }
 
 }  // namespace

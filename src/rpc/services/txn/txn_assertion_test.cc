@@ -1,4 +1,5 @@
-// What clients claim to know of the keys that they write, in the protocol's words.
+// Tests prewrite assertions, with which a client claims that a key exists or does not, at the
+// protocol level.
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -22,39 +23,39 @@ class TxnAssertionTest : public TxnServiceFixture {
   }
 };
 
-TEST_F(TxnAssertionTest, AFailureTellsWhatIsThereInstead) {
+TEST_F(TxnAssertionTest, AFailureReportsTheExistingVersion) {
   const std::string key = Key("k");
   const std::uint64_t first = Now(), commit = Now(), second = Now();
-  auto answer = Call(&TxnService::Prewrite, Asserting(key, first, kvrpcpb::Exist, kvrpcpb::Fast));
-  ASSERT_THAT(answer.errors(), SizeIs(1)) << answer.DebugString();
-  const kvrpcpb::AssertionFailed& absent = answer.errors(0).assertion_failed();
+  auto response = Call(&TxnService::Prewrite, Asserting(key, first, kvrpcpb::Exist, kvrpcpb::Fast));
+  ASSERT_THAT(response.errors(), SizeIs(1)) << response.DebugString();
+  const kvrpcpb::AssertionFailed& absent = response.errors(0).assertion_failed();
   EXPECT_EQ(absent.start_ts(), first);
   EXPECT_EQ(absent.key(), key);
   EXPECT_EQ(absent.assertion(), kvrpcpb::Exist);
   EXPECT_EQ(absent.existing_start_ts(), 0u);
   EXPECT_EQ(absent.existing_commit_ts(), 0u);
 
-  answer = Call(&TxnService::Prewrite, Asserting(key, first, kvrpcpb::NotExist, kvrpcpb::Strict));
-  ASSERT_THAT(answer.errors(), SizeIs(0)) << answer.DebugString();
+  response = Call(&TxnService::Prewrite, Asserting(key, first, kvrpcpb::NotExist, kvrpcpb::Strict));
+  ASSERT_THAT(response.errors(), SizeIs(0)) << response.DebugString();
   Commit({key}, first, commit);
-  answer = Call(&TxnService::Prewrite, Asserting(key, second, kvrpcpb::NotExist, kvrpcpb::Fast));
-  ASSERT_THAT(answer.errors(), SizeIs(1)) << answer.DebugString();
-  const kvrpcpb::AssertionFailed& exists = answer.errors(0).assertion_failed();
+  response = Call(&TxnService::Prewrite, Asserting(key, second, kvrpcpb::NotExist, kvrpcpb::Fast));
+  ASSERT_THAT(response.errors(), SizeIs(1)) << response.DebugString();
+  const kvrpcpb::AssertionFailed& exists = response.errors(0).assertion_failed();
   EXPECT_EQ(exists.assertion(), kvrpcpb::NotExist);
   EXPECT_EQ(exists.existing_start_ts(), first);
   EXPECT_EQ(exists.existing_commit_ts(), commit);
   EXPECT_EQ(Get(key, Now()).value(), "of " + key) << "nothing was locked";
 }
 
-TEST_F(TxnAssertionTest, NobodyLooksWhereThatIsOff) {
+TEST_F(TxnAssertionTest, LevelOffChecksNothing) {
   const std::string key = Key("k");
-  const auto answer =
+  const auto response =
       Call(&TxnService::Prewrite, Asserting(key, Now(), kvrpcpb::Exist, kvrpcpb::Off));
-  EXPECT_THAT(answer.errors(), SizeIs(0)) << answer.DebugString();
+  EXPECT_THAT(response.errors(), SizeIs(0)) << response.DebugString();
 }
 
-// The key was looked at when it was locked.
-TEST_F(TxnAssertionTest, OfALockedKeyOnlyTheStrictLookAgain) {
+// The key was already read when it was locked, so level Fast does not read it again.
+TEST_F(TxnAssertionTest, OnlyLevelStrictChecksAPessimisticallyLockedKey) {
   const std::string key = Key("k");
   const std::uint64_t start = Now();
   kvrpcpb::PessimisticLockRequest lock;

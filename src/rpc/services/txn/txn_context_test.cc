@@ -1,5 +1,5 @@
-// What a request's context asks for: of a read, whose locks it may pass, and how; and how urgent it
-// is.
+// Tests the fields of a request's context: the locks that a read may bypass or read through, the
+// isolation level, the priority and the time limit.
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -21,7 +21,7 @@ class TxnContextTest : public TxnServiceFixture {
  protected:
   using Change = std::function<void(kvrpcpb::Context*)>;
 
-  // A key with a value that is committed, and one that is locked; and one that is to be deleted.
+  // Commits "a", "b" and "c". A second transaction then prewrites a put of "a" and a delete of "b".
   void SetUp() override {
     TxnServiceFixture::SetUp();
     const std::uint64_t first = Now();
@@ -45,9 +45,9 @@ class TxnContextTest : public TxnServiceFixture {
     kvrpcpb::GetRequest request;
     request.set_key(Key("a"));
     request.set_need_commit_ts(need_commit);
-    const auto answer = Call(&TxnService::Get, With(request, change));
-    if (answer.error().has_locked()) return "locked";
-    return answer.has_error() ? answer.error().abort() : answer.value();
+    const auto response = Call(&TxnService::Get, With(request, change));
+    if (response.error().has_locked()) return "locked";
+    return response.has_error() ? response.error().abort() : response.value();
   }
   static std::vector<std::string> Show(
       const google::protobuf::RepeatedPtrField<kvrpcpb::KvPair>& pairs) {
@@ -75,13 +75,13 @@ class TxnContextTest : public TxnServiceFixture {
   std::uint64_t start_ = 0;
 };
 
-TEST_F(TxnContextTest, ALockOfACommittedTransactionIsReadFrom) {
+TEST_F(TxnContextTest, AValueIsReadFromTheLockOfACommittedTransaction) {
   const Change committed = [this](kvrpcpb::Context* context) {
     context->add_committed_locks(start_);
   };
   EXPECT_EQ(Get([](kvrpcpb::Context*) {}), "locked");
   EXPECT_EQ(Get(committed), "new");
-  // The lock does not know when.
+  // The lock does not record the commit_ts.
   EXPECT_EQ(Get(committed, true), "locked");
   EXPECT_THAT(BatchGet(committed), ElementsAre("a=new", "c=of " + Key("c")));
   EXPECT_THAT(Scan(committed, false), ElementsAre("a=new", "c=of " + Key("c")));
@@ -90,7 +90,7 @@ TEST_F(TxnContextTest, ALockOfACommittedTransactionIsReadFrom) {
   EXPECT_EQ(Get([this](auto* context) { context->add_resolved_locks(start_); }), "of " + Key("a"));
 }
 
-TEST_F(TxnContextTest, ReadCommittedMeansThatNoLockIsWaitedFor) {
+TEST_F(TxnContextTest, ReadCommittedIgnoresLocks) {
   const Change read_committed = [](kvrpcpb::Context* context) {
     context->set_isolation_level(kvrpcpb::RC);
   };
@@ -101,7 +101,7 @@ TEST_F(TxnContextTest, ReadCommittedMeansThatNoLockIsWaitedFor) {
   EXPECT_THAT(Scan(read_committed, true), ElementsAre(c, b, a));
 }
 
-TEST_F(TxnContextTest, AnIsolationLevelThatIsNotServedIsRefused) {
+TEST_F(TxnContextTest, AnUnsupportedIsolationLevelIsRejected) {
   const Change check = [](kvrpcpb::Context* context) {
     context->set_isolation_level(kvrpcpb::RCCheckTS);
   };
@@ -112,7 +112,7 @@ TEST_F(TxnContextTest, AnIsolationLevelThatIsNotServedIsRefused) {
               HasSubstr("isolation level 2"));
 }
 
-TEST_F(TxnContextTest, TimeThatIsLeftAndEveryPriorityAreNoHindrance) {
+TEST_F(TxnContextTest, ReadsSucceedAtEveryPriorityWithinTheTimeLimit) {
   for (const auto priority : {kvrpcpb::Low, kvrpcpb::Normal, kvrpcpb::High}) {
     for (const std::uint64_t limit : {std::uint64_t{60'000}, UINT64_MAX}) {
       const Change change = [&](kvrpcpb::Context* context) {
@@ -125,8 +125,9 @@ TEST_F(TxnContextTest, TimeThatIsLeftAndEveryPriorityAreNoHindrance) {
   }
 }
 
-// Who waits for a lock is refused when his time is up, as a client knows it.
-TEST_F(TxnContextTest, WhenTheTimeIsUpTheStoreIsBusy) {
+// A request that exceeds its time limit while it waits for a lock gets the error that clients
+// recognize.
+TEST_F(TxnContextTest, AnExceededTimeLimitIsServerIsBusy) {
   kvrpcpb::PessimisticLockRequest lock;
   auto* mutation = lock.add_mutations();
   mutation->set_op(kvrpcpb::PessimisticLock);
@@ -137,9 +138,9 @@ TEST_F(TxnContextTest, WhenTheTimeIsUpTheStoreIsBusy) {
   lock.set_lock_ttl(3000);
   lock.set_wait_timeout(60'000);
   lock.mutable_context()->set_max_execution_duration_ms(20);
-  const auto answer = Call(&TxnService::PessimisticLock, lock);
-  EXPECT_EQ(answer.region_error().server_is_busy().reason(), "deadline is exceeded");
-  EXPECT_EQ(answer.region_error().server_is_busy().backoff_ms(), 0u);
+  const auto response = Call(&TxnService::PessimisticLock, lock);
+  EXPECT_EQ(response.region_error().server_is_busy().reason(), "deadline is exceeded");
+  EXPECT_EQ(response.region_error().server_is_busy().backoff_ms(), 0u);
 }
 
 TEST(Context, HasAPriority) {
@@ -151,7 +152,7 @@ TEST(Context, HasAPriority) {
   EXPECT_EQ(ToHeader(context).priority, store::Priority::kHigh);
 }
 
-TEST(Context, SaysWhatIsAllowedOnAFullDisk) {
+TEST(Context, DiskFullOptAllowsUsingTheReserve) {
   kvrpcpb::Context context;
   EXPECT_FALSE(ToHeader(context).uses_reserve);
   for (const auto allowed : {kvrpcpb::AllowedOnAlmostFull, kvrpcpb::AllowedOnAlreadyFull}) {

@@ -16,15 +16,17 @@ class MvccInfo;
 
 namespace rutile::rpc {
 
-// What stands in the way of a transaction, in the protocol's words. docs/transactions.md has the
-// table of what a client does about each.
+// Conversions of transaction errors and MVCC records to protobuf messages. docs/transactions.md
+// lists how a client handles each error.
 
 void ToProto(const mvcc::KeyIsLocked& locked, kvrpcpb::LockInfo* out);
-// A key's records as they are, for whoever looks into them.
+// Converts the raw MVCC records of a key, for the MvccGetByKey and MvccGetByStartTs debugging
+// calls.
 void ToProto(const mvcc::KeyRecords& records, kvrpcpb::MvccInfo* out);
 void ToProto(const txn::KeyError& error, kvrpcpb::KeyError* out);
 void ToProto(const txn::WaitFor& wait, deadlock::WaitForEntry* out);
-// A request that cannot be carried out whoever sends it, and again: final.
+// Converts a failure that a retry of the request cannot fix. kNotFound becomes `retryable`, which
+// restarts the transaction, and every other status becomes `abort`.
 void ToProto(const Status& status, kvrpcpb::KeyError* out);
 
 }  // namespace rutile::rpc

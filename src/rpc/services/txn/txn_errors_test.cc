@@ -1,5 +1,5 @@
-// What stands in a transaction's way, in the words and fields that programs look for. Each test
-// says whose.
+// Tests the messages and fields of transaction errors that clients depend on. Each test names those
+// clients.
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -17,7 +17,8 @@ using ::testing::SizeIs;
 
 class TxnErrorsTest : public TxnServiceFixture {
  protected:
-  static kvrpcpb::PessimisticLockResponse TakeKey(const std::string& key, std::uint64_t start) {
+  static kvrpcpb::PessimisticLockResponse LockPessimistically(const std::string& key,
+                                                              std::uint64_t start) {
     kvrpcpb::PessimisticLockRequest request;
     kvrpcpb::Mutation* mutation = request.add_mutations();
     mutation->set_op(kvrpcpb::PessimisticLock);
@@ -35,7 +36,7 @@ class TxnErrorsTest : public TxnServiceFixture {
     request.set_start_version(start);
     EXPECT_FALSE(Call(&TxnService::BatchRollback, request).has_error());
   }
-  // A prewrite of one key of a pessimistic transaction.
+  // Prewrites one key of a pessimistic transaction.
   static kvrpcpb::PrewriteResponse PrewriteLocked(
       const std::string& key, std::uint64_t start,
       kvrpcpb::PrewriteRequest::PessimisticAction action) {
@@ -46,8 +47,8 @@ class TxnErrorsTest : public TxnServiceFixture {
   }
 };
 
-// JuiceFS begins a file operation anew where the text of the error has this word.
-TEST_F(TxnErrorsTest, JuiceFsFindsTheNameOfALockThatIsGone) {
+// JuiceFS retries a file operation if the error message contains this name.
+TEST_F(TxnErrorsTest, AMissingLockHasTheErrorNameThatJuiceFsMatches) {
   const std::string key = Key("k");
   const std::uint64_t start = Now();
   Lock({key}, start);
@@ -57,15 +58,15 @@ TEST_F(TxnErrorsTest, JuiceFsFindsTheNameOfALockThatIsGone) {
   EXPECT_EQ(error.txn_lock_not_found().key(), key);
 }
 
-// Clients from before `conflict` begin anew by `retryable` alone, JuiceFS by these words in it.
-// client-java takes `primary` apart as a key of its keyspace.
-TEST_F(TxnErrorsTest, AConflictIsToldToOldClientsAndToClientJava) {
+// Clients that predate `conflict` restart on `retryable` alone, and JuiceFS matches "write
+// conflict" in it. client-java decodes `primary` as a key of its keyspace.
+TEST_F(TxnErrorsTest, AConflictHasTheFieldsForOldClientsAndClientJava) {
   const std::string key = Key("k");
   const std::uint64_t late = Now(), start = Now();
   Lock({key}, start);
   Commit({key}, start, Now());
   const auto optimistic = Call(&TxnService::Prewrite, Prewrite({key}, late));
-  const auto pessimistic = TakeKey(key, late);
+  const auto pessimistic = LockPessimistically(key, late);
   ASSERT_THAT(optimistic.errors(), SizeIs(1));
   EXPECT_THAT(optimistic.errors(0).retryable(), HasSubstr("write conflict"));
   EXPECT_EQ(optimistic.errors(0).conflict().primary(), key);
@@ -80,15 +81,15 @@ TEST_F(TxnErrorsTest, AConflictIsToldToOldClientsAndToClientJava) {
   const std::uint64_t other = Now();
   Lock({Key("k2")}, other);
   Commit({Key("k2")}, other, Now());
-  const auto answer = Call(&TxnService::PessimisticLock, early);
-  ASSERT_THAT(answer.errors(), SizeIs(1));
-  EXPECT_THAT(answer.errors(0).retryable(), HasSubstr("write conflict"));
-  EXPECT_EQ(answer.errors(0).conflict().primary(), key);
+  const auto response = Call(&TxnService::PessimisticLock, early);
+  ASSERT_THAT(response.errors(), SizeIs(1));
+  EXPECT_THAT(response.errors(0).retryable(), HasSubstr("write conflict"));
+  EXPECT_EQ(response.errors(0).conflict().primary(), key);
 }
 
-// client-go and TiDB repeat a statement on a conflict; on `abort` they end the transaction, which
-// is all that is left here.
-TEST_F(TxnErrorsTest, WhatNoStatementCanMendIsNoConflict) {
+// client-go and TiDB retry a statement on a conflict. On `abort` they end the transaction, which is
+// the only option here.
+TEST_F(TxnErrorsTest, ErrorsThatAStatementRetryCannotFixAbort) {
   const std::string lost = Key("lost"), ended = Key("ended");
   const std::uint64_t start = Now(), other = Now();
   Lock({lost}, other);
@@ -99,15 +100,16 @@ TEST_F(TxnErrorsTest, WhatNoStatementCanMendIsNoConflict) {
   EXPECT_THAT(prewrite.errors(0).abort(), HasSubstr("PessimisticLockNotFound"));
 
   RollBack(ended, start);
-  const auto lock = TakeKey(ended, start);
+  const auto lock = LockPessimistically(ended, start);
   ASSERT_THAT(lock.errors(), SizeIs(1));
   EXPECT_FALSE(lock.errors(0).has_conflict());
   EXPECT_THAT(lock.errors(0).abort(), HasSubstr("PessimisticLockRolledBack"));
 }
 
-// client-go and client-rust end a transaction at once whose lock has no time to live: a key that is
-// protected by another one's lock is held by the dead only. A key that was left to the end is not.
-TEST_F(TxnErrorsTest, ClientsEndTheDeadAtOnceWhereAPessimisticPrewriteMeetsThem) {
+// client-go and client-rust resolve a lock with a TTL of zero immediately. A key that is protected
+// by the pessimistic lock on another key, such as an index key, can be locked only by a dead
+// transaction. That is not true of a key whose constraint check was deferred to the prewrite.
+TEST_F(TxnErrorsTest, APessimisticPrewriteReportsDeadLocksWithZeroTtl) {
   const std::string key = Key("k");
   const std::uint64_t dead = Now(), start = Now();
   Lock({key}, dead);
@@ -115,23 +117,24 @@ TEST_F(TxnErrorsTest, ClientsEndTheDeadAtOnceWhereAPessimisticPrewriteMeetsThem)
   ASSERT_THAT(index.errors(), SizeIs(1));
   EXPECT_EQ(index.errors(0).locked().lock_version(), dead);
   EXPECT_EQ(index.errors(0).locked().lock_ttl(), 0u);
-  const auto left = PrewriteLocked(key, start, kvrpcpb::PrewriteRequest::DO_CONSTRAINT_CHECK);
-  ASSERT_THAT(left.errors(), SizeIs(1));
-  EXPECT_EQ(left.errors(0).locked().lock_ttl(), 3000u);
+  const auto deferred = PrewriteLocked(key, start, kvrpcpb::PrewriteRequest::DO_CONSTRAINT_CHECK);
+  ASSERT_THAT(deferred.errors(), SizeIs(1));
+  EXPECT_EQ(deferred.errors(0).locked().lock_ttl(), 3000u);
 }
 
-// client-go takes an error for a commit of another key after the primary's for a loss of data.
-TEST_F(TxnErrorsTest, ACommitGivesUpWhatIsOnlyLocked) {
+// client-go treats an error from committing a secondary key, after the primary has committed, as
+// data loss.
+TEST_F(TxnErrorsTest, ACommitReleasesAPessimisticLockThatWasNotPrewritten) {
   const std::string key = Key("k");
   const std::uint64_t start = Now();
-  EXPECT_THAT(TakeKey(key, start).errors(), IsEmpty());
+  EXPECT_THAT(LockPessimistically(key, start).errors(), IsEmpty());
   EXPECT_FALSE(Commit({key}, start, Now()).has_error());
-  EXPECT_THAT(TakeKey(key, Now()).errors(), IsEmpty());
+  EXPECT_THAT(LockPessimistically(key, Now()).errors(), IsEmpty());
   EXPECT_TRUE(Get(key, Now()).not_found());
 }
 
-// JuiceFS reads single keys at the maximum, without a timestamp from placement.
-TEST_F(TxnErrorsTest, APointReadOfTheNewestPassesAPrimaryLock) {
+// JuiceFS reads single keys at the maximum timestamp, without a TSO request.
+TEST_F(TxnErrorsTest, APointReadAtTheMaxTimestampBypassesAPrimaryLock) {
   const std::string primary = Key("a"), other = Key("b");
   const std::uint64_t first = Now();
   Lock({primary, other}, first);

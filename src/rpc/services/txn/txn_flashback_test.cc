@@ -1,4 +1,4 @@
-// A region that is brought back to what it was, in the protocol's words.
+// Tests the flashback of a region to an earlier version, at the protocol level.
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -36,7 +36,7 @@ class TxnFlashbackTest : public TxnServiceFixture {
   }
 };
 
-TEST_F(TxnFlashbackTest, OthersAreKeptOutUntilTheKeysAreWhatTheyWere) {
+TEST_F(TxnFlashbackTest, OtherRequestsAreBlockedUntilTheKeysAreRestored) {
   const std::string a = Key("a"), b = Key("b");
   Write(a);
   const std::uint64_t version = Now();
@@ -49,7 +49,7 @@ TEST_F(TxnFlashbackTest, OthersAreKeptOutUntilTheKeysAreWhatTheyWere) {
   const auto read = Get(a, Now()).region_error();
   EXPECT_EQ(read.flashbackinprogress().region_id(), store::kFirstUserRegion.value());
   EXPECT_EQ(read.flashbackinprogress().flashback_start_ts(), start);
-  EXPECT_THAT(read.message(), HasSubstr("is being brought back"));
+  EXPECT_THAT(read.message(), HasSubstr("a flashback of region"));
   EXPECT_EQ(Get(a, version).value(), "of " + a);
   EXPECT_TRUE(
       Call(&TxnService::Prewrite, Prewrite({a}, Now())).region_error().has_flashbackinprogress());
@@ -58,15 +58,15 @@ TEST_F(TxnFlashbackTest, OthersAreKeptOutUntilTheKeysAreWhatTheyWere) {
   EXPECT_TRUE(Get(b, Now()).not_found());
 }
 
-TEST_F(TxnFlashbackTest, WhatCannotBeIsToldInWords) {
+TEST_F(TxnFlashbackTest, InvalidTimestampsAreRejected) {
   const std::uint64_t start = Now();
-  EXPECT_THAT(Prepare(start, start).error(), HasSubstr("not before its start"));
-  EXPECT_THAT(Prepare(start, 0).error(), HasSubstr("not before its start"));
+  EXPECT_THAT(Prepare(start, start).error(), HasSubstr("below its start timestamp"));
+  EXPECT_THAT(Prepare(start, 0).error(), HasSubstr("below its start timestamp"));
   kvrpcpb::FlashbackToVersionRequest request;
   request.set_start_ts(start);
   request.set_commit_ts(start);
   EXPECT_THAT(Call(&TxnService::FlashbackToVersion, request).error(), HasSubstr("commit"));
-  EXPECT_TRUE(Get(Key("a"), Now()).not_found()) << "nobody is kept out";
+  EXPECT_TRUE(Get(Key("a"), Now()).not_found()) << "the region is not blocked";
 }
 
 }  // namespace

@@ -1,4 +1,4 @@
-// Who reads below the safe point is told where his client looks for it.
+// Tests that a read below the safe point gets its error in every field where a client looks for it.
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -19,56 +19,59 @@ using ::testing::SizeIs;
 
 class TxnOldReadsTest : public TxnServiceFixture {
  protected:
-  // Versions below may be removed from now on.
+  // Allows GC to remove versions below `to`.
   static void RaiseSafePoint(std::uint64_t to) {
     posix::ThreadExecutor executor("collector");
     Inbox<bool> raised;
-    kv::RegionCollection::Run(
+    kv::RegionGc::Run(
         node_->node().store(), node_->node().txn().scheduler(), executor,
-        {.region = store::kFirstUserRegion, .safe_point = mvcc::Timestamp(to), .only_raises = true},
-        {}, [&raised](const kv::RegionCollection::Ending& ending) {
-          raised.Put(std::holds_alternative<kv::TxnScheduler::Finished>(ending.how));
+        {.region = store::kFirstUserRegion,
+         .safe_point = mvcc::Timestamp(to),
+         .safe_point_only = true},
+        {}, [&raised](const kv::RegionGc::Completion& ending) {
+          raised.Put(std::holds_alternative<kv::TxnScheduler::Finished>(ending.result));
         });
     EXPECT_TRUE(raised.Take());
     executor.Shutdown();
   }
-  // client-go and TiDB know it by these words. Transactions may begin anew.
-  static void ExpectTold(const kvrpcpb::KeyError& error) {
+  // client-go and TiDB recognize the error by this message. It is retryable, because a new
+  // transaction can succeed.
+  static void ExpectGcError(const kvrpcpb::KeyError& error) {
     EXPECT_THAT(error.retryable(), HasSubstr("GC life time is shorter than transaction duration"));
     EXPECT_THAT(error.retryable(), HasSubstr("older than the safe point"));
   }
-  // Go's and Java's clients look at the error, those in Rust and Python at the pairs alone.
+  // The Go and Java clients check `error`, while the Rust and Python clients check only the pairs.
   template <class Response>
-  static void ExpectToldTwice(const Response& response) {
-    ExpectTold(response.error());
+  static void ExpectGcErrorAlsoInPairs(const Response& response) {
+    ExpectGcError(response.error());
     ASSERT_THAT(response.pairs(), SizeIs(1));
-    ExpectTold(response.pairs(0).error());
+    ExpectGcError(response.pairs(0).error());
   }
 };
 
-TEST_F(TxnOldReadsTest, IsToldByTheErrorAndByThePairs) {
+TEST_F(TxnOldReadsTest, TheErrorIsInTheResponseAndInThePairs) {
   const std::string key = Key("k");
   const std::uint64_t start = Now(), commit = Now(), old = Now();
   Lock({key}, start);
   Commit({key}, start, commit);
   EXPECT_EQ("of " + key, Get(key, old).value());
   RaiseSafePoint(Now());
-  ExpectTold(Get(key, old).error());
+  ExpectGcError(Get(key, old).error());
 
   kvrpcpb::BatchGetRequest gets;
   gets.add_keys(key);
   gets.set_version(old);
-  ExpectToldTwice(Call(&TxnService::BatchGet, gets));
+  ExpectGcErrorAlsoInPairs(Call(&TxnService::BatchGet, gets));
   kvrpcpb::BufferBatchGetRequest flushed;
   flushed.add_keys(key);
   flushed.set_version(old);
-  ExpectToldTwice(Call(&TxnService::BufferBatchGet, flushed));
+  ExpectGcErrorAlsoInPairs(Call(&TxnService::BufferBatchGet, flushed));
   kvrpcpb::ScanRequest scan;
   scan.set_limit(10);
   scan.set_version(old);
-  ExpectToldTwice(Call(&TxnService::Scan, scan));
+  ExpectGcErrorAlsoInPairs(Call(&TxnService::Scan, scan));
   scan.set_reverse(true);
-  ExpectToldTwice(Call(&TxnService::Scan, scan));
+  ExpectGcErrorAlsoInPairs(Call(&TxnService::Scan, scan));
 }
 
 }  // namespace

@@ -23,11 +23,12 @@ std::optional<txn::Mutation::Kind> KindOf(kvrpcpb::Op op) {
     case kvrpcpb::Lock: return Kind::kLock;
     case kvrpcpb::SharedLock: return Kind::kSharedLock;
     case kvrpcpb::CheckNotExists: return Kind::kCheckNotExists;
-    default: return std::nullopt;  // Of another call, or of another time.
+    default: return std::nullopt;  // It is not valid in a prewrite.
   }
 }
 
-// What keeps others from each key: clients say it key by key, or not at all.
+// Sets the conflict check and the expected for_update_ts of each mutation. Clients send a
+// pessimistic action for every mutation or for none.
 Status SetChecks(const kvrpcpb::PrewriteRequest& request, txn::PrewriteRequest* out) {
   using Check = txn::Mutation::Check;
   const int count = request.mutations_size(), actions = request.pessimistic_actions_size();
@@ -46,10 +47,13 @@ Status SetChecks(const kvrpcpb::PrewriteRequest& request, txn::PrewriteRequest* 
   }
   for (const auto& constraint : request.for_update_ts_constraints()) {
     if (constraint.index() >= out->mutations.size()) {
-      return Status(Code::kInvalidArgument,
-                    fmt::format("a constraint on mutation {} of {}", constraint.index(), count));
+      return Status(
+          Code::kInvalidArgument,
+          fmt::format(
+              "a for_update_ts constraint refers to mutation {}, but there are only {} mutations",
+              constraint.index(), count));
     }
-    out->mutations[constraint.index()].locked_for_update =
+    out->mutations[constraint.index()].expected_for_update_ts =
         Timestamp(constraint.expected_for_update_ts());
   }
   return {};
@@ -89,8 +93,8 @@ Result<std::vector<txn::Mutation>> ToMutations(
     const std::optional<txn::Mutation::Kind> kind = KindOf(mutation.op());
     if (!kind) {
       return Status(Code::kInvalidArgument,
-                    "a prewrite with operation " + std::to_string(mutation.op()) +
-                        "; there are Put, Insert, Del, Lock, SharedLock and CheckNotExists");
+                    "invalid prewrite operation " + std::to_string(mutation.op()) +
+                        "; use Put, Insert, Del, Lock, SharedLock or CheckNotExists");
     }
     out.push_back({.kind = *kind,
                    .key = mutation.key(),
@@ -103,13 +107,13 @@ Result<std::vector<txn::Mutation>> ToMutations(
 }  // namespace
 
 Result<mvcc::View> ToView(const kvrpcpb::Context& context, std::uint64_t version,
-                          bool needs_commits) {
+                          bool needs_commit_ts) {
   mvcc::View view{.at = Timestamp(version)};
   for (const std::uint64_t start : context.resolved_locks()) {
     view.bypassed.insert(Timestamp(start));
   }
   for (const std::uint64_t start : context.committed_locks()) {
-    if (!needs_commits) view.committed.insert(Timestamp(start));
+    if (!needs_commit_ts) view.committed.insert(Timestamp(start));
   }
   switch (context.isolation_level()) {
     case kvrpcpb::SI: return view;
@@ -118,23 +122,24 @@ Result<mvcc::View> ToView(const kvrpcpb::Context& context, std::uint64_t version
   }
   return Status(Code::kInvalidArgument, "reads at isolation level " +
                                             std::to_string(context.isolation_level()) +
-                                            " are not served; there are SI and RC");
+                                            " are not supported; use SI or RC");
 }
 
 Result<txn::PrewriteRequest> ToPrewrite(const kvrpcpb::PrewriteRequest& request) {
   RUTILE_RETURN_IF_ERROR(CheckPrimaryCopies(request.primary_lock(), request.mutations_size()));
-  // Who meets the locks of a small transaction ends them one by one. Some clients do not say.
-  const auto least_keys = static_cast<std::uint64_t>(request.mutations_size());
+  // Clients resolve the locks of a small transaction one by one, which is slow for a large one.
+  // Some clients leave txn_size unset, so the number of mutations is a lower bound.
+  const auto min_txn_size = static_cast<std::uint64_t>(request.mutations_size());
   txn::PrewriteRequest out{.primary = request.primary_lock(),
-                           .start = Timestamp(request.start_version()),
+                           .start_ts = Timestamp(request.start_version()),
                            .ttl_ms = request.lock_ttl(),
-                           .transaction_keys = std::max(request.txn_size(), least_keys),
-                           .min_commit = Timestamp(request.min_commit_ts()),
+                           .txn_size = std::max(request.txn_size(), min_txn_size),
+                           .min_commit_ts = Timestamp(request.min_commit_ts()),
                            .use_async_commit = request.use_async_commit(),
                            .secondaries = ToVector(request.secondaries()),
-                           .try_one_phase = request.try_one_pc(),
-                           .max_commit = Timestamp(request.max_commit_ts()),
-                           .for_update = Timestamp(request.for_update_ts()),
+                           .try_one_pc = request.try_one_pc(),
+                           .max_commit_ts = Timestamp(request.max_commit_ts()),
+                           .for_update_ts = Timestamp(request.for_update_ts()),
                            .assertions = LevelOf(request.assertion_level())};
   RUTILE_ASSIGN_OR_RETURN(out.mutations, ToMutations(request.mutations()));
   RUTILE_RETURN_IF_ERROR(SetChecks(request, &out));
@@ -144,17 +149,18 @@ Result<txn::PrewriteRequest> ToPrewrite(const kvrpcpb::PrewriteRequest& request)
 Result<txn::PrewriteRequest> ToPrewrite(const kvrpcpb::FlushRequest& request) {
   RUTILE_RETURN_IF_ERROR(CheckPrimaryCopies(request.primary_key(), request.mutations_size()));
   if (request.generation() == 0) {
-    return Status(Code::kInvalidArgument, "a flush of generation zero; the first is one");
+    return Status(Code::kInvalidArgument,
+                  "a flush cannot have generation zero; generations start at 1");
   }
   const Timestamp start(request.start_ts());
   txn::PrewriteRequest out{
       .primary = request.primary_key(),
-      .start = start,
+      .start_ts = start,
       .ttl_ms = request.lock_ttl(),
-      // Nobody knows yet. Who meets a lock is to expect many, and to end them region by region.
-      .transaction_keys = UINT64_MAX,
-      // With none, readers would not be let past.
-      .min_commit = std::max(Timestamp(request.min_commit_ts()), start.Next()),
+      // The size is not known yet. The maximum makes clients resolve the locks region by region.
+      .txn_size = UINT64_MAX,
+      // Without a min_commit_ts, readers could not push it and bypass the locks.
+      .min_commit_ts = std::max(Timestamp(request.min_commit_ts()), start.Next()),
       .assertions = LevelOf(request.assertion_level()),
       .generation = request.generation()};
   RUTILE_ASSIGN_OR_RETURN(out.mutations, ToMutations(request.mutations()));
@@ -165,10 +171,10 @@ Result<kv::LockRequest> ToLockRequest(const kvrpcpb::PessimisticLockRequest& req
   RUTILE_RETURN_IF_ERROR(CheckPrimaryCopies(request.primary_lock(), request.mutations_size()));
   kv::LockRequest out{
       .lock = {.primary = request.primary_lock(),
-               .start = Timestamp(request.start_version()),
-               .for_update = Timestamp(request.for_update_ts()),
+               .start_ts = Timestamp(request.start_version()),
+               .for_update_ts = Timestamp(request.for_update_ts()),
                .ttl_ms = request.lock_ttl(),
-               .min_commit = Timestamp(request.min_commit_ts()),
+               .min_commit_ts = Timestamp(request.min_commit_ts()),
                .return_values = request.return_values(),
                .check_existence = request.check_existence(),
                .lock_only_if_exists = request.lock_only_if_exists(),
@@ -178,10 +184,9 @@ Result<kv::LockRequest> ToLockRequest(const kvrpcpb::PessimisticLockRequest& req
   for (const kvrpcpb::Mutation& mutation : request.mutations()) {
     const bool is_shared = mutation.op() == kvrpcpb::SharedPessimisticLock;
     if (mutation.op() != kvrpcpb::PessimisticLock && !is_shared) {
-      return Status(Code::kInvalidArgument, "a pessimistic lock with operation " +
+      return Status(Code::kInvalidArgument, "invalid pessimistic lock operation " +
                                                 std::to_string(mutation.op()) +
-                                                "; there are PessimisticLock and "
-                                                "SharedPessimisticLock");
+                                                "; use PessimisticLock or SharedPessimisticLock");
     }
     out.lock.keys.push_back({.key = mutation.key(),
                              .must_not_exist = mutation.assertion() == kvrpcpb::NotExist,
@@ -190,13 +195,14 @@ Result<kv::LockRequest> ToLockRequest(const kvrpcpb::PessimisticLockRequest& req
   return out;
 }
 
-kv::Fates ToFates(const kvrpcpb::ResolveLockRequest& request) {
-  kv::Fates fates;
+kv::TxnStatuses ToTxnStatuses(const kvrpcpb::ResolveLockRequest& request) {
+  kv::TxnStatuses statuses;
   if (request.start_version() != 0) {
-    fates.emplace(request.start_version(), request.commit_version());
+    statuses.emplace(request.start_version(), request.commit_version());
   }
-  for (const kvrpcpb::TxnInfo& one : request.txn_infos()) fates.emplace(one.txn(), one.status());
-  return fates;
+  for (const kvrpcpb::TxnInfo& info : request.txn_infos())
+    statuses.emplace(info.txn(), info.status());
+  return statuses;
 }
 
 }  // namespace rutile::rpc

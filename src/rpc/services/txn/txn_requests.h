@@ -20,16 +20,18 @@ class ResolveLockRequest;
 
 namespace rutile::rpc {
 
-// What transactions ask for, from the protocol's words into ours. A Status is for who asked: what
-// no client should send.
+// Conversions of transactional requests from protobuf messages. An error means that the request is
+// malformed, and is returned to the client.
 
-// How a reader looks at the data at `version`. With `needs_commits` no value is read from a lock,
-// which does not know when its transaction was committed.
+// Returns the MVCC view of a read at `version`. With `needs_commit_ts`, no value is read from a
+// lock, because a lock does not record its commit_ts.
 Result<mvcc::View> ToView(const kvrpcpb::Context& context, std::uint64_t version,
-                          bool needs_commits);
+                          bool needs_commit_ts);
 Result<txn::PrewriteRequest> ToPrewrite(const kvrpcpb::PrewriteRequest& request);
 Result<txn::PrewriteRequest> ToPrewrite(const kvrpcpb::FlushRequest& request);
 Result<kv::LockRequest> ToLockRequest(const kvrpcpb::PessimisticLockRequest& request);
-kv::Fates ToFates(const kvrpcpb::ResolveLockRequest& request);
+// Returns the commit_ts of each transaction to resolve, by start_ts. Zero means that it was rolled
+// back.
+kv::TxnStatuses ToTxnStatuses(const kvrpcpb::ResolveLockRequest& request);
 
 }  // namespace rutile::rpc

@@ -16,10 +16,11 @@ using placement::Placement;
 using placement::ServiceSafePoint;
 using placement::State;
 
-// Below it, each server of TiDB keeps the start of its oldest transaction as decimal text.
-constexpr std::string_view kOldestStarts = "/tidb/server/minstartts/";
+// Under this etcd prefix, each TiDB server stores the start_ts of its oldest transaction as a
+// decimal string.
+constexpr std::string_view kMinStartTsPrefix = "/tidb/server/minstartts/";
 
-// A name that anybody may have chosen, for people.
+// Quotes and escapes a client-supplied name for display.
 std::string Quoted(std::string_view name) {
   constexpr char kDigits[] = "0123456789abcdef";
   std::string text = "\"";
@@ -36,8 +37,8 @@ std::string Quoted(std::string_view name) {
   return text + '"';
 }
 
-std::string Describe(const std::string& name, const ServiceSafePoint& point,
-                     std::uint64_t now_seconds) {
+std::string DescribeBarrier(const std::string& name, const ServiceSafePoint& point,
+                            std::uint64_t now_seconds) {
   const std::string end = point.expires_at == ServiceSafePoint::kNever
                               ? "never"
                               : fmt::format("in {} s", point.expires_at - now_seconds);
@@ -45,39 +46,44 @@ std::string Describe(const std::string& name, const ServiceSafePoint& point,
                      Quoted(name), point.safe_point, end);
 }
 
-class Advance : public std::enable_shared_from_this<Advance> {
+// One run of AdvanceTxnSafePoint(). It starts again from a fresh read if a barrier or the saved
+// safe point changes concurrently. Its callbacks keep it alive and run one at a time.
+class TxnSafePointAdvancer : public std::enable_shared_from_this<TxnSafePointAdvancer> {
  public:
   using Done = UniqueFunction<void(Result<TxnSafePointMove>)>;
 
-  Advance(Placement& placement, std::uint64_t target, std::uint64_t now_seconds, Done done)
+  TxnSafePointAdvancer(Placement& placement, std::uint64_t target, std::uint64_t now_seconds,
+                       Done done)
       : placement_(placement), target_(target), now_seconds_(now_seconds), done_(std::move(done)) {}
 
   void Run() {
-    if (tries_-- == 0) {
-      return done_(Status(Code::kUnavailable,
-                          "others change the transactions' safe point all the time; try again"));
+    if (attempts_left_-- == 0) {
+      return done_(
+          Status(Code::kUnavailable, "the txn safe point keeps changing concurrently; try again"));
     }
     placement_.CurrentView([self = shared_from_this()](Result<std::shared_ptr<const State>> view) {
       if (!view.ok()) return self->done_(view.status());
-      self->Take(*view.value());
+      self->Step(*view.value());
     });
   }
 
  private:
-  void Take(const State& state) {
+  void Step(const State& state) {
     if (Status status = CheckSafePointTarget(state, target_, now_seconds_); !status.ok()) {
       return done_(std::move(status));
     }
-    const std::uint64_t present = TxnSafePoint(state);
-    move_ = {.before = present, .after = std::max(present, target_), .blocker = {}};
+    const std::uint64_t current = TxnSafePoint(state);
+    move_ = {.before = current, .after = std::max(current, target_), .blocker = {}};
     move_.blocker = FindBlocker(state, move_.after, now_seconds_);
-    if (move_.blocker) move_.after = std::max(present, move_.blocker->point.safe_point);
-    const auto value = state.values.find(kTxnSafePointKey);
-    value_ = value == state.values.end() ? std::nullopt : std::optional(value->second);
+    if (move_.blocker) move_.after = std::max(current, move_.blocker->point.safe_point);
+    const auto value = state.etcd.find(kTxnSafePointKey);
+    saved_value_ = value == state.etcd.end() ? std::nullopt : std::optional(value->second);
     if (move_.after == move_.before) return Publish();
     Reserve();
   }
 
+  // Raises the service safe point of "gc_worker", so that no new barrier can be set below the new
+  // txn safe point.
   void Reserve() {
     placement_.Execute(
         placement::SetServiceSafePoint{
@@ -88,49 +94,54 @@ class Advance : public std::enable_shared_from_this<Advance> {
           if (!result.ok()) return self->done_(result.status());
           const Result<LowestSafePoint> lowest = placement::DecodeLowestSafePoint(result.value());
           if (!lowest.ok()) return self->done_(lowest.status());
-          // Somebody has come between the look and the command. He is let in.
+          // A lower barrier was set between the read and this command. Start again to honor it.
           if (lowest.value().point.safe_point < self->move_.after) return self->Run();
           self->Publish();
         });
   }
 
+  // Writes the new txn safe point to etcd, where clients see it.
   void Publish() {
-    if (move_.after <= (value_ ? NumberOf(*value_) : 0)) return done_(std::move(move_));
-    placement_.Execute(
-        placement::CompareAndPutValue{
-            .key = kTxnSafePointKey, .expected = value_, .value = std::to_string(move_.after)},
-        [self = shared_from_this()](const Result<std::string>& result) {
-          if (!result.ok()) return self->done_(result.status());
-          if (result.value() != "1") return self->Run();
-          self->done_(std::move(self->move_));
-        });
+    if (move_.after <= (saved_value_ ? ParseUintOrZero(*saved_value_) : 0))
+      return done_(std::move(move_));
+    placement_.Execute(placement::CompareAndPutValue{.key = kTxnSafePointKey,
+                                                     .expected = saved_value_,
+                                                     .value = std::to_string(move_.after)},
+                       [self = shared_from_this()](const Result<std::string>& result) {
+                         if (!result.ok()) return self->done_(result.status());
+                         if (result.value() != "1") return self->Run();
+                         self->done_(std::move(self->move_));
+                       });
   }
 
   Placement& placement_;
   const std::uint64_t target_;
   const std::uint64_t now_seconds_;
   Done done_;
-  int tries_ = 10;
+  int attempts_left_ = 10;
   TxnSafePointMove move_;
-  std::optional<std::string> value_;  // What clients of some age see, as of the last look.
+  // The value of kTxnSafePointKey at the last read.
+  std::optional<std::string> saved_value_;
 };
 
 }  // namespace
 
-std::uint64_t NumberOf(std::string_view text) {
+std::uint64_t ParseUintOrZero(std::string_view text) {
   std::uint64_t number = 0;
   std::from_chars(text.data(), text.data() + text.size(), number);
   return number;
 }
 
 std::uint64_t TxnSafePoint(const State& state) {
-  const auto value = state.values.find(kTxnSafePointKey);
-  return std::max(state.gc_safe_point, value == state.values.end() ? 0 : NumberOf(value->second));
+  const auto value = state.etcd.find(kTxnSafePointKey);
+  return std::max(state.gc_safe_point,
+                  value == state.etcd.end() ? 0 : ParseUintOrZero(value->second));
 }
 
 Status CheckSafePointTarget(const State& state, std::uint64_t target, std::uint64_t now_seconds) {
   constexpr std::uint64_t kMaxDriftMs = 60'000;
-  // No timestamp is above the replicated bound. The bound lags the clock while nobody asks for one.
+  // No timestamp is above the replicated bound. The bound lags the clock while no timestamps are
+  // requested.
   const std::uint64_t now_ms = std::max(state.timestamp_bound_ms, now_seconds * 1000);
   const std::uint64_t target_ms = target >> placement::Timestamp::kLogicalBits;
   if (target_ms <= now_ms + kMaxDriftMs) return {};
@@ -140,9 +151,9 @@ Status CheckSafePointTarget(const State& state, std::uint64_t target, std::uint6
                             target, (target_ms - now_ms) / 1000));
 }
 
-bool IsCollectedByTidb(const State& state) {
-  // Its first start writes it, and without a lease.
-  return state.values.find("/tidb/ddl/global_schema_version") != state.values.end();
+bool IsGcManagedByTidb(const State& state) {
+  // TiDB writes this key on its first start, without a lease.
+  return state.etcd.find("/tidb/ddl/global_schema_version") != state.etcd.end();
 }
 
 std::optional<Blocker> FindBarrier(const std::map<std::string, ServiceSafePoint>& barriers,
@@ -153,18 +164,18 @@ std::optional<Blocker> FindBarrier(const std::map<std::string, ServiceSafePoint>
     if (point.safe_point >= (lowest ? lowest->point.safe_point : target)) continue;
     lowest = Blocker{.name = service, .point = point};
   }
-  if (lowest) lowest->description = Describe(lowest->name, lowest->point, now_seconds);
+  if (lowest) lowest->description = DescribeBarrier(lowest->name, lowest->point, now_seconds);
   return lowest;
 }
 
 std::optional<Blocker> FindBlocker(const State& state, std::uint64_t target,
                                    std::uint64_t now_seconds) {
   std::optional<Blocker> lowest = FindBarrier(state.service_safe_points, target, now_seconds);
-  for (auto at = state.values.lower_bound(std::string(kOldestStarts));
-       at != state.values.end() && at->first.starts_with(kOldestStarts); ++at) {
-    const std::uint64_t start = NumberOf(at->second);
+  for (auto at = state.etcd.lower_bound(std::string(kMinStartTsPrefix));
+       at != state.etcd.end() && at->first.starts_with(kMinStartTsPrefix); ++at) {
+    const std::uint64_t start = ParseUintOrZero(at->second);
     if (start == 0 || start >= (lowest ? lowest->point.safe_point : target)) continue;
-    const std::string server = at->first.substr(kOldestStarts.size());
+    const std::string server = at->first.substr(kMinStartTsPrefix.size());
     lowest = Blocker{.name = "tidb_min_start_ts_" + server,
                      .point = {.safe_point = start, .expires_at = ServiceSafePoint::kNever},
                      .description = fmt::format("TiDBMinStartTS {{ Key: {}, MinStartTS: {} }}",
@@ -175,7 +186,7 @@ std::optional<Blocker> FindBlocker(const State& state, std::uint64_t target,
 
 void AdvanceTxnSafePoint(Placement& placement, std::uint64_t target, std::uint64_t now_seconds,
                          UniqueFunction<void(Result<TxnSafePointMove>)> done) {
-  std::make_shared<Advance>(placement, target, now_seconds, std::move(done))->Run();
+  std::make_shared<TxnSafePointAdvancer>(placement, target, now_seconds, std::move(done))->Run();
 }
 
 }  // namespace rutile::rpc

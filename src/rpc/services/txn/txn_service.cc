@@ -18,19 +18,19 @@ namespace {
 using kv::TxnReply;
 using mvcc::Timestamp;
 
-// Where a response keeps an error that is not about the region: most have one, some one for each
-// key. Those of calls that are not a transaction's have a text.
+// Most responses have one KeyError for errors other than region errors, and some have one for each
+// key. Responses of calls that are not part of a transaction have a string instead.
 template <class Response>
-concept HasErrorText = requires(Response r) { r.set_error(std::string()); };
+concept HasTxnErrorString = requires(Response r) { r.set_error(std::string()); };
 
 template <class Response>
-void SetError(const Status& status, Response* response) {
-  if constexpr (HasErrorText<Response>) {
+void SetTxnError(const Status& status, Response* response) {
+  if constexpr (HasTxnErrorString<Response>) {
     response->set_error(std::string(status.message()));
   } else if constexpr (requires { response->mutable_error(); }) {
     ToProto(status, response->mutable_error());
-    // Clients in Rust and Python look at the pairs alone, where TiKV has it too: without one they
-    // would take the keys for gone.
+    // The Rust and Python clients check only the pairs, where TiKV also puts the error. Without it,
+    // they would treat the keys as missing.
     if constexpr (requires { response->add_pairs(); }) {
       *response->add_pairs()->mutable_error() = response->error();
     }
@@ -39,25 +39,27 @@ void SetError(const Status& status, Response* response) {
   }
 }
 
-// Refuses what is not served here. Returns whether it did.
+// If the request is invalid, sets the error, runs `done` and returns true.
 template <class Request, class Response>
-bool Refused(const Request& request, const Served& served, Response* response,
-             TxnService::Finished& done, codec::KeyMode mode = codec::KeyMode::kTransactional) {
-  const std::optional<std::string> why = Unserved(request, served, mode);
+bool RejectIfInvalidTxn(const Request& request, const ServingConfig& config, Response* response,
+                        TxnService::Finished& done,
+                        codec::KeyMode mode = codec::KeyMode::kTransactional) {
+  const std::optional<std::string> why = ValidateRequest(request, config, mode);
   if (!why) return false;
-  SetError(Status(Code::kInvalidArgument, *why), response);
+  SetTxnError(Status(Code::kInvalidArgument, *why), response);
   done();
   return true;
 }
 
-// Turns a reply into a response: errors here, the value by `fill`.
+// Returns a callback that completes the call. It converts errors itself and passes a value to
+// `fill`.
 template <class T, class Response, class Fill>
-kv::TxnDone<T> Answer(Response* response, TxnService::Finished done, Fill fill) {
+kv::TxnDone<T> TxnCallback(Response* response, TxnService::Finished done, Fill fill) {
   return [response, done = std::move(done), fill = std::move(fill)](TxnReply<T> reply) mutable {
     if (auto* error = std::get_if<store::RegionError>(&reply)) {
       ToProto(*error, response->mutable_region_error());
     } else if (const auto* status = std::get_if<Status>(&reply)) {
-      SetError(*status, response);
+      SetTxnError(*status, response);
     } else {
       FillResponse(response, [&] { fill(std::get<T>(std::move(reply)), response); });
     }
@@ -65,8 +67,7 @@ kv::TxnDone<T> Answer(Response* response, TxnService::Finished done, Fill fill) 
   };
 }
 
-// What an action has come to, when its answer has no more than errors. One of many is enough where
-// there is room for one.
+// Copies key errors into the response. A response with a single error field gets the first one.
 template <class Response>
 void FillErrors(const std::vector<txn::KeyError>& errors, Response* response) {
   if constexpr (requires { response->add_errors(); }) {
@@ -76,32 +77,34 @@ void FillErrors(const std::vector<txn::KeyError>& errors, Response* response) {
   }
 }
 
-// Of an outcome that has no more to tell than errors.
+// Returns the callback for a command whose outcome consists only of key errors.
 template <class Response>
-kv::TxnDone<txn::Outcome> AnswerErrors(Response* response, TxnService::Finished done) {
-  return Answer<txn::Outcome>(
+kv::TxnDone<txn::Outcome> OutcomeCallback(Response* response, TxnService::Finished done) {
+  return TxnCallback<txn::Outcome>(
       response, std::move(done),
       [](const txn::Outcome& outcome, Response* out) { FillErrors(outcome.errors, out); });
 }
 
-kv::RegionResolver::Reach ReachOf(std::shared_ptr<const transport::Caller> caller) {
+// Returns a filter that accepts the keys that `caller` may read. It is empty if access control is
+// off.
+kv::RegionResolver::KeyFilter KeyFilterOf(std::shared_ptr<const transport::Caller> caller) {
   if (caller == nullptr) return {};
   return [caller = std::move(caller)](std::string_view key) { return caller->MayRead(key); };
 }
 
-// How a reader looks at the data; nothing when he was refused.
+// Returns the MVCC view of a read. If the request is invalid, sets the error, runs `done` and
+// returns nothing.
 template <class Request, class Response>
-std::optional<mvcc::View> ViewFor(const Request& request, bool needs_commits, Response* response,
-                                  TxnService::Finished& done) {
-  Result<mvcc::View> view = ToView(request.context(), request.version(), needs_commits);
+std::optional<mvcc::View> ViewOrReject(const Request& request, bool needs_commit_ts,
+                                       Response* response, TxnService::Finished& done) {
+  Result<mvcc::View> view = ToView(request.context(), request.version(), needs_commit_ts);
   if (view.ok()) return std::move(view).value();
-  SetError(view.status(), response);
+  SetTxnError(view.status(), response);
   done();
   return std::nullopt;
 }
 
-// Commit timestamps only when they are asked for.
-void FillPairs(kv::TxnKv::Items items, bool with_commits,
+void FillPairs(kv::TxnKv::Items items, bool with_commit_ts,
                google::protobuf::RepeatedPtrField<kvrpcpb::KvPair>* pairs) {
   pairs->Reserve(static_cast<int>(items.size()));
   for (auto& item : items) {
@@ -114,7 +117,7 @@ void FillPairs(kv::TxnKv::Items items, bool with_commits,
     auto& pair = std::get<mvcc::Scanner::Pair>(item);
     out->set_key(std::move(pair.key));
     out->set_value(std::move(pair.value));
-    if (with_commits) out->set_commit_ts(pair.commit.value());
+    if (with_commit_ts) out->set_commit_ts(pair.commit_ts.value());
   }
 }
 
@@ -122,11 +125,11 @@ kvrpcpb::Action ActionOf(txn::TransactionStatus::Action action) {
   using Action = txn::TransactionStatus::Action;
   switch (action) {
     case Action::kNone: return kvrpcpb::NoAction;
-    case Action::kExpired: return kvrpcpb::TTLExpireRollback;
-    case Action::kAbsent: return kvrpcpb::LockNotExistRollback;
+    case Action::kTtlExpireRollback: return kvrpcpb::TTLExpireRollback;
+    case Action::kLockNotExistRollback: return kvrpcpb::LockNotExistRollback;
     case Action::kMinCommitPushed: return kvrpcpb::MinCommitTSPushed;
-    case Action::kPessimisticExpired: return kvrpcpb::TTLExpirePessimisticRollback;
-    case Action::kAbsentLeft: return kvrpcpb::LockNotExistDoNothing;
+    case Action::kTtlExpirePessimisticRollback: return kvrpcpb::TTLExpirePessimisticRollback;
+    case Action::kLockNotExistDoNothing: return kvrpcpb::LockNotExistDoNothing;
   }
   return kvrpcpb::NoAction;
 }
@@ -137,19 +140,19 @@ void FillStatus(const std::string& primary, txn::StatusOutcome result,
   if (!result.outcome.errors.empty()) return;
   txn::TransactionStatus& status = result.status;
   out->set_action(ActionOf(status.action));
-  out->set_commit_version(status.commit.value());
+  out->set_commit_version(status.commit_ts.value());
   if (!status.lock) return;
   out->set_lock_ttl(status.lock->ttl_ms);
   ToProto(mvcc::KeyIsLocked{.key = primary, .lock = *std::move(status.lock)},
           out->mutable_lock_info());
 }
 
-// Values and existence stand where the request's mode looks for them.
-void FillLocked(const kvrpcpb::PessimisticLockRequest& request, txn::PessimisticLockOutcome outcome,
-                kvrpcpb::PessimisticLockResponse* out) {
+// Puts values and existence flags into the fields that the request's wake-up mode uses.
+void FillLockResponse(const kvrpcpb::PessimisticLockRequest& request,
+                      txn::PessimisticLockOutcome outcome, kvrpcpb::PessimisticLockResponse* out) {
   FillErrors(outcome.outcome.errors, out);
   const bool is_forced = request.wake_up_mode() == kvrpcpb::WakeUpModeForceLock;
-  // client-go takes errors without results for a broken answer.
+  // client-go treats errors without results as a malformed response.
   if (is_forced && !outcome.outcome.errors.empty()) {
     out->add_results()->set_type(kvrpcpb::LockResultFailed);
   }
@@ -173,45 +176,45 @@ void FillLocked(const kvrpcpb::PessimisticLockRequest& request, txn::Pessimistic
 
 void TxnService::Get(const kvrpcpb::GetRequest& request, kvrpcpb::GetResponse* response,
                      Finished done) {
-  if (Refused(request, served_, response, done)) return;
-  std::optional<mvcc::View> view = ViewFor(request, request.need_commit_ts(), response, done);
+  if (RejectIfInvalidTxn(request, config_, response, done)) return;
+  std::optional<mvcc::View> view = ViewOrReject(request, request.need_commit_ts(), response, done);
   if (!view) return;
-  txn_.Get(
-      ToHeader(request.context()), request.key(), *std::move(view),
-      Answer<mvcc::ReadAnswer>(response, std::move(done),
-                               [with_commit = request.need_commit_ts()](mvcc::ReadAnswer read,
-                                                                        kvrpcpb::GetResponse* out) {
-                                 if (const auto* locked = std::get_if<mvcc::KeyIsLocked>(&read)) {
-                                   return ToProto(*locked, out->mutable_error()->mutable_locked());
-                                 }
-                                 auto& found = std::get<std::optional<mvcc::Found>>(read);
-                                 if (found) {
-                                   out->set_value(std::move(found->value));
-                                   if (with_commit) out->set_commit_ts(found->commit.value());
-                                 } else {
-                                   out->set_not_found(true);
-                                 }
-                               }));
+  txn_.Get(ToHeader(request.context()), request.key(), *std::move(view),
+           TxnCallback<mvcc::ReadResult>(
+               response, std::move(done),
+               [with_commit_ts = request.need_commit_ts()](mvcc::ReadResult read,
+                                                           kvrpcpb::GetResponse* out) {
+                 if (const auto* locked = std::get_if<mvcc::KeyIsLocked>(&read)) {
+                   return ToProto(*locked, out->mutable_error()->mutable_locked());
+                 }
+                 auto& found = std::get<std::optional<mvcc::FoundValue>>(read);
+                 if (found) {
+                   out->set_value(std::move(found->value));
+                   if (with_commit_ts) out->set_commit_ts(found->commit_ts.value());
+                 } else {
+                   out->set_not_found(true);
+                 }
+               }));
 }
 
 void TxnService::BatchGet(const kvrpcpb::BatchGetRequest& request,
                           kvrpcpb::BatchGetResponse* response, Finished done) {
-  if (Refused(request, served_, response, done)) return;
-  std::optional<mvcc::View> view = ViewFor(request, request.need_commit_ts(), response, done);
+  if (RejectIfInvalidTxn(request, config_, response, done)) return;
+  std::optional<mvcc::View> view = ViewOrReject(request, request.need_commit_ts(), response, done);
   if (!view) return;
-  txn_.BatchGet(
-      ToHeader(request.context()), ToVector(request.keys()), *std::move(view),
-      Answer<kv::TxnKv::Items>(response, std::move(done),
-                               [with_commits = request.need_commit_ts()](
-                                   kv::TxnKv::Items items, kvrpcpb::BatchGetResponse* out) {
-                                 FillPairs(std::move(items), with_commits, out->mutable_pairs());
-                               }));
+  txn_.BatchGet(ToHeader(request.context()), ToVector(request.keys()), *std::move(view),
+                TxnCallback<kv::TxnKv::Items>(
+                    response, std::move(done),
+                    [with_commit_ts = request.need_commit_ts()](kv::TxnKv::Items items,
+                                                                kvrpcpb::BatchGetResponse* out) {
+                      FillPairs(std::move(items), with_commit_ts, out->mutable_pairs());
+                    }));
 }
 
 void TxnService::Scan(const kvrpcpb::ScanRequest& request, kvrpcpb::ScanResponse* response,
                       Finished done) {
-  if (Refused(request, served_, response, done)) return;
-  std::optional<mvcc::View> view = ViewFor(request, false, response, done);
+  if (RejectIfInvalidTxn(request, config_, response, done)) return;
+  std::optional<mvcc::View> view = ViewOrReject(request, false, response, done);
   if (!view) return;
   txn_.Scan(ToHeader(request.context()),
             {.start = request.start_key(),
@@ -221,40 +224,40 @@ void TxnService::Scan(const kvrpcpb::ScanRequest& request, kvrpcpb::ScanResponse
              .reverse = request.reverse(),
              .sample_step = request.sample_step()},
             *std::move(view),
-            Answer<kv::TxnKv::Items>(response, std::move(done),
-                                     [](kv::TxnKv::Items items, kvrpcpb::ScanResponse* out) {
-                                       FillPairs(std::move(items), false, out->mutable_pairs());
-                                     }));
+            TxnCallback<kv::TxnKv::Items>(
+                response, std::move(done), [](kv::TxnKv::Items items, kvrpcpb::ScanResponse* out) {
+                  FillPairs(std::move(items), false, out->mutable_pairs());
+                }));
 }
 
 void TxnService::Prewrite(const kvrpcpb::PrewriteRequest& request,
                           kvrpcpb::PrewriteResponse* response, Finished done) {
-  if (Refused(request, served_, response, done)) return;
+  if (RejectIfInvalidTxn(request, config_, response, done)) return;
   Result<txn::PrewriteRequest> prewrite = ToPrewrite(request);
   if (!prewrite.ok()) {
     ToProto(prewrite.status(), response->add_errors());
     return done();
   }
   txn_.Prewrite(ToHeader(request.context()), std::move(prewrite).value(),
-                Answer<txn::PrewriteOutcome>(
+                TxnCallback<txn::PrewriteOutcome>(
                     response, std::move(done),
                     [](const txn::PrewriteOutcome& result, kvrpcpb::PrewriteResponse* out) {
                       FillErrors(result.outcome.errors, out);
-                      out->set_min_commit_ts(result.min_commit.value());
-                      out->set_one_pc_commit_ts(result.one_phase_commit.value());
+                      out->set_min_commit_ts(result.min_commit_ts.value());
+                      out->set_one_pc_commit_ts(result.one_pc_commit_ts.value());
                     }));
 }
 
 void TxnService::Flush(const kvrpcpb::FlushRequest& request, kvrpcpb::FlushResponse* response,
                        Finished done) {
-  if (Refused(request, served_, response, done)) return;
+  if (RejectIfInvalidTxn(request, config_, response, done)) return;
   Result<txn::PrewriteRequest> flush = ToPrewrite(request);
   if (!flush.ok()) {
     ToProto(flush.status(), response->add_errors());
     return done();
   }
   txn_.Prewrite(ToHeader(request.context()), std::move(flush).value(),
-                Answer<txn::PrewriteOutcome>(
+                TxnCallback<txn::PrewriteOutcome>(
                     response, std::move(done),
                     [](const txn::PrewriteOutcome& result, kvrpcpb::FlushResponse* out) {
                       FillErrors(result.outcome.errors, out);
@@ -263,21 +266,22 @@ void TxnService::Flush(const kvrpcpb::FlushRequest& request, kvrpcpb::FlushRespo
 
 void TxnService::BufferBatchGet(const kvrpcpb::BufferBatchGetRequest& request,
                                 kvrpcpb::BufferBatchGetResponse* response, Finished done) {
-  if (Refused(request, served_, response, done)) return;
+  if (RejectIfInvalidTxn(request, config_, response, done)) return;
   using Flushed = std::vector<kv::FlushedKey>;
   txn_.GetFlushed(ToHeader(request.context()), ToVector(request.keys()),
                   Timestamp(request.version()),
-                  Answer<Flushed>(response, std::move(done),
-                                  [](Flushed flushed, kvrpcpb::BufferBatchGetResponse* out) {
-                                    for (kv::FlushedKey& one : flushed) {
-                                      kvrpcpb::KvPair* pair = out->add_pairs();
-                                      pair->set_key(std::move(one.key));
-                                      if (one.value) pair->set_value(*std::move(one.value));
-                                    }
-                                  }));
+                  TxnCallback<Flushed>(response, std::move(done),
+                                       [](Flushed flushed, kvrpcpb::BufferBatchGetResponse* out) {
+                                         for (kv::FlushedKey& flushed_key : flushed) {
+                                           kvrpcpb::KvPair* pair = out->add_pairs();
+                                           pair->set_key(std::move(flushed_key.key));
+                                           if (flushed_key.value)
+                                             pair->set_value(*std::move(flushed_key.value));
+                                         }
+                                       }));
 }
 
-// That a transaction is rolled back is not believed: it is when its primary key says so.
+// A broadcast rollback is ignored, because only the primary key decides a transaction's status.
 void TxnService::BroadcastTxnStatus(const kvrpcpb::BroadcastTxnStatusRequest& request,
                                     kvrpcpb::BroadcastTxnStatusResponse* /*response*/,
                                     Finished done) {
@@ -287,9 +291,9 @@ void TxnService::BroadcastTxnStatus(const kvrpcpb::BroadcastTxnStatusRequest& re
     const Timestamp start(status.start_ts());
     const Timestamp bound(std::max(status.min_commit_ts(), status.commit_ts()));
     if (status.is_completed()) {
-      txn_.statuses().Forget(start);
+      txn_.statuses().Remove(start);
     } else if (bound > start && hints_left-- > 0) {
-      txn_.statuses().Tell(start, bound);
+      txn_.statuses().Update(start, bound);
     }
   }
   done();
@@ -297,7 +301,7 @@ void TxnService::BroadcastTxnStatus(const kvrpcpb::BroadcastTxnStatusRequest& re
 
 void TxnService::GetLockWaitInfo(const kvrpcpb::GetLockWaitInfoRequest& request,
                                  kvrpcpb::GetLockWaitInfoResponse* response, Finished done) {
-  if (Refused(request, served_, response, done)) return;
+  if (RejectIfInvalidTxn(request, config_, response, done)) return;
   for (const auto& [wait, waited] : txn_.locks().Waits()) {
     deadlock::WaitForEntry* entry = response->add_entries();
     ToProto(wait, entry);
@@ -309,132 +313,135 @@ void TxnService::GetLockWaitInfo(const kvrpcpb::GetLockWaitInfoRequest& request,
 void TxnService::PrepareFlashbackToVersion(const kvrpcpb::PrepareFlashbackToVersionRequest& request,
                                            kvrpcpb::PrepareFlashbackToVersionResponse* response,
                                            Finished done) {
-  if (Refused(request, served_, response, done)) return;
+  if (RejectIfInvalidTxn(request, config_, response, done)) return;
   txn_.PrepareFlashback(ToHeader(request.context()),
                         {.lower = request.start_key(),
                          .upper = request.end_key(),
                          .version = Timestamp(request.version()),
-                         .start = Timestamp(request.start_ts())},
-                        Answer<kv::FlashbackDone>(
+                         .start_ts = Timestamp(request.start_ts())},
+                        TxnCallback<kv::FlashbackDone>(
                             response, std::move(done),
                             [](kv::FlashbackDone, kvrpcpb::PrepareFlashbackToVersionResponse*) {}));
 }
 
 void TxnService::FlashbackToVersion(const kvrpcpb::FlashbackToVersionRequest& request,
                                     kvrpcpb::FlashbackToVersionResponse* response, Finished done) {
-  if (Refused(request, served_, response, done)) return;
-  txn_.Flashback(
-      ToHeader(request.context()),
-      {.lower = request.start_key(),
-       .upper = request.end_key(),
-       .version = Timestamp(request.version()),
-       .start = Timestamp(request.start_ts()),
-       .commit = Timestamp(request.commit_ts())},
-      Answer<kv::FlashbackDone>(response, std::move(done),
-                                [](kv::FlashbackDone, kvrpcpb::FlashbackToVersionResponse*) {}));
+  if (RejectIfInvalidTxn(request, config_, response, done)) return;
+  txn_.Flashback(ToHeader(request.context()),
+                 {.lower = request.start_key(),
+                  .upper = request.end_key(),
+                  .version = Timestamp(request.version()),
+                  .start_ts = Timestamp(request.start_ts()),
+                  .commit_ts = Timestamp(request.commit_ts())},
+                 TxnCallback<kv::FlashbackDone>(
+                     response, std::move(done),
+                     [](kv::FlashbackDone, kvrpcpb::FlashbackToVersionResponse*) {}));
 }
 
 void TxnService::UnsafeDestroyRange(const kvrpcpb::UnsafeDestroyRangeRequest& request,
                                     kvrpcpb::UnsafeDestroyRangeResponse* response, Finished done) {
-  // It is for whole keyspaces and tables, of either kind: what lies between the borders goes.
+  // This call destroys whole keyspaces and tables, raw or transactional, so the key mode follows
+  // from the start key.
   const bool is_raw = request.start_key().starts_with(static_cast<char>(codec::KeyMode::kRaw));
-  const codec::KeyMode mode = is_raw && served_.api == codec::ApiVersion::kV2
+  const codec::KeyMode mode = is_raw && config_.api == codec::ApiVersion::kV2
                                   ? codec::KeyMode::kRaw
                                   : codec::KeyMode::kTransactional;
-  if (Refused(request, served_, response, done, mode)) return;
+  if (RejectIfInvalidTxn(request, config_, response, done, mode)) return;
   txn_.DestroyRange(
       request.start_key(), request.end_key(),
-      Answer<kv::RangeRemoved>(response, std::move(done),
-                               [](kv::RangeRemoved, kvrpcpb::UnsafeDestroyRangeResponse*) {}));
+      TxnCallback<kv::RangeRemoved>(response, std::move(done),
+                                    [](kv::RangeRemoved, kvrpcpb::UnsafeDestroyRangeResponse*) {}));
 }
 
 void TxnService::Commit(const kvrpcpb::CommitRequest& request, kvrpcpb::CommitResponse* response,
                         Finished done) {
-  if (Refused(request, served_, response, done)) return;
-  txn_.Commit(ToHeader(request.context()),
-              {.keys = ToVector(request.keys()),
-               .start = Timestamp(request.start_version()),
-               .commit = Timestamp(request.commit_version())},
-              Answer<txn::Outcome>(response, std::move(done),
-                                   [commit = request.commit_version()](
-                                       const txn::Outcome& outcome, kvrpcpb::CommitResponse* out) {
-                                     FillErrors(outcome.errors, out);
-                                     if (outcome.errors.empty()) out->set_commit_version(commit);
-                                   }));
+  if (RejectIfInvalidTxn(request, config_, response, done)) return;
+  txn_.Commit(
+      ToHeader(request.context()),
+      {.keys = ToVector(request.keys()),
+       .start_ts = Timestamp(request.start_version()),
+       .commit_ts = Timestamp(request.commit_version())},
+      TxnCallback<txn::Outcome>(response, std::move(done),
+                                [commit = request.commit_version()](const txn::Outcome& outcome,
+                                                                    kvrpcpb::CommitResponse* out) {
+                                  FillErrors(outcome.errors, out);
+                                  if (outcome.errors.empty()) out->set_commit_version(commit);
+                                }));
 }
 
 void TxnService::Cleanup(const kvrpcpb::CleanupRequest& request, kvrpcpb::CleanupResponse* response,
                          Finished done) {
-  if (Refused(request, served_, response, done)) return;
+  if (RejectIfInvalidTxn(request, config_, response, done)) return;
   txn_.Cleanup(ToHeader(request.context()),
                {.keys = {request.key()},
-                .start = Timestamp(request.start_version()),
-                .unless_alive_at = Timestamp(request.current_ts())},
-               Answer<txn::Outcome>(response, std::move(done),
-                                    [](const txn::Outcome& outcome, kvrpcpb::CleanupResponse* out) {
-                                      if (outcome.errors.empty()) return;
-                                      const txn::KeyError& error = outcome.errors.front();
-                                      if (const auto* committed =
-                                              std::get_if<txn::AlreadyCommitted>(&error)) {
-                                        return out->set_commit_version(committed->commit.value());
-                                      }
-                                      ToProto(error, out->mutable_error());
-                                    }));
+                .start_ts = Timestamp(request.start_version()),
+                .current_ts = Timestamp(request.current_ts())},
+               TxnCallback<txn::Outcome>(
+                   response, std::move(done),
+                   [](const txn::Outcome& outcome, kvrpcpb::CleanupResponse* out) {
+                     if (outcome.errors.empty()) return;
+                     const txn::KeyError& error = outcome.errors.front();
+                     if (const auto* committed = std::get_if<txn::AlreadyCommitted>(&error)) {
+                       return out->set_commit_version(committed->commit_ts.value());
+                     }
+                     ToProto(error, out->mutable_error());
+                   }));
 }
 
 void TxnService::BatchRollback(const kvrpcpb::BatchRollbackRequest& request,
                                kvrpcpb::BatchRollbackResponse* response, Finished done) {
-  if (Refused(request, served_, response, done)) return;
+  if (RejectIfInvalidTxn(request, config_, response, done)) return;
   txn_.Rollback(ToHeader(request.context()),
-                {.keys = ToVector(request.keys()), .start = Timestamp(request.start_version())},
-                AnswerErrors(response, std::move(done)));
+                {.keys = ToVector(request.keys()), .start_ts = Timestamp(request.start_version())},
+                OutcomeCallback(response, std::move(done)));
 }
 
 void TxnService::ScanLock(const kvrpcpb::ScanLockRequest& request,
                           kvrpcpb::ScanLockResponse* response, Finished done) {
-  if (Refused(request, served_, response, done)) return;
+  if (RejectIfInvalidTxn(request, config_, response, done)) return;
   using Locks = std::vector<mvcc::KeyIsLocked>;
   txn_.ScanLocks(ToHeader(request.context()),
                  {.lower = request.start_key(),
                   .upper = request.end_key(),
                   .latest = Timestamp(request.max_version()),
                   .limit = request.limit()},
-                 Answer<Locks>(response, std::move(done),
-                               [](const Locks& locks, kvrpcpb::ScanLockResponse* out) {
-                                 for (const mvcc::KeyIsLocked& locked : locks) {
-                                   ToProto(locked, out->add_locks());
-                                 }
-                               }));
+                 TxnCallback<Locks>(response, std::move(done),
+                                    [](const Locks& locks, kvrpcpb::ScanLockResponse* out) {
+                                      for (const mvcc::KeyIsLocked& locked : locks) {
+                                        ToProto(locked, out->add_locks());
+                                      }
+                                    }));
 }
 
 void TxnService::ResolveLock(const kvrpcpb::ResolveLockRequest& request,
                              kvrpcpb::ResolveLockResponse* response, Finished done,
                              std::shared_ptr<const transport::Caller> caller) {
-  if (Refused(request, served_, response, done)) return;
+  if (RejectIfInvalidTxn(request, config_, response, done)) return;
   if (request.keys_size() > 0) {
     return txn_.Resolve(ToHeader(request.context()),
                         {.keys = ToVector(request.keys()),
-                         .start = Timestamp(request.start_version()),
-                         .commit = Timestamp(request.commit_version())},
-                        AnswerErrors(response, std::move(done)));
+                         .start_ts = Timestamp(request.start_version()),
+                         .commit_ts = Timestamp(request.commit_version())},
+                        OutcomeCallback(response, std::move(done)));
   }
-  kv::RegionResolver::Run(txn_, ToHeader(request.context()), ToFates(request),
-                          AnswerErrors(response, std::move(done)), ReachOf(std::move(caller)));
+  kv::RegionResolver::Run(txn_, ToHeader(request.context()), ToTxnStatuses(request),
+                          OutcomeCallback(response, std::move(done)),
+                          KeyFilterOf(std::move(caller)));
 }
 
 void TxnService::CheckTxnStatus(const kvrpcpb::CheckTxnStatusRequest& request,
                                 kvrpcpb::CheckTxnStatusResponse* response, Finished done) {
-  if (Refused(request, served_, response, done)) return;
+  if (RejectIfInvalidTxn(request, config_, response, done)) return;
   txn_.CheckStatus(ToHeader(request.context()),
                    {.primary = request.primary_key(),
-                    .start = Timestamp(request.lock_ts()),
-                    .caller = Timestamp(request.caller_start_ts()),
-                    .now = Timestamp(request.current_ts()),
+                    .start_ts = Timestamp(request.lock_ts()),
+                    .caller_start_ts = Timestamp(request.caller_start_ts()),
+                    .current_ts = Timestamp(request.current_ts()),
                     .rollback_if_absent = request.rollback_if_not_exist(),
                     .must_be_primary = request.verify_is_primary(),
                     .force_sync_commit = request.force_sync_commit(),
                     .resolving_pessimistic = request.resolving_pessimistic_lock()},
-                   Answer<txn::StatusOutcome>(
+                   TxnCallback<txn::StatusOutcome>(
                        response, std::move(done),
                        [primary = request.primary_key()](txn::StatusOutcome result,
                                                          kvrpcpb::CheckTxnStatusResponse* out) {
@@ -444,67 +451,68 @@ void TxnService::CheckTxnStatus(const kvrpcpb::CheckTxnStatusRequest& request,
 
 void TxnService::PessimisticLock(const kvrpcpb::PessimisticLockRequest& request,
                                  kvrpcpb::PessimisticLockResponse* response, Finished done) {
-  if (Refused(request, served_, response, done)) return;
+  if (RejectIfInvalidTxn(request, config_, response, done)) return;
   Result<kv::LockRequest> lock = ToLockRequest(request);
   if (!lock.ok()) {
     ToProto(lock.status(), response->add_errors());
     return done();
   }
-  // What the answer depends on; the request is gone by then.
+  // Copy the fields that shape the response, because the request may be destroyed before the
+  // callback runs.
   kvrpcpb::PessimisticLockRequest mode;
   mode.set_wake_up_mode(request.wake_up_mode());
   mode.set_return_values(request.return_values());
   mode.set_check_existence(request.check_existence());
   txn_.PessimisticLock(ToHeader(request.context()), std::move(lock).value(),
-                       Answer<txn::PessimisticLockOutcome>(
+                       TxnCallback<txn::PessimisticLockOutcome>(
                            response, std::move(done),
                            [mode = std::move(mode)](txn::PessimisticLockOutcome outcome,
                                                     kvrpcpb::PessimisticLockResponse* out) {
-                             FillLocked(mode, std::move(outcome), out);
+                             FillLockResponse(mode, std::move(outcome), out);
                            }));
 }
 
 void TxnService::PessimisticRollback(const kvrpcpb::PessimisticRollbackRequest& request,
                                      kvrpcpb::PessimisticRollbackResponse* response, Finished done,
                                      std::shared_ptr<const transport::Caller> caller) {
-  if (Refused(request, served_, response, done)) return;
+  if (RejectIfInvalidTxn(request, config_, response, done)) return;
   if (request.keys_size() == 0) {
     return kv::RegionResolver::RollBackPessimistic(
         txn_, ToHeader(request.context()), Timestamp(request.start_version()),
-        Timestamp(request.for_update_ts()), AnswerErrors(response, std::move(done)),
-        ReachOf(std::move(caller)));
+        Timestamp(request.for_update_ts()), OutcomeCallback(response, std::move(done)),
+        KeyFilterOf(std::move(caller)));
   }
   txn_.PessimisticRollback(ToHeader(request.context()),
                            {.keys = ToVector(request.keys()),
-                            .start = Timestamp(request.start_version()),
-                            .for_update = Timestamp(request.for_update_ts())},
-                           AnswerErrors(response, std::move(done)));
+                            .start_ts = Timestamp(request.start_version()),
+                            .for_update_ts = Timestamp(request.for_update_ts())},
+                           OutcomeCallback(response, std::move(done)));
 }
 
 void TxnService::CheckSecondaryLocks(const kvrpcpb::CheckSecondaryLocksRequest& request,
                                      kvrpcpb::CheckSecondaryLocksResponse* response,
                                      Finished done) {
-  if (Refused(request, served_, response, done)) return;
+  if (RejectIfInvalidTxn(request, config_, response, done)) return;
   txn_.CheckSecondaryLocks(
       ToHeader(request.context()),
-      {.keys = ToVector(request.keys()), .start = Timestamp(request.start_version())},
-      Answer<txn::SecondaryLocksOutcome>(
+      {.keys = ToVector(request.keys()), .start_ts = Timestamp(request.start_version())},
+      TxnCallback<txn::SecondaryLocksOutcome>(
           response, std::move(done),
           [](const txn::SecondaryLocksOutcome& result, kvrpcpb::CheckSecondaryLocksResponse* out) {
             for (const mvcc::KeyIsLocked& locked : result.locks) ToProto(locked, out->add_locks());
-            out->set_commit_ts(result.commit.value());
+            out->set_commit_ts(result.commit_ts.value());
           }));
 }
 
 void TxnService::TxnHeartBeat(const kvrpcpb::TxnHeartBeatRequest& request,
                               kvrpcpb::TxnHeartBeatResponse* response, Finished done) {
-  if (Refused(request, served_, response, done)) return;
+  if (RejectIfInvalidTxn(request, config_, response, done)) return;
   txn_.Heartbeat(ToHeader(request.context()),
                  {.primary = request.primary_lock(),
-                  .start = Timestamp(request.start_version()),
+                  .start_ts = Timestamp(request.start_version()),
                   .ttl_ms = request.advise_lock_ttl(),
-                  .min_commit = Timestamp(request.min_commit_ts())},
-                 Answer<txn::HeartbeatOutcome>(
+                  .min_commit_ts = Timestamp(request.min_commit_ts())},
+                 TxnCallback<txn::HeartbeatOutcome>(
                      response, std::move(done),
                      [](const txn::HeartbeatOutcome& result, kvrpcpb::TxnHeartBeatResponse* out) {
                        FillErrors(result.outcome.errors, out);
@@ -514,18 +522,18 @@ void TxnService::TxnHeartBeat(const kvrpcpb::TxnHeartBeatRequest& request,
 
 void TxnService::DeleteRange(const kvrpcpb::DeleteRangeRequest& request,
                              kvrpcpb::DeleteRangeResponse* response, Finished done) {
-  if (Refused(request, served_, response, done)) return;
+  if (RejectIfInvalidTxn(request, config_, response, done)) return;
   txn_.DeleteRange(
       ToHeader(request.context()), request.start_key(), request.end_key(), request.notify_only(),
-      Answer<kv::RangeRemoved>(response, std::move(done),
-                               [](kv::RangeRemoved, kvrpcpb::DeleteRangeResponse*) {}));
+      TxnCallback<kv::RangeRemoved>(response, std::move(done),
+                                    [](kv::RangeRemoved, kvrpcpb::DeleteRangeResponse*) {}));
 }
 
 void TxnService::MvccGetByKey(const kvrpcpb::MvccGetByKeyRequest& request,
                               kvrpcpb::MvccGetByKeyResponse* response, Finished done) {
-  if (Refused(request, served_, response, done)) return;
+  if (RejectIfInvalidTxn(request, config_, response, done)) return;
   txn_.Inspect(ToHeader(request.context()), request.key(),
-               Answer<mvcc::KeyRecords>(
+               TxnCallback<mvcc::KeyRecords>(
                    response, std::move(done),
                    [](const mvcc::KeyRecords& records, kvrpcpb::MvccGetByKeyResponse* out) {
                      ToProto(records, out->mutable_info());
@@ -534,15 +542,16 @@ void TxnService::MvccGetByKey(const kvrpcpb::MvccGetByKeyRequest& request,
 
 void TxnService::MvccGetByStartTs(const kvrpcpb::MvccGetByStartTsRequest& request,
                                   kvrpcpb::MvccGetByStartTsResponse* response, Finished done) {
-  if (Refused(request, served_, response, done)) return;
+  if (RejectIfInvalidTxn(request, config_, response, done)) return;
   using Found = std::optional<kv::InspectedKey>;
-  txn_.InspectFirst(ToHeader(request.context()), Timestamp(request.start_ts()),
-                    Answer<Found>(response, std::move(done),
-                                  [](const Found& found, kvrpcpb::MvccGetByStartTsResponse* out) {
-                                    if (!found) return;
-                                    out->set_key(found->key);
-                                    ToProto(found->records, out->mutable_info());
-                                  }));
+  txn_.InspectFirst(
+      ToHeader(request.context()), Timestamp(request.start_ts()),
+      TxnCallback<Found>(response, std::move(done),
+                         [](const Found& found, kvrpcpb::MvccGetByStartTsResponse* out) {
+                           if (!found) return;
+                           out->set_key(found->key);
+                           ToProto(found->records, out->mutable_info());
+                         }));
 }
 
 void TxnService::Register(Methods* methods) {

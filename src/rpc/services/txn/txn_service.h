@@ -10,18 +10,19 @@
 
 namespace rutile::rpc {
 
-// The transactional calls of TiKV's protocol. Each takes its request apart during the call, fills
-// `response` later and then runs `done`, on any thread, once. What is wrong with the place goes
-// into region_error, what stands in the way of the transaction, or is wrong with the request, into
-// error; there is no other failure.
+// Serves the transactional calls of TiKV's protocol by translating them to kv::TxnKv.
+//
+// Each method uses its request only during the call, fills `response` later and then runs `done`
+// once, on any thread. Routing errors go into `region_error`. Key errors, such as locks and
+// conflicts, and invalid requests go into `error`. The gRPC call itself never fails. Thread-safe.
 class TxnService {
  public:
   using Finished = UniqueFunction<void()>;
 
   // `txn` outlives the service.
-  TxnService(kv::TxnKv& txn, Served served) : txn_(txn), served_(std::move(served)) {}
+  TxnService(kv::TxnKv& txn, ServingConfig config) : txn_(txn), config_(std::move(config)) {}
 
-  // Serves all of them as unary calls. The service outlives the server.
+  // Registers all methods as unary calls. The service outlives the server.
   void Register(Methods* methods);
 
   void Get(const kvrpcpb::GetRequest&, kvrpcpb::GetResponse*, Finished done);
@@ -33,7 +34,8 @@ class TxnService {
   void BatchRollback(const kvrpcpb::BatchRollbackRequest&, kvrpcpb::BatchRollbackResponse*,
                      Finished done);
   void ScanLock(const kvrpcpb::ScanLockRequest&, kvrpcpb::ScanLockResponse*, Finished done);
-  // Without keys it ends the locks that `caller` may read, as does PessimisticRollback().
+  // Without keys, this resolves the region's locks on all keys that `caller` may read.
+  // PessimisticRollback() does the same.
   void ResolveLock(const kvrpcpb::ResolveLockRequest&, kvrpcpb::ResolveLockResponse*, Finished done,
                    std::shared_ptr<const transport::Caller> caller);
   void CheckTxnStatus(const kvrpcpb::CheckTxnStatusRequest&, kvrpcpb::CheckTxnStatusResponse*,
@@ -54,8 +56,8 @@ class TxnService {
   void Flush(const kvrpcpb::FlushRequest&, kvrpcpb::FlushResponse*, Finished done);
   void BufferBatchGet(const kvrpcpb::BufferBatchGetRequest&, kvrpcpb::BufferBatchGetResponse*,
                       Finished done);
-  // Every prewrite looks at what became of its transaction, and every reader asks at the primary
-  // key: news of others are not needed, and not kept.
+  // Updates txn::StatusCache, which only helps to advance the resolved timestamp. Prewrites and
+  // readers do not rely on it: they check the transaction's records and its primary lock.
   void BroadcastTxnStatus(const kvrpcpb::BroadcastTxnStatusRequest&,
                           kvrpcpb::BroadcastTxnStatusResponse*, Finished done);
   void GetLockWaitInfo(const kvrpcpb::GetLockWaitInfoRequest&, kvrpcpb::GetLockWaitInfoResponse*,
@@ -71,7 +73,7 @@ class TxnService {
 
  private:
   kv::TxnKv& txn_;
-  const Served served_;
+  const ServingConfig config_;
 };
 
 }  // namespace rutile::rpc

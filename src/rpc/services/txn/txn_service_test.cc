@@ -1,5 +1,5 @@
-// The transactional calls of one node, through its service: what is asked and answered in the
-// protocol's words.
+// Tests the transactional calls of one node through TxnService, with the protocol's requests and
+// responses.
 
 #include "rpc/services/txn/txn_service.h"
 
@@ -20,7 +20,7 @@ using ::testing::SizeIs;
 
 using TxnServiceTest = TxnServiceFixture;
 
-TEST_F(TxnServiceTest, WhatIsCommittedIsReadFromThenOn) {
+TEST_F(TxnServiceTest, AWriteIsVisibleFromItsCommitTs) {
   const std::string a = Key("a"), b = Key("b");
   const std::uint64_t start = Now(), commit = Now();
   Lock({a, b}, start);
@@ -46,7 +46,7 @@ TEST_F(TxnServiceTest, WhatIsCommittedIsReadFromThenOn) {
   EXPECT_EQ(found.pairs(0).key(), a);
 }
 
-TEST_F(TxnServiceTest, CommitTimestampsAreToldToWhoAsks) {
+TEST_F(TxnServiceTest, CommitTimestampsAreReturnedOnRequest) {
   const std::string a = Key("a");
   const std::uint64_t start = Now(), commit = Now();
   Lock({a}, start);
@@ -67,7 +67,7 @@ TEST_F(TxnServiceTest, CommitTimestampsAreToldToWhoAsks) {
   }
 }
 
-TEST_F(TxnServiceTest, AScanGoesDownAndLeavesOutWhatIsNotSampled) {
+TEST_F(TxnServiceTest, AReverseScanHonorsTheSampleStep) {
   const std::vector<std::string> keys = {Key("a"), Key("b"), Key("c"), Key("d")};
   const std::uint64_t start = Now();
   Lock(keys, start);
@@ -80,8 +80,8 @@ TEST_F(TxnServiceTest, AScanGoesDownAndLeavesOutWhatIsNotSampled) {
   scan.set_reverse(true);
   const auto shown = [&] {
     std::vector<std::string> found;
-    const auto answer = Call(&TxnService::Scan, scan);
-    for (const auto& pair : answer.pairs()) found.push_back(pair.key());
+    const auto response = Call(&TxnService::Scan, scan);
+    for (const auto& pair : response.pairs()) found.push_back(pair.key());
     return found;
   };
   EXPECT_THAT(shown(), ElementsAre(keys[2], keys[1], keys[0]));
@@ -89,7 +89,7 @@ TEST_F(TxnServiceTest, AScanGoesDownAndLeavesOutWhatIsNotSampled) {
   EXPECT_THAT(shown(), ElementsAre(keys[2], keys[0]));
 }
 
-TEST_F(TxnServiceTest, ThatAKeyWasNotLockedBeforeMakesNoTransactionPessimistic) {
+TEST_F(TxnServiceTest, SkipPessimisticCheckIsValidInAnOptimisticTransaction) {
   kvrpcpb::PrewriteRequest request = Prewrite({Key("a"), Key("b")}, Now());
   for (int i = 0; i < 2; ++i) {
     request.add_pessimistic_actions(kvrpcpb::PrewriteRequest::SKIP_PESSIMISTIC_CHECK);
@@ -97,32 +97,32 @@ TEST_F(TxnServiceTest, ThatAKeyWasNotLockedBeforeMakesNoTransactionPessimistic) 
   EXPECT_THAT(Call(&TxnService::Prewrite, request).errors(), SizeIs(0));
 }
 
-TEST_F(TxnServiceTest, ATransactionOfOnePhaseIsCommittedByItsPrewrite) {
+TEST_F(TxnServiceTest, OnePcCommitsInThePrewrite) {
   const std::string a = Key("a"), b = Key("b");
   AwaitMaxTimestamp();
   kvrpcpb::PrewriteRequest request = Prewrite({a, b}, Now());
   request.set_try_one_pc(true);
   const std::uint64_t reader = Now();
   EXPECT_TRUE(Get(a, reader).not_found());
-  const auto answer = Call(&TxnService::Prewrite, request);
-  EXPECT_THAT(answer.errors(), SizeIs(0)) << answer.DebugString();
-  EXPECT_GT(answer.one_pc_commit_ts(), reader) << "what was read stays true";
+  const auto response = Call(&TxnService::Prewrite, request);
+  EXPECT_THAT(response.errors(), SizeIs(0)) << response.DebugString();
+  EXPECT_GT(response.one_pc_commit_ts(), reader) << "the earlier read must stay repeatable";
   EXPECT_TRUE(Get(b, reader).not_found());
-  EXPECT_EQ(Get(b, answer.one_pc_commit_ts()).value(), "of " + b);
+  EXPECT_EQ(Get(b, response.one_pc_commit_ts()).value(), "of " + b);
 }
 
-TEST_F(TxnServiceTest, AnAsynchronousCommitIsFoundByItsSecondaries) {
+TEST_F(TxnServiceTest, AsyncCommitStatusComesFromTheSecondaries) {
   const std::string a = Key("a"), b = Key("b");
   AwaitMaxTimestamp();
   const std::uint64_t start = Now();
   kvrpcpb::PrewriteRequest request = Prewrite({a, b}, start);
   request.set_use_async_commit(true);
   request.add_secondaries(b);
-  const auto answer = Call(&TxnService::Prewrite, request);
-  EXPECT_THAT(answer.errors(), SizeIs(0)) << answer.DebugString();
-  EXPECT_GT(answer.min_commit_ts(), start);
+  const auto response = Call(&TxnService::Prewrite, request);
+  EXPECT_THAT(response.errors(), SizeIs(0)) << response.DebugString();
+  EXPECT_GT(response.min_commit_ts(), start);
 
-  // Whoever meets it much later is not to roll it back, but to ask the others.
+  // Even after its TTL, the lock is not rolled back. The caller must check the secondaries instead.
   const auto status = Status(a, start, start + 60 * kSecond, true);
   EXPECT_TRUE(status.lock_info().use_async_commit()) << status.DebugString();
   ASSERT_THAT(status.lock_info().secondaries(), SizeIs(1));
@@ -133,14 +133,14 @@ TEST_F(TxnServiceTest, AnAsynchronousCommitIsFoundByItsSecondaries) {
   check.set_start_version(start);
   const auto locked = Call(&TxnService::CheckSecondaryLocks, check);
   ASSERT_THAT(locked.locks(), SizeIs(1)) << locked.DebugString();
-  EXPECT_EQ(locked.locks(0).min_commit_ts(), answer.min_commit_ts());
-  Commit({a, b}, start, answer.min_commit_ts());
+  EXPECT_EQ(locked.locks(0).min_commit_ts(), response.min_commit_ts());
+  Commit({a, b}, start, response.min_commit_ts());
   const auto committed = Call(&TxnService::CheckSecondaryLocks, check);
   EXPECT_THAT(committed.locks(), SizeIs(0));
-  EXPECT_EQ(committed.commit_ts(), answer.min_commit_ts());
+  EXPECT_EQ(committed.commit_ts(), response.min_commit_ts());
 }
 
-TEST_F(TxnServiceTest, WhoMeetsALockIsToldWhoseItIs) {
+TEST_F(TxnServiceTest, ALockErrorDescribesTheLock) {
   const std::string a = Key("a"), b = Key("b");
   const std::uint64_t start = Now();
   Lock({a, b}, start);
@@ -176,7 +176,7 @@ TEST_F(TxnServiceTest, WhoMeetsALockIsToldWhoseItIs) {
   locks.set_max_version(start - 1);
   EXPECT_THAT(Call(&TxnService::ScanLock, locks).locks(), SizeIs(0));
 
-  // Whoever knows what became of it reads past it.
+  // A reader that lists the transaction in `resolved_locks` bypasses the lock.
   kvrpcpb::GetRequest get;
   get.set_key(b);
   get.set_version(Now());
@@ -203,13 +203,13 @@ TEST_F(TxnServiceTest, ARangeIsRemovedWithItsLocks) {
 
   range.set_end_key(a);
   EXPECT_EQ(Call(&TxnService::DeleteRange, range).error(),
-            "the range is empty: both borders are the same");
+            "the range is empty: its start and end keys are equal");
   range.mutable_context()->set_region_id(99);
   range.set_end_key(c);
   EXPECT_TRUE(Call(&TxnService::DeleteRange, range).region_error().has_region_not_found());
 }
 
-TEST_F(TxnServiceTest, AllRecordsOfAKeyAreShown) {
+TEST_F(TxnServiceTest, MvccGetByKeyReturnsAllRecords) {
   const std::string key = Key("k");
   const std::uint64_t first = Now(), commit = Now(), rolled_back = Now(), second = Now();
   kvrpcpb::PrewriteRequest large = Prewrite({key}, first);
@@ -224,8 +224,8 @@ TEST_F(TxnServiceTest, AllRecordsOfAKeyAreShown) {
 
   kvrpcpb::MvccGetByKeyRequest request;
   request.set_key(key);
-  const auto answer = Call(&TxnService::MvccGetByKey, request);
-  const kvrpcpb::MvccInfo& info = answer.info();
+  const auto response = Call(&TxnService::MvccGetByKey, request);
+  const kvrpcpb::MvccInfo& info = response.info();
   EXPECT_EQ(info.lock().type(), kvrpcpb::Put);
   EXPECT_EQ(info.lock().start_ts(), second);
   EXPECT_EQ(info.lock().primary(), key);
@@ -250,20 +250,20 @@ TEST_F(TxnServiceTest, AllRecordsOfAKeyAreShown) {
   EXPECT_EQ(Call(&TxnService::MvccGetByKey, request).error(), "the key is empty");
 }
 
-TEST_F(TxnServiceTest, TheFirstKeyOfATransactionIsShown) {
+TEST_F(TxnServiceTest, MvccGetByStartTsReturnsTheFirstKey) {
   const std::string a = Key("a"), b = Key("b"), c = Key("c");
   const std::uint64_t start = Now();
   Lock({b, c}, start);
   kvrpcpb::MvccGetByStartTsRequest request;
   request.set_start_ts(start);
-  auto answer = Call(&TxnService::MvccGetByStartTs, request);
-  EXPECT_EQ(answer.key(), b);
-  EXPECT_EQ(answer.info().lock().start_ts(), start);
+  auto response = Call(&TxnService::MvccGetByStartTs, request);
+  EXPECT_EQ(response.key(), b);
+  EXPECT_EQ(response.info().lock().start_ts(), start);
   Commit({b}, start, Now());
-  answer = Call(&TxnService::MvccGetByStartTs, request);
-  EXPECT_EQ(answer.key(), b) << "its write is before the other's lock";
-  EXPECT_FALSE(answer.info().has_lock());
-  EXPECT_THAT(answer.info().writes(), SizeIs(1));
+  response = Call(&TxnService::MvccGetByStartTs, request);
+  EXPECT_EQ(response.key(), b) << "its write is before the other's lock";
+  EXPECT_FALSE(response.info().has_lock());
+  EXPECT_THAT(response.info().writes(), SizeIs(1));
 
   request.set_start_ts(start + 1);
   EXPECT_EQ(Call(&TxnService::MvccGetByStartTs, request).ByteSizeLong(), 0u);
@@ -271,14 +271,14 @@ TEST_F(TxnServiceTest, TheFirstKeyOfATransactionIsShown) {
   EXPECT_THAT(Call(&TxnService::MvccGetByStartTs, request).error(), HasSubstr("timestamp zero"));
 }
 
-TEST_F(TxnServiceTest, WhoCameSecondIsToldOfTheConflict) {
+TEST_F(TxnServiceTest, TheSecondWriterGetsAConflict) {
   const std::string key = Key("k");
   const std::uint64_t late = Now(), start = Now(), commit = Now();
   Lock({key}, start);
   Commit({key}, start, commit);
-  const auto answer = Call(&TxnService::Prewrite, Prewrite({key}, late));
-  ASSERT_THAT(answer.errors(), SizeIs(1));
-  const kvrpcpb::WriteConflict& conflict = answer.errors(0).conflict();
+  const auto response = Call(&TxnService::Prewrite, Prewrite({key}, late));
+  ASSERT_THAT(response.errors(), SizeIs(1));
+  const kvrpcpb::WriteConflict& conflict = response.errors(0).conflict();
   EXPECT_EQ(conflict.start_ts(), late);
   EXPECT_EQ(conflict.conflict_ts(), start);
   EXPECT_EQ(conflict.conflict_commit_ts(), commit);
@@ -290,7 +290,7 @@ TEST_F(TxnServiceTest, WhoCameSecondIsToldOfTheConflict) {
   EXPECT_EQ(insert.errors(0).already_exist().key(), key);
 }
 
-TEST_F(TxnServiceTest, ASilentTransactionIsRolledBackAndItsClientIsTold) {
+TEST_F(TxnServiceTest, AnExpiredTransactionIsRolledBackAndCannotCommit) {
   const std::string a = Key("a"), b = Key("b");
   const std::uint64_t start = Now();
   Lock({a, b}, start);
@@ -299,11 +299,11 @@ TEST_F(TxnServiceTest, ASilentTransactionIsRolledBackAndItsClientIsTold) {
   EXPECT_EQ(alive.lock_info().primary_lock(), a);
   EXPECT_EQ(alive.action(), kvrpcpb::NoAction);
 
-  kvrpcpb::TxnHeartBeatRequest beat;
-  beat.set_primary_lock(a);
-  beat.set_start_version(start);
-  beat.set_advise_lock_ttl(20'000);
-  EXPECT_EQ(Call(&TxnService::TxnHeartBeat, beat).lock_ttl(), 20'000u);
+  kvrpcpb::TxnHeartBeatRequest heartbeat;
+  heartbeat.set_primary_lock(a);
+  heartbeat.set_start_version(start);
+  heartbeat.set_advise_lock_ttl(20'000);
+  EXPECT_EQ(Call(&TxnService::TxnHeartBeat, heartbeat).lock_ttl(), 20'000u);
   EXPECT_EQ(Status(a, start, start + 10 * kSecond, true).lock_ttl(), 20'000u);
 
   const auto expired = Status(a, start, start + 30 * kSecond, true);
@@ -313,10 +313,10 @@ TEST_F(TxnServiceTest, ASilentTransactionIsRolledBackAndItsClientIsTold) {
   const auto commit = Commit({a, b}, start, Now());
   EXPECT_EQ(commit.error().txn_lock_not_found().key(), a);
   EXPECT_THAT(commit.error().retryable(), HasSubstr("rolled back"));
-  EXPECT_TRUE(Call(&TxnService::TxnHeartBeat, beat).has_error());
+  EXPECT_TRUE(Call(&TxnService::TxnHeartBeat, heartbeat).has_error());
 }
 
-TEST_F(TxnServiceTest, OfWhatNeverCameAnEndIsMadeWhereThatIsAskedFor) {
+TEST_F(TxnServiceTest, AnUnknownTransactionIsRolledBackOnRequest) {
   const std::string key = Key("k");
   const std::uint64_t start = Now();
   const auto unknown = Status(key, start, Now(), false);
@@ -328,7 +328,7 @@ TEST_F(TxnServiceTest, OfWhatNeverCameAnEndIsMadeWhereThatIsAskedFor) {
   EXPECT_EQ(late.errors(0).conflict().reason(), kvrpcpb::WriteConflict::SelfRolledBack);
 }
 
-TEST_F(TxnServiceTest, CommittedIsCommittedForWhoeverAsks) {
+TEST_F(TxnServiceTest, EveryCallSeesACommittedTransactionAsCommitted) {
   const std::string a = Key("a"), b = Key("b");
   const std::uint64_t start = Now(), commit = Now();
   Lock({a, b}, start);
@@ -353,7 +353,7 @@ TEST_F(TxnServiceTest, CommittedIsCommittedForWhoeverAsks) {
   EXPECT_EQ(Get(b, commit).value(), "of " + b);
 }
 
-TEST_F(TxnServiceTest, ACleanupSparesTheLiving) {
+TEST_F(TxnServiceTest, CleanupKeepsAnUnexpiredLock) {
   const std::string key = Key("k");
   const std::uint64_t start = Now();
   Lock({key}, start);
@@ -363,8 +363,8 @@ TEST_F(TxnServiceTest, ACleanupSparesTheLiving) {
   cleanup.set_current_ts(start + kSecond);
   EXPECT_EQ(Call(&TxnService::Cleanup, cleanup).error().locked().lock_version(), start);
   cleanup.set_current_ts(start + 5 * kSecond);
-  const auto answer = Call(&TxnService::Cleanup, cleanup);
-  EXPECT_FALSE(answer.has_error()) << answer.DebugString();
+  const auto response = Call(&TxnService::Cleanup, cleanup);
+  EXPECT_FALSE(response.has_error()) << response.DebugString();
   EXPECT_TRUE(Get(key, Now()).not_found());
 }
 
@@ -387,8 +387,8 @@ TEST_F(TxnServiceTest, AResolveWithoutKeysFindsThem) {
   };
   add(start, commit);
   add(other, 0);
-  const auto answer = Call(&TxnService::ResolveLock, resolve);
-  EXPECT_FALSE(answer.has_error() || answer.has_region_error()) << answer.DebugString();
+  const auto response = Call(&TxnService::ResolveLock, resolve);
+  EXPECT_FALSE(response.has_error() || response.has_region_error()) << response.DebugString();
   for (const std::string& key : keys) EXPECT_EQ(Get(key, commit).value(), "of " + key);
   for (const std::string& key : others) EXPECT_TRUE(Get(key, commit).not_found());
   EXPECT_EQ(Get(Key("c"), commit).error().locked().lock_version(), bystander);
@@ -418,7 +418,7 @@ TEST_F(TxnServiceTest, AResolveWithoutKeysLeavesThoseOfOtherUsersAlone) {
   EXPECT_FALSE(Call(&TxnService::ResolveLock, resolve).has_error());
 }
 
-TEST_F(TxnServiceTest, ACommitBelowWhatReadersWerePromisedIsTooEarly) {
+TEST_F(TxnServiceTest, ACommitBelowAPushedMinCommitTsIsRejected) {
   const std::string key = Key("k");
   const std::uint64_t start = Now(), reader = Now();
   kvrpcpb::PrewriteRequest prewrite = Prewrite({key}, start);
@@ -433,30 +433,30 @@ TEST_F(TxnServiceTest, ACommitBelowWhatReadersWerePromisedIsTooEarly) {
   EXPECT_EQ(early.error().commit_ts_expired().key(), key);
 }
 
-TEST_F(TxnServiceTest, WhatNoClientShouldSendIsRefusedAndChangesNothing) {
+TEST_F(TxnServiceTest, InvalidRequestsAreRejectedAndChangeNothing) {
   const std::string key = Key("k");
-  const auto refusal = [](const kvrpcpb::PrewriteRequest& request) {
-    const auto answer = Call(&TxnService::Prewrite, request);
-    return answer.errors_size() == 1 ? answer.errors(0).abort() : answer.DebugString();
+  const auto rejection = [](const kvrpcpb::PrewriteRequest& request) {
+    const auto response = Call(&TxnService::Prewrite, request);
+    return response.errors_size() == 1 ? response.errors(0).abort() : response.DebugString();
   };
-  EXPECT_THAT(refusal(Prewrite({key}, Now(), kvrpcpb::Rollback)), HasSubstr("operation 3"));
-  EXPECT_THAT(refusal(Prewrite({key, key}, Now())), HasSubstr("twice"));
-  EXPECT_THAT(refusal(Prewrite({""}, Now())), HasSubstr("the key is empty"));
-  EXPECT_THAT(refusal(Prewrite({key}, 0)), HasSubstr("timestamp zero"));
+  EXPECT_THAT(rejection(Prewrite({key}, Now(), kvrpcpb::Rollback)), HasSubstr("operation 3"));
+  EXPECT_THAT(rejection(Prewrite({key, key}, Now())), HasSubstr("twice"));
+  EXPECT_THAT(rejection(Prewrite({""}, Now())), HasSubstr("the key is empty"));
+  EXPECT_THAT(rejection(Prewrite({key}, 0)), HasSubstr("timestamp zero"));
   kvrpcpb::PrewriteRequest absent = Prewrite({key}, Now());
   absent.clear_primary_lock();
-  EXPECT_THAT(refusal(absent), HasSubstr("primary"));
+  EXPECT_THAT(rejection(absent), HasSubstr("primary"));
   kvrpcpb::PrewriteRequest foreign = Prewrite({key}, Now());
   foreign.mutable_context()->set_cluster_id(99);
-  EXPECT_THAT(refusal(foreign), HasSubstr("cluster 99"));
+  EXPECT_THAT(rejection(foreign), HasSubstr("cluster 99"));
   EXPECT_THAT(Get(key, 0).error().abort(), HasSubstr("timestamp zero"));
   const std::uint64_t start = Now();
   Lock({key}, start);
   EXPECT_THAT(Commit({key}, start, start).error().abort(), HasSubstr("commit"));
-  EXPECT_EQ(Get(key, Now()).error().locked().lock_version(), start) << "it is as before";
+  EXPECT_EQ(Get(key, Now()).error().locked().lock_version(), start) << "the lock is unchanged";
 }
 
-TEST_F(TxnServiceTest, AnotherRegionsKeyGoesElsewhere) {
+TEST_F(TxnServiceTest, AnUnknownRegionIsARegionError) {
   kvrpcpb::GetRequest get;
   get.mutable_context()->set_region_id(99);
   get.set_key("k");

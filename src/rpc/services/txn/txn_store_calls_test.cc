@@ -1,4 +1,4 @@
-// Calls of a whole store: who waits in it, ranges that are destroyed, news of transactions.
+// Tests the store-wide calls: GetLockWaitInfo, UnsafeDestroyRange and BroadcastTxnStatus.
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -16,7 +16,7 @@ using ::testing::SizeIs;
 
 using TxnStoreCallsTest = TxnServiceFixture;
 
-TEST_F(TxnStoreCallsTest, WhoWaitsForALockIsTold) {
+TEST_F(TxnStoreCallsTest, GetLockWaitInfoListsWaiters) {
   const std::string key = "1footrue";
   const std::uint64_t holder = Now(), waiter = Now();
   Lock({key}, holder);
@@ -42,7 +42,8 @@ TEST_F(TxnStoreCallsTest, WhoWaitsForALockIsTold) {
   EXPECT_EQ(info.entries(0).txn(), waiter);
   EXPECT_EQ(info.entries(0).wait_for_txn(), holder);
   EXPECT_EQ(info.entries(0).key(), key);
-  // FarmHash's Fingerprint64, as BigQuery's reference has it: TiDB looks for keys by it.
+  // The hash is FarmHash's Fingerprint64, by which TiDB looks up keys. The expected value is from
+  // BigQuery's documentation.
   EXPECT_EQ(info.entries(0).key_hash(), static_cast<std::uint64_t>(-1541654101129638711));
   EXPECT_EQ(info.entries(0).resource_group_tag(), "statement");
   EXPECT_LT(info.entries(0).wait_time(), 60'000u);
@@ -59,7 +60,7 @@ TEST_F(TxnStoreCallsTest, WhoWaitsForALockIsTold) {
               SizeIs(0));
 }
 
-TEST_F(TxnStoreCallsTest, ADestroyedRangeIsGoneWhoeverHasLocksThere) {
+TEST_F(TxnStoreCallsTest, UnsafeDestroyRangeIgnoresLocks) {
   const std::string a = Key("a"), b = Key("b"), c = Key("c");
   const std::uint64_t start = Now(), commit = Now();
   Lock({a, c}, start);
@@ -81,41 +82,41 @@ TEST_F(TxnStoreCallsTest, ADestroyedRangeIsGoneWhoeverHasLocksThere) {
   EXPECT_EQ(Get(c, Now()).value(), "of " + c);
 }
 
-TEST_F(TxnStoreCallsTest, NewsOfTransactionsAreKeptUntilTheyHaveEnded) {
+TEST_F(TxnStoreCallsTest, BroadcastStatusesAreCachedUntilCompletion) {
   const txn::StatusCache& statuses = node_->node().txn().statuses();
-  const mvcc::Timestamp start(Now()), other(Now()), told(Now()), commit(Now());
-  kvrpcpb::BroadcastTxnStatusRequest news;
-  const auto add = [&news](mvcc::Timestamp of) {
-    kvrpcpb::TxnStatus* const status = news.add_txn_status();
+  const mvcc::Timestamp start(Now()), other(Now()), min_commit(Now()), commit(Now());
+  kvrpcpb::BroadcastTxnStatusRequest broadcast;
+  const auto add = [&broadcast](mvcc::Timestamp of) {
+    kvrpcpb::TxnStatus* const status = broadcast.add_txn_status();
     status->set_start_ts(of.value());
     return status;
   };
-  add(start)->set_min_commit_ts(told.value());
+  add(start)->set_min_commit_ts(min_commit.value());
   add(other)->set_rolled_back(true);
   add(mvcc::Timestamp())->set_is_completed(true);
-  EXPECT_EQ(Call(&TxnService::BroadcastTxnStatus, news).ByteSizeLong(), 0u);
-  EXPECT_EQ(statuses.MinCommit(start), told);
-  EXPECT_EQ(statuses.MinCommit(other), mvcc::Timestamp()) << "its primary key decides";
+  EXPECT_EQ(Call(&TxnService::BroadcastTxnStatus, broadcast).ByteSizeLong(), 0u);
+  EXPECT_EQ(statuses.MinCommitTs(start), min_commit);
+  EXPECT_EQ(statuses.MinCommitTs(other), mvcc::Timestamp()) << "its primary key decides";
 
-  news.clear_txn_status();
+  broadcast.clear_txn_status();
   add(start)->set_commit_ts(commit.value());
-  Call(&TxnService::BroadcastTxnStatus, news);
-  EXPECT_EQ(statuses.MinCommit(start), commit);
+  Call(&TxnService::BroadcastTxnStatus, broadcast);
+  EXPECT_EQ(statuses.MinCommitTs(start), commit);
   add(start)->set_is_completed(true);
-  Call(&TxnService::BroadcastTxnStatus, news);
-  EXPECT_EQ(statuses.MinCommit(start), mvcc::Timestamp());
+  Call(&TxnService::BroadcastTxnStatus, broadcast);
+  EXPECT_EQ(statuses.MinCommitTs(start), mvcc::Timestamp());
 }
 
-// A lock is judged by its primary key.
-TEST_F(TxnStoreCallsTest, NewsOfATransactionLetNobodyPastItsLocks) {
+// Only the primary key decides the status of a lock.
+TEST_F(TxnStoreCallsTest, ABroadcastStatusDoesNotLetReadersBypassLocks) {
   const std::string key = Key("k");
   const std::uint64_t start = Now();
   Lock({key}, start);
-  kvrpcpb::BroadcastTxnStatusRequest news;
-  kvrpcpb::TxnStatus* status = news.add_txn_status();
+  kvrpcpb::BroadcastTxnStatusRequest broadcast;
+  kvrpcpb::TxnStatus* status = broadcast.add_txn_status();
   status->set_start_ts(start);
   status->set_commit_ts(Now());
-  Call(&TxnService::BroadcastTxnStatus, news);
+  Call(&TxnService::BroadcastTxnStatus, broadcast);
   EXPECT_EQ(Get(key, Now()).error().locked().lock_version(), start);
 }
 

@@ -1,3 +1,4 @@
+// Renders the node page from the JSON of /status.
 const span = (seconds) => {
   const s = Math.floor(seconds), d = Math.floor(s / 86400), h = Math.floor(s / 3600) % 24;
   const m = Math.floor(s / 60) % 60;
@@ -6,7 +7,7 @@ const span = (seconds) => {
 const bytes = (n) => n < 1024 ? n + " B" : n < 1048576 ? (n / 1024).toFixed(1) + " KiB"
     : (n / 1048576).toFixed(1) + " MiB";
 
-// The part of the log that is kept, and how far it is committed and applied.
+// Returns a bar that shows how much of the retained Raft log is committed and applied.
 const logBar = (r) => {
   const width = Math.max(1, r.last - r.base);
   const part = (index, color) => {
@@ -16,8 +17,8 @@ const logBar = (r) => {
     return bar;
   };
   return make("div", { className: "log",
-    title: `kept from ${r.base + 1} to ${r.last}, committed to ${r.committed}, ` +
-           `applied to ${r.applied}` }, [part(r.committed, "--bar2"), part(r.applied, "--bar")]);
+    title: `entries ${r.base + 1} to ${r.last}, commit index ${r.committed}, ` +
+           `applied index ${r.applied}` }, [part(r.committed, "--bar2"), part(r.applied, "--bar")]);
 };
 const range = (r) => r.kind === "placement" ? "" :
     (r.start_key || "first") + " … " + (r.end_key || "last");
@@ -26,39 +27,39 @@ const roleTag = (r) => r.poisoned ? tag("stopped", "bad")
     : r.role === "leader" ? tag("leader", "good") : r.leader ? tag(r.role, "dim")
     : tag(r.role + ", no leader", "wait");
 
-// More than these is no table that people read: what is not as it should be, then, or what is
-// looked for.
-const kMost = 50, kFarBehind = 1000;
-const isUnusual = (r) => r.poisoned || r.impaired_until || !r.leader ||
-    r.last - r.applied > kFarBehind || r.peers.some((p) => !p.active || p.lag > kFarBehind);
+// With more than kMaxRows replicas, the table shows only the unhealthy ones or those that match the
+// search. A replica that lags by more than kMaxLag entries counts as unhealthy.
+const kMaxRows = 50, kMaxLag = 1000;
+const isUnhealthy = (r) => r.poisoned || r.impaired_until || !r.leader ||
+    r.last - r.applied > kMaxLag || r.peers.some((p) => !p.active || p.lag > kMaxLag);
 const toBytes = (escaped) => escaped.replace(/\\x([0-9a-f]{2})/g,
     (_, digits) => String.fromCharCode(parseInt(digits, 16)));
-const typed = () => toBytes(String.fromCharCode(...new TextEncoder().encode($("find").value)));
-const holds = (r, key) => r.kind !== "placement" && toBytes(r.start_key) <= key &&
+const searchText = () => toBytes(String.fromCharCode(...new TextEncoder().encode($("find").value)));
+const containsKey = (r, key) => r.kind !== "placement" && toBytes(r.start_key) <= key &&
     (!r.end_key || key < toBytes(r.end_key));
-const choose = (all) => {
-  const text = typed();
-  if (text) return all.filter((r) => String(r.region) === text || holds(r, text));
-  return all.length <= kMost ? all : all.filter(isUnusual).slice(0, kMost);
+const selectReplicas = (all) => {
+  const text = searchText();
+  if (text) return all.filter((r) => String(r.region) === text || containsKey(r, text));
+  return all.length <= kMaxRows ? all : all.filter(isUnhealthy).slice(0, kMaxRows);
 };
 const memberRow = (m, leader) => make("tr", {}, [
   cell(m.name), cell(m.address, "mono"), number(m.store_id), cell(m.version, "dim"),
-  cell(m.name === leader ? tag("leads placement", "good") : ""),
-  cell(m.silent_seconds === null ? tag("not heard of yet", "wait")
-      : m.silent_seconds > 5 ? tag("silent for " + span(m.silent_seconds), "bad")
-      : tag("alive", "good"))]);
+  cell(m.name === leader ? tag("placement leader", "good") : ""),
+  cell(m.silent_seconds === null ? tag("no heartbeat yet", "wait")
+      : m.silent_seconds > 5 ? tag("no heartbeat for " + span(m.silent_seconds), "bad")
+      : tag("up", "good"))]);
 const replicaRow = (r) => make("tr", { title: r.poisoned || "" }, [
   cell(r.kind === "placement" ? "placement" : String(r.region)), cell(range(r), "mono"),
   cell(roleTag(r)), number(r.term), cell(logBar(r)), number(r.applied), number(r.committed),
   number(r.durable), number(r.last), cell(bytes(r.log_bytes_in_memory), "n")]);
 const peerRow = (r, p) => make("tr", {}, [
   cell(r.kind === "placement" ? "placement" : String(r.region)), number(p.store),
-  cell(p.active ? tag(p.state, "good") : tag(p.state + ", silent", "bad")),
+  cell(p.active ? tag(p.state, "good") : tag(p.state + ", inactive", "bad")),
   number(p.match), number(p.lag), number(p.inflight)]);
 
 const show = (text) => {
   const s = JSON.parse(text);
-  // Larger than what a number of JavaScript holds.
+  // The cluster ID is too large for a JavaScript number, so it is read from the text.
   const cluster = /"cluster_id":\s*(\d+)/.exec(text)[1];
   document.title = s.name + " · Rutile";
   $("name").textContent = s.name;
@@ -67,22 +68,22 @@ const show = (text) => {
       span(s.uptime_seconds) + (s.placement_leader ? "" : " · placement has no leader");
   fill("members", ["Name", "Address", "#Store", "Version", "", "State"],
        s.members.map((m) => memberRow(m, s.placement_leader)), "none");
-  const chosen = choose(s.replicas);
+  const chosen = selectReplicas(s.replicas);
   const all = s.replicas.length + (s.unlisted?.replicas ?? 0);
   const led = s.replicas.filter((r) => r.role === "leader").length + (s.unlisted?.leads ?? 0);
   $("more").textContent = chosen.length === all ? "" :
       `${chosen.length} of ${all} replicas, of which this node leads ${led}` +
-      (s.unlisted ? ". Of so many, rutile status --region or --key finds a healthy one" : "");
+      (s.unlisted ? ". To find a healthy one, use rutile status --region or --key" : "");
   fill("replicas", ["Region", "Keys", "Role", "#Term", "Log", "#Applied", "#Committed", "#Durable",
        "#Last", "#In memory"], chosen.map(replicaRow),
-       "none that is not as it should be");
+       "no unhealthy or matching replicas");
   fill("peers", ["Region", "#Store", "State", "#Match", "#Lag", "#In flight"],
        chosen.filter((r) => r.role === "leader").flatMap(
            (r) => r.peers.filter((p) => p.peer !== r.peer).map((p) => peerRow(r, p))),
-       "it leads no region that has followers");
+       "this node leads no listed region that has followers");
   fill("engine", ["Name", "#Value"], Object.entries(s.engine).map(
        ([name, value]) => make("tr", {}, [cell(name, "mono"), number(value)])), "none");
 };
 let latest = "";
 $("find").oninput = () => latest && show(latest);
-follow("/status?brief", (text) => show(latest = text));
+poll("/status?brief", (text) => show(latest = text));
