@@ -84,7 +84,7 @@ class Planter:
             words[words.index('-o') + 1] = str(output)
             if '-MF' in words:
                 words[words.index('-MF') + 1] = str(output) + '.d'
-            words = [word for word in words if word != '-Werror'] + ['-w']
+            words = [word for word in words if word != '-Werror'] + ['-w', '-O0']  # Optimizing takes longer than the runs.
             at = next(i for i, word in enumerate(words) if word.startswith('-I'))
             words.insert(at, f'-I{changed}/src')
             subprocess.run(words, cwd=self.build, check=True)
