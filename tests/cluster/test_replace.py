@@ -19,6 +19,9 @@ class Replace(ClusterTest):
         self.at = endpoints(self.nodes)
         self.assert_ok(run('batch-put', '-', '--timeout-ms', '60000', at=self.at, stdin=ROWS))
         wait_until('a healthy cluster', lambda: run('status', at=self.at).returncode == 0)
+        # Joining needs cluster version 3, and a leader raises the version only after it has heard from every node.
+        wait_until('the cluster version',
+                   lambda: all((node.status() or {}).get('cluster_version', 0) >= 3 for node in self.nodes))
 
     def stores(self):
         """Returns {name: node} as `node list` has it."""
