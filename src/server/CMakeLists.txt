@@ -54,3 +54,7 @@ rutile_test(server
     storage/data_directory_test.cc
     storage/storage_test.cc
   DEPS server)
+# GoogleTest declares a MessageLite that it never defines. clang-tidy mistakes that for an error in
+# transport/caller.h unless it has seen protobuf's own declaration first.
+target_compile_options(server_test PRIVATE
+  "$<$<CXX_COMPILER_ID:Clang>:SHELL:-include google/protobuf/message_lite.h>")

@@ -36,7 +36,7 @@ class RegionSurveyTest : public ::testing::Test {
     now_ += Seconds(1);
     std::optional<store::LeaseState> lease;
     if (has_replica_) {
-      survey_.AddReplica(replica_, /*is_whole=*/true, routes_.front(), now_);
+      survey_.AddReplica(replica_, /*has_consistent_data=*/true, routes_.front(), now_);
       lease = {.region = std::make_shared<store::Region>(replica_.region),
                .self = replica_.self,
                .is_leader = replica_.role == raft::Role::kLeader,
