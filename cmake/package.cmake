@@ -43,3 +43,7 @@ if(CMAKE_BUILD_TYPE STREQUAL "RelWithDebInfo")  # Only in one preset: it builds 
   add_test(NAME package_fetched COMMAND ${PROJECT_SOURCE_DIR}/tests/package/run_fetched)
   set_tests_properties(package_fetched PROPERTIES RUN_SERIAL TRUE)  # It compiles on all CPUs.
 endif()
+
+# The package tests compile these against the installed headers. The target gives clang-tidy their flags.
+add_library(rutile_old_names OBJECT EXCLUDE_FROM_ALL tests/package/old_names_client.cc tests/package/old_names_raft.cc)
+target_link_libraries(rutile_old_names PRIVATE rutile_options)

@@ -1,8 +1,8 @@
 // Uses the former public names of the client library. It only has to compile.
 
-#include <rutile/client/client.h>
-
 #include <memory>
+
+#include "client/client.h"
 
 void UseFormerTxnClientNames(rutile::client::TxnClientOptions& options) {
   options.on_wait = [](const rutile::client::LockInTheWay& lock) { static_cast<void>(lock.key); };

@@ -1,6 +1,6 @@
 // Uses the former public names of the Raft library. It only has to compile.
 
-#include <rutile/raft/raft.h>
+#include "raft/raft.h"
 
 void UseFormerLogTailNames(rutile::raft::LogTail& tail) {
   const rutile::raft::LogTail::HandOutRule rule{};

@@ -120,7 +120,7 @@ void Replica::ChangeMembers(ChangeRequest request) {
                      .done = WrapChangeDone(std::move(request.done)),
                      .proposed_at = deps_.clock.Now()});
     Handle(std::move(effects));
-  }));
+  }));  // NOLINT(clang-analyzer-cplusplus.NewDeleteLeaks): the proposal queue owns the callback.
 }
 
 // A removed peer does not receive the entry that removes it. It would query its membership when its
