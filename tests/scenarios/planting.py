@@ -101,7 +101,10 @@ class Planter:
         for file, text in texts.items():
             (folder / file).parent.mkdir(parents=True, exist_ok=True)
             (folder / file).write_text(text)
-        objects = self.compile([file for file in texts if file.endswith('.cc')], folder)
+        try:
+            objects = self.compile([file for file in texts if file.endswith('.cc')], folder)
+        except subprocess.CalledProcessError:
+            return None, 'the changed code does not compile'
         binary = folder / pathlib.Path(self.target).name
         words = shlex.split(self.link)
         words[words.index('-o') + 1] = str(binary)
