@@ -26,12 +26,12 @@ rutile_library(cop
     expr/expression.cc
     expr/pushdown.cc
     expr/signatures.cc
-    functions/arithmetic.cc
-    functions/casts.cc
-    functions/comparisons.cc
-    functions/control.cc
-    functions/logic.cc
-    functions/strings.cc
+    expr/numeric/arithmetic.cc
+    expr/cast/casts.cc
+    expr/logic/comparisons.cc
+    expr/logic/control.cc
+    expr/logic/logic.cc
+    expr/string/strings.cc
     memory_budget.cc
     query.cc
     types/collation.cc
@@ -50,7 +50,7 @@ rutile_test(cop
     analyze/analyze_test.cc
     any_input_test.cc
     exec/dag_handler_test.cc
-    functions/functions_test.cc
+    expr/functions_test.cc
     limits_test.cc
     types/date_time_test.cc
     types/decimal_test.cc
