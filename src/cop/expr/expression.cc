@@ -154,7 +154,7 @@ ExpressionPtr ExpressionBuilder::ApplyKernel(ExpressionPtr argument, FieldType t
   AccountExpression(type);
   Call call{.type = std::move(type), .arguments = {}, .context = context_};
   call.arguments.push_back(std::move(argument));
-  return std::make_unique<Unary<kKernel>>(std::move(call));
+  return std::make_unique<Strict<kKernel>>(std::move(call));
 }
 
 void ExpressionBuilder::AccountExpression(const FieldType& type, bool has_own_column) {

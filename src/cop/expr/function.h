@@ -1,8 +1,10 @@
 #pragma once
 
+#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <optional>
+#include <tuple>
 #include <type_traits>
 #include <utility>
 #include <vector>
@@ -65,55 +67,41 @@ class Function : public Expression {
   Column result_;
 };
 
-// Vectorizes a kernel of one argument. The result is NULL where the argument is NULL or the kernel
-// returns nullopt. The kernel has the form:
+// Vectorizes a kernel with a fixed number of arguments. The function is strict: its result is NULL
+// where an argument is NULL, and also where the kernel returns nullopt. The kernel has the form:
 //
-//   std::optional<R> Kernel(const Function& call, const A& value)
+//   std::optional<R> Kernel(const Function& call, const A& first, const B& second, ...)
 template <auto kKernel>
-class Unary;
+class Strict;
 
-template <class R, class A, std::optional<R> (*kKernel)(const Function&, const A&)>
-class Unary<kKernel> final : public Function {
+template <class R, class... A, std::optional<R> (*kKernel)(const Function&, const A&...)>
+class Strict<kKernel> final : public Function {
  public:
   using Value = R;
+  static constexpr bool kUsesCollation = (0 + ... + int{std::is_same_v<A, StringRef>}) > 1;
   using Function::Function;
-  static std::optional<EvalType> ArgumentType(std::size_t /*index*/, std::size_t count) {
-    return count == 1 ? std::optional(EvalTypeOf<A>()) : std::nullopt;
+  static std::optional<EvalType> ArgumentType(std::size_t index, std::size_t count) {
+    // The last element only keeps the array from being empty.
+    constexpr std::array kTypes = {EvalTypeOf<A>()..., EvalType::kInt};
+    return count == sizeof...(A) ? std::optional(kTypes[index]) : std::nullopt;
   }
 
  private:
   void Compute(const Batch& batch, Rows rows, Column& result) override {
-    const Column& in = arguments()[0]->Evaluate(batch, rows);
-    const std::vector<A>& values = in.values<A>();
-    for (const std::uint32_t row : rows) {
-      result.Set(row, in.is_null(row) ? std::nullopt : kKernel(*this, values[row]));
-    }
-  }
-};
-
-// Like Unary, for a kernel with two arguments of the same type.
-template <auto kKernel>
-class Binary;
-
-template <class R, class A, std::optional<R> (*kKernel)(const Function&, const A&, const A&)>
-class Binary<kKernel> final : public Function {
- public:
-  using Value = R;
-  static constexpr bool kUsesCollation = std::is_same_v<A, StringRef>;
-  using Function::Function;
-  static std::optional<EvalType> ArgumentType(std::size_t /*index*/, std::size_t count) {
-    return count == 2 ? std::optional(EvalTypeOf<A>()) : std::nullopt;
+    ComputeWith(batch, rows, result, std::index_sequence_for<A...>());
   }
 
- private:
-  void Compute(const Batch& batch, Rows rows, Column& result) override {
-    const Column& left = arguments()[0]->Evaluate(batch, rows);
-    const Column& right = arguments()[1]->Evaluate(batch, rows);
-    const std::vector<A>& a = left.values<A>();
-    const std::vector<A>& b = right.values<A>();
+  template <std::size_t... kIndex>
+  void ComputeWith([[maybe_unused]] const Batch& batch, Rows rows, Column& result,
+                   std::index_sequence<kIndex...> /*indexes*/) {
+    // Braces evaluate the arguments from left to right, which decides the order of warnings.
+    [[maybe_unused]] const std::array<const Column*, sizeof...(A)> columns = {
+        &arguments()[kIndex]->Evaluate(batch, rows)...};
+    [[maybe_unused]] const std::tuple<const std::vector<A>&...> values(
+        columns[kIndex]->template values<A>()...);
     for (const std::uint32_t row : rows) {
-      const bool is_null = left.is_null(row) || right.is_null(row);
-      result.Set(row, is_null ? std::nullopt : kKernel(*this, a[row], b[row]));
+      const bool is_null = (... || columns[kIndex]->is_null(row));
+      result.Set(row, is_null ? std::nullopt : kKernel(*this, std::get<kIndex>(values)[row]...));
     }
   }
 };

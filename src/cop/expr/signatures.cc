@@ -5,10 +5,12 @@ namespace rutile::cop {
 const Signatures& Signatures::Supported() {
   static const Signatures supported = [] {
     Signatures all;
-    for (const auto add :
-         {AddArithmetic, AddCasts, AddComparisons, AddControl, AddLogic, AddStrings}) {
-      add(&all);
-    }
+    AddArithmetic(&all);
+    AddCasts(&all);
+    AddComparisons(&all);
+    AddControl(&all);
+    AddLogic(&all);
+    AddStrings(&all);
     return all;
   }();
   return supported;

@@ -59,7 +59,7 @@ class Signatures {
   std::map<int, Signature> all_;
 };
 
-// Each of these registers the functions of the file with the same name in functions/.
+// Each of these registers the functions of one file in the subdirectories.
 void AddArithmetic(Signatures* all);
 void AddCasts(Signatures* all);
 void AddComparisons(Signatures* all);

@@ -377,7 +377,7 @@ void AddEachCast(Signatures* all) {
   const auto add = [all]<class F>() {
     all->Add<F>(CastSignature(*F::ArgumentType(0, 1), EvalTypeOf<typename F::Value>()), "cast");
   };
-  (add.template operator()<Unary<kCasts>>(), ...);
+  (add.template operator()<Strict<kCasts>>(), ...);
 }
 
 }  // namespace

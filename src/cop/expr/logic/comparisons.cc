@@ -29,7 +29,7 @@ struct Relation {
                      (kGreater && std::is_gt(order)));
   }
   template <class T>
-  using Of = Binary<&Holds<T>>;
+  using Of = Strict<&Holds<T>>;
 };
 
 // The base of functions that take values of type `T` and return a boolean.

@@ -100,7 +100,7 @@ std::optional<Int> Shift(const Function& /*call*/, const Int& bits, const Int& b
 void AddLogic(Signatures* all) {
   all->Add<ShortCircuit<false>>(tipb::LogicalAnd, "and");
   all->Add<ShortCircuit<true>>(tipb::LogicalOr, "or");
-  all->Add<Binary<Xor>>(tipb::LogicalXor, "xor");
+  all->Add<Strict<Xor>>(tipb::LogicalXor, "xor");
   all->Add<Not<Int>>(tipb::UnaryNotInt, "not");
   all->Add<Not<double>>(tipb::UnaryNotReal, "not");
   all->Add<Not<Decimal>>(tipb::UnaryNotDecimal, "not");
@@ -120,12 +120,12 @@ void AddLogic(Signatures* all) {
   AddNumericPredicates<Ternary::kNull, Ternary::kTrue, Ternary::kFalse>(tipb::IntIsFalseWithNull,
                                                                         "isfalse", all);
 
-  all->Add<Binary<Bitwise<std::bit_and<>>>>(tipb::BitAndSig, "bitand");
-  all->Add<Binary<Bitwise<std::bit_or<>>>>(tipb::BitOrSig, "bitor");
-  all->Add<Binary<Bitwise<std::bit_xor<>>>>(tipb::BitXorSig, "bitxor");
-  all->Add<Unary<Invert>>(tipb::BitNegSig, "bitneg");
-  all->Add<Binary<Shift<true>>>(tipb::LeftShift, "leftshift");
-  all->Add<Binary<Shift<false>>>(tipb::RightShift, "rightshift");
+  all->Add<Strict<Bitwise<std::bit_and<>>>>(tipb::BitAndSig, "bitand");
+  all->Add<Strict<Bitwise<std::bit_or<>>>>(tipb::BitOrSig, "bitor");
+  all->Add<Strict<Bitwise<std::bit_xor<>>>>(tipb::BitXorSig, "bitxor");
+  all->Add<Strict<Invert>>(tipb::BitNegSig, "bitneg");
+  all->Add<Strict<Shift<true>>>(tipb::LeftShift, "leftshift");
+  all->Add<Strict<Shift<false>>>(tipb::RightShift, "rightshift");
 }
 
 }  // namespace rutile::cop

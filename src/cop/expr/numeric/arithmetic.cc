@@ -154,33 +154,33 @@ std::optional<T> Negate(const Function& /*call*/, const T& a) {
 }  // namespace
 
 void AddArithmetic(Signatures* all) {
-  all->Add<Binary<PlusInt>>(tipb::PlusInt, "plus");
-  all->Add<Binary<RealArithmetic<std::plus<>>>>(tipb::PlusReal, "plus");
-  all->Add<Binary<PlusDecimal>>(tipb::PlusDecimal, "plus");
-  all->Add<Binary<MinusInt>>(tipb::MinusInt, "minus");
-  all->Add<Binary<RealArithmetic<std::minus<>>>>(tipb::MinusReal, "minus");
-  all->Add<Binary<MinusDecimal>>(tipb::MinusDecimal, "minus");
-  all->Add<Binary<MultiplyInt>>(tipb::MultiplyInt, "mul");
-  all->Add<Binary<MultiplyUnsigned>>(tipb::MultiplyIntUnsigned, "mul");
-  all->Add<Binary<RealArithmetic<std::multiplies<>>>>(tipb::MultiplyReal, "mul");
-  all->Add<Binary<MultiplyDecimal>>(tipb::MultiplyDecimal, "mul");
-  all->Add<Binary<DivideReal>>(tipb::DivideReal, "div");
-  all->Add<Binary<DivideDecimal>>(tipb::DivideDecimal, "div");
-  all->Add<Binary<DivideInt>>(tipb::IntDivideInt, "intdiv");
-  all->Add<Binary<DivideDecimalToInt>>(tipb::IntDivideDecimal, "intdiv");
+  all->Add<Strict<PlusInt>>(tipb::PlusInt, "plus");
+  all->Add<Strict<RealArithmetic<std::plus<>>>>(tipb::PlusReal, "plus");
+  all->Add<Strict<PlusDecimal>>(tipb::PlusDecimal, "plus");
+  all->Add<Strict<MinusInt>>(tipb::MinusInt, "minus");
+  all->Add<Strict<RealArithmetic<std::minus<>>>>(tipb::MinusReal, "minus");
+  all->Add<Strict<MinusDecimal>>(tipb::MinusDecimal, "minus");
+  all->Add<Strict<MultiplyInt>>(tipb::MultiplyInt, "mul");
+  all->Add<Strict<MultiplyUnsigned>>(tipb::MultiplyIntUnsigned, "mul");
+  all->Add<Strict<RealArithmetic<std::multiplies<>>>>(tipb::MultiplyReal, "mul");
+  all->Add<Strict<MultiplyDecimal>>(tipb::MultiplyDecimal, "mul");
+  all->Add<Strict<DivideReal>>(tipb::DivideReal, "div");
+  all->Add<Strict<DivideDecimal>>(tipb::DivideDecimal, "div");
+  all->Add<Strict<DivideInt>>(tipb::IntDivideInt, "intdiv");
+  all->Add<Strict<DivideDecimalToInt>>(tipb::IntDivideDecimal, "intdiv");
   for (const int id : {tipb::ModInt, tipb::ModIntUnsignedUnsigned, tipb::ModIntUnsignedSigned,
                        tipb::ModIntSignedUnsigned, tipb::ModIntSignedSigned}) {
-    all->Add<Binary<ModInt>>(id, "mod");
+    all->Add<Strict<ModInt>>(id, "mod");
   }
-  all->Add<Binary<ModReal>>(tipb::ModReal, "mod");
-  all->Add<Binary<ModDecimal>>(tipb::ModDecimal, "mod");
-  all->Add<Unary<AbsInt>>(tipb::AbsInt, "abs");
-  all->Add<Unary<AbsInt>>(tipb::AbsUInt, "abs");
-  all->Add<Unary<AbsReal>>(tipb::AbsReal, "abs");
-  all->Add<Unary<AbsDecimal>>(tipb::AbsDecimal, "abs");
-  all->Add<Unary<NegateInt>>(tipb::UnaryMinusInt, "unaryminus");
-  all->Add<Unary<Negate<double>>>(tipb::UnaryMinusReal, "unaryminus");
-  all->Add<Unary<Negate<Decimal>>>(tipb::UnaryMinusDecimal, "unaryminus");
+  all->Add<Strict<ModReal>>(tipb::ModReal, "mod");
+  all->Add<Strict<ModDecimal>>(tipb::ModDecimal, "mod");
+  all->Add<Strict<AbsInt>>(tipb::AbsInt, "abs");
+  all->Add<Strict<AbsInt>>(tipb::AbsUInt, "abs");
+  all->Add<Strict<AbsReal>>(tipb::AbsReal, "abs");
+  all->Add<Strict<AbsDecimal>>(tipb::AbsDecimal, "abs");
+  all->Add<Strict<NegateInt>>(tipb::UnaryMinusInt, "unaryminus");
+  all->Add<Strict<Negate<double>>>(tipb::UnaryMinusReal, "unaryminus");
+  all->Add<Strict<Negate<Decimal>>>(tipb::UnaryMinusDecimal, "unaryminus");
 }
 
 }  // namespace rutile::cop

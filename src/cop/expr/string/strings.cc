@@ -100,8 +100,8 @@ std::optional<Int> Crc32Of(const Function& /*call*/, const StringRef& text) {
 void AddStrings(Signatures* all) {
   all->Add<Like>(tipb::LikeSig, "like");
   all->Add<ConcatWs>(tipb::ConcatWS, "concat_ws");
-  all->Add<Unary<Md5Of>>(tipb::MD5, "md5");
-  all->Add<Unary<Crc32Of>>(tipb::CRC32, "crc32");
+  all->Add<Strict<Md5Of>>(tipb::MD5, "md5");
+  all->Add<Strict<Crc32Of>>(tipb::CRC32, "crc32");
 }
 
 }  // namespace rutile::cop
