@@ -1,6 +1,8 @@
 find_library(GMP gmp REQUIRED)
 find_library(CCTZ cctz REQUIRED)
 find_library(FARMHASH farmhash REQUIRED)
+find_library(RE2 re2 REQUIRED)
+find_package(ICU REQUIRED COMPONENTS uc data)
 find_package(ZLIB REQUIRED)
 
 rutile_library(cop
@@ -23,14 +25,14 @@ rutile_library(cop
     exec/streaming_executors.cc
     exec/table_scan.cc
     exec/top_n.cc
-    expr/expression.cc
-    expr/pushdown.cc
-    expr/signatures.cc
-    expr/numeric/arithmetic.cc
     expr/cast/casts.cc
+    expr/expression.cc
     expr/logic/comparisons.cc
     expr/logic/control.cc
     expr/logic/logic.cc
+    expr/numeric/arithmetic.cc
+    expr/pushdown.cc
+    expr/signatures.cc
     expr/string/strings.cc
     memory_budget.cc
     query.cc
@@ -43,7 +45,7 @@ rutile_library(cop
     types/general_weights.cc
     types/time_zone.cc
   DEPS base codec env crypto engine mvcc proto
-  LIBS ${CCTZ} ${FARMHASH} ${GMP} ZLIB::ZLIB)
+  LIBS ${CCTZ} ${FARMHASH} ${GMP} ${RE2} ICU::uc ICU::data ZLIB::ZLIB)
 
 rutile_test(cop
   SOURCES
