@@ -26,6 +26,7 @@ rutile_library(cop
     exec/table_scan.cc
     exec/top_n.cc
     expr/cast/casts.cc
+    expr/cast/time_casts.cc
     expr/expression.cc
     expr/logic/comparisons.cc
     expr/logic/control.cc

@@ -70,6 +70,9 @@ class Context {
   // Copies a string that a function has computed. The copy is valid until the batch ends.
   StringRef CopyString(std::string_view text) { return arena_.CopyString(text); }
 
+  // Returns the node's wall clock time, in milliseconds since the Unix epoch.
+  std::uint64_t WallMillis() const { return resources_.clock.WallMillis(); }
+
   // A reservation that the budget rejects fails the request.
   MemoryBudget& memory() const { return resources_.memory; }
   // Reserves memory for as long as the context lives. Returns false if the budget rejects it.

@@ -11,6 +11,7 @@ const Signatures& Signatures::Supported() {
     AddControl(&all);
     AddLogic(&all);
     AddStrings(&all);
+    AddTimeCasts(&all);
     return all;
   }();
   return supported;

@@ -66,6 +66,7 @@ void AddComparisons(Signatures* all);
 void AddControl(Signatures* all);
 void AddLogic(Signatures* all);
 void AddStrings(Signatures* all);
+void AddTimeCasts(Signatures* all);
 
 // Returns the signature id of a cast, whether or not it is supported.
 int CastSignature(EvalType from, EvalType to);
