@@ -16,6 +16,10 @@ rutile_library(cop
     codec/request_parser.cc
     codec/response_writer.cc
     codec/row.cc
+    collation/charset.cc
+    collation/collation.cc
+    collation/general_weights.cc
+    collation/utf8.cc
     context.cc
     exec/aggregate.cc
     exec/aggregation.cc
@@ -37,13 +41,11 @@ rutile_library(cop
     expr/string/strings.cc
     memory_budget.cc
     query.cc
-    types/collation.cc
     types/column.cc
     types/date_parser.cc
     types/date_time.cc
     types/decimal.cc
     types/field_type.cc
-    types/general_weights.cc
     types/time_zone.cc
   DEPS base codec env crypto engine mvcc proto
   LIBS ${CCTZ} ${FARMHASH} ${GMP} ${RE2} ICU::uc ICU::data ZLIB::ZLIB)

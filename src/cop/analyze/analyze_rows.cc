@@ -114,7 +114,7 @@ class RowSampling final : public RequestHandler {
   void ReserveBuffers(const Batch& batch) {
     for (std::size_t i = 0; i < buffer_bytes_.size(); ++i) {
       const std::size_t longest = LongestString(*batch.columns[i], batch.rows);
-      const std::size_t bytes = 2 * (longest + MaxGroupKeyBytes(longest));
+      const std::size_t bytes = 2 * (longest + MaxGroupKeyBytes(longest, scan_->types()[i]));
       if (bytes > buffer_bytes_[i] && context_.Reserve(bytes - buffer_bytes_[i]))
         buffer_bytes_[i] = bytes;
     }

@@ -76,7 +76,7 @@ class Aggregation final : public BatchExecutor {
   bool ReserveKeys(Rows rows) {
     max_key_bytes_ = 0;
     for (std::size_t index = aggregates_.size(); index < columns_.size(); ++index) {
-      max_key_bytes_ += MaxGroupKeyBytes(LongestString(*columns_[index], rows));
+      max_key_bytes_ += MaxGroupKeyBytes(LongestString(*columns_[index], rows), types()[index]);
     }
     return !context_.has_failed() && key_memory_.GrowTo(5 * max_key_bytes_);
   }

@@ -128,7 +128,9 @@ using Rows = std::span<const std::uint32_t>;
 // Returns the size of the longest string in these rows, or zero for a column of another type.
 std::size_t LongestString(const Column& column, Rows rows);
 // Returns an upper bound of what PutGroupKey() appends for a value whose string has `bytes` bytes.
-inline std::size_t MaxGroupKeyBytes(std::size_t bytes) { return 2 * bytes + 128; }
+inline std::size_t MaxGroupKeyBytes(std::size_t bytes, const FieldType& type) {
+  return type.collation.MaxSortKeyBytes(bytes) + 128;
+}
 
 // A batch of `size` rows in columnar form, of which only those in `rows` are selected. It does not
 // own its columns.

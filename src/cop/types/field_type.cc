@@ -53,6 +53,7 @@ Result<FieldType> TypeOfProto(const Proto& proto, int length, int collation) {
       .length = std::max(length, FieldType::kUnspecified),
       .scale = is_temporal ? std::clamp(proto.decimal(), 0, kMaxFsp)
                            : std::clamp(proto.decimal(), FieldType::kUnspecified, kMaxFieldScale),
+      .charset = Collation(collation).charset(),
       .collation = Collation(collation)};
   if (type.sql == SqlType::kEnum || type.sql == SqlType::kSet) {
     FieldType::Members members{.names = {proto.elems().begin(), proto.elems().end()}};
@@ -70,7 +71,9 @@ Result<FieldType> TypeOfProto(const Proto& proto, int length, int collation) {
 
 Result<FieldType> FieldType::Of(const tipb::FieldType& type) {
   Result<FieldType> result = TypeOfProto(type, type.flen(), type.collate());
-  if (result.ok()) result.value().is_binary = type.charset() == "binary";
+  if (!result.ok()) return result;
+  result.value().is_binary = type.charset() == "binary";
+  result.value().charset = FindCharset(type.charset()).value_or(result.value().charset);
   return result;
 }
 

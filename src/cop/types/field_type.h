@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "base/status.h"
-#include "cop/types/collation.h"
+#include "cop/collation/collation.h"
 
 namespace tipb {
 class ColumnInfo;
@@ -56,6 +56,7 @@ struct FieldType {
   bool is_binary = false;     // For a string, `length` then counts bytes.
   int length = kUnspecified;  // In digits, characters or bits.
   int scale = kUnspecified;   // The fractional digits of a number or of the seconds.
+  Charset charset = Charset::kBinary;
   Collation collation = {};
   // The members of an ENUM or a SET, or null. Copies of the type share them.
   std::shared_ptr<const Members> members = {};

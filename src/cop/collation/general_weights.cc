@@ -5,7 +5,7 @@
 #include <numeric>
 #include <vector>
 
-#include "cop/types/collation.h"
+#include "cop/collation/weights.h"
 
 namespace rutile::cop {
 namespace {
