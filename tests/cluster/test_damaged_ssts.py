@@ -29,6 +29,14 @@ class DamagedSsts(ClusterTest):
         self.assert_ok(run('region', 'split', str(self.region_of('m')), '--at', 'm', at=self.at))
         self.assert_ok(run('batch-put', '-', stdin=PAIRS, at=self.at))
         self.await_healthy()
+        # A quorum is enough for the write. A node that has not applied it has no data to damage.
+        for region in (self.region_of('a1000'), self.region_of('x1200')):
+            wait_until(f'every replica of region {region} to apply the write', lambda: self.is_applied_everywhere(region))
+
+    def is_applied_everywhere(self, region):
+        replicas = [one for node in self.nodes for one in (node.status() or {}).get('replicas', [])
+                    if one['region'] == region]
+        return len(replicas) == 3 and min(one['applied'] for one in replicas) >= max(one['committed'] for one in replicas)
 
     def region_of(self, key):
         def look():
@@ -48,7 +56,10 @@ class DamagedSsts(ClusterTest):
         wait_until('a healthy cluster', is_healthy)
 
     def await_log(self, node, text):
-        wait_until(f'{node.name} to log "{text}"', lambda: text in node.output() or not node.running())
+        try:
+            wait_until(f'{node.name} to log "{text}"', lambda: text in node.output() or not node.running())
+        except AssertionError as error:
+            self.fail(f'{error}\n{run("status", at=self.at).stdout}\n{node.output()[-4000:]}')
         self.assertTrue(node.running(), node.output())
 
     def assert_has_all_data(self, node):
