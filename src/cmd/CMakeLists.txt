@@ -18,6 +18,7 @@ add_executable(rutile
   cluster/debug_bundle.cc
   cluster/hot_table.cc
   cluster/node_command.cc
+  cluster/node_settings.cc
   cluster/node_status.cc
   cluster/recover.cc
   cluster/region.cc

@@ -87,8 +87,8 @@ class Rounds(ClusterTest):
             wire.call(at, '/pdpb.PD/UpdateServiceGCSafePoint',
                       wire.message((2, b'backup'), (3, ttl), (4, wanted)))
         wish(NEVER)
-        safe_point, _, held_by, _, _ = self.round_above(at, wanted)
-        self.assertEqual((safe_point, held_by), (wanted, 'service backup'))
+        # A round whose own target is exactly `wanted` is not held back, so wait for one that is.
+        wait_until('a round that is held back', lambda: self.round(at)[2])
         self.assertEqual(self.round(at)[:3], (wanted, False, 'service backup'))
         wish(0)
         self.assertEqual(self.round(at)[1:3], (True, None))
@@ -135,6 +135,14 @@ class Rounds(ClusterTest):
             with open(config, 'w', encoding='utf-8') as file:
                 file.write(line + '\n')
             self.assertEqual(run('serve', '--config', config, '--check-config').returncode, code, line)
+
+    def test_the_default_life_time_is_that_of_the_cluster(self):
+        at = self.serving('data', '--gc-interval-ms', '0').address
+        for hours in (48, 24, 1):
+            self.assert_ok(run('config', 'set', 'gc-life-ms', str(hours * 3_600_000), at=at))
+            wait_until('the setting', lambda: f' {hours * 3_600_000} ' in run('config', 'show', 'gc-life-ms', at=at).stdout)
+            safe_point = int(re.search(r'raised to (\d+)', self.assert_ok(run('gc', at=at)).stdout)[1])
+            self.assertEqual(((self.begun(at) >> 18) - (safe_point >> 18)) // 3_600_000, hours)
 
     def test_without_a_server(self):
         self.assert_error(run('gc', '--timeout-ms', '500', at='127.0.0.1:1'), 3, 'a timestamp')

@@ -10,6 +10,7 @@
 
 #include "base/json.h"
 #include "base/printable.h"
+#include "cmd/cluster/node_settings.h"
 #include "cmd/cluster/node_status.h"
 #include "cmd/commands.h"
 #include "cmd/serve/settings_parser.h"
@@ -53,25 +54,6 @@ Status Explain(const ConfigFlags& flags) {
             " VALUE`, which takes effect " +
             (scope == server::SettingScope::kLive ? "at once" : "at each node's next start"));
   return {};
-}
-
-// Returns the settings of each node that responds, by node name, and warns about the other nodes.
-Result<std::map<std::string, GetSettingsResponse>> FetchNodeSettings(ClientSession& session,
-                                                                     const ClientFlags& flags) {
-  RUTILE_ASSIGN_OR_RETURN(const std::vector<MemberResponse> nodes,
-                          CallMembers(session, flags, "/rutile.Operator/GetSettings", "",
-                                      Milliseconds(flags.timeout_ms)));
-  std::map<std::string, GetSettingsResponse> all;
-  for (const MemberResponse& node : nodes) {
-    if (node.status.status().code() == Code::kFailedPrecondition) return node.status.status();
-    std::string problem(node.status.status().message());
-    if (node.status.ok() && all[node.name].ParseFromString(node.status.value())) {
-      problem = all[node.name].error();
-    }
-    if (!problem.empty())
-      std::fprintf(stderr, "warning: node %s: %s\n", node.name.c_str(), problem.c_str());
-  }
-  return all;
 }
 
 // Prints one line per setting if all nodes agree, and otherwise one line per distinct value. If

@@ -1,14 +1,17 @@
 #include <fmt/core.h>
 
 #include <CLI/CLI.hpp>
+#include <algorithm>
 #include <cstdint>
 #include <cstdio>
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "base/random.h"
 #include "client/gc/gc_rounds.h"
 #include "cmd/client_session.h"
+#include "cmd/cluster/node_settings.h"
 #include "cmd/commands.h"
 #include "env/posix/posix_clock.h"
 #include "env/posix/thread_executor.h"
@@ -19,7 +22,7 @@ namespace {
 
 struct GcFlags {
   ClientFlags client = {};
-  std::int64_t life_ms = server::kDefaultGcLifeMillis;
+  std::optional<std::int64_t> life_ms = {};
   std::string api_version = "v1";
 };
 
@@ -29,6 +32,34 @@ Status CheckGcLife(const std::string& flag, std::int64_t life_ms) {
                 fmt::format("{} {}: the range is 1000 milliseconds to 30 days; transactions that "
                             "run longer than the GC life time must be retried",
                             flag, life_ms));
+}
+
+// Returns the longest gc-life-ms among the nodes that respond.
+Result<std::int64_t> FetchGcLife(const ClientFlags& flags) {
+  RUTILE_ASSIGN_OR_RETURN(const auto session, ClientSession::Open(flags));
+  RUTILE_ASSIGN_OR_RETURN(const auto nodes, FetchNodeSettings(*session, flags));
+  std::int64_t longest = 0;
+  for (const auto& [name, response] : nodes) {
+    for (const NodeSetting& setting : response.settings()) {
+      std::int64_t life_ms = 0;
+      if (setting.name() == "gc-life-ms" && CLI::detail::lexical_cast(setting.value(), life_ms)) {
+        longest = std::max(longest, life_ms);
+      }
+    }
+  }
+  if (longest == 0) return Status(Code::kUnavailable, "no node has reported it");
+  return longest;
+}
+
+Result<std::int64_t> ChooseGcLife(const GcFlags& flags) {
+  if (flags.life_ms) {
+    RUTILE_RETURN_IF_ERROR(CheckGcLife("--life-ms", *flags.life_ms));
+    return *flags.life_ms;
+  }
+  Result<std::int64_t> configured = FetchGcLife(flags.client);
+  if (configured.ok()) return configured;
+  return configured.status().WithContext(
+      "cannot choose a timestamp for the safe point without --life-ms or the cluster's gc-life-ms");
 }
 
 int Print(const client::GcRoundResult& round) {
@@ -46,9 +77,10 @@ int Print(const client::GcRoundResult& round) {
 
 // Runs one GC round and waits for it to finish.
 int RunRound(const GcFlags& flags) {
-  if (Status status = CheckGcLife("--life-ms", flags.life_ms); !status.ok()) return Fail(status);
   const Result<codec::ApiVersion> api = codec::ParseApiVersion(flags.api_version);
   if (!api.ok()) return Fail(api.status().WithContext("--api-version"));
+  const Result<std::int64_t> life_ms = ChooseGcLife(flags);
+  if (!life_ms.ok()) return Fail(life_ms.status());
   const posix::BootClock clock;
   SeededRandom random(posix::RandomSeed());
   posix::ThreadExecutor executor("gc");
@@ -56,7 +88,7 @@ int RunRound(const GcFlags& flags) {
   options.client.endpoints = flags.client.EndpointList();
   options.client.timeout = Milliseconds(flags.client.timeout_ms);
   options.client.api = api.value();
-  options.life_time = Milliseconds(flags.life_ms);
+  options.life_time = Milliseconds(life_ms.value());
   if (Status status = CheckEndpointsAgree(flags.client); !status.ok()) return Fail(status);
   // The client only provides the connections.
   const auto client = client::Client::Open(flags.client.ToOptions());
@@ -74,10 +106,9 @@ void AddGc(CLI::App& app, int* exit_code) {
   CLI::App* command =
       app.add_subcommand("gc", "Run one GC round: resolve old locks and advance the safe point");
   flags->client.AddTo(*command);
-  command
-      ->add_option("--life-ms", flags->life_ms,
-                   "GC life time: how long old MVCC versions are kept, in milliseconds")
-      ->capture_default_str();
+  command->add_option("--life-ms", flags->life_ms,
+                      "GC life time: how long old MVCC versions are kept, in milliseconds "
+                      "(default: the cluster's gc-life-ms)");
   command->add_option("--api-version", flags->api_version, "API version of the cluster: v1 or v2")
       ->capture_default_str();
   command->callback([flags, exit_code] { *exit_code = RunRound(*flags); });

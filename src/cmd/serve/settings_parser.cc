@@ -119,6 +119,10 @@ std::vector<server::Setting> AllSettings() {
 Result<server::Setting> FindSetting(const std::string& name) {
   std::string word = name.substr(std::min(name.find_first_not_of('-'), name.size()));
   std::ranges::replace(word, '_', '-');
+  const BlankOptions blank;
+  if (const CLI::Option* option = blank.app.get_option_no_throw("--" + word)) {
+    word = NameOf(*option);  // This resolves an alias.
+  }
   std::string similar;
   for (server::Setting& setting : AllSettings()) {
     if (setting.name == word) return std::move(setting);
