@@ -69,12 +69,7 @@ void ReadPair(Input input) {
     scan->mutable_tbl_scan()->add_primary_column_ids(count);
   }
   *columns->Add() = plans::ColumnOf(-3, cop::SqlType::kBigInt);
-  // The bytes of JSON and vectors are passed on unchecked.
-  bool has_opaque = false;
-  for (const tipb::ColumnInfo& column : *columns) {
-    plan.add_output_offsets(static_cast<std::uint32_t>(plan.output_offsets_size()));
-    has_opaque = has_opaque || cop::FieldType::Of(column).value().is_opaque();
-  }
+  for (int i = 0; i < columns->size(); ++i) plan.add_output_offsets(static_cast<std::uint32_t>(i));
 
   std::string key = std::string("t").append(plans::ComparableInt(7)).append(is_index ? "_i" : "_r");
   if (is_index) key.append(plans::ComparableInt(1));
@@ -86,7 +81,7 @@ void ReadPair(Input input) {
   const Result<std::string> plain = plans::RunDag(plan, pairs);
   RUTILE_CHECK(plain.ok() || plain.status().code() == Code::kCorruption,
                "a pair fails with an error other than corruption");
-  if (plain.ok() && !has_opaque) CheckRow(plain.value(), columns->size());
+  if (plain.ok()) CheckRow(plain.value(), columns->size());
   plan.set_encode_type(tipb::TypeChunk);
   RUTILE_CHECK(plans::RunDag(plan, pairs).ok() == plain.ok(),
                "the encodings disagree about a pair");

@@ -46,7 +46,9 @@ rutile_library(cop
     types/date_time.cc
     types/decimal.cc
     types/field_type.cc
+    types/json.cc
     types/time_zone.cc
+    types/vector.cc
   DEPS base codec env crypto engine mvcc proto
   LIBS ${CCTZ} ${FARMHASH} ${GMP} ${RE2} ICU::uc ICU::data ZLIB::ZLIB)
 

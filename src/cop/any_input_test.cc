@@ -46,7 +46,9 @@ class AnyInput : public ::testing::Test {
                             kDecimal,
                             OneOf({kVarString, kChar}),
                             OneOf({kDate, kDateTime, kTimestamp}),
-                            kDuration};
+                            kDuration,
+                            kJson,
+                            kVector};
     tipb::FieldType type = TypeOf(sql[static_cast<std::size_t>(eval_type)],
                                   OneOf({-7, -1, 0, 3, 65, 300}), OneOf({-1, 0, 2, 6, 30, 200}));
     type.set_flag(OneOf({0U, 32U}));
@@ -72,6 +74,12 @@ class AnyInput : public ::testing::Test {
       case EvalType::kString: return Node(tipb::String, type, AnyString());
       case EvalType::kDateTime: return Node(tipb::MysqlTime, type, ComparableInt(AnyNumber()));
       case EvalType::kDuration: return Node(tipb::MysqlDuration, type, ComparableInt(AnyNumber()));
+      case EvalType::kJson:
+        return Node(tipb::MysqlJson, type,
+                    OneOf({"\x09", "\x0b", "\x0f"}) + ComparableInt(AnyNumber()));
+      case EvalType::kVector:
+        return Node(tipb::TiDBVectorFloat32, type,
+                    std::string("\2\0\0\0", 4) + ComparableInt(AnyNumber()));
     }
     return {};
   }
@@ -111,7 +119,7 @@ TEST_F(AnyInput, ExpressionsOfAnyValuesAndTypesProduceAResponse) {
     plan.set_time_zone_name(OneOf({"UTC", "America/New_York"}));
     plan.set_div_precision_increment(OneOf({0U, 4U, 99U}));
     *AddExecutor(&plan, tipb::TypeProjection)->mutable_projection()->add_exprs() =
-        AnyExpression(static_cast<EvalType>(random_.Below(6)), 1 + i % 3);
+        AnyExpression(static_cast<EvalType>(random_.Below(8)), 1 + i % 3);
     const Result<std::string> response = RunDag(plan, {{RowKey(1), RowOf(1, "")}});
     ASSERT_TRUE(response.ok()) << response.status().ToString() << plan.DebugString();
   }

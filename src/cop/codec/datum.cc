@@ -24,23 +24,22 @@ std::string_view ConsumeCompactBytes(codec::Reader& reader) {
   return reader.Raw(static_cast<std::size_t>(Unzigzag(reader.Varint())));
 }
 
-// Skips one value in TiDB's binary JSON format, which starts with a type code.
-void SkipJson(codec::Reader& reader) {
-  switch (reader.Fixed8()) {
-    case 1:  // An object or an array has an element count and a total size.
-    case 3:
-      reader.Fixed32();
-      reader.Raw(std::size_t{reader.Fixed32()} - 8);
-      return;
-    case 4: reader.Fixed8(); return;  // null, true or false.
-    case 12: reader.Bytes(); return;  // A string.
-    case 13:                          // An opaque value has a type byte and a string.
-      reader.Fixed8();
-      reader.Bytes();
-      return;
-    case 17: reader.Raw(12); return;  // A TIME and its precision.
-    default: reader.Fixed64();        // Numbers and dates.
-  }
+// Skips a value that `consume` decodes. Returns false if it is malformed.
+template <class Consume>
+bool SkipValue(codec::Reader& reader, Consume consume) {
+  std::string_view rest = reader.rest();
+  if (!consume(&rest)) return false;
+  reader = codec::Reader(rest);
+  return true;
+}
+
+// Sets a cell to a copy of the JSON value or vector that `bytes` encodes.
+template <class T>
+bool SetEncoded(const Cell& cell, std::string_view bytes) {
+  const std::optional<T> value = T::Consume(&bytes);
+  if (!value || !bytes.empty()) return false;
+  cell.column.Set(cell.row, cell.context.arena().Copy(*value));
+  return true;
 }
 
 DateTime WithCivil(DateTime time, const Civil& civil) { return {civil, time.type(), time.fsp()}; }
@@ -70,12 +69,8 @@ struct DatumWriter {
     PutDecimal(value, value.scale() == type.scale ? type.length - type.scale : 0, out);
   }
   void operator()(StringRef value) const {
-    if (type.is_opaque()) {
-      PutFlag(type.sql == SqlType::kJson ? DatumFlag::kJson : DatumFlag::kVector, out);
-    } else {
-      PutFlag(DatumFlag::kCompactBytes, out);
-      codec::PutVarint(out, Zigzag(std::ssize(value)));
-    }
+    PutFlag(DatumFlag::kCompactBytes, out);
+    codec::PutVarint(out, Zigzag(std::ssize(value)));
     out->append(value);
   }
   void operator()(DateTime value) const {
@@ -86,6 +81,14 @@ struct DatumWriter {
   void operator()(Duration value) const {
     PutFlag(DatumFlag::kDuration, out);
     codec::PutBigEndian64(out, static_cast<std::uint64_t>(value.count()) ^ kSignBit);
+  }
+  void operator()(const Json& value) const {
+    PutFlag(DatumFlag::kJson, out);
+    value.Encode(out);
+  }
+  void operator()(Vector value) const {
+    PutFlag(DatumFlag::kVector, out);
+    value.Encode(out);
   }
 };
 
@@ -102,6 +105,7 @@ double DecodeComparableReal(const char* bytes) {
 
 std::optional<std::string_view> ConsumeDatum(std::string_view* input) {
   codec::Reader reader(*input);
+  bool is_valid = true;
   switch (static_cast<DatumFlag>(reader.Fixed8())) {
     case DatumFlag::kNull: break;
     case DatumFlag::kComparableBytes:
@@ -115,17 +119,12 @@ std::optional<std::string_view> ConsumeDatum(std::string_view* input) {
     case DatumFlag::kDuration: reader.Fixed64(); break;
     case DatumFlag::kVarint:
     case DatumFlag::kUvarint: reader.Varint(); break;
-    case DatumFlag::kJson: SkipJson(reader); break;
-    case DatumFlag::kVector: reader.Raw(reader.Fixed32() * sizeof(float)); break;
-    case DatumFlag::kDecimal: {
-      std::string_view rest = reader.rest();
-      if (!ConsumeDecimal(&rest)) return std::nullopt;
-      reader = codec::Reader(rest);
-      break;
-    }
+    case DatumFlag::kJson: is_valid = SkipValue(reader, Json::Consume); break;
+    case DatumFlag::kVector: is_valid = SkipValue(reader, Vector::Consume); break;
+    case DatumFlag::kDecimal: is_valid = SkipValue(reader, ConsumeDecimal); break;
     default: return std::nullopt;
   }
-  if (!reader.ok()) return std::nullopt;
+  if (!is_valid || !reader.ok()) return std::nullopt;
   const std::string_view datum = input->substr(0, input->size() - reader.rest().size());
   *input = reader.rest();
   return datum;
@@ -196,6 +195,8 @@ bool Cell::SetDecimal(std::string_view input) const {
 }
 
 bool Cell::SetBytes(std::string_view bytes) const {
+  if (type.eval_type == EvalType::kJson) return SetEncoded<Json>(*this, bytes);
+  if (type.eval_type == EvalType::kVector) return SetEncoded<Vector>(*this, bytes);
   if (type.eval_type != EvalType::kString) return false;
   column.Set(row, context.arena().CopyString(bytes));
   return true;

@@ -54,6 +54,7 @@ struct Cell {
   bool SetReal(double real) const;
   // Decodes the decimal at the front of `input`.
   bool SetDecimal(std::string_view input) const;
+  // Copies a string, or an encoded JSON value or vector, into the arena.
   bool SetBytes(std::string_view bytes) const;
 };
 

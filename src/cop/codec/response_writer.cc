@@ -82,6 +82,11 @@ struct ChunkWriter {
   void operator()(const std::vector<Duration>& values) const {
     PutFixedLength([&](std::size_t row) { return values[row].count(); });
   }
+  // This handles JSON values and vectors.
+  template <ByteView T>
+  void operator()(const std::vector<T>& values) const {
+    PutVariableLength([&](std::size_t row) { values[row].Encode(out); });
+  }
 };
 
 }  // namespace
@@ -89,8 +94,8 @@ struct ChunkWriter {
 std::size_t MaxEncodedBytes(const Batch& batch, std::span<const OutputColumn> output) {
   // A column of a chunk starts with two counts and an offset, and rounds its bitmap up.
   constexpr std::size_t kColumnHeaderBytes = 17;
-  // This holds a flag and a varint, or a word and a bit.
-  constexpr std::size_t kValueBytes = 11;
+  // This holds a flag and a varint, or a word, a bit and a vector's length.
+  constexpr std::size_t kValueBytes = 13;
   std::size_t bytes = 0;
   for (const OutputColumn& output_column : output) {
     std::size_t row_bytes = kValueBytes;
@@ -98,11 +103,12 @@ std::size_t MaxEncodedBytes(const Batch& batch, std::span<const OutputColumn> ou
     if (output_column.type.is_hybrid())
       row_bytes += sizeof(std::uint64_t) + output_column.type.max_string_bytes();
     bytes += kColumnHeaderBytes + batch.rows.size() * row_bytes;
-    if (output_column.type.eval_type != EvalType::kString) continue;
+    if (!IsByteView(output_column.type.eval_type)) continue;
     const Column& column = *batch.columns[output_column.index];
-    const std::vector<StringRef>& values = column.values<StringRef>();
-    for (const std::uint32_t row : batch.rows)
-      bytes += column.is_null(row) ? 0 : values[row].size();
+    column.WithValues([&](const auto& values) {
+      for (const std::uint32_t row : batch.rows)
+        bytes += column.is_null(row) ? 0 : BytesOf(values[row]).size();
+    });
   }
   return bytes;
 }

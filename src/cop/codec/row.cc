@@ -30,7 +30,7 @@ std::int64_t LoadShortNumber(const char* bytes, bool is_signed) {
 
 bool SetRowValue(std::string_view bytes, const Cell& cell) {
   const FieldType& type = cell.type;
-  if (type.eval_type == EvalType::kString) return cell.SetBytes(bytes);
+  if (IsByteView(type.eval_type)) return cell.SetBytes(bytes);
   if (type.eval_type == EvalType::kDecimal) return cell.SetDecimal(bytes);
   if (type.eval_type == EvalType::kReal) {
     return bytes.size() == sizeof(double) && cell.SetReal(DecodeComparableReal(bytes.data()));

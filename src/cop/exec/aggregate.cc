@@ -109,6 +109,27 @@ struct BitRule : RuleBase {
   std::optional<std::int64_t> Result(const State& state) const { return state.bits; }
 };
 
+// A copy of a value that owns the bytes that the value views.
+template <ByteView T>
+class OwnedValue {
+ public:
+  explicit OwnedValue(const T& value) : original_(value), bytes_(BytesOf(value)) {}
+  T get() const { return WithBytes(original_, bytes_); }
+
+ private:
+  T original_;  // Its own bytes may be gone.
+  std::string bytes_;
+};
+
+template <class T>
+struct StoredValueOf {
+  using Type = T;
+};
+template <ByteView T>
+struct StoredValueOf<T> {
+  using Type = OwnedValue<T>;
+};
+
 // Implements MIN, MAX and FIRST, which all keep one input value for each group.
 template <class T>
 class ExtremumAggregate final : public Aggregate {
@@ -127,11 +148,11 @@ class ExtremumAggregate final : public Aggregate {
       const bool is_first = !std::exchange(state.has_rows, true);
       if (values.is_null(rows[i]) || (which_ == tipb::First && !is_first)) continue;
       const T& value = in[rows[i]];
-      if constexpr (kIsString) {
-        const std::size_t old_bytes = state.value ? state.value->size() : 0;
+      if constexpr (ByteView<T>) {
+        const std::size_t old_bytes = state.value ? BytesOf(state.value->get()).size() : 0;
         if (!context_.CheckTimeAfter(old_bytes)) return;
-        if (state.value && !IsBetter(value, *state.value)) continue;
-        if (!strings_.Grow(value.size())) return;
+        if (state.value && !IsBetter(value, state.value->get())) continue;
+        if (!strings_.Grow(BytesOf(value).size())) return;
         strings_.Shrink(old_bytes);
       } else if (state.value && !IsBetter(value, *state.value)) {
         continue;
@@ -143,8 +164,8 @@ class ExtremumAggregate final : public Aggregate {
   void MoveTo(Column& results, Arena& arena) override {
     for (std::size_t group = 0; group < states_.size(); ++group) {
       const std::optional<StoredValue>& value = states_[group].value;
-      if constexpr (kIsString) {
-        if (value) results.Set(group, arena.CopyString(*value));
+      if constexpr (ByteView<T>) {
+        if (value) results.Set(group, arena.Copy(value->get()));
       } else {
         results.Set(group, value);
       }
@@ -157,8 +178,7 @@ class ExtremumAggregate final : public Aggregate {
   std::size_t string_bytes() const override { return strings_.bytes(); }
 
  private:
-  static constexpr bool kIsString = std::is_same_v<T, StringRef>;
-  using StoredValue = std::conditional_t<kIsString, std::string, T>;
+  using StoredValue = typename StoredValueOf<T>::Type;
   struct State {
     bool has_rows = false;
     std::optional<StoredValue> value = {};
@@ -233,11 +253,6 @@ Result<AggregatePtr> BuildExtremum(const FieldType& type, const tipb::Expr& func
   RUTILE_ASSIGN_OR_RETURN(ExpressionPtr built,
                           builder.BuildAs(function.children(0), type.eval_type));
   const FieldType& argument_type = built->type();
-  if (function.tp() != tipb::First && argument_type.is_opaque()) {
-    return Status(Code::kUnimplemented,
-                  "MIN and MAX of JSON are not supported; have TiDB compare: `rutile tidb-sql "
-                  "--any-collation`");
-  }
   if (function.tp() != tipb::First &&
       (argument_type.eval_type == EvalType::kString || argument_type.sql == SqlType::kEnum)) {
     RUTILE_RETURN_IF_ERROR(argument_type.collation.CheckSupported());

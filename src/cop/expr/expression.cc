@@ -53,6 +53,8 @@ class Constant final : public Expression {
       case tipb::MysqlDecimal: values_.Set(0, ConsumeDecimal(&bytes)); return !values_.is_null(0);
       default:
         string_ = bytes;
+        if (encoding == tipb::MysqlJson) return SetEncoded<Json>();
+        if (encoding == tipb::TiDBVectorFloat32) return SetEncoded<Vector>();
         values_.Set(0, StringRef(string_));
         return true;
     }
@@ -65,6 +67,13 @@ class Constant final : public Expression {
   const Column* constant() const override { return &values_; }
 
  private:
+  template <class T>
+  bool SetEncoded() {
+    std::string_view rest = string_;
+    values_.Set(0, T::Consume(&rest));
+    return !values_.is_null(0);
+  }
+
   static Int BigEndian(std::string_view bytes) {
     std::uint64_t number = 0;
     for (const char byte : bytes) number = number << 8 | static_cast<unsigned char>(byte);
@@ -82,6 +91,7 @@ std::optional<StringRef> CastHybridAsString(const Function& call, const Int& num
 
 template <class T>
 std::optional<Int> IsNotZero(const Function& /*call*/, const T& value) {
+  if constexpr (std::is_same_v<T, Json>) return BoolToInt(!value.IsZero());
   return BoolToInt(value != T());
 }
 
@@ -122,9 +132,9 @@ std::optional<EvalType> EvalTypeOfConstant(tipb::ExprType encoding) {
     case tipb::Float64: return EvalType::kReal;
     case tipb::MysqlDecimal: return EvalType::kDecimal;
     case tipb::String:
-    case tipb::Bytes:
-    case tipb::MysqlJson:
-    case tipb::TiDBVectorFloat32: return EvalType::kString;
+    case tipb::Bytes: return EvalType::kString;
+    case tipb::MysqlJson: return EvalType::kJson;
+    case tipb::TiDBVectorFloat32: return EvalType::kVector;
     case tipb::MysqlTime: return EvalType::kDateTime;
     case tipb::MysqlDuration: return EvalType::kDuration;
     default: return std::nullopt;
@@ -160,7 +170,7 @@ ExpressionPtr ExpressionBuilder::ApplyKernel(ExpressionPtr argument, FieldType t
 void ExpressionBuilder::AccountExpression(const FieldType& type, bool has_own_column) {
   // If the reservation is rejected, the build fails at the next expression.
   context_.Reserve(kExpressionBytes);
-  if (type.eval_type == EvalType::kString) ++row_cost_.strings;
+  if (IsByteView(type.eval_type)) ++row_cost_.strings;
   row_cost_.plan_string_bytes += type.max_string_bytes();
   if (!has_own_column) return;
   ++row_cost_.columns;
@@ -216,16 +226,14 @@ Result<ExpressionPtr> ExpressionBuilder::BuildCondition(const tipb::Expr& expr) 
 
 // Each type is compared with its own zero. A cast to a number would round small values to zero.
 Result<ExpressionPtr> ExpressionBuilder::ToBoolean(ExpressionPtr from) {
-  if (from->type().is_opaque()) {
-    return Status(Code::kUnimplemented,
-                  "JSON or a vector as a condition is not supported; compare it with something");
-  }
   const FieldType truth = FieldType::Of(EvalType::kInt);
   switch (from->type().eval_type) {
     case EvalType::kInt: return from;
     case EvalType::kDecimal: return ApplyKernel<IsNotZero<Decimal>>(std::move(from), truth);
     case EvalType::kDateTime: return ApplyKernel<IsNotZero<DateTime>>(std::move(from), truth);
     case EvalType::kDuration: return ApplyKernel<IsNotZero<Duration>>(std::move(from), truth);
+    case EvalType::kJson: return ApplyKernel<IsNotZero<Json>>(std::move(from), truth);
+    case EvalType::kVector: return ApplyKernel<IsNotZero<Vector>>(std::move(from), truth);
     case EvalType::kReal:
     case EvalType::kString: break;
   }
@@ -301,8 +309,6 @@ Result<ExpressionPtr> ExpressionBuilder::BuildFunction(const tipb::Expr& expr) {
   for (const tipb::Expr& child : expr.children()) {
     const RowCost before = row_cost_;
     RUTILE_ASSIGN_OR_RETURN(ExpressionPtr argument, BuildUnconverted(child));
-    if (argument->type().is_opaque())
-      return InvalidCallError(expr.sig(), "does not support JSON or vector arguments");
     if (expr.sig() == tipb::CastStringAsInt && argument->type().is_hybrid()) {
       signature = Signatures::Supported().Find(tipb::CastIntAsInt);
     }
@@ -327,9 +333,6 @@ Result<ExpressionPtr> ExpressionBuilder::Convert(ExpressionPtr from, EvalType ev
   if (const Column* constant = from->constant(); constant != nullptr && constant->is_null(0)) {
     AccountExpression(to);
     return ExpressionPtr(std::make_unique<Constant>(std::move(to)));
-  }
-  if (type.is_opaque()) {
-    return Status(Code::kUnimplemented, "computing with JSON or vectors is not supported");
   }
   if (eval_type != EvalType::kString || !type.is_hybrid()) {
     const int cast = CastSignature(type.eval_type, eval_type);

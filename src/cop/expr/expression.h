@@ -39,7 +39,7 @@ struct RowCost {
   // The columns that they fill, and the memory of one row of those.
   std::size_t columns = 0;
   std::size_t cell_bytes = 0;
-  // The number of string expressions. Each may lead to a copy of a stored value.
+  // The number of ByteView expressions. Each may lead to a copy of a stored value.
   std::size_t strings = 0;
   // The bytes of strings that come from the plan, such as constants and padding.
   std::size_t plan_string_bytes = 0;

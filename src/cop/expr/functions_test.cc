@@ -155,7 +155,8 @@ TEST(Functions, ErrorsNameTheUnsupportedFunction) {
 
 // This also covers the signatures whose ids are computed from an offset.
 TEST(Signatures, HaveTheEvalTypesInTheirNames) {
-  constexpr std::array kNames = {"Int", "Real", "Decimal", "String", "Time", "Duration"};
+  constexpr std::array kNames = {"Int",  "Real",     "Decimal", "String",
+                                 "Time", "Duration", "Json",    "VectorFloat32"};
   const auto name_of = [&](EvalType eval_type) {
     return std::string(kNames[static_cast<std::size_t>(eval_type)]);
   };
@@ -165,7 +166,7 @@ TEST(Signatures, HaveTheEvalTypesInTheirNames) {
     if (signature.function == "cast") {
       EXPECT_EQ(name,
                 "Cast" + name_of(*signature.argument(0, 1)) + "As" + name_of(signature.result));
-    } else if (std::ranges::any_of(kNames, [&](const char* eval_type) {
+    } else if (!name.ends_with("Sig") && std::ranges::any_of(kNames, [&](const char* eval_type) {
                  return name.find(eval_type) != std::string::npos;
                })) {
       const std::optional<EvalType> last =
@@ -177,7 +178,7 @@ TEST(Signatures, HaveTheEvalTypesInTheirNames) {
 
 TEST(Pushdown, ListsExactlyTheUnsupportedFunctions) {
   const std::vector<std::string> listed = UnsupportedPushdowns(false);
-  for (const char* entry : {"upper", "date_add", "eq.eqjson", "cast.castjsonasstring",
+  for (const char* entry : {"upper", "date_add", "cast.castjsonasstring",
                             "cast.caststringasduration", "not.unarynotjson"}) {
     EXPECT_THAT(listed, Contains(entry));
   }

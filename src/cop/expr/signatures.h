@@ -43,16 +43,20 @@ class Signatures {
                                  return std::make_unique<F>(std::move(call));
                                }});
   }
-  // Registers `F<T>` for every EvalType. REQUIRES: the ids are consecutive from `int_signature`, in
-  // the order of EvalType, as they are for most functions.
+  // Registers `F<T>` for every EvalType. REQUIRES: the ids up to kDuration are consecutive from
+  // `int_signature`, in the order of EvalType, as they are for most functions. A function may lack
+  // a signature for vectors.
   template <template <class> class F>
-  void AddForAllEvalTypes(int int_signature, std::string_view function) {
+  void AddForAllEvalTypes(int int_signature, int json_signature,
+                          std::optional<int> vector_signature, std::string_view function) {
     Add<F<Int>>(int_signature, function);
     Add<F<double>>(int_signature + 1, function);
     Add<F<Decimal>>(int_signature + 2, function);
     Add<F<StringRef>>(int_signature + 3, function);
     Add<F<DateTime>>(int_signature + 4, function);
     Add<F<Duration>>(int_signature + 5, function);
+    Add<F<Json>>(json_signature, function);
+    if (vector_signature) Add<F<Vector>>(*vector_signature, function);
   }
 
  private:

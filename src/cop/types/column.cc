@@ -27,7 +27,7 @@ void PutValueKey(const Decimal& value, const FieldType& /*type*/, std::string* o
 void PutValueKey(StringRef value, const FieldType& type, std::string* out) {
   const std::size_t size_at = out->size();
   codec::PutFixed32(out, 0);
-  (type.is_opaque() ? Collation() : type.collation).AppendSortKey(value, out);
+  type.collation.AppendSortKey(value, out);
   codec::EncodeFixed32(&(*out)[size_at], static_cast<std::uint32_t>(out->size() - size_at));
 }
 
@@ -38,6 +38,12 @@ void PutValueKey(DateTime value, const FieldType& /*type*/, std::string* out) {
 void PutValueKey(Duration value, const FieldType& type, std::string* out) {
   PutValueKey(std::int64_t{value.count()}, type, out);
 }
+
+void PutValueKey(const Json& value, const FieldType& /*type*/, std::string* out) {
+  value.AppendGroupKey(out);
+}
+
+void PutValueKey(Vector value, const FieldType& /*type*/, std::string* out) { value.Encode(out); }
 
 }  // namespace
 
@@ -71,6 +77,8 @@ Column::Column(EvalType eval_type) {
     case EvalType::kString: values_.emplace<std::vector<StringRef>>(); break;
     case EvalType::kDateTime: values_.emplace<std::vector<DateTime>>(); break;
     case EvalType::kDuration: values_.emplace<std::vector<Duration>>(); break;
+    case EvalType::kJson: values_.emplace<std::vector<Json>>(); break;
+    case EvalType::kVector: values_.emplace<std::vector<Vector>>(); break;
   }
 }
 
@@ -90,21 +98,21 @@ std::size_t RowBytes(std::span<const FieldType> types) {
 }
 
 std::size_t LongestString(const Column& column, Rows rows) {
-  if (column.eval_type() != EvalType::kString) return 0;
-  const std::vector<StringRef>& values = column.values<StringRef>();
+  if (!IsByteView(column.eval_type())) return 0;
   std::size_t longest = 0;
-  for (const std::uint32_t row : rows) {
-    if (!column.is_null(row)) longest = std::max(longest, values[row].size());
-  }
+  column.WithValues([&](const auto& values) {
+    for (const std::uint32_t row : rows) {
+      if (!column.is_null(row)) longest = std::max(longest, BytesOf(values[row]).size());
+    }
+  });
   return longest;
 }
 
 void Column::SetFrom(std::size_t row, const Column& other, std::size_t other_row, Arena* arena) {
   if (other.is_null(other_row)) return SetNull(row);
-  if (arena != nullptr && eval_type() == EvalType::kString) {
-    return Set(row, arena->CopyString(other.values<StringRef>()[other_row]));
-  }
-  other.WithValues([&](const auto& values) { Set(row, values[other_row]); });
+  other.WithValues([&](const auto& values) {
+    Set(row, arena == nullptr ? values[other_row] : arena->Copy(values[other_row]));
+  });
 }
 
 void Column::Append(const Column& other, std::size_t other_row, Arena* arena) {

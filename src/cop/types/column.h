@@ -16,10 +16,42 @@
 #include "cop/types/date_time.h"
 #include "cop/types/decimal.h"
 #include "cop/types/field_type.h"
+#include "cop/types/json.h"
+#include "cop/types/vector.h"
 
 namespace rutile::cop {
 
-// A bump allocator for the bytes of strings, charged to a memory budget. Allocations are valid
+// A SQL string value. It does not own its bytes, which are usually in an Arena.
+using StringRef = std::string_view;
+
+// The value types that view bytes of any length. Whoever keeps such a value must copy its bytes.
+template <class T>
+concept ByteView =
+    std::is_same_v<T, StringRef> || std::is_same_v<T, Json> || std::is_same_v<T, Vector>;
+
+// Returns the bytes that a value views. Values of other types have none.
+template <class T>
+std::string_view BytesOf(const T& value) {
+  if constexpr (std::is_same_v<T, StringRef>) {
+    return value;
+  } else if constexpr (ByteView<T>) {
+    return value.body();
+  } else {
+    return {};
+  }
+}
+
+// Returns `value` as a view of `copy`. REQUIRES: `copy` equals BytesOf(value).
+template <ByteView T>
+T WithBytes(const T& value, std::string_view copy) {
+  if constexpr (std::is_same_v<T, Json>) {
+    return Json(value.type(), copy);
+  } else {
+    return T(copy);
+  }
+}
+
+// A bump allocator for the bytes of values, charged to a memory budget. Allocations are valid
 // until Clear(), even if the arena is moved. Not thread-safe.
 class Arena {
  public:
@@ -28,6 +60,17 @@ class Arena {
   // These two functions return an empty result if the budget rejects the memory.
   std::span<char> Allocate(std::size_t bytes);
   std::string_view CopyString(std::string_view bytes);
+  // Returns a value whose bytes, if it has any, are in the arena. Returns T() if the budget rejects
+  // the memory.
+  template <class T>
+  T Copy(const T& value) {
+    if constexpr (ByteView<T>) {
+      const std::string_view copy = CopyString(BytesOf(value));
+      return copy.empty() ? T() : WithBytes(value, copy);
+    } else {
+      return value;
+    }
+  }
   void Clear() { *this = Arena(memory_.budget()); }
   std::size_t bytes() const { return memory_.bytes(); }
 
@@ -37,11 +80,9 @@ class Arena {
   std::span<char> free_;
 };
 
-// A SQL string value. It does not own its bytes, which are usually in an Arena.
-using StringRef = std::string_view;
-
 // A vector of nullable values of one EvalType: one column or expression for many rows. An unsigned
-// integer is stored as the std::int64_t with the same bits. Strings are not owned. Not thread-safe.
+// integer is stored as the std::int64_t with the same bits. The bytes of a ByteView are not owned.
+// Not thread-safe.
 class Column {
  public:
   explicit Column(EvalType eval_type);
@@ -73,7 +114,7 @@ class Column {
   void Set(std::size_t row, const std::optional<T>& value) {
     value ? Set(row, *value) : SetNull(row);
   }
-  // Copies a value from a column of the same EvalType. If `arena` is set, also copies a string's
+  // Copies a value from a column of the same EvalType. If `arena` is set, also copies a ByteView's
   // bytes into it.
   void SetFrom(std::size_t row, const Column& other, std::size_t other_row, Arena* arena = nullptr);
   void Append(const Column& other, std::size_t other_row, Arena* arena);
@@ -81,11 +122,12 @@ class Column {
  private:
   std::vector<std::uint8_t> nulls_;
   std::variant<std::vector<std::int64_t>, std::vector<double>, std::vector<Decimal>,
-               std::vector<StringRef>, std::vector<DateTime>, std::vector<Duration>>
+               std::vector<StringRef>, std::vector<DateTime>, std::vector<Duration>,
+               std::vector<Json>, std::vector<Vector>>
       values_;
 };
 
-// Returns the memory of one row in a column of this type, excluding the bytes of a string.
+// Returns the memory of one row in a column of this type, excluding the bytes of a ByteView.
 std::size_t CellBytes(EvalType eval_type);
 // Returns the sum of CellBytes() for columns of these types.
 std::size_t RowBytes(std::span<const FieldType> types);
@@ -97,6 +139,8 @@ constexpr EvalType EvalTypeOf() {
   if constexpr (std::is_same_v<T, Decimal>) return EvalType::kDecimal;
   if constexpr (std::is_same_v<T, StringRef>) return EvalType::kString;
   if constexpr (std::is_same_v<T, DateTime>) return EvalType::kDateTime;
+  if constexpr (std::is_same_v<T, Json>) return EvalType::kJson;
+  if constexpr (std::is_same_v<T, Vector>) return EvalType::kVector;
   return EvalType::kDuration;
 }
 
@@ -125,7 +169,7 @@ void PutGroupKey(const Column& column, std::size_t row, const FieldType& type, s
 // A selection vector: the indexes of the selected rows of a batch.
 using Rows = std::span<const std::uint32_t>;
 
-// Returns the size of the longest string in these rows, or zero for a column of another type.
+// Returns the size of the longest ByteView in these rows, or zero for a column of another type.
 std::size_t LongestString(const Column& column, Rows rows);
 // Returns an upper bound of what PutGroupKey() appends for a value whose string has `bytes` bytes.
 inline std::size_t MaxGroupKeyBytes(std::size_t bytes, const FieldType& type) {

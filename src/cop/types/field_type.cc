@@ -14,12 +14,14 @@ namespace {
 
 constexpr std::uint32_t kNotNullFlag = 1U << 0;
 constexpr std::uint32_t kUnsignedFlag = 1U << 5;
+constexpr std::uint32_t kParseToJsonFlag = 1U << 18;
+constexpr std::uint32_t kIsBooleanFlag = 1U << 19;
 
 std::optional<EvalType> EvalTypeOfSqlType(int number) {
   // The codes that SqlType does not name are integers of 1 to 4 bytes, NULL, VARCHAR and four sizes
   // of BLOB.
   constexpr std::array kInts = {1, 2, 3, 8, 9, 13, 16, 247, 248};
-  constexpr std::array kStrings = {6, 15, 225, 245, 249, 250, 251, 252, 253, 254};
+  constexpr std::array kStrings = {6, 15, 249, 250, 251, 252, 253, 254};
   if (std::ranges::count(kInts, number) > 0) return EvalType::kInt;
   if (std::ranges::count(kStrings, number) > 0) return EvalType::kString;
   if (number < 0 || number > UINT8_MAX) return std::nullopt;
@@ -31,6 +33,8 @@ std::optional<EvalType> EvalTypeOfSqlType(int number) {
     case SqlType::kDateTime:
     case SqlType::kTimestamp: return EvalType::kDateTime;
     case SqlType::kDuration: return EvalType::kDuration;
+    case SqlType::kJson: return EvalType::kJson;
+    case SqlType::kVector: return EvalType::kVector;
     default: return std::nullopt;
   }
 }
@@ -50,6 +54,8 @@ Result<FieldType> TypeOfProto(const Proto& proto, int length, int collation) {
       .eval_type = *eval_type,
       .is_unsigned = (flags & kUnsignedFlag) != 0,
       .is_not_null = (flags & kNotNullFlag) != 0,
+      .is_boolean = (flags & kIsBooleanFlag) != 0,
+      .parses_to_json = (flags & kParseToJsonFlag) != 0,
       .length = std::max(length, FieldType::kUnspecified),
       .scale = is_temporal ? std::clamp(proto.decimal(), 0, kMaxFsp)
                            : std::clamp(proto.decimal(), FieldType::kUnspecified, kMaxFieldScale),
@@ -83,7 +89,8 @@ Result<FieldType> FieldType::Of(const tipb::ColumnInfo& column) {
 
 FieldType FieldType::Of(EvalType eval_type) {
   constexpr std::array kWidest = {SqlType::kBigInt,    SqlType::kDouble,   SqlType::kDecimal,
-                                  SqlType::kVarString, SqlType::kDateTime, SqlType::kDuration};
+                                  SqlType::kVarString, SqlType::kDateTime, SqlType::kDuration,
+                                  SqlType::kJson,      SqlType::kVector};
   const bool is_temporal = eval_type == EvalType::kDateTime || eval_type == EvalType::kDuration;
   return {.sql = kWidest[static_cast<std::size_t>(eval_type)],
           .eval_type = eval_type,

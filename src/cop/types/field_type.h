@@ -18,7 +18,22 @@ namespace rutile::cop {
 
 // How values are represented in memory and evaluated. Each SQL type maps to one EvalType. The order
 // matches the alternatives of Column's variant.
-enum class EvalType : std::uint8_t { kInt, kReal, kDecimal, kString, kDateTime, kDuration };
+enum class EvalType : std::uint8_t {
+  kInt,
+  kReal,
+  kDecimal,
+  kString,
+  kDateTime,
+  kDuration,
+  kJson,
+  kVector
+};
+
+// Returns whether values of this type view bytes that are stored elsewhere. See ByteView.
+constexpr bool IsByteView(EvalType eval_type) {
+  return eval_type == EvalType::kString || eval_type == EvalType::kJson ||
+         eval_type == EvalType::kVector;
+}
 
 // MySQL's type codes. Only the types that need special handling within their EvalType are named.
 enum class SqlType : std::uint8_t {
@@ -53,6 +68,10 @@ struct FieldType {
   EvalType eval_type = EvalType::kInt;
   bool is_unsigned = false;
   bool is_not_null = false;
+  // These two flags decide what a cast to JSON makes of a value: true or false of an integer, and
+  // a parsed document of a string. The first is set on the argument, the second on the result.
+  bool is_boolean = false;
+  bool parses_to_json = false;
   bool is_binary = false;     // For a string, `length` then counts bytes.
   int length = kUnspecified;  // In digits, characters or bits.
   int scale = kUnspecified;   // The fractional digits of a number or of the seconds.
@@ -71,12 +90,8 @@ struct FieldType {
   bool is_hybrid() const {
     return sql == SqlType::kEnum || sql == SqlType::kSet || sql == SqlType::kBit;
   }
-  // Returns whether values are only passed through as bytes, and never interpreted.
-  bool is_opaque() const { return sql == SqlType::kJson || sql == SqlType::kVector; }
   // Returns whether the coprocessor can compare values of this type.
-  bool has_order() const {
-    return eval_type != EvalType::kString || (!is_opaque() && collation.is_supported());
-  }
+  bool has_order() const { return eval_type != EvalType::kString || collation.is_supported(); }
   // Returns the string form of a hybrid type's numeric value.
   std::string HybridToString(std::uint64_t number) const;
   // Returns an upper bound of the size of HybridToString(), or zero if the type is not a hybrid.

@@ -313,8 +313,12 @@ int CastSignature(EvalType from, EvalType to) {
   // protocol numbers strings before decimals.
   constexpr std::array kFirst = {tipb::CastIntAsInt,     tipb::CastRealAsInt,
                                  tipb::CastDecimalAsInt, tipb::CastStringAsInt,
-                                 tipb::CastTimeAsInt,    tipb::CastDurationAsInt};
-  constexpr std::array kTargetOffset = {0, 1, 3, 2, 4, 5};
+                                 tipb::CastTimeAsInt,    tipb::CastDurationAsInt,
+                                 tipb::CastJsonAsInt,    tipb::CastVectorFloat32AsInt};
+  constexpr std::array kTargetOffset = {0, 1, 3, 2, 4, 5, 6, 7};
+  if (to == EvalType::kVector && from != to) {
+    return from == EvalType::kString ? tipb::CastStringAsVectorFloat32 : tipb::Unspecified;
+  }
   return kFirst[static_cast<std::size_t>(from)] + kTargetOffset[static_cast<std::size_t>(to)];
 }
 

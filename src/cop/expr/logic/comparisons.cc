@@ -136,14 +136,21 @@ class In final : public Predicate<T> {
 }  // namespace
 
 void AddComparisons(Signatures* all) {
-  all->AddForAllEvalTypes<Relation<true, false, false>::Of>(tipb::LTInt, "lt");
-  all->AddForAllEvalTypes<Relation<true, true, false>::Of>(tipb::LEInt, "le");
-  all->AddForAllEvalTypes<Relation<false, false, true>::Of>(tipb::GTInt, "gt");
-  all->AddForAllEvalTypes<Relation<false, true, true>::Of>(tipb::GEInt, "ge");
-  all->AddForAllEvalTypes<Relation<false, true, false>::Of>(tipb::EQInt, "eq");
-  all->AddForAllEvalTypes<Relation<true, false, true>::Of>(tipb::NEInt, "ne");
-  all->AddForAllEvalTypes<NullSafeEqual>(tipb::NullEQInt, "nulleq");
-  all->AddForAllEvalTypes<In>(tipb::InInt, "in");
+  all->AddForAllEvalTypes<Relation<true, false, false>::Of>(tipb::LTInt, tipb::LTJson,
+                                                            tipb::LTVectorFloat32, "lt");
+  all->AddForAllEvalTypes<Relation<true, true, false>::Of>(tipb::LEInt, tipb::LEJson,
+                                                           tipb::LEVectorFloat32, "le");
+  all->AddForAllEvalTypes<Relation<false, false, true>::Of>(tipb::GTInt, tipb::GTJson,
+                                                            tipb::GTVectorFloat32, "gt");
+  all->AddForAllEvalTypes<Relation<false, true, true>::Of>(tipb::GEInt, tipb::GEJson,
+                                                           tipb::GEVectorFloat32, "ge");
+  all->AddForAllEvalTypes<Relation<false, true, false>::Of>(tipb::EQInt, tipb::EQJson,
+                                                            tipb::EQVectorFloat32, "eq");
+  all->AddForAllEvalTypes<Relation<true, false, true>::Of>(tipb::NEInt, tipb::NEJson,
+                                                           tipb::NEVectorFloat32, "ne");
+  all->AddForAllEvalTypes<NullSafeEqual>(tipb::NullEQInt, tipb::NullEQJson,
+                                         tipb::NullEQVectorFloat32, "nulleq");
+  all->AddForAllEvalTypes<In>(tipb::InInt, tipb::InJson, std::nullopt, "in");
 }
 
 }  // namespace rutile::cop

@@ -94,10 +94,13 @@ class Coalesce final : public IfNull<T> {
 }  // namespace
 
 void AddControl(Signatures* all) {
-  all->AddForAllEvalTypes<Case>(tipb::IfInt, "if");
-  all->AddForAllEvalTypes<Case>(tipb::CaseWhenInt, "case");
-  all->AddForAllEvalTypes<IfNull>(tipb::IfNullInt, "ifnull");
-  all->AddForAllEvalTypes<Coalesce>(tipb::CoalesceInt, "coalesce");
+  all->AddForAllEvalTypes<Case>(tipb::IfInt, tipb::IfJson, tipb::IfVectorFloat32, "if");
+  all->AddForAllEvalTypes<Case>(tipb::CaseWhenInt, tipb::CaseWhenJson, tipb::CaseWhenVectorFloat32,
+                                "case");
+  all->AddForAllEvalTypes<IfNull>(tipb::IfNullInt, tipb::IfNullJson, tipb::IfNullVectorFloat32,
+                                  "ifnull");
+  all->AddForAllEvalTypes<Coalesce>(tipb::CoalesceInt, tipb::CoalesceJson,
+                                    tipb::CoalesceVectorFloat32, "coalesce");
 }
 
 }  // namespace rutile::cop
