@@ -7,6 +7,7 @@
 #include <string_view>
 #include <vector>
 
+#include "base/random.h"
 #include "base/status.h"
 #include "cop/memory_budget.h"
 #include "cop/types/column.h"
@@ -47,6 +48,8 @@ struct Resources {
   // A step usually takes a millisecond. One that takes longer than this fails the query, since it
   // blocks all other queries of its thread.
   Duration max_step_time = Seconds(20);
+  // Seeds the random numbers of functions such as UUID. No two queries should have the same.
+  std::uint64_t seed = 0;
 };
 
 // The evaluation state that all executors and expressions of one request share, like TiKV's
@@ -62,7 +65,8 @@ class Context {
       : session_(std::move(session)),
         resources_(resources),
         arena_(resources.memory),
-        reserved_(resources.memory) {}
+        reserved_(resources.memory),
+        random_(resources.seed) {}
 
   const Session& session() const { return session_; }
   // Returns the arena for the strings of the current batch.
@@ -72,6 +76,7 @@ class Context {
 
   // Returns the node's wall clock time, in milliseconds since the Unix epoch.
   std::uint64_t WallMillis() const { return resources_.clock.WallMillis(); }
+  Random& random() { return random_; }
 
   // A reservation that the budget rejects fails the request.
   MemoryBudget& memory() const { return resources_.memory; }
@@ -116,6 +121,7 @@ class Context {
   const Resources resources_;
   Arena arena_;
   Reservation reserved_;
+  SeededRandom random_;
   Instant deadline_ = {};
   std::size_t unchecked_bytes_ = 0;  // The bytes processed since the clock was last read.
   std::optional<SqlError> error_;

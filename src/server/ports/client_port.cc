@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "client/routing/region_admin_client.h"
+#include "env/posix/posix_clock.h"
 #include "recovery/service.h"
 #include "rpc/admin/access_calls.h"
 #include "rpc/admin/backup_calls.h"
@@ -50,7 +51,7 @@ void ClientPort::CreateTikvServices(const ServerOptions& options, rpc::Methods* 
   txn_ = std::make_unique<rpc::TxnService>(node.txn(), served);
   txn_->Register(methods);
   store_ = std::make_unique<rpc::StoreService>(node.store(), node.txn(), served, split,
-                                               options.query_memory_bytes);
+                                               options.query_memory_bytes, posix::RandomSeed());
   store_->Register(methods);
   batch_ = std::make_unique<rpc::BatchService>(*raw_, *txn_, *store_, rpc::BatchLimits(),
                                                &deps_.telemetry.slow_requests(),

@@ -11,6 +11,7 @@
 #include <variant>
 #include <vector>
 
+#include "base/random.h"
 #include "codec/memcomparable.h"
 #include "cop/query.h"
 #include "kv/txn/txn_scheduler.h"
@@ -72,8 +73,9 @@ std::size_t LockBytes(const mvcc::Lock& lock) {
 // whether the query is done, and the result is left in the task. Calls do not overlap.
 class RegionQuery {
  public:
-  RegionQuery(cop::Request request, const Clock& clock, std::shared_ptr<QueryTask> task)
-      : request_(std::move(request)), clock_(clock), task_(std::move(task)) {}
+  RegionQuery(cop::Request request, const Clock& clock, std::uint64_t seed,
+              std::shared_ptr<QueryTask> task)
+      : request_(std::move(request)), clock_(clock), seed_(seed), task_(std::move(task)) {}
 
   Result<bool> operator()(const store::ReadView& data, const mvcc::View& view,
                           const mvcc::LockMap& locks) {
@@ -90,11 +92,12 @@ class RegionQuery {
                     const mvcc::LockMap& locks) {
     if (query_ == nullptr) {
       RUTILE_RETURN_IF_ERROR(CheckWithin(data.region));
-      const cop::Source source{.snapshot = data.snapshot,
-                               .view = view,
-                               .locks = locks,
-                               .within = store::BoundsOf(data.region),
-                               .resources = {.memory = task_->budget, .clock = clock_}};
+      const cop::Source source{
+          .snapshot = data.snapshot,
+          .view = view,
+          .locks = locks,
+          .within = store::BoundsOf(data.region),
+          .resources = {.memory = task_->budget, .clock = clock_, .seed = seed_}};
       RUTILE_ASSIGN_OR_RETURN(query_, cop::Query::Prepare(request_, source));
     }
     kv::SampleTxnKey(data, request_.ranges.front().lower);
@@ -125,6 +128,7 @@ class RegionQuery {
 
   cop::Request request_;
   const Clock& clock_;
+  std::uint64_t seed_;
   std::shared_ptr<QueryTask> task_;
   std::unique_ptr<cop::Query> query_;
 };
@@ -202,7 +206,7 @@ class MultiRegionQuery : public std::enable_shared_from_this<MultiRegionQuery> {
     if (header.time_limit == Duration()) header.time_limit = kDefaultQueryTimeout;
     const KeyRange span = SpanOf(request.ranges);
     deps_.txn.Walk(
-        header, span, view, RegionQuery(std::move(request), deps_.clock, task),
+        header, span, view, RegionQuery(std::move(request), deps_.clock, seeds_.Next(), task),
         [self = shared_from_this(), task, response](const kv::TxnReply<kv::Walked>& reply) {
           FillQueryResponse(reply, *task, response);
           self->OnTaskDone();
@@ -215,6 +219,7 @@ class MultiRegionQuery : public std::enable_shared_from_this<MultiRegionQuery> {
   }
 
   const CoprocessorDeps deps_;
+  SeededRandom seeds_{deps_.seed};
   // A finished task keeps its memory until the whole response is handed over.
   std::vector<std::shared_ptr<QueryTask>> tasks_;
   std::atomic<int> tasks_left_;

@@ -18,6 +18,8 @@ struct CoprocessorDeps {
   const Clock& clock;
   // All queries of the node reserve their memory here, until their responses are handed over.
   std::shared_ptr<MemoryQuota> memory;
+  // Seeds the random numbers of the request's queries. It differs from request to request.
+  std::uint64_t seed = 0;
 };
 
 // Runs a coprocessor request as a transactional read of its region, and of the region of each

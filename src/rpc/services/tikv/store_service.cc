@@ -128,9 +128,12 @@ void StoreService::GetHealthFeedback(const kvrpcpb::GetHealthFeedbackRequest& /*
 
 void StoreService::Coprocessor(const coprocessor::Request& request, coprocessor::Response* response,
                                Finished done) {
-  HandleCoprocessorRequest(
-      {.txn = txn_, .config = config_, .clock = store_.clock(), .memory = query_memory_}, request,
-      response, std::move(done));
+  HandleCoprocessorRequest({.txn = txn_,
+                            .config = config_,
+                            .clock = store_.clock(),
+                            .memory = query_memory_,
+                            .seed = next_query_seed_++},
+                           request, response, std::move(done));
 }
 
 void StoreService::Register(Methods* methods) {
