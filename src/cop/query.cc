@@ -116,7 +116,7 @@ Result<Response> Query::Finish() {
   // A lock beyond the last needed row does not affect the result.
   const bool wants_more = handler_->wanted_rows() > 0;
   if (reader_.lock() && wants_more) return Response{.lock = reader_.lock()};
-  Response response{.processed_keys = reader_.pairs()};
+  Response response{.processed_keys = reader_.stats().keys};
   if (wants_more && !reader_.is_done()) {
     response.page = handler_->is_descending()
                         ? KeyRange{.lower = reader_.last_key(), .upper = total_range_.upper}

@@ -27,7 +27,7 @@ Result<std::optional<Version>> BackwardScanner::FindVersion(std::string_view loc
     RUTILE_ASSIGN_OR_RETURN(Write write, DecodeWrite(writes().value()));
     if (IsVersion(write)) newest = Version{.commit_ts = *commit_ts, .write = std::move(write)};
     seen = *commit_ts;
-    writes().Prev();
+    PrevRecord();
   }
   // If the iterator failed, a newer version may have been missed.
   if (!writes().Valid()) RUTILE_RETURN_IF_ERROR(writes().status());
@@ -44,7 +44,7 @@ Result<std::optional<Version>> BackwardScanner::FindFromNewest(std::string_view 
     if (IsVersion(write)) {
       return std::optional(Version{.commit_ts = *commit_ts, .write = std::move(write)});
     }
-    writes().Next();
+    NextRecord();
   }
   // The loop returns at the record at `seen`, so it gets here only if reading failed.
   RUTILE_RETURN_IF_ERROR(writes().status());
@@ -57,7 +57,7 @@ void BackwardScanner::SkipVersions(std::string_view lock_key) {
       writes().SeekBefore(lock_key);
       return;
     }
-    writes().Prev();
+    PrevRecord();
   }
 }
 

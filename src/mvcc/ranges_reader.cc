@@ -23,12 +23,19 @@ Status RangesReader::Read(std::size_t max_pairs, PairSink& sink, std::size_t max
                             range().is_point ? ReadPoint(sink) : Scan(max_pairs, sink));
     max_pairs -= used;
   }
+  stats_.bytes += batch_bytes_;
   return {};
+}
+
+ReadStats RangesReader::stats() const {
+  ReadStats stats = stats_;
+  stats.versions += point_reader_.stats().versions + (scanner_ ? scanner_->versions() : 0);
+  return stats;
 }
 
 void RangesReader::Emit(const std::string& key, const std::string& value, Timestamp commit_ts,
                         PairSink& sink) {
-  ++pairs_;
+  ++stats_.keys;
   batch_bytes_ += key.size() + value.size();
   largest_pair_bytes_ = std::max(largest_pair_bytes_, key.size() + value.size());
   last_key_ = key;
@@ -61,7 +68,7 @@ Result<std::size_t> RangesReader::Scan(std::size_t max_pairs, PairSink& sink) {
     }
   }
   const Scanner::PlainScanResult plain = scanner_->ScanPlainPairs(max_pairs, sink);
-  pairs_ += plain.pairs;
+  stats_.keys += plain.pairs;
   batch_bytes_ += plain.bytes;
   if (plain.pairs > 0) last_key_ = plain.last_key;
   if (plain.pairs == max_pairs) return max_pairs;
@@ -69,6 +76,7 @@ Result<std::size_t> RangesReader::Scan(std::size_t max_pairs, PairSink& sink) {
   RUTILE_ASSIGN_OR_RETURN(std::optional<Scanner::Item> item, scanner_->Next());
   if (!item) {
     if (!scanner_->has_paused()) {
+      stats_.versions += scanner_->versions();
       scanner_ = nullptr;
       ++finished_ranges_;
     }

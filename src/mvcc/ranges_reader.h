@@ -40,8 +40,8 @@ class RangesReader {
   Status Read(std::size_t max_pairs, PairSink& sink, std::size_t max_bytes = std::size_t{1} << 20);
   // Returns the total size of the pairs from the last Read().
   std::size_t batch_bytes() const { return batch_bytes_; }
-  // Returns the number of pairs from all calls of Read().
-  std::size_t pairs() const { return pairs_; }
+  // Returns the work of all calls of Read().
+  ReadStats stats() const;
   // Returns the size of the largest pair so far. Pairs with short values may not count.
   std::size_t largest_pair_bytes() const { return largest_pair_bytes_; }
   // Returns the key of the most recent pair, which may be from an earlier Read().
@@ -60,7 +60,7 @@ class RangesReader {
   const engine::Snapshot& snapshot_;
   const Options options_;
   std::size_t finished_ranges_ = 0;
-  std::size_t pairs_ = 0;
+  ReadStats stats_;  // It lacks the versions of `point_reader_` and `scanner_`.
   std::size_t batch_bytes_ = 0;
   std::size_t largest_pair_bytes_ = 0;
   std::string last_key_;

@@ -37,15 +37,21 @@ Result<ReadResult> Reader::Get(std::string_view key, const View& view) {
     }
     RUTILE_ASSIGN_OR_RETURN(std::optional<std::string> value, LoadValue(key, *lock));
     if (!value) return ReadResult(std::optional<FoundValue>());
-    return ReadResult(std::optional(FoundValue{.value = *std::move(value)}));
+    ++stats_.versions;
+    return Found(key, {.value = *std::move(value)});
   }
   RUTILE_ASSIGN_OR_RETURN(const std::optional<Version> version, NewestVersion(key, view.at));
   if (!version || version->write.kind == Write::Kind::kDelete) {
     return ReadResult(std::optional<FoundValue>());
   }
   RUTILE_ASSIGN_OR_RETURN(std::string value, LoadValue(key, version->write));
-  return ReadResult(
-      std::optional(FoundValue{.value = std::move(value), .commit_ts = version->commit_ts}));
+  return Found(key, {.value = std::move(value), .commit_ts = version->commit_ts});
+}
+
+ReadResult Reader::Found(std::string_view key, FoundValue found) {
+  ++stats_.keys;
+  stats_.bytes += key.size() + found.value.size();
+  return std::optional(std::move(found));
 }
 
 Result<std::optional<Lock>> Reader::LoadLock(std::string_view key) {
@@ -68,13 +74,14 @@ Result<std::optional<Version>> Reader::NewestRecord(std::string_view key, Timest
   return CurrentRecord(lock_key);
 }
 
-Result<std::optional<Version>> Reader::CurrentRecord(std::string_view lock_key) const {
+Result<std::optional<Version>> Reader::CurrentRecord(std::string_view lock_key) {
   if (!writes_->Valid()) {
     RUTILE_RETURN_IF_ERROR(writes_->status());
     return std::optional<Version>();
   }
   const std::optional<VersionKeyParts> parts = SplitVersionKey(writes_->key());
   if (!parts || parts->lock_key != lock_key) return std::optional<Version>();
+  ++stats_.versions;
   RUTILE_ASSIGN_OR_RETURN(Write write, DecodeWrite(writes_->value()));
   return std::optional(Version{.commit_ts = parts->timestamp, .write = std::move(write)});
 }

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <cstddef>
 #include <functional>
 #include <map>
 #include <memory>
@@ -63,6 +64,20 @@ struct FoundValue {
 // Holds the value, nullopt if the key does not exist, or the lock that blocks the read.
 using ReadResult = std::variant<std::optional<FoundValue>, KeyIsLocked>;
 
+// The work of a read, which TiDB reports as processed keys and total keys.
+struct ReadStats {
+  std::size_t keys = 0;      // The visible key-value pairs that were returned.
+  std::size_t bytes = 0;     // The size of those pairs.
+  std::size_t versions = 0;  // The records that were examined, visible or not.
+
+  ReadStats& operator+=(const ReadStats& other) {
+    keys += other.keys;
+    bytes += other.bytes;
+    versions += other.versions;
+    return *this;
+  }
+};
+
 // Returns kNotFound if `at` is below `safe_point`, where GC may have removed versions.
 Status CheckSafePoint(Timestamp at, Timestamp safe_point);
 
@@ -85,6 +100,8 @@ class Reader {
   const LockMap& in_memory() const { return in_memory_; }
   // Returns whether any call of LoadLock() has found a lock in the snapshot, as opposed to memory.
   bool found_stored_lock() const { return found_stored_lock_; }
+  // Returns the work of all calls so far. Only Get() counts keys and bytes.
+  const ReadStats& stats() const { return stats_; }
 
   // Reads the value that is visible in `view`, with its commit_ts.
   Result<ReadResult> Get(std::string_view key, const View& view);
@@ -105,13 +122,16 @@ class Reader {
 
  private:
   // Returns the record under the cursor, or nullopt if the cursor is not on this key.
-  Result<std::optional<Version>> CurrentRecord(std::string_view lock_key) const;
+  Result<std::optional<Version>> CurrentRecord(std::string_view lock_key);
+  // Counts a pair that Get() returns.
+  ReadResult Found(std::string_view key, FoundValue found);
   Result<std::string> LoadLongValue(std::string_view key, Timestamp start_ts);
 
   const engine::Snapshot& snapshot_;
   const Timestamp safe_point_;
   const LockMap in_memory_;
   bool found_stored_lock_ = false;
+  ReadStats stats_;
   std::unique_ptr<engine::Cursor> writes_;  // Created on first use.
 };
 

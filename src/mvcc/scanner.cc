@@ -90,11 +90,12 @@ Scanner::PlainScanResult Scanner::ScanPlainPairs(std::size_t max_pairs, PairSink
     const std::optional<std::string_view> value = ShortValueOf(writes_->value());
     std::string_view encoded = codec::UserKey(parts->lock_key);
     if (!value || !codec::DecodeMemcomparable(&encoded, &user_key_) || !encoded.empty()) break;
-    sink.Consume(user_key_, options_.key_only ? std::string_view() : *value, parts->timestamp);
+    const std::string_view returned = options_.key_only ? std::string_view() : *value;
+    sink.Consume(user_key_, returned, parts->timestamp);
     ++scanned.pairs;
-    scanned.bytes += user_key_.size() + value->size();
+    scanned.bytes += user_key_.size() + returned.size();
     lock_key_ = parts->lock_key;
-    writes_->Next();
+    NextRecord();
   }
   scanned.last_key = user_key_;
   return scanned;
@@ -135,6 +136,7 @@ Result<std::optional<Lock>> Scanner::ConsumeLock(std::string_view lock_key) {
 Result<std::optional<Scanner::Item>> Scanner::ReadPairFromLock(std::string_view lock_key,
                                                                Lock lock) {
   if (lock.kind != Lock::Kind::kPut || !IsSampled()) return std::optional<Item>();
+  ++versions_;
   Pair pair;
   RUTILE_ASSIGN_OR_RETURN(pair.key, UserKeyOf(lock_key));
   if (!options_.key_only) {
@@ -169,7 +171,7 @@ Result<std::optional<Version>> ForwardScanner::FindVersion(std::string_view lock
     if (write.kind == Write::Kind::kPut || write.kind == Write::Kind::kDelete) {
       return std::optional(Version{.commit_ts = *commit_ts, .write = std::move(write)});
     }
-    writes().Next();
+    NextRecord();
   }
   return std::optional<Version>();
 }
@@ -177,7 +179,7 @@ Result<std::optional<Version>> ForwardScanner::FindVersion(std::string_view lock
 void ForwardScanner::SkipVersions(std::string_view lock_key) {
   for (int steps = 0; CurrentCommitTs(lock_key); ++steps) {
     if (steps == kStepsBeforeSeek) return writes().Seek(EndOfVersions(lock_key));
-    writes().Next();
+    NextRecord();
   }
 }
 
@@ -186,7 +188,7 @@ void ForwardScanner::AdvanceIntoView(std::string_view lock_key) {
     const std::optional<Timestamp> commit_ts = CurrentCommitTs(lock_key);
     if (!commit_ts || *commit_ts <= view().at) return;
     if (steps == kStepsBeforeSeek) return writes().Seek(VersionOfLockKey(lock_key, view().at));
-    writes().Next();
+    NextRecord();
   }
 }
 

@@ -72,6 +72,8 @@ class Scanner {
     has_paused_ = false;
   }
   bool has_paused() const { return has_paused_; }
+  // Returns how many records it has examined. Those that it has skipped with a seek do not count.
+  std::size_t versions() const { return versions_; }
 
  protected:
   using Direction = ValueCursor::Direction;
@@ -80,6 +82,15 @@ class Scanner {
 
   const View& view() const { return options_.view; }
   engine::Iterator& writes() { return *writes_; }
+  // These move writes() by one record, and count the one that it leaves.
+  void NextRecord() {
+    ++versions_;
+    writes_->Next();
+  }
+  void PrevRecord() {
+    ++versions_;
+    writes_->Prev();
+  }
   // Returns the timestamp of the record under writes(), or nullopt if it is not on this key.
   std::optional<Timestamp> CurrentCommitTs(std::string_view lock_key) const;
 
@@ -114,6 +125,7 @@ class Scanner {
   bool has_sampled_ = false;
   std::size_t key_budget_ = SIZE_MAX;
   bool has_paused_ = false;
+  std::size_t versions_ = 0;
 };
 
 // Scans from the lower bound up.

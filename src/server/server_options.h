@@ -58,7 +58,7 @@ struct ServerOptions {
   std::uint64_t cluster_version = placement::cluster_version::kNewest;
   std::size_t cpus = 1;  // The number of CPUs that the thread pools are sized for.
   LogLevel log_level = LogLevel::kInfo;
-  Duration slow_request = {};  // The slow log threshold. Zero turns the timing off.
+  Duration slow_request = {};  // The slow log threshold. Zero turns the log off.
   rpc::AccessControl access_control = rpc::AccessControl::kOff;
   // These three are paths, and are empty if unused.
   std::string secret_file = {};

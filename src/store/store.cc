@@ -241,7 +241,10 @@ void Store::WritePayload(const RequestHeader& header, std::string payload, Write
   const std::shared_ptr<Replica> replica = registry_->Find(header.region);
   if (replica == nullptr) return done(RegionError(RegionNotFound{header.region}));
   registry_->CountRequest(*replica);
-  if (header.trace) header.trace->Enter(RequestTrace::Stage::kQueue, deps_.clock.Now());
+  if (header.trace) {
+    header.trace->Enter(RequestTrace::Stage::kQueue, deps_.clock.Now());
+    header.trace->Add(RequestTrace::Counter::kBytesProposed, payload.size());
+  }
   const AbortOnException guard("handing a write to the Raft log");
   replica->Write({.payload = std::move(payload),
                   .epoch = header.epoch,
@@ -316,6 +319,12 @@ void Store::OnConsistencyCheckFailed(RegionId region, PeerId peer, Index at) {
 
 std::optional<LeaseState> Store::GetLeaseState(RegionId region) const {
   return registry_->GetLeaseState(region);
+}
+
+std::optional<LeaseState> Store::SeekRegion(std::string_view key) const {
+  RegionId region;
+  registry_->WithRanges([&](const RegionMap& ranges) { region = ranges.Seek(key); });
+  return region == RegionId() ? std::nullopt : registry_->GetLeaseState(region);
 }
 
 std::vector<LeaseState> Store::ListLeaseStates(RegionId after, std::size_t limit) const {

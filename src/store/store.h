@@ -120,6 +120,9 @@ class Store final : private ReplicaHost {
   // Returns the state that the region's replica last published, or nothing if the region has no
   // replica here. It does not wait for the replica's executor.
   std::optional<LeaseState> GetLeaseState(RegionId region) const;
+  // Like GetLeaseState(), for the first region on this store that ends after `key`, which is
+  // encoded like a region boundary. The result is only a hint while regions split, merge or move.
+  std::optional<LeaseState> SeekRegion(std::string_view key) const;
   // Returns the states of up to `limit` replicas with region ids above `after`, in order. Listing
   // 100,000 takes about 20 ms.
   std::vector<LeaseState> ListLeaseStates(RegionId after = {}, std::size_t limit = SIZE_MAX) const;

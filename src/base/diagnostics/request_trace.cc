@@ -27,14 +27,16 @@ void RequestTrace::Enter(Stage stage, Instant now) {
 }
 
 std::string RequestTrace::Describe(Instant now) {
-  static constexpr std::array<const char*, kStages> kNames = {"work",  "keys",      "lease",
-                                                              "queue", "replicate", "apply"};
   Enter(Stage::kWork, now);
+  const std::pair<const char*, Duration> stages[] = {
+      {"work", spent(Stage::kWork)},           {"keys", spent(Stage::kLatch) + spent(Stage::kLock)},
+      {"lease", spent(Stage::kLease)},         {"queue", spent(Stage::kQueue)},
+      {"replicate", spent(Stage::kReplicate)}, {"apply", spent(Stage::kApply)}};
   std::string text;
-  for (std::size_t i = 0; i < kStages; ++i) {
-    const auto tenths = Duration(spent_[i].load(std::memory_order_relaxed)) / Microseconds(100);
+  for (const auto& [name, time] : stages) {
+    const auto tenths = time / Microseconds(100);
     if (tenths <= 0) continue;
-    text.append(text.empty() ? "" : ", ").append(kNames[i]).append(" ");
+    text.append(text.empty() ? "" : ", ").append(name).append(" ");
     text.append(std::to_string(tenths / 10)).append(".").append(std::to_string(tenths % 10));
     text.append(" ms");
   }

@@ -11,8 +11,8 @@
 
 namespace rutile {
 
-// Breaks down the latency of one request by stage. A request is in one stage at a time, and may
-// enter a stage more than once.
+// Breaks down the latency of one request by stage, and counts its work. A request is in one stage
+// at a time, and may enter a stage more than once.
 //
 // Thread-safe. If parts of a request run concurrently, the time per stage is approximate, but the
 // total is still correct.
@@ -20,11 +20,19 @@ class RequestTrace {
  public:
   enum class Stage : std::uint8_t {
     kWork,       // Validating and reading from the engine. This is the initial stage.
-    kKeys,       // Waiting for latches or locks that other requests hold on its keys.
+    kLatch,      // Waiting for latches that other requests hold on its keys.
+    kLock,       // Waiting for another transaction's lock.
     kLease,      // A read is waiting for a heartbeat round, for a leader or for apply.
     kQueue,      // A write is waiting for the region's executor or for a leader.
     kReplicate,  // A write is waiting until a quorum has it on disk.
     kApply,
+  };
+  // The counters of transactional requests.
+  enum class Counter : std::uint8_t {
+    kKeysRead,
+    kBytesRead,
+    kVersionsExamined,
+    kBytesProposed,
   };
 
   // Makes a trace the current one of this thread, while a handler decodes its request.
@@ -46,7 +54,17 @@ class RequestTrace {
   // Adds the elapsed time to the current stage and switches to `stage`.
   void Enter(Stage stage, Instant now);
   void SetRegion(RegionId region) { region_.store(region.value(), std::memory_order_relaxed); }
+  void Add(Counter counter, std::uint64_t amount) {
+    counts_[static_cast<std::size_t>(counter)].fetch_add(amount, std::memory_order_relaxed);
+  }
 
+  std::uint64_t count(Counter counter) const {
+    return counts_[static_cast<std::size_t>(counter)].load(std::memory_order_relaxed);
+  }
+  // Returns the time spent in `stage` up to the last call of Enter().
+  Duration spent(Stage stage) const {
+    return Duration(spent_[static_cast<std::size_t>(stage)].load(std::memory_order_relaxed));
+  }
   Instant begin() const { return begin_; }
   RegionId region() const { return RegionId(region_.load(std::memory_order_relaxed)); }
   // Lists the stages that took time up to `now`, as in "work 0.1 ms, replicate 312.4 ms".
@@ -54,12 +72,14 @@ class RequestTrace {
 
  private:
   static constexpr std::size_t kStages = static_cast<std::size_t>(Stage::kApply) + 1;
+  static constexpr std::size_t kCounters = static_cast<std::size_t>(Counter::kBytesProposed) + 1;
 
   const Instant begin_;
   std::atomic<Instant> entered_;  // When the current stage was entered.
   std::atomic<Stage> stage_ = Stage::kWork;
   std::atomic<std::uint64_t> region_ = 0;
   std::array<std::atomic<Duration::rep>, kStages> spent_ = {};
+  std::array<std::atomic<std::uint64_t>, kCounters> counts_ = {};
 };
 
 }  // namespace rutile

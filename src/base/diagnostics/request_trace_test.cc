@@ -10,7 +10,7 @@ using Stage = RequestTrace::Stage;
 TEST(RequestTrace, AddsUpTheTimeOfEachStage) {
   const Instant begin = Instant() + Seconds(5);
   RequestTrace trace(begin);
-  trace.Enter(Stage::kKeys, begin + Microseconds(200));
+  trace.Enter(Stage::kLatch, begin + Microseconds(200));
   trace.Enter(Stage::kWork, begin + Microseconds(40'200));
   trace.Enter(Stage::kQueue, begin + Microseconds(40'500));
   trace.Enter(Stage::kReplicate, begin + Microseconds(40'510));

@@ -76,6 +76,9 @@ class TxnKv {
             Walker walker, TxnDone<Walked> done) {
     reads_.Walk(header, range, std::move(view), std::move(walker), std::move(done));
   }
+  std::optional<store::LeaseState> SeekRegion(std::string_view key) const {
+    return reads_.SeekRegion(key);
+  }
   void ScanLocks(const store::RequestHeader& header, mvcc::LockScan scan,
                  TxnDone<std::vector<mvcc::KeyIsLocked>> done) {
     reads_.ScanLocks(header, std::move(scan), std::move(done));
@@ -160,6 +163,7 @@ class TxnKv {
 
   // --- Components.
 
+  const Clock& clock() const { return reads_.clock(); }
   const TxnScheduler& scheduler() const { return commands_.scheduler(); }
   TxnScheduler& scheduler() { return commands_.scheduler(); }
   const txn::ConcurrencyManager& concurrency() const { return concurrency_; }

@@ -126,11 +126,14 @@ void TxnReads::Get(const store::RequestHeader& header, std::string key, mvcc::Vi
       ReadIndexContextOf(header, view, [&] { return KeyRange{.lower = key, .upper = key + '\0'}; });
   Read<mvcc::ReadResult>(
       header, std::move(view), std::move(context), std::move(locks), std::move(done),
-      [key = std::move(key)](const store::ReadView& data, const mvcc::View& read_view,
-                             const Locks& memory_locks) -> Reply {
+      [key = std::move(key), trace = header.trace](const store::ReadView& data,
+                                                   const mvcc::View& read_view,
+                                                   const Locks& memory_locks) -> Reply {
         if (auto error = KeyOutside(data.region, key)) return *std::move(error);
         if (auto locked = FindLock(memory_locks, key)) return mvcc::ReadResult(*std::move(locked));
-        Result<mvcc::ReadResult> result = mvcc::Reader(data.snapshot).Get(key, read_view);
+        mvcc::Reader reader(data.snapshot);
+        Result<mvcc::ReadResult> result = reader.Get(key, read_view);
+        TraceReads(reader.stats(), trace.get());
         if (!result.ok()) return result.status();
         const auto* found = std::get_if<std::optional<mvcc::FoundValue>>(&result.value());
         if (found != nullptr && *found) data.time_slice->CountRecord((*found)->value.size());
@@ -153,12 +156,11 @@ void TxnReads::BatchGet(const store::RequestHeader& header, std::vector<std::str
   std::string context = ReadIndexContextOf(header, view, [&] { return RangeOf(keys); });
   Read<TxnItems>(
       header, std::move(view), std::move(context), std::move(locks), std::move(done),
-      [keys = std::move(keys), next = std::size_t{0}, items = TxnItems()](
+      [keys = std::move(keys), next = std::size_t{0}, items = TxnItems(), trace = header.trace](
           const store::ReadView& data, const mvcc::View& read_view,
           const Locks& memory_locks) mutable -> std::optional<Reply> {
         mvcc::Reader reader(data.snapshot);
-        for (; next < keys.size(); ++next) {
-          if (data.time_slice->IsExhausted()) return std::nullopt;
+        for (; next < keys.size() && !data.time_slice->IsExhausted(); ++next) {
           const std::string& key = keys[next];
           if (auto error = KeyOutside(data.region, key)) return *std::move(error);
           if (auto locked = FindLock(memory_locks, key)) {
@@ -181,6 +183,8 @@ void TxnReads::BatchGet(const store::RequestHeader& header, std::vector<std::str
               .key = key, .value = std::move(found->value), .commit_ts = found->commit_ts});
           CountItem(items.back(), *data.time_slice);
         }
+        TraceReads(reader.stats(), trace.get());
+        if (next < keys.size()) return std::nullopt;
         return std::move(items);
       });
 }
@@ -232,6 +236,10 @@ void TxnReads::Walk(const store::RequestHeader& header, const KeyRange& range, m
                  if (!is_done.value()) return std::nullopt;
                  return Walked{};
                });
+}
+
+std::optional<store::LeaseState> TxnReads::SeekRegion(std::string_view key) const {
+  return store_.SeekRegion(codec::EncodeMemcomparable(key));
 }
 
 void TxnReads::ScanLocks(const store::RequestHeader& header, mvcc::LockScan scan,

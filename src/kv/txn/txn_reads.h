@@ -56,6 +56,8 @@ class TxnReads {
   // Registers with the store to answer the read index requests of followers.
   TxnReads(const Deps& deps, const mvcc::InspectLimits& inspect_limits);
 
+  const Clock& clock() const { return store_.clock(); }
+
   // --- Snapshot reads.
 
   void Get(const store::RequestHeader& header, std::string key, mvcc::View view,
@@ -70,6 +72,9 @@ class TxnReads {
   // coprocessor does. It calls `walker` once per time slice until it returns true.
   void Walk(const store::RequestHeader& header, const KeyRange& range, mvcc::View view,
             Walker walker, TxnDone<Walked> done);
+  // Returns the first region on this store that ends after the user key `key`; see
+  // Store::SeekRegion().
+  std::optional<store::LeaseState> SeekRegion(std::string_view key) const;
 
   // --- Reads on the leader.
 

@@ -58,7 +58,7 @@ void TxnScheduler::Run(const store::RequestHeader& header, std::vector<std::stri
                   .finished = std::move(finished),
                   .flashback = flashback,
                   .deadline = DeadlineOf(header, store_.clock())};
-  if (header.trace) header.trace->Enter(RequestTrace::Stage::kKeys, store_.clock().Now());
+  if (header.trace) header.trace->Enter(RequestTrace::Stage::kLatch, store_.clock().Now());
   const std::optional<Admitted> admitted = Admit(command);
   if (!admitted) {
     return command.done(store::RegionError(store::ServerIsBusy{
@@ -170,6 +170,7 @@ void TxnScheduler::Evaluate(txn::CommandId id, const store::ReadView& view) {
   mvcc::Reader reader(snapshot, metadata.value().safe_point,
                       memory_locks_.Find(region, term, command.keys));
   Result<Plan> plan = command.action(reader);
+  TraceReads(reader.stats(), command.header.trace.get());
   if (!plan.ok())
     return Finish(id, store::MakeDamageRetryable(view.region, Completion(plan.status())));
   if (plan.value().changes.empty()) return Finish(id, Finished{});
@@ -255,7 +256,7 @@ void TxnScheduler::Finish(txn::CommandId id, Completion completion) {
   }
   if (const auto& trace = command.header.trace) {
     // A request that gets no response now is waiting for a lock.
-    trace->Enter(RequestTrace::Stage::kKeys, store_.clock().Now());
+    trace->Enter(RequestTrace::Stage::kLock, store_.clock().Now());
   }
   // Release the in-memory locks before the latches, because the next command may lock the same
   // keys.
@@ -274,6 +275,13 @@ void TxnScheduler::Finish(txn::CommandId id, Completion completion) {
 std::size_t TxnScheduler::waiting() const {
   MutexLock lock(mutex_);
   return latches_.waiting();
+}
+
+void TraceReads(const mvcc::ReadStats& stats, RequestTrace* trace) {
+  if (trace == nullptr) return;
+  trace->Add(RequestTrace::Counter::kKeysRead, stats.keys);
+  trace->Add(RequestTrace::Counter::kBytesRead, stats.bytes);
+  trace->Add(RequestTrace::Counter::kVersionsExamined, stats.versions);
 }
 
 void SampleTxnKey(const store::ReadView& view, const std::string& key) {

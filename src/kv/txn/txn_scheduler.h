@@ -163,5 +163,7 @@ std::optional<store::RegionError> KeyOutside(const store::Region& region, const 
 
 // Records a transactional user key for load sampling, in its encoded form.
 void SampleTxnKey(const store::ReadView& view, const std::string& key);
+// Adds `stats` to the counters of `trace`, which may be null.
+void TraceReads(const mvcc::ReadStats& stats, RequestTrace* trace);
 
 }  // namespace rutile::kv

@@ -9,7 +9,6 @@ SlowRequests::SlowRequests(Logger& logger, const Clock& clock)
                                        "Requests that took longer than slow-request-ms")) {}
 
 std::shared_ptr<RequestTrace> SlowRequests::Begin() const {
-  if (threshold_.get() == Duration()) return nullptr;
   return std::make_shared<RequestTrace>(clock_.Now());
 }
 

@@ -20,9 +20,9 @@ class SlowRequests {
   // `logger` and `clock` outlive this object.
   SlowRequests(Logger& logger, const Clock& clock);
 
-  // A threshold of zero disables timing.
+  // A threshold of zero disables the log and the count.
   void SetThreshold(Duration threshold) { threshold_ = threshold; }
-  // Starts the trace of a request. Returns null if timing is disabled.
+  // Starts the trace of a request, which also provides the execution details of its response.
   std::shared_ptr<RequestTrace> Begin() const;
   // Records that the request has been answered. `call` is its name in the log.
   void End(RequestTrace& trace, std::string_view call);

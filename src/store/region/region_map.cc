@@ -63,6 +63,11 @@ std::vector<RegionId> RegionMap::Overlapping(std::string_view start, std::string
   return regions;
 }
 
+RegionId RegionMap::Seek(std::string_view key) const {
+  const auto span = FirstEndingAfter(key);
+  return span == by_start_.end() ? RegionId() : span->second.region;
+}
+
 std::vector<Region> RegionMap::Gaps(std::string_view start, std::string_view end) const {
   std::vector<Region> gaps;
   std::string from(start);

@@ -41,6 +41,8 @@ class RegionMap {
 
   // Returns the regions that have a key in [start, end). An empty `end` means no upper bound.
   std::vector<RegionId> Overlapping(std::string_view start, std::string_view end) const;
+  // Returns the first region that ends after `key`, or zero if there is none.
+  RegionId Seek(std::string_view key) const;
   // Returns the parts of [start, end) that no region owns. Only their start and end keys are set.
   std::vector<Region> Gaps(std::string_view start, std::string_view end) const;
   // Returns the adjacent left neighbor of `region`, or zero if it has none on this store.
