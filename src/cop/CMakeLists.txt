@@ -29,13 +29,18 @@ rutile_library(cop
     exec/streaming_executors.cc
     exec/table_scan.cc
     exec/top_n.cc
+    expr/builder.cc
     expr/cast/casts.cc
+    expr/cast/number_text.cc
     expr/cast/time_casts.cc
-    expr/expression.cc
+    expr/implicit_casts.cc
     expr/logic/comparisons.cc
     expr/logic/control.cc
     expr/logic/logic.cc
+    expr/node_factory.cc
     expr/numeric/arithmetic.cc
+    expr/numeric/go_math.cc
+    expr/numeric/math.cc
     expr/pushdown.cc
     expr/signatures.cc
     expr/string/strings.cc
@@ -51,6 +56,8 @@ rutile_library(cop
     types/vector.cc
   DEPS base codec env crypto engine mvcc proto
   LIBS ${CCTZ} ${FARMHASH} ${GMP} ${RE2} ICU::uc ICU::data ZLIB::ZLIB)
+# Fused multiply-adds would round reals differently from TiDB.
+target_compile_options(rutile_cop PRIVATE -ffp-contract=off)
 
 rutile_test(cop
   SOURCES

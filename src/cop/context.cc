@@ -4,6 +4,8 @@
 
 #include <utility>
 
+#include "cop/collation/utf8.h"
+
 namespace rutile::cop {
 namespace {
 
@@ -14,8 +16,8 @@ constexpr std::uint64_t kDividedByZeroAsWarning = 1U << 8;
 constexpr int kErTruncatedWrongValue = 1292;
 
 std::string InQuotes(std::string_view value) {
-  constexpr std::size_t kMaxShownBytes = 128;
-  return std::string("'").append(value.substr(0, kMaxShownBytes)).append("'");
+  constexpr std::size_t kMaxShownCharacters = 128;
+  return fmt::format("'{}'", FirstCharacters(value, kMaxShownCharacters));
 }
 
 }  // namespace
@@ -57,9 +59,9 @@ std::nullopt_t Context::HandleTruncation(SqlError error) {
   return std::nullopt;
 }
 
-void Context::HandleOverflow(std::string_view type, std::string_view value) {
+void Context::HandleOverflow(SqlError error, SqlError warning) {
   const bool warns = (session_.flags & kTruncateAsWarning) != 0;
-  HandleTruncation(warns ? SqlError::Truncated(type, value) : SqlError::OutOfRange(type, value));
+  HandleTruncation(std::move(warns ? warning : error));
 }
 
 std::nullopt_t Context::HandleDivisionByZero() {
@@ -72,8 +74,8 @@ std::nullopt_t Context::HandleDivisionByZero() {
 void Context::Warn(SqlError warning) {
   ++warning_count_;
   // This covers the warning here, in the response, and in the encoded response.
-  constexpr std::size_t kWarningBytes = 1024;
-  if (warnings_.size() < session_.max_warnings && Reserve(kWarningBytes)) {
+  const std::size_t bytes = 512 + 3 * warning.message.size();
+  if (warnings_.size() < session_.max_warnings && Reserve(bytes)) {
     warnings_.push_back(std::move(warning));
   }
 }

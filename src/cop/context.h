@@ -35,10 +35,11 @@ struct Session {
   int div_precision_increment = 4;
   std::size_t max_warnings = 64;
 
-  bool is_insert() const { return (flags & 1U << 3) != 0; }
+  // Returns whether a negative real becomes zero as an unsigned integer, as it does in INSERT and
+  // LOAD DATA. Otherwise it wraps around.
+  bool clamps_negative_to_unsigned() const { return (flags & (1U << 3 | 1U << 10)) != 0; }
   bool allows_zero_in_date() const { return (flags & 1U << 7) != 0; }
   bool forbids_zero_date() const { return (sql_mode & 1U << 24) != 0; }
-  bool no_unsigned_subtraction() const { return (sql_mode & 1U << 6) != 0; }
 };
 
 // The memory and time that a query may use. `memory` and `clock` must outlive the query.
@@ -103,7 +104,10 @@ class Context {
   std::nullopt_t HandleTruncation(SqlError error);
   // Like HandleTruncation(), for a value that is too large for `type`. As in TiDB, the error and
   // the warning have different codes.
-  void HandleOverflow(std::string_view type, std::string_view value);
+  void HandleOverflow(std::string_view type, std::string_view value) {
+    HandleOverflow(SqlError::OutOfRange(type, value), SqlError::Truncated(type, value));
+  }
+  void HandleOverflow(SqlError error, SqlError warning);
   // Reports a division by zero as an error or a warning, depending on the statement's flags.
   std::nullopt_t HandleDivisionByZero();
   void Warn(SqlError warning);

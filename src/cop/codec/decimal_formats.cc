@@ -140,7 +140,7 @@ void PutChunkDecimal(const Decimal& number, std::string* out) {
     values[layout.words - 1] *= kWordPowers[kWord - layout.digits[layout.words - 1]];
   }
   std::array<char, kChunkDecimalBytes> bytes = {
-      static_cast<char>(integer_digits), static_cast<char>(number.scale()),
+      static_cast<char>(integer_digits), static_cast<char>(number.nominal_scale()),
       static_cast<char>(number.result_scale()), static_cast<char>(number.is_negative())};
   std::memcpy(&bytes[4], values.data(), sizeof values);
   out->append(bytes.data(), bytes.size());

@@ -130,6 +130,11 @@ struct StoredValueOf<T> {
   using Type = OwnedValue<T>;
 };
 
+// Unlike ORDER BY, MIN and MAX compare the values of these types by their names.
+bool HasNamedValues(const FieldType& type) {
+  return type.sql == SqlType::kEnum || type.sql == SqlType::kSet;
+}
+
 // Implements MIN, MAX and FIRST, which all keep one input value for each group.
 template <class T>
 class ExtremumAggregate final : public Aggregate {
@@ -143,6 +148,7 @@ class ExtremumAggregate final : public Aggregate {
   void Add(const Column& values, Rows rows, Rows groups, std::size_t group_count) override {
     states_.resize(group_count);
     const std::vector<T>& in = values.values<T>();
+    [[maybe_unused]] const std::size_t name_bytes = argument().type().max_string_bytes();
     for (std::size_t i = 0; i < rows.size(); ++i) {
       State& state = states_[groups[i]];
       const bool is_first = !std::exchange(state.has_rows, true);
@@ -154,8 +160,9 @@ class ExtremumAggregate final : public Aggregate {
         if (state.value && !IsBetter(value, state.value->get())) continue;
         if (!strings_.Grow(BytesOf(value).size())) return;
         strings_.Shrink(old_bytes);
-      } else if (state.value && !IsBetter(value, *state.value)) {
-        continue;
+      } else if (state.value) {
+        if (name_bytes > 0 && !context_.CheckTimeAfter(name_bytes)) return;
+        if (!IsBetter(value, *state.value)) continue;
       }
       state.value.emplace(value);
     }
@@ -187,12 +194,12 @@ class ExtremumAggregate final : public Aggregate {
   std::partial_ordering CompareInputs(const T& a, const T& b) const {
     const FieldType& argument_type = argument().type();
     if constexpr (std::is_same_v<T, std::int64_t>) {
-      // Unlike ORDER BY, MIN and MAX compare an ENUM by its names.
       const auto name = [&argument_type](T number) {
         return argument_type.HybridToString(static_cast<std::uint64_t>(number));
       };
-      if (argument_type.sql == SqlType::kEnum)
+      if (a != b && HasNamedValues(argument_type)) {
         return argument_type.collation.Compare(name(a), name(b));
+      }
     }
     return CompareValues(a, b, argument_type);
   }
@@ -254,7 +261,7 @@ Result<AggregatePtr> BuildExtremum(const FieldType& type, const tipb::Expr& func
                           builder.BuildAs(function.children(0), type.eval_type));
   const FieldType& argument_type = built->type();
   if (function.tp() != tipb::First &&
-      (argument_type.eval_type == EvalType::kString || argument_type.sql == SqlType::kEnum)) {
+      (argument_type.eval_type == EvalType::kString || HasNamedValues(argument_type))) {
     RUTILE_RETURN_IF_ERROR(argument_type.collation.CheckSupported());
   }
   return DispatchOnEvalType(type.eval_type, [&]<class T>(const T&) {

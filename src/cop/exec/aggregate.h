@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "base/status.h"
-#include "cop/expr/expression.h"
+#include "cop/expr/builder.h"
 
 namespace rutile::cop {
 

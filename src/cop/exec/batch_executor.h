@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "base/status.h"
-#include "cop/expr/expression.h"
+#include "cop/expr/builder.h"
 #include "cop/types/column.h"
 #include "proto/tipb.pb.h"
 

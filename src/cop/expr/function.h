@@ -3,12 +3,14 @@
 #include <array>
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <tuple>
 #include <type_traits>
 #include <utility>
 #include <vector>
 
+#include "cop/context.h"
 #include "cop/expr/expression.h"
 
 namespace rutile::cop {
@@ -22,16 +24,33 @@ struct Call {
   bool is_in_union = false;
 };
 
+// What a function does with an argument, as far as that affects how the argument is built.
+enum class ArgumentRole : std::uint8_t {
+  kValue,
+  // The argument is tested for truth. It may have any type, and arrives as an integer.
+  kCondition,
+  // The argument is an alternative of IF, CASE or ELT. Where the result is wanted as a number, an
+  // ENUM or a SET among them contributes its number instead of its name.
+  kBranch,
+  // If the argument is a constant, the function reads it once and never evaluates it.
+  kListItem,
+};
+
 // The base of scalar functions, which compute their results into a column of their own. Each
 // derived class also provides:
 //
 //   using Value = ...;   the C++ type of the result
 //   static std::optional<EvalType> ArgumentType(std::size_t index, std::size_t count);
 //                        the type of an argument, or nullopt if `count` arguments are invalid
+//
+// It may also hide kUsesCollation and RoleOf() with its own.
 class Function : public Expression {
  public:
   // Whether it compares strings, using the collation of its own field type.
   static constexpr bool kUsesCollation = false;
+  static ArgumentRole RoleOf(std::size_t /*index*/, std::size_t /*count*/) {
+    return ArgumentRole::kValue;
+  }
 
   explicit Function(Call call)
       : Expression(std::move(call.type)),
@@ -67,6 +86,14 @@ class Function : public Expression {
   Column result_;
 };
 
+using FunctionMaker = ExpressionPtr (*)(Call call);
+
+// The FunctionMaker for `F`, which derives from Function.
+template <class F>
+ExpressionPtr MakeFunctionOf(Call call) {
+  return std::make_unique<F>(std::move(call));
+}
+
 // Vectorizes a kernel with a fixed number of arguments. The function is strict: its result is NULL
 // where an argument is NULL, and also where the kernel returns nullopt. The kernel has the form:
 //
@@ -75,7 +102,7 @@ template <auto kKernel>
 class Strict;
 
 template <class R, class... A, std::optional<R> (*kKernel)(const Function&, const A&...)>
-class Strict<kKernel> final : public Function {
+class Strict<kKernel> : public Function {
  public:
   using Value = R;
   static constexpr bool kUsesCollation = (0 + ... + int{std::is_same_v<A, StringRef>}) > 1;
@@ -109,5 +136,13 @@ class Strict<kKernel> final : public Function {
 using Int = std::int64_t;
 
 inline Int BoolToInt(bool holds) { return holds ? 1 : 0; }
+
+// Returns whether a value counts as true. A string must be converted to a number first.
+template <class T>
+bool IsTrue(const T& value) {
+  return value != T();
+}
+inline bool IsTrue(const Decimal& number) { return !number.is_zero(); }
+inline bool IsTrue(const Json& json) { return !json.IsZero(); }
 
 }  // namespace rutile::cop

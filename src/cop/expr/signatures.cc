@@ -1,5 +1,7 @@
 #include "cop/expr/signatures.h"
 
+#include <string>
+
 namespace rutile::cop {
 
 const Signatures& Signatures::Supported() {
@@ -10,6 +12,7 @@ const Signatures& Signatures::Supported() {
     AddComparisons(&all);
     AddControl(&all);
     AddLogic(&all);
+    AddMath(&all);
     AddStrings(&all);
     AddTimeCasts(&all);
     return all;
@@ -20,6 +23,16 @@ const Signatures& Signatures::Supported() {
 const Signature* Signatures::Find(int id) const {
   const auto found = all_.find(id);
   return found == all_.end() ? nullptr : &found->second;
+}
+
+Result<const Signature*> RequireSignature(int id) {
+  if (const Signature* signature = Signatures::Supported().Find(id)) return signature;
+  const std::string name =
+      tipb::ScalarFuncSig_IsValid(id) ? tipb::ScalarFuncSig_Name(id) : std::to_string(id);
+  return Status(Code::kUnimplemented,
+                "the function " + name +
+                    " is not supported by Rutile's coprocessor; have TiDB compute it by adding it "
+                    "to mysql.expr_pushdown_blacklist");
 }
 
 }  // namespace rutile::cop

@@ -2,11 +2,10 @@
 
 #include <cstddef>
 #include <map>
-#include <memory>
 #include <optional>
 #include <string_view>
-#include <utility>
 
+#include "base/status.h"
 #include "cop/expr/function.h"
 #include "proto/tipb_functions.pb.h"
 
@@ -14,12 +13,13 @@ namespace rutile::cop {
 
 // A scalar function signature (tipb::ScalarFuncSig): a SQL function for specific argument types.
 struct Signature {
-  std::string_view function;  // The function's name in TiDB's pushdown blacklist.
+  std::string_view function;  // TiDB's name of the SQL function, as EXPLAIN shows it.
   EvalType result;
   bool uses_collation;  // See Function::kUsesCollation.
   // Returns the type of an argument, or nullopt if the function does not take `count` arguments.
   std::optional<EvalType> (*argument)(std::size_t index, std::size_t count);
-  ExpressionPtr (*make)(Call call);
+  ArgumentRole (*role)(std::size_t index, std::size_t count);
+  FunctionMaker make;
 };
 
 // The registry of scalar functions, by signature id. It is immutable once built, and thread-safe.
@@ -39,9 +39,8 @@ class Signatures {
                                .result = EvalTypeOf<typename F::Value>(),
                                .uses_collation = F::kUsesCollation,
                                .argument = &F::ArgumentType,
-                               .make = [](Call call) -> ExpressionPtr {
-                                 return std::make_unique<F>(std::move(call));
-                               }});
+                               .role = &F::RoleOf,
+                               .make = &MakeFunctionOf<F>});
   }
   // Registers `F<T>` for every EvalType. REQUIRES: the ids up to kDuration are consecutive from
   // `int_signature`, in the order of EvalType, as they are for most functions. A function may lack
@@ -63,12 +62,16 @@ class Signatures {
   std::map<int, Signature> all_;
 };
 
+// Returns a supported signature, or kUnimplemented with its name.
+Result<const Signature*> RequireSignature(int id);
+
 // Each of these registers the functions of one file in the subdirectories.
 void AddArithmetic(Signatures* all);
 void AddCasts(Signatures* all);
 void AddComparisons(Signatures* all);
 void AddControl(Signatures* all);
 void AddLogic(Signatures* all);
+void AddMath(Signatures* all);
 void AddStrings(Signatures* all);
 void AddTimeCasts(Signatures* all);
 

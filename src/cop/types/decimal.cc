@@ -3,6 +3,7 @@
 #include <gmpxx.h>
 
 #include <algorithm>
+#include <cfloat>
 #include <charconv>
 #include <cstdlib>
 
@@ -153,6 +154,18 @@ Decimal Decimal::WithResultScale(int scale) const {
   return shown;
 }
 
+Decimal Decimal::WithNominalScale(int scale) const {
+  Decimal guarded = *this;
+  guarded.guard_digits_ = static_cast<std::uint8_t>(std::max(scale_ - scale, 0));
+  return guarded;
+}
+
+Decimal Decimal::AsOperand() const {
+  const int scale = WordsOf(nominal_scale()) * kWordDigits;
+  if (scale >= scale_) return *this;
+  return Truncated(scale).WithNominalScale(nominal_scale()).WithResultScale(result_scale_);
+}
+
 Decimal Decimal::operator-() const {
   Decimal negated = *this;
   negated.is_negative_ = !is_negative_ && !is_zero();
@@ -166,8 +179,9 @@ Decimal::Outcome Decimal::Add(const Decimal& a, const Decimal& b) {
   const std::optional<Int128> y = (b.scale_ == scale ? b : b.Truncated(scale)).TryToInt128();
   if (x && y && scale <= kMaxScale)
     return {.value = Decimal(*x + *y, scale).WithResultScale(shown)};
-  const Outcome sum = Fit(ToMpz(a, scale) + ToMpz(b, scale), scale);
-  return {.value = sum.value.WithResultScale(shown), .loss = sum.loss};
+  const Outcome sum = Fit(ToMpz(a.AsOperand(), scale) + ToMpz(b.AsOperand(), scale), scale);
+  const int nominal = std::max(a.nominal_scale(), b.nominal_scale());
+  return {.value = sum.value.WithNominalScale(nominal).WithResultScale(shown), .loss = sum.loss};
 }
 
 Decimal::Loss Decimal::AddInPlace(const Decimal& by) {
@@ -187,36 +201,44 @@ Decimal::Loss Decimal::AddInPlace(const Decimal& by) {
 Decimal::Outcome Decimal::Multiply(const Decimal& a, const Decimal& b) {
   const int shown = std::min(a.result_scale_ + b.result_scale_, kMaxScale);
   const int scale = a.scale_ + b.scale_;
+  // TiDB gets rid of a negative zero by replacing it, which also changes its scale.
+  if ((a.is_zero() || b.is_zero()) && a.is_negative_ != b.is_negative_) {
+    return {.value = Decimal(0, shown)};
+  }
   const std::optional<Int128> x = a.TryToInt128();
   const std::optional<Int128> y = b.TryToInt128();
   if (x && y && scale <= kMaxScale && FitsOneLimb(a) && FitsOneLimb(b) &&
       b.magnitude_[0] >> 62 == 0) {
     return {.value = Decimal(*x * *y, scale).WithResultScale(shown)};
   }
-  const Outcome product = Fit(ToMpz(a) * ToMpz(b), scale);
-  const int kept = std::min<int>(product.value.scale_, kMaxScale + 1);
-  return {.value = product.value.Truncated(kept).WithResultScale(shown), .loss = product.loss};
+  const Outcome product =
+      Fit(ToMpz(a.AsOperand(), a.scale_) * ToMpz(b.AsOperand(), b.scale_), scale);
+  return {.value = product.value.WithNominalScale(kMaxScale + 1).WithResultScale(shown),
+          .loss = product.loss};
 }
 
 Decimal::Outcome Decimal::Divide(const Decimal& a, const Decimal& b, int scale_increment) {
   const int shown = std::min(a.result_scale_ + scale_increment, kMaxScale);
-  if (a.is_zero()) return {.value = Decimal(0, shown)};
+  const Decimal dividend = a.AsOperand();
+  const Decimal divisor = b.AsOperand();
+  if (dividend.is_zero()) return {.value = Decimal(0, shown)};
   // As in MySQL, each operand's fraction is first padded to whole words.
-  const int words = std::max(WordsOf(a.scale_) + WordsOf(b.scale_),
-                             WordsOf(a.scale_ + b.scale_ + scale_increment));
+  const int words = std::max(WordsOf(dividend.scale_) + WordsOf(divisor.scale_),
+                             WordsOf(a.nominal_scale() + b.nominal_scale() + scale_increment));
   const int scale = words * kWordDigits;
-  const Outcome quotient = Fit(ToMpz(a, scale + b.scale_) / ToMpz(b), scale);
+  const Outcome quotient = Fit(ToMpz(dividend, scale + divisor.scale_) / ToMpz(divisor), scale);
   return {.value = quotient.value.WithResultScale(shown), .loss = quotient.loss};
 }
 
 Decimal Decimal::Remainder(const Decimal& a, const Decimal& b) {
   const int scale = std::max(a.scale_, b.scale_);
-  return Fit(ToMpz(a, scale) % ToMpz(b, scale), scale)
-      .value.WithResultScale(std::max(a.result_scale_, b.result_scale_));
+  return Fit(ToMpz(a.AsOperand(), scale) % ToMpz(b.AsOperand(), scale), scale)
+      .value.WithNominalScale(std::max(a.nominal_scale(), b.nominal_scale()))
+      .WithResultScale(std::max(a.result_scale_, b.result_scale_));
 }
 
 Decimal Decimal::Rescaled(int scale, bool rounds) const {
-  if (scale == scale_) return WithResultScale(scale);
+  if (scale == scale_) return WithNominalScale(scale).WithResultScale(scale);
   const auto shift = static_cast<std::size_t>(std::abs(scale - scale_));
   if (FitsOneLimb(*this) && shift < kLimbPowers.size() - 1 && scale <= kMaxScale) {
     const Int128 unit = kLimbPowers[shift];
@@ -240,7 +262,15 @@ Int128 Decimal::ToInteger() const {
 }
 
 double Decimal::ToDouble() const {
-  const std::string text = Rounded(result_scale_).ToString();
+  const Decimal shown = Rounded(result_scale_);
+  // One division is correctly rounded if a double holds both of its operands exactly.
+  if (FitsOneLimb(shown) && shown.magnitude_[0] >> DBL_MANT_DIG == 0 &&
+      shown.scale_ < kLimbPowers.size()) {
+    const double magnitude =
+        static_cast<double>(shown.magnitude_[0]) / static_cast<double>(kLimbPowers[shown.scale_]);
+    return shown.is_negative_ ? -magnitude : magnitude;
+  }
+  const std::string text = shown.ToString();
   double value = 0;
   std::from_chars(text.data(), text.data() + text.size(), value);
   return value;
@@ -252,17 +282,21 @@ std::string Decimal::ToString() const {
   if (text.size() <= scale_) text.insert(0, scale_ + 1U - text.size(), '0');
   if (scale_ > 0) text.insert(text.size() - scale_, 1, '.');
   if (is_negative_) text.insert(0, 1, '-');
+  text.resize(text.size() - guard_digits_);
   return text;
 }
 
+std::string Decimal::ToDisplayString() const { return Rounded(result_scale_).ToString(); }
+
 std::strong_ordering operator<=>(const Decimal& a, const Decimal& b) {
+  if (a.is_negative_ != b.is_negative_) return b.is_negative_ <=> a.is_negative_;
   const int scale = std::max(a.scale_, b.scale_);
   if (scale <= Decimal::kMaxScale) {
     const std::optional<Int128> x = a.Truncated(scale).TryToInt128();
     const std::optional<Int128> y = b.Truncated(scale).TryToInt128();
     if (x && y) return *x <=> *y;
   }
-  return cmp(ToMpz(a, scale), ToMpz(b, scale)) <=> 0;
+  return cmp(ToMpz(a.AsOperand(), scale), ToMpz(b.AsOperand(), scale)) <=> 0;
 }
 
 }  // namespace rutile::cop

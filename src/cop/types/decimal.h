@@ -18,6 +18,10 @@ __extension__ using Int128 = __int128;
 // The limits are those of MySQL, which keeps nine words of nine digits, each word entirely before
 // or after the point. A result that needs more loses its last fractional digits, or overflows and
 // saturates.
+//
+// A product has a nominal scale of at most 31, but as in TiDB it keeps the digits beyond that as
+// guard digits. They are not printed, and arithmetic and comparisons see them only up to the end of
+// their first word. All of them count for is_zero() and the sign, so 1e-20 * 1e-20 is true.
 class Decimal {
  public:
   static constexpr int kWordDigits = 9;
@@ -43,18 +47,22 @@ class Decimal {
   bool is_negative() const { return is_negative_; }
   const Limbs& magnitude() const { return magnitude_; }
   int scale() const { return scale_; }
+  // Returns the scale without guard digits.
+  int nominal_scale() const { return scale_ - guard_digits_; }
   // Returns the scale for display (MySQL's result_frac). A quotient keeps more digits than that for
   // further computation.
   int result_scale() const { return result_scale_; }
   int IntegerDigits() const;
 
+  // Returns the value without the guard digits that arithmetic and comparisons ignore.
+  Decimal AsOperand() const;
   Decimal operator-() const;
   static Outcome Add(const Decimal& a, const Decimal& b);
   static Outcome Multiply(const Decimal& a, const Decimal& b);
   // Like Add(), but in place, and faster in the common case of small values with the same scale.
   Loss AddInPlace(const Decimal& by);
-  // These two functions require that `b` is not zero. The result scale of a quotient is that of `a`
-  // plus `scale_increment`.
+  // These two functions require that b.AsOperand() is not zero. The result scale of a quotient is
+  // that of `a` plus `scale_increment`.
   static Outcome Divide(const Decimal& a, const Decimal& b, int scale_increment);
   static Decimal Remainder(const Decimal& a, const Decimal& b);
   // These two functions change the scale, as far as the size limit allows. Rounded() rounds ties
@@ -65,8 +73,10 @@ class Decimal {
   // Truncates the fraction. A value outside the 64-bit range gives some result that is also outside
   // it.
   Int128 ToInteger() const;
-  double ToDouble() const;
   std::string ToString() const;
+  // These two functions first round to the result scale.
+  double ToDouble() const;
+  std::string ToDisplayString() const;
 
   friend std::strong_ordering operator<=>(const Decimal& a, const Decimal& b);
   friend bool operator==(const Decimal& a, const Decimal& b) { return std::is_eq(a <=> b); }
@@ -76,11 +86,13 @@ class Decimal {
   std::optional<Int128> TryToInt128() const;
   Decimal Rescaled(int scale, bool rounds) const;
   Decimal WithResultScale(int scale) const;
+  Decimal WithNominalScale(int scale) const;
 
   Limbs magnitude_ = {};
   bool is_negative_ = false;  // Invariant: false for zero.
   std::uint8_t scale_ = 0;
   std::uint8_t result_scale_ = 0;
+  std::uint8_t guard_digits_ = 0;  // Invariant: zero unless the nominal scale exceeds kMaxScale.
 };
 
 // The result of an operation, and whether it was truncated or has overflowed.

@@ -64,7 +64,7 @@ class NullSafeEqual final : public Predicate<T> {
 };
 
 // Implements IN. A list may have thousands of constants, so they are sorted once and
-// binary-searched. Other list elements are evaluated only for the rows without a match so far.
+// binary-searched. As in TiDB, the other items are evaluated even for rows that already match.
 template <class T>
 class In final : public Predicate<T> {
  public:
@@ -83,6 +83,9 @@ class In final : public Predicate<T> {
   }
   static std::optional<EvalType> ArgumentType(std::size_t /*index*/, std::size_t count) {
     return count >= 2 ? std::optional(EvalTypeOf<T>()) : std::nullopt;
+  }
+  static ArgumentRole RoleOf(std::size_t index, std::size_t /*count*/) {
+    return index == 0 ? ArgumentRole::kValue : ArgumentRole::kListItem;
   }
 
  private:
@@ -113,7 +116,7 @@ class In final : public Predicate<T> {
       }
     }
     for (const std::size_t index : non_constants_) {
-      const Column& listed = this->arguments()[index]->Evaluate(batch, pending_rows_);
+      const Column& listed = this->arguments()[index]->Evaluate(batch, rows);
       std::erase_if(pending_rows_, [&](std::uint32_t row) {
         if (listed.is_null(row)) {
           result.SetNull(row);

@@ -14,7 +14,10 @@ class Case final : public Function {
   using Function::Function;
   static std::optional<EvalType> ArgumentType(std::size_t index, std::size_t count) {
     if (count == 0) return std::nullopt;
-    return index % 2 == 0 && index + 1 < count ? EvalType::kInt : EvalTypeOf<T>();
+    return RoleOf(index, count) == ArgumentRole::kCondition ? EvalType::kInt : EvalTypeOf<T>();
+  }
+  static ArgumentRole RoleOf(std::size_t index, std::size_t count) {
+    return index % 2 == 0 && index + 1 < count ? ArgumentRole::kCondition : ArgumentRole::kBranch;
   }
 
  private:

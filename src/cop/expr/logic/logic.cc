@@ -16,6 +16,9 @@ class ShortCircuit final : public Function {
   static std::optional<EvalType> ArgumentType(std::size_t /*index*/, std::size_t count) {
     return count == 2 ? std::optional(EvalType::kInt) : std::nullopt;
   }
+  static ArgumentRole RoleOf(std::size_t /*index*/, std::size_t /*count*/) {
+    return ArgumentRole::kCondition;
+  }
 
  private:
   void Compute(const Batch& batch, Rows rows, Column& result) override {
@@ -55,7 +58,7 @@ class UnaryPredicate final : public Function {
     for (const std::uint32_t row : rows) {
       Ternary outcome = kIfNull;
       if (!in.is_null(row)) outcome = kIfNonzero;
-      if (kIfZero != kIfNonzero && !in.is_null(row) && values[row] == T()) outcome = kIfZero;
+      if (kIfZero != kIfNonzero && !in.is_null(row) && !IsTrue(values[row])) outcome = kIfZero;
       result.Set(row, outcome == Ternary::kNull
                           ? std::nullopt
                           : std::optional(BoolToInt(outcome == Ternary::kTrue)));
@@ -77,9 +80,17 @@ void AddNumericPredicates(int int_signature, std::string_view function, Signatur
 template <class T>
 using Not = UnaryPredicate<T, Ternary::kNull, Ternary::kTrue, Ternary::kFalse>;
 
-std::optional<Int> Xor(const Function& /*call*/, const Int& a, const Int& b) {
-  return BoolToInt((a != 0) != (b != 0));
+std::optional<Int> DifferInTruth(const Function& /*call*/, const Int& a, const Int& b) {
+  return BoolToInt(IsTrue(a) != IsTrue(b));
 }
+
+class Xor final : public Strict<DifferInTruth> {
+ public:
+  using Strict::Strict;
+  static ArgumentRole RoleOf(std::size_t /*index*/, std::size_t /*count*/) {
+    return ArgumentRole::kCondition;
+  }
+};
 
 template <class Operator>
 std::optional<Int> Bitwise(const Function& /*call*/, const Int& a, const Int& b) {
@@ -100,7 +111,7 @@ std::optional<Int> Shift(const Function& /*call*/, const Int& bits, const Int& b
 void AddLogic(Signatures* all) {
   all->Add<ShortCircuit<false>>(tipb::LogicalAnd, "and");
   all->Add<ShortCircuit<true>>(tipb::LogicalOr, "or");
-  all->Add<Strict<Xor>>(tipb::LogicalXor, "xor");
+  all->Add<Xor>(tipb::LogicalXor, "xor");
   all->Add<Not<Int>>(tipb::UnaryNotInt, "not");
   all->Add<Not<double>>(tipb::UnaryNotReal, "not");
   all->Add<Not<Decimal>>(tipb::UnaryNotDecimal, "not");

@@ -1,4 +1,6 @@
 // The arithmetic functions: +, -, *, /, DIV, %, ABS and unary minus.
+#include <fmt/core.h>
+
 #include <cmath>
 #include <functional>
 
@@ -7,85 +9,100 @@
 namespace rutile::cop {
 namespace {
 
-std::nullopt_t Overflow(const Function& call, std::string_view type, std::string_view operation) {
-  return call.context().Fail(SqlError::OutOfRange(type, operation));
+// Fails the statement. The message has the values of the operands where TiDB's has the names of
+// their columns, which are not in the request.
+template <class T>
+std::nullopt_t Overflow(const Function& call, std::string_view type, const T& a,
+                        std::string_view operation, const T& b) {
+  return call.context().Fail(
+      SqlError::OutOfRange(type, fmt::format("({} {} {})", a, operation, b)));
 }
 
 // --- Integers. They are computed in 128 bits, and the result is then checked for overflow.
 
-Int128 WidenArgument(const Function& call, std::size_t index, Int bits) {
-  return Widen(bits, call.argument_type(index));
-}
+struct IntOperands {
+  IntOperands(const Function& call, Int left, Int right)
+      : a(Widen(left, call.argument_type(0))), b(Widen(right, call.argument_type(1))) {}
+
+  Int128 a;
+  Int128 b;
+};
 
 bool HasUnsignedArgument(const Function& call) {
   return call.argument_type(0).is_unsigned || call.argument_type(1).is_unsigned;
 }
 
-std::optional<Int> FitInt(const Function& call, Int128 value, bool is_unsigned,
-                          std::string_view operation) {
-  const bool fits =
-      is_unsigned ? value >= 0 && value <= UINT64_MAX : value >= INT64_MIN && value <= INT64_MAX;
-  if (fits) return static_cast<Int>(value);
-  return Overflow(call, is_unsigned ? "BIGINT UNSIGNED" : "BIGINT", operation);
+bool FitsBigInt(Int128 value, bool is_unsigned) {
+  return is_unsigned ? value >= 0 && value <= UINT64_MAX : value >= INT64_MIN && value <= INT64_MAX;
 }
 
-std::optional<Int> PlusInt(const Function& call, const Int& a, const Int& b) {
-  return FitInt(call, WidenArgument(call, 0, a) + WidenArgument(call, 1, b),
-                HasUnsignedArgument(call), "a sum");
+std::string_view BigIntName(bool is_unsigned) { return is_unsigned ? "BIGINT UNSIGNED" : "BIGINT"; }
+
+std::optional<Int> PlusInt(const Function& call, const Int& left, const Int& right) {
+  const auto [a, b] = IntOperands(call, left, right);
+  const bool is_unsigned = HasUnsignedArgument(call);
+  if (FitsBigInt(a + b, is_unsigned)) return static_cast<Int>(a + b);
+  return Overflow(call, BigIntName(is_unsigned), a, "+", b);
 }
 
-std::optional<Int> MinusInt(const Function& call, const Int& a, const Int& b) {
-  const bool is_unsigned =
-      HasUnsignedArgument(call) && !call.context().session().no_unsigned_subtraction();
-  return FitInt(call, WidenArgument(call, 0, a) - WidenArgument(call, 1, b), is_unsigned,
-                "a difference");
+// TiDB does not send the SQL mode, but NO_UNSIGNED_SUBTRACTION makes the result type signed.
+std::optional<Int> MinusInt(const Function& call, const Int& left, const Int& right) {
+  const auto [a, b] = IntOperands(call, left, right);
+  const bool is_unsigned = HasUnsignedArgument(call) && call.type().is_unsigned;
+  if (FitsBigInt(a - b, is_unsigned)) return static_cast<Int>(a - b);
+  return Overflow(call, BigIntName(is_unsigned), a, "-", b);
 }
 
-std::optional<Int> MultiplyInt(const Function& call, const Int& a, const Int& b) {
-  return FitInt(call, Int128{a} * b, /*is_unsigned=*/false, "a product");
-}
-
-// As in TiDB, the bits of a negative factor are also treated as unsigned.
-std::optional<Int> MultiplyUnsigned(const Function& call, const Int& a, const Int& b) {
-  std::uint64_t product = 0;
-  if (__builtin_mul_overflow(static_cast<std::uint64_t>(a), static_cast<std::uint64_t>(b),
-                             &product)) {
-    return Overflow(call, "BIGINT UNSIGNED", "a product");
+// Multiplies as `Word`. As in TiDB, an unsigned product also treats a negative factor as unsigned.
+template <class Word>
+std::optional<Int> MultiplyInt(const Function& call, const Int& left, const Int& right) {
+  Word product = 0;
+  if (!__builtin_mul_overflow(static_cast<Word>(left), static_cast<Word>(right), &product)) {
+    return static_cast<Int>(product);
   }
-  return static_cast<Int>(product);
+  const auto [a, b] = IntOperands(call, left, right);
+  return Overflow(call, BigIntName(std::is_unsigned_v<Word>), a, "*", b);
 }
 
-std::optional<Int> DivideInt(const Function& call, const Int& a, const Int& b) {
-  if (b == 0) return call.context().HandleDivisionByZero();
-  return FitInt(call, WidenArgument(call, 0, a) / WidenArgument(call, 1, b),
-                HasUnsignedArgument(call), "a quotient");
+std::optional<Int> DivideInt(const Function& call, const Int& left, const Int& right) {
+  if (right == 0) return call.context().HandleDivisionByZero();
+  const auto [a, b] = IntOperands(call, left, right);
+  const bool is_unsigned = HasUnsignedArgument(call);
+  if (FitsBigInt(a / b, is_unsigned)) return static_cast<Int>(a / b);
+  return call.context().Fail(
+      SqlError::OutOfRange(BigIntName(is_unsigned), fmt::format("({}, {})", a, b)));
 }
 
-std::optional<Int> ModInt(const Function& call, const Int& a, const Int& b) {
-  if (b == 0) return call.context().HandleDivisionByZero();
-  return static_cast<Int>(WidenArgument(call, 0, a) % WidenArgument(call, 1, b));
+std::optional<Int> ModInt(const Function& call, const Int& left, const Int& right) {
+  if (right == 0) return call.context().HandleDivisionByZero();
+  const auto [a, b] = IntOperands(call, left, right);
+  return static_cast<Int>(a % b);
 }
 
-std::optional<Int> NegateInt(const Function& call, const Int& a) {
-  return FitInt(call, -WidenArgument(call, 0, a), /*is_unsigned=*/false, "a negation");
+std::optional<Int> NegateInt(const Function& call, const Int& bits) {
+  const Int128 a = Widen(bits, call.argument_type(0));
+  if (FitsBigInt(-a, /*is_unsigned=*/false)) return static_cast<Int>(-a);
+  return call.context().Fail(SqlError::OutOfRange("BIGINT", fmt::format("-{}", a)));
 }
 
 std::optional<Int> AbsInt(const Function& call, const Int& a) {
-  return a < 0 && !call.argument_type(0).is_unsigned ? NegateInt(call, a) : a;
+  if (call.argument_type(0).is_unsigned) return a;
+  if (a != INT64_MIN) return std::abs(a);
+  return call.context().Fail(SqlError::OutOfRange("BIGINT", fmt::format("abs({})", a)));
 }
 
 // --- Reals.
 
-template <class Operator>
+template <class Operator, char kSymbol>
 std::optional<double> RealArithmetic(const Function& call, const double& a, const double& b) {
   const double value = Operator()(a, b);
   if (std::isfinite(value)) return value;
-  return Overflow(call, "DOUBLE", "a computation");
+  return Overflow(call, "DOUBLE", a, std::string(1, kSymbol), b);
 }
 
 std::optional<double> DivideReal(const Function& call, const double& a, const double& b) {
   if (b == 0) return call.context().HandleDivisionByZero();
-  return RealArithmetic<std::divides<>>(call, a, b);
+  return RealArithmetic<std::divides<>, '/'>(call, a, b);
 }
 
 std::optional<double> ModReal(const Function& call, const double& a, const double& b) {
@@ -97,32 +114,35 @@ std::optional<double> AbsReal(const Function& /*call*/, const double& a) { retur
 
 // --- Decimals.
 
-std::optional<Decimal> CheckDecimalOverflow(const Function& call, const Decimal::Outcome& outcome,
-                                            std::string_view operation) {
+// Returns the outcome of an operation on `a` and `b`, or fails if it has overflowed.
+std::optional<Decimal> CheckDecimal(const Function& call, const Decimal::Outcome& outcome,
+                                    const Decimal& a, std::string_view operation,
+                                    const Decimal& b) {
   if (outcome.loss != Decimal::Loss::kOverflow) return outcome.value;
-  return Overflow(call, "DECIMAL", operation);
+  return Overflow(call, "DECIMAL", a.ToDisplayString(), operation, b.ToDisplayString());
 }
 
 std::optional<Decimal> PlusDecimal(const Function& call, const Decimal& a, const Decimal& b) {
-  return CheckDecimalOverflow(call, Decimal::Add(a, b), "a sum");
+  return CheckDecimal(call, Decimal::Add(a, b), a, "+", b);
 }
 
 std::optional<Decimal> MinusDecimal(const Function& call, const Decimal& a, const Decimal& b) {
-  return CheckDecimalOverflow(call, Decimal::Add(a, -b), "a difference");
+  return CheckDecimal(call, Decimal::Add(a, -b), a, "-", b);
 }
 
 std::optional<Decimal> MultiplyDecimal(const Function& call, const Decimal& a, const Decimal& b) {
-  return CheckDecimalOverflow(call, Decimal::Multiply(a, b), "a product");
+  return CheckDecimal(call, Decimal::Multiply(a, b), a, "*", b);
 }
 
 std::optional<Decimal> Quotient(const Function& call, const Decimal& a, const Decimal& b) {
-  if (b.is_zero()) return call.context().HandleDivisionByZero();
+  if (b.AsOperand().is_zero()) return call.context().HandleDivisionByZero();
   const Decimal::Outcome quotient =
       Decimal::Divide(a, b, call.context().session().div_precision_increment);
   if (quotient.loss == Decimal::Loss::kTruncated) {
-    call.context().HandleTruncation(SqlError::Truncated("DECIMAL", quotient.value.ToString()));
+    call.context().HandleTruncation(
+        SqlError::Truncated("DECIMAL", quotient.value.ToDisplayString()));
   }
-  return CheckDecimalOverflow(call, quotient, "a quotient");
+  return CheckDecimal(call, quotient, a, "/", b);
 }
 
 std::optional<Decimal> DivideDecimal(const Function& call, const Decimal& a, const Decimal& b) {
@@ -134,11 +154,14 @@ std::optional<Decimal> DivideDecimal(const Function& call, const Decimal& a, con
 std::optional<Int> DivideDecimalToInt(const Function& call, const Decimal& a, const Decimal& b) {
   const std::optional<Decimal> quotient = Quotient(call, a, b);
   if (!quotient) return std::nullopt;
-  return FitInt(call, quotient->ToInteger(), HasUnsignedArgument(call), "a quotient");
+  const Int128 whole = quotient->ToInteger();
+  const bool is_unsigned = HasUnsignedArgument(call);
+  if (FitsBigInt(whole, is_unsigned)) return static_cast<Int>(whole);
+  return Overflow(call, BigIntName(is_unsigned), a.ToDisplayString(), "DIV", b.ToDisplayString());
 }
 
 std::optional<Decimal> ModDecimal(const Function& call, const Decimal& a, const Decimal& b) {
-  if (b.is_zero()) return call.context().HandleDivisionByZero();
+  if (b.AsOperand().is_zero()) return call.context().HandleDivisionByZero();
   return Decimal::Remainder(a, b);
 }
 
@@ -155,14 +178,14 @@ std::optional<T> Negate(const Function& /*call*/, const T& a) {
 
 void AddArithmetic(Signatures* all) {
   all->Add<Strict<PlusInt>>(tipb::PlusInt, "plus");
-  all->Add<Strict<RealArithmetic<std::plus<>>>>(tipb::PlusReal, "plus");
+  all->Add<Strict<RealArithmetic<std::plus<>, '+'>>>(tipb::PlusReal, "plus");
   all->Add<Strict<PlusDecimal>>(tipb::PlusDecimal, "plus");
   all->Add<Strict<MinusInt>>(tipb::MinusInt, "minus");
-  all->Add<Strict<RealArithmetic<std::minus<>>>>(tipb::MinusReal, "minus");
+  all->Add<Strict<RealArithmetic<std::minus<>, '-'>>>(tipb::MinusReal, "minus");
   all->Add<Strict<MinusDecimal>>(tipb::MinusDecimal, "minus");
-  all->Add<Strict<MultiplyInt>>(tipb::MultiplyInt, "mul");
-  all->Add<Strict<MultiplyUnsigned>>(tipb::MultiplyIntUnsigned, "mul");
-  all->Add<Strict<RealArithmetic<std::multiplies<>>>>(tipb::MultiplyReal, "mul");
+  all->Add<Strict<MultiplyInt<Int>>>(tipb::MultiplyInt, "mul");
+  all->Add<Strict<MultiplyInt<std::uint64_t>>>(tipb::MultiplyIntUnsigned, "mul");
+  all->Add<Strict<RealArithmetic<std::multiplies<>, '*'>>>(tipb::MultiplyReal, "mul");
   all->Add<Strict<MultiplyDecimal>>(tipb::MultiplyDecimal, "mul");
   all->Add<Strict<DivideReal>>(tipb::DivideReal, "div");
   all->Add<Strict<DivideDecimal>>(tipb::DivideDecimal, "div");
