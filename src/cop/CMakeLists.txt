@@ -65,7 +65,9 @@ rutile_test(cop
     any_input_test.cc
     exec/dag_handler_test.cc
     expr/functions_test.cc
+    expr/golden_test.cc
     limits_test.cc
+    testing/golden_file.cc
     types/date_time_test.cc
     types/decimal_test.cc
-  DEPS base codec crypto cop proto)
+  DEPS base codec crypto cop proto testing)

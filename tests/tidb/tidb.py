@@ -76,6 +76,10 @@ class Session:
     def value(self, statement: str) -> typing.Any:
         return self(statement)[0][0]
 
+    def warning_count(self) -> int:
+        """Returns the number of warnings of the last statement."""
+        return int(self._connection._result.warning_count)
+
     def close(self) -> None:
         self._connection.close()
 
@@ -90,8 +94,7 @@ class Server:
         self.log = f'{directory}/tidb.log'
         store = ['--store=unistore', f'--path={directory}/data']
         if endpoints is not None:
-            pathlib.Path(f'{directory}/init.sql').write_text(harness.run('tidb-sql').stdout)
-            store = ['--store=tikv', f'--path={endpoints}', f'--initialize-sql-file={directory}/init.sql']
+            store = ['--store=tikv', f'--path={endpoints}']
         pathlib.Path(f'{directory}/config.toml').write_text(config)
         with open(self.log, 'wb') as log:
             self.process = subprocess.Popen(
