@@ -43,7 +43,17 @@ rutile_library(cop
     expr/numeric/math.cc
     expr/pushdown.cc
     expr/signatures.cc
-    expr/string/strings.cc
+    expr/string/concatenation.cc
+    expr/string/hashes.cc
+    expr/string/matching.cc
+    expr/string/radix.cc
+    expr/string/regexp.cc
+    expr/string/regexp_functions.cc
+    expr/string/regexp_syntax.cc
+    expr/string/results.cc
+    expr/string/substrings.cc
+    expr/string/transforms.cc
+    expr/string/uuids.cc
     memory_budget.cc
     query.cc
     types/column.cc
@@ -66,6 +76,7 @@ rutile_test(cop
     exec/dag_handler_test.cc
     expr/functions_test.cc
     expr/golden_test.cc
+    expr/string/strings_test.cc
     limits_test.cc
     testing/golden_file.cc
     types/date_time_test.cc

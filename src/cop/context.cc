@@ -71,6 +71,16 @@ std::nullopt_t Context::HandleDivisionByZero() {
   return std::nullopt;
 }
 
+std::nullopt_t Context::HandlePacketOverflow(std::string_view function) {
+  SqlError error{
+      .code = 1301,
+      .message = fmt::format("Result of {}() was larger than max_allowed_packet ({}) - truncated",
+                             function, kMaxAllowedPacket)};
+  if ((session_.flags & (kIgnoreTruncate | kTruncateAsWarning)) == 0) return Fail(std::move(error));
+  Warn(std::move(error));
+  return std::nullopt;
+}
+
 void Context::Warn(SqlError warning) {
   ++warning_count_;
   // This covers the warning here, in the response, and in the encoded response.

@@ -26,6 +26,10 @@ struct SqlError {
   static SqlError WrongTime(std::string_view value);
 };
 
+// The limit on the results of some functions. TiDB does not send the session's max_allowed_packet,
+// so this is that variable's default.
+inline constexpr std::size_t kMaxAllowedPacket = std::size_t{64} << 20;
+
 // The SQL session settings that TiDB sends with a DAG request.
 struct Session {
   TimeZone zone = {};
@@ -110,6 +114,9 @@ class Context {
   void HandleOverflow(SqlError error, SqlError warning);
   // Reports a division by zero as an error or a warning, depending on the statement's flags.
   std::nullopt_t HandleDivisionByZero();
+  // Reports that a result of `function` exceeds kMaxAllowedPacket. That is an error only where a
+  // truncation is one, and a warning otherwise.
+  std::nullopt_t HandlePacketOverflow(std::string_view function);
   void Warn(SqlError warning);
   // Fails the request for a reason that is not a SQL error, such as corrupt data or a limit.
   void Abort(Status status);

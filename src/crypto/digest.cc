@@ -3,7 +3,6 @@
 #include <openssl/crypto.h>
 #include <openssl/err.h>
 #include <openssl/evp.h>
-#include <openssl/md5.h>
 #include <openssl/rand.h>
 #include <openssl/sha.h>
 
@@ -17,18 +16,28 @@ std::string Sha256(std::string_view bytes) {
   return ToHex(digest);
 }
 
-Result<std::string> Md5(std::string_view bytes) {
-  std::string digest(MD5_DIGEST_LENGTH, '\0');
-  if (::EVP_Digest(bytes.data(), bytes.size(), AsMutableUnsigned(digest.data()), nullptr,
-                   ::EVP_md5(), nullptr) != 1) {
+void Hasher::FreeContext::operator()(EVP_MD_CTX* context) const { ::EVP_MD_CTX_free(context); }
+
+Result<std::string_view> Hasher::Digest(HashAlgorithm algorithm, std::string_view bytes) {
+  static_assert(sizeof(digest_) >= EVP_MAX_MD_SIZE);
+  // The names are in the order of HashAlgorithm.
+  constexpr std::array kNames = {"MD5", "SHA1", "SHA224", "SHA256", "SHA384", "SHA512"};
+  const char* name = kNames[static_cast<std::size_t>(algorithm)];
+  if (context_ == nullptr) context_.reset(::EVP_MD_CTX_new());
+  // Without a type, OpenSSL restarts the context's algorithm.
+  const EVP_MD* type = algorithm == algorithm_ ? nullptr : ::EVP_get_digestbyname(name);
+  unsigned size = 0;
+  if (context_ == nullptr || (algorithm != algorithm_ && type == nullptr) ||
+      ::EVP_DigestInit_ex2(context_.get(), type, nullptr) != 1 ||
+      ::EVP_DigestUpdate(context_.get(), bytes.data(), bytes.size()) != 1 ||
+      ::EVP_DigestFinal_ex(context_.get(), AsMutableUnsigned(digest_.data()), &size) != 1) {
     // Otherwise a later TLS call on this thread would mistake the queued error for its own.
     ::ERR_clear_error();
-    return Status(
-        Code::kUnimplemented,
-        "OpenSSL on this node cannot compute MD5; enable MD5 in its configuration, or add "
-        "md5 to TiDB's mysql.expr_pushdown_blacklist");
+    algorithm_ = std::nullopt;
+    return Status(Code::kUnimplemented, std::string("OpenSSL on this node cannot compute ") + name);
   }
-  return ToHex(digest);
+  algorithm_ = algorithm;
+  return std::string_view(digest_.data(), size);
 }
 
 std::string SecureRandomBytes(std::size_t count) {

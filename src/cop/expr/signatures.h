@@ -69,11 +69,18 @@ Result<const Signature*> RequireSignature(int id);
 void AddArithmetic(Signatures* all);
 void AddCasts(Signatures* all);
 void AddComparisons(Signatures* all);
+void AddConcatenation(Signatures* all);
 void AddControl(Signatures* all);
+void AddHashes(Signatures* all);
 void AddLogic(Signatures* all);
 void AddMath(Signatures* all);
-void AddStrings(Signatures* all);
+void AddRadixConversions(Signatures* all);
+void AddRegexps(Signatures* all);
+void AddStringMatching(Signatures* all);
+void AddStringTransforms(Signatures* all);
+void AddSubstrings(Signatures* all);
 void AddTimeCasts(Signatures* all);
+void AddUuids(Signatures* all);
 
 // Returns the signature id of a cast, whether or not it is supported.
 int CastSignature(EvalType from, EvalType to);

@@ -1,0 +1,233 @@
+// REGEXP_LIKE, which also implements the REGEXP operator, REGEXP_SUBSTR, REGEXP_INSTR and
+// REGEXP_REPLACE. TiDB pushes them down only for UTF-8 strings.
+#include <algorithm>
+#include <array>
+#include <string>
+#include <variant>
+
+#include "cop/expr/signatures.h"
+#include "cop/expr/string/regexp.h"
+#include "cop/expr/string/variadic.h"
+
+namespace rutile::cop {
+namespace {
+
+// The arguments of all four functions, with the defaults of the optional ones.
+struct RegexpArguments {
+  StringRef text = {};
+  StringRef pattern = {};
+  StringRef replacement = {};
+  Int position = 1;    // The character where the search starts.
+  Int occurrence = 0;  // The number of the wanted match. REGEXP_REPLACE takes 0 for all of them.
+  Int return_option = 0;
+  StringRef match_type = {};
+};
+
+// Names the field that receives an argument.
+using RegexpParameter = std::variant<StringRef RegexpArguments::*, Int RegexpArguments::*>;
+
+// Applies the letters of a `match_type` argument to the flags that the collation implies.
+std::optional<Regexp::Flags> ParseMatchType(const Function& call, StringRef match_type) {
+  Regexp::Flags flags{.ignores_case = call.type().collation.is_case_insensitive()};
+  for (const char letter : match_type) {
+    switch (letter) {
+      case 'c': flags.ignores_case = false; break;
+      case 'i': flags.ignores_case = true; break;
+      case 'm': flags.is_multiline = true; break;
+      case 's': flags.dot_matches_newline = true; break;
+      default: return call.context().Fail(RegexpError("Invalid match type"));
+    }
+  }
+  return flags;
+}
+
+// Returns the text from `position` on. Anchors and word boundaries see nothing before it.
+std::optional<StringRef> TextToSearch(Context& context, const RegexpArguments& call) {
+  if (call.position == 1) return call.text;
+  if (call.position > 1) {
+    const auto skipped = static_cast<std::size_t>(call.position - 1);
+    const StringRef rest = call.text.substr(FirstCharacters(call.text, skipped).size());
+    if (!rest.empty()) return rest;
+  }
+  return context.Fail(RegexpError("Index out of bounds in regular expression search"));
+}
+
+// Implements one of the functions, all of which are NULL if an argument is. The pattern is compiled
+// again only when it differs from that of the previous row. `Kernel` provides:
+//
+//   kParameters, kRequired   its parameters in order, and how many of them are not optional
+//   Value                    the C++ type of the result
+//   static std::optional<Value> Apply(Context&, Regexp&, const RegexpArguments&);
+template <class Kernel>
+class RegexpFunction final : public Variadic<typename Kernel::Value> {
+ public:
+  static constexpr bool kUsesCollation = true;
+  using Variadic<typename Kernel::Value>::Variadic;
+  static std::optional<EvalType> ArgumentType(std::size_t index, std::size_t count) {
+    if (count < Kernel::kRequired || count > Kernel::kParameters.size()) return std::nullopt;
+    const bool is_int = std::holds_alternative<Int RegexpArguments::*>(Kernel::kParameters[index]);
+    return is_int ? EvalType::kInt : EvalType::kString;
+  }
+
+ private:
+  std::optional<typename Kernel::Value> ComputeRow(ArgumentRow row) override {
+    RegexpArguments call;
+    for (std::size_t index = 0; index < row.size(); ++index) {
+      const auto assign = [&]<class T>(T RegexpArguments::*field) {
+        const std::optional<T> value = row.Get<T>(index);
+        if (value) call.*field = *value;
+        return value.has_value();
+      };
+      if (!std::visit(assign, Kernel::kParameters[index])) return std::nullopt;
+    }
+    const std::optional<Regexp::Flags> flags = ParseMatchType(*this, call.match_type);
+    if (!flags || !regexp_.Compile(call.pattern, *flags)) return std::nullopt;
+    return Kernel::Apply(this->context(), regexp_, call);
+  }
+
+  Regexp regexp_{this->context()};
+};
+
+struct RegexpLike {
+  using Value = Int;
+  static constexpr std::size_t kRequired = 2;
+  static constexpr std::array<RegexpParameter, 3> kParameters = {
+      &RegexpArguments::text, &RegexpArguments::pattern, &RegexpArguments::match_type};
+
+  static std::optional<Int> Apply(Context& /*context*/, Regexp& regexp,
+                                  const RegexpArguments& call) {
+    return BoolToInt(regexp.Matches(call.text));
+  }
+};
+
+struct RegexpSubstr {
+  using Value = StringRef;
+  static constexpr std::size_t kRequired = 2;
+  static constexpr std::array<RegexpParameter, 5> kParameters = {
+      &RegexpArguments::text, &RegexpArguments::pattern, &RegexpArguments::position,
+      &RegexpArguments::occurrence, &RegexpArguments::match_type};
+
+  static std::optional<StringRef> Apply(Context& context, Regexp& regexp,
+                                        const RegexpArguments& call) {
+    const std::optional<StringRef> text = TextToSearch(context, call);
+    if (!text) return std::nullopt;
+    Regexp::Search search(regexp, *text, /*groups=*/1);
+    if (!search.Advance(std::max<Int>(call.occurrence, 1))) return std::nullopt;
+    return search.group(0);
+  }
+};
+
+// Returns the position of a match, or with `return_option` the position after it.
+struct RegexpInstr {
+  using Value = Int;
+  static constexpr std::size_t kRequired = 2;
+  static constexpr std::array<RegexpParameter, 6> kParameters = {
+      &RegexpArguments::text,       &RegexpArguments::pattern,       &RegexpArguments::position,
+      &RegexpArguments::occurrence, &RegexpArguments::return_option, &RegexpArguments::match_type};
+
+  static std::optional<Int> Apply(Context& context, Regexp& regexp, const RegexpArguments& call) {
+    // Only this function accepts any positive position in an empty string.
+    const std::optional<StringRef> text =
+        call.text.empty() && call.position > 0 ? call.text : TextToSearch(context, call);
+    if (!text) return std::nullopt;
+    if (call.return_option != 0 && call.return_option != 1) {
+      return context.Fail(
+          RegexpError("Incorrect arguments to regexp_instr: return_option must be 1 or 0"));
+    }
+    Regexp::Search search(regexp, *text, /*groups=*/1);
+    if (!search.Advance(std::max<Int>(call.occurrence, 1))) return 0;
+    const std::size_t end =
+        search.offset() + (call.return_option == 1 ? search.group(0).size() : 0);
+    return call.position + static_cast<Int>(CountCharacters(text->substr(0, end)));
+  }
+};
+
+// Calls `on_literal` and `on_group` for the parts of a replacement, in order. A backslash before a
+// digit refers to a group. Before anything else it is dropped, and makes the next byte a literal.
+template <class OnLiteral, class OnGroup>
+void ForEachReplacementPart(StringRef rest, const OnLiteral& on_literal, const OnGroup& on_group) {
+  while (true) {
+    const std::size_t backslash = rest.find('\\');
+    on_literal(rest.substr(0, backslash));
+    if (backslash == StringRef::npos || backslash + 1 == rest.size()) return;
+    const char escaped = rest[backslash + 1];
+    if (escaped >= '0' && escaped <= '9') {
+      on_group(static_cast<std::size_t>(escaped - '0'));
+    } else {
+      on_literal(rest.substr(backslash + 1, 1));
+    }
+    rest.remove_prefix(backslash + 2);
+  }
+}
+
+// Builds a string of unknown size in the arena. It moves to twice the space when it is full, so it
+// takes at most four times its size. After a rejected allocation it stops growing. Not thread-safe.
+class GrowingString {
+ public:
+  GrowingString(Arena& arena, std::size_t expected_bytes)
+      : arena_(arena), space_(arena.Allocate(expected_bytes)) {}
+
+  void Append(StringRef piece) {
+    if (piece.size() > space_.size() - size_) {
+      const std::span<char> larger = arena_.Allocate(2 * (size_ + piece.size()));
+      if (larger.empty()) return;
+      std::copy_n(space_.data(), size_, larger.data());
+      space_ = larger;
+    }
+    size_ += piece.copy(space_.data() + size_, piece.size());
+  }
+  StringRef view() const { return {space_.data(), size_}; }
+
+ private:
+  Arena& arena_;
+  std::span<char> space_;
+  std::size_t size_ = 0;
+};
+
+struct RegexpReplace {
+  using Value = StringRef;
+  static constexpr std::size_t kRequired = 3;
+  static constexpr std::array<RegexpParameter, 6> kParameters = {
+      &RegexpArguments::text,     &RegexpArguments::pattern,    &RegexpArguments::replacement,
+      &RegexpArguments::position, &RegexpArguments::occurrence, &RegexpArguments::match_type};
+
+  static std::optional<StringRef> Apply(Context& context, Regexp& regexp,
+                                        const RegexpArguments& call) {
+    const std::optional<StringRef> text = TextToSearch(context, call);
+    if (!text) return std::nullopt;
+    std::size_t groups = 1;
+    ForEachReplacementPart(
+        call.replacement, [](StringRef /*literal*/) {},
+        [&](std::size_t index) { groups = std::max(groups, index + 1); });
+    Regexp::Search search(regexp, *text, groups);
+    if (!search.Advance(std::max<Int>(call.occurrence, 1))) return call.text;
+    if (groups > regexp.group_count()) {
+      return context.Fail(RegexpError("Substitution number is out of range"));
+    }
+
+    GrowingString result(context.arena(), call.text.size() + call.replacement.size());
+    result.Append(call.text.substr(0, call.text.size() - text->size()));
+    std::size_t done = 0;  // The bytes of `text` that were copied or replaced.
+    do {
+      result.Append(text->substr(done, search.offset() - done));
+      ForEachReplacementPart(
+          call.replacement, [&](StringRef literal) { result.Append(literal); },
+          [&](std::size_t index) { result.Append(search.group(index)); });
+      done = search.offset() + search.group(0).size();
+    } while (call.occurrence == 0 && context.CheckTimeAfter(call.replacement.size()) &&
+             search.Advance());
+    result.Append(text->substr(done));
+    return result.view();
+  }
+};
+
+}  // namespace
+
+void AddRegexps(Signatures* all) {
+  all->Add<RegexpFunction<RegexpLike>>(tipb::RegexpLikeSig, "regexp_like");
+  all->Add<RegexpFunction<RegexpSubstr>>(tipb::RegexpSubstrSig, "regexp_substr");
+  all->Add<RegexpFunction<RegexpInstr>>(tipb::RegexpInStrSig, "regexp_instr");
+  all->Add<RegexpFunction<RegexpReplace>>(tipb::RegexpReplaceSig, "regexp_replace");
+}
+
+}  // namespace rutile::cop
