@@ -18,8 +18,10 @@ rutile_library(cop
     codec/row.cc
     collation/charset.cc
     collation/collation.cc
-    collation/general_weights.cc
+    collation/gb18030.cc
     collation/utf8.cc
+    collation/weight_table.cc
+    collation/weights.cc
     context.cc
     exec/aggregate.cc
     exec/aggregation.cc
@@ -54,6 +56,8 @@ rutile_library(cop
     expr/string/substrings.cc
     expr/string/transforms.cc
     expr/string/uuids.cc
+    expr/string/charsets.cc
+    expr/string/strings.cc
     memory_budget.cc
     query.cc
     types/column.cc
@@ -73,6 +77,7 @@ rutile_test(cop
   SOURCES
     analyze/analyze_test.cc
     any_input_test.cc
+    collation/collation_test.cc
     exec/dag_handler_test.cc
     expr/functions_test.cc
     expr/golden_test.cc

@@ -52,8 +52,8 @@ class AnyInput : public ::testing::Test {
     tipb::FieldType type = TypeOf(sql[static_cast<std::size_t>(eval_type)],
                                   OneOf({-7, -1, 0, 3, 65, 300}), OneOf({-1, 0, 2, 6, 30, 200}));
     type.set_flag(OneOf({0U, 32U}));
-    type.set_collate(OneOf({-63, kBinCollation, kGeneralCollation}));
-    type.set_charset(OneOf({"binary", "utf8mb4"}));
+    type.set_collate(OneOf({-63, kBinCollation, kGeneralCollation, -224, -255, -28, -249}));
+    type.set_charset(OneOf({"binary", "utf8mb4", "gbk", "gb18030"}));
     type.add_elems("one");
     return type;
   }

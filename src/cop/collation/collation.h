@@ -38,8 +38,12 @@ class Collation {
   // Returns whether a string's sort key is the string itself, except for trailing spaces.
   bool sort_key_is_value() const;
 
+  // As in TiDB, a case-insensitive collation finds two strings equal once it reaches an invalid
+  // byte. That is not transitive, so sort only with algorithms that tolerate it, like stable_sort.
   std::strong_ordering Compare(std::string_view a, std::string_view b) const;
-  // Appends the sort key of `text`, which is identical for strings that compare equal.
+  // Like Compare(), but a total order in which strings are equal only if their sort keys are.
+  std::strong_ordering CompareAsKeys(std::string_view a, std::string_view b) const;
+  // Appends the sort key of `text`, which is identical for valid strings that compare equal.
   void AppendSortKey(std::string_view text, std::string* out) const;
   // Like AppendSortKey(), but trailing spaces count even in a PAD SPACE collation.
   void AppendUntrimmedSortKey(std::string_view text, std::string* out) const;
@@ -52,6 +56,9 @@ class Collation {
 
  private:
   struct Definition;
+
+  // Returns null if TiDB has no collation with MySQL's `id`.
+  static const Definition* FindDefinition(std::int64_t id);
 
   int id_;
   const Definition* definition_;  // Never null.

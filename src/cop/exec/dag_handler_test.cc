@@ -166,7 +166,7 @@ TEST(BatchExecutors, TopNSortsBySeveralKeysOverManyBatches) {
     item->set_desc(true);
   }
   EXPECT_EQ(Select(plan, ManyRows(3005)), "3002 2 '3' 2000 2 '2' 2003 2 '2' ");
-  top->mutable_order_by(1)->mutable_expr()->mutable_field_type()->set_collate(-255);
+  top->mutable_order_by(1)->mutable_expr()->mutable_field_type()->set_collate(-8);
   top->set_limit(1);
   EXPECT_EQ(Select(plan, ManyRows(2)), "0 0 '0' 1 1 '0' ")
       << "TiDB sorts by an unsupported collation itself";

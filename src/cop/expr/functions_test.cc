@@ -132,7 +132,7 @@ TEST(Functions, StringsCompareByTheCollationOfTheCall) {
   EXPECT_EQ(equal("a", "a ", kBinCollation), "1 ");
   EXPECT_EQ(equal("a", "A", kBinCollation), "0 ");
   EXPECT_EQ(equal("Straße ", "STRÁSE", kGeneralCollation), "1 ");
-  EXPECT_THAT(equal("a", "A", -255), HasSubstr("collation 255"));
+  EXPECT_THAT(equal("a", "A", -8), HasSubstr("collation 8"));
 }
 
 TEST(Functions, LikeCountsCharactersOrBytes) {

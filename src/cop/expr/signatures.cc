@@ -9,6 +9,7 @@ const Signatures& Signatures::Supported() {
     Signatures all;
     AddArithmetic(&all);
     AddCasts(&all);
+    AddCharsets(&all);
     AddComparisons(&all);
     AddConcatenation(&all);
     AddControl(&all);

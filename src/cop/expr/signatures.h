@@ -68,6 +68,7 @@ Result<const Signature*> RequireSignature(int id);
 // Each of these registers the functions of one file in the subdirectories.
 void AddArithmetic(Signatures* all);
 void AddCasts(Signatures* all);
+void AddCharsets(Signatures* all);
 void AddComparisons(Signatures* all);
 void AddConcatenation(Signatures* all);
 void AddControl(Signatures* all);

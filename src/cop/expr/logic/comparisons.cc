@@ -97,7 +97,11 @@ class In final : public Predicate<T> {
   }
   auto Less() const {
     return [this](const Key& a, const Key& b) {
-      return std::is_lt(CompareValues(a, b, this->type()));
+      if constexpr (std::is_same_v<T, StringRef>) {
+        return std::is_lt(this->type().collation.CompareAsKeys(a, b));
+      } else {
+        return std::is_lt(CompareValues(a, b, this->type()));
+      }
     };
   }
 
