@@ -58,12 +58,21 @@ rutile_library(cop
     expr/string/uuids.cc
     expr/string/charsets.cc
     expr/string/strings.cc
+    expr/time/conversions.cc
+    expr/time/date_add.cc
+    expr/time/date_constructors.cc
+    expr/time/date_differences.cc
+    expr/time/date_fields.cc
+    expr/time/date_format.cc
+    expr/time/interval.cc
     memory_budget.cc
     query.cc
+    types/calendar.cc
     types/column.cc
     types/date_parser.cc
     types/date_time.cc
     types/decimal.cc
+    types/duration_parser.cc
     types/field_type.cc
     types/json.cc
     types/time_zone.cc
@@ -82,6 +91,7 @@ rutile_test(cop
     expr/functions_test.cc
     expr/golden_test.cc
     expr/string/strings_test.cc
+    expr/time/time_test.cc
     limits_test.cc
     testing/golden_file.cc
     types/date_time_test.cc

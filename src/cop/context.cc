@@ -32,9 +32,9 @@ SqlError SqlError::Truncated(std::string_view type, std::string_view value) {
           .message = "Truncated incorrect " + std::string(type) + " value: " + InQuotes(value)};
 }
 
-SqlError SqlError::WrongTime(std::string_view value) {
+SqlError SqlError::WrongTime(std::string_view value, std::string_view type) {
   return {.code = kErTruncatedWrongValue,
-          .message = "Incorrect datetime value: " + InQuotes(value)};
+          .message = "Incorrect " + std::string(type) + " value: " + InQuotes(value)};
 }
 
 bool Context::CheckTime() {

@@ -23,7 +23,7 @@ struct SqlError {
 
   static SqlError OutOfRange(std::string_view type, std::string_view expression);
   static SqlError Truncated(std::string_view type, std::string_view value);
-  static SqlError WrongTime(std::string_view value);
+  static SqlError WrongTime(std::string_view value, std::string_view type = "datetime");
 };
 
 // The limit on the results of some functions. TiDB does not send the session's max_allowed_packet,
@@ -33,8 +33,8 @@ inline constexpr std::size_t kMaxAllowedPacket = std::size_t{64} << 20;
 // The SQL session settings that TiDB sends with a DAG request.
 struct Session {
   TimeZone zone = {};
-  std::uint64_t flags = 0;  // The statement's flags, from tipb::DAGRequest.
-  std::uint64_t sql_mode = 0;
+  std::uint64_t flags = 0;     // The statement's flags, from tipb::DAGRequest.
+  std::uint64_t sql_mode = 0;  // The protocol has this field, but TiDB leaves it empty.
   // The number of fractional digits that a quotient has in addition to those of its dividend.
   int div_precision_increment = 4;
   std::size_t max_warnings = 64;
@@ -43,7 +43,9 @@ struct Session {
   // LOAD DATA. Otherwise it wraps around.
   bool clamps_negative_to_unsigned() const { return (flags & (1U << 3 | 1U << 10)) != 0; }
   bool allows_zero_in_date() const { return (flags & 1U << 7) != 0; }
+  bool forbids_zero_in_date() const { return (sql_mode & 1U << 23) != 0; }
   bool forbids_zero_date() const { return (sql_mode & 1U << 24) != 0; }
+  bool allows_invalid_dates() const { return (sql_mode >> 32 & 1) != 0; }
 };
 
 // The memory and time that a query may use. `memory` and `clock` must outlive the query.

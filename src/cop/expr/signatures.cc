@@ -14,6 +14,11 @@ const Signatures& Signatures::Supported() {
     AddConcatenation(&all);
     AddControl(&all);
     AddHashes(&all);
+    AddDateArithmetic(&all);
+    AddDateConstructors(&all);
+    AddDateDifferences(&all);
+    AddDateFields(&all);
+    AddDateFormat(&all);
     AddLogic(&all);
     AddMath(&all);
     AddRadixConversions(&all);

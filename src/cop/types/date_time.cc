@@ -1,16 +1,13 @@
 #include "cop/types/date_time.h"
 
-#include <cctz/civil_time.h>
-
 #include <algorithm>
 #include <array>
+#include <chrono>
 #include <cstdio>
 
 namespace rutile::cop {
 namespace {
 
-constexpr int kMicroDigits = 6;
-constexpr int kMicros = 1'000'000;
 constexpr std::uint64_t kDateTag = 0b1110;  // A DATE has this in place of the fsp and the type bit.
 
 int UnitOfDigits(int fsp) {
@@ -28,58 +25,56 @@ std::string FormatTimeOfDay(const Civil& clock, int fsp) {
   std::array<char, 64> text = {};
   const int size = std::snprintf(text.data(), text.size(), "%02d:%02d:%02d.%06d", clock.hour,
                                  clock.minute, clock.second, clock.microsecond);
-  return {text.data(), static_cast<std::size_t>(size - kMicroDigits + (fsp == 0 ? -1 : fsp))};
+  return {text.data(), static_cast<std::size_t>(size - kMaxFsp + (fsp == 0 ? -1 : fsp))};
 }
 
 Decimal ClockNumber(Int128 date, const Civil& clock, int fsp) {
   const Int128 whole =
-      date * kMicros + Int128{clock.hour} * 10'000 + Int128{clock.minute} * 100 + clock.second;
-  return Decimal((whole * kMicros + clock.microsecond) / UnitOfDigits(fsp), fsp);
+      date * 1'000'000 + Int128{clock.hour} * 10'000 + Int128{clock.minute} * 100 + clock.second;
+  return Decimal((whole * kMicrosPerSecond + clock.microsecond) / UnitOfDigits(fsp), fsp);
 }
 
-Civil ClockOf(Duration duration) {
-  const std::int64_t micros = std::abs(ToMicroseconds(duration));
-  const std::int64_t seconds = micros / kMicros;
-  return {.hour = static_cast<int>(seconds / 3600),
-          .minute = static_cast<int>(seconds / 60 % 60),
-          .second = static_cast<int>(seconds % 60),
-          .microsecond = static_cast<int>(micros % kMicros)};
+std::chrono::year_month MonthOf(const Civil& civil) {
+  return std::chrono::year(civil.year) / civil.month;
+}
+
+std::int64_t MicrosOfDay(const Civil& clock) {
+  return ((clock.hour * std::int64_t{60} + clock.minute) * 60 + clock.second) * kMicrosPerSecond +
+         clock.microsecond;
 }
 
 }  // namespace
 
-bool Civil::IsValid() const {
-  if (year > 9999 || month > 12 || day > 31 || hour > 23 || minute > 59 || second > 59) {
-    return false;
-  }
-  return month == 0 || day == 0 || cctz::civil_day(year, month, day).day() == day;
+Civil Civil::FromMicros(std::int64_t micros) {
+  const std::chrono::sys_time<std::chrono::microseconds> time{std::chrono::microseconds(micros)};
+  const std::chrono::sys_days midnight = std::chrono::floor<std::chrono::days>(time);
+  const std::chrono::year_month_day date(midnight);
+  Civil civil = ClockOf(time - midnight);
+  civil.year = static_cast<int>(date.year());
+  civil.month = static_cast<int>(static_cast<unsigned>(date.month()));
+  civil.day = static_cast<int>(static_cast<unsigned>(date.day()));
+  return civil;
 }
 
-Civil Civil::Plus(std::int64_t seconds) const {
-  const cctz::civil_second then =
-      cctz::civil_second(year, month, day, hour, minute, second) + seconds;
-  return {.year = static_cast<int>(then.year()),
-          .month = then.month(),
-          .day = then.day(),
-          .hour = then.hour(),
-          .minute = then.minute(),
-          .second = then.second(),
-          .microsecond = microsecond};
+std::int64_t Civil::ToMicros() const {
+  const std::chrono::sys_days first(MonthOf(*this) / 1);
+  return (first.time_since_epoch().count() + day - 1) * kMicrosPerDay + MicrosOfDay(*this);
+}
+
+bool Civil::Exists() const {
+  return (MonthOf(*this) / day).ok() && hour < 24 && minute < 60 && second < 60 &&
+         microsecond < kMicrosPerSecond;
 }
 
 std::optional<Civil> Civil::Rounded(int fsp) const {
   const int unit = UnitOfDigits(fsp);
   Civil rounded = *this;
   rounded.microsecond = (microsecond + unit / 2) / unit * unit;
-  if (rounded.microsecond < kMicros) return rounded;
-  rounded.microsecond = 0;
-  if (month != 0 && day != 0) return rounded.Plus(1);
-  rounded.month = rounded.day = 1;
-  rounded = rounded.Plus(1);
-  if (rounded.day != 1) return std::nullopt;
-  rounded.month = month;
-  rounded.day = day;
-  return rounded;
+  if (rounded.microsecond < kMicrosPerSecond) return rounded;
+  if (Exists()) return FromMicros(rounded.ToMicros());
+  const Civil clock = ClockOf(Microseconds(MicrosOfDay(rounded)));
+  if (clock.hour >= 24) return std::nullopt;
+  return Civil{year, month, day, clock.hour, clock.minute, clock.second, clock.microsecond};
 }
 
 DateTime::DateTime(const Civil& civil, SqlType type, int fsp)
@@ -110,10 +105,12 @@ std::uint64_t DateTime::Pack() const {
          Shifted(at.minute, 30) | Shifted(at.second, 24) | Shifted(at.microsecond, 0);
 }
 
+Duration DateTime::time_of_day() const { return Microseconds(MicrosOfDay(civil())); }
+
 Civil DateTime::civil() const {
-  return {.year = BitsAt(bits_, 50, 14),
-          .month = BitsAt(bits_, 46, 4),
-          .day = BitsAt(bits_, 41, 5),
+  return {.year = year(),
+          .month = month(),
+          .day = day(),
           .hour = BitsAt(bits_, 36, 5),
           .minute = BitsAt(bits_, 30, 6),
           .second = BitsAt(bits_, 24, 6),
@@ -140,6 +137,15 @@ Decimal DateTime::ToNumber() const {
   const Civil at = civil();
   const int date = at.year * 10'000 + at.month * 100 + at.day;
   return type() == SqlType::kDate ? Decimal(date) : ClockNumber(date, at, fsp());
+}
+
+Civil ClockOf(Duration duration) {
+  const std::int64_t micros = std::abs(ToMicroseconds(duration));
+  const std::int64_t seconds = micros / kMicrosPerSecond;
+  return {.hour = static_cast<int>(seconds / 3600),
+          .minute = static_cast<int>(seconds / 60 % 60),
+          .second = static_cast<int>(seconds % 60),
+          .microsecond = static_cast<int>(micros % kMicrosPerSecond)};
 }
 
 Duration RoundDuration(Duration duration, int fsp) {

@@ -11,6 +11,14 @@
 
 namespace rutile::cop {
 
+// The largest fractional seconds precision (fsp).
+inline constexpr int kMaxFsp = 6;
+inline constexpr int kMaxYear = 9999;
+inline constexpr std::int64_t kMicrosPerSecond = 1'000'000;
+inline constexpr std::int64_t kMicrosPerDay = 86'400 * kMicrosPerSecond;
+// The largest value of a TIME column, 838:59:59. The smallest is its negative.
+inline constexpr Duration kMaxTime = Seconds(839 * std::int64_t{3600} - 1);
+
 // A civil time: the calendar and clock fields, without a time zone. MySQL allows a zero month and
 // day.
 struct Civil {
@@ -22,12 +30,16 @@ struct Civil {
   int second = 0;
   int microsecond = 0;
 
-  // Returns whether all fields are in range and the day exists in the month.
-  bool IsValid() const;
-  // REQUIRES: the month and the day are not zero.
-  Civil Plus(std::int64_t seconds) const;
+  // These two functions convert from and to microseconds since 1970-01-01 00:00:00, in the
+  // proleptic Gregorian calendar. ToMicros() carries a day or a clock field that is out of range.
+  static Civil FromMicros(std::int64_t micros);
+  std::int64_t ToMicros() const;
+
+  bool has_zero_month_or_day() const { return month == 0 || day == 0; }
+  // Returns whether the calendar has this day and the clock has this time.
+  bool Exists() const;
   // Rounds to `fsp` fractional digits. Returns nullopt if that would carry into the next day of a
-  // date with a zero month or day.
+  // date that does not exist.
   std::optional<Civil> Rounded(int fsp) const;
 };
 
@@ -44,6 +56,11 @@ class DateTime {
 
   std::uint64_t bits() const { return bits_; }
   bool is_zero() const { return time_bits() == 0; }
+  int year() const { return static_cast<int>(bits_ >> 50); }
+  int month() const { return static_cast<int>(bits_ >> 46 & 15); }
+  int day() const { return static_cast<int>(bits_ >> 41 & 31); }
+  bool has_zero_month_or_day() const { return month() == 0 || day() == 0; }
+  Duration time_of_day() const;
   Civil civil() const;
   SqlType type() const;
   int fsp() const;  // The number of fractional digits of a second.
@@ -63,6 +80,8 @@ class DateTime {
   std::uint64_t bits_ = 0;
 };
 
+// Returns the hours, minutes, seconds and microseconds of a TIME, without its sign.
+Civil ClockOf(Duration duration);
 // Rounds a TIME to `fsp` fractional digits. As in TiDB, ties round toward positive infinity, even
 // for a negative value.
 Duration RoundDuration(Duration duration, int fsp);

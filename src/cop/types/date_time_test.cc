@@ -3,7 +3,6 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "cop/types/date_parser.h"
 #include "cop/types/time_zone.h"
 
 namespace rutile::cop {
@@ -11,35 +10,6 @@ namespace {
 
 std::string FormatCivil(const Civil& civil, int fsp = 0) {
   return DateTime(civil, SqlType::kDateTime, fsp).ToString();
-}
-
-std::string Parsed(std::string_view text, int fsp = 0) {
-  const std::optional<ParsedCivil> parsed = ParseCivil(text, fsp, TimeZone());
-  return parsed ? FormatCivil(parsed->civil, fsp) : "none";
-}
-
-TEST(Dates, AreParsedFromManyFormats) {
-  for (const char* text :
-       {"2026-12-26 05:30:00", "26/12/26 5.30.0", "20261226053000", "261226053000",
-        " 2026-12-26T05:30 ", "2026-12-26 13:30:00+08:00", "2026-12-26 05:29:59.5Z"}) {
-    EXPECT_EQ(Parsed(text), "2026-12-26 05:30:00") << text;
-  }
-  EXPECT_EQ(Parsed("700101"), "1970-01-01 00:00:00");
-  EXPECT_EQ(Parsed("2026-12-31 23:59:59.9999995", 6), "2027-01-01 00:00:00.000000");
-  EXPECT_EQ(Parsed("2026-00-10"), "2026-00-10 00:00:00");
-  EXPECT_EQ(FormatCivil(*ParseCivil(691231)), "2069-12-31 00:00:00");
-}
-
-TEST(Dates, InvalidOnesAreRejected) {
-  for (const char* text :
-       {"", "soon", "2026-02-29", "2026-13-01", "2026-12-26 24:00:00", "2026-12",
-        "9999-12-31 23:59:59.5", "2026-12-26 05:30:00+15:00", "99999999999999999999-1-1"}) {
-    EXPECT_EQ(Parsed(text), "none") << text;
-  }
-  for (const std::int64_t number :
-       {INT64_MIN, std::int64_t{100}, std::int64_t{20260229}, INT64_MAX}) {
-    EXPECT_FALSE(ParseCivil(number)) << number;
-  }
 }
 
 TEST(Dates, MatchThePackedAndChunkLayouts) {

@@ -7,6 +7,8 @@
 #include <charconv>
 #include <cstdlib>
 
+#include "cop/types/ascii.h"
+
 namespace rutile::cop {
 namespace {
 
@@ -64,26 +66,13 @@ bool FitsOneLimb(const Decimal& number) {
   return (limbs[1] | limbs[2] | limbs[3] | limbs[4]) == 0;
 }
 
-std::string_view ConsumeDigits(std::string_view* text) {
-  const std::string_view digits = text->substr(0, text->find_first_not_of("0123456789"));
-  text->remove_prefix(digits.size());
-  return digits;
-}
-
-// Removes a leading sign, if there is one. Returns whether it was a minus.
-bool ConsumeSign(std::string_view* text) {
-  const bool is_minus = text->starts_with('-');
-  if (is_minus || text->starts_with('+')) text->remove_prefix(1);
-  return is_minus;
-}
-
 // Removes and returns an exponent, or returns zero if there is none. Its magnitude is capped at
 // 1000, which is already far out of range.
 int ConsumeExponent(std::string_view* text) {
   if (!text->starts_with('e') && !text->starts_with('E')) return 0;
   std::string_view rest = text->substr(1);
-  const bool is_minus = ConsumeSign(&rest);
-  const std::string_view digits = ConsumeDigits(&rest);
+  const bool is_minus = ascii::ConsumeSign(&rest);
+  const std::string_view digits = ascii::ConsumeDigits(&rest);
   if (digits.empty()) return 0;
   *text = rest;
   int exponent = 0;
@@ -109,12 +98,12 @@ Decimal::Decimal(const Limbs& magnitude, bool is_negative, int scale)
       result_scale_(scale_) {}
 
 Decimal::Outcome Decimal::Parse(std::string_view text) {
-  const bool is_minus = ConsumeSign(&text);
-  std::string_view whole = ConsumeDigits(&text);
+  const bool is_minus = ascii::ConsumeSign(&text);
+  std::string_view whole = ascii::ConsumeDigits(&text);
   std::string_view fraction;
   if (text.starts_with('.')) {
     text.remove_prefix(1);
-    fraction = ConsumeDigits(&text);
+    fraction = ascii::ConsumeDigits(&text);
   }
   if (whole.empty() && fraction.empty()) return {.loss = Loss::kTruncated};
   // The input may be megabytes long. The digits that are dropped here could not be kept anyway.

@@ -7,6 +7,7 @@
 #include <optional>
 #include <utility>
 
+#include "cop/types/date_time.h"
 #include "proto/tipb.pb.h"
 
 namespace rutile::cop {
@@ -46,7 +47,6 @@ Result<FieldType> TypeOfProto(const Proto& proto, int length, int collation) {
     return Status(Code::kUnimplemented, fmt::format("type {} is not supported", proto.tp()));
   }
   const auto flags = static_cast<std::uint32_t>(proto.flag());
-  constexpr int kMaxFsp = 6;
   constexpr int kMaxFieldScale = 81;
   const bool is_temporal = eval_type == EvalType::kDateTime || eval_type == EvalType::kDuration;
   FieldType type{

@@ -5,6 +5,8 @@
 
 #include <algorithm>
 #include <cctype>
+#include <chrono>
+#include <cstdlib>
 
 namespace rutile::cop {
 namespace {
@@ -16,10 +18,6 @@ bool IsZoneName(const std::string& name) {
          name.find("//") == std::string::npos && std::ranges::all_of(name, [](unsigned char c) {
            return std::isalnum(c) != 0 || c == '/' || c == '_' || c == '+' || c == '-';
          });
-}
-
-cctz::civil_second SecondOf(const Civil& at) {
-  return cctz::civil_second(at.year, at.month, at.day, at.hour, at.minute, at.second);
 }
 
 }  // namespace
@@ -61,19 +59,53 @@ Result<TimeZone> TimeZone::Load(const std::string& name, std::int64_t offset) {
   return zone;
 }
 
+std::string TimeZone::name() const { return named_ == nullptr ? "UTC" : named_->name(); }
+
+std::int64_t TimeZone::OffsetAt(std::int64_t instant) const {
+  if (named_ == nullptr) return offset_ * kMicrosPerSecond;
+  const auto seconds = std::chrono::floor<cctz::seconds>(std::chrono::microseconds(instant));
+  return named_->lookup(cctz::time_point<cctz::seconds>(seconds)).offset * kMicrosPerSecond;
+}
+
+// The first look-up takes the local time for UTC, and the second corrects that. Like Go's library,
+// this picks the earlier of two instants west of Greenwich, and the later one east of it.
+std::int64_t TimeZone::OffsetAtLocal(std::int64_t local_micros) const {
+  return OffsetAt(local_micros - OffsetAt(local_micros));
+}
+
+Civil TimeZone::At(std::int64_t instant) const {
+  return Civil::FromMicros(instant + OffsetAt(instant));
+}
+
+std::optional<std::int64_t> TimeZone::InstantOf(const Civil& local) const {
+  if (!local.Exists()) return std::nullopt;
+  const std::int64_t micros = local.ToMicros();
+  const std::int64_t offset = OffsetAtLocal(micros);
+  if (OffsetAt(micros - offset) != offset) return std::nullopt;
+  return micros - offset;
+}
+
+std::optional<std::int64_t> TimeZone::NearestInstantOf(const Civil& local) const {
+  const std::optional<std::int64_t> exact = InstantOf(local);
+  if (exact || !local.Exists()) return exact;
+  const cctz::civil_second skipped(local.year, local.month, local.day, local.hour, local.minute,
+                                   local.second);
+  const std::int64_t transition =
+      named_->lookup(skipped).trans.time_since_epoch().count() * kMicrosPerSecond;
+  // Some zones have skipped a whole day. TiDB moves a time by at most four hours.
+  const std::int64_t instant = local.ToMicros() - OffsetAtLocal(local.ToMicros());
+  if (std::abs(instant - transition) > kMicrosPerDay / 6) return std::nullopt;
+  return transition;
+}
+
 Civil TimeZone::FromUtc(const Civil& utc) const {
-  if (utc.month == 0 || utc.day == 0) return utc;
-  if (named_ == nullptr) return utc.Plus(offset_);
-  const cctz::time_point<cctz::seconds> instant(
-      cctz::seconds(SecondOf(utc) - cctz::civil_second()));
-  return utc.Plus(named_->lookup(instant).offset);
+  return utc.has_zero_month_or_day() ? utc : At(utc.ToMicros());
 }
 
 Civil TimeZone::ToUtc(const Civil& local) const {
-  if (local.month == 0 || local.day == 0) return local;
-  if (named_ == nullptr) return local.Plus(-offset_);
-  const std::int64_t instant = cctz::convert(SecondOf(local), *named_).time_since_epoch().count();
-  return local.Plus(instant - (SecondOf(local) - cctz::civil_second()));
+  if (local.has_zero_month_or_day()) return local;
+  const std::int64_t micros = local.ToMicros();
+  return Civil::FromMicros(micros - OffsetAtLocal(micros));
 }
 
 }  // namespace rutile::cop

@@ -3,6 +3,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <set>
 #include <string>
 
@@ -41,13 +42,27 @@ class TimeZone {
   static Result<TimeZone> Load(const std::string& name, std::int64_t offset);
 
   bool is_utc() const { return named_ == nullptr && offset_ == 0; }
+  std::string name() const;
+
+  // Returns the local time at an instant, which is given in microseconds since the Unix epoch.
+  Civil At(std::int64_t instant) const;
+  // Returns the instant of a local time, or nullopt if the clock never shows it. Of a time that it
+  // shows twice, the result is the one that TiDB picks.
+  std::optional<std::int64_t> InstantOf(const Civil& local) const;
+  // Like InstantOf(), but a time that daylight saving time skips gives the start of that.
+  std::optional<std::int64_t> NearestInstantOf(const Civil& local) const;
+
   // These two functions return a date with a zero month or day unchanged.
   Civil FromUtc(const Civil& utc) const;
   Civil ToUtc(const Civil& local) const;
 
  private:
+  // These two functions return the microseconds by which the zone is ahead of UTC.
+  std::int64_t OffsetAt(std::int64_t instant) const;
+  std::int64_t OffsetAtLocal(std::int64_t local_micros) const;
+
   std::shared_ptr<const cctz::time_zone> named_;
-  std::int64_t offset_ = 0;
+  std::int64_t offset_ = 0;  // In seconds. It applies if `named_` is null.
 };
 
 }  // namespace rutile::cop

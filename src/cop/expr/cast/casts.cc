@@ -56,16 +56,6 @@ std::optional<Int> CastIntAsInt(const Function& call, const Int& bits) {
   return ClampsNegativeToZero(call) && bits < 0 ? 0 : bits;
 }
 
-std::optional<Int> CastTimeAsInt(const Function& call, const DateTime& time) {
-  const std::optional<Civil> civil = time.civil().Rounded(0);
-  if (!civil) return call.context().Fail(SqlError::WrongTime(time.ToString()));
-  return static_cast<Int>(DateTime(*civil, time.type(), 0).ToNumber().ToInteger());
-}
-
-std::optional<Int> CastDurationAsInt(const Function& /*call*/, const Duration& duration) {
-  return static_cast<Int>(DurationToNumber(RoundDuration(duration, 0), 0).ToInteger());
-}
-
 std::optional<double> CastIntAsReal(const Function& call, const Int& bits) {
   return static_cast<double>(CastArgument(call, bits));
 }
@@ -288,8 +278,7 @@ int CastSignature(EvalType from, EvalType to) {
 }
 
 void AddCasts(Signatures* all) {
-  AddEachCast<CastIntAsInt, CastRealAsInt, CastDecimalAsInt, CastStringAsInt, CastTimeAsInt,
-              CastDurationAsInt>(all);
+  AddEachCast<CastIntAsInt, CastRealAsInt, CastDecimalAsInt, CastStringAsInt>(all);
   AddEachCast<CastIntAsReal, CastRealAsReal, CastDecimalAsReal, CastStringAsReal,
               CastTemporalAsReal<DateTime>, CastTemporalAsReal<Duration>>(all);
   AddEachCast<CastIntAsDecimal, CastRealAsDecimal, CastDecimalAsDecimal, CastStringAsDecimal,
