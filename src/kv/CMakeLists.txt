@@ -17,6 +17,7 @@ rutile_library(kv
     gc/gc_worker.cc
     gc/region_gc.cc
     gc/safe_point.cc
+    key_count.cc
     kv_state_machine.cc
     lock/deadlock_leader.cc
     lock/deadlock_report.cc

@@ -140,6 +140,8 @@ class Node {
   schedule::RegionMerger& merger() { return scheduler_->merger(); }
   // Returns that view as JSON; see ClusterJson().
   std::string DescribeCluster() const;
+  const schedule::TrafficHistory& traffic() const { return scheduler_->load().traffic(); }
+  schedule::KeyCounter& key_counter() { return scheduler_->key_counter(); }
 
  private:
   Node(Options options, const Environment& environment);

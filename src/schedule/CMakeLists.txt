@@ -7,7 +7,9 @@ rutile_library(schedule
     balance/peer_disks.cc
     balance/stuck_operations.cc
     load/hot_ranges.cc
+    load/key_counter.cc
     load/load_monitor.cc
+    load/traffic_history.cc
     plan/leader_handover.cc
     plan/placement_group.cc
     plan/planner.cc

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "kv/key_count.h"
 #include "kv/lock/lock_handover.h"
 #include "schedule/plan/leader_handover.h"
 
@@ -47,7 +48,15 @@ Scheduler::Scheduler(const RegionSplitter::Options& split, const Balancer::Optio
              .read_time = deps_.store.log_metrics().read_time,
              .requests_so_far = deps_.requests_so_far,
              .executor = deps_.control,
-             .splitter = splitter_}) {}
+             .splitter = splitter_}),
+      key_counter_(
+          {.clock = deps_.clock,
+           .find_replica = [this](RegionId id) { return deps_.store.GetLeaseState(id); },
+           .bytes_of = [this](RegionId id) { return deps_.placement.regions().BytesOf(id); },
+           .count_keys =
+               [this](const store::Region& region) {
+                 return kv::EstimateKeyCount(deps_.engine, region);
+               }}) {}
 
 void Scheduler::Start() {
   splitter_.Start();

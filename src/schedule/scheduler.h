@@ -16,6 +16,7 @@
 #include "schedule/balance/balancer.h"
 #include "schedule/balance/cluster_info.h"
 #include "schedule/balance/peer_disks.h"
+#include "schedule/load/key_counter.h"
 #include "schedule/load/load_monitor.h"
 #include "schedule/region/region_merger.h"
 #include "schedule/region/region_splitter.h"
@@ -75,6 +76,7 @@ class Scheduler {
   RegionMerger& merger() { return *merger_; }
   Balancer& balancer() { return balancer_; }
   const LoadMonitor& load() const { return load_; }
+  KeyCounter& key_counter() { return key_counter_; }
 
  private:
   void RefreshPeerDisks();
@@ -86,6 +88,7 @@ class Scheduler {
   const std::shared_ptr<RegionMerger> merger_;  // The store holds a weak pointer to it.
   Balancer balancer_;
   LoadMonitor load_;
+  KeyCounter key_counter_;
 };
 
 }  // namespace rutile::schedule

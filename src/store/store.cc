@@ -201,7 +201,9 @@ void Store::SetReadAdmission(std::weak_ptr<ReadAdmission> admission) {
 
 void Store::Write(const RequestHeader& header, Command command, WriteDone done, Task on_step_down) {
   if (header.region < kFirstUserRegion) return done(RegionError(RegionNotFound{header.region}));
-  const std::optional<LeaseState> state = GetLeaseState(header.region);
+  const std::shared_ptr<Replica> replica = registry_->Find(header.region);
+  const std::optional<LeaseState> state =
+      replica != nullptr ? std::optional(replica->lease_state()) : std::nullopt;
   if (state) {
     command.epoch = state->region->epoch;
     for (const Mutation& mutation : command.mutations) {
@@ -225,8 +227,11 @@ void Store::Write(const RequestHeader& header, Command command, WriteDone done, 
     if (full) return done(RegionError(*std::move(full)));
   }
   std::string payload = EncodeCommand(command);
-  if (state && state->is_leader && samples_.ShouldSample())
-    samples_.AddWrite(header.region, command);
+  if (state && state->is_leader) {
+    if (samples_.ShouldSample()) samples_.AddWrite(header.region, command);
+    const Flow flow{.bytes = payload.size(), .keys = command.mutations.size(), .requests = 1};
+    registry_->CountTraffic(*replica, {.written = flow});
+  }
   if (disk_.RecordWrite(payload.size())) disk_monitor_->MeasureSoon();
   WritePayload(header, std::move(payload), std::move(done), std::move(on_step_down));
 }
@@ -342,6 +347,8 @@ std::size_t Store::CountReplicas() const { return registry_->CountReplicas(); }
 std::uint64_t Store::changes() const { return registry_->changes(); }
 
 std::map<RegionId, std::uint64_t> Store::TakeRequests() { return registry_->TakeRequests(); }
+
+std::map<RegionId, Traffic> Store::TakeTraffic() { return registry_->TakeTraffic(); }
 
 Region Store::LastKnownDescriptor(RegionId region) const {
   return registry_->LastKnownDescriptor(region);

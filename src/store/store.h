@@ -23,6 +23,7 @@
 #include "store/store_deps.h"
 #include "store/store_observer.h"
 #include "store/store_watcher.h"
+#include "store/traffic.h"
 #include "wal/log_streams.h"
 
 namespace rutile::store {
@@ -134,6 +135,8 @@ class Store final : private ReplicaHost {
   std::uint64_t changes() const;
   // Returns the number of reads and writes since the last call, for each region that had any.
   std::map<RegionId, std::uint64_t> TakeRequests();
+  // Returns the traffic since the last call, for each region that had any.
+  std::map<RegionId, Traffic> TakeTraffic();
   LoadSamples& samples() { return samples_; }
   // Returns the descriptor of the region's replica, or else that of its tombstone. The result has
   // no peers if there is neither.

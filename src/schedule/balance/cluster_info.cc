@@ -99,7 +99,7 @@ void SumStoreTotals(const placement::Placement& placement, ClusterInfo* cluster)
     if (region.count == 0 || !cluster->regions[i].leader) continue;
     ClusterInfo::StoreTotals& leader_totals = cluster->totals[region.leader_store()];
     ++leader_totals.leaders;
-    leader_totals.led_mib += region.size_mib;
+    leader_totals.led_bytes += bytes;
   }
 }
 

@@ -25,8 +25,8 @@ struct ClusterInfo {
     std::uint64_t regions = 0;
     std::uint64_t leaders = 0;
     std::uint64_t mib = 0;
-    std::uint64_t led_mib = 0;  // The size of the regions that it leads.
-    std::uint64_t bytes = 0;    // Unlike `mib`, this counts regions below one MiB.
+    std::uint64_t bytes = 0;      // Unlike `mib`, this counts regions below one MiB.
+    std::uint64_t led_bytes = 0;  // The size of the regions that it leads.
   };
   std::vector<StoreTotals> totals = {};        // Parallel to `view.stores`.
   std::vector<placement::Route> regions = {};  // Parallel to `view.regions`.

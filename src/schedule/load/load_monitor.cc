@@ -43,6 +43,8 @@ void LoadMonitor::OnTimer() {
   }
   ReportRegionLoads(hot);
   hot.resize(std::min(hot.size(), kMaxHotRegions));
+  traffic_.AddInterval(deps_.store.TakeTraffic(), deps_.store.clock().WallMillis(),
+                       [this](RegionId id) { return deps_.store.GetLeaseState(id); });
 
   placement::NodeLoad all;
   for (const placement::StoreStatus& store : deps_.placement.Stores()) {

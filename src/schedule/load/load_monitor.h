@@ -12,6 +12,7 @@
 #include "env/env.h"
 #include "placement/placement.h"
 #include "schedule/load/hot_ranges.h"
+#include "schedule/load/traffic_history.h"
 #include "schedule/region/region_splitter.h"
 #include "store/store.h"
 
@@ -20,7 +21,7 @@ namespace rutile::schedule {
 // Measures this node's load every kInterval and reports it in heartbeats. It also triggers
 // load-based splits, and keeps the history of the cluster's load for an hour.
 //
-// Start(), History() and HotRegions() are thread-safe. Everything else runs on the executor.
+// The public methods are thread-safe. Everything else runs on the executor.
 class LoadMonitor {
  public:
   struct Deps {
@@ -43,6 +44,7 @@ class LoadMonitor {
   std::vector<placement::NodeLoad> History() const;
   // Returns this node's hottest regions in the last interval.
   std::vector<HotRange> HotRegions() const;
+  const TrafficHistory& traffic() const { return traffic_; }
 
  private:
   void OnTimer();
@@ -57,6 +59,7 @@ class LoadMonitor {
   Histogram::Snapshot writes_;
   Histogram::Snapshot reads_;
   HotRanges hot_ranges_;
+  TrafficHistory traffic_{kInterval};
   mutable Mutex mutex_;
   std::vector<HotRange> hot_ GUARDED_BY(mutex_);
   std::deque<placement::NodeLoad> history_ GUARDED_BY(mutex_);

@@ -166,6 +166,22 @@ std::map<RegionId, std::uint64_t> ReplicaRegistry::TakeRequests() {
   return requests;
 }
 
+void ReplicaRegistry::CountTraffic(Replica& replica, const Traffic& traffic) {
+  if (!replica.traffic().Add(traffic)) return;
+  MutexLock lock(mutex_);
+  with_traffic_.push_back(replica.region_id());
+}
+
+std::map<RegionId, Traffic> ReplicaRegistry::TakeTraffic() {
+  std::map<RegionId, Traffic> traffic;
+  MutexLock lock(mutex_);
+  for (const RegionId id : std::exchange(with_traffic_, {})) {
+    const auto found = replicas_.find(id);
+    if (found != replicas_.end()) traffic[id] += found->second->traffic().Take();
+  }
+  return traffic;
+}
+
 void ReplicaRegistry::UpdateLeadership(const Replica& replica) {
   const bool leads = replica.lease_state().is_leader && replica.region_id() >= kFirstUserRegion;
   MutexLock lock(mutex_);

@@ -24,6 +24,7 @@
 #include "store/region/tombstone.h"
 #include "store/repair/damage_repair.h"
 #include "store/store_deps.h"
+#include "store/traffic.h"
 
 namespace rutile::store {
 
@@ -97,6 +98,9 @@ class ReplicaRegistry {
   void CountRequest(Replica& replica);
   // Returns the number of requests since the last call, for each region that had any.
   std::map<RegionId, std::uint64_t> TakeRequests();
+  // These two work likewise for the data that the requests read and write.
+  void CountTraffic(Replica& replica, const Traffic& traffic);
+  std::map<RegionId, Traffic> TakeTraffic();
   // Counts a change of a replica's leader, term or descriptor.
   void CountChange() { changes_.fetch_add(1, std::memory_order_relaxed); }
   std::uint64_t changes() const { return changes_.load(std::memory_order_relaxed); }
@@ -182,6 +186,8 @@ class ReplicaRegistry {
   ReplicaMap replicas_ GUARDED_BY(mutex_);
   // The regions whose request counters have become nonzero since the last TakeRequests().
   std::vector<RegionId> requested_ GUARDED_BY(mutex_);
+  // The regions that have had traffic since the last TakeTraffic().
+  std::vector<RegionId> with_traffic_ GUARDED_BY(mutex_);
   // The regions whose replicas last reported that they lead.
   std::set<RegionId> led_ GUARDED_BY(mutex_);
   // Also has ranges without a replica: those whose replica is about to be created, and those whose

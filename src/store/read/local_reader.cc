@@ -32,6 +32,29 @@ Reader WithSampling(Reader reader, const Clock& clock, Histogram& times, LoadSam
       };
 }
 
+// Adds a time slice to the replica's traffic. A request counts in the first slice that reads data,
+// which leaves out the reads that precede writes, and most of the node's own.
+void CountSlice(ReplicaRegistry& registry, Replica& replica, const TimeSlice& slice,
+                bool* is_counted) {
+  if (slice.bytes() == 0) return;
+  const Flow flow{.bytes = slice.bytes(),
+                  .keys = slice.keys(),
+                  .requests = std::exchange(*is_counted, true) ? 0U : 1U};
+  registry.CountTraffic(replica, {.read = flow});
+}
+
+// Wraps the reader of a long read so that its remaining time slices are counted, too.
+Reader WithTraffic(Reader reader, ReplicaRegistry& registry, Replica& replica, bool is_counted) {
+  return [reader = std::move(reader), &registry, weak = replica.weak_from_this(), is_counted](
+             const ReadView* view, const RegionError* error) mutable {
+    reader(view, error);
+    const std::shared_ptr<Replica> alive = weak.lock();
+    if (view != nullptr && alive != nullptr) {
+      CountSlice(registry, *alive, *view->time_slice, &is_counted);
+    }
+  };
+}
+
 }  // namespace
 
 // A read whose read index has been confirmed and applied.
@@ -124,7 +147,10 @@ void LocalReader::Serve(Replica& replica, const RequestHeader& header,
     view.metadata_version = metadata_version;
   }
   read.reader(&view, nullptr);
+  bool is_counted = false;
+  CountSlice(deps_.registry, replica, time_slice, &is_counted);
   if (!time_slice.has_yielded()) return;
+  read.reader = WithTraffic(std::move(read.reader), deps_.registry, replica, is_counted);
   RUTILE_SOMETIMES(true, "store: a read takes more than one time slice");
   read.deadline = deps_.store.clock.Now() +
                   (header.time_limit > Duration::zero() ? header.time_limit : kDefaultReadTimeout);

@@ -32,14 +32,17 @@ class TimeSlice {
   TimeSlice(const TimeSlice&) = delete;
   TimeSlice& operator=(const TimeSlice&) = delete;
 
-  // Counts an iterator step to a record of `bytes`.
-  void CountRecord(std::size_t bytes) {
+  // Counts an iterator step to a record of `bytes`. A reader that bounds its own steps may count
+  // one that has covered several `keys` as a single record.
+  void CountRecord(std::size_t bytes, std::size_t keys = 1) {
     ++records_;
+    keys_ += keys;
     bytes_ += bytes;
   }
   // Counts a point lookup, which costs as much as several iterator steps.
   void CountLookup(std::size_t bytes) {
     records_ += kRecordsPerLookup;
+    if (bytes > 0) ++keys_;
     bytes_ += bytes;
   }
   // Counts `bytes` that were added to the response.
@@ -65,6 +68,7 @@ class TimeSlice {
   bool has_yielded() const { return has_yielded_; }
   std::size_t response_bytes() const { return response_bytes_; }
   std::size_t bytes() const { return bytes_; }
+  std::size_t keys() const { return keys_; }
 
   // Marks the read as sampled for LoadSamples. `*key` receives the first key that the reader passes
   // to RecordKey(), which must be encoded like a region boundary.
@@ -84,6 +88,7 @@ class TimeSlice {
   const bool is_first_;
   std::size_t records_ = 0;
   std::size_t bytes_ = 0;
+  std::size_t keys_ = 0;
   std::size_t response_bytes_ = 0;
   bool has_yielded_ = false;
   std::optional<std::string>* key_ = nullptr;  // Null unless the read is sampled.

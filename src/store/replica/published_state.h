@@ -10,6 +10,7 @@
 #include "store/liveness/lease_promise.h"
 #include "store/read/read_delegate.h"
 #include "store/region/region.h"
+#include "store/traffic.h"
 
 namespace rutile::store {
 
@@ -58,6 +59,7 @@ class PublishedState {
   Index committed() const { return Index(committed_.load(std::memory_order_relaxed)); }
   ReplicaLogHint log_hint() const;
   std::atomic<std::uint64_t>& requests() { return requests_; }  // See Store::TakeRequests().
+  TrafficCounter& traffic() { return traffic_; }                // See Store::TakeTraffic().
 
  private:
   std::atomic<std::size_t> cached_bytes_ = 0;
@@ -67,6 +69,7 @@ class PublishedState {
   std::atomic<bool> impaired_;  // It only changes from true to false. See raft::HardState.
   ReadDelegate read_delegate_;
   std::atomic<std::uint64_t> requests_ = 0;
+  TrafficCounter traffic_;
 };
 
 }  // namespace rutile::store

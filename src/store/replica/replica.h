@@ -128,6 +128,7 @@ class Replica final : public Ticker::Client, public std::enable_shared_from_this
   Index committed() const { return published_.committed(); }
   LogHint log_hint() const { return published_.log_hint(); }
   std::atomic<std::uint64_t>& requests() { return published_.requests(); }
+  TrafficCounter& traffic() { return published_.traffic(); }
   const StateMachine& machine() const { return apply_.machine(); }
   RegionMetadataCache& metadata_cache() { return apply_.metadata_cache(); }
   Index installed() const { return apply_.installed(); }
