@@ -36,6 +36,7 @@ find_package(fmt REQUIRED)
 
 include(cmake/rutile_library.cmake)
 include(cmake/allocator.cmake)
+include(cmake/commit.cmake)
 include(cmake/embed.cmake)
 include(cmake/proto.cmake)
 

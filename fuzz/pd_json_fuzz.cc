@@ -41,6 +41,7 @@ void Check(std::string_view body) {
   CheckError(rpc::CheckRuleBundles(body));
   CheckError(rpc::ParseEvictLeaderScheduler(body).status());
   CheckError(rpc::ParseNewKeyspace(body).status());
+  CheckError(rpc::ParseHotHistoryFilter(body).status());
 
   const std::string stored = EncodeSchedulingRules(rules);
   if (stored.size() > schedule::SchedulingRules::kMaxEncodedBytes) return;

@@ -98,9 +98,10 @@ RequirementTable BuildRequirementTable() {
   AddCalls(
       &table, "/rutile.", {.always_audited = false},
       {"Backup/Export", "Operator/GetSettings", "Operator/CheckSetting", "Operator/GetAccess"});
+  AddCalls(&table, "/diagnosticspb.Diagnostics/", {.always_audited = false}, {"server_info"});
   AddCalls(&table, "/rutile.Node/", {.kind = Kind::kNode}, {"Join"});
-  AddCalls(&table, "/rutile.Node/", {.kind = Kind::kNode, .always_audited = false},
-           {"Peer", "Identify"});
+  AddCalls(&table, "/rutile.", {.kind = Kind::kNode, .always_audited = false},
+           {"Node/Peer", "Node/Identify", "Statistics/GetRegions", "Statistics/GetHotRegions"});
   return table;
 }
 

@@ -64,6 +64,7 @@ target_link_libraries(rutile PRIVATE
   rutile_options rutile_warnings CLI11::CLI11 nlohmann_json::nlohmann_json ${LIBEDIT})
 target_precompile_headers(rutile PRIVATE <CLI/CLI.hpp>)
 rutile_allocator(rutile)
+rutile_record_commit(rutile)
 
 # These tests need no cluster. The commands are tested end to end in tests/cluster.
 rutile_test(cmd

@@ -85,14 +85,20 @@ rutile_library(rpc
     admin/replacement_guard.cc
     admin/split_calls.cc
     pd_api/pd_api.cc
+    pd_api/pd_config_routes.cc
+    pd_api/pd_hot_routes.cc
     pd_api/pd_json.cc
     pd_api/pd_keyspace_routes.cc
     pd_api/pd_node_routes.cc
+    pd_api/pd_region_json.cc
     pd_api/pd_region_routes.cc
     pd_api/pd_requests.cc
     pd_api/pd_resolved_ts_routes.cc
     pd_api/pd_routes.cc
     pd_api/pd_rule_routes.cc
+    pd_api/region_statistics.cc
+    pd_api/statistics_calls.cc
+    pd_api/store_caller.cc
     peer/peer_transport.cc
     server/connection_limit.cc
     server/element_count.cc

@@ -1,4 +1,5 @@
 find_library(PROFILER profiler REQUIRED)
+find_library(RE2 re2 REQUIRED)
 find_package(nlohmann_json REQUIRED)
 
 rutile_library(server
@@ -14,6 +15,11 @@ rutile_library(server
     bootstrap/own_address.cc
     bootstrap/own_cluster.cc
     bootstrap/startup.cc
+    diagnostics/diagnostics_service.cc
+    diagnostics/log_search.cc
+    diagnostics/machine_facts.cc
+    diagnostics/machine_load.cc
+    diagnostics/server_info.cc
     drain.cc
     gc_runner.cc
     peers/identity_guard.cc
@@ -39,7 +45,7 @@ rutile_library(server
     storage/storage.cc
   DEPS base codec codec_crc32c env crypto wal engine txn store kv placement schedule transport transport_h2 client
        access node rpc_http rpc_services rpc recovery proto
-  LIBS nlohmann_json::nlohmann_json ${PROFILER})
+  LIBS nlohmann_json::nlohmann_json ${PROFILER} ${RE2})
 
 # These tests need no running node. Whole servers are tested in tests/cluster.
 rutile_test(server

@@ -21,6 +21,8 @@
 #include "server/bootstrap/own_address.h"
 #include "server/bootstrap/own_cluster.h"
 #include "server/bootstrap/startup.h"
+#include "server/diagnostics/diagnostics_service.h"
+#include "server/diagnostics/machine_facts.h"
 #include "server/drain.h"
 #include "server/gc_runner.h"
 #include "server/peers/identity_guard.h"
@@ -95,6 +97,7 @@ class Server::Impl {
   Status OpenNode(const Process& process, std::size_t max_engine_files);
   void CreateGcRunner();
   Status OpenPorts(const Process& process, std::size_t max_connections);
+  void AnnounceProcess(const Process& process);
   void StartChecks();
   Status AwaitJoined(const Process& process);
 
@@ -107,14 +110,16 @@ class Server::Impl {
   void Watch();
   // Runs on the control executor.
   void OnMembersChanged(const std::vector<placement::Member>& members);
-  // Runs on any thread.
+  // These two run on any thread.
   node::ProcessStatus DescribeProcess();
+  rpc::SettingValues PublicSettings() const;
 
   // The order of the fields is their order of destruction, reversed. Tasks may use those above
   // `threads_` until the threads have ended, even if Start() fails early.
   ServerOptions options_;  // FindCluster() completes it. It does not change afterwards.
   Logger& logger_;
   const posix::BootClock clock_;  // Leases must expire while the machine is suspended, too.
+  const std::uint64_t started_ms_ = clock_.WallMillis();
   SeededRandom random_{posix::RandomSeed()};
   DataDirectory directory_{options_.data, logger_};
   std::unique_ptr<Security> security_;
@@ -168,6 +173,7 @@ Status Server::Impl::Start(const Process& process) {
 
   CreateGcRunner();  // As soon as the port is open, a call can reschedule it.
   RUTILE_RETURN_IF_ERROR(OpenPorts(process, open_files.connections));
+  AnnounceProcess(process);
   StartChecks();
   RUTILE_RETURN_IF_ERROR(AwaitJoined(process));
   threads_.operations().Post([this] {
@@ -311,7 +317,8 @@ Status Server::Impl::OpenPorts(const Process& process, std::size_t max_connectio
                       .security = *security_,
                       .telemetry = telemetry_,
                       .connect = ClientConnect(),
-                      .is_serving = is_serving_};
+                      .is_serving = is_serving_,
+                      .settings = [this] { return PublicSettings(); }};
   client_port_ = std::make_unique<ClientPort>(deps, *membership_, threads_, clock_, logger_);
   rpc::Methods methods = client_port_->CreateServices(options_);
   settings_->Register(node_->placement(), &methods);
@@ -321,6 +328,11 @@ Status Server::Impl::OpenPorts(const Process& process, std::size_t max_connectio
   RegisterDiagnosis(
       {.metrics = metrics, .recent_log = process.recent_log, .executor = threads_.operations()},
       &methods);
+  RegisterDiagnosticsService({.recent_log = process.recent_log,
+                              .data_path = directory_.path(),
+                              .clock = clock_,
+                              .executor = threads_.diagnostics()},
+                             &methods);
   peers_->Register(&methods);
   identity_guard_->Register(&methods);
   RUTILE_RETURN_IF_ERROR(
@@ -328,6 +340,19 @@ Status Server::Impl::OpenPorts(const Process& process, std::size_t max_connectio
   if (options_.status_listen.empty()) return {};
   RUTILE_ASSIGN_OR_RETURN(status_port_, OpenStatusPort(options_.status_listen, deps));
   return {};
+}
+
+void Server::Impl::AnnounceProcess(const Process& process) {
+  std::string config_address = node_->cluster().Find(node_->identity().store)->address;
+  // Clients that use TLS for the client port also use it for /config, but the status port has none.
+  if (status_port_ != nullptr && !security_->has_tls()) {
+    config_address = ReachableAddress(options_.status_listen, status_port_->port(), config_address);
+  }
+  node_->placement().heartbeats().SetProcessInfo(
+      {.started_ms = started_ms_,
+       .commit = process.commit,
+       .config_address = std::move(config_address),
+       .disk_mib = FileSystemBytes(directory_.path()) >> 20});
 }
 
 // Starts the checks for unreachable addresses, encryption key problems, deleted files and peers
@@ -428,6 +453,20 @@ node::ProcessStatus Server::Impl::DescribeProcess() {
     status.unsupported_calls.push_back({.protocol = protocol, .name = name, .count = count});
   }
   return status;
+}
+
+rpc::SettingValues Server::Impl::PublicSettings() const {
+  rpc::SettingValues values;
+  for (Setting& setting : settings_->effective()) values[setting.name] = std::move(setting.value);
+  // The other secrets are in files, and the settings hold only their paths.
+  values.erase("cluster-token");
+  // These may have been derived from other settings, or decided by the cluster.
+  values["name"] = node_->identity().name;
+  values["listen"] = options_.listen;
+  values["advertise"] = options_.advertise;
+  values["api-version"] = ToString(node_->identity().api);
+  values["replicas"] = std::to_string(node_->placement().View()->replicas);
+  return values;
 }
 
 Server::Server(std::unique_ptr<Impl> impl) : impl_(std::move(impl)) {}

@@ -36,8 +36,9 @@ class Server {
     // calls it between retries, for example while the disk is full or the node's own host name does
     // not resolve. If it is null, Start() fails in those two cases instead of retrying.
     std::function<bool(Duration)> pause = {};
-    // Returns the most recent log lines, for debug bundles. Called on any thread.
+    // Returns the most recent log lines, for debug bundles and log searches. Called on any thread.
     std::function<std::string()> recent_log = [] { return std::string(); };
+    std::string commit = {};  // The Git commit that the binary was built from, if it is known.
     // The audit log, which must outlive the server. If it is null, the node's logger is used.
     Logger* audit = nullptr;
     // The flags and file entries from which the options were made. They override the cluster's

@@ -45,7 +45,8 @@ std::vector<As*> PointersTo(const std::vector<std::unique_ptr<Owned>>& all) {
 ServerThreads::ServerThreads(std::size_t cpus)
     : client_loops_(NewLoops("client", cpus / kCpusPerClientLoop, kMaxClientLoops)),
       region_loops_(NewLoops("region", cpus / kCpusPerRegionLoop, kMaxRegionLoops)),
-      background_("background", kBackgroundNice) {
+      background_("background", kBackgroundNice),
+      diagnostics_("diagnostics", kQueryNice) {
   for (std::size_t i = 0; i < std::clamp<std::size_t>(cpus, 1, kMaxQueryThreads); ++i) {
     queries_.push_back(
         std::make_unique<posix::ThreadExecutor>(fmt::format("query-{}", i), kQueryNice));
@@ -70,6 +71,7 @@ store::Store::Executors ServerThreads::StartForStore(std::size_t log_streams) {
 
 void ServerThreads::Shutdown() {
   operations_.Shutdown();
+  diagnostics_.Shutdown();
   for (const auto& executor : log_) executor->Shutdown();
   apply_.Shutdown();
   background_.Shutdown();

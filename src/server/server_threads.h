@@ -39,6 +39,8 @@ class ServerThreads {
   Executor& imports() { return *queries_.back(); }
   // Applies changed settings, certificates and keys.
   posix::ThreadExecutor& operations() { return operations_; }
+  // Collects statistics and diagnostics for other nodes and for TiDB.
+  Executor& diagnostics() { return diagnostics_; }
 
  private:
   using Loops = std::vector<std::unique_ptr<posix::EventLoop>>;
@@ -55,6 +57,7 @@ class ServerThreads {
   posix::ThreadExecutor reads_{"reads"};
   Threads queries_;
   posix::ThreadExecutor operations_{"operator"};
+  posix::ThreadExecutor diagnostics_;
 };
 
 }  // namespace rutile::server

@@ -14,6 +14,7 @@
 #include "base/printable.h"
 #include "base/version.h"
 #include "cmd/commands.h"
+#include "cmd/serve/commit.h"
 #include "cmd/serve/config_file.h"
 #include "cmd/serve/serve_flags.h"
 #include "cmd/serve/settings_parser.h"
@@ -177,6 +178,7 @@ int RunNode(const server::ServerOptions& options, const server::GivenSettings& g
   // The audit log ignores --log-level.
   Logger audit(audit_log ? *audit_log : log, LogLevel::kInfo);
   server::Server::Process process = MakeProcessHooks(log, signals);
+  process.commit = kCommit;
   process.audit = &audit;
   process.given = given;
   process.parse_settings = ParseSettings;

@@ -70,6 +70,19 @@ void Heartbeats::SetLoad(const NodeLoad& load) {
   load_ = load;
 }
 
+void Heartbeats::SetProcessInfo(ProcessInfo process) {
+  {
+    MutexLock lock(mutex_);
+    process_info_ = std::move(process);
+  }
+  deps_.executor.Post([this] { SendStoreHeartbeat(); });
+}
+
+ProcessInfo Heartbeats::process_info() const {
+  MutexLock lock(mutex_);
+  return process_info_;
+}
+
 void Heartbeats::AnnounceShutdown() {
   {
     MutexLock lock(mutex_);
@@ -92,6 +105,7 @@ StoreHeartbeat Heartbeats::NextStoreHeartbeat() {
   {
     MutexLock lock(mutex_);
     heartbeat.status_address = status_address_;
+    heartbeat.process_info = process_info_;
     heartbeat.load = load_;
     heartbeat.is_stopping = is_stopping_;
   }

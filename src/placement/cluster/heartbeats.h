@@ -85,6 +85,9 @@ class Heartbeats {
   // These set fields of all later store heartbeats.
   void SetStatusAddress(std::string address);
   void SetLoad(const NodeLoad& load);
+  // Announces the process immediately, and in all later store heartbeats.
+  void SetProcessInfo(ProcessInfo process);
+  ProcessInfo process_info() const;
   // Announces immediately that this node is shutting down.
   void AnnounceShutdown();
 
@@ -124,11 +127,12 @@ class Heartbeats {
   // The next rotating share starts after this region. It is used only on the executor.
   RegionId rotation_cursor_ = {};
 
-  Mutex mutex_;
+  mutable Mutex mutex_;
   RegionHeartbeatQueue changed_regions_ GUARDED_BY(mutex_);
   // True from ReportSoon() until the next round, so that a burst of changes posts only one task.
   bool is_round_scheduled_ GUARDED_BY(mutex_) = false;
   std::string status_address_ GUARDED_BY(mutex_);
+  ProcessInfo process_info_ GUARDED_BY(mutex_);
   NodeLoad load_ GUARDED_BY(mutex_);
   bool is_stopping_ GUARDED_BY(mutex_) = false;
   // The stores for which a PutStore command is in flight.

@@ -28,6 +28,10 @@ enum HeartbeatField : std::uint64_t {
   kAcceptsOrderTerms = 18,
   kIsEncrypted = 23,
   kReportsHealth = 30,
+  kStartedMs = 31,
+  kCommit = 32,
+  kConfigAddress = 33,
+  kDiskMib = 34,
 };
 
 std::string EncodeNumber(std::uint64_t number) {
@@ -79,6 +83,12 @@ std::string Encode(const StoreHeartbeat& heartbeat) {
     PutField(kLeaderTerm, EncodeNumber(heartbeat.leader_time->term.value()), &out);
     PutField(kLeaderMs, EncodeNumber(heartbeat.leader_time->ms), &out);
   }
+  if (const ProcessInfo& process = heartbeat.process_info; process != ProcessInfo()) {
+    PutField(kStartedMs, EncodeNumber(process.started_ms), &out);
+    PutField(kCommit, process.commit, &out);
+    PutField(kConfigAddress, process.config_address, &out);
+    PutField(kDiskMib, EncodeNumber(process.disk_mib), &out);
+  }
   return out;
 }
 
@@ -87,6 +97,7 @@ std::optional<StoreHeartbeat> DecodeStoreHeartbeat(std::string_view bytes) {
   if (reader.Fixed8() != StoreHeartbeat::kFormat) return std::nullopt;
   StoreHeartbeat heartbeat;
   StoreHeartbeat::LeaderTime leader;
+  ProcessInfo& process = heartbeat.process_info;
   while (reader.ok() && !reader.rest().empty()) {
     const std::uint64_t field = reader.Varint();
     const std::string_view value = reader.Bytes();
@@ -113,6 +124,10 @@ std::optional<StoreHeartbeat> DecodeStoreHeartbeat(std::string_view bytes) {
       case kDisk: heartbeat.disk = ToDiskCondition(number.Varint()); break;
       case kDiskBlockedSeconds: heartbeat.disk_blocked_seconds = number.Varint(); break;
       case kAcceptsOrderTerms: heartbeat.accepts_fenced_steps = number.Varint() != 0; break;
+      case kStartedMs: process.started_ms = number.Varint(); break;
+      case kCommit: process.commit = Printable(value); break;
+      case kConfigAddress: process.config_address = Printable(value, kMaxAddressBytes); break;
+      case kDiskMib: process.disk_mib = number.Varint(); break;
       default: break;
     }
   }

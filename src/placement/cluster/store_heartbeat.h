@@ -25,6 +25,19 @@ struct NodeLoad {
   friend bool operator==(const NodeLoad&, const NodeLoad&) = default;
 };
 
+// The constant facts about a node's process that PD reports. They are empty for a node of an
+// earlier release, and until the node has opened its ports.
+struct ProcessInfo {
+  std::uint64_t started_ms = 0;  // In ms since the Unix epoch.
+  std::string commit = {};       // The Git commit that its binary was built from, if that is known.
+  // The host:port that serves /config with the same encryption as the client port. PD calls this
+  // the store's status address.
+  std::string config_address = {};
+  std::uint64_t disk_mib = 0;  // The capacity of the file system that holds its data.
+
+  friend bool operator==(const ProcessInfo&, const ProcessInfo&) = default;
+};
+
 // The status that a node sends to all nodes once a second, along with its region report. It is not
 // persisted. The encoded fields are tagged, so a receiver skips those that it does not know.
 struct StoreHeartbeat {
@@ -62,6 +75,12 @@ struct StoreHeartbeat {
   // True if the node can decode an operator step that carries the placement leader's term. Earlier
   // releases drop such a step.
   bool accepts_fenced_steps = false;
+  ProcessInfo process_info = {};
+
+  // Returns the address that PD reports as the store's status address.
+  const std::string& config_address() const {
+    return process_info.config_address.empty() ? status_address : process_info.config_address;
+  }
 
   friend bool operator==(const StoreHeartbeat&, const StoreHeartbeat&) = default;
 };

@@ -2,6 +2,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -18,6 +19,9 @@ namespace rutile::rpc {
 class Guard;
 class UnsupportedCalls;
 
+// The values of a node's settings, by the names of their flags.
+using SettingValues = std::map<std::string, std::string, std::less<>>;
+
 // Says how a port is secured, and how its routes reach other nodes.
 struct PdApiOptions {
   // Whether the node's gRPC connections use TLS.
@@ -30,6 +34,8 @@ struct PdApiOptions {
   client::Connect connect = {};
   // Counts requests for unknown routes under /pd/. It may be null.
   UnsupportedCalls* unsupported = nullptr;
+  // Returns the settings that the node runs with, without secrets. It is called on any thread.
+  std::function<SettingValues()> settings = [] { return SettingValues(); };
 };
 
 // Checks whether the sender of `request` may call the gRPC method `method`. Returns the response

@@ -15,6 +15,7 @@
 #include "crypto/digest.h"
 #include "proto/keyspacepb.pb.h"
 #include "proto/metapb.pb.h"
+#include "rpc/pd_api/pd_region_json.h"
 #include "rpc/services/convert.h"
 
 namespace rutile::rpc {
@@ -22,21 +23,10 @@ namespace {
 
 using Json = nlohmann::ordered_json;
 using placement::Placement;
-using placement::Route;
 using placement::StoreState;
 using placement::StoreStatus;
 
 constexpr char kEvictLeader[] = "evict-leader-scheduler";
-
-std::string Hex(std::string_view bytes) {
-  static constexpr char kDigits[] = "0123456789ABCDEF";
-  std::string out;
-  for (const char c : bytes) {
-    const auto byte = static_cast<unsigned char>(c);
-    out += {kDigits[byte >> 4], kDigits[byte & 15]};
-  }
-  return out;
-}
 
 std::string Utc(std::uint64_t ms) {
   const auto seconds = static_cast<std::time_t>(ms / 1000);
@@ -47,12 +37,26 @@ std::string Utc(std::uint64_t ms) {
   return text.data();
 }
 
-Json MemberJson(const std::string& scheme, const placement::Member& member) {
+// Formats a duration as Go does, such as "1h2m3s".
+std::string Uptime(std::uint64_t seconds) {
+  if (seconds < 60) return fmt::format("{}s", seconds);
+  if (seconds < 3600) return fmt::format("{}m{}s", seconds / 60, seconds % 60);
+  return fmt::format("{}h{}m{}s", seconds / 3600, seconds / 60 % 60, seconds % 60);
+}
+
+Json MemberJson(const std::string& scheme, const placement::Member& member,
+                const std::vector<StoreStatus>& stores) {
   const std::string url = scheme + "://" + member.address;
-  return {{"name", member.name},
-          {"member_id", member.store.value()},
-          {"peer_urls", {url}},
-          {"client_urls", {url}}};
+  Json json = {{"name", member.name},
+               {"member_id", member.store.value()},
+               {"peer_urls", {url}},
+               {"client_urls", {url}}};
+  for (const StoreStatus& store : stores) {
+    if (store.info.id != member.store) continue;
+    json["binary_version"] = "v" + store.info.version;
+    json["git_hash"] = store.heartbeat.process_info.commit;
+  }
+  return json;
 }
 
 std::string_view StateName(const StoreStatus& store) {
@@ -69,6 +73,7 @@ Json StoreJson(const schedule::ClusterInfo& cluster_info, const StoreStatus& sto
                std::uint64_t now_ms) {
   metapb::Store meta;
   ToProto(store.state, &meta);
+  const placement::ProcessInfo& process = store.heartbeat.process_info;
   Json labels = Json::array();
   if (!store.heartbeat.zone.empty())
     labels.push_back({{"key", "zone"}, {"value", store.heartbeat.zone}});
@@ -79,23 +84,34 @@ Json StoreJson(const schedule::ClusterInfo& cluster_info, const StoreStatus& sto
                {"labels", std::move(labels)},
                {"version", store.info.version},
                {"peer_address", store.info.address},
-               {"status_address", store.heartbeat.status_address},
+               {"status_address", store.heartbeat.config_address()},
+               {"git_hash", process.commit},
                {"state_name", StateName(store)}};
   const auto store_index = cluster_info.store_indexes.find(store.info.id);
   const schedule::ClusterInfo::StoreTotals totals = store_index == cluster_info.store_indexes.end()
                                                         ? schedule::ClusterInfo::StoreTotals()
                                                         : cluster_info.totals[store_index->second];
-  Json status = {{"capacity", fmt::format("{}MiB", store.heartbeat.free_mib + totals.mib)},
+  const std::uint64_t used_mib = PdMib(totals.bytes);
+  // Earlier releases do not report the size of their disk.
+  const std::uint64_t disk_mib =
+      process.disk_mib != 0 ? process.disk_mib : store.heartbeat.free_mib + used_mib;
+  Json status = {{"capacity", fmt::format("{}MiB", disk_mib)},
                  {"available", fmt::format("{}MiB", store.heartbeat.free_mib)},
-                 {"used_size", fmt::format("{}MiB", totals.mib)},
+                 {"used_size", fmt::format("{}MiB", used_mib)},
                  {"leader_count", totals.leaders},
                  {"leader_weight", 1},
                  {"leader_score", totals.leaders},
-                 {"leader_size", totals.led_mib},
+                 {"leader_size", PdMib(totals.led_bytes)},
                  {"region_count", totals.regions},
                  {"region_weight", 1},
-                 {"region_score", totals.mib},
-                 {"region_size", totals.mib}};
+                 {"region_score", used_mib},
+                 {"region_size", used_mib}};
+  if (process.started_ms != 0) {
+    json["start_timestamp"] = process.started_ms / 1000;
+    status["start_ts"] = Utc(process.started_ms);
+    const std::uint64_t last_seen_ms = std::max(store.heartbeat.wall_ms, process.started_ms);
+    status["uptime"] = Uptime((last_seen_ms - process.started_ms) / 1000);
+  }
   if (store.heartbeat_age) {
     const auto age_ms = std::chrono::duration_cast<std::chrono::milliseconds>(*store.heartbeat_age);
     const std::uint64_t heartbeat_ms = now_ms - static_cast<std::uint64_t>(age_ms.count());
@@ -103,32 +119,6 @@ Json StoreJson(const schedule::ClusterInfo& cluster_info, const StoreStatus& sto
     status["last_heartbeat_ts"] = Utc(heartbeat_ms);
   }
   return {{"store", std::move(json)}, {"status", std::move(status)}};
-}
-
-Json PeerJson(const store::Peer& peer) {
-  const bool is_learner = peer.role == store::PeerRole::kLearner;
-  Json json = {{"id", peer.id.value()},
-               {"store_id", peer.store.value()},
-               {"role_name", is_learner ? "Learner" : "Voter"}};
-  if (is_learner) json["is_learner"] = true;
-  return json;
-}
-
-Json RegionJson(const Placement& placement, const Route& route) {
-  const store::Region& region = route.region;
-  Json json = {
-      {"id", region.id.value()},
-      {"start_key", Hex(region.start_key)},
-      {"end_key", Hex(region.end_key)},
-      {"epoch", {{"conf_ver", region.epoch.conf_version}, {"version", region.epoch.version}}},
-      {"peers", Json::array()}};
-  for (const store::Peer& peer : region.peers) json["peers"].push_back(PeerJson(peer));
-  json["leader"] = route.leader ? PeerJson(*route.leader) : Json::object();
-  json["written_bytes"] = 0;  // Traffic is not counted per region.
-  json["read_bytes"] = 0;
-  json["approximate_size"] = placement.regions().SizeOf(region.id);
-  json["approximate_keys"] = 0;
-  return json;
 }
 
 }  // namespace
@@ -150,18 +140,20 @@ std::string PdHealth(const std::string& scheme, const std::vector<placement::Mem
   return DumpJson(json);
 }
 
-std::string PdMember(const std::string& scheme, const placement::Member& member) {
-  return DumpJson(MemberJson(scheme, member));
+std::string PdMember(const std::string& scheme, const placement::Member& member,
+                     const std::vector<StoreStatus>& stores) {
+  return DumpJson(MemberJson(scheme, member, stores));
 }
 
 std::string PdMembers(const std::string& scheme, const Placement& placement) {
+  const std::vector<StoreStatus> stores = placement.Stores();
   Json json = {{"header", {{"cluster_id", placement.cluster().value()}}},
                {"members", Json::array()}};
   for (const placement::Member& member : placement.members()) {
-    json["members"].push_back(MemberJson(scheme, member));
+    json["members"].push_back(MemberJson(scheme, member, stores));
   }
   if (const std::optional<placement::Member> leader = placement.Leader()) {
-    json["leader"] = MemberJson(scheme, *leader);
+    json["leader"] = MemberJson(scheme, *leader, stores);
     json["etcd_leader"] = json["leader"];
   }
   return DumpJson(json);
@@ -184,41 +176,6 @@ std::string PdStores(const schedule::ClusterInfo& cluster_info,
 std::string PdStore(const schedule::ClusterInfo& cluster_info, const StoreStatus& store,
                     std::uint64_t now_ms) {
   return DumpJson(StoreJson(cluster_info, store, now_ms));
-}
-
-std::string PdRegion(const Placement& placement, const Route& route) {
-  return DumpJson(RegionJson(placement, route));
-}
-
-std::string PdRegions(const Placement& placement, const std::vector<Route>& routes) {
-  Json json = {{"count", routes.size()}, {"regions", Json::array()}};
-  for (const Route& route : routes) json["regions"].push_back(RegionJson(placement, route));
-  return DumpJson(json);
-}
-
-std::string PdRegionStats(const Placement& placement, const std::vector<Route>& routes) {
-  std::uint64_t mib = 0, empty = 0;
-  std::map<std::string, std::uint64_t> leaders, peers, leader_mib, peer_mib;
-  for (const Route& route : routes) {
-    const std::uint32_t size = placement.regions().SizeOf(route.region.id);
-    mib += size;
-    if (size == 0) ++empty;
-    for (const store::Peer& peer : route.region.peers) {
-      ++peers[ToString(peer.store)];
-      peer_mib[ToString(peer.store)] += size;
-    }
-    if (!route.leader) continue;
-    ++leaders[ToString(route.leader->store)];
-    leader_mib[ToString(route.leader->store)] += size;
-  }
-  return DumpJson(Json{{"count", routes.size()},
-                       {"empty_count", empty},
-                       {"storage_size", mib},
-                       {"storage_keys", 0},
-                       {"store_leader_count", leaders},
-                       {"store_peer_count", peers},
-                       {"store_leader_size", leader_mib},
-                       {"store_peer_size", peer_mib}});
 }
 
 std::string PdSchedulers(const std::vector<StoreStatus>& stores) {

@@ -16,7 +16,8 @@ namespace rutile::rpc {
 
 std::string PdHealth(const std::string& scheme, const std::vector<placement::Member>& members,
                      const std::vector<placement::StoreStatus>& stores);
-std::string PdMember(const std::string& scheme, const placement::Member& member);
+std::string PdMember(const std::string& scheme, const placement::Member& member,
+                     const std::vector<placement::StoreStatus>& stores);
 std::string PdMembers(const std::string& scheme, const placement::Placement& placement);
 
 // Lists the stores whose state is in `states`, a bit mask that is indexed by metapb.StoreState.
@@ -25,12 +26,6 @@ std::string PdStores(const schedule::ClusterInfo& cluster_info,
                      std::uint64_t now_ms);
 std::string PdStore(const schedule::ClusterInfo& cluster_info, const placement::StoreStatus& store,
                     std::uint64_t now_ms);
-
-std::string PdRegion(const placement::Placement& placement, const placement::Route& route);
-std::string PdRegions(const placement::Placement& placement,
-                      const std::vector<placement::Route>& routes);
-std::string PdRegionStats(const placement::Placement& placement,
-                          const std::vector<placement::Route>& routes);
 
 // Lists the schedulers. They include "evict-leader-scheduler" while any store is draining.
 std::string PdSchedulers(const std::vector<placement::StoreStatus>& stores);

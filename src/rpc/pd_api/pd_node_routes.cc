@@ -52,7 +52,7 @@ void AddMemberRoutes(PdApi& api, node::Node& node) {
   api.Get("leader", [&placement, scheme](const HttpRequest&) {
     const std::optional<placement::Member> leader = placement.Leader();
     if (!leader) return HttpError(placement.NotLeader());
-    return HttpResponse{.body = PdMember(scheme, *leader)};
+    return HttpResponse{.body = PdMember(scheme, *leader, placement.Stores())};
   });
   api.OperatorChange("POST", "leader/transfer/{}", [&node](const HttpRequest& request) {
     return TransferPlacementLeader(node, request.captures[0]);

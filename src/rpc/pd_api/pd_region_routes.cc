@@ -11,8 +11,9 @@
 #include <vector>
 
 #include "crypto/digest.h"
-#include "rpc/pd_api/pd_json.h"
+#include "rpc/pd_api/pd_region_json.h"
 #include "rpc/pd_api/pd_routes.h"
+#include "rpc/pd_api/region_statistics.h"
 
 namespace rutile::rpc {
 namespace {
@@ -43,39 +44,43 @@ Result<std::size_t> ParseRegionLimit(const HttpRequest& request) {
   return static_cast<std::size_t>(std::clamp<std::int64_t>(limit, 0, kMaxLimit));
 }
 
-Result<HttpResponse> GetRegionById(const placement::Placement& placement,
-                                   const HttpRequest& request) {
+HttpResponse DescribeRegion(StoreCaller& stores, const placement::Route& route) {
+  return {.body = PdRegion(CollectRegionStatistics(stores, {route}).front())};
+}
+
+HttpResponse DescribeRegions(StoreCaller& stores, std::vector<placement::Route> routes) {
+  return {.body = PdRegions(CollectRegionStatistics(stores, std::move(routes)))};
+}
+
+Result<HttpResponse> GetRegionById(StoreCaller& stores, const HttpRequest& request) {
   RUTILE_ASSIGN_OR_RETURN(const std::uint64_t id,
                           ParseUnsignedParam("the region id", request.captures[0]));
   if (id == 0) return HttpMessage(400, "[PD:region:ErrRegionInvalidID]invalid region id");
-  const std::optional<placement::Route> route = placement.regions().FindRoute(RegionId(id));
-  if (route) return HttpResponse{.body = PdRegion(placement, *route)};
+  const std::optional<placement::Route> route =
+      stores.placement().regions().FindRoute(RegionId(id));
+  if (route) return DescribeRegion(stores, *route);
   return HttpMessage(404, fmt::format("[PD:region:ErrRegionNotFound]region {} not found", id));
 }
 
-Result<HttpResponse> GetRegionByKey(const placement::Placement& placement,
-                                    const HttpRequest& request) {
+Result<HttpResponse> GetRegionByKey(StoreCaller& stores, const HttpRequest& request) {
   // PD decodes this part of the path like a query, so '+' stands for a space.
   RUTILE_ASSIGN_OR_RETURN(std::string text, UnescapeQuery(request.captures[0]));
   RUTILE_ASSIGN_OR_RETURN(const std::string key, DecodeKeyParam(request, std::move(text)));
-  const std::optional<placement::Route> route = placement.regions().FindRoute(key);
-  if (route) return HttpResponse{.body = PdRegion(placement, *route)};
+  const std::optional<placement::Route> route = stores.placement().regions().FindRoute(key);
+  if (route) return DescribeRegion(stores, *route);
   return HttpMessage(404, "[PD:region:ErrRegionNotFound]region not found");
 }
 
-Result<HttpResponse> ListRegionsInRange(const placement::Placement& placement,
-                                        const HttpRequest& request) {
+Result<HttpResponse> ListRegionsInRange(StoreCaller& stores, const HttpRequest& request) {
   RUTILE_ASSIGN_OR_RETURN(const std::string start,
                           DecodeKeyParam(request, request.Param("key").value_or("")));
   RUTILE_ASSIGN_OR_RETURN(const std::string end,
                           DecodeKeyParam(request, request.Param("end_key").value_or("")));
   RUTILE_ASSIGN_OR_RETURN(const std::size_t limit, ParseRegionLimit(request));
-  return HttpResponse{.body =
-                          PdRegions(placement, placement.regions().ScanRoutes(start, end, limit))};
+  return DescribeRegions(stores, stores.placement().regions().ScanRoutes(start, end, limit));
 }
 
-Result<HttpResponse> ListRegionsOfStore(const placement::Placement& placement,
-                                        const HttpRequest& request) {
+Result<HttpResponse> ListRegionsOfStore(StoreCaller& stores, const HttpRequest& request) {
   RUTILE_ASSIGN_OR_RETURN(const std::uint64_t id,
                           ParseUnsignedParam("the store id", request.captures[0]));
   std::string type = request.Param("type").value_or("");
@@ -83,7 +88,7 @@ Result<HttpResponse> ListRegionsOfStore(const placement::Placement& placement,
   if (type != "all" && type != "leader" && type != "follower" && type != "learner") {
     return HttpMessage(400, "type must be all, leader, follower or learner, not '" + type + "'");
   }
-  std::vector<placement::Route> routes = placement.regions().ScanRoutes("", "", 0);
+  std::vector<placement::Route> routes = stores.placement().regions().ScanRoutes("", "", 0);
   std::erase_if(routes, [&](const placement::Route& route) {
     const store::Peer* peer = route.region.PeerOn(StoreId(id));
     if (peer == nullptr) return true;
@@ -91,35 +96,40 @@ Result<HttpResponse> ListRegionsOfStore(const placement::Placement& placement,
     if (peer->role == store::PeerRole::kLearner) return type != "learner";
     return type != (route.leader && route.leader->id == peer->id ? "leader" : "follower");
   });
-  return HttpResponse{.body = PdRegions(placement, routes)};
+  return DescribeRegions(stores, std::move(routes));
 }
 
-Result<HttpResponse> GetRegionStats(const placement::Placement& placement,
-                                    const HttpRequest& request) {
+Result<HttpResponse> GetRegionStats(StoreCaller& stores, const HttpRequest& request) {
   RUTILE_ASSIGN_OR_RETURN(const std::string start,
                           DecodeKeyParam(request, request.Param("start_key").value_or("")));
   RUTILE_ASSIGN_OR_RETURN(const std::string end,
                           DecodeKeyParam(request, request.Param("end_key").value_or("")));
-  return HttpResponse{.body =
-                          PdRegionStats(placement, placement.regions().ScanRoutes(start, end, 0))};
+  std::vector<placement::Route> routes = stores.placement().regions().ScanRoutes(start, end, 0);
+  if (request.Param("count")) {
+    return HttpResponse{.body = fmt::format(R"({{"count":{}}})", routes.size())};
+  }
+  return HttpResponse{.body = PdRegionStats(CollectRegionStatistics(stores, std::move(routes)))};
+}
+
+Result<HttpResponse> ListAllRegions(StoreCaller& stores, const HttpRequest& /*request*/) {
+  return DescribeRegions(stores, stores.placement().regions().ScanRoutes("", "", 0));
 }
 
 }  // namespace
 
-void AddPdRegionRoutes(PdApi& api, const placement::Placement& placement) {
+void AddPdRegionRoutes(PdApi& api, const std::shared_ptr<StoreCaller>& stores) {
   const auto get = [&](std::string_view pattern, auto handler) {
-    api.Get(pattern, [&placement, handler](const HttpRequest& request) {
-      return handler(placement, request);
-    });
+    api.Get(
+        pattern,
+        [stores, handler](const HttpRequest& request) { return handler(*stores, request); },
+        RouteCost::kBlocking);
   };
   get("region/id/{}", GetRegionById);
   get("region/key/{...}", GetRegionByKey);
+  get("regions", ListAllRegions);
   get("regions/key", ListRegionsInRange);
   get("regions/store/{}", ListRegionsOfStore);
   get("stats/region", GetRegionStats);
-  api.Get("regions", [&placement](const HttpRequest&) {
-    return HttpResponse{.body = PdRegions(placement, placement.regions().ScanRoutes("", "", 0))};
-  });
 }
 
 }  // namespace rutile::rpc

@@ -79,6 +79,29 @@ Result<std::vector<std::string>> ReadRuleIds(const BodyJson& list) {
   return ids;
 }
 
+// Reads an optional array whose elements all have the JSON type of T.
+template <class T>
+Status ReadSetMember(const BodyJson& object, const char* name, std::set<T>* out) {
+  const BodyJson& list = MemberOf(object, name);
+  const BodyJson::value_t type = BodyJson(T()).type();
+  const auto has_type = [type](const BodyJson& element) { return element.type() == type; };
+  if (!IsList(list) || !std::all_of(list.begin(), list.end(), has_type)) {
+    return MalformedBody(
+        fmt::format("'{}' must be an array of {}s", name, BodyJson(type).type_name()));
+  }
+  for (const BodyJson& element : list) out->insert(element.get<T>());
+  return {};
+}
+
+// Reads an optional time in milliseconds. A time before the Unix epoch counts as the epoch.
+Status ReadTimeMember(const BodyJson& object, const char* name, std::uint64_t* out) {
+  const BodyJson& time = MemberOf(object, name);
+  if (time.is_null()) return {};
+  if (!time.is_number_integer()) return MalformedBody(fmt::format("'{}' must be an integer", name));
+  *out = time.is_number_unsigned() ? time.get<std::uint64_t>() : 0;
+  return {};
+}
+
 // Returns for how many milliseconds the labels pause scheduling.
 Result<std::uint64_t> ReadPauseLabels(const BodyJson& labels) {
   if (!labels.is_array() || labels.empty()) return MalformedBody("the rule has no labels");
@@ -271,6 +294,21 @@ Result<NewKeyspace> ParseNewKeyspace(std::string_view body) {
     return MalformedBody("gc_management_type must be unified or keyspace_level");
   }
   return keyspace;
+}
+
+Result<HotHistoryFilter> ParseHotHistoryFilter(std::string_view body) {
+  HotHistoryFilter filter;
+  if (body.empty()) return filter;
+  RUTILE_ASSIGN_OR_RETURN(const BodyJson json, ParseBody(body, BodyJson::value_t::object));
+  RUTILE_RETURN_IF_ERROR(ReadTimeMember(json, "start_time", &filter.start_ms));
+  RUTILE_RETURN_IF_ERROR(ReadTimeMember(json, "end_time", &filter.end_ms));
+  RUTILE_RETURN_IF_ERROR(ReadSetMember(json, "region_ids", &filter.regions));
+  RUTILE_RETURN_IF_ERROR(ReadSetMember(json, "store_ids", &filter.stores));
+  RUTILE_RETURN_IF_ERROR(ReadSetMember(json, "peer_ids", &filter.peers));
+  RUTILE_RETURN_IF_ERROR(ReadSetMember(json, "is_leaders", &filter.is_leader));
+  RUTILE_RETURN_IF_ERROR(ReadSetMember(json, "is_learners", &filter.is_learner));
+  RUTILE_RETURN_IF_ERROR(ReadSetMember(json, "hot_region_type", &filter.types));
+  return filter;
 }
 
 }  // namespace rutile::rpc

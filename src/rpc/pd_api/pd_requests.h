@@ -3,6 +3,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -48,6 +49,20 @@ struct NewKeyspace {
   std::map<std::string, std::string> config = {};
 };
 Result<NewKeyspace> ParseNewKeyspace(std::string_view body);
+
+// Selects entries of the history of hot regions. An empty set matches everything.
+struct HotHistoryFilter {
+  std::uint64_t start_ms = 0;
+  std::uint64_t end_ms = UINT64_MAX;
+  std::set<std::uint64_t> regions = {};
+  std::set<std::uint64_t> stores = {};
+  std::set<std::uint64_t> peers = {};
+  std::set<bool> is_leader = {};
+  std::set<bool> is_learner = {};
+  std::set<std::string> types = {};  // A type is "read" or "write".
+};
+// An empty body selects everything.
+Result<HotHistoryFilter> ParseHotHistoryFilter(std::string_view body);
 
 // Parses a positive duration in Go's notation, such as "1m30s", into milliseconds. It rounds up.
 Result<std::uint64_t> ParseTtlMillis(std::string_view text);

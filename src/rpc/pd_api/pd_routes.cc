@@ -5,7 +5,6 @@
 #include <string>
 
 #include "base/json.h"
-#include "rpc/pd_api/pd_json.h"
 #include "rpc/services/unsupported_calls.h"
 
 namespace rutile::rpc {
@@ -23,12 +22,6 @@ HttpResponse HandleUnknownRoute(UnsupportedCalls* unsupported, const HttpRequest
                      "Rutile does not serve " + route + " on this port");
 }
 
-nlohmann::json ReplicationConfig(const placement::Placement& placement) {
-  return {{"max-replicas", placement.View()->replicas},
-          {"location-labels", "zone"},
-          {"enable-placement-rules", "false"}};
-}
-
 void AddClusterRoutes(PdApi& api, node::Node& node) {
   const auto constant = [&api](std::string_view pattern, const std::string& body) {
     api.Get(
@@ -37,26 +30,25 @@ void AddClusterRoutes(PdApi& api, node::Node& node) {
   };
   const std::string version = "v" + std::string(node::kReportedVersion);
   constant("ping", "");
-  constant("status", DumpJson(nlohmann::json{{"version", version}, {"kernel_type", "Classic"}}));
   constant("version", DumpJson(nlohmann::json{{"version", version}}));
   constant("config/cluster-version", DumpJson(nlohmann::json(node::kReportedVersion)));
 
-  const placement::Placement& placement = node.placement();
+  placement::Placement& placement = node.placement();
+  api.Get(
+      "status",
+      [&placement, version](const HttpRequest&) {
+        const placement::ProcessInfo process = placement.heartbeats().process_info();
+        return HttpResponse{
+            .body = DumpJson(nlohmann::json{{"version", version},
+                                            {"git_hash", process.commit},
+                                            {"start_timestamp", process.started_ms / 1000},
+                                            {"kernel_type", "Classic"}})};
+      },
+      RouteCost::kInstant);
   api.Get("cluster", [&placement](const HttpRequest&) {
     const nlohmann::json cluster = {{"id", placement.cluster().value()},
                                     {"max_peer_count", placement.View()->replicas}};
     return HttpResponse{.body = DumpJson(cluster)};
-  });
-  api.Get("config/replicate", [&placement](const HttpRequest&) {
-    return HttpResponse{.body = DumpJson(ReplicationConfig(placement))};
-  });
-  api.Get("config", [&placement, &clock = node.cluster_clock()](const HttpRequest&) {
-    const auto rules = schedule::ReadSchedulingRules(placement.View()->etcd, clock.WallMillis());
-    const nlohmann::json config = {
-        {"cluster-version", node::kReportedVersion},
-        {"replication", ReplicationConfig(placement)},
-        {"schedule", ParseJson<nlohmann::json>(PdScheduleConfig(rules))}};
-    return HttpResponse{.body = DumpJson(config)};
   });
   // TiDB asks for these whenever it lists the cluster. Like PD without microservices, there are
   // none.
@@ -64,9 +56,6 @@ void AddClusterRoutes(PdApi& api, node::Node& node) {
       "/pd/api/v2/ms/members/{}",
       [](const HttpRequest&) { return HttpMessage(404, "Rutile has no microservices"); },
       RouteCost::kInstant);
-  api.Reject("POST", "config", "Rutile does not support PD's settings; use `rutile config set`");
-  api.Reject("POST", "config/replicate",
-             "Rutile does not support PD's settings; use `rutile node replicas`");
 }
 
 }  // namespace
@@ -83,11 +72,14 @@ HttpService NewPdService(node::Node& node, const PdApiOptions& options) {
   }
   PdApi api(service.router, options);
   AddClusterRoutes(api, node);
+  AddPdConfigRoutes(api, node);
   AddPdNodeRoutes(api, node);
-  AddPdRegionRoutes(api, node.placement());
+  const auto stores = std::make_shared<StoreCaller>(node, options.connect);
+  AddPdRegionRoutes(api, stores);
+  AddPdHotRoutes(api, stores);
+  AddPdResolvedTsRoutes(api, stores);
   AddPdRuleRoutes(api, node);
   AddPdKeyspaceRoutes(api, node);
-  AddPdResolvedTsRoutes(api, node);
   return service;
 }
 

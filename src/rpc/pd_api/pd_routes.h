@@ -1,8 +1,11 @@
 #pragma once
 
+#include <memory>
+
 #include "node/node.h"
 #include "rpc/http/server.h"
 #include "rpc/pd_api/pd_api.h"
+#include "rpc/pd_api/store_caller.h"
 
 namespace rutile::rpc {
 
@@ -13,9 +16,11 @@ HttpService NewPdService(node::Node& node, const PdApiOptions& options);
 
 // These add one group of routes each. NewPdService calls all of them.
 void AddPdNodeRoutes(PdApi& api, node::Node& node);
-void AddPdRegionRoutes(PdApi& api, const placement::Placement& placement);
+void AddPdConfigRoutes(PdApi& api, node::Node& node);
+void AddPdRegionRoutes(PdApi& api, const std::shared_ptr<StoreCaller>& stores);
+void AddPdHotRoutes(PdApi& api, const std::shared_ptr<StoreCaller>& stores);
 void AddPdRuleRoutes(PdApi& api, node::Node& node);
 void AddPdKeyspaceRoutes(PdApi& api, node::Node& node);
-void AddPdResolvedTsRoutes(PdApi& api, node::Node& node);
+void AddPdResolvedTsRoutes(PdApi& api, const std::shared_ptr<StoreCaller>& stores);
 
 }  // namespace rutile::rpc

@@ -49,14 +49,6 @@ HttpResponse HandleProfile(const HttpExtras::Profile& profile, const HttpRequest
   return {.content_type = "application/octet-stream", .body = std::move(collected).value()};
 }
 
-// Returns the part of TiKV's configuration that applications read to choose their client's API
-// version.
-std::string ConfigJson(const node::Node& node) {
-  const bool is_v2 = node.identity().api == codec::ApiVersion::kV2;
-  return std::string(R"({"storage":{"api-version":)") + (is_v2 ? "2" : "1") +
-         R"(,"enable-ttl":true}})" + "\n";
-}
-
 void AddStatusRoutes(HttpRouter& router, node::Node& node, std::function<bool()> serving,
                      std::function<std::string()> more_metrics, const HttpExtras& extras) {
   const auto get = [&router](std::string path, RouteCost cost, HttpHandler handler) {
@@ -86,15 +78,6 @@ void AddStatusRoutes(HttpRouter& router, node::Node& node, std::function<bool()>
         return HttpResponse{.content_type = "text/plain; version=0.0.4; charset=utf-8",
                             .body = RenderNodeMetrics(node) + (more_metrics ? more_metrics() : "")};
       });
-  get("/config", RouteCost::kInstant,
-      [&node](const HttpRequest&) { return PlainJson(ConfigJson(node)); });
-  router.Add({.method = "POST",
-              .pattern = "/config",
-              .cost = RouteCost::kInstant,
-              .handler = [](const HttpRequest&) {
-                return PlainText(
-                    400, "Rutile does not support TiKV's settings; use `rutile config set`\n");
-              }});
   for (const auto& [name, profile] : extras.profiles) {
     get("/debug/pprof/" + name, RouteCost::kBlocking, std::bind_front(HandleProfile, profile));
   }
@@ -133,7 +116,8 @@ Result<std::unique_ptr<HttpStatusServer>> HttpStatusServer::Start(
       NewPdService(node, {.is_encrypted = is_encrypted,
                           .has_access_control = std::move(extras.has_access_control),
                           .connect = std::move(extras.connect),
-                          .unsupported = extras.unsupported});
+                          .unsupported = extras.unsupported,
+                          .settings = std::move(extras.settings)});
   AddStatusRoutes(service.router, node, std::move(serving), std::move(more_metrics), extras);
   auto impl = std::make_unique<Impl>(std::move(service));
   RUTILE_RETURN_IF_ERROR(impl->Listen(listen));

@@ -9,10 +9,9 @@
 #include "base/status.h"
 #include "client/channel.h"
 #include "node/node.h"
+#include "rpc/pd_api/pd_api.h"
 
 namespace rutile::rpc {
-
-class UnsupportedCalls;
 
 // The server process's additions to the status port, beyond the node's own state.
 struct HttpExtras {
@@ -22,9 +21,10 @@ struct HttpExtras {
   // Returns whether access control is on.
   std::function<bool()> has_access_control = [] { return false; };
   std::map<std::string, Profile> profiles = {};  // By the NAME in /debug/pprof/NAME.
-  // PdApiOptions describes these two.
+  // PdApiOptions describes these three.
   client::Connect connect = {};
   UnsupportedCalls* unsupported = nullptr;
+  std::function<SettingValues()> settings = [] { return SettingValues(); };
 };
 
 // The status port: it serves a node's state over HTTP, for operators and monitoring systems. See
@@ -36,7 +36,7 @@ struct HttpExtras {
 //   /metrics  metrics in Prometheus' text format
 //   /cluster  all nodes and the replica moves in progress, as JSON
 //   /pd/...   PD's HTTP API (see NewPdService)
-//   /config   the settings that TiKV clients read: storage.api-version, storage.enable-ttl
+//   /config   the node's settings, in the form of TiKV's configuration
 //   /debug/pprof/NAME?seconds=N  a profile
 //   /livez    200 while the process responds
 //   /readyz   200 while it serves clients and other nodes can rely on its replicas, otherwise 503

@@ -91,7 +91,27 @@ TEST_F(HttpStatusTest, ConfigReportsTheApiVersion) {
   const auto server = Start();
   const Response response = Get(*server, "/config");
   EXPECT_EQ(response.type, "application/json");
-  EXPECT_EQ(response.body, "{\"storage\":{\"api-version\":1,\"enable-ttl\":true}}\n");
+  EXPECT_THAT(response.body, HasSubstr(R"("storage":{"api-version":1,"enable-ttl":true)"));
+}
+
+TEST_F(HttpStatusTest, ConfigShowsSettingsOnlyWithoutAccessControl) {
+  std::atomic<bool> has_access_control = false;
+  const HttpExtras extras{
+      .has_access_control = [&] { return has_access_control.load(); },
+      .settings =
+          [] {
+            return SettingValues{{"region-bytes", "1048576"}, {"data", "/d"}, {"zone", "west"}};
+          }};
+  const auto server = HttpStatusServer::Start(
+                          "127.0.0.1:0", node_.node(), [] { return true; }, nullptr, false, extras)
+                          .value();
+  const auto split_size = HasSubstr(
+      R"("region-max-size":"1536KiB","region-split-keys":10000,"region-split-size":"1MiB")");
+  const auto own_settings = AllOf(HasSubstr(R"("data-dir":"/d")"), HasSubstr(R"("zone":"west")"));
+  EXPECT_THAT(Get(*server, "/config").body, AllOf(split_size, own_settings));
+  has_access_control = true;
+  EXPECT_THAT(Get(*server, "/config").body,
+              AllOf(split_size, Not(HasSubstr("/d")), Not(HasSubstr("west"))));
 }
 
 TEST_F(HttpStatusTest, ReadinessFollowsTheNode) {

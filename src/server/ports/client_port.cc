@@ -11,6 +11,7 @@
 #include "rpc/admin/membership_calls.h"
 #include "rpc/admin/split_calls.h"
 #include "rpc/pd_api/pd_routes.h"
+#include "rpc/pd_api/statistics_calls.h"
 #include "rpc/server/h2_server.h"
 #include "rpc/server/health.h"
 #include "rpc/services/pd/resource_groups.h"
@@ -67,6 +68,7 @@ void ClientPort::CreatePdServices(rpc::Methods* methods) {
   placement_ = std::make_unique<rpc::PlacementService>(node.placement(), node.cluster_clock(),
                                                        deps_.security.has_tls() ? "https" : "http");
   placement_->Register(methods);
+  rpc::RegisterStatisticsCalls(node, threads_.diagnostics(), methods);
   // To split a region, the node calls its leader as any client would, even if it is that leader.
   const client::RawClientOptions as_client{.endpoints = membership_.Addresses(),
                                            .timeout = kSplitTimeout,
@@ -100,7 +102,8 @@ Status ClientPort::Listen(const std::string& address, std::size_t max_connection
                    .has_access_control = [&security] { return security.is_access_control_on(); },
                    .guard = &security.guard(),
                    .connect = deps_.connect,
-                   .unsupported = &unsupported}));
+                   .unsupported = &unsupported,
+                   .settings = deps_.settings}));
 
   rpc::ServerOptions options;
   options.listen = address;

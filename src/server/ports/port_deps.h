@@ -1,9 +1,11 @@
 #pragma once
 
 #include <atomic>
+#include <functional>
 
 #include "client/channel.h"
 #include "node/node.h"
+#include "rpc/pd_api/pd_api.h"
 #include "server/security/security.h"
 #include "server/telemetry.h"
 
@@ -18,6 +20,7 @@ struct PortDeps {
   client::Connect connect;  // Opens a channel to a node of the cluster.
   // Health checks report this. It is true from the end of the start to the beginning of the stop.
   const std::atomic<bool>& is_serving;
+  std::function<rpc::SettingValues()> settings;  // See rpc::PdApiOptions.
 };
 
 }  // namespace rutile::server

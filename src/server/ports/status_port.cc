@@ -21,7 +21,8 @@ Result<std::unique_ptr<rpc::HttpStatusServer>> OpenStatusPort(const std::string&
       .profiles = {{"profile", std::bind_front(TakeProfile, Profile::Kind::kCpu, is_serving)},
                    {"heap", std::bind_front(TakeProfile, Profile::Kind::kHeap, is_serving)}},
       .connect = deps.connect,
-      .unsupported = &telemetry.unsupported_calls()};
+      .unsupported = &telemetry.unsupported_calls(),
+      .settings = deps.settings};
   RUTILE_ASSIGN_OR_RETURN(
       std::unique_ptr<rpc::HttpStatusServer> http,
       rpc::HttpStatusServer::Start(listen, node, is_serving, metrics,

@@ -56,7 +56,8 @@ Result<std::unique_ptr<NodeSettings>> NodeSettings::Open(Deps deps) {
   RUTILE_ASSIGN_OR_RETURN(settings->stored_, LoadClusterSettings(settings->deps_.files));
   RUTILE_ASSIGN_OR_RETURN(const ResolvedSettings resolved,
                           Resolve(settings->deps_.parse, settings->deps_.given, settings->stored_));
-  settings->effective_ = settings->wanted_ = resolved.all;
+  settings->wanted_ = resolved.all;
+  settings->SetEffective(resolved.all);
   settings->SetWarnings(resolved.warnings);
   RUTILE_RETURN_IF_ERROR(settings->SetUsers());
   return settings;
@@ -73,6 +74,16 @@ Status NodeSettings::SetUsers() {
 std::vector<std::string> NodeSettings::warnings() const {
   MutexLock lock(mutex_);
   return warnings_;
+}
+
+std::vector<Setting> NodeSettings::effective() const {
+  MutexLock lock(mutex_);
+  return effective_;
+}
+
+void NodeSettings::SetEffective(std::vector<Setting> settings) {
+  MutexLock lock(mutex_);
+  effective_ = std::move(settings);
 }
 
 void NodeSettings::SetWarnings(const std::vector<std::string>& warnings) {
@@ -117,14 +128,16 @@ void NodeSettings::Adopt(const placement::Settings& settings) {
   }
   SetWarnings(resolved.value().warnings);
   wanted_ = resolved.value().all;
+  std::vector<Setting> current = effective();
   for (std::size_t i = 0; i < wanted_.size(); ++i) {
-    const bool changes = wanted_[i].value != effective_[i].value;
+    const bool changes = wanted_[i].value != current[i].value;
     if (changes && ScopeOf(wanted_[i].name) != SettingScope::kLive) continue;
-    effective_[i] = wanted_[i];
+    current[i] = wanted_[i];
     if (!changes) continue;
     RUTILE_LOG(deps_.logger, kInfo, "a setting has changed", {"name", wanted_[i].name},
                {"value", wanted_[i].value});
   }
+  SetEffective(std::move(current));
   deps_.apply(resolved.value().server);
 }
 
@@ -145,12 +158,13 @@ void NodeSettings::Describe(GetSettingsResponse* response) const {
   std::string joined;
   for (const std::string& warning : warnings()) joined += (joined.empty() ? "" : "; ") + warning;
   response->set_error(joined);
-  for (std::size_t i = 0; i < effective_.size(); ++i) {
+  const std::vector<Setting> current = effective();
+  for (std::size_t i = 0; i < current.size(); ++i) {
     NodeSetting& out = *response->add_settings();
-    out.set_name(effective_[i].name);
-    out.set_value(Printable(effective_[i].value, kMaxShownBytes));
-    out.set_origin(effective_[i].origin);
-    if (wanted_[i].value != effective_[i].value) out.set_next_value(wanted_[i].value);
+    out.set_name(current[i].name);
+    out.set_value(Printable(current[i].value, kMaxShownBytes));
+    out.set_origin(current[i].origin);
+    if (wanted_[i].value != current[i].value) out.set_next_value(wanted_[i].value);
   }
 }
 

@@ -49,6 +49,8 @@ class NodeSettings {
   void Register(placement::Placement& placement, rpc::Methods* methods);
   // Returns a line for each setting that is ignored or outside its range. Any thread.
   std::vector<std::string> warnings() const;
+  // Returns the settings that the node runs with. Any thread.
+  std::vector<Setting> effective() const;
 
  private:
   explicit NodeSettings(Deps deps) : deps_(std::move(deps)) {}
@@ -56,6 +58,7 @@ class NodeSettings {
   void Adopt(const placement::Settings& settings);
   void Save();
   Status SetUsers();
+  void SetEffective(std::vector<Setting> settings);
   // Replaces the warnings, and logs those that are new.
   void SetWarnings(const std::vector<std::string>& warnings);
   Status Check(const SetSettingRequest& request, const placement::Settings& settings,
@@ -63,12 +66,12 @@ class NodeSettings {
   void Describe(GetSettingsResponse* response) const;
 
   const Deps deps_;
-  placement::Settings stored_;      // The cluster's settings as last received.
-  bool is_saved_ = true;            // SETTINGS is up to date with `stored_`.
-  std::vector<Setting> effective_;  // The values that the node runs with.
+  placement::Settings stored_;  // The cluster's settings as last received.
+  bool is_saved_ = true;        // SETTINGS is up to date with `stored_`.
   // The values after the next start, in the same order as `effective_`.
   std::vector<Setting> wanted_;
   mutable Mutex mutex_;
+  std::vector<Setting> effective_ GUARDED_BY(mutex_);
   std::vector<std::string> warnings_ GUARDED_BY(mutex_);
 };
 

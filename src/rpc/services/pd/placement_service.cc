@@ -38,7 +38,10 @@ void FillStore(const placement::StoreStatus& status, std::uint64_t now_ms, metap
   out->set_address(status.info.address);
   out->set_peer_address(status.info.address);
   out->set_version(status.info.version);
-  out->set_status_address(status.heartbeat.status_address);
+  out->set_status_address(status.heartbeat.config_address());
+  const placement::ProcessInfo& process = status.heartbeat.process_info;
+  out->set_git_hash(process.commit);
+  out->set_start_timestamp(static_cast<std::int64_t>(process.started_ms / 1000));
   // A disconnected store is still reported as up. Clients detect unreachable stores themselves.
   ToProto(status.state, out);
   if (!status.heartbeat.zone.empty()) {

@@ -1,0 +1,92 @@
+#include "rpc/pd_api/statistics_calls.h"
+
+#include <utility>
+#include <vector>
+
+#include "base/exceptions.h"
+
+namespace rutile::rpc {
+namespace {
+
+// The time that one request may spend counting keys. It includes the wait for the executor, so that
+// a backlog of requests is worked off quickly.
+constexpr Duration kKeyCountTime = Seconds(1);
+
+void FillFlow(const store::Flow& flow, RegionFlow* out) {
+  out->set_bytes(flow.bytes);
+  out->set_keys(flow.keys);
+  out->set_requests(flow.requests);
+}
+
+RegionStatisticsResponse MeasureRegions(node::Node& node, const RegionStatisticsRequest& request,
+                                        Instant received) {
+  RegionStatisticsResponse response;
+  for (const std::uint64_t id : request.traffic_of()) {
+    const store::Traffic traffic = node.traffic().LastMinute(RegionId(id));
+    if (traffic == store::Traffic()) continue;
+    RegionStatisticsResponse::Traffic& out = (*response.mutable_traffic())[id];
+    FillFlow(traffic.read, out.mutable_read());
+    FillFlow(traffic.written, out.mutable_written());
+  }
+  std::vector<RegionId> regions;
+  for (const std::uint64_t id : request.keys_of()) regions.emplace_back(id);
+  for (const auto& [id, keys] :
+       node.key_counter().Count(std::move(regions), received + kKeyCountTime)) {
+    (*response.mutable_keys())[id.value()] = keys;
+  }
+  return response;
+}
+
+void AnswerOn(Executor& executor, Done done, Task fill_response) {
+  executor.Post([done = std::move(done), fill_response = std::move(fill_response)]() mutable {
+    done(CatchExceptions("collecting statistics", fill_response));
+  });
+}
+
+}  // namespace
+
+RegionStatisticsResponse LocalRegionStatistics(node::Node& node,
+                                               const RegionStatisticsRequest& request) {
+  return MeasureRegions(node, request, node.store().clock().Now());
+}
+
+HotRegionsResponse LocalHotRegions(node::Node& node, const HotRegionsRequest& request) {
+  const std::vector<schedule::HotPeer> peers =
+      request.wants_history() ? node.traffic().HotPeersBetween(request.start_ms(), request.end_ms())
+                              : node.traffic().HotPeers();
+  HotRegionsResponse response;
+  for (const schedule::HotPeer& hot : peers) {
+    const store::Peer* peer = hot.region->PeerOn(node.identity().store);
+    HotRegionsResponse::Region& out = *response.add_regions();
+    out.set_time_ms(hot.time_ms);
+    out.set_region_id(hot.region->id.value());
+    out.set_peer_id(hot.peer.value());
+    out.set_is_leader(hot.is_leader);
+    out.set_is_learner(peer != nullptr && peer->role == store::PeerRole::kLearner);
+    out.set_start_key(hot.region->start_key);
+    out.set_end_key(hot.region->end_key);
+    out.set_is_write(hot.is_write);
+    out.set_degree(hot.degree);
+    FillFlow(hot.per_second, out.mutable_per_second());
+  }
+  return response;
+}
+
+void RegisterStatisticsCalls(node::Node& node, Executor& executor, Methods* methods) {
+  methods->Handle<RegionStatisticsRequest, RegionStatisticsResponse>(
+      kGetRegionsCall, [&node, &executor](const RegionStatisticsRequest& request,
+                                          RegionStatisticsResponse* response, Done done) {
+        AnswerOn(executor, std::move(done),
+                 [&node, &request, response, received = node.store().clock().Now()] {
+                   *response = MeasureRegions(node, request, received);
+                 });
+      });
+  methods->Handle<HotRegionsRequest, HotRegionsResponse>(
+      kGetHotRegionsCall, [&node, &executor](const HotRegionsRequest& request,
+                                             HotRegionsResponse* response, Done done) {
+        AnswerOn(executor, std::move(done),
+                 [&node, &request, response] { *response = LocalHotRegions(node, request); });
+      });
+}
+
+}  // namespace rutile::rpc

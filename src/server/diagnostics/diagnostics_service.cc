@@ -1,0 +1,90 @@
+#include "server/diagnostics/diagnostics_service.h"
+
+#include <memory>
+#include <utility>
+
+#include "base/exceptions.h"
+#include "server/diagnostics/log_search.h"
+#include "server/diagnostics/machine_facts.h"
+#include "server/diagnostics/machine_load.h"
+
+namespace rutile::server {
+namespace {
+
+using diagnosticspb::SearchLogRequest;
+using diagnosticspb::ServerInfoRequest;
+
+// The load is measured over this time.
+constexpr Duration kLoadPeriod = Seconds(1);
+
+void ServeServerInfo(const DiagnosticsDeps& deps, diagnosticspb::ServerInfoType type,
+                     ServerInfo* info, rpc::Done done) {
+  if (!diagnosticspb::ServerInfoType_IsValid(type)) {
+    return done(Status(Code::kInvalidArgument, "unknown type of server information"));
+  }
+  const auto wants = [type](diagnosticspb::ServerInfoType part) {
+    return type == part || type == diagnosticspb::All;
+  };
+  if (wants(diagnosticspb::HardwareInfo)) DescribeHardware(deps.data_path, info);
+  if (wants(diagnosticspb::SystemInfo)) DescribeSystem("", info);
+  if (!wants(diagnosticspb::LoadInfo)) return done();
+  deps.executor.PostAfter(
+      kLoadPeriod, [&clock = deps.clock, info, before = ReadLoadCounters("/proc"),
+                    begin = deps.clock.Now(), done = std::move(done)]() mutable {
+        done(CatchExceptions("measuring the load",
+                             [&] { DescribeLoad("/proc", before, clock.Now() - begin, info); }));
+      });
+}
+
+// The handler of one search_log stream. The recent log is small, so one message holds all matches.
+class LogSearchStream final : public transport::TypedStreamHandler<SearchLogRequest> {
+ public:
+  LogSearchStream(DiagnosticsDeps deps, std::shared_ptr<transport::StreamSender> sender)
+      : deps_(std::move(deps)), sender_(std::move(sender)) {}
+
+  void OnHalfClosed() override {
+    if (!has_request_) RejectRequestCount();
+  }
+  void OnClosed(const Status& /*status*/) override {}
+
+ private:
+  void OnTyped(const SearchLogRequest& request) override {
+    if (std::exchange(has_request_, true)) return RejectRequestCount();
+    deps_.executor.Post([deps = deps_, sender = sender_, request] {
+      sender->Finish(CatchExceptions("searching the log", [&] {
+        const auto found = SearchLog(deps.recent_log(), request, deps.clock);
+        if (!found.ok()) return sender->Finish(found.status());
+        sender->Send(found.value());
+      }));
+    });
+  }
+  void RejectRequestCount() {
+    sender_->Finish(Status(Code::kInvalidArgument, "search_log takes exactly one request"));
+  }
+
+  const DiagnosticsDeps deps_;
+  const std::shared_ptr<transport::StreamSender> sender_;
+  bool has_request_ = false;
+};
+
+}  // namespace
+
+void RegisterDiagnosticsService(const DiagnosticsDeps& deps, rpc::Methods* methods) {
+  methods->Handle<ServerInfoRequest, ServerInfo>(
+      "/diagnosticspb.Diagnostics/server_info",
+      [deps](const ServerInfoRequest& request, ServerInfo* info, rpc::Done done) {
+        deps.executor.Post([deps, type = request.tp(), info, done = std::move(done)]() mutable {
+          // An exception destroys `done`, which fails the call.
+          static_cast<void>(CatchExceptions("describing the machine", [&] {
+            ServeServerInfo(deps, type, info, std::move(done));
+          }));
+        });
+      });
+  methods->HandleStream<SearchLogRequest>(
+      "/diagnosticspb.Diagnostics/search_log",
+      [deps](const std::string& /*peer*/, std::shared_ptr<transport::StreamSender> sender) {
+        return std::make_unique<LogSearchStream>(deps, std::move(sender));
+      });
+}
+
+}  // namespace rutile::server
