@@ -45,6 +45,7 @@ Result<ExpressionPtr> CastImplicitly(ExpressionPtr from, EvalType eval_type, Nod
     return nodes.MakeNull(std::move(to));
   }
   if (eval_type == EvalType::kString && type.is_hybrid()) {
+    to.charset = type.charset;
     to.collation = type.collation;
     return WrapInCast(&MakeFunctionOf<Strict<CastHybridAsString>>, std::move(from), std::move(to),
                       nodes);
