@@ -85,6 +85,17 @@ TEST(Requirements, AnUnknownMethodRequiresAdmin) {
   EXPECT_TRUE(RequirementFor("/rutile.Node/SetNode", nullptr).always_audited);
 }
 
+TEST(Requirements, DiagnosticsRequireAdminAndStatisticsAreForNodes) {
+  const User writer{.grants = {{Right::kWrite, KeyRange()}}};
+  for (const std::string call : {"server_info", "search_log"}) {
+    const Requirement requirement = RequirementFor("/diagnosticspb.Diagnostics/" + call, nullptr);
+    EXPECT_EQ("the right 'admin' to all keys", FindMissingRight(writer, requirement, nullptr));
+  }
+  for (const std::string call : {"GetRegions", "GetHotRegions"}) {
+    EXPECT_EQ(Requirement::Kind::kNode, RequirementFor("/rutile.Statistics/" + call, nullptr).kind);
+  }
+}
+
 TEST(Requirements, AMemberQueryIsForNodesAndIsNotAudited) {
   JoinRequest request;
   EXPECT_TRUE(RequirementFor("/rutile.Node/Join", &request).always_audited);

@@ -56,6 +56,7 @@ rutile_test(kv
     full_disk_test.cc
     gc/compaction_filter_test.cc
     gc/gc_worker_test.cc
+    key_count_test.cc
     lock/deadlock_test.cc
     lock/lock_handover_test.cc
     lock/lock_waits_test.cc

@@ -121,6 +121,7 @@ rutile_library(rpc
 
 rutile_test(rpc
   SOURCES
+    pd_api/pd_region_json_test.cc
     pd_api/pd_requests_test.cc
     pd_api/pd_routes_test.cc
     server/connection_limit_test.cc

@@ -28,7 +28,9 @@ rutile_test(schedule
     balance/operator_step_test.cc
     balance/stuck_operations_test.cc
     load/hot_ranges_test.cc
+    load/key_counter_test.cc
     load/load_monitor_test.cc
+    load/traffic_history_test.cc
     plan/leader_handover_test.cc
     plan/placement_group_test.cc
     plan/planner_ranges_test.cc

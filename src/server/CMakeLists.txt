@@ -51,6 +51,7 @@ rutile_library(server
 rutile_test(server
   SOURCES
     bootstrap/startup_test.cc
+    diagnostics/diagnostics_test.cc
     drain_test.cc
     gc_runner_test.cc
     peers/membership_test.cc

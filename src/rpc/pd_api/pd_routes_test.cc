@@ -79,6 +79,33 @@ TEST_F(PdRoutesTest, RegionsByIdAndByKeysOfAnyBytes) {
   EXPECT_EQ(Get("api/v1/stats/region?start_key=&end_key=")["store_leader_count"]["1"], 1);
 }
 
+TEST_F(PdRoutesTest, StoresAndMembersDescribeTheirProcess) {
+  EXPECT_FALSE(Get("api/v1/store/1")["status"].contains("start_ts"));
+  node_.placement().heartbeats().SetProcessInfo(
+      {.started_ms = 86'400'500, .commit = "1a2b", .config_address = "a:1", .disk_mib = 700});
+  Json store;
+  do {
+    store = Get("api/v1/store/1");
+  } while (store["store"]["git_hash"] != "1a2b");
+  EXPECT_EQ(store["store"]["start_timestamp"], 86'400);
+  EXPECT_EQ(store["store"]["status_address"], "a:1");
+  EXPECT_EQ(store["status"]["start_ts"], "1970-01-02T00:00:00Z");
+  EXPECT_EQ(store["status"]["capacity"], "700MiB");
+  EXPECT_EQ(Get("api/v1/status")["start_timestamp"], 86'400);
+  EXPECT_EQ(Get("api/v1/members")["members"][0]["git_hash"], "1a2b");
+}
+
+TEST_F(PdRoutesTest, TheHistoryOfHotRegionsChecksItsFilter) {
+  const std::string route = "api/v1/hotspot/regions/history";
+  const std::string filter = R"({"start_time":-5,"end_time":9,"region_ids":[2],)"
+                             R"("is_leaders":[true,false],"hot_region_type":["read"]})";
+  EXPECT_EQ(Get(route, filter)["history_hot_region"], Json::array());
+  for (const char* body : {"[", "[]", R"({"end_time":"now"})", R"({"region_ids":[-1]})",
+                           R"({"is_leaders":[1]})", R"({"hot_region_type":"read"})"}) {
+    EXPECT_EQ(Send("GET", route, body).status, 400) << body;
+  }
+}
+
 TEST_F(PdRoutesTest, UnsafeChangesAreRejectedWithAReason) {
   const auto removed = Send("DELETE", "api/v1/store/1");
   EXPECT_EQ(removed.status, 400);
