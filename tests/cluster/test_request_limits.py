@@ -117,6 +117,10 @@ METHODS = {
     '/grpc.health.v1.Health/Check': {},
     '/backup.Backup/backup': {},
     '/cdcpb.ChangeData/EventFeedV2': {},
+    '/diagnosticspb.Diagnostics/search_log': {},
+    '/diagnosticspb.Diagnostics/server_info': {},
+    '/rutile.Statistics/GetRegions': {'keys_of': 2},
+    '/rutile.Statistics/GetHotRegions': {},
     '/rutile.Backup/Cut': {},
     '/rutile.Backup/Export': {'timestamp': 9, 'page_bytes': 2**62},
     **{'/rutile.Operator/' + name: {}

@@ -31,15 +31,15 @@ def fields(encoded):
     return found
 
 
-def connect(address, timeout):
-    """Opens a connection for HTTP/2, with TLS if the environment names certificates."""
+def connect(address, timeout, protocol='h2'):
+    """Opens a connection, by default for HTTP/2, with TLS if the environment names certificates."""
     host, port = address.rsplit(':', 1)
     connection = socket.create_connection((host, int(port)), timeout=timeout)
     if 'RUTILE_TLS_CA' not in os.environ:
         return connection
     context = ssl.create_default_context(cafile=os.environ['RUTILE_TLS_CA'])
     context.load_cert_chain(os.environ['RUTILE_TLS_CERT'], os.environ['RUTILE_TLS_KEY'])
-    context.set_alpn_protocols(['h2'])
+    context.set_alpn_protocols([protocol])
     return context.wrap_socket(connection, server_hostname=host)
 
 
