@@ -47,8 +47,8 @@ LAYERS = {
                             'transport', 'transport_h2'},
     'cmd': BELOW_NODE | {'access', 'backup', 'client', 'client_grpc', 'cop', 'node', 'proto', 'rpc', 'rpc_services',
                          'transport', 'transport_h2', 'bench', 'sim', 'recovery', 'server'},
-    'sim': BELOW_NODE | {'client', 'node', 'proto', 'rpc_services', 'testing', 'raft_testing', 'sim_oracle', 'sim_picture',
-                         'recovery'},
+    'sim': BELOW_NODE | {'client', 'cop', 'node', 'proto', 'rpc_services', 'testing', 'raft_testing', 'sim_oracle',
+                         'sim_picture', 'recovery'},
     'bench': BELOW_NODE | {'client', 'client_grpc', 'cop', 'node', 'proto', 'rpc', 'testing'},
     'testing': set(),
 }
