@@ -88,13 +88,17 @@ rutile_library(sim
     scenario/scenario_text.cc
     scenario/scenario_words.cc
     simulation.cc
+    workloads/coprocessor_read.cc
     workloads/gc_workload.cc
     workloads/register_workload.cc
+    workloads/sql_workload.cc
+    workloads/table_import.cc
+    workloads/table_rows.cc
     workloads/timestamp_workload.cc
     workloads/transaction_records.cc
     workloads/transaction_workload.cc
-  DEPS base codec env raft raft_testing wal engine mvcc store kv placement client node rpc_services sim_oracle
-       sim_picture recovery)
+  DEPS base codec env raft raft_testing wal engine mvcc cop store kv placement client node proto
+       rpc_services sim_oracle sim_picture recovery)
 
 rutile_test(sim
   SOURCES

@@ -82,8 +82,18 @@ NamedOption TurnoverOption() {
           }};
 }
 
+NamedOption SqlClientsOption() {
+  return {"sql-clients", "number of clients that run coprocessor queries; 0 also disables imports",
+          0, [](const Options& o) { return static_cast<std::int64_t>(o.sql_clients); },
+          [](Options* o, std::int64_t value) {
+            o->sql_clients = static_cast<std::size_t>(value);
+            o->transactions.keys_are_rows = value > 0;
+          }};
+}
+
 std::vector<NamedOption> TransactionOptions() {
   return {
+      SqlClientsOption(),
       RUTILE_SIM_NUMBER("txn-clients", "number of transactional clients", 0, transactions.clients),
       RUTILE_SIM_NUMBER("txn-accounts", "number of bank accounts, at least two", 2,
                         transactions.accounts),

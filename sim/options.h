@@ -31,6 +31,9 @@ struct SimulationOptions {
   RegisterWorkload::Options registers = {};
   TimestampWorkload::Options timestamps = {};
   TransactionWorkload::Options transactions = {};
+  // The number of clients in SqlWorkload. No seed draws any, so a run has them only on request.
+  // They need `transactions.keys_are_rows`.
+  std::size_t sql_clients = 0;
   GcWorkload::Options gc = {};
   Compactions::Options compactions = {};
   Splits::Options splits = {};

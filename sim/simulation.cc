@@ -32,8 +32,8 @@ Duration NormalLatency(const SimulationOptions& options) {
   const Duration step = sync + options.cluster.network.max_delay + 4 * dispatch;
   // Each request may queue behind those of all other clients. A transaction has several requests in
   // flight.
-  const auto clients =
-      static_cast<Duration::rep>(options.registers.clients + 3 * options.transactions.clients);
+  const auto clients = static_cast<Duration::rep>(
+      options.registers.clients + 3 * options.transactions.clients + options.sql_clients);
   Duration normal = Milliseconds(100) + 4 * clients * step;
   // If almost no log is retained, a follower that misses one message needs a snapshot, and a
   // majority may need one at the same time. A lost snapshot chunk is resent after half a second.
@@ -93,6 +93,10 @@ Simulation::Simulation(std::uint64_t seed, SimulationOptions options)
       splits_(world_, cluster_, options_.splits, seed),
       turnover_(world_, cluster_, options_.turnover, seed),
       nemesis_(world_, cluster_, options_.cluster.network, script_) {
+  if (options_.sql_clients > 0) {
+    sql_ = std::make_unique<SqlWorkload>(world_, cluster_, options_.sql_clients,
+                                         options_.transactions);
+  }
   std::set<std::size_t> expendable(options_.faults.expendable.begin(),
                                    options_.faults.expendable.end());
   expendable.insert(options_.dead.begin(), options_.dead.end());
@@ -118,7 +122,8 @@ void Simulation::ReportViolation(const std::string& what) {
 // more, and waiting for a broken cluster to recover takes longer than the rest of the run.
 bool Simulation::HasFailed() const {
   return has_violations() || !cluster_.violations().empty() || !monitor_.problems().empty() ||
-         !transactions_.problems().empty() || !health_.problems().empty();
+         !transactions_.problems().empty() || !health_.problems().empty() ||
+         (sql_ && !sql_->problems().empty());
 }
 
 SimulationOutcome Simulation::Run() {
@@ -164,6 +169,7 @@ void Simulation::RunFaultPhase() {
   registers_.Start();
   timestamps_.Start();
   transactions_.Start();
+  if (sql_) sql_->Start();
   gc_.Start();
   compactions_.Start();
   splits_.Start();
@@ -176,6 +182,7 @@ void Simulation::RunRecoveryPhase() {
   nemesis_.Stop(options_.dead);
   registers_.RelaxTimeouts();
   transactions_.RelaxTimeouts();
+  if (sql_) sql_->RelaxTimeouts();
   // Stop GC, because on the slowest disks a commit may take longer than the GC life time.
   gc_.Stop();
   splits_.Stop();
@@ -184,6 +191,7 @@ void Simulation::RunRecoveryPhase() {
   const std::uint64_t calls = registers_.completed();
   const std::uint64_t timestamps_before = timestamps_.completed();
   const std::uint64_t commits = transactions_.counts().committed;
+  const std::uint64_t queries = sql_ ? sql_->counts().queries : 0;
   const auto reads_and_writes = [&] {
     return options_.registers.clients == 0 || registers_.completed() >= calls + 20;
   };
@@ -195,13 +203,15 @@ void Simulation::RunRecoveryPhase() {
   const auto commits_transactions = [&] {
     return options_.transactions.clients == 0 || transactions_.counts().committed >= commits + 2;
   };
+  const auto answers_queries = [&] { return !sql_ || sql_->counts().queries > queries; };
   const auto is_served = [&] {
-    return reads_and_writes() && gets_timestamps() && commits_transactions();
+    return reads_and_writes() && gets_timestamps() && commits_transactions() && answers_queries();
   };
   const auto is_over = [&] { return is_served() || HasFailed(); };
   if (!world_.RunUntil(is_over, options_.availability_limit)) {
     const char* const what = !reads_and_writes()  ? "reads and writes are not served"
                              : !gets_timestamps() ? "TSO requests are not served"
+                             : !answers_queries() ? "queries are not answered"
                                                   : "transactions are not committed";
     ReportViolation(std::string(what) + " after all faults ended" + monitor_.DescribeLeaderless() +
                     "; last request error: " + registers_.last_failure());
@@ -212,6 +222,7 @@ void Simulation::RunRecoveryPhase() {
   registers_.Stop();
   timestamps_.Stop();
   transactions_.Stop();
+  if (sql_) sql_->Stop();
   AwaitReconfiguration();
   AwaitAgreement();
   outcome_.recovery = world_.Now() - healed;
@@ -273,23 +284,27 @@ std::set<std::size_t> Simulation::AbsentNodes() const {
   return missing;
 }
 
+const char* Simulation::DescribeUnfinished() {
+  if (!registers_.is_idle()) return "register operations do not finish";
+  if (!transactions_.is_idle()) return "transactions do not finish";
+  if (sql_ && !sql_->is_idle()) return "queries or imports do not finish";
+  if (!IsGcDone()) return "GC does not finish";
+  return turnover_.DescribePending().empty() ? nullptr : "node state changes do not finish";
+}
+
 void Simulation::AwaitAgreement() {
   // Tombstone the lost nodes that are still down: they may be all that keeps the cluster version
   // from advancing.
   if (options_.turnover.joins) turnover_.Tombstone(nemesis_.lost());
   const Duration limit = world_.Now() + options_.convergence_limit;
-  const auto are_idle = [&] { return registers_.is_idle() && transactions_.is_idle(); };
-  while (!HasFailed() && (!are_idle() || !IsGcDone() || !turnover_.DescribePending().empty() ||
-                          !monitor_.HasConverged(AbsentNodes()))) {
+  while (!HasFailed()) {
+    const char* const unfinished = DescribeUnfinished();
+    if (unfinished == nullptr && monitor_.HasConverged(AbsentNodes())) return;
     if (world_.Now() > limit) {
-      const char* const what = !registers_.is_idle()      ? "register operations do not finish"
-                               : !transactions_.is_idle() ? "transactions do not finish"
-                               : !IsGcDone()              ? "GC does not finish"
-                               : !turnover_.DescribePending().empty()
-                                   ? "node state changes do not finish"
-                                   : "replicas do not converge";
-      return ReportViolation(std::string(what) + " after all faults ended: " +
-                             turnover_.DescribePending() + "; " + monitor_.Describe());
+      return ReportViolation(
+          fmt::format("{} after all faults ended: {}; {}",
+                      unfinished != nullptr ? unfinished : "replicas do not converge",
+                      turnover_.DescribePending(), monitor_.Describe()));
     }
     world_.RunFor(Milliseconds(50));
   }
@@ -364,9 +379,9 @@ void Simulation::CheckTransactions() {
   if (whole.empty() || whole.size() < regions.size()) return;
   const auto stored = records_.Read(whole);
   if (!stored.ok()) return ReportViolation("transactions: " + stored.status().ToString());
-  for (const std::string& what : FindAnomalies(transactions_.history(), stored.value())) {
-    ReportViolation(what);
-  }
+  std::vector<TransactionRecord> history = transactions_.history();
+  if (sql_) history.insert(history.end(), sql_->history().begin(), sql_->history().end());
+  for (const std::string& what : FindAnomalies(history, stored.value())) ReportViolation(what);
   for (const HeldReplica& held : all) {
     const auto safe_point = kv::SafePointOf({.snapshot = *held.snapshot, .region = *held.region});
     if (!safe_point.ok()) return ReportViolation("transactions: " + safe_point.status().ToString());
@@ -389,6 +404,7 @@ void Simulation::Finish() {
   add(registers_.Check());
   add(timestamps_.Check());
   add(transactions_.problems());
+  if (sql_) add(sql_->problems());
   CheckAcknowledgedWrites();
   CheckTransactions();
   outcome_.trace_hash = world_.trace_hash();
@@ -397,6 +413,7 @@ void Simulation::Finish() {
   outcome_.calls = registers_.completed();
   outcome_.timestamps = timestamps_.completed();
   outcome_.transactions = transactions_.counts();
+  if (sql_) outcome_.sql = sql_->counts();
   outcome_.safe_points = gc_.raised();
   outcome_.states = monitor_.states();
   for (const FaultKind& kind : kFaultKinds) outcome_.faults.push_back(nemesis_.count(kind.fault));

@@ -18,6 +18,7 @@
 #include "sim/faults/turnover.h"
 #include "sim/options.h"
 #include "sim/workloads/gc_workload.h"
+#include "sim/workloads/sql_workload.h"
 #include "sim/workloads/transaction_records.h"
 #include "sim/workloads/transaction_workload.h"
 #include "sim/workloads/workload.h"
@@ -60,6 +61,7 @@ struct SimulationOutcome {
   std::uint64_t calls = 0;       // Register operations that got a response.
   std::uint64_t timestamps = 0;  // TSO requests that got a response.
   TransactionWorkload::Counts transactions = {};
+  SqlWorkload::Counts sql = {};
   std::uint64_t safe_points = 0;     // How often the GC safe point was advanced.
   std::uint64_t states = 0;          // Distinct replica states that were compared.
   std::uint64_t boots = 0;           // Process starts, on all nodes.
@@ -128,6 +130,8 @@ class Simulation {
   void AwaitAgreement();
   void AwaitHealth();
   bool IsGcDone();
+  // Returns which operations, of clients or in the background, are not finished, or null.
+  const char* DescribeUnfinished();
   // Returns the nodes that need not be up at the end: those that are lost or not in the cluster.
   std::set<std::size_t> AbsentNodes() const;
   // A replica of a user region, with a snapshot of its node's engine.
@@ -151,6 +155,7 @@ class Simulation {
   RegisterWorkload registers_;
   TimestampWorkload timestamps_;
   TransactionWorkload transactions_;
+  std::unique_ptr<SqlWorkload> sql_;  // Null unless the options ask for SQL clients.
   TransactionRecords records_;
   GcWorkload gc_;
   Compactions compactions_;

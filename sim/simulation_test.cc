@@ -47,6 +47,16 @@ TEST(Simulation, SwarmOfFaults) {
   EXPECT_GT(trace_events, Scaled(20'000));
 }
 
+TEST(Simulation, QueriesAndImportsRunDuringFaultsAndAreDeterministic) {
+  SimulationOptions options = DrawOptions(5);
+  ASSERT_TRUE(SetOption("sql-clients", 2, &options).ok());
+  const SimulationOutcome outcome = Simulate(5, options);
+  EXPECT_TRUE(outcome.violations.empty()) << Lines(outcome.violations);
+  EXPECT_GT(outcome.sql.queries, 10u);
+  EXPECT_GT(outcome.sql.imports, 1u);
+  EXPECT_EQ(Simulate(5, options).trace_hash, outcome.trace_hash);
+}
+
 TEST(Simulation, WritesTheTraceThatItReplays) {
   SimulationOptions options = DrawOptions(3);
   options.faulty_time = Seconds(4);

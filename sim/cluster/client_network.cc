@@ -31,16 +31,19 @@ class PendingCall {
 
 using Reply = std::function<void(Status, std::string)>;
 
-// Runs a single request and response through a streaming method. On the wire, a stream with one
+// Runs a call with a single response through a streaming method. On the wire, a stream with one
 // message in each direction is the same as a unary call.
 class UnaryOverStream final : public transport::StreamSender {
  public:
-  static void Run(const rpc::Methods::Stream& method, const std::string& bytes, Reply send) {
+  static void Run(const rpc::Methods::Stream& method, const std::vector<std::string>& requests,
+                  Reply send) {
     const std::unique_ptr<transport::Message> request(method.received->New());
-    RUTILE_CHECK(request->ParseFromString(bytes), request->GetTypeName());
     const std::unique_ptr<transport::StreamHandler> handler =
         method.open("a client", std::make_shared<UnaryOverStream>(std::move(send)));
-    handler->OnMessage(*request);
+    for (const std::string& bytes : requests) {
+      RUTILE_CHECK(request->ParseFromString(bytes), request->GetTypeName());
+      handler->OnMessage(*request);
+    }
     handler->OnHalfClosed();
   }
 
@@ -61,16 +64,16 @@ class UnaryOverStream final : public transport::StreamSender {
 // A unary call on the server side. It deletes itself when the handler completes it.
 class ServerCall final : public rpc::Done::Call {
  public:
-  static void Run(const rpc::Methods& methods, const std::string& name, const std::string& bytes,
-                  Reply send) {
+  static void Run(const rpc::Methods& methods, const std::string& name,
+                  const std::vector<std::string>& requests, Reply send) {
     const rpc::Methods::Method* const method = methods.Find(name);
     RUTILE_CHECK(method != nullptr, name);
     if (const auto* stream = std::get_if<rpc::Methods::Stream>(method)) {
-      return UnaryOverStream::Run(*stream, bytes, std::move(send));
+      return UnaryOverStream::Run(*stream, requests, std::move(send));
     }
     const auto* const unary = std::get_if<rpc::Methods::Unary>(method);
     auto* const call = new ServerCall(*unary, std::move(send));
-    RUTILE_CHECK(call->request_->ParseFromString(bytes), name);
+    RUTILE_CHECK(requests.size() == 1 && call->request_->ParseFromString(requests[0]), name);
     unary->handle(*call->request_, call->response_.get(), rpc::Done(call));
   }
 
@@ -114,24 +117,7 @@ class ClientNetwork::NodeChannel final : public client::Channel {
 
   void Call(std::string method, std::string request, Duration timeout, Callback done) override {
     on_call_(network_.cluster_.store(node_));
-    auto pending = std::make_shared<PendingCall>(std::move(done));
-    const std::shared_ptr<Link> link = network_.link_;
-    link->world.After(timeout, [pending] {
-      pending->Complete(Status(Code::kDeadlineExceeded, "the request timed out"), {});
-    });
-    // The channel may be destroyed before the request arrives, but the network is not. However, a
-    // node that is destroyed after the network still responds to its pending calls, so the response
-    // path captures only the shared link.
-    link->Transmit([&network = network_, node = node_, method = std::move(method),
-                    request = std::move(request), pending, link]() mutable {
-      network.Deliver(node, std::move(method), std::move(request),
-                      [link, pending](Status status, std::string response) {
-                        link->Transmit([pending, status = std::move(status),
-                                        response = std::move(response)]() mutable {
-                          pending->Complete(std::move(status), std::move(response));
-                        });
-                      });
-    });
+    network_.Call(node_, std::move(method), {std::move(request)}, timeout, std::move(done));
   }
 
  private:
@@ -146,19 +132,40 @@ ClientNetwork::ClientNetwork(World& world, Cluster& cluster, Duration max_one_wa
       clock_(world),
       executor_(world, clock_, "clients") {}
 
-void ClientNetwork::Deliver(std::size_t node, std::string method, std::string request, Send send) {
+void ClientNetwork::Call(std::size_t node, std::string method, std::vector<std::string> requests,
+                         Duration timeout, client::Channel::Callback done) {
+  auto pending = std::make_shared<PendingCall>(std::move(done));
+  link_->world.After(timeout, [pending] {
+    pending->Complete(Status(Code::kDeadlineExceeded, "the request timed out"), {});
+  });
+  // A node that is destroyed after the network still responds to its pending calls, so the response
+  // path captures only the shared link.
+  link_->Transmit(
+      [this, node, method = std::move(method), requests = std::move(requests), pending]() mutable {
+        Deliver(node, std::move(method), std::move(requests),
+                [link = link_, pending](Status status, std::string response) {
+                  link->Transmit([pending, status = std::move(status),
+                                  response = std::move(response)]() mutable {
+                    pending->Complete(std::move(status), std::move(response));
+                  });
+                });
+      });
+}
+
+void ClientNetwork::Deliver(std::size_t node, std::string method, std::vector<std::string> requests,
+                            Send send) {
   if (!cluster_.is_up(node)) {
     return send(Status(Code::kIoError, "connection refused"), {});
   }
   cluster_.requests(node).Post([this, node, method = std::move(method),
-                                request = std::move(request), send = std::move(send)]() mutable {
+                                requests = std::move(requests), send = std::move(send)]() mutable {
     if (RUTILE_BUGGIFY("buggify sim: a client's connection breaks before its request is read")) {
       return send(Status(Code::kUnavailable, "connection reset"), {});
     }
     if (RUTILE_BUGGIFY("buggify sim: a client's connection breaks before the answer")) {
       send(Status(Code::kUnavailable, "connection reset"), {});
     }
-    ServerCall::Run(cluster_.services(node), method, request, std::move(send));
+    ServerCall::Run(cluster_.services(node), method, requests, std::move(send));
   });
 }
 

@@ -34,6 +34,9 @@ class ClientNetwork {
   client::Connect Connector(std::function<void(StoreId)> on_call);
   // Returns the addresses of all nodes, starting with node `first`.
   std::vector<std::string> Endpoints(std::size_t first) const;
+  // Calls a method of one node. Only a client-streaming method takes more than one request.
+  void Call(std::size_t node, std::string method, std::vector<std::string> requests,
+            Duration timeout, client::Channel::Callback done);
   const Clock& clock() const { return clock_; }
   Executor& executor() { return executor_; }
 
@@ -44,7 +47,7 @@ class ClientNetwork {
 
   // Delivers a request to the node. `send` receives the response; only its first call has an
   // effect.
-  void Deliver(std::size_t node, std::string method, std::string request, Send send);
+  void Deliver(std::size_t node, std::string method, std::vector<std::string> requests, Send send);
 
   Cluster& cluster_;
   const std::shared_ptr<Link> link_;

@@ -11,7 +11,9 @@
 #include "recovery/service.h"
 #include "rpc/services/methods.h"
 #include "rpc/services/pd/placement_service.h"
+#include "rpc/services/tikv/import_service.h"
 #include "rpc/services/tikv/raw_service.h"
+#include "rpc/services/tikv/store_service.h"
 #include "rpc/services/txn/txn_service.h"
 #include "sim/cluster/observed_engine.h"
 
@@ -42,17 +44,24 @@ node::ClusterSpec SpecOf(std::size_t founders, std::size_t replicas) {
 
 // The RPC services that clients call, registered as on a real server.
 struct Cluster::Services {
-  explicit Services(node::Node& node)
+  Services(node::Node& node, Executor& requests)
       : raw(node.raw(), {.cluster = node.cluster().id}),
         txn(node.txn(), {.cluster = node.cluster().id}),
+        // No simulated client calls SplitRegion.
+        store(node.store(), node.txn(), {.cluster = node.cluster().id}, /*split=*/nullptr),
+        imports(node.store(), requests, {.cluster = node.cluster().id}),
         placement(node.placement(), node.cluster_clock()) {
     raw.Register(&methods);
     txn.Register(&methods);
+    store.Register(&methods);
+    imports.Register(&methods);
     placement.Register(&methods);
     recovery::RegisterRecoveryCalls(node, &methods);
   }
   rpc::RawService raw;
   rpc::TxnService txn;
+  rpc::StoreService store;
+  rpc::ImportService imports;
   rpc::PlacementService placement;
   rpc::Methods methods;
 };
@@ -188,7 +197,7 @@ Status Cluster::Open(std::size_t index) {
     Process& started = processes_[index];
     if (!started.machine->is_running() || started.machine->boots() != boot) return;
     started.node = std::move(started.recovered);
-    started.services = std::make_shared<Services>(*started.node);
+    started.services = std::make_shared<Services>(*started.node, *started.requests);
     started.node->Start();
   });
   return {};

@@ -11,6 +11,7 @@
 #include <variant>
 
 #include "base/diagnostics/probe.h"
+#include "sim/workloads/table_rows.h"
 #include "sim/workloads/transaction_records.h"
 
 namespace rutile::sim {
@@ -340,7 +341,9 @@ std::vector<std::string> TransactionWorkload::Accounts() const {
 }
 
 std::string TransactionWorkload::RandomKey() {
-  return kKeyPrefix + std::to_string(random_.Below(options_.keys));
+  const std::uint64_t number = random_.Below(options_.keys);
+  return options_.keys_are_rows ? TableRowKey(SqlTable::kTransactional, number)
+                                : kKeyPrefix + std::to_string(number);
 }
 
 std::set<std::string> TransactionWorkload::RandomKeys(std::uint64_t max_count) {
@@ -353,6 +356,11 @@ std::string TransactionWorkload::NewValue(const std::string& what) {
   std::string value = what + "/" + std::to_string(next_value_++);
   if (random_.Below(100) < options_.long_value_percent) value.resize(kLongValueBytes, '.');
   return value;
+}
+
+std::string TransactionWorkload::NewKeyValue(const std::string& what) {
+  const std::string value = NewValue(what);
+  return options_.keys_are_rows ? TableRowValue(next_value_, value) : value;
 }
 
 void TransactionWorkload::Transfer(Client& client, const Transaction& transaction) {
@@ -400,7 +408,7 @@ void TransactionWorkload::WriteOneOfTwo(Client& client, const Transaction& trans
        [this, &client, transaction, key = both[0]](const Pairs&) {
          if (random_.OneIn(3)) return Commit(client, transaction);
          ReadForUpdate(client, transaction, {key}, [this, &client, transaction, key](const Pairs&) {
-           Put(client, transaction, key, NewValue("one"));
+           Put(client, transaction, key, NewKeyValue("one"));
            Commit(client, transaction);
          });
        });
@@ -426,7 +434,9 @@ void TransactionWorkload::CheckSum(const TransactionRecord& record, const Pairs&
 
 void TransactionWorkload::ReadAndWrite(Client& client, const Transaction& transaction) {
   const auto write = [this, &client, transaction](const Pairs&) { Write(client, transaction); };
-  if (random_.OneIn(4)) return Scan(client, transaction, kKeyPrefix, write);
+  const std::string prefix =
+      options_.keys_are_rows ? TableRange(SqlTable::kTransactional).lower : kKeyPrefix;
+  if (random_.OneIn(4)) return Scan(client, transaction, prefix, write);
   const std::set<std::string> keys = RandomKeys(3);
   Read(client, transaction, {keys.begin(), keys.end()}, write);
 }
@@ -456,13 +466,13 @@ void TransactionWorkload::Write(Client& client, const Transaction& transaction) 
     TransactionRecord::Write write;
     const std::uint64_t what = random_.Below(10);
     if (what < 6) {
-      write = {.value = NewValue("put")};
+      write = {.value = NewKeyValue("put")};
       transaction->Put(key, write.value);
     } else if (what < 8) {
       write.kind = WriteKind::kDelete;
       transaction->Delete(key);
     } else if (what < 9) {
-      write = {.kind = WriteKind::kInsert, .value = NewValue("insert")};
+      write = {.kind = WriteKind::kInsert, .value = NewKeyValue("insert")};
       transaction->Insert(key, write.value);
     } else {
       write.kind = WriteKind::kLock;

@@ -32,6 +32,7 @@ class TransactionWorkload {
     std::size_t clients = 0;
     std::size_t accounts = 4;
     std::size_t keys = 4;
+    bool keys_are_rows = false;  // Whether those keys are the rows of SqlTable::kTransactional.
     Duration max_think = Milliseconds(100);  // The maximum pause between transactions.
     Duration max_one_way = Milliseconds(1);  // The maximum client-to-node delay.
     Duration timeout = Seconds(2);  // Per attempt. An operation may take five times as long.
@@ -129,6 +130,8 @@ class TransactionWorkload {
   std::string RandomKey();
   std::set<std::string> RandomKeys(std::uint64_t max_count);
   std::string NewValue(const std::string& what);
+  // Returns a new value for a key from RandomKey().
+  std::string NewKeyValue(const std::string& what);
   Duration RandomDelay(Duration max);
   std::vector<std::string> Accounts() const;
 

@@ -37,6 +37,8 @@ SimReport ReportOf(std::uint64_t seed, const SimulationOutcome& outcome) {
                               {"transactions failed", outcome.transactions.failed},
                               {"transactions undetermined", outcome.transactions.undetermined},
                               {"clients died", outcome.transactions.died},
+                              {"queries checked", outcome.sql.queries},
+                              {"imports", outcome.sql.imports},
                               {"safe points", outcome.safe_points},
                               {"facts compared", outcome.facts},
                               {"trace events", outcome.trace_events},
