@@ -43,7 +43,6 @@ rutile_library(cop
     expr/numeric/arithmetic.cc
     expr/numeric/go_math.cc
     expr/numeric/math.cc
-    expr/pushdown.cc
     expr/signatures.cc
     expr/string/concatenation.cc
     expr/string/hashes.cc

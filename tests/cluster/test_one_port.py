@@ -118,5 +118,11 @@ class OnePort(TlsTest):
         self.assert_error(run('playground', '--tidb', 'true', '--api-version', 'v2'), 2, '--api-version v1')
         self.assert_error(run('playground', '--nodes', '1', '--dir', self.scratch, '--tidb', 'false'), 3, 'TiDB has ended',
                           'tidb.log')
-        with open(self.path('tidb-init.sql'), encoding='ascii') as written:
-            self.assert_ok(run('tidb-sql'), written.read())
+
+    def test_tidb_sql_only_removes_blacklist_entries(self):
+        printed = run('tidb-sql').stdout
+        self.assertEqual([line for line in printed.splitlines() if not line.startswith('--')],
+                         ["DELETE FROM mysql.expr_pushdown_blacklist WHERE reason = 'Rutile';",
+                          'ADMIN RELOAD expr_pushdown_blacklist;'])
+        self.assert_ok(run('tidb-sql', '--any-collation'), printed)
+        self.assertIn('upper UpperUTF8\n', run('tidb-sql', '--served').stdout)

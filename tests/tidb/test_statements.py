@@ -218,30 +218,29 @@ class Statements(StatementTest):
         steps = self.sql('explain analyze select /*+ agg_to_cop() */ a, count(*) from explained where a < 10 group by a')
         self.assertEqual([step[2] for step in steps if step[3] == 'cop[tikv]'], ['10', '110', '1024'])
 
-    def test_a_function_that_is_not_served_runs_in_tidb_or_is_named(self):
+    def is_filtered_in_the_store(self, statement):
+        return any('Selection' in step[0] and step[2] == 'cop[tikv]' for step in self.sql(f'explain {statement}'))
+
+    def test_tidb_sql_removes_the_blacklist_of_earlier_versions(self):
         self.fill('functions', 3)
         statement = "select count(*) from functions where upper(b) = 'X'"
-        self.assertEqual(self.sql.value(statement), '1')
-        self.sql('delete from mysql.expr_pushdown_blacklist')
+        self.sql("insert into mysql.expr_pushdown_blacklist values ('upper', 'tikv', 'Rutile'), ('sha1', 'tikv', 'own')")
         self.sql('admin reload expr_pushdown_blacklist')
-        self.assert_refused(statement, 'UpperUTF8', 'rutile tidb-sql')
-        self.run_tidb_sql()
-        self.assertEqual(self.sql.value(statement), '1')
-
-    def run_tidb_sql(self, *flags):
+        self.assertFalse(self.is_filtered_in_the_store(statement))
         subprocess.run(['mysql', '-h', '127.0.0.1', '-P', str(self.server.port), '-u', 'root'], check=True, text=True,
-                       input=harness.run('tidb-sql', *flags).stdout)
+                       input=harness.run('tidb-sql').stdout)
+        self.assertTrue(self.is_filtered_in_the_store(statement))
+        self.assertEqual(self.sql.value(statement), '1')
+        self.assertEqual(self.sql('select name from mysql.expr_pushdown_blacklist'), [('sha1',)])
 
-    def test_another_collation_is_stored_and_sorted_and_compared_by_tidb(self):
+    def test_the_default_collation_of_mysql_8_is_compared_sorted_and_grouped(self):
         self.sql('create table other (id int primary key, t varchar(9) collate utf8mb4_0900_ai_ci, key (t))')
         self.sql("insert into other values (1, 'b'), (2, 'Á'), (3, 'a'), (4, 'C')")
         self.assertEqual(self.sql('select t from other use index () order by t desc limit 2'), [('C',), ('b',)])
         self.assertEqual(self.sql('select /*+ agg_to_cop() */ count(*) from other use index () group by t order by 1'),
                          [('1',), ('1',), ('2',)])
         statement = "select id from other use index () where t = 'A' order by id"
-        self.assert_refused(statement, 'collation 255', '--any-collation')
-        self.addCleanup(self.run_tidb_sql)
-        self.run_tidb_sql('--any-collation')
+        self.assertTrue(self.is_filtered_in_the_store(statement))
         self.assertEqual(self.sql(statement), [('2',), ('3',)])
 
     def test_tables_come_and_go(self):
@@ -261,10 +260,8 @@ class Statements(StatementTest):
         self.assertEqual(self.sql('select name from information_schema.resource_groups'), [('default',)])
 
     def test_what_would_have_no_effect_is_refused(self):
-        self.assert_refused('create resource group few ru_per_sec = 10', 'Resource control feature is disabled')
-        self.sql('set global tidb_enable_resource_control = on')
-        self.addCleanup(self.sql, 'set global tidb_enable_resource_control = off')
-        # TiDB tries again so many times, once a second.
+        self.assert_refused('alter resource group `default` ru_per_sec = 10', "only the resource group 'default'")
+        # TiDB retries a CREATE this many times, once a second, whatever the error.
         self.sql('set global tidb_ddl_error_count_limit = 2')
         self.addCleanup(self.sql, 'set global tidb_ddl_error_count_limit = default')
         self.assert_refused('create resource group few ru_per_sec = 10', "only the resource group 'default'")

@@ -235,8 +235,7 @@ Status StartTidb(const std::string& binary, const std::vector<Node>& nodes, cons
     RUTILE_ASSIGN_OR_RETURN(tidb.port, PickDistinctPort(&taken));
   }
   RUTILE_ASSIGN_OR_RETURN(tidb.status_port, PickDistinctPort(&taken));
-  RUTILE_ASSIGN_OR_RETURN(const std::vector<std::string> arguments,
-                          tidb.Prepare(EndpointsOf(nodes)));
+  const std::vector<std::string> arguments = tidb.CommandLine(EndpointsOf(nodes));
   std::printf("starting TiDB; its log is %s\n", tidb.log_path().c_str());
   std::fflush(stdout);
   *process = {.name = "tidb", .port = tidb.port, .pid = Spawn(binary, arguments, tidb.log_path())};

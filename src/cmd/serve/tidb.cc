@@ -10,12 +10,11 @@
 #include <cstdio>
 #include <cstdlib>
 #include <filesystem>
-#include <fstream>
 #include <memory>
 #include <sstream>
 
 #include "cmd/commands.h"
-#include "cop/expr/pushdown.h"
+#include "cop/expr/signatures.h"
 
 namespace rutile::cmd {
 namespace {
@@ -25,13 +24,20 @@ bool IsExecutable(const std::string& path) {
   return std::filesystem::is_regular_file(path, error) && ::access(path.c_str(), X_OK) == 0;
 }
 
-// Returns the SQL that prepares TiDB for Rutile. If PD rejects a CREATE RESOURCE GROUP, TiDB
-// retries it for nine minutes, whatever the error. With resource control off, TiDB rejects it
-// immediately.
-std::string TidbInitSql(bool any_collation) {
-  return cop::PushdownSql(any_collation) +
-         "-- Rutile has no resource groups.\n"
-         "SET GLOBAL tidb_enable_resource_control = OFF;\n";
+// Earlier versions of `rutile tidb-sql` blacklisted the functions that the coprocessor lacked.
+constexpr char kRemoveBlacklistSql[] =
+    "-- TiDB needs no set-up for Rutile. This removes what earlier versions added to its "
+    "blacklist.\n"
+    "DELETE FROM mysql.expr_pushdown_blacklist WHERE reason = 'Rutile';\n"
+    "ADMIN RELOAD expr_pushdown_blacklist;\n";
+
+// Returns one line for each supported signature, with its function name and its signature name.
+std::string ListSignatures() {
+  std::string lines;
+  for (const auto& [id, signature] : cop::Signatures::Supported().all()) {
+    lines += fmt::format("{} {}\n", signature.function, tipb::ScalarFuncSig_Name(id));
+  }
+  return lines;
 }
 
 }  // namespace
@@ -50,21 +56,16 @@ Status LocalTidb::CheckBinary(const std::string& binary) {
                     "; pass the path of a tidb-server (see docs/tidb.md for how to get one)");
 }
 
-Result<std::vector<std::string>> LocalTidb::Prepare(const std::string& endpoints) const {
-  const std::string sql = dir + "/tidb-init.sql";
-  if (std::ofstream out(sql); !(out << TidbInitSql(/*any_collation=*/false)).flush()) {
-    return Status(Code::kIoError, sql + ": cannot be written");
-  }
-  return std::vector<std::string>{binary,
-                                  "--store=tikv",
-                                  "--path=" + endpoints,
-                                  "--host=127.0.0.1",
-                                  fmt::format("-P={}", port),
-                                  "--status-host=127.0.0.1",
-                                  fmt::format("--status={}", status_port),
-                                  "--initialize-sql-file=" + sql,
-                                  "--temp-dir=" + dir + "/tidb-temp",
-                                  "--log-slow-query=" + dir + "/tidb-slow.log"};
+std::vector<std::string> LocalTidb::CommandLine(const std::string& endpoints) const {
+  return {binary,
+          "--store=tikv",
+          "--path=" + endpoints,
+          "--host=127.0.0.1",
+          fmt::format("-P={}", port),
+          "--status-host=127.0.0.1",
+          fmt::format("--status={}", status_port),
+          "--temp-dir=" + dir + "/tidb-temp",
+          "--log-slow-query=" + dir + "/tidb-slow.log"};
 }
 
 bool LocalTidb::IsReady() const {
@@ -86,19 +87,13 @@ bool LocalTidb::IsReady() const {
 void AddTidbSql(CLI::App& app, int* exit_code) {
   CLI::App* command = app.add_subcommand(
       "tidb-sql",
-      "Print the SQL that disables unsupported pushdown in TiDB, for its --initialize-sql-file");
-  struct Flags {
-    bool any_collation = false;
-    bool served = false;
-  };
-  auto flags = std::make_shared<Flags>();
-  command->add_flag("--any-collation", flags->any_collation,
-                    "Keep all string comparisons in TiDB: slower, but supports every collation");
-  command->add_flag("--served", flags->served,
+      "Print the SQL that removes an earlier version's entries from TiDB's pushdown blacklist");
+  auto lists_signatures = std::make_shared<bool>(false);
+  command->add_flag("--any-collation", "No longer needed: every collation is supported");
+  command->add_flag("--served", *lists_signatures,
                     "List the function signatures that Rutile supports instead");
-  command->callback([flags, exit_code] {
-    const std::string text =
-        flags->served ? cop::SupportedSignatures() : TidbInitSql(flags->any_collation);
+  command->callback([lists_signatures, exit_code] {
+    const std::string text = *lists_signatures ? ListSignatures() : kRemoveBlacklistSql;
     std::fputs(text.c_str(), stdout);
     const Status written = FlushOutput();
     *exit_code = written.ok() ? kExitOk : Fail(written);

@@ -16,8 +16,8 @@ struct LocalTidb {
 
   // Checks that `binary` is an executable file. A name without a slash is looked up on the PATH.
   static Status CheckBinary(const std::string& binary);
-  // Writes the SQL file that TiDB runs at its first start, and returns the command line.
-  Result<std::vector<std::string>> Prepare(const std::string& endpoints) const;
+  // Returns the command line for a cluster whose nodes are at `endpoints`.
+  std::vector<std::string> CommandLine(const std::string& endpoints) const;
   std::string log_path() const { return dir + "/tidb.log"; }
   // Returns true if the SQL port accepts a connection and sends the MySQL handshake.
   bool IsReady() const;

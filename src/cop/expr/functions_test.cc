@@ -1,18 +1,15 @@
-// tests/tidb compares each signature with TiDB's implementation. These tests check the rules that
-// need no running TiDB.
+// golden_test.cc compares each signature with TiDB's results. These tests check the rules that
+// those cannot show.
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "cop/expr/pushdown.h"
 #include "cop/expr/signatures.h"
 #include "cop/testing/plans.h"
 
 namespace rutile::cop::testing {
 namespace {
 
-using ::testing::Contains;
 using ::testing::HasSubstr;
-using ::testing::Not;
 
 std::string ValueOf(const tipb::Expr& expr, std::uint64_t flags = kFlagsOfSelect) {
   tipb::DAGRequest plan = ScanOfRows(1);
@@ -175,19 +172,6 @@ TEST(Signatures, HaveTheEvalTypesInTheirNames) {
       EXPECT_THAT(name, HasSubstr(name_of(*last).substr(0, 3)));
     }
   }
-}
-
-TEST(Pushdown, ListsExactlyTheUnsupportedFunctions) {
-  const std::vector<std::string> listed = UnsupportedPushdowns(false);
-  for (const char* entry : {"upper", "date_add", "cast.castjsonasstring",
-                            "cast.caststringasduration", "not.unarynotjson"}) {
-    EXPECT_THAT(listed, Contains(entry));
-  }
-  for (const char* entry : {"eq", "cast", "like", "eq.eqstring", "min"}) {
-    EXPECT_THAT(listed, Not(Contains(entry)));
-  }
-  EXPECT_THAT(UnsupportedPushdowns(true),
-              ::testing::IsSupersetOf({"eq.eqstring", "in.instring", "like.likesig", "min"}));
 }
 
 }  // namespace

@@ -217,6 +217,16 @@ INSTANTIATE_TEST_SUITE_P(, Golden, ::testing::ValuesIn(GoldenGroups()), [](const
   return name;
 });
 
+TEST(GoldenCoverage, EverySignatureThatTidbPushesIsSupported) {
+  const std::vector<std::string> pushed = PushedSignatures();
+  ASSERT_FALSE(pushed.empty());
+  for (const std::string& name : pushed) {
+    tipb::ScalarFuncSig id = tipb::Unspecified;
+    EXPECT_TRUE(tipb::ScalarFuncSig_Parse(name, &id) && Signatures::Supported().Find(id) != nullptr)
+        << name;
+  }
+}
+
 void CollectSignatures(const tipb::Expr& expr, std::set<int>* signatures) {
   if (expr.tp() == tipb::ScalarFunc) signatures->insert(expr.sig());
   for (const tipb::Expr& child : expr.children()) CollectSignatures(child, signatures);

@@ -7,6 +7,7 @@
 #include <cstring>
 #include <filesystem>
 #include <fstream>
+#include <iterator>
 #include <map>
 #include <utility>
 
@@ -326,6 +327,13 @@ std::vector<std::string> GoldenGroups() {
   }
   std::ranges::sort(groups);
   return groups;
+}
+
+std::vector<std::string> PushedSignatures() {
+  std::ifstream file(GoldenDirectory() + "pushed.txt");
+  std::string comment;
+  std::getline(file, comment);
+  return {std::istream_iterator<std::string>(file), {}};
 }
 
 GoldenFile ReadGoldenFile(const std::string& group) {

@@ -58,6 +58,8 @@ struct GoldenFile {
 
 // Returns the names of all .cases files, without the suffix.
 std::vector<std::string> GoldenGroups();
+// Returns the names of the signatures that TiDB pushes down by default, from pushed.txt.
+std::vector<std::string> PushedSignatures();
 // A missing file has no cases. REQUIRES: the file is well formed.
 GoldenFile ReadGoldenFile(const std::string& group);
 
