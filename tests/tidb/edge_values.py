@@ -41,14 +41,10 @@ COLUMNS = {
     'y': ('year', ['0', '1901', '2026', '2155']),
     'e': ("enum('b','a','10','')", ["'b'", "'a'", "'10'", "''"]),
     'bi': ('bit(10)', ["b'0'", "b'1'", "b'1100001'", "b'1111111111'"]),
-    # These two are only carried.
     'se': ("set('x','y','z')", ["''", "'x'", "'x,z'"]),
     'j': ('json', ["'null'", "'1'", "'1.5'", "'\"a\"'", "'[1, {\"a\": true}]'", "'{\"k\": [2]}'"]),
 }
-NUMBERS = ('i', 'u', 'r', 'f', 'd', 'w', 'x')
 TEXT_COLUMNS = ('s', 'g', 'b', 'c')
-DATES = ('da', 'dt', 'ts')
-COMPUTED = tuple(name for name in COLUMNS if name not in ('se', 'j'))
 ZONES = ('UTC', '+05:30', '-08:00', 'Europe/Berlin', 'America/New_York')
 
 

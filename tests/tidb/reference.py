@@ -99,15 +99,18 @@ class Table:
         rows = self.sql(f'select id, ({case.unless}) is true from {self.name} where {among(self.prepare(case))}')
         return {int(id) for id, holds in rows if holds == '1'}
 
-    def _query(self, case: cases.Case, ids: typing.Iterable[int]) -> str:
-        source = f'{self.name} where {among(ids)}'
-        # TiDB pushes neither a filter nor an aggregate through a limit.
-        limited = f'(select {", ".join(["id", *case.names])} from {source} limit 1000000) as limited'
+    def source(self, case: cases.Case, ids: typing.Sequence[int]) -> str:
+        """Returns a FROM clause for these rows. TiDB pushes nothing down through its limit."""
+        return f'(select {", ".join(["id", *(f"`{name}`" for name in case.names)])} from {self.name} where {among(ids)} limit 1000000) as t'
+
+    def query(self, case: cases.Case, ids: typing.Sequence[int]) -> str:
+        """Returns a query for the outcome of these rows."""
         if case.kind == 'where':
-            return f'select id, 1 from {limited} where {case.sql}'
-        query = f'select 0, {case.sql} from {limited}' if case.kind == 'aggregate' else f'select id, {case.sql} as v from {source}'
+            return f'select id, 1 from {self.source(case, ids)} where {case.sql}'
         # TiDB prints all digits of a real only if it is a column of a table.
-        return f'select * from ({query}) as result'
+        if case.kind == 'aggregate':
+            return f'select * from (select 0, {case.sql} from {self.source(case, ids)}) as result'
+        return f'select * from (select id, {case.sql} as v from {self.name} where {among(ids)}) as result'
 
     def outcomes(self, case: cases.Case) -> list[Outcome | None]:
         """Returns TiDB's outcome for each of inputs(), or None where it is known to be wrong."""
@@ -115,14 +118,14 @@ class Table:
         excluded = self.excluded(case)
         absent = b'0' if case.kind == 'where' else None
         if case.kind != 'aggregate':
-            values, together = self.run(case, self._query(case, (id for id in ids if id not in excluded)))
+            values, together = self.run(case, self.query(case, [id for id in ids if id not in excluded]))
             if together == Outcome():
                 return [None if id in excluded else Outcome(values.get(id, absent)) for id in ids]
         # Constant folding raises its warnings even without rows, and the coprocessor has no part in them.
-        planning = collections.Counter(self.run(case, self._query(case, ()))[1].warnings)
+        planning = collections.Counter(self.run(case, self.query(case, ()))[1].warnings)
 
         def alone(rows: range) -> Outcome:
-            values, outcome = self.run(case, self._query(case, rows))
+            values, outcome = self.run(case, self.query(case, rows))
             if outcome.error:
                 return outcome
             return Outcome(next(iter(values.values()), absent), 0, tuple((collections.Counter(outcome.warnings) - planning).elements()))

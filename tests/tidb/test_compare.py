@@ -1,4 +1,4 @@
-"""The same statements on the same rows: by TiDB on Rutile, and by TiDB on its own test coprocessor."""
+"""Runs the same random plans on the same rows, with TiDB on Rutile and with TiDB on its own test coprocessor."""
 import collections
 import itertools
 import random
@@ -36,9 +36,6 @@ class Comparison(SqlTest):
         super().setUpClass()
         cls.theirs = cls.start_tidb('embedded', None).session()
         cls.addClassCleanup(cls.theirs.close)
-        # The same list makes the same plans, and so the same requests.
-        for statement in harness.run('tidb-sql').stdout.split(';\n')[:-1]:
-            cls.theirs(statement)
         cls.both("set sql_mode = '', time_zone = 'UTC'")
         for name in ('auto_analyze', 'non_prepared_plan_cache'):
             cls.both(f'set global tidb_enable_{name} = off')
@@ -96,138 +93,6 @@ class Comparison(SqlTest):
         self.assertFalse(self.differences, f'{len(self.differences)} differ:\n' + '\n'.join(self.differences[:60]))
 
 
-def expressions():
-    """Each signature, on columns `x1` and `x2` of the types that lead to it."""
-    pairs = [(f'{a}1', f'{b}2') for a, b in [*zip(edges.COMPUTED, edges.COMPUTED), 'iu', 'ui', 'dw', 'di', 'rd', 'ni', 'fr',
-                                             ('da', 'dt'), ('ts', 'dt'), ('m', 'dt'), ('e', 's'), ('e', 'i'), ('bi', 'u')]]
-    for a, b in pairs:
-        for operator in ('=', '<>', '<', '<=', '>', '>=', '<=>'):
-            yield f'{a} {operator} {b}'
-        yield from (f'{a} in ({b}, {b[:-1]}1)', f'if(i1, {a}, {b})', f'ifnull({a}, {b})', f'coalesce({a}, {b}, {a})',
-                    f'case when i1 > 1 then {a} when r2 then {b} end')
-        if a[:-1] in edges.NUMBERS:
-            for operator in ('+', '-', '*', '/', 'div', '%', 'and', 'or', 'xor'):
-                yield f'{a} {operator} {b}'
-        if a[:-1] in ('i', 'u'):
-            yield from (f'{a} {operator} {b}' for operator in ('&', '|', '^', '<<', '>>'))
-        if a[:-1] in edges.TEXT_COLUMNS:
-            yield from (f'{a} like {b}', f"{a} like {b} escape 'a'", f"concat_ws({a}, {b}, 'x', {b})")
-    for name in edges.COMPUTED:
-        a = f'{name}1'
-        listed = ', '.join(edges.COLUMNS[name][1][1:4])
-        yield from (f'{a} in ({listed})', f'{a} not in ({listed}, null)', f'{a} is null', f'{a} is true', f'{a} is false',
-                    f'not {a}', f'if({a}, 1, 2)', f'md5({a})', f'crc32({a})')
-        if name in edges.NUMBERS:
-            yield from (f'-{a}', f'abs({a})', f'~{a}')
-        for target in ('signed', 'unsigned', 'double', 'float', 'decimal', 'decimal(10,3)', 'decimal(65,30)', 'char',
-                       'char(3)', 'binary(5)', 'date', 'datetime', 'datetime(4)'):
-            yield f'cast({a} as {target})'
-
-
-# Where TiDB is wrong and Rutile is not, as expressions and rows. src/cop has tests of these.
-FAULTS_OF_TIDB = {
-    # Where a result needs more than 81 digits it drops digits of the operands, or crashes.
-    **{f'x1 {operator} x2': range(256) for operator in ('*', '/', 'div')},
-    # It does not notice that 0 - -2^63 overflows.
-    'i1 - i2': [13],
-}
-
-
-class Functions(Comparison):
-    SIDE = 16  # Rows have all pairs of so many values.
-
-    @classmethod
-    def setUpClass(cls):
-        super().setUpClass()
-        columns = ', '.join(f'{name}{side} {kind}' for name, (kind, _) in edges.COLUMNS.items() for side in '12')
-        cls.both(f'create table pairs (id int primary key, k int, {columns})')
-        rows = [f'({k}, {k}, ' + ', '.join(edges.value(name, n) for name in edges.COLUMNS for n in pair) + ')'
-                for k, pair in enumerate(itertools.product(range(cls.SIDE), repeat=2))]
-        cls.both('insert into pairs values ' + ', '.join(rows))
-
-    @staticmethod
-    def statement(expression, begin=0, end=SIDE * SIDE):
-        # TiDB pushes an aggregate's argument down, and each row is a group.
-        return (f'select /*+ agg_to_cop() hash_agg() */ k, max({expression}) from pairs '
-                f'where id > {begin - 1} and id < {end + 1} and k < {end} group by k')
-
-    def compare(self, expression, begin=0, end=SIDE * SIDE):
-        """One row that fails hides the others, so it closes in on those."""
-        if set(range(begin, end)) <= set(FAULTS_OF_TIDB.get(expression, ())):
-            return None
-        statement = self.statement(expression, begin, end)
-        ours, theirs = outcome(self.sql, statement), outcome(self.theirs, statement)
-        is_refused = isinstance(ours, Failure) and isinstance(ours.code, str)
-        if end - begin == 1 or is_refused or not (isinstance(ours, Failure) or isinstance(theirs, Failure)):
-            return self.judge(statement, ours, theirs)
-        step = self.SIDE if end - begin > self.SIDE else 1
-        # With one argument, the rows of a stretch are all alike.
-        for at in range(begin, end if step > 1 or re.search('[a-z]2', expression) else begin + 1, step):
-            self.compare(expression, at, at + step)
-
-    def test_each_signature_on_edge_values(self):
-        for expression in expressions():
-            self.compare(expression)
-        self.assertLess(self.counts['that fail in both'], self.counts['statements'] / 2)
-
-    def test_the_expressions_above_reach_each_signature_that_tidb_asks_for(self):
-        # TiDB names the signatures that it may not push down.
-        self.theirs("insert into mysql.expr_pushdown_blacklist values ('', 'tikv', 'probe')")
-        self.addCleanup(self.reload)
-        self.addCleanup(self.theirs, "delete from mysql.expr_pushdown_blacklist where reason = 'probe'")
-        explain = 'explain select /*+ agg_to_cop() hash_agg() */ max({}) from pairs group by k'.format
-        # The part of each plan that the store runs.
-        pushed = {expression: str([step for step in self.sql(explain(expression)) if 'cop[tikv]' in step])
-                  for expression in expressions()}
-        reached = set()
-        for function in {function for function, _ in self.served()}:
-            self.theirs(f"update mysql.expr_pushdown_blacklist set name = '{listed_as(function)}' where reason = 'probe'")
-            self.reload()
-            for expression, plan in pushed.items():
-                if f'{function}(' in plan:
-                    self.theirs(explain(expression))
-                    reached.update(re.findall(r'signature: (\w+)', str(self.theirs('show warnings'))))
-        served = {signature for _, signature in self.served()}
-        self.counts.update({'expressions': len(pushed), 'signatures': len(reached & served)})
-        # No statement leads this version of TiDB to these. They share their code with others.
-        self.assertEqual(served - reached, {'ModInt', 'IntIsTrueWithNull', 'IntIsFalseWithNull', 'RealIsFalseWithNull',
-                                            'DecimalIsFalseWithNull'})
-
-    def test_dates_in_time_zones(self):
-        self.addCleanup(self.both, "set time_zone = 'UTC'")
-        for zone in edges.ZONES[1:]:
-            self.both(f"set time_zone = '{zone}'")
-            for expression in ('ts1', 'ts1 < dt2', 'ts1 = ts2', "ts1 >= '2026-10-25 02:30:00'", 'cast(ts1 as char)',
-                               'cast(ts1 as date)', 'cast(ts1 as decimal(20,3))', 'cast(m1 as datetime)'):
-                self.compare(expression)
-
-    def test_what_a_strict_statement_refuses(self):
-        self.addCleanup(self.both, "set sql_mode = ''")
-        self.both('create table sink (k int)')
-        self.both('set sql_mode = default')
-        for condition, k in itertools.product(('i1 / i2 > 0', 'if(i2 = 0, 0, i1 % i2)', 'i2 <> 0 and 1 div i2', 'n1 > 1',
-                                               'cast(n1 as signed)', 'cast(m1 as date) is null', 'cast(d1 as decimal(3,1))',
-                                               "cast(s1 as char(1)) = 'a'"), range(0, 256, 16)):
-            statement = f'insert into sink select k from pairs where id > {k - 1} and id < {k + 2} and ({condition})'
-            self.judge(statement, outcome(self.sql, statement), outcome(self.theirs, statement))
-
-    def test_each_character_weighs_as_in_tidb(self):
-        self.both('create table letters (id int primary key, k int, c varchar(1) collate utf8mb4_general_ci, '
-                  'other varchar(1) collate utf8mb4_general_ci)')
-        characters = [c for c in range(0x21, 0x10100) if not 0xD800 <= c < 0xE000]
-        values = ', '.join(f"({c}, {c // 256}, x'{chr(c).encode().hex()}', null)" for c in characters)
-        self.both(f'insert into letters values {values}')
-        weights = self.theirs('select id, hex(weight_string(c)) from letters')
-        moved = [(int(c), int(weight, 16)) for c, weight in weights if int(c) != int(weight, 16)]
-        self.assertGreater(len(moved), 1000)
-        self.both('replace into letters values ' + ', '.join(
-            f"({c}, 0, x'{chr(c).encode().hex()}', x'{chr(weight).encode().hex()}')" for c, weight in moved))
-        self.assertEqual(self.sql.value('select count(*) from letters where c = other'),
-                         self.theirs.value('select count(*) from letters where c = other'))
-        statement = 'select /*+ limit_to_cop() */ id from letters order by c, id limit 60000'
-        self.judge(statement, outcome(self.sql, statement), outcome(self.theirs, statement))
-
-
 class Plans(Comparison):
     INDEXES = {'ki': '(i)', 'ku': '(u, d)', 'ks': '(s, g)', 'kb': '(b(2), c)', 'kt': '(ts, t, da)', 'kr': '(r, f, w)',
                'ke': '(e, bi, y)'}
@@ -272,7 +137,7 @@ class Plans(Comparison):
         pick = self.random.choice
         if depth > 0 and self.random.random() < 0.5:
             return pick(['({} and {})', '({} or {})', '({} and not {})']).format(self.condition(depth - 1), self.condition(depth - 1))
-        name = pick(edges.COMPUTED)
+        name = pick(list(edges.COLUMNS))
         a, b = pick(edges.COLUMNS[name][1]), pick(edges.COLUMNS[name][1])
         return pick([f'{name} {pick(["=", "<", ">=", "<>", "<=>"])} {a}', f'{name} in ({a}, {b})', f'{name} is null',
                      f'{name} between {a} and {b}', f'id % {pick([2, 3, 50])} = 1', f'id > {self.random.randrange(-300, 300)}',

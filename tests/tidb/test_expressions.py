@@ -1,0 +1,64 @@
+"""Computes cases through a real TiDB twice, with and without pushdown, and compares the outcomes."""
+import math
+
+import cases
+import random_cases
+import reference
+from fixture import SCALE, SEED, SqlTest
+
+
+class PushingTable(reference.Table):
+    """Its queries have a form that TiDB can push down, and does if `pushes` is set."""
+    pushes = False
+
+    def source(self, case, ids):
+        if not self.pushes:
+            return super().source(case, ids)
+        # Open ranges keep TiDB from using point gets.
+        ranges = ' or '.join(f'(id > {id - 1} and id < {id + 1})' for id in ids or [-1])
+        return f'(select * from {self.name} where {ranges}) as t'
+
+    def query(self, case, ids):
+        if case.kind == 'where':
+            return super().query(case, ids)
+        # TiDB pushes an aggregate's argument down, and each row is a group.
+        result, groups = (f'0, {case.sql}', '') if case.kind == 'aggregate' else (f'id + 0 as own, max({case.sql})', 'group by own')
+        return f'select * from (select /*+ agg_to_cop() hash_agg() */ {result} from {self.source(case, ids)} {groups}) as result'
+
+
+def agree(case, ours, theirs):
+    if ours == theirs or case.tolerance == '0' or None in (ours.value, theirs.value):
+        return ours == theirs
+    return ours.warnings == theirs.warnings and math.isclose(float(ours.value), float(theirs.value), rel_tol=float(case.tolerance))
+
+
+class Expressions(SqlTest):
+    def compare(self, group):
+        table = PushingTable(self.session(), group)
+        differences = []
+        for case in group:
+            table.pushes = False
+            theirs = table.outcomes(case)
+            table.pushes = True
+            wrong = [(k, a, b) for k, (a, b) in enumerate(zip(table.outcomes(case), theirs)) if not agree(case, a, b)]
+            for k, ours, expected in wrong[:1]:
+                row = [f'{name} = {column.values[at]}' for indexes in case.rows()[k:k + 1]
+                       for (name, column), at in zip(case.columns, indexes)]
+                differences.append(f'{case.sql} for {", ".join(row)}\n   ours {str(ours)[:300]}\n   TiDB {str(expected)[:300]}')
+        self.assertFalse(differences, f'{len(differences)} of {len(group)} differ:\n' + '\n'.join(differences[:60]))
+
+    def test_the_queries_use_the_coprocessor_only_on_request(self):
+        group = cases.parse('abs(i1)\nwhere abs(i1)\naggregate sum(abs(i1))')
+        table = PushingTable(self.session(), group)
+        for case in group:
+            for table.pushes in (False, True):
+                plan = table.sql(f'explain {table.query(case, table.prepare(case)[:1])}')
+                self.assertEqual(any('abs(' in step[4] and step[2] == 'cop[tikv]' for step in plan), table.pushes, plan)
+
+    def test_the_cases_of_the_golden_files(self):
+        for name in cases.groups():
+            with self.subTest(name):
+                self.compare(cases.load(name))
+
+    def test_random_expressions(self):
+        self.compare(cases.parse(random_cases.generate(SEED + 1, int(300 * SCALE))))
