@@ -89,7 +89,8 @@ void AddTidbSql(CLI::App& app, int* exit_code) {
       "tidb-sql",
       "Print the SQL that removes an earlier version's entries from TiDB's pushdown blacklist");
   auto lists_signatures = std::make_shared<bool>(false);
-  command->add_flag("--any-collation", "No longer needed: every collation is supported");
+  command->add_flag("--any-collation")
+      ->description("No longer needed: all collations are supported");
   command->add_flag("--served", *lists_signatures,
                     "List the function signatures that Rutile supports instead");
   command->callback([lists_signatures, exit_code] {
