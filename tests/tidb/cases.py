@@ -133,7 +133,8 @@ class _Parser:
 
     def _case(self, kind: str, text: str) -> Case:
         marks = [found.start() for found in _unquoted(text, ' -- ')]
-        sql, *notes = (text[begin:end].removeprefix(' -- ').strip() for begin, end in zip([0, *marks], [*marks, len(text)]))
+        parts = zip([0, *marks], [*marks, len(text)])
+        sql, *notes = (text[begin:end].removeprefix(' -- ').strip() for begin, end in parts)
         tolerance, conditions = '0', []
         for note in notes:
             word, _, rest = note.partition(' ')

@@ -1,4 +1,7 @@
-"""Writes golden files: the requests that TiDB sends for cases, and its own results. src/cop/testing/golden_file.h has the format."""
+"""Writes golden files: the requests that TiDB sends for cases, and its own results.
+
+src/cop/testing/golden_file.h describes the format.
+"""
 from __future__ import annotations
 
 import base64
@@ -55,8 +58,8 @@ def outcome_text(outcome: reference.Outcome | None) -> str:
     value = outcome.value
     if value is not None and len(value) > MAX_SHOWN_BYTES:
         value = value[:16] + f'...{len(value)}#{fingerprint(value)}'.encode()
-    text = '\\N' if value is None else re.sub(rb'[^ -}]|[!%*\\|]', lambda found: b'%%%02X' % found[0][0], value).decode()
-    return text + ''.join(f'~{code}' for code in outcome.warnings)
+    text = b'\\N' if value is None else re.sub(rb'[^ -}]|[!%*\\|]', lambda found: b'%%%02X' % found[0][0], value)
+    return text.decode() + ''.join(f'~{code}' for code in outcome.warnings)
 
 
 def outcomes_line(outcomes: list[reference.Outcome | None]) -> str:
@@ -81,7 +84,7 @@ class Recorder:
         self._table = table
         self._directory = directory
         self._request_file = directory / table.sql.value(
-            f"select tidb_table_id from information_schema.tables where table_schema = 'test' and table_name = '{table.name}'")
+            f"select tidb_table_id from information_schema.tables where table_name = '{table.name}'")
         self._types: dict[str, int] = {}
         self._row_sets: dict[str, int] = {}
         self._session = ''
@@ -118,7 +121,8 @@ class Recorder:
         versions = json.loads(self._table.sql.value(f'select tidb_mvcc_info({key})'))[0]['mvcc']['info']
         # The transaction may not have released its lock yet.
         records = [*versions.get('values', []), *versions.get('writes', []), versions.get('lock', {})]
-        return cells_of(base64.b64decode(next(filter(None, (one.get('value') or one.get('short_value') for one in records)))))
+        values = (record.get('value') or record.get('short_value') for record in records)
+        return cells_of(base64.b64decode(next(filter(None, values))))
 
     def _add_columns(self) -> None:
         columns = self._table.columns
@@ -189,7 +193,8 @@ class Recorder:
         if rows not in self._row_sets:
             self._row_sets[rows] = len(self._row_sets)
             self._lines.append(f'rows {self._row_sets[rows]} {rows}')
-        self._lines += [f'{case.kind} {self._row_sets[rows]} {case.tolerance} {case.sql}', f'\t{plan}', f'\t{self._outcomes(case)}']
+        self._lines += [f'{case.kind} {self._row_sets[rows]} {case.tolerance} {case.sql}',
+                        f'\t{plan}', f'\t{self._outcomes(case)}']
 
 
 def record(group: str, sql: tidb.Session, directory: pathlib.Path) -> list[str]:
@@ -207,7 +212,7 @@ def record(group: str, sql: tidb.Session, directory: pathlib.Path) -> list[str]:
                 problems.append(f'{group}: left out {case.sql}: {why}')
     finally:
         table.drop()
-    without_comments = re.sub(rb'(?m)^#.*\n', b'', source)
+    recorded = fingerprint(re.sub(rb'(?m)^#.*\n', b'', source))
     (cases.DIRECTORY / f'{group}.golden').write_text(
-        f'# Written by `tests/tidb/record {group}`. Do not edit.\ncases {fingerprint(without_comments)}\n{recorder.text()}')
+        f'# Written by `tests/tidb/record {group}`. Do not edit.\ncases {recorded}\n{recorder.text()}')
     return problems

@@ -33,6 +33,10 @@ def among(ids: typing.Iterable[int]) -> str:
     return f'id in ({",".join(map(str, ids)) or -1})'
 
 
+def with_id(names: typing.Sequence[str]) -> str:
+    return ', '.join(['id', *(f'`{name}`' for name in names)])
+
+
 class Table:
     """A temporary table with the columns of some cases. Cases that name the same columns share their rows."""
 
@@ -54,7 +58,8 @@ class Table:
         if settings == self._settings:
             return
         for assignment in self._settings.variables if self._settings else ():
-            self.sql('set names utf8mb4' if assignment.startswith('names ') else f'set {assignment.split("=")[0]} = default')
+            variable = assignment.split('=')[0]
+            self.sql('set names utf8mb4' if variable.startswith('names ') else f'set {variable} = default')
         self._settings = settings
         self.sql(f"set time_zone = 'UTC', timestamp = {NOW}, tidb_opt_projection_push_down = off")
         for assignment in settings.variables:
@@ -65,8 +70,9 @@ class Table:
         self.configure(cases.Settings(variables=("sql_mode = 'ALLOW_INVALID_DATES'",)))
         ids = range(self._next_id, self._next_id + len(rows))
         self._next_id = ids.stop
-        listed = (', '.join([str(id), *(self.columns[name].values[k] for name, k in zip(names, row))]) for id, row in zip(ids, rows))
-        self.sql(f'insert into {self.name} (id{"".join(f", `{name}`" for name in names)}) values ({"), (".join(listed)})')
+        listed = (', '.join([str(id), *(self.columns[name].values[k] for name, k in zip(names, row))])
+                  for id, row in zip(ids, rows))
+        self.sql(f'insert into {self.name} ({with_id(names)}) values ({"), (".join(listed)})')
         return ids
 
     def prepare(self, case: cases.Case) -> range:
@@ -101,7 +107,7 @@ class Table:
 
     def source(self, case: cases.Case, ids: typing.Sequence[int]) -> str:
         """Returns a FROM clause for these rows. TiDB pushes nothing down through its limit."""
-        return f'(select {", ".join(["id", *(f"`{name}`" for name in case.names)])} from {self.name} where {among(ids)} limit 1000000) as t'
+        return f'(select {with_id(case.names)} from {self.name} where {among(ids)} limit 1000000) as t'
 
     def query(self, case: cases.Case, ids: typing.Sequence[int]) -> str:
         """Returns a query for the outcome of these rows."""
@@ -128,5 +134,6 @@ class Table:
             values, outcome = self.run(case, self.query(case, rows))
             if outcome.error:
                 return outcome
-            return Outcome(next(iter(values.values()), absent), 0, tuple((collections.Counter(outcome.warnings) - planning).elements()))
+            warnings = collections.Counter(outcome.warnings) - planning
+            return Outcome(next(iter(values.values()), absent), warnings=tuple(warnings.elements()))
         return [alone(rows) if excluded.isdisjoint(rows) else None for rows in inputs(case, ids)]

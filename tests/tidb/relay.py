@@ -53,8 +53,8 @@ class Message:
 class Relay:
     """Forwards connections from one loopback port to another, unchanged.
 
-    If `directory` has a file whose name is a table's id, each DAG request that scans this table replaces the file's content
-    before the node receives it. TiDB must not batch its requests.
+    If `directory` has a file whose name is a table's id, each DAG request that scans this table replaces the file's
+    content before the node receives it. TiDB must not batch its requests.
     """
 
     def __init__(self, port: int, node_port: int, directory: pathlib.Path) -> None:

@@ -22,14 +22,16 @@ class PushingTable(reference.Table):
         if case.kind == 'where':
             return super().query(case, ids)
         # TiDB pushes an aggregate's argument down, and each row is a group.
-        result, groups = (f'0, {case.sql}', '') if case.kind == 'aggregate' else (f'id + 0 as own, max({case.sql})', 'group by own')
-        return f'select * from (select /*+ agg_to_cop() hash_agg() */ {result} from {self.source(case, ids)} {groups}) as result'
+        query = (f'0, {case.sql} from {self.source(case, ids)}' if case.kind == 'aggregate' else
+                 f'id + 0 as own, max({case.sql}) from {self.source(case, ids)} group by own')
+        return f'select * from (select /*+ agg_to_cop() hash_agg() */ {query}) as result'
 
 
 def agree(case, ours, theirs):
     if ours == theirs or case.tolerance == '0' or None in (ours.value, theirs.value):
         return ours == theirs
-    return ours.warnings == theirs.warnings and math.isclose(float(ours.value), float(theirs.value), rel_tol=float(case.tolerance))
+    is_close = math.isclose(float(ours.value), float(theirs.value), rel_tol=float(case.tolerance))
+    return is_close and ours.warnings == theirs.warnings
 
 
 class Expressions(SqlTest):
@@ -44,7 +46,8 @@ class Expressions(SqlTest):
             for k, ours, expected in wrong[:1]:
                 row = [f'{name} = {column.values[at]}' for indexes in case.rows()[k:k + 1]
                        for (name, column), at in zip(case.columns, indexes)]
-                differences.append(f'{case.sql} for {", ".join(row)}\n   ours {str(ours)[:300]}\n   TiDB {str(expected)[:300]}')
+                differences.append(f'{case.sql} for {", ".join(row)}\n'
+                                   f'   ours {str(ours)[:300]}\n   TiDB {str(expected)[:300]}')
         self.assertFalse(differences, f'{len(differences)} of {len(group)} differ:\n' + '\n'.join(differences[:60]))
 
     def test_the_queries_use_the_coprocessor_only_on_request(self):
