@@ -36,6 +36,14 @@ rutile_library(cop
     expr/cast/number_text.cc
     expr/cast/time_casts.cc
     expr/implicit_casts.cc
+    expr/json/edit.cc
+    expr/json/json_casts.cc
+    expr/json/json_function.cc
+    expr/json/json_functions.cc
+    expr/json/parser.cc
+    expr/json/path.cc
+    expr/json/printer.cc
+    expr/json/writer.cc
     expr/logic/comparisons.cc
     expr/logic/control.cc
     expr/logic/logic.cc
@@ -64,6 +72,7 @@ rutile_library(cop
     expr/time/date_fields.cc
     expr/time/date_format.cc
     expr/time/interval.cc
+    expr/vector/vectors.cc
     memory_budget.cc
     query.cc
     types/calendar.cc
@@ -89,6 +98,7 @@ rutile_test(cop
     exec/dag_handler_test.cc
     expr/functions_test.cc
     expr/golden_test.cc
+    expr/json/json_test.cc
     expr/string/strings_test.cc
     expr/time/time_test.cc
     limits_test.cc

@@ -19,6 +19,8 @@ const Signatures& Signatures::Supported() {
     AddDateDifferences(&all);
     AddDateFields(&all);
     AddDateFormat(&all);
+    AddJsonCasts(&all);
+    AddJsonFunctions(&all);
     AddLogic(&all);
     AddMath(&all);
     AddRadixConversions(&all);
@@ -28,6 +30,7 @@ const Signatures& Signatures::Supported() {
     AddSubstrings(&all);
     AddTimeCasts(&all);
     AddUuids(&all);
+    AddVectors(&all);
     return all;
   }();
   return supported;

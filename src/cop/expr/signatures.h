@@ -78,6 +78,8 @@ void AddDateDifferences(Signatures* all);
 void AddDateFields(Signatures* all);
 void AddDateFormat(Signatures* all);
 void AddHashes(Signatures* all);
+void AddJsonCasts(Signatures* all);
+void AddJsonFunctions(Signatures* all);
 void AddLogic(Signatures* all);
 void AddMath(Signatures* all);
 void AddRadixConversions(Signatures* all);
@@ -87,6 +89,7 @@ void AddStringTransforms(Signatures* all);
 void AddSubstrings(Signatures* all);
 void AddTimeCasts(Signatures* all);
 void AddUuids(Signatures* all);
+void AddVectors(Signatures* all);
 
 // Returns the signature id of a cast, whether or not it is supported.
 int CastSignature(EvalType from, EvalType to);

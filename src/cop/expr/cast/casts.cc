@@ -236,17 +236,10 @@ std::optional<Decimal> CastStringAsDecimal(const Function& call, const StringRef
   return CastDecimalAsDecimal(call, parsed.value);
 }
 
-std::optional<StringRef> CastStringAsString(const Function& call, const StringRef& text) {
+StringRef TruncateString(const Function& call, StringRef text) {
   const FieldType& type = call.type();
-  if (type.length < 0) return text;
   const auto length = static_cast<std::size_t>(type.length);
-  if (text.size() <= length) {
-    if (!type.is_binary || type.sql != SqlType::kChar) return text;
-    const std::span<char> padded = call.context().arena().Allocate(length);
-    if (padded.size() < length) return std::nullopt;
-    std::fill(std::ranges::copy(text, padded.begin()).out, padded.end(), '\0');
-    return StringRef(padded.data(), padded.size());
-  }
+  if (type.length < 0 || text.size() <= length) return text;
   const StringRef kept = type.is_binary ? text.substr(0, length) : FirstCharacters(text, length);
   // CHAR drops trailing white space silently.
   const std::string_view droppable = !type.is_binary && type.sql == SqlType::kChar ? " \t\n\r" : "";
@@ -257,6 +250,18 @@ std::optional<StringRef> CastStringAsString(const Function& call, const StringRe
                                 type.is_binary ? text.size() : CountCharacters(text))});
   }
   return kept;
+}
+
+std::optional<StringRef> CastStringAsString(const Function& call, const StringRef& text) {
+  const FieldType& type = call.type();
+  if (!type.is_binary || type.sql != SqlType::kChar || std::ssize(text) > type.length) {
+    return TruncateString(call, text);
+  }
+  const auto length = static_cast<std::size_t>(type.length);
+  const std::span<char> padded = call.context().arena().Allocate(length);
+  if (padded.size() < length) return std::nullopt;
+  std::fill(std::ranges::copy(text, padded.begin()).out, padded.end(), '\0');
+  return StringRef(padded.data(), padded.size());
 }
 
 std::optional<StringRef> ProduceString(const Function& call, std::string_view text) {

@@ -17,6 +17,8 @@ std::optional<Decimal> CastDecimalAsDecimal(const Function& call, const Decimal&
 std::optional<Decimal> CastStringAsDecimal(const Function& call, const StringRef& given);
 // The result may be a view of `text`.
 std::optional<StringRef> CastStringAsString(const Function& call, const StringRef& text);
+// Like CastStringAsString(), but does not pad to the length of a BINARY.
+StringRef TruncateString(const Function& call, StringRef text);
 // Like CastStringAsString(), but first copies `text` into the batch's arena.
 std::optional<StringRef> ProduceString(const Function& call, std::string_view text);
 

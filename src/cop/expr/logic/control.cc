@@ -97,13 +97,11 @@ class Coalesce final : public IfNull<T> {
 }  // namespace
 
 void AddControl(Signatures* all) {
-  all->AddForAllEvalTypes<Case>(tipb::IfInt, tipb::IfJson, tipb::IfVectorFloat32, "if");
-  all->AddForAllEvalTypes<Case>(tipb::CaseWhenInt, tipb::CaseWhenJson, tipb::CaseWhenVectorFloat32,
-                                "case");
-  all->AddForAllEvalTypes<IfNull>(tipb::IfNullInt, tipb::IfNullJson, tipb::IfNullVectorFloat32,
-                                  "ifnull");
-  all->AddForAllEvalTypes<Coalesce>(tipb::CoalesceInt, tipb::CoalesceJson,
-                                    tipb::CoalesceVectorFloat32, "coalesce");
+  all->AddForAllEvalTypes<Case>(tipb::IfInt, tipb::IfJson, std::nullopt, "if");
+  all->AddForAllEvalTypes<Case>(tipb::CaseWhenInt, tipb::CaseWhenJson, std::nullopt, "case");
+  all->AddForAllEvalTypes<IfNull>(tipb::IfNullInt, tipb::IfNullJson, std::nullopt, "ifnull");
+  all->AddForAllEvalTypes<Coalesce>(tipb::CoalesceInt, tipb::CoalesceJson, std::nullopt,
+                                    "coalesce");
 }
 
 }  // namespace rutile::cop

@@ -122,7 +122,6 @@ void AddLogic(Signatures* all) {
   all->Add<IsNull<StringRef>>(tipb::StringIsNull, "isnull");
   all->Add<IsNull<DateTime>>(tipb::TimeIsNull, "isnull");
   all->Add<IsNull<Duration>>(tipb::DurationIsNull, "isnull");
-  all->Add<IsNull<Json>>(tipb::JsonIsNull, "isnull");
   all->Add<IsNull<Vector>>(tipb::VectorFloat32IsNull, "isnull");
   AddNumericPredicates<Ternary::kFalse, Ternary::kFalse, Ternary::kTrue>(tipb::IntIsTrue, "istrue",
                                                                          all);

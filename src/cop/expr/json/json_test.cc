@@ -1,0 +1,174 @@
+// The golden files compare the JSON functions with TiDB. These tests cover corrupt input and
+// limits.
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include <string>
+
+#include "base/random.h"
+#include "cop/expr/json/edit.h"
+#include "cop/expr/json/parser.h"
+#include "cop/expr/json/printer.h"
+#include "cop/testing/plans.h"
+
+namespace rutile::cop::testing {
+namespace {
+
+using ::testing::HasSubstr;
+
+std::string Repeated(std::string_view text, int count) {
+  std::string all;
+  for (int i = 0; i < count; ++i) all += text;
+  return all;
+}
+
+// A clock that advances by a second whenever it is read.
+class HurryingClock final : public Clock {
+ public:
+  Instant Now() const override { return now_ += Seconds(1); }
+  std::uint64_t WallMillis() const override { return 0; }
+
+ private:
+  mutable Instant now_ = {};
+};
+
+class JsonTest : public ::testing::Test {
+ protected:
+  JsonTest() { context_.BeginStep(); }
+
+  Json Parse(std::string_view text) { return writer_.Keep(ParseJson(text, writer_).value()); }
+  std::string Print(const Json& json) {
+    Scratch<char> text(memory_);
+    PrintJson(json, text);
+    return std::string(text.view());
+  }
+  static std::string Encoded(const Json& json) {
+    std::string bytes;
+    json.Encode(&bytes);
+    return bytes;
+  }
+  static bool IsAccepted(std::string_view bytes) { return Json::Consume(&bytes).has_value(); }
+
+  MemoryBudget memory_{std::size_t{4} << 20};
+  HurryingClock clock_;
+  Context context_{Session(), {.memory = memory_, .clock = clock_}};
+  JsonWriter writer_{context_};
+  JsonPath path_{context_};
+};
+
+TEST_F(JsonTest, DamagedDocumentsAreRejectedOrSafeToUse) {
+  const std::string intact =
+      Encoded(Parse(R"({"a": [1, null, {"b": "text"}], "c": 2.5, "d": [true, []]})"));
+  for (std::size_t size = 0; size < intact.size(); ++size) {
+    EXPECT_FALSE(IsAccepted(intact.substr(0, size))) << size;
+  }
+  SeededRandom random(1);
+  int accepted = 0;
+  for (int i = 0; i < 3000; ++i) {
+    std::string bytes = intact;
+    bytes[random.Below(bytes.size())] = static_cast<char>(random.Below(i % 2 == 0 ? 20 : 256));
+    std::string_view rest = bytes;
+    const std::optional<Json> json = Json::Consume(&rest);
+    if (!json) continue;
+    ++accepted;
+    EXPECT_THAT(Print(*json), ::testing::Not(::testing::IsEmpty()));
+    EXPECT_TRUE(IsAccepted(Encoded(MergeJson(*json, *json, writer_).value())));
+  }
+  EXPECT_GT(accepted, 100);
+}
+
+// Elements that share their bytes could make a small document take exponential time.
+TEST_F(JsonTest, OverlappingElementsAreRejected) {
+  std::string bytes = Encoded(Parse("[1, 2]"));
+  ASSERT_TRUE(IsAccepted(bytes));
+  constexpr std::size_t kFirstOffset = 1 + Json::kHeaderBytes + 1;
+  bytes[kFirstOffset + Json::kValueEntryBytes] = bytes[kFirstOffset];
+  EXPECT_FALSE(IsAccepted(bytes));
+}
+
+TEST_F(JsonTest, StoredDocumentsHaveABoundedDepth) {
+  const auto nested = [this](std::size_t depth) {
+    for (std::size_t i = 0; i < depth; ++i) writer_.Open(JsonType::kArray);
+    while (depth > 0) writer_.Close(--depth);
+    return Encoded(writer_.Finish().value());
+  };
+  EXPECT_TRUE(IsAccepted(nested(400)));
+  EXPECT_FALSE(IsAccepted(nested(401)));
+}
+
+TEST_F(JsonTest, DeepTextIsCheckedWithoutRecursion) {
+  const auto nested = [](int depth) { return Repeated("[", depth) + Repeated("]", depth); };
+  EXPECT_FALSE(IsValidJson(nested(10001)));
+  EXPECT_TRUE(IsValidJson(nested(10000)));
+  EXPECT_FALSE(ParseJson(nested(10000), writer_));
+  EXPECT_EQ(context_.error().value().code, 3157);
+}
+
+TEST_F(JsonTest, InvalidUtf8IsReplaced) {
+  EXPECT_EQ(Parse("\"\xff\\n\xc3\"").string(), "\uFFFD\n\uFFFD");
+  EXPECT_EQ(Print(Json(JsonType::kString, "\2\xff!")), R"("\ufffd!")");
+}
+
+TEST_F(JsonTest, ADocumentThatExceedsTheBudgetFailsTheQuery) {
+  EXPECT_FALSE(ParseJson("[" + Repeated("1,", 200000) + "1]", writer_));
+  EXPECT_EQ(context_.status().code(), Code::kResourceExhausted);
+}
+
+TEST_F(JsonTest, APathHasABoundedNumberOfLegs) {
+  ASSERT_TRUE(path_.Parse("$" + Repeated("[0]", 1000)));
+  EXPECT_EQ(Print(path_.Find(Parse("7")).value()), "7");
+  EXPECT_FALSE(path_.Parse("$" + Repeated("[0]", 1001)));
+  EXPECT_THAT(context_.status().ToString(), HasSubstr("1000 legs"));
+}
+
+TEST_F(JsonTest, APathThatTakesExponentialTimeMeetsTheDeadline) {
+  const Json document = Parse(Repeated("[", 60) + Repeated("]", 60));
+  ASSERT_TRUE(path_.Parse("$" + Repeated("**[0]", 30)));
+  EXPECT_FALSE(path_.Extract(document, writer_));
+  EXPECT_EQ(context_.status().code(), Code::kDeadlineExceeded);
+}
+
+TEST_F(JsonTest, EqualNumbersShareAGroup) {
+  const auto key = [this](std::string_view text) {
+    std::string bytes;
+    Parse(text).AppendGroupKey(&bytes);
+    return bytes;
+  };
+  EXPECT_EQ(key(R"({"a": [3]})"), key(R"({"a": [3.0]})"));
+  EXPECT_NE(key("9007199254740993"), key("9007199254740992"));
+  EXPECT_NE(key("[[1], 2]"), key("[[1, 2]]"));
+}
+
+TEST_F(JsonTest, StoredDocumentsAreSortedGroupedAndValidated) {
+  Pairs pairs;
+  for (const char* text : {"[1]", "3.0", R"("a")", "3", "null"}) {
+    pairs.emplace_back(RowKey(std::ssize(pairs)), RowOf(0, Encoded(Parse(text))));
+  }
+  tipb::DAGRequest scan = ScanOfRows(1);
+  *scan.mutable_executors(0)->mutable_tbl_scan()->mutable_columns(2) = ColumnOf(2, SqlType::kJson);
+  const tipb::Expr document = ColumnAt(2, SqlType::kJson);
+
+  tipb::DAGRequest sorted = scan;
+  tipb::TopN* top = AddExecutor(&sorted, tipb::TypeTopN)->mutable_topn();
+  top->set_limit(2);
+  *top->add_order_by()->mutable_expr() = document;
+  top->mutable_order_by(0)->set_desc(true);
+  EXPECT_EQ(Select(sorted, pairs), "0 2 ");
+
+  tipb::DAGRequest grouped = scan;
+  tipb::Aggregation* groups = AddExecutor(&grouped, tipb::TypeAggregation)->mutable_aggregation();
+  *groups->add_agg_func() = Node(tipb::Count, TypeOf(SqlType::kBigInt), "", {document});
+  *groups->add_group_by() = document;
+  EXPECT_EQ(Select(grouped, pairs), "1 2 1 1 ");
+
+  pairs.emplace_back(RowKey(5), RowOf(0, "\3corrupt"));
+  EXPECT_EQ(RunDag(sorted, pairs).status().code(), Code::kCorruption);
+}
+
+TEST(VectorTest, AnIncompleteVectorIsRejected) {
+  std::string_view bytes("\2\0\0\0\0\0\0\0", 8);
+  EXPECT_FALSE(Vector::Consume(&bytes));
+}
+
+}  // namespace
+}  // namespace rutile::cop::testing

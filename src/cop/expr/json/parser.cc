@@ -1,0 +1,275 @@
+#include "cop/expr/json/parser.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <bit>
+#include <bitset>
+#include <charconv>
+#include <string>
+
+#include "cop/collation/utf8.h"
+#include "cop/types/decimal.h"
+
+namespace rutile::cop {
+namespace {
+
+// The characters that may follow a backslash, except for u, and what they stand for.
+constexpr std::string_view kEscapeLetters = "\"\\/bfnrt";
+constexpr std::string_view kEscapeMeanings = "\"\\/\b\f\n\r\t";
+constexpr std::size_t kUnicodeEscapeBytes = 6;
+
+// Returns the UTF-16 code unit of the \uXXXX at the front of `text`, if there is one.
+std::optional<std::uint32_t> UnicodeEscapeAt(std::string_view text) {
+  if (text.size() < kUnicodeEscapeBytes || !text.starts_with("\\u")) return std::nullopt;
+  const char* end = text.data() + kUnicodeEscapeBytes;
+  std::uint32_t unit = 0;
+  if (std::from_chars(text.data() + 2, end, unit, 16).ptr != end) return std::nullopt;
+  return unit;
+}
+
+// Removes a \uXXXX or a surrogate pair from `text`, and returns its code point. On an error, it
+// leaves `text` unchanged.
+std::optional<std::uint32_t> ConsumeUnicodeEscape(std::string_view* text, Unescaping rules) {
+  constexpr std::uint32_t kHigh = 0xD800;
+  constexpr std::uint32_t kLow = 0xDC00;
+  constexpr std::uint32_t kCount = 0x400;  // There are as many high as low surrogates.
+  const std::optional<std::uint32_t> first = UnicodeEscapeAt(*text);
+  if (!first) return std::nullopt;
+  if (*first - kHigh >= 2 * kCount) {
+    text->remove_prefix(kUnicodeEscapeBytes);
+    return first;
+  }
+  const std::optional<std::uint32_t> second = UnicodeEscapeAt(text->substr(kUnicodeEscapeBytes));
+  if (!second && rules == Unescaping::kUnquote) return std::nullopt;
+  const bool is_pair = second && *first < kLow && *second - kLow < kCount;
+  text->remove_prefix((is_pair || rules == Unescaping::kUnquote ? 2 : 1) * kUnicodeEscapeBytes);
+  return is_pair ? 0x10000 + (*first - kHigh) * kCount + (*second - kLow) : kReplacementCharacter;
+}
+
+// Returns the size of the longest prefix of `text` that may be inside a string.
+std::size_t JsonStringBodySize(std::string_view text) {
+  std::size_t size = 0;
+  while (size < text.size() && text[size] != '"' && static_cast<unsigned char>(text[size]) >= ' ') {
+    if (text[size] != '\\') {
+      ++size;
+    } else if (UnicodeEscapeAt(text.substr(size))) {
+      size += kUnicodeEscapeBytes;
+    } else if (size + 1 < text.size() &&
+               kEscapeLetters.find(text[size + 1]) != std::string_view::npos) {
+      size += 2;
+    } else {
+      break;
+    }
+  }
+  return size;
+}
+
+// Returns the size of the number at the front of `text`, or zero if there is no valid one.
+std::size_t JsonNumberSize(std::string_view text) {
+  std::size_t size = 0;
+  const auto skip = [&](char one, char other) {
+    const bool is_next = size < text.size() && (text[size] == one || text[size] == other);
+    if (is_next) ++size;
+    return is_next;
+  };
+  const auto skip_digits = [&] {
+    const std::size_t begin = size;
+    while (size < text.size() && text[size] >= '0' && text[size] <= '9') ++size;
+    return size > begin;
+  };
+  skip('-', '-');
+  if (!skip('0', '0') && !skip_digits()) return 0;
+  if (skip('.', '.') && !skip_digits()) return 0;
+  if (!skip('e', 'E')) return size;
+  skip('+', '-');
+  return skip_digits() ? size : 0;
+}
+
+// Splits JSON text into tokens. The first character of a token tells its kind.
+class JsonLexer {
+ public:
+  explicit JsonLexer(std::string_view text) : rest_(text) {}
+
+  bool is_done() const { return rest_.empty(); }
+  // Returns the next token, or an empty one at the end or at an invalid token.
+  std::string_view Next() {
+    const auto is_space = [](char c) { return c == ' ' || c == '\t' || c == '\n' || c == '\r'; };
+    while (!rest_.empty() && is_space(rest_.front())) rest_.remove_prefix(1);
+    const std::string_view token = rest_.substr(0, rest_.empty() ? 0 : TokenSize());
+    rest_.remove_prefix(token.size());
+    return token;
+  }
+
+ private:
+  std::size_t TokenSize() const {
+    const auto word = [this](std::string_view it) { return rest_.starts_with(it) ? it.size() : 0; };
+    switch (rest_.front()) {
+      case '[':
+      case ']':
+      case '{':
+      case '}':
+      case ',':
+      case ':': return 1;
+      case 't': return word("true");
+      case 'f': return word("false");
+      case 'n': return word("null");
+      case '"': {
+        const std::size_t end = 1 + JsonStringBodySize(rest_.substr(1));
+        return rest_.substr(end).starts_with('"') ? end + 1 : 0;
+      }
+      default: return JsonNumberSize(rest_);
+    }
+  }
+
+  std::string_view rest_;
+};
+
+std::nullopt_t FailJsonText(std::string_view reason, Context& context) {
+  constexpr std::size_t kMaxReasonBytes = 192;
+  return context.Fail(
+      {.code = 3140,
+       .message = fmt::format("Invalid JSON text: {}", reason.substr(0, kMaxReasonBytes))});
+}
+
+// Returns the value of `token` if all of it is a `Number` within that type's range.
+template <class Number>
+std::optional<Number> NumberOfToken(std::string_view token) {
+  Number number = 0;
+  const std::from_chars_result read = std::from_chars(token.begin(), token.end(), number);
+  return read.ec == std::errc() && read.ptr == token.end() ? std::optional(number) : std::nullopt;
+}
+
+// Adds a number as the first of the three numeric types that can represent it.
+void WriteJsonNumber(std::string_view token, JsonWriter& writer) {
+  if (const std::optional<std::int64_t> number = NumberOfToken<std::int64_t>(token)) {
+    return writer.AddBits(JsonType::kInt, static_cast<std::uint64_t>(*number));
+  }
+  if (const std::optional<std::uint64_t> number = NumberOfToken<std::uint64_t>(token)) {
+    return writer.AddBits(JsonType::kUnsigned, *number);
+  }
+  const std::optional<double> real = NumberOfToken<double>(token);
+  // A number that is too small becomes zero, but one that is too large is an error.
+  if (!real && !Decimal::Parse(token).value.Truncated(0).is_zero()) {
+    FailJsonText(
+        fmt::format("strconv.ParseFloat: parsing \"{}\": value out of range", token.substr(0, 200)),
+        writer.context());
+  }
+  const double zero = token.starts_with('-') ? -0.0 : 0.0;
+  writer.AddBits(JsonType::kDouble, std::bit_cast<std::uint64_t>(real.value_or(zero)));
+}
+
+// Adds the value that starts with `token`. REQUIRES: the text is valid.
+void WriteJsonValue(std::string_view token, JsonLexer& lexer, int depth, JsonWriter& writer) {
+  Context& context = writer.context();
+  const auto unescape = [&context](std::string_view quoted) {
+    return UnescapeJson(quoted.substr(1, quoted.size() - 2), Unescaping::kDocument, context.arena())
+        .text;
+  };
+  if (depth > kMaxJsonDepth) FailJsonTooDeep(context);
+  if (context.has_failed()) return;
+  switch (token.front()) {
+    case 'n': return writer.Add(Json());
+    case 't':
+    case 'f': return writer.Add(Json::Boolean(token == "true"));
+    case '"': return writer.AddString(unescape(token));
+    case '[':
+    case '{': break;
+    default: return WriteJsonNumber(token, writer);
+  }
+  const bool is_object = token == "{";
+  const std::size_t container = writer.Open(is_object ? JsonType::kObject : JsonType::kArray);
+  for (token = lexer.Next(); token != "]" && token != "}"; token = lexer.Next()) {
+    if (token == ",") continue;
+    if (is_object) {
+      writer.AddKey(unescape(token));
+      lexer.Next();  // This is the colon.
+      token = lexer.Next();
+    }
+    WriteJsonValue(token, lexer, depth + 1, writer);
+    if (context.has_failed()) return;
+  }
+  writer.Close(container);
+}
+
+}  // namespace
+
+bool IsValidJson(std::string_view text) {
+  constexpr std::size_t kMaxNesting = 10000;  // Go's parser considers deeper text invalid.
+  std::bitset<kMaxNesting> is_object;         // This is the stack of the open containers.
+  std::size_t depth = 0;
+  const auto closer = [&] { return is_object[depth - 1] ? "}" : "]"; };
+  JsonLexer lexer(text);
+  // Each round reads up to a comma, or up to the first element of a container.
+  for (std::string_view token = lexer.Next();;) {
+    if (depth > 0 && is_object[depth - 1]) {
+      if (!token.starts_with('"') || lexer.Next() != ":") return false;
+      token = lexer.Next();
+    }
+    if (token.empty() || token == "]" || token == "}" || token == "," || token == ":") return false;
+    const bool opens = token == "[" || token == "{";
+    if (opens && depth == kMaxNesting) return false;
+    if (opens) is_object[depth++] = token == "{";
+    token = lexer.Next();
+    if (opens && token != closer()) continue;
+    for (; depth > 0 && token == closer(); token = lexer.Next()) --depth;
+    if (depth == 0) return token.empty() && lexer.is_done();
+    if (token != ",") return false;
+    token = lexer.Next();
+  }
+}
+
+bool IsValidJsonString(std::string_view body) { return JsonStringBodySize(body) == body.size(); }
+
+std::nullopt_t FailJsonSyntax(Context& context) {
+  return FailJsonText("The document root must not be followed by other values.", context);
+}
+
+std::optional<Json> ParseJson(std::string_view text, JsonWriter& writer) {
+  if (text.empty()) return FailJsonText("The document is empty", writer.context());
+  if (!IsValidJson(text)) return FailJsonSyntax(writer.context());
+  JsonLexer lexer(text);
+  WriteJsonValue(lexer.Next(), lexer, 0, writer);
+  return writer.Finish();
+}
+
+Unescaped UnescapeJson(std::string_view body, Unescaping rules, Arena& arena) {
+  const bool repairs = rules == Unescaping::kDocument && !IsValidUtf8(body);
+  if (!repairs && body.find('\\') == std::string_view::npos) return {.text = body};
+  // Only a repair makes the string longer.
+  const std::span<char> buffer =
+      arena.Allocate(body.size() * (repairs ? CharacterBytes(kReplacementCharacter) : 1));
+  if (buffer.empty()) return {};
+  char* out = buffer.data();
+  while (!body.empty()) {
+    if (body.starts_with("\\u") || body == "\\") {
+      const std::optional<std::uint32_t> code_point = ConsumeUnicodeEscape(&body, rules);
+      if (!code_point) return {.invalid = body};
+      out = WriteCharacter(*code_point, out);
+    } else if (body.starts_with('\\')) {
+      const std::size_t index = kEscapeLetters.find(body[1]);
+      *out++ = index == std::string_view::npos ? body[1] : kEscapeMeanings[index];
+      body.remove_prefix(2);
+    } else if (repairs) {
+      out = WriteCharacter(ConsumeCharacter(&body), out);
+    } else {
+      *out++ = body.front();
+      body.remove_prefix(1);
+    }
+  }
+  return {.text = {buffer.data(), out}};
+}
+
+std::optional<StringRef> UnquoteJson(StringRef text, Context& context) {
+  if (!IsQuoted(text)) return text;
+  const Unescaped result =
+      UnescapeJson(text.substr(1, text.size() - 2), Unescaping::kUnquote, context.arena());
+  if (result.invalid.empty()) return result.text;
+  return context.Fail(
+      {.code = 1105,
+       .message = result.invalid == "\\"
+                      ? "Missing a closing quotation mark in string"
+                      : fmt::format("Invalid unicode: {}", result.invalid.substr(2, 4))});
+}
+
+}  // namespace rutile::cop
