@@ -52,6 +52,7 @@ rutile_library(cop
     expr/numeric/go_math.cc
     expr/numeric/math.cc
     expr/signatures.cc
+    expr/string/charsets.cc
     expr/string/concatenation.cc
     expr/string/hashes.cc
     expr/string/matching.cc
@@ -63,8 +64,6 @@ rutile_library(cop
     expr/string/substrings.cc
     expr/string/transforms.cc
     expr/string/uuids.cc
-    expr/string/charsets.cc
-    expr/string/strings.cc
     expr/time/conversions.cc
     expr/time/date_add.cc
     expr/time/date_constructors.cc
