@@ -22,7 +22,8 @@ class ClusterTables(SqlTest):
         cls.sql('create table t (id int primary key, n int, pad varchar(255))')
         cls.sql(f'split table t between (0) and ({ROWS}) regions 4')
         cls.sql(f'set cte_max_recursion_depth = {ROWS}')
-        cls.sql(f'insert into t with recursive ids(id) as (select 0 union all select id + 1 from ids where id < {ROWS - 1}) '
+        cls.sql('insert into t with recursive ids(id) as '
+                f'(select 0 union all select id + 1 from ids where id < {ROWS - 1}) '
                 'select id, 0, hex(random_bytes(100)) from ids')
 
     def quiet(self, statement):
@@ -90,7 +91,7 @@ class ClusterTables(SqlTest):
         for table, condition in (('cluster_load', "name = 'load1'"),
                                  ('cluster_hardware', "name = 'cpu-logical-cores' and value >= 1"),
                                  ('cluster_systeminfo', "name = 'kernel.ostype' and value = 'Linux'"),
-                                 ('cluster_log', f"time {EVER} and level = 'info' and message like '%node is serving%'")):
+                                 ('cluster_log', f"time {EVER} and level = 'info' and message like '%is serving%'")):
             rows = self.quiet(f"select instance from information_schema.{table} where type = 'tikv' and {condition}")
             self.assertCountEqual([row[0] for row in rows], self.addresses, table)
 
