@@ -54,7 +54,8 @@ void AddStoreCalls(RequirementTable* table) {
            {"RawPut", "RawBatchPut", "RawDelete", "RawBatchDelete", "RawDeleteRange",
             "RawCompareAndSwap"});
   AddCalls(table, kStore, {.kind = Kind::kKeys}, {"SplitRegion", "UnsafeDestroyRange"});
-  AddCalls(table, kStore, kReadAll, {"MvccGetByStartTs", "GetLockWaitInfo", "Coprocessor"});
+  AddCalls(table, kStore, kReadAll,
+           {"MvccGetByStartTs", "GetLockWaitInfo", "Coprocessor", "CoprocessorStream"});
   AddCalls(table, kStore, kAnyUser, {"BatchCommands", "Empty", "GetHealthFeedback"});
   // Clients send these automatically, whichever keys they use. Both affect the resolved timestamp
   // that a store uses for stale reads.

@@ -7,10 +7,14 @@ find_package(ZLIB REQUIRED)
 
 rutile_library(cop
   SOURCES
-    analyze/analyze_index.cc
+    analyze/analyze.cc
+    analyze/analyze_columns.cc
     analyze/analyze_rows.cc
     analyze/checksum.cc
+    analyze/cm_sketch.cc
     analyze/fm_sketch.cc
+    analyze/histogram.cc
+    analyze/index_statistics.cc
     codec/datum.cc
     codec/decimal_formats.cc
     codec/request_parser.cc
@@ -26,7 +30,11 @@ rutile_library(cop
     exec/aggregate.cc
     exec/aggregation.cc
     exec/dag_handler.cc
+    exec/index_lookup.cc
     exec/index_scan.cc
+    exec/key_runs.cc
+    exec/output_channel.cc
+    exec/pipeline.cc
     exec/scan.cc
     exec/streaming_executors.cc
     exec/table_scan.cc

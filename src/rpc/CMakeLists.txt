@@ -37,6 +37,7 @@ rutile_library(rpc_services
     services/etcd/etcd_service.cc
     services/etcd/etcd_watch.cc
     services/etcd/watch_sender.cc
+    services/exec_details.cc
     services/methods.cc
     services/pd/global_config_calls.cc
     services/pd/keyspace_calls.cc
@@ -53,6 +54,8 @@ rutile_library(rpc_services
     services/tikv/batch_responses.cc
     services/tikv/batch_service.cc
     services/tikv/coprocessor_calls.cc
+    services/tikv/coprocessor_stream.cc
+    services/tikv/coprocessor_task.cc
     services/tikv/duplicate_stream.cc
     services/tikv/import_service.cc
     services/tikv/raw_service.cc

@@ -75,6 +75,7 @@ METHODS = {
     TIKV + 'RawChecksum': {},
     TIKV + 'RawCoprocessor': {},
     TIKV + 'Coprocessor': {'tp': 105, 'start_ts': 9},
+    TIKV + 'CoprocessorStream': {'tp': 103, 'start_ts': 9},
     TIKV + 'SplitRegion': {},
     TIKV + 'GetStoreSafeTS': {},
     TIKV + 'GetHealthFeedback': {},

@@ -5,7 +5,6 @@
 #include "base/random.h"
 #include "cop/analyze/analyze.h"
 #include "cop/analyze/fm_sketch.h"
-#include "cop/codec/request_parser.h"
 #include "cop/exec/scan.h"
 
 namespace rutile::cop {
@@ -60,11 +59,7 @@ class RowSampling final : public RequestHandler {
     scan_->Add(key, value, commit_ts);
   }
 
-  std::size_t wanted_rows() const override {
-    const std::size_t row_bytes = 1 + scan_->default_bytes();
-    return std::clamp<std::size_t>(
-        std::min(kBatchCells / (1 + datums_.size()), 4 * kBatchBytes / row_bytes), 1, kBatchRows);
-  }
+  std::size_t wanted_rows() const override { return SamplingBatchRows(*scan_); }
 
   Status EndBatch() override {
     context_.BeginStep();
@@ -204,21 +199,6 @@ Result<RequestHandlerPtr> MakeRowSampling(const tipb::AnalyzeColumnsReq& request
   auto handler = std::make_unique<RowSampling>(request, seed, resources, std::move(strings));
   RUTILE_RETURN_IF_ERROR(handler->Build(request));
   return RequestHandlerPtr(std::move(handler));
-}
-
-Result<RequestHandlerPtr> MakeAnalyzeHandler(std::string_view request, std::uint64_t seed,
-                                             const Resources& resources) {
-  tipb::AnalyzeReq parsed;
-  RUTILE_ASSIGN_OR_RETURN(ParsedMemory memory, ParseRequest(request, resources.memory, &parsed));
-  if (parsed.tp() == tipb::TypeFullSampling) {
-    return MakeRowSampling(parsed.col_req(), seed, resources, std::move(memory.strings));
-  }
-  if (parsed.tp() == tipb::TypeIndex && parsed.idx_req().version() == 2) {
-    return MakeIndexHistogram(parsed.idx_req(), resources.memory);
-  }
-  return Status(Code::kUnimplemented, "statistics version 1 (" +
-                                          tipb::AnalyzeType_Name(parsed.tp()) +
-                                          ") is not supported; set tidb_analyze_version to 2");
 }
 
 }  // namespace rutile::cop

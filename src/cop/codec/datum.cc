@@ -15,10 +15,6 @@ std::int64_t Unzigzag(std::uint64_t bits) {
   return static_cast<std::int64_t>(bits >> 1 ^ (0 - (bits & 1)));
 }
 
-std::uint64_t Zigzag(std::int64_t value) {
-  return static_cast<std::uint64_t>(value) << 1 ^ static_cast<std::uint64_t>(value >> 63);
-}
-
 // Reads bytes that are preceded by their length as a signed varint.
 std::string_view ConsumeCompactBytes(codec::Reader& reader) {
   return reader.Raw(static_cast<std::size_t>(Unzigzag(reader.Varint())));
@@ -80,7 +76,7 @@ struct DatumWriter {
   }
   void operator()(Duration value) const {
     PutFlag(DatumFlag::kDuration, out);
-    codec::PutBigEndian64(out, static_cast<std::uint64_t>(value.count()) ^ kSignBit);
+    PutComparableInt(value.count(), out);
   }
   void operator()(const Json& value) const {
     PutFlag(DatumFlag::kJson, out);
@@ -96,6 +92,10 @@ struct DatumWriter {
 
 std::int64_t DecodeComparableInt(const char* bytes) {
   return static_cast<std::int64_t>(codec::DecodeBigEndian64(bytes) ^ kSignBit);
+}
+
+void PutComparableInt(std::int64_t value, std::string* out) {
+  codec::PutBigEndian64(out, static_cast<std::uint64_t>(value) ^ kSignBit);
 }
 
 double DecodeComparableReal(const char* bytes) {

@@ -38,6 +38,13 @@ std::optional<std::int64_t> DecodeIntDatum(std::string_view datum);
 // These functions decode eight bytes in memcomparable format.
 std::int64_t DecodeComparableInt(const char* bytes);
 double DecodeComparableReal(const char* bytes);
+// Appends what DecodeComparableInt() decodes.
+void PutComparableInt(std::int64_t value, std::string* out);
+
+// Returns the unsigned number that stands for `value` in a signed varint.
+inline std::uint64_t Zigzag(std::int64_t value) {
+  return static_cast<std::uint64_t>(value) << 1 ^ static_cast<std::uint64_t>(value >> 63);
+}
 
 // Refers to one row of a column, as the destination for decoding a stored value.
 struct Cell {

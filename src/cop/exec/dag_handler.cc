@@ -1,27 +1,21 @@
-// The handler for DAG requests: a scan, a chain of executors above it, and the encoding of their
+// The handler for DAG requests: one or two pipelines of executors, and the encoding of their
 // output.
 #include <fmt/core.h>
 
 #include <algorithm>
+#include <optional>
 #include <utility>
 #include <vector>
 
 #include "cop/codec/request_parser.h"
-#include "cop/codec/response_writer.h"
-#include "cop/exec/batch_executor.h"
-#include "cop/exec/scan.h"
+#include "cop/exec/index_lookup.h"
+#include "cop/exec/output_channel.h"
+#include "cop/exec/pipeline.h"
 #include "cop/request_handler.h"
 
 namespace rutile::cop {
 namespace {
 
-// The first batch is small, so that a query that needs few rows does not read many.
-constexpr std::size_t kFirstBatchRows = 128;
-// A plan that is very wide, or copies strings many times, gets batches that take about this much,
-// or a sixteenth of its budget.
-constexpr std::size_t kBatchMemoryBytes = std::size_t{32} << 20;
-// The memory that an executor needs for each input column, and the response for each output column.
-constexpr std::size_t kExecutorColumnBytes = 384;
 constexpr int kMaxExecutors = 64;
 
 Result<Session> SessionOf(const tipb::DAGRequest& plan) {
@@ -38,34 +32,55 @@ Result<Session> SessionOf(const tipb::DAGRequest& plan) {
   return session;
 }
 
-Status UnsupportedExecutor(const tipb::Executor& plan, std::string_view where) {
-  return Status(Code::kUnimplemented, "the executor " + tipb::ExecType_Name(plan.tp()) + " (" +
-                                          std::to_string(plan.tp()) + ") is not supported " +
-                                          std::string(where));
+// The response states its encoding, and every client can read the default one.
+tipb::EncodeType EncodingOf(const tipb::DAGRequest& plan, const DagOptions& options) {
+  const bool is_chunk = plan.encode_type() == tipb::TypeChunk && !options.is_streamed &&
+                        plan.chunk_memory_layout().endian() == tipb::LittleEndian;
+  return is_chunk ? tipb::TypeChunk : tipb::TypeDefault;
 }
 
-Result<std::unique_ptr<Scan>> MakeScan(const tipb::Executor& plan, Context& context) {
-  if (plan.tp() == tipb::TypeTableScan) {
-    return Scan::OfTable(plan.tbl_scan().columns(), plan.tbl_scan().primary_column_ids(), context);
+// Returns the position of the plan's IndexLookUp, or the number of executors if it has none. The
+// executors are listed in post-order: the index side, the table scan, the IndexLookUp, and the rest
+// of the table side.
+Result<std::size_t> FindIndexLookup(const tipb::DAGRequest& plan, ExecutorPlans executors) {
+  const auto at = static_cast<std::size_t>(
+      std::ranges::find(executors, tipb::TypeIndexLookUp, &tipb::Executor::tp) - executors.begin());
+  const bool is_found = at < executors.size();
+  bool is_valid = plan.intermediate_output_channels_size() == (is_found ? 1 : 0);
+  if (is_valid && is_found) {
+    is_valid = at >= 2 && executors.front()->tp() == tipb::TypeIndexScan &&
+               executors[at - 1]->tp() == tipb::TypeTableScan &&
+               plan.intermediate_output_channels(0).executor_idx() == at;
   }
-  if (plan.tp() == tipb::TypeIndexScan) {
-    return Scan::OfIndex(plan.idx_scan().columns(), plan.idx_scan().primary_column_ids(), context);
+  for (std::size_t i = 0; i < executors.size(); ++i) {
+    const std::size_t parent = executors[i]->has_parent_idx() ? executors[i]->parent_idx() : i + 1;
+    is_valid = is_valid && parent == (is_found && i + 2 == at ? at : i + 1);
   }
-  return UnsupportedExecutor(plan, "at the bottom of a plan");
+  if (!is_valid) {
+    return Status(Code::kUnimplemented,
+                  "the executors of a plan must form a chain, or two chains under one IndexLookUp "
+                  "with its intermediate output channel");
+  }
+  if (is_found && executors[at]->index_lookup().keep_order()) {
+    return Status(Code::kUnimplemented, "an IndexLookUp that keeps the order is not supported");
+  }
+  return at;
 }
 
-Result<BatchExecutorPtr> MakeExecutor(const tipb::Executor& plan, ExpressionBuilder& builder) {
-  switch (plan.tp()) {
-    case tipb::TypeSelection: return MakeSelection(plan.selection(), builder);
-    case tipb::TypeProjection: return MakeProjection(plan.projection(), builder);
-    case tipb::TypeLimit: return MakeLimit(plan.limit(), builder);
-    case tipb::TypeTopN: return MakeTopN(plan.topn(), builder);
-    case tipb::TypeAggregation:
-      return MakeAggregation(plan.aggregation(), /*is_sorted=*/false, builder);
-    case tipb::TypeStreamAgg:
-      return MakeAggregation(plan.aggregation(), /*is_sorted=*/true, builder);
-    default: return UnsupportedExecutor(plan, "above a scan");
-  }
+// Returns whether the executor outputs the columns of its input.
+bool KeepsColumns(const tipb::Executor* plan) {
+  return plan->tp() == tipb::TypeSelection || plan->tp() == tipb::TypeLimit ||
+         plan->tp() == tipb::TypeTopN;
+}
+
+// Lowers the Limit at the top of a streamed plan by the rows that earlier messages have returned.
+void ContinueLimit(std::uint64_t rows_sent, tipb::DAGRequest* plan) {
+  if (plan->executors().empty()) return;
+  tipb::Executor& top = *plan->mutable_executors()->rbegin();
+  if (top.tp() != tipb::TypeLimit) return;
+  tipb::Limit& limit = *top.mutable_limit();
+  if (limit.partition_by_size() + limit.truncate_key_expr_size() > 0) return;
+  limit.set_limit(limit.limit() - std::min(limit.limit(), rows_sent));
 }
 
 void ToProto(const SqlError& error, tipb::Error* out) {
@@ -73,228 +88,195 @@ void ToProto(const SqlError& error, tipb::Error* out) {
   out->set_msg(error.message);
 }
 
-// Executes a DAG request. The scan decodes each batch of pairs, the batch is pushed through the
-// executors in order, and the output of the last one is appended to the response. Executors are
-// numbered as in the plan, so the scan is number 0.
+// Fills in the error and the warnings, which both kinds of response have.
+template <class Response>
+void FillDiagnostics(const Context& context, Response* out) {
+  if (context.error()) ToProto(*context.error(), out->mutable_error());
+  for (const SqlError& warning : context.warnings()) ToProto(warning, out->add_warnings());
+  out->set_warning_count(context.warning_count());
+}
+
+// Executes a DAG request. The pairs of the request's ranges go into the main pipeline, whose output
+// is the result. In a plan with an index look-up, the main pipeline is the index side, and its
+// output goes through IndexLookup into the table side, which produces the result.
 class DagHandler final : public RequestHandler {
  public:
-  DagHandler(Session session, const Resources& resources, Reservation plan_strings)
+  DagHandler(const tipb::DAGRequest& plan, const DagOptions& options, Session session,
+             const Resources& resources, Reservation plan_strings)
       : context_(std::move(session), resources),
-        clock_(resources.clock),
         plan_strings_(std::move(plan_strings)),
-        cell_memory_(resources.memory),
-        response_memory_(resources.memory) {}
+        is_streamed_(options.is_streamed),
+        wants_summaries_(plan.collect_execution_summaries()),
+        results_(EncodingOf(plan, options), context_),
+        handed_back_(results_.encoding(), context_),
+        main_(context_, resources.clock,
+              [this](const Batch& batch) { lookup_ ? lookup_->Add(batch) : results_.Add(batch); }),
+        table_side_(context_, resources.clock,
+                    [this](const Batch& batch) { results_.Add(batch); }) {}
 
-  Status Build(const tipb::DAGRequest& plan);
+  Status Build(const tipb::DAGRequest& plan, const DagOptions& options);
 
   bool is_descending() const override { return is_descending_; }
-  bool needs_values() const override { return scan_->needs_values(); }
-  bool needs_commit_ts() const override { return scan_->needs_commit_ts(); }
+  bool needs_values() const override { return main_.scan().needs_values(); }
+  bool needs_commit_ts() const override { return main_.scan().needs_commit_ts(); }
   bool has_int_handles() const override { return has_int_handles_; }
-  std::size_t wanted_rows() const override;
-  std::size_t wanted_bytes() const override { return batch_bytes_; }
-  void Consume(std::string_view key, std::string_view value, mvcc::Timestamp commit_ts) override {
-    if (!began_) began_ = clock_.Now();
-    scan_->Add(key, value, commit_ts);
+  IndexLookup* index_lookup() override { return lookup_ ? &*lookup_ : nullptr; }
+
+  std::size_t wanted_rows() const override {
+    return lookup_ && table_side_.wanted_rows() == 0 ? 0 : main_.wanted_rows();
   }
-  Status EndBatch() override;
-  std::uint64_t response_rows() const override { return summaries_.back().rows; }
-  std::size_t buffered_bytes() const override;
+  std::size_t wanted_bytes() const override { return main_.wanted_bytes(); }
+  void BeginBatch() override { main_.BeginBatch(); }
+  void Consume(std::string_view key, std::string_view value, mvcc::Timestamp commit_ts) override {
+    main_.Consume(key, value, commit_ts);
+  }
+  Status EndBatch() override {
+    main_.EndBatch();
+    return context_.status();
+  }
+  void EndInput() override { main_.EndInput(); }
+
+  std::uint64_t response_rows() const override { return results_.rows() + handed_back_.rows(); }
+  std::size_t buffered_bytes() const override {
+    return results_.bytes() + handed_back_.bytes() + main_.buffered_bytes() +
+           (lookup_ ? table_side_.buffered_bytes() : 0);
+  }
+  ExecutorWork work() const override {
+    ExecutorWork work;
+    main_.AddWorkTo(&work);
+    if (lookup_) table_side_.AddWorkTo(&work);
+    return work;
+  }
   Result<std::string> Finish() override;
 
  private:
-  // The execution summary of one executor. Its time includes that of the executors below it.
-  struct Summary {
-    std::uint64_t rows = 0;
-    std::uint64_t batches = 0;
-    Duration time = {};
-  };
-
-  Status BuildOutput(const tipb::DAGRequest& plan, const std::vector<FieldType>& types);
-  // Sets the batch size limits for a plan that has `columns` columns in all its executors together.
-  void SizeBatches(std::size_t columns, const RowCost& cost);
-  void AddToResponse(const Batch& batch);
-  // Passes the output of executor `from` to the next executor, or to the response.
-  void ForwardBatch(std::size_t from, const Batch& batch);
-  // Forwards all output that `executor` has available.
-  void DrainExecutor(std::size_t executor);
-  // Adds the time since the last call to the summaries of `executor` and those above it.
-  void RecordTime(std::size_t executor);
+  // `at` is the position of the IndexLookUp in `executors`.
+  Status BuildIndexLookup(const tipb::DAGRequest& plan, ExecutorPlans executors, std::size_t at,
+                          const DagOptions& options);
+  void FillSummaries(tipb::SelectResponse* response) const;
+  std::string EncodeSelectResponse();
+  std::string EncodeStreamResponse();
 
   Context context_;
-  const Clock& clock_;
   const Reservation plan_strings_;
-  // Covers the columns of all expressions, which take cell_bytes_ for each row of a batch.
-  Reservation cell_memory_;
-  std::size_t cell_bytes_ = 0;
-  Reservation response_memory_;
-  std::unique_ptr<Scan> scan_;
-  std::vector<BatchExecutorPtr> executors_;  // Executor i is executors_[i - 1].
+  const bool is_streamed_;
+  const bool wants_summaries_;
   bool is_descending_ = false;
   bool has_int_handles_ = false;
-  std::size_t batch_rows_ = kFirstBatchRows;  // Doubles with each batch.
-  std::size_t max_batch_rows_ = kBatchRows;
-  std::size_t batch_bytes_ = kBatchBytes;
-
-  std::vector<OutputColumn> output_;
-  tipb::SelectResponse response_;
-  std::size_t response_bytes_ = 0;
-  bool wants_summaries_ = false;
-  std::vector<Summary> summaries_;
-  std::optional<Instant> began_;  // The start of the time that RecordTime() has not counted yet.
+  OutputChannel results_;
+  OutputChannel handed_back_;
+  Pipeline main_;
+  Pipeline table_side_;  // It is built only if `lookup_` is set.
+  std::optional<IndexLookup> lookup_;
 };
 
-Status DagHandler::Build(const tipb::DAGRequest& plan) {
+Status DagHandler::Build(const tipb::DAGRequest& plan, const DagOptions& options) {
   if (plan.executors().empty() || plan.executors_size() > kMaxExecutors) {
     return Status(Code::kUnimplemented,
                   fmt::format("a plan must be a list of 1 to {} executors", kMaxExecutors));
   }
-  const tipb::Executor& bottom = plan.executors(0);
-  RUTILE_ASSIGN_OR_RETURN(scan_, MakeScan(bottom, context_));
+  const ExecutorPlans executors(plan.executors().data(),
+                                static_cast<std::size_t>(plan.executors_size()));
+  const tipb::Executor& bottom = *executors.front();
   is_descending_ = bottom.tbl_scan().desc() || bottom.idx_scan().desc();
   has_int_handles_ = bottom.has_tbl_scan() && bottom.tbl_scan().primary_column_ids().empty();
-  ExpressionBuilder builder(context_);
-  builder.SetInput(scan_->types());
-  std::size_t columns = 1 + scan_->types().size();
-  for (int i = 1; i < plan.executors_size(); ++i) {
-    if (!context_.Reserve(builder.input().size() * kExecutorColumnBytes)) return context_.status();
-    RUTILE_ASSIGN_OR_RETURN(executors_.emplace_back(), MakeExecutor(plan.executors(i), builder));
-    builder.SetInput(executors_.back()->types());
-    columns += builder.input().size();
-  }
-  if (!context_.Reserve(builder.input().size() * kExecutorColumnBytes)) return context_.status();
-  SizeBatches(columns, builder.row_cost());
-  summaries_.resize(executors_.size() + 1);
-  wants_summaries_ = plan.collect_execution_summaries();
-  return BuildOutput(plan, builder.input());
+  RUTILE_ASSIGN_OR_RETURN(const std::size_t lookup_at, FindIndexLookup(plan, executors));
+  RUTILE_RETURN_IF_ERROR(lookup_at < executors.size()
+                             ? BuildIndexLookup(plan, executors, lookup_at, options)
+                             : main_.Build(bottom, executors.subspan(1), /*with_row_keys=*/false));
+  return results_.SetColumns((lookup_ ? table_side_ : main_).types(), plan.output_offsets());
 }
 
-void DagHandler::SizeBatches(std::size_t columns, const RowCost& cost) {
-  const std::size_t memory = std::min(kBatchMemoryBytes, context_.memory().max_bytes() / 16);
-  const std::size_t row_bytes = 1 + cost.cell_bytes + cost.plan_string_bytes +
-                                RowBytes(scan_->types()) + scan_->default_bytes();
-  max_batch_rows_ = std::clamp<std::size_t>(
-      std::min(kBatchCells / (columns + cost.columns), memory / row_bytes), 1, kBatchRows);
-  batch_bytes_ = std::clamp<std::size_t>(memory / (1 + cost.strings), 1, kBatchBytes);
-  cell_bytes_ = cost.cell_bytes;
-}
-
-Status DagHandler::BuildOutput(const tipb::DAGRequest& plan, const std::vector<FieldType>& types) {
-  for (const std::uint32_t index : plan.output_offsets()) {
-    if (index >= types.size() || output_.size() >= 2 * types.size()) {
-      return Status(
-          Code::kInvalidArgument,
-          fmt::format("the output offsets refer to more than the {} columns of the last executor",
-                      types.size()));
-    }
-    output_.push_back({.index = index, .type = types[index]});
+Status DagHandler::BuildIndexLookup(const tipb::DAGRequest& plan, ExecutorPlans executors,
+                                    std::size_t at, const DagOptions& options) {
+  if (is_streamed_) {
+    return Status(Code::kUnimplemented, "an IndexLookUp is not supported in CoprocessorStream");
   }
-  // The response states its encoding, and every client can read the default one.
-  const bool is_chunk = plan.encode_type() == tipb::TypeChunk &&
-                        plan.chunk_memory_layout().endian() == tipb::LittleEndian;
-  response_.set_encode_type(is_chunk ? tipb::TypeChunk : tipb::TypeDefault);
+  const ExecutorPlans index_side = executors.subspan(1, at - 2);
+  const bool has_row_keys = options.looks_up_rows && std::ranges::all_of(index_side, KeepsColumns);
+  RUTILE_RETURN_IF_ERROR(main_.Build(*executors.front(), index_side, has_row_keys));
+  RUTILE_RETURN_IF_ERROR(
+      table_side_.Build(*executors[at - 1], executors.subspan(at + 1), /*with_row_keys=*/false));
+  const std::span<const FieldType> types = main_.types();
+  RUTILE_RETURN_IF_ERROR(
+      handed_back_.SetColumns(types.first(types.size() - (has_row_keys ? 1 : 0)),
+                              plan.intermediate_output_channels(0).output_offsets()));
+  lookup_.emplace(main_.types(), has_row_keys, table_side_, handed_back_, context_);
   return {};
 }
 
-std::size_t DagHandler::wanted_rows() const {
-  const auto is_satisfied = [](const BatchExecutorPtr& one) { return one->wanted_rows() == 0; };
-  if (context_.has_failed() || std::ranges::any_of(executors_, is_satisfied)) return 0;
-  return std::min({batch_rows_, max_batch_rows_,
-                   executors_.empty() ? SIZE_MAX : executors_.front()->wanted_rows()});
-}
-
-Status DagHandler::EndBatch() {
-  context_.BeginStep();
-  const Batch& batch = scan_->TakeBatch();
-  if (batch.size > 0) ForwardBatch(0, batch);
-  began_.reset();
-  context_.arena().Clear();
-  batch_rows_ = std::min(2 * batch_rows_, kBatchRows);
-  return context_.status();
-}
-
-void DagHandler::RecordTime(std::size_t executor) {
-  const Instant now = clock_.Now();
-  const Duration spent = now - std::exchange(began_, now).value_or(now);
-  for (std::size_t i = executor; i < summaries_.size(); ++i) summaries_[i].time += spent;
-}
-
-void DagHandler::ForwardBatch(std::size_t from, const Batch& batch) {
-  if (context_.has_failed() || !cell_memory_.GrowTo(batch.size * cell_bytes_)) return;
-  summaries_[from].rows += batch.rows.size();
-  ++summaries_[from].batches;
-  RecordTime(from);
-  if (from < executors_.size()) {
-    executors_[from]->Push(batch);
-    return DrainExecutor(from + 1);
-  }
-  AddToResponse(batch);
-}
-
-// Each chunk counts twice, since Finish() copies it into the encoded response.
-void DagHandler::AddToResponse(const Batch& batch) {
-  constexpr std::size_t kChunkBytes = 128;
-  const std::size_t max_bytes = MaxEncodedBytes(batch, output_);
-  if (!response_memory_.Grow(2 * max_bytes + kChunkBytes)) return;
-  std::string* data = response_.add_chunks()->mutable_rows_data();
-  data->reserve(max_bytes);
-  if (response_.encode_type() == tipb::TypeChunk) {
-    PutChunk(batch, output_, data);
-  } else {
-    PutDatumRows(batch, output_, context_.session().zone, data);
-  }
-  if (data->size() < max_bytes / 2) data->shrink_to_fit();
-  response_memory_.Shrink(2 * max_bytes - std::min(data->capacity(), max_bytes) - data->size());
-  response_bytes_ += data->size();
-}
-
-void DagHandler::DrainExecutor(std::size_t executor) {
-  while (const Batch* batch = executors_[executor - 1]->Pull(max_batch_rows_)) {
-    ForwardBatch(executor, *batch);
-  }
-  RecordTime(executor);
-}
-
-std::size_t DagHandler::buffered_bytes() const {
-  std::size_t bytes = response_bytes_;
-  for (const BatchExecutorPtr& one : executors_) bytes += one->buffered_bytes();
-  return bytes;
-}
-
 Result<std::string> DagHandler::Finish() {
-  began_ = clock_.Now();
-  context_.BeginStep();
-  for (std::size_t executor = 1; executor <= executors_.size() && !context_.has_failed();
-       ++executor) {
-    executors_[executor - 1]->End();
-    DrainExecutor(executor);
+  if (lookup_) lookup_->EndRound();
+  main_.EndInput();
+  if (lookup_) {
+    lookup_->EndRound();
+    table_side_.EndInput();
   }
   RUTILE_RETURN_IF_ERROR(context_.status());
-  if (context_.error()) {
-    response_.clear_chunks();
-    ToProto(*context_.error(), response_.mutable_error());
+  return is_streamed_ ? EncodeStreamResponse() : EncodeSelectResponse();
+}
+
+void DagHandler::FillSummaries(tipb::SelectResponse* response) const {
+  const auto add = [response](const Pipeline& pipeline, std::size_t first, std::size_t last,
+                              Duration time_below) {
+    for (std::size_t i = first; i < last; ++i) {
+      const Pipeline::Summary& summary = pipeline.summaries()[i];
+      tipb::ExecutorExecutionSummary* out = response->add_execution_summaries();
+      out->set_num_produced_rows(summary.rows);
+      out->set_num_iterations(pipeline.batches());
+      out->set_time_processed_ns(static_cast<std::uint64_t>((time_below + summary.time).count()));
+    }
+  };
+  add(main_, 0, main_.summaries().size(), {});
+  if (!lookup_) return;
+  // The IndexLookUp produces the rows of the table scan, and its time includes the index side's.
+  add(table_side_, 0, 1, {});
+  add(table_side_, 0, table_side_.summaries().size(), main_.summaries().back().time);
+}
+
+std::string DagHandler::EncodeSelectResponse() {
+  tipb::SelectResponse response;
+  response.set_encode_type(results_.encoding());
+  FillDiagnostics(context_, &response);
+  if (wants_summaries_) FillSummaries(&response);
+  if (response.has_error()) return response.SerializeAsString();
+  *response.mutable_chunks() = results_.TakeChunks();
+  if (lookup_) {
+    tipb::IntermediateOutput* output = response.add_intermediate_outputs();
+    output->set_encode_type(handed_back_.encoding());
+    *output->mutable_chunks() = handed_back_.TakeChunks();
   }
-  for (const SqlError& warning : context_.warnings()) ToProto(warning, response_.add_warnings());
-  response_.set_warning_count(context_.warning_count());
-  for (std::size_t i = 0; wants_summaries_ && i < summaries_.size(); ++i) {
-    tipb::ExecutorExecutionSummary* out = response_.add_execution_summaries();
-    out->set_num_produced_rows(summaries_[i].rows);
-    out->set_num_iterations(summaries_[i].batches);
-    out->set_time_processed_ns(static_cast<std::uint64_t>(summaries_[i].time.count()));
+  return response.SerializeAsString();
+}
+
+// A message of a stream holds all its rows in one serialized chunk. No more than two copies of them
+// exist at a time, which is what the channel has reserved.
+std::string DagHandler::EncodeStreamResponse() {
+  tipb::StreamResponse response;
+  FillDiagnostics(context_, &response);
+  if (!response.has_error()) {
+    tipb::Chunk all;
+    all.mutable_rows_data()->reserve(results_.bytes());
+    for (const tipb::Chunk& chunk : results_.TakeChunks()) {
+      all.mutable_rows_data()->append(chunk.rows_data());
+    }
+    response.set_data(all.SerializeAsString());
   }
-  return response_.SerializeAsString();
+  return response.SerializeAsString();
 }
 
 }  // namespace
 
-Result<RequestHandlerPtr> MakeDagHandler(std::string_view request, const Resources& resources) {
+Result<RequestHandlerPtr> MakeDagHandler(std::string_view request, const Resources& resources,
+                                         const DagOptions& options) {
   google::protobuf::Arena arena;
   auto* plan = google::protobuf::Arena::CreateMessage<tipb::DAGRequest>(&arena);
   RUTILE_ASSIGN_OR_RETURN(ParsedMemory memory, ParseRequest(request, resources.memory, plan));
   RUTILE_ASSIGN_OR_RETURN(Session session, SessionOf(*plan));
-  auto handler =
-      std::make_unique<DagHandler>(std::move(session), resources, std::move(memory.strings));
-  RUTILE_RETURN_IF_ERROR(handler->Build(*plan));
+  if (options.rows_sent > 0) ContinueLimit(options.rows_sent, plan);
+  auto handler = std::make_unique<DagHandler>(*plan, options, std::move(session), resources,
+                                              std::move(memory.strings));
+  RUTILE_RETURN_IF_ERROR(handler->Build(*plan, options));
   return RequestHandlerPtr(std::move(handler));
 }
 

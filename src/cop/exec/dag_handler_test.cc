@@ -2,6 +2,7 @@
 #include <gtest/gtest.h>
 
 #include "codec/memcomparable.h"
+#include "cop/exec/index_lookup.h"
 #include "cop/testing/plans.h"
 #include "crypto/digest.h"
 
@@ -170,6 +171,91 @@ TEST(BatchExecutors, TopNSortsBySeveralKeysOverManyBatches) {
   top->set_limit(1);
   EXPECT_EQ(Select(plan, ManyRows(2)), "0 0 '0' 1 1 '0' ")
       << "TiDB sorts by an unsupported collation itself";
+}
+
+TEST(BatchExecutors, TopNAndLimitRestartInEachPartition) {
+  tipb::DAGRequest top = ScanOfRows(1), limit = ScanOfRows(1);
+  tipb::TopN* top_n = AddExecutor(&top, tipb::TypeTopN)->mutable_topn();
+  top_n->set_limit(2);
+  *top_n->add_partition_by()->mutable_expr() = ColumnAt(2, SqlType::kVarString);
+  *top_n->add_order_by()->mutable_expr() = ColumnAt(0);
+  top_n->mutable_order_by(0)->set_desc(true);
+  tipb::Limit* first = AddExecutor(&limit, tipb::TypeLimit)->mutable_limit();
+  first->set_limit(2);
+  *first->mutable_partition_by() = top_n->partition_by();
+  EXPECT_EQ(Select(top, ManyRows(2001)), "999 998 1999 1998 2000 ");
+  EXPECT_EQ(Select(limit, ManyRows(2001)), "0 1 1000 1001 2000 ");
+
+  // With these lengths, partitions end inside of batches and at their boundaries.
+  for (const int length : {1, 2, 3, 127, 128, 129}) {
+    Pairs pairs;
+    std::string last_two, first_two;
+    for (int i = 0; i < 5 * length + 400 / length * length; ++i) {
+      pairs.emplace_back(RowKey(i), RowOf(0, std::to_string(i / length) + (i % 2 == 0 ? "" : " ")));
+      if (i % length >= 2) continue;
+      first_two += std::to_string(i) + " ";
+      last_two += std::to_string(i - 2 * (i % length) + length - 1) + " ";
+    }
+    EXPECT_EQ(Select(top, pairs), last_two) << length;
+    EXPECT_EQ(Select(limit, pairs), first_two) << length;
+  }
+}
+
+TEST(BatchExecutors, ALimitOverAPrefixKeepsTheRowsThatTieWithItsLast) {
+  tipb::DAGRequest plan = ScanOfRows(1);
+  plan.set_collect_execution_summaries(true);
+  tipb::Limit* limit = AddExecutor(&plan, tipb::TypeLimit)->mutable_limit();
+  *limit->add_truncate_key_expr() = ColumnAt(2, SqlType::kVarString);
+  for (const auto& [wanted, kept] :
+       {std::pair(0U, 0U), {1U, 1000U}, {1000U, 1000U}, {1001U, 2000U}}) {
+    limit->set_limit(wanted);
+    tipb::SelectResponse response;
+    ASSERT_TRUE(response.ParseFromString(RunDag(plan, ManyRows(9000)).value()));
+    EXPECT_EQ(response.execution_summaries(1).num_produced_rows(), kept);
+    EXPECT_LT(response.execution_summaries(0).num_produced_rows(), 3000U);
+  }
+}
+
+TEST(IndexLookups, HandBackAllRowsIfNobodyLooksThemUp) {
+  const Pairs entries = {{IndexEntryKey(1, 8), "0"}, {IndexEntryKey(2, 5), "0"}};
+  EXPECT_EQ(Select(LookUpOfRows(), entries), "| 8 5 ");
+  EXPECT_EQ(FormatResponse(RunHandler(MakeDagHandler(LookUpOfRows().SerializeAsString(),
+                                                     AmpleResources(), {.looks_up_rows = true}),
+                                      entries)),
+            "| 5 8 ");
+}
+
+TEST(IndexLookups, FindTheRowKeyOfEachKindOfHandle) {
+  const auto row_key = [](const tipb::DAGRequest& plan, const std::string& key,
+                          const std::string& value) {
+    const RequestHandlerPtr handler =
+        MakeDagHandler(plan.SerializeAsString(), AmpleResources(), {.looks_up_rows = true}).value();
+    handler->Consume(key, value, mvcc::Timestamp(1));
+    EXPECT_TRUE(handler->EndBatch().ok());
+    handler->index_lookup()->BeginRound();
+    return std::string(handler->index_lookup()->keys().front());
+  };
+  tipb::DAGRequest plan = LookUpOfRows();
+  EXPECT_EQ(row_key(plan, IndexEntryKey(1, -4, 9), "0"), RowKey(-4, 9));
+  EXPECT_EQ(row_key(plan, IndexKey(IntDatum(1)), Unhex("0000000000000005")), RowKey(5));
+  tipb::IndexScan* index = plan.mutable_executors(0)->mutable_idx_scan();
+  *index->mutable_columns(1) = ColumnOf(2, SqlType::kVarString);
+  index->add_primary_column_ids(2);
+  const std::string clustered = RowKey(0).substr(0, 11) + StringDatum("k");
+  EXPECT_EQ(row_key(plan, IndexKey(IntDatum(1) + StringDatum("k")), Unhex("007d01")), clustered);
+  EXPECT_EQ(row_key(plan, IndexKey(IntDatum(1)), Unhex("007d017f000a") + StringDatum("k")),
+            clustered);
+}
+
+TEST(IndexLookups, RejectAnyOtherTreeOfExecutors) {
+  std::vector<tipb::DAGRequest> plans(5, LookUpOfRows());
+  plans[0].mutable_executors(0)->clear_parent_idx();
+  plans[1].mutable_executors(1)->set_parent_idx(0);
+  plans[2].clear_intermediate_output_channels();
+  plans[3].mutable_executors()->SwapElements(0, 2);
+  plans[4].mutable_executors()->RemoveLast();
+  for (const tipb::DAGRequest& plan : plans)
+    EXPECT_THAT(Select(plan, {}), HasSubstr("form a chain"));
 }
 
 TEST(BatchExecutors, HashAndStreamAggregationGiveTheSameGroups) {

@@ -62,12 +62,13 @@ std::optional<IndexValue> ParseIndexValue(std::string_view bytes) {
 }
 
 // The output columns of an index scan. They come in this order: the indexed columns, the handle's
-// columns, and then the table id and the commit timestamp in any order.
+// columns, then the table id and the commit timestamp in any order, and finally the row key.
 struct IndexLayout {
   std::vector<std::int64_t> ids = {};
   std::size_t index_columns = 0;
   std::size_t common_handle_columns = 0;
   bool has_int_handle = false;
+  bool has_row_key = false;  // Its column is not in `ids`.
 };
 
 // Decodes index entries into rows.
@@ -75,7 +76,7 @@ class IndexScan final : public Scan {
  public:
   IndexScan(std::vector<FieldType> types, IndexLayout layout, Context& context)
       : Scan(std::move(types), context), layout_(std::move(layout)) {
-    spaces_.Resize(1);
+    number_.Resize(1);
   }
 
   bool needs_commit_ts() const override {
@@ -95,18 +96,35 @@ class IndexScan final : public Scan {
     // The key ends with the handle, unless the indexed columns alone make it unique.
     const std::optional<std::int64_t> partition = ConsumePartitionId(&rest);
     if (!value->common_handle.empty()) rest = value->common_handle;
+    const std::int64_t table =
+        value->partition.value_or(partition.value_or(DecodeComparableInt(&key[1])));
+    if (layout_.has_row_key && !SetRowKey(table, rest, *value)) return false;
     for (; next < layout_.index_columns + layout_.common_handle_columns; ++next) {
       if (!DecodeColumn(&rest, *value, next)) return false;
     }
     if (layout_.has_int_handle && !DecodeIntHandle(rest, *value, cell(next++))) return false;
     for (; next < layout_.ids.size(); ++next) {
-      const std::int64_t number =
-          layout_.ids[next] == kCommitTsColumn
-              ? static_cast<std::int64_t>(commit_ts.value())
-              : value->partition.value_or(partition.value_or(DecodeComparableInt(&key[1])));
+      const std::int64_t number = layout_.ids[next] == kCommitTsColumn
+                                      ? static_cast<std::int64_t>(commit_ts.value())
+                                      : table;
       if (!cell(next).SetNumber(number)) return false;
     }
     return true;
+  }
+
+  // `handle` holds the handle's datums, unless the value has an integer handle.
+  bool SetRowKey(std::int64_t table, std::string_view handle, const IndexValue& value) {
+    row_key_ = "t";
+    PutComparableInt(table, &row_key_);
+    row_key_ += "_r";
+    if (layout_.common_handle_columns > 0) {
+      row_key_ += handle;
+    } else {
+      const Cell number{.column = number_, .type = number_type_, .context = context()};
+      if (!DecodeIntHandle(handle, value, number) || number_.is_null(0)) return false;
+      PutComparableInt(number_.values<std::int64_t>()[0], &row_key_);
+    }
+    return cell(layout_.ids.size()).SetBytes(row_key_);
   }
 
   static bool DecodeIntHandle(std::string_view rest, const IndexValue& value, const Cell& to) {
@@ -128,10 +146,10 @@ class IndexScan final : public Scan {
     if (!value.is_clustered || !to.type.collation.sort_key_is_value()) {
       return restored_.Read(layout_.ids[index], to) != Row::ReadResult::kCorrupt;
     }
-    spaces_.SetNull(0);
-    const Cell count{.column = spaces_, .type = count_type_, .context = context()};
+    number_.SetNull(0);
+    const Cell count{.column = number_, .type = number_type_, .context = context()};
     if (restored_.Read(layout_.ids[index], count) == Row::ReadResult::kCorrupt) return false;
-    const std::int64_t spaces = spaces_.is_null(0) ? 0 : spaces_.values<std::int64_t>()[0];
+    const std::int64_t spaces = number_.is_null(0) ? 0 : number_.values<std::int64_t>()[0];
     if (spaces == 0) return true;
     return spaces > 0 && spaces <= UINT16_MAX &&
            to.SetBytes(std::string(to.column.values<StringRef>()[to.row])
@@ -139,17 +157,19 @@ class IndexScan final : public Scan {
   }
 
   const IndexLayout layout_;
-  const FieldType count_type_ = {.is_unsigned = true};
-  Column spaces_{EvalType::kInt};  // A scratch column for decoding the count of trailing spaces.
+  const FieldType number_type_ = {.is_unsigned = true};
+  Column number_{EvalType::kInt};  // A scratch cell for a handle or a count of trailing spaces.
   Row restored_;
+  std::string row_key_;
 };
 
 }  // namespace
 
 Result<std::unique_ptr<Scan>> Scan::OfIndex(const ColumnInfos& columns, const ColumnIds& primary,
-                                            Context& context) {
+                                            bool with_row_keys, Context& context) {
   RUTILE_ASSIGN_OR_RETURN(std::vector<FieldType> types, TypesOf(columns, primary, context));
-  IndexLayout layout;
+  if (with_row_keys) types.push_back(FieldType::Of(EvalType::kString));
+  IndexLayout layout{.has_row_key = with_row_keys};
   for (const tipb::ColumnInfo& column : columns) layout.ids.push_back(column.column_id());
   int remaining = columns.size();
   const auto is_special = [](std::int64_t id) { return id < kHandleColumn; };

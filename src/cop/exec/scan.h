@@ -44,11 +44,12 @@ class Scan {
   virtual ~Scan() = default;
 
   // These two functions create a table scan and an index scan. `primary` lists the columns of a
-  // clustered primary key. `context` must outlive the scan.
+  // clustered primary key. `with_row_keys` adds a last column, which holds the key of each index
+  // entry's table row. `context` must outlive the scan.
   static Result<std::unique_ptr<Scan>> OfTable(const ColumnInfos& columns, const ColumnIds& primary,
                                                Context& context);
   static Result<std::unique_ptr<Scan>> OfIndex(const ColumnInfos& columns, const ColumnIds& primary,
-                                               Context& context);
+                                               bool with_row_keys, Context& context);
 
   const std::vector<FieldType>& types() const { return types_; }
   virtual bool needs_values() const { return true; }

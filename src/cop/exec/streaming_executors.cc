@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "cop/exec/batch_executor.h"
+#include "cop/exec/key_runs.h"
 
 namespace rutile::cop {
 namespace {
@@ -82,6 +83,73 @@ class Limit final : public StreamingExecutor {
   std::uint64_t remaining_;
 };
 
+// Keeps the first rows of each partition. TiDB derives it from a filter on ROW_NUMBER(), and sends
+// it only if the rows of a partition are adjacent.
+class PartitionLimit final : public StreamingExecutor {
+ public:
+  PartitionLimit(std::vector<FieldType> types, std::uint64_t rows, KeyRuns partitions)
+      : StreamingExecutor(std::move(types)), limit_(rows), partitions_(std::move(partitions)) {}
+
+  std::uint64_t wanted_rows() const override { return limit_ == 0 ? 0 : UINT64_MAX; }
+
+ private:
+  void Transform(const Batch& in, Batch* out) override {
+    rows_.clear();
+    bool is_new_partition = false;
+    for (const Rows piece : partitions_.Divide(in)) {
+      if (std::exchange(is_new_partition, true)) taken_ = 0;
+      const Rows kept = piece.first(std::min(piece.size(), limit_ - taken_));
+      rows_.insert(rows_.end(), kept.begin(), kept.end());
+      taken_ += kept.size();
+    }
+    out->rows = rows_;
+  }
+
+  const std::uint64_t limit_;
+  KeyRuns partitions_;
+  std::uint64_t taken_ = 0;  // The number of rows that were kept of the current partition.
+  std::vector<std::uint32_t> rows_;
+};
+
+// Keeps the first rows, and all that tie with the last of them. TiDB sends it for ORDER BY over a
+// prefix index: the index does not order rows with the same prefix, so any of them may be needed.
+class LimitWithTies final : public StreamingExecutor {
+ public:
+  LimitWithTies(std::vector<FieldType> types, std::uint64_t rows, KeyRuns ties)
+      : StreamingExecutor(std::move(types)),
+        remaining_(rows),
+        is_done_(rows == 0),
+        ties_(std::move(ties)) {}
+
+  std::uint64_t wanted_rows() const override { return is_done_ ? 0 : UINT64_MAX; }
+
+ private:
+  void Transform(const Batch& in, Batch* out) override {
+    std::size_t kept = 0;
+    bool is_new_key = false;
+    for (const Rows piece : ties_.Divide(in)) {
+      if (std::exchange(is_new_key, true) && remaining_ == 0) is_done_ = true;
+      if (is_done_) break;
+      kept += piece.size();
+      remaining_ -= std::min(piece.size(), remaining_);
+    }
+    out->rows = in.rows.first(kept);
+  }
+
+  std::uint64_t remaining_;
+  bool is_done_;
+  KeyRuns ties_;
+};
+
+// Creates a limit that compares the keys of rows. If it cannot compare them, it returns all rows,
+// which TiDB then limits itself.
+template <class KeyedLimit>
+BatchExecutorPtr MakeKeyedLimit(const std::vector<FieldType>& types, std::uint64_t rows,
+                                KeyRuns runs) {
+  if (!runs.has_order()) return MakePassThrough(types);
+  return std::make_unique<KeyedLimit>(types, rows, std::move(runs));
+}
+
 }  // namespace
 
 Result<BatchExecutorPtr> MakeSelection(const tipb::Selection& plan, ExpressionBuilder& builder) {
@@ -103,10 +171,18 @@ Result<BatchExecutorPtr> MakeProjection(const tipb::Projection& plan, Expression
 }
 
 Result<BatchExecutorPtr> MakeLimit(const tipb::Limit& plan, ExpressionBuilder& builder) {
-  if (plan.partition_by_size() + plan.truncate_key_expr_size() > 0) {
-    return Status(Code::kUnimplemented,
-                  "a Limit by partitions or by a prefix is not supported; leave "
-                  "tidb_opt_derive_topn and tidb_opt_partial_ordered_index_for_topn off");
+  if (plan.partition_by_size() > 0) {
+    RUTILE_ASSIGN_OR_RETURN(KeyRuns partitions,
+                            KeyRuns::OfPartitions(plan.partition_by(), builder));
+    return MakeKeyedLimit<PartitionLimit>(builder.input(), plan.limit(), std::move(partitions));
+  }
+  if (plan.truncate_key_expr_size() > 0) {
+    std::vector<ExpressionPtr> keys;
+    for (const tipb::Expr& expr : plan.truncate_key_expr()) {
+      RUTILE_ASSIGN_OR_RETURN(keys.emplace_back(), builder.Build(expr));
+    }
+    return MakeKeyedLimit<LimitWithTies>(builder.input(), plan.limit(),
+                                         KeyRuns(std::move(keys), builder.context()));
   }
   return BatchExecutorPtr(std::make_unique<Limit>(builder.input(), plan.limit()));
 }

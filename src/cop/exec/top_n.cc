@@ -3,6 +3,7 @@
 #include <optional>
 
 #include "cop/exec/batch_executor.h"
+#include "cop/exec/key_runs.h"
 
 namespace rutile::cop {
 namespace {
@@ -14,13 +15,17 @@ struct SortKey {
 
 // The TopN executor. It buffers rows, and whenever it has twice the limit, sorts them and drops
 // those beyond the limit. From then on it accepts only rows that sort before the last one kept.
+//
+// With partition keys, it keeps the top rows of each run of adjacent rows with equal keys, and
+// emits them when the next run begins. TiDB derives such a TopN from a filter on ROW_NUMBER().
 class TopN final : public BatchExecutor {
  public:
   TopN(const std::vector<FieldType>& types, std::vector<SortKey> keys, std::uint64_t limit,
-       Context& context)
+       KeyRuns partitions, Context& context)
       : BatchExecutor(types),
         keys_(std::move(keys)),
         limit_(limit),
+        partitions_(std::move(partitions)),
         context_(context),
         kept_types_(WithKeys(types)),
         kept_(kept_types_, context.memory()),
@@ -31,21 +36,19 @@ class TopN final : public BatchExecutor {
     for (const SortKey& key : keys_) {
       columns.push_back(&key.expression->Evaluate(batch, batch.rows));
     }
-    const auto column_of = [&](std::size_t index) -> const Column& { return *columns[index]; };
-    for (const std::uint32_t row : batch.rows) {
-      if (!context_.CheckTimeAfter(last_bytes_)) return;
-      if (last_ && !ComesBefore(column_of, row, *last_)) continue;
-      if (!kept_.ReserveRow()) return;
-      for (std::size_t i = 0; i < columns.size(); ++i) {
-        kept_.columns[i].Append(*columns[i], row, &kept_.arena);
+    bool is_new_partition = false;
+    for (const Rows piece : partitions_.Divide(batch)) {
+      if (std::exchange(is_new_partition, true)) {
+        partition_ends_.push_back(rows_);
+        last_.reset();
       }
-      ++rows_;
+      if (!Buffer(columns, piece)) return;
     }
-    if (rows_ / 2 >= limit_) TrimToLimit();
+    if (!partition_ends_.empty() || rows_ / 2 >= limit_) TrimToLimit();
   }
 
   void End() override {
-    std::vector<std::uint32_t> order = SortTopRows();
+    std::vector<std::uint32_t> order = SortTopRows(0, rows_);
     emitter_.Fill(std::move(kept_), std::move(order));
   }
   const Batch* Pull(std::size_t max_rows) override { return emitter_.Pull(max_rows); }
@@ -56,6 +59,22 @@ class TopN final : public BatchExecutor {
   std::vector<FieldType> WithKeys(std::vector<FieldType> types) const {
     for (const SortKey& key : keys_) types.push_back(key.expression->type());
     return types;
+  }
+
+  // Buffers those of `rows` that may be among the top rows. Returns false if the request has
+  // failed.
+  bool Buffer(const std::vector<const Column*>& columns, Rows rows) {
+    const auto column_of = [&](std::size_t index) -> const Column& { return *columns[index]; };
+    for (const std::uint32_t row : rows) {
+      if (!context_.CheckTimeAfter(last_bytes_)) return false;
+      if (last_ && !ComesBefore(column_of, row, *last_)) continue;
+      if (!kept_.ReserveRow()) return false;
+      for (std::size_t i = 0; i < columns.size(); ++i) {
+        kept_.columns[i].Append(*columns[i], row, &kept_.arena);
+      }
+      ++rows_;
+    }
+    return true;
   }
 
   // Returns whether `row` of the columns that `column_of` returns sorts before the buffered row
@@ -72,21 +91,28 @@ class TopN final : public BatchExecutor {
     return false;
   }
 
-  // Returns the indexes of the first `limit_` buffered rows, in sort order.
-  std::vector<std::uint32_t> SortTopRows() const {
-    std::vector<std::uint32_t> order(rows_);
-    std::iota(order.begin(), order.end(), 0U);
+  // Returns the indexes of the first `limit_` of the buffered rows [begin, end), in sort order.
+  std::vector<std::uint32_t> SortTopRows(std::size_t begin, std::size_t end) const {
+    std::vector<std::uint32_t> order(end - begin);
+    std::iota(order.begin(), order.end(), static_cast<std::uint32_t>(begin));
     const auto column_of = [this](std::size_t index) -> const Column& {
       return kept_.columns[index];
     };
     std::ranges::stable_sort(
         order, [&](std::uint32_t a, std::uint32_t b) { return ComesBefore(column_of, a, b); });
-    order.resize(std::min(rows_, limit_));
+    order.resize(std::min(order.size(), limit_));
     return order;
   }
 
+  // Emits the top rows of the complete partitions, and keeps only those of the current one.
   void TrimToLimit() {
-    const std::vector<std::uint32_t> order = SortTopRows();
+    std::vector<std::uint32_t> complete;
+    std::size_t begin = 0;
+    for (const std::size_t end : std::exchange(partition_ends_, {})) {
+      const std::vector<std::uint32_t> top = SortTopRows(std::exchange(begin, end), end);
+      complete.insert(complete.end(), top.begin(), top.end());
+    }
+    const std::vector<std::uint32_t> order = SortTopRows(begin, rows_);
     RowBuffer best(kept_types_, context_.memory());
     for (std::size_t i = 0; i < order.size(); ++i) {
       if (!best.ReserveRow()) return;
@@ -96,9 +122,10 @@ class TopN final : public BatchExecutor {
         best.columns[i].Append(kept_.columns[i], row, &best.arena);
       }
     }
-    kept_ = std::move(best);
+    RowBuffer all = std::exchange(kept_, std::move(best));
+    if (!complete.empty()) emitter_.Fill(std::move(all), std::move(complete));
     rows_ = order.size();
-    if (rows_ == 0) return;
+    if (rows_ == 0 || rows_ < limit_) return;
     const auto last = static_cast<std::uint32_t>(rows_ - 1);
     last_ = last;
     last_bytes_ = 0;
@@ -107,11 +134,14 @@ class TopN final : public BatchExecutor {
 
   const std::vector<SortKey> keys_;
   const std::uint64_t limit_;
+  KeyRuns partitions_;
   Context& context_;
   const std::vector<FieldType> kept_types_;  // The input columns, then the sort keys.
   RowBuffer kept_;
   std::size_t rows_ = 0;
-  std::optional<std::size_t> last_;  // The last of the top `limit_` rows at the latest trim.
+  // Where each complete partition ends in `kept_`. It is empty between batches.
+  std::vector<std::size_t> partition_ends_;
+  std::optional<std::size_t> last_;  // The partition's last top row at the latest trim.
   std::size_t last_bytes_ = 0;       // A comparison with that row may read this much.
   BatchEmitter emitter_;
 };
@@ -119,12 +149,9 @@ class TopN final : public BatchExecutor {
 }  // namespace
 
 Result<BatchExecutorPtr> MakeTopN(const tipb::TopN& plan, ExpressionBuilder& builder) {
-  if (plan.partition_by_size() > 0) {
-    return Status(Code::kUnimplemented,
-                  "a TopN by partitions is not supported; leave tidb_opt_derive_topn off");
-  }
+  RUTILE_ASSIGN_OR_RETURN(KeyRuns partitions, KeyRuns::OfPartitions(plan.partition_by(), builder));
   std::vector<SortKey> keys;
-  bool has_order = true;
+  bool has_order = partitions.has_order();
   for (const tipb::ByItem& item : plan.order_by()) {
     RUTILE_ASSIGN_OR_RETURN(ExpressionPtr key, builder.Build(item.expr()));
     has_order = has_order && key->type().has_order();
@@ -133,8 +160,8 @@ Result<BatchExecutorPtr> MakeTopN(const tipb::TopN& plan, ExpressionBuilder& bui
   // The sort order is not supported, and TiDB cannot be configured to stop pushing down such a
   // TopN. Returning all rows is still correct, because TiDB sorts the output of all regions again.
   if (!has_order) return MakePassThrough(builder.input());
-  return BatchExecutorPtr(
-      std::make_unique<TopN>(builder.input(), std::move(keys), plan.limit(), builder.context()));
+  return BatchExecutorPtr(std::make_unique<TopN>(builder.input(), std::move(keys), plan.limit(),
+                                                 std::move(partitions), builder.context()));
 }
 
 }  // namespace rutile::cop

@@ -135,6 +135,34 @@ inline tipb::Executor* AddExecutor(tipb::DAGRequest* plan, tipb::ExecType type) 
   return executor;
 }
 
+// Returns the key of an entry of a non-unique index on one integer column.
+inline std::string IndexEntryKey(std::int64_t number, std::int64_t handle, std::int64_t table = 7) {
+  return std::string("t")
+      .append(ComparableInt(table))
+      .append("_i")
+      .append(ComparableInt(1))
+      .append("\3")
+      .append(ComparableInt(number))
+      .append("\3")
+      .append(ComparableInt(handle));
+}
+
+// Returns a plan that scans such an index and looks up the rows of ScanOfRows(). It hands back the
+// handles of the rows that it does not look up.
+inline tipb::DAGRequest LookUpOfRows(std::uint32_t outputs = 3) {
+  tipb::DAGRequest plan = ScanOfRows(outputs);
+  tipb::Executor* index = AddExecutor(&plan, tipb::TypeIndexScan);
+  index->set_parent_idx(2);
+  *index->mutable_idx_scan()->add_columns() = ColumnOf(1, SqlType::kBigInt);
+  *index->mutable_idx_scan()->add_columns() = ColumnOf(-1, SqlType::kBigInt);
+  plan.mutable_executors()->SwapElements(0, 1);
+  AddExecutor(&plan, tipb::TypeIndexLookUp);
+  tipb::IntermediateOutputChannel* channel = plan.add_intermediate_output_channels();
+  channel->set_executor_idx(2);
+  channel->add_output_offsets(1);
+  return plan;
+}
+
 using Pairs = std::vector<std::pair<std::string, std::string>>;
 
 // Runs a handler as Query does, without an engine. The pairs have the commit timestamps 100, 101
@@ -173,18 +201,26 @@ inline std::string FormatDatum(std::string_view datum) {
   }
 }
 
-// Formats a response in the default encoding: each value followed by a space, and then the warning
-// codes. For a failed request, returns only the error.
+// Formats a response in the default encoding: each value followed by a space, the rows that were
+// handed back after a bar, and then the warning codes. For a failed request, returns only the
+// error.
 inline std::string FormatResponse(const Result<std::string>& answer) {
   if (!answer.ok()) return answer.status().ToString();
   tipb::SelectResponse response;
   if (!response.ParseFromString(answer.value())) return "invalid response";
   if (response.has_error()) return "error " + std::to_string(response.error().code());
   std::string shown;
-  for (const tipb::Chunk& chunk : response.chunks()) {
-    for (std::string_view rest = chunk.rows_data(); !rest.empty();) {
-      shown.append(FormatDatum(ConsumeDatum(&rest).value())).append(" ");
+  const auto show = [&shown](const auto& chunks) {
+    for (const tipb::Chunk& chunk : chunks) {
+      for (std::string_view rest = chunk.rows_data(); !rest.empty();) {
+        shown.append(FormatDatum(ConsumeDatum(&rest).value())).append(" ");
+      }
     }
+  };
+  show(response.chunks());
+  for (const tipb::IntermediateOutput& output : response.intermediate_outputs()) {
+    shown.append("| ");
+    show(output.chunks());
   }
   for (const tipb::Error& warning : response.warnings()) {
     shown.append("warning ").append(std::to_string(warning.code())).append(" ");

@@ -28,6 +28,16 @@ TEST(RegionMapTest, NoKeyHasTwoOwners) {
   EXPECT_TRUE(map.Claim(MakeRegion(2, "b", "")));
 }
 
+TEST(RegionMapTest, SeekFindsTheRegionOfAKeyOrTheNextOne) {
+  RegionMap map;
+  ASSERT_TRUE(map.Claim(MakeRegion(2, "b", "d")));
+  ASSERT_TRUE(map.Claim(MakeRegion(3, "f", "h")));
+  EXPECT_EQ(map.Seek("a"), RegionId(2));
+  EXPECT_EQ(map.Seek("c"), RegionId(2));
+  EXPECT_EQ(map.Seek("d"), RegionId(3));
+  EXPECT_EQ(map.Seek("h"), RegionId());
+}
+
 TEST(RegionMapTest, WideningKeepsTheCurrentRange) {
   RegionMap map;
   ASSERT_TRUE(map.Claim(MakeRegion(2, "c", "m")));

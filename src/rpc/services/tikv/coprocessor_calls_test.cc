@@ -6,6 +6,7 @@
 #include "cop/query.h"
 #include "cop/testing/plans.h"
 #include "kv/testing/txn_stores.h"
+#include "rpc/services/tikv/coprocessor_stream.h"
 
 namespace rutile::rpc {
 namespace {
@@ -84,11 +85,54 @@ TEST_F(CoprocessorCalls, ALockBlocksAQueryUnlessItIsResolvedOrCommitted) {
   EXPECT_EQ(plans::FormatResponse(RunQuery(request).data()), "110 ");
 }
 
-TEST_F(CoprocessorCalls, TheResponseCountsTheKeysThatWereRead) {
+TEST_F(CoprocessorCalls, TheResponseCountsTheKeysAndVersionsThatWereRead) {
+  const std::string small = plans::RowOf(1, ""), large = plans::RowOf(2, std::string(1000, 'v'));
+  Write(Keys(11), small);
+  Write(Keys(3), large);
+  Delete(plans::RowKey(10));
+  const std::size_t bytes = 10 * plans::RowKey(0).size() + 7 * small.size() + 3 * large.size();
+  for (const bool is_descending : {false, true}) {
+    tipb::DAGRequest plan = Sum();
+    plan.mutable_executors(0)->mutable_tbl_scan()->set_desc(is_descending);
+    const coprocessor::Response response = RunQuery(RequestOf(plan));
+    const kvrpcpb::ExecDetailsV2& details = response.exec_details_v2();
+    EXPECT_EQ(details.scan_detail_v2().processed_versions(), 10U);
+    EXPECT_EQ(details.scan_detail_v2().total_versions(), 15U);
+    EXPECT_EQ(details.scan_detail_v2().processed_versions_size(), bytes);
+    EXPECT_EQ(response.exec_details().scan_detail().write().processed(), 10);
+    const kvrpcpb::TimeDetailV2& time = details.time_detail_v2();
+    EXPECT_EQ(time.wait_wall_time_ns() + time.process_wall_time_ns() +
+                  time.process_suspend_wall_time_ns(),
+              time.total_rpc_wall_time_ns());
+    const kvrpcpb::ExecutorInputs& work = details.ru_v2().executor_inputs();
+    EXPECT_EQ(work.tikv_coprocessor_executor_work_total_batch_table_scan(), bytes);
+    EXPECT_EQ(work.tikv_coprocessor_executor_work_total_batch_simple_aggr(), 10U);
+  }
+}
+
+TEST_F(CoprocessorCalls, AQueryStopsOnlyOnceItHasExceededTheLimitOnKeys) {
   Write(Keys(10), plans::RowOf(1, ""));
-  Write(Keys(3), plans::RowOf(2, std::string(1000, 'v')));
-  const coprocessor::Response response = RunQuery(RequestOf(Sum()));
-  EXPECT_EQ(response.exec_details_v2().scan_detail_v2().processed_versions(), 10u);
+  coprocessor::Request request = RequestOf(Sum());
+  request.set_max_keys_read(10);
+  EXPECT_FALSE(RunQuery(request).has_range());
+  request.set_max_keys_read(4);
+  const coprocessor::Response stopped = RunQuery(request);
+  EXPECT_EQ(stopped.exec_details_v2().scan_detail_v2().processed_versions(), 5U);
+  EXPECT_EQ(stopped.range().end(), plans::RowKey(4) + '\0');
+}
+
+TEST_F(CoprocessorCalls, APageEndsAtTheBytesThatItHasReadEvenWithoutOutput) {
+  Write(Keys(25), plans::RowOf(1, std::string(1000, 'v')));
+  coprocessor::Request request = RequestOf(Sum());
+  request.set_paging_size_bytes(10'000);
+  std::string sums;
+  for (bool has_more = true; has_more;) {
+    const coprocessor::Response page = RunQuery(request);
+    sums += plans::FormatResponse(page.data());
+    has_more = page.has_range();
+    request.mutable_ranges(0)->set_start(page.range().end());
+  }
+  EXPECT_EQ(sums, "10 10 5 ");
 }
 
 TEST_F(CoprocessorCalls, TheCommitTimestampIsNeverTakenFromALock) {
@@ -151,6 +195,8 @@ TEST_F(CoprocessorCalls, EachBatchedTaskHasItsOwnResponse) {
   const coprocessor::Response response = RunQuery(request);
   EXPECT_EQ(plans::FormatResponse(response.data()), "20 ");
   EXPECT_EQ(plans::FormatResponse(response.batch_responses(0).data()), "2 ");
+  EXPECT_EQ(response.batch_responses(0).exec_details_v2().scan_detail_v2().processed_versions(),
+            1U);
   EXPECT_EQ(response.batch_responses(1).task_id(), 4711U);
   EXPECT_TRUE(response.batch_responses(1).region_error().has_region_not_found());
 }
@@ -240,6 +286,190 @@ TEST_F(CoprocessorCalls, ASumReadsOneSnapshotWhileLeadersMoveAndCrash) {
   }
   EXPECT_GT(answered.size(), 20U);
   EXPECT_GT(locked, 0);
+}
+
+// The index of table 8 is at the end of the first region, and its rows are in the second.
+class IndexLookUpCalls : public CoprocessorCalls {
+ protected:
+  static store::RequestHeader RowsHeader() { return {.region = RegionOf(1)}; }
+  void LeadRows(std::size_t i) {
+    ASSERT_TRUE(world_.RunUntil([&] { return LeaderOf(1).has_value(); }, Seconds(10)));
+    store(*LeaderOf(1)).TransferLeadership(RegionOf(1), PeerOf(1, i));
+    ASSERT_TRUE(world_.RunUntil([&] { return LeaderOf(1) == i; }, Seconds(10)));
+    world_.RunFor(Milliseconds(100));
+  }
+  // Writes `entries` index entries, in descending order of their handles, and the first `rows`
+  // rows.
+  void Fill(std::int64_t entries, std::int64_t rows, const std::string& text = "") {
+    LeadRows(leader_);
+    std::vector<std::string> keys;
+    for (std::int64_t i = 0; i < entries; ++i) keys.push_back(plans::IndexEntryKey(-i, i, 8));
+    Write(keys, "0");
+    keys.clear();
+    for (std::int64_t i = 0; i < rows; ++i) keys.push_back(plans::RowKey(i, 8));
+    ASSERT_FALSE(
+        Must(Await(&kv::TxnKv::Prewrite, OnePhase(keys, plans::RowOf(1, text)), RowsHeader()))
+            .one_pc_commit_ts.IsZero());
+  }
+  coprocessor::Request LookUpOf(const tipb::DAGRequest& plan) {
+    coprocessor::Request request = RequestOf(plan);
+    request.mutable_ranges(0)->set_start(plans::IndexEntryKey(INT64_MIN, 0, 8));
+    request.mutable_ranges(0)->set_end(plans::IndexEntryKey(1, 0, 8));
+    return request;
+  }
+  std::string Rows(const coprocessor::Request& request) {
+    return plans::FormatResponse(RunQuery(request).data());
+  }
+  static tipb::DAGRequest Count() {
+    tipb::DAGRequest plan = plans::LookUpOfRows(1);
+    *plans::AddExecutor(&plan, tipb::TypeStreamAgg)->mutable_aggregation()->add_agg_func() =
+        plans::Node(tipb::Count, plans::TypeOf(cop::SqlType::kBigInt), "", {plans::ColumnAt(0)});
+    return plan;
+  }
+};
+
+TEST_F(IndexLookUpCalls, RowsThatAreLockedMissingOrRemoteAreHandedBack) {
+  Fill(4, 3);
+  const coprocessor::Request before = LookUpOf(plans::LookUpOfRows(2));
+  Must(Await(&kv::TxnKv::Prewrite, OnePhase({plans::RowKey(0, 8)}, plans::RowOf(7, "")),
+             RowsHeader()));
+  const mvcc::Timestamp start = Now();
+  Must(Await(&kv::TxnKv::Prewrite, Puts({plans::RowKey(1, 8)}, plans::RowOf(9, ""), start),
+             RowsHeader()));
+  EXPECT_EQ(Rows(before), "0 1 1 1 2 1 | 3 ");
+  coprocessor::Request request = LookUpOf(plans::LookUpOfRows(2));
+  EXPECT_EQ(Rows(request), "0 7 2 1 | 1 3 ");
+  request.mutable_context()->add_committed_locks(start.value());
+  EXPECT_EQ(Rows(request), "0 7 1 9 2 1 | 3 ");
+  LeadRows((leader_ + 1) % kStores);
+  EXPECT_EQ(Rows(request), "| 0 1 2 3 ");
+}
+
+TEST_F(IndexLookUpCalls, ARowWhoseLockIsOnlyInMemoryIsHandedBack) {
+  Fill(2, 2);
+  kv().Prewrite(RowsHeader(), OnePhase({plans::RowKey(0, 8)}, plans::RowOf(7, "")),
+                [](const auto&) {});
+  const coprocessor::Request request = LookUpOf(plans::LookUpOfRows(2));
+  const std::string rows = Rows(request);
+  world_.RunFor(Seconds(1));
+  EXPECT_THAT(rows, ::testing::AnyOf("1 1 | 0 ", Rows(request)));
+}
+
+TEST_F(IndexLookUpCalls, RoundsCoverTheIndexInBothDirections) {
+  Fill(2000, 2000);
+  for (const bool is_descending : {false, true}) {
+    tipb::DAGRequest plan = Count();
+    plan.set_collect_execution_summaries(true);
+    plan.mutable_executors(0)->mutable_idx_scan()->set_desc(is_descending);
+    const coprocessor::Response response = RunQuery(LookUpOf(plan));
+    EXPECT_EQ(plans::FormatResponse(response.data()), "2000 | ");
+    EXPECT_FALSE(response.has_range());
+    EXPECT_EQ(response.exec_details_v2().scan_detail_v2().processed_versions(), 4000U);
+    tipb::SelectResponse result;
+    ASSERT_TRUE(result.ParseFromString(response.data()));
+    std::vector<std::uint64_t> rows;
+    for (const auto& summary : result.execution_summaries())
+      rows.push_back(summary.num_produced_rows());
+    EXPECT_THAT(rows, ::testing::ElementsAre(2000, 2000, 2000, 1));
+  }
+  tipb::DAGRequest plan = plans::LookUpOfRows(1);
+  plans::AddExecutor(&plan, tipb::TypeLimit)->mutable_limit()->set_limit(1);
+  const coprocessor::Response first = RunQuery(LookUpOf(plan));
+  EXPECT_EQ(plans::FormatResponse(first.data()), "1872 | ");
+  EXPECT_EQ(first.exec_details_v2().scan_detail_v2().processed_versions(), 129U)
+      << "a Limit on the table side ends the index scan";
+  EXPECT_EQ(memory_->used_bytes(), 0U);
+}
+
+TEST_F(IndexLookUpCalls, RowsThatDoNotFitIntoTheResponseAreHandedBack) {
+  Fill(300, 300, std::string(10'000, 'x'));
+  memory_->set_limit_bytes(std::size_t{4} << 20);
+  const std::string rows = Rows(LookUpOf(plans::LookUpOfRows()));
+  const auto looked_up = std::ranges::count(rows, '\'') / 2;
+  EXPECT_GT(looked_up, 10);
+  EXPECT_LT(looked_up, 200);
+  EXPECT_EQ(looked_up + std::ranges::count(rows.substr(rows.find('|') + 2), ' '), 300);
+}
+
+class CoprocessorStreams : public CoprocessorCalls {
+ protected:
+  class Messages final : public transport::StreamSender {
+   public:
+    std::size_t Send(const transport::Message& message) override {
+      sent.push_back(static_cast<const coprocessor::Response&>(message));
+      return 0;
+    }
+    void Finish(Status status) override { end = std::move(status); }
+
+    std::vector<coprocessor::Response> sent;
+    std::optional<Status> end;
+  };
+
+  // Returns when the call has sent what it can without the client reading.
+  void Open(coprocessor::Request request) {
+    request.set_paging_size(100);
+    messages_ = std::make_shared<Messages>();
+    handler_ = NewCoprocessorStream(
+        {.txn = kv(), .config = config_, .clock = kv().clock(), .memory = memory_}, messages_);
+    handler_->OnMessage(request);
+    handler_->OnHalfClosed();
+    world_.RunFor(Milliseconds(100));
+  }
+  // Reads the stream to its end. A StreamResponse parses as a SelectResponse with one chunk.
+  std::string ReadAll() {
+    for (int i = 0; i < 20 && !messages_->end; ++i) {
+      handler_->OnDrained();
+      world_.RunFor(Milliseconds(100));
+    }
+    EXPECT_TRUE(messages_->end && messages_->end->ok());
+    std::string rows;
+    for (const coprocessor::Response& page : messages_->sent)
+      rows += plans::FormatResponse(page.data());
+    return rows;
+  }
+
+  std::shared_ptr<Messages> messages_;
+  std::unique_ptr<transport::StreamHandler> handler_;
+};
+
+TEST_F(CoprocessorStreams, EachPageWaitsForTheClientAndReadsTheSameSnapshot) {
+  Write(Keys(700), plans::RowOf(1, ""));
+  for (const bool is_descending : {false, true}) {
+    tipb::DAGRequest plan = plans::ScanOfRows(2);
+    plan.mutable_executors(0)->mutable_tbl_scan()->set_desc(is_descending);
+    plans::AddExecutor(&plan, tipb::TypeLimit)->mutable_limit()->set_limit(600);
+    const std::string whole = plans::FormatResponse(RunQuery(RequestOf(plan)).data());
+    plan.set_encode_type(tipb::TypeChunk);
+    Open(RequestOf(plan));
+    EXPECT_EQ(messages_->sent.size(), 1U);
+    EXPECT_GT(memory_->used_bytes(), 0U) << "an unsent page counts";
+    Write({plans::RowKey(350)}, plans::RowOf(is_descending ? 2 : 3, ""));
+    EXPECT_EQ(ReadAll(), whole);
+    EXPECT_EQ(messages_->sent.size(), 5U);
+    handler_ = nullptr;
+    EXPECT_EQ(memory_->used_bytes(), 0U);
+  }
+}
+
+TEST_F(CoprocessorStreams, ALockEndsTheStreamAfterThePagesBeforeIt) {
+  Write(Keys(300), plans::RowOf(1, ""));
+  Must(Await(&kv::TxnKv::Prewrite, Puts({plans::RowKey(200)}, plans::RowOf(2, ""), Now())));
+  Open(RequestOf(plans::ScanOfRows(1)));
+  EXPECT_THAT(ReadAll(), ::testing::EndsWith(" 127 "));
+  ASSERT_EQ(messages_->sent.size(), 2U);
+  EXPECT_EQ(messages_->sent[0].range().end(), plans::RowKey(127) + '\0');
+  EXPECT_EQ(messages_->sent[1].locked().key(), plans::RowKey(200));
+}
+
+TEST_F(CoprocessorStreams, OnlyPlainDagRequestsAreStreamed) {
+  coprocessor::Request checksum = RequestOf({});
+  checksum.set_tp(cop::Request::kChecksum);
+  for (const coprocessor::Request& request : {checksum, RequestOf(plans::LookUpOfRows())}) {
+    Open(request);
+    ASSERT_EQ(messages_->sent.size(), 1U);
+    EXPECT_THAT(messages_->sent[0].other_error(), HasSubstr("CoprocessorStream"));
+    EXPECT_TRUE(messages_->end.has_value());
+  }
 }
 
 }  // namespace

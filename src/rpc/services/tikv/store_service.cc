@@ -9,7 +9,7 @@
 #include "codec/memcomparable.h"
 #include "rpc/services/convert.h"
 #include "rpc/services/split_limits.h"
-#include "rpc/services/tikv/coprocessor_calls.h"
+#include "rpc/services/tikv/coprocessor_stream.h"
 
 namespace rutile::rpc {
 namespace {
@@ -126,14 +126,17 @@ void StoreService::GetHealthFeedback(const kvrpcpb::GetHealthFeedbackRequest& /*
   done();
 }
 
+CoprocessorDeps StoreService::NextQueryDeps() {
+  return {.txn = txn_,
+          .config = config_,
+          .clock = store_.clock(),
+          .memory = query_memory_,
+          .seed = next_query_seed_++};
+}
+
 void StoreService::Coprocessor(const coprocessor::Request& request, coprocessor::Response* response,
                                Finished done) {
-  HandleCoprocessorRequest({.txn = txn_,
-                            .config = config_,
-                            .clock = store_.clock(),
-                            .memory = query_memory_,
-                            .seed = next_query_seed_++},
-                           request, response, std::move(done));
+  HandleCoprocessorRequest(NextQueryDeps(), request, response, std::move(done));
 }
 
 void StoreService::Register(Methods* methods) {
@@ -144,6 +147,11 @@ void StoreService::Register(Methods* methods) {
   add("GetStoreSafeTS", &StoreService::GetStoreSafeTs);
   add("GetHealthFeedback", &StoreService::GetHealthFeedback);
   add("Coprocessor", &StoreService::Coprocessor);
+  methods->HandleStream<coprocessor::Request>(
+      "/tikvpb.Tikv/CoprocessorStream",
+      [this](const std::string& /*peer*/, std::shared_ptr<transport::StreamSender> sender) {
+        return NewCoprocessorStream(NextQueryDeps(), std::move(sender));
+      });
 }
 
 }  // namespace rutile::rpc

@@ -15,6 +15,7 @@
 #include "proto/kvrpcpb.pb.h"
 #include "rpc/services/methods.h"
 #include "rpc/services/request_validation.h"
+#include "rpc/services/tikv/coprocessor_calls.h"
 #include "store/admin/split.h"
 #include "store/store.h"
 
@@ -65,6 +66,8 @@ class StoreService {
   void FillHealth(kvrpcpb::HealthFeedback* out) const;
 
  private:
+  CoprocessorDeps NextQueryDeps();
+
   store::Store& store_;
   kv::TxnKv& txn_;
   const ServingConfig config_;

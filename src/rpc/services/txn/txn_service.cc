@@ -8,6 +8,7 @@
 
 #include "kv/lock/region_resolver.h"
 #include "rpc/services/convert.h"
+#include "rpc/services/exec_details.h"
 #include "rpc/services/fill_response.h"
 #include "rpc/services/txn/txn_errors.h"
 #include "rpc/services/txn/txn_requests.h"
@@ -51,20 +52,14 @@ bool RejectIfInvalidTxn(const Request& request, const ServingConfig& config, Res
   return true;
 }
 
-// Returns a callback that completes the call. It converts errors itself and passes a value to
-// `fill`.
-template <class T, class Response, class Fill>
-kv::TxnDone<T> TxnCallback(Response* response, TxnService::Finished done, Fill fill) {
-  return [response, done = std::move(done), fill = std::move(fill)](TxnReply<T> reply) mutable {
-    if (auto* error = std::get_if<store::RegionError>(&reply)) {
-      ToProto(*error, response->mutable_region_error());
-    } else if (const auto* status = std::get_if<Status>(&reply)) {
-      SetTxnError(*status, response);
-    } else {
-      FillResponse(response, [&] { fill(std::get<T>(std::move(reply)), response); });
-    }
-    done();
-  };
+// Fills the execution details if the response has the field and the request was traced.
+template <class Response>
+void AddExecDetails(RequestTrace* trace, const Clock& clock, Response* response) {
+  if constexpr (requires { response->mutable_exec_details_v2(); }) {
+    if (trace == nullptr) return;
+    FillTxnExecDetails(TxnCallKindOf<Response>(), *trace, clock.Now(),
+                       response->mutable_exec_details_v2());
+  }
 }
 
 // Copies key errors into the response. A response with a single error field gets the first one.
@@ -75,14 +70,6 @@ void FillErrors(const std::vector<txn::KeyError>& errors, Response* response) {
   } else if (!errors.empty()) {
     ToProto(errors.front(), response->mutable_error());
   }
-}
-
-// Returns the callback for a command whose outcome consists only of key errors.
-template <class Response>
-kv::TxnDone<txn::Outcome> OutcomeCallback(Response* response, TxnService::Finished done) {
-  return TxnCallback<txn::Outcome>(
-      response, std::move(done),
-      [](const txn::Outcome& outcome, Response* out) { FillErrors(outcome.errors, out); });
 }
 
 // Returns a filter that accepts the keys that `caller` may read. It is empty if access control is
@@ -173,6 +160,31 @@ void FillLockResponse(const kvrpcpb::PessimisticLockRequest& request,
 }
 
 }  // namespace
+
+template <class T, class Response, class Fill>
+kv::TxnDone<T> TxnService::TxnCallback(Response* response, Finished done, Fill fill) const {
+  return [response, done = std::move(done), fill = std::move(fill), &clock = txn_.clock(),
+          trace = RequestTrace::Current()](TxnReply<T> reply) mutable {
+    if (auto* error = std::get_if<store::RegionError>(&reply)) {
+      ToProto(*error, response->mutable_region_error());
+    } else if (const auto* status = std::get_if<Status>(&reply)) {
+      SetTxnError(*status, response);
+    } else {
+      FillResponse(response, [&] {
+        fill(std::get<T>(std::move(reply)), response);
+        AddExecDetails(trace.get(), clock, response);
+      });
+    }
+    done();
+  };
+}
+
+template <class Response>
+kv::TxnDone<txn::Outcome> TxnService::OutcomeCallback(Response* response, Finished done) const {
+  return TxnCallback<txn::Outcome>(
+      response, std::move(done),
+      [](const txn::Outcome& outcome, Response* out) { FillErrors(outcome.errors, out); });
+}
 
 void TxnService::Get(const kvrpcpb::GetRequest& request, kvrpcpb::GetResponse* response,
                      Finished done) {

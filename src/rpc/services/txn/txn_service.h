@@ -72,6 +72,14 @@ class TxnService {
                    Finished done);
 
  private:
+  // Returns a callback that completes the call. It converts errors itself. It passes a value to
+  // `fill`, and then adds the execution details of the current RequestTrace.
+  template <class T, class Response, class Fill>
+  kv::TxnDone<T> TxnCallback(Response* response, Finished done, Fill fill) const;
+  // Returns the callback for a command whose outcome consists only of key errors.
+  template <class Response>
+  kv::TxnDone<txn::Outcome> OutcomeCallback(Response* response, Finished done) const;
+
   kv::TxnKv& txn_;
   const ServingConfig config_;
 };

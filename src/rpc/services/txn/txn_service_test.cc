@@ -46,6 +46,35 @@ TEST_F(TxnServiceTest, AWriteIsVisibleFromItsCommitTs) {
   EXPECT_EQ(found.pairs(0).key(), a);
 }
 
+TEST_F(TxnServiceTest, ATracedResponseHasExecutionDetails) {
+  const auto details_of = [](const auto& call) {
+    const auto trace = std::make_shared<RequestTrace>(node_->node().txn().clock().Now());
+    const RequestTrace::Scope scope(trace);
+    return kvrpcpb::ExecDetailsV2(call().exec_details_v2());
+  };
+  const std::string a = Key("a");
+  const std::uint64_t start = Now(), commit = Now();
+  Lock({a}, start);
+  const auto write = details_of([&] { return Commit({a}, start, commit); });
+  EXPECT_TRUE(write.has_write_detail());
+  EXPECT_GT(write.ru_v2().raftstore_store_write_trigger_wb_bytes(), a.size());
+
+  const auto get = details_of([&] { return Get(a, commit); });
+  EXPECT_FALSE(get.has_write_detail());
+  EXPECT_EQ(get.scan_detail_v2().processed_versions(), 1U);
+  EXPECT_EQ(get.scan_detail_v2().total_versions(), 1U);
+  EXPECT_EQ(get.scan_detail_v2().processed_versions_size(), 2 * a.size() + 3);
+  EXPECT_GE(get.time_detail_v2().total_rpc_wall_time_ns(),
+            get.time_detail_v2().process_wall_time_ns());
+
+  kvrpcpb::BatchGetRequest batch;
+  for (const std::string& key : {a, Key("none"), a}) batch.add_keys(key);
+  batch.set_version(commit);
+  const auto batch_get = details_of([&] { return Call(&TxnService::BatchGet, batch); });
+  EXPECT_EQ(batch_get.scan_detail_v2().processed_versions(), 2U);
+  EXPECT_EQ(batch_get.ru_v2().storage_processed_keys_batch_get(), 2U);
+}
+
 TEST_F(TxnServiceTest, CommitTimestampsAreReturnedOnRequest) {
   const std::string a = Key("a");
   const std::uint64_t start = Now(), commit = Now();
