@@ -69,6 +69,7 @@ rutile_library(cop
     expr/string/regexp_functions.cc
     expr/string/regexp_syntax.cc
     expr/string/results.cc
+    expr/string/strings.cc
     expr/string/substrings.cc
     expr/string/transforms.cc
     expr/string/uuids.cc
@@ -106,6 +107,7 @@ rutile_test(cop
     expr/functions_test.cc
     expr/golden_test.cc
     expr/json/json_test.cc
+    expr/numeric/numeric_test.cc
     expr/string/strings_test.cc
     expr/time/time_test.cc
     limits_test.cc

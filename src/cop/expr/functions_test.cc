@@ -3,6 +3,8 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <set>
+
 #include "cop/expr/signatures.h"
 #include "cop/testing/plans.h"
 
@@ -142,8 +144,8 @@ TEST(Functions, LikeCountsCharactersOrBytes) {
 }
 
 TEST(Functions, ErrorsNameTheUnsupportedFunction) {
-  EXPECT_THAT(ValueOf(Apply(tipb::UpperUTF8, {StringConstant("a")})),
-              HasSubstr("UpperUTF8 is not supported"));
+  EXPECT_THAT(ValueOf(Apply(tipb::JsonDepthSig, {StringConstant("a")})),
+              HasSubstr("JsonDepthSig is not supported"));
   EXPECT_THAT(ValueOf(Apply(987654, {})), HasSubstr("987654 is not supported"));
   EXPECT_THAT(ValueOf(Apply(tipb::PlusInt, {IntConstant(1)})),
               HasSubstr("does not take 1 arguments"));
@@ -157,19 +159,20 @@ TEST(Signatures, HaveTheEvalTypesInTheirNames) {
   const auto name_of = [&](EvalType eval_type) {
     return std::string(kNames[static_cast<std::size_t>(eval_type)]);
   };
+  const std::set<std::string_view> of_several_types = {
+      "lt",     "le", "gt",   "ge",     "eq",       "ne",     "nulleq",
+      "in",     "if", "case", "ifnull", "coalesce", "istrue", "istrue_with_null",
+      "isfalse"};
   EXPECT_GE(Signatures::Supported().all().size(), 155U);
   for (const auto& [id, signature] : Signatures::Supported().all()) {
     const std::string& name = tipb::ScalarFuncSig_Name(id);
     if (signature.function == "cast") {
       EXPECT_EQ(name,
                 "Cast" + name_of(*signature.argument(0, 1)) + "As" + name_of(signature.result));
-    } else if (!name.ends_with("Sig") && std::ranges::any_of(kNames, [&](const char* eval_type) {
-                 return name.find(eval_type) != std::string::npos;
-               })) {
+    } else if (of_several_types.contains(signature.function)) {
       const std::optional<EvalType> last =
           signature.argument(1, 2) ? signature.argument(1, 2) : signature.argument(0, 1);
-      // Some names abbreviate "Decimal".
-      EXPECT_THAT(name, HasSubstr(name_of(*last).substr(0, 3)));
+      EXPECT_THAT(name, HasSubstr(name_of(last.value())));
     }
   }
 }

@@ -1,5 +1,6 @@
 #include "cop/expr/implicit_casts.h"
 
+#include <cstdint>
 #include <optional>
 #include <utility>
 #include <vector>
@@ -13,6 +14,25 @@ namespace {
 std::optional<StringRef> CastHybridAsString(const Function& call, const Int& number) {
   return call.context().CopyString(
       call.argument_type(0).HybridToString(static_cast<std::uint64_t>(number)));
+}
+
+// Returns whether `expression` is a literal such as 0x10 or b'101'. The request has no mark for
+// these, but TiDB declares them three times as long as they are.
+bool IsBinaryLiteral(const Expression& expression) {
+  const FieldType& type = expression.type();
+  const Column* constant = expression.constant();
+  return constant != nullptr && type.eval_type == EvalType::kString && type.is_binary &&
+         type.length == 3 * std::ssize(constant->values<StringRef>()[0]);
+}
+
+// Reads the bytes as an unsigned big-endian number, which saturates.
+std::optional<Int> CastBinaryLiteralAsInt(const Function& /*call*/, const StringRef& bytes) {
+  std::uint64_t number = 0;
+  for (const char byte : bytes) {
+    if (number >> 56 != 0) return static_cast<Int>(UINT64_MAX);
+    number = number << 8 | static_cast<unsigned char>(byte);
+  }
+  return static_cast<Int>(number);
 }
 
 // Each type is compared with its own zero. A cast to a number would round small values to zero.
@@ -49,6 +69,11 @@ Result<ExpressionPtr> CastImplicitly(ExpressionPtr from, EvalType eval_type, Nod
     to.collation = type.collation;
     return WrapInCast(&MakeFunctionOf<Strict<CastHybridAsString>>, std::move(from), std::move(to),
                       nodes);
+  }
+  if (eval_type == EvalType::kReal && IsBinaryLiteral(*from)) {
+    ExpressionPtr number = WrapInCast(&MakeFunctionOf<Strict<CastBinaryLiteralAsInt>>,
+                                      std::move(from), {.is_unsigned = true}, nodes);
+    return CastImplicitly(std::move(number), eval_type, nodes);
   }
   RUTILE_ASSIGN_OR_RETURN(const Signature* cast,
                           RequireSignature(CastSignature(type.eval_type, eval_type)));

@@ -153,8 +153,10 @@ void NodeFactory::Account(const FieldType& type, bool has_own_column) {
   ++row_cost_.columns;
   // The column and two lists of rows may each have twice the capacity that they need.
   row_cost_.cell_bytes += 2 * (CellBytes(type.eval_type) + 2 * sizeof(std::uint32_t));
-  if (type.is_binary && type.sql == SqlType::kChar && type.length > 0) {
-    row_cost_.plan_string_bytes += static_cast<std::size_t>(type.length);
+  // A cast to BINARY(n) pads its result, or returns NULL if that would be too large.
+  const auto padded_bytes = static_cast<std::size_t>(std::max(type.length, 0));
+  if (type.is_binary && type.sql == SqlType::kChar && padded_bytes <= kMaxAllowedPacket) {
+    row_cost_.plan_string_bytes += padded_bytes;
   }
 }
 

@@ -258,6 +258,7 @@ std::optional<StringRef> CastStringAsString(const Function& call, const StringRe
     return TruncateString(call, text);
   }
   const auto length = static_cast<std::size_t>(type.length);
+  if (length > kMaxAllowedPacket) return call.context().HandlePacketOverflow("cast_as_binary");
   const std::span<char> padded = call.context().arena().Allocate(length);
   if (padded.size() < length) return std::nullopt;
   std::fill(std::ranges::copy(text, padded.begin()).out, padded.end(), '\0');
