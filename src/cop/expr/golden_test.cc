@@ -240,6 +240,9 @@ TEST(GoldenCoverage, EverySupportedSignatureIsRecorded) {
       tipb::IntIsFalseWithNull,
       tipb::RealIsFalseWithNull,
       tipb::DecimalIsFalseWithNull,
+      // TiDB never sends these either. They have a test in time/time_test.cc.
+      tipb::PeriodAdd,
+      tipb::PeriodDiff,
   };
   for (const std::string& group : GoldenGroups()) {
     for (const GoldenCase& golden : ReadGoldenFile(group).cases) {

@@ -33,9 +33,11 @@ std::optional<Civil> PlusMicros(const Civil& civil, Int128 micros) {
   // These are the starts of the years 0 and 10000.
   constexpr std::int64_t kBegin = -719'528 * kMicrosPerDay;
   constexpr std::int64_t kEnd = 2'932'897 * kMicrosPerDay;
-  const Int128 sum = micros + civil.ToMicros();
+  // TiDB also rejects an interval of more than 10,000 years of 365 days.
+  if (std::max(micros, -micros) >= 3'650'001 * kMicrosPerDay) return std::nullopt;
+  const std::int64_t sum = static_cast<std::int64_t>(micros) + civil.ToMicros();
   if (sum < kBegin || sum >= kEnd) return std::nullopt;
-  return Civil::FromMicros(static_cast<std::int64_t>(sum));
+  return Civil::FromMicros(sum);
 }
 
 // Returns the longest interval of `unit` that TiDB adds to a TIME, in microseconds.

@@ -1,5 +1,5 @@
 // The golden files compare the date and time functions with TiDB. These tests check what they
-// cannot: the current time, settings that TiDB does not send, and malformed plans.
+// cannot: the current time, what TiDB does not send, and malformed plans.
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
@@ -97,6 +97,19 @@ TEST(DateFunctions, ATimestampMustBeInRangeAndOnTheClock) {
   EXPECT_EQ(timestamp_of("2038-01-19 04:14:07"), "'2038-01-19 04:14:07' ");
   EXPECT_EQ(timestamp_of("2038-01-19 04:14:08"), "NULL warning 1292 ");
   EXPECT_EQ(timestamp_of("2026-03-29 02:30:00"), "error 8179");
+}
+
+// TiDB lists the functions on periods as pushed down, but has no signature to send for them.
+TEST(DateFunctions, PeriodsHaveTwoOrFourDigitYearsAndValidMonths) {
+  const auto result_of = [](int signature, std::int64_t a, std::int64_t b) {
+    return EvaluateOnNewYearsEve(Apply(signature, {IntConstant(a), IntConstant(b)}));
+  };
+  EXPECT_EQ(result_of(tipb::PeriodAdd, 6912, 1), "207001 ");
+  EXPECT_EQ(result_of(tipb::PeriodAdd, 7001, -1), "196912 ");
+  EXPECT_EQ(result_of(tipb::PeriodAdd, 1, -24000), "0 ");
+  EXPECT_EQ(result_of(tipb::PeriodAdd, 202613, 0), "error 1210");
+  EXPECT_EQ(result_of(tipb::PeriodDiff, 9912, 202601), "-313 ");
+  EXPECT_EQ(result_of(tipb::PeriodDiff, 202601, 202600), "error 1210");
 }
 
 TEST(DateFunctions, RejectAUnitThatIsUnknownOrNotConstant) {
