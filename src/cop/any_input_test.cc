@@ -96,6 +96,13 @@ class AnyInput : public ::testing::Test {
       for (std::size_t i = 0; i < count; ++i) {
         *call.add_children() = AnyExpression(*signature.argument(i, count), depth - 1);
       }
+      // A plan is rejected unless its interval units are constants that name one.
+      const tipb::Expr unit = StringConstant(
+          OneOf({"MICROSECOND", "SECOND", "WEEK", "YEAR", "YEAR_MONTH", "DAY_MICROSECOND"}));
+      if (signature.function == "timestampdiff") *call.mutable_children(0) = unit;
+      if (signature.function == "date_add" || signature.function == "date_sub") {
+        *call.mutable_children(2) = unit;
+      }
       return call;
     }
   }
