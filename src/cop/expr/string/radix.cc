@@ -9,6 +9,7 @@
 #include "cop/expr/cast/number_text.h"
 #include "cop/expr/signatures.h"
 #include "cop/expr/string/results.h"
+#include "cop/types/ascii.h"
 
 namespace rutile::cop {
 namespace {
@@ -36,8 +37,7 @@ std::optional<StringRef> HexOfString(const Function& call, const StringRef& byte
 std::optional<std::uint64_t> ParseInBase(Context& context, StringRef text, int base,
                                          bool is_signed) {
   text = TrimSpace(text);
-  const bool is_negative = text.starts_with('-');
-  if (is_negative || text.starts_with('+')) text.remove_prefix(1);
+  const bool is_negative = ascii::ConsumeSign(&text);
   std::uint64_t magnitude = 0;
   const auto [end, error] =
       std::from_chars(text.data(), text.data() + text.size(), magnitude, base);

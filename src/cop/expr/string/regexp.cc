@@ -14,6 +14,9 @@ namespace {
 // This bounds the time of RE2's parser. It also keeps RE2 from reaching its limit on visits to the
 // nodes of a pattern, which it would log whatever its options say.
 constexpr std::size_t kMaxRegexpBytes = std::size_t{64} << 10;
+// RE2 cannot be interrupted while it compiles, which for a{0,n} takes time quadratic in n, and it
+// merges adjacent repetitions. This many tokens take a few seconds at most.
+constexpr std::size_t kMaxRegexpTokens = 32'000;
 // At worst, a search runs every instruction for every byte. This many steps take about a minute.
 constexpr std::size_t kMaxRegexpSteps = std::size_t{1} << 32;
 
@@ -66,6 +69,9 @@ bool Regexp::Compile(StringRef pattern, Flags flags) {
   if (pattern.size() > kMaxRegexpBytes) {
     context_.Abort(RegexpLimitError(
         fmt::format("a regular expression is longer than {} KiB", kMaxRegexpBytes >> 10)));
+  } else if (RegexpExpandsBeyond(pattern, kMaxRegexpTokens)) {
+    context_.Abort(RegexpLimitError(
+        fmt::format("a regular expression expands to more than {} tokens", kMaxRegexpTokens)));
   }
   if (!context_.CheckTime()) return false;
   const std::size_t tree_bytes = SyntaxTreeBytes(pattern);

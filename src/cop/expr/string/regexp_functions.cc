@@ -2,12 +2,13 @@
 // REGEXP_REPLACE. TiDB pushes them down only for UTF-8 strings.
 #include <algorithm>
 #include <array>
-#include <string>
 #include <variant>
 
+#include "cop/expr/scratch.h"
 #include "cop/expr/signatures.h"
 #include "cop/expr/string/regexp.h"
 #include "cop/expr/string/variadic.h"
+#include "cop/types/ascii.h"
 
 namespace rutile::cop {
 namespace {
@@ -151,7 +152,7 @@ void ForEachReplacementPart(StringRef rest, const OnLiteral& on_literal, const O
     on_literal(rest.substr(0, backslash));
     if (backslash == StringRef::npos || backslash + 1 == rest.size()) return;
     const char escaped = rest[backslash + 1];
-    if (escaped >= '0' && escaped <= '9') {
+    if (ascii::IsDigit(escaped)) {
       on_group(static_cast<std::size_t>(escaped - '0'));
     } else {
       on_literal(rest.substr(backslash + 1, 1));
@@ -159,30 +160,6 @@ void ForEachReplacementPart(StringRef rest, const OnLiteral& on_literal, const O
     rest.remove_prefix(backslash + 2);
   }
 }
-
-// Builds a string of unknown size in the arena. It moves to twice the space when it is full, so it
-// takes at most four times its size. After a rejected allocation it stops growing. Not thread-safe.
-class GrowingString {
- public:
-  GrowingString(Arena& arena, std::size_t expected_bytes)
-      : arena_(arena), space_(arena.Allocate(expected_bytes)) {}
-
-  void Append(StringRef piece) {
-    if (piece.size() > space_.size() - size_) {
-      const std::span<char> larger = arena_.Allocate(2 * (size_ + piece.size()));
-      if (larger.empty()) return;
-      std::copy_n(space_.data(), size_, larger.data());
-      space_ = larger;
-    }
-    size_ += piece.copy(space_.data() + size_, piece.size());
-  }
-  StringRef view() const { return {space_.data(), size_}; }
-
- private:
-  Arena& arena_;
-  std::span<char> space_;
-  std::size_t size_ = 0;
-};
 
 struct RegexpReplace {
   using Value = StringRef;
@@ -205,7 +182,7 @@ struct RegexpReplace {
       return context.Fail(RegexpError("Substitution number is out of range"));
     }
 
-    GrowingString result(context.arena(), call.text.size() + call.replacement.size());
+    Scratch<char> result(context.memory());
     result.Append(call.text.substr(0, call.text.size() - text->size()));
     std::size_t done = 0;  // The bytes of `text` that were copied or replaced.
     do {
@@ -217,7 +194,7 @@ struct RegexpReplace {
     } while (call.occurrence == 0 && context.CheckTimeAfter(call.replacement.size()) &&
              search.Advance());
     result.Append(text->substr(done));
-    return result.view();
+    return context.CopyString(result.view());
   }
 };
 

@@ -4,6 +4,8 @@
 #include <re2/re2.h>
 
 #include <algorithm>
+#include <charconv>
+#include <vector>
 
 namespace rutile::cop {
 namespace {
@@ -41,14 +43,36 @@ bool IsGroupName(std::string_view name) {
 }
 
 // Returns the size of the token at the start of `pattern`: quoted text, an escape, a character
-// class, the opening of a named group, or else one byte.
+// class, a change of flags, the opening of a named group, a counted repetition, or else one byte.
 std::size_t RegexpTokenBytes(std::string_view pattern) {
-  if (pattern.starts_with("\\Q")) return OffsetAfter(pattern, "\\E", 2);
-  if (pattern.starts_with('\\')) return 2;
-  if (pattern.starts_with('[')) return CharacterClassBytes(pattern);
-  if (pattern.starts_with("(?<") || pattern.starts_with("(?P<"))
-    return OffsetAfter(pattern, ">", 0);
-  return 1;
+  // Returns the size of a token that has only `inner` bytes from `from` until its `last` one.
+  const auto enclosed = [&](std::size_t from, std::string_view inner, char last) -> std::size_t {
+    const std::size_t end = pattern.find_first_not_of(inner, from);
+    return end != std::string_view::npos && pattern[end] == last ? end + 1 : 1;
+  };
+  const std::string_view start = pattern.substr(0, 3);
+  if (start.starts_with("\\Q")) return OffsetAfter(pattern, "\\E", 2);
+  if (start == "\\x{" || start == "\\p{" || start == "\\P{") return OffsetAfter(pattern, "}", 0);
+  if (start.starts_with('\\')) return 2;
+  if (start.starts_with('[')) return CharacterClassBytes(pattern);
+  if (start == "(?<" || pattern.starts_with("(?P<")) return OffsetAfter(pattern, ">", 0);
+  if (start.starts_with("(?")) return enclosed(2, "imsU-", ')');
+  return start.starts_with('{') ? enclosed(1, "0123456789,", '}') : 1;
+}
+
+std::string_view ConsumeRegexpToken(std::string_view* pattern) {
+  const std::string_view token = pattern->substr(0, RegexpTokenBytes(*pattern));
+  pattern->remove_prefix(token.size());
+  return token;
+}
+
+// Returns the last count in a token such as {2}, {2,} or {2,5}, within the range that RE2 accepts.
+std::size_t RepetitionCount(std::string_view token) {
+  token = token.substr(0, token.find_last_not_of(",}") + 1);
+  token.remove_prefix(token.find_last_of("{,") + 1);
+  std::size_t count = 1;
+  std::from_chars(token.data(), token.data() + token.size(), count);
+  return std::clamp<std::size_t>(count, 1, 1000);
 }
 
 }  // namespace
@@ -56,15 +80,14 @@ std::size_t RegexpTokenBytes(std::string_view pattern) {
 Result<std::string> TranslateGoRegexp(std::string_view pattern) {
   std::string translated;
   while (!pattern.empty()) {
-    std::string_view token = pattern.substr(0, RegexpTokenBytes(pattern));
-    pattern.remove_prefix(token.size());
+    std::string_view token = ConsumeRegexpToken(&pattern);
     // Only RE2 has this escape, which matches a single byte.
     if (token == "\\C") {
       return Status(Code::kInvalidArgument, GoRegexpMessage("invalid escape sequence", token));
     }
     // SQL cannot refer to the name of a group. Dropping it admits (?<name> and duplicate names,
     // which only Go accepts.
-    if (token.starts_with("(?")) {
+    if (token.starts_with("(?<") || token.starts_with("(?P<")) {
       const std::string_view name = token.substr(token.find('<') + 1);
       if (!name.ends_with('>') || !IsGroupName(name.substr(0, name.size() - 1))) {
         return Status(Code::kInvalidArgument, GoRegexpMessage("invalid named capture", token));
@@ -75,6 +98,32 @@ Result<std::string> TranslateGoRegexp(std::string_view pattern) {
     translated.append(token);
   }
   return translated;
+}
+
+bool RegexpExpandsBeyond(std::string_view pattern, std::size_t max_tokens) {
+  std::size_t total = 0;
+  std::size_t operand = 0;          // The expanded size of what a repetition here would repeat.
+  std::vector<std::size_t> groups;  // For each open group, `total` at its start.
+  while (!pattern.empty() && total <= max_tokens) {
+    const std::string_view token = ConsumeRegexpToken(&pattern);
+    // These leave the operand as it is.
+    if ((token.starts_with("(?") && token.ends_with(')')) || token == "\\Q\\E") continue;
+    if (token.starts_with('{') && token.ends_with('}')) {
+      const std::size_t added = operand * (RepetitionCount(token) - 1) + 1;
+      total += added;
+      operand += added;
+      continue;
+    }
+    if (token.starts_with('(')) groups.push_back(total);
+    ++total;
+    if (token == ")" && !groups.empty()) {
+      operand = total - groups.back();
+      groups.pop_back();
+    } else {
+      operand = token == "*" || token == "+" || token == "?" ? operand + 1 : 1;
+    }
+  }
+  return total > max_tokens;
 }
 
 std::string DescribeRegexpError(const re2::RE2& program, std::string_view pattern) {

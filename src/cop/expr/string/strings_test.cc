@@ -101,6 +101,15 @@ TEST_F(StringFunctions, RegexpsBeyondTheLimitsAreRejected) {
   EXPECT_THAT(Evaluate(Matches(Spaces(1'000'000), ".{1000}x")), HasSubstr("too complex"));
 }
 
+TEST_F(StringFunctions, RegexpsThatWouldCompileForMinutesAreRejected) {
+  const std::string group = "(?:" + Repeated("a?", 300) + ")";
+  for (const std::string& pattern : {Repeated("a{0,1000}", 300), group + "{1000}",
+                                     group + "?(?i)\\Q\\E{1000,}", "(" + group + "{30}){2,30}"}) {
+    EXPECT_THAT(Evaluate(Matches(Spaces(1), pattern)), HasSubstr("expands to more than"));
+  }
+  EXPECT_EQ(Evaluate(Matches(Spaces(1), Repeated("\\x{1000}[a{999}]", 100))), "0 ");
+}
+
 TEST_F(StringFunctions, ARegexpThatRescansItsTextEndsAtTheTimeLimit) {
   // Each search reads all remaining spaces before it settles for the first.
   EXPECT_THAT(Evaluate(StringCall(tipb::RegexpReplaceSig,
