@@ -76,8 +76,9 @@ void Sign(const Credentials& credentials, const SigningScope& scope, HttpRequest
 }
 
 void AddChecksum(HttpRequest* request) {
-  if (const Result<std::string> md5 = crypto::Md5(request->body); md5.ok()) {
-    request->headers["content-md5"] = HexToBase64(md5.value());
+  crypto::Hasher hasher;
+  if (const auto md5 = hasher.Digest(crypto::HashAlgorithm::kMd5, request->body); md5.ok()) {
+    request->headers["content-md5"] = HexToBase64(crypto::ToHex(md5.value()));
   } else {
     request->headers["x-amz-checksum-sha256"] = HexToBase64(crypto::Sha256(request->body));
   }
