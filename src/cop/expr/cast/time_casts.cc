@@ -18,8 +18,10 @@ std::optional<DateTime> CastIntAsTime(const Function& call, const Int& number) {
 }
 
 std::optional<DateTime> CastRealAsTime(const Function& call, const double& real) {
-  if (real == 0) return DateTime();
-  return FractionalToDateTime(FormatReal(real), call.type(), call.context());
+  const std::string text = FormatReal(real);
+  // As in TiDB, a negative zero is not the zero date.
+  if (text == "0") return DateTime();
+  return FractionalToDateTime(text, call.type(), call.context());
 }
 
 std::optional<DateTime> CastDecimalAsTime(const Function& call, const Decimal& number) {

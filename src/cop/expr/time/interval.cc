@@ -82,7 +82,11 @@ Interval ParseSimpleInterval(std::string_view text, IntervalUnit unit) {
   std::string_view rest = text;
   const bool is_negative = ascii::ConsumeSign(&rest);
   Interval interval;
-  interval.length = ReadIntervalField(ascii::ConsumeDigits(&rest), text, &interval) * unit.length();
+  const std::string_view digits = ascii::ConsumeDigits(&rest);
+  const bool is_int64_min = is_negative && digits == "9223372036854775808";
+  interval.length =
+      (is_int64_min ? -Int128{INT64_MIN} : ReadIntervalField(digits, text, &interval)) *
+      unit.length();
   if (rest.starts_with('.')) {
     rest.remove_prefix(1);
     const std::string_view fraction = ascii::ConsumeDigits(&rest).substr(0, kMaxFsp);

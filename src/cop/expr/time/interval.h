@@ -6,6 +6,7 @@
 #include <optional>
 #include <string_view>
 
+#include "cop/context.h"
 #include "cop/expr/expression.h"
 
 namespace rutile::cop {
