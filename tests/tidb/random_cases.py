@@ -19,7 +19,7 @@ KINDS = {
            '(I in (I, I))', '(A is null)', '(not D)', '(I and R)', '(I or D)']),
     'D': ('d w', ['0.5', '-2.25', '100.000'],
           ['(D + I)', '(D - D)', '(D * I)', '(I / I)', '(D / D)', '(D % D)', '(-D)', 'round(D)', 'ceil(D)',
-           'cast(A as decimal(20,4))']),
+           'cast(R as decimal(20,4))']),
     'R': ('r f', ['0.5e0', '1e10'],
           ['(R + R)', '(R * D)', '(R / I)', '(R - S)', 'sqrt(R)', 'round(R)', 'floor(R)', 'abs(R)',
            'cast(A as double)']),
@@ -37,7 +37,9 @@ KINDS = {
           ['json_array(A, A)', "json_object('k', A)", "json_extract(J, '$[0]')", "json_set(J, '$.k', A)",
            'json_merge_patch(J, J)', 'cast(I as json)', 'cast(D as json)', 'cast(T as json)']),
 }
-CONTROL = ['if(I, X, X)', 'ifnull(X, X)', 'coalesce(X, X)', '(case when I then X else X end)']
+# X is the kind of the result, and C a column of that kind. TiDB's vectorized code repeats the warnings of a condition,
+# and has another code than its scalar code for a string that is cast to a decimal. So neither is generated.
+CONTROL = ['if(i1, X, X)', 'ifnull(C, X)', 'coalesce(C, X)', '(case when u2 then X else X end)']
 
 
 def expression(generator: random.Random, kind: str, depth: int, may_be_constant: bool = False) -> str:
@@ -48,6 +50,7 @@ def expression(generator: random.Random, kind: str, depth: int, may_be_constant:
     if depth == 0:
         return generator.choice(columns.split()) + generator.choice('12')
     template = generator.choice(CONTROL if generator.random() < 0.12 else templates).replace('X', kind)
+    template = template.replace('C', columns.split()[0] + '1')
     # The first argument is always as deep as possible and is never a constant, so TiDB cannot fold the expression.
     first = re.search('[A-Z]', template)
     assert first is not None
