@@ -69,7 +69,6 @@ rutile_library(cop
     expr/string/regexp_functions.cc
     expr/string/regexp_syntax.cc
     expr/string/results.cc
-    expr/string/strings.cc
     expr/string/substrings.cc
     expr/string/transforms.cc
     expr/string/uuids.cc
