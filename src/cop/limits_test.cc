@@ -164,7 +164,7 @@ TEST_F(QueryLimits, MakeBatchesSmallerUntilOneRowIsTooLarge) {
   EXPECT_EQ(Limited(CountWhere(Copies(20)), large_rows_), "20 ");
   EXPECT_THAT(Limited(CountWhere(Copies(200)), large_rows_), HasSubstr(kTooLarge));
   EXPECT_EQ(Limited(CountWhere(Padded(1'000'000)), RowsOf(20, 1)), "20 ");
-  EXPECT_THAT(Limited(CountWhere(Padded(INT32_MAX)), RowsOf(20, 1)), HasSubstr(kTooLarge));
+  EXPECT_THAT(Limited(CountWhere(Padded(60'000'000)), RowsOf(20, 1)), HasSubstr(kTooLarge));
 
   tipb::DAGRequest defaults = CountWhere(IntConstant(1));
   tipb::ColumnInfo* added = defaults.mutable_executors(0)->mutable_tbl_scan()->add_columns();

@@ -243,6 +243,10 @@ TEST(GoldenCoverage, EverySupportedSignatureIsRecorded) {
       // TiDB never sends these either. They have a test in time/time_test.cc.
       tipb::PeriodAdd,
       tipb::PeriodDiff,
+      // The same goes for these, whose test is in numeric/numeric_test.cc.
+      tipb::CeilIntToDec,
+      tipb::FloorIntToDec,
+      tipb::PI,
   };
   for (const std::string& group : GoldenGroups()) {
     for (const GoldenCase& golden : ReadGoldenFile(group).cases) {

@@ -42,6 +42,17 @@ TEST(NumericErrors, HaveTheTextsOfTidb) {
             "Data Too Long, field len 3, data len 6");
 }
 
+TEST(MathFunctions, ThatTidbFoldsOrNeverChoosesAreEvaluated) {
+  const auto value_of = [](const tipb::Expr& expr) {
+    return Select(ProjectionOf(expr), {{RowKey(1), RowOf(0, "")}});
+  };
+  EXPECT_EQ(value_of(Apply(tipb::PI, {}, TypeOf(SqlType::kDouble))), "3.141593 ");
+  const tipb::FieldType decimal = TypeOf(SqlType::kDecimal);
+  EXPECT_EQ(value_of(Apply(tipb::CeilIntToDec, {IntConstant(-1)}, decimal)), "-1 ");
+  EXPECT_EQ(value_of(Apply(tipb::FloorIntToDec, {IntConstant(-1, UnsignedType())}, decimal)),
+            "18446744073709551615 ");
+}
+
 TEST(NumericCasts, MakeANegativeNumberZeroInAnUnsignedUnion) {
   tipb::InUnionMetadata metadata;
   metadata.set_in_union(true);
