@@ -1,4 +1,5 @@
 """Tests of the executors and options that TiDB sends only on request, and of execution details."""
+import pathlib
 import re
 
 import pymysql
@@ -69,7 +70,16 @@ class Executors(ExecutorTest):
                 self.assertIn(f'total_keys: {versions},', details)
                 self.assertGreater(int(re.search(r'total_process_keys_size: (\d+)', details)[1]), 30 * keys)
                 self.assertIn('total_process_time', details)
-        self.assertIn('commit_log', self.sql('explain analyze update detailed set a = 0 where id = 1')[0][5])
+
+    def test_the_slow_log_has_the_keys_of_a_read_and_the_stages_of_a_write(self):
+        self.fill('logged', 'id int primary key, a int, b varchar(9)')
+        self.sql('set global tidb_slow_log_threshold = 0')
+        self.sql('update logged set a = -1 where a = 3')
+        self.sql('set global tidb_slow_log_threshold = default')
+        entries = pathlib.Path(self.server.log).with_name('slow.log').read_text().split('# Time: ')
+        entry = next(entry for entry in entries if 'update logged' in entry)
+        self.assertIn(f'Process_keys: {ROWS} ', entry)
+        self.assertRegex(entry, 'commit_log: [1-9]')
 
     def test_request_units_and_statement_summaries_count_what_was_read(self):
         self.fill('charged', 'id int primary key, a int, b varchar(2000)')
