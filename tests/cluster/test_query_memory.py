@@ -126,3 +126,13 @@ class QueryMemory(ClusterTest):
         self.assertLess(self.capped.peak_bytes() - before, 2 * QUERY_BYTES)
         chunk = fields(fields(self.query(SELECT, COUNT, ALL_ROWS)[1][0])[3][0])
         self.assertEqual(chunk[3], [bytes([8, 2 * ROWS])])
+
+    def test_a_stream_returns_a_result_that_is_too_large_for_one_response(self):
+        copies = 8
+        self.assertIn(b'query-memory-bytes', self.query(SELECT, projection(copies), ALL_ROWS)[4][0])
+        request = message((1, message(*self.region)), (2, SELECT), (3, projection(copies)), (7, self.now()), ALL_ROWS)
+        with Connection(self.capped.address) as connection:
+            reply = connection.reply(connection.accept_responses().begin('/tikvpb.Tikv/CoprocessorStream',
+                                                                         framed(request)))
+        self.assertEqual(reply.status, 0)
+        self.assertEqual(reply.size // VALUE_BYTES, ROWS * copies)
