@@ -9,7 +9,7 @@ from features import without
 from harness import PATIENCE_SECONDS, ClusterTest, endpoints, run, wait_until
 from wire import fields, message
 
-KEYS, VALUE = 200, 'v' * 200
+KEYS, VALUE = 200, 'v' * 1000  # Enough for one pass to make a region hot.
 DIAGNOSTICS = '/diagnosticspb.Diagnostics/'
 
 

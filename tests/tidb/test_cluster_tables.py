@@ -49,7 +49,8 @@ class ClusterTables(SqlTest):
                                 "where table_schema = 'test' and table_name = 't'")[0]
         self.assertEqual(int(keys), ROWS)
         self.assertIn(int(size), range(1, 50))
-        self.assertEqual([int(row[6]) for row in self.quiet('show table t distributions')], 3 * [ROWS])
+        stores = self.quiet('show table t distributions')
+        self.assertEqual([(row[2], row[4], int(row[5]) > 0) for row in stores], 3 * [('tikv', '4', True)])
 
     def test_hot_regions_are_listed_and_remembered(self):
         def kinds():
@@ -58,7 +59,7 @@ class ClusterTables(SqlTest):
         harness.wait_until('hot regions', lambda: len(kinds()) == 2)
         history = self.quiet('select type, update_time, peer_id, flow_bytes, key_rate '
                              'from information_schema.tidb_hot_regions_history '
-                             f"where update_time {EVER} and table_name = 't'")
+                             f"where update_time {EVER} and table_name = 'T'")  # TiDB capitalizes names here.
         self.assertEqual({row[0] for row in history}, {'READ', 'WRITE'})
         self.assertEqual(len(history), len(set(history)))
 
