@@ -31,12 +31,12 @@ class DamagedSsts(ClusterTest):
         self.await_healthy()
         # A quorum is enough for the write. A node that has not applied it has no data to damage.
         for region in (self.region_of('a1000'), self.region_of('x1200')):
-            wait_until(f'every replica of region {region} to apply the write', lambda: self.is_applied_everywhere(region))
+            wait_until(f'all replicas of {region} to apply the write', lambda: self.is_applied_everywhere(region))
 
     def is_applied_everywhere(self, region):
         replicas = [one for node in self.nodes for one in (node.status() or {}).get('replicas', [])
                     if one['region'] == region]
-        return len(replicas) == 3 and min(one['applied'] for one in replicas) >= max(one['committed'] for one in replicas)
+        return len(replicas) == 3 and all(a['applied'] >= b['committed'] for a in replicas for b in replicas)
 
     def region_of(self, key):
         def look():
