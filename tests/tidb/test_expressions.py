@@ -27,7 +27,15 @@ class PushingTable(reference.Table):
         return f'select * from (select /*+ agg_to_cop() hash_agg() */ {query}) as result'
 
 
+def as_from_a_store(outcome):
+    """TiDB knows only three of a store's codes, and reports all others as 1105. The golden files compare those."""
+    def reported(code):
+        return code if code in (0, 1292, 1365, 1690) else 1105
+    return outcome and outcome._replace(error=reported(outcome.error), warnings=sorted(map(reported, outcome.warnings)))
+
+
 def agree(case, ours, theirs):
+    ours, theirs = as_from_a_store(ours), as_from_a_store(theirs)
     if ours == theirs or case.tolerance == '0' or None in (ours.value, theirs.value):
         return ours == theirs
     is_close = math.isclose(float(ours.value), float(theirs.value), rel_tol=float(case.tolerance))
