@@ -27,7 +27,7 @@ class Rounds(ClusterTest):
         mutations = [(2, wire.message((2, key.encode()), (3, b'never committed'))) for key in keys]
         answer = wire.fields(wire.call(address, '/tikvpb.Tikv/KvPrewrite', wire.message(
             (1, context), *mutations, (3, keys[0].encode()), (4, start), (5, ttl_ms))))
-        self.assertEqual(answer, {})
+        self.assertEqual(set(answer), {5}, answer)  # It has only the execution details.
 
     @staticmethod
     def address_of(at, store):

@@ -7,6 +7,7 @@ import time
 import wire
 from features import without
 from harness import PATIENCE_SECONDS, ClusterTest, endpoints, run, wait_until
+from streams import Connection, framed
 from wire import fields, message
 
 KEYS, VALUE = 200, 'v' * 1000  # Enough for one pass to make a region hot.
@@ -39,18 +40,27 @@ class Statistics(ClusterTest):
         def is_hot(kind):
             return any(store['statistics'] for store in pd(nodes[0], f'hotspot/regions/{kind}')['as_leader'].values())
 
-        def use_until_hot():
+        def use():
             self.assert_ok(run('batch-put', '--timeout-ms', '100000', at=endpoints(nodes), stdin=pairs))
             self.assert_ok(run('scan', '--limit', str(KEYS), '--timeout-ms', '100000', at=endpoints(nodes)))
             time.sleep(0.5)
+
+        def use_until_hot():
+            use()
             return is_hot('write') and is_hot('read')
         wait_until('a hot region', use_until_hot)
 
-        for node in nodes:
-            wait_until('the size', lambda: region(node)['approximate_size'] and 'read_bytes' in region(node))
+        def complete_region(node):
+            """A store that answers late is left out, and traffic is reported only for a minute."""
             found = region(node)
-            self.assertEqual(found['approximate_keys'], KEYS)
-            self.assertGreater(min(found['written_bytes'], found['read_bytes']), KEYS * len(VALUE))
+            traffic = min(found.get('written_bytes', 0), found.get('read_bytes', 0))
+            if found['approximate_size'] and found.get('approximate_keys') == KEYS and traffic > KEYS * len(VALUE):
+                return found
+            use()
+            return None
+
+        for node in nodes:
+            found = wait_until('the size, the keys and the traffic', lambda: complete_region(node))
         history = [hot for node in nodes for hot in pd(node, 'hotspot/regions/history')['history_hot_region']]
         self.assertLessEqual({(found['id'], 'read'), (found['id'], 'write')},
                              {(hot['region_id'], hot['hot_region_type']) for hot in history})
@@ -78,9 +88,11 @@ class Statistics(ClusterTest):
 
     def test_the_diagnostics_service_describes_the_machine_and_searches_the_log(self):
         node = self.serving()
-        items = fields(wire.call(node.address, DIAGNOSTICS + 'server_info', b''))[1]
+        with Connection(node.address) as connection:  # The response may exceed the first flow control window.
+            stream = connection.accept_responses().begin(DIAGNOSTICS + 'server_info', framed(b''))
+            items = fields(connection.reply(stream).head)[1]
         self.assertLessEqual({(b'cpu', b'usage'), (b'memory', b'memory'), (b'system', b'sysctl')},
                              {(fields(item)[1][0], fields(item)[2][0]) for item in items})
         lines = fields(wire.call(node.address, DIAGNOSTICS + 'search_log', message((4, b'node is s.rving'))))[1]
         self.assertEqual(len(lines), 1)
-        self.assertIn(fields(lines[0])[3][0].decode(), node.output())
+        wait_until('the line in the log', lambda: fields(lines[0])[3][0].decode() in node.output())
