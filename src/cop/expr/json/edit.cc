@@ -151,6 +151,8 @@ std::optional<Json> MergeJson(const Json& a, const Json& b, JsonWriter& writer) 
 }
 
 std::optional<Json> PatchJson(const Json& target, const Json& patch, JsonWriter& writer) {
+  // The writer counts only the result, which may be much smaller than a patch that removes keys.
+  if (!writer.context().CheckTimeAfter(patch.body().size())) return std::nullopt;
   WritePatched(target, patch, writer);
   return writer.Finish();
 }

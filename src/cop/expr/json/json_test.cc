@@ -22,6 +22,8 @@ std::string Repeated(std::string_view text, int count) {
   return all;
 }
 
+std::string LargeObject() { return "{\"" + std::string(60'000, 'k') + "\": null}"; }
+
 // A clock that advances by a second whenever it is read.
 class HurryingClock final : public Clock {
  public:
@@ -125,6 +127,27 @@ TEST_F(JsonTest, APathThatTakesExponentialTimeMeetsTheDeadline) {
   const Json document = Parse(Repeated("[", 60) + Repeated("]", 60));
   ASSERT_TRUE(path_.Parse("$" + Repeated("**[0]", 30)));
   EXPECT_FALSE(path_.Extract(document, writer_));
+  EXPECT_EQ(context_.status().code(), Code::kDeadlineExceeded);
+}
+
+// A call may have any number of arguments. In the next three tests, each of them costs time in
+// proportion to a large document, but writes next to nothing.
+TEST_F(JsonTest, RepeatedDepthChecksMeetTheDeadline) {
+  const Json document = Parse(LargeObject());
+  for (int i = 0; i < 1000; ++i) CheckJsonDepth(document, context_);
+  EXPECT_EQ(context_.status().code(), Code::kDeadlineExceeded);
+}
+
+TEST_F(JsonTest, RepeatedPatchesThatRemoveKeysMeetTheDeadline) {
+  const Json patch = Parse(LargeObject());
+  for (int i = 0; i < 1000; ++i) PatchJson(Json(), patch, writer_);
+  EXPECT_EQ(context_.status().code(), Code::kDeadlineExceeded);
+}
+
+TEST_F(JsonTest, RepeatedSearchesOfDescendantsMeetTheDeadline) {
+  const Json document = Parse(LargeObject());
+  ASSERT_TRUE(path_.Parse("$.absent**.a"));
+  for (int i = 0; i < 1000; ++i) path_.WriteMatches(document, writer_);
   EXPECT_EQ(context_.status().code(), Code::kDeadlineExceeded);
 }
 

@@ -241,7 +241,8 @@ void JsonPath::WriteMatches(const Json& root, JsonWriter& writer) const {
   // Only ** can reach a value twice. A value is identified by its offset in the document.
   Scratch<std::uint8_t> seen(context_.memory());
   const bool may_repeat = Has(LegKind::kDescendants);
-  if (may_repeat && !seen.Resize(root.body().size())) return;
+  const std::size_t bytes = root.body().size();
+  if (may_repeat && (!context_.CheckTimeAfter(bytes) || !seen.Resize(bytes))) return;
   VisitMatches(root, legs(), context_, [&](const Json& match) {
     const auto offset = static_cast<std::size_t>(match.body().data() - root.body().data());
     if (!may_repeat || std::exchange(seen.items()[offset], 1) == 0) writer.Add(match);

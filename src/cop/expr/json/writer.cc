@@ -26,7 +26,8 @@ std::nullopt_t FailJsonTooDeep(Context& context) {
 }
 
 std::optional<Json> CheckJsonDepth(const std::optional<Json>& json, Context& context) {
-  return !json || FitsJsonDepth(*json, kMaxJsonDepth) ? json : FailJsonTooDeep(context);
+  if (!json || !context.CheckTimeAfter(json->body().size())) return std::nullopt;
+  return FitsJsonDepth(*json, kMaxJsonDepth) ? json : FailJsonTooDeep(context);
 }
 
 bool IsWithin(std::string_view part, std::string_view bytes) {

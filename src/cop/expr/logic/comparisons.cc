@@ -126,8 +126,12 @@ class In final : public Predicate<T> {
           result.SetNull(row);
           return false;
         }
-        if (std::is_neq(CompareArguments(*this, values[row], listed.values<T>()[row], index)))
-          return false;
+        const T& item = listed.values<T>()[row];
+        if constexpr (ByteView<T>) {
+          const std::size_t bytes = BytesOf(values[row]).size() + BytesOf(item).size();
+          if (!this->context().CheckTimeAfter(bytes)) return false;
+        }
+        if (std::is_neq(CompareArguments(*this, values[row], item, index))) return false;
         result.Set(row, BoolToInt(true));
         return true;
       });

@@ -42,7 +42,8 @@ class FieldPosition final : public Variadic<Int> {
 
   bool AreEqual(const T& a, const T& b) const {
     if constexpr (kUsesCollation) {
-      return context().CheckTimeAfter(a.size()) && std::is_eq(type().collation.Compare(a, b));
+      return context().CheckTimeAfter(a.size() + b.size()) &&
+             std::is_eq(type().collation.Compare(a, b));
     } else {
       // Like TiDB, this compares the bits of integers, whatever their signedness.
       return a == b;

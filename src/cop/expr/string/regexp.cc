@@ -17,8 +17,9 @@ constexpr std::size_t kMaxRegexpBytes = std::size_t{64} << 10;
 // RE2 cannot be interrupted while it compiles, which for a{0,n} takes time quadratic in n, and it
 // merges adjacent repetitions. This many tokens take a few seconds at most.
 constexpr std::size_t kMaxRegexpTokens = 32'000;
-// At worst, a search runs every instruction for every byte. This many steps take about a minute.
-constexpr std::size_t kMaxRegexpSteps = std::size_t{1} << 32;
+// At worst, a search runs every instruction for every byte. This many steps take about 15 seconds,
+// which is within the time limit of a batch.
+constexpr std::size_t kMaxRegexpSteps = std::size_t{1} << 30;
 
 // The values of RE2's `max_mem`, which bounds a program and its DFA caches, in the order in which
 // they are tried. Most patterns fit the first.

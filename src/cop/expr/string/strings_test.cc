@@ -98,7 +98,7 @@ TEST_F(StringFunctions, RegexpsReserveMemoryByTheirSize) {
 TEST_F(StringFunctions, RegexpsBeyondTheLimitsAreRejected) {
   EXPECT_THAT(Evaluate(Matches(Spaces(1), std::string(70'000, 'a'))), HasSubstr("longer than"));
   EXPECT_THAT(Evaluate(Matches(Spaces(1), "\\pL{1000}")), HasSubstr("compiles to more than"));
-  EXPECT_THAT(Evaluate(Matches(Spaces(1'000'000), ".{1000}x")), HasSubstr("too complex"));
+  EXPECT_THAT(Evaluate(Matches(Spaces(260'000), ".{1000}x")), HasSubstr("too complex"));
 }
 
 TEST_F(StringFunctions, RegexpsThatWouldCompileForMinutesAreRejected) {
