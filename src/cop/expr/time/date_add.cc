@@ -34,7 +34,7 @@ std::optional<Civil> PlusMicros(const Civil& civil, Int128 micros) {
   constexpr std::int64_t kBegin = -719'528 * kMicrosPerDay;
   constexpr std::int64_t kEnd = 2'932'897 * kMicrosPerDay;
   // TiDB also rejects an interval of more than 10,000 years of 365 days.
-  if (std::max(micros, -micros) >= 3'650'001 * kMicrosPerDay) return std::nullopt;
+  if (std::max(micros, -micros) >= Int128{3'650'001} * kMicrosPerDay) return std::nullopt;
   const std::int64_t sum = static_cast<std::int64_t>(micros) + civil.ToMicros();
   if (sum < kBegin || sum >= kEnd) return std::nullopt;
   return Civil::FromMicros(sum);
