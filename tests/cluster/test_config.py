@@ -23,7 +23,7 @@ class Config(ClusterTest):
                      for name in re.findall('`(.*?)`', names)}
         self.assertEqual(described, settings)
         self.assertIn('at once', self.assert_ok(run('config', 'explain', 'gc_life_ms')).stdout)
-        self.assertTrue(self.assert_ok(run('config', 'explain', 'cpus')).stdout.startswith('processors: '))
+        self.assertRegex(self.assert_ok(run('config', 'explain', 'slow-log-write-ms')).stdout, '^late-log-ms: ')
         self.assert_error(run('config', 'explain', 'gc'), 2, 'gc-life-ms')
 
     def test_a_file_is_checked_without_a_node(self):
