@@ -119,8 +119,8 @@ std::optional<double> Cotangent(const Function& call, const double& x) {
   return call.context().Fail(SqlError::OutOfRange("DOUBLE", fmt::format("cot({})", FormatReal(x))));
 }
 
-// Implements RAND with a seed that is not a constant. Each row seeds MySQL's generator anew and
-// takes its first number. A NULL seed counts as zero.
+// Implements RAND with a seed that is not a constant. Each row reseeds MySQL's generator and takes
+// its first number. A NULL seed counts as zero.
 class SeededRand final : public Function {
  public:
   using Value = double;
