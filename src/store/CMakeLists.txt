@@ -11,7 +11,10 @@ rutile_library(store
     apply/apply_backlog.cc
     apply/apply_group.cc
     apply/apply_queue.cc
+    apply/apply_writer.cc
     apply/command.cc
+    apply/entry_applier.cc
+    apply/range_deletion.cc
     disk/disk_guard.cc
     disk/disk_monitor.cc
     disk/stall_detector.cc

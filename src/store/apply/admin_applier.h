@@ -19,7 +19,7 @@ namespace rutile::store {
 // as the applied position, so the two always match, in snapshots and after a restart. A split or a
 // merge step is first staged, since the caller must write its batch before the next entry.
 //
-// Not thread-safe: owned by ApplyQueue and used on the apply executor.
+// Not thread-safe: owned by EntryApplier and used on the apply executor.
 class AdminApplier {
  public:
   explicit AdminApplier(Region region) : region_(std::move(region)) {}

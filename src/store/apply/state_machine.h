@@ -7,10 +7,12 @@
 #include <variant>
 #include <vector>
 
+#include "base/check.h"
 #include "base/ids.h"
 #include "base/status.h"
 #include "base/task.h"
 #include "engine/kv_engine.h"
+#include "store/apply/blocking_step.h"
 #include "store/apply/command.h"
 #include "store/region/region_error.h"
 
@@ -38,8 +40,12 @@ class ApplyBatch {
   // changes().
   virtual Result<std::optional<std::string>> Get(engine::ColumnFamily family,
                                                  std::string_view key) = 0;
-  // Deletes [begin, end), which may have any size. Whatever does not fit into one batch is deleted
-  // in separate writes before the current entry.
+  // Adds a step that runs after StateMachine::Apply() has returned, and before any of the current
+  // entry's changes() are written and its proposal completes. Steps run in the order of the calls.
+  virtual void Defer(BlockingStep /*step*/) {
+    RUTILE_CHECK(false, "this batch cannot run blocking steps");
+  }
+  // Deletes [begin, end), which may have any size. See DeferRangeDeletion().
   virtual Status DeleteRange(engine::ColumnFamily family, std::string begin, std::string end) {
     changes().DeleteRange(family, std::move(begin), std::move(end));
     return {};

@@ -11,66 +11,64 @@
 
 namespace rutile::store {
 
-SnapshotInstall::SnapshotInstall(engine::KvEngine& engine, RegionId region, LogId id,
-                                 SnapshotFile file, SnapshotReader reader)
-    : engine_(engine),
-      region_(region),
-      id_(id),
-      file_(std::move(file)),
-      reader_(std::move(reader)) {}
+SnapshotInstall::SnapshotInstall(SnapshotFile file, std::vector<DataRange> held,
+                                 std::size_t batch_bytes)
+    : file_(std::move(file)), held_(std::move(held)), batch_bytes_(batch_bytes) {}
 
-Result<std::unique_ptr<SnapshotInstall>> SnapshotInstall::Begin(
-    engine::KvEngine& engine, FileSystem& files, RegionId region, LogId id,
-    const std::vector<DataRange>& held) {
-  SnapshotFile file(files, region, id);
-  RUTILE_ASSIGN_OR_RETURN(SnapshotReader reader, file.OpenForReading());
-  std::unique_ptr<SnapshotInstall> install(
-      new SnapshotInstall(engine, region, id, std::move(file), std::move(reader)));
-  for (const DataRange& range : held) {
+Result<StepProgress> SnapshotInstall::Step(StepContext& context) {
+  if (!reader_) RUTILE_RETURN_IF_ERROR(Begin(context));
+  RUTILE_ASSIGN_OR_RETURN(const bool more, WriteNextBatch(context));
+  if (more) return StepProgress::Again();
+  if (!reader_->ssts().empty()) RUTILE_RETURN_IF_ERROR(IngestSsts(context));
+  batch_.Put(engine::ColumnFamily::kMeta, codec::AppliedKey(context.region),
+             EncodeApplied(context.id));
+  RUTILE_RETURN_IF_ERROR(Write(context.engine));
+  return StepProgress::Done();
+}
+
+Status SnapshotInstall::Begin(StepContext& context) {
+  RUTILE_ASSIGN_OR_RETURN(SnapshotReader reader, file_.OpenForReading());
+  reader_.emplace(std::move(reader));
+  ++context.records_changed;  // The deletion of the old data counts as one record.
+  for (const DataRange& range : held_) {
     RUTILE_RETURN_IF_ERROR(
-        engine::DeleteRange(engine, range.family, range.begin, range.end, &install->batch_));
+        engine::DeleteRange(context.engine, range.family, range.begin, range.end, &batch_));
   }
-  return install;
-}
-
-Result<bool> SnapshotInstall::WriteNextBatch(std::size_t bytes) {
-  SnapshotRecord record;
-  while (true) {
-    RUTILE_ASSIGN_OR_RETURN(const bool more, reader_.Next(&record));
-    if (!more) break;
-    if (record.family == engine::ColumnFamily::kWrite) ++records_changed_;
-    batch_.Put(record.family, std::move(record.key), std::move(record.value));
-    if (batch_.size_bytes() >= bytes ||
-        RUTILE_BUGGIFY("buggify store: a snapshot is installed in more steps")) {
-      RUTILE_RETURN_IF_ERROR(Write());
-      return true;
-    }
-  }
-  // The deletions must be written before the SSTs are ingested. The other records may go with them.
-  if (has_ssts()) RUTILE_RETURN_IF_ERROR(Write());
-  return false;
-}
-
-Status SnapshotInstall::Write() {
-  RUTILE_RETURN_IF_ERROR(engine_.Write(batch_));
-  batch_.Clear();
   return {};
 }
 
-Status SnapshotInstall::IngestSsts() {
-  RUTILE_SOMETIMES(true, "store: a snapshot is installed by ingesting SSTs");
-  std::vector<engine::SstFile> ssts;
-  for (const SnapshotSst& one : reader_.ssts()) {
-    ssts.push_back(one.file);
-    if (one.file.family == engine::ColumnFamily::kWrite) records_changed_ += one.records;
+Result<bool> SnapshotInstall::WriteNextBatch(StepContext& context) {
+  SnapshotRecord record;
+  while (true) {
+    RUTILE_ASSIGN_OR_RETURN(const bool more, reader_->Next(&record));
+    if (!more) return false;
+    if (record.family == engine::ColumnFamily::kWrite) ++context.records_changed;
+    batch_.Put(record.family, std::move(record.key), std::move(record.value));
+    if (batch_.size_bytes() >= batch_bytes_ ||
+        RUTILE_BUGGIFY("buggify store: a snapshot is installed in more steps")) {
+      RUTILE_RETURN_IF_ERROR(Write(context.engine));
+      return true;
+    }
   }
-  RUTILE_RETURN_IF_ERROR(engine_.Flush());
-  return engine_.Ingest(ssts);
 }
 
-Status SnapshotInstall::Finish() {
-  batch_.Put(engine::ColumnFamily::kMeta, codec::AppliedKey(region_), EncodeApplied(id_));
-  return Write();
+Status SnapshotInstall::IngestSsts(StepContext& context) {
+  RUTILE_SOMETIMES(true, "store: a snapshot is installed by ingesting SSTs");
+  std::vector<engine::SstFile> ssts;
+  for (const SnapshotSst& one : reader_->ssts()) {
+    ssts.push_back(one.file);
+    if (one.file.family == engine::ColumnFamily::kWrite) context.records_changed += one.records;
+  }
+  // The deletions must be written before the SSTs are ingested. The other records may go with them.
+  RUTILE_RETURN_IF_ERROR(Write(context.engine));
+  RUTILE_RETURN_IF_ERROR(context.engine.Flush());
+  return context.engine.Ingest(ssts);
+}
+
+Status SnapshotInstall::Write(engine::KvEngine& engine) {
+  RUTILE_RETURN_IF_ERROR(engine.Write(batch_));
+  batch_.Clear();
+  return {};
 }
 
 }  // namespace rutile::store
