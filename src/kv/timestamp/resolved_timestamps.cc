@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "base/diagnostics/probe.h"
+#include "kv/txn/range_removal.h"
 #include "kv/txn/txn_read_admission.h"
 #include "kv/txn/txn_scheduler.h"
 #include "mvcc/lock_scan.h"
@@ -19,6 +20,15 @@ using mvcc::Timestamp;
 using Locks = txn::ConcurrencyManager::Locks;
 
 constexpr Duration kMinAdvanceInterval = Seconds(1);
+// For this long after a stale read, polls keep its replica resolved.
+constexpr Duration kStaleReadDemand = Seconds(600);
+
+// Returns whether the last refresh is old enough for another one, and if so records `now`.
+bool RefreshIfDue(Instant* refreshed_at, Instant now) {
+  if (*refreshed_at != Instant() && now - *refreshed_at < kMinAdvanceInterval) return false;
+  *refreshed_at = now;
+  return true;
+}
 
 // Returns the highest timestamp at which the lock's transaction certainly has no visible commit.
 Timestamp BoundOf(const Lock& lock, const txn::StatusCache& statuses) {
@@ -61,6 +71,9 @@ class BoundSearch {
     return std::optional(bound_);
   }
 
+  // Returns whether the region has a lock that limits its resolved timestamp, now or later.
+  bool has_found_locks() const { return has_found_locks_; }
+
  private:
   Status AddMemoryLocks(const store::ReadView& data) {
     if (!data.admission_response.empty()) {
@@ -72,13 +85,18 @@ class BoundSearch {
     }
     return {};
   }
-  void AddLock(const Lock& lock) { bound_ = std::min(bound_, BoundOf(lock, statuses_)); }
+  void AddLock(const Lock& lock) {
+    const Timestamp bound = BoundOf(lock, statuses_);
+    has_found_locks_ = has_found_locks_ || bound != mvcc::kMaxTimestamp;
+    bound_ = std::min(bound_, bound);
+  }
 
   const Timestamp read_ts_;
   Timestamp bound_;
   Locks locks_;
   const txn::StatusCache& statuses_;
   bool has_begun_ = false;
+  bool has_found_locks_ = false;
   std::string next_;
 };
 
@@ -86,36 +104,82 @@ class BoundSearch {
 
 bool ResolvedTimestamps::IsResolved(const store::RequestHeader& header, Timestamp at) {
   if (!source_ || !header.epoch) return false;
+  const Instant now = store_.clock().Now();
   {
     MutexLock lock(state_->mutex);
     Resolved& resolved = state_->regions[header.region];
+    resolved.in_demand_until = now + kStaleReadDemand;
     if (resolved.version == header.epoch->version && at <= resolved.at) return true;
     if (std::exchange(resolved.is_in_flight, true)) return false;
   }
-  source_([this, header](const Result<Timestamp>& fresh) {
-    if (!fresh.ok()) return OnResolved(*state_, header.region, std::nullopt);
-    Resolve(header, fresh.value());
-  });
+  Advance(header, std::nullopt);
   return false;
 }
 
-Timestamp ResolvedTimestamps::GetAndAdvance(const store::Region& region) {
+Timestamp ResolvedTimestamps::Poll(const KeyRange& range) {
+  if (!source_) return {};
   const Instant now = store_.clock().Now();
+  // The idle timestamp must be older than the replicas' states, so that they show earlier writes.
+  const Timestamp idle_ts = PollIdle(now);
+  std::optional<Timestamp> lowest;
+  for (const store::LeaseState& replica : store_.ListLeaseStates()) {
+    const store::Region& region = *replica.region;
+    if (region.id == store::kPlacementRegion || !Overlap(region, range)) continue;
+    const Timestamp resolved = PollReplica(replica, idle_ts, now);
+    lowest = std::min(lowest.value_or(resolved), resolved);
+  }
+  return lowest.value_or(Timestamp());
+}
+
+Timestamp ResolvedTimestamps::PollIdle(Instant now) {
+  Timestamp known;
+  {
+    MutexLock lock(state_->mutex);
+    known = state_->idle_ts;
+    if (!RefreshIfDue(&state_->idle_refreshed_at, now)) return known;
+  }
+  source_([this](const Result<Timestamp>& fresh) {
+    if (!fresh.ok()) return;
+    Timestamp bound = fresh.value();
+    for (const auto& [key, lock] : concurrency_.AdmitScan({.at = bound}, "", "", SIZE_MAX)) {
+      bound = std::min(bound, BoundOf(lock, state_->statuses));
+    }
+    MutexLock lock(state_->mutex);
+    state_->idle_ts = std::max(state_->idle_ts, bound);
+  });
+  return known;
+}
+
+Timestamp ResolvedTimestamps::PollReplica(const store::LeaseState& replica, Timestamp idle_ts,
+                                          Instant now) {
+  const store::Region& region = *replica.region;
   Timestamp known;
   {
     MutexLock lock(state_->mutex);
     Resolved& resolved = state_->regions[region.id];
-    if (resolved.version == region.epoch.version) known = resolved.at;
-    if (resolved.refreshed_at != Instant() && now - resolved.refreshed_at < kMinAdvanceInterval)
-      return known;
-    resolved.refreshed_at = now;
+    if (resolved.version == region.epoch.version) {
+      const bool is_idle = resolved.unlocked_at == replica.applied && replica.has_consistent_data &&
+                           replica.leader != PeerId() && now >= resolved.in_demand_until;
+      if (is_idle) resolved.while_idle = idle_ts;
+      known = std::max(resolved.at, resolved.while_idle);
+      if (is_idle) return known;
+    }
+    if (resolved.is_in_flight || !RefreshIfDue(&resolved.refreshed_at, now)) return known;
+    resolved.is_in_flight = true;
   }
-  // The maximum timestamp is never resolved, so this always starts an advance.
-  IsResolved({.region = region.id, .epoch = region.epoch}, mvcc::kMaxTimestamp);
+  Advance({.region = region.id, .epoch = region.epoch}, replica.applied);
   return known;
 }
 
-void ResolvedTimestamps::Resolve(const store::RequestHeader& header, Timestamp at) {
+void ResolvedTimestamps::Advance(const store::RequestHeader& header, std::optional<Index> applied) {
+  source_([this, header, applied](const Result<Timestamp>& fresh) {
+    if (!fresh.ok()) return OnResolved(*state_, header.region, std::nullopt);
+    Resolve(header, fresh.value(), applied);
+  });
+}
+
+void ResolvedTimestamps::Resolve(const store::RequestHeader& header, Timestamp at,
+                                 std::optional<Index> applied) {
   store::RequestHeader follower_header = header;
   follower_header.from_follower = true;
   // Register as a read of all keys: here in case this store leads, and otherwise on the leader
@@ -123,15 +187,17 @@ void ResolvedTimestamps::Resolve(const store::RequestHeader& header, Timestamp a
   Locks locks = concurrency_.AdmitScan({.at = at}, "", "", SIZE_MAX);
   store_.Read(
       follower_header,
-      [state = state_, region = header.region,
+      [state = state_, region = header.region, applied,
        search = BoundSearch(at, std::move(locks), state_->statuses)](
           const store::ReadView* data, const store::RegionError*) mutable {
-        std::optional<Resolved> found;
+        std::optional<Found> found;
         if (data != nullptr) {
           const Result<std::optional<Timestamp>> bound = search.ScanSome(*data);
           if (bound.ok() && !bound.value()) return data->time_slice->Yield();
           if (bound.ok()) {
-            found = Resolved{.version = data->region.epoch.version, .at = *bound.value()};
+            found = Found{.version = data->region.epoch.version,
+                          .at = *bound.value(),
+                          .unlocked_at = search.has_found_locks() ? std::nullopt : applied};
           }
         }
         OnResolved(*state, region, found);
@@ -140,7 +206,7 @@ void ResolvedTimestamps::Resolve(const store::RequestHeader& header, Timestamp a
 }
 
 void ResolvedTimestamps::OnResolved(State& state, RegionId region,
-                                    const std::optional<Resolved>& found) {
+                                    const std::optional<Found>& found) {
   MutexLock lock(state.mutex);
   Resolved& resolved = state.regions[region];
   resolved.is_in_flight = false;
@@ -152,7 +218,9 @@ void ResolvedTimestamps::OnResolved(State& state, RegionId region,
   } else {
     resolved.version = found->version;
     resolved.at = found->at;
+    resolved.while_idle = {};
   }
+  resolved.unlocked_at = found->unlocked_at;
 }
 
 }  // namespace rutile::kv

@@ -5,6 +5,7 @@
 #include <optional>
 
 #include "base/ids.h"
+#include "base/key_range.h"
 #include "base/mutex.h"
 #include "kv/timestamp/max_timestamp_sync.h"
 #include "mvcc/types.h"
@@ -26,6 +27,12 @@ namespace rutile::kv {
 // pipelined transaction, whose locks are long-lived, its client broadcasts that timestamp (see
 // txn::StatusCache).
 //
+// Every client polls for the lowest resolved timestamp, and must not keep all regions awake by
+// doing so. A poll therefore skips idle replicas: those that had no locks when they were last
+// resolved, have applied nothing since, know their leader and have had no recent stale read. One
+// timestamp for the whole store stands in for them. It is only reported: a stale read is served
+// locally only after its own replica has been resolved.
+//
 // Thread-safe.
 class ResolvedTimestamps {
  public:
@@ -38,9 +45,10 @@ class ResolvedTimestamps {
   // advancing the resolved timestamp.
   bool IsResolved(const store::RequestHeader& header, mvcc::Timestamp at);
 
-  // Returns the region's resolved timestamp, or zero if it has none at this epoch. It also starts
-  // advancing it, at most once per second.
-  mvcc::Timestamp GetAndAdvance(const store::Region& region);
+  // Returns the lowest resolved timestamp of the replicas that overlap `range`, or zero if there is
+  // none or one has no timestamp at its epoch. It also starts advancing them, at most once per
+  // second.
+  mvcc::Timestamp Poll(const KeyRange& range);
 
   txn::StatusCache& statuses() { return state_->statuses; }
 
@@ -49,16 +57,38 @@ class ResolvedTimestamps {
     std::uint64_t version = 0;  // The region's epoch version for which `at` is valid.
     mvcc::Timestamp at = {};
     bool is_in_flight = false;
-    Instant refreshed_at = {};  // When GetAndAdvance() last started to advance it.
+    Instant refreshed_at = {};  // When a poll last started to advance it.
+    // The highest timestamp that a poll has reported while the replica was idle.
+    mvcc::Timestamp while_idle = {};
+    // The applied index before the last advance, if that advance found no locks.
+    std::optional<Index> unlocked_at = {};
+    Instant in_demand_until = {};  // Until then, a stale read keeps the replica from being idle.
+  };
+  // The outcome of an advance.
+  struct Found {
+    std::uint64_t version = 0;
+    mvcc::Timestamp at = {};
+    std::optional<Index> unlocked_at = {};
   };
   struct State {
     Mutex mutex;
     std::map<RegionId, Resolved> regions GUARDED_BY(mutex);
+    // No transaction that has yet to write on this store can commit at or below this timestamp.
+    mvcc::Timestamp idle_ts GUARDED_BY(mutex) = {};
+    Instant idle_refreshed_at GUARDED_BY(mutex) = {};
     txn::StatusCache statuses = txn::StatusCache();
   };
+  // Returns the timestamp that stands in for idle replicas, and starts advancing it.
+  mvcc::Timestamp PollIdle(Instant now);
+  mvcc::Timestamp PollReplica(const store::LeaseState& replica, mvcc::Timestamp idle_ts,
+                              Instant now);
+  // Gets a fresh timestamp and resolves the region at it. `applied` is the replica's applied index,
+  // if the caller knows it. REQUIRES: the caller has set `is_in_flight`.
+  void Advance(const store::RequestHeader& header, std::optional<Index> applied);
   // Reads the region's locks at the fresh timestamp `at`, and records the resolved timestamp.
-  void Resolve(const store::RequestHeader& header, mvcc::Timestamp at);
-  static void OnResolved(State& state, RegionId region, const std::optional<Resolved>& found);
+  void Resolve(const store::RequestHeader& header, mvcc::Timestamp at,
+               std::optional<Index> applied);
+  static void OnResolved(State& state, RegionId region, const std::optional<Found>& found);
 
   store::Store& store_;
   txn::ConcurrencyManager& concurrency_;

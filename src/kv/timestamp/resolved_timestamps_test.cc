@@ -5,6 +5,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <optional>
 #include <string>
 #include <vector>
@@ -43,6 +44,18 @@ class StaleReads : public testing::TxnStores {
   void Resolve() {
     ReadLocally(Key("none"), Now());
     world_.RunFor(Milliseconds(500));
+  }
+  // Polls all stores every two seconds, as clients do. Returns the lowest of the last replies.
+  Timestamp PollStores(int rounds) {
+    Timestamp lowest;
+    for (int round = 0; round < rounds; ++round) {
+      world_.RunFor(Seconds(2));
+      lowest = mvcc::kMaxTimestamp;
+      for (const auto& kv : kv_) {
+        if (kv != nullptr) lowest = std::min(lowest, kv->MinResolvedTs("", ""));
+      }
+    }
+    return lowest;
   }
 };
 
@@ -170,6 +183,52 @@ TEST_F(StaleReads, NothingCommitsBelowTheResolvedTimestamp) {
   const Timestamp before = Now();
   Resolve();
   EXPECT_GT(Must(Await(&TxnKv::Prewrite, request)).one_pc_commit_ts, before);
+}
+
+TEST_F(StaleReads, PollsLetIdleRegionsHibernateAndStillAdvance) {
+  Write({Key("a")}, "1");
+  PollStores(8);
+  const Timestamp before = Now();
+  EXPECT_GT(PollStores(2), before);
+  world_.RunFor(Milliseconds(100));
+  for (std::size_t i = 0; i < kStores; ++i) {
+    const std::vector<store::ReplicaStatus> replicas = Replicas(i);
+    ASSERT_EQ(replicas.size(), 1U);
+    EXPECT_TRUE(replicas[0].hibernated) << "store " << i;
+  }
+}
+
+TEST_F(StaleReads, ALockInAFormerlyIdleRegionHoldsBackPolls) {
+  const Timestamp while_idle = PollStores(8);
+  const Timestamp start = Now();
+  Must(Await(&TxnKv::Prewrite, Puts({Key("a")}, "1", start)));
+  EXPECT_GE(PollStores(1), while_idle);
+  EXPECT_EQ(PollStores(8), start);
+
+  const Timestamp commit = Now();
+  Must(Await(&TxnKv::Commit,
+             txn::CommitRequest{.keys = {Key("a")}, .start_ts = start, .commit_ts = commit}));
+  EXPECT_GT(PollStores(2), commit);
+}
+
+TEST_F(StaleReads, AnIdleRegionWithoutALeaderHoldsBackPolls) {
+  PollStores(8);
+  for (std::size_t i = 0; i < kStores; ++i) {
+    if (i != follower_index()) Stop(i);
+  }
+  world_.RunFor(Seconds(5));
+  const Timestamp without_leader = Now();
+  EXPECT_LT(PollStores(4), without_leader);
+}
+
+TEST_F(StaleReads, KeepTheirReplicaResolvedByPolls) {
+  Write({Key("a")}, "1");
+  PollStores(8);
+  Resolve();
+  PollStores(8);
+  const Timestamp at = Now();
+  PollStores(2);
+  EXPECT_EQ("1", ReadLocally(Key("a"), at));
 }
 
 // A request with a wrong epoch gets a region error.

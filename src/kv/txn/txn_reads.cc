@@ -378,16 +378,8 @@ void TxnReads::CheckRemovable(const store::RequestHeader& header, KeyRange range
 }
 
 mvcc::Timestamp TxnReads::MinResolvedTs(std::string_view start, std::string_view end) {
-  const KeyRange range{.lower = start.empty() ? "" : codec::EncodeMemcomparable(start),
-                       .upper = end.empty() ? "" : codec::EncodeMemcomparable(end)};
-  std::optional<mvcc::Timestamp> lowest;
-  for (const store::LeaseState& lease_state : store_.ListLeaseStates()) {
-    const store::Region& region = *lease_state.region;
-    if (region.id == store::kPlacementRegion || !Overlap(region, range)) continue;
-    const mvcc::Timestamp resolved = resolved_.GetAndAdvance(region);
-    lowest = std::min(lowest.value_or(resolved), resolved);
-  }
-  return lowest.value_or(mvcc::Timestamp());
+  return resolved_.Poll({.lower = start.empty() ? "" : codec::EncodeMemcomparable(start),
+                         .upper = end.empty() ? "" : codec::EncodeMemcomparable(end)});
 }
 
 }  // namespace rutile::kv
