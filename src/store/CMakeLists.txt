@@ -12,6 +12,7 @@ rutile_library(store
     apply/apply_group.cc
     apply/apply_queue.cc
     apply/apply_writer.cc
+    apply/coarse_timer.cc
     apply/command.cc
     apply/entry_applier.cc
     apply/range_deletion.cc
@@ -83,6 +84,7 @@ rutile_test(store
     apply/admin_applier_test.cc
     apply/apply_backlog_test.cc
     apply/apply_queue_test.cc
+    apply/coarse_timer_test.cc
     codec_test.cc
     disk/disk_guard_test.cc
     disk/stall_detector_test.cc

@@ -40,6 +40,9 @@ struct ReplicaOptions {
   // but not yet applied.
   std::size_t max_backlog_bytes = std::size_t{64} << 20;
   std::size_t max_apply_batch_bytes = std::size_t{4} << 20;
+  // A follower may apply committed entries this much later, in larger batches, unless a read or an
+  // admin command needs them. Zero turns this off.
+  Duration follower_apply_delay = {};
   // Per replica, the payload of durable entries that stays cached for slightly lagging followers.
   std::size_t cached_log_bytes = std::size_t{16} << 20;
   // A peer that lags by more entries than this is sent a snapshot instead of the log.

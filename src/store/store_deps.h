@@ -1,5 +1,6 @@
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -52,10 +53,27 @@ struct StoreOptions {
   EngineHistory engine_history = EngineHistory::kComplete;
 };
 
+// Returns the index of the executor that runs `region` in a pool of `size` executors.
+//
+// A split allocates the ids of a region and its peers together, so region ids lie at regular
+// distances, and a remainder would leave executors unused. Fibonacci hashing spreads them evenly.
+constexpr std::size_t ExecutorIndexOf(RegionId region, std::size_t size) {
+  constexpr std::uint64_t kGoldenRatio = 0x9E3779B97F4A7C15;
+  return ((region.value() * kGoldenRatio) >> 32) * size >> 32;
+}
+
 // The executors that a store runs on.
 struct StoreExecutors {
-  std::vector<Executor*> regions = {};  // Each region belongs to one of them.
+  // Returns the executor for work on the data of `region` that blocks on the engine.
+  Executor& BlockingFor(RegionId region) const {
+    return blocking.empty() ? *background : *blocking[ExecutorIndexOf(region, blocking.size())];
+  }
+
+  // Each region belongs to one executor of each of these three pools; see ExecutorIndexOf().
+  std::vector<Executor*> regions = {};
   std::vector<Executor*> apply = {};
+  // These run each BlockingStep of apply. If there are none, `background` does.
+  std::vector<Executor*> blocking = {};
   std::vector<Executor*> log = {};  // There is one for each WAL stream.
   // Runs snapshots, cold log reads and flushes. Its tasks may block for a long time.
   Executor* background = nullptr;

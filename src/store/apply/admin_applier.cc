@@ -14,24 +14,25 @@
 namespace rutile::store {
 
 Status AdminApplier::ApplyConfiguration(std::string_view payload, ApplyBatch& batch) {
-  RUTILE_ASSIGN_OR_RETURN(region_, RegionAfter(region_, payload));
-  batch.changes().Put(engine::ColumnFamily::kMeta, codec::RegionKey(region_.id),
-                      EncodeRegion(region_));
+  RUTILE_ASSIGN_OR_RETURN(Region after, RegionAfter(region(), payload));
+  Adopt(std::move(after));
+  batch.changes().Put(engine::ColumnFamily::kMeta, codec::RegionKey(region().id),
+                      EncodeRegion(region()));
   is_changed_ = true;
   return {};
 }
 
 // All descriptors reach the engine in one write, with the applied position. After a crash, either
 // the region is unsplit or all of its children exist.
-Result<WriteOutcome> AdminApplier::ApplySplit(std::string_view payload, PeerId self,
-                                              StateMachine& machine, ApplyBatch& batch) {
+Result<WriteOutcome> AdminApplier::ApplySplit(std::string_view payload, StateMachine& machine,
+                                              ApplyBatch& batch) {
   RUTILE_ASSIGN_OR_RETURN(const SplitCommand split, DecodeSplit(payload));
-  if (split.epoch != region_.epoch) return WriteOutcome(RegionError(EpochNotMatch{{region_}}));
-  std::vector<Region> regions = RegionsAfterSplit(region_, split);
-  if (region_.HasRemoved(self)) {
+  if (split.epoch != region().epoch) return WriteOutcome(RegionError(EpochNotMatch{{region()}}));
+  std::vector<Region> regions = RegionsAfterSplit(region(), split);
+  if (region().HasRemoved(self_)) {
     // A removed peer creates no children. It keeps its whole range, so that all of its data is
     // destroyed with it.
-    regions.back().start_key = region_.start_key;
+    regions.back().start_key = region().start_key;
     regions.erase(regions.begin(), std::prev(regions.end()));
   }
   RUTILE_ASSIGN_OR_RETURN(std::optional<RegionError> rejection, machine.Split(regions, batch));
@@ -39,7 +40,7 @@ Result<WriteOutcome> AdminApplier::ApplySplit(std::string_view payload, PeerId s
   for (const Region& result : regions) {
     batch.changes().Put(engine::ColumnFamily::kMeta, codec::RegionKey(result.id),
                         EncodeRegion(result));
-    if (result.id == region_.id) continue;
+    if (result.id == region().id) continue;
     batch.changes().Put(engine::ColumnFamily::kMeta, codec::AppliedKey(result.id),
                         EncodeApplied(kInitialLogId));
   }
@@ -54,10 +55,10 @@ Result<WriteOutcome> AdminApplier::ApplyMerge(std::string_view payload, StateMac
                                               ApplyBatch& batch) {
   using MergeKind = MergeCommand::Kind;
   RUTILE_ASSIGN_OR_RETURN(const MergeCommand command, DecodeMerge(payload));
-  std::optional<Region> after = RegionAfter(region_, command);
+  std::optional<Region> after = RegionAfter(region(), command);
   RUTILE_SOMETIMES(!after && command.kind == MergeKind::kCommit,
                    "store: a merge commit is rejected for a stale epoch");
-  if (!after) return WriteOutcome(RegionError(EpochNotMatch{{region_}}));
+  if (!after) return WriteOutcome(RegionError(EpochNotMatch{{region()}}));
   if (command.kind == MergeKind::kPrepare || command.kind == MergeKind::kCommit) {
     if (auto error = machine.CheckMergeAllowed()) return WriteOutcome(*std::move(error));
   }
@@ -72,14 +73,14 @@ Result<WriteOutcome> AdminApplier::ApplyMerge(std::string_view payload, StateMac
     batch.changes().Delete(engine::ColumnFamily::kMeta, codec::AppliedKey(source.id));
     batch.RecordMetadataChange();
   }
-  batch.changes().Put(engine::ColumnFamily::kMeta, codec::RegionKey(region_.id),
+  batch.changes().Put(engine::ColumnFamily::kMeta, codec::RegionKey(region().id),
                       EncodeRegion(*after));
   staged_ = {*std::move(after)};
   return WriteOutcome(CommandResult());
 }
 
 void AdminApplier::AdoptStaged() {
-  region_ = std::move(staged_.back());
+  Adopt(std::move(staged_.back()));
   staged_.pop_back();
 }
 
@@ -90,7 +91,7 @@ Rare<Region> AdminApplier::OnStagedWritten() {
 }
 
 void AdminApplier::OnSnapshotInstalled(Region region) {
-  region_ = std::move(region);
+  Adopt(std::move(region));
   is_changed_ = true;
 }
 

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <memory>
 #include <optional>
 #include <string_view>
 #include <utility>
@@ -19,17 +20,21 @@ namespace rutile::store {
 // as the applied position, so the two always match, in snapshots and after a restart. A split or a
 // merge step is first staged, since the caller must write its batch before the next entry.
 //
-// Not thread-safe: owned by EntryApplier and used on the apply executor.
+// Not thread-safe: owned by ApplyQueue and used on the apply executor.
 class AdminApplier {
  public:
-  explicit AdminApplier(Region region) : region_(std::move(region)) {}
+  // `self` is this store's peer of the region.
+  AdminApplier(std::shared_ptr<const Region> region, PeerId self)
+      : region_(std::move(region)), self_(self) {}
 
-  const Region& region() const { return region_; }
+  // The reference is valid until the descriptor changes.
+  const Region& region() const { return *region_; }
+  const std::shared_ptr<const Region>& shared_region() const { return region_; }
 
   // Each of these applies one entry, given its payload. A failed Status is fatal for the replica,
   // whereas a RegionError only rejects the entry.
   Status ApplyConfiguration(std::string_view payload, ApplyBatch& batch);
-  Result<WriteOutcome> ApplySplit(std::string_view payload, PeerId self, StateMachine& machine,
+  Result<WriteOutcome> ApplySplit(std::string_view payload, StateMachine& machine,
                                   ApplyBatch& batch);
   Result<WriteOutcome> ApplyMerge(std::string_view payload, StateMachine& machine,
                                   ApplyBatch& batch);
@@ -46,14 +51,17 @@ class AdminApplier {
   void OnSnapshotInstalled(Region region);
   // Adopts the descriptor that is stored in the engine after a failure. This is not reported as a
   // change.
-  void Restore(Region region) { region_ = std::move(region); }
+  void Restore(Region region) { Adopt(std::move(region)); }
 
   bool has_unreported_change() const { return is_changed_; }
   // If the descriptor has changed since the last call, returns the regions that were split off.
   std::optional<std::vector<Region>> TakeChange();
 
  private:
-  Region region_;
+  void Adopt(Region region) { region_ = std::make_shared<const Region>(std::move(region)); }
+
+  std::shared_ptr<const Region> region_;
+  const PeerId self_;
   // The result of the current entry: any child regions, followed by this region's next descriptor.
   std::vector<Region> staged_;
   Rare<Region> merge_source_;  // The source, if the current entry commits a merge.

@@ -27,44 +27,46 @@ class AdminApplierTest : public ::testing::Test, public ApplyBatch, public State
   Status Load(engine::KvEngine&) override { return {}; }
 
  protected:
-  WriteOutcome SplitAt(const std::string& key, PeerId self) {
+  WriteOutcome SplitAt(const std::string& key) {
     const std::string payload = EncodeSplit(PlanSplit(region_, {key}, 100).value());
-    return admin_.ApplySplit(payload, self, *this, *this).value();
+    return admin_->ApplySplit(payload, *this, *this).value();
   }
   Rare<Region> Commit() {
-    admin_.AdoptStaged();
-    return admin_.OnStagedWritten();
+    admin_->AdoptStaged();
+    return admin_->OnStagedWritten();
   }
 
   const Region region_{
       .id = RegionId(7), .start_key = "c", .epoch = {1, 1}, .peers = {{PeerId(2), StoreId(1)}}};
-  AdminApplier admin_{region_};
+  std::optional<AdminApplier> admin_{std::in_place, std::make_shared<const Region>(region_),
+                                     PeerId(2)};
   engine::WriteBatch changes_;
 };
 
 TEST_F(AdminApplierTest, ASplitIsReportedOnceAfterItIsWritten) {
-  SplitAt("m", PeerId(2));
-  EXPECT_FALSE(admin_.TakeChange());
+  SplitAt("m");
+  EXPECT_FALSE(admin_->TakeChange());
   EXPECT_FALSE(Commit());
-  EXPECT_EQ("m", admin_.region().start_key);
-  EXPECT_EQ("m", admin_.TakeChange().value().at(0).end_key);
-  EXPECT_FALSE(admin_.TakeChange());
+  EXPECT_EQ("m", admin_->region().start_key);
+  EXPECT_EQ("m", admin_->TakeChange().value().at(0).end_key);
+  EXPECT_FALSE(admin_->TakeChange());
 }
 
 TEST_F(AdminApplierTest, ASplitOfAnOlderEpochChangesNothing) {
-  SplitAt("m", PeerId(2));
+  SplitAt("m");
   Commit();
   changes_.Clear();
-  EXPECT_TRUE(std::holds_alternative<RegionError>(SplitAt("x", PeerId(2))));
-  EXPECT_FALSE(admin_.has_staged());
+  EXPECT_TRUE(std::holds_alternative<RegionError>(SplitAt("x")));
+  EXPECT_FALSE(admin_->has_staged());
   EXPECT_TRUE(changes_.empty());
 }
 
 TEST_F(AdminApplierTest, ARemovedPeerCreatesNoChildren) {
-  SplitAt("m", PeerId(1));
+  admin_.emplace(std::make_shared<const Region>(region_), PeerId(1));
+  SplitAt("m");
   Commit();
-  EXPECT_EQ("c", admin_.region().start_key);
-  EXPECT_TRUE(admin_.TakeChange().value().empty());
+  EXPECT_EQ("c", admin_->region().start_key);
+  EXPECT_TRUE(admin_->TakeChange().value().empty());
 }
 
 TEST_F(AdminApplierTest, CommittingAMergeWidensTheRegionAndNamesTheSource) {
@@ -75,10 +77,10 @@ TEST_F(AdminApplierTest, CommittingAMergeWidensTheRegionAndNamesTheSource) {
                       .peers = {{PeerId(1), StoreId(1)}},
                       .pending_merge = PendingMerge{.target = region_.id, .epoch = region_.epoch}};
   const std::string payload = EncodeMerge({MergeCommand::Kind::kCommit, region_.epoch, source});
-  ASSERT_TRUE(admin_.ApplyMerge(payload, *this, *this).ok());
-  ASSERT_TRUE(admin_.is_committing_merge());
+  ASSERT_TRUE(admin_->ApplyMerge(payload, *this, *this).ok());
+  ASSERT_TRUE(admin_->is_committing_merge());
   EXPECT_EQ(source.id, Commit()->id);
-  EXPECT_EQ("a", admin_.region().start_key);
+  EXPECT_EQ("a", admin_->region().start_key);
 }
 
 }  // namespace

@@ -12,6 +12,27 @@ bool ApplyBacklog::Push(ApplyWork&& work) {
   return !std::exchange(is_scheduled_, true);
 }
 
+ApplyBacklog::Action ApplyBacklog::PushDelayed(ApplyWork&& work) {
+  MutexLock lock(mutex_);
+  delayed_entries_ += work.slice.entries.size();
+  for (const Entry& entry : work.slice.entries) delayed_bytes_ += entry.size_bytes();
+  waiting_.push_back(std::move(work));
+  if (is_scheduled_) return Action::kNone;
+  if (delayed_entries_ >= kMaxDelayedEntries || delayed_bytes_ >= kMaxDelayedBytes) {
+    is_scheduled_ = true;
+    return Action::kSchedule;
+  }
+  return std::exchange(has_timer_, true) ? Action::kNone : Action::kStartTimer;
+}
+
+bool ApplyBacklog::OnTimer() {
+  {
+    MutexLock lock(mutex_);
+    has_timer_ = false;
+  }
+  return TryScheduleIfReady();
+}
+
 bool ApplyBacklog::AllowInstall() {
   MutexLock lock(mutex_);
   ++installs_allowed_;
@@ -32,6 +53,7 @@ bool ApplyBacklog::TryScheduleIfReady() {
 std::vector<ApplyWork> ApplyBacklog::Take() {
   MutexLock lock(mutex_);
   is_scheduled_ = false;
+  delayed_entries_ = delayed_bytes_ = 0;
   auto end = std::ranges::find_if(
       waiting_, [](const ApplyWork& work) { return work.install || work.is_merge; });
   if (end == waiting_.end()) return std::exchange(waiting_, {});

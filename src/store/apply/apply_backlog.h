@@ -1,5 +1,6 @@
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <memory>
 #include <optional>
@@ -58,13 +59,29 @@ struct ApplyWork {
 // each get a task of their own, because the queue may have to pause before them. An install also
 // blocks everything behind it until it is allowed.
 //
+// Entries that nobody waits for may be delayed, so that one task applies many of them. The delay
+// ends with a timer, when too many have accumulated, or when a task runs for any other reason.
+//
 // A method that returns true has marked a task as scheduled, and its caller must post that task.
 // The task then begins with Take() or BeginTask(). So at most one task is pending.
 //
 // Thread-safe.
 class ApplyBacklog {
  public:
+  // What the caller of PushDelayed() must do.
+  enum class Action : std::uint8_t {
+    kNone,
+    kStartTimer,  // Call OnTimer() after the delay.
+    kSchedule,    // Post a task.
+  };
+  // The limits of delayed work. They keep a task short, and keep a follower within the apply lag
+  // that a leader transfer tolerates.
+  static constexpr std::size_t kMaxDelayedEntries = 32;
+  static constexpr std::size_t kMaxDelayedBytes = std::size_t{64} << 10;
+
   [[nodiscard]] bool Push(ApplyWork&& work);
+  [[nodiscard]] Action PushDelayed(ApplyWork&& work);
+  [[nodiscard]] bool OnTimer();
   // Allows one more install to begin.
   [[nodiscard]] bool AllowInstall();
   [[nodiscard]] bool TrySchedule();
@@ -79,9 +96,13 @@ class ApplyBacklog {
  private:
   Mutex mutex_;
   std::vector<ApplyWork> waiting_ GUARDED_BY(mutex_);
+  // These count the work that PushDelayed() has added since the last Take().
+  std::size_t delayed_entries_ GUARDED_BY(mutex_) = 0;
+  std::size_t delayed_bytes_ GUARDED_BY(mutex_) = 0;
   bool is_scheduled_ GUARDED_BY(mutex_) = false;
+  bool has_timer_ GUARDED_BY(mutex_) = false;
   // The number of installs that are allowed and have not begun.
-  std::uint64_t installs_allowed_ GUARDED_BY(mutex_) = 0;
+  std::uint32_t installs_allowed_ GUARDED_BY(mutex_) = 0;
 };
 
 }  // namespace rutile::store

@@ -2,6 +2,8 @@
 
 #include <gtest/gtest.h>
 
+#include <string>
+
 namespace rutile::store {
 namespace {
 
@@ -33,6 +35,33 @@ TEST(ApplyBacklog, AnInstallBlocksLaterWorkUntilItIsAllowed) {
   EXPECT_TRUE(backlog.AllowInstall());
   EXPECT_EQ(1u, backlog.Take().size());
   EXPECT_FALSE(backlog.TryScheduleIfReady());
+}
+
+ApplyWork WorkOfOneEntry(std::size_t bytes) {
+  return {.slice = {.entries = {{.payload = Bytes(std::string(bytes, 'x'))}}}};
+}
+
+TEST(ApplyBacklog, DelayedWorkNeedsOneTimer) {
+  ApplyBacklog backlog;
+  for (int round = 0; round < 2; ++round) {
+    EXPECT_EQ(ApplyBacklog::Action::kStartTimer, backlog.PushDelayed(WorkOfOneEntry(1)));
+    EXPECT_EQ(ApplyBacklog::Action::kNone, backlog.PushDelayed(WorkOfOneEntry(1)));
+    EXPECT_TRUE(backlog.OnTimer());
+    EXPECT_EQ(2u, backlog.Take().size());
+  }
+}
+
+TEST(ApplyBacklog, DelayedWorkIsBoundedByEntriesAndBytes) {
+  ApplyBacklog backlog;
+  for (std::size_t i = 1; i < ApplyBacklog::kMaxDelayedEntries; ++i) {
+    EXPECT_NE(ApplyBacklog::Action::kSchedule, backlog.PushDelayed(WorkOfOneEntry(1)));
+  }
+  EXPECT_EQ(ApplyBacklog::Action::kSchedule, backlog.PushDelayed(WorkOfOneEntry(1)));
+  EXPECT_FALSE(backlog.OnTimer()) << "a task is already scheduled";
+  EXPECT_EQ(ApplyBacklog::kMaxDelayedEntries, backlog.Take().size());
+  EXPECT_EQ(ApplyBacklog::Action::kStartTimer, backlog.PushDelayed(WorkOfOneEntry(1)));
+  EXPECT_EQ(ApplyBacklog::Action::kSchedule,
+            backlog.PushDelayed(WorkOfOneEntry(ApplyBacklog::kMaxDelayedBytes)));
 }
 
 }  // namespace

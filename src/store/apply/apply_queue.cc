@@ -4,6 +4,9 @@
 #include <iterator>
 #include <utility>
 
+#include "base/diagnostics/probe.h"
+#include "store/admin/split.h"
+
 namespace rutile::store {
 namespace {
 
@@ -14,28 +17,35 @@ bool IsMergeOf(RegionId region, const Entry& entry) {
   return entry.type == EntryType::kNormal && IsMerge(region, entry.payload.view());
 }
 
+// Returns whether `entry` changes only the region's data. Other stores may wait for any other kind.
+bool IsDataCommand(RegionId region, const Entry& entry) {
+  return region >= kFirstUserRegion && entry.type == EntryType::kNormal &&
+         !IsSplit(entry.payload.view()) && !IsMergeOf(region, entry);
+}
+
 }  // namespace
 
-ApplyQueue::ApplyQueue(const Options& options, Region applied_region, engine::KvEngine& engine,
-                       FileSystem& files, Executor& executor, std::unique_ptr<StateMachine> machine,
-                       LogId applied, Callbacks callbacks)
-    : options_(options),
-      engine_(engine),
-      files_(files),
-      executor_(executor),
-      callbacks_(std::move(callbacks)),
-      writer_(options_, engine, applied,
-              [this] {
-                if (options_.watcher != nullptr) options_.watcher->OnRegionPresent(region());
-              }),
-      applier_(options_, callbacks_, writer_, std::move(applied_region), std::move(machine)) {
-  if (options_.watcher != nullptr) options_.watcher->OnRegionPresent(region());
+ApplyQueue::ApplyQueue(const ApplyDeps& deps, ApplyListener& listener,
+                       std::shared_ptr<const Region> applied_region, PeerId self, LogId applied,
+                       std::unique_ptr<StateMachine> machine)
+    : deps_(deps),
+      listener_(listener),
+      id_(applied_region->id),
+      admin_(std::move(applied_region), self),
+      writer_(deps, admin_, applied),
+      applier_(listener, admin_, writer_, std::move(machine)) {
+  if (deps_.watcher != nullptr) deps_.watcher->OnRegionPresent(region());
 }
 
 // --- Queueing and applying.
 
-void ApplyQueue::PushEntries(LogSlice slice, std::vector<Proposal> proposals) {
-  const auto is_merge = [this](const Entry& entry) { return IsMergeOf(options_.region, entry); };
+void ApplyQueue::PushEntries(LogSlice slice, std::vector<Proposal> proposals, bool may_delay) {
+  const auto is_data = [this](const Entry& entry) { return IsDataCommand(id_, entry); };
+  if (may_delay && proposals.empty() && deps_.timer.delay() > Duration::zero() &&
+      std::ranges::all_of(slice.entries, is_data)) {
+    return PushDelayed(std::move(slice));
+  }
+  const auto is_merge = [this](const Entry& entry) { return IsMergeOf(id_, entry); };
   if (std::ranges::none_of(slice.entries, is_merge)) {
     return Push({.slice = std::move(slice), .proposals = std::move(proposals)});
   }
@@ -61,8 +71,26 @@ void ApplyQueue::PushViewRequest(Index at, ViewCallback done) {
 }
 
 void ApplyQueue::Push(ApplyWork work) {
-  work.enqueued_at = Now();
+  work.enqueued_at = deps_.clock.Now();
   if (backlog_.Push(std::move(work))) Schedule();
+}
+
+void ApplyQueue::PushDelayed(LogSlice slice) {
+  RUTILE_SOMETIMES(true, "store: a follower delays applying entries");
+  // The intended delay does not count as waiting in the metrics.
+  const Instant due = deps_.clock.Now() + deps_.timer.delay();
+  switch (backlog_.PushDelayed({.slice = std::move(slice), .enqueued_at = due})) {
+    case ApplyBacklog::Action::kNone: return;
+    case ApplyBacklog::Action::kSchedule: return Schedule();
+    case ApplyBacklog::Action::kStartTimer: break;
+  }
+  deps_.timer.Post(WhileOwned([this] {
+    if (backlog_.OnTimer()) Schedule();
+  }));
+}
+
+void ApplyQueue::Expedite() {
+  if (backlog_.TryScheduleIfReady()) Schedule();
 }
 
 void ApplyQueue::AllowInstall() {
@@ -70,9 +98,7 @@ void ApplyQueue::AllowInstall() {
 }
 
 void ApplyQueue::Schedule() {
-  Task task = WhileOwned([this] { Run(); });
-  if (options_.group != nullptr) return options_.group->Post(std::move(task));
-  executor_.Post(std::move(task));
+  deps_.group.Post(WhileOwned([this] { Run(); }));
 }
 
 void ApplyQueue::ScheduleIfDue() {
@@ -97,15 +123,13 @@ void ApplyQueue::Process(std::vector<ApplyWork> works) {
     ScheduleIfDue();
     return;
   }
-  const Instant begin = Now();
-  const Instant oldest = works.front().enqueued_at;
+  const Instant begin = deps_.clock.Now();
+  const Instant oldest = std::min(begin, works.front().enqueued_at);
   std::vector<ApplyReply> replies;
   writer_.ClearCorruption();
   Status status = Apply(works, replies);
-  if (options_.metrics != nullptr) {
-    options_.metrics->apply_wait.Observe(begin - oldest);
-    options_.metrics->apply_time.Observe(Now() - begin);
-  }
+  deps_.metrics.apply_wait.Observe(begin - oldest);
+  deps_.metrics.apply_time.Observe(deps_.clock.Now() - begin);
   if (!status.ok()) Fail(std::move(status), std::move(works), std::move(replies));
   ScheduleIfDue();
 }
@@ -133,20 +157,19 @@ Status ApplyQueue::Apply(std::vector<ApplyWork>& works, std::vector<ApplyReply>&
       return {};
     }
   }
-  if (options_.group == nullptr || !applier_.CanShareBatch())
-    return applier_.WriteAndReply(replies);
+  if (!applier_.CanShareBatch()) return applier_.WriteAndReply(replies);
   WriteWithGroup(std::move(replies));
   return {};
 }
 
 void ApplyQueue::WriteWithGroup(std::vector<ApplyReply> replies) {
-  auto written = [this, alive = owner_ ? owner_->lock() : nullptr,
+  auto written = [this, alive = owner_.lock(),
                   replies = std::move(replies)](const Status& status) mutable {
     if (!status.ok()) return Fail(writer_.RecordCorruption(status), {}, std::move(replies));
     writer_.OnReleasedWritten();
     applier_.Reply(replies);
   };
-  options_.group->AddToBatch(writer_.Release(), std::move(written));
+  deps_.group.AddToBatch(writer_.Release(), std::move(written));
 }
 
 // --- Pauses.
@@ -166,7 +189,7 @@ void ApplyQueue::Resume() {
 Result<std::optional<RangeExpansion>> ApplyQueue::ExpansionOf(const ApplyWork& work) const {
   std::optional<RangeExpansion> expansion;
   if (work.install) {
-    const SnapshotFile file(files_, region().id, *work.install);
+    const SnapshotFile file(deps_.files, region().id, *work.install);
     RUTILE_ASSIGN_OR_RETURN(Region incoming, ReadDescriptor(file, region().id));
     if (incoming.merges > 0) expansion = {.target = std::move(incoming)};
   } else if (work.is_merge && !machine().CheckMergeAllowed()) {
@@ -181,7 +204,7 @@ Result<std::optional<RangeExpansion>> ApplyQueue::ExpansionOf(const ApplyWork& w
 }
 
 bool ApplyQueue::MaybeWaitForRange(std::vector<ApplyWork>& works) {
-  if (failed_ || !callbacks_.acquire_range) return false;
+  if (failed_) return false;
   Result<std::optional<RangeExpansion>> expansion = ExpansionOf(works.front());
   if (!expansion.ok()) {
     Fail(writer_.RecordCorruption(expansion.status()), std::move(works), {});
@@ -190,12 +213,12 @@ bool ApplyQueue::MaybeWaitForRange(std::vector<ApplyWork>& works) {
   }
   if (!expansion.value()) return false;
   Pause(std::move(works));
-  callbacks_.acquire_range(*std::move(expansion).value());
+  listener_.OnRangeNeeded(*std::move(expansion).value());
   return true;
 }
 
 void ApplyQueue::OnRangeTransfer(RangeTransfer result) {
-  executor_.Post(WhileOwned([this, result] {
+  deps_.executor.Post(WhileOwned([this, result] {
     if (result == RangeTransfer::kSourceLost) {
       // This is handled like corruption: the replica is rebuilt from the merged region's peers.
       Fail(writer_.RecordCorruption(
@@ -209,10 +232,9 @@ void ApplyQueue::OnRangeTransfer(RangeTransfer result) {
 void ApplyQueue::PauseForSteps(std::vector<ApplyWork> works, LogId id,
                                std::vector<BlockingStep> steps) {
   Pause(std::move(works));
-  ScheduleStep(
-      {.context = {.engine = engine_, .files = files_, .region = options_.region, .id = id},
-       .remaining = std::move(steps)},
-      Duration::zero());
+  ScheduleStep({.context = {.engine = deps_.engine, .files = deps_.files, .region = id_, .id = id},
+                .remaining = std::move(steps)},
+               Duration::zero());
 }
 
 void ApplyQueue::ScheduleStep(Steps steps, Duration delay) {
@@ -224,10 +246,10 @@ void ApplyQueue::ScheduleStep(Steps steps, Duration delay) {
       if (!steps.remaining.empty()) return ScheduleStep(std::move(steps), Duration::zero());
     }
     writer_.AddRecordsChanged(steps.context.records_changed);
-    executor_.Post(WhileOwned([this, status = progress.status()] { OnStepsDone(status); }));
+    deps_.executor.Post(WhileOwned([this, status = progress.status()] { OnStepsDone(status); }));
   });
-  if (delay == Duration::zero()) return background().Post(std::move(task));
-  background().PostAfter(delay, std::move(task));
+  if (delay == Duration::zero()) return deps_.blocking.Post(std::move(task));
+  deps_.blocking.PostAfter(delay, std::move(task));
 }
 
 void ApplyQueue::OnStepsDone(Status status) {
@@ -250,8 +272,8 @@ Status ApplyQueue::BeginInstall(std::vector<ApplyWork>& works) {
   if (!region().IsUninitialized()) held = machine().Ranges(region());
   RUTILE_ASSIGN_OR_RETURN(const std::optional<Region> stored, applier_.ReadStoredRegion());
   if (stored) std::ranges::move(machine().Ranges(*stored), std::back_inserter(held));
-  installing_ = std::make_unique<SnapshotInstall>(SnapshotFile(files_, options_.region, id),
-                                                  std::move(held), options_.max_batch_bytes);
+  installing_ = std::make_unique<SnapshotInstall>(SnapshotFile(deps_.files, id_, id),
+                                                  std::move(held), deps_.max_batch_bytes);
   std::vector<BlockingStep> steps;
   steps.emplace_back([this](StepContext& context) { return installing_->Step(context); });
   PauseForSteps(std::move(works), id, std::move(steps));
@@ -264,24 +286,25 @@ Status ApplyQueue::EndInstall(LogId id) {
   RemoveWhenDurable(install->file());
   writer_.EndMetadataChange();
   applier_.NotifyRegionChange();
-  callbacks_.on_applied(id.index);
+  listener_.OnApplied(id.index);
   return {};
 }
 
 // Removes an installed snapshot's file once its data is durable. The delay often saves a flush,
 // because the engine may flush in the meantime, perhaps for the snapshots of other regions.
 void ApplyQueue::RemoveWhenDurable(const SnapshotFile& file) {
-  const std::uint64_t sequence = engine_.WrittenSequence();
-  executor_.PostAfter(kSnapshotFileRetention, WhileOwned([this, file, sequence] {
-                        // If this queue has ended, the replica that replaced it may have a file of
-                        // the same name.
-                        if (failed_) return;
-                        background().Post(WhileOwned([this, file, sequence] {
-                          if (engine_.DurableSequence() < sequence && !engine_.Flush().ok()) return;
-                          // If this fails, the next start removes it.
-                          static_cast<void>(file.Remove());
-                        }));
-                      }));
+  const std::uint64_t sequence = deps_.engine.WrittenSequence();
+  deps_.executor.PostAfter(
+      kSnapshotFileRetention, WhileOwned([this, file, sequence] {
+        // If this queue has ended, the replica that replaced it may have a file of
+        // the same name.
+        if (failed_) return;
+        deps_.blocking.Post(WhileOwned([this, file, sequence] {
+          if (deps_.engine.DurableSequence() < sequence && !deps_.engine.Flush().ok()) return;
+          // If this fails, the next start removes it.
+          static_cast<void>(file.Remove());
+        }));
+      }));
 }
 
 // --- Failures.
@@ -290,14 +313,14 @@ void ApplyQueue::Fail(Status status, std::vector<ApplyWork> works,
                       std::vector<ApplyReply> replies) {
   failed_ = true;
   installing_ = nullptr;
-  status = std::move(status).WithContext("region " + ToString(options_.region) + ": apply after " +
+  status = std::move(status).WithContext("region " + ToString(id_) + ": apply after " +
                                          ToString(writer_.applied()));
-  if (writer_.saw_corruption() && callbacks_.on_damage) {
+  if (writer_.saw_corruption()) {
     is_stuck_ = true;
     applier_.RestoreRegion();
-    callbacks_.on_damage(status, /*is_stuck=*/true);
+    listener_.OnApplyDamage(status, /*is_stuck=*/true);
   } else {
-    callbacks_.on_failure(status);
+    listener_.OnApplyFailure(status);
   }
   writer_.DropUnwritten();
   Discard(std::move(works), std::move(replies));

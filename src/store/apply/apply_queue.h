@@ -16,9 +16,10 @@
 #include "env/env.h"
 #include "raft/types.h"
 #include "store/admin/merge.h"
+#include "store/apply/admin_applier.h"
 #include "store/apply/applied_position.h"
 #include "store/apply/apply_backlog.h"
-#include "store/apply/apply_options.h"
+#include "store/apply/apply_deps.h"
 #include "store/apply/apply_writer.h"
 #include "store/apply/blocking_step.h"
 #include "store/apply/entry_applier.h"
@@ -40,22 +41,23 @@ namespace rutile::store {
 // The Push methods are called on the region's executor. Apply tasks run on the apply executor.
 class ApplyQueue {
  public:
-  using Options = ApplyOptions;
-  using Callbacks = ApplyCallbacks;
-
   // `applied_region` and `applied` are the descriptor and position that the engine holds. The
   // references must outlive the queue.
-  ApplyQueue(const Options& options, Region applied_region, engine::KvEngine& engine,
-             FileSystem& files, Executor& executor, std::unique_ptr<StateMachine> machine,
-             LogId applied, Callbacks callbacks);
+  ApplyQueue(const ApplyDeps& deps, ApplyListener& listener,
+             std::shared_ptr<const Region> applied_region, PeerId self, LogId applied,
+             std::unique_ptr<StateMachine> machine);
 
   // Makes the queue's tasks run only while `owner` exists, and keep it alive while they run. Call
-  // this before the first Push. Without an owner, the queue must outlive the executor's tasks.
+  // this before the first Push.
   void SetOwner(std::weak_ptr<const void> owner) { owner_ = std::move(owner); }
 
   // Queues committed entries. `slice` must continue where the previous slice or install ended. Each
-  // proposal names an entry of the slice, in order.
-  void PushEntries(LogSlice slice, std::vector<Proposal> proposals);
+  // proposal names an entry of the slice, in order. If `may_delay` is set, ordinary commands
+  // without proposals may wait for up to the delay of ApplyDeps::timer. They are then applied with
+  // later ones, which saves engine writes, applied position records and thread wake-ups.
+  void PushEntries(LogSlice slice, std::vector<Proposal> proposals, bool may_delay);
+  // Ends the delay of the entries that have been pushed, because something now waits for them.
+  void Expedite();
   // Queues replacing the region's data with the snapshot file of `id`. The install precedes all
   // later work, and does not begin until AllowInstall() has been called once for it.
   void PushInstall(LogId id);
@@ -63,7 +65,7 @@ class ApplyQueue {
   // the snapshot. Before that, a crash during the install would leave a mix of old and new data
   // that recovery cannot detect.
   void AllowInstall();
-  // Resumes apply after Callbacks::acquire_range. `result` must not be kPending. Any thread.
+  // Resumes apply after ApplyListener::OnRangeNeeded(). `result` must not be kPending. Any thread.
   void OnRangeTransfer(RangeTransfer result);
   // Ends the queue. When all earlier work is done, `on_stopped` runs on the apply executor with the
   // applied descriptor. Later work is discarded.
@@ -93,26 +95,22 @@ class ApplyQueue {
     kPaused,    // `held_` waits for Resume().
     kResuming,  // The next apply task continues with `held_`.
   };
-  // The blocking steps of one entry or snapshot. They belong to the background executor.
+  // The blocking steps of one entry or snapshot. They belong to the blocking executor.
   struct Steps {
     StepContext context;
     std::vector<BlockingStep> remaining = {};
   };
 
-  const Region& region() const { return applier_.region(); }
-  Instant Now() const { return options_.metrics == nullptr ? Instant() : options_.clock->Now(); }
-  Executor& background() {
-    return options_.background == nullptr ? executor_ : *options_.background;
-  }
+  const Region& region() const { return admin_.region(); }
   // Wraps `task` so that it does nothing once the owner is gone.
   template <class F>
   auto WhileOwned(F task) {
     return [owner = owner_, task = std::move(task)]() mutable {
-      const auto alive = owner ? owner->lock() : nullptr;
-      if (!owner || alive != nullptr) task();
+      if (const auto alive = owner.lock()) task();
     };
   }
   void Push(ApplyWork work);
+  void PushDelayed(LogSlice slice);
   void Schedule();
   // Schedules another apply task if there is work for it and none is scheduled yet.
   void ScheduleIfDue();
@@ -146,20 +144,19 @@ class ApplyQueue {
   void Discard(std::vector<ApplyWork> works, std::vector<ApplyReply> replies);
 
   // Constant after construction.
-  const Options options_;
-  engine::KvEngine& engine_;
-  FileSystem& files_;
-  Executor& executor_;
-  Callbacks callbacks_;
-  std::optional<std::weak_ptr<const void>> owner_;
+  const ApplyDeps& deps_;
+  ApplyListener& listener_;
+  const RegionId id_;
+  std::weak_ptr<const void> owner_;
 
   // Only on the apply executor.
+  AdminApplier admin_;
   ApplyWriter writer_;
   EntryApplier applier_;
-  State state_ = State::kActive;
   std::vector<ApplyWork> held_;  // It is empty while the queue is active.
-  // The install in progress. It belongs to the background executor while the queue is paused.
+  // The install in progress. It belongs to the blocking executor while the queue is paused.
   std::unique_ptr<SnapshotInstall> installing_;
+  State state_ = State::kActive;
   bool failed_ = false;  // Nothing is applied any more, after a failure or a stop.
 
   // Any thread.

@@ -6,6 +6,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <functional>
 #include <optional>
 #include <set>
 #include <string>
@@ -43,13 +44,13 @@ std::string KeyOf(Index index) {
   return "e" + std::string(6 - digits.size(), '0') + digits;
 }
 
-// A state machine that stores each command under its entry's key. Four commands are special:
+// A state machine that stores each command under its entry's key. Five commands are special:
 // "previous" also returns what the previous entry stored, "own" returns what it can read of its own
-// write, "refuse" is rejected, and "break" fails with an I/O error.
+// write, "refuse" is rejected, "break" fails with an I/O error, and "slow" defers `steps`.
 class ScriptedMachine final : public StateMachine {
  public:
-  explicit ScriptedMachine(std::vector<LogId>& applied, int& loads)
-      : applied_(applied), loads_(loads) {}
+  ScriptedMachine(std::vector<LogId>& applied, int& loads, std::vector<BlockingStep>& steps)
+      : applied_(applied), loads_(loads), steps_(steps) {}
 
   Result<WriteOutcome> Apply(LogId id, std::string_view command, ApplyBatch& batch) override {
     applied_.push_back(id);
@@ -61,6 +62,9 @@ class ScriptedMachine final : public StateMachine {
           result.previous, batch.Get(ColumnFamily::kDefault, KeyOf(Index(id.index.value() - 1))));
     }
     batch.changes().Put(ColumnFamily::kDefault, KeyOf(id.index), std::string(command));
+    if (command == "slow") {
+      for (BlockingStep& step : std::exchange(steps_, {})) batch.Defer(std::move(step));
+    }
     if (command == "own") {
       RUTILE_ASSIGN_OR_RETURN(result.previous, batch.Get(ColumnFamily::kDefault, KeyOf(id.index)));
     }
@@ -77,10 +81,27 @@ class ScriptedMachine final : public StateMachine {
  private:
   std::vector<LogId>& applied_;
   int& loads_;
+  std::vector<BlockingStep>& steps_;
 };
 
-class ApplyQueueTest : public ::testing::Test {
+class ApplyQueueTest : public ::testing::Test, public ApplyListener {
+ public:
+  void OnApplied(Index index) override { events_.push_back("applied " + ToString(index)); }
+  void OnRegionApplied(std::shared_ptr<const Region> region, std::vector<Region>) override {
+    events_.push_back(ToString(*region));
+  }
+  void OnApplyFailure(const Status& status) override {
+    events_.push_back("failed " + status.ToString());
+  }
+  void OnApplyDamage(const Status& status, bool is_stuck) override {
+    events_.push_back((is_stuck ? "stuck " : "skipped ") + status.ToString());
+  }
+  void OnRangeNeeded(RangeExpansion) override { ADD_FAILURE() << "nothing merges"; }
+  void OnMergeCommitted(const Region&) override { ADD_FAILURE() << "nothing merges"; }
+
  protected:
+  static constexpr Duration kDelay = Seconds(10);
+
   ApplyQueueTest() { Open(); }
 
   // Simulates a process start. The engine contains only what was flushed.
@@ -89,23 +110,28 @@ class ApplyQueueTest : public ::testing::Test {
     engine_ =
         std::make_unique<testing::WatchedEngine>(engine::OpenMemoryEngine(files_, "kv").value());
     applied_.clear();
-    queue_ = std::make_unique<ApplyQueue>(
-        ApplyQueue::Options{.region = kDescriptor.id, .max_batch_bytes = max_batch_bytes},
-        kDescriptor, *engine_, files_, executor_,
-        std::make_unique<ScriptedMachine>(applied_, loads_), AppliedInEngine(),
-        ApplyQueue::Callbacks{
-            .on_applied = [this](Index index) { events_.push_back("applied " + ToString(index)); },
-            .on_region = [this](
-                             const Region& region,
-                             const std::vector<Region>&) { events_.push_back(ToString(region)); },
-            .on_failure =
-                [this](const Status& status) {
-                  events_.push_back("failed " + status.ToString());
-                }});
+    group_.emplace(*engine_, executor_);
+    deps_.emplace(ApplyDeps{.clock = clock_,
+                            .engine = *engine_,
+                            .files = files_,
+                            .executor = executor_,
+                            .group = *group_,
+                            .timer = timer_,
+                            .blocking = blocking_,
+                            .metrics = metrics_,
+                            .max_batch_bytes = max_batch_bytes});
     // A new owner disables the tasks that the previous process posted.
     process_ = std::make_shared<int>();
-    queue_->SetOwner(process_);
+    queue_ = NewQueue(descriptor_, AppliedInEngine());
     next_ = AppliedInEngine();
+  }
+
+  std::unique_ptr<ApplyQueue> NewQueue(const Region& region, LogId applied) {
+    auto queue = std::make_unique<ApplyQueue>(
+        *deps_, *this, std::make_shared<const Region>(region), PeerId(1), applied,
+        std::make_unique<ScriptedMachine>(applied_, loads_, steps_));
+    queue->SetOwner(process_);
+    return queue;
   }
 
   LogId AppliedInEngine() const {
@@ -125,7 +151,21 @@ class ApplyQueueTest : public ::testing::Test {
                                .payload = Bytes(command)});
       if (!empty) proposals.push_back({.id = next_, .done = Reply(next_)});
     }
-    queue_->PushEntries(std::move(slice), std::move(proposals));
+    queue_->PushEntries(std::move(slice), std::move(proposals), /*may_delay=*/true);
+  }
+  // Pushes one entry as a follower does, without a proposal.
+  void PushAsFollower(const std::string& command, EntryType type = EntryType::kNormal) {
+    const LogId prev = std::exchange(next_, Id(next_.index.value() + 1));
+    queue_->PushEntries({.prev = prev, .entries = {{next_, type, Bytes(command)}}}, {},
+                        /*may_delay=*/true);
+  }
+  // Adds a step for the next "slow" command. It is recorded as an event and returns `status`.
+  void AddStep(const std::string& name, const Status& status = {}) {
+    steps_.emplace_back([this, name, status](StepContext& context) -> Result<StepProgress> {
+      events_.push_back(name + " of " + ToString(context.id.index));
+      RUTILE_RETURN_IF_ERROR(status);
+      return StepProgress::Done();
+    });
   }
   WriteDone Reply(LogId id) {
     return [this, id](const WriteOutcome& outcome) {
@@ -197,12 +237,19 @@ class ApplyQueueTest : public ::testing::Test {
   sim::SimClock clock_{world_};
   sim::SimFileSystem files_{world_};
   sim::SimExecutor executor_{world_, clock_, "apply"};
+  sim::SimExecutor blocking_{world_, clock_, "blocking"};
+  CoarseTimer timer_{clock_, executor_, kDelay};
+  LogMetrics metrics_;
+  Region descriptor_ = kDescriptor;
   std::shared_ptr<const void> process_;
   std::unique_ptr<testing::WatchedEngine> engine_ =
       std::make_unique<testing::WatchedEngine>(engine::OpenMemoryEngine(files_, "kv").value());
   std::vector<LogId> applied_;  // The entries that the state machine has applied since Open().
   int loads_ = 0;
   std::vector<std::string> events_;
+  std::vector<BlockingStep> steps_;
+  std::optional<ApplyGroup> group_;
+  std::optional<ApplyDeps> deps_;
   std::unique_ptr<ApplyQueue> queue_;
   LogId next_;  // The last entry that was pushed.
 };
@@ -243,7 +290,7 @@ TEST_F(ApplyQueueTest, RepliesGoToTheProposersOfTheirEntriesOnly) {
   std::vector<Proposal> proposals;
   proposals.push_back({.id = Id(2), .done = Reply(Id(2))});
   proposals.push_back({.id = Id(3, 2), .done = Reply(Id(3, 2))});
-  queue_->PushEntries(std::move(slice), std::move(proposals));
+  queue_->PushEntries(std::move(slice), std::move(proposals), /*may_delay=*/true);
   Run();
   EXPECT_THAT(events_, ElementsAre("applied 3", "answered 2", "answered 3"));
   EXPECT_EQ(AppliedInEngine(), Id(3, 2));
@@ -325,7 +372,7 @@ TEST_F(ApplyQueueTest, AConfigurationChangesTheDescriptorInOneWriteWithThePositi
                        .entries = {{.id = Id(1),
                                     .type = EntryType::kConfig,
                                     .payload = raft::EncodeConfiguration(bigger, where)}}},
-                      {});
+                      {}, /*may_delay=*/false);
   next_ = Id(1);
   Push({"a"});
   Run();
@@ -340,7 +387,7 @@ TEST_F(ApplyQueueTest, AnInvalidConfigurationStopsTheQueue) {
   queue_->PushEntries(
       {.prev = next_,
        .entries = {{.id = Id(1), .type = EntryType::kConfig, .payload = Bytes("x")}}},
-      {});
+      {}, /*may_delay=*/false);
   Run();
   ASSERT_THAT(events_, SizeIs(1));
   EXPECT_THAT(events_[0], HasSubstr("failed Corruption"));
@@ -391,7 +438,7 @@ TEST_F(ApplyQueueTest, ADamagedOrMissingSnapshotStopsTheQueueAndIsKept) {
   PushInstall(Id(3));
   Run();
   ASSERT_THAT(events_, SizeIs(1));
-  EXPECT_THAT(events_[0], HasSubstr("failed Corruption"));
+  EXPECT_THAT(events_[0], HasSubstr("stuck Corruption"));
   EXPECT_THAT(events_[0], HasSubstr(path));
   EXPECT_EQ(AppliedInEngine(), LogId{});
   EXPECT_TRUE(files_.Exists(path));
@@ -497,13 +544,133 @@ TEST_F(ApplyQueueTest, EachEntryIsAppliedOnceInOrderHoweverPushesAndTasksInterle
   for (const engine::WriteBatch& batch : engine_->batches()) PositionIn(batch);
 }
 
+TEST_F(ApplyQueueTest, BlockingStepsRunBetweenTheEarlierEntriesAndTheirOwn) {
+  AddStep("first");
+  steps_.emplace_back([this, calls = 0](StepContext& context) mutable -> Result<StepProgress> {
+    EXPECT_THAT(Data(), ElementsAre("1=a"));
+    EXPECT_EQ(AppliedInEngine(), Id(1));
+    events_.emplace_back("second");
+    context.records_changed += 5;
+    return ++calls < 2 ? StepProgress::Again(Milliseconds(10)) : StepProgress::Done();
+  });
+  Push({"a", "slow", "previous"});
+  Push({"d"});
+  Run();
+  EXPECT_THAT(events_, ElementsAre("applied 1", "answered 1", "first of 2", "second", "second",
+                                   "applied 4", "answered 2", "answered 3 slow", "answered 4"));
+  EXPECT_THAT(applied_, ElementsAre(Id(1), Id(2), Id(3), Id(4)));
+  EXPECT_EQ(queue_->records_changed(), 10u);
+  for (const engine::WriteBatch& batch : engine_->batches()) PositionIn(batch);
+}
+
+TEST_F(ApplyQueueTest, ABlockingStepPausesOnlyItsOwnRegion) {
+  blocking_.Pause();
+  AddStep("step");
+  Push({"slow"});
+  Run();
+  Push({"b"});
+  queue_->PushViewRequest(Index(2), [this](ApplyQueue::View) { events_.emplace_back("view"); });
+  queue_->PushStop([this](const Region&) { events_.emplace_back("stopped"); });
+  Region other_region = kDescriptor;
+  other_region.id = RegionId(8);
+  const std::unique_ptr<ApplyQueue> other = NewQueue(other_region, Id(50));
+  other->PushEntries({.prev = Id(50), .entries = {{Id(51), EntryType::kNormal, Bytes("other")}}},
+                     {}, /*may_delay=*/false);
+  Run();
+  EXPECT_THAT(Data(), ElementsAre("51=other"));
+  events_.clear();
+  blocking_.Resume();
+  Run();
+  EXPECT_THAT(events_, ElementsAre("step of 1", "applied 1", "answered 1", "view", "applied 2",
+                                   "answered 2", "stopped"));
+}
+
+TEST_F(ApplyQueueTest, AnInstallDoesNotUseTheApplyExecutorForItsData) {
+  WriteSnapshot(Id(3));
+  blocking_.Pause();
+  PushInstall(Id(3));
+  Run();
+  EXPECT_THAT(engine_->batches(), IsEmpty());
+  blocking_.Resume();
+  Run();
+  EXPECT_EQ(AppliedInEngine(), Id(3));
+}
+
+TEST_F(ApplyQueueTest, AFailedStepStopsTheQueueBeforeItsEntry) {
+  for (const auto& [code, event] : {std::pair(Code::kIoError, "failed IoError"),
+                                    std::pair(Code::kCorruption, "stuck Corruption")}) {
+    Open();
+    events_.clear();
+    AddStep("first", Status(code, "bad"));
+    AddStep("second");
+    Push({"a", "slow", "c"});
+    queue_->PushStop([this](const Region&) { events_.emplace_back("stopped"); });
+    Run();
+    EXPECT_THAT(events_, ElementsAre("applied 1", "answered 1", "first of 2", HasSubstr(event),
+                                     "answered 2 error", "answered 3 error", "stopped"));
+    EXPECT_THAT(Data(), ElementsAre("1=a"));
+    EXPECT_EQ(AppliedInEngine(), Id(1));
+  }
+}
+
+TEST_F(ApplyQueueTest, ASoleReplicaSkipsACommandWhoseStepFindsDamage) {
+  descriptor_.peers.resize(1);
+  Open();
+  AddStep("step", Status(Code::kCorruption, "bad"));
+  Push({"a", "slow", "c"});
+  Run();
+  EXPECT_THAT(events_, ElementsAre("applied 1", "answered 1", "step of 2", HasSubstr("skipped"),
+                                   "applied 3", "answered 2 error", "answered 3"));
+  EXPECT_THAT(Data(), ElementsAre("1=a", "3=c"));
+}
+
+TEST_F(ApplyQueueTest, AStepDoesNotRunAfterItsOwnerIsGone) {
+  blocking_.Pause();
+  AddStep("step");
+  Push({"slow"});
+  Run();
+  events_.clear();
+  Open();
+  blocking_.Resume();
+  Run();
+  EXPECT_THAT(events_, IsEmpty());
+}
+
+TEST_F(ApplyQueueTest, DelayedEntriesShareOneWrite) {
+  for (const char* command : {"a", "b", "c"}) {
+    PushAsFollower(command);
+    Run();
+  }
+  EXPECT_THAT(events_, IsEmpty());
+  world_.RunFor(kDelay);
+  EXPECT_THAT(events_, ElementsAre("applied 3"));
+  EXPECT_THAT(engine_->batches(), SizeIs(1));
+}
+
+TEST_F(ApplyQueueTest, TheDelayEndsWhenSomethingNeedsTheEntries) {
+  const std::vector<std::function<void()>> needs = {
+      [this] { queue_->Expedite(); }, [this] { Push({"proposed"}); },
+      [this] { PushAsFollower("", EntryType::kEmpty); },
+      [this] { queue_->PushViewRequest(next_.index, [](ApplyQueue::View) {}); }};
+  for (const auto& need : needs) {
+    PushAsFollower("a");
+    Run();
+    EXPECT_NE(AppliedInEngine(), next_);
+    need();
+    Run();
+    EXPECT_EQ(AppliedInEngine(), next_);
+    world_.RunFor(kDelay);
+  }
+}
+
 using ApplyQueueDeathTest = ApplyQueueTest;
 
 TEST_F(ApplyQueueDeathTest, ARepetitionOrAGapIsNotApplied) {
   Push({"a", "b"});
   Run();
   const auto push = [this](LogId prev, LogId id) {
-    queue_->PushEntries({.prev = prev, .entries = {{id, EntryType::kNormal, Bytes("again")}}}, {});
+    queue_->PushEntries({.prev = prev, .entries = {{id, EntryType::kNormal, Bytes("again")}}}, {},
+                        /*may_delay=*/false);
     Run();
   };
   EXPECT_DEATH(push(Id(1), Id(2)), "does not continue");

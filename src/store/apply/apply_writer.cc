@@ -21,24 +21,16 @@ void CopyChange(const engine::WriteBatch::Change& change, engine::WriteBatch* ba
 
 }  // namespace
 
-ApplyWriter::ApplyWriter(const ApplyOptions& options, engine::KvEngine& engine, LogId applied,
-                         Task on_metadata_written)
-    : options_(options),
-      engine_(engine),
-      on_metadata_written_(std::move(on_metadata_written)),
-      applied_(applied),
-      reached_(applied) {}
-
 Result<std::optional<std::string>> ApplyWriter::Get(engine::ColumnFamily family,
                                                     std::string_view key) {
   RUTILE_RETURN_IF_ERROR(Flush());
-  Result<std::optional<std::string>> found = engine_.Get(family, key);
+  Result<std::optional<std::string>> found = deps_.engine.Get(family, key);
   RUTILE_RETURN_IF_ERROR(RecordCorruption(found.status()));
   return found;
 }
 
 Status ApplyWriter::DeleteRange(engine::ColumnFamily family, std::string begin, std::string end) {
-  if (options_.group != nullptr) options_.group->ScheduleFlush();
+  deps_.group.ScheduleFlush();
   DeferRangeDeletion(*this, family, std::move(begin), std::move(end));
   return {};
 }
@@ -63,7 +55,7 @@ void ApplyWriter::DropUnwritten() {
 Status ApplyWriter::Flush() {
   if (reached_ == applied_) return {};
   engine::WriteBatch current = TakeCurrent();
-  changes_.Put(engine::ColumnFamily::kMeta, codec::AppliedKey(options_.region),
+  changes_.Put(engine::ColumnFamily::kMeta, codec::AppliedKey(admin_.region().id),
                EncodeApplied(reached_));
   // A write can hit corruption too, because the engine reads the ranges that the batch deletes.
   RUTILE_RETURN_IF_ERROR(RecordCorruption(Write()));
@@ -76,7 +68,7 @@ Status ApplyWriter::Flush() {
 }
 
 engine::WriteBatch ApplyWriter::Release() {
-  changes_.Put(engine::ColumnFamily::kMeta, codec::AppliedKey(options_.region),
+  changes_.Put(engine::ColumnFamily::kMeta, codec::AppliedKey(admin_.region().id),
                EncodeApplied(reached_));
   CountRecords();
   complete_ = 0;
@@ -85,16 +77,16 @@ engine::WriteBatch ApplyWriter::Release() {
 
 Status ApplyWriter::Write() {
   CountRecords();
-  if (!changes_metadata_) return engine_.Write(changes_);
+  if (!changes_metadata_) return deps_.engine.Write(changes_);
   BeginMetadataChange();
-  Status status = engine_.Write(changes_);
+  Status status = deps_.engine.Write(changes_);
   EndMetadataChange();
   return status;
 }
 
 void ApplyWriter::EndMetadataChange() {
   metadata_cache_.EndChange();
-  on_metadata_written_();
+  if (deps_.watcher != nullptr) deps_.watcher->OnRegionPresent(admin_.region());
 }
 
 Status ApplyWriter::RecordCorruption(Status status) {

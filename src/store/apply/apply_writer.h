@@ -11,9 +11,9 @@
 
 #include "base/ids.h"
 #include "base/status.h"
-#include "base/task.h"
 #include "engine/kv_engine.h"
-#include "store/apply/apply_options.h"
+#include "store/apply/admin_applier.h"
+#include "store/apply/apply_deps.h"
 #include "store/apply/blocking_step.h"
 #include "store/apply/region_metadata_cache.h"
 #include "store/apply/state_machine.h"
@@ -30,10 +30,10 @@ namespace rutile::store {
 // Not thread-safe unless stated otherwise: owned by ApplyQueue and used on the apply executor.
 class ApplyWriter final : public ApplyBatch {
  public:
-  // `applied` is the position that the engine holds. `on_metadata_written` is called whenever the
-  // engine has new region metadata. The references must outlive the writer.
-  ApplyWriter(const ApplyOptions& options, engine::KvEngine& engine, LogId applied,
-              Task on_metadata_written);
+  // `applied` is the position that the engine holds, and `admin` has the region's descriptor. The
+  // references must outlive the writer.
+  ApplyWriter(const ApplyDeps& deps, const AdminApplier& admin, LogId applied)
+      : deps_(deps), admin_(admin), applied_(applied), reached_(applied) {}
 
   engine::WriteBatch& changes() override { return changes_; }
   Result<std::optional<std::string>> Get(engine::ColumnFamily family,
@@ -42,7 +42,7 @@ class ApplyWriter final : public ApplyBatch {
   Status DeleteRange(engine::ColumnFamily family, std::string begin, std::string end) override;
   void RecordMetadataChange() override { changes_metadata_ = true; }
 
-  engine::KvEngine& engine() { return engine_; }
+  const ApplyDeps& deps() const { return deps_; }
   LogId applied() const { return applied_; }  // Returns the position that the engine holds.
   LogId reached() const { return reached_; }  // Returns the last complete entry.
   bool changes_metadata() const { return changes_metadata_; }
@@ -91,9 +91,8 @@ class ApplyWriter final : public ApplyBatch {
   // position of the previous entry.
   engine::WriteBatch TakeCurrent();
 
-  const ApplyOptions& options_;
-  engine::KvEngine& engine_;
-  Task on_metadata_written_;
+  const ApplyDeps& deps_;
+  const AdminApplier& admin_;
 
   LogId applied_;
   LogId reached_;

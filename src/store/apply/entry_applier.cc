@@ -1,6 +1,5 @@
 #include "store/apply/entry_applier.h"
 
-#include <algorithm>
 #include <utility>
 
 #include "base/check.h"
@@ -30,19 +29,10 @@ bool IsSplitOf(const Region& region, const Entry& entry) {
 
 }  // namespace
 
-EntryApplier::EntryApplier(const ApplyOptions& options, ApplyCallbacks& callbacks,
-                           ApplyWriter& writer, Region region,
-                           std::unique_ptr<StateMachine> machine)
-    : options_(options),
-      callbacks_(callbacks),
-      writer_(writer),
-      machine_(std::move(machine)),
-      admin_(std::move(region)) {}
-
 Status EntryApplier::Apply(ApplyWork& work, std::vector<ApplyReply>& replies) {
   auto entry = work.slice.entries.begin();
   auto proposal = work.proposals.begin();
-  if (deferred_ != nullptr) {
+  if (deferred_) {
     while (entry->id != deferred_->id) ++entry;
     while (proposal != work.proposals.end() && proposal->id.index < entry->id.index) ++proposal;
   } else {
@@ -51,13 +41,11 @@ Status EntryApplier::Apply(ApplyWork& work, std::vector<ApplyReply>& replies) {
                  "the slice does not continue the previous one");
   }
   for (; entry != work.slice.entries.end(); ++entry) {
-    RUTILE_ASSIGN_OR_RETURN(WriteOutcome outcome, deferred_ != nullptr
-                                                      ? FinishDeferred()
-                                                      : ApplyEntry(*entry, work.is_merge));
+    RUTILE_ASSIGN_OR_RETURN(WriteOutcome outcome,
+                            deferred_ ? FinishDeferred() : ApplyEntry(*entry, work.is_merge));
     if (writer_.has_steps()) {
       RUTILE_CHECK(!admin_.has_staged(), "a split or a merge cannot defer a step");
-      deferred_ = std::make_unique<DeferredEntry>(
-          DeferredEntry{.id = entry->id, .outcome = std::move(outcome)});
+      deferred_ = DeferredEntry{.id = entry->id, .outcome = std::move(outcome)};
       return {};
     }
     writer_.Advance(entry->id);
@@ -69,7 +57,7 @@ Status EntryApplier::Apply(ApplyWork& work, std::vector<ApplyReply>& replies) {
       ++proposal;
       if (result_bytes_ >= kMaxWaitingResultBytes) RUTILE_RETURN_IF_ERROR(WriteAndReply(replies));
     }
-    if (writer_.changes().size_bytes() >= options_.max_batch_bytes ||
+    if (writer_.changes().size_bytes() >= writer_.deps().max_batch_bytes ||
         RUTILE_BUGGIFY("buggify store: what was applied is written early")) {
       RUTILE_RETURN_IF_ERROR(writer_.Flush());
     }
@@ -85,8 +73,7 @@ Result<WriteOutcome> EntryApplier::ApplyEntry(const Entry& entry, bool is_merge)
     RUTILE_SOMETIMES(true, "store: a write is rejected after a merge is prepared");
     return WriteOutcome(RegionError(Merging{region().id}));
   }
-  if (IsSplitOf(region(), entry))
-    return admin_.ApplySplit(payload, options_.self, *machine_, writer_);
+  if (IsSplitOf(region(), entry)) return admin_.ApplySplit(payload, *machine_, writer_);
   if (entry.type == EntryType::kNormal) {
     return SkipIfDamaged(machine_->Apply(entry.id, payload, writer_));
   }
@@ -105,23 +92,23 @@ Result<WriteOutcome> EntryApplier::ApplyMerge(const Entry& entry) {
 }
 
 std::optional<LogId> EntryApplier::deferred_entry() const {
-  return deferred_ == nullptr ? std::nullopt : std::optional(deferred_->id);
+  return deferred_ ? std::optional(deferred_->id) : std::nullopt;
 }
 
 void EntryApplier::OnStepsDone(Status status) { deferred_->status = std::move(status); }
 
 Result<WriteOutcome> EntryApplier::FinishDeferred() {
-  const std::unique_ptr<DeferredEntry> entry = std::move(deferred_);
+  Rare<DeferredEntry> entry = std::exchange(deferred_, {});
   if (entry->status.ok()) return std::move(entry->outcome);
   return SkipIfDamaged(writer_.RecordCorruption(std::move(entry->status)));
 }
 
 Result<WriteOutcome> EntryApplier::SkipIfDamaged(Result<WriteOutcome> outcome) {
-  if (outcome.ok() || !callbacks_.on_damage) return outcome;
+  if (outcome.ok()) return outcome;
   const bool is_sole_replica = region().id >= kFirstUserRegion && region().peers.size() == 1;
   if (!writer_.saw_corruption() || !is_sole_replica) return outcome;
   writer_.ClearCorruption();
-  callbacks_.on_damage(outcome.status(), /*is_stuck=*/false);
+  listener_.OnApplyDamage(outcome.status(), /*is_stuck=*/false);
   // No peer can restore the data, and a restart would fail on the same entry.
   RUTILE_SOMETIMES(true, "store: a command is skipped because of corrupt data");
   writer_.DropCurrent();
@@ -131,8 +118,8 @@ Result<WriteOutcome> EntryApplier::SkipIfDamaged(Result<WriteOutcome> outcome) {
 Status EntryApplier::CommitStaged() {
   admin_.AdoptStaged();
   RUTILE_RETURN_IF_ERROR(writer_.Flush());
-  if (const Rare<Region> source = admin_.OnStagedWritten()) callbacks_.on_merge_committed(*source);
-  return writer_.RecordCorruption(machine_->Load(writer_.engine()));
+  if (const Rare<Region> source = admin_.OnStagedWritten()) listener_.OnMergeCommitted(*source);
+  return writer_.RecordCorruption(machine_->Load(writer_.deps().engine));
 }
 
 Status EntryApplier::RequestView(ViewRequest request) {
@@ -141,11 +128,11 @@ Status EntryApplier::RequestView(ViewRequest request) {
 }
 
 Status EntryApplier::ServeViewIfReached() {
-  if (!view_.done || writer_.reached().index != view_.at) return {};
+  if (!view_ || writer_.reached().index != view_->at) return {};
   RUTILE_RETURN_IF_ERROR(writer_.Flush());
-  std::exchange(view_.done, {})({.snapshot = writer_.engine().GetSnapshot(),
-                                 .ranges = machine_->Ranges(region()),
-                                 .installed = installed()});
+  std::exchange(view_, {})->done({.snapshot = writer_.deps().engine.GetSnapshot(),
+                                  .ranges = machine_->Ranges(region()),
+                                  .installed = installed()});
   return {};
 }
 
@@ -162,7 +149,7 @@ Status EntryApplier::WriteAndReply(std::vector<ApplyReply>& replies) {
 }
 
 void EntryApplier::Reply(std::vector<ApplyReply>& replies) {
-  callbacks_.on_applied(writer_.applied().index);
+  listener_.OnApplied(writer_.applied().index);
   for (ApplyReply& reply : replies) reply.done(std::move(reply.outcome));
   replies.clear();
   result_bytes_ = 0;
@@ -170,14 +157,14 @@ void EntryApplier::Reply(std::vector<ApplyReply>& replies) {
 
 void EntryApplier::NotifyRegionChange() {
   if (std::optional<std::vector<Region>> children = admin_.TakeChange()) {
-    callbacks_.on_region(region(), *std::move(children));
+    listener_.OnRegionApplied(admin_.shared_region(), *std::move(children));
   }
 }
 
 Status EntryApplier::OnSnapshotInstalled(LogId id) {
   writer_.OnSnapshotInstalled(id);
   installed_ = id.index.value();
-  RUTILE_RETURN_IF_ERROR(machine_->Load(writer_.engine()));
+  RUTILE_RETURN_IF_ERROR(machine_->Load(writer_.deps().engine));
   // The descriptor came with the data.
   RUTILE_ASSIGN_OR_RETURN(std::optional<Region> received, ReadStoredRegion());
   if (!received) {
@@ -190,7 +177,7 @@ Status EntryApplier::OnSnapshotInstalled(LogId id) {
 Result<std::optional<Region>> EntryApplier::ReadStoredRegion() {
   RUTILE_ASSIGN_OR_RETURN(
       const std::optional<std::string> stored,
-      writer_.engine().Get(engine::ColumnFamily::kMeta, codec::RegionKey(region().id)));
+      writer_.deps().engine.Get(engine::ColumnFamily::kMeta, codec::RegionKey(region().id)));
   if (!stored) return std::optional<Region>();
   RUTILE_ASSIGN_OR_RETURN(Region decoded, DecodeRegion(*stored));
   return std::optional(std::move(decoded));

@@ -5,14 +5,16 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <utility>
 #include <vector>
 
 #include "base/ids.h"
 #include "base/log_slice.h"
+#include "base/rare.h"
 #include "base/status.h"
 #include "store/apply/admin_applier.h"
 #include "store/apply/apply_backlog.h"
-#include "store/apply/apply_options.h"
+#include "store/apply/apply_deps.h"
 #include "store/apply/apply_writer.h"
 #include "store/apply/state_machine.h"
 #include "store/region/region.h"
@@ -32,9 +34,10 @@ struct ApplyReply {
 // Not thread-safe unless stated otherwise: owned by ApplyQueue and used on the apply executor.
 class EntryApplier {
  public:
-  // `region` is the descriptor that the engine holds. The references must outlive the applier.
-  EntryApplier(const ApplyOptions& options, ApplyCallbacks& callbacks, ApplyWriter& writer,
-               Region region, std::unique_ptr<StateMachine> machine);
+  // The references must outlive the applier.
+  EntryApplier(ApplyListener& listener, AdminApplier& admin, ApplyWriter& writer,
+               std::unique_ptr<StateMachine> machine)
+      : listener_(listener), admin_(admin), writer_(writer), machine_(std::move(machine)) {}
 
   // Applies the entries of `work`, and moves the proposals of complete entries to `replies`. It
   // returns early at an entry that has deferred blocking steps. The caller then runs the steps,
@@ -63,7 +66,6 @@ class EntryApplier {
   // the snapshot's descriptor and some of its data, which must be deleted with the replica.
   void RestoreRegion();
 
-  const Region& region() const { return admin_.region(); }
   // These two may be called on any thread. See ApplyQueue.
   const StateMachine& machine() const { return *machine_; }
   Index installed() const { return Index(installed_.load(std::memory_order_relaxed)); }
@@ -76,6 +78,7 @@ class EntryApplier {
     Status status = {};  // The result of the steps.
   };
 
+  const Region& region() const { return admin_.region(); }
   Result<WriteOutcome> ApplyEntry(const Entry& entry, bool is_merge);
   Result<WriteOutcome> ApplyMerge(const Entry& entry);
   Result<WriteOutcome> FinishDeferred();
@@ -86,13 +89,12 @@ class EntryApplier {
   Status CommitStaged();
   Status ServeViewIfReached();
 
-  const ApplyOptions& options_;
-  ApplyCallbacks& callbacks_;
+  ApplyListener& listener_;
+  AdminApplier& admin_;
   ApplyWriter& writer_;
   const std::unique_ptr<StateMachine> machine_;
-  AdminApplier admin_;
-  std::unique_ptr<DeferredEntry> deferred_;
-  ViewRequest view_;              // It waits until its index is applied.
+  Rare<DeferredEntry> deferred_;
+  Rare<ViewRequest> view_;        // It waits until its index is applied.
   std::size_t result_bytes_ = 0;  // The size of the results that wait for the next Reply().
   std::atomic<std::uint64_t> installed_ = 0;
 };

@@ -24,6 +24,8 @@ ReplicaRuntime::ReplicaRuntime(const Deps& deps) : deps_(deps) {
   }
   for (Executor* executor : deps.store.executors.apply) {
     apply_groups_.push_back(std::make_unique<ApplyGroup>(deps.store.engine, *executor));
+    apply_timers_.push_back(
+        std::make_unique<CoarseTimer>(deps.store.clock, *executor, options.follower_apply_delay));
   }
 }
 
@@ -33,35 +35,50 @@ Result<std::shared_ptr<Replica>> ReplicaRuntime::Create(const Region& region, Pe
   std::unique_ptr<StateMachine> machine = deps_.options.make_state_machine(region);
   // A replica without data has nothing to load, and placement keeps serving its last state.
   if (!region.IsUninitialized()) RUTILE_RETURN_IF_ERROR(machine->Load(store.engine));
-  const std::size_t lane = region.id.value();
-  const StoreExecutors& executors = store.executors;
   const auto& observer_of = deps_.observer.raft_observer_for;
-  return Replica::Create(
-      deps_.options.replica,
-      Replica::Deps{.clock = store.clock,
-                    .files = store.files,
-                    .engine = store.engine,
-                    .log_writer = deps_.logs.WriterOf(region.id),
-                    .wal = deps_.logs.WalOf(region.id),
-                    .executor = *executors.regions[lane % executors.regions.size()],
-                    .ticker = *tickers_[lane % tickers_.size()],
-                    .liveness = deps_.liveness,
-                    .apply_executor = *executors.apply[lane % executors.apply.size()],
-                    .apply_group = *apply_groups_[lane % apply_groups_.size()],
-                    .background = *executors.background,
-                    .logger = store.logger,
-                    .log_memory = deps_.log_memory,
-                    .log_metrics = deps_.log_metrics,
-                    .data_watcher = store.data_watcher,
-                    .disk = deps_.disk,
-                    .disk_monitor = deps_.disk_monitor,
-                    .observer = observer_of ? observer_of(region.id, self) : nullptr},
-      deps_.host, region, self, store.random.Next(), recovered, std::move(machine));
+  raft::Observer* const observer = observer_of ? observer_of(region.id, self) : nullptr;
+  return Replica::Create(deps_.options.replica, DepsOf(region.id), deps_.host, region, self,
+                         store.random.Next(), recovered, std::move(machine), observer);
+}
+
+const ReplicaDeps& ReplicaRuntime::DepsOf(RegionId region) {
+  const StoreDeps& store = deps_.store;
+  const StoreExecutors& executors = store.executors;
+  const std::size_t raft = ExecutorIndexOf(region, executors.regions.size());
+  const std::size_t apply = ExecutorIndexOf(region, executors.apply.size());
+  Executor& blocking = executors.BlockingFor(region);
+  wal::LogWriter& log_writer = deps_.logs.WriterOf(region);
+  const ReplicaDeps bound{.clock = store.clock,
+                          .files = store.files,
+                          .engine = store.engine,
+                          .log_writer = log_writer,
+                          .wal = deps_.logs.WalOf(region),
+                          .executor = *executors.regions[raft],
+                          .ticker = *tickers_[raft],
+                          .liveness = deps_.liveness,
+                          .apply = {.clock = store.clock,
+                                    .engine = store.engine,
+                                    .files = store.files,
+                                    .executor = *executors.apply[apply],
+                                    .group = *apply_groups_[apply],
+                                    .timer = *apply_timers_[apply],
+                                    .blocking = blocking,
+                                    .metrics = deps_.log_metrics,
+                                    .watcher = store.data_watcher,
+                                    .max_batch_bytes = deps_.options.replica.max_apply_batch_bytes},
+                          .background = *executors.background,
+                          .logger = store.logger,
+                          .log_memory = deps_.log_memory,
+                          .log_metrics = deps_.log_metrics,
+                          .disk = deps_.disk,
+                          .disk_monitor = deps_.disk_monitor};
+  return replica_deps_.try_emplace({raft, apply, &blocking, &log_writer}, bound).first->second;
 }
 
 void ReplicaRuntime::WakeAll(const ReplicaMap& replicas) {
   std::vector<std::deque<std::weak_ptr<Ticker::Client>>> lanes(tickers_.size());
-  for (const auto& [id, replica] : replicas) lanes[id.value() % lanes.size()].push_back(replica);
+  for (const auto& [id, replica] : replicas)
+    lanes[ExecutorIndexOf(id, lanes.size())].push_back(replica);
   for (std::size_t i = 0; i < lanes.size(); ++i) tickers_[i]->WakeAll(std::move(lanes[i]));
 }
 

@@ -1,12 +1,15 @@
 #pragma once
 
+#include <cstddef>
 #include <map>
 #include <memory>
+#include <tuple>
 #include <vector>
 
 #include "base/ids.h"
 #include "base/status.h"
 #include "store/apply/apply_group.h"
+#include "store/apply/coarse_timer.h"
 #include "store/region/region.h"
 #include "store/replica/replica_deps.h"
 #include "store/replica/replica_host.h"
@@ -21,9 +24,9 @@ using ReplicaMap = std::map<RegionId, std::shared_ptr<Replica>>;
 
 // Constructs replicas and binds them to the executors that they run on.
 //
-// It owns one Ticker for each region executor and one ApplyGroup for each apply executor. The
-// region id alone selects the executors, so successive replicas of a region share them, and a
-// task of an old replica cannot run concurrently with one of its successor.
+// It owns one Ticker for each region executor and one ApplyGroup and CoarseTimer for each apply
+// executor. The region id alone selects the executors, so successive replicas of a region share
+// them, and a task of an old replica cannot run concurrently with one of its successor.
 //
 // Create() draws from the store's random source, so callers serialize it with the mutex of
 // ReplicaRegistry. The other methods are thread-safe.
@@ -55,9 +58,16 @@ class ReplicaRuntime {
   void SendHeartbeatsTo(const Region& region);
 
  private:
+  // The indexes of a region executor and an apply executor, a blocking executor, and a log stream.
+  using Binding = std::tuple<std::size_t, std::size_t, Executor*, wal::LogWriter*>;
+
+  const ReplicaDeps& DepsOf(RegionId region);
+
   const Deps deps_;
   std::vector<std::unique_ptr<Ticker>> tickers_;
   std::vector<std::unique_ptr<ApplyGroup>> apply_groups_;
+  std::vector<std::unique_ptr<CoarseTimer>> apply_timers_;
+  std::map<Binding, ReplicaDeps> replica_deps_;  // Only Create() uses it.
 };
 
 }  // namespace rutile::store

@@ -2,6 +2,8 @@
 
 #include <gtest/gtest.h>
 
+#include <vector>
+
 #include "store/testing/store_components.h"
 
 namespace rutile::store {
@@ -19,6 +21,18 @@ TEST_F(ReplicaRuntimeTest, ACreatedReplicaDoesNothingUntilItIsWoken) {
   runtime_.WakeAll({{region.id, replica}});
   world_.RunFor(Seconds(5));
   EXPECT_TRUE(replica->lease_state().is_leader);
+}
+
+TEST(ExecutorIndexOf, RegionsAreSpreadEvenlyWhateverTheDistanceOfTheirIds) {
+  for (std::uint64_t distance = 1; distance <= 8; ++distance) {
+    for (std::size_t size = 1; size <= 16; ++size) {
+      std::vector<int> counts(size);
+      for (std::uint64_t i = 0; i < 100 * size; ++i) {
+        ++counts.at(ExecutorIndexOf(RegionId(1000 + i * distance), size));
+      }
+      for (const int count : counts) EXPECT_NEAR(count, 100, 10) << distance << " " << size;
+    }
+  }
 }
 
 }  // namespace

@@ -148,7 +148,7 @@ void RemoveUnusedSnapshot(RegionId region, LogId snapshot, const ReplicaDeps& de
 
 Replica::Replica(const ReplicaOptions& options, const Deps& deps, Host& host, Region region,
                  PeerId self, std::uint64_t seed, const Recovered& recovered,
-                 std::unique_ptr<StateMachine> machine)
+                 std::unique_ptr<StateMachine> machine, raft::Observer* observer)
     : options_(options),
       deps_(deps),
       host_(host),
@@ -159,32 +159,25 @@ Replica::Replica(const ReplicaOptions& options, const Deps& deps, Host& host, Re
                  region.id < kFirstUserRegion ? nullptr : &deps.log_memory),
       members_(std::move(region), self, recovered.resident),
       random_(seed),
-      raft_(RaftOptions(options, members_.region_id(), self, deps.observer),
+      raft_(RaftOptions(options, members_.region_id(), self, observer),
             RaftStart(members_.region(), recovered), random_, deps.clock.Now()),
       proposals_(members_.region_id()),
       hibernation_(deps.clock.Now(), options),
       compactor_(recovered.applied.index),
       split_merge_(recovered.replay_to),
       published_(raft_, members_.shared_region()),
-      apply_({.region = members_.region_id(),
-              .self = self,
-              .max_batch_bytes = options.max_apply_batch_bytes,
-              .clock = &deps.clock,
-              .metrics = &deps.log_metrics,
-              .watcher = deps.data_watcher,
-              .background = &deps.background,
-              .group = &deps.apply_group},
-             members_.region(), deps.engine, deps.files, deps.apply_executor, std::move(machine),
-             recovered.applied, ApplyCallbacks()) {
+      apply_(deps.apply, *this, members_.shared_region(), self, recovered.applied,
+             std::move(machine)) {
   if (recovered.install_pending) installing_ = recovered.log.base;
 }
 
 std::shared_ptr<Replica> Replica::Create(const ReplicaOptions& options, const Deps& deps,
                                          Host& host, Region region, PeerId self, std::uint64_t seed,
                                          const Recovered& recovered,
-                                         std::unique_ptr<StateMachine> machine) {
+                                         std::unique_ptr<StateMachine> machine,
+                                         raft::Observer* observer) {
   auto replica = std::make_shared<Replica>(options, deps, host, std::move(region), self, seed,
-                                           recovered, std::move(machine));
+                                           recovered, std::move(machine), observer);
   replica->apply_.SetOwner(replica);
   if (recovered.install_pending) {
     replica->apply_.PushInstall(recovered.log.base);
@@ -193,29 +186,24 @@ std::shared_ptr<Replica> Replica::Create(const ReplicaOptions& options, const De
   return replica;
 }
 
-ApplyQueue::Callbacks Replica::ApplyCallbacks() {
-  return {
-      .on_applied =
-          [this](Index index) {
-            if (!inbox_.OnApplied(index)) return;
-            Task flush = WhileAlive([this] { FlushApplied(); });
-            if (RUTILE_BUGGIFY("buggify store: it takes long to hear of what is applied")) {
-              return deps_.executor.PostAfter(kBuggifyDelay, std::move(flush));
-            }
-            deps_.executor.Post(std::move(flush));
-          },
-      .on_region =
-          [this](const Region& changed, std::vector<Region> children) {
-            inbox_.OnRegionUpdate({std::make_shared<const Region>(changed), std::move(children)});
-          },
-      .on_failure = [this](const Status& status) { host_.OnFailure(status); },
-      .on_damage = [this](const Status& status, bool is_stuck) { OnApplyDamage(status, is_stuck); },
-      .acquire_range =
-          [this](RangeExpansion expansion) {
-            deps_.executor.Post(
-                WhileAlive([this, expansion = std::move(expansion)] { AcquireRange(expansion); }));
-          },
-      .on_merge_committed = [this](const Region& source) { host_.OnMergeCommitted(source); }};
+// --- Notifications from the apply executor.
+
+void Replica::OnApplied(Index index) {
+  if (!inbox_.OnApplied(index)) return;
+  Task flush = WhileAlive([this] { FlushApplied(); });
+  if (RUTILE_BUGGIFY("buggify store: it takes long to hear of what is applied")) {
+    return deps_.executor.PostAfter(kBuggifyDelay, std::move(flush));
+  }
+  deps_.executor.Post(std::move(flush));
+}
+
+void Replica::OnRegionApplied(std::shared_ptr<const Region> changed, std::vector<Region> children) {
+  inbox_.OnRegionUpdate({std::move(changed), std::move(children)});
+}
+
+void Replica::OnRangeNeeded(RangeExpansion expansion) {
+  deps_.executor.Post(
+      WhileAlive([this, expansion = std::move(expansion)] { AcquireRange(expansion); }));
 }
 
 // --- Client requests.
@@ -393,6 +381,7 @@ void Replica::ServeReads() {
       }
     }
   }
+  if (reads_.has_confirmed()) apply_.Expedite();
 }
 
 // Resubmits the parked requests when a leader is known, or fails them at their deadline.
@@ -519,7 +508,10 @@ void Replica::Handle(raft::Effects effects) {
   if (!effects.committed.empty()) {
     std::vector<Proposal> committed = proposals_.TakeCommitted(effects.committed.last());
     RecordCommitLatency(committed, deps_);
-    apply_.PushEntries(std::move(effects.committed), std::move(committed));
+    // Under memory pressure, a follower accepts no more entries until it has applied these.
+    const bool may_delay =
+        !raft_.is_leader() && !reads_.has_confirmed() && !deps_.log_memory.scarce();
+    apply_.PushEntries(std::move(effects.committed), std::move(committed), may_delay);
   }
   for (const raft::ReadReady& ready : effects.reads) {
     const NotLeader not_leader = members_.NotLeaderError(raft_.leader());

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "base/random.h"
+#include "raft/observer.h"
 #include "raft/raft.h"
 #include "store/admin/group_members.h"
 #include "store/admin/split_merge_state.h"
@@ -48,7 +49,9 @@ namespace rutile::store {
 //
 // The store owns the replica, and shares it with callers for the length of a call. Tasks hold it
 // weakly: they keep it alive while they run, and do nothing once it is gone.
-class Replica final : public Ticker::Client, public std::enable_shared_from_this<Replica> {
+class Replica final : public Ticker::Client,
+                      public ApplyListener,
+                      public std::enable_shared_from_this<Replica> {
  public:
   using Deps = ReplicaDeps;
   using Host = ReplicaHost;
@@ -57,13 +60,16 @@ class Replica final : public Ticker::Client, public std::enable_shared_from_this
   using LogHint = ReplicaLogHint;
 
   // If `region` has no peers, the replica is uninitialized and waits for its first snapshot.
+  // `observer`, if not null, observes the Raft core.
   static std::shared_ptr<Replica> Create(const ReplicaOptions& options, const Deps& deps,
                                          Host& host, Region region, PeerId self, std::uint64_t seed,
                                          const Recovered& recovered,
-                                         std::unique_ptr<StateMachine> machine);
+                                         std::unique_ptr<StateMachine> machine,
+                                         raft::Observer* observer);
   // Only Create() calls this.
   Replica(const ReplicaOptions& options, const Deps& deps, Host& host, Region region, PeerId self,
-          std::uint64_t seed, const Recovered& recovered, std::unique_ptr<StateMachine> machine);
+          std::uint64_t seed, const Recovered& recovered, std::unique_ptr<StateMachine> machine,
+          raft::Observer* observer);
   Replica(const Replica&) = delete;
   Replica& operator=(const Replica&) = delete;
 
@@ -153,7 +159,14 @@ class Replica final : public Ticker::Client, public std::enable_shared_from_this
 
   // --- replica.cc
 
-  ApplyQueue::Callbacks ApplyCallbacks();
+  // ApplyListener. These run on the apply executor.
+  void OnApplied(Index index) override;
+  void OnRegionApplied(std::shared_ptr<const Region> changed,
+                       std::vector<Region> children) override;
+  void OnApplyFailure(const Status& status) override { host_.OnFailure(status); }
+  void OnRangeNeeded(RangeExpansion expansion) override;
+  void OnMergeCommitted(const Region& source) override { host_.OnMergeCommitted(source); }
+
   // These two queue an admitted request. Any thread.
   void Enqueue(WriteRequest request);
   void Enqueue(ReadRequest request);
@@ -207,7 +220,7 @@ class Replica final : public Ticker::Client, public std::enable_shared_from_this
   bool DeferSnapshot(StoreId from, raft::Message& message);
   // Polls the store for the key range of a merge source, and then resumes apply.
   void AcquireRange(RangeExpansion expansion);
-  void OnApplyDamage(const Status& status, bool is_stuck);  // Runs on the apply executor.
+  void OnApplyDamage(const Status& status, bool is_stuck) override;  // See ApplyListener.
   void SetDataState(DataState state);
   bool MayRebuild() const;
   void RepeatRebuildQuery();
@@ -218,7 +231,7 @@ class Replica final : public Ticker::Client, public std::enable_shared_from_this
 
   // These belong to the store, and outlive the replica.
   const ReplicaOptions& options_;
-  const Deps deps_;
+  const Deps& deps_;
   Host& host_;
 
   // Thread-safe. It is declared before everything that holds an admitted request, to outlive them.

@@ -7,10 +7,8 @@
 #include "base/time.h"
 #include "engine/kv_engine.h"
 #include "env/env.h"
-#include "raft/observer.h"
-#include "store/apply/apply_group.h"
+#include "store/apply/apply_deps.h"
 #include "store/apply/state_machine.h"
-#include "store/data_watcher.h"
 #include "store/disk/disk_guard.h"
 #include "store/liveness/store_heartbeat.h"
 #include "store/log/log_memory.h"
@@ -23,7 +21,8 @@ namespace rutile::store {
 
 class DiskMonitor;
 
-// The dependencies of a replica. All of them outlive it.
+// The dependencies of a replica. Replicas with the same executors and log stream share one struct.
+// It outlives them, and so does everything that it refers to.
 struct ReplicaDeps {
   const Clock& clock;
   FileSystem& files;
@@ -33,16 +32,13 @@ struct ReplicaDeps {
   Executor& executor;  // The region's executor, which owns the replica's state.
   Ticker& ticker;
   StoreLiveness& liveness;
-  Executor& apply_executor;
-  ApplyGroup& apply_group;
+  ApplyDeps apply;
   Executor& background;  // Runs blocking work.
   Logger& logger;
-  LogMemory& log_memory;  // This and the next two are shared by all regions.
+  LogMemory& log_memory;  // This and the next three are shared by all regions.
   LogMetrics& log_metrics;
-  DataWatcher* data_watcher = nullptr;  // Optional.
   const DiskGuard& disk;
   const DiskMonitor& disk_monitor;
-  raft::Observer* observer = nullptr;  // An optional observer of the Raft core.
 };
 
 // The state of a replica that recovery found on disk.

@@ -45,8 +45,7 @@ class ReplicaHost {
   // kPending. kComplete means that the source has stopped or is gone, and that the target owns its
   // keys.
   virtual RangeTransfer AcquireRange(const RangeExpansion& expansion) = 0;
-  virtual void OnMergeCommitted(
-      const Region& source) = 0;  // See ApplyQueue::Callbacks. Any thread.
+  virtual void OnMergeCommitted(const Region& source) = 0;  // See ApplyListener. Any thread.
   // Returns whether the target's replica on this store may still commit `merge` from its log.
   virtual bool IsAwaitingMergeSource(const PendingMerge& merge) const = 0;
   // Returns the response of the store's ReadAdmission to `request`, or an empty string if there is
