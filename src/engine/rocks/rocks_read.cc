@@ -14,27 +14,31 @@ namespace rutile::engine {
 namespace {
 
 // Adapts a rocksdb::Iterator to the Cursor interface. `Base` is Cursor or Iterator.
+//
+// It reads the iterator's position once after each move, because each of RocksDB's accessors is a
+// chain of virtual calls. A subclass must call LoadPosition() after it has moved iterator().
 template <class Base>
 class RocksCursor : public Base {
  public:
-  bool Valid() const override { return iterator_->Valid(); }
+  bool Valid() const final { return is_valid_; }
 
-  void Next() override {
-    RUTILE_CHECK(Valid());
+  void Next() final {
+    RUTILE_CHECK(is_valid_);
     iterator_->Next();
+    LoadPosition();
   }
 
-  std::string_view key() const override {
-    RUTILE_CHECK(Valid());
-    return iterator_->key().ToStringView();
+  std::string_view key() const final {
+    RUTILE_CHECK(is_valid_);
+    return key_;
   }
 
-  std::string_view value() const override {
-    RUTILE_CHECK(Valid());
-    return iterator_->value().ToStringView();
+  std::string_view value() const final {
+    RUTILE_CHECK(is_valid_);
+    return value_;
   }
 
-  Status status() const override { return family_.ToReadStatus(iterator_->status()); }
+  Status status() const final { return family_.ToReadStatus(iterator_->status()); }
 
  protected:
   RocksCursor(const RocksColumnFamily& family, const rocksdb::ReadOptions& options)
@@ -42,9 +46,19 @@ class RocksCursor : public Base {
 
   rocksdb::Iterator& iterator() { return *iterator_; }
 
+  void LoadPosition() {
+    is_valid_ = iterator_->Valid();
+    if (!is_valid_) return;
+    key_ = iterator_->key().ToStringView();
+    value_ = iterator_->value().ToStringView();
+  }
+
  private:
   const RocksColumnFamily family_;
   const std::unique_ptr<rocksdb::Iterator> iterator_;
+  bool is_valid_ = false;
+  std::string_view key_;
+  std::string_view value_;
 };
 
 // Owns the bounds of an iterator, because RocksDB keeps only pointers to them.
@@ -79,22 +93,26 @@ class RocksIterator final : private RocksBounds, public RocksCursor<Iterator> {
         is_empty_range_(!bounds.upper.empty() && bounds.upper <= bounds.lower) {}
 
   void Seek(std::string_view key) override {
-    if (!is_empty_range_) iterator().Seek(key < bounds.lower ? lower : rocksdb::Slice(key));
+    if (is_empty_range_) return;
+    iterator().Seek(key < bounds.lower ? lower : rocksdb::Slice(key));
+    LoadPosition();
   }
 
   void SeekBefore(std::string_view key) override {
     if (is_empty_range_) return;
     if (key.empty() || (!bounds.upper.empty() && bounds.upper <= key)) {
       iterator().SeekToLast();
-      return;
+    } else {
+      iterator().SeekForPrev(key);
+      if (iterator().Valid() && iterator().key() == rocksdb::Slice(key)) iterator().Prev();
     }
-    iterator().SeekForPrev(key);
-    if (Valid() && iterator().key() == rocksdb::Slice(key)) iterator().Prev();
+    LoadPosition();
   }
 
   void Prev() override {
     RUTILE_CHECK(Valid());
     iterator().Prev();
+    LoadPosition();
   }
 
  private:
@@ -116,6 +134,7 @@ class RocksVersionCursor final : public RocksCursor<Cursor> {
   void Seek(std::string_view key) override {
     RUTILE_CHECK(key.size() >= kVersionBytes);
     iterator().Seek(key);
+    LoadPosition();
   }
 };
 
