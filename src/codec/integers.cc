@@ -15,13 +15,6 @@ void PutNative(std::string* out, T value) {
   out->append(bytes, sizeof(T));
 }
 
-template <class T>
-T DecodeNative(const char* bytes) {
-  T value;
-  std::memcpy(&value, bytes, sizeof(T));
-  return value;
-}
-
 }  // namespace
 
 void PutFixed8(std::string* out, std::uint8_t value) { out->push_back(static_cast<char>(value)); }
@@ -46,11 +39,6 @@ void PutBytes(std::string* out, std::string_view bytes) {
 
 void EncodeFixed32(char* to, std::uint32_t value) { std::memcpy(to, &value, sizeof value); }
 void EncodeFixed64(char* to, std::uint64_t value) { std::memcpy(to, &value, sizeof value); }
-std::uint32_t DecodeFixed32(const char* bytes) { return DecodeNative<std::uint32_t>(bytes); }
-std::uint64_t DecodeFixed64(const char* bytes) { return DecodeNative<std::uint64_t>(bytes); }
-std::uint64_t DecodeBigEndian64(const char* bytes) {
-  return __builtin_bswap64(DecodeNative<std::uint64_t>(bytes));
-}
 
 bool Reader::EnsureAvailable(std::size_t n) {
   if (ok_ && rest_.size() >= n) return true;

@@ -2,6 +2,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <cstring>
 #include <string>
 #include <string_view>
 
@@ -24,9 +25,19 @@ void PutBytes(std::string* out, std::string_view bytes);
 // These write or read a fixed-width integer in place. The buffer must be large enough.
 void EncodeFixed32(char* to, std::uint32_t value);
 void EncodeFixed64(char* to, std::uint64_t value);
-std::uint32_t DecodeFixed32(const char* bytes);
-std::uint64_t DecodeFixed64(const char* bytes);
-std::uint64_t DecodeBigEndian64(const char* bytes);
+inline std::uint32_t DecodeFixed32(const char* bytes) {
+  std::uint32_t value = 0;
+  std::memcpy(&value, bytes, sizeof value);
+  return value;
+}
+inline std::uint64_t DecodeFixed64(const char* bytes) {
+  std::uint64_t value = 0;
+  std::memcpy(&value, bytes, sizeof value);
+  return value;
+}
+inline std::uint64_t DecodeBigEndian64(const char* bytes) {
+  return __builtin_bswap64(DecodeFixed64(bytes));
+}
 
 // Decodes values from the front of a buffer. Errors are sticky: after the first truncated or
 // invalid value, ok() is false and every read returns zero or an empty view, so a decoder needs

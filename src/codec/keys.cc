@@ -1,12 +1,10 @@
 #include "codec/keys.h"
 
-#include "base/check.h"
 #include "codec/integers.h"
 
 namespace rutile::codec {
 namespace {
 
-constexpr char kData = 'z';
 constexpr char kLostRange = 'L';
 constexpr char kPlacement = 'P';
 constexpr char kRegion = 'R';
@@ -36,18 +34,13 @@ RegionId RegionOf(std::string_view key, char suffix) {
 std::string DataKey(std::string_view user_key) {
   std::string key;
   key.reserve(1 + user_key.size());
-  key.push_back(kData);
+  key.push_back(kDataPrefix);
   key.append(user_key);
   return key;
 }
 
 std::string DataEndKey(std::string_view user_key) {
-  return user_key.empty() ? PrefixEnd(kData) : DataKey(user_key);
-}
-
-std::string_view UserKey(std::string_view data_key) {
-  RUTILE_CHECK(!data_key.empty() && data_key.front() == kData);
-  return data_key.substr(1);
+  return user_key.empty() ? PrefixEnd(kDataPrefix) : DataKey(user_key);
 }
 
 std::string RegionKey(RegionId region) { return KeyOfRegion(region, kDescriptor); }

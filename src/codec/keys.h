@@ -4,6 +4,7 @@
 #include <string>
 #include <string_view>
 
+#include "base/check.h"
 #include "base/ids.h"
 
 namespace rutile::codec {
@@ -21,13 +22,18 @@ namespace rutile::codec {
 //     'S' 'f'                  stores that `rutile recover` has fenced
 //     'S' 'i'                  reserved, never written
 
+inline constexpr char kDataPrefix = 'z';
+
 // Returns the engine key for a user key. The mapping preserves order.
 std::string DataKey(std::string_view user_key);
 // Returns the engine key for the exclusive upper bound `user_key`. An empty bound means the end of
 // all user keys.
 std::string DataEndKey(std::string_view user_key);
 // Returns the user key inside `data_key`, which must have been built by DataKey.
-std::string_view UserKey(std::string_view data_key);
+inline std::string_view UserKey(std::string_view data_key) {
+  RUTILE_CHECK(data_key.starts_with(kDataPrefix));
+  return data_key.substr(1);
+}
 
 // These return the keys of a region's descriptor, applied position, safe point and tombstone.
 std::string RegionKey(RegionId region);

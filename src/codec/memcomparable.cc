@@ -1,55 +1,79 @@
 #include "codec/memcomparable.h"
 
-#include <algorithm>
 #include <cstring>
+
+#include "codec/integers.h"
 
 namespace rutile::codec {
 namespace {
 
 constexpr std::size_t kGroupBytes = 8;
+constexpr std::size_t kEncodedGroupBytes = kGroupBytes + 1;
 constexpr unsigned char kFullGroup = 0xff;  // The marker byte of a group without padding.
+
+// Returns how many bytes of padding the marker of an encoded group declares.
+std::size_t PaddingOf(const char* group) {
+  return kFullGroup - std::size_t{static_cast<unsigned char>(group[kGroupBytes])};
+}
+
+// Returns the number of groups of the encoding at the front of `input`, or zero if it is invalid.
+inline std::size_t CountGroups(std::string_view input) {
+  for (std::size_t groups = 1; input.size() >= kEncodedGroupBytes; ++groups) {
+    const std::size_t padding = PaddingOf(input.data());
+    if (padding > kGroupBytes) return 0;
+    if (padding > 0) {
+      // The shift leaves only the padding, which must be zero.
+      return DecodeBigEndian64(input.data()) << 8 * (kGroupBytes - padding) == 0 ? groups : 0;
+    }
+    input.remove_prefix(kEncodedGroupBytes);
+  }
+  return 0;
+}
+
+// Returns the size of the string whose valid encoding has `groups` groups.
+std::size_t DecodedSize(const char* encoded, std::size_t groups) {
+  return groups * kGroupBytes - PaddingOf(encoded + (groups - 1) * kEncodedGroupBytes);
+}
+
+// Copies whole groups without their markers.
+void CopyGroups(const char* encoded, std::size_t groups, char* to) {
+  for (std::size_t i = 0; i < groups; ++i) {
+    std::memcpy(to + i * kGroupBytes, encoded + i * kEncodedGroupBytes, kGroupBytes);
+  }
+}
 
 }  // namespace
 
 std::string EncodeMemcomparable(std::string_view bytes) {
-  std::string out;
-  out.reserve((bytes.size() / kGroupBytes + 1) * (kGroupBytes + 1));
-  for (std::size_t at = 0;; at += kGroupBytes) {
-    const std::string_view group = bytes.substr(at, kGroupBytes);
-    const std::size_t padding = kGroupBytes - group.size();
-    out += group;
-    out.append(padding, '\0');
-    out.push_back(static_cast<char>(kFullGroup - padding));
-    if (padding > 0) return out;
+  std::string out((bytes.size() / kGroupBytes + 1) * kEncodedGroupBytes, '\0');
+  char* group = out.data();
+  for (; bytes.size() >= kGroupBytes; bytes.remove_prefix(kGroupBytes)) {
+    std::memcpy(group, bytes.data(), kGroupBytes);
+    group[kGroupBytes] = static_cast<char>(kFullGroup);
+    group += kEncodedGroupBytes;
   }
-}
-
-std::optional<std::string> DecodeMemcomparable(std::string_view* input) {
-  std::string out;
-  if (!DecodeMemcomparable(input, &out)) return std::nullopt;
+  bytes.copy(group, bytes.size());
+  group[kGroupBytes] = static_cast<char>(kFullGroup - (kGroupBytes - bytes.size()));
   return out;
 }
 
-bool DecodeMemcomparable(std::string_view* input, std::string* out) {
-  std::size_t groups = 0;
-  std::size_t padding = 0;
-  while (padding == 0) {
-    const std::size_t end = ++groups * (kGroupBytes + 1);
-    if (end > input->size()) return false;
-    padding = kFullGroup - std::size_t{static_cast<unsigned char>((*input)[end - 1])};
-  }
-  if (padding > kGroupBytes) return false;
-  const std::size_t consumed = groups * (kGroupBytes + 1);
-  const std::string_view padding_bytes = input->substr(consumed - 1 - padding, padding);
-  if (std::ranges::any_of(padding_bytes, [](char c) { return c != '\0'; })) return false;
-  out->resize(groups * kGroupBytes - padding);
-  char* to = out->data();
-  const char* from = input->data();
-  for (; groups > 1; --groups, to += kGroupBytes, from += kGroupBytes + 1) {
-    std::memcpy(to, from, kGroupBytes);
-  }
-  std::memcpy(to, from, kGroupBytes - padding);
-  input->remove_prefix(consumed);
+std::optional<std::string> DecodeMemcomparable(std::string_view* input) {
+  const std::size_t groups = CountGroups(*input);
+  if (groups == 0) return std::nullopt;
+  std::string out(DecodedSize(input->data(), groups), '\0');
+  const std::size_t full = groups - 1;
+  CopyGroups(input->data(), full, out.data());
+  input->copy(&out[full * kGroupBytes], out.size() % kGroupBytes, full * kEncodedGroupBytes);
+  input->remove_prefix(groups * kEncodedGroupBytes);
+  return out;
+}
+
+bool MemcomparableDecoder::Decode(std::string_view encoded) {
+  const std::size_t groups = CountGroups(encoded);
+  if (groups == 0 || encoded.size() != groups * kEncodedGroupBytes) return false;
+  if (buffer_.size() < groups * kGroupBytes) buffer_.resize(groups * kGroupBytes);
+  CopyGroups(encoded.data(), groups, buffer_.data());
+  size_ = DecodedSize(encoded.data(), groups);
   return true;
 }
 

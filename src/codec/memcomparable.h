@@ -19,8 +19,20 @@ std::string EncodeMemcomparable(std::string_view bytes);
 // Decodes one string from the front of `input` and advances `input` past it. If `input` does not
 // begin with a valid encoding, returns nullopt and leaves it unchanged.
 std::optional<std::string> DecodeMemcomparable(std::string_view* input);
-// Decodes into a reusable buffer instead. Returns false if the encoding is invalid.
-bool DecodeMemcomparable(std::string_view* input, std::string* out);
+
+// Decodes one memcomparable string after another into a buffer that it reuses, as a scan does with
+// its keys. Not thread-safe.
+class MemcomparableDecoder {
+ public:
+  // Returns false, and leaves decoded() unspecified, unless `encoded` is exactly one encoding.
+  bool Decode(std::string_view encoded);
+  // The result is valid until the next Decode().
+  std::string_view decoded() const { return {buffer_.data(), size_}; }
+
+ private:
+  std::string buffer_;  // It holds whole groups, and never shrinks.
+  std::size_t size_ = 0;
+};
 
 // Returns the smallest string whose encoding is >= `bound`. `bound` need not be a valid encoding.
 std::string MemcomparableLowerBound(std::string_view bound);

@@ -58,6 +58,20 @@ TEST(Memcomparable, RoundTrips) {
   }
 }
 
+TEST(Memcomparable, DecoderReusesItsBufferForLongerAndShorterStrings) {
+  MemcomparableDecoder decoder;
+  for (const std::string& bytes : {"abc"s, "0123456789abcdefg"s, ""s, "12345678"s, "a\0"s}) {
+    ASSERT_TRUE(decoder.Decode(Encode(bytes)));
+    EXPECT_EQ(decoder.decoded(), bytes);
+  }
+}
+
+TEST(Memcomparable, DecoderRejectsBytesAfterTheEncoding) {
+  MemcomparableDecoder decoder;
+  EXPECT_FALSE(decoder.Decode(Encode("abc") + "d"));
+  EXPECT_FALSE(decoder.Decode(Encode("abc") + Encode("d")));
+}
+
 TEST(Memcomparable, LowerBoundIsTheSmallestStringNotBelowTheBound) {
   SeededRandom random(2);
   const auto draw = [&random] {
@@ -92,6 +106,7 @@ TEST(Memcomparable, InvalidInputIsRejectedAndNotConsumed) {
     std::string_view input = encoded;
     EXPECT_EQ(DecodeMemcomparable(&input), std::nullopt);
     EXPECT_EQ(input, encoded);
+    EXPECT_FALSE(MemcomparableDecoder().Decode(encoded));
   }
 }
 

@@ -1,16 +1,9 @@
 #include "mvcc/keys.h"
 
-#include "codec/integers.h"
 #include "codec/keys.h"
 #include "codec/memcomparable.h"
-#include "engine/kv_engine.h"
 
 namespace rutile::mvcc {
-namespace {
-
-constexpr std::size_t kTimestampBytes = engine::kVersionBytes;
-
-}  // namespace
 
 std::string LockKey(std::string_view user_key) {
   return codec::DataKey(codec::EncodeMemcomparable(user_key));
@@ -22,7 +15,7 @@ std::string VersionKey(std::string_view user_key, Timestamp timestamp) {
 
 std::string VersionOfLockKey(std::string_view lock_key, Timestamp timestamp) {
   std::string key;
-  key.reserve(lock_key.size() + kTimestampBytes);
+  key.reserve(lock_key.size() + engine::kVersionBytes);
   key.append(lock_key);
   // The timestamp is inverted so that newer versions sort first.
   codec::PutBigEndian64(&key, ~timestamp.value());
@@ -33,14 +26,6 @@ std::string EndOfVersions(std::string_view lock_key) {
   std::string key = VersionOfLockKey(lock_key, Timestamp());
   key.push_back('\0');
   return key;
-}
-
-std::optional<VersionKeyParts> SplitVersionKey(std::string_view version_key) {
-  if (version_key.size() <= kTimestampBytes) return std::nullopt;
-  const std::string_view lock_key = version_key.substr(0, version_key.size() - kTimestampBytes);
-  const std::uint64_t inverted =
-      codec::DecodeBigEndian64(version_key.data() + version_key.size() - kTimestampBytes);
-  return VersionKeyParts{.lock_key = lock_key, .timestamp = Timestamp(~inverted)};
 }
 
 Result<std::string> UserKeyOf(std::string_view lock_key) {

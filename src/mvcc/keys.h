@@ -5,6 +5,8 @@
 #include <string_view>
 
 #include "base/status.h"
+#include "codec/integers.h"
+#include "engine/kv_engine.h"
 #include "mvcc/types.h"
 
 namespace rutile::mvcc {
@@ -27,7 +29,12 @@ struct VersionKeyParts {
   Timestamp timestamp = {};
 };
 // Returns nullopt if the key is too short to hold a timestamp.
-std::optional<VersionKeyParts> SplitVersionKey(std::string_view version_key);
+inline std::optional<VersionKeyParts> SplitVersionKey(std::string_view version_key) {
+  if (version_key.size() <= engine::kVersionBytes) return std::nullopt;
+  const std::size_t size = version_key.size() - engine::kVersionBytes;
+  return VersionKeyParts{.lock_key = {version_key.data(), size},
+                         .timestamp = Timestamp(~codec::DecodeBigEndian64(&version_key[size]))};
+}
 // The inverse of LockKey(). Returns kCorruption if `lock_key` is malformed.
 Result<std::string> UserKeyOf(std::string_view lock_key);
 

@@ -152,8 +152,12 @@ std::string EncodeWrite(const Write& write) {
 
 std::optional<std::string_view> ShortValueOf(std::string_view write) {
   if (!write.starts_with(static_cast<char>(Write::Kind::kPut))) return std::nullopt;
-  std::size_t at = 1;
-  while (at < write.size() && (write[at] & 0x80) != 0) ++at;  // Skip the start_ts varint.
+  // Skip the start_ts varint. A timestamp from the TSO has eight continuation bytes.
+  constexpr std::uint64_t kContinuationBits = 0x8080'8080'8080'8080;
+  const bool is_long =
+      write.size() > 8 && (~codec::DecodeFixed64(&write[1]) & kContinuationBits) == 0;
+  std::size_t at = is_long ? 9 : 1;
+  while (at < write.size() && (write[at] & 0x80) != 0) ++at;
   if (at + 2 >= write.size() || write[at + 1] != kShortValue) return std::nullopt;
   const std::string_view rest = write.substr(at + 2);
   // This is the fast path for a value whose length fits in one varint byte.

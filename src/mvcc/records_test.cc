@@ -179,5 +179,17 @@ TEST(MvccRecords, AnUnknownKindIsCorruptionAndAnUnknownFieldIsANewerFormat) {
   EXPECT_EQ(DecodeWrite("P\x05?").status().code(), Code::kFailedPrecondition);
 }
 
+TEST(ShortValues, AreFoundAfterAStartTimestampOfAnyLength) {
+  for (int bit = 0; bit < 64; ++bit) {
+    for (const std::string& value : {std::string(), std::string("v"), std::string(200, '\x80')}) {
+      Write write{.start_ts = Timestamp(std::uint64_t{1} << bit), .short_value = value};
+      const std::string with_value = EncodeWrite(write);
+      EXPECT_EQ(ShortValueOf(with_value), value) << "bit " << bit;
+      write.short_value.reset();
+      EXPECT_EQ(ShortValueOf(EncodeWrite(write)), std::nullopt) << "bit " << bit;
+    }
+  }
+}
+
 }  // namespace
 }  // namespace rutile::mvcc

@@ -4,7 +4,6 @@
 #include <utility>
 
 #include "codec/keys.h"
-#include "codec/memcomparable.h"
 #include "mvcc/keys.h"
 #include "mvcc/records.h"
 
@@ -74,30 +73,33 @@ Result<std::optional<Scanner::Item>> Scanner::Next() {
 
 Scanner::PlainScanResult Scanner::ScanPlainPairs(std::size_t max_pairs, PairSink& sink) {
   if (direction_ != Direction::kForward || (!locks_->Valid() && !locks_->status().ok())) return {};
-  const std::optional<std::string_view> locked =
-      locks_->Valid() ? std::optional(locks_->key()) : std::nullopt;
+  const bool has_lock = locks_->Valid();
+  const std::string_view locked = has_lock ? locks_->key() : std::string_view();
   PlainScanResult scanned;
-  lock_key_.clear();
+  Timestamp last_commit_ts;
   while (writes_->Valid()) {
     const std::optional<VersionKeyParts> parts = SplitVersionKey(writes_->key());
-    if (!parts) break;
-    if (parts->lock_key == lock_key_) {
+    codec::MemcomparableDecoder& decoder = user_keys_[scanned.pairs % 2];
+    if (!parts || !decoder.Decode(codec::UserKey(parts->lock_key))) break;
+    const std::string_view key = decoder.decoded();
+    // The versions of a key have descending timestamps, which spares most comparisons of keys.
+    if (parts->timestamp < last_commit_ts && key == scanned.last_key) {
+      lock_key_ = parts->lock_key;
       SkipVersions(lock_key_);
       continue;
     }
     if (scanned.pairs == max_pairs || parts->timestamp > options_.view.at) break;
-    if (locked && *locked <= parts->lock_key) break;
+    if (has_lock && locked <= parts->lock_key) break;
     const std::optional<std::string_view> value = ShortValueOf(writes_->value());
-    std::string_view encoded = codec::UserKey(parts->lock_key);
-    if (!value || !codec::DecodeMemcomparable(&encoded, &user_key_) || !encoded.empty()) break;
+    if (!value) break;
     const std::string_view returned = options_.key_only ? std::string_view() : *value;
-    sink.Consume(user_key_, returned, parts->timestamp);
+    sink.Consume(key, returned, parts->timestamp);
     ++scanned.pairs;
-    scanned.bytes += user_key_.size() + returned.size();
-    lock_key_ = parts->lock_key;
+    scanned.bytes += key.size() + returned.size();
+    scanned.last_key = key;
+    last_commit_ts = parts->timestamp;
     NextRecord();
   }
-  scanned.last_key = user_key_;
   return scanned;
 }
 

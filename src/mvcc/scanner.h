@@ -1,5 +1,6 @@
 #pragma once
 
+#include <array>
 #include <cstddef>
 #include <cstdint>
 #include <memory>
@@ -9,6 +10,7 @@
 #include <variant>
 
 #include "base/status.h"
+#include "codec/memcomparable.h"
 #include "engine/kv_engine.h"
 #include "mvcc/reader.h"
 #include "mvcc/types.h"
@@ -120,7 +122,8 @@ class Scanner {
   const std::unique_ptr<engine::Iterator> locks_;
   const std::unique_ptr<engine::Iterator> writes_;
   std::string lock_key_ = {};  // The current key, as LockKey() encodes it.
-  std::string user_key_ = {};  // The current key, decoded by ScanPlainPairs().
+  // ScanPlainPairs() decodes into these in turn, so it keeps the previous key without a copy.
+  std::array<codec::MemcomparableDecoder, 2> user_keys_ = {};
   std::uint32_t skipped_ = 0;  // Pairs skipped since the last sampled one.
   bool has_sampled_ = false;
   std::size_t key_budget_ = SIZE_MAX;
