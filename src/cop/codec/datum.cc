@@ -90,10 +90,6 @@ struct DatumWriter {
 
 }  // namespace
 
-std::int64_t DecodeComparableInt(const char* bytes) {
-  return static_cast<std::int64_t>(codec::DecodeBigEndian64(bytes) ^ kSignBit);
-}
-
 void PutComparableInt(std::int64_t value, std::string* out) {
   codec::PutBigEndian64(out, static_cast<std::uint64_t>(value) ^ kSignBit);
 }
@@ -162,9 +158,8 @@ bool Cell::SetDatum(std::string_view datum) const {
   }
 }
 
-bool Cell::SetNumber(std::int64_t number) const {
+bool Cell::SetTime(std::int64_t number) const {
   switch (type.eval_type) {
-    case EvalType::kInt: column.Set(row, number); return true;
     case EvalType::kDuration: column.Set(row, Duration(number)); return true;
     case EvalType::kDateTime: {
       DateTime time = DateTime::Unpack(static_cast<std::uint64_t>(number), type.sql, type.scale);
@@ -186,11 +181,11 @@ bool Cell::SetReal(double real) const {
 }
 
 bool Cell::SetDecimal(std::string_view input) const {
-  const std::optional<Decimal> number = ConsumeDecimal(&input);
+  std::optional<Decimal> number = ConsumeDecimal(&input);
   if (!number || type.eval_type != EvalType::kDecimal) return false;
   // The column may have had a larger scale when the row was written.
-  const bool is_longer = type.scale >= 0 && number->scale() > type.scale;
-  column.Set(row, is_longer ? number->Rounded(type.scale) : *number);
+  if (type.scale >= 0 && number->scale() > type.scale) *number = number->Rounded(type.scale);
+  column.Set(row, *number);
   return true;
 }
 

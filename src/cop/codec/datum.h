@@ -6,6 +6,7 @@
 #include <string>
 #include <string_view>
 
+#include "codec/integers.h"
 #include "cop/context.h"
 #include "cop/types/column.h"
 #include "cop/types/field_type.h"
@@ -36,7 +37,9 @@ std::optional<std::string_view> ConsumeDatum(std::string_view* input);
 std::optional<std::int64_t> DecodeIntDatum(std::string_view datum);
 
 // These functions decode eight bytes in memcomparable format.
-std::int64_t DecodeComparableInt(const char* bytes);
+inline std::int64_t DecodeComparableInt(const char* bytes) {
+  return static_cast<std::int64_t>(codec::DecodeBigEndian64(bytes) ^ std::uint64_t{1} << 63);
+}
 double DecodeComparableReal(const char* bytes);
 // Appends what DecodeComparableInt() decodes.
 void PutComparableInt(std::int64_t value, std::string* out);
@@ -57,7 +60,13 @@ struct Cell {
   bool SetDatum(std::string_view datum) const;
   // Sets any type that is stored as an integer, which includes ENUM, SET, BIT, TIME and packed
   // datetimes. Converts a TIMESTAMP to the session's time zone.
-  bool SetNumber(std::int64_t number) const;
+  bool SetNumber(std::int64_t number) const {
+    if (type.eval_type != EvalType::kInt) return SetTime(number);
+    column.Set(row, number);
+    return true;
+  }
+  // The part of SetNumber() for TIME and datetimes.
+  bool SetTime(std::int64_t number) const;
   bool SetReal(double real) const;
   // Decodes the decimal at the front of `input`.
   bool SetDecimal(std::string_view input) const;

@@ -71,7 +71,7 @@ std::optional<Decimal> ConsumeShortDecimal(std::string_view* input, int integer_
   if (whole >= kWordPowers[static_cast<std::size_t>(integer_digits)] || fraction >= unit) return {};
   input->remove_prefix(2 + bytes);
   const Int128 magnitude = whole * unit + fraction;
-  return Decimal(is_negative ? -magnitude : magnitude, scale);
+  return std::make_optional<Decimal>(is_negative ? -magnitude : magnitude, scale);
 }
 
 }  // namespace

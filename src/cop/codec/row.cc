@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <bit>
 #include <cstring>
+#include <optional>
 
 namespace rutile::cop {
 namespace {
@@ -38,13 +39,15 @@ bool SetRowValue(std::string_view bytes, const Cell& cell) {
   const bool is_signed =
       type.eval_type == EvalType::kDuration || type.sql == SqlType::kYear ||
       (type.eval_type == EvalType::kInt && !type.is_unsigned && !type.is_hybrid());
+  std::int64_t number = 0;
   switch (bytes.size()) {
-    case 1: return cell.SetNumber(LoadShortNumber<std::int8_t>(bytes.data(), is_signed));
-    case 2: return cell.SetNumber(LoadShortNumber<std::int16_t>(bytes.data(), is_signed));
-    case 4: return cell.SetNumber(LoadShortNumber<std::int32_t>(bytes.data(), is_signed));
-    case 8: return cell.SetNumber(LoadNumber<std::int64_t>(bytes.data()));
+    case 1: number = LoadShortNumber<std::int8_t>(bytes.data(), is_signed); break;
+    case 2: number = LoadShortNumber<std::int16_t>(bytes.data(), is_signed); break;
+    case 4: number = LoadShortNumber<std::int32_t>(bytes.data(), is_signed); break;
+    case 8: number = LoadNumber<std::int64_t>(bytes.data()); break;
     default: return false;
   }
+  return cell.SetNumber(number);
 }
 
 }  // namespace
@@ -79,21 +82,23 @@ bool Row::OpenDatums(std::string_view bytes) {
   return true;
 }
 
-std::optional<std::size_t> Row::FindId(std::int64_t id, std::size_t begin, std::size_t end) const {
-  // This is a binary search. Most rows have the ids 1, 2, 3 and so on, so the first probe is at
-  // position id - 1.
-  for (std::size_t middle = std::max(begin, std::min(static_cast<std::size_t>(id) - 1, end - 1));
-       begin < end; middle = (begin + end) / 2) {
-    const std::int64_t middle_id = is_large_ ? LoadNumber<std::uint32_t>(ids_ + 4 * middle)
-                                             : LoadNumber<std::uint8_t>(ids_ + middle);
+std::int64_t Row::IdAt(std::size_t index) const {
+  return is_large_ ? LoadNumber<std::uint32_t>(ids_ + 4 * index)
+                   : LoadNumber<std::uint8_t>(ids_ + index);
+}
+
+std::size_t Row::FindId(std::int64_t id, std::size_t begin, std::size_t end) const {
+  for (std::size_t low = begin, high = end; low < high;) {
+    const std::size_t middle = (low + high) / 2;
+    const std::int64_t middle_id = IdAt(middle);
     if (middle_id == id) return middle;
     if (middle_id < id) {
-      begin = middle + 1;
+      low = middle + 1;
     } else {
-      end = middle;
+      high = middle;
     }
   }
-  return std::nullopt;
+  return end;
 }
 
 std::size_t Row::EndOfValue(std::size_t index) const {
@@ -101,20 +106,23 @@ std::size_t Row::EndOfValue(std::size_t index) const {
                    : LoadNumber<std::uint16_t>(ends_ + 2 * index);
 }
 
-Row::ReadResult Row::Read(std::int64_t id, const Cell& cell) const {
+Row::ReadResult Row::Read(std::int64_t id, const Cell& cell, std::size_t* hint) const {
   if (is_v1_) {
     const auto found = std::ranges::find(datums_, id, &decltype(datums_)::value_type::first);
     if (found == datums_.end()) return ReadResult::kAbsent;
     return cell.SetDatum(found->second) ? ReadResult::kValue : ReadResult::kCorrupt;
   }
-  if (const std::optional<std::size_t> index = FindId(id, 0, value_count_)) {
-    const std::size_t begin = *index == 0 ? 0 : EndOfValue(*index - 1);
-    const std::size_t end = EndOfValue(*index);
+  std::size_t& index = *hint;
+  if (index >= value_count_ || IdAt(index) != id) index = FindId(id, 0, value_count_);
+  if (index < value_count_) {
+    const std::size_t begin = index == 0 ? 0 : EndOfValue(index - 1);
+    const std::size_t end = EndOfValue(index);
     const bool is_read =
         begin <= end && end <= data_.size() && SetRowValue(data_.substr(begin, end - begin), cell);
     return is_read ? ReadResult::kValue : ReadResult::kCorrupt;
   }
-  if (!FindId(id, value_count_, value_count_ + null_count_)) return ReadResult::kAbsent;
+  const std::size_t id_count = value_count_ + null_count_;
+  if (FindId(id, value_count_, id_count) == id_count) return ReadResult::kAbsent;
   cell.column.SetNull(cell.row);
   return ReadResult::kValue;
 }

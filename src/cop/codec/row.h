@@ -2,7 +2,6 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <optional>
 #include <string_view>
 #include <utility>
 #include <vector>
@@ -23,13 +22,15 @@ class Row {
   // Returns false if `bytes` is not a valid row.
   bool Open(std::string_view bytes);
   // Decodes column `id` into `cell`. Returns kAbsent, and leaves `cell` unchanged, if the row does
-  // not store that column.
-  ReadResult Read(std::int64_t id, const Cell& cell) const;
+  // not store that column. `*hint` may have any value, and receives the column's position. A scan
+  // keeps it for the next row, which usually has the same columns, and so avoids the search.
+  ReadResult Read(std::int64_t id, const Cell& cell, std::size_t* hint) const;
 
  private:
   bool OpenDatums(std::string_view bytes);
-  // Returns the position of `id` among the ids at positions [begin, end).
-  std::optional<std::size_t> FindId(std::int64_t id, std::size_t begin, std::size_t end) const;
+  // Returns the position of `id` among the ids at positions [begin, end), or else `end`.
+  std::size_t FindId(std::int64_t id, std::size_t begin, std::size_t end) const;
+  std::int64_t IdAt(std::size_t index) const;
   std::size_t EndOfValue(std::size_t index) const;
 
   bool is_v1_ = false;

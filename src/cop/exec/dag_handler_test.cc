@@ -60,6 +60,16 @@ TEST(TableScans, ReadBothFormatsOfRows) {
   EXPECT_EQ(Select(ScanOfRows(), pairs), "-1 -5 'hi' 1 -5 NULL 2 256 'x' ");
 }
 
+TEST(TableScans, FindColumnsWhosePositionChangesFromRowToRow) {
+  const std::string only_second = Unhex("8000010001000201010079");  // Column 1 is NULL.
+  const std::string none = Unhex("8000000002000102");
+  EXPECT_EQ(Select(ScanOfRows(), {{RowKey(1), RowOf(5, "x")},
+                                  {RowKey(2), only_second},
+                                  {RowKey(3), none},
+                                  {RowKey(4), RowOf(6, "z")}}),
+            "1 5 'x' 2 NULL 'y' 3 NULL NULL 4 6 'z' ");
+}
+
 TEST(TableScans, GiveAColumnThatWasAddedLaterItsDefault) {
   tipb::DAGRequest plan = ScanOfRows(5);
   tipb::TableScan* scan = plan.mutable_executors(0)->mutable_tbl_scan();

@@ -75,7 +75,9 @@ struct IndexLayout {
 class IndexScan final : public Scan {
  public:
   IndexScan(std::vector<FieldType> types, IndexLayout layout, Context& context)
-      : Scan(std::move(types), context), layout_(std::move(layout)) {
+      : Scan(std::move(types), context),
+        layout_(std::move(layout)),
+        position_hints_(layout_.ids.size()) {
     number_.Resize(1);
   }
 
@@ -144,11 +146,14 @@ class IndexScan final : public Scan {
       return true;
     }
     if (!value.is_clustered || !to.type.collation.sort_key_is_value()) {
-      return restored_.Read(layout_.ids[index], to) != Row::ReadResult::kCorrupt;
+      return restored_.Read(layout_.ids[index], to, &position_hints_[index]) !=
+             Row::ReadResult::kCorrupt;
     }
     number_.SetNull(0);
     const Cell count{.column = number_, .type = number_type_, .context = context()};
-    if (restored_.Read(layout_.ids[index], count) == Row::ReadResult::kCorrupt) return false;
+    if (restored_.Read(layout_.ids[index], count, &position_hints_[index]) ==
+        Row::ReadResult::kCorrupt)
+      return false;
     const std::int64_t spaces = number_.is_null(0) ? 0 : number_.values<std::int64_t>()[0];
     if (spaces == 0) return true;
     return spaces > 0 && spaces <= UINT16_MAX &&
@@ -157,6 +162,7 @@ class IndexScan final : public Scan {
   }
 
   const IndexLayout layout_;
+  std::vector<std::size_t> position_hints_;  // There is one for each column; see Row::Read().
   const FieldType number_type_ = {.is_unsigned = true};
   Column number_{EvalType::kInt};  // A scratch cell for a handle or a count of trailing spaces.
   Row restored_;

@@ -19,6 +19,7 @@ struct ColumnSource {
   // primary key, or otherwise `default_datum`, as for a column that was added later.
   std::optional<std::size_t> key_index = {};
   std::string default_datum = {};
+  std::size_t position_hint = 0;  // See Row::Read().
 };
 
 // Decodes table rows, taking each column from the row's value, its key or its commit timestamp.
@@ -49,7 +50,7 @@ class TableScan final : public Scan {
     return true;
   }
 
-  bool DecodeColumn(const ColumnSource& source, std::string_view key, mvcc::Timestamp commit_ts,
+  bool DecodeColumn(ColumnSource& source, std::string_view key, mvcc::Timestamp commit_ts,
                     const Cell& to) const {
     if (source.from == ColumnSource::From::kHandle) {
       return key.size() == kIntRowKeyBytes &&
@@ -60,7 +61,7 @@ class TableScan final : public Scan {
     if (source.from == ColumnSource::From::kCommitTs) {
       return to.SetNumber(static_cast<std::int64_t>(commit_ts.value()));
     }
-    const Row::ReadResult found = row_.Read(source.id, to);
+    const Row::ReadResult found = row_.Read(source.id, to, &source.position_hint);
     if (found != Row::ReadResult::kAbsent) return found == Row::ReadResult::kValue;
     if (!source.key_index)
       return !source.default_datum.empty() && to.SetDatum(source.default_datum);
@@ -70,7 +71,7 @@ class TableScan final : public Scan {
     return datum && to.SetDatum(*datum);
   }
 
-  const std::vector<ColumnSource> sources_;
+  std::vector<ColumnSource> sources_;
   const bool needs_values_;
   Row row_;
 };

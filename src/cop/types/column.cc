@@ -47,19 +47,15 @@ void PutValueKey(Vector value, const FieldType& /*type*/, std::string* out) { va
 
 }  // namespace
 
-std::span<char> Arena::Allocate(std::size_t bytes) {
-  if (bytes > free_.size()) {
-    constexpr std::size_t kMinBlockBytes = std::size_t{4} << 10;
-    constexpr std::size_t kMaxBlockBytes = std::size_t{64} << 10;
-    const std::size_t size =
-        std::max(bytes, std::clamp(memory_.bytes(), kMinBlockBytes, kMaxBlockBytes));
-    if (!memory_.Grow(size)) return {};
-    blocks_.push_back(std::make_unique_for_overwrite<char[]>(size));
-    free_ = {blocks_.back().get(), size};
-  }
-  const std::span<char> allocated = free_.first(bytes);
-  free_ = free_.subspan(bytes);
-  return allocated;
+bool Arena::AddBlock(std::size_t min_bytes) {
+  constexpr std::size_t kMinBlockBytes = std::size_t{4} << 10;
+  constexpr std::size_t kMaxBlockBytes = std::size_t{64} << 10;
+  const std::size_t size =
+      std::max(min_bytes, std::clamp(memory_.bytes(), kMinBlockBytes, kMaxBlockBytes));
+  if (!memory_.Grow(size)) return false;
+  blocks_.push_back(std::make_unique_for_overwrite<char[]>(size));
+  free_ = {blocks_.back().get(), size};
+  return true;
 }
 
 std::string_view Arena::CopyString(std::string_view bytes) {

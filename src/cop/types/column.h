@@ -58,7 +58,12 @@ class Arena {
   explicit Arena(MemoryBudget& budget) : memory_(budget) {}
 
   // These two functions return an empty result if the budget rejects the memory.
-  std::span<char> Allocate(std::size_t bytes);
+  std::span<char> Allocate(std::size_t bytes) {
+    if (bytes > free_.size() && !AddBlock(bytes)) return {};
+    const std::span<char> allocated = free_.first(bytes);
+    free_ = free_.subspan(bytes);
+    return allocated;
+  }
   std::string_view CopyString(std::string_view bytes);
   // Returns a value whose bytes, if it has any, are in the arena. Returns T() if the budget rejects
   // the memory.
@@ -75,6 +80,9 @@ class Arena {
   std::size_t bytes() const { return memory_.bytes(); }
 
  private:
+  // Makes a new block the free space. Returns false if the budget rejects it.
+  bool AddBlock(std::size_t min_bytes);
+
   Reservation memory_;
   std::vector<std::unique_ptr<char[]>> blocks_;
   std::span<char> free_;
