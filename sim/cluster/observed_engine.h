@@ -19,6 +19,10 @@ class ObservedEngine final : public engine::ForwardingEngine {
     on_write_(batch);
     return ForwardingEngine::Write(batch);
   }
+  Status DeleteRanges(const engine::WriteBatch& batch) override {
+    on_write_(batch);
+    return ForwardingEngine::DeleteRanges(batch);
+  }
   Status Discard(engine::ColumnFamily family, const std::string& begin,
                  const std::string& end) override {
     engine::WriteBatch batch;

@@ -10,6 +10,7 @@ endif()
 rutile_library(engine
   SOURCES
     delete_range.cc
+    deletion_tracker.cc
     kv_engine.cc
     lost_ranges.cc
     memory/damaged_engine.cc
@@ -24,6 +25,7 @@ rutile_library(engine
     rocks/damage/rocks_meta_copies.cc
     rocks/damage/rocks_orphans.cc
     rocks/damage/rocks_sst_dropper.cc
+    rocks/rocks_backlog.cc
     rocks/rocks_batch.cc
     rocks/rocks_boundaries.cc
     rocks/rocks_compaction_filter.cc

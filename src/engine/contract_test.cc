@@ -475,6 +475,25 @@ TEST_P(EngineContract, IngestAddsAllSstsAtomically) {
       << "an older snapshot must not see ingested data";
 }
 
+TEST_P(EngineContract, IngestedRecordsOverrideExistingKeysAndEarlierFiles) {
+  Put(ColumnFamily::kDefault, "a", "old");
+  Put(ColumnFamily::kMeta, "a", "old");
+  const auto before = engine_->GetSnapshot();
+  const std::vector<SstFile> ssts = {{ColumnFamily::kDefault, "first"},
+                                     {ColumnFamily::kMeta, "meta"},
+                                     {ColumnFamily::kDefault, "second"}};
+  for (const SstFile& sst : ssts) {
+    const auto writer = engine_->NewSstWriter(sst).value();
+    ASSERT_TRUE(writer->Put("a", sst.path).ok());
+    ASSERT_TRUE(writer->Finish().ok());
+  }
+  ASSERT_TRUE(engine_->Ingest(ssts).ok());
+  EXPECT_EQ(Get(ColumnFamily::kDefault, "a"), "second");
+  EXPECT_EQ(Get(ColumnFamily::kMeta, "a"), "meta");
+  EXPECT_EQ(before->Get(ColumnFamily::kDefault, "a").value(), "old");
+  EXPECT_EQ(before->Get(ColumnFamily::kMeta, "a").value(), "old");
+}
+
 TEST_P(EngineContract, AnSstCanBeIngestedAgainAfterACrash) {
   const SstFile sst{ColumnFamily::kDefault, "table"};
   {
@@ -497,7 +516,7 @@ TEST_P(EngineContract, AnSstCanBeIngestedAgainAfterACrash) {
 
 TEST_P(EngineContract, IngestingAMissingSstChangesNothing) {
   Put(ColumnFamily::kDefault, "a", "stays");
-  EXPECT_FALSE(engine_->Ingest({{ColumnFamily::kDefault, "nowhere"}}).ok());
+  EXPECT_EQ(engine_->Ingest({{ColumnFamily::kDefault, "nowhere"}}).code(), Code::kCorruption);
   EXPECT_EQ(KeysOf(ColumnFamily::kDefault), Keys{"a"});
   Put(ColumnFamily::kDefault, "b", "is taken");
   EXPECT_EQ(KeysOf(ColumnFamily::kDefault), (Keys{"a", "b"}));

@@ -1,47 +1,63 @@
 #include "engine/delete_range.h"
 
+#include <algorithm>
 #include <memory>
-#include <utility>
 
 #include "base/diagnostics/buggify.h"
 
 namespace rutile::engine {
 namespace {
 
-constexpr std::size_t kStepBytes = std::size_t{1} << 20;
+// Deleting this much in one write takes about a millisecond.
+constexpr std::size_t kMaxSmallKeys = 1024;
+constexpr std::size_t kMaxSmallBytes = std::size_t{1} << 20;
+// All other writers wait for each write of DeleteEachKey().
+constexpr std::size_t kKeysPerWrite = 128;
 
-// Appends deletions of the keys from `*begin` on to `batch`, until the batch reaches kStepBytes. If
-// keys remain, advances `*begin` to the first of them and returns true.
-Result<bool> AppendNextDeletions(const KvEngine& engine, ColumnFamily family,
-                                 const std::string& end, std::string* begin, WriteBatch* batch) {
-  const std::unique_ptr<const Snapshot> snapshot = engine.GetSnapshot();
-  const std::unique_ptr<Iterator> iterator =
-      snapshot->NewIterator(family, {.lower = *begin, .upper = end, .is_bulk = true});
-  for (iterator->Seek(*begin); iterator->Valid(); iterator->Next()) {
-    if (batch->size_bytes() >= kStepBytes ||
-        (!batch->empty() && RUTILE_BUGGIFY("buggify engine: a range is deleted in small steps"))) {
-      *begin = iterator->key();
-      return true;
-    }
-    batch->Delete(family, std::string(iterator->key()));
-  }
-  RUTILE_RETURN_IF_ERROR(iterator->status());
-  return false;
+bool PutsData(const WriteBatch::Change& change) {
+  return change.kind == WriteBatch::Kind::kPut && change.family != ColumnFamily::kMeta;
 }
 
 }  // namespace
 
-Status DeleteRange(KvEngine& engine, ColumnFamily family, const std::string& begin,
-                   const std::string& end, WriteBatch* final_batch) {
-  final_batch->DeleteRange(family, begin, end);
-  std::string from = begin;
-  while (true) {
-    WriteBatch batch;
-    RUTILE_ASSIGN_OR_RETURN(const bool more,
-                            AppendNextDeletions(engine, family, end, &from, &batch));
-    if (!more) return {};
-    RUTILE_RETURN_IF_ERROR(engine.Write(batch));
+bool MayBeLarge(const WriteBatch::Change& change) {
+  return change.kind == WriteBatch::Kind::kDeleteRange && change.family != ColumnFamily::kMeta &&
+         change.key < change.value;
+}
+
+Result<bool> HasLargeDeletions(const KvEngine& engine, const WriteBatch& batch) {
+  if (std::ranges::any_of(batch.changes(), PutsData)) return false;
+  const std::unique_ptr<const Snapshot> snapshot = engine.GetSnapshot();
+  std::size_t keys = 0;
+  std::size_t bytes = 0;
+  for (const WriteBatch::Change& change : batch.changes()) {
+    if (!MayBeLarge(change)) continue;
+    const std::unique_ptr<Iterator> iterator = snapshot->NewIterator(
+        change.family, {.lower = change.key, .upper = change.value, .max_skipped = kMaxSmallKeys});
+    for (iterator->Seek(change.key); iterator->Valid(); iterator->Next()) {
+      bytes += iterator->key().size() + iterator->value().size();
+      if (++keys > kMaxSmallKeys || bytes > kMaxSmallBytes) return true;
+    }
+    if (iterator->status().code() == Code::kDeadlineExceeded) return true;
+    RUTILE_RETURN_IF_ERROR(iterator->status());
   }
+  return keys > 0 && RUTILE_BUGGIFY("buggify engine: a small range counts as large");
+}
+
+Status DeleteEachKey(KvEngine& engine, ColumnFamily family, const std::string& begin,
+                     const std::string& end) {
+  const std::unique_ptr<const Snapshot> snapshot = engine.GetSnapshot();
+  const std::unique_ptr<Iterator> iterator =
+      snapshot->NewIterator(family, {.lower = begin, .upper = end, .is_bulk = true});
+  WriteBatch batch;
+  for (iterator->Seek(begin); iterator->Valid(); iterator->Next()) {
+    batch.Delete(family, std::string(iterator->key()));
+    if (batch.changes().size() < kKeysPerWrite) continue;
+    RUTILE_RETURN_IF_ERROR(engine.Write(batch));
+    batch.Clear();
+  }
+  RUTILE_RETURN_IF_ERROR(iterator->status());
+  return engine.Write(batch);
 }
 
 }  // namespace rutile::engine

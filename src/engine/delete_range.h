@@ -7,14 +7,18 @@
 
 namespace rutile::engine {
 
-// Deletes [begin, end) in batches of bounded size. WriteBatch::DeleteRange needs memory for every
-// key in the range, so this deletes most of a large range right away, in separate writes. It adds
-// the deletion of the remaining keys to `final_batch`, which the caller must write.
-//
-// The deletion is not atomic: readers see the range shrink gradually, and a crash may leave it
-// partly deleted. The caller must repeat the whole deletion after a crash, as replaying the Raft
-// log does.
-Status DeleteRange(KvEngine& engine, ColumnFamily family, const std::string& begin,
-                   const std::string& end, WriteBatch* final_batch);
+// Returns whether KvEngine::DeleteRanges() would treat `change` specially if it were large. That
+// requires the deletion of a bounded range outside the meta column family.
+bool MayBeLarge(const WriteBatch::Change& change);
+
+// Returns whether the range deletions of `batch` cover too much data for KvEngine::Write(). This
+// reads about a thousand keys at most. A batch that also puts keys outside the meta column family
+// never counts as large, because its changes could not be reordered.
+Result<bool> HasLargeDeletions(const KvEngine& engine, const WriteBatch& batch);
+
+// Deletes the keys in [begin, end) with many small writes, so that other writers never wait long.
+// Readers see the range shrink, and a crash may leave it partly deleted. Blocking.
+Status DeleteEachKey(KvEngine& engine, ColumnFamily family, const std::string& begin,
+                     const std::string& end);
 
 }  // namespace rutile::engine

@@ -19,7 +19,11 @@ class ForwardingEngine : public KvEngine {
   explicit ForwardingEngine(std::unique_ptr<KvEngine> engine) : engine_(std::move(engine)) {}
 
   Status Write(const WriteBatch& batch) override { return engine_->Write(batch); }
+  Status DeleteRanges(const WriteBatch& batch) override { return engine_->DeleteRanges(batch); }
   std::unique_ptr<const Snapshot> GetSnapshot() const override { return engine_->GetSnapshot(); }
+  std::unique_ptr<const Snapshot> GetLastingSnapshot() const override {
+    return engine_->GetLastingSnapshot();
+  }
   Result<std::optional<std::string>> Get(ColumnFamily family, std::string_view key) const override {
     return engine_->Get(family, key);
   }
@@ -27,6 +31,7 @@ class ForwardingEngine : public KvEngine {
   void StartFlush() override { engine_->StartFlush(); }
   std::uint64_t WrittenSequence() const override { return engine_->WrittenSequence(); }
   std::uint64_t DurableSequence() const override { return engine_->DurableSequence(); }
+  bool IsCompactionBehind() const override { return engine_->IsCompactionBehind(); }
   Result<std::unique_ptr<SstWriter>> NewSstWriter(const SstFile& sst) override {
     return engine_->NewSstWriter(sst);
   }
@@ -59,6 +64,9 @@ class ForwardingEngine : public KvEngine {
   std::vector<std::pair<std::string, std::uint64_t>> Statistics() const override {
     return engine_->Statistics();
   }
+
+ protected:
+  KvEngine& base() const { return *engine_; }
 
  private:
   const std::unique_ptr<KvEngine> engine_;

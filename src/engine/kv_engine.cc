@@ -32,6 +32,11 @@ void WriteBatch::DeleteRange(ColumnFamily family, std::string begin, std::string
   changes_.push_back({Kind::kDeleteRange, family, std::move(begin), std::move(end)});
 }
 
+void WriteBatch::Add(Change change) {
+  size_bytes_ += change.key.size() + change.value.size();
+  changes_.push_back(std::move(change));
+}
+
 void WriteBatch::Append(WriteBatch later) {
   size_bytes_ += later.size_bytes_;
   for (Change& change : later.changes_) changes_.push_back(std::move(change));
@@ -51,12 +56,9 @@ Status KvEngine::MarkLost(const UnreadableRange& range) {
 }
 
 Status KvEngine::Discard(ColumnFamily family, const std::string& begin, const std::string& end) {
+  if (end != begin + '\0') return DeleteEachKey(*this, family, begin, end);
   WriteBatch batch;
-  if (end == begin + '\0') {
-    batch.Delete(family, begin);  // A single key needs no scan.
-  } else {
-    RUTILE_RETURN_IF_ERROR(DeleteRange(*this, family, begin, end, &batch));
-  }
+  batch.Delete(family, begin);  // A single key needs no scan.
   return Write(batch);
 }
 

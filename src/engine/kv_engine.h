@@ -42,8 +42,10 @@ class WriteBatch {
 
   void Put(ColumnFamily family, std::string key, std::string value);
   void Delete(ColumnFamily family, std::string key);
-  // Deletes [begin, end). An empty `end` means the end of the column family.
+  // Deletes [begin, end). An empty `end` means the end of the column family. Writing this costs
+  // time and memory for each key, so a range of unknown size needs KvEngine::DeleteRanges().
   void DeleteRange(ColumnFamily family, std::string begin, std::string end);
+  void Add(Change change);
   void Append(WriteBatch later);
 
   const std::vector<Change>& changes() const { return changes_; }
@@ -95,6 +97,9 @@ struct Bounds {
 };
 
 // A consistent point-in-time view of the engine. It is thread-safe and must not outlive the engine.
+//
+// A read fails with kOutOfRange if KvEngine::DeleteRanges() has made a range that it reaches
+// unreadable for this snapshot. A later snapshot can read that range.
 class Snapshot {
  public:
   virtual ~Snapshot() = default;
@@ -149,12 +154,14 @@ struct Damage {
   std::uint64_t file = 0;  // Identifies the SST within the engine.
 };
 
-// The keys [begin, end) of a column family, whose reads fail with `what`. `end` is not empty.
+// The keys [begin, end) of a column family, whose reads fail with `code` and `what`. `end` is not
+// empty.
 struct UnreadableRange {
   ColumnFamily family = ColumnFamily::kDefault;
   std::string begin = {};
   std::string end = {};
   std::string what = {};
+  Code code = Code::kCorruption;
 };
 
 // An ordered key-value engine without a WAL of its own: the Raft log is its redo log. A crash loses
@@ -169,12 +176,24 @@ class KvEngine {
 
   // Applies `batch` atomically. It becomes durable with the next flush.
   virtual Status Write(const WriteBatch& batch) = 0;
+  // Applies `batch` atomically, like Write(), for readers and across crashes. Its range deletions
+  // may have any size, and take time in proportion to the number of SSTs that they cover. Nothing
+  // else may write to those ranges during the call. Blocking.
+  //
+  // Snapshots that are taken during the call cannot read a large range, and neither can older ones
+  // if SSTs are dropped. After kCorruption, either nothing has changed, or `batch` has been applied
+  // except that its ranges are lost ranges.
+  virtual Status DeleteRanges(const WriteBatch& batch) { return Write(batch); }
   virtual std::unique_ptr<const Snapshot> GetSnapshot() const = 0;
+  // Returns a snapshot that later range deletions leave intact, for a reader that cannot retry.
+  // While it is open, they take time in proportion to the number of keys.
+  virtual std::unique_ptr<const Snapshot> GetLastingSnapshot() const { return GetSnapshot(); }
   // Reads the latest value, without the cost of creating a snapshot.
   virtual Result<std::optional<std::string>> Get(ColumnFamily family,
                                                  std::string_view key) const = 0;
 
-  // Makes all writes before the call durable. Blocking and expensive.
+  // Makes all writes before the call durable. Concurrent calls share flushes. Blocking and
+  // expensive.
   virtual Status Flush() = 0;
   // Starts a flush without waiting for it. This helps when the disk is nearly full, because
   // deletions free space only after they are flushed. Engines that rewrite all data in a flush gain
@@ -185,17 +204,23 @@ class KvEngine {
   // sequence.
   virtual std::uint64_t WrittenSequence() const = 0;
   virtual std::uint64_t DurableSequence() const = 0;
+  // Returns whether so much waits for compaction that bulk writers should pause, before the engine
+  // slows down all writers.
+  virtual bool IsCompactionBehind() const { return false; }
 
   // Creates an external SST. This engine can ingest it, and so can one that is opened later in the
   // same directory.
   virtual Result<std::unique_ptr<SstWriter>> NewSstWriter(const SstFile& sst) = 0;
-  // Adds all records of `ssts` atomically. They bypass the memtables, where bulk data would
-  // displace other writes and be written to disk more than once. The engine must have no key within
-  // the key range of an SST, and nothing may write there during the call. The files remain
-  // unchanged. Blocking.
+  // Adds all records of `ssts` atomically, in all column families. They bypass the memtables, where
+  // bulk data would displace other writes and be written to disk more than once. They override
+  // existing keys and the records of earlier files in the list, and older snapshots do not see
+  // them. Nothing may write within the key range of an SST during the call. The files remain
+  // unchanged. If one is missing or damaged, the call changes nothing and returns kCorruption.
+  // Blocking.
   //
   // The records are durable immediately, even if a crash loses earlier writes. Flush first if that
-  // order matters.
+  // order matters, or if the key ranges have unflushed writes: those would be flushed while all
+  // writers wait.
   virtual Status Ingest(const std::vector<SstFile>& ssts) = 0;
 
   // Sets the filter that later compactions consult; null removes it. Passes that have already begun
@@ -214,13 +239,13 @@ class KvEngine {
   // thread at a time may call it.
   virtual std::vector<Damage> FindDamage() { return {}; }
   // Removes an SST that FindDamage() has returned, without reading it. Its whole key range becomes
-  // a lost range. Returns kUnavailable if the SST is in use. Blocking.
+  // a lost range. Returns kUnavailable if the SST is in use. Blocking; only the thread that calls
+  // FindDamage() may call it.
   virtual Status DropDamaged(const Damage& sst);
   // Returns the ranges whose contents are unknown. Reads in them fail with kCorruption, also after
   // a restart, until they are discarded.
   virtual std::vector<UnreadableRange> LostRanges() const { return {}; }
-  // Makes `range` a lost range. This is durable with the next flush. Like DropDamaged() and
-  // Discard(), it may be called only by the thread that calls FindDamage().
+  // Makes `range` a lost range. This is durable with the next flush.
   virtual Status MarkLost(const UnreadableRange& range);
   // Deletes [begin, end), which is then no longer lost; an empty `end` means the end of the column
   // family. Fails with kCorruption if a damaged SST has to be dropped first. It is not atomic: a
@@ -228,15 +253,13 @@ class KvEngine {
   // the range any more: see HasSnapshotBefore(). Blocking.
   virtual Status Discard(ColumnFamily family, const std::string& begin, const std::string& end);
   // Deletes the SSTs that lie entirely within [begin, end) without reading them, like RocksDB's
-  // DeleteFilesInRange. Older values in the range may reappear, so the caller must delete the
-  // remaining keys.
-  virtual Status DropFiles(ColumnFamily /*family*/, const std::string& /*begin*/,
-                           const std::string& /*end*/) {
-    return {};
-  }
+  // DeleteFilesInRange. This is durable immediately, and older snapshots lose the data too. Older
+  // values in the range may reappear, so the caller must delete the remaining keys.
+  virtual Status DropFiles(ColumnFamily family, const std::string& begin,
+                           const std::string& end) = 0;
 
   // Returns whether an open snapshot is older than the write with this sequence number.
-  virtual bool HasSnapshotBefore(std::uint64_t /*sequence*/) const { return false; }
+  virtual bool HasSnapshotBefore(std::uint64_t sequence) const = 0;
 
   // Estimates the size of the data within `bounds`, on disk and in memory.
   virtual std::uint64_t ApproximateBytes(ColumnFamily family, const Bounds& bounds) const = 0;

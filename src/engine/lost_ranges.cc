@@ -1,19 +1,29 @@
 #include "engine/lost_ranges.h"
 
+#include <algorithm>
 #include <atomic>
+#include <iterator>
 #include <optional>
 #include <string>
 #include <utility>
 #include <vector>
 
+#include "base/diagnostics/buggify.h"
 #include "base/mutex.h"
 #include "codec/integers.h"
 #include "codec/keys.h"
+#include "engine/delete_range.h"
+#include "engine/deletion_tracker.h"
 #include "engine/forwarding_engine.h"
 #include "engine/range_guard.h"
 
 namespace rutile::engine {
 namespace {
+
+// The description in the record of a range that is being deleted. It is part of the disk format.
+constexpr char kBeingDeleted[] = "a crash interrupted a range deletion";
+// A smaller range rarely contains a whole SST, and is not worth a flush.
+constexpr std::uint64_t kMinDroppedBytes = std::uint64_t{1} << 20;
 
 // The ranges of one column family never overlap, so the CF and the start key identify a range.
 std::string LostRangeKeyOf(const UnreadableRange& range) {
@@ -64,34 +74,92 @@ RangeGuard::Ranges SubtractLostRange(const RangeGuard::Ranges& ranges, ColumnFam
   return remaining;
 }
 
-// Implements TrackLostRanges(). Reads are thread-safe. Only one thread changes the lost ranges (see
-// KvEngine::MarkLost()).
+bool IsBeingDeleted(const UnreadableRange& range) { return range.what == kBeingDeleted; }
+
+// Implements TrackLostRanges(). Thread-safe.
 //
-// Readers consult the lost ranges after they have read or have created their iterator. A range is
-// published before its SST is dropped, so a reader that missed the SST sees the range.
+// Readers consult the unreadable ranges after they have read or have created their iterator. A
+// range is published before its SST is dropped, so a reader that missed the SST sees the range.
 class LostRangeEngine final : public ForwardingEngine {
  public:
-  LostRangeEngine(std::unique_ptr<KvEngine> engine, RangeGuard::Ranges ranges)
+  LostRangeEngine(std::unique_ptr<KvEngine> engine, RangeGuard::Ranges records)
       : ForwardingEngine(std::move(engine)) {
-    Publish(std::move(ranges));
+    MutexLock changing(records_mutex_);
+    SetRecords(std::move(records));
+  }
+
+  // Finishes the deletions that a crash has interrupted. Call it before any other method.
+  Status Recover() {
+    RangeGuard::Ranges interrupted;
+    {
+      MutexLock changing(records_mutex_);
+      std::ranges::copy_if(records_, std::back_inserter(interrupted), IsBeingDeleted);
+    }
+    if (interrupted.empty()) return {};
+    RUTILE_SOMETIMES(true, "engine: a crash interrupted the deletion of a large range");
+    Status status = FinishDeletion(interrupted, /*drops_files=*/true);
+    return status.code() == Code::kCorruption ? Status() : std::move(status);
+  }
+
+  Status DeleteRanges(const WriteBatch& batch) override {
+    RUTILE_ASSIGN_OR_RETURN(const bool is_large, HasLargeDeletions(*this, batch));
+    if (!is_large) return Write(batch);
+    RangeGuard::Ranges deleted;
+    WriteBatch rest;
+    std::uint64_t bytes = 0;
+    for (const WriteBatch::Change& change : batch.changes()) {
+      if (!MayBeLarge(change)) {
+        rest.Add(change);
+        continue;
+      }
+      deleted.push_back({change.family, change.key, change.value, kBeingDeleted});
+      bytes += ApproximateBytes(change.family, {.lower = change.key, .upper = change.value});
+    }
+    const bool has_files =
+        bytes >= kMinDroppedBytes || RUTILE_BUGGIFY("buggify engine: a small range has SSTs");
+    RUTILE_ASSIGN_OR_RETURN(const DeletionTracker::Ticket ticket,
+                            BeginDeletion(deleted, has_files, std::move(rest)));
+    // Dropping files is durable immediately, so the records must be durable first.
+    if (ticket.drops_files) RUTILE_RETURN_IF_ERROR(Flush());
+    Status status = FinishDeletion(deleted, ticket.drops_files);
+    // After any other error, the node stops and the ranges stay unreadable until then.
+    if (status.ok() || status.code() == Code::kCorruption) {
+      deletions_.End(ticket, WrittenSequence());
+    }
+    deletions_.ForgetEnded(*this);
+    return status;
   }
 
   std::unique_ptr<const Snapshot> GetSnapshot() const override {
-    return std::make_unique<GuardedSnapshot>(ForwardingEngine::GetSnapshot(), *this);
+    return std::make_unique<GuardedSnapshot>(*this, /*is_lasting=*/false);
+  }
+  std::unique_ptr<const Snapshot> GetLastingSnapshot() const override {
+    return std::make_unique<GuardedSnapshot>(*this, /*is_lasting=*/true);
   }
   Result<std::optional<std::string>> Get(ColumnFamily family, std::string_view key) const override {
-    return FailIfLost(ForwardingEngine::Get(family, key), family, key);
+    const std::uint64_t before = deletions_.now();
+    Result<std::optional<std::string>> found = ForwardingEngine::Get(family, key);
+    return FailIfUnreadable(std::move(found), family, key, {before, deletions_.now()});
   }
 
-  std::vector<UnreadableRange> LostRanges() const override { return *ranges(); }
+  // If a crash brought back the record of a finished deletion, recovery would delete the ingested
+  // keys.
+  Status Ingest(const std::vector<SstFile>& ssts) override {
+    if (DurableSequence() < last_deletion_) RUTILE_RETURN_IF_ERROR(Flush());
+    return ForwardingEngine::Ingest(ssts);
+  }
+
+  // The scrubber's periodic call also releases the deletions that no snapshot depends on.
+  std::vector<Damage> FindDamage() override {
+    deletions_.ForgetEnded(*this);
+    return ForwardingEngine::FindDamage();
+  }
+
+  std::vector<UnreadableRange> LostRanges() const override { return *lost(); }
 
   Status MarkLost(const UnreadableRange& range) override {
-    WriteBatch batch;
-    RangeGuard::Ranges next =
-        SubtractLostRange(*ranges(), range.family, range.begin, range.end, &batch);
-    PutLostRange(range, &next, &batch);
-    Publish(std::move(next));
-    return Write(batch);
+    MutexLock changing(records_mutex_);
+    return AddRecords({range}, {});
   }
 
   Status DropDamaged(const Damage& sst) override {
@@ -104,62 +172,158 @@ class LostRangeEngine final : public ForwardingEngine {
   // stale data readable.
   Status Discard(ColumnFamily family, const std::string& begin, const std::string& end) override {
     RUTILE_RETURN_IF_ERROR(ForwardingEngine::Discard(family, begin, end));
+    MutexLock changing(records_mutex_);
     WriteBatch batch;
-    RangeGuard::Ranges next = SubtractLostRange(*ranges(), family, begin, end, &batch);
+    RangeGuard::Ranges next = SubtractLostRange(records_, family, begin, end, &batch);
     if (batch.empty()) return {};
     RUTILE_RETURN_IF_ERROR(Write(batch));
-    Publish(std::move(next));
+    SetRecords(std::move(next));
     return {};
   }
 
  private:
-  // A snapshot whose reads fail in the engine's lost ranges. The engine must outlive it.
+  // A snapshot whose reads fail in the lost ranges, and in the ranges that deletions have made
+  // unreadable for it. The engine must outlive it.
   class GuardedSnapshot final : public Snapshot {
    public:
-    GuardedSnapshot(std::unique_ptr<const Snapshot> base, const LostRangeEngine& engine)
-        : base_(std::move(base)), engine_(engine) {}
+    GuardedSnapshot(const LostRangeEngine& engine, bool is_lasting)
+        : engine_(engine), is_lasting_(is_lasting) {
+      if (is_lasting_) engine_.deletions_.AddLastingSnapshot();
+      taken_.earliest = engine_.deletions_.now();
+      base_ = engine_.base().GetSnapshot();
+      taken_.latest = engine_.deletions_.now();
+    }
+    ~GuardedSnapshot() override {
+      if (is_lasting_) engine_.deletions_.RemoveLastingSnapshot();
+    }
+    GuardedSnapshot(const GuardedSnapshot&) = delete;
+    GuardedSnapshot& operator=(const GuardedSnapshot&) = delete;
 
     Result<std::optional<std::string>> Get(ColumnFamily family,
                                            std::string_view key) const override {
-      return engine_.FailIfLost(base_->Get(family, key), family, key);
+      return engine_.FailIfUnreadable(base_->Get(family, key), family, key, taken_);
     }
     std::unique_ptr<Iterator> NewIterator(ColumnFamily family, Bounds bounds) const override {
       std::unique_ptr<Iterator> iterator = base_->NewIterator(family, bounds);
-      if (!engine_.has_ranges_) return iterator;
-      return RangeGuard(engine_.ranges()).Guard(std::move(iterator), family, std::move(bounds));
+      const std::optional<RangeGuard> guard = engine_.GuardFor(taken_);
+      if (!guard) return iterator;
+      return guard->Guard(std::move(iterator), family, std::move(bounds));
     }
     std::unique_ptr<Cursor> NewVersionCursor() const override {
       std::unique_ptr<Cursor> cursor = base_->NewVersionCursor();
-      if (!engine_.has_ranges_) return cursor;
-      return RangeGuard(engine_.ranges()).GuardVersions(std::move(cursor));
+      const std::optional<RangeGuard> guard = engine_.GuardFor(taken_);
+      if (!guard) return cursor;
+      return guard->GuardVersions(std::move(cursor));
     }
 
    private:
-    const std::unique_ptr<const Snapshot> base_;
     const LostRangeEngine& engine_;
+    const bool is_lasting_;
+    DeletionTracker::Time taken_;
+    std::unique_ptr<const Snapshot> base_;
   };
 
-  Result<std::optional<std::string>> FailIfLost(Result<std::optional<std::string>> found,
-                                                ColumnFamily family, std::string_view key) const {
-    if (has_ranges_) RUTILE_RETURN_IF_ERROR(RangeGuard(ranges()).CheckKey(family, key));
+  // Returns the guard for a snapshot that was taken at `taken`, unless it can read everything.
+  std::optional<RangeGuard> GuardFor(DeletionTracker::Time taken) const {
+    RangeGuard::Ranges ranges = deletions_.UnreadableFor(taken);
+    if (ranges.empty()) return has_lost_ ? std::optional(RangeGuard(lost())) : std::nullopt;
+    const std::shared_ptr<const RangeGuard::Ranges> lost_ranges = lost();
+    ranges.insert(ranges.begin(), lost_ranges->begin(), lost_ranges->end());
+    return RangeGuard(std::make_shared<const RangeGuard::Ranges>(std::move(ranges)));
+  }
+
+  Result<std::optional<std::string>> FailIfUnreadable(Result<std::optional<std::string>> found,
+                                                      ColumnFamily family, std::string_view key,
+                                                      DeletionTracker::Time taken) const {
+    if (const auto guard = GuardFor(taken)) RUTILE_RETURN_IF_ERROR(guard->CheckKey(family, key));
     return found;
   }
 
-  std::shared_ptr<const RangeGuard::Ranges> ranges() const {
-    MutexLock lock(mutex_);
-    return ranges_;
+  // Writes `batch` together with records for `ranges`, which replace the records that they overlap.
+  Status AddRecords(const RangeGuard::Ranges& ranges, WriteBatch batch) REQUIRES(records_mutex_) {
+    RangeGuard::Ranges next = records_;
+    for (const UnreadableRange& range : ranges) {
+      next = SubtractLostRange(next, range.family, range.begin, range.end, &batch);
+      PutLostRange(range, &next, &batch);
+    }
+    SetRecords(std::move(next));
+    return Write(batch);
   }
 
-  void Publish(RangeGuard::Ranges next) {
-    MutexLock lock(mutex_);
-    ranges_ = std::make_shared<const RangeGuard::Ranges>(std::move(next));
-    has_ranges_ = !ranges_->empty();
+  // Makes `deleted` unreadable, and writes their records together with `batch`.
+  Result<DeletionTracker::Ticket> BeginDeletion(const RangeGuard::Ranges& deleted, bool has_files,
+                                                WriteBatch batch) {
+    MutexLock changing(records_mutex_);
+    for (const UnreadableRange& range : deleted) {
+      RUTILE_RETURN_IF_ERROR(RangeGuard(lost()).Check(range.family, range.begin, range.end));
+    }
+    const DeletionTracker::Ticket ticket = deletions_.Begin(deleted, has_files);
+    RUTILE_RETURN_IF_ERROR(AddRecords(deleted, std::move(batch)));
+    return ticket;
   }
+
+  // Deletes the data of `deleted`, and then their records. If a damaged SST prevents that, they
+  // become lost ranges.
+  Status FinishDeletion(const RangeGuard::Ranges& deleted, bool drops_files) {
+    Status status;
+    for (const UnreadableRange& range : deleted) {
+      if (drops_files) status = DropFiles(range.family, range.begin, range.end);
+      if (status.ok()) status = DeleteEachKey(base(), range.family, range.begin, range.end);
+      if (!status.ok()) break;
+    }
+    if (!status.ok() && status.code() != Code::kCorruption) return status;
+    MutexLock changing(records_mutex_);
+    WriteBatch batch;
+    RangeGuard::Ranges next;
+    for (UnreadableRange record : records_) {
+      // If a damaged SST was dropped in the meantime, its range has another record and stays lost.
+      const bool is_finished =
+          IsBeingDeleted(record) && std::ranges::any_of(deleted, [&](const auto& range) {
+            return Overlaps(record, range.family, range.begin, range.end);
+          });
+      if (!is_finished) {
+        next.push_back(std::move(record));
+      } else if (status.ok()) {
+        batch.Delete(ColumnFamily::kMeta, LostRangeKeyOf(record));
+      } else {
+        record.what = "a damaged SST interrupted a range deletion: " + status.ToString();
+        PutLostRange(std::move(record), &next, &batch);
+      }
+    }
+    RUTILE_RETURN_IF_ERROR(Write(batch));
+    last_deletion_ = WrittenSequence();
+    SetRecords(std::move(next));
+    return status;
+  }
+
+  std::shared_ptr<const RangeGuard::Ranges> lost() const {
+    MutexLock lock(mutex_);
+    return lost_;
+  }
+
+  void SetRecords(RangeGuard::Ranges next) REQUIRES(records_mutex_) {
+    records_ = std::move(next);
+    auto lost_ranges = std::make_shared<RangeGuard::Ranges>(records_);
+    std::erase_if(*lost_ranges, IsBeingDeleted);
+    MutexLock lock(mutex_);
+    lost_ = std::move(lost_ranges);
+    has_lost_ = !lost_->empty();
+  }
+
+  mutable DeletionTracker deletions_;
+  // The sequence number at which the last deletion of a large range removed its records.
+  std::atomic<std::uint64_t> last_deletion_ = 0;
+
+  // It is held while records are written, so that they reach the engine in the order in which they
+  // changed. Readers never wait for it. It is acquired before mutex_.
+  Mutex records_mutex_;
+  // The records in the meta column family: the lost ranges and those that are being deleted.
+  RangeGuard::Ranges records_ GUARDED_BY(records_mutex_);
 
   mutable Mutex mutex_;
-  std::shared_ptr<const RangeGuard::Ranges> ranges_ GUARDED_BY(mutex_);
+  std::shared_ptr<const RangeGuard::Ranges> lost_ GUARDED_BY(mutex_);
   // Lets readers skip the mutex while no range is lost.
-  std::atomic<bool> has_ranges_ = false;
+  std::atomic<bool> has_lost_ = false;
 };
 
 Result<RangeGuard::Ranges> LoadLostRanges(const KvEngine& engine) {
@@ -181,8 +345,9 @@ Result<RangeGuard::Ranges> LoadLostRanges(const KvEngine& engine) {
 
 Result<std::unique_ptr<KvEngine>> TrackLostRanges(std::unique_ptr<KvEngine> engine) {
   RUTILE_ASSIGN_OR_RETURN(RangeGuard::Ranges ranges, LoadLostRanges(*engine));
-  return std::unique_ptr<KvEngine>(
-      std::make_unique<LostRangeEngine>(std::move(engine), std::move(ranges)));
+  auto tracked = std::make_unique<LostRangeEngine>(std::move(engine), std::move(ranges));
+  RUTILE_RETURN_IF_ERROR(tracked->Recover());
+  return std::unique_ptr<KvEngine>(std::move(tracked));
 }
 
 }  // namespace rutile::engine

@@ -15,6 +15,10 @@ namespace rutile::engine {
 // makes the keys that it deletes readable again. This lets the regions that shared an SST be
 // rebuilt one at a time.
 //
+// The wrapper also implements DeleteRanges() with this mechanism. A large range is recorded as lost
+// in the batch that deletes it, and is then discarded. The record has a description that marks it
+// as a deletion, so that this function finishes the work after a crash.
+//
 // Fails if the ranges that were recorded earlier cannot be read.
 Result<std::unique_ptr<KvEngine>> TrackLostRanges(std::unique_ptr<KvEngine> engine);
 

@@ -107,7 +107,7 @@ Status RangeGuard::Check(ColumnFamily family, std::string_view begin, std::strin
   for (const UnreadableRange& range : *ranges_) {
     if (!Overlaps(range, family, begin, end)) continue;
     if (on_hit_) on_hit_(range);
-    return Status(Code::kCorruption, range.what);
+    return Status(range.code, range.what);
   }
   return {};
 }

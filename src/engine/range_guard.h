@@ -10,7 +10,7 @@
 
 namespace rutile::engine {
 
-// Makes reads fail with kCorruption when they reach one of a fixed set of key ranges.
+// Makes reads fail when they reach one of a fixed set of key ranges.
 //
 // A cursor fails as soon as a move lands in such a range or passes over it, whether or not the
 // range contains keys. Copies share the ranges, and all calls are thread-safe.

@@ -1,7 +1,7 @@
 #include "engine/memory/memory_engine.h"
 
 #include <algorithm>
-#include <set>
+#include <map>
 #include <utility>
 
 #include "base/check.h"
@@ -118,61 +118,70 @@ std::optional<std::string> ValueOf(const SortedMap& map, std::string_view key) {
   return record == nullptr ? std::nullopt : std::optional(record->value);
 }
 
-// Tracks the sequence numbers of the open snapshots. Thread-safe.
+// Holds the contents of the open snapshots, where DropFiles() can change them. Thread-safe.
 class OpenSnapshots {
  public:
-  void Add(std::uint64_t sequence) {
+  using Handle = std::multimap<std::uint64_t, Contents>::iterator;
+
+  Handle Add(const Contents& contents) {
     MutexLock lock(mutex_);
-    sequences_.insert(sequence);
+    return by_sequence_.emplace(contents.sequence, contents);
   }
-  void Remove(std::uint64_t sequence) {
+  void Remove(Handle snapshot) {
     MutexLock lock(mutex_);
-    sequences_.erase(sequences_.find(sequence));
+    by_sequence_.erase(snapshot);
+  }
+  SortedMap Of(Handle snapshot, ColumnFamily family) const {
+    MutexLock lock(mutex_);
+    return snapshot->second.of(family);
+  }
+  template <class Change>
+  void ChangeAll(const Change& change) {
+    MutexLock lock(mutex_);
+    for (auto& [sequence, contents] : by_sequence_) change(&contents);
   }
   std::size_t size() const {
     MutexLock lock(mutex_);
-    return sequences_.size();
+    return by_sequence_.size();
   }
   // Returns the sequence number of the oldest snapshot, or nullopt if none is open.
   std::optional<std::uint64_t> oldest() const {
     MutexLock lock(mutex_);
-    return sequences_.empty() ? std::nullopt : std::optional(*sequences_.begin());
+    return by_sequence_.empty() ? std::nullopt : std::optional(by_sequence_.begin()->first);
   }
 
  private:
   mutable Mutex mutex_;
-  std::multiset<std::uint64_t> sequences_ GUARDED_BY(mutex_);
+  std::multimap<std::uint64_t, Contents> by_sequence_ GUARDED_BY(mutex_);
 };
 
 class MemorySnapshot final : public Snapshot {
  public:
-  // `open` tracks the engine's snapshots and must outlive this one.
-  MemorySnapshot(Contents contents, OpenSnapshots& open)
-      : contents_(std::move(contents)), open_(open) {
-    open_.Add(contents_.sequence);
-  }
-  ~MemorySnapshot() override { open_.Remove(contents_.sequence); }
+  // `open` holds the engine's snapshots and must outlive this one.
+  MemorySnapshot(const Contents& contents, OpenSnapshots& open)
+      : open_(open), handle_(open.Add(contents)) {}
+  ~MemorySnapshot() override { open_.Remove(handle_); }
   MemorySnapshot(const MemorySnapshot&) = delete;
   MemorySnapshot& operator=(const MemorySnapshot&) = delete;
 
   Result<std::optional<std::string>> Get(ColumnFamily family, std::string_view key) const override {
-    return ValueOf(contents_.of(family), key);
+    return ValueOf(open_.Of(handle_, family), key);
   }
 
   std::unique_ptr<Iterator> NewIterator(ColumnFamily family, Bounds bounds) const override {
     if (bounds.max_skipped != 0 && RUTILE_BUGGIFY("buggify engine: many deleted keys")) {
       return std::make_unique<SkipLimitIterator>();
     }
-    return std::make_unique<MemoryIterator>(contents_.of(family), std::move(bounds));
+    return std::make_unique<MemoryIterator>(open_.Of(handle_, family), std::move(bounds));
   }
 
   std::unique_ptr<Cursor> NewVersionCursor() const override {
-    return std::make_unique<MemoryVersionCursor>(contents_.of(ColumnFamily::kWrite));
+    return std::make_unique<MemoryVersionCursor>(open_.Of(handle_, ColumnFamily::kWrite));
   }
 
  private:
-  const Contents contents_;
   OpenSnapshots& open_;
+  const OpenSnapshots::Handle handle_;
 };
 
 // Keeps two versions of the data as persistent maps: the current contents and those of the image on
@@ -226,7 +235,7 @@ class MemoryEngine final : public KvEngine {
     }
     RUTILE_RETURN_IF_ERROR(WriteImage(current_contents));
     MutexLock lock(mutex_);
-    durable_ = std::move(current_contents);
+    older_ = std::exchange(durable_, std::move(current_contents));
     return {};
   }
 
@@ -237,6 +246,7 @@ class MemoryEngine final : public KvEngine {
   Status Ingest(const std::vector<SstFile>& ssts) override {
     std::vector<SortedMap> records;
     for (const SstFile& sst : ssts) {
+      if (!files_.Exists(sst.path)) return Status(Code::kCorruption, sst.path + " is missing");
       RUTILE_ASSIGN_OR_RETURN(records.emplace_back(), ReadMemorySst(files_, sst));
     }
     MutexLock flushing(flush_mutex_);
@@ -306,6 +316,44 @@ class MemoryEngine final : public KvEngine {
     return {};
   }
 
+  // Does the worst that RocksDB may do. The range loses its records in the image, in the current
+  // contents and in all snapshots, and every other record of the previous image reappears.
+  Status DropFiles(ColumnFamily family, const std::string& begin, const std::string& end) override {
+    MutexLock flushing(flush_mutex_);
+    Contents durable;
+    SortedMap older;
+    {
+      MutexLock lock(mutex_);
+      if (!failure_.ok()) return failure_;
+      durable = durable_;
+      older = older_.of(family);
+    }
+    if (durable.of(family).BytesBetween(begin, end) == 0) return {};
+    RUTILE_SOMETIMES(open_snapshots_.size() > 0, "engine: SSTs are dropped under a snapshot");
+    const auto drop = [&](Contents* contents) {
+      SortedMap& map = contents->of(family);
+      map = map.DeleteRange(begin, end);
+      bool reappears = false;
+      for (const auto* record = older.FirstAtLeast(begin);
+           record != nullptr && (end.empty() || record->key < end);
+           record = older.FirstAbove(record->key)) {
+        reappears = !reappears;
+        if (reappears) map = map.Put(record->key, record->value);
+      }
+    };
+    drop(&durable);
+    RUTILE_RETURN_IF_ERROR(WriteImage(durable));
+    MutexLock lock(mutex_);
+    durable_ = std::move(durable);
+    drop(&contents_);
+    open_snapshots_.ChangeAll(drop);
+    return {};
+  }
+
+  bool HasSnapshotBefore(std::uint64_t sequence) const override {
+    return open_snapshots_.oldest().value_or(sequence) < sequence;
+  }
+
   std::uint64_t WrittenSequence() const override { return CurrentContents().sequence; }
 
   std::uint64_t DurableSequence() const override {
@@ -369,6 +417,7 @@ class MemoryEngine final : public KvEngine {
   mutable Mutex mutex_;
   Contents contents_ GUARDED_BY(mutex_);
   Contents durable_ GUARDED_BY(mutex_);  // The contents of the image on disk.
+  Contents older_ GUARDED_BY(mutex_);    // The image that the last flush replaced.
   std::shared_ptr<CompactionFilter> filter_ GUARDED_BY(mutex_);
   // The first error. Every later write and flush returns it.
   Status failure_ GUARDED_BY(mutex_);

@@ -17,7 +17,8 @@ namespace rutile::engine {
 // copies four pointers.
 //
 // There are no background compactions: only Compact() runs the compaction filter. Unlike in
-// RocksDB, a snapshot still sees the records that the filter drops.
+// RocksDB, a snapshot still sees the records that the filter drops. DropFiles() takes data from
+// snapshots and brings back older values, as it may in RocksDB.
 //
 // `directory` is relative to the root of `files` and is created if missing. `files` must outlive
 // the engine.

@@ -10,11 +10,13 @@
 #include <utility>
 
 #include "base/check.h"
+#include "base/mutex.h"
 #include "engine/lost_ranges.h"
 #include "engine/rocks/damage/rocks_damage.h"
 #include "engine/rocks/damage/rocks_health.h"
 #include "engine/rocks/damage/rocks_meta_copies.h"
 #include "engine/rocks/damage/rocks_sst_dropper.h"
+#include "engine/rocks/rocks_backlog.h"
 #include "engine/rocks/rocks_batch.h"
 #include "engine/rocks/rocks_boundaries.h"
 #include "engine/rocks/rocks_compaction_filter.h"
@@ -138,6 +140,8 @@ class RocksEngine final : public KvEngine {
     DisablePerfCounters();
     rocksdb::WriteOptions options;
     options.disableWAL = true;
+    // Without this, concurrent writers search the memtable from the top for each key of a batch.
+    options.memtable_insert_hint_per_batch = true;
     Status status = FromRocks(db_->Write(options, &converted), families_.directory);
     return status.ok() ? status : health_->Fail(std::move(status));
   }
@@ -155,14 +159,19 @@ class RocksEngine final : public KvEngine {
     RUTILE_RETURN_IF_ERROR(health_->Check());
     const std::uint64_t written = WrittenSequence();
     if (DurableSequence() >= written) return {};
+    // Callers take turns, so that one flush serves all that have waited for the previous one.
+    MutexLock flushing(flush_mutex_);
+    if (DurableSequence() < written) WaitForRoomToFlush(families_);
+    if (DurableSequence() >= written) return {};
+    const std::uint64_t flushed_sequence = WrittenSequence();
     rocksdb::FlushOptions options;
     options.wait = true;
-    options.allow_write_stall = true;  // Do not delay the flush to avoid a write stall.
+    options.allow_write_stall = true;  // RocksDB would wait without a limit.
     const rocksdb::Status flushed =
         db_->Flush(options, {families_.handles.begin(), families_.handles.end()});
     if (!flushed.ok()) return health_->Fail(FromRocks(flushed, families_.directory));
     // The listener has already recorded this, unless the last writes left nothing to store.
-    health_->RaiseDurable(written);
+    health_->RaiseDurable(flushed_sequence);
     return {};
   }
 
@@ -185,6 +194,8 @@ class RocksEngine final : public KvEngine {
   std::uint64_t WrittenSequence() const override { return db_->GetLatestSequenceNumber(); }
 
   std::uint64_t DurableSequence() const override { return health_->durable(); }
+
+  bool IsCompactionBehind() const override { return IsRocksCompactionBehind(families_); }
 
   Result<std::unique_ptr<SstWriter>> NewSstWriter(const SstFile& sst) override {
     return NewRocksSstWriter(Of(sst.family), base_env_, sst.path);
@@ -347,6 +358,8 @@ class RocksEngine final : public KvEngine {
   RocksScrubber scrub_;
   // It is stopped before the members above are destroyed.
   std::optional<RangeTombstoneRemover> range_tombstone_remover_;
+
+  Mutex flush_mutex_;  // Only callers of Flush() wait for it.
 
   // This count is used only for checks and statistics, so relaxed ordering is enough.
   mutable std::atomic<std::uint64_t> open_snapshots_ = 0;

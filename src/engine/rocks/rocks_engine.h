@@ -59,8 +59,8 @@ struct RocksOptions {
 // RocksDB's WAL is disabled, and each flush covers all column families atomically, so a crash goes
 // back to the last completed flush. Flushes start automatically when memtables are full.
 //
-// A DeleteRange is executed as one point deletion for each key. Use engine::DeleteRange() for large
-// ranges.
+// A DeleteRange is executed as one point deletion for each key. Use KvEngine::DeleteRanges() for
+// large ranges.
 //
 // After a failed write, flush or compaction, every write fails and nothing is retried, but reads
 // keep working. There are two exceptions. On a full disk, flushes wait for free space, writes wait

@@ -70,6 +70,12 @@ class RocksListener final : public rocksdb::EventListener {
     const bool is_meta = info.cf_name == engine::ToString(ColumnFamily::kMeta);
     if (is_meta && info.status.ok() && info.file_size > 0) meta_copies_->Save(info.file_path);
   }
+  void OnExternalFileIngested(rocksdb::DB* /*db*/,
+                              const rocksdb::ExternalFileIngestionInfo& info) override {
+    if (info.cf_name == engine::ToString(ColumnFamily::kMeta)) {
+      meta_copies_->Save(info.internal_file_path);
+    }
+  }
   void OnTableFileDeleted(const rocksdb::TableFileDeletionInfo& info) override {
     meta_copies_->Remove(info.file_path);
   }

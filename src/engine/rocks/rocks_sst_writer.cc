@@ -3,6 +3,7 @@
 #include <rocksdb/db.h>
 #include <rocksdb/env.h>
 #include <rocksdb/options.h>
+#include <rocksdb/snapshot.h>
 #include <rocksdb/sst_file_writer.h>
 
 #include <algorithm>
@@ -20,6 +21,7 @@ namespace rutile::engine {
 namespace {
 
 constexpr char kLinkSuffix[] = ".given";
+constexpr std::size_t kVerifyReadaheadBytes = std::size_t{1} << 20;
 
 std::string AbsolutePath(const std::string& directory, const std::string& path) {
   return std::filesystem::path(directory).parent_path() / path;
@@ -123,11 +125,20 @@ Status IngestIntoRocks(const RocksColumnFamilies& families, const std::vector<Ss
     argument.external_files.push_back(path_of(sst) + (are_linked ? kLinkSuffix : ""));
     argument.options.move_files = are_linked;
     argument.options.write_global_seqno = false;
+    argument.options.verify_checksums_before_ingest = true;
+    argument.options.verify_checksums_readahead_size = kVerifyReadaheadBytes;
   }
   std::vector<rocksdb::IngestExternalFileArg> all;
   all.reserve(arguments.size());
   for (auto& [_, argument] : arguments) all.push_back(std::move(argument));
-  return FromRocks(families.db.IngestExternalFiles(all), families.directory);
+  // If no snapshot is open, RocksDB may give the records sequence number zero. A snapshot that is
+  // taken during the call would then see them appear later.
+  const rocksdb::ManagedSnapshot snapshot(&families.db);
+  const rocksdb::Status ingested = families.db.IngestExternalFiles(all);
+  if (ingested.ok() && are_linked) return {};
+  for (const SstFile& sst : ssts) env.DeleteFile(path_of(sst) + kLinkSuffix).PermitUncheckedError();
+  Status status = FromRocks(ingested, families.directory);
+  return IsDamage(ingested) ? Status(Code::kCorruption, status.message()) : std::move(status);
 }
 
 }  // namespace rutile::engine

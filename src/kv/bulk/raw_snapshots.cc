@@ -96,7 +96,7 @@ void RawSnapshots::TakeSnapshot(Pinning& pinning) {
   if (!entry.holds_writes)
     return pinning.done(
         Status(Code::kNotFound, "the write hold expired before the raw key snapshot was taken"));
-  entry.snapshot = deps_.engine.GetSnapshot();
+  entry.snapshot = deps_.engine.GetLastingSnapshot();
   EndHold(entry);
   // If the leader has changed, or the region has split or merged, its keys may have been written
   // during the hold.

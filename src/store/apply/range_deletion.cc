@@ -2,8 +2,6 @@
 
 #include <utility>
 
-#include "engine/delete_range.h"
-
 namespace rutile::store {
 
 void DeferRangeDeletion(ApplyBatch& batch, engine::ColumnFamily family, std::string begin,
@@ -12,8 +10,9 @@ void DeferRangeDeletion(ApplyBatch& batch, engine::ColumnFamily family, std::str
   batch.changes().DeleteRange(family, begin, end);
   batch.Defer([family, begin = std::move(begin),
                end = std::move(end)](StepContext& context) -> Result<StepProgress> {
-    engine::WriteBatch remainder;
-    RUTILE_RETURN_IF_ERROR(engine::DeleteRange(context.engine, family, begin, end, &remainder));
+    engine::WriteBatch deletion;
+    deletion.DeleteRange(family, begin, end);
+    RUTILE_RETURN_IF_ERROR(context.engine.DeleteRanges(deletion));
     return StepProgress::Done();
   });
 }

@@ -4,16 +4,12 @@
 
 #include "base/diagnostics/probe.h"
 #include "codec/keys.h"
-#include "engine/delete_range.h"
 #include "store/peer_message.h"
 #include "store/replica/replica.h"
 
 namespace rutile::store {
 namespace {
 
-constexpr Duration kReaderPollInterval = Milliseconds(100);
-// If readers remain after this long, the data of a destroyed replica are deleted key by key.
-constexpr Duration kReaderTimeout = Seconds(10);
 // The log of a merge source is kept for this long, so that many merges share one flush.
 constexpr Duration kSourceLogRetention = Seconds(1);
 
@@ -31,11 +27,11 @@ void ReplicaDestroyer::Destroy(const Replica& replica, PeerId self, const Region
   background().Post([this, job = std::move(job)] {
     StopDataUsers(job.region);
     if (!job.tombstone) return FinishDestroy(job.region, job.self);
-    WriteTombstone(job);
+    background().Post([this, job] { DestroyData(job); });
   });
 }
 
-void ReplicaDestroyer::WriteTombstone(const Job& job) {
+void ReplicaDestroyer::DestroyData(const Job& job) {
   engine::KvEngine& engine = deps_.store.engine;
   engine::WriteBatch batch;
   batch.Put(engine::ColumnFamily::kMeta, codec::TombstoneKey(job.region),
@@ -43,24 +39,6 @@ void ReplicaDestroyer::WriteTombstone(const Job& job) {
   // The tombstone must be durable before any data are missing.
   Status status = engine.Write(batch);
   if (status.ok()) status = engine.Flush();
-  if (!status.ok()) return FailDestroy(job.region, std::move(status));
-  DeleteAfterReaders(job, engine.WrittenSequence(), deps_.store.clock.Now() + kReaderTimeout);
-}
-
-// Dropping whole SSTs is cheap and leaves nothing for compaction, but it also takes the data away
-// from engine snapshots that are still being read.
-void ReplicaDestroyer::DeleteAfterReaders(const Job& job, std::uint64_t since, Instant deadline) {
-  engine::KvEngine& engine = deps_.store.engine;
-  const bool has_readers = engine.HasSnapshotBefore(since);
-  if (has_readers && deps_.store.clock.Now() < deadline) {
-    return background().PostAfter(kReaderPollInterval,
-                                  [=, this] { DeleteAfterReaders(job, since, deadline); });
-  }
-  Status status;
-  for (const DataRange& range : job.ranges) {
-    if (has_readers || !status.ok()) break;
-    status = engine.DropFiles(range.family, range.begin, range.end);
-  }
   if (status.ok()) status = DeleteOrAbandonData(job.region, job.ranges);
   if (!status.ok()) return FailDestroy(job.region, std::move(status));
   FinishDestroy(job.region, job.self, job.tombstone);
@@ -160,14 +138,10 @@ void ReplicaDestroyer::StopDataUsers(RegionId region) {
 Status ReplicaDestroyer::DeleteData(RegionId region, const std::vector<DataRange>& ranges) {
   engine::KvEngine& engine = deps_.store.engine;
   engine::WriteBatch batch;
-  for (const DataRange& range : ranges) {
-    RUTILE_RETURN_IF_ERROR(
-        engine::DeleteRange(engine, range.family, range.begin, range.end, &batch));
-  }
-  // The descriptor is deleted last, because it tells the next start which keys may be left.
+  for (const DataRange& range : ranges) batch.DeleteRange(range.family, range.begin, range.end);
   batch.Delete(engine::ColumnFamily::kMeta, codec::RegionKey(region));
   batch.Delete(engine::ColumnFamily::kMeta, codec::AppliedKey(region));
-  RUTILE_RETURN_IF_ERROR(engine.Write(batch));
+  RUTILE_RETURN_IF_ERROR(engine.DeleteRanges(batch));
   return engine.Flush();
 }
 

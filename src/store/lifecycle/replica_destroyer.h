@@ -1,6 +1,5 @@
 #pragma once
 
-#include <cstdint>
 #include <functional>
 #include <optional>
 #include <utility>
@@ -9,7 +8,6 @@
 #include "base/ids.h"
 #include "base/status.h"
 #include "base/task.h"
-#include "base/time.h"
 #include "raft/types.h"
 #include "store/apply/state_machine.h"
 #include "store/lifecycle/replica_registry.h"
@@ -25,7 +23,7 @@ namespace rutile::store {
 // Removes what a stopped replica has on disk, in an order that is crash-safe.
 //
 // A replica is destroyed in four steps, each durable before the next begins: the tombstone is
-// written; the data are deleted, with the descriptor last; the Raft log is deleted; the snapshot
+// written; the data and the descriptor are deleted; the Raft log is deleted; the snapshot
 // files are deleted. A crash before the first step leaves the replica intact, and it learns again
 // that it was removed. After a later crash, the tombstone tells the next start what to clean up.
 // The replica is unregistered only at the end.
@@ -37,7 +35,8 @@ namespace rutile::store {
 // The replica must have finished all its work before either begins, so that none of its writes can
 // follow the deletion.
 //
-// The work runs on the background executor. Each group of methods says where it may be called.
+// The work runs on the background executor, except that data are deleted on a blocking one. Each
+// group of methods says where it may be called.
 class ReplicaDestroyer {
  public:
   // The references outlive the destroyer.
@@ -94,10 +93,8 @@ class ReplicaDestroyer {
   };
 
   Executor& background() const { return *deps_.store.executors.background; }
-  void WriteTombstone(const Job& job);
-  // Deletes the data once the engine snapshots older than the sequence number `since` are released,
-  // or at `deadline`.
-  void DeleteAfterReaders(const Job& job, std::uint64_t since, Instant deadline);
+  // Writes the tombstone and deletes the data, on a blocking executor.
+  void DestroyData(const Job& job);
   void Unregister(RegionId region, PeerId self, const std::optional<Tombstone>& tombstone);
   void WipeData(const Region& applied, Task done);
   Status DeleteData(RegionId region, const std::vector<DataRange>& ranges);

@@ -44,16 +44,12 @@ TEST_F(ReplicaDestroyerTest, AMemberThatNeverHadDataLeavesNoTombstone) {
   EXPECT_FALSE(Has(engine::ColumnFamily::kMeta, codec::TombstoneKey(region_.id)));
 }
 
-TEST_F(ReplicaDestroyerTest, DataAndRegistrationStayWhileAnOlderSnapshotIsRead) {
-  engine_.set_has_readers(true);
+TEST_F(ReplicaDestroyerTest, AnOlderSnapshotDoesNotDelayTheDestruction) {
+  const auto older = engine_.GetSnapshot();
   Destroy(region_);
-  EXPECT_TRUE(Has(engine::ColumnFamily::kMeta, codec::TombstoneKey(region_.id)));
-  EXPECT_TRUE(HasKey("b"));
-  EXPECT_NE(registry_.Find(region_.id), nullptr);
-  engine_.set_has_readers(false);
-  Settle();
   EXPECT_FALSE(HasKey("b"));
   EXPECT_EQ(registry_.Find(region_.id), nullptr);
+  EXPECT_EQ(older->Get(engine::ColumnFamily::kDefault, codec::DataKey("b")).value(), "inside");
 }
 
 }  // namespace

@@ -179,9 +179,6 @@ Status StartupRecovery::RemoveLeftoverData() {
     RUTILE_SOMETIMES(true,
                      "store: a crash interrupted the deletion of a tombstoned replica's data");
     const std::vector<DataRange> ranges = deps_.options.make_state_machine(region)->Ranges(region);
-    for (const DataRange& range : ranges) {
-      RUTILE_RETURN_IF_ERROR(deps_.store.engine.DropFiles(range.family, range.begin, range.end));
-    }
     RUTILE_RETURN_IF_ERROR(deps_.destroyer.DeleteOrAbandonData(region.id, ranges));
     regions_.erase(region.id);
   }

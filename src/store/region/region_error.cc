@@ -75,7 +75,8 @@ KeyNotInRegion KeyNotInRegionError(const Region& region, std::string key) {
 
 std::optional<RegionError> RetryableErrorForDamage(const Region& region, const Status& status) {
   const bool is_damage = status.code() == Code::kCorruption || status.code() == Code::kIoError;
-  if (!is_damage || region.peers.size() < 2) return std::nullopt;
+  const bool is_deleted = status.code() == Code::kOutOfRange;
+  if (!is_deleted && (!is_damage || region.peers.size() < 2)) return std::nullopt;
   return ServerIsBusy{.reason = status.ToString(), .backoff = kBusyBackoff};
 }
 

@@ -96,8 +96,9 @@ using RegionError =
 ServerIsBusy DeadlineExceededError();
 
 // Returns a retryable error if `status` reports damaged or unreadable data and the region has other
-// replicas, because one of them will soon lead. Otherwise it returns nothing, and the client should
-// get `status` itself.
+// replicas, because one of them will soon lead. So it does if a range deletion has made the data
+// unreadable for the snapshot. Otherwise it returns nothing, and the client should get `status`
+// itself.
 std::optional<RegionError> RetryableErrorForDamage(const Region& region, const Status& status);
 // Applies RetryableErrorForDamage() to a reply, which is a variant of a Status, a RegionError and a
 // result.

@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "codec/keys.h"
-#include "engine/delete_range.h"
 #include "store/admin/split.h"
 #include "store/apply/apply_queue.h"
 #include "store/lifecycle/replica_destroyer.h"
@@ -208,11 +207,13 @@ Status UnsafeRecovery::Prepare(const Change& change, engine::WriteBatch* batch) 
   if (change.old != nullptr) {
     const RegionId old = change.applied.id;
     deps_.destroyer.StopDataUsers(old);
-    // A crash may leave these ranges half deleted. Other stores have newer data for them.
+    // A crash may leave the old region without these ranges. Other stores have newer data for them.
     for (const Region& gap : AbandonedRanges(change.applied, change.successors)) {
       for (const DataRange& range : change.old->machine().Ranges(gap)) {
         if (range.family == ColumnFamily::kMeta) continue;
-        Status status = engine::DeleteRange(engine, range.family, range.begin, range.end, batch);
+        engine::WriteBatch deletion;
+        deletion.DeleteRange(range.family, range.begin, range.end);
+        Status status = engine.DeleteRanges(deletion);
         if (status.code() == Code::kCorruption) status = deps_.repair.Abandon(old, {range});
         RUTILE_RETURN_IF_ERROR(std::move(status));
       }

@@ -6,7 +6,6 @@
 #include "base/diagnostics/buggify.h"
 #include "base/diagnostics/probe.h"
 #include "codec/keys.h"
-#include "engine/delete_range.h"
 #include "store/apply/applied_position.h"
 
 namespace rutile::store {
@@ -30,11 +29,9 @@ Status SnapshotInstall::Begin(StepContext& context) {
   RUTILE_ASSIGN_OR_RETURN(SnapshotReader reader, file_.OpenForReading());
   reader_.emplace(std::move(reader));
   ++context.records_changed;  // The deletion of the old data counts as one record.
-  for (const DataRange& range : held_) {
-    RUTILE_RETURN_IF_ERROR(
-        engine::DeleteRange(context.engine, range.family, range.begin, range.end, &batch_));
-  }
-  return {};
+  engine::WriteBatch deletions;
+  for (const DataRange& range : held_) deletions.DeleteRange(range.family, range.begin, range.end);
+  return context.engine.DeleteRanges(deletions);
 }
 
 Result<bool> SnapshotInstall::WriteNextBatch(StepContext& context) {
@@ -59,7 +56,6 @@ Status SnapshotInstall::IngestSsts(StepContext& context) {
     ssts.push_back(one.file);
     if (one.file.family == engine::ColumnFamily::kWrite) context.records_changed += one.records;
   }
-  // The deletions must be written before the SSTs are ingested. The other records may go with them.
   RUTILE_RETURN_IF_ERROR(Write(context.engine));
   RUTILE_RETURN_IF_ERROR(context.engine.Flush());
   return context.engine.Ingest(ssts);

@@ -80,19 +80,6 @@ class PassiveHost final : public ReplicaHost {
   Transport& transport_;
 };
 
-// Lets a test pretend that old snapshots are still read, which the memory engine never reports.
-class EngineWithReaders final : public engine::ForwardingEngine {
- public:
-  explicit EngineWithReaders(std::unique_ptr<engine::KvEngine> engine)
-      : ForwardingEngine(std::move(engine)) {}
-
-  void set_has_readers(bool has_readers) { has_readers_ = has_readers; }
-  bool HasSnapshotBefore(std::uint64_t /*sequence*/) const override { return has_readers_; }
-
- private:
-  bool has_readers_ = false;
-};
-
 // The components of store 1 on a simulated disk and one executor, without a Store or other nodes.
 class StoreComponents : public ::testing::Test {  // NOLINT(*-virtual-class-destructor): gtest's.
  protected:
@@ -155,7 +142,7 @@ class StoreComponents : public ::testing::Test {  // NOLINT(*-virtual-class-dest
   SeededRandom random_{1};
   RecordingTransport transport_;
   PassiveHost host_{transport_};
-  EngineWithReaders engine_{engine::OpenMemoryEngine(files_, "kv").value()};
+  engine::ForwardingEngine engine_{engine::OpenMemoryEngine(files_, "kv").value()};
   std::unique_ptr<wal::LogStreams> logs_ =
       wal::LogStreams::Open(files_, {.segment_bytes = std::uint64_t{1} << 20}).value().logs;
 
