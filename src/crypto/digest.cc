@@ -6,6 +6,9 @@
 #include <openssl/rand.h>
 #include <openssl/sha.h>
 
+#include <algorithm>
+#include <climits>
+
 #include "base/check.h"
 
 namespace rutile::crypto {
@@ -66,6 +69,23 @@ std::optional<std::string> FromHex(std::string_view digits) {
     if (high < 0 || low < 0) return std::nullopt;
     bytes += static_cast<char>(high << 4 | low);
   }
+  return bytes;
+}
+
+std::optional<std::string> FromBase64(std::string_view digits) {
+  constexpr std::string_view kDigits =
+      "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
+  // OpenSSL's decoder accepts whitespace and misplaced padding, and turns padding into zero bytes.
+  const std::size_t unpadded = std::min(digits.find_first_not_of(kDigits), digits.size());
+  const std::string_view padding = digits.substr(unpadded);
+  if (digits.size() % 4 != 0 || digits.size() > INT_MAX ||
+      !std::string_view("==").starts_with(padding)) {
+    return std::nullopt;
+  }
+  std::string bytes(digits.size() / 4 * 3, '\0');
+  ::EVP_DecodeBlock(AsMutableUnsigned(bytes.data()), AsUnsigned(digits),
+                    static_cast<int>(digits.size()));
+  bytes.resize(bytes.size() - padding.size());
   return bytes;
 }
 

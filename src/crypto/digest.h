@@ -22,6 +22,8 @@ std::string SecureRandomBytes(std::size_t count);
 std::string ToHex(std::string_view bytes);
 // Returns nullopt unless `digits` is an even number of hexadecimal digits.
 std::optional<std::string> FromHex(std::string_view digits);
+// Returns nullopt unless `digits` is standard base64 with padding.
+std::optional<std::string> FromBase64(std::string_view digits);
 
 // MD5 and SHA-1 exist for the SQL functions of those names, and must not be used for security.
 enum class HashAlgorithm : std::uint8_t { kMd5, kSha1, kSha224, kSha256, kSha384, kSha512 };

@@ -87,6 +87,7 @@ rutile_library(rpc
     admin/node_service.cc
     admin/replacement_guard.cc
     admin/split_calls.cc
+    pd_api/pd_affinity_routes.cc
     pd_api/pd_api.cc
     pd_api/pd_config_routes.cc
     pd_api/pd_hot_routes.cc

@@ -10,6 +10,7 @@ rutile_library(schedule
     load/key_counter.cc
     load/load_monitor.cc
     load/traffic_history.cc
+    plan/affinity_groups.cc
     plan/leader_handover.cc
     plan/placement_group.cc
     plan/planner.cc
@@ -31,6 +32,7 @@ rutile_test(schedule
     load/key_counter_test.cc
     load/load_monitor_test.cc
     load/traffic_history_test.cc
+    plan/affinity_groups_test.cc
     plan/leader_handover_test.cc
     plan/placement_group_test.cc
     plan/planner_ranges_test.cc

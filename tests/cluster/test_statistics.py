@@ -14,12 +14,12 @@ KEYS, VALUE = 200, 'v' * 1000  # Enough for one pass to make a region hot.
 DIAGNOSTICS = '/diagnosticspb.Diagnostics/'
 
 
-def request(node, method, path):
+def request(node, method, path, body=None):
     """Returns the status and the JSON body of a response from the client port."""
     connection = http.client.HTTPConnection(node.address)
     connection.sock = wire.connect(node.address, PATIENCE_SECONDS, protocol='http/1.1')
     with connection.sock:
-        connection.request(method, path, headers=dict(wire.credentials()))
+        connection.request(method, path, body, headers=dict(wire.credentials()))
         response = connection.getresponse()
         return response.status, json.load(response)
 

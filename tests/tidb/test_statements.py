@@ -267,7 +267,26 @@ class Statements(StatementTest):
         self.assert_refused('create resource group few ru_per_sec = 10', "only the resource group 'default'")
         self.sql('create table placed (id int)')
         self.assert_refused("alter table placed attributes 'merge_option=deny'", 'no placement policies or attributes')
-        self.assert_refused("create table near (id int) affinity = 'table'", 'no affinity groups')
+
+    def test_the_regions_of_a_table_with_affinity_get_one_leader(self):
+        self.sql('create table near (id int primary key)')
+        self.sql('split table near between (0) and (1200) regions 12')
+
+        def leaders():
+            return {row[4] for row in self.sql('show table near regions')}
+        harness.wait_until('the balancer', lambda: len(leaders()) > 1)
+        self.sql("alter table near affinity = 'table'")
+        self.sql("create table near_parts (id int) affinity = 'partition' partition by hash (id) partitions 2")
+
+        def stable():
+            rows = self.sql('show affinity')
+            return all(row[5] == 'Stable' for row in rows) and len(leaders()) == 1 and rows
+        groups = {row[2] or row[1]: row[4:] for row in harness.wait_until('affinity', stable)}
+        self.assertEqual(groups, {'near': ('1,2,3', 'Stable', '12', '12'), 'p0': ('1,2,3', 'Stable', '1', '1'),
+                                  'p1': ('1,2,3', 'Stable', '1', '1')})
+        self.sql("alter table near affinity = ''")
+        self.sql('drop table near_parts')
+        self.assertEqual(harness.page(self.nodes[0].port, '/pd/api/v2/affinity-groups'), b'{"affinity_groups":{}}')
 
     def test_the_cluster_is_flashed_back_and_merges_again(self):
         self.fill('undone', 3)

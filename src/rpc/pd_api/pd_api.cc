@@ -113,4 +113,21 @@ Result<std::shared_ptr<const placement::State>> AwaitCurrentState(placement::Pla
       [&](auto done) { placement.CurrentView(std::move(done)); });
 }
 
+Result<bool> AwaitValueUpdate(
+    placement::Placement& placement, const std::string& key,
+    const std::function<Result<ValueUpdate>(const placement::EtcdStore&)>& update) {
+  // Each lost race means that another request has succeeded.
+  constexpr int kMaxAttempts = 64;
+  for (int attempt = 0; attempt < kMaxAttempts; ++attempt) {
+    RUTILE_ASSIGN_OR_RETURN(const auto state, AwaitCurrentState(placement));
+    placement::CompareAndPutValue put{.key = key};
+    RUTILE_ASSIGN_OR_RETURN(put.value, update(state->etcd));
+    if (!put.value) return false;
+    if (const auto stored = state->etcd.Find(key)) put.expected = stored->value;
+    RUTILE_ASSIGN_OR_RETURN(const std::string replaced, AwaitCommand(placement, put));
+    if (replaced == "1") return true;
+  }
+  return Status(Code::kUnavailable, "other requests keep changing " + key + "; try again");
+}
+
 }  // namespace rutile::rpc

@@ -22,6 +22,10 @@ class UnsupportedCalls;
 // The values of a node's settings, by the names of their flags.
 using SettingValues = std::map<std::string, std::string, std::less<>>;
 
+// Rules and affinity groups are stored as etcd values, so changing them needs the rights of this
+// method.
+inline constexpr char kRuleRights[] = "/etcdserverpb.KV/Put";
+
 // Says how a port is secured, and how its routes reach other nodes.
 struct PdApiOptions {
   // Whether the node's gRPC connections use TLS.
@@ -80,5 +84,14 @@ Status AwaitStatus(const std::function<void(UniqueFunction<void(Status)>)>& star
 Result<std::string> AwaitCommand(placement::Placement& placement,
                                  const placement::Command& command);
 Result<std::shared_ptr<const placement::State>> AwaitCurrentState(placement::Placement& placement);
+
+// The new value of an etcd key, or nullopt if it stays as it is.
+using ValueUpdate = std::optional<std::string>;
+// Atomically replaces the value of `key` with the one that `update` derives from the current store.
+// It calls `update` again if another request changes the value first. Returns whether it has
+// written.
+Result<bool> AwaitValueUpdate(
+    placement::Placement& placement, const std::string& key,
+    const std::function<Result<ValueUpdate>(const placement::EtcdStore&)>& update);
 
 }  // namespace rutile::rpc

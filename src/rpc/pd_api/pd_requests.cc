@@ -68,10 +68,27 @@ Result<std::string> HexMember(const BodyJson& object, const char* name) {
   return *std::move(key);
 }
 
-Result<std::vector<std::string>> ReadRuleIds(const BodyJson& list) {
+// Go encodes a byte slice in base64, or as null if it is nil.
+Result<std::string> Base64Member(const BodyJson& object, const char* name) {
+  if (MemberOf(object, name).is_null()) return std::string();
+  RUTILE_ASSIGN_OR_RETURN(const std::string digits, StringMember(object, name));
+  std::optional<std::string> key = crypto::FromBase64(digits);
+  if (!key) return MalformedBody(std::string("'") + name + "' is not valid base64");
+  return *std::move(key);
+}
+
+// Reads an optional member, which is false if it is absent.
+Result<bool> BoolMember(const BodyJson& object, const char* name) {
+  const BodyJson& member = MemberOf(object, name);
+  if (member.is_null()) return false;
+  if (!member.is_boolean()) return MalformedBody(fmt::format("'{}' must be true or false", name));
+  return member.get<bool>();
+}
+
+Result<std::vector<std::string>> ReadIdList(const BodyJson& list) {
   const auto is_string = [](const BodyJson& id) { return id.is_string(); };
   if (!IsList(list) || !std::all_of(list.begin(), list.end(), is_string)) {
-    return MalformedBody("rule ids must be an array of strings");
+    return MalformedBody("ids must be an array of strings");
   }
   std::vector<std::string> ids;
   ids.reserve(list.size());
@@ -141,6 +158,32 @@ Status ReadLabelRule(const BodyJson& rule, std::uint64_t now_ms, LabelRulePatch*
   return {};
 }
 
+Status CheckAffinityGroupId(std::string_view id) {
+  constexpr std::size_t kMaxIdBytes = 64;
+  constexpr std::string_view kAllowed =
+      "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_";
+  if (!id.empty() && id.size() <= kMaxIdBytes &&
+      id.find_first_not_of(kAllowed) == std::string_view::npos) {
+    return {};
+  }
+  return MalformedBody(
+      fmt::format("an affinity group id must be 1 to {} letters, digits, '-' or '_'", kMaxIdBytes));
+}
+
+Result<KeyRange> ReadAffinityRange(const BodyJson& ranges) {
+  if (!ranges.is_array() || ranges.empty() || !ranges.front().is_object()) {
+    return MalformedBody("'ranges' must list a key range");
+  }
+  if (ranges.size() > 1) {
+    return Status(Code::kUnimplemented, "an affinity group can have only one key range");
+  }
+  KeyRange range;
+  RUTILE_ASSIGN_OR_RETURN(range.lower, Base64Member(ranges.front(), "start_key"));
+  RUTILE_ASSIGN_OR_RETURN(range.upper, Base64Member(ranges.front(), "end_key"));
+  if (range.empty()) return MalformedBody("'end_key' must be greater than 'start_key'");
+  return range;
+}
+
 }  // namespace
 
 Result<std::uint64_t> ParseTtlMillis(std::string_view text) {
@@ -183,7 +226,7 @@ Result<LabelRulePatch> ParseLabelRule(std::string_view body, std::uint64_t now_m
 Result<LabelRulePatch> ParseLabelRulePatch(std::string_view body, std::uint64_t now_ms) {
   RUTILE_ASSIGN_OR_RETURN(const BodyJson json, ParseBody(body, BodyJson::value_t::object));
   LabelRulePatch patch;
-  RUTILE_ASSIGN_OR_RETURN(patch.deletes, ReadRuleIds(MemberOf(json, "deletes")));
+  RUTILE_ASSIGN_OR_RETURN(patch.deletes, ReadIdList(MemberOf(json, "deletes")));
   const BodyJson& sets = MemberOf(json, "sets");
   if (!IsList(sets)) return MalformedBody("'sets' must be an array of rules");
   for (const BodyJson& rule : sets) RUTILE_RETURN_IF_ERROR(ReadLabelRule(rule, now_ms, &patch));
@@ -192,20 +235,15 @@ Result<LabelRulePatch> ParseLabelRulePatch(std::string_view body, std::uint64_t 
 
 Result<std::vector<std::string>> ParseRuleIds(std::string_view body) {
   if (body.empty()) return std::vector<std::string>();
-  return ReadRuleIds(ParseJson<BodyJson>(body));
+  return ReadIdList(ParseJson<BodyJson>(body));
 }
 
 Result<std::pair<std::string, schedule::RuleGroup>> ParseRuleGroup(std::string_view body) {
   RUTILE_ASSIGN_OR_RETURN(const BodyJson json, ParseBody(body, BodyJson::value_t::object));
   RUTILE_ASSIGN_OR_RETURN(std::string id, IdMember(json, "id"));
   RUTILE_ASSIGN_OR_RETURN(const std::int64_t index, IndexMember(json));
-  const BodyJson& overrides = MemberOf(json, "override");
-  if (!overrides.is_null() && !overrides.is_boolean()) {
-    return MalformedBody("'override' must be true or false");
-  }
-  return std::pair(std::move(id), schedule::RuleGroup{.index = index,
-                                                      .overrides = overrides.is_boolean() &&
-                                                                   overrides.get<bool>()});
+  RUTILE_ASSIGN_OR_RETURN(const bool overrides, BoolMember(json, "override"));
+  return std::pair(std::move(id), schedule::RuleGroup{.index = index, .overrides = overrides});
 }
 
 Status CheckRuleDeletion(std::string_view group, std::string_view id) {
@@ -237,6 +275,31 @@ Status CheckRuleBundles(std::string_view body) {
     RUTILE_RETURN_IF_ERROR(CheckRuleDeletion(group, "default"));
   }
   return {};
+}
+
+Result<schedule::AffinityGroups> ParseAffinityGroups(std::string_view body,
+                                                     std::uint64_t now_seconds) {
+  RUTILE_ASSIGN_OR_RETURN(const BodyJson json, ParseBody(body, BodyJson::value_t::object));
+  const BodyJson& inputs = MemberOf(json, "affinity_groups");
+  if (!inputs.is_object() || inputs.empty()) {
+    return MalformedBody("'affinity_groups' must map at least one id to its ranges");
+  }
+  schedule::AffinityGroups groups;
+  for (auto input = inputs.begin(); input != inputs.end(); ++input) {
+    RUTILE_RETURN_IF_ERROR(CheckAffinityGroupId(input.key()));
+    RUTILE_ASSIGN_OR_RETURN(KeyRange range, ReadAffinityRange(MemberOf(*input, "ranges")));
+    groups[input.key()] = {.range = std::move(range), .created_at_seconds = now_seconds};
+  }
+  return groups;
+}
+
+Result<AffinityGroupDeletion> ParseAffinityGroupDeletion(std::string_view body) {
+  RUTILE_ASSIGN_OR_RETURN(const BodyJson json, ParseBody(body, BodyJson::value_t::object));
+  AffinityGroupDeletion deletion;
+  RUTILE_ASSIGN_OR_RETURN(deletion.ids, ReadIdList(MemberOf(json, "ids")));
+  RUTILE_ASSIGN_OR_RETURN(deletion.is_forced, BoolMember(json, "force"));
+  if (deletion.ids.empty()) return MalformedBody("'ids' must list at least one affinity group");
+  return deletion;
 }
 
 Result<std::optional<std::uint64_t>> ParseScheduleConfig(std::string_view body) {

@@ -11,6 +11,7 @@
 
 #include "base/ids.h"
 #include "base/status.h"
+#include "schedule/plan/affinity_groups.h"
 #include "schedule/plan/scheduling_rules.h"
 
 // Parsers for the JSON bodies of PD's HTTP routes. They are pure functions that run in linear time
@@ -36,6 +37,16 @@ Result<std::pair<std::string, schedule::RuleGroup>> ParseRuleGroup(std::string_v
 Status CheckRuleDeletion(std::string_view group, std::string_view id);
 Status CheckRuleBatch(std::string_view body);
 Status CheckRuleBundles(std::string_view body);
+
+// Each group must have exactly one key range, as those of TiDB do.
+Result<schedule::AffinityGroups> ParseAffinityGroups(std::string_view body,
+                                                     std::uint64_t now_seconds);
+
+struct AffinityGroupDeletion {
+  std::vector<std::string> ids = {};
+  bool is_forced = false;
+};
+Result<AffinityGroupDeletion> ParseAffinityGroupDeletion(std::string_view body);
 
 // Returns the new merge-schedule-limit, which is the only supported item. nullopt means the
 // default.

@@ -79,6 +79,7 @@ HttpService NewPdService(node::Node& node, const PdApiOptions& options) {
   AddPdHotRoutes(api, stores);
   AddPdResolvedTsRoutes(api, stores);
   AddPdRuleRoutes(api, node);
+  AddPdAffinityRoutes(api, node);
   AddPdKeyspaceRoutes(api, node);
   return service;
 }

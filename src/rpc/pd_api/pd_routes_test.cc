@@ -11,6 +11,7 @@
 #include "rpc/pd_api/pd_api.h"
 #include "rpc/status/http_status.h"
 #include "rpc/testing/node_testing.h"
+#include "schedule/plan/affinity_groups.h"
 #include "schedule/plan/scheduling_rules.h"
 
 namespace rutile::rpc {
@@ -135,9 +136,8 @@ TEST_F(PdRoutesTest, MalformedParametersAreRejected) {
 
 // TiDB treats a 404 as success.
 TEST_F(PdRoutesTest, UnsupportedChangesFailWith400) {
-  for (const std::string route :
-       {"v1/config", "v1/config/rule", "v1/config/rule_group", "v1/config/schedule",
-        "v1/schedulers", "v1/store/1/label", "v2/affinity-groups"}) {
+  for (const std::string route : {"v1/config", "v1/config/rule", "v1/config/rule_group",
+                                  "v1/config/schedule", "v1/schedulers", "v1/store/1/label"}) {
     EXPECT_EQ(Send("POST", "api/" + route, "{}").status, 400) << route;
   }
   EXPECT_EQ(Send("DELETE", "api/v1/members/name/n1").status, 400);
@@ -189,6 +189,55 @@ TEST_F(PdRoutesTest, RuleGroupsAndTheMergeLimitAreKept) {
   EXPECT_EQ(Get("api/v1/config/schedule")["merge-schedule-limit"], 256);
   ASSERT_EQ(Send("POST", "api/v1/config/schedule", R"({"merge-schedule-limit":0})").status, 200);
   EXPECT_EQ(Get("api/v1/config")["schedule"]["merge-schedule-limit"], 0);
+}
+
+// The keys are in base64: "YQ==" is "a", "YWI=" is "ab" and "YWJj" is "abc".
+std::string AffinityGroupBody(const std::string& id, const std::string& start,
+                              const std::string& end) {
+  return R"({"affinity_groups":{")" + id + R"(":{"ranges":[{"start_key":")" + start +
+         R"(","end_key":")" + end + R"("}]}}})";
+}
+
+TEST_F(PdRoutesTest, AffinityGroupsAreKeptUntilTheyAreDeleted) {
+  const std::string groups = "api/v2/affinity-groups";
+  EXPECT_EQ(Get(groups)["affinity_groups"], Json::object());
+  ASSERT_EQ(Send("POST", groups, AffinityGroupBody("a", "YQ==", "YWI=")).status, 200);
+  const std::string again = AffinityGroupBody("a", "YWI=", "YWJj");
+  EXPECT_EQ(Send("POST", groups, again).status, 409);
+  EXPECT_THAT(Send("POST", groups + "?skip_exist_check=true", again).body, HasSubstr("stable"));
+  // The range is still free, because the existing group has not changed.
+  ASSERT_EQ(Send("POST", groups, AffinityGroupBody("b", "YWI=", "YWJj")).status, 200);
+  EXPECT_THAT(Send("POST", groups, AffinityGroupBody("c", "YWI=", "")).body, HasSubstr("overlap"));
+
+  Json group = Get(groups + "/b");
+  EXPECT_EQ(Get(groups + "?ids=b&ids=unknown")["affinity_groups"], (Json{{"b", group}}));
+  EXPECT_EQ(group.erase("create_timestamp"), 1U);
+  EXPECT_EQ(group, Json::parse(R"({"id":"b","phase":"stable","leader_store_id":1,
+      "voter_store_ids":[1],"range_count":1,"region_count":1,"affinity_region_count":1})"));
+
+  EXPECT_EQ(Send("DELETE", groups + "/a").status, 400);
+  EXPECT_EQ(Send("DELETE", groups + "/unknown").status, 404);
+  EXPECT_EQ(Get(groups)["affinity_groups"].size(), 2U);
+  EXPECT_EQ(Send("DELETE", groups + "/a?force=true").status, 200);
+  EXPECT_EQ(Send("GET", groups + "/a").status, 404);
+  EXPECT_EQ(Send("POST", groups + "?delete", R"({"ids":["a","b"],"force":true})").status, 200);
+  EXPECT_EQ(Get(groups)["affinity_groups"], Json::object());
+}
+
+TEST_F(PdRoutesTest, MalformedAffinityGroupsAreRejected) {
+  const std::string groups = "api/v2/affinity-groups";
+  for (const std::string& body :
+       {std::string("{}"), std::string(R"({"affinity_groups":{"a":7}})"),
+        std::string(R"({"affinity_groups":{"a":{"ranges":[{},{}]}}})"),
+        AffinityGroupBody("a/b", "YQ==", "YWI="), AffinityGroupBody("a", "YWI=", "YQ=="),
+        AffinityGroupBody("a", "YQ", ""), AffinityGroupBody("a", "Y===", ""),
+        AffinityGroupBody("a", "YQ==YQ==", ""),
+        AffinityGroupBody("a", std::string(2 * schedule::kMaxAffinityGroupsBytes, 'Y'), "")}) {
+    EXPECT_EQ(Send("POST", groups, body).status, 400) << body.substr(0, 100);
+  }
+  EXPECT_EQ(Send("POST", groups + "?delete", "{}").status, 400);
+  EXPECT_EQ(Send("PUT", groups + "/a", "{}").status, 400);
+  EXPECT_EQ(Get(groups)["affinity_groups"], Json::object());
 }
 
 TEST_F(PdRoutesTest, AKeyspaceIsCreatedOnce) {

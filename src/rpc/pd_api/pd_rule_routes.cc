@@ -1,7 +1,7 @@
-// PD's routes for label rules, placement rules, affinity groups and the schedule configuration.
+// PD's routes for label rules, placement rules and the schedule configuration.
 //
-// Rutile has no placement rules or affinity groups. Adding one fails, and deleting one succeeds
-// because it is then absent, as in PD. The rest is kept in schedule::SchedulingRules.
+// Rutile has no placement rules. Adding one fails, and deleting one succeeds because it is then
+// absent, as in PD. The rest is kept in schedule::SchedulingRules.
 
 #include <fmt/core.h>
 
@@ -22,40 +22,32 @@ namespace {
 
 using schedule::SchedulingRules;
 
-// The rules are stored as an etcd value, so changing them needs the right to write etcd values.
-constexpr char kRuleRights[] = "/etcdserverpb.KV/Put";
-
 // Reads the rules linearizably, even on a follower.
 Result<SchedulingRules> CurrentRules(node::Node& node) {
   RUTILE_ASSIGN_OR_RETURN(const auto state, AwaitCurrentState(node.placement()));
   return schedule::ReadSchedulingRules(state->etcd, node.cluster_clock().WallMillis());
 }
 
-// Applies `edit` atomically with a compare-and-swap loop. Each lost race means that another request
-// has succeeded.
+// Applies `edit` atomically. It may be called several times.
 Result<HttpResponse> UpdateRules(node::Node& node,
                                  const std::function<void(SchedulingRules*)>& edit) {
-  constexpr int kMaxAttempts = 64;
-  for (int attempt = 0; attempt < kMaxAttempts; ++attempt) {
-    RUTILE_ASSIGN_OR_RETURN(const auto state, AwaitCurrentState(node.placement()));
+  const auto update = [&](const placement::EtcdStore& etcd) -> Result<ValueUpdate> {
     const SchedulingRules before =
-        schedule::ReadSchedulingRules(state->etcd, node.cluster_clock().WallMillis());
+        schedule::ReadSchedulingRules(etcd, node.cluster_clock().WallMillis());
     SchedulingRules after = before;
     edit(&after);
-    if (after == before) return HttpMessage(200, "There is nothing to change.");
-    placement::CompareAndPutValue put{.key = SchedulingRules::kKey,
-                                      .value = schedule::EncodeSchedulingRules(after)};
-    if (put.value->size() > SchedulingRules::kMaxEncodedBytes) {
-      return HttpMessage(
-          400,
-          fmt::format("the scheduling rules would exceed {} bytes; delete some label rules first",
-                      SchedulingRules::kMaxEncodedBytes));
-    }
-    if (const auto stored = state->etcd.Find(put.key)) put.expected = stored->value;
-    RUTILE_ASSIGN_OR_RETURN(const std::string replaced, AwaitCommand(node.placement(), put));
-    if (replaced == "1") return HttpMessage(200, "The scheduling rules are updated.");
-  }
-  return HttpMessage(503, "other requests keep changing the scheduling rules; try again");
+    if (after == before) return ValueUpdate();
+    std::string value = schedule::EncodeSchedulingRules(after);
+    if (value.size() <= SchedulingRules::kMaxEncodedBytes) return ValueUpdate(std::move(value));
+    return Status(
+        Code::kInvalidArgument,
+        fmt::format("the scheduling rules would exceed {} bytes; delete some label rules first",
+                    SchedulingRules::kMaxEncodedBytes));
+  };
+  RUTILE_ASSIGN_OR_RETURN(const bool is_changed,
+                          AwaitValueUpdate(node.placement(), SchedulingRules::kKey, update));
+  return HttpMessage(
+      200, is_changed ? "The scheduling rules are updated." : "There is nothing to change.");
 }
 
 Result<HttpResponse> PatchLabelRules(node::Node& node, const Result<LabelRulePatch>& patch) {
@@ -165,11 +157,6 @@ void AddPlacementRuleRoutes(PdApi& api) {
     return RespondToRuleDeletion(CheckRuleDeletion(request.captures[0], request.captures[1]));
   });
   api.Reject("POST", "config/rule", "Rutile places all regions alike: it has no placement rules");
-  api.ClientChange(
-      "POST", "/pd/api/v2/affinity-groups", kRuleRights, [](const HttpRequest& request) {
-        if (request.Param("delete")) return HttpMessage(200, "There is nothing to change.");
-        return HttpMessage(400, "Rutile places all regions alike: it has no affinity groups");
-      });
 }
 
 }  // namespace

@@ -11,6 +11,7 @@
 
 #include "base/diagnostics/probe.h"
 #include "schedule/balance/stuck_operations.h"
+#include "schedule/plan/affinity_groups.h"
 #include "schedule/plan/placement_group.h"
 #include "schedule/plan/scheduling_rules.h"
 #include "store/repair/unsafe_recovery.h"
@@ -422,6 +423,7 @@ void Balancer::Plan(const placement::State& state) {
   FinishDecommissions(cluster);
   FinishPreparing(cluster);
   const SchedulingRules rules = ReadSchedulingRules(state.etcd, deps_.clock.WallMillis());
+  cluster.view.affinities = FindAffinitySpans(ReadAffinityGroups(state.etcd), cluster.regions);
   Planner::Limits limits;
   limits.merges = rules.merge_limit.value_or(limits.merges);
   Planner planner(cluster.view, cluster.in_progress, limits);
@@ -430,26 +432,26 @@ void Balancer::Plan(const placement::State& state) {
   std::vector<Operator> ops = planner.Repair();
   const auto more = std::back_inserter(ops);
   std::ranges::move(planner.BalanceZones(), more);
+  std::ranges::move(planner.Colocate(), more);
   std::ranges::move(planner.Merge(static_cast<std::uint32_t>(MaxMergedBytes() >> 20)), more);
   std::ranges::move(planner.Scatter(), more);
   std::ranges::move(planner.BalanceReplicas(), more);
+  std::ranges::move(planner.BalanceLeaders(), more);
   // Plans follow each other quickly only while merges succeed, because each failed merge blocks
   // clients for a while.
   is_merging_ = cluster.regions.size() < std::exchange(last_region_count_, cluster.regions.size());
   for (const Operator& op : ops) {
-    if (op.kind != Operator::Kind::kMerge) {
+    const Route& route = cluster.regions[op.region];
+    OperatorStep step{.region = route.region.id, .epoch = route.region.epoch};
+    if (op.kind == Operator::Kind::kMerge) {
+      step.merge_into = cluster.regions[op.region + 1].region.id;
+    } else if (op.kind == Operator::Kind::kLead) {
+      step.leader = route.region.PeerOn(cluster.stores[op.to].info.id)->id;
+    } else {
       BeginMove(op, cluster);
       continue;
     }
-    const Route& source = cluster.regions[op.region];
-    Send(source, {.region = source.region.id,
-                  .epoch = source.region.epoch,
-                  .merge_into = cluster.regions[op.region + 1].region.id});
-  }
-  for (const Operator& op : planner.BalanceLeaders()) {
-    const Route& route = cluster.regions[op.region];
-    const store::Peer* to = route.region.PeerOn(cluster.stores[op.to].info.id);
-    Send(route, {.region = route.region.id, .epoch = route.region.epoch, .leader = to->id});
+    Send(route, std::move(step));
   }
 }
 

@@ -61,12 +61,22 @@ struct ClusterView {
     StoreIndex leader_store() const { return stores[leader]; }
   };
 
+  // The regions with the indexes [begin, end).
+  struct Span {
+    std::uint32_t begin = 0;
+    std::uint32_t end = 0;
+
+    friend bool operator==(const Span&, const Span&) = default;
+  };
+
   std::vector<Store> stores = {};
   std::vector<Region> regions = {};  // The regions, in key order.
   std::size_t voters = 3;            // The replication factor.
   // True if all stores have a zone label. Otherwise zones are not balanced, because the first store
   // with a label would get a replica of every region.
   bool has_zones = true;
+  // The regions of each affinity group. The spans are sorted, disjoint and not empty.
+  std::vector<Span> affinities = {};
 };
 
 // A scheduling decision for one region, like PD's operator. A replacement removes the old replica

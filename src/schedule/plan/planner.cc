@@ -50,6 +50,12 @@ double Planner::WeightOf(const ClusterView::Region& region) {
   return 1 + static_cast<double>(region.load) / kCpuMillisPerLeader;
 }
 
+double Planner::LeaderWeightOf(std::uint32_t region) const {
+  const auto member = affinity_members_.find(region);
+  return member == affinity_members_.end() ? WeightOf(view_.regions[region])
+                                           : member->second.leader_weight;
+}
+
 bool Planner::IsLive(StoreIndex store) const {
   const ClusterView::Store& one = view_.stores[store];
   return one.state != ViewState::kDown && !one.is_disconnected;
@@ -88,6 +94,7 @@ Planner::Planner(const ClusterView& view, const std::vector<Operator>& in_progre
     loads_[i].weight = mean > 0 && own > 0 ? own / mean : 1;
     if (CanTakeReplica(static_cast<StoreIndex>(i))) targets_.push_back(static_cast<StoreIndex>(i));
   }
+  ScanAffinities();
   ScanRegions();
   for (const Operator& op : in_progress) RecordInfluence(op);
   std::map<std::uint16_t, std::vector<StoreIndex>> by_zone;
@@ -114,7 +121,7 @@ void Planner::ScanRegions() {
       may_share_zone |= (zones & zone) != 0;
       zones |= zone;
     }
-    if (region.count > 0) loads_[region.leader_store()].leaders += WeightOf(region);
+    if (region.count > 0) loads_[region.leader_store()].leaders += LeaderWeightOf(i);
     mib += size * region.count;
     replicas += region.count;
     if (may_share_zone && view_.has_zones) zone_candidates_.push_back(i);
@@ -148,8 +155,8 @@ void Planner::RecordInfluence(const Operator& op) {
   const ClusterView::Region& region = view_.regions[op.region];
   has_operator_[op.region] = 1;
   if (op.kind == Kind::kLead) {
-    loads_[op.from].leaders -= WeightOf(region);
-    loads_[op.to].leaders += WeightOf(region);
+    loads_[op.from].leaders -= LeaderWeightOf(op.region);
+    loads_[op.to].leaders += LeaderWeightOf(op.region);
     return;
   }
   if (op.from != ClusterView::kNoStore) {
@@ -441,12 +448,12 @@ std::vector<Operator> Planner::BalanceLeaders() {
       limits_.transfers, view_.regions.size() / std::max<std::size_t>(loads_.size(), 1) / kPasses);
   std::vector<std::size_t> moved(loads_.size());
   std::vector<Operator> ops;
-  for (std::size_t i = 0; i < view_.regions.size(); ++i) {
+  for (std::uint32_t i = 0; i < view_.regions.size(); ++i) {
     const ClusterView::Region& region = view_.regions[i];
     if (region.count == 0 || has_operator_[i] != 0 || region.is_changing) continue;
     const StoreIndex from = region.leader_store();
     if (moved[from] >= max_transfers || !IsLive(from)) continue;
-    const double weight = WeightOf(region);
+    const double weight = LeaderWeightOf(i);
     StoreIndex to = ClusterView::kNoStore;
     for (const StoreIndex store : region.replicas().first(region.voters)) {
       if (store == from || !CanLead(store)) continue;
@@ -460,9 +467,9 @@ std::vector<Operator> Planner::BalanceLeaders() {
     const ViewState state = view_.stores[from].state;
     const bool must_go = state == ViewState::kDraining || state == ViewState::kDecommissioning;
     const bool is_evicted = must_go || view_.stores[from].has_unhealthy_disk;
-    if (!is_evicted && (!is_worth_it || is_paused_[i] != 0)) continue;
-    const Operator op{
-        .kind = Kind::kLead, .region = static_cast<std::uint32_t>(i), .from = from, .to = to};
+    const bool follows_anchor = AnchorOf(i).value_or(i) != i;
+    if (!is_evicted && (!is_worth_it || is_paused_[i] != 0 || follows_anchor)) continue;
+    const Operator op{.kind = Kind::kLead, .region = i, .from = from, .to = to};
     RecordInfluence(op);
     ++moved[from];
     ops.push_back(op);

@@ -2,6 +2,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <vector>
 
@@ -16,6 +17,10 @@ namespace rutile::schedule {
 // last one stopped. Every balancing move lowers a potential, the sum of the stores' squared
 // deviations from the mean, by some minimum amount. Balancing therefore terminates and cannot
 // oscillate.
+//
+// The regions of an affinity group follow its first region, the anchor. Leader balancing treats
+// them as one region that is where the anchor is. Replica balancing and scattering leave them
+// alone, unless the group has only one.
 //
 // Not thread-safe. An object is used for one planning pass.
 class Planner {
@@ -51,9 +56,12 @@ class Planner {
   // Moves replicas that share a zone to a zone that has no replica of their region. No other move
   // takes a region out of a zone while a store there can keep it, so this terminates too.
   std::vector<Operator> BalanceZones();
+  // Moves the voters and then the leader of each region in an affinity group to the stores of the
+  // group's anchor. No move goes to an unhealthy store or takes a region out of a zone.
+  std::vector<Operator> Colocate();
   // Merges adjacent regions if one is small and together they have at most `max_mib`. If they are
-  // on different stores, it first moves the replicas of the smaller one. REQUIRES: the view covers
-  // all keys.
+  // on different stores, it first moves the replicas of the smaller one. No merge crosses the
+  // boundary of an affinity group. REQUIRES: the view covers all keys.
   std::vector<Operator> Merge(std::uint32_t max_mib);
   // Moves the replicas of the regions that are to be scattered. Each region ranks the stores in its
   // own pseudorandom order and only moves to stores with a higher rank, so this terminates.
@@ -86,7 +94,7 @@ class Planner {
   struct StoreLoad {
     double weight = 1;  // Its capacity relative to the mean capacity.
     double mib = 0;
-    double leaders = 0;  // The sum of WeightOf() over the regions that it leads.
+    double leaders = 0;  // The sum of LeaderWeightOf() over the regions that it leads.
     double mib_in = 0;   // These two are the data in flight to and from the store.
     double mib_out = 0;
     double level() const { return mib / weight; }
@@ -103,8 +111,19 @@ class Planner {
     StoreIndex store = ClusterView::kNoStore;
   };
 
+  // A region in an affinity group.
+  struct AffinityMember {
+    std::uint32_t anchor = 0;
+    // The anchor has the sum of WeightOf() over the group, and the other regions have zero.
+    double leader_weight = 0;
+  };
+
   static double SizeOf(const ClusterView::Region& region);
   static double WeightOf(const ClusterView::Region& region);
+  // Returns how much the region adds to StoreLoad::leaders.
+  double LeaderWeightOf(std::uint32_t region) const;
+  // Returns the anchor of the region's affinity group, or nullopt if it is in none.
+  std::optional<std::uint32_t> AnchorOf(std::uint32_t region) const;
   bool IsLive(StoreIndex store) const;
   bool CanTakeReplica(StoreIndex store) const;  // Ignores Limits::mib.
   bool CanLead(StoreIndex store) const;
@@ -130,6 +149,10 @@ class Planner {
   // Returns a move that brings one replica of `region` to a store of `neighbor`, if one is possible
   // now.
   std::optional<Operator> MoveToward(std::uint32_t region, std::uint32_t neighbor) const;
+  // Returns a transfer of the leadership of `region` to the store that leads `neighbor`, if one is
+  // needed and possible now.
+  std::optional<Operator> TransferToward(std::uint32_t region, std::uint32_t neighbor) const;
+  void ScanAffinities();
   void ScanRegions();
   void SortZones();
   // Returns whether the region needs a repair. If so, it sets the kind and the source of `*op`.
@@ -146,8 +169,9 @@ class Planner {
   // fits, because an even number of voters tolerates no more failures.
   std::size_t wanted_voters_ = 0;
   std::vector<char> has_operator_;  // These three are indexed by region.
-  std::vector<char> is_pinned_;     // Balancing would undo a merge or scatter move.
+  std::vector<char> is_pinned_;     // Balancing would undo a merge, scatter or affinity move.
   std::vector<char> is_paused_;     // See Pause().
+  std::map<std::uint32_t, AffinityMember> affinity_members_;  // The key is the region.
   // The regions that may need a repair, and those that may have two replicas in one zone.
   std::vector<std::uint32_t> repair_candidates_;
   std::vector<std::uint32_t> zone_candidates_;

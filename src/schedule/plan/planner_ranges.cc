@@ -1,5 +1,5 @@
-// The parts of Planner that handle key ranges: merging small adjacent regions, and scattering the
-// children of a large split.
+// The parts of Planner that handle key ranges: colocating the regions of affinity groups, merging
+// small adjacent regions, and scattering the children of a large split.
 
 #include <algorithm>
 #include <optional>
@@ -14,6 +14,8 @@ namespace {
 constexpr std::uint32_t kSmallDivisor = 4;
 // Limits the regions that move or wait to be scattered in one pass.
 constexpr std::size_t kMaxScattered = 1024;
+// Limits the operators of one Colocate() call.
+constexpr std::size_t kMaxColocated = 256;
 
 bool IsOn(const ClusterView::Region& region, ClusterView::StoreIndex store) {
   return std::ranges::find(region.replicas(), store) != region.replicas().end();
@@ -40,6 +42,53 @@ std::optional<Operator> Planner::MoveToward(std::uint32_t index, std::uint32_t n
   return std::nullopt;
 }
 
+std::optional<Operator> Planner::TransferToward(std::uint32_t index, std::uint32_t neighbor) const {
+  const ClusterView::Region& region = view_.regions[index];
+  const StoreIndex from = region.leader_store(), to = view_.regions[neighbor].leader_store();
+  const bool votes = std::ranges::count(region.replicas().first(region.voters), to) > 0;
+  if (from == to || !votes || !IsLive(from) || !CanLead(to)) return std::nullopt;
+  return Operator{.kind = Operator::Kind::kLead, .region = index, .from = from, .to = to};
+}
+
+void Planner::ScanAffinities() {
+  for (const auto [anchor, end] : view_.affinities) {
+    double weight = 0;
+    for (std::uint32_t index = anchor; index < end; ++index) {
+      affinity_members_[index].anchor = anchor;
+      weight += WeightOf(view_.regions[index]);
+      if (end - anchor > 1) is_pinned_[index] = 1;
+    }
+    affinity_members_[anchor].leader_weight = weight;
+  }
+}
+
+std::optional<std::uint32_t> Planner::AnchorOf(std::uint32_t region) const {
+  const auto member = affinity_members_.find(region);
+  if (member == affinity_members_.end()) return std::nullopt;
+  return member->second.anchor;
+}
+
+std::vector<Operator> Planner::Colocate() {
+  const auto is_settled = [this](std::uint32_t index) {
+    return has_operator_[index] == 0 && !view_.regions[index].is_changing;
+  };
+  std::vector<Operator> ops;
+  for (const auto [anchor, end] : view_.affinities) {
+    // The other regions wait for the anchor, so that they are not copied twice.
+    if (!is_settled(anchor)) continue;
+    for (std::uint32_t index = anchor + 1; index < end && ops.size() < kMaxColocated; ++index) {
+      if (!is_settled(index) || is_paused_[index] != 0) continue;
+      std::optional<Operator> op;
+      if (IsIdle(anchor) && IsIdle(index)) op = MoveToward(index, anchor);
+      if (!op) op = TransferToward(index, anchor);
+      if (!op) continue;
+      RecordInfluence(*op);
+      ops.push_back(*op);
+    }
+  }
+  return ops;
+}
+
 std::vector<Operator> Planner::Merge(std::uint32_t max_mib) {
   std::vector<Operator> ops;
   for (std::uint32_t next = 1; next < view_.regions.size(); ++next) {
@@ -48,6 +97,7 @@ std::vector<Operator> Planner::Merge(std::uint32_t max_mib) {
     if (!source.may_merge || !target.may_merge || source.size_mib + target.size_mib > max_mib)
       continue;
     if (is_paused_[left] != 0 || is_paused_[right] != 0) continue;
+    if (AnchorOf(left) != AnchorOf(right)) continue;
     if (std::min(source.size_mib, target.size_mib) > max_mib / kSmallDivisor) continue;
     // The two are paired even if they cannot merge yet, so that the next pass forms the same pairs.
     ++next;
@@ -56,6 +106,8 @@ std::vector<Operator> Planner::Merge(std::uint32_t max_mib) {
     if (std::ranges::is_permutation(source.replicas(), target.replicas())) {
       ops.push_back({.kind = Operator::Kind::kMerge, .region = left});
       has_operator_[left] = has_operator_[right] = 1;
+    } else if (AnchorOf(left)) {
+      continue;  // Colocate() brings them together.
     } else if (const auto move = source.size_mib <= target.size_mib ? MoveToward(left, right)
                                                                     : MoveToward(right, left)) {
       RecordInfluence(*move);

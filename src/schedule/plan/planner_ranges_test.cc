@@ -1,6 +1,8 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <algorithm>
+#include <set>
 #include <vector>
 
 #include "schedule/plan/planner.h"
@@ -11,6 +13,7 @@ namespace {
 
 using ::testing::ElementsAre;
 using ::testing::IsEmpty;
+using ::testing::SizeIs;
 
 class PlannedMerges : public ::testing::Test {
  protected:
@@ -99,6 +102,81 @@ TEST_F(PlannedMerges, PausedRegionsAreNotBalancedButStillRepairedAndDrained) {
   EXPECT_GT(plan(true, &Planner::BalanceLeaders), 0U);
   leader.state = ClusterView::Store::State::kDown;
   EXPECT_GT(plan(true, &Planner::Repair), 0U);
+}
+
+TEST_F(PlannedMerges, NoMergeCrossesTheBoundaryOfAnAffinityGroup) {
+  SetRegionSizes({0, 0, 0, 0, 0, 0});
+  view_.affinities = {{1, 2}, {2, 5}};
+  EXPECT_THAT(Sources(), ElementsAre(2));
+}
+
+// Six stores in three zones have 300 regions. Every 30 of the first 120 are an affinity group.
+class PlannedAffinities : public ::testing::Test {
+ protected:
+  using State = ClusterView::Store::State;
+
+  PlannedAffinities() { view_.affinities = {{0, 30}, {30, 60}, {60, 90}, {90, 120}}; }
+
+  void ExpectToSettleColocated() {
+    ASSERT_TRUE(world_.Settle(2000));
+    EXPECT_THAT(world_.problems, IsEmpty());
+    EXPECT_EQ(world_.CountZoneViolations(), 0U);
+    for (const auto [begin, end] : view_.affinities) {
+      const ClusterView::Region& anchor = view_.regions[begin];
+      for (std::uint32_t i = begin; i < end; ++i) {
+        EXPECT_TRUE(std::ranges::is_permutation(view_.regions[i].replicas(), anchor.replicas()));
+        EXPECT_EQ(view_.regions[i].leader_store(), anchor.leader_store());
+      }
+    }
+  }
+
+  PlannedWorld world_{1, 6, 300, 64};
+  ClusterView& view_ = world_.view;
+};
+
+TEST_F(PlannedAffinities, GroupsComeTogetherAndTheOtherRegionsKeepTheBalance) {
+  ExpectToSettleColocated();
+  EXPECT_LT(world_.ReplicaImbalance(), 0.1);
+}
+
+TEST_F(PlannedAffinities, LeadersAreBalancedByWholeGroups) {
+  view_.regions.assign(90, view_.regions.front());
+  view_.affinities.pop_back();
+  ExpectToSettleColocated();
+  EXPECT_THAT((std::set{view_.regions[0].leader_store(), view_.regions[30].leader_store(),
+                        view_.regions[60].leader_store()}),
+              SizeIs(3));
+}
+
+TEST_F(PlannedAffinities, AGroupLeavesAStoreThatIsDrainedDecommissionedOrDown) {
+  for (const State state : {State::kDraining, State::kDecommissioning, State::kDown}) {
+    ExpectToSettleColocated();
+    const ClusterView::StoreIndex store = view_.regions[0].leader_store();
+    view_.stores[store].state = state;
+    ExpectToSettleColocated();
+    EXPECT_NE(view_.regions[0].leader_store(), store);
+    EXPECT_EQ(std::ranges::count(view_.regions[0].replicas(), store),
+              state == State::kDraining ? 1 : 0);
+    view_.stores[store].state = State::kUp;
+  }
+}
+
+TEST_F(PlannedAffinities, NoRegionFollowsItsAnchorOutOfAZone) {
+  view_.affinities = {{0, 2}};
+  view_.regions[0].stores = {0, 1, 3};  // Stores 0 and 3 share a zone.
+  view_.regions[1].stores = {0, 1, 2};
+  view_.regions[0].leader = view_.regions[1].leader = 0;
+  EXPECT_THAT(Planner(view_, {}).Colocate(), IsEmpty());
+  ExpectToSettleColocated();
+}
+
+TEST_F(PlannedAffinities, OnlyAGroupOfOneRegionIsScattered) {
+  view_.regions.resize(120);
+  for (std::uint16_t i = 0; i < 120; ++i) view_.regions[i].scatter = i + 1;
+  EXPECT_THAT(Planner(view_, {}).Scatter(), IsEmpty());
+  view_.affinities.clear();
+  for (std::uint32_t i = 0; i < 120; ++i) view_.affinities.push_back({i, i + 1});
+  EXPECT_FALSE(Planner(view_, {}).Scatter().empty());
 }
 
 }  // namespace

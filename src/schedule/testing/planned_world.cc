@@ -121,6 +121,7 @@ void PlannedWorld::Step() {
   Planner planner(view, in_progress);
   Start(planner.Repair());
   Start(planner.BalanceZones());
+  Start(planner.Colocate());
   const double replicas = planner.ReplicaPotential();
   const std::vector<Operator> moves = planner.BalanceReplicas();
   if (!moves.empty() && planner.ReplicaPotential() >= replicas) {
