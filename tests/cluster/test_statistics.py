@@ -35,7 +35,7 @@ class Statistics(ClusterTest):
         pairs = ''.join(f'k{i} {VALUE}\n' for i in range(KEYS))
 
         def region(node):
-            return max(pd(node, 'regions')['regions'], key=lambda found: found.get('approximate_keys', 0))
+            return max(pd(node, 'regions')['regions'], key=lambda found: found['approximate_keys'])
 
         def is_hot(kind):
             return any(store['statistics'] for store in pd(nodes[0], f'hotspot/regions/{kind}')['as_leader'].values())
@@ -53,8 +53,8 @@ class Statistics(ClusterTest):
         def complete_region(node):
             """A store that answers late is left out, and traffic is reported only for a minute."""
             found = region(node)
-            traffic = min(found.get('written_bytes', 0), found.get('read_bytes', 0))
-            if found['approximate_size'] and found.get('approximate_keys') == KEYS and traffic > KEYS * len(VALUE):
+            traffic = min(found['written_bytes'], found['read_bytes'])
+            if found['approximate_size'] and found['approximate_keys'] == KEYS and traffic > KEYS * len(VALUE):
                 return found
             use()
             return None
@@ -68,8 +68,11 @@ class Statistics(ClusterTest):
         # A leader that does not respond costs a query one timeout. Then another replica counts the keys.
         leader = nodes.pop(found['leader']['store_id'] - 1)
         leader.process.send_signal(signal.SIGSTOP)
-        self.assertIn(region(nodes[0]).get('approximate_keys'), (None, KEYS))
+        self.assertIn(region(nodes[0])['approximate_keys'], (0, KEYS))
         wait_until('the keys', lambda: pd(nodes[0], 'stats/region')['storage_keys'] == KEYS)
+        down, = wait_until('a down peer', lambda: region(nodes[0]).get('down_peers'))
+        self.assertEqual(down['peer'], found['leader'])
+        self.assertGreaterEqual(down['down_seconds'], 20)
 
     def test_the_client_port_serves_the_settings_without_secrets(self):
         before = int(time.time())

@@ -38,15 +38,19 @@ Json RegionJson(const RegionStatistics& statistics) {
       {"peers", Json::array()}};
   for (const store::Peer& peer : region.peers) json["peers"].push_back(PeerJson(peer));
   json["leader"] = leader ? PeerJson(*leader) : Json::object();
-  if (leader && statistics.traffic.contains(leader->store)) {
-    const store::Traffic traffic = TotalTraffic(statistics);
-    json["written_bytes"] = traffic.written.bytes;
-    json["read_bytes"] = traffic.read.bytes;
-    json["written_keys"] = traffic.written.keys;
-    json["read_keys"] = traffic.read.keys;
+  for (const store::Peer& peer : region.peers) {
+    const auto down = statistics.down_for.find(peer.store);
+    if (down == statistics.down_for.end()) continue;
+    json["down_peers"].push_back(
+        {{"peer", PeerJson(peer)}, {"down_seconds", down->second / Seconds(1)}});
   }
+  const store::Traffic traffic = TotalTraffic(statistics);
+  json["written_bytes"] = traffic.written.bytes;
+  json["read_bytes"] = traffic.read.bytes;
+  json["written_keys"] = traffic.written.keys;
+  json["read_keys"] = traffic.read.keys;
   json["approximate_size"] = PdMib(statistics.bytes);
-  if (statistics.keys) json["approximate_keys"] = *statistics.keys;
+  json["approximate_keys"] = statistics.keys.value_or(0);
   return json;
 }
 

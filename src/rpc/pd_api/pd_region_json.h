@@ -8,11 +8,12 @@
 #include <vector>
 
 #include "base/ids.h"
+#include "base/time.h"
 #include "placement/cluster/route_table.h"
 #include "store/traffic.h"
 
 // Pure functions that render regions in the JSON formats of PD's HTTP API. A number that no store
-// has reported is left out.
+// has reported is zero.
 namespace rutile::rpc {
 
 // What is known about one region.
@@ -22,6 +23,8 @@ struct RegionStatistics {
   std::optional<std::uint64_t> keys = {};
   // The last minute's traffic on each store that has a replica and has answered.
   std::map<StoreId, store::Traffic> traffic = {};
+  // How long each disconnected store that has a replica has sent no heartbeat.
+  std::map<StoreId, Duration> down_for = {};
 };
 
 // PD reports sizes in MiB. They are rounded up, so that only an empty region has the size zero.

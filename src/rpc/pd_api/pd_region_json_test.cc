@@ -26,14 +26,24 @@ TEST(PdRegionJson, TrafficIsSummedOverTheReplicas) {
   EXPECT_EQ(region["approximate_keys"], 7);
 }
 
-TEST(PdRegionJson, NumbersThatNoStoreHasReportedAreLeftOut) {
+TEST(PdRegionJson, NumbersThatNoStoreHasReportedAreZero) {
   RegionStatistics statistics = BusyRegion();
   statistics.keys.reset();
-  statistics.traffic.erase(StoreId(1));
+  statistics.traffic.clear();
   const auto region = nlohmann::json::parse(PdRegion(statistics));
-  for (const char* name : {"read_bytes", "written_bytes", "approximate_keys"}) {
-    EXPECT_FALSE(region.contains(name)) << name;
+  for (const char* name :
+       {"read_bytes", "written_bytes", "read_keys", "written_keys", "approximate_keys"}) {
+    EXPECT_EQ(region.value(name, -1), 0) << name;
   }
+}
+
+TEST(PdRegionJson, PeersOnDisconnectedStoresAreDown) {
+  RegionStatistics statistics = BusyRegion();
+  EXPECT_FALSE(nlohmann::json::parse(PdRegion(statistics)).contains("down_peers"));
+  statistics.down_for[StoreId(2)] = Milliseconds(30'500);
+  EXPECT_EQ(nlohmann::json::parse(PdRegion(statistics))["down_peers"],
+            nlohmann::json::parse(
+                R"([{"peer":{"id":12,"store_id":2,"role_name":"Voter"},"down_seconds":30}])"));
 }
 
 TEST(PdRegionJson, StatsSumBytesBeforeRounding) {

@@ -1,11 +1,13 @@
 #include "rpc/pd_api/region_statistics.h"
 
+#include <algorithm>
 #include <map>
 #include <optional>
 #include <set>
 #include <utility>
 
 #include "rpc/pd_api/statistics_calls.h"
+#include "schedule/balance/cluster_info.h"
 
 namespace rutile::rpc {
 namespace {
@@ -36,6 +38,21 @@ void AddResponse(StoreId store, const RegionStatisticsResponse& response,
   }
 }
 
+// Returns how long each disconnected store has sent no heartbeat. For a store that has never
+// reported to this node, that is at least the node's uptime.
+std::map<StoreId, Duration> FindDisconnectedStores(node::Node& node) {
+  const std::uint64_t started_ms = node.placement().heartbeats().process_info().started_ms;
+  const std::uint64_t now_ms = std::max(node.cluster_clock().WallMillis(), started_ms);
+  const Duration uptime =
+      Milliseconds(started_ms == 0 ? 0 : static_cast<std::int64_t>(now_ms - started_ms));
+  std::map<StoreId, Duration> ages;
+  for (const placement::StoreStatus& store : node.placement().Stores(/*with_tombstones=*/true)) {
+    const Duration age = store.heartbeat_age.value_or(uptime);
+    if (age > schedule::kDisconnectedAfter) ages[store.info.id] = age;
+  }
+  return ages;
+}
+
 }  // namespace
 
 std::vector<RegionStatistics> CollectRegionStatistics(StoreCaller& stores,
@@ -52,6 +69,7 @@ std::vector<RegionStatistics> CollectRegionStatistics(StoreCaller& stores,
   const auto responses =
       stores.Call(kGetRegionsCall, requests, kStatisticsTimeout, LocalRegionStatistics);
 
+  const std::map<StoreId, Duration> disconnected = FindDisconnectedStores(stores.node());
   std::vector<RegionStatistics> regions;
   regions.reserve(routes.size());
   for (placement::Route& route : routes) {
@@ -61,6 +79,8 @@ std::vector<RegionStatistics> CollectRegionStatistics(StoreCaller& stores,
     for (const store::Peer& peer : region.route.region.peers) {
       const auto response = responses.find(peer.store);
       if (response != responses.end()) AddResponse(peer.store, response->second, &region);
+      const auto down = disconnected.find(peer.store);
+      if (down != disconnected.end()) region.down_for.insert(*down);
     }
   }
   return regions;
