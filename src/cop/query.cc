@@ -75,6 +75,16 @@ std::uint64_t PageLimit(const Request& request, std::uint64_t limit) {
   return request.type == Request::kDag && limit > 0 ? limit : UINT64_MAX;
 }
 
+// Returns how many keys the next batch may read. Under a limit on keys, every key that a plan reads
+// in vain can fail the statement. So batches start with one key and double, and the last key, which
+// exceeds TiDB's limit, is read only if the plan still needs it.
+std::uint64_t MaxBatchKeys(std::uint64_t page_keys, const mvcc::ReadStats& reads) {
+  if (page_keys == UINT64_MAX) return UINT64_MAX;
+  // Deleted keys take up part of a batch, so it grows with them too.
+  const std::uint64_t visited = std::max(reads.keys, reads.versions);
+  return std::max<std::uint64_t>(std::min(visited, page_keys - reads.keys - 1), 1);
+}
+
 Result<RequestHandlerPtr> MakeHandler(const Request& request, const Source& source) {
   if (request.type == Request::kDag) {
     DagOptions options = request.dag;
@@ -166,7 +176,7 @@ Result<Query::Progress> Query::StepScan() {
   const Instant begin = clock_.Now();
   handler_->BeginBatch();
   RUTILE_RETURN_IF_ERROR(
-      scan_->Read(std::min(handler_->wanted_rows(), page_keys_ - before.keys), *handler_,
+      scan_->Read(std::min(handler_->wanted_rows(), MaxBatchKeys(page_keys_, before)), *handler_,
                   std::min(handler_->wanted_bytes(), page_bytes_ - before.bytes)));
   read_time_ += clock_.Now() - begin;
   if (!reader_memory_.GrowTo(scan_->largest_pair_bytes())) return reader_memory_.budget().status();

@@ -54,6 +54,7 @@ class Executors(ExecutorTest):
         for paging in ('on', 'off'):
             limited = self.configured(f'tidb_max_keys_read = 100, tidb_enable_paging = {paging}')
             self.assertEqual(limited.value('select count(*) from limited where id < 100'), '100')
+            self.assertEqual(len(limited('select * from limited where a = 0 limit 90')), 90)
             for statement in ('select count(*) from limited where id < 101', "select * from limited where b = ''"):
                 with self.assertRaisesRegex(pymysql.MySQLError, 'tidb_max_keys_read'):
                     limited(statement)

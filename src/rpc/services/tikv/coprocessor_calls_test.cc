@@ -121,6 +121,19 @@ TEST_F(CoprocessorCalls, AQueryStopsOnlyOnceItHasExceededTheLimitOnKeys) {
   EXPECT_EQ(stopped.range().end(), plans::RowKey(4) + '\0');
 }
 
+TEST_F(CoprocessorCalls, AFilteredLimitThatNeedsFewKeysStaysWithinTheLimitOnKeys) {
+  Write(Keys(200), plans::RowOf(1, ""));
+  for (const auto& [rows, keys] : {std::pair(3U, 4U), std::pair(20U, 20U)}) {
+    tipb::DAGRequest plan = plans::ScanOfRows(1);
+    *plans::AddExecutor(&plan, tipb::TypeSelection)->mutable_selection()->add_conditions() =
+        plans::ColumnAt(1);
+    plans::AddExecutor(&plan, tipb::TypeLimit)->mutable_limit()->set_limit(rows);
+    coprocessor::Request request = RequestOf(plan);
+    request.set_max_keys_read(20);
+    EXPECT_EQ(RunQuery(request).exec_details_v2().scan_detail_v2().processed_versions(), keys);
+  }
+}
+
 TEST_F(CoprocessorCalls, APageEndsAtTheBytesThatItHasReadEvenWithoutOutput) {
   Write(Keys(25), plans::RowOf(1, std::string(1000, 'v')));
   coprocessor::Request request = RequestOf(Sum());
