@@ -90,6 +90,7 @@ bool ContainsJson(const Json& json, const Json& wanted, Context& context) {
   if (!context.CheckTimeAfter(json.is_container() ? 1 : json.body().size())) return false;
   if (json.is_object()) {
     return wanted.is_object() && AllChildren(wanted, [&](std::size_t i) {
+             if (!context.CheckTimeAfter(1 + wanted.key(i).size())) return false;
              const std::optional<Json> member = json.Find(wanted.key(i));
              return member && ContainsJson(*member, wanted.element(i), context);
            });

@@ -151,6 +151,33 @@ TEST_F(JsonTest, RepeatedSearchesOfDescendantsMeetTheDeadline) {
   EXPECT_EQ(context_.status().code(), Code::kDeadlineExceeded);
 }
 
+TEST_F(JsonTest, ParsingALargeFlatArrayMeetsTheDeadline) {
+  MemoryBudget memory(std::size_t{64} << 20);
+  Context context(Session(), {.memory = memory, .clock = clock_, .max_step_time = Seconds(2)});
+  context.BeginStep();
+  JsonWriter writer(context);
+  // The text is long, but the document is small.
+  EXPECT_FALSE(ParseJson("[" + Repeated("0." + std::string(1000, '0') + ",", 5000) + "1]", writer));
+  EXPECT_EQ(context.status().code(), Code::kDeadlineExceeded);
+}
+
+TEST_F(JsonTest, SearchingManyObjectsForALongKeyMeetsTheDeadline) {
+  const auto constant = [this](const std::string& text) {
+    return Node(tipb::MysqlJson, TypeOf(SqlType::kJson), Encoded(Parse(text)));
+  };
+  const auto search = [&](const std::string& wanted) {
+    tipb::DAGRequest plan = ScanOfRows(1);
+    *AddExecutor(&plan, tipb::TypeSelection)->mutable_selection()->add_conditions() = Apply(
+        tipb::JsonContainsSig, {constant("[" + Repeated("{},", 1000) + "1]"), constant(wanted)});
+    const Resources resources{.memory = AmpleResources().memory, .clock = clock_};
+    return RunHandler(MakeDagHandler(plan.SerializeAsString(), resources, {}),
+                      {{RowKey(1), RowOf(0, "")}})
+        .status();
+  };
+  EXPECT_TRUE(search(R"({"k": null})").ok());
+  EXPECT_EQ(search(LargeObject()).code(), Code::kDeadlineExceeded);
+}
+
 TEST_F(JsonTest, EqualNumbersShareAGroup) {
   const auto key = [this](std::string_view text) {
     std::string bytes;

@@ -167,7 +167,7 @@ void WriteJsonValue(std::string_view token, JsonLexer& lexer, int depth, JsonWri
         .text;
   };
   if (depth > kMaxJsonDepth) FailJsonTooDeep(context);
-  if (context.has_failed()) return;
+  if (!context.CheckTimeAfter(token.size())) return;
   switch (token.front()) {
     case 'n': return writer.Add(Json());
     case 't':

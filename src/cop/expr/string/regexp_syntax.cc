@@ -22,6 +22,7 @@ std::size_t OffsetAfter(std::string_view text, std::string_view end, std::size_t
 
 // Returns the size of the character class at the start of `pattern`.
 std::size_t CharacterClassBytes(std::string_view pattern) {
+  constexpr std::string_view kLongestNamedClass = "[:^xdigit:]";
   const std::size_t first = pattern.starts_with("[^") ? 2 : 1;
   for (std::size_t i = first; i < pattern.size(); ++i) {
     // A bracket is a literal if it comes first.
@@ -29,8 +30,9 @@ std::size_t CharacterClassBytes(std::string_view pattern) {
     if (pattern[i] == '\\') {
       ++i;
     } else if (pattern.substr(i).starts_with("[:")) {
-      const std::size_t end = pattern.find(":]", i + 2);
-      if (end != std::string_view::npos) i = end + 1;
+      // A longer name is an error anyway, and searching for its end would take quadratic time.
+      const std::size_t end = pattern.substr(i, kLongestNamedClass.size()).find(":]", 2);
+      if (end != std::string_view::npos) i += end + 1;
     }
   }
   return pattern.size();

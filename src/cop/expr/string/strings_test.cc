@@ -108,6 +108,7 @@ TEST_F(StringFunctions, RegexpsThatWouldCompileForMinutesAreRejected) {
     EXPECT_THAT(Evaluate(Matches(Spaces(1), pattern)), HasSubstr("expands to more than"));
   }
   EXPECT_EQ(Evaluate(Matches(Spaces(1), Repeated("\\x{1000}[a{999}]", 100))), "0 ");
+  EXPECT_EQ(Evaluate(Matches(Spaces(1), Repeated("[[:^xdigit:]{999}]", 100))), "0 ");
 }
 
 TEST_F(StringFunctions, ARegexpThatRescansItsTextEndsAtTheTimeLimit) {
