@@ -1,5 +1,6 @@
 #include "server/diagnostics/diagnostics_service.h"
 
+#include <atomic>
 #include <memory>
 #include <utility>
 
@@ -16,6 +17,11 @@ using diagnosticspb::ServerInfoRequest;
 
 // The load is measured over this time.
 constexpr Duration kLoadPeriod = Seconds(1);
+// These bound the log searches that are queued or running, and the memory of each one's request.
+constexpr int kMaxLogSearches = 32;
+constexpr std::size_t kMaxLogSearchBytes = std::size_t{256} << 10;
+
+using SearchCount = std::atomic<int>;
 
 void ServeServerInfo(const DiagnosticsDeps& deps, diagnosticspb::ServerInfoType type,
                      ServerInfo* info, rpc::Done done) {
@@ -39,8 +45,9 @@ void ServeServerInfo(const DiagnosticsDeps& deps, diagnosticspb::ServerInfoType 
 // The handler of one search_log stream. The recent log is small, so one message holds all matches.
 class LogSearchStream final : public transport::TypedStreamHandler<SearchLogRequest> {
  public:
-  LogSearchStream(DiagnosticsDeps deps, std::shared_ptr<transport::StreamSender> sender)
-      : deps_(std::move(deps)), sender_(std::move(sender)) {}
+  LogSearchStream(DiagnosticsDeps deps, std::shared_ptr<SearchCount> searches,
+                  std::shared_ptr<transport::StreamSender> sender)
+      : deps_(std::move(deps)), searches_(std::move(searches)), sender_(std::move(sender)) {}
 
   void OnHalfClosed() override {
     if (!has_request_) RejectRequestCount();
@@ -50,7 +57,19 @@ class LogSearchStream final : public transport::TypedStreamHandler<SearchLogRequ
  private:
   void OnTyped(const SearchLogRequest& request) override {
     if (std::exchange(has_request_, true)) return RejectRequestCount();
-    deps_.executor.Post([deps = deps_, sender = sender_, request] {
+    if (request.SpaceUsedLong() > kMaxLogSearchBytes) {
+      return sender_->Finish(
+          Status(Code::kInvalidArgument,
+                 "the log search request is too large; use fewer or shorter patterns"));
+    }
+    // The search counts until its task is destroyed.
+    const int others = searches_->fetch_add(1);
+    const std::shared_ptr<void> slot(nullptr, [searches = searches_](void*) { --*searches; });
+    if (others >= kMaxLogSearches) {
+      return sender_->Finish(
+          Status(Code::kResourceExhausted, "too many log searches are waiting; try again later"));
+    }
+    deps_.executor.Post([deps = deps_, sender = sender_, request, slot] {
       sender->Finish(CatchExceptions("searching the log", [&] {
         const auto found = SearchLog(deps.recent_log(), request, deps.clock);
         if (!found.ok()) return sender->Finish(found.status());
@@ -63,6 +82,7 @@ class LogSearchStream final : public transport::TypedStreamHandler<SearchLogRequ
   }
 
   const DiagnosticsDeps deps_;
+  const std::shared_ptr<SearchCount> searches_;  // All streams share it.
   const std::shared_ptr<transport::StreamSender> sender_;
   bool has_request_ = false;
 };
@@ -82,8 +102,9 @@ void RegisterDiagnosticsService(const DiagnosticsDeps& deps, rpc::Methods* metho
       });
   methods->HandleStream<SearchLogRequest>(
       "/diagnosticspb.Diagnostics/search_log",
-      [deps](const std::string& /*peer*/, std::shared_ptr<transport::StreamSender> sender) {
-        return std::make_unique<LogSearchStream>(deps, std::move(sender));
+      [deps, searches = std::make_shared<SearchCount>(0)](
+          const std::string& /*peer*/, std::shared_ptr<transport::StreamSender> sender) {
+        return std::make_unique<LogSearchStream>(deps, searches, std::move(sender));
       });
 }
 

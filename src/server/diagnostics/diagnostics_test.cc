@@ -5,12 +5,16 @@
 #include <filesystem>
 #include <fstream>
 #include <map>
+#include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
 #include "base/diagnostics/log.h"
 #include "env/posix/posix_clock.h"
+#include "env/sim/sim_executor.h"
 #include "env/testing/temporary_directory.h"
+#include "server/diagnostics/diagnostics_service.h"
 #include "server/diagnostics/log_search.h"
 #include "server/diagnostics/machine_facts.h"
 #include "server/diagnostics/machine_load.h"
@@ -64,6 +68,48 @@ TEST_F(LogSearchTest, MalformedAndExcessivePatternsAreRejected) {
        {std::string("patterns: '('"), many, "patterns: '" + std::string(20'000, 'a') + "'",
         std::string(R"(patterns: '\\pL{1000}')")}) {
     EXPECT_EQ(Search(text).status().code(), Code::kInvalidArgument) << text.substr(0, 30);
+  }
+}
+
+class LogSearchQueueTest : public ::testing::Test {
+ protected:
+  struct Outcome final : transport::StreamSender {
+    std::size_t Send(const transport::Message& /*message*/) override { return 0; }
+    void Finish(Status status) override { code = code.value_or(status.code()); }
+    std::optional<Code> code = {};
+  };
+
+  LogSearchQueueTest() {
+    RegisterDiagnosticsService({.recent_log = [] { return std::string(); },
+                                .data_path = "",
+                                .clock = clock_,
+                                .executor = executor_},
+                               &methods_);
+  }
+  std::shared_ptr<Outcome> Begin(const std::string& pattern) {
+    diagnosticspb::SearchLogRequest request;
+    request.add_patterns(pattern);
+    auto outcome = std::make_shared<Outcome>();
+    std::get<rpc::Methods::Stream>(*methods_.Find("/diagnosticspb.Diagnostics/search_log"))
+        .open("peer", outcome)
+        ->OnMessage(request);
+    return outcome;
+  }
+
+  sim::World world_{1};
+  sim::SimClock clock_{world_};
+  sim::SimExecutor executor_{world_, clock_, "diagnostics"};
+  rpc::Methods methods_;
+};
+
+TEST_F(LogSearchQueueTest, OnlyAFewSmallSearchesWait) {
+  EXPECT_EQ(Begin(std::string(300'000, 'a'))->code, Code::kInvalidArgument);
+  for (int round = 0; round < 2; ++round) {
+    std::shared_ptr<Outcome> last;
+    for (int i = 0; i < 32; ++i) last = Begin("a");
+    EXPECT_EQ(Begin("a")->code, Code::kResourceExhausted);
+    world_.RunFor(Seconds(1));
+    EXPECT_EQ(last->code, Code::kOk);
   }
 }
 
