@@ -109,8 +109,9 @@ class OnePort(TlsTest):
         for _ in range(10):
             before = safe_point(alone)
             wait_until('another round', lambda: safe_point(alone) > before)
+        self.assert_error(run('gc', at=with_tidb.address), 1, 'tidb_gc_life_time', '--life-ms')
         self.assertEqual(safe_point(with_tidb), 0)
-        self.assert_ok(run('gc', at=with_tidb.address))
+        self.assert_ok(run('gc', '--life-ms', '1000', at=with_tidb.address))
         self.assertGreater(safe_point(with_tidb), 0)
 
     def test_the_playground_refuses_a_tidb_that_it_cannot_run(self):

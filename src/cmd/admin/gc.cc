@@ -15,6 +15,8 @@
 #include "cmd/commands.h"
 #include "env/posix/posix_clock.h"
 #include "env/posix/thread_executor.h"
+#include "proto/meta_storagepb.pb.h"
+#include "rpc/services/txn/txn_safe_point.h"
 #include "server/settings/gc_life.h"
 
 namespace rutile::cmd {
@@ -34,9 +36,20 @@ Status CheckGcLife(const std::string& flag, std::int64_t life_ms) {
                             flag, life_ms));
 }
 
-// Returns the longest gc-life-ms among the nodes that respond.
+// Returns the longest gc-life-ms among the nodes that respond. It fails if TiDB controls GC,
+// because TiDB keeps its life time in a SQL table.
 Result<std::int64_t> FetchGcLife(const ClientFlags& flags) {
   RUTILE_ASSIGN_OR_RETURN(const auto session, ClientSession::Open(flags));
+  meta_storagepb::GetRequest request;
+  request.set_key(rpc::kTidbSchemaVersionKey);
+  RUTILE_ASSIGN_OR_RETURN(const auto tidb, session->CallPlacement<meta_storagepb::GetResponse>(
+                                               "/meta_storagepb.MetaStorage/Get", request));
+  if (tidb.header().has_error()) return Status(Code::kUnavailable, tidb.header().error().message());
+  if (tidb.kvs_size() > 0) {
+    return Status(Code::kFailedPrecondition,
+                  "TiDB controls GC in this cluster, so gc-life-ms does not apply; leave GC to "
+                  "TiDB, or pass a --life-ms of at least its tidb_gc_life_time");
+  }
   RUTILE_ASSIGN_OR_RETURN(const auto nodes, FetchNodeSettings(*session, flags));
   std::int64_t longest = 0;
   for (const auto& [name, response] : nodes) {
@@ -108,7 +121,7 @@ void AddGc(CLI::App& app, int* exit_code) {
   flags->client.AddTo(*command);
   command->add_option("--life-ms", flags->life_ms,
                       "GC life time: how long old MVCC versions are kept, in milliseconds "
-                      "(default: the cluster's gc-life-ms)");
+                      "(default: the cluster's gc-life-ms; required if TiDB controls GC)");
   command->add_option("--api-version", flags->api_version, "API version of the cluster: v1 or v2")
       ->capture_default_str();
   command->callback([flags, exit_code] { *exit_code = RunRound(*flags); });

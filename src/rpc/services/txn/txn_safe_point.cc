@@ -152,8 +152,7 @@ Status CheckSafePointTarget(const State& state, std::uint64_t target, std::uint6
 }
 
 bool IsGcManagedByTidb(const State& state) {
-  // TiDB writes this key on its first start, without a lease.
-  return state.etcd.find("/tidb/ddl/global_schema_version") != state.etcd.end();
+  return state.etcd.find(kTidbSchemaVersionKey) != state.etcd.end();
 }
 
 std::optional<Blocker> FindBarrier(const std::map<std::string, ServiceSafePoint>& barriers,

@@ -30,6 +30,9 @@ struct Blocker {
   placement::ServiceSafePoint point = {};
   std::string description = {};
 };
+
+// TiDB writes this etcd key on its first start, without a lease.
+inline constexpr char kTidbSchemaVersionKey[] = "/tidb/ddl/global_schema_version";
 // Returns whether TiDB has ever run on the cluster. Its users configure the GC life time in TiDB,
 // so Rutile's own GC rounds must not advance the safe points, even while no TiDB is running.
 bool IsGcManagedByTidb(const placement::State& state);
