@@ -63,16 +63,16 @@ RegionUpdate SplitMergeState::TakeReport(const raft::LogTail& tail, bool is_stop
 }
 
 void SplitMergeState::RememberLeaderless(const std::vector<Region>& children, Instant now) {
-  leaderless_.clear();
-  for (const Region& child : children) leaderless_.push_back(child.id);
-  leaderless_until_ = now + kChildElectionTime;
+  leaderless_ = Leaderless{.until = now + kChildElectionTime};
+  for (const Region& child : children) leaderless_->children.push_back(child.id);
 }
 
 std::vector<RegionId> SplitMergeState::TakeLeaderless(Instant now) {
-  RUTILE_SOMETIMES(!leaderless_.empty(), "store: leadership moves while a split is applied");
-  std::vector<RegionId> children = std::exchange(leaderless_, {});
-  if (now >= leaderless_until_) children.clear();
-  return children;
+  Rare<Leaderless> taken = std::exchange(leaderless_, {});
+  RUTILE_SOMETIMES(taken && !taken->children.empty(),
+                   "store: leadership moves while a split is applied");
+  if (!taken || now >= taken->until) return {};
+  return std::move(taken->children);
 }
 
 bool SplitMergeState::MustReplay(const raft::Raft& raft, bool is_apply_stuck) const {

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "base/ids.h"
+#include "base/rare.h"
 #include "base/status.h"
 #include "base/time.h"
 #include "raft/raft.h"
@@ -84,6 +85,11 @@ class SplitMergeState {
   }
 
  private:
+  struct Leaderless {
+    std::vector<RegionId> children = {};
+    Instant until = {};
+  };
+
   // This peer's last proposals. One from an earlier term may have been truncated from the log.
   LogId split_ = {};
   Instant split_proposed_at_ = {};
@@ -94,9 +100,8 @@ class SplitMergeState {
   Index hold_until_ = {};  // See HoldUntilDurable().
 
   std::uint64_t children_sequence_ = 0;  // See OnChildrenStarted().
-  std::vector<RegionId> leaderless_;     // See RememberLeaderless().
-  Instant leaderless_until_ = {};
-  Index replay_to_;  // See RequireReplay(). It never decreases.
+  Rare<Leaderless> leaderless_;          // See RememberLeaderless().
+  Index replay_to_;                      // See RequireReplay(). It never decreases.
 };
 
 }  // namespace rutile::store

@@ -15,16 +15,18 @@ ReadQueue::IndexRequest ReadQueue::Add(std::vector<ReadRequest> reads, bool is_l
   if (!is_leader && requests.size() == reads.size()) requests.emplace_back(kAllReadersCheckLocks);
   IndexRequest request{.id = raft::ReadId(next_id_++)};
   if (!requests.empty()) request.context = EncodeStringList(requests);
-  unconfirmed_.emplace(request.id, std::move(reads));
+  if (!pending_) pending_ = std::make_unique<Pending>();
+  pending_->unconfirmed.emplace(request.id, std::move(reads));
   return request;
 }
 
 bool ReadQueue::OnReadIndex(const raft::ReadReady& ready, Term term, const NotLeader& not_leader) {
-  const auto found = unconfirmed_.find(ready.id);
-  if (found == unconfirmed_.end()) return false;
-  std::vector<ReadRequest> reads = std::move(found->second);
-  unconfirmed_.erase(found);
+  if (!pending_) return false;
+  auto batch = pending_->unconfirmed.extract(ready.id);
+  if (batch.empty()) return false;
+  std::vector<ReadRequest>& reads = batch.mapped();
   if (ready.index.IsZero()) {
+    ReleaseIfEmpty();
     for (ReadRequest& read : reads) read.Reject(not_leader);
     return false;
   }
@@ -45,22 +47,30 @@ bool ReadQueue::OnReadIndex(const raft::ReadReady& ready, Term term, const NotLe
     }
     admitted.push_back(std::move(read));
   }
-  confirmed_.emplace(ready.index, Confirmed{Generation(term), std::move(admitted)});
+  pending_->confirmed.emplace(ready.index, Confirmed{Generation(term), std::move(admitted)});
   return true;
 }
 
 std::optional<ReadQueue::Confirmed> ReadQueue::PopReady(Index applied) {
-  if (confirmed_.empty() || confirmed_.begin()->first > applied) return std::nullopt;
-  return std::move(confirmed_.extract(confirmed_.begin()).mapped());
+  if (!has_confirmed() || pending_->confirmed.begin()->first > applied) return std::nullopt;
+  Confirmed ready = std::move(pending_->confirmed.extract(pending_->confirmed.begin()).mapped());
+  ReleaseIfEmpty();
+  return ready;
 }
 
 void ReadQueue::FailAll(const RegionError& error) {
-  for (auto& [id, reads] : std::exchange(unconfirmed_, {})) {
+  const std::unique_ptr<Pending> failed = std::move(pending_);
+  if (!failed) return;
+  for (auto& [id, reads] : failed->unconfirmed) {
     for (ReadRequest& read : reads) read.Reject(error);
   }
-  for (auto& [index, confirmed] : std::exchange(confirmed_, {})) {
+  for (auto& [index, confirmed] : failed->confirmed) {
     for (ReadRequest& read : confirmed.reads) read.Reject(error);
   }
+}
+
+void ReadQueue::ReleaseIfEmpty() {
+  if (pending_->unconfirmed.empty() && pending_->confirmed.empty()) pending_.reset();
 }
 
 void ReadQueue::ObserveOutgoing(const raft::Messages& messages, Term term) {

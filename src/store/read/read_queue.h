@@ -2,6 +2,7 @@
 
 #include <cstdint>
 #include <map>
+#include <memory>
 #include <optional>
 #include <string>
 #include <vector>
@@ -42,7 +43,7 @@ class ReadQueue {
   // caller must submit the reads again if their generation has ended.
   std::optional<Confirmed> PopReady(Index applied);
   void FailAll(const RegionError& error);
-  bool has_confirmed() const { return !confirmed_.empty(); }
+  bool has_confirmed() const { return pending_ && !pending_->confirmed.empty(); }
 
   // Returns the current generation, which never decreases. See LeaseState::generation.
   std::uint64_t Generation(Term term) const { return term.value() + invalidations_; }
@@ -55,11 +56,17 @@ class ReadQueue {
   bool HasFollowerReads(Term term) const { return follower_read_term_ == term; }
 
  private:
+  struct Pending {
+    std::map<raft::ReadId, std::vector<ReadRequest>> unconfirmed = {};
+    std::multimap<Index, Confirmed> confirmed = {};  // The key is the read index.
+  };
+
+  void ReleaseIfEmpty();
+
   std::uint64_t next_id_ = 1;
-  std::map<raft::ReadId, std::vector<ReadRequest>> unconfirmed_;
-  std::multimap<Index, Confirmed> confirmed_;  // The key is the read index.
-  std::uint64_t invalidations_ = 0;            // The number of calls to Invalidate().
-  Term follower_read_term_ = {};               // The last term in which followers served reads.
+  std::unique_ptr<Pending> pending_;  // Null while no read waits, which keeps idle replicas small.
+  std::uint64_t invalidations_ = 0;   // The number of calls to Invalidate().
+  Term follower_read_term_ = {};      // The last term in which followers served reads.
 };
 
 }  // namespace rutile::store

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <memory>
 #include <optional>
 
 #include "base/time.h"
@@ -31,13 +32,18 @@ class ParkedRequests {
   std::optional<RequestBatch> Release(const raft::Raft& raft, const Clock& clock);
   RequestBatch TakeAll();
 
-  bool empty() const { return parked_.size() == 0; }
+  bool empty() const { return parked_ == nullptr; }
 
  private:
+  struct Parked {
+    RequestBatch requests = {};
+    Instant deadline = {};
+  };
+
+  // Returns whether a request may wait. If so, the caller must add it to `parked_`.
   bool Admit(const raft::Raft& raft, const Clock& clock, const ReplicaOptions& options);
 
-  RequestBatch parked_;
-  Instant deadline_ = {};  // Valid only while requests are parked.
+  std::unique_ptr<Parked> parked_;  // Null while no request waits, which keeps idle replicas small.
 };
 
 }  // namespace rutile::store
