@@ -19,6 +19,12 @@ endif()
 add_executable(rutile_core_driver core/allocations.cc core/rutile_driver.cc core/trio.cc)
 target_link_libraries(rutile_core_driver PRIVATE rutile_raft rutile_options rutile_warnings)
 
+# Whole requests on three nodes, for bench/count-instructions.
+add_executable(rutile_request_driver request/request_driver.cc)
+target_link_libraries(rutile_request_driver PRIVATE rutile_node rutile_rpc_services rutile_engine rutile_env
+                      rutile_proto fmt::fmt rutile_options rutile_warnings)
+rutile_allocator(rutile_request_driver)
+
 # For bench/slow-disk.
 add_library(rutile_slow_sync MODULE fault/slow_sync.cc)
 target_link_libraries(rutile_slow_sync PRIVATE rutile_options rutile_warnings dl)

@@ -49,7 +49,7 @@ LAYERS = {
                          'transport', 'transport_h2', 'bench', 'sim', 'recovery', 'server'},
     'sim': BELOW_NODE | {'client', 'cop', 'node', 'proto', 'rpc_services', 'testing', 'raft_testing', 'sim_oracle',
                          'sim_picture', 'recovery'},
-    'bench': BELOW_NODE | {'client', 'client_grpc', 'cop', 'node', 'proto', 'rpc', 'testing'},
+    'bench': BELOW_NODE | {'client', 'client_grpc', 'cop', 'node', 'proto', 'rpc', 'rpc_services', 'testing'},
     'testing': set(),
 }
 

@@ -1,0 +1,383 @@
+// Runs raw puts, gets or scans through a whole cluster, for bench/count-instructions.
+//
+//   rutile_request_driver put|get|scan COUNT
+//
+// Three nodes share one thread and a simulated clock, so every run executes the same instructions.
+// They use real files and RocksDB. A request is decoded from a BatchCommands message, and its
+// response is encoded into one. HTTP/2, the peer transport, thread switches and RocksDB's
+// background threads are not part of the count.
+
+#include <fmt/core.h>
+
+#include <cstddef>
+#include <cstdint>
+#include <cstdio>
+#include <cstdlib>
+#include <deque>
+#include <initializer_list>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <variant>
+#include <vector>
+
+#include "base/check.h"
+#include "base/random.h"
+#include "engine/rocks/rocks_engine.h"
+#include "env/posix/posix_files.h"
+#include "env/sim/sim_clock.h"
+#include "env/sim/sim_executor.h"
+#include "env/sim/world.h"
+#include "env/testing/temporary_directory.h"
+#include "node/node.h"
+#include "proto/tikvpb.pb.h"
+#include "rpc/services/tikv/batch_service.h"
+
+namespace rutile::bench {
+namespace {
+
+using Command = tikvpb::BatchCommandsRequest::Request;
+using Response = tikvpb::BatchCommandsResponse::Response;
+using Receivers = std::map<StoreId, Transport::Receiver>;
+
+constexpr std::size_t kRegions = 16;
+constexpr std::size_t kScanKeys = 1000;  // This is also the number of keys in a region.
+constexpr std::size_t kValueBytes = 256;
+// One WAL segment holds a whole run. A larger one would only make the start slower.
+constexpr std::uint64_t kSegmentBytes = std::uint64_t{8} << 20;
+// Each message gets this much simulated time, in which all its commands must complete. Timers fire
+// accordingly, so the count includes a share of the ticks.
+constexpr Duration kRoundTime = Milliseconds(2);
+constexpr Duration kSetupTimeout = Seconds(30);
+
+void CheckOk(const Status& status) { RUTILE_CHECK(status.ok(), status.ToString()); }
+
+std::string KeyAt(std::size_t position) { return fmt::format("k{:09}", position); }
+
+// Writes log messages to the standard error.
+class ErrorSink final : public LogSink {
+  void Write(LogLevel, std::string_view, int, std::string_view message,
+             std::initializer_list<LogField>) override {
+    fmt::print(stderr, "{}\n", message);
+  }
+};
+
+// Delivers messages without delay. sim::SimNetwork is not used because it hashes every byte.
+class DirectTransport final : public Transport {
+ public:
+  DirectTransport(sim::World& world, Receivers& receivers, StoreId self)
+      : world_(world), receivers_(receivers), self_(self) {}
+
+  void Start(Receiver receiver) override { receivers_[self_] = std::move(receiver); }
+  void Send(StoreId to, std::string message) override {
+    world_.After({}, [this, to, message = std::move(message)] {
+      if (const auto found = receivers_.find(to); found != receivers_.end()) {
+        found->second(self_, message);
+      }
+    });
+  }
+
+ private:
+  sim::World& world_;
+  Receivers& receivers_;
+  const StoreId self_;
+};
+
+// A node whose executors are events of `world`. It does not rebalance, so leaders stay in place.
+class CountedNode {
+ public:
+  CountedNode(sim::World& world, Receivers& receivers, const node::ClusterSpec& spec,
+              const placement::Member& member)
+      : world_(world),
+        clock_(world),
+        random_(member.store.value()),
+        transport_(world, receivers, member.store) {
+    auto opened = node::Node::Open(
+        {.cluster = spec,
+         .identity = {.cluster = spec.id,
+                      .store = member.store,
+                      .name = member.name,
+                      .log_streams = 1,
+                      .api = spec.api},
+         .balance = {.plan_interval = {}},
+         .wal = {.segment_bytes = kSegmentBytes}},
+        {.clock = clock_,
+         .random = random_,
+         .files = files_,
+         .transport = transport_,
+         .executors = {.regions = {NewExecutor()},
+                       .apply = {NewExecutor()},
+                       .log = {NewExecutor()},
+                       .background = NewExecutor()},
+         .requests = *NewExecutor(),
+         .logger = logger_,
+         .open_engine =
+             [this] { return engine::OpenRocksEngine({.directory = directory_.path() + "/kv"}); },
+         .on_failure = CheckOk});
+    CheckOk(opened.status());
+    node_ = std::move(opened).value();
+    node_->Start();
+  }
+  ~CountedNode() {
+    node_->Stop();
+    for (sim::SimExecutor& executor : executors_) executor.Shutdown();
+  }
+  CountedNode(const CountedNode&) = delete;
+  CountedNode& operator=(const CountedNode&) = delete;
+
+  node::Node& node() { return *node_; }
+
+ private:
+  Executor* NewExecutor() {
+    return &executors_.emplace_back(world_, clock_, "",
+                                    sim::SimExecutor::Options{.max_dispatch = {}});
+  }
+
+  sim::World& world_;
+  testing::TemporaryDirectory directory_;
+  posix::PosixFileSystem files_{directory_.path()};
+  sim::SimClock clock_;
+  SeededRandom random_;
+  DirectTransport transport_;
+  ErrorSink sink_;
+  Logger logger_{sink_, LogLevel::kError};
+  std::deque<sim::SimExecutor> executors_;
+  std::unique_ptr<node::Node> node_;
+};
+
+// One BatchCommands stream to a node, with encoded messages in both directions.
+class CommandStream {
+ public:
+  CommandStream(sim::World& world, node::Node& node)
+      : world_(world),
+        config_{.cluster = node.identity().cluster},
+        raw_(node.raw(), config_),
+        txn_(node.txn(), config_),
+        store_(node.store(), node.txn(), config_, {}) {
+    batch_.Register(&methods_);
+    handler_ = std::get<rpc::Methods::Stream>(*methods_.Find("/tikvpb.Tikv/BatchCommands"))
+                   .open("", std::make_shared<Sender>(*this));
+  }
+  ~CommandStream() { handler_->OnClosed({}); }
+  CommandStream(const CommandStream&) = delete;
+  CommandStream& operator=(const CommandStream&) = delete;
+
+  // Passes each of `messages` to the node and runs the cluster for one round.
+  void Serve(const std::vector<std::string>& messages) {
+    for (const std::string& message : messages) {
+      tikvpb::BatchCommandsRequest batch;
+      RUTILE_CHECK(batch.ParseFromString(message));
+      handler_->OnMessage(batch);
+      world_.RunFor(kRoundTime);
+    }
+  }
+
+  // Returns the responses since the last call, merged into one message.
+  tikvpb::BatchCommandsResponse TakeResponses() {
+    tikvpb::BatchCommandsResponse all;
+    for (const std::string& message : std::exchange(sent_, {})) {
+      RUTILE_CHECK(all.MergeFromString(message));
+    }
+    return all;
+  }
+
+ private:
+  class Sender final : public transport::StreamSender {
+   public:
+    explicit Sender(CommandStream& stream) : stream_(stream) {}
+    std::size_t Send(const transport::Message& message) override {
+      stream_.world_.After({}, [&stream = stream_] {
+        stream.handler_->OnDrained();
+        stream.handler_->partial_handler()->ProcessPending();
+      });
+      return stream_.sent_.emplace_back(message.SerializeAsString()).size();
+    }
+    void Finish(Status status) override { CheckOk(status); }
+
+   private:
+    CommandStream& stream_;
+  };
+
+  sim::World& world_;
+  const rpc::ServingConfig config_;
+  rpc::RawService raw_;
+  rpc::TxnService txn_;
+  rpc::StoreService store_;
+  rpc::BatchService batch_{raw_, txn_, store_};
+  rpc::Methods methods_;
+  std::vector<std::string> sent_;
+  std::unique_ptr<transport::StreamHandler> handler_;
+};
+
+// Callgrind counts only the instructions within this function, which it finds by name.
+[[gnu::noinline]] void CountedSection(CommandStream& stream,
+                                      const std::vector<std::string>& messages) {
+  stream.Serve(messages);
+}
+
+// Three nodes with kRegions regions of kScanKeys keys each. One node leads all the regions.
+class CountedCluster {
+ public:
+  CountedCluster() {
+    for (const placement::Member& member : spec_.members) {
+      nodes_.emplace_back(world_, receivers_, spec_, member);
+    }
+    RUTILE_CHECK(world_.RunUntil([this] { return IsRouted(1); }, kSetupTimeout));
+    node::Node& leader = nodes_[RouteOf(0)->leader->store.value() - 1].node();
+    std::vector<std::string> boundaries;
+    for (std::size_t i = 1; i < kRegions; ++i) boundaries.push_back(KeyAt(i * kScanKeys));
+    leader.splitter().Split({.region = store::kFirstUserRegion}, std::move(boundaries),
+                            [](const store::SplitOutcome& outcome) {
+                              RUTILE_CHECK(outcome.index() == 0, "the split has failed");
+                            });
+    RUTILE_CHECK(world_.RunUntil([this] { return IsRouted(kRegions); }, kSetupTimeout));
+    stream_.emplace(world_, leader);
+  }
+
+  // Writes all keys and flushes them, so that reads go through the block cache.
+  void Load() {
+    for (std::size_t first = 0; first < kRegions * kScanKeys; first += kScanKeys) {
+      Command command;
+      *command.mutable_rawbatchput()->mutable_context() = ContextOf(first);
+      for (std::size_t position = first; position < first + kScanKeys; ++position) {
+        kvrpcpb::KvPair* pair = command.mutable_rawbatchput()->add_pairs();
+        pair->set_key(KeyAt(position));
+        pair->set_value(value_);
+      }
+      Run({command}, /*is_counted=*/false);
+    }
+    world_.RunFor(Milliseconds(200));  // Followers apply the last entries after a heartbeat.
+    for (CountedNode& each : nodes_) CheckOk(each.node().Flush());
+  }
+
+  Command Put(std::size_t position) {
+    Command command;
+    *command.mutable_rawput()->mutable_context() = ContextOf(position);
+    command.mutable_rawput()->set_key(KeyAt(position));
+    command.mutable_rawput()->set_value(value_);
+    return command;
+  }
+
+  Command Get(std::size_t position) {
+    Command command;
+    *command.mutable_rawget()->mutable_context() = ContextOf(position);
+    command.mutable_rawget()->set_key(KeyAt(position));
+    return command;
+  }
+
+  // Returns a scan of the whole region that contains the key at `position`.
+  Command Scan(std::size_t position) {
+    Command command;
+    *command.mutable_rawscan()->mutable_context() = ContextOf(position);
+    command.mutable_rawscan()->set_start_key(KeyAt(position - position % kScanKeys));
+    command.mutable_rawscan()->set_limit(kScanKeys);
+    return command;
+  }
+
+  // Sends `commands`, `per_message` at a time, and checks that they all succeed.
+  void Run(const std::vector<Command>& commands, bool is_counted, int per_message = 1) {
+    std::vector<std::string> messages;
+    tikvpb::BatchCommandsRequest batch;
+    for (const Command& command : commands) {
+      *batch.add_requests() = command;
+      batch.add_request_ids(++last_id_);
+      if (batch.requests_size() < per_message && &command != &commands.back()) continue;
+      messages.push_back(batch.SerializeAsString());
+      batch.Clear();
+    }
+    if (is_counted) {
+      CountedSection(*stream_, messages);
+    } else {
+      stream_->Serve(messages);
+    }
+    const tikvpb::BatchCommandsResponse all = stream_->TakeResponses();
+    RUTILE_CHECK(std::cmp_equal(all.responses_size(), commands.size()), "responses are missing");
+    for (const Response& response : all.responses()) {
+      RUTILE_CHECK(HasSucceeded(response), response.ShortDebugString());
+    }
+  }
+
+ private:
+  std::optional<placement::Route> RouteOf(std::size_t position) {
+    return nodes_.front().node().placement().regions().FindRoute(KeyAt(position));
+  }
+
+  // Returns whether the first `regions` ranges are distinct regions with known leaders.
+  bool IsRouted(std::size_t regions) {
+    for (std::size_t i = 0; i < regions; ++i) {
+      const std::optional<placement::Route> route = RouteOf(i * kScanKeys);
+      if (!route || !route->leader) return false;
+      if (route->region.Contains(KeyAt((i + 1) * kScanKeys)) != (i + 1 == regions)) return false;
+    }
+    return true;
+  }
+
+  kvrpcpb::Context ContextOf(std::size_t position) {
+    const store::Region region = RouteOf(position)->region;
+    kvrpcpb::Context context;
+    context.set_region_id(region.id.value());
+    context.mutable_region_epoch()->set_conf_ver(region.epoch.conf_version);
+    context.mutable_region_epoch()->set_version(region.epoch.version);
+    return context;
+  }
+
+  bool HasSucceeded(const Response& response) const {
+    const auto is_ok = [](const auto& write) {
+      return !write.has_region_error() && write.error().empty();
+    };
+    if (response.has_rawput()) return is_ok(response.rawput());
+    if (response.has_rawbatchput()) return is_ok(response.rawbatchput());
+    if (response.has_rawget()) return response.rawget().value() == value_;
+    return std::cmp_equal(response.rawscan().kvs_size(), kScanKeys);
+  }
+
+  const node::ClusterSpec spec_ =
+      node::ClusterSpec::Parse("n1=127.0.0.1:1,n2=127.0.0.1:2,n3=127.0.0.1:3", "").value();
+  const std::string value_ = std::string(kValueBytes, 'v');
+  sim::World world_{1};
+  Receivers receivers_;
+  std::deque<CountedNode> nodes_;
+  std::optional<CommandStream> stream_;
+  std::uint64_t last_id_ = 0;
+};
+
+struct Workload {
+  std::string_view name = {};
+  Command (CountedCluster::*make)(std::size_t position) = nullptr;
+  int per_message = 1;
+};
+constexpr Workload kWorkloads[] = {{"put", &CountedCluster::Put, 64},
+                                   {"get", &CountedCluster::Get, 64},
+                                   {"scan", &CountedCluster::Scan, 1}};
+
+void RunWorkload(const Workload& workload, std::size_t count) {
+  CountedCluster cluster;
+  cluster.Load();
+  SeededRandom random(1);
+  std::vector<Command> commands;
+  commands.reserve(count);
+  for (std::size_t i = 0; i < count; ++i) {
+    commands.push_back((cluster.*workload.make)(random.Next() % (kRegions * kScanKeys)));
+  }
+  // The first pass fills the block cache, the allocator's caches and reusable buffers.
+  for (const bool is_counted : {false, true}) {
+    cluster.Run(commands, is_counted, workload.per_message);
+  }
+}
+
+}  // namespace
+}  // namespace rutile::bench
+
+int main(int argc, char** argv) {
+  const std::size_t count = argc == 3 ? std::strtoul(argv[2], nullptr, 10) : 0;
+  for (const auto& workload : rutile::bench::kWorkloads) {
+    if (count == 0 || workload.name != argv[1]) continue;
+    rutile::bench::RunWorkload(workload, count);
+    return 0;
+  }
+  std::fputs("usage: rutile_request_driver put|get|scan COUNT\n", stderr);
+  return 2;
+}
