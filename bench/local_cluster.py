@@ -63,10 +63,10 @@ class Cluster:
 
 @contextlib.contextmanager
 def started(size: int, *flags: str, founders: tuple[str, ...] = (),
-            program: str | None = None) -> typing.Iterator[Cluster]:
+            program: str | None = None, parent: str = '/var/tmp') -> typing.Iterator[Cluster]:
     """`flags` are for all nodes, `founders` for those that the cluster begins with. These run `program`, if it is
-    another than this one."""
-    with tempfile.TemporaryDirectory(dir='/var/tmp') as scratch:
+    another than this one. The data goes into a temporary directory in `parent`."""
+    with tempfile.TemporaryDirectory(dir=parent) as scratch:
         cluster = Cluster(scratch, flags)
         ports = {f'n{i + 1}': harness.free_port() for i in range(size)}
         members = ','.join(f'{name}=127.0.0.1:{port}' for name, port in ports.items())
@@ -82,8 +82,12 @@ def started(size: int, *flags: str, founders: tuple[str, ...] = (),
 
 
 def cpu_seconds(node: Node) -> float:
-    """What its process has taken so far."""
-    fields = pathlib.Path(f'/proc/{node.process.pid}/stat').read_text().rpartition(')')[2].split()
+    return process_cpu_seconds(node.process.pid)
+
+
+def process_cpu_seconds(pid: int) -> float:
+    """Returns the user and system time that a process has used so far."""
+    fields = pathlib.Path(f'/proc/{pid}/stat').read_text().rpartition(')')[2].split()
     return (int(fields[11]) + int(fields[12])) / os.sysconf('SC_CLK_TCK')
 
 

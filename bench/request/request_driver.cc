@@ -1,6 +1,6 @@
-// Runs raw puts, gets or scans through a whole cluster, for bench/count-instructions.
+// Runs raw gets, scans and puts through a whole cluster, for bench/count-instructions.
 //
-//   rutile_request_driver put|get|scan COUNT
+// Each workload makes one call to CountedSection(), and prints its name and number of operations.
 //
 // Three nodes share one thread and a simulated clock, so every run executes the same instructions.
 // They use real files and RocksDB. A request is decoded from a BatchCommands message, and its
@@ -12,7 +12,6 @@
 #include <cstddef>
 #include <cstdint>
 #include <cstdio>
-#include <cstdlib>
 #include <deque>
 #include <initializer_list>
 #include <map>
@@ -347,37 +346,33 @@ class CountedCluster {
 struct Workload {
   std::string_view name = {};
   Command (CountedCluster::*make)(std::size_t position) = nullptr;
+  std::size_t count = 0;
   int per_message = 1;
 };
-constexpr Workload kWorkloads[] = {{"put", &CountedCluster::Put, 64},
-                                   {"get", &CountedCluster::Get, 64},
-                                   {"scan", &CountedCluster::Scan, 1}};
+// Puts come last, so that the reads find empty memtables.
+constexpr Workload kWorkloads[] = {{"get", &CountedCluster::Get, 2048, 64},
+                                   {"scan", &CountedCluster::Scan, 32, 1},
+                                   {"put", &CountedCluster::Put, 2048, 64}};
 
-void RunWorkload(const Workload& workload, std::size_t count) {
+void RunWorkloads() {
   CountedCluster cluster;
   cluster.Load();
   SeededRandom random(1);
-  std::vector<Command> commands;
-  commands.reserve(count);
-  for (std::size_t i = 0; i < count; ++i) {
-    commands.push_back((cluster.*workload.make)(random.Next() % (kRegions * kScanKeys)));
-  }
-  // The first pass fills the block cache, the allocator's caches and reusable buffers.
-  for (const bool is_counted : {false, true}) {
-    cluster.Run(commands, is_counted, workload.per_message);
+  for (const Workload& workload : kWorkloads) {
+    std::vector<Command> commands;
+    commands.reserve(workload.count);
+    for (std::size_t i = 0; i < workload.count; ++i) {
+      commands.push_back((cluster.*workload.make)(random.Next() % (kRegions * kScanKeys)));
+    }
+    // The first pass fills the block cache, the allocator's caches and reusable buffers.
+    for (const bool is_counted : {false, true}) {
+      cluster.Run(commands, is_counted, workload.per_message);
+    }
+    fmt::print("{} {}\n", workload.name, workload.count);
   }
 }
 
 }  // namespace
 }  // namespace rutile::bench
 
-int main(int argc, char** argv) {
-  const std::size_t count = argc == 3 ? std::strtoul(argv[2], nullptr, 10) : 0;
-  for (const auto& workload : rutile::bench::kWorkloads) {
-    if (count == 0 || workload.name != argv[1]) continue;
-    rutile::bench::RunWorkload(workload, count);
-    return 0;
-  }
-  std::fputs("usage: rutile_request_driver put|get|scan COUNT\n", stderr);
-  return 2;
-}
+int main() { rutile::bench::RunWorkloads(); }

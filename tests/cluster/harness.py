@@ -123,6 +123,7 @@ class Node:
         self.process = None
         self.most_files = None  # That it may have open; None: as many as this process.
         self.program = None  # None: the one that is tested.
+        self.before_exec = None  # If set, it runs in the new process before the node starts.
 
     @property
     def address(self):
@@ -138,6 +139,8 @@ class Node:
         return self
 
     def _limit_files(self):
+        if self.before_exec is not None:
+            self.before_exec()
         if self.most_files is not None:
             resource.setrlimit(resource.RLIMIT_NOFILE, (self.most_files, self.most_files))
 

@@ -1,4 +1,4 @@
-"""Servers of TiDB's on this machine, for the tests beside this file and for bench/sql."""
+"""Servers of TiDB's on this machine, for the tests beside this file and for the benchmarks."""
 from __future__ import annotations
 
 import functools

@@ -1,0 +1,78 @@
+"""Runs the key-value cases through kvload, which uses client-go."""
+from __future__ import annotations
+
+import contextlib
+import json
+import pathlib
+import shutil
+import subprocess
+import time
+
+from local_cluster import Json, harness
+
+from .cases import Case, DataSet
+from .rounds import Block
+from .systems import Failure, System, log_tail
+
+ROOT = pathlib.Path(__file__).resolve().parents[2]
+SCATTER_SECONDS = 15
+
+
+def build_kvload() -> str:
+    if shutil.which('go') is None:
+        raise Failure('the key-value cases need Go 1.26, or a kvload binary (--kvload)')
+    binary = str(ROOT / 'build/clients/bin/kvload')
+    if subprocess.run(['go', '-C', str(ROOT / 'tests/clients/go'), 'build', '-o', binary, './cmd/kvload']).returncode:
+        raise Failure('cannot build kvload')
+    return binary
+
+
+class KvClient:
+    """A kvload process that stays connected to one system until `stack` is closed."""
+
+    def __init__(self, stack: contextlib.ExitStack, system: System, data: DataSet, command: list[str]) -> None:
+        self._data = data
+        self._log = system.directory / 'kvload.log'
+        with open(self._log, 'wb') as log:
+            self._process = stack.enter_context(subprocess.Popen(
+                [*command, '-pd', system.endpoints, f'-txn={data.kind == "txn"}'], text=True, stdin=subprocess.PIPE,
+                stdout=subprocess.PIPE, stderr=log))
+        stack.callback(self._process.kill)
+        self.pid = self._process.pid
+
+    def _call(self, *words: object) -> Json:
+        assert self._process.stdout is not None
+        with contextlib.suppress(BrokenPipeError):
+            print(*words, file=self._process.stdin, flush=True)
+        line = self._process.stdout.readline()
+        reply: Json = json.loads(line) if line else {'error': f'it has exited:\n{log_tail(self._log)}'}
+        if 'error' in reply:
+            raise Failure(f'kvload {words[0]}: {reply["error"]}')
+        return reply
+
+    def _is_scattered(self) -> bool:
+        leaders = self._call('regions')['leaders'].values()
+        return len(leaders) >= 3 and min(leaders) >= 0.75 * self._data.regions / len(leaders)
+
+    def load(self) -> None:
+        regions = self._data.regions
+        self._call('preload')
+        if regions == 1:
+            return
+        self._call('split', regions)
+        harness.wait_until(f'{regions} replicated regions', lambda: self._call('regions')['replicated'] >= regions)
+        deadline = time.monotonic() + SCATTER_SECONDS
+        while not self._is_scattered() and time.monotonic() < deadline:
+            time.sleep(0.2)
+        time.sleep(1)  # The last leader transfers finish.
+        self._call('run', 'scan', 4, 0.5)  # This fills the client's region cache.
+
+    def answer(self, case: Case) -> object:
+        """Returns nothing to compare, because kvload checks what it reads."""
+        return None
+
+    def warm_up(self, case: Case) -> None:
+        self.run(case, 0.2)
+
+    def run(self, case: Case, seconds: float) -> Block:
+        return Block(**self._call('run', case.operation, case.concurrency, seconds))

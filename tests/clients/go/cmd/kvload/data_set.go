@@ -1,0 +1,199 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"strconv"
+	"strings"
+	"sync"
+
+	"github.com/pingcap/kvproto/pkg/metapb"
+	"github.com/tikv/client-go/v2/rawkv"
+	"github.com/tikv/client-go/v2/txnkv"
+)
+
+const scanLength = 1000
+
+// An operation is what one worker repeats. It fails unless it reads the expected data.
+type operation func(ctx context.Context, worker int) error
+
+// A dataSet is a range of numbered keys in a cluster, either raw or transactional. After connect,
+// it is safe for concurrent use.
+type dataSet struct {
+	transactional bool
+	onePhase      bool
+	keys          int
+	valueBytes    int
+
+	raw   *rawkv.Client // It is nil for transactional keys.
+	txn   *txnkv.Client // It also splits and lists the regions of raw keys.
+	noise []byte        // Values are slices of these random bytes, so they do not compress.
+}
+
+func (d *dataSet) connect(endpoints []string) (err error) {
+	d.noise = make([]byte, 4<<20+d.valueBytes)
+	rand.NewChaCha8([32]byte{}).Read(d.noise)
+	if d.txn, err = txnkv.NewClient(endpoints); err == nil && !d.transactional {
+		d.raw, err = rawkv.NewClientWithOpts(context.Background(), endpoints)
+	}
+	return err
+}
+
+func key(i int) []byte { return fmt.Appendf(nil, "k%09d", i) }
+
+func (d *dataSet) randomKey() []byte { return key(rand.IntN(d.keys)) }
+
+func (d *dataSet) randomValue() []byte {
+	offset := rand.IntN(len(d.noise) - d.valueBytes)
+	return d.noise[offset : offset+d.valueBytes]
+}
+
+func (d *dataSet) checkValue(value []byte, err error) error {
+	if err == nil && len(value) != d.valueBytes {
+		return fmt.Errorf("read a value of %d bytes instead of %d", len(value), d.valueBytes)
+	}
+	return err
+}
+
+func (d *dataSet) read(ctx context.Context, txn *txnkv.KVTxn, keys [][]byte) error {
+	if len(keys) == 1 {
+		entry, err := txn.Get(ctx, keys[0])
+		return d.checkValue(entry.Value, err)
+	}
+	found, err := txn.BatchGet(ctx, keys)
+	for _, k := range keys {
+		err = d.checkValue(found[string(k)].Value, err)
+	}
+	return err
+}
+
+// transact writes new values to the keys in one optimistic transaction.
+func (d *dataSet) transact(ctx context.Context, keys [][]byte, readFirst bool) error {
+	txn, err := d.txn.Begin()
+	if err != nil {
+		return err
+	}
+	txn.SetEnable1PC(d.onePhase)
+	txn.SetEnableAsyncCommit(d.onePhase)
+	if readFirst {
+		if err := d.read(ctx, txn, keys); err != nil {
+			return err
+		}
+	}
+	for _, k := range keys {
+		if err := txn.Set(k, d.randomValue()); err != nil {
+			return err
+		}
+	}
+	return txn.Commit(ctx)
+}
+
+// count scans the keys in [start, end), and returns how many it has found.
+func (d *dataSet) count(ctx context.Context, start, end []byte) (int, error) {
+	if !d.transactional {
+		keys, _, err := d.raw.Scan(ctx, start, end, scanLength)
+		return len(keys), err
+	}
+	txn, err := d.txn.Begin()
+	if err != nil {
+		return 0, err
+	}
+	defer txn.Rollback()
+	txn.GetSnapshot().SetScanBatchSize(scanLength + 1)
+	found := 0
+	it, err := txn.Iter(start, end)
+	for ; err == nil && it.Valid(); err = it.Next() {
+		found++
+	}
+	return found, err
+}
+
+func (d *dataSet) scan(ctx context.Context, _ int) error {
+	first := rand.IntN(d.keys - scanLength + 1)
+	found, err := d.count(ctx, key(first), key(first+scanLength))
+	if err == nil && found != scanLength {
+		return fmt.Errorf("a scan found %d keys instead of %d", found, scanLength)
+	}
+	return err
+}
+
+func (d *dataSet) operation(name string, workers int) (operation, error) {
+	size, _ := strconv.Atoi(strings.TrimPrefix(name, "txn"))
+	switch {
+	case workers < 1 || workers > d.keys:
+		return nil, fmt.Errorf("the concurrency must be between 1 and %d", d.keys)
+	case name == "scan":
+		return d.scan, nil
+	case name == "put" && !d.transactional:
+		return func(ctx context.Context, _ int) error { return d.raw.Put(ctx, d.randomKey(), d.randomValue()) }, nil
+	case name == "get" && !d.transactional:
+		return func(ctx context.Context, _ int) error { return d.checkValue(d.raw.Get(ctx, d.randomKey())) }, nil
+	case strings.HasPrefix(name, "txn") && size > 0 && d.transactional:
+		return func(ctx context.Context, worker int) error {
+			// Each worker has its own keys throughout the range, so transactions do not conflict.
+			keys := make([][]byte, size)
+			for i := range keys {
+				keys[i] = key(rand.IntN(d.keys/workers)*workers + worker)
+			}
+			return d.transact(ctx, keys, true)
+		}, nil
+	}
+	return nil, fmt.Errorf("there is no operation %q for this kind of keys", name)
+}
+
+func (d *dataSet) preload(ctx context.Context) error {
+	const batch, workers = 500, 4
+	var group sync.WaitGroup
+	errs := make([]error, workers)
+	for worker := range workers {
+		group.Go(func() {
+			for first := worker * batch; first < d.keys && errs[worker] == nil; first += workers * batch {
+				var keys, values [][]byte
+				for i := first; i < min(first+batch, d.keys); i++ {
+					keys, values = append(keys, key(i)), append(values, d.randomValue())
+				}
+				if d.transactional {
+					errs[worker] = d.transact(ctx, keys, false)
+				} else {
+					errs[worker] = d.raw.BatchPut(ctx, keys, values)
+				}
+			}
+		})
+	}
+	group.Wait()
+	return errors.Join(errs...)
+}
+
+// split splits at encoded keys, which are valid boundaries for raw keys too.
+func (d *dataSet) split(ctx context.Context, regions int) error {
+	var splitKeys [][]byte
+	for i := 1; i < regions; i++ {
+		splitKeys = append(splitKeys, key(i*d.keys/regions))
+	}
+	_, err := d.txn.SplitRegions(ctx, splitKeys, true, nil)
+	return err
+}
+
+// regions counts a region as replicated if it has a leader, three voters and no pending peer.
+func (d *dataSet) regions(ctx context.Context) (reply, error) {
+	found, err := d.txn.GetPDClient().ScanRegions(ctx, key(0), key(d.keys), 10000)
+	leaders, replicated := map[uint64]int{}, 0
+	for _, region := range found {
+		if region.Leader.GetStoreId() == 0 {
+			continue
+		}
+		leaders[region.Leader.GetStoreId()]++
+		voters := 0
+		for _, peer := range region.Meta.Peers {
+			if peer.Role == metapb.PeerRole_Voter {
+				voters++
+			}
+		}
+		if voters >= 3 && len(region.PendingPeers) == 0 {
+			replicated++
+		}
+	}
+	return reply{"regions": len(found), "replicated": replicated, "leaders": leaders}, err
+}

@@ -1,0 +1,149 @@
+// Command kvload generates load through client-go, for bench/compare.
+//
+//	kvload -pd HOST:PORT[,...] [-txn] [-one-phase] [-keys N] [-value BYTES] [COMMAND...]
+//
+// Without a command, it reads one from each line of its input, so that its connections and its
+// region cache stay warm between runs. It answers each command with one line of JSON.
+//
+//	preload                       write all keys
+//	split N                       split the keys into N equal regions, and scatter them
+//	regions                       count the keys' regions, and their leaders on each store
+//	run OP CONCURRENCY SECONDS    OP is put, get or scan; with -txn it is scan, or txnN for N keys
+package main
+
+import (
+	"bufio"
+	"context"
+	"encoding/json"
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/pingcap/log"
+	"go.uber.org/zap"
+	"go.uber.org/zap/zapcore"
+)
+
+// timeout limits a command, in addition to the duration of a run.
+const timeout = 5 * time.Minute
+
+type reply map[string]any
+
+// run repeats op on each of the workers until the duration has passed. It counts the operations
+// that are still in flight then, so the reply covers all the work that the servers have done.
+func run(ctx context.Context, op operation, workers int, duration time.Duration) (reply, error) {
+	var (
+		group     sync.WaitGroup
+		latencies = make([][]time.Duration, workers)
+		errs      = make([][]error, workers)
+		start     = time.Now()
+	)
+	for worker := range workers {
+		group.Go(func() {
+			for begin := start; begin.Sub(start) < duration; begin = time.Now() {
+				if err := op(ctx, worker); err != nil {
+					errs[worker] = append(errs[worker], err)
+					time.Sleep(10 * time.Millisecond)
+				} else {
+					latencies[worker] = append(latencies[worker], time.Since(begin))
+				}
+			}
+		})
+	}
+	group.Wait()
+	elapsed := time.Since(start)
+
+	sorted, failures := slices.Concat(latencies...), slices.Concat(errs...)
+	slices.Sort(sorted)
+	failure := ""
+	if len(failures) > 0 {
+		failure = failures[0].Error()
+	}
+	if len(sorted) == 0 {
+		return nil, fmt.Errorf("no operation succeeded: %s", failure)
+	}
+	percentile := func(p int) float64 { return sorted[(len(sorted)-1)*p/100].Seconds() * 1000 }
+	return reply{"operations": len(sorted), "seconds": elapsed.Seconds(), "p50_ms": percentile(50),
+		"p99_ms": percentile(99), "failures": len(failures), "failure": failure}, nil
+}
+
+// withTimeout returns a context that outlives its command, because a transaction commits its
+// secondary keys in the background.
+func withTimeout(limit time.Duration) context.Context {
+	ctx, cancel := context.WithCancel(context.Background())
+	time.AfterFunc(limit, cancel)
+	return ctx
+}
+
+func execute(data *dataSet, words []string) (reply, error) {
+	switch {
+	case len(words) == 1 && words[0] == "preload":
+		return reply{}, data.preload(withTimeout(timeout))
+	case len(words) == 1 && words[0] == "regions":
+		return data.regions(withTimeout(timeout))
+	case len(words) == 2 && words[0] == "split":
+		count, err := strconv.Atoi(words[1])
+		if err != nil {
+			return nil, err
+		}
+		return reply{}, data.split(withTimeout(timeout), count)
+	case len(words) == 4 && words[0] == "run":
+		workers, workersErr := strconv.Atoi(words[2])
+		duration, durationErr := time.ParseDuration(words[3] + "s")
+		op, opErr := data.operation(words[1], workers)
+		if err := errors.Join(workersErr, durationErr, opErr); err != nil {
+			return nil, err
+		}
+		return run(withTimeout(duration+timeout), op, workers, duration)
+	}
+	return nil, fmt.Errorf("unknown command %q", words)
+}
+
+// respond prints the result of a command, and returns whether it has succeeded.
+func respond(result reply, err error) bool {
+	if err != nil {
+		result = reply{"error": err.Error()}
+	}
+	return json.NewEncoder(os.Stdout).Encode(result) == nil && err == nil
+}
+
+// redirectLog moves client-go's log off the standard output, which carries the replies.
+func redirectLog() {
+	level := zap.NewAtomicLevelAt(zap.WarnLevel)
+	core := zapcore.NewCore(zapcore.NewConsoleEncoder(zap.NewProductionEncoderConfig()), os.Stderr, level)
+	log.ReplaceGlobals(zap.New(core), &log.ZapProperties{Core: core, Syncer: os.Stderr, Level: level})
+}
+
+func main() {
+	var data dataSet
+	pd := flag.String("pd", "", "comma-separated PD endpoints")
+	flag.BoolVar(&data.transactional, "txn", false, "use transactional keys instead of raw keys")
+	flag.BoolVar(&data.onePhase, "one-phase", false, "use one-phase and async commit, as TiDB does")
+	flag.IntVar(&data.keys, "keys", 100000, "number of keys, at least 1000")
+	flag.IntVar(&data.valueBytes, "value", 256, "value size in bytes")
+	flag.Parse()
+	if *pd == "" || data.keys < scanLength || data.valueBytes < 1 {
+		flag.Usage()
+		os.Exit(2)
+	}
+	redirectLog()
+	if err := data.connect(strings.Split(*pd, ",")); err != nil {
+		respond(nil, err)
+		os.Exit(1)
+	}
+	if flag.NArg() > 0 {
+		if !respond(execute(&data, flag.Args())) {
+			os.Exit(1)
+		}
+		return
+	}
+	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
+		respond(execute(&data, strings.Fields(lines.Text())))
+	}
+}
