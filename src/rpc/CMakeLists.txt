@@ -58,6 +58,7 @@ rutile_library(rpc_services
     services/tikv/coprocessor_task.cc
     services/tikv/duplicate_stream.cc
     services/tikv/import_service.cc
+    services/tikv/pair_sinks.cc
     services/tikv/raw_service.cc
     services/tikv/store_service.cc
     services/txn/txn_errors.cc
@@ -138,6 +139,7 @@ rutile_test(rpc
     services/pd/tso_stream_test.cc
     services/tikv/api_version_test.cc
     services/tikv/batch_service_test.cc
+    services/tikv/pair_sinks_test.cc
     services/tikv/store_service_test.cc
     services/txn/dead_transaction_test.cc
     services/txn/shared_lock_test.cc

@@ -52,12 +52,7 @@ struct RawScanMode {
   std::uint64_t now_seconds = 0;
 };
 
-// Returns the user key of a stored key.
-Result<std::string> DecodeRawKey(std::string_view stored, bool is_encoded) {
-  if (!is_encoded) return std::string(stored);
-  std::string_view rest = stored;
-  std::optional<std::string> key = codec::DecodeMemcomparable(&rest);
-  if (key && rest.empty()) return *std::move(key);
+Status MalformedRawKey(std::string_view stored) {
   return Status(Code::kCorruption,
                 fmt::format("a raw key of {} bytes is not memcomparable-encoded; this node's data "
                             "is corrupt: rebuild it from the other replicas",
@@ -120,12 +115,14 @@ class RawRangeScanner {
   // Visits the current entry and advances the iterator, unless the limit has been reached.
   template <class Visit>
   Status VisitOne(const store::ReadView& view, Visit& visit) {
-    view.time_slice->CountRecord(iterator_->key().size() + iterator_->value().size());
-    RUTILE_ASSIGN_OR_RETURN(const RawValue raw, DecodeRawValue(iterator_->value()));
+    const std::string_view engine_key = iterator_->key();
+    const std::string_view stored = iterator_->value();
+    view.time_slice->CountRecord(engine_key.size() + stored.size());
+    RUTILE_ASSIGN_OR_RETURN(const RawValue raw, DecodeRawValue(stored));
     if (raw.IsLive(mode_.now_seconds)) {
-      RUTILE_ASSIGN_OR_RETURN(std::string key,
-                              DecodeRawKey(codec::UserKey(iterator_->key()), mode_.is_encoded));
-      visit(std::move(key), raw.value);
+      const std::string_view key = codec::UserKey(engine_key);
+      if (mode_.is_encoded && !decoder_.Decode(key)) return MalformedRawKey(key);
+      visit(mode_.is_encoded ? decoder_.decoded() : key, raw.value);
       if (--remaining_ == 0) return {};
     }
     mode_.reverse ? iterator_->Prev() : iterator_->Next();
@@ -138,6 +135,7 @@ class RawRangeScanner {
   std::size_t next_ = 0;                        // The index of the current range.
   std::uint64_t remaining_ = 0;                 // Pairs that the current range may still return.
   std::unique_ptr<engine::Iterator> iterator_;  // Null until the current range is opened.
+  codec::MemcomparableDecoder decoder_;
 };
 
 // Returns the error that ended a scan, if any.
@@ -350,8 +348,7 @@ void RawKv::DeleteRange(const store::RequestHeader& header, std::string start, s
 }
 
 void RawKv::Scan(const store::RequestHeader& header, std::vector<RawRange> ranges,
-                 RawScanOptions options, RawDone<std::vector<KeyValue>> done) {
-  using Reply = RawReply<std::vector<KeyValue>>;
+                 RawScanOptions options, std::unique_ptr<RawPairSink> sink, RawDone<Done> done) {
   if (options.limit > limits_.max_scan_limit) {
     return Reject(
         header,
@@ -366,24 +363,25 @@ void RawKv::Scan(const store::RequestHeader& header, std::vector<RawRange> range
                 [&](const RawRange& range) { return !CheckRange(range, options.reverse).ok(); });
   const RawScanMode mode{
       .reverse = options.reverse, .is_encoded = IsEncoded(), .now_seconds = NowSeconds()};
-  Read<std::vector<KeyValue>>(
-      header, std::move(done),
-      [scanner = RawRangeScanner(EncodeForStorage(std::move(ranges)), options.limit, mode),
-       key_only = options.key_only, pairs = std::vector<KeyValue>()](
-          const store::ReadView& view) mutable -> std::optional<Reply> {
-        std::optional<RawReply<Done>> result =
-            scanner.ScanSome(view, [&](std::string key, std::string_view value) {
-              if (key_only) value = {};
-              view.time_slice->CountResponseBytes(kPairBytes + key.size() + value.size());
-              pairs.push_back({std::move(key), std::string(value)});
-            });
-        if (!result) {
-          if (view.time_slice->is_first()) pairs.clear();
-          return std::nullopt;
-        }
-        if (auto error = ErrorOf<std::vector<KeyValue>>(*std::move(result))) return error;
-        return std::move(pairs);
-      });
+  RawPairSink& pairs = *sink;
+  // The read can also fail between time slices, where only this callback learns of it.
+  RawDone<Done> finish = [sink = std::move(sink),
+                          done = std::move(done)](RawReply<Done> reply) mutable {
+    if (!std::holds_alternative<Done>(reply)) sink->Clear();
+    done(std::move(reply));
+  };
+  Read<Done>(header, std::move(finish),
+             [scanner = RawRangeScanner(EncodeForStorage(std::move(ranges)), options.limit, mode),
+              key_only = options.key_only, &pairs](const store::ReadView& view) mutable {
+               std::optional<RawReply<Done>> result =
+                   scanner.ScanSome(view, [&](std::string_view key, std::string_view value) {
+                     if (key_only) value = {};
+                     view.time_slice->CountResponseBytes(kPairBytes + key.size() + value.size());
+                     pairs.Add(key, value);
+                   });
+               if (!result && view.time_slice->is_first()) pairs.Clear();
+               return result;
+             });
 }
 
 void RawKv::GetTtl(const store::RequestHeader& header, std::string key, RawDone<RawTtl> done) {
@@ -440,7 +438,7 @@ void RawKv::Checksum(const store::RequestHeader& header, std::vector<RawRange> r
       [scanner = RawRangeScanner(EncodeForStorage(std::move(ranges)), UINT64_MAX, mode),
        sum = RawChecksum()](const store::ReadView& view) mutable -> std::optional<Reply> {
         std::optional<RawReply<Done>> result =
-            scanner.ScanSome(view, [&](const std::string& key, std::string_view value) {
+            scanner.ScanSome(view, [&](std::string_view key, std::string_view value) {
               sum.crc64_xor ^= codec::Crc64(value, codec::Crc64(key));
               ++sum.pairs;
               sum.bytes += key.size() + value.size();

@@ -2,6 +2,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -59,6 +60,17 @@ struct RawScanOptions {
   bool reverse = false;
 };
 
+// Receives the pairs of a scan, so that they can go from the engine into the response with a single
+// copy. One thread at a time calls it.
+class RawPairSink {
+ public:
+  virtual ~RawPairSink() = default;
+  // The views are valid only during the call.
+  virtual void Add(std::string_view key, std::string_view value) = 0;
+  // Discards all pairs so far, because the scan has failed or starts again.
+  virtual void Clear() = 0;
+};
+
 struct RawCompareAndSwap {
   std::string key = {};
   std::optional<std::string> expected = {};  // nullopt means that the key must be absent.
@@ -111,9 +123,10 @@ class RawKv {
   void DeleteRange(const store::RequestHeader& header, std::string start, std::string end,
                    RawDone<Done> done);
   // Scans the ranges in order, each clipped to the region and limited to `options.limit` pairs. A
-  // range whose boundaries are in the wrong order is empty.
+  // range whose boundaries are in the wrong order is empty. When `done` runs, `sink` has all the
+  // pairs, or none if the scan has failed.
   void Scan(const store::RequestHeader& header, std::vector<RawRange> ranges,
-            RawScanOptions options, RawDone<std::vector<KeyValue>> done);
+            RawScanOptions options, std::unique_ptr<RawPairSink> sink, RawDone<Done> done);
   void GetTtl(const store::RequestHeader& header, std::string key, RawDone<RawTtl> done);
   void CompareAndSwap(const store::RequestHeader& header, RawCompareAndSwap request,
                       RawDone<store::CommandResult> done);

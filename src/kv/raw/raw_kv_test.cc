@@ -91,6 +91,18 @@ TEST_F(RawKvTest, EmptyKeysAndValuesAreValid) {
   EXPECT_EQ("", Get("a"));
 }
 
+TEST_F(RawKvTest, AScanThatFailsHalfwayReturnsNoPairs) {
+  MustPut("a", "1");
+  // A stored value has at least the byte of its flags.
+  store::Command corrupt;
+  corrupt.mutations.push_back(
+      {.kind = store::Mutation::Kind::kPut, .family = engine::ColumnFamily::kDefault, .key = "b"});
+  store(leader_).Write(Header(), std::move(corrupt), [](const store::WriteOutcome&) {});
+  MustPut("c", "3");
+  EXPECT_NE(ErrorOf(Await(Scan({{"", ""}}, {.limit = 9}))), "none");
+  EXPECT_THAT(Show(Await(Scan({{"", ""}}, {.limit = 1}))), ::testing::ElementsAre("a=1"));
+}
+
 // Collects the error that each call returns for an invalid request.
 class InvalidRawRequests : public RawKvTest {
  protected:
@@ -113,7 +125,7 @@ class InvalidRawRequests : public RawKvTest {
           raw.BatchGet(header, {"a", huge}, std::move(done));
         }),
         ErrorFrom<Pairs>([&](auto done) {
-          raw.Scan(header, {{"a", "b"}}, {.limit = 1'000'000}, std::move(done));
+          testing::StartScan(raw, header, {{"a", "b"}}, {.limit = 1'000'000}, std::move(done));
         }),
         ErrorFrom<RawTtl>([&](auto done) { raw.GetTtl(header, huge, std::move(done)); }),
         ErrorFrom<RawChecksum>([&](auto done) {

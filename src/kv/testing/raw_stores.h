@@ -14,6 +14,31 @@
 
 namespace rutile::kv::testing {
 
+// Collects the pairs of a scan.
+class VectorPairSink final : public RawPairSink {
+ public:
+  void Add(std::string_view key, std::string_view value) override {
+    pairs.push_back({std::string(key), std::string(value)});
+  }
+  void Clear() override { pairs.clear(); }
+
+  std::vector<KeyValue> pairs;
+};
+
+// Runs RawKv::Scan() and replies with the pairs. It expects that a failed scan leaves none.
+inline void StartScan(RawKv& raw, const store::RequestHeader& header, std::vector<RawRange> ranges,
+                      RawScanOptions options, RawDone<std::vector<KeyValue>> done) {
+  auto sink = std::make_unique<VectorPairSink>();
+  std::vector<KeyValue>& pairs = sink->pairs;
+  raw.Scan(header, std::move(ranges), options, std::move(sink),
+           [&pairs, done = std::move(done)](RawReply<Done> reply) mutable {
+             if (std::holds_alternative<Done>(reply)) return done(std::move(pairs));
+             EXPECT_TRUE(pairs.empty()) << "a failed scan has left pairs in its sink";
+             if (const auto* status = std::get_if<Status>(&reply)) return done(*status);
+             done(std::get<store::RegionError>(std::move(reply)));
+           });
+}
+
 // A fixture with three simulated stores, their raw APIs, and one region that covers all keys.
 class RawStores : public store::testing::SimulatedStores {
  protected:
@@ -86,7 +111,7 @@ class RawStores : public store::testing::SimulatedStores {
       std::vector<RawRange> ranges, RawScanOptions options,
       const store::RequestHeader& header = Header()) {
     auto response = std::make_shared<PendingReply<std::vector<KeyValue>>>();
-    raw().Scan(header, std::move(ranges), options, Into(response));
+    StartScan(raw(), header, std::move(ranges), options, Into(response));
     return response;
   }
 

@@ -94,7 +94,7 @@ void BatchResponses::Add(const Destination& destination, std::unique_ptr<Respons
                          const Charge& charge) {
   std::size_t bytes = response->ByteSizeLong();
   if (bytes > limits_.response) {
-    response = NonRetryableResponse(static_cast<int>(response->cmd_case()),
+    response = NonRetryableResponse(CommandNumber(*response),
                                     fmt::format("the response has {} bytes, larger than the limit "
                                                 "of {} bytes; request fewer keys at once",
                                                 bytes, limits_.response));
@@ -107,7 +107,7 @@ void BatchResponses::Add(const Destination& destination, std::unique_ptr<Respons
   --pending_commands_;
   if (closed_) return;
   if (bytes > kSmallResponseBytes && IsOverloaded()) {
-    response = BusyResponse(static_cast<int>(response->cmd_case()));
+    response = BusyResponse(CommandNumber(*response));
     bytes = response->ByteSizeLong();
   }
   if (destination.message == nullptr) {

@@ -7,6 +7,7 @@
 
 #include <algorithm>
 #include <deque>
+#include <functional>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -66,13 +67,10 @@ int PeekCommandNumber(std::string_view field) {
   return WireFormatLite::GetTagFieldNumber(in.ReadTag());
 }
 
-// Returns the field number of the command in `request`, even if proto/tikvpb.proto does not declare
-// it. Returns 0 if the request is empty.
-int CommandNumber(const BatchCommandsRequest::Request& request) {
-  const google::protobuf::UnknownFieldSet& unknown =
-      request.GetReflection()->GetUnknownFields(request);
-  const int known = static_cast<int>(request.cmd_case());
-  return known != 0 || unknown.empty() ? known : unknown.field(0).number();
+// Adds the field of a command to `response`, as bytes that the handler serializes itself.
+template <int kCommand>
+std::string* AddEncodedPayload(CommandResponse* response) {
+  return response->GetReflection()->MutableUnknownFields(response)->AddLengthDelimited(kCommand);
 }
 
 // Returns a name such as "/tikvpb.Tikv/BatchCommands/GC". An undeclared command has its number.
@@ -95,7 +93,7 @@ class PendingResponse {
     if (response_ == nullptr || !IsUnwinding()) return;
     responses_->Add(
         destination_,
-        UndeterminedResponse(static_cast<int>(response_->cmd_case()),
+        UndeterminedResponse(CommandNumber(*response_),
                              "the command was interrupted by an exception; see the node's log"),
         charge_);
   }
@@ -191,15 +189,15 @@ class BatchStream final : public transport::TypedStreamHandler<BatchCommandsRequ
   bool DispatchStore(const Request& request, Destination& destination,
                      const BatchResponses::Charge& charge);
 
-  // Invokes a service method and always returns true. `more` holds extra arguments, which follow
-  // the callback.
-  template <class Service, class Handle, class In, class Out, class... More>
-  bool Call(Service& service, Handle call, const In& request, Out* (CommandResponse::*member)(),
+  // Invokes a service method and always returns true. `member` returns the field of the response
+  // that the method fills. `more` holds extra arguments, which follow the callback.
+  template <class Service, class Handle, class In, class Member, class... More>
+  bool Call(Service& service, Handle call, const In& request, Member member,
             Destination& destination, const BatchResponses::Charge& charge, const More&... more) {
     // An exception destroys the pending response, which notifies the client.
     static_cast<void>(CatchExceptions("starting a command of BatchCommands", [&] {
       PendingResponse pending(responses_, std::move(destination), charge);
-      Out* response = (pending.response()->*member)();
+      auto* response = std::invoke(member, pending.response());
       const std::shared_ptr<RequestTrace> trace = slow_ == nullptr ? nullptr : slow_->Begin();
       const RequestTrace::Scope scope(trace);
       (service.*call)(
@@ -375,7 +373,8 @@ bool BatchStream::DispatchRaw(const Request& command, Destination& destination,
       return call(&Service::BatchDelete, command.rawbatchdelete(),
                   &CommandResponse::mutable_rawbatchdelete);
     case Request::kRawScan:
-      return call(&Service::Scan, command.rawscan(), &CommandResponse::mutable_rawscan);
+      return call(&Service::EncodedScan, command.rawscan(),
+                  &AddEncodedPayload<CommandResponse::kRawScanFieldNumber>);
     case Request::kRawDeleteRange:
       return call(&Service::DeleteRange, command.rawdeleterange(),
                   &CommandResponse::mutable_rawdeleterange);

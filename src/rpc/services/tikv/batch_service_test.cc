@@ -185,6 +185,26 @@ TEST_F(BatchTest, RequestedHealthFeedbackIsAlsoAttachedToTheMessage) {
   }
 }
 
+TEST_F(BatchTest, AScanRespondsWithEachPairOnceOrWithOnlyAnError) {
+  Serve();
+  // These pairs exceed one time slice, after which the scan starts again.
+  PutAll("zpairs", 5, 400'000);
+  Command misrouted = Scan("zpairs", 5);
+  misrouted.mutable_rawscan()->mutable_context()->set_region_id(999);
+  Command invalid = Scan("zpairs", 5);
+  invalid.mutable_rawscan()->set_cf("lock");
+  Send({Scan("zpairs", 5), Scan("zq", 5), misrouted, invalid});
+  const std::vector<CommandResponse> responses = Receive(4);
+  const kvrpcpb::RawScanResponse& found = responses[0].rawscan();
+  ASSERT_EQ(found.kvs_size(), 5);
+  EXPECT_EQ(found.kvs(0).key(), "zpairsAa");
+  EXPECT_EQ(found.kvs(4).value().size(), 400'000U);
+  EXPECT_EQ(responses[1].ShortDebugString(), "RawScan { }");
+  EXPECT_TRUE(responses[2].rawscan().region_error().has_region_not_found());
+  ASSERT_EQ(responses[3].rawscan().kvs_size(), 1);
+  EXPECT_THAT(responses[3].rawscan().kvs(0).error().abort(), HasSubstr("column family"));
+}
+
 TEST_F(BatchTest, AScanOfMoreThanSixtyFourMebibytesIsAnsweredBesideSmallCalls) {
   Serve();
   PutAll("scan", 18, kBlock);

@@ -10,6 +10,7 @@
 
 #include "rpc/services/convert.h"
 #include "rpc/services/fill_response.h"
+#include "rpc/services/tikv/pair_sinks.h"
 
 namespace rutile::rpc {
 namespace {
@@ -69,8 +70,9 @@ kv::RawDone<T> RawCallback(Response* response, RawService::Finished done, Fill f
   };
 }
 
+// Returns the callback for a call that has no value to put into its response.
 template <class Response>
-kv::RawDone<kv::Done> RawWriteCallback(Response* response, RawService::Finished done) {
+kv::RawDone<kv::Done> RawDoneCallback(Response* response, RawService::Finished done) {
   return RawCallback<kv::Done>(response, std::move(done), [](kv::Done, Response*) {});
 }
 
@@ -124,7 +126,7 @@ void RawService::Put(const kvrpcpb::RawPutRequest& request, kvrpcpb::RawPutRespo
   std::vector<kv::RawPair> pairs;
   pairs.push_back({request.key(), request.value(), request.ttl()});
   raw_.Put(ToHeader(request.context()), std::move(pairs),
-           RawWriteCallback(response, std::move(done)));
+           RawDoneCallback(response, std::move(done)));
 }
 
 void RawService::BatchPut(const kvrpcpb::RawBatchPutRequest& request,
@@ -150,41 +152,55 @@ void RawService::BatchPut(const kvrpcpb::RawBatchPutRequest& request,
     pairs.push_back({request.pairs(i).key(), request.pairs(i).value(), ttl});
   }
   raw_.Put(ToHeader(request.context()), std::move(pairs),
-           RawWriteCallback(response, std::move(done)));
+           RawDoneCallback(response, std::move(done)));
 }
 
 void RawService::Delete(const kvrpcpb::RawDeleteRequest& request,
                         kvrpcpb::RawDeleteResponse* response, Finished done) {
   if (RejectIfInvalidRaw(request, config_, response, done)) return;
   raw_.Delete(ToHeader(request.context()), {request.key()},
-              RawWriteCallback(response, std::move(done)));
+              RawDoneCallback(response, std::move(done)));
 }
 
 void RawService::BatchDelete(const kvrpcpb::RawBatchDeleteRequest& request,
                              kvrpcpb::RawBatchDeleteResponse* response, Finished done) {
   if (RejectIfInvalidRaw(request, config_, response, done)) return;
   raw_.Delete(ToHeader(request.context()), ToVector(request.keys()),
-              RawWriteCallback(response, std::move(done)));
+              RawDoneCallback(response, std::move(done)));
 }
 
 void RawService::DeleteRange(const kvrpcpb::RawDeleteRangeRequest& request,
                              kvrpcpb::RawDeleteRangeResponse* response, Finished done) {
   if (RejectIfInvalidRaw(request, config_, response, done)) return;
   raw_.DeleteRange(ToHeader(request.context()), request.start_key(), request.end_key(),
-                   RawWriteCallback(response, std::move(done)));
+                   RawDoneCallback(response, std::move(done)));
 }
 
-void RawService::Scan(const kvrpcpb::RawScanRequest& request, kvrpcpb::RawScanResponse* response,
-                      Finished done) {
+void RawService::ScanInto(const kvrpcpb::RawScanRequest& request,
+                          std::unique_ptr<kv::RawPairSink> sink, kvrpcpb::RawScanResponse* response,
+                          Finished done) {
   if (RejectIfInvalidRaw(request, config_, response, done)) return;
   raw_.Scan(
       ToHeader(request.context()), {{request.start_key(), request.end_key()}},
       {.limit = request.limit(), .key_only = request.key_only(), .reverse = request.reverse()},
-      RawCallback<std::vector<kv::KeyValue>>(
-          response, std::move(done),
-          [](std::vector<kv::KeyValue> found, kvrpcpb::RawScanResponse* out) {
-            FillPairs(std::move(found), out->mutable_kvs());
-          }));
+      std::move(sink), RawDoneCallback(response, std::move(done)));
+}
+
+void RawService::Scan(const kvrpcpb::RawScanRequest& request, kvrpcpb::RawScanResponse* response,
+                      Finished done) {
+  ScanInto(request, std::make_unique<MessagePairSink>(response->mutable_kvs()), response,
+           std::move(done));
+}
+
+void RawService::EncodedScan(const kvrpcpb::RawScanRequest& request, std::string* response,
+                             Finished done) {
+  auto owned_errors = std::make_unique<kvrpcpb::RawScanResponse>();
+  kvrpcpb::RawScanResponse* errors = owned_errors.get();
+  ScanInto(request, std::make_unique<EncodingPairSink>(response), errors,
+           [owned_errors = std::move(owned_errors), response, done = std::move(done)]() mutable {
+             owned_errors->AppendToString(response);
+             done();
+           });
 }
 
 void RawService::BatchScan(const kvrpcpb::RawBatchScanRequest& request,
@@ -197,11 +213,8 @@ void RawService::BatchScan(const kvrpcpb::RawBatchScanRequest& request,
   raw_.Scan(
       ToHeader(request.context()), std::move(ranges),
       {.limit = request.each_limit(), .key_only = request.key_only(), .reverse = request.reverse()},
-      RawCallback<std::vector<kv::KeyValue>>(
-          response, std::move(done),
-          [](std::vector<kv::KeyValue> found, kvrpcpb::RawBatchScanResponse* out) {
-            FillPairs(std::move(found), out->mutable_kvs());
-          }));
+      std::make_unique<MessagePairSink>(response->mutable_kvs()),
+      RawDoneCallback(response, std::move(done)));
 }
 
 void RawService::GetKeyTtl(const kvrpcpb::RawGetKeyTTLRequest& request,

@@ -1,5 +1,7 @@
 #pragma once
 
+#include <memory>
+#include <string>
 #include <utility>
 
 #include "base/task.h"
@@ -35,6 +37,8 @@ class RawService {
   void DeleteRange(const kvrpcpb::RawDeleteRangeRequest&, kvrpcpb::RawDeleteRangeResponse*,
                    Finished done);
   void Scan(const kvrpcpb::RawScanRequest&, kvrpcpb::RawScanResponse*, Finished done);
+  // Like Scan(), but cheaper: `response` receives the serialized RawScanResponse.
+  void EncodedScan(const kvrpcpb::RawScanRequest&, std::string* response, Finished done);
   void BatchScan(const kvrpcpb::RawBatchScanRequest&, kvrpcpb::RawBatchScanResponse*,
                  Finished done);
   void GetKeyTtl(const kvrpcpb::RawGetKeyTTLRequest&, kvrpcpb::RawGetKeyTTLResponse*,
@@ -46,6 +50,10 @@ class RawService {
                    Finished done);
 
  private:
+  // Runs a scan whose pairs go to `sink`. Only an error goes into `response`.
+  void ScanInto(const kvrpcpb::RawScanRequest& request, std::unique_ptr<kv::RawPairSink> sink,
+                kvrpcpb::RawScanResponse* response, Finished done);
+
   kv::RawKv& raw_;
   const ServingConfig config_;
 };

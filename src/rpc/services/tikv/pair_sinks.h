@@ -1,0 +1,42 @@
+#pragma once
+
+#include <string>
+#include <string_view>
+
+#include "kv/raw/raw_kv.h"
+#include "proto/kvrpcpb.pb.h"
+
+namespace rutile::rpc {
+
+// Adds the pairs of a raw scan to a repeated field of the response. Not thread-safe.
+class MessagePairSink final : public kv::RawPairSink {
+ public:
+  using Pairs = google::protobuf::RepeatedPtrField<kvrpcpb::KvPair>;
+
+  // `pairs` must outlive the scan.
+  explicit MessagePairSink(Pairs* pairs) : pairs_(*pairs) {}
+
+  void Add(std::string_view key, std::string_view value) override;
+  void Clear() override { pairs_.Clear(); }
+
+ private:
+  Pairs& pairs_;
+};
+
+// Appends the pairs of a raw scan to a string, in the wire format of RawScanResponse. A KvPair
+// message would take four allocations for each pair, and two more passes to measure and serialize.
+//
+// Not thread-safe.
+class EncodingPairSink final : public kv::RawPairSink {
+ public:
+  // `encoded` must be empty, and outlive the scan.
+  explicit EncodingPairSink(std::string* encoded) : encoded_(*encoded) {}
+
+  void Add(std::string_view key, std::string_view value) override;
+  void Clear() override { std::string().swap(encoded_); }
+
+ private:
+  std::string& encoded_;
+};
+
+}  // namespace rutile::rpc
