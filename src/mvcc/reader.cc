@@ -40,12 +40,15 @@ Result<ReadResult> Reader::Get(std::string_view key, const View& view) {
     ++stats_.versions;
     return Found(key, {.value = *std::move(value)});
   }
-  RUTILE_ASSIGN_OR_RETURN(const std::optional<Version> version, NewestVersion(key, view.at));
+  RUTILE_ASSIGN_OR_RETURN(std::optional<Version> version, NewestVersion(key, view.at));
   if (!version || version->write.kind == Write::Kind::kDelete) {
     return ReadResult(std::optional<FoundValue>());
   }
-  RUTILE_ASSIGN_OR_RETURN(std::string value, LoadValue(key, version->write));
-  return Found(key, {.value = std::move(value), .commit_ts = version->commit_ts});
+  std::optional<std::string>& value = version->write.short_value;
+  if (!value) {
+    RUTILE_ASSIGN_OR_RETURN(value, LoadLongValue(key, version->write.start_ts));
+  }
+  return Found(key, {.value = *std::move(value), .commit_ts = version->commit_ts});
 }
 
 ReadResult Reader::Found(std::string_view key, FoundValue found) {

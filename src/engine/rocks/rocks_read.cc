@@ -163,12 +163,16 @@ Result<std::optional<std::string>> GetFromRocks(const RocksColumnFamily& family,
   DisablePerfCounters();
   rocksdb::ReadOptions options;
   options.snapshot = snapshot;
-  // The value stays pinned in the block cache or memtable, so it is copied only once.
-  rocksdb::PinnableSlice value;
+  // The value is copied only once: RocksDB pins one that is in the block cache, and copies one from
+  // a memtable into `copy`.
+  std::string copy;
+  rocksdb::PinnableSlice value(&copy);
   const rocksdb::Status status = family.db.Get(options, family.handle, key, &value);
   if (status.IsNotFound()) return std::optional<std::string>();
   if (!status.ok()) return family.ToReadStatus(status);
-  return std::optional<std::string>(std::in_place, value.data(), value.size());
+  if (value.IsPinned())
+    return std::optional<std::string>(std::in_place, value.data(), value.size());
+  return std::optional(std::move(copy));
 }
 
 std::unique_ptr<Iterator> NewRocksIterator(const RocksColumnFamily& family,
