@@ -82,6 +82,15 @@ NamedOption TurnoverOption() {
           }};
 }
 
+NamedOption ApplyThreadsOption() {
+  return {"apply-threads", "number of apply executors of each node", 1,
+          [](const Options& o) { return static_cast<std::int64_t>(o.cluster.apply_threads); },
+          [](Options* o, std::int64_t value) {
+            o->cluster.apply_threads =
+                static_cast<std::size_t>(std::clamp<std::int64_t>(value, 1, 16));
+          }};
+}
+
 NamedOption SqlClientsOption() {
   return {"sql-clients", "number of clients that run coprocessor queries; 0 also disables imports",
           0, [](const Options& o) { return static_cast<std::int64_t>(o.sql_clients); },
@@ -150,6 +159,9 @@ std::vector<NamedOption> GeneralOptions() {
       DeadOption(),
       SyncOption(),
       TurnoverOption(),
+      ApplyThreadsOption(),
+      RUTILE_SIM_TIME("apply-delay-us", "how long a follower may delay applying entries", 0,
+                      cluster.replica.follower_apply_delay),
       RUTILE_SIM_NUMBER("replicas", "initial number of replicas", 3, cluster.replicas),
       RUTILE_SIM_TIME("split-interval-us", "mean time between split attempts; 0 disables them", 0,
                       splits.interval),

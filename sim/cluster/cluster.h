@@ -47,6 +47,8 @@ class Cluster {
     // The balancer is disabled by default; a MembershipChanger moves replicas instead.
     schedule::Balancer::Options balance = {.plan_interval = {}};
     txn::MemoryLocks::Options memory_locks = {};
+    // With more than one, a node also gets as many executors for the blocking steps of apply.
+    std::size_t apply_threads = 1;
     std::size_t log_streams = 1;
     // Whether each restart changes the number of log streams, between one and log_streams.
     bool log_streams_change = false;

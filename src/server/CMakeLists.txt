@@ -38,6 +38,7 @@ rutile_library(server
     settings/node_settings.cc
     settings/setting_range.cc
     settings/settings.cc
+    sizing.cc
     storage/data_directory.cc
     storage/data_encryption.cc
     storage/deleted_files.cc
@@ -58,6 +59,7 @@ rutile_test(server
     ports/status_port_test.cc
     security/security_test.cc
     settings/settings_test.cc
+    sizing_test.cc
     storage/data_directory_test.cc
     storage/storage_test.cc
   DEPS server)

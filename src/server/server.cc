@@ -129,7 +129,7 @@ class Server::Impl {
   std::unique_ptr<Membership> membership_;
 
   // Once the node exists, the threads are shut down before any field below is destroyed.
-  ServerThreads threads_{options_.cpus};
+  ServerThreads threads_{ThreadCountsFor(options_.cpus)};
 
   std::unique_ptr<IdentityGuard> identity_guard_;
   std::unique_ptr<PeerNetwork> peers_;
@@ -255,7 +255,7 @@ void Server::Impl::CreatePeerNetwork() {
                            .channel = security_->channel_options(),
                            .seed = random_.Next()},
       PeerNetwork::Deps{.identity_guard = *identity_guard_,
-                        .raft_loop = threads_.region_loop(),
+                        .raft_loop = threads_.peer_loop(),
                         .snapshot_loop = threads_.bulk_loop(),
                         .clock = clock_,
                         .logger = logger_});

@@ -41,11 +41,12 @@ struct ServerOptions {
   std::size_t replicas = 0;
   std::uint64_t block_cache_bytes = std::uint64_t{64} << 20;
   std::uint64_t query_memory_bytes = std::uint64_t{1} << 30;
-  std::size_t write_buffer_bytes = engine::RocksOptions().write_buffer_bytes;
+  // The largest memtable that the memory allows; see SizeEngine().
+  std::uint64_t max_write_buffer_bytes = UINT64_MAX;
   wal::Options log = {};
   std::size_t log_streams = 1;  // Each WAL stream has its own thread and directory.
   std::size_t memory_locks_bytes = txn::MemoryLocks::Options().max_region_bytes;
-  store::ReplicaOptions replica = {};
+  store::ReplicaOptions replica = {.follower_apply_delay = Milliseconds(50)};
   Duration gc_interval = Seconds(600);  // The time between GC rounds. Zero turns GC off.
   // How long overwritten versions are kept.
   Duration gc_life_time = Milliseconds(kDefaultGcLifeMillis);

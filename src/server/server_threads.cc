@@ -2,7 +2,6 @@
 
 #include <fmt/core.h>
 
-#include <algorithm>
 #include <string>
 
 #include "env/posix/thread_priority.h"
@@ -11,25 +10,20 @@ namespace rutile::server {
 namespace {
 
 constexpr int kBackgroundNice = 5;
-// Queries may use all CPUs, but give way to the threads that serve short requests.
-constexpr int kQueryNice = 2;
-constexpr std::size_t kMaxQueryThreads = 16;
-constexpr std::size_t kMaxClientLoops = 8;
-constexpr std::size_t kCpusPerClientLoop = 4;
-constexpr std::size_t kMaxRegionLoops = 4;
-constexpr std::size_t kCpusPerRegionLoop = 8;
+constexpr int kDiagnosticsNice = 2;
 
 std::string ThreadName(const std::string& pool, std::size_t index) {
   return index == 0 ? pool : fmt::format("{}-{}", pool, index);
 }
 
-std::vector<std::unique_ptr<posix::EventLoop>> NewLoops(const std::string& pool, std::size_t wanted,
-                                                        std::size_t limit) {
-  std::vector<std::unique_ptr<posix::EventLoop>> loops;
-  for (std::size_t i = 0; i < std::clamp<std::size_t>(wanted, 1, limit); ++i) {
-    loops.push_back(std::make_unique<posix::EventLoop>(ThreadName(pool, i)));
+template <class Thread>
+std::vector<std::unique_ptr<Thread>> NewPool(const std::string& pool, std::size_t size) {
+  std::vector<std::unique_ptr<Thread>> threads;
+  threads.reserve(size);
+  for (std::size_t i = 0; i < size; ++i) {
+    threads.push_back(std::make_unique<Thread>(ThreadName(pool, i)));
   }
-  return loops;
+  return threads;
 }
 
 template <class As, class Owned>
@@ -42,25 +36,23 @@ std::vector<As*> PointersTo(const std::vector<std::unique_ptr<Owned>>& all) {
 
 }  // namespace
 
-ServerThreads::ServerThreads(std::size_t cpus)
-    : client_loops_(NewLoops("client", cpus / kCpusPerClientLoop, kMaxClientLoops)),
-      region_loops_(NewLoops("region", cpus / kCpusPerRegionLoop, kMaxRegionLoops)),
+ServerThreads::ServerThreads(const ThreadCounts& counts)
+    : client_loops_(NewPool<posix::EventLoop>("client", counts.client)),
+      region_loops_(NewPool<posix::EventLoop>("region", counts.region)),
+      peer_loop_(counts.has_peer_thread ? std::make_unique<posix::EventLoop>("peer") : nullptr),
+      apply_(NewPool<posix::ThreadExecutor>("apply", counts.apply)),
+      blocking_(NewPool<posix::ThreadExecutor>("blocking", counts.blocking)),
       background_("background", kBackgroundNice),
-      diagnostics_("diagnostics", kQueryNice) {
-  for (std::size_t i = 0; i < std::clamp<std::size_t>(cpus, 1, kMaxQueryThreads); ++i) {
-    queries_.push_back(
-        std::make_unique<posix::ThreadExecutor>(fmt::format("query-{}", i), kQueryNice));
-  }
+      queries_(NewPool<posix::ThreadExecutor>("query", counts.query)),
+      diagnostics_("diagnostics", kDiagnosticsNice) {
   bulk_loop_.Post([] { posix::RunInBackground(kBackgroundNice); });
 }
 
 store::Store::Executors ServerThreads::StartForStore(std::size_t log_streams) {
-  log_.clear();
-  for (std::size_t i = 0; i < log_streams; ++i) {
-    log_.push_back(std::make_unique<posix::ThreadExecutor>(ThreadName("log", i)));
-  }
+  log_ = NewPool<posix::ThreadExecutor>("log", log_streams);
   return {.regions = PointersTo<Executor>(region_loops_),
-          .apply = {&apply_},
+          .apply = PointersTo<Executor>(apply_),
+          .blocking = PointersTo<Executor>(blocking_),
           .log = PointersTo<Executor>(log_),
           .background = &background_,
           .reads = &reads_,
@@ -73,13 +65,15 @@ void ServerThreads::Shutdown() {
   operations_.Shutdown();
   diagnostics_.Shutdown();
   for (const auto& executor : log_) executor->Shutdown();
-  apply_.Shutdown();
+  for (const auto& executor : apply_) executor->Shutdown();
+  for (const auto& executor : blocking_) executor->Shutdown();
   background_.Shutdown();
   control_.Shutdown();
   disk_.Shutdown();
   reads_.Shutdown();
   for (const auto& executor : queries_) executor->Shutdown();
   for (const auto& loop : region_loops_) loop->Shutdown();
+  if (peer_loop_ != nullptr) peer_loop_->Shutdown();
   bulk_loop_.Shutdown();
   for (const auto& loop : client_loops_) loop->Shutdown();
 }

@@ -7,6 +7,7 @@
 #include "env/env.h"
 #include "env/posix/event_loop.h"
 #include "env/posix/thread_executor.h"
+#include "server/sizing.h"
 #include "store/store.h"
 
 namespace rutile::server {
@@ -20,7 +21,7 @@ namespace rutile::server {
 // stops the server.
 class ServerThreads {
  public:
-  explicit ServerThreads(std::size_t cpus);
+  explicit ServerThreads(const ThreadCounts& counts);
 
   // Starts one thread for each log stream, in place of those of an earlier call, and returns all
   // the executors that a store needs.
@@ -30,8 +31,8 @@ class ServerThreads {
   std::vector<posix::EventLoop*> client_loops() const;
   // The first client loop also carries the calls that the node itself makes.
   posix::EventLoop& client_loop() { return *client_loops_.front(); }
-  // The first region loop also carries the streams between nodes.
-  posix::EventLoop& region_loop() { return *region_loops_.front(); }
+  // Carries the streams to other nodes. On a small machine, this is the first region loop.
+  posix::EventLoop& peer_loop() { return peer_loop_ ? *peer_loop_ : *region_loops_.front(); }
   posix::EventLoop& bulk_loop() { return bulk_loop_; }
   Executor& background() { return background_; }
   // Tasks on the control thread must never use the engine or a file.
@@ -48,14 +49,18 @@ class ServerThreads {
 
   const Loops client_loops_;
   const Loops region_loops_;
+  const std::unique_ptr<posix::EventLoop> peer_loop_;  // May be null.
   posix::EventLoop bulk_loop_{"bulk"};
   Threads log_;
-  posix::ThreadExecutor apply_{"apply"};
+  const Threads apply_;
+  // These threads have normal priority, because all apply threads wait for one that is preempted in
+  // RocksDB's write queue.
+  const Threads blocking_;
   posix::ThreadExecutor background_;
   posix::ThreadExecutor control_{"control"};
   posix::ThreadExecutor disk_{"disk"};
   posix::ThreadExecutor reads_{"reads"};
-  Threads queries_;
+  const Threads queries_;
   posix::ThreadExecutor operations_{"operator"};
   posix::ThreadExecutor diagnostics_;
 };

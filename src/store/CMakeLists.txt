@@ -84,6 +84,7 @@ rutile_test(store
     apply/admin_applier_test.cc
     apply/apply_backlog_test.cc
     apply/apply_queue_test.cc
+    apply/apply_threads_test.cc
     apply/coarse_timer_test.cc
     codec_test.cc
     disk/disk_guard_test.cc

@@ -58,7 +58,8 @@ class Features:
             self.node_flags += ['--api-version', 'v2']
             self.environment['RUTILE_API_VERSION'] = 'v2'
         if 'tiny-regions' in names:
-            self.node_flags += ['--region-bytes', str(TINY_REGION_BYTES)]
+            # The regions are spread over several threads of each pool, however few CPUs the machine has.
+            self.node_flags += ['--region-bytes', str(TINY_REGION_BYTES), '--processors', '16']
 
     def _secret(self, name):
         path = self._directory / name

@@ -81,6 +81,7 @@ class Config(ClusterTest):
                 self.assert_error(run('config', 'set', name, value, at=at), 2, word)
         self.assertNotIn('(cluster', self.assert_ok(run('config', 'show', at=at)).stdout)
 
+    @without('tiny-regions')  # That feature sets --processors.
     def test_a_larger_machine_gets_more_threads(self):
         threads = []
         for processors in ('1', '32'):

@@ -141,7 +141,7 @@ Status ParseLoggingAndAccessControl(ServeFlags* flags) {
 void SetMemoryDefaults(std::uint64_t memory, server::ServerOptions* server) {
   server->block_cache_bytes = memory / 4;
   server->query_memory_bytes = memory / 4;
-  server->write_buffer_bytes = std::min(server->write_buffer_bytes, memory / 32);
+  server->max_write_buffer_bytes = memory / 32;
   server->replica.log_memory_bytes = std::min(server->replica.log_memory_bytes, memory / 4);
 }
 

@@ -32,6 +32,8 @@ struct RocksOptions {
   // Memtable insertion is half the cost of applying a write, and gets slower as the memtable
   // outgrows the CPU caches: a put was measured to be 15% cheaper with 16 MiB than with 64 MiB.
   std::size_t write_buffer_bytes = std::size_t{16} << 20;
+  // The size at which a compaction starts a new SST.
+  std::uint64_t sst_bytes = std::uint64_t{16} << 20;
   // The number of flush and compaction threads.
   int background_jobs = 3;
   // The number of SSTs that are kept open. A read from any other SST has to open it first. The rest

@@ -11,8 +11,10 @@
 #include <algorithm>
 #include <initializer_list>
 #include <memory>
+#include <string>
 #include <vector>
 
+#include "codec/keys.h"
 #include "engine/rocks/rocks_log.h"
 
 namespace rutile::engine {
@@ -40,6 +42,24 @@ class VersionPrefixExtractor final : public rocksdb::SliceTransform {
   bool InDomain(const rocksdb::Slice& key) const override { return key.size() >= kVersionBytes; }
 };
 
+// Gives the applied position of each region a memtable insert hint of its own. Every write stores a
+// new version of that key directly before the previous one, so the hint saves the skip list search.
+//
+// RocksDB 7.8 would use the same hint for a range tombstone that begins at such a key, although
+// those are in another skip list. Rutile writes none; see rocks_range_tombstones.h.
+class AppliedKeyExtractor final : public rocksdb::SliceTransform {
+ public:
+  const char* Name() const override { return "rutile.AppliedKey"; }
+  rocksdb::Slice Transform(const rocksdb::Slice& key) const override { return key; }
+  bool InDomain(const rocksdb::Slice& key) const override {
+    return key.size() == sample_.size() && key[0] == sample_.front() &&
+           key[key.size() - 1] == sample_.back();
+  }
+
+ private:
+  const std::string sample_ = codec::AppliedKey(RegionId(1));
+};
+
 void ConfigureDurability(rocksdb::Options* out) {
   // Without a WAL, column families that are flushed separately would recover to different points.
   out->atomic_flush = true;
@@ -50,14 +70,18 @@ void ConfigureDurability(rocksdb::Options* out) {
   out->max_bgerror_resume_count = 0;
 }
 
-void ConfigureCompactions(rocksdb::Options* out) {
+void ConfigureCompactions(const RocksOptions& options, rocksdb::Options* out) {
   out->compaction_style = rocksdb::kCompactionStyleLevel;
   out->level_compaction_dynamic_level_bytes = true;
+  // The base level is as large as the four flushes that are compacted into it at a time.
+  out->max_bytes_for_level_base =
+      std::max<std::uint64_t>(4 * options.write_buffer_bytes, std::uint64_t{64} << 20);
+  out->target_file_size_base = options.sst_bytes;
   // A compaction needs space for all its output before it frees its inputs. Small compactions still
   // fit on a nearly full disk, and they do not increase write amplification.
-  out->max_bytes_for_level_base = std::uint64_t{64} << 20;
-  out->target_file_size_base = std::uint64_t{16} << 20;
-  out->max_compaction_bytes = std::uint64_t{128} << 20;
+  out->max_compaction_bytes = std::max(2 * out->max_bytes_for_level_base, 8 * options.sst_bytes);
+  // Only one compaction at a time can empty level 0, so a large machine divides it among threads.
+  out->max_subcompactions = static_cast<std::uint32_t>(std::max(1, options.background_jobs / 4));
   // Read many blocks at a time. The default is one read for each block.
   out->compaction_readahead_size = std::size_t{2} << 20;
   // This lets the GC compaction filter also reach SSTs that would otherwise never be compacted.
@@ -103,7 +127,7 @@ void ConfigureRocks(const RocksOptions& options, rocksdb::Options* out) {
   out->create_missing_column_families = true;
   ConfigureDurability(out);
   ConfigureSstFormat(options, out);
-  ConfigureCompactions(out);
+  ConfigureCompactions(options, out);
 
   out->write_buffer_size = options.write_buffer_bytes;
   out->db_write_buffer_size = 3 * options.write_buffer_bytes;
@@ -133,12 +157,17 @@ void ConfigureColumnFamily(ColumnFamily family, rocksdb::ColumnFamilyOptions* ou
     out->table_properties_collector_factories.push_back(
         rocksdb::NewCompactOnDeletionCollectorFactory(kDeletionsInARow, kDeletionsInARow - 2));
   }
-  if (family == ColumnFamily::kDefault || family == ColumnFamily::kLock) {
+  if (family == ColumnFamily::kMeta) {
+    out->memtable_insert_with_hint_prefix_extractor = std::make_shared<AppliedKeyExtractor>();
+  } else {
     // Most keys that are read were not written recently, and searching the memtable for one takes
-    // as long as finding it in a cached block. A memtable Bloom filter avoids that search.
-    out->memtable_whole_key_filtering = true;
+    // as long as finding it in a cached block. A memtable Bloom filter avoids that search. That of
+    // kWrite holds prefixes.
+    out->memtable_whole_key_filtering = family != ColumnFamily::kWrite;
     out->memtable_prefix_bloom_size_ratio = 0.01;
   }
+  // Almost every lock is deleted soon, and scans must skip the tombstones until they are compacted.
+  if (family == ColumnFamily::kLock) out->level0_file_num_compaction_trigger = 1;
   auto table = *out->table_factory->GetOptions<rocksdb::BlockBasedTableOptions>();
   if (family == ColumnFamily::kDefault) {
     // Values lie between the keys of a block, so each key that a search visits is a CPU cache miss.

@@ -72,7 +72,7 @@ class TestNode {
                  .files = files_,
                  .transport = transport_,
                  .executors = {.regions = {&work_},
-                               .apply = {&apply_},
+                               .apply = {&apply_, &other_apply_},
                                .log = {&log_},
                                .background = &background_},
                  .requests = work_,
@@ -85,7 +85,7 @@ class TestNode {
   ~TestNode() {
     transport_.Stop();
     node_->Stop();
-    for (posix::ThreadExecutor* executor : {&work_, &apply_, &log_, &background_}) {
+    for (posix::ThreadExecutor* executor : {&work_, &apply_, &other_apply_, &log_, &background_}) {
       executor->Shutdown();
     }
   }
@@ -140,6 +140,7 @@ class TestNode {
   std::unique_ptr<node::Node> node_;
   posix::ThreadExecutor work_{"work"};
   posix::ThreadExecutor apply_{"apply"};
+  posix::ThreadExecutor other_apply_{"apply-1"};
   posix::ThreadExecutor log_{"log"};
   posix::ThreadExecutor background_{"background"};
 };

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "server/diagnostics/machine_facts.h"
+#include "server/sizing.h"
 #include "server/storage/disk_space_wait.h"
 
 namespace rutile::server {
@@ -12,9 +14,8 @@ engine::RocksOptions Storage::EngineOptions(const ServerOptions& options,
   engine::RocksOptions rocks;
   rocks.directory = directory_.engine_path();
   rocks.block_cache = &block_cache_;
-  rocks.background_jobs = static_cast<int>(std::clamp<std::size_t>(options.cpus / 2, 3, 16));
   rocks.env = directory_.engine_env();
-  rocks.write_buffer_bytes = options.write_buffer_bytes;
+  SizeEngine(options, FileSystemBytes(directory_.path()), &rocks);
   rocks.max_open_files = static_cast<int>(max_open_files);
   rocks.reserved_free_bytes =
       std::min(rocks.reserved_free_bytes, options.replica.disk_reserve_bytes / 4);

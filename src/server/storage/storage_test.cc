@@ -45,12 +45,6 @@ TEST_F(StorageTest, EngineWaitsForSpaceOnlyWhileTheNodeRuns) {
   EXPECT_FALSE(rocks.fail_on_no_space->load());
 }
 
-TEST_F(StorageTest, EngineGetsHalfOfTheCpusWithinBounds) {
-  EXPECT_EQ(storage_.EngineOptions({.cpus = 1}, 100).background_jobs, 3);
-  EXPECT_EQ(storage_.EngineOptions({.cpus = 16}, 100).background_jobs, 8);
-  EXPECT_EQ(storage_.EngineOptions({.cpus = 128}, 100).background_jobs, 16);
-}
-
 }  // namespace
 
 }  // namespace rutile::server

@@ -1,0 +1,46 @@
+#include "server/sizing.h"
+
+#include <algorithm>
+
+namespace rutile::server {
+namespace {
+
+constexpr std::uint64_t kSizingMiB = std::uint64_t{1} << 20;
+
+// A larger memtable makes each insertion slower, and pays off only at write rates that would
+// otherwise flush several times a second. So the size follows the CPUs, and memory only limits it.
+std::size_t WriteBufferBytes(const ServerOptions& options) {
+  // A flush writes up to three memtables, and must fit into the disk's reserve.
+  const std::uint64_t wanted =
+      std::min(4 * kSizingMiB * options.cpus, options.replica.disk_reserve_bytes / 4);
+  return std::min(std::clamp(wanted, 16 * kSizingMiB, 256 * kSizingMiB),
+                  options.max_write_buffer_bytes);
+}
+
+// RocksDB's metadata and the number of open files grow with the number of SSTs. The upper bound is
+// half a region, so that a region still consists of whole files.
+std::uint64_t SstBytes(std::uint64_t disk_bytes) {
+  constexpr std::uint64_t kSstsOnAFullDisk = 16'384;
+  return std::clamp(disk_bytes / kSstsOnAFullDisk, 16 * kSizingMiB, 128 * kSizingMiB);
+}
+
+}  // namespace
+
+// Client threads also serve short reads, so they get the largest share.
+ThreadCounts ThreadCountsFor(std::size_t cpus) {
+  return {.client = std::clamp<std::size_t>(cpus / 2, 1, 32),
+          .region = std::clamp<std::size_t>(cpus / 4, 1, 16),
+          .apply = std::clamp<std::size_t>(cpus / 4, 1, 16),
+          .blocking = std::clamp<std::size_t>(cpus / 4, 2, 16),
+          .query = std::clamp<std::size_t>(cpus, 1, 64),
+          .has_peer_thread = cpus >= 16};
+}
+
+void SizeEngine(const ServerOptions& options, std::uint64_t disk_bytes,
+                engine::RocksOptions* rocks) {
+  rocks->write_buffer_bytes = WriteBufferBytes(options);
+  rocks->sst_bytes = SstBytes(disk_bytes);
+  rocks->background_jobs = static_cast<int>(std::clamp<std::size_t>(options.cpus / 2, 3, 32));
+}
+
+}  // namespace rutile::server

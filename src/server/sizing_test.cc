@@ -1,0 +1,54 @@
+#include "server/sizing.h"
+
+#include <gtest/gtest.h>
+
+namespace rutile::server {
+namespace {
+
+engine::RocksOptions SizedEngine(const ServerOptions& options, std::uint64_t disk_gib = 100) {
+  engine::RocksOptions rocks;
+  SizeEngine(options, disk_gib << 30, &rocks);
+  return rocks;
+}
+
+TEST(Sizing, TwoCpusGetOneThreadForEachStageOfAWrite) {
+  const ThreadCounts threads = ThreadCountsFor(2);
+  EXPECT_EQ(threads.client, 1u);
+  EXPECT_EQ(threads.region, 1u);
+  EXPECT_EQ(threads.apply, 1u);
+  EXPECT_FALSE(threads.has_peer_thread);
+  EXPECT_EQ(SizedEngine({.cpus = 2}).write_buffer_bytes >> 20, 16u);
+  EXPECT_EQ(SizedEngine({.cpus = 2}).background_jobs, 3);
+}
+
+TEST(Sizing, PoolsGrowUpTo64Cpus) {
+  for (const std::size_t cpus : {32u, 64u, 128u}) {
+    const std::size_t used = cpus == 32 ? 32 : 64;
+    EXPECT_EQ(ThreadCountsFor(cpus).client, used / 2);
+    EXPECT_EQ(ThreadCountsFor(cpus).region, used / 4);
+    EXPECT_EQ(ThreadCountsFor(cpus).apply, used / 4);
+    EXPECT_EQ(SizedEngine({.cpus = cpus}).background_jobs, static_cast<int>(used / 2));
+  }
+}
+
+TEST(Sizing, MemtablesFollowTheCpusWithinTheDiskReserveAndTheMemory) {
+  ServerOptions options{.cpus = 8};
+  EXPECT_EQ(SizedEngine(options).write_buffer_bytes >> 20, 32u);
+  options.cpus = 64;
+  EXPECT_EQ(SizedEngine(options).write_buffer_bytes >> 20, 64u);
+  options.replica.disk_reserve_bytes = std::uint64_t{4} << 30;
+  EXPECT_EQ(SizedEngine(options).write_buffer_bytes >> 20, 256u);
+  options.replica.disk_reserve_bytes = 0;
+  EXPECT_EQ(SizedEngine(options).write_buffer_bytes >> 20, 16u);
+  options.max_write_buffer_bytes = std::uint64_t{4} << 20;
+  EXPECT_EQ(SizedEngine(options).write_buffer_bytes >> 20, 4u);
+}
+
+TEST(Sizing, SstsFollowTheDisk) {
+  EXPECT_EQ(SizedEngine({}, 0).sst_bytes >> 20, 16u);
+  EXPECT_EQ(SizedEngine({}, 1024).sst_bytes >> 20, 64u);
+  EXPECT_EQ(SizedEngine({}, 8192).sst_bytes >> 20, 128u);
+}
+
+}  // namespace
+}  // namespace rutile::server
