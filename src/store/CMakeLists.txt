@@ -15,7 +15,6 @@ rutile_library(store
     apply/coarse_timer.cc
     apply/command.cc
     apply/entry_applier.cc
-    apply/range_deletion.cc
     disk/disk_guard.cc
     disk/disk_monitor.cc
     disk/stall_detector.cc

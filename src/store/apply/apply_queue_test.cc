@@ -44,9 +44,10 @@ std::string KeyOf(Index index) {
   return "e" + std::string(6 - digits.size(), '0') + digits;
 }
 
-// A state machine that stores each command under its entry's key. Five commands are special:
+// A state machine that stores each command under its entry's key. Six commands are special:
 // "previous" also returns what the previous entry stored, "own" returns what it can read of its own
-// write, "refuse" is rejected, "break" fails with an I/O error, and "slow" defers `steps`.
+// write, "refuse" is rejected, "break" fails with an I/O error, "clear" deletes all data, and
+// "slow" defers `steps`.
 class ScriptedMachine final : public StateMachine {
  public:
   ScriptedMachine(std::vector<LogId>& applied, int& loads, std::vector<BlockingStep>& steps)
@@ -57,6 +58,10 @@ class ScriptedMachine final : public StateMachine {
     CommandResult result{.payload = ToString(id)};
     if (command == "break") return Status(Code::kIoError, "cannot be read");
     if (command == "refuse") return WriteOutcome(RegionError(StaleCommand{}));
+    if (command == "clear") {
+      RUTILE_RETURN_IF_ERROR(batch.DeleteRange(ColumnFamily::kDefault, "e", "f"));
+      return WriteOutcome(std::move(result));
+    }
     if (command == "previous") {
       RUTILE_ASSIGN_OR_RETURN(
           result.previous, batch.Get(ColumnFamily::kDefault, KeyOf(Index(id.index.value() - 1))));
@@ -583,6 +588,26 @@ TEST_F(ApplyQueueTest, ABlockingStepPausesOnlyItsOwnRegion) {
   Run();
   EXPECT_THAT(events_, ElementsAre("step of 1", "applied 1", "answered 1", "view", "applied 2",
                                    "answered 2", "stopped"));
+}
+
+TEST_F(ApplyQueueTest, OnlyALargeRangeIsDeletedOnTheBlockingExecutor) {
+  blocking_.Pause();
+  Push({"a", "clear", "c"});
+  Run();
+  EXPECT_THAT(Data(), ElementsAre("3=c"));
+  Push({std::string(std::size_t{2} << 20, 'x'), "clear", "f"});
+  Run();
+  EXPECT_THAT(Data(), SizeIs(2));
+  EXPECT_EQ(AppliedInEngine(), Id(4));
+  // The deletion stores its position itself, without the apply executor.
+  executor_.Pause();
+  blocking_.Resume();
+  Run();
+  EXPECT_THAT(Data(), IsEmpty());
+  EXPECT_EQ(AppliedInEngine(), Id(5));
+  executor_.Resume();
+  Run(30);
+  EXPECT_THAT(Data(), ElementsAre("6=f"));
 }
 
 TEST_F(ApplyQueueTest, AnInstallDoesNotUseTheApplyExecutorForItsData) {

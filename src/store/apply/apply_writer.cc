@@ -2,24 +2,12 @@
 
 #include <algorithm>
 
+#include "base/diagnostics/probe.h"
 #include "codec/keys.h"
+#include "engine/delete_range.h"
 #include "store/apply/applied_position.h"
-#include "store/apply/range_deletion.h"
 
 namespace rutile::store {
-namespace {
-
-void CopyChange(const engine::WriteBatch::Change& change, engine::WriteBatch* batch) {
-  using ChangeKind = engine::WriteBatch::Kind;
-  switch (change.kind) {
-    case ChangeKind::kPut: return batch->Put(change.family, change.key, change.value);
-    case ChangeKind::kDelete: return batch->Delete(change.family, change.key);
-    case ChangeKind::kDeleteRange:
-      return batch->DeleteRange(change.family, change.key, change.value);
-  }
-}
-
-}  // namespace
 
 Result<std::optional<std::string>> ApplyWriter::Get(engine::ColumnFamily family,
                                                     std::string_view key) {
@@ -29,9 +17,30 @@ Result<std::optional<std::string>> ApplyWriter::Get(engine::ColumnFamily family,
   return found;
 }
 
+// Earlier entries are written first, so that the engine can tell how large the range is.
 Status ApplyWriter::DeleteRange(engine::ColumnFamily family, std::string begin, std::string end) {
+  RUTILE_RETURN_IF_ERROR(Flush());
   deps_.group.ScheduleFlush();
-  DeferRangeDeletion(*this, family, std::move(begin), std::move(end));
+  changes_.DeleteRange(family, std::move(begin), std::move(end));
+  deletes_range_ = true;
+  return {};
+}
+
+Status ApplyWriter::DeferLargeDeletions() {
+  // A change of the metadata must go through Write(), for the sake of its cache.
+  if (!std::exchange(deletes_range_, false) || changes_metadata_) return {};
+  const Result<bool> is_large = engine::HasLargeDeletions(deps_.engine, changes_);
+  RUTILE_RETURN_IF_ERROR(RecordCorruption(is_large.status()));
+  if (!is_large.value()) return {};
+  RUTILE_SOMETIMES(true, "store: a range is deleted in a blocking step");
+  CountRecords();
+  Defer([changes =
+             std::exchange(changes_, {})](StepContext& context) mutable -> Result<StepProgress> {
+    changes.Put(engine::ColumnFamily::kMeta, codec::AppliedKey(context.region),
+                EncodeApplied(context.id));
+    RUTILE_RETURN_IF_ERROR(context.engine.DeleteRanges(changes));
+    return StepProgress::Done();
+  });
   return {};
 }
 
@@ -43,6 +52,7 @@ void ApplyWriter::Advance(LogId id) {
 void ApplyWriter::DropCurrent() {
   static_cast<void>(TakeCurrent());
   steps_.clear();
+  deletes_range_ = false;
 }
 
 void ApplyWriter::DropUnwritten() {
@@ -108,7 +118,7 @@ engine::WriteBatch ApplyWriter::TakeCurrent() {
   if (complete_ == changes_.changes().size()) return current;
   engine::WriteBatch complete;
   for (std::size_t i = 0; i < changes_.changes().size(); ++i) {
-    CopyChange(changes_.changes()[i], i < complete_ ? &complete : &current);
+    (i < complete_ ? complete : current).Add(changes_.changes()[i]);
   }
   changes_ = std::move(complete);
   return current;

@@ -47,6 +47,9 @@ class ApplyWriter final : public ApplyBatch {
   LogId reached() const { return reached_; }  // Returns the last complete entry.
   bool changes_metadata() const { return changes_metadata_; }
 
+  // If the current entry deletes large ranges, turns its changes into a step, which writes them
+  // with its position. Call this when the entry has added all its changes.
+  Status DeferLargeDeletions();
   // These refer to the steps that the current entry has deferred.
   bool has_steps() const { return !steps_.empty(); }
   std::vector<BlockingStep> TakeSteps() { return std::exchange(steps_, {}); }
@@ -99,6 +102,7 @@ class ApplyWriter final : public ApplyBatch {
   engine::WriteBatch changes_;
   std::size_t complete_ = 0;  // The number of changes that belong to complete entries.
   std::vector<BlockingStep> steps_;
+  bool deletes_range_ = false;  // The current entry has called DeleteRange().
   bool changes_metadata_ = false;
   bool saw_corruption_ = false;
 

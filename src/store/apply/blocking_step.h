@@ -42,7 +42,8 @@ struct StepProgress {
 // The applied position advances only afterward, so the step runs again after a crash or a shutdown,
 // and on a replica that is created from a snapshot that was taken in the meantime. A step must
 // therefore be idempotent, or store the position `id` atomically with its effect. In the second
-// case, it must first flush the engine, and its entry must have no other changes.
+// case, its entry must have no other changes, and it must flush the engine before it ingests the
+// position.
 //
 // kCorruption is treated as damage to this replica. Any other error stops the node.
 using BlockingStep = UniqueFunction<Result<StepProgress>(StepContext& context)>;

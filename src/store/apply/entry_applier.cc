@@ -74,13 +74,17 @@ Result<WriteOutcome> EntryApplier::ApplyEntry(const Entry& entry, bool is_merge)
     return WriteOutcome(RegionError(Merging{region().id}));
   }
   if (IsSplitOf(region(), entry)) return admin_.ApplySplit(payload, *machine_, writer_);
-  if (entry.type == EntryType::kNormal) {
-    return SkipIfDamaged(machine_->Apply(entry.id, payload, writer_));
-  }
+  if (entry.type == EntryType::kNormal) return SkipIfDamaged(ApplyCommand(entry));
   if (entry.type == EntryType::kConfig) {
     RUTILE_RETURN_IF_ERROR(admin_.ApplyConfiguration(payload, writer_));
   }
   return WriteOutcome();
+}
+
+Result<WriteOutcome> EntryApplier::ApplyCommand(const Entry& entry) {
+  Result<WriteOutcome> outcome = machine_->Apply(entry.id, entry.payload.view(), writer_);
+  if (outcome.ok()) RUTILE_RETURN_IF_ERROR(writer_.DeferLargeDeletions());
+  return outcome;
 }
 
 Result<WriteOutcome> EntryApplier::ApplyMerge(const Entry& entry) {

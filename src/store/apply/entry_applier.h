@@ -80,6 +80,7 @@ class EntryApplier {
 
   const Region& region() const { return admin_.region(); }
   Result<WriteOutcome> ApplyEntry(const Entry& entry, bool is_merge);
+  Result<WriteOutcome> ApplyCommand(const Entry& entry);
   Result<WriteOutcome> ApplyMerge(const Entry& entry);
   Result<WriteOutcome> FinishDeferred();
   // Replaces an error that was caused by corrupt data with a skip of the command, if the region has

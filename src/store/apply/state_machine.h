@@ -45,7 +45,8 @@ class ApplyBatch {
   virtual void Defer(BlockingStep /*step*/) {
     RUTILE_CHECK(false, "this batch cannot run blocking steps");
   }
-  // Deletes [begin, end), which may have any size. See DeferRangeDeletion().
+  // Deletes [begin, end), which may have any size. An entry that deletes large ranges should put no
+  // keys, or it blocks the apply executor.
   virtual Status DeleteRange(engine::ColumnFamily family, std::string begin, std::string end) {
     changes().DeleteRange(family, std::move(begin), std::move(end));
     return {};
