@@ -55,6 +55,7 @@ store::Store::Executors ServerThreads::StartForStore(std::size_t log_streams) {
           .blocking = PointersTo<Executor>(blocking_),
           .log = PointersTo<Executor>(log_),
           .background = &background_,
+          .cold_reads = &cold_reads_,
           .reads = &reads_,
           .queries = PointersTo<Executor>(queries_),
           .control = &control_,
@@ -68,6 +69,7 @@ void ServerThreads::Shutdown() {
   for (const auto& executor : apply_) executor->Shutdown();
   for (const auto& executor : blocking_) executor->Shutdown();
   background_.Shutdown();
+  cold_reads_.Shutdown();
   control_.Shutdown();
   disk_.Shutdown();
   reads_.Shutdown();

@@ -57,6 +57,7 @@ class ServerThreads {
   // RocksDB's write queue.
   const Threads blocking_;
   posix::ThreadExecutor background_;
+  posix::ThreadExecutor cold_reads_{"cold-reads"};
   posix::ThreadExecutor control_{"control"};
   posix::ThreadExecutor disk_{"disk"};
   posix::ThreadExecutor reads_{"reads"};

@@ -144,7 +144,8 @@ Result<std::unique_ptr<Store>> Store::Open(Options options, Deps deps,
                                            wal::LogStreams::Opened opened,
                                            const std::vector<Region>& initial, Observer observer) {
   Executors& executors = deps.executors;
-  for (Executor** optional : {&executors.reads, &executors.control, &executors.disk}) {
+  for (Executor** optional :
+       {&executors.cold_reads, &executors.reads, &executors.control, &executors.disk}) {
     if (*optional == nullptr) *optional = executors.background;
   }
   std::unique_ptr<Store> store(

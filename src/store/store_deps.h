@@ -75,8 +75,10 @@ struct StoreExecutors {
   // These run each BlockingStep of apply. If there are none, `background` does.
   std::vector<Executor*> blocking = {};
   std::vector<Executor*> log = {};  // There is one for each WAL stream.
-  // Runs snapshots, cold log reads and flushes. Its tasks may block for a long time.
+  // Runs snapshots and flushes. Its tasks may block for a long time.
   Executor* background = nullptr;
+  // Reads evicted log entries for followers, for which a commit may wait. Defaults to `background`.
+  Executor* cold_reads = nullptr;
   // Runs reads that need more than one time slice or had to wait for a read index. Defaults to
   // `background`.
   Executor* reads = nullptr;

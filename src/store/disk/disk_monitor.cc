@@ -26,10 +26,6 @@ DiskMonitor::DiskMonitor(const ReplicaOptions& options, const StoreDeps& deps,
   for (Executor* apply : executors.apply) {
     detector_.WatchExecutor("applying entries to the engine", *apply, limit);
   }
-  for (Executor* blocking : executors.blocking) {
-    detector_.WatchExecutor("deleting a range or ingesting SSTs", *blocking,
-                            kBackgroundStallFactor * limit);
-  }
   if (executors.disk != executors.background) {
     detector_.WatchExecutor("writing a probe file", *executors.disk, limit);
   }

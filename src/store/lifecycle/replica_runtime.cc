@@ -67,6 +67,7 @@ const ReplicaDeps& ReplicaRuntime::DepsOf(RegionId region) {
                                     .watcher = store.data_watcher,
                                     .max_batch_bytes = deps_.options.replica.max_apply_batch_bytes},
                           .background = *executors.background,
+                          .cold_reads = *executors.cold_reads,
                           .logger = store.logger,
                           .log_memory = deps_.log_memory,
                           .log_metrics = deps_.log_metrics,

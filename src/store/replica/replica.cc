@@ -600,7 +600,7 @@ void Replica::SubmitWrite(raft::LogWrite write, bool installs) {
 
 void Replica::StartColdRead(const raft::ColdRead& read) {
   deps_.log_metrics.cold_reads.Add();
-  deps_.background.Post(WhileAlive([this, read] {
+  deps_.cold_reads.Post(WhileAlive([this, read] {
     Result<LogSlice> slice = deps_.wal.Read(region_id(), read.prev.index, read.to, read.max_bytes);
     if (!slice.ok()) {
       RUTILE_LOG(deps_.logger, kWarn, "cannot read the log for a lagging peer",

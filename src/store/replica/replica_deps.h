@@ -34,6 +34,7 @@ struct ReplicaDeps {
   StoreLiveness& liveness;
   ApplyDeps apply;
   Executor& background;  // Runs blocking work.
+  Executor& cold_reads;
   Logger& logger;
   LogMemory& log_memory;  // This and the next three are shared by all regions.
   LogMetrics& log_metrics;

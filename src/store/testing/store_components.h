@@ -157,6 +157,7 @@ class StoreComponents : public ::testing::Test {  // NOLINT(*-virtual-class-dest
                   .executors = {.regions = {&executor_},
                                 .apply = {&executor_},
                                 .background = &executor_,
+                                .cold_reads = &executor_,
                                 .reads = &executor_,
                                 .control = &executor_,
                                 .disk = &executor_},
