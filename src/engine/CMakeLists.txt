@@ -59,5 +59,6 @@ rutile_test(engine
     rocks/rocks_boundaries_test.cc
     rocks/rocks_engine_test.cc
     rocks/rocks_space_test.cc
+    rocks/rocks_writers_test.cc
   DEPS engine engine_testing
   LIBS ${rocksdb})
