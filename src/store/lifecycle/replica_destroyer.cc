@@ -27,7 +27,7 @@ void ReplicaDestroyer::Destroy(const Replica& replica, PeerId self, const Region
   background().Post([this, job = std::move(job)] {
     StopDataUsers(job.region);
     if (!job.tombstone) return FinishDestroy(job.region, job.self);
-    background().Post([this, job] { DestroyData(job); });
+    deps_.store.executors.BlockingFor(job.region).Post([this, job] { DestroyData(job); });
   });
 }
 
@@ -89,7 +89,7 @@ void ReplicaDestroyer::DestroyMergeSource(const Region& source) {
 }
 
 void ReplicaDestroyer::DestroyOrphan(const Region& child) {
-  background().Post([this, child] {
+  deps_.store.executors.BlockingFor(child.id).Post([this, child] {
     const Status status =
         DeleteOrAbandonData(child.id, deps_.options.make_state_machine(child)->Ranges(child));
     if (!status.ok()) return deps_.on_failure(status);

@@ -1,5 +1,6 @@
 #include "store/snapshot/snapshot_install.h"
 
+#include <algorithm>
 #include <string>
 #include <utility>
 
@@ -9,16 +10,39 @@
 #include "store/apply/applied_position.h"
 
 namespace rutile::store {
+namespace {
+
+// The writers of all regions wait for each engine write.
+constexpr std::size_t kMaxInstallBatchBytes = std::size_t{16} << 10;
+// SSTs that overlap the tombstones of the old data go to level 0, where too many files slow down
+// all writers. So they are ingested a few at a time, with pauses while compactions are behind.
+constexpr std::size_t kSstsPerIngestion = 4;
+constexpr Duration kCompactionPause = Milliseconds(50);
+// The install continues after this many pauses in a row, because compactions may be unable to run.
+constexpr int kMaxCompactionPauses = 100;
+
+}  // namespace
 
 SnapshotInstall::SnapshotInstall(SnapshotFile file, std::vector<DataRange> held,
                                  std::size_t batch_bytes)
-    : file_(std::move(file)), held_(std::move(held)), batch_bytes_(batch_bytes) {}
+    : file_(std::move(file)),
+      held_(std::move(held)),
+      batch_bytes_(std::min(batch_bytes, kMaxInstallBatchBytes)) {}
 
 Result<StepProgress> SnapshotInstall::Step(StepContext& context) {
   if (!reader_) RUTILE_RETURN_IF_ERROR(Begin(context));
-  RUTILE_ASSIGN_OR_RETURN(const bool more, WriteNextBatch(context));
-  if (more) return StepProgress::Again();
-  if (!reader_->ssts().empty()) RUTILE_RETURN_IF_ERROR(IngestSsts(context));
+  if (has_more_records_) {
+    RUTILE_ASSIGN_OR_RETURN(has_more_records_, WriteNextBatch(context));
+    if (has_more_records_) return StepProgress::Again();
+  }
+  if (ingested_ < reader_->ssts().size()) {
+    if (context.engine.IsCompactionBehind() && ++pauses_ <= kMaxCompactionPauses) {
+      return StepProgress::Again(kCompactionPause);
+    }
+    pauses_ = 0;
+    RUTILE_RETURN_IF_ERROR(IngestNextSsts(context));
+    if (ingested_ < reader_->ssts().size()) return StepProgress::Again();
+  }
   batch_.Put(engine::ColumnFamily::kMeta, codec::AppliedKey(context.region),
              EncodeApplied(context.id));
   RUTILE_RETURN_IF_ERROR(Write(context.engine));
@@ -49,15 +73,18 @@ Result<bool> SnapshotInstall::WriteNextBatch(StepContext& context) {
   }
 }
 
-Status SnapshotInstall::IngestSsts(StepContext& context) {
+Status SnapshotInstall::IngestNextSsts(StepContext& context) {
   RUTILE_SOMETIMES(true, "store: a snapshot is installed by ingesting SSTs");
+  if (ingested_ == 0) {
+    RUTILE_RETURN_IF_ERROR(Write(context.engine));
+    RUTILE_RETURN_IF_ERROR(context.engine.Flush());
+  }
   std::vector<engine::SstFile> ssts;
-  for (const SnapshotSst& one : reader_->ssts()) {
+  for (; ingested_ < reader_->ssts().size() && ssts.size() < kSstsPerIngestion; ++ingested_) {
+    const SnapshotSst& one = reader_->ssts()[ingested_];
     ssts.push_back(one.file);
     if (one.file.family == engine::ColumnFamily::kWrite) context.records_changed += one.records;
   }
-  RUTILE_RETURN_IF_ERROR(Write(context.engine));
-  RUTILE_RETURN_IF_ERROR(context.engine.Flush());
   return context.engine.Ingest(ssts);
 }
 

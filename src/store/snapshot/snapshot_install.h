@@ -36,10 +36,10 @@ class SnapshotInstall {
   Status Begin(StepContext& context);
   // Writes the next records, up to about `batch_bytes_`. Returns true if there are more.
   Result<bool> WriteNextBatch(StepContext& context);
-  // Flushes the engine and then ingests the SSTs. Without the flush, a crash could leave the
-  // ingested records among data from when the keys belonged to another region, which would then
-  // replay its log on top of them.
-  Status IngestSsts(StepContext& context);
+  // Ingests the next few SSTs. The engine is flushed before the first. Without the flush, a crash
+  // could leave the ingested records among data from when the keys belonged to another region,
+  // which would then replay its log on top of them.
+  Status IngestNextSsts(StepContext& context);
   Status Write(engine::KvEngine& engine);
 
   const SnapshotFile file_;
@@ -47,6 +47,9 @@ class SnapshotInstall {
   const std::size_t batch_bytes_;
   std::optional<SnapshotReader> reader_;  // It is set once the install has begun.
   engine::WriteBatch batch_;
+  bool has_more_records_ = true;
+  std::size_t ingested_ = 0;  // The number of SSTs that the engine has.
+  int pauses_ = 0;            // The number of pauses since the last ingestion.
 };
 
 }  // namespace rutile::store
