@@ -116,6 +116,7 @@ rutile_test(sim
     system_tests/hot_ranges_test.cc
     system_tests/join_test.cc
     system_tests/membership_test.cc
+    system_tests/range_deletion_test.cc
     system_tests/scenario_test.cc
     system_tests/space_test.cc
     workloads/transaction_records_test.cc
