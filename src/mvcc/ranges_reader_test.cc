@@ -14,11 +14,18 @@ namespace {
 
 class CollectedPairs final : public PairSink {
  public:
+  explicit CollectedPairs(bool key_only) : key_only_(key_only) {}
+
   void Consume(std::string_view key, std::string_view value, Timestamp commit_ts) override {
+    // A read with `key_only` may return values, as it does for single keys.
+    if (key_only_) value = {};
     all.push_back(std::string(key).append("=").append(value).append("@").append(
         std::to_string(commit_ts.value())));
   }
   std::vector<std::string> all;
+
+ private:
+  const bool key_only_;
 };
 
 constexpr std::uint64_t kRangedKeys = 60;
@@ -60,7 +67,7 @@ engine::WriteBatch RandomHistory(Random& random) {
 
 std::vector<std::string> ReadOneByOne(const engine::Snapshot& snapshot,
                                       const RangesReader::Options& options) {
-  CollectedPairs collected;
+  CollectedPairs collected(options.key_only);
   for (std::uint64_t i = 0; i < kRangedKeys; ++i) {
     const std::string key = RangedKey(options.is_descending ? kRangedKeys - 1 - i : i);
     if (std::ranges::none_of(options.ranges,
@@ -84,7 +91,8 @@ TEST(RangesReaders, MatchPointGetsOfEachKey) {
     engine::testing::EngineUnderTest engine(engine::testing::EngineKind::kMemory);
     engine.Write(RandomHistory(random));
     RangesReader::Options options{.view = {.at = Timestamp(5 + random.Below(50))},
-                                  .is_descending = random.OneIn(3)};
+                                  .is_descending = random.OneIn(3),
+                                  .key_only = seed % 4 == 0};
     if (random.OneIn(3)) options.view.committed = {Timestamp(15)};
     for (std::uint64_t from = random.Below(5); from < kRangedKeys; from += 1 + random.Below(5)) {
       const std::string lower = RangedKey(from);
@@ -95,7 +103,7 @@ TEST(RangesReaders, MatchPointGetsOfEachKey) {
     }
     const auto snapshot = engine->GetSnapshot();
     RangesReader reader(*snapshot, options);
-    CollectedPairs collected;
+    CollectedPairs collected(options.key_only);
     while (!reader.is_done()) {
       const std::size_t before = collected.all.size(), max_pairs = 1 + random.Below(9);
       ASSERT_TRUE(reader.Read(max_pairs, collected).ok());

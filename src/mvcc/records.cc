@@ -76,6 +76,19 @@ void PutShortValue(std::string* out, const std::optional<std::string>& value) {
   codec::PutBytes(out, *value);
 }
 
+// Returns the position behind the kind and the start_ts of a write record, where its optional
+// fields begin. The result exceeds the record's size if it is truncated or not a put.
+inline std::size_t EndOfPutHeader(std::string_view write) {
+  if (!write.starts_with(static_cast<char>(Write::Kind::kPut))) return write.size() + 1;
+  // The varint of a timestamp from the TSO has eight continuation bytes.
+  constexpr std::uint64_t kContinuationBits = 0x8080'8080'8080'8080;
+  const bool is_long =
+      write.size() > 8 && (~codec::DecodeFixed64(&write[1]) & kContinuationBits) == 0;
+  std::size_t at = is_long ? 9 : 1;
+  while (at < write.size() && (write[at] & 0x80) != 0) ++at;
+  return at + 1;
+}
+
 }  // namespace
 
 std::string EncodeLock(const Lock& lock) {
@@ -150,16 +163,12 @@ std::string EncodeWrite(const Write& write) {
   return out;
 }
 
+bool IsPutOfLongValue(std::string_view write) { return EndOfPutHeader(write) == write.size(); }
+
 std::optional<std::string_view> ShortValueOf(std::string_view write) {
-  if (!write.starts_with(static_cast<char>(Write::Kind::kPut))) return std::nullopt;
-  // Skip the start_ts varint. A timestamp from the TSO has eight continuation bytes.
-  constexpr std::uint64_t kContinuationBits = 0x8080'8080'8080'8080;
-  const bool is_long =
-      write.size() > 8 && (~codec::DecodeFixed64(&write[1]) & kContinuationBits) == 0;
-  std::size_t at = is_long ? 9 : 1;
-  while (at < write.size() && (write[at] & 0x80) != 0) ++at;
-  if (at + 2 >= write.size() || write[at + 1] != kShortValue) return std::nullopt;
-  const std::string_view rest = write.substr(at + 2);
+  const std::size_t at = EndOfPutHeader(write);
+  if (at + 1 >= write.size() || write[at] != kShortValue) return std::nullopt;
+  const std::string_view rest = write.substr(at + 1);
   // This is the fast path for a value whose length fits in one varint byte.
   if (rest.size() <= 0x80 && rest.front() == static_cast<char>(rest.size() - 1))
     return rest.substr(1);

@@ -19,5 +19,7 @@ Result<Write> DecodeWrite(std::string_view bytes);
 // A fast path that returns the value of a plain put with a short value, without copying. Returns
 // nullopt for any other record, which needs DecodeWrite().
 std::optional<std::string_view> ShortValueOf(std::string_view write);
+// Returns whether the record is a plain put whose value is in the default CF.
+bool IsPutOfLongValue(std::string_view write);
 
 }  // namespace rutile::mvcc

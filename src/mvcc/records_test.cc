@@ -185,7 +185,9 @@ TEST(ShortValues, AreFoundAfterAStartTimestampOfAnyLength) {
       Write write{.start_ts = Timestamp(std::uint64_t{1} << bit), .short_value = value};
       const std::string with_value = EncodeWrite(write);
       EXPECT_EQ(ShortValueOf(with_value), value) << "bit " << bit;
+      EXPECT_FALSE(IsPutOfLongValue(with_value));
       write.short_value.reset();
+      EXPECT_TRUE(IsPutOfLongValue(EncodeWrite(write))) << "bit " << bit;
       EXPECT_EQ(ShortValueOf(EncodeWrite(write)), std::nullopt) << "bit " << bit;
     }
   }

@@ -91,7 +91,7 @@ Scanner::PlainScanResult Scanner::ScanPlainPairs(std::size_t max_pairs, PairSink
     if (scanned.pairs == max_pairs || parts->timestamp > options_.view.at) break;
     if (has_lock && locked <= parts->lock_key) break;
     const std::optional<std::string_view> value = ShortValueOf(writes_->value());
-    if (!value) break;
+    if (!value && !(options_.key_only && IsPutOfLongValue(writes_->value()))) break;
     const std::string_view returned = options_.key_only ? std::string_view() : *value;
     sink.Consume(key, returned, parts->timestamp);
     ++scanned.pairs;

@@ -64,8 +64,9 @@ class Scanner {
     std::string_view last_key = {};  // Valid until the next call.
   };
   // The fast path of a forward scan. It passes up to `max_pairs` plain pairs to `sink`: unlocked
-  // keys whose newest record is a visible put with a short value. It stops before any other key,
-  // which is left to Next(). It ignores the key budget and `sample_step`.
+  // keys whose newest record is a visible put with a short value, or with any value if `key_only`.
+  // It stops before any other key, which is left to Next(). It ignores the key budget and
+  // `sample_step`.
   PlainScanResult ScanPlainPairs(std::size_t max_pairs, PairSink& sink);
   // Limits how many more keys Next() examines. When the budget is used up, Next() returns nullopt
   // and has_paused() is true. The scan resumes when a new budget is set. The default is unlimited.
