@@ -21,6 +21,14 @@ constexpr std::size_t kSmallResponseBytes = std::size_t{4} << 10;
 using AnyMessage = google::protobuf::Message*;
 using AnyField = const google::protobuf::FieldDescriptor*;
 
+template <class Command>
+int NumberOfCommandField(const Command& command) {
+  if (const int known = static_cast<int>(command.cmd_case()); known != 0) return known;
+  const google::protobuf::UnknownFieldSet& unknown =
+      command.GetReflection()->GetUnknownFields(command);
+  return unknown.empty() ? 0 : unknown.field(0).number();
+}
+
 // Returns the field of `response` for this command, or null if no field has that number.
 AnyMessage MutablePayload(int command, BatchResponses::Response* response) {
   const AnyField field = response->GetDescriptor()->FindFieldByNumber(command);
@@ -258,6 +266,14 @@ void BatchResponses::ChargeResponses(std::size_t bytes) {
 void BatchResponses::ReleaseResponses(std::size_t bytes) {
   response_bytes_ -= bytes;
   quotas_->responses.Release(bytes);
+}
+
+int CommandNumber(const tikvpb::BatchCommandsRequest::Request& request) {
+  return NumberOfCommandField(request);
+}
+
+int CommandNumber(const BatchResponses::Response& response) {
+  return NumberOfCommandField(response);
 }
 
 std::unique_ptr<BatchResponses::Response> NonRetryableResponse(int command,

@@ -1,7 +1,5 @@
 #pragma once
 
-#include <google/protobuf/unknown_field_set.h>
-
 #include <cstddef>
 #include <cstdint>
 #include <deque>
@@ -133,13 +131,8 @@ class BatchResponses {
 // Returns the field number of the command in one request or response of a batch, or 0 if it is
 // empty. The field is an unknown one if proto/tikvpb.proto does not declare the command, or if the
 // response was serialized by its handler.
-template <class Command>
-int CommandNumber(const Command& command) {
-  const google::protobuf::UnknownFieldSet& unknown =
-      command.GetReflection()->GetUnknownFields(command);
-  const int known = static_cast<int>(command.cmd_case());
-  return known != 0 || unknown.empty() ? known : unknown.field(0).number();
-}
+int CommandNumber(const tikvpb::BatchCommandsRequest::Request& request);
+int CommandNumber(const BatchResponses::Response& response);
 
 // The functions below build error responses. `command` is the field number of the command in
 // BatchCommandsRequest.Request. Clients retry after an empty response and after most errors, so the
