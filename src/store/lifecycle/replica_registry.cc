@@ -45,7 +45,7 @@ Status ReplicaRegistry::Load(const std::function<Status(const Contents&)>& load)
 void ReplicaRegistry::Start() {
   MutexLock lock(mutex_);
   started_ = true;
-  for (auto& [id, replica] : replicas_) {
+  for (const auto& [id, replica] : replicas_) {
     runtime_.SendHeartbeatsTo(*replica->lease_state().region);
     if (!options_.replica.hibernate_regions || replicas_.size() <= kMaxEagerStarts)
       replica->Start();
@@ -249,7 +249,8 @@ Result<ReplicaRegistry::NewReplica> ReplicaRegistry::CreateEmpty(
   if (recovered.fresh && replicas_.contains(region.id)) return created;
   RUTILE_ASSIGN_OR_RETURN(created.replica, runtime_.Create(region, self, recovered));
   inconsistent_at_.erase(region.id);
-  created.replaced = std::exchange(replicas_[region.id], created.replica);
+  created.replaced = replicas_.Take(region.id);
+  replicas_.emplace(region.id, created.replica);
   created.peer = uninitialized_.Take(region.id);
   return created;
 }
@@ -349,7 +350,7 @@ RangeTransfer ReplicaRegistry::TransferToMergeTarget(const RangeExpansion& expan
                                      ? RangeTransfer::kSourceLost
                                      : source->StopForMerge(*expansion.source->pending_merge);
   if (transfer != RangeTransfer::kComplete) return transfer;
-  replicas_.erase(id);
+  replicas_.Take(id);
   inconsistent_at_.erase(id);
   tombstones_[id] = {.peer = expansion.source->LastPeer(),
                      .last = AsMergedSource(*expansion.source)};
@@ -372,11 +373,11 @@ std::shared_ptr<Replica> ReplicaRegistry::Remove(RegionId region,
                                                  const std::optional<Tombstone>& tombstone) {
   MutexLock lock(mutex_);
   if (tombstone) tombstones_[region] = *tombstone;
-  auto node = replicas_.extract(region);
-  if (node.empty()) return nullptr;
+  std::shared_ptr<Replica> removed = replicas_.Take(region);
+  if (removed == nullptr) return nullptr;
   ranges_.Release(region);
   inconsistent_at_.erase(region);
-  return std::move(node.mapped());
+  return removed;
 }
 
 Result<std::vector<std::shared_ptr<Replica>>> ReplicaRegistry::CreateSuccessors(
@@ -387,7 +388,7 @@ Result<std::vector<std::shared_ptr<Replica>>> ReplicaRegistry::CreateSuccessors(
   if (stopped_) return created;  // The next start finds the new descriptors.
   if (tombstone) {
     tombstones_[old] = *tombstone;
-    replicas_.erase(old);
+    replicas_.Take(old);
     ranges_.Release(old);
   }
   for (const Region& region : successors) {

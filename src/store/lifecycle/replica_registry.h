@@ -15,6 +15,7 @@
 #include "base/mutex.h"
 #include "base/status.h"
 #include "store/admin/merge.h"
+#include "store/lifecycle/replica_map.h"
 #include "store/lifecycle/replica_runtime.h"
 #include "store/lifecycle/uninitialized_peers.h"
 #include "store/peer_message.h"

@@ -4,6 +4,7 @@
 #include <deque>
 #include <utility>
 
+#include "store/lifecycle/replica_map.h"
 #include "store/replica/replica.h"
 
 namespace rutile::store {

@@ -20,7 +20,7 @@
 
 namespace rutile::store {
 
-using ReplicaMap = std::map<RegionId, std::shared_ptr<Replica>>;
+class ReplicaMap;
 
 // Constructs replicas and binds them to the executors that they run on.
 //
