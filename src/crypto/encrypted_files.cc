@@ -30,6 +30,7 @@ class EncryptedFile : public File {
   Status Truncate(std::uint64_t size) final { return file_->Truncate(kHeader + size); }
   Status Reserve(std::uint64_t size) final { return file_->Reserve(kHeader + size); }
   Status Sync() final { return file_->Sync(); }
+  void DropCache() final { file_->DropCache(); }
 
  protected:
   const FileCipher& cipher() const { return cipher_; }

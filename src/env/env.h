@@ -77,6 +77,8 @@ class File {
   // every byte written since the last successful Sync() is unknown: the caller must stop using the
   // file and must never retry the call.
   virtual Status Sync() = 0;
+  // Advises the operating system to remove the file's synced pages from the page cache.
+  virtual void DropCache() {}
 };
 
 // Gives one process exclusive use of a directory. It is released on destruction or when the process

@@ -161,6 +161,8 @@ class PosixFile final : public File {
     return {};
   }
 
+  void DropCache() override { ::posix_fadvise(descriptor_.get(), 0, 0, POSIX_FADV_DONTNEED); }
+
  private:
   const Descriptor descriptor_;
   const std::string path_;

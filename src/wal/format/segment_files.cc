@@ -119,6 +119,9 @@ Status SegmentFiles::Fill(std::uint64_t bytes) {
       AbandonFilling();
       return std::move(status).WithContext("preparing " + path);
     }
+    // Linux caches a large write in large folios, and would then visit all blocks of such a folio
+    // for every small batch that is written to it and synced.
+    filling_->file->DropCache();
     filling_->filled += step;
     written_bytes_ += step;
   }
