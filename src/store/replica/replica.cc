@@ -545,7 +545,7 @@ void Replica::Handle(raft::Effects effects) {
     }
     ResumeParked();
   }
-  compactor_.OnLogChanged(raft_.tail(), deps_.log_memory);
+  if (effects.write) compactor_.OnLogChanged(raft_.tail(), deps_.log_memory);
   published_.PublishLogSizes(raft_.tail());
   published_.PublishCommitted(raft_.tail());
   WakeIfNeeded();
