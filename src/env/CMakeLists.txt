@@ -1,6 +1,7 @@
 rutile_library(env
   SOURCES
     env.cc
+    handoff_batch.cc
     posix/cgroups.cc
     posix/cpu_limit.cc
     posix/event_loop.cc
@@ -28,6 +29,7 @@ rutile_test(env
   SOURCES
     executor_contract_test.cc
     file_contract_test.cc
+    handoff_batch_test.cc
     posix/cpu_limit_test.cc
     posix/event_loop_test.cc
     posix/file_limit_test.cc

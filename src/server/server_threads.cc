@@ -11,17 +11,21 @@ namespace {
 
 constexpr int kBackgroundNice = 5;
 constexpr int kDiagnosticsNice = 2;
+// Client loops may block on engine reads, so no other thread runs their tasks.
+constexpr posix::EventLoop::Options kClientLoop = {.batches_handoffs = true};
+constexpr posix::EventLoop::Options kRegionLoop = {.batches_handoffs = true, .runs_inline = true};
 
 std::string ThreadName(const std::string& pool, std::size_t index) {
   return index == 0 ? pool : fmt::format("{}-{}", pool, index);
 }
 
-template <class Thread>
-std::vector<std::unique_ptr<Thread>> NewPool(const std::string& pool, std::size_t size) {
+template <class Thread, class... Options>
+std::vector<std::unique_ptr<Thread>> NewPool(const std::string& pool, std::size_t size,
+                                             const Options&... options) {
   std::vector<std::unique_ptr<Thread>> threads;
   threads.reserve(size);
   for (std::size_t i = 0; i < size; ++i) {
-    threads.push_back(std::make_unique<Thread>(ThreadName(pool, i)));
+    threads.push_back(std::make_unique<Thread>(ThreadName(pool, i), options...));
   }
   return threads;
 }
@@ -37,8 +41,8 @@ std::vector<As*> PointersTo(const std::vector<std::unique_ptr<Owned>>& all) {
 }  // namespace
 
 ServerThreads::ServerThreads(const ThreadCounts& counts)
-    : client_loops_(NewPool<posix::EventLoop>("client", counts.client)),
-      region_loops_(NewPool<posix::EventLoop>("region", counts.region)),
+    : client_loops_(NewPool<posix::EventLoop>("client", counts.client, kClientLoop)),
+      region_loops_(NewPool<posix::EventLoop>("region", counts.region, kRegionLoop)),
       peer_loop_(counts.has_peer_thread ? std::make_unique<posix::EventLoop>("peer") : nullptr),
       apply_(NewPool<posix::ThreadExecutor>("apply", counts.apply)),
       blocking_(NewPool<posix::ThreadExecutor>("blocking", counts.blocking)),

@@ -7,6 +7,7 @@
 #include "base/diagnostics/buggify.h"
 #include "base/diagnostics/probe.h"
 #include "base/mutex.h"
+#include "env/handoff_batch.h"
 #include "wal/wal.h"
 
 // Implements LogWriter, the group commit queue that is declared in wal.h.
@@ -170,6 +171,7 @@ class LogWriter::Queue : public std::enable_shared_from_this<LogWriter::Queue> {
       pending_bytes_ -= std::min(bytes, pending_bytes_);
       writing_since_.reset();
     }
+    const HandoffBatch handoffs;
     for (Pending& pending : batch) {
       if (pending.done) pending.done();
     }

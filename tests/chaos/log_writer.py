@@ -3,8 +3,13 @@ import ctypes
 import errno
 import os
 import pathlib
+import platform
+import time
 
 PTRACE_SEIZE, PTRACE_INTERRUPT, PTRACE_DETACH, WALL = 0x4206, 0x4207, 17, 0x40000000
+# The numbers of fdatasync, restart_syscall and futex. Machines other than x86-64 share one table.
+FDATASYNC, RESTART, FUTEX = (75, 219, 202) if platform.machine() == 'x86_64' else (83, 128, 98)
+FUTEX_COMMAND_MASK, FUTEX_WAIT_BITSET = 0x7f, 9
 libc = ctypes.CDLL(None, use_errno=True)
 libc.ptrace.argtypes = [ctypes.c_long, ctypes.c_long, ctypes.c_void_p, ctypes.c_void_p]
 
@@ -24,18 +29,32 @@ def thread_of(pid):
     return None
 
 
+def is_waiting(pid, thread):
+    """Returns whether a stopped log thread was syncing or waiting for work. Between the two, it may be running a
+    region executor's tasks, which a slow disk would never hold up."""
+    try:
+        call = pathlib.Path(f'/proc/{pid}/task/{thread}/syscall').read_text().split()
+    except (FileNotFoundError, ProcessLookupError):
+        return True
+    if call[0] == str(FUTEX):
+        return int(call[2], 16) & FUTEX_COMMAND_MASK == FUTEX_WAIT_BITSET  # A mutex waits in another way.
+    return call[0] in (str(FDATASYNC), str(RESTART))
+
+
 def halt(pid):
     """The thread that stands still now, for resume(); None where there is none that could."""
-    thread = thread_of(pid)
-    if thread is None:
-        return None
-    if libc.ptrace(PTRACE_SEIZE, thread, None, None) != 0:
-        if ctypes.get_errno() == errno.ESRCH:
-            return None
-        raise Skip(f'no ptrace: {os.strerror(ctypes.get_errno())}')
-    libc.ptrace(PTRACE_INTERRUPT, thread, None, None)
-    os.waitpid(thread, WALL)
-    return thread
+    while (thread := thread_of(pid)) is not None:
+        if libc.ptrace(PTRACE_SEIZE, thread, None, None) != 0:
+            if ctypes.get_errno() == errno.ESRCH:
+                return None
+            raise Skip(f'no ptrace: {os.strerror(ctypes.get_errno())}')
+        libc.ptrace(PTRACE_INTERRUPT, thread, None, None)
+        os.waitpid(thread, WALL)
+        if is_waiting(pid, thread):
+            return thread
+        resume(thread)
+        time.sleep(0.001)
+    return None
 
 
 def resume(thread):

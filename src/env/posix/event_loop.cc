@@ -11,11 +11,14 @@
 #include <condition_variable>
 #include <map>
 #include <mutex>
+#include <optional>
+#include <span>
 #include <thread>
 #include <utility>
 #include <vector>
 
 #include "base/check.h"
+#include "env/handoff_batch.h"
 #include "env/posix/posix_clock.h"
 
 namespace rutile::posix {
@@ -25,25 +28,55 @@ namespace {
 // How many times a round runs newly posted tasks before it flushes and polls the sockets again.
 // This is enough for work that goes back and forth between the components of one node.
 constexpr int kMaxPasses = 16;
+// A thread that stands in for the loop has work of its own, so it leaves sooner.
+constexpr int kMaxInlinePasses = 4;
 constexpr std::size_t kMaxEvents = 256;
 // The longest sleep when no timer is set. Correctness does not depend on it.
 constexpr int kLongSleepMillis = 60'000;
 constexpr EventLoop::WatchId kWakeId = 0;
+// More tasks than this are worth a thread switch, which lets their producer continue in parallel.
+constexpr std::size_t kMaxInlineTasks = 64;
+
+// The HandoffBatch of a round. A long round starts a new one from time to time, so that other
+// threads do not sleep while there is work for them.
+class RoundHandoffs {
+ public:
+  explicit RoundHandoffs(bool is_enabled) {
+    if (is_enabled) Restart();
+  }
+
+  void RestartIfOld() {
+    if (batch_ && PosixClock().Now() - started_ >= kMaxAge) Restart();
+  }
+
+ private:
+  static constexpr Duration kMaxAge = Milliseconds(1);
+
+  void Restart() {
+    batch_.emplace();
+    started_ = PosixClock().Now();
+  }
+
+  std::optional<HandoffBatch> batch_;
+  Instant started_ = {};
+};
 
 }  // namespace
 
 // The implementation of EventLoop. Poster() shares it, so it can outlive the EventLoop.
-class EventLoop::Loop {
+class EventLoop::Loop final : public HandoffBatch::Consumer,
+                              public std::enable_shared_from_this<Loop> {
  public:
-  explicit Loop(const std::string& name)
-      : epoll_(::epoll_create1(EPOLL_CLOEXEC)),
+  Loop(const std::string& name, const Options& options)
+      : options_(options),
+        epoll_(::epoll_create1(EPOLL_CLOEXEC)),
         wake_(::eventfd(0, EFD_NONBLOCK | EFD_CLOEXEC)),
         thread_([this] { Run(); }) {
     RUTILE_CHECK(epoll_ >= 0 && wake_ >= 0, "no file descriptors left for an event loop");
     AddToEpoll(wake_, kWakeId, EPOLLIN | EPOLLET);
     ::pthread_setname_np(thread_.native_handle(), name.substr(0, 15).c_str());
   }
-  ~Loop() {
+  ~Loop() override {
     ::close(wake_);
     ::close(epoll_);
   }
@@ -56,7 +89,7 @@ class EventLoop::Loop {
     std::unique_lock lock(mutex_);
     if (stopping_) return DestroyUnlocked(std::move(task), lock);
     ready_.push_back(std::move(task));
-    Wake(lock);
+    if (IsIdle() && !HandoffBatch::Postpone(*this)) Wake(lock);
   }
 
   // This is noexcept so that an exception from a task cannot reach a handler of the caller.
@@ -64,18 +97,20 @@ class EventLoop::Loop {
     std::unique_lock lock(mutex_);
     if (stopping_) return DestroyUnlocked(std::move(task), lock);
     ready_.push_back(std::move(task));
-    if (IsOwner()) return;
-    if (caller_is_running_ || !sleeping_ || woken_ || ready_.size() > 1) return Wake(lock);
-    // The loop's thread stays asleep, and the calling thread runs one round in its place.
-    caller_is_running_ = true;
-    lock.unlock();
-    Loop* const outer = std::exchange(owned_, this);
-    RunRound();
-    owned_ = outer;
-    lock.lock();
-    caller_is_running_ = false;
-    if (waits_for_caller_) caller_finished_.notify_one();
-    if (!ready_.empty() || !dirty_.empty() || stopping_ || IsTimerEarlierThanSleep()) Wake(lock);
+    if (IsIdle() && !HandoffBatch::Postpone(*this)) RunOnCaller(lock);
+  }
+
+  void Notify() noexcept override {
+    std::unique_lock lock(mutex_);
+    if (!ready_.empty()) Wake(lock);
+  }
+
+  // A thread stands in for one loop at a time, so loops that post to each other cannot keep it.
+  bool CanRunInline() const override { return options_.runs_inline && !is_standing_in_; }
+
+  void RunInline() noexcept override {
+    std::unique_lock lock(mutex_);
+    if (!stopping_ && IsIdle() && !ready_.empty()) RunOnCaller(lock);
   }
 
   void PostAfter(Duration delay, Task task) {
@@ -146,15 +181,39 @@ class EventLoop::Loop {
     return sleeping_ && !timers_.empty() && timers_.begin()->first < sleeps_until_;
   }
 
-  // Wakes the loop's thread, unless a caller of Dispatch() is running a round. That caller checks
-  // for more work when it finishes.
+  // Returns whether no thread would notice a new task. A caller that is running a round checks for
+  // more work when it finishes.
+  bool IsIdle() const { return sleeping_ && !woken_ && !waits_for_caller_ && !caller_is_running_; }
+
+  // Runs one round on the calling thread while the loop's thread stays asleep. It releases `lock`.
+  // REQUIRES: IsIdle().
+  void RunOnCaller(std::unique_lock<std::mutex>& lock) {
+    if (ready_.size() > kMaxInlineTasks) return Wake(lock);
+    caller_is_running_ = true;
+    lock.unlock();
+    const bool was_standing_in = std::exchange(is_standing_in_, true);
+    {
+      RoundHandoffs handoffs(options_.batches_handoffs);
+      Loop* const outer = std::exchange(owned_, this);
+      RunRound({}, handoffs);
+      owned_ = outer;
+      lock.lock();
+      caller_is_running_ = false;
+      if (waits_for_caller_) caller_finished_.notify_one();
+      if (!ready_.empty() || !dirty_.empty() || stopping_ || IsTimerEarlierThanSleep()) Wake(lock);
+      if (lock.owns_lock()) lock.unlock();
+    }
+    is_standing_in_ = was_standing_in;
+  }
+
+  // Wakes the loop's thread if the loop is idle, and in that case releases `lock`.
   void Wake(std::unique_lock<std::mutex>& lock) {
-    if (!sleeping_ || woken_ || caller_is_running_) return;
+    if (!IsIdle()) return;
     woken_ = true;
     lock.unlock();
     const std::uint64_t one = 1;
-    // The write cannot fail, because the eventfd counter is far from overflowing. The loop's thread
-    // resets it when it wakes.
+    // Each write is an edge for epoll, so the eventfd is never read. Its 64-bit counter cannot
+    // overflow, so the write cannot fail.
     [[maybe_unused]] const ssize_t written = ::write(wake_, &one, sizeof one);
   }
 
@@ -191,8 +250,10 @@ class EventLoop::Loop {
       woken_ = false;
       lock.unlock();
       owned_ = this;
-      for (int i = 0; i < count; ++i) HandleEvent(events_[static_cast<std::size_t>(i)]);
-      RunRound();
+      {
+        RoundHandoffs handoffs(options_.batches_handoffs);
+        RunRound({events_.data(), static_cast<std::size_t>(std::max(count, 0))}, handoffs);
+      }
       owned_ = nullptr;
       lock.lock();
     }
@@ -200,32 +261,31 @@ class EventLoop::Loop {
   }
 
   void HandleEvent(const epoll_event& event) {
-    if (event.data.u64 == kWakeId) {
-      std::uint64_t count = 0;
-      [[maybe_unused]] const ssize_t size = ::read(wake_, &count, sizeof count);
-      return;
-    }
-    // The watcher may have been removed since the event was fetched.
+    // The eventfd has no watcher, and others may have been removed since the event was fetched.
     // Copy the id, because epoll_event is packed and a reference to it would be misaligned.
     const WatchId id = event.data.u64;
     const auto found = watchers_.find(id);
     if (found != watchers_.end()) found->second->OnEvents(event.events);
   }
 
-  // Runs the queued tasks and then the flushers. Only the owner may call it.
-  void RunRound() {
-    std::vector<Task> batch;
-    for (int pass = 0; pass < kMaxPasses; ++pass) {
+  // Handles `events`, and runs the queued tasks and then the flushers. Only the owner may call it.
+  void RunRound(std::span<const epoll_event> events, RoundHandoffs& handoffs) {
+    for (const epoll_event& event : events) {
+      handoffs.RestartIfOld();
+      HandleEvent(event);
+    }
+    for (int pass = 0; pass < (is_standing_in_ ? kMaxInlinePasses : kMaxPasses); ++pass) {
       {
         const std::lock_guard lock(mutex_);
         if (ready_.empty()) break;
-        batch.swap(ready_);
+        running_.swap(ready_);
       }
-      for (Task& task : batch) {
+      handoffs.RestartIfOld();
+      for (Task& task : running_) {
         task();
         task = nullptr;
       }
-      batch.clear();
+      running_.clear();
     }
     std::vector<std::shared_ptr<Flusher>> dirty;
     dirty.swap(dirty_);
@@ -235,6 +295,11 @@ class EventLoop::Loop {
   // NOLINTNEXTLINE(cppcoreguidelines-avoid-non-const-global-variables): one for each thread.
   static thread_local Loop* owned_;  // The loop that the current thread owns, or null.
 
+  // The current thread is running a round of a loop that is not its own.
+  // NOLINTNEXTLINE(cppcoreguidelines-avoid-non-const-global-variables): one for each thread.
+  static inline thread_local bool is_standing_in_ = false;
+
+  const Options options_;
   const int epoll_;
   const int wake_;  // An eventfd that interrupts epoll_wait().
   std::mutex mutex_;
@@ -245,10 +310,11 @@ class EventLoop::Loop {
   Instant sleeps_until_ = Instant::max();
   bool sleeping_ = false;           // The loop's thread is in epoll_wait(), or about to call it.
   bool woken_ = false;              // wake_ has been signaled during this sleep.
-  bool caller_is_running_ = false;  // A caller of Dispatch() is running a round.
+  bool caller_is_running_ = false;  // Another thread is running a round.
   bool waits_for_caller_ = false;   // The loop's thread has woken and waits for that round.
   bool stopping_ = false;
-  // Only the owner accesses these three fields.
+  // Only the owner accesses these four fields.
+  std::vector<Task> running_;  // The tasks of the current pass. It is kept to reuse its memory.
   std::map<WatchId, Watcher*> watchers_;
   WatchId next_watch_ = kWakeId + 1;
   std::vector<std::shared_ptr<Flusher>> dirty_;      // The flushers to run at the end of the round.
@@ -259,7 +325,9 @@ class EventLoop::Loop {
 // NOLINTNEXTLINE(cppcoreguidelines-avoid-non-const-global-variables): one for each thread.
 thread_local EventLoop::Loop* EventLoop::Loop::owned_ = nullptr;
 
-EventLoop::EventLoop(const std::string& name) : loop_(std::make_shared<Loop>(name)) {}
+EventLoop::EventLoop(const std::string& name) : EventLoop(name, Options()) {}
+EventLoop::EventLoop(const std::string& name, const Options& options)
+    : loop_(std::make_shared<Loop>(name, options)) {}
 EventLoop::~EventLoop() { Shutdown(); }
 void EventLoop::Post(Task task) { loop_->Post(std::move(task)); }
 std::function<void(Task)> EventLoop::Poster() const {

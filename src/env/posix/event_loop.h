@@ -18,8 +18,8 @@ namespace rutile::posix {
 // runs the flushers. So everything that a round writes to one socket goes out in one system call.
 //
 // The loop's "owner" is the thread that is running a round: the loop's own thread or, while that
-// sleeps, a caller of Dispatch(). Owner-only methods must be called from a task, an event handler
-// or a flusher of this loop.
+// sleeps, a thread that calls Dispatch() or ends a HandoffBatch. Owner-only methods must be called
+// from a task, an event handler or a flusher of this loop.
 class EventLoop final : public Executor {
  public:
   // Receives the events of one file descriptor.
@@ -42,8 +42,17 @@ class EventLoop final : public Executor {
   // Identifies one call of Watch().
   using WatchId = std::uint64_t;
 
+  struct Options {
+    // Makes each round a HandoffBatch. No code on the loop may then wait for another executor.
+    bool batches_handoffs = false;
+    // Lets a thread that ends a HandoffBatch run the loop's tasks instead of waking the loop. The
+    // tasks must then never block.
+    bool runs_inline = false;
+  };
+
   // `name` is the thread's name in the operating system, and is truncated to 15 characters.
   explicit EventLoop(const std::string& name);
+  EventLoop(const std::string& name, const Options& options);
   // Calls Shutdown().
   ~EventLoop() override;
 

@@ -10,12 +10,14 @@
 #include <utility>
 #include <vector>
 
+#include "env/handoff_batch.h"
 #include "env/posix/posix_clock.h"
 #include "env/posix/thread_priority.h"
 
 namespace rutile::posix {
 
-class ThreadExecutor::Loop {
+class ThreadExecutor::Loop final : public HandoffBatch::Consumer,
+                                   public std::enable_shared_from_this<Loop> {
  public:
   Loop(const std::string& name, int nice)
       : thread_([this, nice] {
@@ -30,7 +32,12 @@ class ThreadExecutor::Loop {
     if (stopping_) return DestroyUnlocked(std::move(task), lock);
     ready_.push_back(std::move(task));
     // A caller of Dispatch() that is running a task wakes the thread when it finishes.
-    if (!caller_is_running_) Wake(lock);
+    if (sleeping_ && !caller_is_running_ && !HandoffBatch::Postpone(*this)) Wake(lock);
+  }
+
+  void Notify() noexcept override {
+    std::unique_lock lock(mutex_);
+    if (!ready_.empty() && !caller_is_running_) Wake(lock);
   }
 
   // This is noexcept so that an exception from a task cannot reach a handler of the caller.
@@ -155,7 +162,7 @@ class ThreadExecutor::Loop {
 };
 
 ThreadExecutor::ThreadExecutor(const std::string& name, int nice)
-    : loop_(std::make_unique<Loop>(name, nice)) {}
+    : loop_(std::make_shared<Loop>(name, nice)) {}
 ThreadExecutor::~ThreadExecutor() { Shutdown(); }
 void ThreadExecutor::Post(Task task) { loop_->Post(std::move(task)); }
 void ThreadExecutor::Dispatch(Task task) { loop_->Dispatch(std::move(task)); }

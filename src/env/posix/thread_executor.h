@@ -30,7 +30,7 @@ class ThreadExecutor final : public Executor {
 
  private:
   class Loop;
-  std::unique_ptr<Loop> loop_;
+  const std::shared_ptr<Loop> loop_;  // A HandoffBatch may share it.
 };
 
 }  // namespace rutile::posix

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/diagnostics/probe.h"
+#include "env/handoff_batch.h"
 
 namespace rutile::store {
 namespace {
@@ -54,6 +55,7 @@ void ApplyGroup::Write() {
   RUTILE_SOMETIMES(callbacks_.size() > 1, "store: several regions share one engine write");
   const Status status = engine_.Write(changes_);
   changes_.Clear();
+  const HandoffBatch handoffs;
   for (WriteCallback& on_written : callbacks_) on_written(status);
   callbacks_.clear();
 }

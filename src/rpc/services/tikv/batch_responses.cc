@@ -7,6 +7,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/exceptions.h"
+
 namespace rutile::rpc {
 
 namespace {
@@ -126,9 +128,18 @@ void BatchResponses::Add(const Destination& destination, std::unique_ptr<Respons
     ChargeResponses(bytes);
     destination.message->responses.emplace(destination.id, std::move(response));
   }
-  SendIfIdle();
+  if (CanSend() && !HandoffBatch::Postpone(*this)) SendLocked();
   FinishIfDone();
   ResumeIfUnblocked();
+}
+
+void BatchResponses::Notify() noexcept {
+  const Status caught = CatchExceptions("sending responses of BatchCommands", [this] {
+    MutexLock lock(mutex_);
+    SendIfIdle();
+    FinishIfDone();
+  });
+  if (!caught.ok()) sender_->Finish(caught);
 }
 
 void BatchResponses::AddIds(PartialMessage& message, const std::vector<std::uint64_t>& ids) {
@@ -204,8 +215,10 @@ bool BatchResponses::IsOverloaded() const {
          quotas_->responses.used_bytes() >= limits_.node_responses_hard;
 }
 
+bool BatchResponses::CanSend() const { return !sending_ && cork_depth_ == 0 && !ready_.empty(); }
+
 void BatchResponses::SendIfIdle() {
-  if (!sending_ && cork_depth_ == 0 && !ready_.empty()) SendLocked();
+  if (CanSend()) SendLocked();
 }
 
 void BatchResponses::SendLocked() {

@@ -9,6 +9,7 @@
 
 #include "base/mutex.h"
 #include "base/quota.h"
+#include "env/handoff_batch.h"
 #include "proto/tikvpb.pb.h"
 #include "rpc/services/tikv/batch_limits.h"
 #include "rpc/services/tikv/store_service.h"
@@ -18,11 +19,12 @@ namespace rutile::rpc {
 
 // Collects and sends the responses of one BatchCommands stream, and accounts for the memory of its
 // commands and responses. One message is in flight at a time while the next one accumulates, so a
-// busier stream sends fuller messages. Commands in progress share ownership of it, because they may
-// outlive the stream.
+// busier stream sends fuller messages. Responses that a thread adds during one HandoffBatch share a
+// message too. Commands in progress share ownership of it, because they may outlive the stream.
 //
 // Thread-safe.
-class BatchResponses {
+class BatchResponses final : public HandoffBatch::Consumer,
+                             public std::enable_shared_from_this<BatchResponses> {
  public:
   using Response = tikvpb::BatchCommandsResponse::Response;
 
@@ -49,7 +51,7 @@ class BatchResponses {
   BatchResponses(std::shared_ptr<transport::StreamSender> sender, const StoreService& store,
                  std::shared_ptr<BatchQuotas> quotas, const BatchLimits& limits)
       : sender_(std::move(sender)), store_(store), quotas_(std::move(quotas)), limits_(limits) {}
-  ~BatchResponses();
+  ~BatchResponses() override;
   BatchResponses(const BatchResponses&) = delete;
   BatchResponses& operator=(const BatchResponses&) = delete;
 
@@ -87,10 +89,14 @@ class BatchResponses {
     std::unique_ptr<Response> response;
   };
 
+  // Sends the responses that were added during a HandoffBatch.
+  void Notify() noexcept override;
+
   void PushLocked(std::uint64_t id, std::unique_ptr<Response> response, std::size_t bytes)
       REQUIRES(mutex_);
   bool IsOverloaded() const REQUIRES(mutex_);
   void SendLocked() REQUIRES(mutex_);
+  bool CanSend() const REQUIRES(mutex_);
   void SendIfIdle() REQUIRES(mutex_);
   void FinishIfDone() REQUIRES(mutex_);
   void ResumeIfUnblocked() REQUIRES(mutex_);

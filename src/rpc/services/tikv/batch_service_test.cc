@@ -314,6 +314,20 @@ class SentMessages final : public transport::StreamSender {
   Inbox<BatchCommandsResponse> messages = {};
 };
 
+TEST_F(BatchTest, ResponsesOfOneHandoffBatchShareAMessage) {
+  const auto sent = std::make_shared<SentMessages>();
+  const auto responses = std::make_shared<BatchResponses>(
+      sent, *store_, std::make_shared<BatchQuotas>(BatchLimits()), BatchLimits());
+  {
+    const HandoffBatch handoffs;
+    for (std::uint64_t id = 1; id <= 3; ++id) {
+      responses->Expect();
+      responses->Add({.id = id}, std::make_unique<CommandResponse>(), {});
+    }
+  }
+  EXPECT_EQ(sent->messages.Take().request_ids_size(), 3);
+}
+
 // Regression test: such reads were rejected permanently when earlier reads had used up the limit
 // for deferred reads.
 TEST_F(BatchTest, ReadsOfALargeMessageWaitBehindOthers) {
