@@ -44,12 +44,12 @@ node::ClusterSpec SpecOf(std::size_t founders, std::size_t replicas) {
 
 // The RPC services that clients call, registered as on a real server.
 struct Cluster::Services {
-  Services(node::Node& node, Executor& requests)
+  explicit Services(node::Node& node)
       : raw(node.raw(), {.cluster = node.cluster().id}),
         txn(node.txn(), {.cluster = node.cluster().id}),
         // No simulated client calls SplitRegion.
         store(node.store(), node.txn(), {.cluster = node.cluster().id}, /*split=*/nullptr),
-        imports(node.store(), requests, {.cluster = node.cluster().id}),
+        imports(node.store(), node.imports(), {.cluster = node.cluster().id}),
         placement(node.placement(), node.cluster_clock()) {
     raw.Register(&methods);
     txn.Register(&methods);
@@ -169,6 +169,10 @@ Status Cluster::Open(std::size_t index) {
   RUTILE_ASSIGN_OR_RETURN(node::Identity identity, IdentityOf(index, files));
   process.requests = &machine.NewExecutor("requests");
   const store::Store::Executors executors = NewExecutors(index);
+  std::vector<Executor*> imports;
+  if (options_.has_import_executors) {
+    imports = {&machine.NewExecutor("import"), &machine.NewExecutor("import-1")};
+  }
   RUTILE_ASSIGN_OR_RETURN(
       std::unique_ptr<node::Node> node,
       node::Node::Open(
@@ -176,6 +180,7 @@ Status Cluster::Open(std::size_t index) {
            .identity = std::move(identity),
            .replica = options_.replica,
            .txn = {.scheduler = {.memory_locks = options_.memory_locks}},
+           .imports = options_.imports,
            .gc = options_.gc,
            .split = options_.split,
            .balance = options_.balance,
@@ -193,14 +198,15 @@ Status Cluster::Open(std::size_t index) {
            .raft_observer_for = [this, index](RegionId region, PeerId peer) -> raft::Observer* {
              return core_observer_ ? core_observer_(index, region, peer) : nullptr;
            },
-           .probe_files = options_.probes_disks ? &files : nullptr}));
+           .probe_files = options_.probes_disks ? &files : nullptr,
+           .imports = imports}));
   process.recovered = std::move(node);
   // Recovery consumed simulated time. The node becomes reachable only after that time has passed.
   world_.After(Duration(0), [this, index, boot = machine.boots()] {
     Process& started = processes_[index];
     if (!started.machine->is_running() || started.machine->boots() != boot) return;
     started.node = std::move(started.recovered);
-    started.services = std::make_shared<Services>(*started.node, *started.requests);
+    started.services = std::make_shared<Services>(*started.node);
     started.node->Start();
   });
   return {};

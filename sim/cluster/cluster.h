@@ -42,6 +42,9 @@ class Cluster {
     LinkOptions network = {};
     store::ReplicaOptions replica = {};
     wal::Options wal = {};
+    kv::Imports::Options imports = {};
+    // Whether imports have their own executors, as in production. Only SSTs need them.
+    bool has_import_executors = false;
     kv::GcWorker::Options gc = {};
     schedule::RegionSplitter::Options split = {};
     // The balancer is disabled by default; a MembershipChanger moves replicas instead.

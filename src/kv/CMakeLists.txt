@@ -5,6 +5,7 @@ rutile_library(kv
   SOURCES
     bulk/duplicate_scan.cc
     bulk/export_page.cc
+    bulk/import_stream.cc
     bulk/imports.cc
     bulk/raw_export.cc
     bulk/raw_snapshots.cc
@@ -17,6 +18,13 @@ rutile_library(kv
     gc/gc_worker.cc
     gc/region_gc.cc
     gc/safe_point.cc
+    ingest/hold_message.cc
+    ingest/import_records.cc
+    ingest/import_sst_writer.cc
+    ingest/ingest_command.cc
+    ingest/ingest_files.cc
+    ingest/sst_ingester.cc
+    ingest/staging_area.cc
     key_count.cc
     kv_state_machine.cc
     lock/deadlock_leader.cc
@@ -56,6 +64,7 @@ rutile_test(kv
     full_disk_test.cc
     gc/compaction_filter_test.cc
     gc/gc_worker_test.cc
+    ingest/formats_test.cc
     key_count_test.cc
     lock/deadlock_test.cc
     lock/lock_handover_test.cc

@@ -4,13 +4,14 @@
 #include <utility>
 
 #include "codec/keys.h"
+#include "kv/ingest/ingest_command.h"
 #include "kv/raw/raw_value.h"
 
 namespace rutile::kv {
 
 Result<store::WriteOutcome> KvStateMachine::Apply(LogId /*id*/, std::string_view bytes,
                                                   store::ApplyBatch& batch) {
-  RUTILE_ASSIGN_OR_RETURN(const store::Command command, store::DecodeCommand(bytes));
+  RUTILE_ASSIGN_OR_RETURN(store::Command command, store::DecodeCommand(bytes));
   // The region may have split or merged between proposal and apply. Every replica applies entries
   // in the same order, so all of them reject the same commands.
   if (command.epoch.version != region_.epoch.version) {
@@ -19,10 +20,11 @@ Result<store::WriteOutcome> KvStateMachine::Apply(LogId /*id*/, std::string_view
   RUTILE_ASSIGN_OR_RETURN(std::optional<store::RegionError> error, FlashbackErrorFor(command));
   if (error) return store::WriteOutcome(*std::move(error));
   store::CommandResult result;
-  for (const store::Mutation& mutation : command.mutations) {
+  for (store::Mutation& mutation : command.mutations) {
     switch (mutation.kind) {
       case store::Mutation::Kind::kPut:
-        batch.changes().Put(mutation.family, codec::DataKey(mutation.key), mutation.value);
+        batch.changes().Put(mutation.family, codec::DataKey(mutation.key),
+                            std::move(mutation.value));
         break;
       case store::Mutation::Kind::kDelete:
         batch.changes().Delete(mutation.family, codec::DataKey(mutation.key));
@@ -44,6 +46,7 @@ Result<store::WriteOutcome> KvStateMachine::Apply(LogId /*id*/, std::string_view
         break;
       }
       case store::Mutation::Kind::kFlashbackWrite: break;
+      case store::Mutation::Kind::kIngest: return ApplyIngest(mutation.value, batch);
     }
   }
   return store::WriteOutcome(std::move(result));
@@ -67,6 +70,21 @@ Result<store::CommandResult> KvStateMachine::ApplyCompareAndSwap(const store::Co
     batch.changes().Put(mutation.family, key, mutation.value);
   }
   return result;
+}
+
+// A membership change does not reload `region_`, so its conf_version differs between replicas. Only
+// the stored descriptor is the same on all of them.
+Result<store::WriteOutcome> KvStateMachine::ApplyIngest(std::string_view value,
+                                                        store::ApplyBatch& batch) const {
+  RUTILE_ASSIGN_OR_RETURN(IngestCommand command, DecodeIngestCommand(value));
+  RUTILE_ASSIGN_OR_RETURN(const std::optional<std::string> stored,
+                          batch.Get(engine::ColumnFamily::kMeta, codec::RegionKey(region_.id)));
+  RUTILE_ASSIGN_OR_RETURN(const store::Region region, store::DecodeRegion(stored.value_or("")));
+  if (command.epoch != region.epoch) {
+    return store::WriteOutcome(store::RegionError(store::EpochNotMatch{{region}}));
+  }
+  batch.Defer(IngestStep(std::move(command), /*is_sole_replica=*/region.peers.size() == 1));
+  return store::WriteOutcome(store::CommandResult());
 }
 
 Result<RegionMetadata> KvStateMachine::LoadMetadata(store::ApplyBatch& batch) const {

@@ -32,6 +32,7 @@ class KvStateMachine final : public store::StateMachine {
   Result<store::CommandResult> ApplyCompareAndSwap(const store::Command& command,
                                                    const store::Mutation& mutation,
                                                    store::ApplyBatch& batch) const;
+  Result<store::WriteOutcome> ApplyIngest(std::string_view value, store::ApplyBatch& batch) const;
 
   Result<RegionMetadata> LoadMetadata(store::ApplyBatch& batch) const;
   Status RaiseSafePoint(const store::Mutation& mutation, store::ApplyBatch& batch) const;

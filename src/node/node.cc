@@ -182,7 +182,9 @@ Result<std::unique_ptr<Node>> Node::Open(Options options, Environment environmen
       placement::Placement::Executors{.control = ControlExecutor(environment),
                                       .requests = environment.requests});
   node->OpenServices(environment);
-  node->OpenBackgroundWorkers(environment);
+  const std::uint64_t process = environment.random.Next();
+  node->OpenBackgroundWorkers(environment, process);
+  RUTILE_RETURN_IF_ERROR(node->OpenImports(environment, process));
   if (engine.history == store::EngineHistory::kRebuilding) {
     FinishEngineResetLater(*node->store_, environment.files, *environment.executors.background,
                            environment.logger);
@@ -214,7 +216,24 @@ void Node::OpenServices(const Environment& environment) {
       });
 }
 
-void Node::OpenBackgroundWorkers(const Environment& environment) {
+Status Node::OpenImports(const Environment& environment, std::uint64_t process) {
+  std::vector<Executor*> executors = environment.imports;
+  if (executors.empty()) executors.push_back(&environment.requests);
+  const auto all_nodes_ingest_ssts = [state = placement_state_] {
+    return state->View()->cluster_version >= placement::cluster_version::kIngestion;
+  };
+  imports_ = std::make_shared<kv::Imports>(
+      options_.imports, kv::Imports::Deps{.store = *store_,
+                                          .engine = *engine_,
+                                          .files = environment.files,
+                                          .raw_writes = raw_->hold(),
+                                          .executors = std::move(executors),
+                                          .all_nodes_ingest_ssts = all_nodes_ingest_ssts,
+                                          .random = process});
+  return imports_->Open();
+}
+
+void Node::OpenBackgroundWorkers(const Environment& environment, std::uint64_t process) {
   scheduler_ = std::make_unique<schedule::Scheduler>(
       options_.split, options_.balance,
       schedule::Scheduler::Deps{.store = *store_,
@@ -255,7 +274,7 @@ void Node::OpenBackgroundWorkers(const Environment& environment) {
                           .executor = ControlExecutor(environment),
                           .clock = clock_,
                           .logger = environment.logger,
-                          .process = environment.random.Next(),
+                          .process = process,
                           .is_replicas_chosen = options_.cluster.replicas != 0});
   problems_.AddSource([this] { return consistency_checker_->Problems(); });
 }

@@ -12,6 +12,7 @@
 #include "base/task.h"
 #include "engine/kv_engine.h"
 #include "env/env.h"
+#include "kv/bulk/imports.h"
 #include "kv/bulk/raw_snapshots.h"
 #include "kv/consistency/consistency_checker.h"
 #include "kv/gc/compaction_filter.h"
@@ -49,6 +50,7 @@ class Node {
     store::ReplicaOptions replica = {};
     kv::RawLimits raw = {};
     kv::TxnLimits txn = {};
+    kv::Imports::Options imports = {};
     kv::GcWorker::Options gc = {};
     kv::ConsistencyChecker::Options consistency_checker = {};
     schedule::RegionSplitter::Options split = {};
@@ -84,6 +86,8 @@ class Node {
     // Supplies the process's part of the status. Called on any thread.
     std::function<ProcessStatus()> process_status = [] { return ProcessStatus(); };
     FileSystem* probe_files = nullptr;  // See store::StoreDeps.
+    // The executors of kv::Imports. If there are none, it uses `requests`.
+    std::vector<Executor*> imports = {};
   };
 
   // Recovers the node from its data directory. The WAL gets one stream for each log executor.
@@ -120,6 +124,7 @@ class Node {
   store::Store& store() { return *store_; }
   kv::RawKv& raw() { return *raw_; }
   kv::RawSnapshots& raw_snapshots() { return *raw_snapshots_; }
+  kv::Imports& imports() { return *imports_; }
   kv::TxnKv& txn() { return *txn_; }
   const kv::GcWorker& gc() const { return *gc_; }
   const kv::GcCompactionFilter& gc_filter() const { return *gc_filter_; }
@@ -153,8 +158,10 @@ class Node {
   std::unique_ptr<store::StateMachine> NewStateMachine(const store::Region& region);
   // Creates the request handlers that depend on the store and on placement.
   void OpenServices(const Environment& environment);
+  // `process` is a random number that identifies this process.
+  Status OpenImports(const Environment& environment, std::uint64_t process);
   // Creates the scheduler, the GC worker, the consistency checker and the health monitor.
-  void OpenBackgroundWorkers(const Environment& environment);
+  void OpenBackgroundWorkers(const Environment& environment, std::uint64_t process);
 
   const Options options_;
   const Clock& clock_;
@@ -173,6 +180,7 @@ class Node {
   std::unique_ptr<store::Store> store_;
   std::unique_ptr<kv::RawKv> raw_;
   std::unique_ptr<kv::RawSnapshots> raw_snapshots_;
+  std::shared_ptr<kv::Imports> imports_;
   std::unique_ptr<placement::Placement> placement_;
   std::unique_ptr<kv::TxnKv> txn_;
   std::unique_ptr<schedule::Scheduler> scheduler_;

@@ -289,7 +289,8 @@ Status Server::Impl::OpenNode(const Process& process, std::size_t max_engine_fil
       .on_nodes = [this](const auto& members) { OnMembersChanged(members); },
       .on_removed = membership_->RemovalCallback(),
       .process_status = [this] { return DescribeProcess(); },
-      .probe_files = &directory_.files()};
+      .probe_files = &directory_.files(),
+      .imports = threads_.imports()};
   RUTILE_ASSIGN_OR_RETURN(node_, node::Node::Open(std::move(node_options), std::move(environment)));
   return {};
 }

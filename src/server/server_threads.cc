@@ -48,8 +48,10 @@ ServerThreads::ServerThreads(const ThreadCounts& counts)
       blocking_(NewPool<posix::ThreadExecutor>("blocking", counts.blocking)),
       background_("background", kBackgroundNice),
       queries_(NewPool<posix::ThreadExecutor>("query", counts.query)),
+      imports_(NewPool<posix::ThreadExecutor>("import", 1 + counts.blocking)),
       diagnostics_("diagnostics", kDiagnosticsNice) {
   bulk_loop_.Post([] { posix::RunInBackground(kBackgroundNice); });
+  for (const auto& thread : imports_) thread->Post([] { posix::RunInBackground(kBackgroundNice); });
 }
 
 store::Store::Executors ServerThreads::StartForStore(std::size_t log_streams) {
@@ -69,6 +71,7 @@ store::Store::Executors ServerThreads::StartForStore(std::size_t log_streams) {
 void ServerThreads::Shutdown() {
   operations_.Shutdown();
   diagnostics_.Shutdown();
+  for (const auto& executor : imports_) executor->Shutdown();
   for (const auto& executor : log_) executor->Shutdown();
   for (const auto& executor : apply_) executor->Shutdown();
   for (const auto& executor : blocking_) executor->Shutdown();
@@ -83,6 +86,8 @@ void ServerThreads::Shutdown() {
   bulk_loop_.Shutdown();
   for (const auto& loop : client_loops_) loop->Shutdown();
 }
+
+std::vector<Executor*> ServerThreads::imports() const { return PointersTo<Executor>(imports_); }
 
 std::vector<posix::EventLoop*> ServerThreads::client_loops() const {
   return PointersTo<posix::EventLoop>(client_loops_);

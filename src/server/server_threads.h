@@ -37,7 +37,8 @@ class ServerThreads {
   Executor& background() { return background_; }
   // Tasks on the control thread must never use the engine or a file.
   Executor& control() { return control_; }
-  Executor& imports() { return *queries_.back(); }
+  // The first import thread runs ingestions, and the others write SSTs.
+  std::vector<Executor*> imports() const;
   // Applies changed settings, certificates and keys.
   posix::ThreadExecutor& operations() { return operations_; }
   // Collects statistics and diagnostics for other nodes and for TiDB.
@@ -62,6 +63,7 @@ class ServerThreads {
   posix::ThreadExecutor disk_{"disk"};
   posix::ThreadExecutor reads_{"reads"};
   const Threads queries_;
+  const Threads imports_;
   posix::ThreadExecutor operations_{"operator"};
   posix::ThreadExecutor diagnostics_;
 };

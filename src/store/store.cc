@@ -262,6 +262,12 @@ void Store::WritePayload(const RequestHeader& header, std::string payload, Write
                   .trace = header.trace});
 }
 
+bool Store::AdmitBulkWrite(std::uint64_t bytes) {
+  if (disk_.rejects_growth() || !disk_.HasSpaceFor(bytes)) return false;
+  if (disk_.RecordWrite(bytes)) disk_monitor_->MeasureSoon();
+  return true;
+}
+
 void Store::Read(const RequestHeader& header, Reader reader, std::string admission_request) {
   reader_->Read(header, std::move(reader), std::move(admission_request));
 }

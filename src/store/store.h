@@ -162,6 +162,9 @@ class Store final : private ReplicaHost {
   void InspectAtIndex(RegionId region, PeerId peer, Index at, ApplyQueue::ViewCallback callback);
 
   void SendDatagram(StoreId to, const Datagram& datagram);
+  // Returns whether `bytes` that bypass the Raft log fit on the disk without touching its reserve.
+  // If so, they count as written.
+  bool AdmitBulkWrite(std::uint64_t bytes);
   const DiskGuard& disk() const { return disk_; }
   const DiskMonitor& disk_monitor() const { return *disk_monitor_; }
   std::size_t pending_log_bytes() const { return logs_->pending_bytes(); }

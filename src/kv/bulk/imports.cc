@@ -1,41 +1,26 @@
 #include "kv/bulk/imports.h"
 
-#include <fmt/core.h>
-
 #include <utility>
 #include <variant>
 
-#include "codec/integers.h"
 #include "codec/keys.h"
-#include "mvcc/keys.h"
-#include "mvcc/records.h"
 
 namespace rutile::kv {
 namespace {
 
-// The approximate number of bytes that a pair adds to a command besides its key and value.
-constexpr std::size_t kPairOverhead = 32;
-
-void PutRecord(engine::ColumnFamily family, std::string_view key, mvcc::Timestamp at,
-               std::string value, store::Command* command) {
-  command->mutations.push_back({.family = family,
-                                .key = std::string(codec::UserKey(mvcc::VersionKey(key, at))),
-                                .value = std::move(value)});
-}
-
-store::Command CommandOfBatch(std::string_view batch) {
+store::Command CommandOfBatch(const ImportBatch& batch) {
   store::Command command;
-  for (codec::Reader reader(batch); !reader.Done();) {
-    const std::string_view key = reader.Bytes();
-    const std::string_view value = reader.Bytes();
-    const mvcc::Timestamp commit(reader.Fixed64());
-    mvcc::Write write{.kind = static_cast<mvcc::Write::Kind>(reader.Fixed8()), .start_ts = commit};
-    if (value.size() > mvcc::kShortValueMaxBytes) {
-      PutRecord(engine::ColumnFamily::kDefault, key, commit, std::string(value), &command);
-    } else if (write.kind == mvcc::Write::Kind::kPut) {
-      write.short_value = value;
-    }
-    PutRecord(engine::ColumnFamily::kWrite, key, commit, mvcc::EncodeWrite(write), &command);
+  const std::vector<pairs::Pair> decoded = pairs::DecodeList(batch.list).value();
+  for (const pairs::Pair& pair : decoded) {
+    ImportRecords records = RecordsOf(ImportKind::kTransactional, pair);
+    const auto put = [&](engine::ColumnFamily family, std::optional<std::string>& value) {
+      if (!value) return;
+      command.mutations.push_back({.family = family,
+                                   .key = std::string(codec::UserKey(records.key)),
+                                   .value = *std::move(value)});
+    };
+    put(engine::ColumnFamily::kDefault, records.default_value);
+    put(engine::ColumnFamily::kWrite, records.write_value);
   }
   return command;
 }
@@ -45,109 +30,158 @@ store::Command CommandOfBatch(std::string_view batch) {
 // The state of one Ingest() call.
 struct Imports::Ingestion {
   store::RequestHeader header = {};
-  std::vector<std::string> ids = {};  // The remaining ids. The last one is in progress.
-  std::unique_ptr<StagedImport> staged = {};
+  std::vector<std::string> ids = {};
+  std::size_t next = 0;                   // The index of the next id to look at.
+  std::deque<ImportBatch> batches = {};   // The rest of the import before that one.
+  std::vector<std::string> sst_ids = {};  // The ids so far that were not in memory.
   TxnDone<Ingested> done = {};
 };
 
-Status Imports::StagedImport::Add(std::string_view key, std::optional<std::string_view> value,
-                                  mvcc::Timestamp commit) {
-  if (key.empty() || commit.IsZero()) {
-    return Status(Code::kInvalidArgument, "a pair to import needs a key and a commit timestamp");
-  }
-  const std::size_t bytes = key.size() + value.value_or("").size() + kPairOverhead;
-  if (!charge_.TryGrow(*quota_, bytes)) {
-    return Status(Code::kResourceExhausted,
-                  fmt::format("ServerIsBusy: imports waiting to be ingested have reached the limit "
-                              "of {} bytes; send fewer concurrently",
-                              quota_->limit_bytes()));
-  }
-  if (batches_.empty() || batches_.back().size() + bytes > batch_bytes_) batches_.emplace_back();
-  std::string* batch = &batches_.back();
-  codec::PutBytes(batch, key);
-  codec::PutBytes(batch, value.value_or(""));
-  codec::PutFixed64(batch, commit.value());
-  batch->push_back(static_cast<char>(value ? mvcc::Write::Kind::kPut : mvcc::Write::Kind::kDelete));
-  return {};
+Imports::Imports(const Options& options, Deps deps)
+    : options_(options),
+      deps_(std::move(deps)),
+      quota_(std::make_shared<MemoryQuota>(options.max_bytes)),
+      sst_quota_(std::make_shared<MemoryQuota>(options.max_sst_bytes)),
+      ingester_(std::make_shared<SstIngester>(SstIngester::Deps{.store = deps_.store,
+                                                                .engine = deps_.engine,
+                                                                .files = deps_.files,
+                                                                .writes = deps_.raw_writes,
+                                                                .executor = executor()},
+                                              options.ttl, deps_.random)) {}
+
+// --- Staging.
+
+std::unique_ptr<ImportSstWriter> Imports::NewSstWriter(ImportKind kind,
+                                                       ImportSstWriter::PairCheck check,
+                                                       Executor** executor) {
+  const std::uint64_t number = next_writer_++;
+  const std::size_t others = deps_.executors.size() - 1;
+  *executor = deps_.executors[others == 0 ? 0 : 1 + number % others];
+  return std::make_unique<ImportSstWriter>(
+      ImportSstWriter::Deps{.store = deps_.store, .engine = deps_.engine, .files = deps_.files},
+      kind, StagedStem(number), sst_quota_, std::move(check));
 }
 
-std::unique_ptr<Imports::StagedImport> Imports::Begin(RegionId region) {
-  const std::optional<store::LeaseState> lease_state = store_.GetLeaseState(region);
-  if (!lease_state || !lease_state->is_leader) return nullptr;
-  return std::unique_ptr<StagedImport>(new StagedImport(quota_, options_.batch_bytes));
+std::unique_ptr<ImportStream> Imports::Begin(RegionId region, std::function<void()> on_progress) {
+  const std::optional<store::LeaseState> lease_state = deps_.store.GetLeaseState(region);
+  ImportStream::Options options{.quota = quota_,
+                                .batch_bytes = options_.batch_bytes,
+                                .keeps_batches = lease_state && lease_state->is_leader,
+                                .on_progress = std::move(on_progress)};
+  if (can_ingest_ssts()) {
+    options.writer = NewSstWriter(ImportKind::kTransactional, /*check=*/nullptr, &options.executor);
+  }
+  return std::make_unique<ImportStream>(std::move(options));
 }
 
-void Imports::Retain(const std::string& id, std::unique_ptr<StagedImport> staged) {
+void Imports::Stage(const std::string& id, std::unique_ptr<ImportStream> stream, StatusDone done) {
+  if (stream->has_ssts()) {
+    return stream->FinishSsts(
+        [self = shared_from_this(), id, done = std::move(done)](Result<StagedSsts> ssts) mutable {
+          self->RetainSsts(id, std::move(ssts), std::move(done));
+        });
+  }
+  if (auto batches = stream->TakeBatches()) RetainBatches(id, *std::move(batches));
+  done(Status());
+}
+
+void Imports::StageList(const std::string& id, ImportKind kind, std::string_view list,
+                        ImportSstWriter::PairCheck check, StatusDone done) {
+  if (!can_ingest_ssts()) {
+    return done(Status(Code::kFailedPrecondition,
+                       "ingesting SSTs needs cluster version 6; upgrade all nodes first"));
+  }
+  Executor* executor = nullptr;
+  std::unique_ptr<ImportSstWriter> writer = NewSstWriter(kind, std::move(check), &executor);
+  executor->Post([self = shared_from_this(), id, list, writer = std::move(writer),
+                  done = std::move(done)]() mutable {
+    writer->Append(list);
+    self->RetainSsts(id, writer->Finish(), std::move(done));
+  });
+}
+
+void Imports::RetainSsts(const std::string& id, Result<StagedSsts> ssts, StatusDone done) {
+  if (!ssts.ok()) return done(ssts.status());
+  Extract(id);  // An older import in memory would take precedence.
+  executor().Post(
+      [ingester = ingester_, id, ssts = std::move(ssts).value(), done = std::move(done)]() mutable {
+        ingester->Add(id, std::move(ssts));
+        done(Status());
+      });
+}
+
+void Imports::RetainBatches(const std::string& id, std::deque<ImportBatch> batches) {
   std::uint64_t timer = 0;
   {
     MutexLock lock(mutex_);
-    timer = staged->timer_ = ++last_timer_;
-    staged_[id].swap(staged);
+    MemoryImport& import = in_memory_[id];
+    timer = import.timer = ++last_timer_;
+    import.batches.swap(batches);
   }
-  executor_.PostAfter(options_.ttl, [weak = weak_from_this(), id, timer] {
+  executor().PostAfter(options_.ttl, [weak = weak_from_this(), id, timer] {
     if (const auto self = weak.lock()) self->Expire(id, timer);
   });
 }
 
 void Imports::Expire(const std::string& id, std::uint64_t timer) {
-  std::unique_ptr<StagedImport> expired;  // It is freed after the lock is released.
+  std::deque<ImportBatch> expired;  // It is freed after the lock is released.
   MutexLock lock(mutex_);
-  const auto found = staged_.find(id);
-  if (found == staged_.end() || found->second->timer_ != timer) return;
-  expired = std::move(found->second);
-  staged_.erase(found);
+  const auto found = in_memory_.find(id);
+  if (found == in_memory_.end() || found->second.timer != timer) return;
+  expired.swap(found->second.batches);
+  in_memory_.erase(found);
 }
 
-std::unique_ptr<Imports::StagedImport> Imports::Extract(const std::string& id) {
+std::optional<std::deque<ImportBatch>> Imports::Extract(const std::string& id) {
   MutexLock lock(mutex_);
-  auto found = staged_.extract(id);
-  return found.empty() ? nullptr : std::move(found.mapped());
+  auto found = in_memory_.extract(id);
+  if (found.empty()) return std::nullopt;
+  return std::move(found.mapped().batches);
 }
+
+// --- Ingestion.
 
 void Imports::Ingest(const store::RequestHeader& header, std::vector<std::string> ids,
                      TxnDone<Ingested> done) {
   auto ingestion = std::make_unique<Ingestion>(
-      Ingestion{.header = header, .ids = {ids.rbegin(), ids.rend()}, .done = std::move(done)});
-  executor_.Post([self = shared_from_this(), ingestion = std::move(ingestion)]() mutable {
+      Ingestion{.header = header, .ids = std::move(ids), .done = std::move(done)});
+  executor().Post([self = shared_from_this(), ingestion = std::move(ingestion)]() mutable {
     self->WriteNextBatch(std::move(ingestion));
   });
 }
 
 void Imports::WriteNextBatch(std::unique_ptr<Ingestion> ingestion) {
-  while (ingestion->staged == nullptr || ingestion->staged->batches_.empty()) {
-    if (ingestion->staged != nullptr) ingestion->ids.pop_back();
-    if (ingestion->ids.empty()) return ingestion->done(Ingested{});
-    ingestion->staged = Extract(ingestion->ids.back());
-    if (ingestion->staged != nullptr) continue;
-    // A region error takes precedence. Otherwise a client with a stale route would send the import
-    // to this store again.
-    return store_.Read(ingestion->header, [done = std::move(ingestion->done)](
-                                              const store::ReadView* data,
-                                              const store::RegionError* error) mutable {
-      if (data == nullptr) return done(*error);
-      done(Status(Code::kNotFound,
-                  "import not found: this node was not the leader when it arrived, the node has "
-                  "restarted, or the import has expired; write it again"));
-    });
+  while (ingestion->batches.empty()) {
+    if (ingestion->next == ingestion->ids.size()) {
+      if (ingestion->sst_ids.empty()) return ingestion->done(Ingested{});
+      return ingester_->Ingest(ingestion->header, std::move(ingestion->sst_ids),
+                               std::move(ingestion->done));
+    }
+    const std::string& id = ingestion->ids[ingestion->next++];
+    if (auto batches = Extract(id)) {
+      ingestion->batches.swap(*batches);
+    } else {
+      ingestion->sst_ids.push_back(id);
+    }
   }
   const store::RequestHeader header = ingestion->header;
-  store::Command command = CommandOfBatch(ingestion->staged->batches_.front());
-  store_.Write(header, std::move(command),
-               [self = shared_from_this(),
-                ingestion = std::move(ingestion)](store::WriteOutcome outcome) mutable {
-                 self->OnWritten(std::move(ingestion), std::move(outcome));
-               });
+  store::Command command = CommandOfBatch(ingestion->batches.front());
+  deps_.store.Write(header, std::move(command),
+                    [self = shared_from_this(),
+                     ingestion = std::move(ingestion)](store::WriteOutcome outcome) mutable {
+                      self->OnWritten(std::move(ingestion), std::move(outcome));
+                    });
 }
 
 void Imports::OnWritten(std::unique_ptr<Ingestion> ingestion, store::WriteOutcome outcome) {
   if (auto* error = std::get_if<store::RegionError>(&outcome)) {
     if (std::holds_alternative<store::ServerIsBusy>(*error)) {
-      Retain(ingestion->ids.back(), std::move(ingestion->staged));
+      RetainBatches(ingestion->ids[ingestion->next - 1], std::move(ingestion->batches));
     }
     return ingestion->done(std::move(*error));
   }
-  ingestion->staged->batches_.pop_front();
-  executor_.Post([self = shared_from_this(), ingestion = std::move(ingestion)]() mutable {
+  ingestion->batches.pop_front();
+  executor().Post([self = shared_from_this(), ingestion = std::move(ingestion)]() mutable {
     self->WriteNextBatch(std::move(ingestion));
   });
 }

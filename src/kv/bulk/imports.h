@@ -1,8 +1,10 @@
 #pragma once
 
+#include <atomic>
 #include <cstddef>
 #include <cstdint>
 #include <deque>
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
@@ -16,87 +18,107 @@
 #include "base/task.h"
 #include "base/time.h"
 #include "env/env.h"
-#include "kv/txn/txn_kv.h"
-#include "mvcc/types.h"
+#include "kv/bulk/import_stream.h"
+#include "kv/ingest/sst_ingester.h"
 #include "store/store.h"
 
 namespace rutile::kv {
 
-// The result of a successful Imports::Ingest().
-struct Ingested {};
-
-// Imports key-value pairs that bypass transactions: they appear as committed at a timestamp that
-// the client chooses. An import neither takes nor checks locks, so it is only for ranges that are
-// not being read yet.
+// Imports sorted key-value pairs in bulk. Transactional pairs bypass transactions: they appear as
+// committed at a timestamp that the client chooses. An import neither takes nor checks locks, so it
+// is only for ranges that are not in use yet.
 //
-// An import is staged in the memory of the region's leader until it is ingested. Ingestion writes
-// it through the region's Raft log in batches, like any other write. After a failure, some batches
-// may have been applied. Ingesting the same pairs again is idempotent.
+// The client stages an import on all replicas of a region, under an id that it chooses, and then
+// asks the leader to ingest it. There are two ways to do that:
+//
+//   - Each store writes the pairs into SSTs, and one log entry ingests them (see SstIngester).
+//   - The leader keeps the pairs in memory, and writes each batch as an ordinary entry. This is
+//     done if they fit into one batch, or if some node cannot ingest SSTs yet. Only in that last
+//     case can a failure leave a part of an import applied.
+//
+// Importing the same pairs again is idempotent.
 //
 // Thread-safe. Create it with std::make_shared.
 class Imports : public std::enable_shared_from_this<Imports> {
  public:
   struct Options {
-    std::size_t max_bytes = std::size_t{1} << 30;      // The limit for all staged imports together.
-    std::size_t batch_bytes = std::size_t{256} << 10;  // The target size of one Raft command.
+    std::size_t max_bytes = std::size_t{1} << 30;       // The limit for all pairs in memory.
+    std::size_t max_sst_bytes = std::size_t{16} << 30;  // The limit for all pairs in SSTs.
+    std::size_t batch_bytes = std::size_t{512} << 10;   // The target size of one ordinary entry.
     Duration ttl = Seconds(300);  // How long a staged import waits to be ingested.
   };
-
-  // The pairs of one import, held in memory and charged to the quota. Not thread-safe.
-  class StagedImport {
-   public:
-    // Adds a put, or a deletion if there is no value. Returns kResourceExhausted while the quota
-    // for staged imports is used up.
-    Status Add(std::string_view key, std::optional<std::string_view> value, mvcc::Timestamp commit);
-
-   private:
-    friend class Imports;
-    StagedImport(std::shared_ptr<MemoryQuota> quota, std::size_t batch_bytes)
-        : quota_(std::move(quota)), batch_bytes_(batch_bytes) {}
-
-    std::shared_ptr<MemoryQuota> quota_;
-    std::size_t batch_bytes_;
-    QuotaCharge charge_;
-    std::deque<std::string> batches_;  // Encoded pairs, one element per Raft command.
-    std::uint64_t timer_ = 0;          // Identifies the only timer that may expire this import.
+  // All that is referenced outlives the object's tasks.
+  struct Deps {
+    store::Store& store;
+    engine::KvEngine& engine;
+    FileSystem& files;
+    WriteHold& raw_writes;
+    // Their tasks may block on the disk. The first runs ingestions. The others write SSTs, or the
+    // first does that too if it is the only one.
+    std::vector<Executor*> executors;
+    std::function<bool()> all_nodes_ingest_ssts;  // Any thread may call it.
+    std::uint64_t random = 0;                     // A number that differs in every process.
   };
+  using StatusDone = UniqueFunction<void(Status)>;
 
-  // The store and the executor outlive the object.
-  Imports(store::Store& store, Executor& executor, const Options& options)
-      : store_(store),
-        executor_(executor),
-        options_(options),
-        quota_(std::make_shared<MemoryQuota>(options.max_bytes)) {}
+  Imports(const Options& options, Deps deps);
 
-  // Starts an import. Returns null if this store does not lead the region, because a follower
-  // receives the pairs through the Raft log.
-  std::unique_ptr<StagedImport> Begin(RegionId region);
-  // Holds the import for `Options::ttl` from now, replacing any other with the same id.
-  void Retain(const std::string& id, std::unique_ptr<StagedImport> staged);
-  // Writes the staged imports to the region, in order. It fails with kNotFound if one is not staged
-  // here, and the client must then send it again. The import that is being written stays staged
-  // after ServerIsBusy, and is dropped after any other outcome.
+  // Cleans up after an earlier process. Call it once, before all other methods. It blocks.
+  Status Open() { return ingester_->Open(); }
+
+  // Returns whether the cluster version allows ingesting SSTs.
+  bool can_ingest_ssts() const { return deps_.all_nodes_ingest_ssts(); }
+
+  // Starts an import of transactional pairs. See ImportStream for `on_progress`.
+  std::unique_ptr<ImportStream> Begin(RegionId region, std::function<void()> on_progress);
+  // Stages the import for `Options::ttl`, in place of any other with the same id. `done` may run
+  // before the call returns.
+  void Stage(const std::string& id, std::unique_ptr<ImportStream> stream, StatusDone done);
+  // Stages a list of pairs (see pairs::Append) as SSTs, however short it is. `list` must stay valid
+  // until `done` runs or is destroyed. Fails with kFailedPrecondition unless can_ingest_ssts(), and
+  // otherwise as ImportSstWriter does.
+  void StageList(const std::string& id, ImportKind kind, std::string_view list,
+                 ImportSstWriter::PairCheck check, StatusDone done);
+
+  // Applies the staged imports to the region. Those in SSTs are applied atomically, after those in
+  // memory. After ServerIsBusy, the same request may be retried. After a Status, the client must
+  // stage the imports again: for example, kNotFound means that some replica lacks one.
   void Ingest(const store::RequestHeader& header, std::vector<std::string> ids,
               TxnDone<Ingested> done);
 
-  // Returns the number of bytes that staged imports are charged.
+  // These return the size of the pairs that wait in memory and in SSTs.
   std::size_t waiting_bytes() const { return quota_->used_bytes(); }
+  std::size_t waiting_sst_bytes() const { return sst_quota_->used_bytes(); }
+  // Returns the number of log entries with which this store has ingested SSTs as a leader.
+  std::uint64_t sst_ingestions() const { return ingester_->completed(); }
 
  private:
   struct Ingestion;
+  struct MemoryImport {
+    std::deque<ImportBatch> batches = {};
+    std::uint64_t timer = 0;  // Identifies the only timer that may expire this import.
+  };
 
-  // Removes the staged import and returns it, or null if there is none.
-  std::unique_ptr<StagedImport> Extract(const std::string& id);
+  Executor& executor() const { return *deps_.executors.front(); }
+  // Returns a new writer, and sets `*executor` to the executor that it should run on.
+  std::unique_ptr<ImportSstWriter> NewSstWriter(ImportKind kind, ImportSstWriter::PairCheck check,
+                                                Executor** executor);
+  void RetainSsts(const std::string& id, Result<StagedSsts> ssts, StatusDone done);
+  void RetainBatches(const std::string& id, std::deque<ImportBatch> batches);
+  // Removes the import from memory and returns its batches, if it is there.
+  std::optional<std::deque<ImportBatch>> Extract(const std::string& id);
   void Expire(const std::string& id, std::uint64_t timer);
   void WriteNextBatch(std::unique_ptr<Ingestion> ingestion);
   void OnWritten(std::unique_ptr<Ingestion> ingestion, store::WriteOutcome outcome);
 
-  store::Store& store_;
-  Executor& executor_;
   const Options options_;
+  const Deps deps_;
   const std::shared_ptr<MemoryQuota> quota_;
+  const std::shared_ptr<MemoryQuota> sst_quota_;
+  const std::shared_ptr<SstIngester> ingester_;
+  std::atomic<std::uint64_t> next_writer_ = 0;
   Mutex mutex_;
-  std::map<std::string, std::unique_ptr<StagedImport>> staged_ GUARDED_BY(mutex_);
+  std::map<std::string, MemoryImport> in_memory_ GUARDED_BY(mutex_);
   std::uint64_t last_timer_ GUARDED_BY(mutex_) = 0;
 };
 

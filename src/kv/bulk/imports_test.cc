@@ -2,107 +2,117 @@
 
 #include <gtest/gtest.h>
 
-#include "kv/testing/txn_stores.h"
+#include "codec/keys.h"
+#include "kv/raw/raw_value.h"
+#include "kv/testing/import_stores.h"
 
 namespace rutile::kv {
 namespace {
 
-class ImportsTest : public testing::TxnStores {
+// Each import spans several batches.
+class ImportsFixture : public testing::ImportStores {
  protected:
   static constexpr int kPairs = 60;
 
-  // Creates an Imports for the current process of store `i`.
-  std::shared_ptr<Imports> ImportsOf(std::size_t i) {
-    return std::make_shared<Imports>(store(i), processes_[i].machine->NewExecutor("import"),
-                                     options_);
-  }
+  ImportsFixture() { import_options_.batch_bytes = 500; }
+
   static std::string ValueOf(int number) {
     return std::to_string(number).append(number % 7 == 0 ? 400 : 0, '.');
   }
-  static bool Stage(Imports& imports, mvcc::Timestamp commit) {
-    std::unique_ptr<Imports::StagedImport> staged = imports.Begin(kRegion);
-    if (staged == nullptr) return false;
-    for (int i = 0; i < kPairs; ++i)
-      EXPECT_TRUE(staged->Add(Key(std::to_string(i)), ValueOf(i), commit).ok());
-    EXPECT_TRUE(staged->Add(Key("old"), std::nullopt, commit).ok());
-    imports.Retain("id", std::move(staged));
-    return true;
+  static std::string KeyOfPair(int number) { return Key(std::to_string(100 + number)); }
+  std::unique_ptr<ImportStream> Send(std::size_t i, mvcc::Timestamp commit) {
+    std::unique_ptr<ImportStream> stream = imports(i).Begin(kRegion, /*on_progress=*/nullptr);
+    for (int n = 0; n < kPairs; ++n)
+      EXPECT_TRUE(stream->Add(KeyOfPair(n), ValueOf(n), commit).ok());
+    EXPECT_TRUE(stream->Add(Key("old"), std::nullopt, commit).ok());
+    return stream;
   }
-  static std::shared_ptr<std::optional<TxnReply<Ingested>>> BeginIngest(Imports& imports) {
-    auto reply = std::make_shared<std::optional<TxnReply<Ingested>>>();
-    imports.Ingest(Header(), {"id"},
-                   [reply](TxnReply<Ingested> outcome) { *reply = std::move(outcome); });
-    return reply;
-  }
-  TxnReply<Ingested> Ingest(Imports& imports) {
-    const auto reply = BeginIngest(imports);
-    EXPECT_TRUE(world_.RunUntil([&] { return reply->has_value(); }, Seconds(10)));
-    return **reply;
+  void StageEverywhere(mvcc::Timestamp commit, const std::string& id = "id") {
+    for (std::size_t i = 0; i < kStores; ++i) EXPECT_TRUE(Stage(i, id, Send(i, commit)).ok());
   }
   void ExpectAllPairs() {
-    for (int i = 0; i < kPairs; ++i) ASSERT_EQ(Read(Key(std::to_string(i)), Now()), ValueOf(i));
+    for (int n = 0; n < kPairs; ++n) ASSERT_EQ(Read(KeyOfPair(n), Now()), ValueOf(n));
     EXPECT_EQ(Read(Key("old"), Now()), "absent");
   }
-
-  Imports::Options options_ = {.batch_bytes = 500};
+  std::size_t FilesOn(std::size_t i) {
+    const auto names = processes_[i].machine->disk().List(kIngestDirectory);
+    return names.ok() ? names.value().size() : 0;
+  }
+  void ExpectNothingStaged() {
+    for (std::size_t i = 0; i < kStores; ++i) {
+      EXPECT_EQ(imports(i).waiting_bytes() + imports(i).waiting_sst_bytes() + FilesOn(i), 0U) << i;
+    }
+  }
+  static Code CodeOf(const TxnReply<Ingested>& reply) { return std::get<Status>(reply).code(); }
+  std::size_t follower() const { return (leader_ + 1) % kStores; }
 };
 
-TEST_F(ImportsTest, PairsAppearAtTheirTimestampWhenTheyAreIngested) {
+// The parameter says whether the cluster ingests SSTs.
+class ImportsTest : public ImportsFixture, public ::testing::WithParamInterface<bool> {
+ protected:
+  ImportsTest() { ingests_ssts_ = GetParam(); }
+};
+INSTANTIATE_TEST_SUITE_P(Ssts, ImportsTest, ::testing::Bool());
+
+TEST_P(ImportsTest, PairsAppearAtTheirTimestampWhenTheyAreIngested) {
   Write({Key("old")}, "there");
   const mvcc::Timestamp before = Now();
-  const auto imports = ImportsOf(leader_);
-  ASSERT_TRUE(Stage(*imports, Now()));
-  EXPECT_EQ(Read(Key("1"), Now()), "absent");
-  Must(Ingest(*imports));
+  StageEverywhere(Now());
+  EXPECT_EQ(Read(KeyOfPair(1), Now()), "absent");
+  const std::uint64_t changed = store(leader_).RecordsChanged(kRegion).value_or(0);
+  Must(Ingest(leader_));
   ExpectAllPairs();
-  EXPECT_EQ(Read(Key("1"), before), "absent");
+  EXPECT_EQ(Read(KeyOfPair(1), before), "absent");
   EXPECT_EQ(Read(Key("old"), before), "there");
-  world_.RunFor(Seconds(1));
-  EXPECT_EQ(imports->waiting_bytes(), 0U);
+  EXPECT_EQ(imports(leader_).sst_ingestions(), GetParam() ? 1U : 0U);
+  EXPECT_EQ(store(leader_).RecordsChanged(kRegion), changed + kPairs + 1);
+  world_.RunFor(Seconds(2));
+  ExpectNothingStaged();
 }
 
-TEST_F(ImportsTest, AFollowerStagesNothingAndReturnsNotLeader) {
-  const auto imports = ImportsOf((leader_ + 1) % kStores);
-  EXPECT_FALSE(Stage(*imports, Now()));
+TEST_P(ImportsTest, AFollowerReturnsNotLeader) {
+  StageEverywhere(Now());
+  EXPECT_EQ(imports(follower()).waiting_bytes(), 0U);
   EXPECT_TRUE(
-      std::holds_alternative<store::NotLeader>(std::get<store::RegionError>(Ingest(*imports))));
+      std::holds_alternative<store::NotLeader>(std::get<store::RegionError>(Ingest(follower()))));
 }
 
-TEST_F(ImportsTest, StagedImportsAreLimitedInSizeAndExpire) {
-  options_.max_bytes = 10'000;
-  options_.ttl = Seconds(5);
-  const auto imports = ImportsOf(leader_);
-  ASSERT_TRUE(Stage(*imports, Now()));
-  EXPECT_EQ(imports->Begin(kRegion)->Add("k", std::string(5000, '.'), Now()).code(),
-            Code::kResourceExhausted);
-  world_.RunFor(Seconds(6));
-  EXPECT_EQ(imports->waiting_bytes(), 0U);
-  EXPECT_EQ(std::get<Status>(Ingest(*imports)).code(), Code::kNotFound);
+TEST_P(ImportsTest, MemoryIsLimitedAndStagedImportsExpire) {
+  import_options_.max_bytes = 10'000;
+  import_options_.ttl = Seconds(5);
+  StageEverywhere(Now());
+  {
+    const auto stream = imports(leader_).Begin(kRegion, /*on_progress=*/nullptr);
+    EXPECT_TRUE(stream->Add("j", "", Now()).ok());
+    EXPECT_EQ(stream->Add("k", std::string(10'000, '.'), Now()).code(), Code::kResourceExhausted);
+  }
+  world_.RunFor(Seconds(7));
+  ExpectNothingStaged();
+  EXPECT_EQ(CodeOf(Ingest(leader_)), Code::kNotFound);
 }
 
-// An import is kept again when its client resends it, and when ingestion meets ServerIsBusy.
-TEST_F(ImportsTest, AnImportThatIsKeptAgainOutlivesItsFirstTimer) {
-  options_.ttl = Seconds(5);
-  const auto imports = ImportsOf(leader_);
-  Write({Key("old")}, "there");
-  ASSERT_TRUE(Stage(*imports, Now()));
+TEST_P(ImportsTest, AnImportThatIsStagedAgainOutlivesItsFirstTimer) {
+  import_options_.ttl = Seconds(5);
+  StageEverywhere(Now());
   world_.RunFor(Seconds(4));
-  ASSERT_TRUE(Stage(*imports, Now()));
+  StageEverywhere(Now());
   world_.RunFor(Seconds(4));
-  Must(Ingest(*imports));
+  Must(Ingest(leader_));
   ExpectAllPairs();
+  world_.RunFor(Seconds(2));
+  ExpectNothingStaged();
 }
 
 // Like TiDB, the test finds the leader and resends the import after any failure.
-TEST_F(ImportsTest, AnImportResentAfterFaultsIsAppliedOnceOnAllReplicas) {
+TEST_P(ImportsTest, AnImportResentAfterFaultsIsAppliedOnceOnAllReplicas) {
   int repeated = 0;
   for (std::uint64_t seed = 1; seed <= 30; ++seed) {
     SeededRandom random(seed);
     const mvcc::Timestamp commit = Now();
     for (bool is_done = false; !is_done; repeated += is_done ? 0 : 1) {
-      const auto imports = ImportsOf(AwaitLeaderOf(0));
-      if (!Stage(*imports, commit)) continue;
-      const auto reply = BeginIngest(*imports);
+      const std::size_t leader = AwaitLeaderOf(0);
+      StageEverywhere(commit);
+      const Reply reply = BeginIngest(leader, {"id"});
       world_.RunFor(Milliseconds(static_cast<std::int64_t>(random.Below(20))));
       Disturb(random, 2);
       RestartAll();
@@ -114,6 +124,106 @@ TEST_F(ImportsTest, AnImportResentAfterFaultsIsAppliedOnceOnAllReplicas) {
     EXPECT_EQ(records, std::vector<std::size_t>(kStores, seed * (kPairs + 1))) << "seed " << seed;
   }
   EXPECT_GT(repeated, 0);
+}
+
+using SstImportsTest = ImportsFixture;
+
+TEST_F(SstImportsTest, AnImportThatFitsIntoOneBatchIsAnOrdinaryEntry) {
+  import_options_.batch_bytes = 100'000;
+  StageEverywhere(Now());
+  EXPECT_EQ(FilesOn(leader_), 0U);
+  Must(Ingest(leader_));
+  ExpectAllPairs();
+  EXPECT_EQ(imports(leader_).sst_ingestions(), 0U);
+}
+
+TEST_F(SstImportsTest, SeveralImportsAreOneEntry) {
+  StageEverywhere(Now(), "first");
+  StageEverywhere(Now(), "second");
+  EXPECT_EQ(CodeOf(Ingest(leader_, {"first", "first"})), Code::kNotFound);
+  Must(Ingest(leader_, {"first", "second"}));
+  EXPECT_EQ(imports(leader_).sst_ingestions(), 1U);
+  EXPECT_EQ(CountOf(engine::ColumnFamily::kWrite)[leader_], 2U * (kPairs + 1));
+}
+
+// Otherwise a second entry could name the files that the first one removes.
+TEST_F(SstImportsTest, ARequestThatIsRepeatedWhileItRunsIsRefused) {
+  StageEverywhere(Now());
+  const Reply first = BeginIngest(leader_, {"id"});
+  EXPECT_EQ(CodeOf(Ingest(leader_)), Code::kNotFound);
+  ASSERT_TRUE(world_.RunUntil([&] { return first->has_value(); }, Seconds(10)));
+  Must(**first);
+  ExpectAllPairs();
+}
+
+TEST_F(SstImportsTest, TheOtherReplicasKeepAnImportThatOneOfThemLacks) {
+  const mvcc::Timestamp commit = Now();
+  StageEverywhere(commit);
+  ASSERT_TRUE(Stage(follower(), "id", Send(follower(), Now())).ok());
+  EXPECT_THAT(std::get<Status>(Ingest(leader_)).ToString(), ::testing::HasSubstr("other pairs"));
+  EXPECT_EQ(Read(KeyOfPair(1), Now()), "absent");
+  ASSERT_TRUE(Stage(follower(), "id", Send(follower(), commit)).ok());
+  Must(Ingest(leader_));
+  ExpectAllPairs();
+}
+
+TEST_F(SstImportsTest, AnIngestionTimesOutWhileAReplicaIsDownAndARestartRemovesItsFiles) {
+  StageEverywhere(Now());
+  Stop(follower());
+  EXPECT_EQ(CodeOf(Ingest(leader_)), Code::kUnavailable);
+  EXPECT_EQ(FilesOn(follower()), 2U);
+  Restart(follower());
+  imports(follower());
+  EXPECT_EQ(FilesOn(follower()), 0U);
+}
+
+TEST_F(SstImportsTest, KeysOutsideTheRegionAreRefused) {
+  auto stream = Send(leader_, Now());
+  ASSERT_TRUE(stream->Add(KeyOf(1), "v", Now()).ok());
+  ASSERT_TRUE(Stage(leader_, "id", std::move(stream)).ok());
+  EXPECT_EQ(CodeOf(Ingest(leader_)), Code::kOutOfRange);
+}
+
+TEST_F(SstImportsTest, UnsortedAndAbandonedImportsLeaveNoFiles) {
+  auto unsorted = Send(leader_, Now());
+  ASSERT_TRUE(unsorted->Add(KeyOfPair(0), "v", Now()).ok());
+  EXPECT_EQ(Stage(leader_, "id", std::move(unsorted)).code(), Code::kInvalidArgument);
+  auto abandoned = Send(leader_, Now());
+  EXPECT_TRUE(abandoned->is_backlogged());
+  world_.RunFor(Seconds(1));
+  EXPECT_FALSE(abandoned->is_backlogged());
+  EXPECT_EQ(FilesOn(leader_), 2U);
+  abandoned = nullptr;
+  world_.RunFor(Seconds(1));
+  ExpectNothingStaged();
+}
+
+TEST_F(SstImportsTest, StagedSstsAreLimitedInSize) {
+  import_options_.max_sst_bytes = 1'000'000;
+  EXPECT_TRUE(Stage(leader_, "first", Send(leader_, Now())).ok());
+  EXPECT_EQ(Stage(leader_, "second", Send(leader_, Now())).code(), Code::kResourceExhausted);
+  EXPECT_EQ(FilesOn(leader_), 2U);
+}
+
+TEST_F(SstImportsTest, RawPairsKeepTheirExpiryAndWaitForTheSnapshotOfABackup) {
+  std::string list;
+  pairs::Append({.key = Key("raw"), .value = "v", .time = 77}, &list);
+  for (std::size_t i = 0; i < kStores; ++i) {
+    imports(i).StageList("id", ImportKind::kEncodedRaw, list, /*check=*/nullptr,
+                         [](const Status& status) { EXPECT_TRUE(status.ok()); });
+  }
+  world_.RunFor(Seconds(1));
+  raw_writes_.Begin();
+  const Reply reply = BeginIngest(leader_, {"id"});
+  world_.RunFor(Seconds(1));
+  EXPECT_FALSE(reply->has_value());
+  raw_writes_.End();
+  world_.RunFor(Seconds(1));
+  const std::string key = codec::DataKey(codec::EncodeMemcomparable(Key("raw")));
+  for (const Process& process : processes_) {
+    EXPECT_EQ(process.engine->Get(engine::ColumnFamily::kDefault, key).value(),
+              EncodeRawValue("v", 77));
+  }
 }
 
 }  // namespace

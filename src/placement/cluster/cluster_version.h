@@ -17,6 +17,8 @@ inline constexpr std::uint64_t kMoves = 3;
 inline constexpr std::uint64_t kManyRegions = 4;
 // Adds cluster-wide settings and users.
 inline constexpr std::uint64_t kSettings = 5;
-inline constexpr std::uint64_t kNewest = kSettings;
+// Adds the ingestion of SSTs through the Raft log.
+inline constexpr std::uint64_t kIngestion = 6;
+inline constexpr std::uint64_t kNewest = kIngestion;
 
 }  // namespace rutile::placement::cluster_version

@@ -56,6 +56,15 @@ class MetricSnapshot {
   MetricRegistry registry_;
 };
 
+void AddImports(const kv::Imports& imports, MetricSnapshot* metrics) {
+  metrics->Add(MetricKind::kCounter, "rutile_import_ingestions_total",
+               "Log entries with which the regions led by this node have ingested SSTs.",
+               static_cast<double>(imports.sst_ingestions()));
+  metrics->Add(MetricKind::kGauge, "rutile_import_staged_bytes",
+               "Uncompressed size of the SSTs that wait on this node to be ingested.",
+               static_cast<double>(imports.waiting_sst_bytes()));
+}
+
 void AddConsistencyCheck(const kv::ConsistencyChecker& checker, MetricSnapshot* metrics) {
   const kv::ConsistencyChecker::Totals totals = checker.totals();
   metrics->Add(
@@ -242,6 +251,7 @@ std::string RenderNodeMetrics(node::Node& node) {
                 disk.rejects_growth() ? 1 : 0);
   AddLongReads(node.store().long_reads(), &metrics);
   AddGc(node, &metrics);
+  AddImports(node.imports(), &metrics);
   AddConsistencyCheck(node.consistency_checker(), &metrics);
   AddMemoryLocks(node.txn().scheduler(), &metrics);
   for (const auto& [name, value] : node.engine().Statistics()) {

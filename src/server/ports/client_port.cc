@@ -58,7 +58,7 @@ void ClientPort::CreateTikvServices(const ServerOptions& options, rpc::Methods* 
                                                &deps_.telemetry.slow_requests(),
                                                &deps_.telemetry.unsupported_calls());
   batch_->Register(methods);
-  import_ = std::make_unique<rpc::ImportService>(node.store(), threads_.imports(), served);
+  import_ = std::make_unique<rpc::ImportService>(node.store(), node.imports(), served);
   import_->Register(methods);
 }
 

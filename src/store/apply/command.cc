@@ -2,6 +2,8 @@
 
 #include <fmt/core.h>
 
+#include <algorithm>
+
 #include "codec/integers.h"
 
 namespace rutile::store {
@@ -53,11 +55,13 @@ Result<Command> DecodeCommand(std::string_view bytes) {
   command.epoch.version = reader.Varint();
   command.now_seconds = reader.Varint();
   const std::uint64_t count = reader.Varint();
+  // The count is not trusted. A mutation takes at least three bytes.
+  command.mutations.reserve(std::min<std::size_t>(count, reader.rest().size() / 3));
   for (std::uint64_t i = 0; i < count && reader.ok(); ++i) {
     Mutation mutation;
     const std::uint8_t kind = reader.Fixed8();
     const std::uint8_t family = reader.Fixed8();
-    if (kind < 1 || kind > 7 || family >= engine::kAllColumnFamilies.size()) {
+    if (kind < 1 || kind > 8 || family >= engine::kAllColumnFamilies.size()) {
       return Status(Code::kCorruption, "command: unknown mutation");
     }
     mutation.kind = static_cast<Mutation::Kind>(kind);

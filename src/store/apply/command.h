@@ -30,6 +30,9 @@ struct Mutation {
     // start timestamp is `value`. No other writes are accepted during a flashback. `key` is any key
     // in the region.
     kFlashbackWrite = 7,
+    // Ingests the staged SSTs that `value` names (see kv::IngestCommand). It is the only mutation
+    // of its command. `key` is any key in the region.
+    kIngest = 8,
   };
   Kind kind = Kind::kPut;
   engine::ColumnFamily family = engine::ColumnFamily::kDefault;

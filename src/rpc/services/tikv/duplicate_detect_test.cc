@@ -6,8 +6,7 @@
 #include <functional>
 #include <map>
 
-#include "kv/bulk/imports.h"
-#include "kv/testing/txn_stores.h"
+#include "kv/testing/import_stores.h"
 #include "proto/import_sstpb.pb.h"
 #include "rpc/services/tikv/duplicate_stream.h"
 
@@ -36,7 +35,7 @@ class DuplicateResponses final : public transport::StreamSender {
 };
 
 // The cluster has two regions on three simulated stores.
-class DuplicateDetect : public kv::testing::TxnStores {
+class DuplicateDetect : public kv::testing::ImportStores {
  protected:
   using Pairs = std::map<std::string, std::string>;
   struct Call {
@@ -44,22 +43,20 @@ class DuplicateDetect : public kv::testing::TxnStores {
     std::unique_ptr<transport::StreamHandler> handler = {};
   };
 
-  DuplicateDetect() { regions_ = 2; }
+  DuplicateDetect() {
+    regions_ = 2;
+    ingests_ssts_ = false;
+  }
 
   // Imports the pairs into the first region and returns their commit timestamp.
   mvcc::Timestamp Import(const Pairs& pairs) {
-    const auto imports = std::make_shared<kv::Imports>(
-        store(leader_), processes_[leader_].machine->NewExecutor("import"), kv::Imports::Options());
     const mvcc::Timestamp commit = Now();
-    auto staged = imports->Begin(kRegion);
+    auto stream = imports(leader_).Begin(kRegion, /*on_progress=*/nullptr);
     for (const auto& [suffix, value] : pairs) {
-      EXPECT_TRUE(staged->Add(Key(suffix), value, commit).ok());
+      EXPECT_TRUE(stream->Add(Key(suffix), value, commit).ok());
     }
-    imports->Retain("id", std::move(staged));
-    std::optional<kv::TxnReply<kv::Ingested>> reply;
-    imports->Ingest(Header(), {"id"}, [&](auto outcome) { reply = std::move(outcome); });
-    EXPECT_TRUE(world_.RunUntil([&] { return reply.has_value(); }, Seconds(10)));
-    Must(*std::move(reply));
+    EXPECT_TRUE(Stage(leader_, "id", std::move(stream)).ok());
+    Must(Ingest(leader_));
     return commit;
   }
 

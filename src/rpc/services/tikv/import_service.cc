@@ -13,9 +13,15 @@ namespace {
 
 using import_sstpb::IngestResponse;
 
+constexpr char kImportWriteCall[] = "/import_sstpb.ImportSST/Write";
+
 // The handler of one ImportSST/Write stream. The client sends the SST metadata and then batches of
 // pairs, which are staged for a later ingest. One response follows when the client half-closes.
-class ImportWriteStream final : public transport::TypedStreamHandler<import_sstpb::WriteRequest> {
+//
+// It is a PartialMessageHandler only to pause reading while the disk is behind. A request has one
+// field, so a part is a whole request.
+class ImportWriteStream final : public transport::TypedStreamHandler<import_sstpb::WriteRequest>,
+                                public transport::PartialMessageHandler {
  public:
   ImportWriteStream(kv::Imports& imports, const ServingConfig& config,
                     std::shared_ptr<transport::StreamSender> sender)
@@ -23,24 +29,40 @@ class ImportWriteStream final : public transport::TypedStreamHandler<import_sstp
 
   void OnTyped(const import_sstpb::WriteRequest& request) override {
     if (has_failed_) return;
+    // The server leaves it to a PartialMessageHandler to notice that rights have changed.
+    const std::shared_ptr<const transport::Caller> caller = sender_->caller();
+    if (const auto denial = caller ? caller->Admit(kImportWriteCall, nullptr) : std::nullopt) {
+      return Fail(Status(Code::kFailedPrecondition, denial->why));
+    }
     Status status = request.has_meta() ? Begin(request.meta()) : Add(request.batch());
     if (!status.ok()) Fail(std::move(status));
   }
 
   void OnHalfClosed() override {
     if (has_failed_) return;
-    if (!meta_)
+    if (stream_ == nullptr)
       return Fail(Status(Code::kInvalidArgument, "the import stream ended without SST metadata"));
-    if (staged_ != nullptr) imports_.Retain(meta_->uuid(), std::move(staged_));
     meta_->set_cf_name("write");
     meta_->set_length(meta_->total_bytes());
-    import_sstpb::WriteResponse response;
-    *response.add_metas() = *meta_;
-    sender_->Send(response);
-    sender_->Finish(Status());
+    imports_.Stage(meta_->uuid(), std::move(stream_),
+                   [sender = sender_, meta = *meta_](Status status) {
+                     import_sstpb::WriteResponse response;
+                     *response.add_metas() = meta;
+                     if (status.ok()) sender->Send(response);
+                     sender->Finish(std::move(status));
+                   });
   }
 
   void OnClosed(const Status& /*status*/) override {}
+
+  transport::PartialMessageHandler* partial_handler() override { return this; }
+  void OnPart(const transport::Message& part) override { OnMessage(part); }
+  void OnLargeField(std::string_view /*head*/, std::size_t bytes) override {
+    Fail(Status(Code::kResourceExhausted,
+                "a message of " + std::to_string(bytes) + " bytes exceeds the size limit"));
+  }
+  void OnPartsEnd() override {}
+  bool ProcessPending() override { return stream_ == nullptr || !stream_->is_backlogged(); }
 
  private:
   Status Begin(const import_sstpb::SSTMeta& meta) {
@@ -58,7 +80,8 @@ class ImportWriteStream final : public transport::TypedStreamHandler<import_sstp
       return Status(Code::kInvalidArgument, "the SST's metadata or its UUID is too large");
     }
     meta_ = meta;
-    staged_ = imports_.Begin(RegionId(meta.region_id()));
+    stream_ =
+        imports_.Begin(RegionId(meta.region_id()), [sender = sender_] { sender->RequestResume(); });
     return {};
   }
 
@@ -71,17 +94,16 @@ class ImportWriteStream final : public transport::TypedStreamHandler<import_sstp
     for (const import_sstpb::Pair& pair : batch.pairs()) {
       meta_->set_total_kvs(meta_->total_kvs() + 1);
       meta_->set_total_bytes(meta_->total_bytes() + pair.key().size() + pair.value().size());
-      if (staged_ == nullptr) continue;
       std::optional<std::string_view> value;
       if (pair.op() == import_sstpb::Pair::Put) value = pair.value();
-      RUTILE_RETURN_IF_ERROR(staged_->Add(pair.key(), value, mvcc::Timestamp(batch.commit_ts())));
+      RUTILE_RETURN_IF_ERROR(stream_->Add(pair.key(), value, mvcc::Timestamp(batch.commit_ts())));
     }
     return {};
   }
 
   void Fail(Status status) {
     has_failed_ = true;
-    staged_ = nullptr;
+    stream_ = nullptr;
     sender_->Finish(std::move(status));
   }
 
@@ -89,8 +111,8 @@ class ImportWriteStream final : public transport::TypedStreamHandler<import_sstp
   const ServingConfig& config_;
   const std::shared_ptr<transport::StreamSender> sender_;
   std::optional<import_sstpb::SSTMeta> meta_;
-  // It is null if the pairs are discarded, as on a store that does not lead the region.
-  std::unique_ptr<kv::Imports::StagedImport> staged_;
+  // It is null before the metadata has arrived, and after the stream has ended.
+  std::unique_ptr<kv::ImportStream> stream_;
   bool has_failed_ = false;
 };
 
@@ -111,23 +133,23 @@ void Ingest(kv::Imports& imports, const kvrpcpb::Context& context, std::vector<s
 
 void ImportService::Register(Methods* methods) {
   const std::string service = "/import_sstpb.ImportSST/";
-  // Imports are ordinary engine writes, so there is no import mode to switch to.
+  // Ingestions give way to compactions, so there is no import mode to switch to.
   methods->Handle<import_sstpb::SwitchModeRequest, import_sstpb::SwitchModeResponse>(
       service + "SwitchMode", [](const auto&, auto*, Done done) { done(); });
   methods->HandleStream<import_sstpb::WriteRequest>(
-      service + "Write",
+      kImportWriteCall,
       [this](const std::string& /*peer*/, std::shared_ptr<transport::StreamSender> sender) {
-        return std::make_unique<ImportWriteStream>(*imports_, config_, std::move(sender));
+        return std::make_unique<ImportWriteStream>(imports_, config_, std::move(sender));
       });
   methods->Handle<import_sstpb::IngestRequest, IngestResponse>(
       service + "Ingest", [this](const auto& request, IngestResponse* response, Done done) {
-        Ingest(*imports_, request.context(), {request.sst().uuid()}, response, std::move(done));
+        Ingest(imports_, request.context(), {request.sst().uuid()}, response, std::move(done));
       });
   methods->Handle<import_sstpb::MultiIngestRequest, IngestResponse>(
       service + "MultiIngest", [this](const auto& request, IngestResponse* response, Done done) {
         std::vector<std::string> ids;
         for (const import_sstpb::SSTMeta& meta : request.ssts()) ids.push_back(meta.uuid());
-        Ingest(*imports_, request.context(), std::move(ids), response, std::move(done));
+        Ingest(imports_, request.context(), std::move(ids), response, std::move(done));
       });
   methods->HandleStream<import_sstpb::DuplicateDetectRequest>(
       service + "DuplicateDetect",

@@ -1,6 +1,5 @@
 #pragma once
 
-#include <memory>
 #include <utility>
 
 #include "kv/bulk/imports.h"
@@ -14,16 +13,16 @@ namespace rutile::rpc {
 // the work. The handlers are thread-safe.
 class ImportService {
  public:
-  // `store` and `executor` outlive the service, which outlives the server.
-  ImportService(store::Store& store, Executor& executor, ServingConfig config)
-      : imports_(std::make_shared<kv::Imports>(store, executor, kv::Imports::Options())),
+  // `store` and `imports` outlive the service, which outlives the server.
+  ImportService(store::Store& store, kv::Imports& imports, ServingConfig config)
+      : imports_(imports),
         config_(std::move(config)),
         duplicates_{.store = store, .config = config_} {}
 
   void Register(Methods* methods);
 
  private:
-  const std::shared_ptr<kv::Imports> imports_;
+  kv::Imports& imports_;
   const ServingConfig config_;
   const DuplicateStreamDeps duplicates_;
 };
