@@ -72,6 +72,7 @@ rutile_library(sim
     run_file.cc
     scenario/cluster/scenario_cluster.cc
     scenario/cluster/scenario_cluster_damage.cc
+    scenario/cluster/scenario_cluster_imports.cc
     scenario/cluster/scenario_cluster_nodes.cc
     scenario/cluster/scenario_cluster_recovery.cc
     scenario/cluster/scenario_cluster_regions.cc

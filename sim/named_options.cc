@@ -100,9 +100,22 @@ NamedOption SqlClientsOption() {
           }};
 }
 
+// Most simulated imports exceed such a small batch, and holds expire while faults last.
+NamedOption IngestSstsOption() {
+  return {
+      "ingest-ssts", "the imports of sql-clients are ingested as SSTs", 0,
+      [](const Options& o) { return static_cast<std::int64_t>(o.cluster.has_import_executors); },
+      [](Options* o, std::int64_t value) {
+        o->cluster.has_import_executors = value != 0;
+        o->cluster.imports = {};
+        if (value != 0) o->cluster.imports = {.batch_bytes = 64, .ttl = Seconds(8)};
+      }};
+}
+
 std::vector<NamedOption> TransactionOptions() {
   return {
       SqlClientsOption(),
+      IngestSstsOption(),
       RUTILE_SIM_NUMBER("txn-clients", "number of transactional clients", 0, transactions.clients),
       RUTILE_SIM_NUMBER("txn-accounts", "number of bank accounts, at least two", 2,
                         transactions.accounts),

@@ -18,6 +18,10 @@ add_test(NAME sim_seeds_apply
          COMMAND rutile sim --seeds-file ${CMAKE_CURRENT_SOURCE_DIR}/seeds-apply --seeds 151..190
                  --set apply-threads=3 --set apply-delay-us=50000)
 set_tests_properties(sim_seeds sim_seeds_apply sim_seeds_disk_faults sim_seeds_sql PROPERTIES PROCESSORS 2)
+add_test(NAME sim_seeds_ingestion
+         COMMAND rutile sim --seeds-file ${CMAKE_CURRENT_SOURCE_DIR}/seeds-ingestion --seeds 1..20
+                 --set sql-clients=1 --set ingest-ssts=1)
+set_tests_properties(sim_seeds_ingestion PROPERTIES PROCESSORS 2)
 # Checks that the diagrams in the documentation match their scenarios.
 add_test(NAME sim_pictures
          COMMAND Python3::Interpreter ${PROJECT_SOURCE_DIR}/tests/scenarios/pictures --check

@@ -26,6 +26,7 @@ ClusterLevel::ClusterLevel() {
   AddNetworkVerbs();
   AddDiskVerbs();
   AddDamageVerbs();
+  AddImportVerbs();
   AddSpaceVerbs();
   AddProcessVerbs();
   AddTimeVerbs();
@@ -146,13 +147,18 @@ Status ClusterLevel::Elect(std::size_t node, RegionId region) {
 
 // --- Clients.
 
-Result<std::size_t> ClusterLevel::StartCall(std::size_t node, std::string key, RegisterCall call,
-                                            bool follower) {
+Result<std::size_t> ClusterLevel::RecordCall(std::size_t node, std::string key, RegisterCall call) {
   RUTILE_RETURN_IF_ERROR(RequireUp(node));
   call.store = cluster_->store(node - 1).value();
   call.invoked = world_->Now();
   calls_.push_back(std::make_unique<Call>(Call{.key = std::move(key), .call = std::move(call)}));
-  const std::size_t index = calls_.size() - 1;
+  return calls_.size() - 1;
+}
+
+Result<std::size_t> ClusterLevel::StartCall(std::size_t node, std::string key, RegisterCall call,
+                                            bool follower) {
+  RUTILE_ASSIGN_OR_RETURN(const std::size_t index,
+                          RecordCall(node, std::move(key), std::move(call)));
   cluster_->requests(node - 1).Post([this, index, node, follower] { Send(index, node, follower); });
   return index;
 }
@@ -161,19 +167,11 @@ void ClusterLevel::Send(std::size_t index, std::size_t node, bool follower) {
   const Call& call = *calls_[index];
   store::RequestHeader header{.region = RegionOf(node, call.key)};
   const auto done = [this, index](auto reply) {
-    if (const auto* error = std::get_if<store::RegionError>(&reply)) {
-      const bool unknown = std::holds_alternative<store::Undetermined>(*error);
-      return CompleteCall(index, (unknown ? "unknown: " : "refused: ") + ToString(*error),
-                          std::nullopt);
-    }
-    if (const auto* status = std::get_if<Status>(&reply)) {
-      return CompleteCall(index, "refused: " + status->ToString(), std::nullopt);
-    }
+    std::optional<std::string> seen;
     if constexpr (std::is_same_v<decltype(reply), kv::RawReply<std::optional<std::string>>>) {
-      return CompleteCall(index, "ok", std::get<0>(reply));
-    } else {
-      CompleteCall(index, "ok", std::nullopt);
+      if (reply.index() == 0) seen = std::get<0>(reply);
     }
+    CompleteCall(index, CallOutcomeOf(reply), std::move(seen));
   };
   kv::RawKv& raw = cluster_->node(node - 1)->raw();
   if (call.call.kind == RegisterCall::Kind::kGet) {
@@ -255,11 +253,9 @@ std::uint64_t ClusterLevel::SegmentsOf(std::size_t node) {
 }
 
 void ClusterLevel::SetPaused(const Worker& worker, bool paused) {
-  static const std::map<std::string, std::string> kExecutors = {{"writer", "log"},
-                                                                {"apply", "apply"},
-                                                                {"reader", "background"},
-                                                                {"control", "control"},
-                                                                {"process", ""}};
+  static const std::map<std::string, std::string> kExecutors = {
+      {"writer", "log"},      {"apply", "apply"},   {"reader", "background"},
+      {"control", "control"}, {"import", "import"}, {"process", ""}};
   for (const auto& executor : cluster_->machine(worker.second - 1).executors()) {
     const std::string& name = kExecutors.at(worker.first);
     if (!name.empty() && executor->name() != name) continue;

@@ -77,6 +77,18 @@ class ClusterLevel final : public ScenarioLevel {
 
   // --- The actions of the verbs (scenario_cluster.cc). Nodes are numbered from 1.
   Status Elect(std::size_t node, RegionId region);
+  // Adds a call that begins now to calls_, and returns its index.
+  Result<std::size_t> RecordCall(std::size_t node, std::string key, RegisterCall call);
+  // Returns the Call::outcome for a reply, which is a result, a RegionError or a Status.
+  template <class Reply>
+  static std::string CallOutcomeOf(const Reply& reply) {
+    if (const auto* error = std::get_if<store::RegionError>(&reply)) {
+      const bool unknown = std::holds_alternative<store::Undetermined>(*error);
+      return (unknown ? "unknown: " : "refused: ") + ToString(*error);
+    }
+    const auto* status = std::get_if<Status>(&reply);
+    return status == nullptr ? "ok" : "refused: " + status->ToString();
+  }
   // Sends a request without waiting for the response. Returns its index in calls_.
   Result<std::size_t> StartCall(std::size_t node, std::string key, RegisterCall call,
                                 bool follower);
@@ -96,6 +108,13 @@ class ClusterLevel final : public ScenarioLevel {
   std::uint64_t SegmentsOf(std::size_t node);
   Status RequireUp(std::size_t node);
   std::vector<std::size_t> AllNodes() const;
+
+  // --- Ingestion of SSTs (scenario_cluster_imports.cc).
+  void AddImportVerbs();
+  Status Stage(std::size_t node, const std::string& key, const std::string& value);
+  Status Ingest(std::size_t node, const std::string& key, const std::string& value,
+                const std::string& name);
+  std::vector<std::string> StagedFilesOf(std::size_t node);
 
   // --- Adding and removing nodes (scenario_cluster_nodes.cc).
   Status Join(std::size_t node);

@@ -51,6 +51,9 @@ Status ClusterLevel::ReadOption(ScenarioWords& words) {
   if (words.Accept("look-every")) {
     RUTILE_ASSIGN_OR_RETURN(monitor_interval_, words.Span());
     monitor_interval_ = std::max(monitor_interval_, Milliseconds(1));
+  } else if (words.Accept("import-ttl")) {
+    RUTILE_ASSIGN_OR_RETURN(options_.imports.ttl, words.Span());
+    options_.has_import_executors = true;
   } else if (words.Accept("awake")) {
     replica.hibernate_regions = false;
   } else if (words.Accept("probe")) {
@@ -65,9 +68,7 @@ Status ClusterLevel::ReadOption(ScenarioWords& words) {
     return words.Expected(
         "seed N, no-lease, apply-when-durable, one-entry-messages, window N, segment-bytes N, "
         "max-segments N, keep-entries N, snapshot-part-bytes N, founders N, replicas N, awake, "
-        "probe, "
-        "look-every SPAN or balance "
-        "dead-after SPAN");
+        "probe, look-every SPAN, import-ttl SPAN or balance dead-after SPAN");
   }
   return {};
 }
@@ -78,8 +79,9 @@ void ClusterLevel::AddClusterVerbs() {
           "no-lease, apply-when-durable, one-entry-messages, window N, segment-bytes N, "
           "max-segments N, keep-entries N, snapshot-part-bytes N, founders N (initial nodes; the "
           "others can join), replicas N, awake (idle regions do not hibernate), probe (idle nodes "
-          "test their disks), look-every SPAN (time between invariant checks), balance dead-after "
-          "SPAN (enables repair and rebalancing)",
+          "test their disks), look-every SPAN (time between invariant checks), import-ttl SPAN "
+          "(how long staged SSTs are kept; needed for them), balance dead-after SPAN (enables "
+          "repair and rebalancing)",
           [this](ScenarioWords& words) -> Result<ScenarioAction> {
             RUTILE_RETURN_IF_ERROR(ParseNodeNames(words));
             while (!words.done()) RUTILE_RETURN_IF_ERROR(ReadOption(words));
@@ -262,27 +264,29 @@ void ClusterLevel::AddSpaceVerbs() {
 }
 
 Result<ClusterLevel::Worker> ClusterLevel::ReadWorker(ScenarioWords& words) const {
-  for (const char* name : {"writer", "apply", "reader", "control", "process"}) {
+  for (const char* name : {"writer", "apply", "reader", "control", "import", "process"}) {
     if (!words.Peek().starts_with(std::string(name) + "(")) continue;
     RUTILE_ASSIGN_OR_RETURN(const std::size_t node, words.NodeIn(name));
     return Worker(name, node);
   }
-  return words.Expected("writer(NODE), apply(NODE), reader(NODE), control(NODE) or process(NODE)");
+  return words.Expected(
+      "writer(NODE), apply(NODE), reader(NODE), control(NODE), import(NODE) or process(NODE)");
 }
 
 void ClusterLevel::AddProcessVerbs() {
   for (const bool pause : {true, false}) {
-    AddVerb(pause ? "pause" : "resume",
-            "writer(NODE) | apply(NODE) | reader(NODE) | control(NODE) | process(NODE)",
-            pause ? "pauses one thread of the node, or the whole process" : "undoes `pause`",
-            [this, pause](ScenarioWords& words) -> Result<ScenarioAction> {
-              RUTILE_ASSIGN_OR_RETURN(const Worker worker, ReadWorker(words));
-              return MakeAction([=, this]() -> Status {
-                RUTILE_RETURN_IF_ERROR(RequireUp(worker.second));
-                SetPaused(worker, pause);
-                return {};
-              });
-            });
+    AddVerb(
+        pause ? "pause" : "resume",
+        "writer(NODE) | apply(NODE) | reader(NODE) | control(NODE) | import(NODE) | process(NODE)",
+        pause ? "pauses one thread of the node, or the whole process" : "undoes `pause`",
+        [this, pause](ScenarioWords& words) -> Result<ScenarioAction> {
+          RUTILE_ASSIGN_OR_RETURN(const Worker worker, ReadWorker(words));
+          return MakeAction([=, this]() -> Status {
+            RUTILE_RETURN_IF_ERROR(RequireUp(worker.second));
+            SetPaused(worker, pause);
+            return {};
+          });
+        });
   }
   AddVerb("flush", "NODE", "flushes the engine, so that its current contents survive a power cut",
           [this](ScenarioWords& words) -> Result<ScenarioAction> {
@@ -325,6 +329,7 @@ std::vector<std::string> ClusterLevel::conditions() const {
       "NODE.term|committed|applied|durable|last|base|match(NODE) OP VALUE   (first user region)",
       "NODE.segments OP VALUE   (number of log segment files)",
       "NODE.damage OP VALUE   (damaged SSTs and lost ranges in the node's engine)",
+      "NODE.staged OP VALUE   (number of SSTs that wait to be ingested)",
       "NODE.regions OP VALUE   (number of user regions)",
       "NODE.leaders OP VALUE   (number of groups that it leads, including placement)",
       "NODE.conf-version OP VALUE   (first user region; each membership change raises it)",
@@ -374,6 +379,9 @@ Result<ScenarioField> ClusterLevel::CompileField(std::size_t node, const std::st
     return ScenarioField(
         [this, node]() -> ScenarioValue { return cluster_->unrepaired_damage(node - 1); });
   }
+  if (field == "staged") {
+    return ScenarioField([this, node]() -> ScenarioValue { return StagedFilesOf(node).size(); });
+  }
   if (field == "regions") {
     return ScenarioField([this, node]() -> ScenarioValue { return RegionsOn(node); });
   }
@@ -401,8 +409,7 @@ Result<ScenarioField> ClusterLevel::CompileField(std::size_t node, const std::st
   } else {
     return ScenarioWords::Mismatch(
         "a field (term, committed, applied, durable, last, base, segments, regions, snapshots, "
-        "leaders, conf-version, damage, role "
-        "or match(NODE))",
+        "leaders, conf-version, damage, staged, role or match(NODE))",
         field);
   }
   return ScenarioField([this, node, get]() -> ScenarioValue {
