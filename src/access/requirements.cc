@@ -96,9 +96,9 @@ RequirementTable BuildRequirementTable() {
   AddCalls(&table, "/grpc.health.v1.Health/", {.kind = Kind::kNothing, .always_audited = false},
            {"Check"});
   AddCalls(&table, "/rutile.", kReadAll, {"Recovery/Survey", "Node/Status", "Node/Cluster"});
-  AddCalls(
-      &table, "/rutile.", {.always_audited = false},
-      {"Backup/Export", "Operator/GetSettings", "Operator/CheckSetting", "Operator/GetAccess"});
+  AddCalls(&table, "/rutile.", {.always_audited = false},
+           {"Backup/Export", "Backup/Stage", "Backup/Ingest", "Operator/GetSettings",
+            "Operator/CheckSetting", "Operator/GetAccess"});
   AddCalls(&table, "/diagnosticspb.Diagnostics/", {.always_audited = false}, {"server_info"});
   AddCalls(&table, "/rutile.Node/", {.kind = Kind::kNode}, {"Join"});
   AddCalls(&table, "/rutile.", {.kind = Kind::kNode, .always_audited = false},

@@ -36,6 +36,7 @@ rutile_library(backup
     s3/system.cc
     s3/xml.cc
     snapshot.cc
+    sst_target.cc
     target.cc
     work.cc
   DEPS base codec env crypto pairs client client_grpc proto

@@ -16,12 +16,13 @@ namespace {
 
 constexpr char kCutCall[] = "/rutile.Backup/Cut";
 constexpr char kExportCall[] = "/rutile.Backup/Export";
+constexpr char kStageCall[] = "/rutile.Backup/Stage";
 constexpr Duration kPingTimeout = Seconds(10);
 
 template <class Response>
-void CallNode(client::Channel& channel, const char* method, const std::string& request,
-              Duration timeout, std::function<void(Result<Response>)> done) {
-  channel.Call(method, request, timeout,
+void CallNode(client::Channel& channel, const char* method, std::string request, Duration timeout,
+              std::function<void(Result<Response>)> done) {
+  channel.Call(method, std::move(request), timeout,
                [done = std::move(done)](Status status, const std::string& bytes) {
                  // A connection error must not be mistaken for a failure of the backup's disk.
                  if (status.code() == Code::kIoError) {
@@ -32,6 +33,26 @@ void CallNode(client::Channel& channel, const char* method, const std::string& r
                  if (response.ParseFromString(bytes)) return done(std::move(response));
                  done(Status(Code::kInternal, "cannot parse the response of a node"));
                });
+}
+
+// Calls all `addresses` concurrently, and returns their responses in the same order.
+template <class Response>
+std::vector<Result<Response>> CallNodes(client::Connections& connections,
+                                        const std::vector<std::string>& addresses,
+                                        const char* method, std::string request, Duration timeout) {
+  std::vector<std::future<Result<Response>>> futures;
+  for (const std::string& address : addresses) {
+    const auto pending = std::make_shared<std::promise<Result<Response>>>();
+    futures.push_back(pending->get_future());
+    const bool is_last = &address == &addresses.back();
+    CallNode<Response>(connections.To(address), method,
+                       is_last ? std::exchange(request, {}) : std::string(request), timeout,
+                       [pending](Result<Response> reply) { pending->set_value(std::move(reply)); });
+  }
+  std::vector<Result<Response>> responses;
+  responses.reserve(futures.size());
+  for (auto& pending : futures) responses.push_back(pending.get());
+  return responses;
 }
 
 }  // namespace
@@ -152,6 +173,14 @@ Result<std::vector<std::string>> Cluster::StoreAddresses() {
   return addresses;
 }
 
+Result<std::string> Cluster::AddressOf(StoreId store) {
+  pdpb::GetStoreRequest request;
+  request.set_store_id(store.value());
+  RUTILE_ASSIGN_OR_RETURN(
+      const auto found, CallPlacementLeader<pdpb::GetStoreResponse>("/pdpb.PD/GetStore", request));
+  return found.store().address();
+}
+
 Result<std::vector<BackupKeyspace>> Cluster::Keyspaces() {
   std::vector<BackupKeyspace> keyspaces;
   if (api() == codec::ApiVersion::kV1) return keyspaces;
@@ -191,18 +220,17 @@ Result<std::vector<std::string>> Cluster::SampleRegionBoundaries() {
 std::vector<Result<CutResponse>> Cluster::BroadcastCut(const std::vector<std::string>& addresses,
                                                        const CutRequest& request,
                                                        Duration timeout) {
-  std::vector<std::future<Result<CutResponse>>> futures;
-  for (const std::string& address : addresses) {
-    const auto pending = std::make_shared<std::promise<Result<CutResponse>>>();
-    futures.push_back(pending->get_future());
-    CallNode<CutResponse>(
-        connections_->To(address), kCutCall, request.SerializeAsString(), timeout,
-        [pending](Result<CutResponse> reply) { pending->set_value(std::move(reply)); });
+  return CallNodes<CutResponse>(*connections_, addresses, kCutCall, request.SerializeAsString(),
+                                timeout);
+}
+
+Status Cluster::BroadcastStage(const std::vector<std::string>& addresses,
+                               const StageRequest& request) {
+  for (const auto& response : CallNodes<StageResponse>(
+           *connections_, addresses, kStageCall, request.SerializeAsString(), options_.timeout)) {
+    RUTILE_RETURN_IF_ERROR(response.status());
   }
-  std::vector<Result<CutResponse>> responses;
-  responses.reserve(futures.size());
-  for (auto& pending : futures) responses.push_back(pending.get());
-  return responses;
+  return {};
 }
 
 Result<ExportResponse> Cluster::ExportRaw(const std::string& address,

@@ -18,6 +18,10 @@
 
 namespace rutile::backup {
 
+// The service names of the GC barriers that backups and log backups hold begin with these.
+inline constexpr char kBackupBarrierPrefix[] = "backup-";
+inline constexpr char kLogBackupBarrierPrefix[] = "archive-";
+
 // The connection to the cluster that is backed up or restored into. It wraps the asynchronous
 // client library, which runs on its own executor, in blocking calls. Thread-safe, except for
 // Reconnect().
@@ -53,6 +57,7 @@ class Cluster {
   Result<std::map<std::string, std::uint64_t>> ListGcBarriers();
   // Returns the addresses of all stores that are not tombstones.
   Result<std::vector<std::string>> StoreAddresses();
+  Result<std::string> AddressOf(StoreId store);
   // Returns all keyspaces. API version V1 has none.
   Result<std::vector<BackupKeyspace>> Keyspaces();
   // Returns up to 1,024 evenly spaced region boundaries, in order, for dividing work into jobs.
@@ -62,6 +67,8 @@ class Cluster {
   // Returns the responses in the same order.
   std::vector<Result<CutResponse>> BroadcastCut(const std::vector<std::string>& addresses,
                                                 const CutRequest& request, Duration timeout);
+  // Sends pairs to all `addresses` concurrently, and returns an error unless all have staged them.
+  Status BroadcastStage(const std::vector<std::string>& addresses, const StageRequest& request);
   // Reads one page of raw keys from the snapshot that the node at `address` holds.
   Result<ExportResponse> ExportRaw(const std::string& address, const ExportRequest& request);
   // Reads one page of transactional keys from their region's leader. If a lock ends the page,

@@ -14,7 +14,7 @@
 namespace rutile::backup {
 
 std::string LogBackup::BarrierService() const {
-  return "archive-" + crypto::Sha256(repository_.storage().location()).substr(0, 12);
+  return kLogBackupBarrierPrefix + crypto::Sha256(repository_.storage().location()).substr(0, 12);
 }
 
 Result<std::uint64_t> LogBackup::Begin() {

@@ -9,6 +9,7 @@
 #include "backup/repository/catalog.h"
 #include "backup/repository/file_check.h"
 #include "backup/repository/layers.h"
+#include "backup/sst_target.h"
 #include "backup/target.h"
 
 namespace rutile::backup {
@@ -112,6 +113,11 @@ std::string AdviceAfter(const Status& failure) {
   }
 }
 
+// Returns how much a job may write at once: one second's worth of its share of the rate limit.
+std::size_t MaxBurstBytes(const WorkOptions& work) {
+  return work.bytes_per_second == 0 ? SIZE_MAX : work.bytes_per_second / work.threads;
+}
+
 // Executes a RestorePlan. It checks that all files exist and that the target is empty, pre-splits
 // regions, and then writes the spans in rounds: the backup's transactional keys, each log segment,
 // and the backup's raw keys. Worker threads restore the spans of one round concurrently.
@@ -123,7 +129,8 @@ class Restorer {
         repository_(repository),
         options_(options),
         plan_(std::move(plan)),
-        target_(cluster) {}
+        target_(cluster),
+        ssts_(cluster, MaxBurstBytes(options.work)) {}
 
   Result<RestoreResult> Run() {
     RUTILE_ASSIGN_OR_RETURN(rules_,
@@ -270,7 +277,8 @@ class Restorer {
           first, loaded.pairs.end(),
           [&](const pairs::Pair& pair) { return rule.keys.Contains(pair.key); });
       matched += static_cast<std::size_t>(end - first);
-      RUTILE_ASSIGN_OR_RETURN(const std::uint64_t written, Write(rule, {first, end}, work));
+      RUTILE_ASSIGN_OR_RETURN(const std::uint64_t written,
+                              Write(rule, {first, end}, is_log_segment, work));
       counted += written;
     }
     if (RestoresAllKeys(span.range().is_raw())) unmapped_ += loaded.pairs.size() - matched;
@@ -279,7 +287,7 @@ class Restorer {
 
   // Writes `pairs` under their rewritten keys, skipping expired ones. Returns the bytes written.
   Result<std::uint64_t> Write(const RewriteRule& rule, std::span<const pairs::Pair> pairs,
-                              WorkRunner& work) {
+                              bool is_log_segment, WorkRunner& work) {
     RUTILE_ASSIGN_OR_RETURN(const std::uint64_t timestamp, cluster_.GetTimestamp());
     const std::uint64_t now = client::PhysicalMillis(client::Timestamp(timestamp)) / 1000;
     std::vector<Row> rows;
@@ -294,13 +302,14 @@ class Restorer {
       const std::uint64_t ttl = expires ? pair.time - now : 0;
       rows.push_back({.key = rule.Rewrite(pair.key),
                       .value = pair.value,
+                      .expires_at = expires ? pair.time : 0,
                       .ttl_seconds = ttl,
                       .is_deleted = pair.is_deleted});
     }
     std::uint64_t all = 0;
     for (std::span<const Row> rest = rows; !rest.empty();) {
       RUTILE_ASSIGN_OR_RETURN(const std::size_t count,
-                              rule.is_raw ? target_.PutRaw(rest) : target_.Commit(rest));
+                              WriteSome(rule.is_raw, is_log_segment, rest));
       std::uint64_t bytes = 0;
       for (const Row& row : rest.first(count)) bytes += row.key.size() + row.value.size();
       rest = rest.subspan(count);
@@ -312,11 +321,22 @@ class Restorer {
     return all;
   }
 
+  // Writes some rows from the start of `rows`, and returns their number. The SSTs of a log segment
+  // would overlap all the data before it, and so fill level 0.
+  Result<std::size_t> WriteSome(bool is_raw, bool is_log_segment, std::span<const Row> rows) {
+    if (!is_log_segment) {
+      RUTILE_ASSIGN_OR_RETURN(const std::size_t ingested, ssts_.Ingest(is_raw, rows));
+      if (ingested > 0) return ingested;
+    }
+    return is_raw ? target_.PutRaw(rows) : target_.Commit(rows);
+  }
+
   Cluster& cluster_;
   Repository& repository_;
   const RestoreOptions& options_;
   const RestorePlan plan_;
   RestoreTarget target_;
+  SstTarget ssts_;
   std::vector<RewriteRule> rules_;
   // `unmapped_` counts the selected keys that match no rule.
   std::atomic<std::uint64_t> pairs_ = 0, bytes_ = 0, expired_ = 0, unmapped_ = 0;

@@ -29,7 +29,7 @@ bool HasKeys(const BackupManifest& manifest, bool is_raw) {
 }
 
 std::string BarrierServiceOf(const BackupManifest& manifest) {
-  return fmt::format("backup-{}", manifest.timestamp());
+  return fmt::format("{}{}", kBackupBarrierPrefix, manifest.timestamp());
 }
 
 std::vector<std::string> AddressesOf(const BackupManifest& manifest) {

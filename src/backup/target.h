@@ -18,8 +18,10 @@ namespace rutile::backup {
 struct Row {
   std::string key = {};
   std::string_view value = {};
-  std::uint64_t ttl_seconds = 0;  // For raw keys only. Zero means no expiry.
-  bool is_deleted = false;        // For transactional keys only.
+  // For raw keys only: the expiry in Unix seconds, and the time until then. Zero means no expiry.
+  std::uint64_t expires_at = 0;
+  std::uint64_t ttl_seconds = 0;
+  bool is_deleted = false;  // For transactional keys only.
 };
 
 // Writes restored pairs into a cluster through the ordinary client APIs, so access control, locks

@@ -123,6 +123,8 @@ METHODS = {
     '/rutile.Statistics/GetRegions': {'keys_of': 2},
     '/rutile.Statistics/GetHotRegions': {},
     '/rutile.Backup/Cut': {},
+    '/rutile.Backup/Stage': {'id': b'i', 'is_raw': 1},
+    '/rutile.Backup/Ingest': {},
     '/rutile.Backup/Export': {'timestamp': 9, 'page_bytes': 2**62},
     **{'/rutile.Operator/' + name: {}
        for name in 'GetSettings CheckSetting SetSetting GetAccess Diagnose'.split()},

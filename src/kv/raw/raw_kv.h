@@ -133,13 +133,14 @@ class RawKv {
   void Checksum(const store::RequestHeader& header, std::vector<RawRange> ranges,
                 RawDone<RawChecksum> done);
 
+  // Returns kInvalidArgument if the limits do not allow writing this pair.
+  Status CheckValue(std::string_view key, std::string_view value) const;
   void SetLimits(const RawLimits& limits) { limits_ = limits; }
   // Returns the hold through which all raw writes pass.
   WriteHold& hold() { return hold_; }
 
  private:
   Status CheckKey(std::string_view key) const;
-  Status CheckValue(std::string_view key, std::string_view value) const;
   std::uint64_t NowSeconds() const { return clock_.WallMillis() / 1000; }
   // Returns the expiry, in Unix seconds, of a value written now, or zero for a TTL of zero.
   std::uint64_t ExpiryOf(std::uint64_t ttl_seconds) const;

@@ -57,6 +57,7 @@ class TxnKv {
 
   // Applies the limits that can change at run time, those of type Live.
   void SetLimits(const TxnLimits& limits);
+  const TxnValidator& validator() const { return validator_; }
 
   // --- Reads. See TxnReads.
 

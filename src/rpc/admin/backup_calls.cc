@@ -16,6 +16,7 @@ namespace rutile::rpc {
 namespace {
 
 constexpr std::uint64_t kMaxExportPageBytes = std::uint64_t{8} << 20;
+constexpr std::size_t kMaxStagedIdBytes = 256;
 
 // Returns the approximate size of `range`, given in client keys, in this node's engine.
 std::uint64_t EstimateDiskBytes(const node::Node& node, const BackupRange& range) {
@@ -129,6 +130,57 @@ void HandleExport(node::Node& node, const ExportRequest& request, ExportResponse
                     std::move(view).value(), std::move(respond));
 }
 
+// Applies the checks that the pair would get as an ordinary write.
+Status CheckRestoredPair(node::Node& node, bool is_raw, const pairs::Pair& pair) {
+  if (node.identity().api == codec::ApiVersion::kV2) {
+    RUTILE_RETURN_IF_ERROR(codec::CheckKeyMode(
+        is_raw ? codec::KeyMode::kRaw : codec::KeyMode::kTransactional, pair.key));
+  }
+  if (is_raw) return node.raw().CheckValue(pair.key, pair.value);
+  RUTILE_RETURN_IF_ERROR(node.txn().validator().CheckKey(pair.key));
+  return node.txn().validator().CheckValue(pair.value);
+}
+
+void HandleStage(node::Node& node, const StageRequest& request, Done done) {
+  if (request.id().empty() || request.id().size() > kMaxStagedIdBytes) {
+    return done(Status(Code::kInvalidArgument, "the id of the pairs is empty or too long"));
+  }
+  const bool is_raw = request.is_raw();
+  kv::ImportKind kind = kv::ImportKind::kTransactional;
+  if (is_raw) {
+    const bool is_encoded = node.identity().api == codec::ApiVersion::kV2;
+    kind = is_encoded ? kv::ImportKind::kEncodedRaw : kv::ImportKind::kRaw;
+  }
+  node.imports().StageList(
+      request.id(), kind, request.pairs(),
+      [&node, is_raw](const pairs::Pair& pair) { return CheckRestoredPair(node, is_raw, pair); },
+      std::move(done));
+}
+
+void HandleIngestStaged(node::Node& node, const IngestStagedRequest& request,
+                        IngestStagedResponse* response, Done done) {
+  if (!node.imports().can_ingest_ssts()) {
+    return done(Status(Code::kUnimplemented, "the cluster version does not allow ingesting SSTs"));
+  }
+  auto respond = [response, done = std::move(done)](kv::TxnReply<kv::Ingested> reply) mutable {
+    if (const auto* error = std::get_if<store::RegionError>(&reply)) {
+      ToProto(*error, response->mutable_region_error());
+    } else if (const auto* status = std::get_if<Status>(&reply)) {
+      response->set_error(status->ToString());
+    }
+    done();
+  };
+  const store::RequestHeader header = ToHeader(request.context());
+  if (!request.id().empty()) {
+    return node.imports().Ingest(header, {request.id()}, std::move(respond));
+  }
+  node.store().Read(header,
+                    [respond = std::move(respond)](const store::ReadView* view,
+                                                   const store::RegionError* error) mutable {
+                      view != nullptr ? respond(kv::Ingested{}) : respond(*error);
+                    });
+}
+
 }  // namespace
 
 void RegisterBackupCalls(node::Node& node, Methods* methods) {
@@ -140,6 +192,15 @@ void RegisterBackupCalls(node::Node& node, Methods* methods) {
       "/rutile.Backup/Export",
       [&node](const ExportRequest& request, ExportResponse* response, Done done) {
         HandleExport(node, request, response, std::move(done));
+      });
+  methods->Handle<StageRequest, StageResponse>(
+      "/rutile.Backup/Stage", [&node](const StageRequest& request, StageResponse*, Done done) {
+        HandleStage(node, request, std::move(done));
+      });
+  methods->Handle<IngestStagedRequest, IngestStagedResponse>(
+      "/rutile.Backup/Ingest",
+      [&node](const IngestStagedRequest& request, IngestStagedResponse* response, Done done) {
+        HandleIngestStaged(node, request, response, std::move(done));
       });
 }
 
