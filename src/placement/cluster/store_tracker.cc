@@ -18,7 +18,8 @@ std::string VersionAgreement::ExplainBelow(std::uint64_t needed) const {
   return "the cluster is held at version " + std::to_string(version) + " by node " + held_by +
          ", and this needs version " + std::to_string(needed) +
          (is_known ? ": upgrade that node and run it without --cluster-version"
-                   : ": that node has not sent a heartbeat yet");
+                   : ": that node has not sent a heartbeat yet; start it, or run `rutile recover " +
+                         held_by + "` if it is permanently lost");
 }
 
 bool StoreTracker::OnStoreHeartbeat(const StoreHeartbeat& heartbeat, Instant now) {
