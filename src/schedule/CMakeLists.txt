@@ -3,6 +3,7 @@ rutile_library(schedule
     balance/balancer.cc
     balance/cluster_info.cc
     balance/move_history.cc
+    balance/move_step.cc
     balance/operator_step.cc
     balance/peer_disks.cc
     balance/stuck_operations.cc
@@ -26,6 +27,7 @@ rutile_test(schedule
   SOURCES
     balance/leader_tenure_test.cc
     balance/move_history_test.cc
+    balance/move_step_test.cc
     balance/operator_step_test.cc
     balance/stuck_operations_test.cc
     load/hot_ranges_test.cc

@@ -10,6 +10,7 @@
 #include <utility>
 
 #include "base/diagnostics/probe.h"
+#include "schedule/balance/move_step.h"
 #include "schedule/balance/stuck_operations.h"
 #include "schedule/plan/affinity_groups.h"
 #include "schedule/plan/placement_group.h"
@@ -36,71 +37,6 @@ constexpr Duration kLeaderWarmup = Seconds(20);
 // A region leader that has lost contact with its peers has stepped down after this time, so a later
 // heartbeat is from a current leader.
 constexpr Duration kStaleRouteMargin = Seconds(2);
-
-const store::Peer* LeaderOf(const Route& route) {
-  return route.leader ? route.region.FindPeer(route.leader->id) : nullptr;
-}
-
-// Returns a voter other than `excluded`, preferably on a `live` store, or zero if there is none.
-PeerId OtherVoter(const store::Region& region, PeerId excluded, const std::set<StoreId>& live) {
-  PeerId other;
-  for (const store::Peer& peer : region.peers) {
-    if (peer.id == excluded || peer.role != store::PeerRole::kVoter) continue;
-    if (other == PeerId() || live.contains(peer.store)) other = peer.id;
-  }
-  return other;
-}
-
-struct UsableStores {
-  std::set<StoreId> live = {};      // The stores that serve, are connected and have a healthy disk.
-  std::set<StoreId> expected = {};  // The stores that may keep a new replica, even if disconnected.
-};
-
-// Returns the next step of `move`. Returns nullopt if the region has no leader or is in a joint
-// configuration, or if the move is finished or canceled; in the last two cases it sets `*is_done`.
-std::optional<OperatorStep> NextStep(const Route& route, const Move& move,
-                                     const UsableStores& nodes, bool* is_done) {
-  const store::Region& region = route.region;
-  OperatorStep op{.region = region.id, .epoch = region.epoch};
-  const store::Peer* leader = LeaderOf(route);
-  if (region.joint || leader == nullptr) return std::nullopt;
-  const store::Peer* from = move.from == StoreId() ? nullptr : region.PeerOn(move.from);
-  const store::Peer* to = move.to == StoreId() ? nullptr : region.PeerOn(move.to);
-  const bool is_learner = to != nullptr && to->role != store::PeerRole::kVoter;
-  // The target store is unusable, so the move is canceled and its learner removed. A later plan
-  // picks another target.
-  if (move.to != StoreId() && !nodes.expected.contains(move.to) && (to == nullptr || is_learner)) {
-    *is_done = to == nullptr;
-    if (*is_done) return std::nullopt;
-    op.changes = {{StepKind::kRemove, {.id = to->id}}};
-    return op;
-  }
-  if (move.to != StoreId() && to == nullptr) {
-    // Peer ids only increase within a region. If another change has added a higher one, this move's
-    // id can never be used.
-    *is_done = move.peer <= region.LastPeer();
-    if (*is_done) return std::nullopt;
-    op.changes = {{StepKind::kAddLearner, {.id = move.peer, .store = move.to}}};
-    return op;
-  }
-  if (is_learner) op.changes.push_back({StepKind::kPromote, {.id = to->id}});
-  if (from != nullptr && from->id == leader->id) {
-    op.leader = OtherVoter(region, from->id, nodes.live);
-    if (op.leader != PeerId()) {
-      op.changes.clear();
-    } else if (op.changes.empty()) {
-      // The other voters were removed after this replica was found to be surplus, so a new plan is
-      // needed.
-      *is_done = true;
-      return std::nullopt;
-    }  // Otherwise the learner is promoted first, and a later step transfers leadership to it.
-    return op;
-  }
-  if (from != nullptr) op.changes.push_back({StepKind::kRemove, {.id = from->id}});
-  *is_done = op.changes.empty();
-  if (*is_done) return std::nullopt;
-  return op;
-}
 
 }  // namespace
 
@@ -219,15 +155,19 @@ void Balancer::Execute(const placement::Command& command) {
 
 void Balancer::DispatchOperators(const placement::State& state) {
   UsableStores nodes;
+  std::size_t staying = 0;
   fencing_stores_.clear();
   for (const placement::StoreStatus& store : deps_.placement.Stores()) {
     if (store.heartbeat.accepts_fenced_steps) fencing_stores_.insert(store.info.id);
+    const bool stays = !IsDown(store) && store.state != placement::StoreState::kDecommissioning;
+    if (stays && !HasFailedDisk(store, options_.max_down_time)) ++staying;
+    if (!IsDown(store)) nodes.up.insert(store.info.id);
     if (store.heartbeat.disk != store::DiskCondition::kHealthy) continue;
     if (IsServing(store.state) && HeartbeatAgeOf(store) <= kDisconnectedAfter)
       nodes.live.insert(store.info.id);
-    const bool stays = store.state != placement::StoreState::kDecommissioning;
-    if (stays && !IsDown(store)) nodes.expected.insert(store.info.id);
+    if (stays) nodes.expected.insert(store.info.id);
   }
+  nodes.wanted_voters = Planner::WantedVoters(state.replicas, staying);
   for (const auto& [region, move] : state.moves) {
     const std::optional<Route> route = deps_.placement.regions().FindRoute(region);
     // A region without a route was merged into another one.

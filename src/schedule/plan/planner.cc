@@ -42,6 +42,10 @@ double SumOfSquares(const std::vector<double>& values) {
 
 }  // namespace
 
+std::size_t Planner::WantedVoters(std::size_t replicas, std::size_t stores) {
+  return replicas <= stores ? replicas : (std::max<std::size_t>(stores, 1) - 1) | 1;
+}
+
 double Planner::SizeOf(const ClusterView::Region& region) {
   return std::max(kMinRegionMib, static_cast<double>(region.size_mib));
 }
@@ -82,8 +86,7 @@ Planner::Planner(const ClusterView& view, const std::vector<Operator>& in_progre
       static_cast<std::size_t>(std::ranges::count_if(view.stores, [](const auto& store) {
         return store.state == ViewState::kUp || store.state == ViewState::kDraining;
       }));
-  wanted_voters_ =
-      view.voters <= staying ? view.voters : (std::max<std::size_t>(staying, 1) - 1) | 1;
+  wanted_voters_ = WantedVoters(view.voters, staying);
   double capacity = 0;
   for (const ClusterView::Store& store : view.stores) {
     capacity += static_cast<double>(store.capacity_mib);

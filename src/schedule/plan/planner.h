@@ -42,6 +42,10 @@ class Planner {
   Planner(const ClusterView& view, const std::vector<Operator>& in_progress)
       : Planner(view, in_progress, Limits()) {}
 
+  // Returns how many voters a region should have if `stores` stores can keep replicas. That is the
+  // replication factor, or else the largest odd number that fits.
+  static std::size_t WantedVoters(std::size_t replicas, std::size_t stores);
+
   // Exempts a region from merging and from all balancing. It is still repaired, moved off stores
   // that are drained or decommissioned, and scattered on request.
   void Pause(std::uint32_t region) { is_paused_[region] = 1; }

@@ -1,0 +1,83 @@
+#include "schedule/balance/move_step.h"
+
+#include <algorithm>
+
+namespace rutile::schedule {
+namespace {
+
+using placement::Move;
+using placement::Route;
+using StepKind = store::MemberStep::Kind;
+
+const store::Peer* LeaderOf(const Route& route) {
+  return route.leader ? route.region.FindPeer(route.leader->id) : nullptr;
+}
+
+// Returns a voter other than `excluded`, preferably on a `live` store, or zero if there is none.
+PeerId OtherVoter(const store::Region& region, PeerId excluded, const std::set<StoreId>& live) {
+  PeerId other;
+  for (const store::Peer& peer : region.peers) {
+    if (peer.id == excluded || peer.role != store::PeerRole::kVoter) continue;
+    if (other == PeerId() || live.contains(peer.store)) other = peer.id;
+  }
+  return other;
+}
+
+// Returns whether the region would be under-replicated without `from`, even with a voter on `to`.
+bool IsStillNeeded(const store::Region& region, const store::Peer& from, StoreId to,
+                   const UsableStores& nodes) {
+  if (from.role != store::PeerRole::kVoter || !nodes.up.contains(from.store)) return false;
+  const auto remaining = std::ranges::count_if(region.peers, [&](const store::Peer& peer) {
+    return peer.id != from.id && (peer.role == store::PeerRole::kVoter || peer.store == to);
+  });
+  return static_cast<std::size_t>(remaining) < nodes.wanted_voters;
+}
+
+}  // namespace
+
+std::optional<OperatorStep> NextStep(const Route& route, const Move& move,
+                                     const UsableStores& nodes, bool* is_done) {
+  const store::Region& region = route.region;
+  OperatorStep op{.region = region.id, .epoch = region.epoch};
+  const store::Peer* leader = LeaderOf(route);
+  if (region.joint || leader == nullptr) return std::nullopt;
+  const store::Peer* from = move.from == StoreId() ? nullptr : region.PeerOn(move.from);
+  const store::Peer* to = move.to == StoreId() ? nullptr : region.PeerOn(move.to);
+  const bool is_learner = to != nullptr && to->role != store::PeerRole::kVoter;
+  // The target store is unusable, so the move is canceled and its learner removed. A later plan
+  // picks another target.
+  if (move.to != StoreId() && !nodes.expected.contains(move.to) && (to == nullptr || is_learner)) {
+    *is_done = to == nullptr;
+    if (*is_done) return std::nullopt;
+    op.changes = {{StepKind::kRemove, {.id = to->id}}};
+    return op;
+  }
+  if (move.to != StoreId() && to == nullptr) {
+    // Peer ids only increase within a region. If another change has added a higher one, this move's
+    // id can never be used.
+    *is_done = move.peer <= region.LastPeer();
+    if (*is_done) return std::nullopt;
+    op.changes = {{StepKind::kAddLearner, {.id = move.peer, .store = move.to}}};
+    return op;
+  }
+  if (is_learner) op.changes.push_back({StepKind::kPromote, {.id = to->id}});
+  if (from != nullptr && IsStillNeeded(region, *from, move.to, nodes)) from = nullptr;
+  if (from != nullptr && from->id == leader->id) {
+    op.leader = OtherVoter(region, from->id, nodes.live);
+    if (op.leader != PeerId()) {
+      op.changes.clear();
+    } else if (op.changes.empty()) {
+      // The other voters were removed after this replica was found to be surplus, so a new plan is
+      // needed.
+      *is_done = true;
+      return std::nullopt;
+    }  // Otherwise the learner is promoted first, and a later step transfers leadership to it.
+    return op;
+  }
+  if (from != nullptr) op.changes.push_back({StepKind::kRemove, {.id = from->id}});
+  *is_done = op.changes.empty();
+  if (*is_done) return std::nullopt;
+  return op;
+}
+
+}  // namespace rutile::schedule
