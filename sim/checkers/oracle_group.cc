@@ -123,9 +123,15 @@ void GroupOracle::CheckVoteSent(const Replica& replica, const raft::Message& mes
   const bool asks = message.type == MessageType::kVote;
   if (!asks && !message.granted) return;
   const PeerId candidate = asks ? message.from : message.to;
-  if (replica.disk_state.impaired_until) {
-    ReportProblem("V2", message.from,
-                  "votes although it has lost entries: " + raft::ToString(message));
+  if (const Rare<LogId>& lost = replica.disk_state.impaired_until) {
+    // A candidate's log does not change while it campaigns.
+    const Replica& elected = At(candidate);
+    const bool campaigns = elected.role == raft::Role::kCandidate && elected.term == message.term;
+    if (asks || (campaigns && elected.memory.last() < *lost)) {
+      ReportProblem(
+          "V2", message.from,
+          "votes for a log without the entries that it has lost: " + raft::ToString(message));
+    }
   }
   if (replica.disk_state.term != message.term || replica.disk_state.vote != candidate) {
     ReportProblem("V1", message.from, "the vote is not durable: " + raft::ToString(message));

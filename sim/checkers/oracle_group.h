@@ -49,7 +49,8 @@ namespace rutile::sim {
 // - S1: A snapshot replaces exactly what it must.
 // - M1: The configuration in effect is the newest one in the log.
 // - V1: A replica votes once per term, and only after the vote is durable.
-// - V2: A replica that has lost entries does not vote until it has them again.
+// - V2: A replica that has lost entries does not campaign until it has them again, and votes only
+//   for a log as up to date as the lost one.
 class GroupOracle final : public raft::Observer {
  public:
   using Report = std::function<void(const std::string& problem)>;

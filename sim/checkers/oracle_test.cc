@@ -520,11 +520,20 @@ TEST_F(OracleTest, ARestartThatUnderestimatesItsLoss) {
   ExpectFirst("R1", "impaired until 1@1; written: log 0@0 to 2@1");
 }
 
-TEST_F(OracleTest, AnImpairedReplicaVotes) {
+TEST_F(OracleTest, AnImpairedReplicaVotesForALogWithItsLostEntries) {
   CommitTwoEntries();
   LoseLog(At(2).tail.last());
-  Grant(2, 3, 5);
-  ExpectFirst("V2", "votes although it has lost entries");
+  Elect(1, 5, 2);
+  EXPECT_THAT(problems_, IsEmpty());
+}
+
+TEST_F(OracleTest, AnImpairedReplicaVotesForALogWithoutItsLostEntries) {
+  CommitTwoEntries();
+  Propose(1, "y");
+  Replicate(1, 2);
+  LoseLog(At(2).tail.last());
+  Elect(3, 5, 2);
+  ExpectFirst("V2", "votes for a log without the entries that it has lost");
 }
 
 TEST_F(OracleTest, ImpairmentEndsBeforeTheLogHasCaughtUp) {

@@ -95,7 +95,7 @@ struct TraceDurable {
   Term term = {};
   PeerId vote = {};
   Index log = {};
-  // Set if the disk has lost entries. The node does not vote until its log has reached this id.
+  // Set if the disk has lost entries. The node votes as if its log still ended at this id.
   Rare<LogId> impaired = {};
 
   friend bool operator==(const TraceDurable&, const TraceDurable&) = default;

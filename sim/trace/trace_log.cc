@@ -223,7 +223,6 @@ std::optional<std::string> TraceChecker::Group::SendVoteRequest(const Node& node
 std::optional<std::string> TraceChecker::Group::SendVote(const Node& node,
                                                          const TraceMessage& message) {
   if (message.reject) return std::nullopt;
-  if (node.durable && node.durable->impaired) return std::string("votes while impaired");
   if (node.vote != message.to) {
     return "votes for " + ToString(message.to) + ", its vote is for " + ToString(node.vote);
   }
@@ -339,10 +338,12 @@ std::optional<std::string> TraceChecker::Group::ApplyVoteRequest(Node& node,
   const bool granted = message.term == node.term && shown.term == node.term && node.vote.IsZero() &&
                        shown.vote == message.from;
   if (!granted) return std::nullopt;  // Rejected, or ignored because the node has a leader.
-  if (LogId{message.log_term, message.index} < node.log.LastId()) {
-    return "votes for a candidate whose log ends at " +
-           ToString(LogId{message.log_term, message.index}) + ", its own at " +
-           ToString(node.log.LastId());
+  const LogId last{message.log_term, message.index};
+  LogId own = node.log.LastId();
+  if (node.durable && node.durable->impaired) own = std::max(own, *node.durable->impaired);
+  if (last < own) {
+    return "votes for a candidate whose log ends at " + ToString(last) + ", its own at " +
+           ToString(own);
   }
   node.vote = message.from;
   return std::nullopt;

@@ -53,8 +53,8 @@ struct HardState {
   // A lower bound of the commit index, for use after a restart. The log is never truncated to it.
   Index commit = {};
   // Set if the disk has lost entries that had been durable. It holds the former end of the log.
-  // Until the log on disk is at least that up to date again, the peer is *impaired*: it neither
-  // votes nor campaigns.
+  // Until the log on disk is at least that up to date again, the peer is *impaired*: it does not
+  // campaign, and votes only for a log that is at least as up to date as the former one.
   Rare<LogId> impaired_until = {};
 
   friend bool operator==(const HardState&, const HardState&) = default;

@@ -84,7 +84,7 @@ class DamagedSsts(ClusterTest):
         self.await_log(damaged[0], 'rebuilding the replica from a snapshot')
         damaged[0].kill()
         damaged[0].start().await_listening()
-        self.await_log(damaged[1], 'votes again')
+        self.await_log(damaged[1], 'has recovered the log entries')
         for node in damaged:
             self.assert_has_all_data(node)
 

@@ -511,7 +511,7 @@ HealthProblem DescribeFinding(Finding::Kind kind, const RegionSample& regions,
     case Finding::Kind::kImpaired:
       return describe(problem_kind::kReplicaImpaired,
                       "the disk of node " + node + " has lost entries of " + NameRegions(regions),
-                      "check the disk. The replica does not vote until the other replicas have "
+                      "check the disk. The replica cannot lead until the other replicas have "
                       "sent the entries again");
     case Finding::Kind::kBehind: break;
   }

@@ -17,6 +17,13 @@ bool IsSoleVoter(const Configuration& configuration, PeerId peer) {
          configuration.voters.front() == peer;
 }
 
+// Returns whether a log that ends at `last` is at least as up to date as that of `voter`. The
+// entries that an impaired voter has lost still count, because it may have acknowledged them.
+bool IsUpToDate(LogId last, const LocalPeer& voter) {
+  const Rare<LogId>& lost = voter.hard_state().impaired_until;
+  return last >= voter.tail().last() && (!lost || last >= *lost);
+}
+
 }  // namespace
 
 // --- Roles.
@@ -181,8 +188,8 @@ void Raft::Core::HandlePreVote(const Message& message) {
   if (RefusesVotes()) return;
   if (RUTILE_BUGGIFY("buggify raft: a pre-vote is not answered")) return;
   const bool outranked = Outranks(message);
-  const bool up_to_date = message.last_log >= self_.tail().last();
-  const bool granted = !self_.impaired() && !outranked && message.term > self_.term() && up_to_date;
+  const bool up_to_date = IsUpToDate(message.last_log, self_);
+  const bool granted = !outranked && message.term > self_.term() && up_to_date;
   Message reply = self_.MakeMessage(MessageType::kPreVoteReply, message.from);
   reply.granted = granted;
   reply.rejected = outranked;
@@ -206,8 +213,9 @@ void Raft::Core::HandlePreVoteReply(const Message& message) {
 void Raft::Core::HandleVote(const Message& message) {
   const PeerId vote = self_.hard_state().vote;
   const bool can_vote = vote == message.from || (vote.IsZero() && self_.leader().IsZero());
-  const bool granted = !self_.impaired() && can_vote && message.last_log >= self_.tail().last();
-  RUTILE_SOMETIMES(can_vote && !granted && !self_.impaired(), "raft: a candidate's log is behind");
+  const bool granted = can_vote && IsUpToDate(message.last_log, self_);
+  RUTILE_SOMETIMES(can_vote && !granted, "raft: a candidate's log is behind");
+  RUTILE_SOMETIMES(granted && self_.impaired(), "raft: an impaired peer votes");
   RUTILE_SOMETIMES(!can_vote && !vote.IsZero(), "raft: a peer has already voted in this term");
   if (granted) {
     self_.Vote(message.from);

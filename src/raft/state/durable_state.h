@@ -18,9 +18,9 @@ namespace rutile::raft {
 //
 // The hard state also records whether the peer is *impaired*: its disk has lost entries that it had
 // acknowledged, up to HardState::impaired_until. Others may count on those entries, so an impaired
-// peer neither votes nor campaigns, and every leader is elected by peers that hold all they have
-// acknowledged. It still accepts entries and answers heartbeats, which says nothing about what it
-// lost. docs/design/raft.md has the full argument.
+// peer does not campaign, and compares a candidate's log with the one that it had. It still accepts
+// entries and answers heartbeats, which says nothing about what it lost. docs/design/raft.md has
+// the full argument.
 //
 // Not thread-safe: owned by LocalPeer.
 class DurableState {

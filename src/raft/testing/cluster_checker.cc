@@ -68,9 +68,9 @@ void ClusterChecker::OnWrite(PeerId node, const LogSlice& slice, const SnapshotM
 void ClusterChecker::OnSend(const Message& m, const Disk& disk, const Raft& raft) {
   const bool term_is_durable = disk.hard_state.term >= m.term;
   const bool vote_is_durable = disk.hard_state.term == m.term;
-  const bool votes = m.type == MessageType::kVote || m.granted;
+  const bool campaigns = m.type == MessageType::kVote || m.type == MessageType::kPreVote;
   const HardState& state = m.type == MessageType::kPreVote ? raft.hard_state() : disk.hard_state;
-  if ((votes || m.type == MessageType::kPreVote) && state.impaired_until) {
+  if (campaigns && state.impaired_until) {
     Violate("V2: sent by an impaired peer: " + ToString(m));
   }
   switch (m.type) {

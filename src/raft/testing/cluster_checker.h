@@ -51,7 +51,7 @@ struct MachineState {
 //   M1  The newest configuration in the log is in effect, and the quorums of consecutive
 //       configurations intersect.
 //   V1  A peer votes at most once per term, and only after the vote is durable.
-//   V2  A peer that has lost entries neither votes nor campaigns.
+//   V2  A peer that has lost entries does not campaign.
 //   S1  A snapshot carries the configuration that was in effect at its index.
 //   Q1  Reads and leases are never stale.
 //   W2  A witness is always a follower.

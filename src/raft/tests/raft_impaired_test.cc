@@ -25,25 +25,25 @@ LoneServer::Setup Impaired(LogId until = At(2, 6)) {
   return {.log = {1, 1, 1}, .state = {.term = Term(2), .impaired_until = until}};
 }
 
-const Message* Find(const std::vector<Message>& messages, MessageType type) {
-  const auto at = std::find_if(messages.begin(), messages.end(),
-                               [type](const Message& m) { return m.type == type; });
-  return at == messages.end() ? nullptr : &*at;
+// Returns whether an impaired peer grants a request of `type` from a log that ends at `last`.
+bool Grants(MessageType type, LogId last) {
+  LoneServer server(Impaired(At(2, 6)));
+  Message request = server.From(2, type, 4);
+  request.last_log = last;
+  server.Step(std::move(request));
+  const std::vector<Message> replies = server.TakeMessages();
+  EXPECT_EQ(replies.size(), 1u);
+  EXPECT_TRUE(server.raft().hard_state().impaired_until);
+  return std::ranges::any_of(replies, &Message::granted);
 }
 
-TEST(RaftImpaired, GivesNoVoteAndNoPreVote) {
-  LoneServer server(Impaired());
-  server.Step(server.VoteRequest(2, 3, At(2, 9)));
-  const std::vector<Message> votes = server.TakeMessages();
-  ASSERT_NE(Find(votes, MessageType::kVoteReply), nullptr);
-  EXPECT_FALSE(votes.front().granted);
-  EXPECT_EQ(votes.front().term, Term(3)) << "the peer still adopts the term";
-  Message pre_vote = server.From(2, MessageType::kPreVote, 4);
-  pre_vote.last_log = At(2, 9);
-  server.Step(std::move(pre_vote));
-  const std::vector<Message> pre_votes = server.TakeMessages();
-  ASSERT_NE(Find(pre_votes, MessageType::kPreVoteReply), nullptr);
-  EXPECT_FALSE(pre_votes.front().granted);
+TEST(RaftImpaired, ComparesACandidateWithTheLostLog) {
+  for (const MessageType type : {MessageType::kPreVote, MessageType::kVote}) {
+    EXPECT_FALSE(Grants(type, At(1, 9)));
+    EXPECT_FALSE(Grants(type, At(2, 5)));
+    EXPECT_TRUE(Grants(type, At(2, 6)));
+    EXPECT_TRUE(Grants(type, At(3, 4)));
+  }
 }
 
 TEST(RaftImpaired, NeverCampaigns) {
@@ -170,7 +170,8 @@ class ImpairedGroup : public ::testing::Test {
 };
 
 // This is the case that impairment exists for. Nodes 1 and 2 have committed an entry that 3 has
-// never seen, and 2 then loses it. If 2 voted, 3 would become leader without the entry.
+// never seen, and 2 then loses it. If 2 voted by what it has left, 3 would become leader without
+// the entry.
 TEST_F(ImpairedGroup, ImpairedAndLaggingPeersCannotElectALeader) {
   Commit(1, {1, 2});
   const Index committed = cluster_.raft(1).tail().committed();
@@ -190,6 +191,34 @@ TEST_F(ImpairedGroup, ImpairedAndLaggingPeersCannotElectALeader) {
   EXPECT_FALSE(IsImpaired(2));
   EXPECT_EQ(cluster_.Log(2), cluster_.Log(1));
   EXPECT_GE(cluster_.raft(2).tail().committed(), committed);
+}
+
+// Only a leader can repair node 2, and there is no majority without node 2.
+TEST_F(ImpairedGroup, ImpairedPeerElectsOneThatHasItsLostEntries) {
+  cluster_.Crash(1);
+  cluster_.Crash(2);
+  Damage(2, 2);
+  cluster_.Restart(2);
+  cluster_.TickAll(100);
+  EXPECT_EQ(cluster_.Leader(), 3u);
+  EXPECT_FALSE(IsImpaired(2));
+  EXPECT_EQ(cluster_.Log(2), cluster_.Log(3));
+}
+
+TEST_F(ImpairedGroup, OnePeerWithTheWholeLogRepairsAMajority) {
+  cluster_.PauseApply(1);
+  cluster_.Propose(1, "d");
+  cluster_.Settle();
+  for (const std::size_t id : {1u, 2u}) {
+    cluster_.Crash(id);
+    Damage(id);
+    cluster_.PauseApply(id, false);
+    cluster_.Restart(id);
+  }
+  cluster_.TickAll(100);
+  EXPECT_EQ(cluster_.Leader(), 3u);
+  EXPECT_FALSE(IsImpaired(1));
+  EXPECT_FALSE(IsImpaired(2));
 }
 
 // The leader commits the entry when its own write completes, counting the acknowledgement of node

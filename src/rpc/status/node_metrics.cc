@@ -240,7 +240,7 @@ std::string RenderNodeMetrics(node::Node& node) {
                 static_cast<double>(logs.poisoned));
   metrics.Gauge(
       "rutile_impaired_replicas",
-      "Replicas that lost acknowledged log entries and do not vote until they have caught up.",
+      "Replicas that lost acknowledged log entries and cannot lead until they have caught up.",
       static_cast<double>(logs.impaired));
   const store::DiskGuard& disk = node.store().disk();
   metrics.Gauge("rutile_disk_free_bytes", "Free space on the data disk, in bytes.",

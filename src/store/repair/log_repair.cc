@@ -117,8 +117,8 @@ void ReportLogRepair(Logger& logger, const LogRepair& repair) {
       {"log_ends", ToString(repair.new_last)},
       {"follows",
        repair.impaired
-           ? "the entries will be re-replicated from other peers; until then this replica does not "
-             "vote"
+           ? "the entries will be re-replicated from other peers; until then this replica cannot "
+             "lead"
            : "no effect: the entries were already applied, and the log now starts after them"},
       {"do", "check the disk"});
 }

@@ -37,7 +37,7 @@ LogRepair PlanLogRepair(RegionId region, LogId applied, wal::RegionLog* log);
 Status CheckPeersCanRepair(RegionId region, const LogRepair& repair, const raft::Raft& raft);
 
 // Returns the hard state of a replica that discards its log, which ended at `last`. The replica
-// does not vote until its log reaches `last` again.
+// is impaired until its log reaches `last` again.
 raft::HardState HardStateAfterLogLoss(raft::HardState state, LogId last);
 
 // Logs one warning with the region, the lost entries, their location and the consequence.

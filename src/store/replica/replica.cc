@@ -124,10 +124,10 @@ void RecordCommitLatency(const std::vector<Proposal>& committed, const ReplicaDe
 
 void LogNoLongerImpaired(const Replica& replica, Logger& logger) {
   RUTILE_SOMETIMES(true, "store: an impaired replica has recovered its lost entries");
-  RUTILE_LOG(
-      logger, kInfo, "replica has recovered the log entries that its disk lost and votes again",
-      {"region", ToString(replica.region_id())}, {"peer", ToString(replica.self())},
-      {"term", ToString(replica.raft().term())}, {"last", ToString(replica.raft().tail().last())});
+  RUTILE_LOG(logger, kInfo, "replica has recovered the log entries that its disk lost",
+             {"region", ToString(replica.region_id())}, {"peer", ToString(replica.self())},
+             {"term", ToString(replica.raft().term())},
+             {"last", ToString(replica.raft().tail().last())});
 }
 
 // Blocks on the file system.
