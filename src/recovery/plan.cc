@@ -130,7 +130,9 @@ class Planner {
       const ReplicaState& state = *copy.state;
       if (state.self != voter) continue;
       if (state.is_poisoned) return false;
-      return candidate.is_leader || (!state.is_impaired && state.last <= candidate.last);
+      const bool covers_loss = state.impaired_until && *state.impaired_until <= candidate.last;
+      return candidate.is_leader ||
+             (state.last <= candidate.last && (!state.is_impaired || covers_loss));
     }
     // A voter that does not exist yet is created by a split or by the vote request, unless its
     // store has already had that peer or a later one.

@@ -91,10 +91,16 @@ TEST_F(PlanTest, AJointConfigurationInTheLogNeedsBothMajorities) {
   EXPECT_EQ(Make().recovered.size(), 1U);
 }
 
-TEST_F(PlanTest, AnImpairedVoterMakesNoQuorum) {
-  Add(1, MakeRegion(2, {}, 1, {1, 2, 3}));
-  Add(2, MakeRegion(2, {}, 1, {1, 2, 3})).is_impaired = true;
+TEST_F(PlanTest, AnImpairedVoterMakesAQuorumOnlyWithALogThatHasItsLostEntries) {
+  const LogId last = Add(1, MakeRegion(2, {}, 1, {1, 2, 3})).last;
+  ReplicaState& impaired = Add(2, MakeRegion(2, {}, 1, {1, 2, 3}));
+  impaired.is_impaired = true;
+  impaired.last = {};
+  EXPECT_EQ(Make().recovered.size(), 1U) << "a replica of an earlier release does not vote";
+  impaired.impaired_until = LogId{last.term, last.index.Next()};
   EXPECT_EQ(Make().recovered.size(), 1U);
+  impaired.impaired_until = last;
+  EXPECT_THAT(Make().recovered, IsEmpty());
 }
 
 TEST_F(PlanTest, ALearnerIsRecovered) {

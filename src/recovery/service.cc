@@ -75,7 +75,11 @@ void AddReplica(const store::ReplicaStatus& in, SurveyResponse::Replica* out) {
   out->set_committed(in.committed.value());
   out->set_applied(in.applied.value());
   out->set_is_leader(in.role == raft::Role::kLeader);
-  out->set_is_impaired(in.impaired_until.has_value());
+  if (in.impaired_until) {
+    out->set_is_impaired(true);
+    out->set_impaired_term(in.impaired_until->term.value());
+    out->set_impaired_index(in.impaired_until->index.value());
+  }
   out->set_is_poisoned(!in.poisoned.empty());
   out->set_installs_snapshot(in.installs_snapshot);
 }

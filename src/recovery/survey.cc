@@ -18,6 +18,9 @@ Result<ReplicaState> DecodeReplica(const SurveyResponse::Replica& in) {
                        .is_poisoned = in.is_poisoned(),
                        .installs_snapshot = in.installs_snapshot(),
                        .serves = in.serves()};
+  if (in.impaired_index() != 0) {
+    replica.impaired_until = LogId{Term(in.impaired_term()), Index(in.impaired_index())};
+  }
   RUTILE_ASSIGN_OR_RETURN(replica.region, store::DecodeRegion(in.region()));
   for (const std::uint64_t id : in.voters()) replica.voters.emplace_back(id);
   for (const std::uint64_t id : in.outgoing()) replica.outgoing.emplace_back(id);

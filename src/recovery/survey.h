@@ -2,6 +2,7 @@
 
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <set>
 #include <string>
 #include <string_view>
@@ -38,7 +39,10 @@ struct ReplicaState {
   Index committed = {};
   Index applied = {};
   bool is_leader = false;
-  bool is_impaired = false;  // It has lost acknowledged entries and does not vote.
+  bool is_impaired = false;  // It has lost acknowledged entries and does not campaign.
+  // An impaired replica votes for a log that has reached this id. It is absent if the node runs an
+  // earlier release, whose impaired replicas never vote.
+  std::optional<LogId> impaired_until = {};
   bool is_poisoned = false;  // It has stopped because of a broken invariant.
   bool installs_snapshot = false;
   bool serves = false;  // A probe has confirmed this leader with a quorum.

@@ -86,7 +86,7 @@ TEST_F(RegionSurveyTest, AnElectionIsOverdueOnlyIfItLasts) {
 }
 
 TEST_F(RegionSurveyTest, PoisonedAndImpairedReplicasAreOverdueImmediately) {
-  replica_.impaired_until = Index(200);
+  replica_.impaired_until = LogId{Term(1), Index(200)};
   EXPECT_EQ(Pass().findings, Overdue(Kind::kImpaired, 1));
   replica_.poisoned = "why";
   EXPECT_EQ(Pass().findings, Overdue(Kind::kPoisoned, 1));

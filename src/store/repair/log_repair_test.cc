@@ -203,7 +203,7 @@ TEST_F(RepairedStores, AFollowerRecoversItsLostEntries) {
   for (const ReplicaStatus& replica : replicas) {
     if (replica.region.id != RegionOf(0)) continue;
     ASSERT_TRUE(replica.impaired_until);
-    EXPECT_GT(*replica.impaired_until, lost);
+    EXPECT_GT(replica.impaired_until->index, lost);
   }
   PutSome(0, 2);
   PutSome(1, 2);

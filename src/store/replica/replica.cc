@@ -623,35 +623,34 @@ void Replica::CollectStatus(UniqueFunction<void(std::optional<ReplicaStatus>)> d
     const auto alive = weak.lock();
     if (alive == nullptr || teardown_.is_stopped()) return done(std::nullopt);
     const raft::LogTail& tail = raft_.tail();
-    done(ReplicaStatus{
-        .region = region(),
-        .self = self(),
-        .leader = raft_.leader(),
-        .role = raft_.role(),
-        .term = raft_.term(),
-        .base = tail.base().index,
-        .applied = tail.applied(),
-        .committed = tail.committed(),
-        .durable = tail.durable(),
-        .last = tail.last().index,
-        .terms = NewestTerms(tail),
-        .applying = tail.applying(),
-        .submitted = tail.submitted(),
-        .first_resident = tail.first_resident(),
-        .resident_bytes = tail.resident_bytes(),
-        .log_segments = deps_.wal.PinnedSegmentCount(region_id()),
-        .peers = raft_.Peers(),
-        .hibernated = raft_.is_hibernated(),
-        .impaired_until = raft_.hard_state().impaired_until
-                              ? std::optional(raft_.hard_state().impaired_until->index)
-                              : std::nullopt,
-        .poisoned = raft_.poisoned() ? "see the log" : "",
-        .waiting_writes = admission_.writes(),
-        .waiting_write_bytes = admission_.write_bytes(),
-        .waiting_reads = admission_.reads(),
-        .last_term = tail.last().term,
-        .configuration = raft_.configuration(),
-        .installs_snapshot = installing_.has_value()});
+    done(ReplicaStatus{.region = region(),
+                       .self = self(),
+                       .leader = raft_.leader(),
+                       .role = raft_.role(),
+                       .term = raft_.term(),
+                       .base = tail.base().index,
+                       .applied = tail.applied(),
+                       .committed = tail.committed(),
+                       .durable = tail.durable(),
+                       .last = tail.last().index,
+                       .terms = NewestTerms(tail),
+                       .applying = tail.applying(),
+                       .submitted = tail.submitted(),
+                       .first_resident = tail.first_resident(),
+                       .resident_bytes = tail.resident_bytes(),
+                       .log_segments = deps_.wal.PinnedSegmentCount(region_id()),
+                       .peers = raft_.Peers(),
+                       .hibernated = raft_.is_hibernated(),
+                       .impaired_until = raft_.hard_state().impaired_until
+                                             ? std::optional(*raft_.hard_state().impaired_until)
+                                             : std::nullopt,
+                       .poisoned = raft_.poisoned() ? "see the log" : "",
+                       .waiting_writes = admission_.writes(),
+                       .waiting_write_bytes = admission_.write_bytes(),
+                       .waiting_reads = admission_.reads(),
+                       .last_term = tail.last().term,
+                       .configuration = raft_.configuration(),
+                       .installs_snapshot = installing_.has_value()});
   });
 }
 

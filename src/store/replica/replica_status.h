@@ -33,7 +33,7 @@ struct ReplicaStatus {
   std::uint64_t log_segments = 0;            // See wal::Wal::PinnedSegmentCount().
   std::vector<raft::PeerStatus> peers = {};  // Set only on the leader.
   bool hibernated = false;                   // The region is idle and gets no ticks.
-  std::optional<Index> impaired_until = {};  // See raft::HardState.
+  std::optional<LogId> impaired_until = {};  // See raft::HardState.
   std::string poisoned = {};                 // Not empty if the replica is poisoned.
   // The admitted requests that have not completed. See Admission.
   std::size_t waiting_writes = 0;
