@@ -95,10 +95,13 @@ class LostRangeEngine final : public ForwardingEngine {
       MutexLock changing(records_mutex_);
       std::ranges::copy_if(records_, std::back_inserter(interrupted), IsBeingDeleted);
     }
-    if (interrupted.empty()) return {};
-    RUTILE_SOMETIMES(true, "engine: a crash interrupted the deletion of a large range");
-    Status status = FinishDeletion(interrupted, /*drops_files=*/true);
-    return status.code() == Code::kCorruption ? Status() : std::move(status);
+    for (const UnreadableRange& range : interrupted) {
+      RUTILE_SOMETIMES(true, "engine: a crash interrupted the deletion of a large range");
+      // A damaged SST makes only this range a lost range.
+      Status status = FinishDeletion({range}, /*drops_files=*/true);
+      if (!status.ok() && status.code() != Code::kCorruption) return status;
+    }
+    return {};
   }
 
   Status DeleteRanges(const WriteBatch& batch) override {

@@ -29,7 +29,7 @@ void DuplicateScan::NextPage(TxnDone<DuplicatePage> done) {
     if (view->time_slice->is_first()) return view->time_slice->Yield();
     std::optional<TxnReply<DuplicatePage>> reply = self->ReadTimeSlice(*view, read);
     if (!reply) return view->time_slice->Yield();
-    done(*std::move(reply));
+    done(store::MakeDamageRetryable(view->region, *std::move(reply)));
   });
 }
 

@@ -147,11 +147,17 @@ void RawSnapshots::Export(std::uint64_t id, ExportRequest request, PageDone done
       return done(Status(Code::kInvalidArgument,
                          "this node's raw key snapshot does not cover the requested key"));
     }
+    // A snapshot that was taken during a range deletion can never read that range. Dropping it
+    // makes the backup take a new one.
+    auto finish = [this, id, done = std::move(done)](Result<ExportPage> page) mutable {
+      if (page.status().code() == Code::kOutOfRange) Drop(id);
+      done(std::move(page));
+    };
     ExportTimeSlice(std::unique_ptr<Exporting>(
         new Exporting{found.value(),
                       RawExport(*entry.snapshot, *std::prev(after_key)->region, std::move(request),
                                 options_.is_encoded, deps_.clock.WallMillis() / 1000),
-                      std::move(done)}));
+                      std::move(finish)}));
   });
 }
 

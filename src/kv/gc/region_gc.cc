@@ -45,6 +45,10 @@ void RegionGc::ScanNextBatch() {
                            .safe_point = self->request_.safe_point,
                            .max_records = self->options_.scan_records},
                           store::BoundsOf(view->region));
+    // A range deletion has interrupted the scan. A region error makes the worker try again.
+    if (found.status().code() == Code::kOutOfRange) {
+      return self->Finish(*store::RetryableErrorForDamage(view->region, found.status()));
+    }
     if (!found.ok()) return self->Finish(found.status());
     self->executor_.Post(
         [self, found = std::move(found).value()]() mutable { self->OnFound(std::move(found)); });

@@ -80,16 +80,18 @@ std::uint64_t RegionFlashback::Digest() const {
 }
 
 void RegionFlashback::Read(ReadStep step, Task then) {
-  deps_.store.Read(header_,
-                   [self = shared_from_this(), step = std::move(step), then = std::move(then)](
-                       const store::ReadView* view, const store::RegionError* error) mutable {
-                     if (view == nullptr) return self->done_(*error);
-                     const Result<RegionMetadata> metadata = ReadRegionMetadata(*view);
-                     if (!metadata.ok()) return self->done_(metadata.status());
-                     std::optional<Completion> completion = step(*view, metadata.value());
-                     if (completion) return self->done_(*std::move(completion));
-                     self->deps_.executor.Post(std::move(then));
-                   });
+  deps_.store.Read(
+      header_, [self = shared_from_this(), step = std::move(step), then = std::move(then)](
+                   const store::ReadView* view, const store::RegionError* error) mutable {
+        if (view == nullptr) return self->done_(*error);
+        const Result<RegionMetadata> metadata = ReadRegionMetadata(*view);
+        if (!metadata.ok()) return self->done_(metadata.status());
+        std::optional<Completion> completion = step(*view, metadata.value());
+        if (completion) {
+          return self->done_(store::MakeDamageRetryable(view->region, *std::move(completion)));
+        }
+        self->deps_.executor.Post(std::move(then));
+      });
 }
 
 void RegionFlashback::SetStage(FlashbackState::Stage stage, UniqueFunction<void()> then) {
