@@ -270,7 +270,7 @@ class Statements(StatementTest):
 
     def test_the_regions_of_a_table_with_affinity_get_one_leader(self):
         self.sql('create table near (id int primary key)')
-        self.sql('split table near between (0) and (1200) regions 12')
+        self.sql('split table near between (0) and (120000) regions 12')
 
         def leaders():
             return {row[4] for row in self.sql('show table near regions')}
