@@ -18,7 +18,9 @@ TEST_F(ReplicaRuntimeTest, ACreatedReplicaDoesNothingUntilItIsWoken) {
   const std::shared_ptr<Replica> replica = runtime_.Create(region, PeerId(51), state).value();
   world_.RunFor(Seconds(5));
   EXPECT_FALSE(replica->lease_state().is_leader);
-  runtime_.WakeAll({{region.id, replica}});
+  ReplicaMap replicas;
+  replicas.emplace(region.id, replica);
+  runtime_.WakeAll(replicas);
   world_.RunFor(Seconds(5));
   EXPECT_TRUE(replica->lease_state().is_leader);
 }
