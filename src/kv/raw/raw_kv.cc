@@ -349,20 +349,6 @@ void RawKv::DeleteRange(const store::RequestHeader& header, std::string start, s
 
 void RawKv::Scan(const store::RequestHeader& header, std::vector<RawRange> ranges,
                  RawScanOptions options, std::unique_ptr<RawPairSink> sink, RawDone<Done> done) {
-  if (options.limit > limits_.max_scan_limit) {
-    return Reject(
-        header,
-        Status(Code::kInvalidArgument,
-               "the scan requests " + std::to_string(options.limit) + " pairs, the limit is " +
-                   std::to_string(limits_.max_scan_limit) + " (option max-scan-limit)"),
-        std::move(done));
-  }
-  // A reversed range yields no pairs instead of an error, because clients do not check scan
-  // responses for errors.
-  std::erase_if(ranges,
-                [&](const RawRange& range) { return !CheckRange(range, options.reverse).ok(); });
-  const RawScanMode mode{
-      .reverse = options.reverse, .is_encoded = IsEncoded(), .now_seconds = NowSeconds()};
   RawPairSink& pairs = *sink;
   // The read can also fail between time slices, where only this callback learns of it.
   RawDone<Done> finish = [sink = std::move(sink),
@@ -370,6 +356,20 @@ void RawKv::Scan(const store::RequestHeader& header, std::vector<RawRange> range
     if (!std::holds_alternative<Done>(reply)) sink->Clear();
     done(std::move(reply));
   };
+  if (options.limit > limits_.max_scan_limit) {
+    return Reject(
+        header,
+        Status(Code::kInvalidArgument,
+               "the scan requests " + std::to_string(options.limit) + " pairs, the limit is " +
+                   std::to_string(limits_.max_scan_limit) + " (option max-scan-limit)"),
+        std::move(finish));
+  }
+  // A reversed range yields no pairs instead of an error, because clients do not check scan
+  // responses for errors.
+  std::erase_if(ranges,
+                [&](const RawRange& range) { return !CheckRange(range, options.reverse).ok(); });
+  const RawScanMode mode{
+      .reverse = options.reverse, .is_encoded = IsEncoded(), .now_seconds = NowSeconds()};
   Read<Done>(header, std::move(finish),
              [scanner = RawRangeScanner(EncodeForStorage(std::move(ranges)), options.limit, mode),
               key_only = options.key_only, &pairs](const store::ReadView& view) mutable {
