@@ -114,7 +114,11 @@ class CountedNode {
          .requests = *NewExecutor(),
          .logger = logger_,
          .open_engine =
-             [this] { return engine::OpenRocksEngine({.directory = directory_.path() + "/kv"}); },
+             [this] {
+               // A compaction would replace cached blocks at an unpredictable moment.
+               return engine::OpenRocksEngine({.directory = directory_.path() + "/kv",
+                                               .overrides = "disable_auto_compactions=true"});
+             },
          .on_failure = CheckOk});
     CheckOk(opened.status());
     node_ = std::move(opened).value();
@@ -225,18 +229,18 @@ class CountedCluster {
       nodes_.emplace_back(world_, receivers_, spec_, member);
     }
     RUTILE_CHECK(world_.RunUntil([this] { return IsRouted(1); }, kSetupTimeout));
-    node::Node& leader = nodes_[RouteOf(0)->leader->store.value() - 1].node();
+    leader_ = &nodes_[RouteOf(0)->leader->store.value() - 1].node();
     std::vector<std::string> boundaries;
     for (std::size_t i = 1; i < kRegions; ++i) boundaries.push_back(KeyAt(i * kScanKeys));
-    leader.splitter().Split({.region = store::kFirstUserRegion}, std::move(boundaries),
-                            [](const store::SplitOutcome& outcome) {
-                              RUTILE_CHECK(outcome.index() == 0, "the split has failed");
-                            });
+    leader_->splitter().Split({.region = store::kFirstUserRegion}, std::move(boundaries),
+                              [](const store::SplitOutcome& outcome) {
+                                RUTILE_CHECK(outcome.index() == 0, "the split has failed");
+                              });
     RUTILE_CHECK(world_.RunUntil([this] { return IsRouted(kRegions); }, kSetupTimeout));
-    stream_.emplace(world_, leader);
+    stream_.emplace(world_, *leader_);
   }
 
-  // Writes all keys and flushes them, so that reads go through the block cache.
+  // Writes all keys and moves them to SSTs, so that reads go through the block cache.
   void Load() {
     for (std::size_t first = 0; first < kRegions * kScanKeys; first += kScanKeys) {
       Command command;
@@ -250,6 +254,9 @@ class CountedCluster {
     }
     world_.RunFor(Milliseconds(200));  // Followers apply the last entries after a heartbeat.
     for (CountedNode& each : nodes_) CheckOk(each.node().Flush());
+    // The number of flushes depends on the timing of RocksDB's threads, but the result of this does
+    // not.
+    CheckOk(leader_->Compact(engine::ColumnFamily::kDefault, {}));
   }
 
   Command Put(std::size_t position) {
@@ -339,6 +346,7 @@ class CountedCluster {
   sim::World world_{1};
   Receivers receivers_;
   std::deque<CountedNode> nodes_;
+  node::Node* leader_ = nullptr;
   std::optional<CommandStream> stream_;
   std::uint64_t last_id_ = 0;
 };
