@@ -218,7 +218,7 @@ TEST_F(SstImportsTest, RawPairsKeepTheirExpiryAndWaitForTheSnapshotOfABackup) {
   world_.RunFor(Seconds(1));
   EXPECT_FALSE(reply->has_value());
   raw_writes_.End();
-  world_.RunFor(Seconds(1));
+  world_.RunFor(Seconds(3));  // Followers learn late that the last entry is committed.
   const std::string key = codec::DataKey(codec::EncodeMemcomparable(Key("raw")));
   for (const Process& process : processes_) {
     EXPECT_EQ(process.engine->Get(engine::ColumnFamily::kDefault, key).value(),
