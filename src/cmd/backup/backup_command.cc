@@ -2,6 +2,7 @@
 // backup. See docs/operations/backup.md.
 
 #include <fmt/core.h>
+#include <sys/types.h>
 
 #include <CLI/CLI.hpp>
 #include <filesystem>
@@ -23,8 +24,20 @@
 #include "cmd/text.h"
 #include "server/storage/data_encryption.h"
 
+// jemalloc's control function. It is null in a binary without jemalloc.
+extern "C" int mallctl(const char* name, void* old_value, std::size_t* old_size, void* new_value,
+                       std::size_t new_size) __attribute__((weak));
+
 namespace rutile::cmd {
 namespace {
+
+// Makes the arenas that jemalloc creates from now on keep their freed memory. It otherwise returns
+// a buffer of 8 MiB to the kernel at once, and the page faults double the CPU time of a restore.
+void KeepFreedMemory() {
+  ssize_t never = -1;
+  if (::mallctl == nullptr) return;
+  ::mallctl("arenas.dirty_decay_ms", nullptr, nullptr, &never, sizeof never);
+}
 
 // The flags of all `rutile backup` subcommands. Each subcommand uses a subset.
 struct BackupFlags {
@@ -179,6 +192,7 @@ Status RestoreBackup(BackupJob& job) {
   selection.keyspace = job.flags.client.keyspace;
   selection.has_raw = job.flags.keys != "txn";
   selection.has_transactional = job.flags.keys != "raw";
+  KeepFreedMemory();
   RUTILE_RETURN_IF_ERROR(job.Connect());
   options.work = job.work;
   RUTILE_ASSIGN_OR_RETURN(const backup::RestoreResult done,
