@@ -69,7 +69,8 @@ class ClusterWithLargeRange {
     Write([&](kv::RawKv& raw, const store::RequestHeader& header, kv::RawDone<kv::Done> done) {
       raw.Put(header, pairs, std::move(done));
     });
-    world_.RunFor(Seconds(1));
+    ASSERT_TRUE(world_.RunUntil(
+        [this] { return Contents(0) == Contents(1) && Contents(1) == Contents(2); }, Seconds(30)));
     for (std::size_t i = 0; i < cluster_.size(); ++i) ASSERT_TRUE(cluster_.node(i)->Flush().ok());
     seen_.clear();
   }
