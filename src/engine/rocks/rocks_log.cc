@@ -20,6 +20,8 @@ using SteadyClock = std::chrono::steady_clock;
 
 constexpr auto kRepeatInterval = std::chrono::minutes(1);
 constexpr const char* kNoSpace = "No space left on device";
+// RocksDB warns like this about an ingested SST, for which its manifest has no id. It is harmless.
+constexpr const char* kNoUniqueId = "opened without unique ID";
 
 LogLevel LevelOf(InfoLogLevel level) {
   if (level == InfoLogLevel::WARN_LEVEL) return LogLevel::kWarn;
@@ -54,6 +56,7 @@ class RocksLog final : public rocksdb::Logger {
     std::array<char, 2048> line = {};  // A longer message is truncated.
     if (std::vsnprintf(line.data(), line.size(), format, arguments) < 0) return;
     const std::string_view message = StripLocation(line.data());
+    if (message.find(kNoUniqueId) != std::string_view::npos) return;
     if (level != LogLevel::kDebug) {
       // Many call sites report a full disk, and the engine recovers from it automatically. So all
       // these messages count as one kind of warning.
