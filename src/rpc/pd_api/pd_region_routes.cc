@@ -111,6 +111,23 @@ Result<HttpResponse> GetRegionStats(StoreCaller& stores, const HttpRequest& requ
   return HttpResponse{.body = PdRegionStats(CollectRegionStatistics(stores, std::move(routes)))};
 }
 
+// TiDB calls this for SHOW TABLE REGIONS and SHOW PLACEMENT.
+Result<HttpResponse> GetReplicationState(StoreCaller& stores, const HttpRequest& request) {
+  const std::optional<std::string> start = crypto::FromHex(request.Param("startKey").value_or(""));
+  const std::optional<std::string> end = crypto::FromHex(request.Param("endKey").value_or(""));
+  if (!start || !end) return HttpMessage(400, "startKey and endKey must be in hex");
+  const placement::Placement& placement = stores.placement();
+  const std::uint64_t wanted = placement.nodes().size() == 1 ? 1 : placement.replicas();
+  const auto is_replicated = [wanted](const placement::Route& route) {
+    const std::vector<store::Peer>& peers = route.region.peers;
+    const auto voters = std::ranges::count(peers, store::PeerRole::kVoter, &store::Peer::role);
+    return !route.region.joint && std::cmp_greater_equal(voters, wanted);
+  };
+  const bool is_done =
+      std::ranges::all_of(placement.regions().ScanRoutes(*start, *end, 0), is_replicated);
+  return HttpResponse{.body = is_done ? R"("REPLICATED")" : R"("INPROGRESS")"};
+}
+
 Result<HttpResponse> ListAllRegions(StoreCaller& stores, const HttpRequest& /*request*/) {
   return DescribeRegions(stores, stores.placement().regions().ScanRoutes("", "", 0));
 }
@@ -128,6 +145,7 @@ void AddPdRegionRoutes(PdApi& api, const std::shared_ptr<StoreCaller>& stores) {
   get("region/key/{...}", GetRegionByKey);
   get("regions", ListAllRegions);
   get("regions/key", ListRegionsInRange);
+  get("regions/replicated", GetReplicationState);
   get("regions/store/{}", ListRegionsOfStore);
   get("stats/region", GetRegionStats);
 }

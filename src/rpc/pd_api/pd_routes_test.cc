@@ -80,6 +80,11 @@ TEST_F(PdRoutesTest, RegionsByIdAndByKeysOfAnyBytes) {
   EXPECT_EQ(Get("api/v1/stats/region?start_key=&end_key=")["store_leader_count"]["1"], 1);
 }
 
+TEST_F(PdRoutesTest, ARangeWithAllItsVotersIsReplicated) {
+  EXPECT_EQ(Get("api/v1/regions/replicated?startKey=61&endKey=62"), "REPLICATED");
+  EXPECT_EQ(Send("GET", "api/v1/regions/replicated?startKey=zz").status, 400);
+}
+
 TEST_F(PdRoutesTest, StoresAndMembersDescribeTheirProcess) {
   EXPECT_FALSE(Get("api/v1/store/1")["status"].contains("start_ts"));
   node_.placement().heartbeats().SetProcessInfo(
