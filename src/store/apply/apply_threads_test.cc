@@ -135,7 +135,7 @@ TEST_F(ApplyThreadsTest, RegionsWriteDeleteRangesAndSplitConcurrently) {
       for (std::size_t i = 0; i < puts.size(); ++i) puts[i].key = begin + std::to_string(i);
       Apply(IdOf(number), puts);
       EXPECT_EQ(Get(begin + "1999"), "old");
-      const auto child = static_cast<std::uint64_t>(1000 + 100 * number + 2 * round);
+      const std::uint64_t child = 1000 + static_cast<unsigned>(100 * number + 2 * round);
       Split(IdOf(number), end, child);
       Apply(RegionId(child), {{.kind = Mutation::Kind::kDeleteRange, .key = begin, .value = end}});
       Apply(RegionId(child), {{.key = begin + "7", .value = "new"}});
