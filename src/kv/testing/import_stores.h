@@ -13,12 +13,13 @@ namespace rutile::kv::testing {
 
 // Adds an Imports to each of the simulated stores.
 class ImportStores : public TxnStores {
- protected:
-  using Reply = std::shared_ptr<std::optional<TxnReply<Ingested>>>;
-
+ public:
   ~ImportStores() override {
     for (std::size_t i = 0; i < kStores; ++i) Kill(i);
   }
+
+ protected:
+  using Reply = std::shared_ptr<std::optional<TxnReply<Ingested>>>;
 
   // Returns the Imports of the current process of store `i`, which is created on first use.
   Imports& imports(std::size_t i) {
