@@ -201,10 +201,13 @@ Status Cluster::Open(std::size_t index) {
            .probe_files = options_.probes_disks ? &files : nullptr,
            .imports = imports}));
   process.recovered = std::move(node);
-  // Recovery consumed simulated time. The node becomes reachable only after that time has passed.
+  // Recovery consumed simulated time, and the node runs only after that time has passed. An earlier
+  // task would find replicas that were created in its future.
+  machine.Pause();
   world_.After(Duration(0), [this, index, boot = machine.boots()] {
     Process& started = processes_[index];
     if (!started.machine->is_running() || started.machine->boots() != boot) return;
+    started.machine->Resume();
     started.node = std::move(started.recovered);
     started.services = std::make_shared<Services>(*started.node);
     started.node->Start();
