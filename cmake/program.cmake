@@ -53,8 +53,7 @@ set(CPACK_DEBIAN_PACKAGE_CONTROL_EXTRA
 set(CPACK_DEBIAN_PACKAGE_CONTROL_STRICT_PERMISSION ON)
 include(CPack)
 
-# Tests the packages of the optimized build, which is what users install. It runs alone, because it
-# reconfigures the build tree.
+# Tests the packages of the release preset. It runs alone, because it reconfigures the build tree.
 if(CMAKE_BUILD_TYPE STREQUAL "RelWithDebInfo")
   add_test(NAME package_program COMMAND ${PROJECT_SOURCE_DIR}/tests/package/run_program)
   set_tests_properties(package_program PROPERTIES SKIP_RETURN_CODE 77 RUN_SERIAL TRUE)

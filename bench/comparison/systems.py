@@ -41,13 +41,16 @@ def log_tail(log: pathlib.Path) -> str:
 
 
 @contextlib.contextmanager
-def rutile(binary: str, parent: str) -> typing.Iterator[System]:
+def rutile(binary: str, parent: str, stops_gracefully: bool = False) -> typing.Iterator[System]:
     with started(3, '--block-cache-bytes', str(BLOCK_CACHE_MIB << 20), '--merge-after-seconds', '0', program=binary,
                  parent=parent) as cluster:
         # An older binary needs TiDB to push down only the functions that it supports.
         yield System(cluster.endpoints(), pathlib.Path(cluster.directory),
                      lambda: sum(process_cpu_seconds(node.process.pid) for node in cluster.nodes),
                      subprocess.check_output([binary, 'tidb-sql'], text=True))
+        if stops_gracefully:
+            for node in cluster.nodes:
+                node.stop()
 
 
 def _tikv_config() -> str:

@@ -1,9 +1,13 @@
 # Any RocksDB that CMake finds works. Set CMAKE_PREFIX_PATH to override the one on the system.
 find_package(RocksDB REQUIRED CONFIG)
-# The static library is faster: in the shared one, each key comparison looks up thread-local counters.
-if(TARGET RocksDB::rocksdb-shared AND (RUTILE_SANITIZE OR NOT TARGET RocksDB::rocksdb))
+set(RUTILE_ROCKSDB_ARCHIVE "" CACHE FILEPATH "Another build of the same RocksDB version, to link instead")
+if(RUTILE_ROCKSDB_ARCHIVE)
+  get_target_property(rocksdb_dependencies RocksDB::rocksdb INTERFACE_LINK_LIBRARIES)
+  set(rocksdb ${RUTILE_ROCKSDB_ARCHIVE} ${rocksdb_dependencies})
+elseif(TARGET RocksDB::rocksdb-shared AND (RUTILE_SANITIZE OR NOT TARGET RocksDB::rocksdb))
   set(rocksdb RocksDB::rocksdb-shared)
 else()
+  # The static library is faster: in the shared one, each key comparison looks up thread-local counters.
   set(rocksdb RocksDB::rocksdb)
 endif()
 
