@@ -105,6 +105,19 @@ class DeleteRangesTest : public ::testing::TestWithParam<testing::EngineKind> {
       ASSERT_TRUE(engine_->Compact(ColumnFamily::kDefault, {}).ok());
     }
   }
+  // Ingests 2 MB of new keys, which sort after all others, into the default column family.
+  void IngestLargeSst() {
+    const SstFile sst{ColumnFamily::kDefault, "large"};
+    const auto writer = engine_->NewSstWriter(sst).value();
+    SeededRandom random(2);
+    for (int i = kKeys; i < 2 * kKeys; ++i) {
+      std::string value;
+      while (value.size() < 1500) value.push_back(static_cast<char>(random.Next()));
+      ASSERT_TRUE(writer->Put(Key(i), value).ok());
+    }
+    ASSERT_TRUE(writer->Finish().ok());
+    ASSERT_TRUE(engine_->Ingest({sst}).ok());
+  }
   // Returns the number of keys in each column family or the error, followed by the flag.
   static std::string Describe(const Snapshot& snapshot, const Bounds& bounds = {}) {
     std::string text;
@@ -218,6 +231,30 @@ TEST_P(DeleteRangesTest, RecoveryKeepsWhatWasIngestedAfterTheDeletion) {
   ASSERT_TRUE(engine_->Ingest({sst}).ok());
   Reopen();
   EXPECT_EQ(Describe(), "201 200 set");
+}
+
+TEST_P(DeleteRangesTest, AnOlderSnapshotFailsOnlyInTheRangeOfALargeIngestion) {
+  const auto older = engine_->GetSnapshot();
+  const std::uint64_t sequence = engine_->WrittenSequence();
+  IngestLargeSst();
+  static_cast<void>(engine_->FindDamage());
+  EXPECT_EQ(Describe(), "2800 1400 unset");
+  EXPECT_EQ(Describe(*older), "OutOfRange 1400 unset");
+  EXPECT_EQ(Describe(*older, {.upper = Key(kKeys)}), kBefore);
+  for (const int key : {kKeys, 2 * kKeys - 1}) {
+    EXPECT_EQ(older->Get(ColumnFamily::kDefault, Key(key)).status().code(), Code::kOutOfRange);
+  }
+  // RocksDB would rewrite an SST that has a sequence number.
+  if (GetParam() != testing::EngineKind::kMemory) {
+    EXPECT_EQ(engine_->WrittenSequence(), sequence);
+  }
+}
+
+TEST_P(DeleteRangesTest, ALastingSnapshotDoesNotSeeALargeIngestion) {
+  const auto lasting = engine_->GetLastingSnapshot();
+  IngestLargeSst();
+  EXPECT_EQ(Describe(), "2800 1400 unset");
+  EXPECT_EQ(Describe(*lasting), kBefore);
 }
 
 TEST_P(DeleteRangesTest, DamageLeavesLostRanges) {

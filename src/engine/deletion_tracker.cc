@@ -8,7 +8,7 @@ DeletionTracker::Ticket DeletionTracker::Begin(std::vector<UnreadableRange> rang
                                                bool has_files) {
   for (UnreadableRange& range : ranges) {
     range.code = Code::kOutOfRange;
-    range.what = "a key range was deleted during the read; try again";
+    range.what = "a key range was deleted or imported during the read; try again";
   }
   MutexLock lock(mutex_);
   ++in_progress_;

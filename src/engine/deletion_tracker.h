@@ -18,6 +18,9 @@ namespace rutile::engine {
 // it ends, and each snapshot notes its time. A snapshot that is newer than all deletions pays only
 // for a few atomic loads.
 //
+// KvEngine::IngestWithoutIsolation() changes older snapshots as dropping SSTs does, and is tracked
+// like such a deletion.
+//
 // Thread-safe.
 class DeletionTracker {
  public:

@@ -36,6 +36,10 @@ class ForwardingEngine : public KvEngine {
     return engine_->NewSstWriter(sst);
   }
   Status Ingest(const std::vector<SstFile>& ssts) override { return engine_->Ingest(ssts); }
+  Status IngestWithoutIsolation(const std::vector<SstFile>& ssts) override {
+    return engine_->IngestWithoutIsolation(ssts);
+  }
+  Result<SstExtent> ExtentOf(const SstFile& sst) const override { return engine_->ExtentOf(sst); }
   void SetCompactionFilter(std::shared_ptr<CompactionFilter> filter) override {
     engine_->SetCompactionFilter(std::move(filter));
   }

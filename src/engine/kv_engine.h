@@ -98,8 +98,8 @@ struct Bounds {
 
 // A consistent point-in-time view of the engine. It is thread-safe and must not outlive the engine.
 //
-// A read fails with kOutOfRange if KvEngine::DeleteRanges() has made a range that it reaches
-// unreadable for this snapshot. A later snapshot can read that range.
+// A read fails with kOutOfRange if KvEngine::DeleteRanges() or KvEngine::Ingest() has made a range
+// that it reaches unreadable for this snapshot. A later snapshot can read that range.
 class Snapshot {
  public:
   virtual ~Snapshot() = default;
@@ -122,6 +122,13 @@ class CompactionFilter;
 struct SstFile {
   ColumnFamily family = ColumnFamily::kDefault;
   std::string path = {};  // The path is relative to the root of the node's FileSystem.
+};
+
+// The keys [begin, end) and the approximate size of an external SST.
+struct SstExtent {
+  std::string begin = {};
+  std::string end = {};
+  std::uint64_t bytes = 0;
 };
 
 // Writes an external SST. The file is unusable until Finish() succeeds, and the caller must remove
@@ -185,8 +192,8 @@ class KvEngine {
   // except that its ranges are lost ranges.
   virtual Status DeleteRanges(const WriteBatch& batch) { return Write(batch); }
   virtual std::unique_ptr<const Snapshot> GetSnapshot() const = 0;
-  // Returns a snapshot that later range deletions leave intact, for a reader that cannot retry.
-  // While it is open, they take time in proportion to the number of keys.
+  // Returns a snapshot that later range deletions and ingestions leave intact, for a reader that
+  // cannot retry. While it is open, they take time in proportion to the number of keys.
   virtual std::unique_ptr<const Snapshot> GetLastingSnapshot() const { return GetSnapshot(); }
   // Reads the latest value, without the cost of creating a snapshot.
   virtual Result<std::optional<std::string>> Get(ColumnFamily family,
@@ -213,15 +220,19 @@ class KvEngine {
   virtual Result<std::unique_ptr<SstWriter>> NewSstWriter(const SstFile& sst) = 0;
   // Adds all records of `ssts` atomically, in all column families. They bypass the memtables, where
   // bulk data would displace other writes and be written to disk more than once. They override
-  // existing keys and the records of earlier files in the list, and older snapshots do not see
-  // them. Nothing may write within the key range of an SST during the call. The files remain
-  // unchanged. If one is missing or damaged, the call changes nothing and returns kCorruption.
-  // Blocking.
+  // existing keys and the records of earlier files in the list. Older snapshots do not see them,
+  // and may be unable to read the key range of a large SST. Nothing may write within the key range
+  // of an SST during the call. The files remain unchanged. If one is missing or damaged, the call
+  // changes nothing and returns kCorruption. Blocking.
   //
   // The records are durable immediately, even if a crash loses earlier writes. Flush first if that
   // order matters, or if the key ranges have unflushed writes: those would be flushed while all
   // writers wait.
   virtual Status Ingest(const std::vector<SstFile>& ssts) = 0;
+  // Like Ingest(), except that older snapshots may see the records outside kMeta. The engine then
+  // need not give them a sequence number, which RocksDB would later clear by rewriting the SSTs.
+  virtual Status IngestWithoutIsolation(const std::vector<SstFile>& ssts) { return Ingest(ssts); }
+  virtual Result<SstExtent> ExtentOf(const SstFile& sst) const = 0;
 
   // Sets the filter that later compactions consult; null removes it. Passes that have already begun
   // continue, at the latest until the engine is closed.

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "base/diagnostics/buggify.h"
+#include "base/diagnostics/probe.h"
 #include "base/mutex.h"
 #include "codec/integers.h"
 #include "codec/keys.h"
@@ -24,6 +25,8 @@ namespace {
 constexpr char kBeingDeleted[] = "a crash interrupted a range deletion";
 // A smaller range rarely contains a whole SST, and is not worth a flush.
 constexpr std::uint64_t kMinDroppedBytes = std::uint64_t{1} << 20;
+// Rewriting a smaller ingestion costs little.
+constexpr std::uint64_t kMinUnisolatedBytes = std::uint64_t{1} << 20;
 
 // The ranges of one column family never overlap, so the CF and the start key identify a range.
 std::string LostRangeKeyOf(const UnreadableRange& range) {
@@ -145,11 +148,19 @@ class LostRangeEngine final : public ForwardingEngine {
     return FailIfUnreadable(std::move(found), family, key, {before, deletions_.now()});
   }
 
-  // If a crash brought back the record of a finished deletion, recovery would delete the ingested
-  // keys.
   Status Ingest(const std::vector<SstFile>& ssts) override {
+    // If a crash brought back the record of a finished deletion, recovery would delete the ingested
+    // keys.
     if (DurableSequence() < last_deletion_) RUTILE_RETURN_IF_ERROR(Flush());
-    return ForwardingEngine::Ingest(ssts);
+    RangeGuard::Ranges ranges = RangesIfLarge(ssts);
+    if (ranges.empty()) return base().Ingest(ssts);
+    const DeletionTracker::Ticket ticket = deletions_.Begin(std::move(ranges), /*has_files=*/true);
+    RUTILE_SOMETIMES(ticket.drops_files, "engine: an ingestion makes its range unreadable");
+    Status status = ticket.drops_files ? base().IngestWithoutIsolation(ssts) : base().Ingest(ssts);
+    // The ingestion may have used no sequence number, so older snapshots may have the latest one.
+    deletions_.End(ticket, WrittenSequence() + 1);
+    deletions_.ForgetEnded(*this);
+    return status;
   }
 
   // The scrubber's periodic call also releases the deletions that no snapshot depends on.
@@ -225,6 +236,23 @@ class LostRangeEngine final : public ForwardingEngine {
     DeletionTracker::Time taken_;
     std::unique_ptr<const Snapshot> base_;
   };
+
+  // Returns the key ranges of `ssts` outside kMeta. Returns none if the files are too small to be
+  // worth interrupting reads, or if one cannot be read, which the ingestion itself reports.
+  RangeGuard::Ranges RangesIfLarge(const std::vector<SstFile>& ssts) const {
+    RangeGuard::Ranges ranges;
+    std::uint64_t bytes = 0;
+    for (const SstFile& sst : ssts) {
+      if (sst.family == ColumnFamily::kMeta) continue;
+      const Result<SstExtent> extent = ExtentOf(sst);
+      if (!extent.ok()) return {};
+      ranges.push_back({sst.family, extent.value().begin, extent.value().end});
+      bytes += extent.value().bytes;
+    }
+    const bool is_large =
+        bytes >= kMinUnisolatedBytes || RUTILE_BUGGIFY("buggify engine: small SSTs count as large");
+    return is_large ? ranges : RangeGuard::Ranges();
+  }
 
   // Returns the guard for a snapshot that was taken at `taken`, unless it can read everything.
   std::optional<RangeGuard> GuardFor(DeletionTracker::Time taken) const {

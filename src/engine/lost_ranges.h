@@ -17,7 +17,8 @@ namespace rutile::engine {
 //
 // The wrapper also implements DeleteRanges() with this mechanism. A large range is recorded as lost
 // in the batch that deletes it, and is then discarded. The record has a description that marks it
-// as a deletion, so that this function finishes the work after a crash.
+// as a deletion, so that this function finishes the work after a crash. Ingest() likewise makes the
+// range of large SSTs unreadable for older snapshots, so that `engine` need not hide them.
 //
 // Fails if the ranges that were recorded earlier cannot be read.
 Result<std::unique_ptr<KvEngine>> TrackLostRanges(std::unique_ptr<KvEngine> engine);

@@ -267,6 +267,14 @@ class MemoryEngine final : public KvEngine {
     return {};
   }
 
+  Result<SstExtent> ExtentOf(const SstFile& sst) const override {
+    RUTILE_ASSIGN_OR_RETURN(const SortedMap records, ReadMemorySst(files_, sst));
+    if (records.size() == 0) return Status(Code::kCorruption, sst.path + " has no records");
+    return SstExtent{.begin = records.FirstAtLeast("")->key,
+                     .end = records.Last()->key + '\0',
+                     .bytes = records.bytes()};
+  }
+
   void SetCompactionFilter(std::shared_ptr<CompactionFilter> filter) override {
     MutexLock lock(mutex_);
     filter_ = std::move(filter);

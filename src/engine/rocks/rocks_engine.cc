@@ -203,7 +203,16 @@ class RocksEngine final : public KvEngine {
 
   Status Ingest(const std::vector<SstFile>& ssts) override {
     RUTILE_RETURN_IF_ERROR(health_->Check());
-    return IngestIntoRocks(families_, ssts);
+    return IngestIntoRocks(families_, ssts, /*is_isolated=*/true);
+  }
+
+  Status IngestWithoutIsolation(const std::vector<SstFile>& ssts) override {
+    RUTILE_RETURN_IF_ERROR(health_->Check());
+    return IngestIntoRocks(families_, ssts, /*is_isolated=*/false);
+  }
+
+  Result<SstExtent> ExtentOf(const SstFile& sst) const override {
+    return ExtentOfRocksSst(Of(sst.family), sst.path);
   }
 
   void SetCompactionFilter(std::shared_ptr<CompactionFilter> filter) override {

@@ -4,7 +4,9 @@
 #include <rocksdb/env.h>
 #include <rocksdb/options.h>
 #include <rocksdb/snapshot.h>
+#include <rocksdb/sst_file_reader.h>
 #include <rocksdb/sst_file_writer.h>
+#include <rocksdb/table_properties.h>
 
 #include <algorithm>
 #include <array>
@@ -105,9 +107,29 @@ Result<std::unique_ptr<SstWriter>> NewRocksSstWriter(const RocksColumnFamily& fa
       std::move(options), family, AbsolutePath(family.directory, path)));
 }
 
+Result<SstExtent> ExtentOfRocksSst(const RocksColumnFamily& family, const std::string& path) {
+  rocksdb::SstFileReader reader(family.db.GetOptions(family.handle));
+  RUTILE_RETURN_IF_ERROR(
+      FromRocks(reader.Open(AbsolutePath(family.directory, path)), family.directory));
+  rocksdb::ReadOptions options;
+  options.fill_cache = false;
+  options.total_order_seek = true;
+  const std::unique_ptr<rocksdb::Iterator> iterator(reader.NewIterator(options));
+  SstExtent extent{.bytes = reader.GetTableProperties()->data_size};
+  iterator->SeekToFirst();
+  if (iterator->Valid()) {
+    extent.begin = iterator->key().ToString();
+    iterator->SeekToLast();
+  }
+  if (!iterator->Valid()) return Status(Code::kCorruption, "cannot read the keys of " + path);
+  extent.end = iterator->key().ToString() + '\0';
+  return extent;
+}
+
 // RocksDB deletes the files that it ingests by moving. Giving it hard links keeps the originals
 // without copying them. If a link cannot be created, RocksDB copies the files.
-Status IngestIntoRocks(const RocksColumnFamilies& families, const std::vector<SstFile>& ssts) {
+Status IngestIntoRocks(const RocksColumnFamilies& families, const std::vector<SstFile>& ssts,
+                       bool is_isolated) {
   const auto path_of = [&](const SstFile& sst) {
     return AbsolutePath(families.directory, sst.path);
   };
@@ -125,6 +147,7 @@ Status IngestIntoRocks(const RocksColumnFamilies& families, const std::vector<Ss
     argument.external_files.push_back(path_of(sst) + (are_linked ? kLinkSuffix : ""));
     argument.options.move_files = are_linked;
     argument.options.write_global_seqno = false;
+    argument.options.snapshot_consistency = is_isolated || sst.family == ColumnFamily::kMeta;
     argument.options.verify_checksums_before_ingest = true;
     argument.options.verify_checksums_readahead_size = kVerifyReadaheadBytes;
   }

@@ -21,7 +21,9 @@ namespace rutile::engine {
 // not fit fails.
 Result<std::unique_ptr<SstWriter>> NewRocksSstWriter(const RocksColumnFamily& family,
                                                      rocksdb::Env& env, const std::string& path);
-// Implements KvEngine::Ingest().
-Status IngestIntoRocks(const RocksColumnFamilies& families, const std::vector<SstFile>& ssts);
+Result<SstExtent> ExtentOfRocksSst(const RocksColumnFamily& family, const std::string& path);
+// Implements KvEngine::Ingest() and KvEngine::IngestWithoutIsolation().
+Status IngestIntoRocks(const RocksColumnFamilies& families, const std::vector<SstFile>& ssts,
+                       bool is_isolated);
 
 }  // namespace rutile::engine
