@@ -28,6 +28,7 @@ rutile_test(base
     printable_test.cc
     quota_test.cc
     rare_test.cc
+    small_mutex_test.cc
     small_vector_test.cc
     status_test.cc
     task_test.cc

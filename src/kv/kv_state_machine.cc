@@ -14,8 +14,9 @@ Result<store::WriteOutcome> KvStateMachine::Apply(LogId /*id*/, std::string_view
   RUTILE_ASSIGN_OR_RETURN(store::Command command, store::DecodeCommand(bytes));
   // The region may have split or merged between proposal and apply. Every replica applies entries
   // in the same order, so all of them reject the same commands.
-  if (command.epoch.version != region_.epoch.version) {
-    return store::WriteOutcome(store::RegionError(store::EpochNotMatch{{region_}}));
+  if (command.epoch.version != version_) {
+    RUTILE_ASSIGN_OR_RETURN(const store::Region region, LoadRegion(batch));
+    return store::WriteOutcome(store::RegionError(store::EpochNotMatch{{region}}));
   }
   RUTILE_ASSIGN_OR_RETURN(std::optional<store::RegionError> error, FlashbackErrorFor(command));
   if (error) return store::WriteOutcome(*std::move(error));
@@ -72,14 +73,10 @@ Result<store::CommandResult> KvStateMachine::ApplyCompareAndSwap(const store::Co
   return result;
 }
 
-// A membership change does not reload `region_`, so its conf_version differs between replicas. Only
-// the stored descriptor is the same on all of them.
 Result<store::WriteOutcome> KvStateMachine::ApplyIngest(std::string_view value,
                                                         store::ApplyBatch& batch) const {
   RUTILE_ASSIGN_OR_RETURN(IngestCommand command, DecodeIngestCommand(value));
-  RUTILE_ASSIGN_OR_RETURN(const std::optional<std::string> stored,
-                          batch.Get(engine::ColumnFamily::kMeta, codec::RegionKey(region_.id)));
-  RUTILE_ASSIGN_OR_RETURN(const store::Region region, store::DecodeRegion(stored.value_or("")));
+  RUTILE_ASSIGN_OR_RETURN(const store::Region region, LoadRegion(batch));
   if (command.epoch != region.epoch) {
     return store::WriteOutcome(store::RegionError(store::EpochNotMatch{{region}}));
   }
@@ -87,9 +84,15 @@ Result<store::WriteOutcome> KvStateMachine::ApplyIngest(std::string_view value,
   return store::WriteOutcome(store::CommandResult());
 }
 
+Result<store::Region> KvStateMachine::LoadRegion(store::ApplyBatch& batch) const {
+  RUTILE_ASSIGN_OR_RETURN(const std::optional<std::string> stored,
+                          batch.Get(engine::ColumnFamily::kMeta, codec::RegionKey(id_)));
+  return store::DecodeRegion(stored.value_or(""));
+}
+
 Result<RegionMetadata> KvStateMachine::LoadMetadata(store::ApplyBatch& batch) const {
   RUTILE_ASSIGN_OR_RETURN(const std::optional<std::string> stored,
-                          batch.Get(engine::ColumnFamily::kMeta, codec::SafePointKey(region_.id)));
+                          batch.Get(engine::ColumnFamily::kMeta, codec::SafePointKey(id_)));
   if (!stored) return RegionMetadata();
   return DecodeRegionMetadata(*stored);
 }
@@ -101,7 +104,7 @@ Status KvStateMachine::RaiseSafePoint(const store::Mutation& mutation,
   if (metadata.safe_point >= raised) return {};
   metadata.safe_point = raised;
   batch.RecordMetadataChange();
-  batch.changes().Put(engine::ColumnFamily::kMeta, codec::SafePointKey(region_.id),
+  batch.changes().Put(engine::ColumnFamily::kMeta, codec::SafePointKey(id_),
                       EncodeRegionMetadata(metadata));
   return {};
 }
@@ -111,7 +114,7 @@ Status KvStateMachine::SetFlashback(const store::Mutation& mutation, store::Appl
   RUTILE_ASSIGN_OR_RETURN(metadata.flashback, DecodeFlashback(mutation.value));
   flashback_ = metadata.flashback;
   batch.RecordMetadataChange();
-  batch.changes().Put(engine::ColumnFamily::kMeta, codec::SafePointKey(region_.id),
+  batch.changes().Put(engine::ColumnFamily::kMeta, codec::SafePointKey(id_),
                       EncodeRegionMetadata(metadata));
   return {};
 }
@@ -130,7 +133,7 @@ Result<std::optional<store::RegionError>> KvStateMachine::FlashbackErrorFor(
       RUTILE_ASSIGN_OR_RETURN(flashback, DecodeCommandTimestamp(first.value));
     }
   }
-  return CheckFlashback(flashback_, region_.id, flashback);
+  return CheckFlashback(flashback_, id_, flashback);
 }
 
 std::vector<store::DataRange> KvStateMachine::Ranges(const store::Region& region) const {
@@ -149,10 +152,10 @@ std::vector<store::DataRange> KvStateMachine::Ranges(const store::Region& region
 // of a finished flashback, because a client that lost the response retries on the children.
 Result<std::optional<store::RegionError>> KvStateMachine::Split(
     const std::vector<store::Region>& children, store::ApplyBatch& batch) {
-  if (auto error = CheckFlashback(flashback_, region_.id, {})) return error;
+  if (auto error = CheckFlashback(flashback_, id_, {})) return error;
   RUTILE_ASSIGN_OR_RETURN(const RegionMetadata metadata, LoadMetadata(batch));
   for (const store::Region& child : children) {
-    if (child.id == region_.id) continue;
+    if (child.id == id_) continue;
     batch.changes().Put(engine::ColumnFamily::kMeta, codec::SafePointKey(child.id),
                         EncodeRegionMetadata(metadata));
   }
@@ -160,7 +163,7 @@ Result<std::optional<store::RegionError>> KvStateMachine::Split(
 }
 
 std::optional<store::RegionError> KvStateMachine::CheckMergeAllowed() const {
-  return CheckFlashback(flashback_, region_.id, {});
+  return CheckFlashback(flashback_, id_, {});
 }
 
 // The merged region takes the higher safe point, because versions may be missing below either one.
@@ -175,12 +178,13 @@ Status KvStateMachine::CommitMerge(const store::Region& source, store::ApplyBatc
 
 Status KvStateMachine::Load(engine::KvEngine& engine) {
   RUTILE_ASSIGN_OR_RETURN(const std::optional<std::string> stored,
-                          engine.Get(engine::ColumnFamily::kMeta, codec::RegionKey(region_.id)));
+                          engine.Get(engine::ColumnFamily::kMeta, codec::RegionKey(id_)));
   if (stored) {
-    RUTILE_ASSIGN_OR_RETURN(region_, store::DecodeRegion(*stored));
+    RUTILE_ASSIGN_OR_RETURN(const store::Region region, store::DecodeRegion(*stored));
+    version_ = region.epoch.version;
   }
   RUTILE_ASSIGN_OR_RETURN(const std::optional<std::string> metadata,
-                          engine.Get(engine::ColumnFamily::kMeta, codec::SafePointKey(region_.id)));
+                          engine.Get(engine::ColumnFamily::kMeta, codec::SafePointKey(id_)));
   flashback_ = {};
   if (metadata) {
     RUTILE_ASSIGN_OR_RETURN(const RegionMetadata decoded, DecodeRegionMetadata(*metadata));

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <cstdint>
 #include <memory>
 #include <string_view>
 #include <vector>
@@ -17,7 +18,8 @@ namespace rutile::kv {
 // Not thread-safe: only the replica's apply executor calls it.
 class KvStateMachine final : public store::StateMachine {
  public:
-  explicit KvStateMachine(store::Region region) : region_(std::move(region)) {}
+  explicit KvStateMachine(const store::Region& region)
+      : id_(region.id), version_(region.epoch.version) {}
 
   Result<store::WriteOutcome> Apply(LogId id, std::string_view command,
                                     store::ApplyBatch& batch) override;
@@ -34,13 +36,15 @@ class KvStateMachine final : public store::StateMachine {
                                                    store::ApplyBatch& batch) const;
   Result<store::WriteOutcome> ApplyIngest(std::string_view value, store::ApplyBatch& batch) const;
 
+  Result<store::Region> LoadRegion(store::ApplyBatch& batch) const;
   Result<RegionMetadata> LoadMetadata(store::ApplyBatch& batch) const;
   Status RaiseSafePoint(const store::Mutation& mutation, store::ApplyBatch& batch) const;
   Status SetFlashback(const store::Mutation& mutation, store::ApplyBatch& batch);
   // Returns the error that rejects `command` in the current flashback state, if any.
   Result<std::optional<store::RegionError>> FlashbackErrorFor(const store::Command& command) const;
 
-  store::Region region_;
+  const RegionId id_;
+  std::uint64_t version_;     // The version in the region's epoch.
   FlashbackState flashback_;  // As of the last applied entry.
 };
 

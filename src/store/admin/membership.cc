@@ -44,6 +44,7 @@ Result<std::vector<Peer>> DecodeNewPeers(std::string_view bytes) {
 
 raft::Configuration ConfigurationOf(const Region& region) {
   raft::Configuration config;
+  config.voters.reserve(region.peers.size());
   for (const Peer& peer : region.peers) {
     if (peer.role == PeerRole::kLearner) {
       config.learners.push_back(peer.id);
@@ -53,10 +54,9 @@ raft::Configuration ConfigurationOf(const Region& region) {
     const bool is_outgoing =
         peer.role == PeerRole::kDemotingVoter || peer.role == PeerRole::kLeavingVoter;
     if (!is_outgoing) config.voters.push_back(peer.id);
-    if (!is_incoming) config.outgoing.push_back(peer.id);
+    if (region.joint && !is_incoming) config.outgoing.push_back(peer.id);
     if (peer.role == PeerRole::kDemotingVoter) config.learners_next.push_back(peer.id);
   }
-  if (!region.joint) config.outgoing.clear();
   config.auto_leave = region.joint;
   for (auto* ids : {&config.voters, &config.outgoing, &config.learners, &config.learners_next}) {
     std::sort(ids->begin(), ids->end());

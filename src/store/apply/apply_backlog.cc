@@ -7,13 +7,13 @@
 namespace rutile::store {
 
 bool ApplyBacklog::Push(ApplyWork&& work) {
-  MutexLock lock(mutex_);
+  SmallMutexLock lock(mutex_);
   waiting_.push_back(std::move(work));
   return !std::exchange(is_scheduled_, true);
 }
 
 ApplyBacklog::Action ApplyBacklog::PushDelayed(ApplyWork&& work) {
-  MutexLock lock(mutex_);
+  SmallMutexLock lock(mutex_);
   delayed_entries_ += work.slice.entries.size();
   for (const Entry& entry : work.slice.entries) delayed_bytes_ += entry.size_bytes();
   waiting_.push_back(std::move(work));
@@ -27,31 +27,31 @@ ApplyBacklog::Action ApplyBacklog::PushDelayed(ApplyWork&& work) {
 
 bool ApplyBacklog::OnTimer() {
   {
-    MutexLock lock(mutex_);
+    SmallMutexLock lock(mutex_);
     has_timer_ = false;
   }
   return TryScheduleIfReady();
 }
 
 bool ApplyBacklog::AllowInstall() {
-  MutexLock lock(mutex_);
+  SmallMutexLock lock(mutex_);
   ++installs_allowed_;
   return !std::exchange(is_scheduled_, true);
 }
 
 bool ApplyBacklog::TrySchedule() {
-  MutexLock lock(mutex_);
+  SmallMutexLock lock(mutex_);
   return !std::exchange(is_scheduled_, true);
 }
 
 bool ApplyBacklog::TryScheduleIfReady() {
-  MutexLock lock(mutex_);
+  SmallMutexLock lock(mutex_);
   const bool is_ready = !waiting_.empty() && (!waiting_.front().install || installs_allowed_ > 0);
   return is_ready && !std::exchange(is_scheduled_, true);
 }
 
 std::vector<ApplyWork> ApplyBacklog::Take() {
-  MutexLock lock(mutex_);
+  SmallMutexLock lock(mutex_);
   is_scheduled_ = false;
   delayed_entries_ = delayed_bytes_ = 0;
   auto end = std::ranges::find_if(
@@ -68,7 +68,7 @@ std::vector<ApplyWork> ApplyBacklog::Take() {
 }
 
 void ApplyBacklog::BeginTask() {
-  MutexLock lock(mutex_);
+  SmallMutexLock lock(mutex_);
   is_scheduled_ = false;
 }
 

@@ -9,7 +9,7 @@
 #include "base/diagnostics/request_trace.h"
 #include "base/ids.h"
 #include "base/log_slice.h"
-#include "base/mutex.h"
+#include "base/small_mutex.h"
 #include "base/task.h"
 #include "base/time.h"
 #include "engine/kv_engine.h"
@@ -94,7 +94,7 @@ class ApplyBacklog {
   void BeginTask();
 
  private:
-  Mutex mutex_;
+  SmallMutex mutex_;
   std::vector<ApplyWork> waiting_ GUARDED_BY(mutex_);
   // These count the work that PushDelayed() has added since the last Take().
   std::size_t delayed_entries_ GUARDED_BY(mutex_) = 0;

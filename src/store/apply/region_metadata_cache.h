@@ -6,7 +6,7 @@
 #include <optional>
 #include <utility>
 
-#include "base/mutex.h"
+#include "base/small_mutex.h"
 
 namespace rutile::store {
 
@@ -34,19 +34,19 @@ class RegionMetadataCache {
   // Returns the metadata that is cached for `version`, or null. Its type is known only to the
   // callers.
   std::shared_ptr<const void> Find(std::uint64_t version) const {
-    MutexLock lock(mutex_);
+    SmallMutexLock lock(mutex_);
     return cached_version_ == version ? cached_ : nullptr;
   }
   // Caches the metadata that was read from a snapshot of `version`.
   void Remember(std::uint64_t version, std::shared_ptr<const void> metadata) {
-    MutexLock lock(mutex_);
+    SmallMutexLock lock(mutex_);
     cached_version_ = version;
     cached_ = std::move(metadata);
   }
 
  private:
   std::atomic<std::uint64_t> version_ = 0;
-  mutable Mutex mutex_;
+  mutable SmallMutex mutex_;
   std::optional<std::uint64_t> cached_version_ GUARDED_BY(mutex_) = {};
   std::shared_ptr<const void> cached_ GUARDED_BY(mutex_);
 };

@@ -8,7 +8,7 @@
 #include <utility>
 
 #include "base/ids.h"
-#include "base/mutex.h"
+#include "base/small_mutex.h"
 #include "base/time.h"
 #include "store/liveness/lease_promise.h"
 #include "store/region/region.h"
@@ -59,7 +59,7 @@ class ReadDelegate {
     // nonzero term finds a state at least as new as the one published with that term.
     if (term == 0) ready_term_.store(0, std::memory_order_release);
     {
-      MutexLock lock(mutex_);
+      SmallMutexLock lock(mutex_);
       // The shared pointers are copied only when they change, because copying them costs more than
       // all the rest.
       std::shared_ptr<const Region> kept = std::move(state_.region);
@@ -73,7 +73,7 @@ class ReadDelegate {
   // Returns the term in which lease reads are enabled, or zero if they are disabled.
   Term ready_term() const { return Term(ready_term_.load(std::memory_order_acquire)); }
   LeaseState Get() const {
-    MutexLock lock(mutex_);
+    SmallMutexLock lock(mutex_);
     LeaseState state = state_;
     if (state.lease_until && lease_quorum_ != nullptr) {
       state.lease_until = std::max(*state.lease_until, lease_quorum_->LeaseUntil());
@@ -83,7 +83,7 @@ class ReadDelegate {
 
  private:
   std::atomic<std::uint64_t> ready_term_ = 0;
-  mutable Mutex mutex_;
+  mutable SmallMutex mutex_;
   LeaseState state_ GUARDED_BY(mutex_);
   std::shared_ptr<const LeaseQuorum> lease_quorum_ GUARDED_BY(mutex_);
 };

@@ -195,6 +195,7 @@ class Replica final : public Ticker::Client,
   bool Tick() override;
   bool ShouldDefer() const override;
   void Wake() override;
+  bool LacksLeader() const override;
   bool TryYield() override;
 
   void WakeIfNeeded();

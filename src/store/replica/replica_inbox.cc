@@ -13,81 +13,81 @@ ReplicaInbox::Pushed ReplicaInbox::PushTo(std::vector<Request>& queue, Request& 
 }
 
 ReplicaInbox::Pushed ReplicaInbox::Push(WriteRequest& request) {
-  MutexLock lock(mutex_);
+  SmallMutexLock lock(mutex_);
   return PushTo(writes_, request);
 }
 
 ReplicaInbox::Pushed ReplicaInbox::Push(ReadRequest& request) {
-  MutexLock lock(mutex_);
+  SmallMutexLock lock(mutex_);
   return PushTo(reads_, request);
 }
 
 std::vector<WriteRequest> ReplicaInbox::TakeWrites() {
-  MutexLock lock(mutex_);
+  SmallMutexLock lock(mutex_);
   return std::exchange(writes_, {});
 }
 
 std::vector<ReadRequest> ReplicaInbox::TakeReads() {
-  MutexLock lock(mutex_);
+  SmallMutexLock lock(mutex_);
   return std::exchange(reads_, {});
 }
 
 RequestBatch ReplicaInbox::Close() {
-  MutexLock lock(mutex_);
+  SmallMutexLock lock(mutex_);
   is_closed_ = true;
   return {.writes = std::exchange(writes_, {}), .reads = std::exchange(reads_, {})};
 }
 
 void ReplicaInbox::OnLogWriteSubmitted() {
-  MutexLock lock(mutex_);
+  SmallMutexLock lock(mutex_);
   ++log_writes_in_flight_;
 }
 
 bool ReplicaInbox::OnLogWriteDurable(const raft::Mark& mark) {
-  MutexLock lock(mutex_);
+  SmallMutexLock lock(mutex_);
   --log_writes_in_flight_;
   // Writes become durable in order, so the newest write token covers all earlier ones.
   return !std::exchange(durable_, mark).has_value();
 }
 
 bool ReplicaInbox::OnCompactionDurable() {
-  MutexLock lock(mutex_);
+  SmallMutexLock lock(mutex_);
   return --log_writes_in_flight_ == 0 && is_draining_;
 }
 
 raft::Mark ReplicaInbox::TakeDurable() {
-  MutexLock lock(mutex_);
+  SmallMutexLock lock(mutex_);
   return *std::exchange(durable_, std::nullopt);
 }
 
 bool ReplicaInbox::DrainLogWrites() {
-  MutexLock lock(mutex_);
+  SmallMutexLock lock(mutex_);
   is_draining_ = true;
   return log_writes_in_flight_ == 0;
 }
 
 bool ReplicaInbox::OnApplied(Index index) {
-  MutexLock lock(mutex_);
+  SmallMutexLock lock(mutex_);
   return !std::exchange(applied_, index).has_value();
 }
 
 Index ReplicaInbox::TakeApplied() {
-  MutexLock lock(mutex_);
+  SmallMutexLock lock(mutex_);
   return *std::exchange(applied_, std::nullopt);
 }
 
 void ReplicaInbox::OnRegionUpdate(RegionUpdate update) {
-  MutexLock lock(mutex_);
+  SmallMutexLock lock(mutex_);
   region_update_.Append(std::move(update));
 }
 
 RegionUpdate ReplicaInbox::TakeRegionUpdate() {
-  MutexLock lock(mutex_);
+  SmallMutexLock lock(mutex_);
   return std::exchange(region_update_, {});
 }
 
 bool ReplicaInbox::HasRegionUpdate() const {
-  MutexLock lock(mutex_);
+  SmallMutexLock lock(mutex_);
   return !region_update_.empty();
 }
 

@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "base/ids.h"
-#include "base/mutex.h"
+#include "base/small_mutex.h"
 #include "raft/types.h"
 #include "store/admin/split.h"
 #include "store/replica/replica_requests.h"
@@ -68,12 +68,12 @@ class ReplicaInbox {
   template <class Request>
   Pushed PushTo(std::vector<Request>& queue, Request& request) REQUIRES(mutex_);
 
-  mutable Mutex mutex_;
+  mutable SmallMutex mutex_;
+  bool is_closed_ GUARDED_BY(mutex_) = false;
+  bool is_draining_ GUARDED_BY(mutex_) = false;  // Set by DrainLogWrites().
   // Both queues are empty once `is_closed_` is set.
   std::vector<WriteRequest> writes_ GUARDED_BY(mutex_);
   std::vector<ReadRequest> reads_ GUARDED_BY(mutex_);
-  bool is_closed_ GUARDED_BY(mutex_) = false;
-  bool is_draining_ GUARDED_BY(mutex_) = false;  // Set by DrainLogWrites().
   std::size_t log_writes_in_flight_ GUARDED_BY(mutex_) = 0;
   // Each of these two is set exactly while a task that takes it is scheduled.
   std::optional<raft::Mark> durable_ GUARDED_BY(mutex_);

@@ -137,6 +137,10 @@ void Replica::Wake() {
   if (hibernation_.is_ticking() && members_.IsSuccessor(deps_.liveness)) MaybeCampaignEarly();
 }
 
+bool Replica::LacksLeader() const {
+  return !raft_.is_leader() && members_.IsDown(raft_.leader(), deps_.liveness);
+}
+
 bool Replica::TryYield() {
   if (!options_.hibernate_regions || !raft_.leader().IsZero() || !parked_.empty()) return false;
   hibernation_.Hibernate();

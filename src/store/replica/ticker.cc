@@ -47,6 +47,8 @@ void Ticker::Run() {
       entry.ticks = 0;
       entry.holds_slot = false;
     }
+    // Waiting for hibernation after an election takes far longer than the election, and little CPU.
+    if (entry.holds_slot && entry.lacked_leader) entry.holds_slot = entry.client->LacksLeader();
     if (entry.holds_slot) ++used_slots;
     awake_.push_back(std::move(entry));
   }
@@ -68,7 +70,10 @@ void Ticker::Admit(std::size_t limit) {
       client->Wake();
     }
   }
-  for (std::size_t i = first; i < awake_.size(); ++i) awake_[i].holds_slot = true;
+  for (std::size_t i = first; i < awake_.size(); ++i) {
+    awake_[i].holds_slot = true;
+    awake_[i].lacked_leader = awake_[i].client->LacksLeader();
+  }
 }
 
 }  // namespace rutile::store

@@ -31,6 +31,8 @@ class Ticker {
     virtual bool ShouldDefer() const = 0;
     // Called when the client reaches the front of the queue. It calls Add() if it has work to do.
     virtual void Wake() = 0;
+    // Returns true if the client knows no live leader.
+    virtual bool LacksLeader() const = 0;
     // Called at the end of a time slice while other clients are waiting. Returns true if the client
     // is making no progress and no request waits for it. It then moves to the back of the queue.
     virtual bool TryYield() = 0;
@@ -38,7 +40,7 @@ class Ticker {
   struct Options {
     Duration tick = Milliseconds(50);
     // The length of a time slice. A client from the queue holds its slot for this many ticks,
-    // unless it hibernates.
+    // unless it hibernates or gets the leader that it lacked.
     int slice_ticks = 80;
     std::size_t max_active = 4096;  // The number of slots for clients from the queue.
     std::size_t max_wakeups_per_tick = 768;
@@ -55,8 +57,9 @@ class Ticker {
  private:
   struct Awake {
     std::shared_ptr<Client> client = {};
-    int ticks = 0;            // The ticks in the current time slice.
-    bool holds_slot = false;  // It counts against Options::max_active.
+    int ticks = 0;               // The ticks in the current time slice.
+    bool holds_slot = false;     // It counts against Options::max_active.
+    bool lacked_leader = false;  // It had no leader when it got its slot.
   };
 
   struct Queued {

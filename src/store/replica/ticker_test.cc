@@ -20,6 +20,7 @@ struct FakeClient final : Ticker::Client, std::enable_shared_from_this<FakeClien
   void Wake() override {
     if (!std::exchange(is_awake, true)) ticker.Add(shared_from_this());
   }
+  bool LacksLeader() const override { return lacks_leader; }
   bool TryYield() override { return std::exchange(is_awake, false); }
 
   Ticker& ticker;
@@ -27,6 +28,7 @@ struct FakeClient final : Ticker::Client, std::enable_shared_from_this<FakeClien
   int ticks = 0;
   bool is_awake = false;
   bool should_defer = false;
+  bool lacks_leader = false;
 };
 
 class TickerTest : public ::testing::Test {
@@ -67,6 +69,20 @@ TEST_F(TickerTest, ADeferredClientWakesAfterTheOthers) {
   EXPECT_TRUE(all_.back()->is_awake);
   world_.RunFor(Milliseconds(50));
   EXPECT_TRUE(all_.front()->is_awake);
+}
+
+TEST_F(TickerTest, AClientFreesItsSlotWhenItGetsALeader) {
+  for (int i = 0; i <= kMaxActive; ++i) {
+    all_.push_back(std::make_shared<FakeClient>(ticker_, 100));
+    all_.back()->lacks_leader = true;
+  }
+  ticker_.WakeAll({all_.begin(), all_.end()});
+  world_.RunFor(Milliseconds(225));
+  EXPECT_FALSE(all_.back()->is_awake);
+  all_.front()->lacks_leader = false;
+  world_.RunFor(Milliseconds(50));
+  EXPECT_TRUE(all_.front()->is_awake);
+  EXPECT_TRUE(all_.back()->is_awake);
 }
 
 TEST_F(TickerTest, ClientsWithoutProgressShareTheSlots) {
