@@ -11,6 +11,7 @@ from harness import ClusterTest, endpoints, free_port, page, run, wait_until
 
 
 class Seeing(ClusterTest):
+    @without('keyspaces')  # The client would first need placement's leader, which may be one of the stopped nodes.
     def test_a_slow_request_is_logged_with_its_stages(self):
         nodes = self.serving_cluster('--slow-request-ms', '200', '--election-timeout-ms', '5000')
         self.assert_ok(run('put', 'k', 'v', '--timeout-ms', '60000', at=endpoints(nodes)))

@@ -34,7 +34,10 @@ class Terminal:
 
     def expect(self, text):
         """Waits until it shows the text, and forgets what came up to it."""
-        wait_until(f'{text!r} on the terminal', lambda: text in self.read())
+        try:
+            wait_until(f'{text!r} on the terminal', lambda: text in self.read())
+        except AssertionError as error:
+            raise AssertionError(f'{error}, which shows {self.shown!r}') from None
         before, self.shown = self.shown.split(text, 1)
         return before
 
