@@ -73,7 +73,10 @@ void TxnCore::RetryAfterBackoff(Backoff* backoff, Instant deadline,
   // Jitter keeps clients that wait for the same lock from retrying at the same time.
   const auto half = static_cast<std::uint64_t>(backoff->next.count()) / 2;
   const Duration pause(static_cast<Duration::rep>(half + random_.Below(half + 1)));
-  if (Now() + pause >= deadline) return on_timeout();
+  // The retry needs time too. If the deadline interrupted it, the caller would report that the
+  // cluster is unavailable instead of what it has been waiting for.
+  const Duration retry_time = std::min<Duration>(backoff->next, Milliseconds(100));
+  if (Now() + pause + retry_time >= deadline) return on_timeout();
   executor().PostAfter(pause, [self = Self(), retry] { retry(); });
 }
 

@@ -65,8 +65,8 @@ class TxnCore : public RegionRequestSender {
   void CallPlacement(const std::string& method, const std::string& what, const Request& request,
                      Instant deadline, Done done);
 
-  // Runs `retry` after a jittered backoff, or runs `on_timeout` immediately if the backoff would
-  // reach the deadline. Must be called on the executor.
+  // Runs `retry` after a jittered backoff, or runs `on_timeout` immediately if too little time
+  // would be left for the retry. Must be called on the executor.
   void RetryAfterBackoff(Backoff* backoff, Instant deadline, const std::function<void()>& retry,
                          const std::function<void()>& on_timeout);
 
