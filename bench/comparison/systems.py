@@ -50,7 +50,8 @@ def rutile(binary: str, parent: str, stops_gracefully: bool = False) -> typing.I
                      subprocess.check_output([binary, 'tidb-sql'], text=True))
         if stops_gracefully:
             for node in cluster.nodes:
-                node.stop()
+                if code := node.stop():
+                    raise Failure(f'{node.name} has exited with code {code}:\n{node.output()[-1500:]}')
 
 
 def _tikv_config() -> str:

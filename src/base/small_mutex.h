@@ -9,7 +9,7 @@ namespace rutile {
 
 // A mutex of 4 bytes instead of 40, for objects that exist once per replica. It is the third mutex
 // of Drepper's "Futexes are tricky". Unlike with Mutex, the thread sanitizer does not check the
-// lock order, so no other lock may be acquired while it is held.
+// lock order, so its holder may acquire only locks that are innermost themselves.
 class RUTILE_ATTRIBUTE(capability("mutex")) SmallMutex {
  public:
   void Lock() RUTILE_ATTRIBUTE(acquire_capability()) {
