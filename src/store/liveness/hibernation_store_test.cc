@@ -153,6 +153,31 @@ TEST_F(HibernatingStores, ALeasePromiseEndsWithTheProcessThatGaveIt) {
   EXPECT_TRUE(HasLease(AwaitLeaderOf(0), 0));
 }
 
+TEST_F(HibernatingStores, FollowerReadsDoNotPreventAnElectionAfterTheLeaderStepsDown) {
+  Begin(1);
+  const std::size_t old = AwaitLeaderOf(0);
+  world_.RunFor(Seconds(5));
+  store(old).ChangeMembers({.region = RegionOf(0)},
+                           {{.kind = MemberStep::Kind::kDemote, .peer = {.id = PeerOf(0, old)}}},
+                           [](const ChangeOutcome&) {});
+  ASSERT_TRUE(world_.RunUntil([&] { return !LeaderOf(0).has_value(); }, Seconds(1)));
+  // The TimeoutNow to the successor is lost.
+  for (std::size_t i = 0; i < kStores; ++i) {
+    if (i != old) network_.Cut(StoreId(old + 1), StoreId(i + 1));
+  }
+  world_.RunFor(Milliseconds(50));
+  network_.HealAll();
+  ASSERT_FALSE(LeaderOf(0).has_value());
+  for (int round = 0; round < 25; ++round) {
+    for (std::size_t i = 0; i < kStores; ++i) {
+      store(i).Read({.region = RegionOf(0), .from_follower = true},
+                    [](const ReadView*, const RegionError*) {});
+    }
+    world_.RunFor(Milliseconds(200));
+  }
+  EXPECT_TRUE(LeaderOf(0).has_value());
+}
+
 TEST_F(HibernatingStores, ABusyLeaderSendsNoHeartbeats) {
   Begin(1);
   const std::size_t leader = AwaitLeaderOf(0);

@@ -113,6 +113,13 @@ std::string AdmitReads(std::string_view requests, bool is_leader, RegionId regio
   return EncodeStringList(responses);
 }
 
+// A peer that has stepped down still replies to reads. That must not count as leader contact, or
+// its followers would keep their lease promises and never campaign.
+bool IsSentOnlyByLeaders(raft::MessageType type) {
+  return type == raft::MessageType::kAppend || type == raft::MessageType::kHeartbeat ||
+         type == raft::MessageType::kSnapshot;
+}
+
 void RecordCommitLatency(const std::vector<Proposal>& committed, const ReplicaDeps& deps) {
   if (committed.empty()) return;
   const Instant now = deps.clock.Now();
@@ -423,6 +430,7 @@ void Replica::OnMessage(StoreId from, raft::Message message, std::uint64_t promi
     }
 
     const PeerId sender = message.from;
+    const bool is_from_leader = IsSentOnlyByLeaders(message.type);
     const std::optional<LogId> snapshot =
         message.snapshot ? std::optional(message.snapshot->id) : std::nullopt;
     Handle(raft_.Step(deps_.clock.Now(), std::move(message)));
@@ -434,7 +442,7 @@ void Replica::OnMessage(StoreId from, raft::Message message, std::uint64_t promi
       deps_.background.Post(
           WhileAlive([this, id = *snapshot] { RemoveUnusedSnapshot(region_id(), id, deps_); }));
     }
-    if (sender == raft_.leader()) hibernation_.OnLeaderContact(deps_.clock.Now());
+    if (is_from_leader && sender == raft_.leader()) hibernation_.OnLeaderContact(deps_.clock.Now());
   }));
 }
 
