@@ -11,6 +11,7 @@
 #include <memory>
 #include <optional>
 
+#include "base/printable.h"
 #include "cmd/commands.h"
 #include "cmd/sim/sim_totals.h"
 #include "env/posix/posix_clock.h"
@@ -198,7 +199,11 @@ void PrintReport(const SimReport& report, const std::string& repeat) {
       ToSeconds(report.simulated), Number(faults), count("processes started"),
       count("calls of registers"), count("timestamps asked for"), Number(report.trace_hash),
       Number(report.state_hash));
-  for (const std::string& what : report.violations) std::printf("  %s\n", what.c_str());
+  for (const std::string& what : report.violations) {
+    // A binary key would cut the message short at its first NUL byte.
+    const bool is_binary = what.find('\0') != std::string::npos;
+    std::printf("  %s\n", (is_binary ? Printable(what, 4 * what.size() + 3) : what).c_str());
+  }
   if (!report.violations.empty()) std::printf("  repeat: %s\n", repeat.c_str());
   std::fflush(stdout);
 }
