@@ -315,8 +315,8 @@ void ApplyQueue::Fail(Status status, std::vector<ApplyWork> works,
   installing_ = nullptr;
   status = std::move(status).WithContext("region " + ToString(id_) + ": apply after " +
                                          ToString(writer_.applied()));
+  is_stuck_ = true;  // Reads must fail before any proposal completes. See LocalReader::Serve().
   if (writer_.saw_corruption()) {
-    is_stuck_ = true;
     applier_.RestoreRegion();
     listener_.OnApplyDamage(status, /*is_stuck=*/true);
   } else {

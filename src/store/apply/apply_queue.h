@@ -84,7 +84,7 @@ class ApplyQueue {
   RegionMetadataCache& metadata_cache() { return writer_.metadata_cache(); }  // Any thread.
   // Returns the index of the last snapshot that this queue has installed, or zero. Any thread.
   Index installed() const { return applier_.installed(); }
-  // Returns whether corruption has stopped apply permanently. Any thread.
+  // Returns whether a failure has stopped apply permanently. Any thread.
   bool is_stuck() const { return is_stuck_.load(); }
   // Returns how many records of the write CF this queue has written or deleted. Any thread.
   std::uint64_t records_changed() const { return writer_.records_changed(); }

@@ -6,6 +6,7 @@
 #include "base/diagnostics/buggify.h"
 #include "base/diagnostics/probe.h"
 #include "base/exceptions.h"
+#include "store/busy_backoff.h"
 #include "store/replica/replica.h"
 
 namespace rutile::store {
@@ -136,6 +137,13 @@ bool LocalReader::ReadApplied(const RequestHeader& header, Reader& reader) {
 
 void LocalReader::Serve(Replica& replica, const RequestHeader& header,
                         std::uint64_t metadata_version, LongReads::Read read) {
+  // The replica has completed proposals without applying them, and may still hold a lease. A
+  // transactional command that read its data would then undo what those proposals have done.
+  if (replica.is_stuck()) {
+    const RegionError error = ServerIsBusy{
+        .reason = "the replica on this store cannot apply its log", .backoff = kBusyBackoff};
+    return read.reader(nullptr, &error);
+  }
   const bool is_short = RUTILE_BUGGIFY("buggify store: a reader's turn is short");
   TimeSlice time_slice(is_short ? kShortSlice : long_reads_.time_slice(), TimeSlice::Kind::kFirst);
   ReadView view{.snapshot = *read.snapshot,

@@ -161,6 +161,21 @@ TEST_F(Rebuild, AReplicaThatCannotApplyIsRebuilt) {
   EXPECT_TRUE(BecomesIntact(follower));
 }
 
+TEST_F(Rebuild, ALeaderThatCannotApplyServesNoReads) {
+  const std::size_t leader = BeginTwo();
+  DamageShared(leader, /*scrub_steps=*/1000);
+  std::optional<bool> is_served;
+  store(leader).Write({.region = RegionOf(0)}, SwapOfPut2(), [&](const WriteOutcome& outcome) {
+    EXPECT_TRUE(std::holds_alternative<RegionError>(outcome));
+    // The other replicas apply the swap, so this read would return an outdated value.
+    store(leader).Read({.region = RegionOf(0)}, [&](const ReadView* view, const RegionError*) {
+      is_served = view != nullptr;
+    });
+  });
+  ASSERT_TRUE(world_.RunUntil([&] { return is_served.has_value(); }, Seconds(20)));
+  EXPECT_EQ(is_served, false);
+}
+
 TEST_F(Rebuild, ApplyMeetsASharedSstBeforeTheScrubber) {
   const std::size_t leader = BeginTwo();
   const std::size_t follower = (leader + 1) % kStores;
