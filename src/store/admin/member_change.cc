@@ -10,7 +10,7 @@
 namespace rutile::store {
 namespace {
 
-using Kind = MemberStep::Kind;
+using StepKind = MemberStep::Kind;
 
 Status InvalidStep(const MemberStep& step, const std::string& reason) {
   return Status(Code::kFailedPrecondition, ToString(step) + ": " + reason);
@@ -72,10 +72,10 @@ Status CheckMajority(const raft::Configuration& before, raft::Configuration afte
 raft::ChangeStep ToRaftStep(const MemberStep& step) {
   using CoreKind = raft::ChangeStep::Kind;
   switch (step.kind) {
-    case Kind::kAddLearner:
-    case Kind::kDemote: return {CoreKind::kAddLearner, step.peer.id};
-    case Kind::kPromote: return {CoreKind::kAddVoter, step.peer.id};
-    case Kind::kRemove: return {CoreKind::kRemove, step.peer.id};
+    case StepKind::kAddLearner:
+    case StepKind::kDemote: return {CoreKind::kAddLearner, step.peer.id};
+    case StepKind::kPromote: return {CoreKind::kAddVoter, step.peer.id};
+    case StepKind::kRemove: return {CoreKind::kRemove, step.peer.id};
   }
   RUTILE_UNREACHABLE();
 }
@@ -106,7 +106,7 @@ Result<raft::ConfigurationChange> PlanChange(const Region& region,
     if (!named.insert(step.peer.id).second)
       return InvalidStep(step, "the peer appears twice in the change");
     change.steps.push_back(ToRaftStep(step));
-    if (step.kind == Kind::kAddLearner) {
+    if (step.kind == StepKind::kAddLearner) {
       RUTILE_RETURN_IF_ERROR(CheckNewPeer(region, step));
       if (!stores.insert(step.peer.store).second)
         return InvalidStep(step, "two peers on one store");
@@ -115,9 +115,9 @@ Result<raft::ConfigurationChange> PlanChange(const Region& region,
     }
     const Peer* peer = region.FindPeer(step.peer.id);
     if (peer == nullptr) return InvalidStep(step, "it is not a member of " + ToString(region));
-    if (step.kind == Kind::kPromote) {
+    if (step.kind == StepKind::kPromote) {
       RUTILE_RETURN_IF_ERROR(CheckPromotion(*peer, step, view));
-    } else if (step.kind == Kind::kDemote && peer->role == PeerRole::kLearner) {
+    } else if (step.kind == StepKind::kDemote && peer->role == PeerRole::kLearner) {
       return InvalidStep(step, "it is already a learner");
     }
   }
@@ -140,10 +140,10 @@ bool HasQuorumWithout(const Region& region, PeerId peer, const LeaderView& view)
 std::string ToString(const MemberStep& step) {
   const std::string peer = ToString(step.peer.id);
   switch (step.kind) {
-    case Kind::kAddLearner: return "learner " + peer + " on store " + ToString(step.peer.store);
-    case Kind::kPromote: return "promote " + peer;
-    case Kind::kDemote: return "demote " + peer;
-    case Kind::kRemove: return "remove " + peer;
+    case StepKind::kAddLearner: return "learner " + peer + " on store " + ToString(step.peer.store);
+    case StepKind::kPromote: return "promote " + peer;
+    case StepKind::kDemote: return "demote " + peer;
+    case StepKind::kRemove: return "remove " + peer;
   }
   RUTILE_UNREACHABLE();
 }
