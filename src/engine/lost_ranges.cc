@@ -204,7 +204,7 @@ class LostRangeEngine final : public ForwardingEngine {
         : engine_(engine), is_lasting_(is_lasting) {
       if (is_lasting_) engine_.deletions_.AddLastingSnapshot();
       taken_.earliest = engine_.deletions_.now();
-      base_ = engine_.base().GetSnapshot();
+      base_ = is_lasting_ ? engine_.base().GetLastingSnapshot() : engine_.base().GetSnapshot();
       taken_.latest = engine_.deletions_.now();
     }
     ~GuardedSnapshot() override {
