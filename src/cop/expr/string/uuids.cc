@@ -96,10 +96,10 @@ std::optional<StringRef> GenerateUuid(const Function& call) {
   constexpr std::uint64_t kMulticastBit = std::uint64_t{1} << 40;
   constexpr std::uint64_t kVariantBits = std::uint64_t{0b10} << 62;
   const std::uint64_t tail = kVariantBits | kMulticastBit | context.random().Next() >> 2;
-  return BuildString(context, kGroupedUuid.size(), [&](char* out) {
-    fmt::format_to(out, "{:08x}-{:04x}-1{:03x}-{:04x}-{:012x}", ticks & 0xFFFF'FFFF,
-                   ticks >> 32 & 0xFFFF, ticks >> 48 & 0xFFF, tail >> 48, tail & 0xFFFF'FFFF'FFFF);
-  });
+  const std::string uuid =
+      fmt::format("{:08x}-{:04x}-1{:03x}-{:04x}-{:012x}", ticks & 0xFFFF'FFFF, ticks >> 32 & 0xFFFF,
+                  ticks >> 48 & 0xFFF, tail >> 48, tail & 0xFFFF'FFFF'FFFF);
+  return BuildString(context, uuid.size(), [&](char* out) { uuid.copy(out, uuid.size()); });
 }
 
 }  // namespace
