@@ -158,9 +158,9 @@ void HealthChecker::CheckReplicas(const store::LeaseState& leader, std::uint64_t
   for (const store::Peer& peer : region.peers) {
     if (peer.role != store::PeerRole::kVoter && peer.role != store::PeerRole::kIncomingVoter)
       continue;
+    ++voters;
     const std::size_t node = peer.store.value() - 1;
     if (!cluster_.is_up(node) || !IsMember(node)) continue;
-    ++voters;
     const std::optional<store::LeaseState> state =
         cluster_.node(node)->store().GetLeaseState(region.id);
     if (!state || state->self != peer.id || !state->has_consistent_data ||
@@ -175,11 +175,11 @@ void HealthChecker::CheckReplicas(const store::LeaseState& leader, std::uint64_t
     defects->insert("peer " + ToString(peer.id) + " of region " + ToString(region.id) +
                     " has not applied index " + ToString(target));
   }
-  // These are separate defects, because the nodes give a new voter time to receive its data.
+  // These are separate defects, because the nodes need time to notice each of them.
   if (voters < wanted) {
     defects->insert("region " + ToString(region.id) + " has too few working replicas");
   } else if (working < wanted) {
-    defects->insert("region " + ToString(region.id) + " has too few voters with data");
+    defects->insert("region " + ToString(region.id) + " has too few voters that work");
   }
 }
 
