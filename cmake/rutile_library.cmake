@@ -23,6 +23,10 @@ if(RUTILE_SANITIZE)
   target_compile_options(rutile_options INTERFACE -fsanitize=${RUTILE_SANITIZE} -fno-sanitize-recover=all)
   target_link_options(rutile_options INTERFACE -fsanitize=${RUTILE_SANITIZE})
 endif()
+if(RUTILE_SANITIZE STREQUAL "thread")
+  # Tests check this macro, which g++ defines and clang 16 does not.
+  target_compile_definitions(rutile_options INTERFACE $<$<CXX_COMPILER_ID:Clang>:__SANITIZE_THREAD__=1>)
+endif()
 add_library(rutile_warnings INTERFACE)
 target_compile_options(rutile_warnings INTERFACE
   -Wall -Wextra -Wpedantic $<$<BOOL:${RUTILE_WERROR}>:-Werror> -Wshadow -Wconversion -Wsign-conversion -Wold-style-cast
