@@ -151,7 +151,7 @@ class ShellAtATerminal(ClusterTest):
         for _ in range(2):
             shell.enter('put k w')
             shell.expect('waiting for key k')
-            shell.expect('error: ')  # It is `locked`, or `unavailable` if the deadline interrupts the last retry.
+            shell.expect('error: locked')
 
     def test_the_file_stays_small_and_is_no_condition(self):
         at = self.serving().address
