@@ -120,6 +120,15 @@ std::vector<store::LeaseState> HealthChecker::FindLeaders() {
   return leaders;
 }
 
+void HealthChecker::ObservePlacementTerm() {
+  for (std::size_t i = 0; i < cluster_.size(); ++i) {
+    if (!cluster_.is_up(i)) continue;
+    const std::optional<store::LeaseState> state =
+        cluster_.node(i)->store().GetLeaseState(store::kPlacementRegion);
+    if (state && !state->leader.IsZero()) placement_term_ = std::max(placement_term_, state->term);
+  }
+}
+
 HealthChecker::Defects HealthChecker::FindDefects() {
   Defects defects;
   for (std::size_t i = 0; i < cluster_.size(); ++i) {
@@ -133,7 +142,10 @@ HealthChecker::Defects HealthChecker::FindDefects() {
     if (!store.damage().empty()) defects.insert(NodeLabel(i) + " has damaged data");
   }
   const placement::Placement* placement = cluster_.AnyPlacement();
-  if (placement == nullptr || !placement->IsLeader()) defects.insert("placement has no leader");
+  ObservePlacementTerm();
+  if (placement == nullptr || !placement->IsLeader()) {
+    defects.insert("placement has no leader after term " + ToString(placement_term_));
+  }
   if (placement == nullptr) return defects;
 
   const std::vector<store::LeaseState> leaders = FindLeaders();

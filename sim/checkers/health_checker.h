@@ -58,6 +58,7 @@ class HealthChecker {
   bool IsMember(std::size_t node);
   Defects FindDefects();
   std::vector<store::LeaseState> FindLeaders();
+  void ObservePlacementTerm();
   void CheckReplicas(const store::LeaseState& leader, std::uint64_t wanted, ApplyTargets* targets,
                      Defects* defects);
   // Returns a problem that the node reports, or nullopt if it reports a healthy cluster.
@@ -69,6 +70,9 @@ class HealthChecker {
   // The current defects, by description.
   std::map<std::string, Onset> defects_;
   ApplyTargets apply_targets_;
+  // The last term in which placement had a leader. It reveals a leader that was elected and lost
+  // between two polls, which interrupts an outage.
+  Term placement_term_;
   std::vector<std::string> problems_;
 };
 
