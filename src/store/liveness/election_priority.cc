@@ -26,6 +26,8 @@ bool ElectionPriority::ObserveDisk(DiskCondition condition) {
   return std::exchange(disk_, condition) != condition;
 }
 
+bool ElectionPriority::MeansDamaged(std::int32_t priority) { return priority == kDamagedPriority; }
+
 std::int32_t ElectionPriority::Value(std::int32_t configured, bool is_damaged) const {
   if (is_damaged) return kDamagedPriority;
   if (disk_ != DiskCondition::kHealthy) return kSlowLogPriority - static_cast<std::int32_t>(disk_);

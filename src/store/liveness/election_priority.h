@@ -34,6 +34,8 @@ class ElectionPriority {
   }
   // Returns the priority for the Raft core. It is `configured` if the store is healthy.
   std::int32_t Value(std::int32_t configured, bool is_damaged) const;
+  // Returns whether a peer that reports `priority` has damaged data.
+  static bool MeansDamaged(std::int32_t priority);
   bool is_log_slow() const { return is_log_slow_; }
 
  private:

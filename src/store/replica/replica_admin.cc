@@ -1,6 +1,7 @@
 // The parts of Replica that change or end it: membership changes, splits, merges, rebuilds and
 // teardown.
 
+#include <algorithm>
 #include <utility>
 
 #include "base/diagnostics/probe.h"
@@ -43,7 +44,14 @@ WriteDone WrapSplitDone(std::vector<Region> regions, SplitDone done, Executor& e
 
 void Replica::TransferLeadership(PeerId to) {
   deps_.executor.Post(WhileAlive([this, to] {
-    if (!teardown_.is_stopped()) Handle(raft_.TransferLeadership(deps_.clock.Now(), to));
+    if (teardown_.is_stopped()) return;
+    // A damaged replica would return leadership at once, and each change cancels the snapshots
+    // that its repair depends on.
+    const auto is_damaged_target = [to](const raft::PeerStatus& peer) {
+      return peer.id == to && ElectionPriority::MeansDamaged(peer.priority);
+    };
+    if (std::ranges::any_of(raft_.Peers(), is_damaged_target)) return;
+    Handle(raft_.TransferLeadership(deps_.clock.Now(), to));
   }));
 }
 
