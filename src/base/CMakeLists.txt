@@ -11,7 +11,8 @@ rutile_library(base
     host_port.cc
     log_slice.cc
     printable.cc
-    status.cc)
+    status.cc
+    units.cc)
 
 rutile_test(base
   SOURCES
@@ -32,6 +33,7 @@ rutile_test(base
     small_vector_test.cc
     status_test.cc
     task_test.cc
+    units_test.cc
   DEPS base)
 
 rutile_install(base IN base
