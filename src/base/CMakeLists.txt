@@ -2,6 +2,7 @@ rutile_library(base
   SOURCES
     check.cc
     diagnostics/buggify.cc
+    diagnostics/event.cc
     diagnostics/log.cc
     diagnostics/metrics.cc
     diagnostics/probe.cc

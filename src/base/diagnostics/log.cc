@@ -30,6 +30,18 @@ Date CivilFromDays(std::int64_t days) {
           day_of_year - (153 * shifted_month + 2) / 5 + 1};
 }
 
+std::string FormatDateTime(std::uint64_t wall_millis, char within_date, char before_time) {
+  const std::uint64_t seconds = wall_millis / 1000;
+  const Date date = CivilFromDays(static_cast<std::int64_t>(seconds / 86'400));
+  char text[64];
+  std::snprintf(text, sizeof(text), "%04lld%c%02u%c%02u%c%02u:%02u:%02u.%03u",
+                static_cast<long long>(date.year), within_date, date.month, within_date, date.day,
+                before_time, static_cast<unsigned>(seconds / 3600 % 24),
+                static_cast<unsigned>(seconds / 60 % 60), static_cast<unsigned>(seconds % 60),
+                static_cast<unsigned>(wall_millis % 1000));
+  return text;
+}
+
 bool NeedsQuotes(std::string_view text) {
   if (text.empty()) return true;
   for (const char c : text) {
@@ -80,18 +92,14 @@ std::string_view ToString(LogLevel level) {
   RUTILE_UNREACHABLE();
 }
 
+std::string FormatUtcTime(std::uint64_t wall_millis) {
+  return FormatDateTime(wall_millis, '-', 'T') + "Z";
+}
+
 std::string FormatLogLine(std::uint64_t wall_millis, LogLevel level, std::string_view file,
                           int line, std::string_view message,
                           std::initializer_list<LogField> fields) {
-  const std::uint64_t seconds = wall_millis / 1000;
-  const Date date = CivilFromDays(static_cast<std::int64_t>(seconds / 86'400));
-  char when[64];
-  std::snprintf(when, sizeof(when), "[%04lld/%02u/%02u %02u:%02u:%02u.%03u +00:00] ",
-                static_cast<long long>(date.year), date.month, date.day,
-                static_cast<unsigned>(seconds / 3600 % 24),
-                static_cast<unsigned>(seconds / 60 % 60), static_cast<unsigned>(seconds % 60),
-                static_cast<unsigned>(wall_millis % 1000));
-  std::string out = when;
+  std::string out = "[" + FormatDateTime(wall_millis, '/', ' ') + " +00:00] ";
   if (const std::size_t slash = file.rfind('/'); slash != std::string_view::npos) {
     file.remove_prefix(slash + 1);
   }

@@ -27,6 +27,8 @@ class LogSink {
                      std::initializer_list<LogField> fields) = 0;
 };
 
+class EventSink;
+
 // Filters log lines by level and passes them to a LogSink. Modules receive a Logger as a dependency
 // instead of using a global one, so that the simulator can prefix each line with the node and the
 // virtual time. Thread-safe.
@@ -42,10 +44,19 @@ class Logger {
     sink_.Write(level, file, line, message, fields);
   }
 
+  // The sink that also receives the lines of RUTILE_EVENT, or null. It may be destroyed only after
+  // it has been replaced and the threads that could still be using it have ended.
+  EventSink* event_sink() const { return event_sink_.load(std::memory_order_acquire); }
+  void SetEventSink(EventSink* sink) { event_sink_.store(sink, std::memory_order_release); }
+
  private:
   LogSink& sink_;
   std::atomic<LogLevel> level_;
+  std::atomic<EventSink*> event_sink_ = nullptr;
 };
+
+// Formats milliseconds since the Unix epoch as in RFC 3339: 2026-11-23T09:00:00.000Z
+std::string FormatUtcTime(std::uint64_t wall_millis);
 
 // Formats a line in TiDB's unified log format, without a trailing newline:
 // [2026/11/23 09:00:00.000 +00:00] [INFO] [file.cc:145] ["message"] [key=value]
