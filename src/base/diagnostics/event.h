@@ -24,9 +24,9 @@ enum class EventKind : std::uint8_t {
   kBackup,
 };
 // The names of the kinds, in the same order. They are stored, and users filter by them.
-inline constexpr auto kEventKindNames = std::to_array<std::string_view>(
-    {"election", "transfer", "split", "merge", "move", "node", "disk", "repair", "setting",
-     "backup"});
+inline constexpr auto kEventKindNames =
+    std::to_array<std::string_view>({"election", "transfer", "split", "merge", "move", "node",
+                                     "disk", "repair", "setting", "backup"});
 
 inline std::string_view ToString(EventKind kind) {
   return kEventKindNames[static_cast<std::size_t>(kind)];
@@ -64,7 +64,6 @@ void ReportEvent(Logger& logger, LogLevel level, EventKind kind, std::string_vie
 // the fields. The field "region" is the id of the region that the event is about, and "store" that
 // of the store, if it is not the reporting one. These and fields whose names end in "_store" are
 // shown as node names. No field may contain a secret or a user's value.
-#define RUTILE_EVENT(logger, level, kind, message, reason, ...)                           \
-  ::rutile::ReportEvent(logger, ::rutile::LogLevel::level, ::rutile::EventKind::kind,     \
-                        __FILE__, __LINE__, message,                                      \
-                        {{"reason", std::string(reason)}, __VA_ARGS__})
+#define RUTILE_EVENT(logger, level, kind, message, reason, ...)                                 \
+  ::rutile::ReportEvent(logger, ::rutile::LogLevel::level, ::rutile::EventKind::kind, __FILE__, \
+                        __LINE__, message, {{"reason", std::string(reason)}, __VA_ARGS__})

@@ -60,7 +60,8 @@ std::string EventJson(const ClusterEvent& event) {
   Json regions = Json::array();
   for (const std::uint64_t region : event.regions()) regions.push_back(region);
   Json details = Json::object();
-  for (const ClusterEvent::Detail& detail : event.details()) details[detail.name()] = detail.value();
+  for (const ClusterEvent::Detail& detail : event.details())
+    details[detail.name()] = detail.value();
   return DumpJson(Json{{"id", EventId(event)},
                        {"time", FormatUtcTime(event.time_ms())},
                        {"time_ms", event.time_ms()},
@@ -89,7 +90,8 @@ std::string EventLine(const ClusterEvent& event) {
                                  event.level(), event.kind(), event.node(), event.message());
   if (event.count() > 1) {
     const std::uint64_t millis = std::max(event.time_ms(), event.until_ms()) - event.time_ms();
-    line += fmt::format(" ({} times in {:.1f} s)", event.count(), static_cast<double>(millis) / 1000);
+    line +=
+        fmt::format(" ({} times in {:.1f} s)", event.count(), static_cast<double>(millis) / 1000);
   }
   line += ": " + event.reason() + " ";
   if (!event.regions().empty()) {

@@ -1,0 +1,9 @@
+find_package(nlohmann_json REQUIRED)
+
+rutile_library(monitoring
+  SOURCES
+    events/cursor.cc
+    events/journal.cc
+    events/query.cc
+  DEPS base codec codec_crc32c env proto
+  LIBS nlohmann_json::nlohmann_json)
