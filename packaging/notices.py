@@ -30,14 +30,14 @@ def output_of(*command: str) -> str:
 
 
 def compiled_in(tree: str) -> set[str]:
-    """Returns the system's headers and static libraries that the program was built from."""
+    """Returns the system's headers, static libraries and embedded scripts that the program was built from."""
     inputs = output_of('ninja', '-C', tree, '-t', 'inputs', 'rutile').splitlines()
     objects = [path for path in inputs if path.endswith(('.o', '.gch', '.pch'))]
     headers = {line.strip() for line in output_of('ninja', '-C', tree, '-t', 'deps', *objects).splitlines()
                if line.startswith(' ')}
     # A compiler cache may have made the paths relative to the tree.
     paths = {os.path.normpath(os.path.join(os.path.abspath(tree), path))
-             for path in headers | {path for path in inputs if path.endswith('.a')}}
+             for path in headers | {path for path in inputs if path.endswith(('.a', '.js'))}}
     project = str(pathlib.Path(__file__).resolve().parents[1])
     return {path for path in paths if path.startswith('/usr/') and not path.startswith(project + '/')}
 

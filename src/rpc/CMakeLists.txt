@@ -68,16 +68,13 @@ rutile_library(rpc_services
     services/unsupported_calls.cc
   DEPS base codec env mvcc txn cop store kv placement proto transport)
 
-rutile_embed(page_files rutile::rpc
-  kFrameHtml=status/page/frame.html
-  kCommonCss=status/page/common.css
-  kCommonJs=status/page/common.js
-  kClusterHtml=status/page/cluster.html
-  kClusterCss=status/page/cluster.css
-  kClusterJs=status/page/cluster.js
-  kNodeHtml=status/page/node.html
-  kNodeCss=status/page/node.css
-  kNodeJs=status/page/node.js)
+# The static files of the web console, with its chart library from Debian's libjs-dygraphs.
+find_file(RUTILE_DYGRAPHS dygraph.min.js PATHS /usr/share/javascript/dygraphs REQUIRED)
+file(GLOB_RECURSE console_files CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR}/console/page
+     console/page/*.css console/page/*.html console/page/*.js console/page/*.svg)
+list(TRANSFORM console_files REPLACE "^(.+)$" "\\1=console/page/\\1")
+rutile_embed_table(page_files rutile::rpc kConsoleFiles ${console_files} dygraph.min.js=${RUTILE_DYGRAPHS})
+
 rutile_library(rpc
   SOURCES
     ${page_files}
@@ -88,6 +85,7 @@ rutile_library(rpc
     admin/node_service.cc
     admin/replacement_guard.cc
     admin/split_calls.cc
+    console/assets.cc
     pd_api/pd_affinity_routes.cc
     pd_api/pd_api.cc
     pd_api/pd_config_routes.cc
@@ -119,7 +117,6 @@ rutile_library(rpc
     status/gc_reporter.cc
     status/http_status.cc
     status/node_metrics.cc
-    status/pages.cc
   DEPS base codec env crypto pairs raft wal engine store kv placement schedule client access node proto rpc_http transport transport_h2
        rpc_services
   LIBS Nghttp2::nghttp2 nlohmann_json::nlohmann_json)

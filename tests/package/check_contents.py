@@ -33,7 +33,7 @@ for unit in prefix.glob('lib/systemd/system/rutile*'):
 packages = re.findall(r'^(\S+) +\S+=\d', index, re.M)
 for package in packages:
     expect(notices / package, 'the index lists it')
-for library in ('rocksdb', 'cli11', 'nlohmann', 'boost'):
+for library in ('rocksdb', 'cli11', 'nlohmann', 'boost', 'dygraphs'):
     if not any(library in package for package in packages):
         problems.append(f'{library} is compiled in and has no notice')
 for library in prefix.glob('lib/rutile/*'):

@@ -7,11 +7,11 @@
 #include <utility>
 
 #include "node/health/health_monitor.h"
+#include "rpc/console/assets.h"
 #include "rpc/http/server.h"
 #include "rpc/pd_api/pd_routes.h"
 #include "rpc/server/listener.h"
 #include "rpc/status/node_metrics.h"
-#include "rpc/status/pages.h"
 #include "transport/h2/listen_address.h"
 
 namespace rutile::rpc {
@@ -55,19 +55,13 @@ void AddStatusRoutes(HttpRouter& router, node::Node& node, std::function<bool()>
     router.Add(
         {.method = "GET", .pattern = std::move(path), .cost = cost, .handler = std::move(handler)});
   };
-  const auto page = [](const std::string& html) {
-    return [html](const HttpRequest&) {
-      return HttpResponse{.content_type = "text/html; charset=utf-8", .body = html};
-    };
-  };
   get("/livez", RouteCost::kInstant, [](const HttpRequest&) { return PlainText(200, "ok\n"); });
   get("/readyz", RouteCost::kInstant, [&node, serving = std::move(serving)](const HttpRequest&) {
     if (!serving()) return PlainText(503, "not serving\n");
     const std::string reason = node.health().NotReadyReason();
     return reason.empty() ? PlainText(200, "ok\n") : PlainText(503, "not ready: " + reason + "\n");
   });
-  get("/", RouteCost::kCompute, page(ClusterPage()));
-  get("/node", RouteCost::kCompute, page(NodePage()));
+  AddConsolePages(router);
   get("/status", RouteCost::kBlocking, [&node](const HttpRequest& request) {
     return HandleStatus(node, request.Param("brief").has_value());
   });

@@ -15,7 +15,6 @@
 #include "rpc/admin/node_service.h"
 #include "rpc/http/testing.h"
 #include "rpc/status/node_metrics.h"
-#include "rpc/status/pages.h"
 #include "rpc/testing/node_testing.h"
 
 namespace rutile::rpc {
@@ -66,17 +65,16 @@ TEST_F(HttpStatusTest, StatusIsTheNodesJson) {
                     HasSubstr(R"("terms":[{"from":2,"term":2}])")));
 }
 
-TEST_F(HttpStatusTest, ThePagesAreSelfContained) {
+TEST_F(HttpStatusTest, ServesTheFilesOfTheConsole) {
   const auto server = Start();
-  EXPECT_EQ(Get(*server, "/").body, ClusterPage());
-  EXPECT_EQ(Get(*server, "/node").body, NodePage());
-  for (const char* path : {"/", "/node"}) {
+  for (const char* path : {"/", "/node", "/console", "/console/"}) {
     const Response response = Get(*server, path);
     EXPECT_EQ(response.status, 200);
     EXPECT_THAT(response.type, HasSubstr("text/html"));
-    EXPECT_LT(response.body.size(), 20'000u);
-    EXPECT_THAT(response.body, AllOf(Not(HasSubstr("https:")), Not(HasSubstr("src="))));
+    EXPECT_THAT(response.body, AllOf(HasSubstr("/console/app.js"), Not(HasSubstr("//"))));
   }
+  EXPECT_THAT(Get(*server, "/console/dygraph.min.js").type, HasSubstr("text/javascript"));
+  EXPECT_EQ(Get(*server, "/console/absent.js").status, 404);
 }
 
 TEST_F(HttpStatusTest, TheClusterIsServedAsJson) {
