@@ -95,7 +95,8 @@ RequirementTable BuildRequirementTable() {
   AddCalls(&table, "/", kAnyUser, {"backup.Backup/backup", "cdcpb.ChangeData/EventFeedV2"});
   AddCalls(&table, "/grpc.health.v1.Health/", {.kind = Kind::kNothing, .always_audited = false},
            {"Check"});
-  AddCalls(&table, "/rutile.", kReadAll, {"Recovery/Survey", "Node/Status", "Node/Cluster"});
+  AddCalls(&table, "/rutile.", kReadAll,
+           {"Recovery/Survey", "Node/Status", "Node/Cluster", "Node/ListRegions"});
   AddCalls(&table, "/rutile.", {.always_audited = false},
            {"Backup/Export", "Backup/Stage", "Backup/Ingest", "Operator/GetSettings",
             "Operator/CheckSetting", "Operator/GetAccess"});

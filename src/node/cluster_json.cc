@@ -113,6 +113,9 @@ class ClusterJsonBuilder {
                  {"address", store.info.address},
                  {"status_address", store.heartbeat.status_address},
                  {"version", store.info.version},
+                 {"rutile_version", store.RutileVersion()},
+                 {"commit", store.heartbeat.process_info.commit},
+                 {"started_ms", store.heartbeat.process_info.started_ms},
                  {"zone", store.heartbeat.zone},
                  {"state", Name(store.state)},
                  {"health", view.state == State::kDown ? "dead"

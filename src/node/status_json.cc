@@ -37,17 +37,6 @@ Json PeerJson(const store::Region& region, const raft::PeerStatus& peer, Index l
           {"inflight", peer.inflight}};
 }
 
-std::string_view RoleName(store::PeerRole role) {
-  switch (role) {
-    case store::PeerRole::kVoter: return "voter";
-    case store::PeerRole::kLearner: return "learner";
-    case store::PeerRole::kIncomingVoter: return "incoming";
-    case store::PeerRole::kDemotingVoter: return "demoting";
-    case store::PeerRole::kLeavingVoter: return "leaving";
-  }
-  return "";
-}
-
 Json HotJson(const StatusInput& input) {
   Json all = Json::array();
   for (const schedule::HotRange& range : input.hot) {
@@ -100,8 +89,9 @@ Json ReplicaJson(const store::ReplicaStatus& replica) {
     json["terms"].push_back({{"from", run.start.value()}, {"term", run.term.value()}});
   }
   for (const store::Peer& peer : region.peers) {
-    json["members"].push_back(
-        {{"peer", peer.id.value()}, {"store", peer.store.value()}, {"role", RoleName(peer.role)}});
+    json["members"].push_back({{"peer", peer.id.value()},
+                               {"store", peer.store.value()},
+                               {"role", PeerRoleName(peer.role)}});
   }
   for (const raft::PeerStatus& peer : replica.peers) {
     json["peers"].push_back(PeerJson(region, peer, replica.last));
@@ -154,6 +144,17 @@ void AddReplicas(const StatusInput& input, Json& json) {
 
 }  // namespace
 
+std::string_view PeerRoleName(store::PeerRole role) {
+  switch (role) {
+    case store::PeerRole::kVoter: return "voter";
+    case store::PeerRole::kLearner: return "learner";
+    case store::PeerRole::kIncomingVoter: return "incoming";
+    case store::PeerRole::kDemotingVoter: return "demoting";
+    case store::PeerRole::kLeavingVoter: return "leaving";
+  }
+  return "";
+}
+
 std::string StatusJson(const StatusInput& input) {
   Json json = {{"cluster_id", input.identity.cluster.value()},
                {"store_id", input.identity.store.value()},
@@ -174,6 +175,10 @@ std::string StatusJson(const StatusInput& input) {
                    {"name", store.info.name},
                    {"address", store.info.address},
                    {"version", store.info.version}};
+    member["rutile_version"] = store.RutileVersion();
+    member["commit"] = store.heartbeat.process_info.commit;
+    member["started_ms"] = store.heartbeat.process_info.started_ms;
+    member["is_leaving"] = store.state == placement::StoreState::kDecommissioning;
     member["status_address"] = store.heartbeat.status_address;
     member["clock_off_by_seconds"] =
         store.clock_skew ? Json(ToSeconds(*store.clock_skew)) : Json(nullptr);

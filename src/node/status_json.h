@@ -2,6 +2,7 @@
 
 #include <cstdint>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -51,6 +52,9 @@ struct StatusInput {
   ProcessStatus process = {};
   std::string health_json = "{}";  // See HealthJson().
 };
+
+// Returns the name of a peer's role in the status.
+std::string_view PeerRoleName(store::PeerRole role);
 
 // Returns the status as one JSON object, with keys in escaped form. docs/operations/status.md lists
 // the fields.

@@ -8,6 +8,7 @@
 
 #include "base/exceptions.h"
 #include "base/random.h"
+#include "base/version.h"
 #include "engine/rocks/rocks_engine.h"
 #include "env/posix/posix_clock.h"
 #include "node/node.h"
@@ -353,7 +354,8 @@ void Server::Impl::AnnounceProcess(const Process& process) {
       {.started_ms = started_ms_,
        .commit = process.commit,
        .config_address = std::move(config_address),
-       .disk_mib = FileSystemBytes(directory_.path()) >> 20});
+       .disk_mib = FileSystemBytes(directory_.path()) >> 20,
+       .version = kVersion});
 }
 
 // Starts the checks for unreachable addresses, encryption key problems, deleted files and peers

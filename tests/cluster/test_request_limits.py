@@ -130,6 +130,7 @@ METHODS = {
        for name in 'GetSettings CheckSetting SetSetting GetAccess Diagnose'.split()},
     '/rutile.Operator/ChangeAccess': {'kind': 2, 'role': b'r', 'grant': {}},
     **{'/rutile.Node/' + name: {} for name in 'Status Cluster TransferLeadership GoOnAlone SetNode Peer'.split()},
+    '/rutile.Node/ListRegions': {},
     '/rutile.Node/Identify': {'store_id': 2},
     '/rutile.Recovery/Survey': {'detail': 2},
     '/rutile.Recovery/Step': {},

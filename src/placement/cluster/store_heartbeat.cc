@@ -32,6 +32,7 @@ enum HeartbeatField : std::uint64_t {
   kCommit = 32,
   kConfigAddress = 33,
   kDiskMib = 34,
+  kRutileVersion = 35,
 };
 
 std::string EncodeNumber(std::uint64_t number) {
@@ -88,6 +89,7 @@ std::string Encode(const StoreHeartbeat& heartbeat) {
     PutField(kCommit, process.commit, &out);
     PutField(kConfigAddress, process.config_address, &out);
     PutField(kDiskMib, EncodeNumber(process.disk_mib), &out);
+    PutField(kRutileVersion, process.version, &out);
   }
   return out;
 }
@@ -128,6 +130,7 @@ std::optional<StoreHeartbeat> DecodeStoreHeartbeat(std::string_view bytes) {
       case kCommit: process.commit = Printable(value); break;
       case kConfigAddress: process.config_address = Printable(value, kMaxAddressBytes); break;
       case kDiskMib: process.disk_mib = number.Varint(); break;
+      case kRutileVersion: process.version = Printable(value); break;
       default: break;
     }
   }

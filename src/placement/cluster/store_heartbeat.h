@@ -25,8 +25,8 @@ struct NodeLoad {
   friend bool operator==(const NodeLoad&, const NodeLoad&) = default;
 };
 
-// The constant facts about a node's process that PD reports. They are empty for a node of an
-// earlier release, and until the node has opened its ports.
+// The constant facts about a node's process. They are empty for a node of an earlier release, and
+// until the node has opened its ports.
 struct ProcessInfo {
   std::uint64_t started_ms = 0;  // In ms since the Unix epoch.
   std::string commit = {};       // The Git commit that its binary was built from, if that is known.
@@ -34,6 +34,7 @@ struct ProcessInfo {
   // the store's status address.
   std::string config_address = {};
   std::uint64_t disk_mib = 0;  // The capacity of the file system that holds its data.
+  std::string version = {};    // Its release of Rutile. StoreInfo has the version that TiDB reads.
 
   friend bool operator==(const ProcessInfo&, const ProcessInfo&) = default;
 };

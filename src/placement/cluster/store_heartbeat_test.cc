@@ -26,8 +26,11 @@ TEST(StoreHeartbeat, RoundTrips) {
       .is_stopping = true};
   EXPECT_EQ(DecodeStoreHeartbeat(Encode(heartbeat)), heartbeat);
   heartbeat.leader_time = {.term = Term(3), .ms = 99};
-  heartbeat.process_info = {
-      .started_ms = 12, .commit = "1a2b", .config_address = "10.0.0.1:20160", .disk_mib = 700};
+  heartbeat.process_info = {.started_ms = 12,
+                            .commit = "1a2b",
+                            .config_address = "10.0.0.1:20160",
+                            .disk_mib = 700,
+                            .version = "1.2.3"};
   EXPECT_EQ(DecodeStoreHeartbeat(Encode(heartbeat)), heartbeat);
 }
 

@@ -14,6 +14,14 @@ constexpr Duration kMaxHeartbeatLag = Seconds(5);
 
 }  // namespace
 
+std::string StoreStatus::RutileVersion() const {
+  const ProcessInfo& process = heartbeat.process_info;
+  if (!process.version.empty()) return process.version;
+  // A current build sends health reports, and has no process info until it has opened its ports.
+  const bool is_starting = heartbeat.reports_health && process.started_ms == 0;
+  return heartbeat_age && !is_starting ? kOlderRutileVersion : "";
+}
+
 std::string VersionAgreement::ExplainBelow(std::uint64_t needed) const {
   return "the cluster is held at version " + std::to_string(version) + " by node " + held_by +
          ", and this needs version " + std::to_string(needed) +

@@ -21,6 +21,9 @@
 
 namespace rutile::placement {
 
+// Stands for the version of a build that does not report its version.
+inline constexpr char kOlderRutileVersion[] = "older";
+
 // Everything that this node knows about a store.
 struct StoreStatus {
   StoreInfo info = {};
@@ -31,6 +34,10 @@ struct StoreStatus {
   // How far its wall clock is ahead of the others, if that is beyond the tolerance.
   std::optional<Duration> clock_skew = {};
   StoreHeartbeat heartbeat = {};  // Its last store heartbeat.
+
+  // Returns the release of Rutile that the store ran when it last reported, or kOlderRutileVersion.
+  // The result is empty if the store has not announced its process since this node started.
+  std::string RutileVersion() const;
 };
 
 // The highest cluster version that all stores support.

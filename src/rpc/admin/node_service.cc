@@ -3,12 +3,14 @@
 #include <fmt/core.h>
 
 #include <algorithm>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "codec/api_version.h"
 #include "kv/split_keys.h"
+#include "node/status_json.h"
 #include "proto/rutile/node.pb.h"
 #include "rpc/services/split_limits.h"
 #include "store/admin/member_change.h"
@@ -46,6 +48,51 @@ void SetResponseError(const Status& status, Response* out) {
                      status.code() == Code::kResourceExhausted);
 }
 
+void FillListedRegion(const placement::RegionDirectory& directory, const placement::Route& route,
+                      ListRegionsResponse::Region* out) {
+  const store::Region& region = route.region;
+  out->set_id(region.id.value());
+  out->set_start_key(region.start_key);
+  out->set_end_key(region.end_key);
+  out->set_conf_version(region.epoch.conf_version);
+  out->set_version(region.epoch.version);
+  for (const store::Peer& peer : region.peers) {
+    ListRegionsResponse::Peer* listed = out->add_peers();
+    listed->set_id(peer.id.value());
+    listed->set_store_id(peer.store.value());
+    listed->set_role(std::string(node::PeerRoleName(peer.role)));
+  }
+  if (route.leader) out->set_leader_store_id(route.leader->store.value());
+  out->set_bytes(directory.BytesOf(region.id));
+  out->set_requests_per_second(directory.LoadOf(region.id));
+}
+
+void ListRegions(const placement::Placement& placement, const ListRegionsRequest& request,
+                 ListRegionsResponse* response) {
+  // A page is built on a client thread, which must not be held for long.
+  constexpr std::uint32_t kMaxPageRegions = 1000;
+  constexpr std::size_t kMaxPageKeyBytes = std::size_t{1} << 20;
+  const placement::RegionDirectory& directory = placement.regions();
+  std::vector<placement::Route> routes;
+  if (request.region_id() != 0) {
+    std::optional<placement::Route> route = directory.FindRoute(RegionId(request.region_id()));
+    if (route) routes.push_back(*std::move(route));
+  } else if (request.end_key().empty() || request.start_key() < request.end_key()) {
+    const std::uint32_t limit = request.limit() == 0 ? kMaxPageRegions : request.limit();
+    routes = directory.ScanRoutes(request.start_key(), request.end_key(),
+                                  std::min(limit, kMaxPageRegions));
+  }
+  std::size_t key_bytes = 0;
+  for (const placement::Route& route : routes) {
+    FillListedRegion(directory, route, response->add_regions());
+    key_bytes += route.region.start_key.size() + route.region.end_key.size();
+    if (key_bytes >= kMaxPageKeyBytes) break;
+  }
+  for (const placement::StoreStatus& store : placement.Stores(/*with_tombstones=*/true)) {
+    (*response->mutable_node_names())[store.info.id.value()] = store.info.name;
+  }
+}
+
 }  // namespace
 
 void NodeService::Register(Methods* methods) {
@@ -58,6 +105,12 @@ void NodeService::Register(Methods* methods) {
               done();
             },
             {.is_brief = request.brief(), .region = RegionId(request.region_id())});
+      });
+  methods->Handle<ListRegionsRequest, ListRegionsResponse>(
+      "/rutile.Node/ListRegions",
+      [this](const ListRegionsRequest& request, ListRegionsResponse* response, Done done) {
+        ListRegions(node_.placement(), request, response);
+        done();
       });
   methods->Handle<ChangeMembersRequest, ChangeMembersResponse>(
       "/rutile.Node/ChangeMembers",

@@ -13,8 +13,8 @@ class SplitRegionResponse;
 namespace rutile::rpc {
 
 // Serves the calls that Rutile's own tools make to a node: its status as JSON (see
-// docs/operations/status.md), and membership changes, splits and leader transfers of the regions
-// that it leads.
+// docs/operations/status.md), its routing table, and membership changes, splits and leader
+// transfers of the regions that it leads.
 //
 // Thread-safe: it has no state of its own.
 class NodeService {
