@@ -14,7 +14,7 @@
 namespace rutile::server {
 
 // The metrics that a server keeps in addition to those of its node. The Raft log, the ports and GC
-// each write to their own recorder, and this class renders them as one page.
+// each write to their own recorder, and this class collects them.
 //
 // Thread-safe. It must outlive the server's threads.
 class Telemetry {
@@ -29,11 +29,21 @@ class Telemetry {
   rpc::ServerMetrics& client_port() { return client_port_; }
   rpc::GcReporter& gc() { return gc_; }
 
-  // Returns these metrics and those of `security` in Prometheus' text format.
+  // Adds these metrics and those of `security` to `out`.
+  void Collect(const Security& security, MetricSnapshot* out) const {
+    for (const MetricRegistry* registry :
+         {&raft_log_.registry(), &client_port_.registry(), &gc_.registry(),
+          &security.guard().registry(), &slow_requests_.registry(),
+          &unsupported_calls_.registry()}) {
+      registry->Collect(out);
+    }
+    CertificateWatch::Collect(security.certificate_expiry(), out);
+  }
+  // Returns the same metrics in Prometheus' text format.
   std::string Render(const Security& security) const {
-    return raft_log_.Render() + client_port_.Render() + gc_.Render() + security.guard().Render() +
-           slow_requests_.Render() + unsupported_calls_.Render() +
-           CertificateWatch::Render(security.certificate_expiry());
+    MetricSnapshot snapshot;
+    Collect(security, &snapshot);
+    return snapshot.Render();
   }
 
  private:

@@ -69,32 +69,24 @@ std::string FormatNumber(double value) {
 }
 
 void AppendSample(std::string* out, std::string_view name, std::string_view suffix,
-                  const Labels& labels, std::string_view value) {
-  out->append(name)
-      .append(suffix)
-      .append(FormatLabels(labels))
-      .append(" ")
-      .append(value)
-      .append("\n");
+                  std::string_view labels, std::string_view value) {
+  out->append(name).append(suffix).append(labels).append(" ").append(value).append("\n");
 }
 
 void AppendHistogram(std::string* out, std::string_view name, const Labels& labels,
-                     const Histogram& histogram) {
-  const Histogram::Snapshot snapshot = histogram.Read();
-  const Buckets& buckets = histogram.buckets();
-  const auto unit = static_cast<double>(buckets.unit);
-  Labels bucket_labels = labels;
-  bucket_labels.emplace_back("le", "");
+                     const Distribution& values) {
+  const auto unit = static_cast<double>(values.buckets.unit);
+  const std::string own = FormatLabels(labels);
+  const std::string up_to_le = (own.empty() ? "{" : own.substr(0, own.size() - 1) + ",") + "le=\"";
   std::uint64_t cumulative = 0;
-  for (std::size_t i = 0; i < buckets.bounds.size(); ++i) {
-    cumulative += snapshot.counts[i];
-    bucket_labels.back().second = FormatNumber(static_cast<double>(buckets.bounds[i]) / unit);
-    AppendSample(out, name, "_bucket", bucket_labels, std::to_string(cumulative));
+  for (std::size_t i = 0; i < values.buckets.bounds.size(); ++i) {
+    cumulative += values.counts[i];
+    const std::string bound = FormatNumber(static_cast<double>(values.buckets.bounds[i]) / unit);
+    AppendSample(out, name, "_bucket", up_to_le + bound + "\"}", std::to_string(cumulative));
   }
-  bucket_labels.back().second = "+Inf";
-  AppendSample(out, name, "_bucket", bucket_labels, std::to_string(snapshot.count));
-  AppendSample(out, name, "_sum", labels, FormatNumber(static_cast<double>(snapshot.sum) / unit));
-  AppendSample(out, name, "_count", labels, std::to_string(snapshot.count));
+  AppendSample(out, name, "_bucket", up_to_le + "+Inf\"}", std::to_string(values.count));
+  AppendSample(out, name, "_sum", own, FormatNumber(static_cast<double>(values.sum) / unit));
+  AppendSample(out, name, "_count", own, std::to_string(values.count));
 }
 
 const char* NameOf(MetricRegistry::Kind kind) {
@@ -115,8 +107,13 @@ std::uint64_t Counter::value() const {
 }
 
 Buckets Buckets::Latency() {
-  Buckets buckets = Exponential(16'384, 2, 20);
-  buckets.unit = 1'000'000'000;
+  // These are the eighth roots of 2^0 to 2^7, in thousandths.
+  constexpr std::uint64_t kSteps[] = {1000, 1091, 1189, 1297, 1414, 1542, 1682, 1834};
+  Buckets buckets{.bounds = {}, .unit = 1'000'000'000};
+  for (int power = 13; power < 34; ++power) {
+    for (const std::uint64_t step : kSteps) buckets.bounds.push_back((step << power) / 1000);
+  }
+  for (int power = 34; power <= 36; ++power) buckets.bounds.push_back(std::uint64_t{1} << power);
   return buckets;
 }
 
@@ -127,6 +124,42 @@ Buckets Buckets::Exponential(std::uint64_t first, std::uint64_t factor, std::siz
     buckets.bounds.push_back(bound);
   }
   return buckets;
+}
+
+void Distribution::Merge(const Distribution& other) {
+  if (other.counts.empty()) return;
+  if (counts.empty()) {
+    *this = other;
+    return;
+  }
+  RUTILE_CHECK(buckets.bounds == other.buckets.bounds);
+  for (std::size_t i = 0; i < counts.size(); ++i) counts[i] += other.counts[i];
+  count += other.count;
+  sum += other.sum;
+}
+
+Distribution Distribution::Since(const Distribution& earlier) const {
+  Distribution added = *this;
+  if (earlier.counts.empty()) return added;
+  RUTILE_CHECK(buckets.bounds == earlier.buckets.bounds);
+  for (std::size_t i = 0; i < counts.size(); ++i) added.counts[i] -= earlier.counts[i];
+  added.count -= earlier.count;
+  added.sum -= earlier.sum;
+  return added;
+}
+
+double Distribution::Quantile(double q) const {
+  if (count == 0) return 0;
+  double rank = q * static_cast<double>(count);
+  double lower = 0;
+  for (std::size_t i = 0; i < buckets.bounds.size(); ++i) {
+    const double upper = static_cast<double>(buckets.bounds[i]) / static_cast<double>(buckets.unit);
+    const auto here = static_cast<double>(counts[i]);
+    if (here > 0 && rank <= here) return lower + (upper - lower) * rank / here;
+    rank -= here;
+    lower = upper;
+  }
+  return lower;
 }
 
 struct alignas(64) Histogram::Shard {
@@ -151,8 +184,8 @@ void Histogram::Observe(std::uint64_t value) {
   shard.sum.fetch_add(value, std::memory_order_relaxed);
 }
 
-Histogram::Snapshot Histogram::Read() const {
-  Snapshot snapshot;
+Distribution Histogram::Read() const {
+  Distribution snapshot{.buckets = buckets_};
   snapshot.counts.resize(buckets_.bounds.size() + 1);
   for (const auto& shard : shards_) {
     snapshot.sum += shard->sum.load(std::memory_order_relaxed);
@@ -163,6 +196,74 @@ Histogram::Snapshot Histogram::Read() const {
     }
   }
   return snapshot;
+}
+
+MetricSnapshot::Series& MetricSnapshot::Add(Kind kind, std::string_view name, std::string_view help,
+                                            Labels labels) {
+  Family& family = families_[std::string(name)];
+  if (family.series.empty()) family = {.kind = kind, .help = std::string(help)};
+  RUTILE_CHECK(family.kind == kind && family.help == help, std::string(name));
+  const auto [at, is_new] = family.series.try_emplace(std::move(labels));
+  RUTILE_CHECK(is_new, std::string(name) + FormatLabels(at->first) + " was collected twice");
+  return at->second;
+}
+
+void MetricSnapshot::AddCounter(std::string_view name, std::string_view help, double value,
+                                Labels labels) {
+  Add(Kind::kCounter, name, help, std::move(labels)).value = value;
+}
+
+void MetricSnapshot::AddGauge(std::string_view name, std::string_view help, double value,
+                              Labels labels) {
+  Add(Kind::kGauge, name, help, std::move(labels)).value = value;
+}
+
+void MetricSnapshot::AddHistogram(std::string_view name, std::string_view help, Distribution values,
+                                  Labels labels) {
+  Series& series = Add(Kind::kHistogram, name, help, std::move(labels));
+  series.value = static_cast<double>(values.count);
+  series.distribution = std::move(values);
+}
+
+std::vector<const MetricSnapshot::Series*> MetricSnapshot::Select(std::string_view name,
+                                                                  const Labels& labels) const {
+  std::vector<const Series*> selected;
+  const auto family = families_.find(name);
+  if (family == families_.end()) return selected;
+  for (const auto& [own, series] : family->second.series) {
+    const auto has = [&own = own](const auto& label) { return std::ranges::count(own, label) > 0; };
+    if (std::ranges::all_of(labels, has)) selected.push_back(&series);
+  }
+  return selected;
+}
+
+double MetricSnapshot::Sum(std::string_view name, const Labels& labels) const {
+  double sum = 0;
+  for (const Series* series : Select(name, labels)) sum += series->value;
+  return sum;
+}
+
+Distribution MetricSnapshot::Merged(std::string_view name, const Labels& labels) const {
+  Distribution merged;
+  for (const Series* series : Select(name, labels)) merged.Merge(series->distribution);
+  return merged;
+}
+
+std::string MetricSnapshot::Render() const {
+  std::string out;
+  for (const auto& [name, family] : families_) {
+    out += "# HELP " + name + " ";
+    AppendEscaped(&out, family.help, /*quotes=*/false);
+    out += "\n# TYPE " + name + " " + NameOf(family.kind) + "\n";
+    for (const auto& [labels, series] : family.series) {
+      if (family.kind == Kind::kHistogram) {
+        AppendHistogram(&out, name, labels, series.distribution);
+      } else {
+        AppendSample(&out, name, "", FormatLabels(labels), FormatNumber(series.value));
+      }
+    }
+  }
+  return out;
 }
 
 struct MetricRegistry::Metric {
@@ -228,26 +329,30 @@ void MetricRegistry::AddCallback(Kind kind, std::string_view name, std::string_v
   Add(kind, name, help, std::move(labels)).read = std::move(read);
 }
 
-std::string MetricRegistry::Render() const {
-  std::string out;
+void MetricRegistry::Collect(MetricSnapshot* out) const {
   const MutexLock lock(mutex_);
   for (const auto& [name, family] : families_) {
-    out += "# HELP " + name + " ";
-    AppendEscaped(&out, family->help, /*quotes=*/false);
-    out += "\n# TYPE " + name + " " + NameOf(family->kind) + "\n";
+    const std::string& help = family->help;
     for (const auto& [labels, metric] : family->metrics) {
       if (metric.histogram != nullptr) {
-        AppendHistogram(&out, name, labels, *metric.histogram);
+        out->AddHistogram(name, help, metric.histogram->Read(), labels);
       } else if (metric.counter != nullptr) {
-        AppendSample(&out, name, "", labels, std::to_string(metric.counter->value()));
+        out->AddCounter(name, help, static_cast<double>(metric.counter->value()), labels);
       } else if (metric.gauge != nullptr) {
-        AppendSample(&out, name, "", labels, std::to_string(metric.gauge->value()));
+        out->AddGauge(name, help, static_cast<double>(metric.gauge->value()), labels);
+      } else if (family->kind == Kind::kCounter) {
+        out->AddCounter(name, help, metric.read(), labels);
       } else {
-        AppendSample(&out, name, "", labels, FormatNumber(metric.read()));
+        out->AddGauge(name, help, metric.read(), labels);
       }
     }
   }
-  return out;
+}
+
+std::string MetricRegistry::Render() const {
+  MetricSnapshot snapshot;
+  Collect(&snapshot);
+  return snapshot.Render();
 }
 
 }  // namespace rutile

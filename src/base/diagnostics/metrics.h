@@ -59,10 +59,29 @@ struct Buckets {
   // nanoseconds to seconds.
   std::uint64_t unit = 1;
 
-  // Returns bounds that double from 16 us to about 9 s, for Histogram::Observe(Duration).
+  // Returns the bounds for Histogram::Observe(Duration). From 8 us to 17 s, each is 9 % above the
+  // previous one, which limits the error of a quantile. Then they double up to 69 s. They include
+  // every power of two nanoseconds in that range.
   static Buckets Latency();
   // Returns `count` bounds that start at `first` and grow by `factor`.
   static Buckets Exponential(std::uint64_t first, std::uint64_t factor, std::size_t count);
+};
+
+// The values that a histogram has observed, as plain data.
+struct Distribution {
+  Buckets buckets = {};
+  std::vector<std::uint64_t> counts = {};  // One for each bound, then the +Inf bucket.
+  std::uint64_t count = 0;                 // The sum of `counts`.
+  std::uint64_t sum = 0;                   // The sum of the values, as they were observed.
+
+  // Adds the values of `other`. Both must have the same buckets, unless one has none.
+  void Merge(const Distribution& other);
+  // Returns the values that were observed after `earlier`, which is an earlier reading of the same
+  // histograms or has no buckets.
+  Distribution Since(const Distribution& earlier) const;
+  // Returns the `q` quantile in the exported unit, or zero if there are no values. Like Prometheus,
+  // it interpolates linearly within a bucket, and returns the last bound for the +Inf bucket.
+  double Quantile(double q) const;
 };
 
 // Counts observed values by bucket. Thread-safe; Observe() is a binary search and two relaxed
@@ -78,15 +97,9 @@ class Histogram {
     Observe(span.count() > 0 ? static_cast<std::uint64_t>(span.count()) : std::uint64_t{0});
   }
 
-  struct Snapshot {
-    std::vector<std::uint64_t> counts;  // One for each bound, then the +Inf bucket.
-    std::uint64_t count = 0;
-    std::uint64_t sum = 0;
-  };
   // Returns the current values. The result is not atomic with respect to concurrent observations,
   // but `counts` always add up to `count`.
-  Snapshot Read() const;
-  const Buckets& buckets() const { return buckets_; }
+  Distribution Read() const;
 
  private:
   struct Shard;
@@ -98,10 +111,49 @@ class Histogram {
 // Pairs of label name and value, as in {{"type", "put"}}.
 using Labels = std::vector<std::pair<std::string, std::string>>;
 
-// Owns the metrics of one node and renders them in the Prometheus text format (version 0.0.4:
-// https://prometheus.io/docs/instrumenting/exposition_formats/). The code that assembles the node
-// owns the registry and passes it to the components. The metrics that the Add methods return live
-// as long as the registry.
+// The values of metrics at one time, as plain data. Registries and components add their values to
+// it. It is then rendered for Prometheus, or sampled into the node's history.
+//
+// All series of one name must have the same kind and help text, and different labels.
+//
+// Not thread-safe.
+class MetricSnapshot {
+ public:
+  enum class Kind : std::uint8_t { kCounter, kGauge, kHistogram };
+  struct Series {
+    double value = 0;                // For a histogram, this is the number of observations.
+    Distribution distribution = {};  // It is set only for a histogram.
+  };
+  struct Family {
+    Kind kind = Kind::kCounter;
+    std::string help = {};
+    std::map<Labels, Series> series = {};
+  };
+
+  void AddCounter(std::string_view name, std::string_view help, double value, Labels labels = {});
+  void AddGauge(std::string_view name, std::string_view help, double value, Labels labels = {});
+  void AddHistogram(std::string_view name, std::string_view help, Distribution values,
+                    Labels labels = {});
+
+  const std::map<std::string, Family, std::less<>>& families() const { return families_; }
+  // These two add up the series of `name` that have all of `labels`. The result is zero or empty if
+  // there are none.
+  double Sum(std::string_view name, const Labels& labels = {}) const;
+  Distribution Merged(std::string_view name, const Labels& labels = {}) const;
+
+  // Renders all metrics, ordered by name, in the Prometheus text format (version 0.0.4:
+  // https://prometheus.io/docs/instrumenting/exposition_formats/).
+  std::string Render() const;
+
+ private:
+  Series& Add(Kind kind, std::string_view name, std::string_view help, Labels labels);
+  std::vector<const Series*> Select(std::string_view name, const Labels& labels) const;
+
+  std::map<std::string, Family, std::less<>> families_;
+};
+
+// Owns the metrics of one component. The metrics that the Add methods return live as long as the
+// registry.
 //
 // The Add methods abort unless the name matches [a-zA-Z_:][a-zA-Z0-9_:]*, all metrics of that name
 // have the same kind and help text, and the combination of name and labels is new.
@@ -119,13 +171,15 @@ class MetricRegistry {
   Histogram& AddHistogram(std::string_view name, std::string_view help, Buckets buckets,
                           Labels labels = {});
 
-  enum class Kind : std::uint8_t { kCounter, kGauge, kHistogram };
-  // Adds a counter or gauge whose value is kept elsewhere. Every Render() calls `read`, which must
+  using Kind = MetricSnapshot::Kind;
+  // Adds a counter or gauge whose value is kept elsewhere. Every Collect() calls `read`, which must
   // be fast, thread-safe and valid until the registry is destroyed, and must not use the registry.
   void AddCallback(Kind kind, std::string_view name, std::string_view help,
                    std::function<double()> read, Labels labels = {});
 
-  // Renders all metrics, ordered by name.
+  // Adds the current values of all metrics to `out`.
+  void Collect(MetricSnapshot* out) const;
+  // Returns the current values in the Prometheus text format.
   std::string Render() const;
 
  private:

@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <thread>
 
 namespace rutile {
@@ -22,7 +23,7 @@ TEST(Metrics, ConcurrentUpdatesAreNotLost) {
   }
   for (std::thread& thread : threads) thread.join();
   EXPECT_EQ(counter.value(), 30'000u);
-  const Histogram::Snapshot snapshot = histogram.Read();
+  const Distribution snapshot = histogram.Read();
   EXPECT_EQ(snapshot.count, 30'000u);
   // Each thread observes 312 full cycles of 0..15, and then the values 0 to 7.
   EXPECT_EQ(snapshot.sum, 6u * (312 * 120 + 28));
@@ -40,6 +41,53 @@ TEST(Metrics, NegativeDurationsCountAsZero) {
   histogram.Observe(Milliseconds(3));
   EXPECT_EQ(histogram.Read().sum, 3'000'000u);
   EXPECT_EQ(histogram.Read().counts.front(), 1u);
+}
+
+// Equal values are the worst case, because interpolation assumes that they fill their bucket.
+TEST(Metrics, LatencyQuantilesAreWithinTenPercent) {
+  Histogram histogram(Buckets::Latency());
+  for (std::uint64_t nanos = 8200; nanos < 17'000'000'000; nanos += nanos / 200) {
+    const Distribution before = histogram.Read();
+    histogram.Observe(nanos);
+    const double seconds = static_cast<double>(nanos) / 1e9;
+    for (const double q : {0.01, 0.5, 0.99}) {
+      ASSERT_NEAR(histogram.Read().Since(before).Quantile(q), seconds, seconds / 10) << q;
+    }
+  }
+}
+
+TEST(Metrics, LatencyBucketsKeepTheBoundsOfEarlierVersions) {
+  EXPECT_TRUE(
+      std::ranges::includes(Buckets::Latency().bounds, Buckets::Exponential(16'384, 2, 20).bounds));
+}
+
+TEST(Metrics, QuantilesInterpolateWithinABucket) {
+  Histogram histogram({.bounds = {10, 20, 40}, .unit = 10});
+  EXPECT_EQ(histogram.Read().Quantile(0.99), 0);
+  for (const std::uint64_t value : {5u, 30u, 35u, 1000u}) histogram.Observe(value);
+  EXPECT_DOUBLE_EQ(histogram.Read().Quantile(0.25), 1);
+  EXPECT_DOUBLE_EQ(histogram.Read().Quantile(0.5), 3);
+  EXPECT_DOUBLE_EQ(histogram.Read().Quantile(0.99), 4);
+}
+
+TEST(Metrics, ASnapshotAddsUpTheSeriesWithTheGivenLabels) {
+  MetricRegistry first;
+  MetricRegistry second;
+  first.AddCounter("errors", "Errors.", {{"call", "get"}, {"kind", "busy"}}).Add(1);
+  first.AddCounter("errors", "Errors.", {{"call", "put"}, {"kind", "busy"}}).Add(2);
+  second.AddCounter("errors", "Errors.", {{"call", "put"}, {"kind", "full"}}).Add(4);
+  first.AddHistogram("sizes", "Sizes.", {.bounds = {10}}, {{"call", "get"}}).Observe(3);
+  second.AddHistogram("sizes", "Sizes.", {.bounds = {10}}, {{"call", "put"}}).Observe(30);
+  MetricSnapshot snapshot;
+  first.Collect(&snapshot);
+  second.Collect(&snapshot);
+  EXPECT_EQ(snapshot.Sum("errors"), 7);
+  EXPECT_EQ(snapshot.Sum("errors", {{"kind", "busy"}}), 3);
+  EXPECT_EQ(snapshot.Sum("absent"), 0);
+  EXPECT_EQ(snapshot.Merged("sizes").counts, (std::vector<std::uint64_t>{1, 1}));
+  EXPECT_EQ(snapshot.Merged("sizes", {{"call", "put"}}).sum, 30u);
+  EXPECT_EQ(snapshot.Merged("absent").Quantile(0.5), 0);
+  EXPECT_NE(snapshot.Render().find("sizes_bucket{call=\"get\",le=\"10\"} 1\n"), std::string::npos);
 }
 
 TEST(Metrics, LargeNumbersKeepFullPrecision) {

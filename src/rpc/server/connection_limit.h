@@ -18,8 +18,7 @@ namespace rutile::rpc {
 class ServerMetrics {
  public:
   ServerMetrics();
-  // Returns the metrics in Prometheus' text format.
-  std::string Render() const { return registry_.Render(); }
+  const MetricRegistry& registry() const { return registry_; }
   // Counts a request from a client. Requests from other nodes are not counted.
   void OnRequest() { requests_.Add(); }
   std::uint64_t requests() const { return requests_.value(); }

@@ -30,9 +30,9 @@ TEST(ConnectionLimit, TheLastSlotsAreReservedForNodes) {
   EXPECT_EQ(limit.Enter("a:1", kStart), Admission::kNodesOnly);
   for (int i = 0; i < 3; ++i) limit.Leave();
   EXPECT_EQ(limit.Enter("a:1", kStart), Admission::kAnyCaller);
-  EXPECT_THAT(metrics.Render(), HasSubstr("rutile_server_connections 14"));
-  EXPECT_THAT(metrics.Render(), HasSubstr("rutile_server_connections_limit 16"));
-  EXPECT_THAT(metrics.Render(), HasSubstr("rutile_server_refused_connections_total 2"));
+  EXPECT_THAT(metrics.registry().Render(), HasSubstr("rutile_server_connections 14"));
+  EXPECT_THAT(metrics.registry().Render(), HasSubstr("rutile_server_connections_limit 16"));
+  EXPECT_THAT(metrics.registry().Render(), HasSubstr("rutile_server_refused_connections_total 2"));
 }
 
 TEST(ConnectionLimit, RefusalLoggingIsRateLimited) {

@@ -58,8 +58,7 @@ class Guard {
   // Returns whether the caller has presented a cluster secret on its own behalf. `caller` must come
   // from CallerOf().
   static bool IsNode(const transport::Caller& caller);
-  // Returns the metrics in Prometheus' text format.
-  std::string Render() const { return registry_.Render(); }
+  const MetricRegistry& registry() const { return registry_; }
 
  private:
   class GuardedCaller;

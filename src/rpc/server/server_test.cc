@@ -277,7 +277,7 @@ TEST(Server, LogsRefusedConnectionsAndReservesSlotsForNodes) {
     reply = other->Ask(node, RequestOf(""));
   }
   EXPECT_EQ(RawClient(*server).Ask(node, RequestOf("")).count("closed"), 1u);
-  EXPECT_THAT(metrics.Render(), HasSubstr("rutile_server_connections 8"));
+  EXPECT_THAT(metrics.registry().Render(), HasSubstr("rutile_server_connections 8"));
   // Closed connections free their slots.
   clients.clear();
   reply.clear();

@@ -43,8 +43,7 @@ class UnsupportedCalls {
 
   // Returns the entries, ordered by protocol and name.
   std::vector<Entry> List() const;
-  // Returns the counters in Prometheus' text format.
-  std::string Render() const { return registry_.Render(); }
+  const MetricRegistry& registry() const { return registry_; }
 
  private:
   Logger& logger_;

@@ -33,7 +33,7 @@ TEST_F(UnsupportedCallsTest, LogsEachNameOnceAndCountsEveryCall) {
   EXPECT_THAT(logged_, ::testing::ElementsAre("/a.B/C", "GET /d"));
   EXPECT_THAT(calls_.List(), ::testing::ElementsAre(::testing::FieldsAre("grpc", "/a.B/C", 3U),
                                                     ::testing::FieldsAre("http", "GET /d", 1U)));
-  EXPECT_THAT(calls_.Render(),
+  EXPECT_THAT(calls_.registry().Render(),
               ::testing::HasSubstr(
                   "rutile_unsupported_calls_total{protocol=\"grpc\",call=\"/a.B/C\"} 3\n"));
 }

@@ -3,9 +3,9 @@
 #include <charconv>
 #include <cstdint>
 #include <map>
+#include <string>
 #include <string_view>
 
-#include "base/diagnostics/metrics.h"
 #include "base/printable.h"
 #include "codec/backup_progress.h"
 
@@ -34,11 +34,10 @@ std::map<std::string, std::int64_t> RecordedTimes(const placement::EtcdStore& va
 
 }  // namespace
 
-std::string RenderBackupMetrics(const placement::EtcdStore& values) {
-  MetricRegistry registry;
+void CollectBackupMetrics(const placement::EtcdStore& values, MetricSnapshot* out) {
   const auto add = [&](std::string_view prefix, std::string_view name, std::string_view help) {
     for (const auto& [location, seconds] : RecordedTimes(values, prefix)) {
-      registry.AddGauge(name, help, {{"location", location}}).Set(seconds);
+      out->AddGauge(name, help, static_cast<double>(seconds), {{"location", location}});
     }
   };
   add(codec::kLastBackupPrefix, "rutile_backup_last_success_timestamp_seconds",
@@ -47,7 +46,6 @@ std::string RenderBackupMetrics(const placement::EtcdStore& values) {
   add(codec::kLogCheckpointPrefix, "rutile_log_backup_checkpoint_timestamp_seconds",
       "Unix time up to which the log backup has all commits. Subtract it from the current time to "
       "get the lag.");
-  return registry.Render();
 }
 
 }  // namespace rutile::rpc

@@ -1,13 +1,12 @@
 #pragma once
 
-#include <string>
-
+#include "base/diagnostics/metrics.h"
 #include "placement/etcd/etcd_store.h"
 
 namespace rutile::rpc {
 
-// Renders the progress that backup commands have recorded in the cluster, in Prometheus' text
-// format. Nodes export it so that alerts still fire when the command is dead.
-std::string RenderBackupMetrics(const placement::EtcdStore& values);
+// Adds the progress that backup commands have recorded in the cluster. Nodes export it so that
+// alerts still fire when the command is dead.
+void CollectBackupMetrics(const placement::EtcdStore& values, MetricSnapshot* out);
 
 }  // namespace rutile::rpc

@@ -21,8 +21,7 @@ class GcReporter {
   GcReporter(Logger& logger, const Clock& clock);
 
   void OnRound(const Result<client::GcRoundResult>& round);
-  // Returns the metrics in Prometheus' text format.
-  std::string Render() const { return registry_.Render(); }
+  const MetricRegistry& registry() const { return registry_; }
 
  private:
   // Records a failed round. Returns false if it repeats a failure that was logged recently.

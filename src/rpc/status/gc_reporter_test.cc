@@ -48,7 +48,7 @@ TEST_F(GcReporterTest, AllRoundsAreCountedButOnlyRaisesAreLogged) {
   EXPECT_THAT(sink_.lines, ElementsAre(AllOf(HasSubstr("INFO"), HasSubstr("safe_point=7"),
                                              HasSubstr("locks_resolved=3"), HasSubstr("regions=2"),
                                              HasSubstr("held_by=service cdc"))));
-  EXPECT_THAT(reporter_.Render(),
+  EXPECT_THAT(reporter_.registry().Render(),
               AllOf(HasSubstr("rutile_gc_rounds_total{outcome=\"raised\"} 1\n"),
                     HasSubstr("rutile_gc_rounds_total{outcome=\"nothing\"} 1\n"),
                     HasSubstr("rutile_gc_rounds_total{outcome=\"failed\"} 0\n"),
@@ -68,7 +68,8 @@ TEST_F(GcReporterTest, ARepeatedFailureIsLoggedOncePerInterval) {
   reporter_.OnRound(client::GcRoundResult{});
   reporter_.OnRound(Status(Code::kInternal, "nonsense"));
   EXPECT_THAT(sink_.lines, SizeIs(4));
-  EXPECT_THAT(reporter_.Render(), HasSubstr("rutile_gc_rounds_total{outcome=\"failed\"} 8\n"));
+  EXPECT_THAT(reporter_.registry().Render(),
+              HasSubstr("rutile_gc_rounds_total{outcome=\"failed\"} 8\n"));
 }
 
 }  // namespace

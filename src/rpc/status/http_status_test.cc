@@ -31,7 +31,7 @@ class HttpStatusTest : public ::testing::Test {
   std::unique_ptr<HttpStatusServer> Start() {
     return HttpStatusServer::Start(
                "127.0.0.1:0", node_.node(), [this] { return serving_.load(); },
-               [this] { return log_metrics_.Render(); })
+               [this] { return log_metrics_.registry().Render(); })
         .value();
   }
   struct Response {

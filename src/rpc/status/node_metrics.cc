@@ -17,8 +17,6 @@
 namespace rutile::rpc {
 namespace {
 
-using MetricKind = MetricRegistry::Kind;
-
 // Returns the resident memory of this process, or zero if it cannot be read.
 std::uint64_t ResidentBytes() {
   const auto close = [](std::FILE* file) { std::fclose(file); };
@@ -39,53 +37,36 @@ double CpuSeconds() {
   return seconds(usage.ru_utime) + seconds(usage.ru_stime);
 }
 
-// Collects fixed metric values for one rendering.
-class MetricSnapshot {
- public:
-  void Add(MetricKind kind, std::string_view name, std::string_view help, double value,
-           Labels labels = {}) {
-    registry_.AddCallback(
-        kind, name, help, [value] { return value; }, std::move(labels));
-  }
-  void Gauge(std::string_view name, std::string_view help, double value, Labels labels = {}) {
-    Add(MetricKind::kGauge, name, help, value, std::move(labels));
-  }
-  std::string Render() const { return registry_.Render(); }
-
- private:
-  MetricRegistry registry_;
-};
-
 void AddImports(const kv::Imports& imports, MetricSnapshot* metrics) {
-  metrics->Add(MetricKind::kCounter, "rutile_import_ingestions_total",
-               "Log entries with which the regions led by this node have ingested SSTs.",
-               static_cast<double>(imports.sst_ingestions()));
-  metrics->Add(MetricKind::kGauge, "rutile_import_staged_bytes",
-               "Uncompressed size of the SSTs that wait on this node to be ingested.",
-               static_cast<double>(imports.waiting_sst_bytes()));
+  metrics->AddCounter("rutile_import_ingestions_total",
+                      "Log entries with which the regions led by this node have ingested SSTs.",
+                      static_cast<double>(imports.sst_ingestions()));
+  metrics->AddGauge("rutile_import_staged_bytes",
+                    "Uncompressed size of the SSTs that wait on this node to be ingested.",
+                    static_cast<double>(imports.waiting_sst_bytes()));
 }
 
 void AddConsistencyCheck(const kv::ConsistencyChecker& checker, MetricSnapshot* metrics) {
   const kv::ConsistencyChecker::Totals totals = checker.totals();
-  metrics->Add(
-      MetricKind::kCounter, "rutile_compared_bytes_total",
+  metrics->AddCounter(
+      "rutile_compared_bytes_total",
       "Bytes that consistency checks of the regions led by this node found equal on all replicas.",
       static_cast<double>(totals.bytes));
-  metrics->Add(MetricKind::kCounter, "rutile_replica_differences_total",
-               "Consistency checks that found replicas with different data.",
-               static_cast<double>(totals.differences));
+  metrics->AddCounter("rutile_replica_differences_total",
+                      "Consistency checks that found replicas with different data.",
+                      static_cast<double>(totals.differences));
 }
 
 void AddGc(node::Node& node, MetricSnapshot* metrics) {
   const kv::GcWorker::Totals totals = node.gc().totals();
-  metrics->Gauge("tikv_gcworker_autogc_safe_point",
-                 "The safe point up to which this node's GC worker removes old MVCC versions.",
-                 static_cast<double>(totals.safe_point.value()));
-  metrics->Gauge("rutile_garbage_waiting_regions",
-                 "Regions led by this node that GC has not yet brought up to the safe point.",
-                 static_cast<double>(totals.waiting));
+  metrics->AddGauge("tikv_gcworker_autogc_safe_point",
+                    "The safe point up to which this node's GC worker removes old MVCC versions.",
+                    static_cast<double>(totals.safe_point.value()));
+  metrics->AddGauge("rutile_garbage_waiting_regions",
+                    "Regions led by this node that GC has not yet brought up to the safe point.",
+                    static_cast<double>(totals.waiting));
   const auto count = [metrics](std::string_view name, std::string_view help, std::uint64_t value) {
-    metrics->Add(MetricKind::kCounter, name, help, static_cast<double>(value));
+    metrics->AddCounter(name, help, static_cast<double>(value));
   };
   count("rutile_garbage_records_removed_total",
         "Obsolete write records that this node's GC worker has removed.", totals.records);
@@ -105,35 +86,33 @@ void AddGc(node::Node& node, MetricSnapshot* metrics) {
 }
 
 void AddLongReads(const store::LongReads& reads, MetricSnapshot* metrics) {
-  metrics->Gauge("rutile_long_reads", "Reads in progress that need more than one time slice.",
-                 static_cast<double>(reads.reads()));
-  metrics->Gauge("rutile_long_reads_answer_bytes",
-                 "Bytes in the unfinished responses of long reads.",
-                 static_cast<double>(reads.response_bytes()));
+  metrics->AddGauge("rutile_long_reads", "Reads in progress that need more than one time slice.",
+                    static_cast<double>(reads.reads()));
+  metrics->AddGauge("rutile_long_reads_answer_bytes",
+                    "Bytes in the unfinished responses of long reads.",
+                    static_cast<double>(reads.response_bytes()));
 }
 
 void AddMemoryLocks(const kv::TxnScheduler& scheduler, MetricSnapshot* metrics) {
-  metrics->Gauge("rutile_memory_locks", "Pessimistic locks that are held only in memory.",
-                 static_cast<double>(scheduler.memory_locks().size()));
-  metrics->Gauge("rutile_memory_locks_bytes", "Bytes that in-memory pessimistic locks use.",
-                 static_cast<double>(scheduler.memory_locks().bytes()));
+  metrics->AddGauge("rutile_memory_locks", "Pessimistic locks that are held only in memory.",
+                    static_cast<double>(scheduler.memory_locks().size()));
+  metrics->AddGauge("rutile_memory_locks_bytes", "Bytes that in-memory pessimistic locks use.",
+                    static_cast<double>(scheduler.memory_locks().bytes()));
   const auto totals = scheduler.memory_lock_totals();
   constexpr std::string_view kName = "rutile_memory_lock_requests_total";
   constexpr std::string_view kHelp =
       "Requests that acquired or released pessimistic locks, by whether they changed only memory "
       "or went through the Raft log.";
-  metrics->Add(MetricKind::kCounter, kName, kHelp, static_cast<double>(totals.in_memory),
-               {{"in", "memory"}});
-  metrics->Add(MetricKind::kCounter, kName, kHelp, static_cast<double>(totals.in_log),
-               {{"in", "log"}});
+  metrics->AddCounter(kName, kHelp, static_cast<double>(totals.in_memory), {{"in", "memory"}});
+  metrics->AddCounter(kName, kHelp, static_cast<double>(totals.in_log), {{"in", "log"}});
 }
 
 void AddHealth(const node::HealthMonitor& monitor, MetricSnapshot* metrics) {
   const node::Health health = monitor.Evaluate();
-  metrics->Gauge("rutile_healthy", "1 if this node considers the cluster healthy.",
-                 health.healthy() ? 1 : 0);
-  metrics->Gauge("rutile_ready", "1 if other nodes can rely on this node's replicas.",
-                 monitor.NotReadyReason().empty() ? 1 : 0);
+  metrics->AddGauge("rutile_healthy", "1 if this node considers the cluster healthy.",
+                    health.healthy() ? 1 : 0);
+  metrics->AddGauge("rutile_ready", "1 if other nodes can rely on this node's replicas.",
+                    monitor.NotReadyReason().empty() ? 1 : 0);
   std::map<std::string, double> problems;
   double warnings = 0;
   for (const char* kind : node::problem_kind::kUnhealthy) problems[kind] = 0;
@@ -141,18 +120,19 @@ void AddHealth(const node::HealthMonitor& monitor, MetricSnapshot* metrics) {
     ++(problem.severity == Problem::Severity::kWarning ? warnings : problems[problem.kind]);
   }
   for (const auto& [kind, count] : problems) {
-    metrics->Gauge("rutile_health_problems", "Problems that make the cluster unhealthy, by kind.",
-                   count, {{"kind", kind}});
+    metrics->AddGauge("rutile_health_problems",
+                      "Problems that make the cluster unhealthy, by kind.", count,
+                      {{"kind", kind}});
   }
-  metrics->Gauge("rutile_health_warnings", "Problems that leave the cluster healthy.", warnings);
+  metrics->AddGauge("rutile_health_warnings", "Problems that leave the cluster healthy.", warnings);
 }
 
 void AddPlacement(const placement::Placement& placement, MetricSnapshot* metrics) {
-  metrics->Gauge("rutile_placement_is_leader", "1 if this node is the placement leader.",
-                 placement.IsLeader() ? 1 : 0);
+  metrics->AddGauge("rutile_placement_is_leader", "1 if this node is the placement leader.",
+                    placement.IsLeader() ? 1 : 0);
   for (const placement::StoreStatus& store : placement.Stores()) {
     if (!store.heartbeat_age) continue;
-    metrics->Gauge(
+    metrics->AddGauge(
         "rutile_member_silent_seconds",
         "Seconds since this node received the last store heartbeat from a member of the cluster.",
         ToSeconds(*store.heartbeat_age), {{"member", store.info.name}});
@@ -191,75 +171,85 @@ void LogMetrics::OnBatch(const wal::LogWriter::BatchReport& report) {
   wait_time_.Observe(report.oldest_wait);
 }
 
-std::string RenderNodeMetrics(node::Node& node) {
-  MetricSnapshot metrics;
-  metrics.Gauge("process_resident_memory_bytes", "Resident memory of this process, in bytes.",
-                static_cast<double>(ResidentBytes()));
-  metrics.Add(MetricKind::kCounter, "process_cpu_seconds_total",
-              "User and system CPU time of this process, in seconds.", CpuSeconds());
+void CollectNodeMetrics(node::Node& node, MetricSnapshot* metrics) {
+  metrics->AddGauge("process_resident_memory_bytes", "Resident memory of this process, in bytes.",
+                    static_cast<double>(ResidentBytes()));
+  metrics->AddCounter("process_cpu_seconds_total",
+                      "User and system CPU time of this process, in seconds.", CpuSeconds());
 
   const std::size_t regions = node.store().CountReplicas();
   const std::size_t leaders = node.store().CountLeaders();
   constexpr std::string_view kRegions = "tikv_raftstore_region_count";
   constexpr std::string_view kRegionsHelp =
       "Data regions that have a replica (type=region) or their leader (type=leader) on this node.";
-  metrics.Gauge(kRegions, kRegionsHelp, static_cast<double>(regions), {{"type", "region"}});
-  metrics.Gauge(kRegions, kRegionsHelp, static_cast<double>(leaders), {{"type", "leader"}});
+  metrics->AddGauge(kRegions, kRegionsHelp, static_cast<double>(regions), {{"type", "region"}});
+  metrics->AddGauge(kRegions, kRegionsHelp, static_cast<double>(leaders), {{"type", "leader"}});
 
-  AddHealth(node.health(), &metrics);
-  AddPlacement(node.placement(), &metrics);
-  metrics.Gauge("rutile_log_pending_bytes",
-                "Bytes submitted to the Raft log that are not yet durable.",
-                static_cast<double>(node.store().pending_log_bytes()));
+  AddHealth(node.health(), metrics);
+  AddPlacement(node.placement(), metrics);
+  metrics->AddGauge("rutile_log_pending_bytes",
+                    "Bytes submitted to the Raft log that are not yet durable.",
+                    static_cast<double>(node.store().pending_log_bytes()));
   const store::LogMemory& memory = node.store().log_memory();
-  metrics.Gauge("rutile_log_memory_bytes", "Bytes of memory that the Raft logs of all regions use.",
-                static_cast<double>(memory.used_bytes()));
-  metrics.Gauge("rutile_log_memory_limit_bytes",
-                "Memory quota for the Raft logs of all regions, in bytes.",
-                static_cast<double>(memory.limit_bytes()));
-  metrics.Add(MetricKind::kCounter, "tikv_raft_entries_evict_bytes",
-              "Bytes of Raft log entries that were evicted from memory and remain only on disk.",
-              static_cast<double>(memory.evicted_bytes()));
-  metrics.Add(MetricKind::kCounter, "rutile_log_memory_refused_writes_total",
-              "Writes that were rejected because the Raft log's memory quota was full.",
-              static_cast<double>(memory.rejected_writes()));
-  metrics.Add(MetricKind::kCounter, "rutile_log_memory_pauses_total",
-              "Times that a region's writes were delayed because the Raft log's memory quota was "
-              "nearly full.",
-              static_cast<double>(memory.write_delays()));
+  metrics->AddGauge("rutile_log_memory_bytes",
+                    "Bytes of memory that the Raft logs of all regions use.",
+                    static_cast<double>(memory.used_bytes()));
+  metrics->AddGauge("rutile_log_memory_limit_bytes",
+                    "Memory quota for the Raft logs of all regions, in bytes.",
+                    static_cast<double>(memory.limit_bytes()));
+  metrics->AddCounter(
+      "tikv_raft_entries_evict_bytes",
+      "Bytes of Raft log entries that were evicted from memory and remain only on disk.",
+      static_cast<double>(memory.evicted_bytes()));
+  metrics->AddCounter("rutile_log_memory_refused_writes_total",
+                      "Writes that were rejected because the Raft log's memory quota was full.",
+                      static_cast<double>(memory.rejected_writes()));
+  metrics->AddCounter(
+      "rutile_log_memory_pauses_total",
+      "Times that a region's writes were delayed because the Raft log's memory quota was "
+      "nearly full.",
+      static_cast<double>(memory.write_delays()));
   const store::LogTotals logs = node.store().log_totals();
-  metrics.Gauge("tikv_raft_entries_caches",
-                "Bytes of Raft log entries in the entry caches (log tails) of all regions.",
-                static_cast<double>(logs.cached_bytes));
-  metrics.Gauge("rutile_log_applied_ahead_entries",
-                "The largest number of entries that any replica on this node has applied but not "
-                "yet persisted.",
-                static_cast<double>(logs.max_ahead_entries));
-  metrics.Gauge("rutile_poisoned_replicas",
-                "Replicas that have stopped permanently because of a broken invariant.",
-                static_cast<double>(logs.poisoned));
-  metrics.Gauge(
+  metrics->AddGauge("tikv_raft_entries_caches",
+                    "Bytes of Raft log entries in the entry caches (log tails) of all regions.",
+                    static_cast<double>(logs.cached_bytes));
+  metrics->AddGauge(
+      "rutile_log_applied_ahead_entries",
+      "The largest number of entries that any replica on this node has applied but not "
+      "yet persisted.",
+      static_cast<double>(logs.max_ahead_entries));
+  metrics->AddGauge("rutile_poisoned_replicas",
+                    "Replicas that have stopped permanently because of a broken invariant.",
+                    static_cast<double>(logs.poisoned));
+  metrics->AddGauge(
       "rutile_impaired_replicas",
       "Replicas that lost acknowledged log entries and cannot lead until they have caught up.",
       static_cast<double>(logs.impaired));
   const store::DiskGuard& disk = node.store().disk();
-  metrics.Gauge("rutile_disk_free_bytes", "Free space on the data disk, in bytes.",
-                static_cast<double>(disk.free_bytes()));
-  metrics.Gauge("rutile_damaged_files", "Storage engine files that are corrupt or unreadable.",
-                static_cast<double>(node.store().damage().size()));
-  metrics.Gauge("rutile_disk_refuses_growth", "1 while writes that need disk space are rejected.",
-                disk.rejects_growth() ? 1 : 0);
-  AddLongReads(node.store().long_reads(), &metrics);
-  AddGc(node, &metrics);
-  AddImports(node.imports(), &metrics);
-  AddConsistencyCheck(node.consistency_checker(), &metrics);
-  AddMemoryLocks(node.txn().scheduler(), &metrics);
+  metrics->AddGauge("rutile_disk_free_bytes", "Free space on the data disk, in bytes.",
+                    static_cast<double>(disk.free_bytes()));
+  metrics->AddGauge("rutile_damaged_files", "Storage engine files that are corrupt or unreadable.",
+                    static_cast<double>(node.store().damage().size()));
+  metrics->AddGauge("rutile_disk_refuses_growth",
+                    "1 while writes that need disk space are rejected.",
+                    disk.rejects_growth() ? 1 : 0);
+  AddLongReads(node.store().long_reads(), metrics);
+  AddGc(node, metrics);
+  AddImports(node.imports(), metrics);
+  AddConsistencyCheck(node.consistency_checker(), metrics);
+  AddMemoryLocks(node.txn().scheduler(), metrics);
   for (const auto& [name, value] : node.engine().Statistics()) {
-    metrics.Gauge("rutile_engine", "Statistics of the storage engine, by name.",
-                  static_cast<double>(value), {{"name", name}});
+    metrics->AddGauge("rutile_engine", "Statistics of the storage engine, by name.",
+                      static_cast<double>(value), {{"name", name}});
   }
-  return metrics.Render() + node.store().log_metrics().Render() +
-         RenderBackupMetrics(node.placement().View()->etcd);
+  node.store().log_metrics().registry().Collect(metrics);
+  CollectBackupMetrics(node.placement().View()->etcd, metrics);
+}
+
+std::string RenderNodeMetrics(node::Node& node) {
+  MetricSnapshot snapshot;
+  CollectNodeMetrics(node, &snapshot);
+  return snapshot.Render();
 }
 
 }  // namespace rutile::rpc

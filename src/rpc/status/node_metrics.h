@@ -16,8 +16,7 @@ class LogMetrics {
   // Records a batch that was written and synced. It is meant for
   // node::Node::Environment::on_log_batch.
   void OnBatch(const wal::LogWriter::BatchReport& report);
-  // Returns the metrics in Prometheus' text format.
-  std::string Render() const { return registry_.Render(); }
+  const MetricRegistry& registry() const { return registry_; }
 
  private:
   MetricRegistry registry_;
@@ -30,8 +29,10 @@ class LogMetrics {
   Histogram& wait_time_;
 };
 
-// Renders the current metrics of a node and of this process in Prometheus' text format. It may be
-// called from any thread, and may take several milliseconds.
+// Adds the current metrics of a node and of this process to `metrics`. It may be called from any
+// thread, and may take several milliseconds.
+void CollectNodeMetrics(node::Node& node, MetricSnapshot* metrics);
+// Returns the same metrics in Prometheus' text format.
 std::string RenderNodeMetrics(node::Node& node);
 
 }  // namespace rutile::rpc

@@ -1,6 +1,7 @@
 #include "schedule/load/load_monitor.h"
 
 #include <algorithm>
+#include <bit>
 #include <cstddef>
 #include <utility>
 
@@ -11,10 +12,14 @@ constexpr std::size_t kMaxHistoryPoints = Seconds(3600) / LoadMonitor::kInterval
 constexpr std::size_t kMaxHotRegions = 10;
 constexpr std::uint64_t kNanosPerMicro = 1000;
 
-// Returns the p99 of the times that were observed since `*seen`, and updates `*seen`.
-std::uint64_t TakeP99Micros(const Histogram& times, Histogram::Snapshot* seen) {
-  const Histogram::Snapshot before = std::exchange(*seen, times.Read());
-  return P99Between(before, *seen, times.buckets()) / kNanosPerMicro;
+// Returns the p99 of the times that were observed since `*seen`, and updates `*seen`. Heartbeats
+// carry only its magnitude: a power of two nanoseconds from 16 us to 9 s.
+std::uint64_t TakeP99Micros(const Histogram& times, Distribution* seen) {
+  const Distribution before = std::exchange(*seen, times.Read());
+  constexpr std::uint64_t kMinNanos = std::uint64_t{1} << 14;
+  constexpr std::uint64_t kMaxNanos = std::uint64_t{1} << 33;
+  const std::uint64_t p99 = P99Between(before, *seen);
+  return p99 == 0 ? 0 : std::clamp(std::bit_ceil(p99), kMinNanos, kMaxNanos) / kNanosPerMicro;
 }
 
 }  // namespace
@@ -95,8 +100,8 @@ std::vector<HotRange> LoadMonitor::HotRegions() const {
   return hot_;
 }
 
-std::uint64_t P99Between(const Histogram::Snapshot& before, const Histogram::Snapshot& after,
-                         const Buckets& buckets) {
+std::uint64_t P99Between(const Distribution& before, const Distribution& after) {
+  const Buckets& buckets = after.buckets;
   const std::uint64_t count = after.count - before.count;
   std::uint64_t above = count / 100;  // The number of values that may exceed the p99.
   for (std::size_t i = after.counts.size(); count > 0 && i-- > 0;) {

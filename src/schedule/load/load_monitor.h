@@ -56,8 +56,8 @@ class LoadMonitor {
   std::map<RegionId, std::uint32_t> smoothed_qps_;
   // The request counter and the latency histograms at the end of the last interval.
   std::uint64_t requests_ = 0;
-  Histogram::Snapshot writes_;
-  Histogram::Snapshot reads_;
+  Distribution writes_;
+  Distribution reads_;
   HotRanges hot_ranges_;
   TrafficHistory traffic_{kInterval};
   mutable Mutex mutex_;
@@ -67,7 +67,6 @@ class LoadMonitor {
 
 // Returns the p99 of the values that were observed between two snapshots, rounded up to a bucket's
 // bound. Returns zero if there were none.
-std::uint64_t P99Between(const Histogram::Snapshot& before, const Histogram::Snapshot& after,
-                         const Buckets& buckets);
+std::uint64_t P99Between(const Distribution& before, const Distribution& after);
 
 }  // namespace rutile::schedule

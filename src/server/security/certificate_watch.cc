@@ -2,7 +2,6 @@
 
 #include <utility>
 
-#include "base/diagnostics/metrics.h"
 #include "base/host_port.h"
 #include "crypto/digest.h"
 #include "env/posix/posix_clock.h"
@@ -23,14 +22,11 @@ Result<std::unique_ptr<CertificateWatch>> CertificateWatch::Load(const client::T
   return watch;
 }
 
-std::string CertificateWatch::Render(std::int64_t expiry) {
-  MetricRegistry registry;
-  registry
-      .AddGauge("rutile_certificate_expiry_timestamp_seconds",
+void CertificateWatch::Collect(std::int64_t expiry, MetricSnapshot* out) {
+  out->AddGauge("rutile_certificate_expiry_timestamp_seconds",
                 "Expiry time of the node's TLS certificate in seconds since the Unix epoch, or 0 "
-                "without TLS.")
-      .Set(expiry);
-  return registry.Render();
+                "without TLS.",
+                static_cast<double>(expiry));
 }
 
 // Hashes the contents of the files. Modification times are unreliable when symbolic links are

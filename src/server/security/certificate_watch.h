@@ -6,6 +6,7 @@
 #include <string>
 
 #include "base/diagnostics/log.h"
+#include "base/diagnostics/metrics.h"
 #include "base/status.h"
 #include "client/tls_files.h"
 #include "transport/h2/tls.h"
@@ -24,9 +25,8 @@ class CertificateWatch {
   std::shared_ptr<const transport::TlsContext> client() const { return client_; }
   // Returns when the current certificate expires, in seconds since the Unix epoch.
   std::int64_t expiry() const { return expiry_; }
-  // Renders `expiry` as a metric in Prometheus' text format. Zero means that there is no
-  // certificate.
-  static std::string Render(std::int64_t expiry);
+  // Adds the metric for a certificate that expires at `expiry`, which is 0 without TLS.
+  static void Collect(std::int64_t expiry, MetricSnapshot* out);
 
   // Switches to the files if they have changed, match each other, and are valid for the advertised
   // `address`. Otherwise it keeps the old certificates and logs each new error once. Only one

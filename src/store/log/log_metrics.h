@@ -13,8 +13,7 @@ class LogMetrics {
  public:
   LogMetrics();
 
-  // Returns the metrics in the Prometheus text format. See docs/operations/status.md.
-  std::string Render() const { return registry_.Render(); }
+  const MetricRegistry& registry() const { return registry_; }
 
  private:
   MetricRegistry registry_;
