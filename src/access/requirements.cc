@@ -100,6 +100,9 @@ RequirementTable BuildRequirementTable() {
   AddCalls(&table, "/rutile.", {.always_audited = false},
            {"Backup/Export", "Backup/Stage", "Backup/Ingest", "Operator/GetSettings",
             "Operator/CheckSetting", "Operator/GetAccess"});
+  // These two stand for the web console's HTTP routes, which show keys of the whole key space.
+  AddCalls(&table, "/console/", kReadAll, {"api"});
+  AddCalls(&table, "/console/", {.right = Right::kRead}, {"login"});
   AddCalls(&table, "/diagnosticspb.Diagnostics/", {.always_audited = false}, {"server_info"});
   AddCalls(&table, "/rutile.Node/", {.kind = Kind::kNode}, {"Join"});
   AddCalls(&table, "/rutile.", {.kind = Kind::kNode, .always_audited = false},

@@ -86,6 +86,8 @@ rutile_library(rpc
     admin/replacement_guard.cc
     admin/split_calls.cc
     console/assets.cc
+    console/login.cc
+    console/sessions.cc
     pd_api/pd_affinity_routes.cc
     pd_api/pd_api.cc
     pd_api/pd_config_routes.cc
@@ -123,6 +125,7 @@ rutile_library(rpc
 
 rutile_test(rpc
   SOURCES
+    console/sessions_test.cc
     pd_api/pd_region_json_test.cc
     pd_api/pd_requests_test.cc
     pd_api/pd_routes_test.cc

@@ -27,6 +27,7 @@ rutile_library(server
     peers/peer_finder.cc
     peers/peer_network.cc
     ports/client_port.cc
+    ports/console.cc
     ports/diagnosis.cc
     ports/profiles.cc
     ports/status_port.cc

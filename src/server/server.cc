@@ -31,6 +31,7 @@
 #include "server/peers/peer_finder.h"
 #include "server/peers/peer_network.h"
 #include "server/ports/client_port.h"
+#include "server/ports/console.h"
 #include "server/ports/diagnosis.h"
 #include "server/ports/status_port.h"
 #include "server/security/security.h"
@@ -486,5 +487,6 @@ void Server::Stop() { impl_->Stop(); }
 const std::string& Server::name() const { return impl_->name(); }
 const std::string& Server::address() const { return impl_->options().listen; }
 const std::string& Server::status_address() const { return impl_->options().status_listen; }
+std::string Server::console_url() const { return ConsoleUrl(impl_->options()); }
 
 }  // namespace rutile::server

@@ -61,6 +61,7 @@ class Server {
   const std::string& name() const;
   const std::string& address() const;  // The address to which clients connect.
   const std::string& status_address() const;
+  std::string console_url() const;
 
  private:
   class Impl;

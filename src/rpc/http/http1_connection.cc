@@ -7,6 +7,8 @@
 #include <cerrno>
 #include <utility>
 
+#include "transport/h2/protocol_detector.h"
+
 namespace rutile::rpc {
 namespace {
 
@@ -89,12 +91,23 @@ void Http1Connection::Read() {
       if (state_ == State::kReading || state_ == State::kDraining) Close();
       return;
     }
-    if (state_ != State::kReading) continue;
-    const std::string_view received(buffer.data(), static_cast<std::size_t>(size));
-    std::string decrypted;
-    if (socket_.tls != nullptr && !socket_.tls->Receive(received, &decrypted).ok()) return Close();
-    Parse(socket_.tls != nullptr ? decrypted : received);
+    if (state_ == State::kReading) Receive({buffer.data(), static_cast<std::size_t>(size)});
   }
+}
+
+void Http1Connection::Receive(std::string_view bytes) {
+  auto context = std::exchange(socket_.optional_tls, nullptr);
+  if (context != nullptr && transport::StartsTlsHandshake(bytes)) {
+    socket_.tls = transport::TlsSession::AcceptBrowser(std::move(context));
+  }
+  if (socket_.tls == nullptr) return Parse(bytes);
+  std::string plaintext;
+  const Status status = socket_.tls->Receive(bytes, &plaintext);
+  // This sends the server's part of the handshake, or the alert that says why it failed.
+  socket_.tls->TakeOutput(&socket_.unsent);
+  Write();
+  if (!status.ok()) return Close();
+  if (state_ == State::kReading) Parse(plaintext);
 }
 
 void Http1Connection::Parse(std::string_view bytes) {
@@ -107,7 +120,11 @@ void Http1Connection::Parse(std::string_view bytes) {
   }
   HttpRequest request = parser_.TakeRequest();
   request.peer = socket_.peer;
-  if (socket_.tls != nullptr) request.certificate = socket_.tls->peer_common_name();
+  if (socket_.tls != nullptr) {
+    request.certificate = socket_.tls->peer_common_name();
+    request.is_tls = true;
+    request.lacks_required_certificate = socket_.tls->lacks_required_certificate();
+  }
   is_head_ = request.method == "HEAD";
   state_ = State::kHandling;
   callbacks_.on_request(std::move(request));
@@ -119,6 +136,7 @@ void Http1Connection::Queue(std::string_view bytes) {
     socket_.unsent.append(bytes);
     return;
   }
+  if (!socket_.tls->is_ready()) return Close();  // The handshake has timed out.
   // The session keeps a buffer as large as the largest piece that it has encrypted.
   constexpr std::size_t kPieceBytes = std::size_t{64} << 10;
   for (std::size_t at = 0; at < bytes.size(); at += kPieceBytes) {

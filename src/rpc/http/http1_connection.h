@@ -51,6 +51,8 @@ class Http1Connection final : public posix::EventLoop::Watcher,
   void OnShutdown() override;
 
   void Read();
+  // Decrypts bytes from the socket if necessary, and parses them.
+  void Receive(std::string_view bytes);
   void Parse(std::string_view bytes);
   // Appends `bytes` to the output, encrypted if necessary.
   void Queue(std::string_view bytes);

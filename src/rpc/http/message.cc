@@ -13,6 +13,16 @@ std::string_view HttpRequest::Header(std::string_view name) const {
   return found == headers.end() ? std::string_view() : found->second;
 }
 
+std::string_view HttpRequest::Cookie(std::string_view name) const {
+  for (std::string_view pair : SplitAt(Header("cookie"), ';')) {
+    pair.remove_prefix(std::min(pair.find_first_not_of(' '), pair.size()));
+    if (pair.starts_with(name) && pair.substr(name.size()).starts_with('=')) {
+      return pair.substr(name.size() + 1);
+    }
+  }
+  return {};
+}
+
 std::optional<std::string> HttpRequest::Param(std::string_view name) const {
   const auto found = query.lower_bound(name);
   if (found == query.end() || found->first != name) return std::nullopt;

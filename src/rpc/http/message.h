@@ -16,6 +16,8 @@ namespace rutile::rpc {
 struct HttpRequest {
   // Returns the header with this lower-case name, or an empty string.
   std::string_view Header(std::string_view name) const;
+  // Returns the value of the first cookie with this name, or an empty string.
+  std::string_view Cookie(std::string_view name) const;
   // Returns the first query parameter with this name.
   std::optional<std::string> Param(std::string_view name) const;
   // Returns the target without its query. It is not decoded.
@@ -30,6 +32,10 @@ struct HttpRequest {
   // The client's address, and the common name of its verified certificate if it has one.
   std::string peer = {};
   std::string certificate = {};
+  bool is_tls = false;
+  // The node requires client certificates, and this TLS connection has none. Only the status port
+  // accepts such connections.
+  bool lacks_required_certificate = false;
 
   // The router fills these: the decoded query, and what the route's placeholders matched.
   std::multimap<std::string, std::string, std::less<>> query = {};

@@ -27,7 +27,18 @@ auto CatchAs500(const Function& function) -> decltype(function()) {
   return response;
 }
 
+// A page may load only files of its own origin, runs no inline script, and cannot be framed.
+constexpr char kContentSecurityPolicy[] =
+    "default-src 'self'; img-src 'self' data:; object-src 'none'; base-uri 'none'; "
+    "form-action 'none'; frame-ancestors 'none'";
+
+// Strict-Transport-Security is left out. It would apply to every port of the host, including those
+// that serve only plaintext.
 HttpResponse WithCommonHeaders(HttpResponse response) {
+  response.headers.emplace_back("Content-Security-Policy", kContentSecurityPolicy);
+  response.headers.emplace_back("Cross-Origin-Resource-Policy", "same-origin");
+  response.headers.emplace_back("Referrer-Policy", "no-referrer");
+  response.headers.emplace_back("X-Frame-Options", "DENY");
   response.headers.emplace_back("Cache-Control", "no-store");
   response.headers.emplace_back("X-Content-Type-Options", "nosniff");
   return response;

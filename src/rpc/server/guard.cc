@@ -53,6 +53,10 @@ class Guard::GuardedCaller final : public transport::Caller {
     return policy.FindByCertificate(credentials_.certificate);
   }
 
+  std::string NameOf(const access::User* user) const {
+    return user != nullptr ? user->name : is_node() ? "(secret of the cluster)" : "(unknown)";
+  }
+
   std::optional<Denial> Admit(std::string_view method,
                               const google::protobuf::MessageLite* request) const override {
     const AccessControl mode = guard_.mode();
@@ -110,10 +114,6 @@ class Guard::GuardedCaller final : public transport::Caller {
            "'; add one with `rutile access add-user`";
   }
 
-  std::string NameOf(const access::User* user) const {
-    return user != nullptr ? user->name : is_node() ? "(secret of the cluster)" : "(unknown)";
-  }
-
   void AuditDenial(const access::User* user, const RequestedCall& call, const std::string& why,
                    AccessControl mode) const {
     guard_.denials_.Add();
@@ -156,6 +156,12 @@ std::shared_ptr<const access::Policy> Guard::policy() const {
 
 std::shared_ptr<const transport::Caller> Guard::CallerOf(Credentials credentials) {
   return std::make_shared<GuardedCaller>(*this, std::move(credentials));
+}
+
+std::string Guard::NameOf(Credentials credentials) {
+  const GuardedCaller caller(*this, std::move(credentials));
+  const std::shared_ptr<const access::Policy> known = policy();
+  return caller.NameOf(caller.FindUser(*known));
 }
 
 transport::Metadata Guard::ForwardingMetadata(Credentials credentials) {

@@ -52,6 +52,8 @@ class Guard {
   // Returns the caller that `credentials` identify. Each of its checks uses the mode and policy
   // that are current at that time.
   std::shared_ptr<const transport::Caller> CallerOf(Credentials credentials);
+  // Returns the name under which the audit log records the caller with these credentials.
+  std::string NameOf(Credentials credentials);
   // Returns the metadata for a forwarded call, with which the target node grants it the original
   // caller's rights.
   transport::Metadata ForwardingMetadata(Credentials credentials);

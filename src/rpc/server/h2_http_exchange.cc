@@ -8,8 +8,15 @@
 
 namespace rutile::rpc {
 
-bool H2HttpExchange::NeedsHeader(std::string_view name) {
-  return name == "origin" || name == "accept-encoding" || name == "content-encoding";
+void H2HttpExchange::KeepHeader(std::string_view name, std::string_view value,
+                                decltype(HttpRequest::headers)* headers) {
+  if (name == "origin" || name == "accept-encoding" || name == "content-encoding") {
+    (*headers)[std::string(name)] = value;
+  } else if (name == "cookie") {
+    // HTTP/2 sends each cookie as a header of its own. Beyond the limit, the request is rejected.
+    std::string& cookies = (*headers)["cookie"];
+    if (cookies.size() <= HttpLimits().max_header_bytes) cookies.append(value).append("; ");
+  }
 }
 
 H2HttpExchange::H2HttpExchange(ServerConnection& connection, transport::H2Stream& stream,

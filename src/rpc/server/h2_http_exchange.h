@@ -14,8 +14,9 @@ namespace rutile::rpc {
 // Not thread-safe: owned by the stream and used on the connection's loop.
 class H2HttpExchange {
  public:
-  // Returns whether the HTTP routes read this header. Others need not be kept.
-  static bool NeedsHeader(std::string_view name);
+  // Adds a header to `headers` if the HTTP routes read it.
+  static void KeepHeader(std::string_view name, std::string_view value,
+                         decltype(HttpRequest::headers)* headers);
 
   // `request` has everything but its body. It is rejected immediately if its header is too large.
   H2HttpExchange(ServerConnection& connection, transport::H2Stream& stream, HttpRequest request);

@@ -278,8 +278,8 @@ class ServerStream final : public transport::H2Stream {
       credentials_.token = transport::BearerToken(value);
     } else if (name == transport::kOnBehalfOf) {
       credentials_.on_behalf_of = value;
-    } else if (H2HttpExchange::NeedsHeader(name)) {
-      http_headers_[std::string(name)] = value;
+    } else {
+      H2HttpExchange::KeepHeader(name, value, &http_headers_);
     }
   }
 
@@ -353,7 +353,8 @@ class ServerStream final : public transport::H2Stream {
                         .target = path_,
                         .headers = std::move(http_headers_),
                         .peer = connection_.peer(),
-                        .certificate = connection_.peer_common_name()};
+                        .certificate = connection_.peer_common_name(),
+                        .is_tls = shared_.options.tls != nullptr};
     request.headers.emplace(transport::kAuthorization,
                             std::string(transport::kBearer) + credentials_.token);
     http_ = std::make_unique<H2HttpExchange>(connection_, *this, std::move(request));

@@ -36,8 +36,8 @@ Result<std::unique_ptr<WaitingServer>> WaitingServer::Start(ServerOptions option
   HttpServer* const http = waiting->http_.get();
   if (!status_listen.empty()) {
     RUTILE_RETURN_IF_ERROR(transport::CheckListenAddress(status_listen));
-    const auto adopt = [http](int fd, std::string peer) {
-      http->Adopt({.fd = fd, .peer = std::move(peer)});
+    const auto adopt = [http, tls = options.tls](int fd, std::string peer) {
+      http->Adopt({.fd = fd, .peer = std::move(peer), .optional_tls = tls});
     };
     RUTILE_ASSIGN_OR_RETURN(waiting->status_listener_,
                             Listener::Start(status_listen, http->loop(), adopt));

@@ -7,7 +7,6 @@
 #include <utility>
 
 #include "node/health/health_monitor.h"
-#include "rpc/console/assets.h"
 #include "rpc/http/server.h"
 #include "rpc/pd_api/pd_routes.h"
 #include "rpc/server/listener.h"
@@ -61,7 +60,6 @@ void AddStatusRoutes(HttpRouter& router, node::Node& node, std::function<bool()>
     const std::string reason = node.health().NotReadyReason();
     return reason.empty() ? PlainText(200, "ok\n") : PlainText(503, "not ready: " + reason + "\n");
   });
-  AddConsolePages(router);
   get("/status", RouteCost::kBlocking, [&node](const HttpRequest& request) {
     return HandleStatus(node, request.Param("brief").has_value());
   });
@@ -85,10 +83,11 @@ class HttpStatusServer::Impl {
   // The listener may be destroyed only after its loop has stopped.
   ~Impl() { server_.Stop(); }
 
-  Status Listen(const std::string& address) {
+  Status Listen(const std::string& address,
+                const std::shared_ptr<const transport::TlsContext>& tls) {
     RUTILE_RETURN_IF_ERROR(transport::CheckListenAddress(address));
-    const auto adopt = [this](int fd, std::string peer) {
-      server_.Adopt({.fd = fd, .peer = std::move(peer)});
+    const auto adopt = [this, tls](int fd, std::string peer) {
+      server_.Adopt({.fd = fd, .peer = std::move(peer), .optional_tls = tls});
     };
     RUTILE_ASSIGN_OR_RETURN(listener_, Listener::Start(address, server_.loop(), adopt));
     return {};
@@ -113,8 +112,9 @@ Result<std::unique_ptr<HttpStatusServer>> HttpStatusServer::Start(
                           .unsupported = extras.unsupported,
                           .settings = std::move(extras.settings)});
   AddStatusRoutes(service.router, node, std::move(serving), std::move(more_metrics), extras);
+  if (extras.mount_console) extras.mount_console(service);
   auto impl = std::make_unique<Impl>(std::move(service));
-  RUTILE_RETURN_IF_ERROR(impl->Listen(listen));
+  RUTILE_RETURN_IF_ERROR(impl->Listen(listen, extras.tls));
   return std::unique_ptr<HttpStatusServer>(new HttpStatusServer(std::move(impl)));
 }
 

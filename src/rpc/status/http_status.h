@@ -9,7 +9,9 @@
 #include "base/status.h"
 #include "client/channel.h"
 #include "node/node.h"
+#include "rpc/http/server.h"
 #include "rpc/pd_api/pd_api.h"
+#include "transport/h2/tls.h"
 
 namespace rutile::rpc {
 
@@ -21,6 +23,10 @@ struct HttpExtras {
   // Returns whether access control is on.
   std::function<bool()> has_access_control = [] { return false; };
   std::map<std::string, Profile> profiles = {};  // By the NAME in /debug/pprof/NAME.
+  // If set, the port serves TLS as well as plaintext.
+  std::shared_ptr<const transport::TlsContext> tls = {};
+  // Adds the web console to the port's service. It may be null.
+  std::function<void(HttpService&)> mount_console = {};
   // PdApiOptions describes these three.
   client::Connect connect = {};
   UnsupportedCalls* unsupported = nullptr;
@@ -30,8 +36,7 @@ struct HttpExtras {
 // The status port: it serves a node's state over HTTP, for operators and monitoring systems. See
 // docs/operations/status.md.
 //
-//   /         an HTML page of the cluster, which refreshes itself
-//   /node     an HTML page of this node
+//   /console/ the web console, if the extras mount it
 //   /status   this node's status as JSON
 //   /metrics  metrics in Prometheus' text format
 //   /cluster  all nodes and the replica moves in progress, as JSON

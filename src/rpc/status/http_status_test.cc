@@ -13,6 +13,7 @@
 
 #include "proto/rutile/node.pb.h"
 #include "rpc/admin/node_service.h"
+#include "rpc/console/assets.h"
 #include "rpc/http/testing.h"
 #include "rpc/status/node_metrics.h"
 #include "rpc/testing/node_testing.h"
@@ -31,7 +32,8 @@ class HttpStatusTest : public ::testing::Test {
   std::unique_ptr<HttpStatusServer> Start() {
     return HttpStatusServer::Start(
                "127.0.0.1:0", node_.node(), [this] { return serving_.load(); },
-               [this] { return log_metrics_.registry().Render(); })
+               [this] { return log_metrics_.registry().Render(); }, /*is_encrypted=*/false,
+               {.mount_console = [](HttpService& service) { AddConsolePages(service.router); }})
         .value();
   }
   struct Response {

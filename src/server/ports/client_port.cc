@@ -16,6 +16,7 @@
 #include "rpc/server/health.h"
 #include "rpc/services/pd/resource_groups.h"
 #include "rpc/services/rejected_calls.h"
+#include "server/ports/console.h"
 
 namespace rutile::server {
 namespace {
@@ -97,13 +98,15 @@ Status ClientPort::Listen(const std::string& address, std::size_t max_connection
   // These come after the health check, which must not report their services as serving.
   rpc::RegisterRejectedCalls(unsupported, &methods);
 
-  http_ = std::make_unique<rpc::HttpServer>(rpc::NewPdService(
+  rpc::HttpService service = rpc::NewPdService(
       deps_.node, {.is_encrypted = security.has_tls(),
                    .has_access_control = [&security] { return security.is_access_control_on(); },
                    .guard = &security.guard(),
                    .connect = deps_.connect,
                    .unsupported = &unsupported,
-                   .settings = deps_.settings}));
+                   .settings = deps_.settings});
+  MountConsole(deps_, "client", service);
+  http_ = std::make_unique<rpc::HttpServer>(std::move(service));
 
   rpc::ServerOptions options;
   options.listen = address;

@@ -26,7 +26,7 @@
 namespace rutile::server {
 
 // The port that clients and peers dial, with the services behind it: TiKV's and PD's gRPC APIs,
-// PD's HTTP API, and Rutile's administrative calls.
+// PD's HTTP API, the web console, and Rutile's administrative calls.
 //
 // It opens in two steps. CreateServices() returns the node's methods, the caller adds its own, and
 // Listen() serves them. It closes in two steps as well, Stop() and Close(), between which the

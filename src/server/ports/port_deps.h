@@ -21,6 +21,8 @@ struct PortDeps {
   // Health checks report this. It is true from the end of the start to the beginning of the stop.
   const std::atomic<bool>& is_serving;
   std::function<rpc::SettingValues()> settings;  // See rpc::PdApiOptions.
+  // Adds the console's data routes, which are all under /console/api/, to a port's router.
+  std::function<void(rpc::HttpRouter&)> add_console_api = {};
 };
 
 }  // namespace rutile::server

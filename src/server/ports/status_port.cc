@@ -5,6 +5,7 @@
 #include <functional>
 
 #include "base/host_port.h"
+#include "server/ports/console.h"
 #include "server/ports/profiles.h"
 
 namespace rutile::server {
@@ -20,6 +21,9 @@ Result<std::unique_ptr<rpc::HttpStatusServer>> OpenStatusPort(const std::string&
       .has_access_control = [&security] { return security.is_access_control_on(); },
       .profiles = {{"profile", std::bind_front(TakeProfile, Profile::Kind::kCpu, is_serving)},
                    {"heap", std::bind_front(TakeProfile, Profile::Kind::kHeap, is_serving)}},
+      .tls = security.server_tls(),
+      .mount_console =
+          [&deps](rpc::HttpService& service) { MountConsole(deps, "status", service); },
       .connect = deps.connect,
       .unsupported = &telemetry.unsupported_calls(),
       .settings = deps.settings};

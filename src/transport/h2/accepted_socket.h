@@ -18,6 +18,9 @@ struct AcceptedSocket {
   std::string received = {};
   // The bytes that the previous owner has not written yet, already encrypted.
   std::string unsent = {};
+  // If set, nothing has been read yet, and the client may either start a TLS handshake with this
+  // context or send plaintext.
+  std::shared_ptr<const TlsContext> optional_tls = {};
 };
 
 }  // namespace rutile::transport

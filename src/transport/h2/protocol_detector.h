@@ -7,6 +7,10 @@
 
 namespace rutile::transport {
 
+// Returns whether a connection's first bytes open a TLS handshake record. No HTTP request begins
+// with that byte.
+inline bool StartsTlsHandshake(std::string_view bytes) { return bytes.starts_with('\x16'); }
+
 // Tells HTTP/1 from HTTP/2 on a port that serves both.
 //
 // It buffers a connection's first bytes until there are two, which is enough to tell an HTTP/1

@@ -11,6 +11,7 @@
 #include <cstdio>
 #include <cstring>
 #include <fstream>
+#include <span>
 #include <utility>
 
 #include "base/check.h"
@@ -62,10 +63,15 @@ Status CheckReadable(const char* what, const std::string& path) {
 // Supplies no password. Otherwise an encrypted key would make the server wait at a prompt.
 int NoPassword(char*, int, int, void*) { return 0; }
 
-int ChooseProtocol(SSL*, const unsigned char** chosen, unsigned char* size,
+// The slot of an SSL's application data. It is not null if the session serves only HTTP/1.
+constexpr int kHttp1OnlySlot = 0;
+
+int ChooseProtocol(SSL* ssl, const unsigned char** chosen, unsigned char* size,
                    const unsigned char* offered, unsigned int offered_size, void*) {
+  std::span<const unsigned char> served = kServerProtocols;
+  if (::SSL_get_ex_data(ssl, kHttp1OnlySlot) != nullptr) served = served.subspan(kHttp2.size());
   unsigned char* found = nullptr;
-  if (::SSL_select_next_proto(&found, size, kServerProtocols.data(), kServerProtocols.size(),
+  if (::SSL_select_next_proto(&found, size, served.data(), static_cast<unsigned>(served.size()),
                               offered, offered_size) != OPENSSL_NPN_NEGOTIATED) {
     return SSL_TLSEXT_ERR_ALERT_FATAL;
   }
@@ -191,7 +197,20 @@ TlsSession::TlsSession(std::shared_ptr<const TlsContext> context, const std::str
   ::SSL_do_handshake(ssl_);
 }
 
+std::unique_ptr<TlsSession> TlsSession::AcceptBrowser(std::shared_ptr<const TlsContext> context) {
+  auto session = std::make_unique<TlsSession>(std::move(context), /*host=*/"");
+  SSL* const ssl = session->ssl_;
+  ::SSL_set_verify(ssl, ::SSL_get_verify_mode(ssl) & ~SSL_VERIFY_FAIL_IF_NO_PEER_CERT, nullptr);
+  ::SSL_set_ex_data(ssl, kHttp1OnlySlot, session.get());
+  return session;
+}
+
 TlsSession::~TlsSession() { ::SSL_free(ssl_); }
+
+bool TlsSession::lacks_required_certificate() const {
+  return (::SSL_get_verify_mode(ssl_) & SSL_VERIFY_PEER) != 0 &&
+         ::SSL_get0_peer_certificate(ssl_) == nullptr;
+}
 
 Status TlsSession::Fail(int result, const std::string& what) {
   has_failed_ = true;

@@ -45,6 +45,10 @@ class TlsSession {
  public:
   // On a client, `host` is the name or IP address that the server's certificate must match.
   TlsSession(std::shared_ptr<const TlsContext> context, const std::string& host);
+  // Returns the server side of a connection that serves only HTTP/1. Its handshake also succeeds
+  // for a client without a certificate, so the caller must check lacks_required_certificate(). A
+  // certificate that the client does present is verified as usual.
+  static std::unique_ptr<TlsSession> AcceptBrowser(std::shared_ptr<const TlsContext> context);
   ~TlsSession();
   TlsSession(const TlsSession&) = delete;
   TlsSession& operator=(const TlsSession&) = delete;
@@ -53,6 +57,8 @@ class TlsSession {
   bool is_ready() const { return is_ready_; }
   // Returns the common name in the peer's verified certificate, or an empty string.
   const std::string& peer_common_name() const { return peer_common_name_; }
+  // Returns whether the context asks for a certificate of the peer, which has presented none.
+  bool lacks_required_certificate() const;
   // Returns whether an error has occurred. The session then accepts no more data.
   bool has_failed() const { return has_failed_; }
   // Consumes bytes from the socket and appends their plaintext to `plaintext`. Returns kUnavailable
