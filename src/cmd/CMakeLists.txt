@@ -26,6 +26,9 @@ add_executable(rutile
   cluster/region_key.cc
   cluster/replica_table.cc
   cluster/status.cc
+  doctor/doctor.cc
+  doctor/examine.cc
+  doctor/rules.cc
   fail.cc
   kv/bench.cc
   kv/copy_pairs.cc
@@ -69,8 +72,10 @@ rutile_record_commit(rutile)
 # These tests need no cluster. The commands are tested end to end in tests/cluster.
 rutile_test(cmd
   SOURCES
+    doctor/rules.cc
+    doctor/rules_test.cc
     kv/pair_lines.cc
     kv/pair_lines_test.cc
     text.cc
-  DEPS base env
+  DEPS base env proto
   LIBS nlohmann_json::nlohmann_json)

@@ -67,6 +67,7 @@ int main(int argc, char** argv) {
   rutile::cmd::AddBackup(app, &exit_code);
   rutile::cmd::AddAccess(app, &exit_code);
   rutile::cmd::AddConfig(app, &exit_code);
+  rutile::cmd::AddDoctor(app, &exit_code);
   rutile::cmd::AddDebugBundle(app, &exit_code);
   rutile::cmd::AddTidbSql(app, &exit_code);
   rutile::cmd::AddWal(app, &exit_code);

@@ -16,6 +16,7 @@ rutile_library(server
     bootstrap/own_cluster.cc
     bootstrap/startup.cc
     diagnostics/diagnostics_service.cc
+    diagnostics/host_facts.cc
     diagnostics/log_search.cc
     diagnostics/machine_facts.cc
     diagnostics/machine_load.cc

@@ -328,9 +328,11 @@ Status Server::Impl::OpenPorts(const Process& process, std::size_t max_connectio
   const auto metrics = [this] {
     return rpc::RenderNodeMetrics(*node_) + telemetry_.Render(*security_);
   };
-  RegisterDiagnosis(
-      {.metrics = metrics, .recent_log = process.recent_log, .executor = threads_.operations()},
-      &methods);
+  RegisterDiagnosis({.metrics = metrics,
+                     .recent_log = process.recent_log,
+                     .facts = [this, deps] { return CollectNodeFacts(deps, options_); },
+                     .executor = threads_.operations()},
+                    &methods);
   RegisterDiagnosticsService({.recent_log = process.recent_log,
                               .data_path = directory_.path(),
                               .clock = clock_,

@@ -19,10 +19,6 @@ constexpr std::size_t kMaxEngineFiles = 40'000;
 // These descriptors are for WAL segments, snapshots, connections to other nodes, event loops and
 // status pages.
 constexpr std::size_t kOtherFiles = 256;
-// A node requires an open-file limit of at least this.
-constexpr std::size_t kMinLimit = 256;
-// Below this, a few hundred clients or some tens of gigabytes of data reach the limit.
-constexpr std::size_t kRecommendedLimit = 4096;
 // Some systems have no limit, and no node needs more than this.
 constexpr std::size_t kMaxLimit = std::size_t{1} << 24;
 
@@ -40,17 +36,18 @@ Result<std::size_t> RaiseFileLimit() {
 }
 
 Result<FileShares> DivideFileLimit(std::size_t limit) {
-  if (limit < kMinLimit) {
-    return Status(Code::kResourceExhausted,
-                  "a node needs " + std::to_string(kMinLimit) + " open files, but the limit is " +
-                      std::to_string(limit) + "; raise the limit (ulimit -n, LimitNOFILE)");
+  if (limit < kMinFileLimit) {
+    return Status(Code::kResourceExhausted, "a node needs " + std::to_string(kMinFileLimit) +
+                                                " open files, but the limit is " +
+                                                std::to_string(limit) +
+                                                "; raise the limit (ulimit -n, LimitNOFILE)");
   }
   const std::size_t engine = std::min(
       limit / 4, std::clamp(limit / kEngineShareDivisor, kMinEngineFiles, kMaxEngineFiles));
   const std::size_t others = std::min(kOtherFiles, limit / 4);
   return FileShares{.engine = engine,
                     .connections = limit - engine - others,
-                    .is_low = limit < kRecommendedLimit};
+                    .is_low = limit < kRecommendedFileLimit};
 }
 
 }  // namespace rutile::posix

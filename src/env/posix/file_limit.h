@@ -6,6 +6,11 @@
 
 namespace rutile::posix {
 
+// A node requires an open-file limit of at least this.
+inline constexpr std::size_t kMinFileLimit = 256;
+// Below this, a few hundred clients or some tens of gigabytes of data reach the limit.
+inline constexpr std::size_t kRecommendedFileLimit = 4096;
+
 // Raises the limit on open files (including sockets) to the hard limit of getrlimit(2) if possible,
 // and returns the resulting limit.
 Result<std::size_t> RaiseFileLimit();

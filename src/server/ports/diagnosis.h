@@ -4,7 +4,10 @@
 #include <string>
 
 #include "env/env.h"
+#include "proto/rutile/operator.pb.h"
 #include "rpc/services/methods.h"
+#include "server/ports/port_deps.h"
+#include "server/server_options.h"
 
 namespace rutile::server {
 
@@ -12,11 +15,16 @@ namespace rutile::server {
 struct DiagnosisDeps {
   std::function<std::string()> metrics;
   std::function<std::string()> recent_log;
-  Executor& executor;  // Its tasks may block.
+  std::function<NodeFacts()> facts;  // See CollectNodeFacts().
+  Executor& executor;                // Its tasks may block.
 };
 
 // Registers the Diagnose call, which returns this node's files for `rutile debug-bundle`: metrics,
-// recent log lines, process information and, optionally, a CPU profile.
+// recent log lines, process information and, optionally, a CPU profile. For `rutile doctor`, it
+// returns the node's facts or its clock instead.
 void RegisterDiagnosis(const DiagnosisDeps& deps, rpc::Methods* methods);
+
+// Measures the node and its machine. It blocks for about a second on the data directory's disk.
+NodeFacts CollectNodeFacts(const PortDeps& deps, const ServerOptions& options);
 
 }  // namespace rutile::server
