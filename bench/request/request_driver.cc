@@ -151,15 +151,18 @@ class CountedNode {
   std::unique_ptr<node::Node> node_;
 };
 
-// One BatchCommands stream to a node, with encoded messages in both directions.
+// One BatchCommands stream to a node, with encoded messages in both directions. Its commands are
+// traced and recorded in metrics, as in a server.
 class CommandStream {
  public:
   CommandStream(sim::World& world, node::Node& node)
       : world_(world),
+        slow_(logger_, node.store().clock()),
         config_{.cluster = node.identity().cluster},
         raw_(node.raw(), config_),
         txn_(node.txn(), config_),
         store_(node.store(), node.txn(), config_, {}) {
+    slow_.SetThreshold(Seconds(1));
     batch_.Register(&methods_);
     handler_ = std::get<rpc::Methods::Stream>(*methods_.Find("/tikvpb.Tikv/BatchCommands"))
                    .open("", std::make_shared<Sender>(*this));
@@ -205,11 +208,15 @@ class CommandStream {
   };
 
   sim::World& world_;
+  ErrorSink sink_;
+  Logger logger_{sink_, LogLevel::kError};
+  rpc::SlowRequests slow_;
+  rpc::CallMetrics calls_;
   const rpc::ServingConfig config_;
   rpc::RawService raw_;
   rpc::TxnService txn_;
   rpc::StoreService store_;
-  rpc::BatchService batch_{raw_, txn_, store_};
+  rpc::BatchService batch_{raw_, txn_, store_, {}, &slow_, nullptr, &calls_};
   rpc::Methods methods_;
   std::vector<std::string> sent_;
   std::unique_ptr<transport::StreamHandler> handler_;

@@ -31,7 +31,9 @@ rutile_test(http
 # simulated nodes run them too.
 rutile_library(rpc_services
   SOURCES
+    services/call_metrics.cc
     services/convert.cc
+    services/error_metrics.cc
     services/etcd/etcd_convert.cc
     services/etcd/etcd_lease.cc
     services/etcd/etcd_service.cc
@@ -54,6 +56,7 @@ rutile_library(rpc_services
     services/tikv/batch_responses.cc
     services/tikv/batch_service.cc
     services/tikv/coprocessor_calls.cc
+    services/tikv/coprocessor_metrics.cc
     services/tikv/coprocessor_stream.cc
     services/tikv/coprocessor_task.cc
     services/tikv/duplicate_stream.cc
@@ -130,6 +133,7 @@ rutile_test(rpc
     pd_api/pd_requests_test.cc
     pd_api/pd_routes_test.cc
     server/connection_limit_test.cc
+    services/call_metrics_test.cc
     services/etcd/etcd_service_test.cc
     services/etcd/etcd_watch_test.cc
     services/pd/keyspace_calls_test.cc
@@ -137,6 +141,7 @@ rutile_test(rpc
     services/pd/placement_service_test.cc
     services/pd/safe_point_calls_test.cc
     services/pd/tso_stream_test.cc
+    services/slow_requests_test.cc
     services/tikv/api_version_test.cc
     services/tikv/batch_service_test.cc
     services/tikv/pair_sinks_test.cc

@@ -5,7 +5,9 @@
 #include "base/diagnostics/log.h"
 #include "env/env.h"
 #include "rpc/server/connection_limit.h"
+#include "rpc/services/call_metrics.h"
 #include "rpc/services/slow_requests.h"
+#include "rpc/services/tikv/coprocessor_metrics.h"
 #include "rpc/services/unsupported_calls.h"
 #include "rpc/status/gc_reporter.h"
 #include "rpc/status/node_metrics.h"
@@ -23,6 +25,8 @@ class Telemetry {
   Telemetry(Logger& logger, const Clock& clock)
       : slow_requests_(logger, clock), unsupported_calls_(logger), gc_(logger, clock) {}
 
+  rpc::CallMetrics& calls() { return calls_; }
+  rpc::CoprocessorMetrics& coprocessor() { return coprocessor_; }
   rpc::SlowRequests& slow_requests() { return slow_requests_; }
   rpc::UnsupportedCalls& unsupported_calls() { return unsupported_calls_; }
   rpc::LogMetrics& raft_log() { return raft_log_; }
@@ -37,6 +41,8 @@ class Telemetry {
           &unsupported_calls_.registry()}) {
       registry->Collect(out);
     }
+    calls_.Collect(out);
+    coprocessor_.Collect(out);
     CertificateWatch::Collect(security.certificate_expiry(), out);
   }
   // Returns the same metrics in Prometheus' text format.
@@ -47,6 +53,8 @@ class Telemetry {
   }
 
  private:
+  rpc::CallMetrics calls_;
+  rpc::CoprocessorMetrics coprocessor_;
   rpc::SlowRequests slow_requests_;
   rpc::UnsupportedCalls unsupported_calls_;
   rpc::LogMetrics raft_log_;

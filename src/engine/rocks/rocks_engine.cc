@@ -6,6 +6,8 @@
 
 #include <algorithm>
 #include <atomic>
+#include <cstdlib>
+#include <map>
 #include <optional>
 #include <utility>
 
@@ -310,6 +312,7 @@ class RocksEngine final : public KvEngine {
     add_db_wide("running_compactions", P::kNumRunningCompactions);
     add_db_wide("writes_stopped", P::kIsWriteStopped);
     add_db_wide("delayed_write_bytes_per_second", P::kActualDelayedWriteRate);
+    statistics.emplace_back("write_stall_micros", WriteStallMicros());
     AppendColumnFamilyStatistics(&statistics);
     return statistics;
   }
@@ -333,6 +336,13 @@ class RocksEngine final : public KvEngine {
     return oldest == 0 ? durable : std::min(durable, oldest);
   }
 
+  // Returns how long RocksDB has delayed or stopped writes, up to the last stall that has ended.
+  std::uint64_t WriteStallMicros() const {
+    std::map<std::string, std::string> totals;
+    db_->GetMapProperty(families_.handles.front(), rocksdb::DB::Properties::kDBStats, &totals);
+    return std::strtoull(totals["db.user_write_stall_micros"].c_str(), nullptr, 10);
+  }
+
   void AppendColumnFamilyStatistics(NamedValues* statistics) const {
     using P = rocksdb::DB::Properties;
     for (const ColumnFamily family : kAllColumnFamilies) {
@@ -340,6 +350,8 @@ class RocksEngine final : public KvEngine {
       rocksdb::ColumnFamilyHandle* handle = Of(family).handle;
       statistics->emplace_back(name + "_keys_estimate",
                                GetIntPropertyOrZero(handle, P::kEstimateNumKeys));
+      statistics->emplace_back(name + "_pending_compaction_bytes",
+                               GetIntPropertyOrZero(handle, P::kEstimatePendingCompactionBytes));
       for (int level = 0; level < db_->NumberLevels(handle); ++level) {
         const std::string number = std::to_string(level);
         std::string files;

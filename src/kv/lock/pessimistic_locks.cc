@@ -154,6 +154,7 @@ void PessimisticLocks::EnqueueIfBlocked(const PendingPtr& pending, const LeaderS
     attempt->is_rejected = waits_.size() >= options_.max_waiters;
     if (attempt->is_rejected) return;
     attempt->is_waiting = true;
+    pending->queued_at = store_.clock().Now();
     pending->leader_state = leader_state;
     pending->blocker = KeyHolders::Of(locked->lock).starts.front();
     needs_timer = !std::exchange(pending->has_timer, true);
@@ -203,16 +204,19 @@ void PessimisticLocks::WakeNext(const std::string& key) {
 }
 
 PessimisticLocks::PendingPtr PessimisticLocks::RemoveWaiter(WaitId id) {
-  if (!waits_.Remove(id)) return nullptr;
-  reporter_.RemoveWait(id);
-  return std::move(waiters_.extract(id).mapped());
+  return waits_.Remove(id) ? EndWait(id) : nullptr;
 }
 
 PessimisticLocks::PendingPtr PessimisticLocks::TakeNext(const std::string& key) {
   const std::optional<WaitId> next = waits_.TakeNext(key);
-  if (!next) return nullptr;
-  reporter_.RemoveWait(*next);
-  return std::move(waiters_.extract(*next).mapped());
+  return next ? EndWait(*next) : nullptr;
+}
+
+PessimisticLocks::PendingPtr PessimisticLocks::EndWait(WaitId id) {
+  reporter_.RemoveWait(id);
+  PendingPtr pending = std::move(waiters_.extract(id).mapped());
+  wait_time_.Observe(store_.clock().Now() - pending->queued_at);
+  return pending;
 }
 
 void PessimisticLocks::Resume(PendingPtr pending, std::string woken_for) {

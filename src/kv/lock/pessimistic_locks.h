@@ -10,6 +10,7 @@
 #include <variant>
 #include <vector>
 
+#include "base/diagnostics/metrics.h"
 #include "base/mutex.h"
 #include "base/status.h"
 #include "base/task.h"
@@ -100,6 +101,8 @@ class PessimisticLocks final : public store::Store::Watcher {
 
   // Returns the number of waiting requests.
   std::size_t waiting() const;
+  // Returns the durations of the waits that have ended.
+  const Histogram& wait_time() const { return wait_time_; }
   // Describes one wait, for diagnostics. Waits() lists them in arrival order.
   struct WaitInfo {
     txn::WaitFor wait = {};
@@ -134,6 +137,7 @@ class PessimisticLocks final : public store::Store::Watcher {
     bool has_timed_out = false;
     LeaderState leader_state = {};  // As of its last attempt.
     Instant since = {};             // Its arrival time.
+    Instant queued_at = {};         // When its last wait began. Guarded by the mutex.
     // The transaction whose lock the request last waited for.
     txn::Timestamp blocker = {};
   };
@@ -162,6 +166,8 @@ class PessimisticLocks final : public store::Store::Watcher {
   // These dequeue a waiter and return it, or null if there is none.
   PendingPtr RemoveWaiter(WaitId id) REQUIRES(mutex_);
   PendingPtr TakeNext(const std::string& key) REQUIRES(mutex_);
+  // Ends the wait of a request that has been removed from `waits_`.
+  PendingPtr EndWait(WaitId id) REQUIRES(mutex_);
   // Retries a dequeued request on the executor. It does nothing for null.
   void Resume(PendingPtr pending, std::string woken_for);
   // --- Deadlocks.
@@ -196,6 +202,7 @@ class PessimisticLocks final : public store::Store::Watcher {
   Executor& executor_;
   const Options options_;
   std::atomic<std::uint64_t> removals_ = 0;  // The number of calls to OnLocksRemoved().
+  Histogram wait_time_{Buckets::Latency()};
 
   mutable Mutex mutex_;
   LockWaits waits_ GUARDED_BY(mutex_);

@@ -225,6 +225,9 @@ class ProblemCollector {
     }
     return std::move(problems_);
   }
+  // These are valid after Run().
+  std::uint64_t unavailable_regions() const { return unavailable_regions_; }
+  std::uint64_t under_replicated_regions() const { return under_replicated_regions_; }
 
  private:
   void Add(HealthProblem problem) {
@@ -353,6 +356,7 @@ class ProblemCollector {
 
   void CheckAvailability(const SurveyResult& survey) {
     RegionSample without_quorum;
+    std::uint64_t with_leader_down = 0;
     std::set<StoreId> down;
     for (const auto& [layout, regions] : survey.layouts) {
       if (!nodes_.HasQuorum(layout)) {
@@ -360,8 +364,11 @@ class ProblemCollector {
         nodes_.CollectDown(layout.voters, &down);
       } else if (!nodes_.IsUp(layout.leader)) {
         leaderless_.Merge(regions);
+        with_leader_down += regions.count;
       }
     }
+    // The regions that their replicas report as leaderless overlap with those counted here.
+    unavailable_regions_ = std::max(without_quorum.count + with_leader_down, leaderless_.count);
     if (without_quorum.count > 0) {
       Add(problem_kind::kRegionUnavailable,
           RegionsHave(without_quorum) + "no leader, because a majority of the replicas is down",
@@ -394,6 +401,7 @@ class ProblemCollector {
       max_up = std::max(max_up, up);
       nodes_.CollectDown(layout.voters, &down);
     }
+    under_replicated_regions_ = under_replicated.count;
     if (under_replicated.count == 0) return;
     std::erase_if(down, [this](StoreId store) {
       const NodeHealthView* node = nodes_.Find(store);
@@ -438,6 +446,8 @@ class ProblemCollector {
   std::vector<HealthProblem> problems_;
   RegionSample leaderless_;
   bool placement_is_leaderless_ = false;
+  std::uint64_t unavailable_regions_ = 0;
+  std::uint64_t under_replicated_regions_ = 0;
 };
 
 }  // namespace
@@ -456,7 +466,10 @@ bool Health::Has(std::string_view kind) const {
 Health EvaluateHealth(const HealthInput& input) {
   const NodeDirectory nodes(input);
   Health health{.not_ready_reason = ReadinessCheck(input, nodes).Run()};
-  health.problems = ProblemCollector(input, nodes).Run(health.not_ready_reason);
+  ProblemCollector collector(input, nodes);
+  health.problems = collector.Run(health.not_ready_reason);
+  health.unavailable_regions = collector.unavailable_regions();
+  health.under_replicated_regions = collector.under_replicated_regions();
   if (nodes.Find(input.self) == nullptr) {
     const std::string name = nodes.Name(input.self);
     health.problems.push_back({{.kind = problem_kind::kHealthUnknown,

@@ -87,6 +87,9 @@ struct Health {
   std::vector<HealthProblem> problems = {};  // Includes the warnings.
   // Says why the evaluating node is not ready. It is empty if the node is ready.
   std::string not_ready_reason = {};
+  // The data regions without a leader, and those that have a quorum but too few live replicas.
+  std::uint64_t unavailable_regions = 0;
+  std::uint64_t under_replicated_regions = 0;
 
   bool healthy() const;
   bool ready() const { return not_ready_reason.empty(); }

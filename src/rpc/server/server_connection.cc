@@ -16,6 +16,7 @@
 #include "rpc/server/element_count.h"
 #include "rpc/server/guard.h"
 #include "rpc/server/h2_http_exchange.h"
+#include "rpc/services/call_metrics.h"
 #include "rpc/services/slow_requests.h"
 #include "rpc/services/unsupported_calls.h"
 #include "transport/h2/grpc_framing.h"
@@ -46,9 +47,13 @@ Status ResponseDropped() {
                 "their clients to read them");
 }
 
-// Ends the call with gRPC's UNAUTHENTICATED or PERMISSION_DENIED.
-void Deny(transport::H2Stream& stream, const transport::Caller::Denial& denial) {
-  stream.EndWithCode(denial.is_unauthenticated ? "16" : "7", transport::PercentEncode(denial.why));
+// Ends the call with gRPC's UNAUTHENTICATED or PERMISSION_DENIED. `recorder` may be null.
+void Deny(transport::H2Stream& stream, const transport::Caller::Denial& denial,
+          CallRecorder* recorder) {
+  const int code =
+      denial.is_unauthenticated ? grpc_code::kUnauthenticated : grpc_code::kPermissionDenied;
+  if (recorder != nullptr) recorder->RecordRejection(code);
+  stream.EndWithCode(std::to_string(code), transport::PercentEncode(denial.why));
 }
 
 Status Decode(std::string_view bytes, std::size_t max_elements, transport::Message* message) {
@@ -82,17 +87,19 @@ class UnaryCall final : public Done::Call, public std::enable_shared_from_this<U
   // timeout, or zero if it has none. Call it on the loop.
   void Run(const std::string& path, const Methods::Unary& method, std::string_view bytes,
            Duration timeout) {
+    recorder_ = method.recorder;
+    errors_of_ = method.errors_of;
     transport::Message* request = method.request->New(&arena_);
     const std::size_t max_elements = connection_.shared().options.max_request_elements;
     if (Status status = Decode(bytes, max_elements, request); !status.ok()) {
-      return stream_->EndWithStatus(status);
+      return Reject(status);
     }
     // The bytes of long strings are outside of the arena.
     if (!request_charge_.Resize(bytes.size() + arena_.SpaceAllocated())) {
-      return stream_->EndWithStatus(TooManyRequestBytes());
+      return Reject(TooManyRequestBytes());
     }
     if (const auto denial = caller_ ? caller_->Admit(path, request) : std::nullopt) {
-      return Deny(*stream_, *denial);
+      return Deny(*stream_, *denial, recorder_);
     }
     if (timeout > Duration() && method.apply_timeout != nullptr)
       method.apply_timeout(request, timeout);
@@ -100,6 +107,8 @@ class UnaryCall final : public Done::Call, public std::enable_shared_from_this<U
     if (slow_ != nullptr && path.starts_with(kStoreCallPrefix)) {
       trace_ = slow_->Begin();
       name_ = path.substr(kStoreCallPrefix.size());
+    } else {
+      began_ = posix::PosixClock().Now();
     }
     open_calls_->Add();
     has_started_ = true;
@@ -112,7 +121,11 @@ class UnaryCall final : public Done::Call, public std::enable_shared_from_this<U
 
   void Complete(Status status) override {
     const std::shared_ptr<UnaryCall> keep_alive = std::move(self_);
-    if (trace_) slow_->End(*trace_, name_);
+    const Duration time = trace_ ? slow_->End(*trace_, name_) : posix::PosixClock().Now() - began_;
+    if (recorder_ != nullptr) {
+      recorder_->Record(transport::ToGrpcCode(status.code()), time,
+                        status.ok() ? errors_of_(*response_) : ResponseErrors());
+    }
     if (status.ok()) {
       const Status caught = CatchExceptions("encoding the response of a call that was executed",
                                             [&] { status = Encode(); });
@@ -148,6 +161,11 @@ class UnaryCall final : public Done::Call, public std::enable_shared_from_this<U
   // Small requests and their responses fit into this inline block and need no further allocation.
   static constexpr std::size_t kArenaBytes = 1024;
   static constexpr std::size_t kLargeResponseBytes = std::size_t{64} << 10;
+
+  void Reject(const Status& status) {
+    if (recorder_ != nullptr) recorder_->RecordRejection(transport::ToGrpcCode(status.code()));
+    stream_->EndWithStatus(status);
+  }
 
   // Encodes the response. A large one counts as unsent from here on, because the loop may be slow
   // to pick it up.
@@ -191,6 +209,9 @@ class UnaryCall final : public Done::Call, public std::enable_shared_from_this<U
   const std::size_t max_unsent_bytes_;
   RequestMemory::Charge request_charge_;
   std::optional<QuotaCharge> response_charge_;
+  CallRecorder* recorder_ = nullptr;  // It is null if the server has no call metrics.
+  decltype(Methods::Unary::errors_of) errors_of_ = nullptr;
+  Instant began_ = {};  // It is set if the call is not traced.
   std::shared_ptr<RequestTrace> trace_;
   std::string name_;                 // The method name, if the call is traced.
   std::shared_ptr<UnaryCall> self_;  // Keeps the call alive until Complete().
@@ -220,6 +241,7 @@ struct OpenStream {
   static constexpr std::size_t kArenaBytes = 4096;
 
   const Methods::Stream& method;
+  const Instant opened = posix::PosixClock().Now();
   const std::shared_ptr<const transport::Caller> caller;  // Null if access is not checked.
   const std::shared_ptr<transport::H2Sender> sender;
   std::unique_ptr<transport::StreamHandler> handler = {};
@@ -367,7 +389,7 @@ class ServerStream final : public transport::H2Stream {
     const auto caller = guard == nullptr ? nullptr : guard->CallerOf(TakeCredentials());
     if (const auto denial = caller ? caller->Admit(path_, nullptr) : std::nullopt) {
       is_rejected_ = true;
-      return Deny(*this, *denial);
+      return Deny(*this, *denial, method.recorder);
     }
     StartResponse();
     stream_ = std::make_unique<OpenStream>(method, connection_.loop(),
@@ -385,6 +407,7 @@ class ServerStream final : public transport::H2Stream {
     ServerMetrics* metrics = shared_.options.metrics;
     if (metrics != nullptr && !path_.starts_with(kNodeCallPrefix)) metrics->OnRequest();
     if (stream_ != nullptr) {
+      if (CallRecorder* recorder = stream_->method.recorder) recorder->RecordMessage();
       return DecodeAndDeliver(bytes, [this](const transport::Message& message) {
         stream_->handler->OnMessage(message);
       });
@@ -395,6 +418,9 @@ class ServerStream final : public transport::H2Stream {
     if (connection_.CanRunCall()) return Run(bytes);
     auto charge = QuotaCharge::Try(shared_.deferred_requests, bytes.size());
     if (!charge) {
+      if (CallRecorder* recorder = std::get<Methods::Unary>(*method_).recorder) {
+        recorder->RecordRejection(transport::ToGrpcCode(Code::kUnavailable));
+      }
       return Reject(
           Status(Code::kUnavailable,
                  "too many calls are deferred until their clients read earlier responses"));
@@ -422,6 +448,7 @@ class ServerStream final : public transport::H2Stream {
     ApplyBackpressure();
   }
   void OnPartsEnd() override {
+    if (CallRecorder* recorder = stream_->method.recorder) recorder->RecordMessage();
     stream_->parts->OnPartsEnd();
     ApplyBackpressure();
   }
@@ -503,7 +530,13 @@ class ServerStream final : public transport::H2Stream {
 
   void CloseStream(const Status& lost) {
     stream_->sender->Close();
-    if (!lost.ok() && stream_->closed.ok()) {
+    const bool has_disconnected = !lost.ok() && stream_->closed.ok();
+    if (CallRecorder* recorder = stream_->method.recorder) {
+      recorder->Record(
+          has_disconnected ? grpc_code::kCanceled : transport::ToGrpcCode(stream_->closed.code()),
+          posix::PosixClock().Now() - stream_->opened);
+    }
+    if (has_disconnected) {
       stream_->closed = Status(Code::kUnavailable, "the client has disconnected");
     }
     const std::unique_ptr<transport::StreamHandler> handler = std::move(stream_->handler);

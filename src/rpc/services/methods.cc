@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/exceptions.h"
+#include "rpc/services/call_metrics.h"
 
 namespace rutile::rpc {
 
@@ -26,6 +27,13 @@ Done::~Done() {
 void Done::operator()(Status status) {
   RUTILE_CHECK(call_ != nullptr, "a call was completed twice");
   std::exchange(call_, nullptr)->Complete(std::move(status));
+}
+
+void Methods::RecordIn(CallMetrics& metrics) {
+  for (auto& [name, method] : methods_) {
+    CallRecorder* recorder = &metrics.ForMethod(name, std::holds_alternative<Stream>(method));
+    std::visit([recorder](auto& either) { either.recorder = recorder; }, method);
+  }
 }
 
 const Methods::Method* Methods::Find(const std::string& name) const {

@@ -12,9 +12,13 @@
 #include "base/status.h"
 #include "base/task.h"
 #include "base/time.h"
+#include "rpc/services/response_errors.h"
 #include "transport/stream.h"
 
 namespace rutile::rpc {
+
+class CallMetrics;
+class CallRecorder;
 
 // The completion handle of one unary call. Its owner invokes it once, on any thread. If it is
 // destroyed instead, as when a stopped executor drops its tasks, the client gets kUnavailable, or
@@ -58,10 +62,13 @@ class Methods {
     // Copies the client's gRPC timeout into the request. It is null if the request type has no
     // field for a time limit.
     void (*apply_timeout)(transport::Message* request, Duration timeout) = nullptr;
+    ResponseErrors (*errors_of)(const transport::Message& response) = nullptr;
+    CallRecorder* recorder = nullptr;  // It is null unless RecordIn() was called.
   };
   struct Stream {
     const transport::Message* received;  // The prototype of the messages that the client sends.
     transport::StreamFactory open;
+    CallRecorder* recorder = nullptr;
   };
   using Method = std::variant<Unary, Stream>;
 
@@ -79,7 +86,10 @@ class Methods {
                 handler(static_cast<const Request&>(request), static_cast<Response*>(response),
                         std::move(done));
               },
-              TimeoutSetterOf<Request>()});
+              TimeoutSetterOf<Request>(),
+              [](const transport::Message& response) {
+                return ErrorsOf(static_cast<const Response&>(response));
+              }});
   }
 
   // Registers a member function that fills the response and then runs its callback.
@@ -111,6 +121,10 @@ class Methods {
   void HandleStream(std::string name, transport::StreamFactory open) {
     Add(std::move(name), Stream{&Received::default_instance(), std::move(open)});
   }
+
+  // Makes the server record the calls of all methods that are registered so far. `metrics` outlives
+  // the server and its calls.
+  void RecordIn(CallMetrics& metrics);
 
   // Returns null if no such method is registered.
   const Method* Find(const std::string& name) const;

@@ -107,12 +107,50 @@ void AddMemoryLocks(const kv::TxnScheduler& scheduler, MetricSnapshot* metrics) 
   metrics->AddCounter(kName, kHelp, static_cast<double>(totals.in_log), {{"in", "log"}});
 }
 
+void AddLockWaits(const kv::PessimisticLocks& locks, MetricSnapshot* metrics) {
+  metrics->AddGauge("tikv_lock_wait_queue_entries_gauge_vec",
+                    "Requests that are waiting for a pessimistic lock.",
+                    static_cast<double>(locks.waiting()), {{"type", "waiters"}});
+  if (Distribution waits = locks.wait_time().Read(); waits.count > 0) {
+    metrics->AddHistogram("tikv_lock_manager_waiter_lifetime_duration",
+                          "Seconds for which a request waited for a pessimistic lock.",
+                          std::move(waits));
+  }
+}
+
+void AddEngine(const engine::KvEngine& engine, MetricSnapshot* metrics) {
+  constexpr std::string_view kDebtSuffix = "_pending_compaction_bytes";
+  for (const auto& [name, number] : engine.Statistics()) {
+    const auto value = static_cast<double>(number);
+    if (name == "write_stall_micros") {
+      metrics->AddCounter(
+          "tikv_engine_stall_micro_seconds",
+          "Microseconds for which the storage engine has delayed or stopped writes.", value,
+          {{"db", "kv"}});
+    } else if (name.ends_with(kDebtSuffix)) {
+      metrics->AddGauge("tikv_engine_pending_compaction_bytes",
+                        "Estimated bytes that compactions have yet to rewrite.", value,
+                        {{"db", "kv"}, {"cf", name.substr(0, name.size() - kDebtSuffix.size())}});
+    } else {
+      metrics->AddGauge("rutile_engine", "Statistics of the storage engine, by name.", value,
+                        {{"name", name}});
+    }
+  }
+}
+
 void AddHealth(const node::HealthMonitor& monitor, MetricSnapshot* metrics) {
   const node::Health health = monitor.Evaluate();
   metrics->AddGauge("rutile_healthy", "1 if this node considers the cluster healthy.",
                     health.healthy() ? 1 : 0);
   metrics->AddGauge("rutile_ready", "1 if other nodes can rely on this node's replicas.",
                     monitor.NotReadyReason().empty() ? 1 : 0);
+  metrics->AddGauge("rutile_regions_unavailable",
+                    "Data regions of the cluster that have no leader, as this node sees it.",
+                    static_cast<double>(health.unavailable_regions));
+  metrics->AddGauge("rutile_regions_under_replicated",
+                    "Data regions of the cluster that have a quorum but too few live replicas, as "
+                    "this node sees it.",
+                    static_cast<double>(health.under_replicated_regions));
   std::map<std::string, double> problems;
   double warnings = 0;
   for (const char* kind : node::problem_kind::kUnhealthy) problems[kind] = 0;
@@ -238,10 +276,8 @@ void CollectNodeMetrics(node::Node& node, MetricSnapshot* metrics) {
   AddImports(node.imports(), metrics);
   AddConsistencyCheck(node.consistency_checker(), metrics);
   AddMemoryLocks(node.txn().scheduler(), metrics);
-  for (const auto& [name, value] : node.engine().Statistics()) {
-    metrics->AddGauge("rutile_engine", "Statistics of the storage engine, by name.",
-                      static_cast<double>(value), {{"name", name}});
-  }
+  AddLockWaits(node.txn().locks(), metrics);
+  AddEngine(node.engine(), metrics);
   node.store().log_metrics().registry().Collect(metrics);
   CollectBackupMetrics(node.placement().View()->etcd, metrics);
 }

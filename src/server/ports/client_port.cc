@@ -53,11 +53,12 @@ void ClientPort::CreateTikvServices(const ServerOptions& options, rpc::Methods* 
   txn_ = std::make_unique<rpc::TxnService>(node.txn(), served);
   txn_->Register(methods);
   store_ = std::make_unique<rpc::StoreService>(node.store(), node.txn(), served, split,
-                                               options.query_memory_bytes, posix::RandomSeed());
+                                               options.query_memory_bytes, posix::RandomSeed(),
+                                               &deps_.telemetry.coprocessor());
   store_->Register(methods);
-  batch_ = std::make_unique<rpc::BatchService>(*raw_, *txn_, *store_, rpc::BatchLimits(),
-                                               &deps_.telemetry.slow_requests(),
-                                               &deps_.telemetry.unsupported_calls());
+  batch_ = std::make_unique<rpc::BatchService>(
+      *raw_, *txn_, *store_, rpc::BatchLimits(), &deps_.telemetry.slow_requests(),
+      &deps_.telemetry.unsupported_calls(), &deps_.telemetry.calls());
   batch_->Register(methods);
   import_ = std::make_unique<rpc::ImportService>(node.store(), node.imports(), served);
   import_->Register(methods);
@@ -67,7 +68,8 @@ void ClientPort::CreatePdServices(rpc::Methods* methods) {
   node::Node& node = deps_.node;
   rpc::RegisterResourceGroups(methods, &deps_.telemetry.unsupported_calls());
   placement_ = std::make_unique<rpc::PlacementService>(node.placement(), node.cluster_clock(),
-                                                       deps_.security.has_tls() ? "https" : "http");
+                                                       deps_.security.has_tls() ? "https" : "http",
+                                                       &deps_.telemetry.calls().tso_time());
   placement_->Register(methods);
   rpc::RegisterStatisticsCalls(node, threads_.diagnostics(), methods);
   // To split a region, the node calls its leader as any client would, even if it is that leader.
@@ -97,6 +99,7 @@ Status ClientPort::Listen(const std::string& address, std::size_t max_connection
   rpc::RegisterHealth(methods, [this] { return deps_.is_serving.load(std::memory_order_relaxed); });
   // These come after the health check, which must not report their services as serving.
   rpc::RegisterRejectedCalls(unsupported, &methods);
+  methods.RecordIn(deps_.telemetry.calls());
 
   rpc::HttpService service = rpc::NewPdService(
       deps_.node, {.is_encrypted = security.has_tls(),

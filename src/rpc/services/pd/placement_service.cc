@@ -231,7 +231,7 @@ void PlacementService::RegisterIds(Methods* methods) {
             [this](std::uint32_t count, placement::TimestampDone done) {
               placement_.tso().GetTimestamps(count, std::move(done));
             },
-            placement_.cluster(), std::move(sender));
+            placement_.cluster(), std::move(sender), {.clock = &clock_, .histogram = tso_time_});
       });
   HandlePlacementCall<pdpb::GetMinTSRequest, pdpb::GetMinTSResponse>(
       methods, cluster, service + "GetMinTS", [this](const auto&, auto* response, Done done) {

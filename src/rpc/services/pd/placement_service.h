@@ -1,5 +1,6 @@
 #pragma once
 
+#include "base/diagnostics/metrics.h"
 #include "env/env.h"
 #include "placement/placement.h"
 #include "rpc/services/methods.h"
@@ -19,9 +20,10 @@ namespace rutile::rpc {
 class PlacementService {
  public:
   // `placement` and `clock` outlive the service. `scheme` is the scheme of the members' URLs,
-  // "https" with TLS.
-  PlacementService(placement::Placement& placement, const Clock& clock, std::string scheme = "http")
-      : placement_(placement), clock_(clock), scheme_(std::move(scheme)) {}
+  // "https" with TLS. `tso_time` may be null, and outlives all requests.
+  PlacementService(placement::Placement& placement, const Clock& clock, std::string scheme = "http",
+                   Histogram* tso_time = nullptr)
+      : placement_(placement), clock_(clock), scheme_(std::move(scheme)), tso_time_(tso_time) {}
 
   // The service outlives the server.
   void Register(Methods* methods);
@@ -35,6 +37,7 @@ class PlacementService {
   placement::Placement& placement_;
   const Clock& clock_;
   const std::string scheme_;
+  Histogram* const tso_time_;
 };
 
 }  // namespace rutile::rpc

@@ -25,8 +25,8 @@ constexpr std::size_t kMaxQueuedTsoRequests = 10'000;
 class TsoRequestQueue : public std::enable_shared_from_this<TsoRequestQueue> {
  public:
   TsoRequestQueue(TimestampSource source, ClusterId cluster,
-                  std::shared_ptr<transport::StreamSender> sender)
-      : source_(std::move(source)), cluster_(cluster), sender_(std::move(sender)) {}
+                  std::shared_ptr<transport::StreamSender> sender, TsoTimer timer)
+      : source_(std::move(source)), cluster_(cluster), sender_(std::move(sender)), timer_(timer) {}
 
   void Push(std::uint32_t count) {
     bool full = false;
@@ -68,8 +68,9 @@ class TsoRequestQueue : public std::enable_shared_from_this<TsoRequestQueue> {
       // The callback may run during the call or later. Whichever of the callback and this loop
       // finishes second continues pumping.
       auto other_side_done = std::make_shared<std::atomic<bool>>(false);
-      source_(*count, [self = shared_from_this(), count = *count,
+      source_(*count, [self = shared_from_this(), count = *count, began = timer_.Begin(),
                        other_side_done](Result<placement::Timestamp> result) {
+        self->timer_.End(began);
         self->Respond(count, std::move(result));
         if (other_side_done->exchange(true)) self->Pump();
       });
@@ -108,6 +109,7 @@ class TsoRequestQueue : public std::enable_shared_from_this<TsoRequestQueue> {
   const TimestampSource source_;
   const ClusterId cluster_;
   const std::shared_ptr<transport::StreamSender> sender_;
+  const TsoTimer timer_;
   Mutex mutex_;
   // The timestamp count of each queued request.
   std::deque<std::uint32_t> waiting_ GUARDED_BY(mutex_);
@@ -121,10 +123,10 @@ class TsoRequestQueue : public std::enable_shared_from_this<TsoRequestQueue> {
 class TsoStream final : public transport::TypedStreamHandler<pdpb::TsoRequest> {
  public:
   TsoStream(TimestampSource source, ClusterId cluster,
-            std::shared_ptr<transport::StreamSender> sender)
+            std::shared_ptr<transport::StreamSender> sender, TsoTimer timer)
       : cluster_(cluster),
-        requests_(
-            std::make_shared<TsoRequestQueue>(std::move(source), cluster, std::move(sender))) {}
+        requests_(std::make_shared<TsoRequestQueue>(std::move(source), cluster, std::move(sender),
+                                                    timer)) {}
 
   void OnTyped(const pdpb::TsoRequest& request) override {
     if (Status status = CheckCluster(request.header().cluster_id(), cluster_); !status.ok()) {
@@ -148,8 +150,9 @@ class TsoStream final : public transport::TypedStreamHandler<pdpb::TsoRequest> {
 }  // namespace
 
 std::unique_ptr<transport::StreamHandler> NewTsoStream(
-    TimestampSource source, ClusterId cluster, std::shared_ptr<transport::StreamSender> sender) {
-  return std::make_unique<TsoStream>(std::move(source), cluster, std::move(sender));
+    TimestampSource source, ClusterId cluster, std::shared_ptr<transport::StreamSender> sender,
+    TsoTimer timer) {
+  return std::make_unique<TsoStream>(std::move(source), cluster, std::move(sender), timer);
 }
 
 }  // namespace rutile::rpc

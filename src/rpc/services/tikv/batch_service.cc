@@ -9,6 +9,7 @@
 #include <deque>
 #include <functional>
 #include <memory>
+#include <span>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -29,7 +30,34 @@ constexpr char kBatchCommands[] = "/tikvpb.Tikv/BatchCommands";
 // Returns the call name for a request type, such as "RawGet" for RawGetRequest.
 std::string_view CallNameOf(const google::protobuf::Descriptor& request) {
   const std::string_view name = request.name();
-  return name.substr(0, name.rfind("Request"));
+  return name == "Request" ? "Coprocessor" : name.substr(0, name.rfind("Request"));
+}
+
+// Returns the number of the first field within the field that `bytes` begins with. Returns 0 unless
+// that outer field has the number `outer`.
+int PeekNestedField(std::string_view bytes, int outer) {
+  google::protobuf::io::CodedInputStream in(reinterpret_cast<const std::uint8_t*>(bytes.data()),
+                                            static_cast<int>(bytes.size()));
+  std::uint64_t size = 0;
+  if (WireFormatLite::GetTagFieldNumber(in.ReadTag()) != outer || !in.ReadVarint64(&size)) return 0;
+  return WireFormatLite::GetTagFieldNumber(in.ReadTag());
+}
+
+template <class Response>
+void RecordCommand(CallRecorder& recorder, Duration time, const Response& response) {
+  recorder.Record(grpc_code::kOk, time, ErrorsOf(response));
+}
+
+// Records a raw scan, whose response is already encoded. It is decoded only if it begins with a
+// region error or with a pair that carries an error, and then it has no other pairs.
+void RecordCommand(CallRecorder& recorder, Duration time, const std::string& encoded) {
+  using Scan = kvrpcpb::RawScanResponse;
+  const bool has_error =
+      PeekNestedField(encoded, Scan::kRegionErrorFieldNumber) != 0 ||
+      PeekNestedField(encoded, Scan::kKvsFieldNumber) == kvrpcpb::KvPair::kErrorFieldNumber;
+  Scan response;
+  if (has_error && !response.ParseFromString(encoded)) response.Clear();
+  RecordCommand(recorder, time, response);
 }
 
 // Returns the initial estimate for the size of a read's response. Returns 0 for other commands,
@@ -51,20 +79,6 @@ std::size_t EstimateResponseBytes(const BatchCommandsRequest::Request& request) 
     case Request::kRawBatchScan: return kScanBytes;
     default: return 0;
   }
-}
-
-// Returns the command's field number from the first bytes of an encoded field of
-// BatchCommandsRequest, or 0 if the field holds no command.
-int PeekCommandNumber(std::string_view field) {
-  google::protobuf::io::CodedInputStream in(reinterpret_cast<const std::uint8_t*>(field.data()),
-                                            static_cast<int>(field.size()));
-  std::uint64_t size = 0;
-  if (WireFormatLite::GetTagFieldNumber(in.ReadTag()) !=
-          BatchCommandsRequest::kRequestsFieldNumber ||
-      !in.ReadVarint64(&size)) {
-    return 0;
-  }
-  return WireFormatLite::GetTagFieldNumber(in.ReadTag());
 }
 
 // Adds the field of a command to `response`, as bytes that the handler serializes itself.
@@ -120,13 +134,15 @@ class BatchStream final : public transport::TypedStreamHandler<BatchCommandsRequ
  public:
   BatchStream(RawService& raw, TxnService& txn, StoreService& store,
               std::shared_ptr<transport::StreamSender> sender, std::shared_ptr<BatchQuotas> quotas,
-              const BatchLimits& limits, SlowRequests* slow, UnsupportedCalls* unsupported)
+              const BatchLimits& limits, SlowRequests* slow, UnsupportedCalls* unsupported,
+              std::span<CallRecorder* const> recorders)
       : raw_(raw),
         txn_(txn),
         store_(store),
         limits_(limits),
         slow_(slow),
         unsupported_(unsupported),
+        recorders_(recorders),
         caller_(sender->caller()),
         quotas_(std::move(quotas)),
         responses_(std::make_shared<BatchResponses>(sender, store, quotas_, limits)),
@@ -181,6 +197,14 @@ class BatchStream final : public transport::TypedStreamHandler<BatchCommandsRequ
   void Accept(const Request& request, Destination destination);
   void Start(const Request& request, Destination destination, std::size_t bytes);
   void Reject(int command, const Destination& destination, const std::string& why);
+  // Returns null if the command is not recorded.
+  CallRecorder* RecorderOf(int command) const {
+    const auto index = static_cast<std::size_t>(command);
+    return index < recorders_.size() ? recorders_[index] : nullptr;
+  }
+  void RecordRejection(int command, int code) const {
+    if (CallRecorder* recorder = RecorderOf(command)) recorder->RecordRejection(code);
+  }
   // Each of these starts the command and returns true if it belongs to that service.
   bool DispatchRaw(const Request& request, Destination& destination,
                    const BatchResponses::Charge& charge);
@@ -192,8 +216,9 @@ class BatchStream final : public transport::TypedStreamHandler<BatchCommandsRequ
   // Invokes a service method and always returns true. `member` returns the field of the response
   // that the method fills. `more` holds extra arguments, which follow the callback.
   template <class Service, class Handle, class In, class Member, class... More>
-  bool Call(Service& service, Handle call, const In& request, Member member,
+  bool Call(int command, Service& service, Handle call, const In& request, Member member,
             Destination& destination, const BatchResponses::Charge& charge, const More&... more) {
+    static const std::string_view name = CallNameOf(*In::descriptor());
     // An exception destroys the pending response, which notifies the client.
     static_cast<void>(CatchExceptions("starting a command of BatchCommands", [&] {
       PendingResponse pending(responses_, std::move(destination), charge);
@@ -202,8 +227,10 @@ class BatchStream final : public transport::TypedStreamHandler<BatchCommandsRequ
       const RequestTrace::Scope scope(trace);
       (service.*call)(
           request, response,
-          [pending = std::move(pending), slow = slow_, trace]() mutable {
-            if (trace) slow->End(*trace, CallNameOf(*In::descriptor()));
+          [pending = std::move(pending), slow = slow_, recorder = RecorderOf(command), response,
+           trace]() mutable {
+            const Duration time = trace ? slow->End(*trace, name) : Duration();
+            if (recorder != nullptr) RecordCommand(*recorder, time, *response);
             pending.Send();
           },
           more...);
@@ -217,6 +244,7 @@ class BatchStream final : public transport::TypedStreamHandler<BatchCommandsRequ
   const BatchLimits limits_;
   SlowRequests* const slow_;
   UnsupportedCalls* const unsupported_;
+  const std::span<CallRecorder* const> recorders_;
   const std::shared_ptr<const transport::Caller> caller_;
   const std::shared_ptr<BatchQuotas> quotas_;
   const std::shared_ptr<BatchResponses> responses_;
@@ -270,7 +298,7 @@ void BatchStream::OnLargeField(std::string_view head, std::size_t bytes) {
   if (!CheckMessageSize(partial_commands_ + 1)) return;
   const Destination destination = NextDestination();
   responses_->Expect();
-  Reject(PeekCommandNumber(head), destination,
+  Reject(PeekNestedField(head, BatchCommandsRequest::kRequestsFieldNumber), destination,
          fmt::format(
              "the request has {} bytes, larger than the server's limit; send less data at once",
              bytes));
@@ -302,6 +330,7 @@ bool BatchStream::ProcessPending() {
 void BatchStream::Accept(const Request& request, Destination destination) {
   responses_->Expect();
   if (const auto denial = caller_ ? caller_->Admit(kBatchCommands, &request) : std::nullopt) {
+    RecordRejection(request.cmd_case(), grpc_code::kPermissionDenied);
     return responses_->Add(
         destination, ErrorTextResponse(static_cast<int>(request.cmd_case()), denial->why), {});
   }
@@ -340,6 +369,7 @@ void BatchStream::Start(const Request& request, Destination destination, std::si
   } else {
     const int command = CommandNumber(request);
     response = UnsupportedResponse(command);
+    RecordRejection(command, grpc_code::kUnimplemented);
     if (unsupported_ != nullptr) {
       unsupported_->Record(UnsupportedCalls::Protocol::kGrpc, BatchCommandName(command));
     }
@@ -348,6 +378,7 @@ void BatchStream::Start(const Request& request, Destination destination, std::si
 }
 
 void BatchStream::Reject(int command, const Destination& destination, const std::string& why) {
+  RecordRejection(command, grpc_code::kResourceExhausted);
   std::unique_ptr<CommandResponse> response = NonRetryableResponse(command, why);
   responses_->Add(destination, std::move(response), {});
 }
@@ -356,7 +387,7 @@ bool BatchStream::DispatchRaw(const Request& command, Destination& destination,
                               const BatchResponses::Charge& charge) {
   using Service = RawService;
   const auto call = [&](auto handle, const auto& request, auto member) {
-    return Call(raw_, handle, request, member, destination, charge);
+    return Call(command.cmd_case(), raw_, handle, request, member, destination, charge);
   };
   switch (command.cmd_case()) {
     case Request::kRawGet:
@@ -392,7 +423,7 @@ bool BatchStream::DispatchTxn(const Request& command, Destination& destination,
                               const BatchResponses::Charge& charge) {
   using Service = TxnService;
   const auto call = [&](auto handle, const auto& request, auto member, const auto&... more) {
-    return Call(txn_, handle, request, member, destination, charge, more...);
+    return Call(command.cmd_case(), txn_, handle, request, member, destination, charge, more...);
   };
   switch (command.cmd_case()) {
     case Request::kGet: return call(&Service::Get, command.get(), &CommandResponse::mutable_get);
@@ -454,7 +485,7 @@ bool BatchStream::DispatchStore(const Request& command, Destination& destination
                                 const BatchResponses::Charge& charge) {
   using Service = StoreService;
   const auto call = [&](auto handle, const auto& request, auto member) {
-    return Call(store_, handle, request, member, destination, charge);
+    return Call(command.cmd_case(), store_, handle, request, member, destination, charge);
   };
   switch (command.cmd_case()) {
     case Request::kCoprocessor:
@@ -469,12 +500,24 @@ bool BatchStream::DispatchStore(const Request& command, Destination& destination
 
 }  // namespace
 
+std::vector<CallRecorder*> BatchService::RecordersOf(CallMetrics* calls) {
+  if (calls == nullptr) return {};
+  // The empty command has the highest number. It is not a call.
+  std::vector<CallRecorder*> recorders(BatchCommandsRequest::Request::kEmpty);
+  for (std::size_t number = 1; number < recorders.size(); ++number) {
+    const auto* field =
+        BatchCommandsRequest::Request::descriptor()->FindFieldByNumber(static_cast<int>(number));
+    if (field != nullptr) recorders[number] = &calls->ForBatchCommand(field->name());
+  }
+  return recorders;
+}
+
 void BatchService::Register(Methods* methods) {
   methods->HandleStream<BatchCommandsRequest>(
       kBatchCommands,
       [this](const std::string& /*peer*/, std::shared_ptr<transport::StreamSender> sender) {
         return std::make_unique<BatchStream>(raw_, txn_, store_, std::move(sender), quotas_,
-                                             limits_, slow_, unsupported_);
+                                             limits_, slow_, unsupported_, recorders_);
       });
 }
 

@@ -1,7 +1,9 @@
 #pragma once
 
 #include <memory>
+#include <vector>
 
+#include "rpc/services/call_metrics.h"
 #include "rpc/services/methods.h"
 #include "rpc/services/slow_requests.h"
 #include "rpc/services/tikv/batch_limits.h"
@@ -17,29 +19,34 @@ namespace rutile::rpc {
 // run concurrently and share the node's memory quotas.
 class BatchService {
  public:
-  // `raw`, `txn` and `store` outlive the service, which outlives the server. So do `slow` and
-  // `unsupported`, which may be null.
+  // `raw`, `txn` and `store` outlive the service, which outlives the server. So do `slow`,
+  // `unsupported` and `calls`, which may be null. `calls` requires `slow`, which times the
+  // commands.
   BatchService(RawService& raw, TxnService& txn, StoreService& store,
                const BatchLimits& limits = {}, SlowRequests* slow = nullptr,
-               UnsupportedCalls* unsupported = nullptr)
+               UnsupportedCalls* unsupported = nullptr, CallMetrics* calls = nullptr)
       : raw_(raw),
         txn_(txn),
         store_(store),
         limits_(limits),
         slow_(slow),
         unsupported_(unsupported),
+        recorders_(RecordersOf(calls)),
         quotas_(std::make_shared<BatchQuotas>(limits)) {}
 
   void Register(Methods* methods);
 
  private:
+  static std::vector<CallRecorder*> RecordersOf(CallMetrics* calls);
+
   RawService& raw_;
   TxnService& txn_;
   StoreService& store_;
   const BatchLimits limits_;
   SlowRequests* const slow_;
   UnsupportedCalls* const unsupported_;
-  const std::shared_ptr<BatchQuotas> quotas_;  // Commands in progress share them.
+  const std::vector<CallRecorder*> recorders_;  // The index is a command's field number.
+  const std::shared_ptr<BatchQuotas> quotas_;   // Commands in progress share them.
 };
 
 }  // namespace rutile::rpc

@@ -11,6 +11,8 @@
 
 namespace rutile::rpc {
 
+class CoprocessorMetrics;
+
 // The dependencies of HandleCoprocessorRequest(). The referenced objects outlive all requests.
 struct CoprocessorDeps {
   kv::TxnKv& txn;
@@ -20,6 +22,7 @@ struct CoprocessorDeps {
   std::shared_ptr<MemoryQuota> memory;
   // Seeds the random numbers of the request's queries. It differs from request to request.
   std::uint64_t seed = 0;
+  CoprocessorMetrics* metrics = nullptr;  // It may be null.
 };
 
 // Runs a coprocessor request as a transactional read of its region, and of the region of each

@@ -13,6 +13,7 @@
 #include "codec/memcomparable.h"
 #include "kv/txn/txn_scheduler.h"
 #include "rpc/services/convert.h"
+#include "rpc/services/tikv/coprocessor_metrics.h"
 #include "rpc/services/txn/txn_errors.h"
 #include "rpc/services/txn/txn_requests.h"
 #include "store/busy_backoff.h"
@@ -328,7 +329,14 @@ void CoprocessorTask::FillCommonFields(Response* out) {
   FillExecDetails(times_, stats_.reads, details);
   FillLegacyTimes(times_, details->mutable_time_detail());
   FillRequestUnits(stats_.work, result_.data.size(), details->mutable_ru_v2());
+  FillOutcome(out);
+  if (deps_.metrics != nullptr) {
+    deps_.metrics->Record(times_, stats_.reads, out->data().size(), ErrorsOf(*out));
+  }
+}
 
+template <class Response>
+void CoprocessorTask::FillOutcome(Response* out) {
   if (const auto* error = std::get_if<store::RegionError>(&outcome_)) {
     return ToProto(*error, out->mutable_region_error());
   }

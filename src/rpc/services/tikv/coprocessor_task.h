@@ -75,6 +75,8 @@ class CoprocessorTask : public std::enable_shared_from_this<CoprocessorTask> {
   std::optional<Lookup> PlanLookup(cop::Query& query) const;
   template <class Response>
   void FillCommonFields(Response* out);
+  template <class Response>
+  void FillOutcome(Response* out);
 
   const CoprocessorDeps deps_;
   const bool is_batched_;

@@ -131,7 +131,8 @@ CoprocessorDeps StoreService::NextQueryDeps() {
           .config = config_,
           .clock = store_.clock(),
           .memory = query_memory_,
-          .seed = next_query_seed_++};
+          .seed = next_query_seed_++,
+          .metrics = query_metrics_};
 }
 
 void StoreService::Coprocessor(const coprocessor::Request& request, coprocessor::Response* response,

@@ -33,14 +33,16 @@ class StoreService {
                                    std::vector<std::string> keys, store::SplitDone done)>;
 
   // `store` and `txn` outlive the service. All queries together may hold `query_memory_bytes`.
-  // Their random numbers derive from `seed`.
+  // Their random numbers derive from `seed`. `query_metrics` may be null, and outlives all queries.
   StoreService(store::Store& store, kv::TxnKv& txn, ServingConfig config, Split split,
-               std::size_t query_memory_bytes = std::size_t{1} << 30, std::uint64_t seed = 0)
+               std::size_t query_memory_bytes = std::size_t{1} << 30, std::uint64_t seed = 0,
+               CoprocessorMetrics* query_metrics = nullptr)
       : store_(store),
         txn_(txn),
         config_(std::move(config)),
         split_(std::move(split)),
         query_memory_(std::make_shared<MemoryQuota>(query_memory_bytes)),
+        query_metrics_(query_metrics),
         next_query_seed_(seed) {}
 
   void Register(Methods* methods);
@@ -73,6 +75,7 @@ class StoreService {
   const ServingConfig config_;
   const Split split_;
   const std::shared_ptr<MemoryQuota> query_memory_;
+  CoprocessorMetrics* const query_metrics_;
   std::atomic<std::uint64_t> next_query_seed_;
 };
 
