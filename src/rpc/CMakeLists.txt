@@ -98,13 +98,18 @@ rutile_library(rpc
     pd_api/pd_json.cc
     pd_api/pd_keyspace_routes.cc
     pd_api/pd_node_routes.cc
+    pd_api/pd_operator_routes.cc
+    pd_api/pd_region_check_routes.cc
     pd_api/pd_region_json.cc
     pd_api/pd_region_routes.cc
     pd_api/pd_requests.cc
     pd_api/pd_resolved_ts_routes.cc
     pd_api/pd_routes.cc
     pd_api/pd_rule_routes.cc
+    pd_api/pd_safe_point_routes.cc
+    pd_api/region_operators.cc
     pd_api/region_statistics.cc
+    pd_api/route_advice.cc
     pd_api/statistics_calls.cc
     pd_api/store_caller.cc
     peer/peer_transport.cc
@@ -123,7 +128,7 @@ rutile_library(rpc
     status/http_status.cc
     status/node_metrics.cc
   DEPS base codec env crypto pairs raft wal engine store kv placement schedule client access node proto rpc_http transport transport_h2
-       rpc_services
+       rpc_services monitoring
   LIBS Nghttp2::nghttp2 nlohmann_json::nlohmann_json)
 
 rutile_test(rpc

@@ -21,7 +21,7 @@ def request(node, method, path, body=None):
     with connection.sock:
         connection.request(method, path, body, headers=dict(wire.credentials()))
         response = connection.getresponse()
-        return response.status, json.load(response)
+        return response.status, json.loads(response.read() or 'null')
 
 
 def pd(node, route):

@@ -1,7 +1,10 @@
 #include "rpc/pd_api/pd_api.h"
 
 #include <charconv>
+#include <chrono>
+#include <cstdlib>
 #include <future>
+#include <thread>
 
 #include "rpc/server/guard.h"
 
@@ -65,17 +68,7 @@ void PdApi::ClientChange(std::string method, std::string_view pattern, std::stri
 }
 
 void PdApi::OperatorChange(std::string method, std::string_view pattern, HttpHandler handler) {
-  Add(std::move(method), pattern, RouteCost::kBlocking,
-      [options = options_,
-       handler = std::move(handler)](const HttpRequest& request) -> Result<HttpResponse> {
-        if (options.is_encrypted || options.has_access_control()) {
-          return HttpMessage(403,
-                             "nodes cannot be changed over HTTP under TLS or access control; use "
-                             "`rutile node`");
-        }
-        if (auto rejection = RejectBrowser(request)) return *rejection;
-        return handler(request);
-      });
+  ClientChange(std::move(method), pattern, "/rutile.Node/SetNode", std::move(handler));
 }
 
 void PdApi::Reject(std::string method, std::string_view pattern, std::string reason) {
@@ -90,6 +83,10 @@ void PdApi::Add(std::string method, std::string_view pattern, RouteCost cost, Ht
                .handler = std::move(handler)});
 }
 
+std::uint64_t RegionBytesOf(const PdApiOptions& options) {
+  return std::strtoull(options.settings()["region-bytes"].c_str(), nullptr, /*base=*/0);
+}
+
 Result<std::uint64_t> ParseUnsignedParam(std::string_view what, std::string_view text) {
   std::uint64_t number = 0;
   const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
@@ -100,6 +97,24 @@ Result<std::uint64_t> ParseUnsignedParam(std::string_view what, std::string_view
 
 Status AwaitStatus(const std::function<void(UniqueFunction<void(Status)>)>& start) {
   return AwaitOutcome<Status>(start);
+}
+
+Status AwaitCondition(std::string_view what, const std::function<bool()>& condition) {
+  constexpr Duration kPollInterval = Milliseconds(10);
+  const auto deadline = std::chrono::steady_clock::now() + kPlacementTimeout;
+  while (!condition()) {
+    if (std::chrono::steady_clock::now() >= deadline) {
+      return Status(Code::kDeadlineExceeded,
+                    std::string(what) + " has not happened in time; see `rutile status`");
+    }
+    std::this_thread::sleep_for(kPollInterval);
+  }
+  return {};
+}
+
+Result<std::uint64_t> AwaitNewId(placement::Placement& placement) {
+  return AwaitOutcome<Result<std::uint64_t>>(
+      [&](auto done) { placement.NewIds(1, std::move(done)); });
 }
 
 Result<std::string> AwaitCommand(placement::Placement& placement,

@@ -14,6 +14,10 @@
 #include "placement/placement.h"
 #include "rpc/http/router.h"
 
+namespace rutile::monitoring {
+class EventJournal;
+}  // namespace rutile::monitoring
+
 namespace rutile::rpc {
 
 class Guard;
@@ -40,6 +44,8 @@ struct PdApiOptions {
   UnsupportedCalls* unsupported = nullptr;
   // Returns the settings that the node runs with, without secrets. It is called on any thread.
   std::function<SettingValues()> settings = [] { return SettingValues(); };
+  // The source of the history of operators. It is null on the status port.
+  const monitoring::EventJournal* events = nullptr;
 };
 
 // Checks whether the sender of `request` may call the gRPC method `method`. Returns the response
@@ -61,7 +67,7 @@ class PdApi {
   // same rights as `grpc_method`. The status port rejects it under TLS or access control.
   void ClientChange(std::string method, std::string_view pattern, std::string grpc_method,
                     HttpHandler handler);
-  // Adds a route that changes nodes or leaders. Both ports reject it under TLS or access control.
+  // Adds a route that changes nodes, replicas or leaders. It needs the rights of `rutile node`.
   void OperatorChange(std::string method, std::string_view pattern, HttpHandler handler);
   // Adds a route for a change that Rutile does not support. It fails with 400 and `reason`.
   void Reject(std::string method, std::string_view pattern, std::string reason);
@@ -73,6 +79,9 @@ class PdApi {
   const PdApiOptions options_;
 };
 
+// Returns the size at which regions are split, or zero if they are not.
+std::uint64_t RegionBytesOf(const PdApiOptions& options);
+
 // Parses a decimal number. The error names it as `what`.
 Result<std::uint64_t> ParseUnsignedParam(std::string_view what, std::string_view text);
 
@@ -81,8 +90,11 @@ Result<std::uint64_t> ParseUnsignedParam(std::string_view what, std::string_view
 
 // Calls `start` with a callback, and returns what the callback receives.
 Status AwaitStatus(const std::function<void(UniqueFunction<void(Status)>)>& start);
+// Polls `condition` until it holds. The error says that `what` has not happened.
+Status AwaitCondition(std::string_view what, const std::function<bool()>& condition);
 Result<std::string> AwaitCommand(placement::Placement& placement,
                                  const placement::Command& command);
+Result<std::uint64_t> AwaitNewId(placement::Placement& placement);
 Result<std::shared_ptr<const placement::State>> AwaitCurrentState(placement::Placement& placement);
 
 // The new value of an etcd key, or nullopt if it stays as it is.

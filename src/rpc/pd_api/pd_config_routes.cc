@@ -154,7 +154,9 @@ void AddPdConfigRoutes(PdApi& api, node::Node& node) {
   api.Get("/config", [&node, options = api.options()](const HttpRequest& request) {
     return GetTikvConfig(node, options, request);
   });
-  api.Reject("POST", "config", "Rutile does not support PD's settings; use `rutile config set`");
+  api.Reject("POST", "config",
+             "Rutile does not support PD's settings; use `rutile config set`, or `rutile node "
+             "replicas` for max-replicas");
   api.Reject("POST", "config/replicate",
              "Rutile does not support PD's settings; use `rutile node replicas`");
   api.Reject("POST", "/config", "Rutile does not support TiKV's settings; use `rutile config set`");

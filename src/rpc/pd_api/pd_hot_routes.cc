@@ -10,6 +10,7 @@
 #include "rpc/pd_api/pd_region_json.h"
 #include "rpc/pd_api/pd_requests.h"
 #include "rpc/pd_api/pd_routes.h"
+#include "rpc/pd_api/region_statistics.h"
 #include "rpc/pd_api/statistics_calls.h"
 
 namespace rutile::rpc {
@@ -51,13 +52,29 @@ Json HotStoreJson(StoreId store, const HotRegionsResponse& response, bool is_wri
           {"statistics", regions}};
 }
 
-HttpResponse ListHotRegions(StoreCaller& stores, bool is_write) {
+Result<HttpResponse> ListHotRegions(StoreCaller& stores, const HttpRequest& request,
+                                    bool is_write) {
+  std::set<StoreId> ids;
+  for (const auto& [name, value] : request.query) {
+    if (name != "store_id") continue;
+    RUTILE_ASSIGN_OR_RETURN(const std::uint64_t id, ParseUnsignedParam("the store id", value));
+    if (!stores.placement().FindNode(StoreId(id))) {
+      return HttpMessage(404, "store " + value + " not found");
+    }
+    ids.emplace(id);
+  }
+  if (ids.empty()) ids = stores.StoresWithStatistics();
   Json json = {{"as_peer", Json::object()}, {"as_leader", Json::object()}};
-  for (const auto& [id, response] : CollectHotRegions(stores, stores.StoresWithStatistics(), {})) {
+  for (const auto& [id, response] : CollectHotRegions(stores, ids, {})) {
     json["as_peer"][ToString(id)] = HotStoreJson(id, response, is_write, /*only_leaders=*/false);
     json["as_leader"][ToString(id)] = HotStoreJson(id, response, is_write, /*only_leaders=*/true);
   }
-  return {.body = DumpJson(json)};
+  return HttpResponse{.body = DumpJson(json)};
+}
+
+HttpResponse ListHotStores(StoreCaller& stores, const HttpRequest& /*request*/) {
+  return {.body = PdHotStores(CollectRegionStatistics(
+              stores, stores.placement().regions().ScanRoutes("", "", 0), KeyCounts::kSkipped))};
 }
 
 // TiDB asks every member of PD for its history and concatenates the answers, so each store must be
@@ -114,13 +131,13 @@ void AddPdHotRoutes(PdApi& api, const std::shared_ptr<StoreCaller>& stores) {
   for (const bool is_write : {false, true}) {
     api.Get(
         is_write ? "hotspot/regions/write" : "hotspot/regions/read",
-        [stores, is_write](const HttpRequest&) { return ListHotRegions(*stores, is_write); },
+        [stores, is_write](const HttpRequest& request) {
+          return ListHotRegions(*stores, request, is_write);
+        },
         RouteCost::kBlocking);
   }
-  api.Get(
-      "hotspot/regions/history",
-      [stores](const HttpRequest& request) { return ListHotHistory(*stores, request); },
-      RouteCost::kBlocking);
+  api.Get("hotspot/regions/history", WithStores(stores, ListHotHistory), RouteCost::kBlocking);
+  api.Get("hotspot/stores", WithStores(stores, ListHotStores), RouteCost::kBlocking);
 }
 
 }  // namespace rutile::rpc

@@ -9,6 +9,7 @@
 #include <map>
 #include <nlohmann/json.hpp>
 #include <optional>
+#include <set>
 #include <utility>
 
 #include "base/json.h"
@@ -25,8 +26,6 @@ using Json = nlohmann::ordered_json;
 using placement::Placement;
 using placement::StoreState;
 using placement::StoreStatus;
-
-constexpr char kEvictLeader[] = "evict-leader-scheduler";
 
 std::string Utc(std::uint64_t ms) {
   const auto seconds = static_cast<std::time_t>(ms / 1000);
@@ -59,16 +58,6 @@ Json MemberJson(const std::string& scheme, const placement::Member& member,
   return json;
 }
 
-std::string_view StateName(const StoreStatus& store) {
-  // These are PD's thresholds.
-  constexpr Duration kDisconnected = Seconds(20);
-  constexpr Duration kDown = Seconds(1800);
-  if (store.state == StoreState::kTombstone) return "Tombstone";
-  if (store.state == StoreState::kDecommissioning) return "Offline";
-  if (!store.heartbeat_age || *store.heartbeat_age > kDown) return "Down";
-  return *store.heartbeat_age > kDisconnected ? "Disconnected" : "Up";
-}
-
 Json StoreJson(const schedule::ClusterInfo& cluster_info, const StoreStatus& store,
                std::uint64_t now_ms) {
   metapb::Store meta;
@@ -86,7 +75,7 @@ Json StoreJson(const schedule::ClusterInfo& cluster_info, const StoreStatus& sto
                {"peer_address", store.info.address},
                {"status_address", store.heartbeat.config_address()},
                {"git_hash", process.commit},
-               {"state_name", StateName(store)}};
+               {"state_name", PdStateName(store)}};
   const auto store_index = cluster_info.store_indexes.find(store.info.id);
   const schedule::ClusterInfo::StoreTotals totals = store_index == cluster_info.store_indexes.end()
                                                         ? schedule::ClusterInfo::StoreTotals()
@@ -159,14 +148,20 @@ std::string PdMembers(const std::string& scheme, const Placement& placement) {
   return DumpJson(json);
 }
 
+std::string_view PdStateName(const StoreStatus& store) {
+  // These are PD's thresholds.
+  constexpr Duration kDisconnected = Seconds(20);
+  constexpr Duration kDown = Seconds(1800);
+  if (store.state == StoreState::kTombstone) return "Tombstone";
+  if (store.state == StoreState::kDecommissioning) return "Offline";
+  if (!store.heartbeat_age || *store.heartbeat_age > kDown) return "Down";
+  return *store.heartbeat_age > kDisconnected ? "Disconnected" : "Up";
+}
+
 std::string PdStores(const schedule::ClusterInfo& cluster_info,
-                     const std::vector<StoreStatus>& stores, unsigned states,
-                     std::uint64_t now_ms) {
+                     const std::vector<StoreStatus>& stores, std::uint64_t now_ms) {
   Json json = {{"count", 0}, {"stores", Json::array()}};
   for (const StoreStatus& store : stores) {
-    metapb::Store meta;
-    ToProto(store.state, &meta);
-    if ((states >> meta.state() & 1U) == 0) continue;
     json["stores"].push_back(StoreJson(cluster_info, store, now_ms));
   }
   json["count"] = json["stores"].size();
@@ -178,11 +173,20 @@ std::string PdStore(const schedule::ClusterInfo& cluster_info, const StoreStatus
   return DumpJson(StoreJson(cluster_info, store, now_ms));
 }
 
+std::string PdLabels(const std::vector<StoreStatus>& stores) {
+  std::set<std::string> zones;
+  for (const StoreStatus& store : stores) zones.insert(store.heartbeat.zone);
+  zones.erase("");
+  Json json = Json::array();
+  for (const std::string& zone : zones) json.push_back({{"key", "zone"}, {"value", zone}});
+  return DumpJson(json);
+}
+
 std::string PdSchedulers(const std::vector<StoreStatus>& stores) {
   Json json = {"balance-region-scheduler", "balance-leader-scheduler"};
   const bool is_any_draining = std::ranges::any_of(
       stores, [](const StoreStatus& store) { return store.state == StoreState::kDraining; });
-  if (is_any_draining) json.push_back(kEvictLeader);
+  if (is_any_draining) json.push_back(kEvictLeaderScheduler);
   return DumpJson(json);
 }
 

@@ -3,6 +3,7 @@
 #include <cstdint>
 #include <map>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "placement/placement.h"
@@ -20,13 +21,17 @@ std::string PdMember(const std::string& scheme, const placement::Member& member,
                      const std::vector<placement::StoreStatus>& stores);
 std::string PdMembers(const std::string& scheme, const placement::Placement& placement);
 
-// Lists the stores whose state is in `states`, a bit mask that is indexed by metapb.StoreState.
+// Returns "Up", "Disconnected", "Down", "Offline" or "Tombstone".
+std::string_view PdStateName(const placement::StoreStatus& store);
 std::string PdStores(const schedule::ClusterInfo& cluster_info,
-                     const std::vector<placement::StoreStatus>& stores, unsigned states,
-                     std::uint64_t now_ms);
+                     const std::vector<placement::StoreStatus>& stores, std::uint64_t now_ms);
 std::string PdStore(const schedule::ClusterInfo& cluster_info, const placement::StoreStatus& store,
                     std::uint64_t now_ms);
 
+// Lists the distinct labels of `stores`. The only key is "zone".
+std::string PdLabels(const std::vector<placement::StoreStatus>& stores);
+
+inline constexpr std::string_view kEvictLeaderScheduler = "evict-leader-scheduler";
 // Lists the schedulers. They include "evict-leader-scheduler" while any store is draining.
 std::string PdSchedulers(const std::vector<placement::StoreStatus>& stores);
 // Renders the configuration of evict-leader-scheduler, which lists the draining stores.

@@ -1,6 +1,7 @@
 #include "rpc/pd_api/pd_region_json.h"
 
 #include <nlohmann/json.hpp>
+#include <utility>
 
 #include "base/json.h"
 #include "schedule/load/traffic_history.h"
@@ -10,12 +11,12 @@ namespace {
 
 using Json = nlohmann::ordered_json;
 
-// Sums over all replicas, because followers serve reads too, and an earlier leader has counted
-// writes.
-store::Traffic TotalTraffic(const RegionStatistics& region) {
-  store::Traffic total;
-  for (const auto& [store, traffic] : region.traffic) total += traffic;
-  return total;
+// Returns the reads that the replica on `store` has served, and the region's writes, which every
+// replica applies.
+store::Traffic ReplicaTraffic(const RegionStatistics& region, StoreId store) {
+  const auto own = region.traffic.find(store);
+  return {.read = own == region.traffic.end() ? store::Flow() : own->second.read,
+          .written = TotalTraffic(region).written};
 }
 
 Json PeerJson(const store::Peer& peer) {
@@ -43,6 +44,9 @@ Json RegionJson(const RegionStatistics& statistics) {
     if (down == statistics.down_for.end()) continue;
     json["down_peers"].push_back(
         {{"peer", PeerJson(peer)}, {"down_seconds", down->second / Seconds(1)}});
+  }
+  for (const store::Peer& peer : statistics.pending_peers) {
+    json["pending_peers"].push_back(PeerJson(peer));
   }
   const store::Traffic traffic = TotalTraffic(statistics);
   json["written_bytes"] = traffic.written.bytes;
@@ -79,6 +83,12 @@ void SetStoreRates(const std::string& prefix, const std::string& store,
 
 }  // namespace
 
+store::Traffic TotalTraffic(const RegionStatistics& region) {
+  store::Traffic total;
+  for (const auto& [store, traffic] : region.traffic) total += traffic;
+  return total;
+}
+
 std::string PdKey(std::string_view key) {
   static constexpr char kDigits[] = "0123456789ABCDEF";
   std::string out;
@@ -104,13 +114,8 @@ std::string PdRegionStats(const std::vector<RegionStatistics>& regions) {
   for (const RegionStatistics& region : regions) {
     all.Add(region, {});
     if (region.keys.value_or(region.bytes) == 0) ++empty;
-    // Every replica applies the writes.
-    const store::Flow written = TotalTraffic(region).written;
     for (const store::Peer& peer : region.route.region.peers) {
-      const auto own = region.traffic.find(peer.store);
-      const store::Traffic traffic{
-          .read = own == region.traffic.end() ? store::Flow() : own->second.read,
-          .written = written};
+      const store::Traffic traffic = ReplicaTraffic(region, peer.store);
       peers[ToString(peer.store)].Add(region, traffic);
       if (region.route.leader && region.route.leader->store == peer.store) {
         leaders[ToString(peer.store)].Add(region, traffic);
@@ -135,6 +140,26 @@ std::string PdRegionStats(const std::vector<RegionStatistics>& regions) {
   for (const auto& [store, sums] : peers) {
     SetStoreRates("store_write", store, sums.traffic.written, json);
     json["store_engine"][store] = "tikv";
+  }
+  return DumpJson(json);
+}
+
+std::string PdHotStores(const std::vector<RegionStatistics>& regions) {
+  std::map<StoreId, store::Traffic> by_store;
+  for (const RegionStatistics& region : regions) {
+    for (const store::Peer& peer : region.route.region.peers) {
+      by_store[peer.store] += ReplicaTraffic(region, peer.store);
+    }
+  }
+  Json json = Json::object();
+  for (const auto& [id, traffic] : by_store) {
+    for (const auto& [suffix, last_minute] :
+         {std::pair("-write-rate", traffic.written), std::pair("-read-rate", traffic.read)}) {
+      const store::Flow rate = last_minute.PerSecond(schedule::TrafficHistory::kWindowSeconds);
+      json[std::string("bytes") + suffix][ToString(id)] = rate.bytes;
+      json[std::string("keys") + suffix][ToString(id)] = rate.keys;
+      json[std::string("query") + suffix][ToString(id)] = rate.requests;
+    }
   }
   return DumpJson(json);
 }

@@ -20,12 +20,19 @@ namespace rutile::rpc {
 struct RegionStatistics {
   placement::Route route = {};
   std::uint64_t bytes = 0;  // The size that its leader last reported.
+  std::uint64_t load = 0;   // See RegionDirectory::LoadOf().
   std::optional<std::uint64_t> keys = {};
   // The last minute's traffic on each store that has a replica and has answered.
   std::map<StoreId, store::Traffic> traffic = {};
   // How long each disconnected store that has a replica has sent no heartbeat.
   std::map<StoreId, Duration> down_for = {};
+  // The peers that need a snapshot. Only CollectRegionsWithPendingPeers() finds them.
+  std::vector<store::Peer> pending_peers = {};
 };
+
+// Sums over all replicas, because followers serve reads too, and an earlier leader has counted
+// writes.
+store::Traffic TotalTraffic(const RegionStatistics& region);
 
 // PD reports sizes in MiB. They are rounded up, so that only an empty region has the size zero.
 inline std::uint64_t PdMib(std::uint64_t bytes) { return (bytes + (1U << 20) - 1) >> 20; }
@@ -36,5 +43,7 @@ std::string PdRegion(const RegionStatistics& region);
 std::string PdRegions(const std::vector<RegionStatistics>& regions);
 // Renders the sums over `regions`, in total and by store. Unlike above, traffic is per second.
 std::string PdRegionStats(const std::vector<RegionStatistics>& regions);
+// Renders each store's traffic per second.
+std::string PdHotStores(const std::vector<RegionStatistics>& regions);
 
 }  // namespace rutile::rpc

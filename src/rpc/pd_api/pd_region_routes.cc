@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <charconv>
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <string>
 #include <utility>
@@ -52,14 +53,20 @@ HttpResponse DescribeRegions(StoreCaller& stores, std::vector<placement::Route> 
   return {.body = PdRegions(CollectRegionStatistics(stores, std::move(routes)))};
 }
 
-Result<HttpResponse> GetRegionById(StoreCaller& stores, const HttpRequest& request) {
+Result<placement::Route> FindRouteInPath(StoreCaller& stores, const HttpRequest& request) {
   RUTILE_ASSIGN_OR_RETURN(const std::uint64_t id,
                           ParseUnsignedParam("the region id", request.captures[0]));
-  if (id == 0) return HttpMessage(400, "[PD:region:ErrRegionInvalidID]invalid region id");
-  const std::optional<placement::Route> route =
-      stores.placement().regions().FindRoute(RegionId(id));
-  if (route) return DescribeRegion(stores, *route);
-  return HttpMessage(404, fmt::format("[PD:region:ErrRegionNotFound]region {} not found", id));
+  if (id == 0)
+    return Status(Code::kInvalidArgument, "[PD:region:ErrRegionInvalidID]invalid region id");
+  std::optional<placement::Route> route = stores.placement().regions().FindRoute(RegionId(id));
+  if (route) return *std::move(route);
+  return Status(Code::kNotFound,
+                fmt::format("[PD:region:ErrRegionNotFound]region {} not found", id));
+}
+
+Result<HttpResponse> GetRegionById(StoreCaller& stores, const HttpRequest& request) {
+  RUTILE_ASSIGN_OR_RETURN(const placement::Route route, FindRouteInPath(stores, request));
+  return DescribeRegion(stores, route);
 }
 
 Result<HttpResponse> GetRegionByKey(StoreCaller& stores, const HttpRequest& request) {
@@ -85,8 +92,16 @@ Result<HttpResponse> ListRegionsOfStore(StoreCaller& stores, const HttpRequest& 
                           ParseUnsignedParam("the store id", request.captures[0]));
   std::string type = request.Param("type").value_or("");
   if (type.empty()) type = "all";
+  if (type == "pending") {
+    std::vector<RegionStatistics> regions = CollectRegionsWithPendingPeers(stores);
+    std::erase_if(regions, [id](const RegionStatistics& region) {
+      return std::ranges::count(region.pending_peers, StoreId(id), &store::Peer::store) == 0;
+    });
+    return HttpResponse{.body = PdRegions(regions)};
+  }
   if (type != "all" && type != "leader" && type != "follower" && type != "learner") {
-    return HttpMessage(400, "type must be all, leader, follower or learner, not '" + type + "'");
+    return HttpMessage(
+        400, "type must be all, leader, follower, learner or pending, not '" + type + "'");
   }
   std::vector<placement::Route> routes = stores.placement().regions().ScanRoutes("", "", 0);
   std::erase_if(routes, [&](const placement::Route& route) {
@@ -97,6 +112,50 @@ Result<HttpResponse> ListRegionsOfStore(StoreCaller& stores, const HttpRequest& 
     return type != (route.leader && route.leader->id == peer->id ? "leader" : "follower");
   });
   return DescribeRegions(stores, std::move(routes));
+}
+
+Result<HttpResponse> ListSiblings(StoreCaller& stores, const HttpRequest& request) {
+  RUTILE_ASSIGN_OR_RETURN(const placement::Route route, FindRouteInPath(stores, request));
+  const placement::RegionDirectory& directory = stores.placement().regions();
+  const store::Region& region = route.region;
+  std::vector<placement::Route> siblings;
+  if (auto left = directory.FindRouteBefore(region.start_key)) siblings.push_back(*std::move(left));
+  if (!region.end_key.empty()) {
+    if (auto right = directory.FindRoute(region.end_key)) siblings.push_back(*std::move(right));
+  }
+  return DescribeRegions(stores, std::move(siblings));
+}
+
+// A measure by which `pd-ctl region top...` ranks regions.
+struct RegionRanking {
+  std::string_view route;
+  std::uint64_t (*measure)(const RegionStatistics& region);
+};
+
+constexpr RegionRanking kRegionRankings[] = {
+    {"regions/readflow", [](const RegionStatistics& r) { return TotalTraffic(r).read.bytes; }},
+    {"regions/writeflow", [](const RegionStatistics& r) { return TotalTraffic(r).written.bytes; }},
+    {"regions/readquery", [](const RegionStatistics& r) { return TotalTraffic(r).read.requests; }},
+    {"regions/writequery",
+     [](const RegionStatistics& r) { return TotalTraffic(r).written.requests; }},
+    {"regions/confver",
+     [](const RegionStatistics& r) { return r.route.region.epoch.conf_version; }},
+    {"regions/version", [](const RegionStatistics& r) { return r.route.region.epoch.version; }},
+    {"regions/size", [](const RegionStatistics& r) { return r.bytes; }},
+    {"regions/keys", [](const RegionStatistics& r) { return r.keys.value_or(0); }},
+    {"regions/cpu", [](const RegionStatistics& r) { return r.load; }},
+};
+
+Result<HttpResponse> ListTopRegions(const RegionRanking& ranking, StoreCaller& stores,
+                                    const HttpRequest& request) {
+  RUTILE_ASSIGN_OR_RETURN(const std::size_t limit, ParseRegionLimit(request));
+  std::vector<RegionStatistics> regions =
+      CollectRegionStatistics(stores, stores.placement().regions().ScanRoutes("", "", 0));
+  const std::size_t count = limit == 0 ? regions.size() : std::min(limit, regions.size());
+  std::ranges::partial_sort(regions, regions.begin() + static_cast<std::ptrdiff_t>(count),
+                            std::greater(), ranking.measure);
+  regions.resize(count);
+  return HttpResponse{.body = PdRegions(regions)};
 }
 
 Result<HttpResponse> GetRegionStats(StoreCaller& stores, const HttpRequest& request) {
@@ -136,18 +195,19 @@ Result<HttpResponse> ListAllRegions(StoreCaller& stores, const HttpRequest& /*re
 
 void AddPdRegionRoutes(PdApi& api, const std::shared_ptr<StoreCaller>& stores) {
   const auto get = [&](std::string_view pattern, auto handler) {
-    api.Get(
-        pattern,
-        [stores, handler](const HttpRequest& request) { return handler(*stores, request); },
-        RouteCost::kBlocking);
+    api.Get(pattern, WithStores(stores, std::move(handler)), RouteCost::kBlocking);
   };
   get("region/id/{}", GetRegionById);
   get("region/key/{...}", GetRegionByKey);
   get("regions", ListAllRegions);
   get("regions/key", ListRegionsInRange);
   get("regions/replicated", GetReplicationState);
+  get("regions/sibling/{}", ListSiblings);
   get("regions/store/{}", ListRegionsOfStore);
   get("stats/region", GetRegionStats);
+  for (const RegionRanking& ranking : kRegionRankings) {
+    get(ranking.route, std::bind_front(ListTopRegions, ranking));
+  }
 }
 
 }  // namespace rutile::rpc

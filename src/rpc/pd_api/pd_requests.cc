@@ -11,6 +11,7 @@
 #include "base/json.h"
 #include "crypto/digest.h"
 #include "placement/keyspace/keyspace.h"
+#include "rpc/pd_api/route_advice.h"
 
 namespace rutile::rpc {
 namespace {
@@ -21,7 +22,8 @@ Status MalformedBody(std::string_view why) { return Status(Code::kInvalidArgumen
 
 Status NoPlacementPolicies() {
   return Status(Code::kUnimplemented,
-                "Rutile places all regions alike: it has no placement policies or attributes");
+                "Rutile places all regions alike: it has no placement policies or attributes; see "
+                "`rutile node replicas`");
 }
 
 Result<BodyJson> ParseBody(std::string_view body, BodyJson::value_t type) {
@@ -184,6 +186,54 @@ Result<KeyRange> ReadAffinityRange(const BodyJson& ranges) {
   return range;
 }
 
+// The members of an operator's request. Those that it does not have are null.
+struct OperatorFormat {
+  std::string_view name;
+  OperatorRequest::Kind kind;
+  const char* region;
+  const char* from;
+  const char* to;
+  const char* merge_into;
+};
+
+using OperatorType = OperatorRequest::Kind;
+constexpr OperatorFormat kOperatorFormats[] = {
+    {"transfer-leader", OperatorType::kTransferLeader, "region_id", nullptr, "to_store_id",
+     nullptr},
+    {"transfer-peer", OperatorType::kTransferPeer, "region_id", "from_store_id", "to_store_id",
+     nullptr},
+    {"add-peer", OperatorType::kAddPeer, "region_id", nullptr, "store_id", nullptr},
+    {"add-learner", OperatorType::kAddLearner, "region_id", nullptr, "store_id", nullptr},
+    {"remove-peer", OperatorType::kRemovePeer, "region_id", "store_id", nullptr, nullptr},
+    {"split-region", OperatorType::kSplit, "region_id", nullptr, nullptr, nullptr},
+    {"merge-region", OperatorType::kMerge, "source_region_id", nullptr, nullptr,
+     "target_region_id"},
+};
+
+// Does nothing if `name` is null.
+template <class Id>
+Status ReadNumericId(const BodyJson& object, const char* name, Id* out) {
+  if (name == nullptr) return {};
+  const BodyJson& id = MemberOf(object, name);
+  if (!id.is_number_unsigned() || id == 0) {
+    return MalformedBody(fmt::format("'{}' must be a positive integer", name));
+  }
+  *out = Id(id.get<std::uint64_t>());
+  return {};
+}
+
+Status ReadSplitKey(const BodyJson& object, std::optional<std::string>* out) {
+  const BodyJson& policy = MemberOf(object, "policy");
+  const BodyJson& keys = MemberOf(object, "keys");
+  if ((policy == "scan" || policy == "approximate") && keys.empty()) return {};
+  if (policy == "usekey" && keys.is_array() && keys.size() == 1 && keys.front().is_string()) {
+    *out = crypto::FromHex(keys.front().get<std::string>());
+  }
+  if (*out) return {};
+  return MalformedBody(
+      "'policy' must be scan or approximate without keys, or usekey with one key in hex");
+}
+
 }  // namespace
 
 Result<std::uint64_t> ParseTtlMillis(std::string_view text) {
@@ -322,10 +372,10 @@ Result<std::optional<std::uint64_t>> ParseScheduleConfig(std::string_view body) 
 
 Result<StoreId> ParseEvictLeaderScheduler(std::string_view body) {
   RUTILE_ASSIGN_OR_RETURN(const BodyJson json, ParseBody(body, BodyJson::value_t::object));
-  RUTILE_ASSIGN_OR_RETURN(const std::string name, IdMember(json, "name"));
-  if (name != "evict-leader-scheduler") {
-    return Status(Code::kUnimplemented, "Rutile has no scheduler '" + name +
-                                            "'; only evict-leader-scheduler can be added");
+  // The name is optional in the scheduler's own route.
+  const BodyJson& name = MemberOf(json, "name");
+  if (name.is_null() ? !json.contains("store_id") : name != "evict-leader-scheduler") {
+    return Status(Code::kUnimplemented, kSchedulerAdvice);
   }
   if (!MemberOf(json, "ranges").empty()) {
     return Status(Code::kUnimplemented, "leaders are evicted from whole stores; omit 'ranges'");
@@ -333,6 +383,27 @@ Result<StoreId> ParseEvictLeaderScheduler(std::string_view body) {
   const BodyJson& store = MemberOf(json, "store_id");
   if (!store.is_number_unsigned()) return MalformedBody("'store_id' must be a store's id");
   return StoreId(store.get<std::uint64_t>());
+}
+
+Result<OperatorRequest> ParseOperator(std::string_view body) {
+  RUTILE_ASSIGN_OR_RETURN(const BodyJson json, ParseBody(body, BodyJson::value_t::object));
+  RUTILE_ASSIGN_OR_RETURN(const std::string name, IdMember(json, "name"));
+  const auto* format = std::ranges::find(kOperatorFormats, name, &OperatorFormat::name);
+  if (format == std::end(kOperatorFormats)) {
+    return Status(
+        Code::kUnimplemented,
+        "Rutile has no operator '" + name +
+            "'; move one replica at a time with transfer-peer or `rutile region move-peer`");
+  }
+  OperatorRequest request{.kind = format->kind};
+  RUTILE_RETURN_IF_ERROR(ReadNumericId(json, format->region, &request.region));
+  RUTILE_RETURN_IF_ERROR(ReadNumericId(json, format->from, &request.from));
+  RUTILE_RETURN_IF_ERROR(ReadNumericId(json, format->to, &request.to));
+  RUTILE_RETURN_IF_ERROR(ReadNumericId(json, format->merge_into, &request.merge_into));
+  if (request.kind == OperatorType::kSplit) {
+    RUTILE_RETURN_IF_ERROR(ReadSplitKey(json, &request.split_key));
+  }
+  return request;
 }
 
 Result<NewKeyspace> ParseNewKeyspace(std::string_view body) {

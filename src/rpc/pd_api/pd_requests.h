@@ -55,6 +55,26 @@ Result<std::optional<std::uint64_t>> ParseScheduleConfig(std::string_view body);
 // Returns the store that is to lose its leaders.
 Result<StoreId> ParseEvictLeaderScheduler(std::string_view body);
 
+// An operator that `pd-ctl operator add` asks for. Fields that its kind does not use are zero.
+struct OperatorRequest {
+  enum class Kind : std::uint8_t {
+    kTransferLeader,
+    kTransferPeer,
+    kAddPeer,
+    kAddLearner,
+    kRemovePeer,
+    kSplit,
+    kMerge,
+  };
+  Kind kind = Kind::kTransferLeader;
+  RegionId region = {};
+  StoreId from = {};  // The store that loses its replica.
+  StoreId to = {};    // The store that gains a replica or the leadership.
+  RegionId merge_into = {};
+  std::optional<std::string> split_key = {};  // Without it, the region is split in half.
+};
+Result<OperatorRequest> ParseOperator(std::string_view body);
+
 struct NewKeyspace {
   std::string name = {};
   std::map<std::string, std::string> config = {};

@@ -81,5 +81,26 @@ TEST(PdRequests, AKeyspaceNeedsAValidNameAndASmallConfig) {
   }
 }
 
+TEST(PdOperatorRequestTest, AMoveNamesItsRegionAndBothStores) {
+  const Result<OperatorRequest> move =
+      ParseOperator(R"({"name":"transfer-peer","region_id":7,"from_store_id":1,"to_store_id":4})");
+  ASSERT_TRUE(move.ok());
+  EXPECT_EQ(move.value().region, RegionId(7));
+  EXPECT_EQ(move.value().from, StoreId(1));
+  EXPECT_EQ(move.value().to, StoreId(4));
+}
+
+TEST(PdOperatorRequestTest, MalformedOperatorsAreRejected) {
+  for (const char* body :
+       {"[]", R"({"name":"add-peer","region_id":2})",
+        R"({"name":"add-peer","region_id":2,"store_id":-1})",
+        R"({"name":"transfer-peer","region_id":2,"from_store_id":0,"to_store_id":4})",
+        R"({"name":"split-region","region_id":2,"policy":"scan","keys":["61"]})",
+        R"({"name":"split-region","region_id":2,"policy":"usekey"})",
+        R"({"name":"split-region","region_id":2,"policy":"usekey","keys":["zz"]})"}) {
+    EXPECT_EQ(ParseOperator(body).status().code(), Code::kInvalidArgument) << body;
+  }
+}
+
 }  // namespace
 }  // namespace rutile::rpc

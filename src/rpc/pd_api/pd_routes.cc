@@ -5,6 +5,7 @@
 #include <string>
 
 #include "base/json.h"
+#include "rpc/pd_api/route_advice.h"
 #include "rpc/services/unsupported_calls.h"
 
 namespace rutile::rpc {
@@ -18,8 +19,13 @@ HttpResponse HandleUnknownRoute(UnsupportedCalls* unsupported, const HttpRequest
     unsupported->Record(UnsupportedCalls::Protocol::kHttp, route);
   // TiDB, TiUP and tidb-operator take a 404 from PD to mean that their change was made. They report
   // a 400, and do not retry it.
-  return HttpMessage(is_pd && !request.is_read() ? 400 : 404,
-                     "Rutile does not serve " + route + " on this port");
+  const bool is_change = is_pd && !request.is_read();
+  // pd-ctl hides the message of a 404 for a scheduler's configuration.
+  const bool is_scheduler = request.path().starts_with("/pd/api/v1/scheduler-config/");
+  const std::string advice(AdviceForRoute(request.path()));
+  return HttpMessage(
+      is_change || is_scheduler ? 400 : 404,
+      "Rutile does not serve " + route + (advice.empty() ? " on this port" : ": " + advice));
 }
 
 void AddClusterRoutes(PdApi& api, node::Node& node) {
@@ -30,6 +36,8 @@ void AddClusterRoutes(PdApi& api, node::Node& node) {
   };
   const std::string version = "v" + std::string(node::kReportedVersion);
   constant("ping", "");
+  // A node serves requests only after its cluster has been bootstrapped.
+  constant("cluster/status", R"({"is_initialized":true,"replication_status":""})");
   constant("version", DumpJson(nlohmann::json{{"version", version}}));
   constant("config/cluster-version", DumpJson(nlohmann::json(node::kReportedVersion)));
 
@@ -54,7 +62,9 @@ void AddClusterRoutes(PdApi& api, node::Node& node) {
   // none.
   api.Get(
       "/pd/api/v2/ms/members/{}",
-      [](const HttpRequest&) { return HttpMessage(404, "Rutile has no microservices"); },
+      [](const HttpRequest&) {
+        return HttpMessage(404, "Rutile has no microservices; `rutile status` lists the nodes");
+      },
       RouteCost::kInstant);
 }
 
@@ -73,9 +83,12 @@ HttpService NewPdService(node::Node& node, const PdApiOptions& options) {
   PdApi api(service.router, options);
   AddClusterRoutes(api, node);
   AddPdConfigRoutes(api, node);
-  AddPdNodeRoutes(api, node);
   const auto stores = std::make_shared<StoreCaller>(node, options.connect);
+  AddPdNodeRoutes(api, stores);
+  AddPdOperatorRoutes(api, stores);
+  AddPdSafePointRoutes(api, node);
   AddPdRegionRoutes(api, stores);
+  AddPdRegionCheckRoutes(api, stores);
   AddPdHotRoutes(api, stores);
   AddPdResolvedTsRoutes(api, stores);
   AddPdRuleRoutes(api, node);

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <memory>
+#include <utility>
 
 #include "node/node.h"
 #include "rpc/http/server.h"
@@ -14,10 +15,21 @@ namespace rutile::rpc {
 // service.
 HttpService NewPdService(node::Node& node, const PdApiOptions& options);
 
+// Returns a handler that calls `serve` with `*stores` and the request.
+template <class Serve>
+HttpHandler WithStores(std::shared_ptr<StoreCaller> stores, Serve serve) {
+  return [stores = std::move(stores), serve = std::move(serve)](const HttpRequest& request) {
+    return serve(*stores, request);
+  };
+}
+
 // These add one group of routes each. NewPdService calls all of them.
-void AddPdNodeRoutes(PdApi& api, node::Node& node);
+void AddPdNodeRoutes(PdApi& api, const std::shared_ptr<StoreCaller>& stores);
+void AddPdOperatorRoutes(PdApi& api, const std::shared_ptr<StoreCaller>& stores);
+void AddPdSafePointRoutes(PdApi& api, node::Node& node);
 void AddPdConfigRoutes(PdApi& api, node::Node& node);
 void AddPdRegionRoutes(PdApi& api, const std::shared_ptr<StoreCaller>& stores);
+void AddPdRegionCheckRoutes(PdApi& api, const std::shared_ptr<StoreCaller>& stores);
 void AddPdHotRoutes(PdApi& api, const std::shared_ptr<StoreCaller>& stores);
 void AddPdRuleRoutes(PdApi& api, node::Node& node);
 void AddPdAffinityRoutes(PdApi& api, node::Node& node);

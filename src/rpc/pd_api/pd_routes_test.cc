@@ -130,11 +130,28 @@ TEST_F(PdRoutesTest, ChangesFromBrowsersAreRejected) {
 }
 
 TEST_F(PdRoutesTest, MalformedParametersAreRejected) {
-  for (const std::string route :
-       {"regions/key?limit=x", "regions/key?limit=1.5", "regions/key?key=6&format=hex",
-        "regions/key?format=base64", "regions/key?key=%zz", "region/key/zz?format=hex",
-        "region/id/0", "region/id/x", "region/id/99999999999999999999", "regions/store/-1",
-        "regions/store/1?type=x", "store/x", "stores?state=3", "min-resolved-ts?scope=1,"}) {
+  for (const std::string route : {"regions/key?limit=x",
+                                  "regions/key?limit=1.5",
+                                  "regions/key?key=6&format=hex",
+                                  "regions/key?format=base64",
+                                  "regions/key?key=%zz",
+                                  "region/key/zz?format=hex",
+                                  "region/id/0",
+                                  "region/id/x",
+                                  "region/id/99999999999999999999",
+                                  "regions/store/-1",
+                                  "regions/store/1?type=x",
+                                  "store/x",
+                                  "stores?state=3",
+                                  "min-resolved-ts?scope=1,",
+                                  "stores/check?state=x",
+                                  "labels/stores?name=z.*",
+                                  "regions/check/hist-size?bound=0",
+                                  "regions/size?limit=x",
+                                  "operators/x",
+                                  "operators?kind=x",
+                                  "schedulers?status=x",
+                                  "hotspot/regions/read?store_id=x"}) {
     EXPECT_EQ(Send("GET", "api/v1/" + route).status, 400) << route;
   }
 }

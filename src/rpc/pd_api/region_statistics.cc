@@ -1,6 +1,7 @@
 #include "rpc/pd_api/region_statistics.h"
 
 #include <algorithm>
+#include <iterator>
 #include <map>
 #include <optional>
 #include <set>
@@ -38,8 +39,8 @@ void AddResponse(StoreId store, const RegionStatisticsResponse& response,
   }
 }
 
-// Returns how long each disconnected store has sent no heartbeat. For a store that has never
-// reported to this node, that is at least the node's uptime.
+}  // namespace
+
 std::map<StoreId, Duration> FindDisconnectedStores(node::Node& node) {
   const std::uint64_t started_ms = node.placement().heartbeats().process_info().started_ms;
   const std::uint64_t now_ms = std::max(node.cluster_clock().WallMillis(), started_ms);
@@ -53,10 +54,9 @@ std::map<StoreId, Duration> FindDisconnectedStores(node::Node& node) {
   return ages;
 }
 
-}  // namespace
-
 std::vector<RegionStatistics> CollectRegionStatistics(StoreCaller& stores,
-                                                      std::vector<placement::Route> routes) {
+                                                      std::vector<placement::Route> routes,
+                                                      KeyCounts keys) {
   const std::set<StoreId> available = stores.StoresWithStatistics();
   std::map<StoreId, RegionStatisticsRequest> requests;
   for (const placement::Route& route : routes) {
@@ -64,6 +64,7 @@ std::vector<RegionStatistics> CollectRegionStatistics(StoreCaller& stores,
     for (const store::Peer& peer : route.region.peers) {
       if (available.contains(peer.store)) requests[peer.store].add_traffic_of(id);
     }
+    if (keys == KeyCounts::kSkipped) continue;
     if (const auto store = ChooseKeyCounter(route, available)) requests[*store].add_keys_of(id);
   }
   const auto responses =
@@ -74,7 +75,8 @@ std::vector<RegionStatistics> CollectRegionStatistics(StoreCaller& stores,
   regions.reserve(routes.size());
   for (placement::Route& route : routes) {
     const std::uint64_t bytes = stores.placement().regions().BytesOf(route.region.id);
-    regions.push_back({.route = std::move(route), .bytes = bytes});
+    const std::uint64_t load = stores.placement().regions().LoadOf(route.region.id);
+    regions.push_back({.route = std::move(route), .bytes = bytes, .load = load});
     RegionStatistics& region = regions.back();
     for (const store::Peer& peer : region.route.region.peers) {
       const auto response = responses.find(peer.store);
@@ -82,6 +84,29 @@ std::vector<RegionStatistics> CollectRegionStatistics(StoreCaller& stores,
       const auto down = disconnected.find(peer.store);
       if (down != disconnected.end()) region.down_for.insert(*down);
     }
+  }
+  return regions;
+}
+
+std::vector<RegionStatistics> CollectRegionsWithPendingPeers(StoreCaller& stores) {
+  std::map<StoreId, RegionStatisticsRequest> requests;
+  for (const StoreId id : stores.StoresWithStatistics()) requests[id].set_wants_pending_peers(true);
+  std::set<std::uint64_t> pending;
+  for (const auto& [id, response] :
+       stores.Call(kGetRegionsCall, requests, kStatisticsTimeout, LocalRegionStatistics)) {
+    pending.insert(response.pending_peers().begin(), response.pending_peers().end());
+  }
+  const auto is_pending = [&](const store::Peer& peer) {
+    return pending.contains(peer.id.value());
+  };
+  std::vector<placement::Route> routes = stores.placement().regions().ScanRoutes("", "", 0);
+  std::erase_if(routes, [&](const placement::Route& route) {
+    return std::ranges::none_of(route.region.peers, is_pending);
+  });
+  std::vector<RegionStatistics> regions = CollectRegionStatistics(stores, std::move(routes));
+  for (RegionStatistics& region : regions) {
+    std::ranges::copy_if(region.route.region.peers, std::back_inserter(region.pending_peers),
+                         is_pending);
   }
   return regions;
 }

@@ -1,5 +1,7 @@
 #include "rpc/pd_api/statistics_calls.h"
 
+#include <future>
+#include <memory>
 #include <utility>
 #include <vector>
 
@@ -18,6 +20,22 @@ void FillFlow(const store::Flow& flow, RegionFlow* out) {
   out->set_requests(flow.requests);
 }
 
+// As in TiKV, a peer is pending if its leader's log no longer has the entries that it needs. The
+// caller waits no longer for the replicas than the requesting node does for the response.
+void ListPendingPeers(store::Store& store, RegionStatisticsResponse* response) {
+  using Replicas = std::vector<store::ReplicaStatus>;
+  // The callback may run after this function has timed out.
+  const auto promise = std::make_shared<std::promise<Replicas>>();
+  std::future<Replicas> replicas = promise->get_future();
+  store.CollectStatus([promise](Replicas all) { promise->set_value(std::move(all)); });
+  if (replicas.wait_for(kStatisticsTimeout) != std::future_status::ready) return;
+  for (const store::ReplicaStatus& replica : replicas.get()) {
+    for (const raft::PeerStatus& peer : replica.peers) {
+      if (peer.match < replica.base) response->add_pending_peers(peer.id.value());
+    }
+  }
+}
+
 RegionStatisticsResponse MeasureRegions(node::Node& node, const RegionStatisticsRequest& request,
                                         Instant received) {
   RegionStatisticsResponse response;
@@ -28,6 +46,7 @@ RegionStatisticsResponse MeasureRegions(node::Node& node, const RegionStatistics
     FillFlow(traffic.read, out.mutable_read());
     FillFlow(traffic.written, out.mutable_written());
   }
+  if (request.wants_pending_peers()) ListPendingPeers(node.store(), &response);
   std::vector<RegionId> regions;
   for (const std::uint64_t id : request.keys_of()) regions.emplace_back(id);
   for (const auto& [id, keys] :

@@ -14,7 +14,8 @@ inline constexpr char kGetHotRegionsCall[] = "/rutile.Statistics/GetHotRegions";
 // How long a caller waits for either call.
 inline constexpr Duration kStatisticsTimeout = Seconds(3);
 
-// Blocks for about a second at most, to count keys.
+// Blocks for about a second at most to count keys, and for kStatisticsTimeout to find pending
+// peers.
 RegionStatisticsResponse LocalRegionStatistics(node::Node& node,
                                                const RegionStatisticsRequest& request);
 HotRegionsResponse LocalHotRegions(node::Node& node, const HotRegionsRequest& request);

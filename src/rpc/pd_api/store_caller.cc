@@ -43,6 +43,26 @@ std::map<StoreId, std::string> StoreCaller::CallOthers(
   return responses;
 }
 
+Result<std::string> StoreCaller::CallEncoded(StoreId store, const std::string& method,
+                                             std::string request) {
+  constexpr Duration kTimeout = Seconds(10);
+  const std::string name = "store " + ToString(store);
+  const std::optional<placement::Member> member = placement().FindNode(store);
+  if (!member || !connect_) return Status(Code::kUnavailable, name + " cannot be reached");
+  // The callback may run after this function has timed out.
+  const auto promise = std::make_shared<std::promise<Result<std::string>>>();
+  std::future<Result<std::string>> reply = promise->get_future();
+  ChannelTo(member->address)
+      .Call(
+          method, std::move(request), kTimeout,
+          [promise, name](const Status& status, std::string bytes) {
+            if (status.ok()) return promise->set_value(std::move(bytes));
+            promise->set_value(Status(status.code(), name + ": " + std::string(status.message())));
+          });
+  if (reply.wait_for(kTimeout) == std::future_status::ready) return reply.get();
+  return Status(Code::kDeadlineExceeded, name + " did not answer in time; the outcome is unknown");
+}
+
 client::Channel& StoreCaller::ChannelTo(const std::string& address) {
   MutexLock lock(mutex_);
   std::unique_ptr<client::Channel>& channel = channels_[address];

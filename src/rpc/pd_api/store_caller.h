@@ -9,6 +9,7 @@
 
 #include "base/ids.h"
 #include "base/mutex.h"
+#include "base/status.h"
 #include "base/time.h"
 #include "client/channel.h"
 #include "node/node.h"
@@ -56,7 +57,18 @@ class StoreCaller {
     return responses;
   }
 
+  // Makes one call to `store`, which may be this one.
+  template <class Response, class Request>
+  Result<Response> CallOne(StoreId store, const std::string& method, const Request& request) {
+    RUTILE_ASSIGN_OR_RETURN(const std::string bytes,
+                            CallEncoded(store, method, request.SerializeAsString()));
+    Response response;
+    if (response.ParseFromString(bytes)) return response;
+    return Status(Code::kInternal, "store " + ToString(store) + " sent a malformed response");
+  }
+
  private:
+  Result<std::string> CallEncoded(StoreId store, const std::string& method, std::string request);
   // Starts the calls, runs `meanwhile`, and waits for the responses.
   std::map<StoreId, std::string> CallOthers(const std::string& method,
                                             const std::map<StoreId, std::string>& requests,

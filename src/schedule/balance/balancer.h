@@ -71,6 +71,8 @@ class Balancer {
     options_ = options;
     deps_.region_bytes = region_bytes;
   }
+  // A merged region stays well below `region_bytes`, the size at which it is split.
+  static std::uint64_t MaxMergedBytes(std::uint64_t region_bytes) { return region_bytes / 5 * 4; }
   // The datagram channel of operator steps.
   static constexpr std::uint8_t kChannel = 6;
 
@@ -100,8 +102,7 @@ class Balancer {
   // Marks the regions that may merge and those that are to be scattered.
   void MarkCandidates(ClusterInfo* cluster) const;
   void BeginMove(const Operator& op, const ClusterInfo& cluster);
-  // A merged region stays well below the size at which it is split.
-  std::uint64_t MaxMergedBytes() const { return deps_.region_bytes / 5 * 4; }
+  std::uint64_t MaxMergedBytes() const { return MaxMergedBytes(deps_.region_bytes); }
   // Makes each decommissioning store that is known to be empty a tombstone.
   void FinishDecommissions(const ClusterInfo& cluster);
   // Returns whether a store that seems empty really is. Routes may be stale, so every region must

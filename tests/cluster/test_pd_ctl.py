@@ -1,0 +1,311 @@
+"""pd-ctl's commands. Each step names a command and the HTTP request that pd-ctl's source sends for it.
+
+`Requests` sends the requests. `RealPdCtl` runs the commands with the binary that PD_CTL names or that is on PATH.
+"""
+import json
+import os
+import shutil
+import signal
+import subprocess
+import unittest
+import urllib.parse
+from unittest import mock
+
+import test_statistics
+import wire
+from features import without
+from harness import PATIENCE_SECONDS, ClusterTest, endpoints, run, wait_until
+
+PD_CTL = os.environ.get('PD_CTL') or shutil.which('pd-ctl')
+EVICT = 'evict-leader-scheduler'
+
+# The members of each operator's request, in the order of the command's arguments.
+OPERATORS = {
+    'transfer-leader': ('region_id', 'to_store_id'), 'transfer-peer': ('region_id', 'from_store_id', 'to_store_id'),
+    'add-peer': ('region_id', 'store_id'), 'add-learner': ('region_id', 'store_id'),
+    'remove-peer': ('region_id', 'store_id'), 'merge-region': ('source_region_id', 'target_region_id'),
+    'scatter-region': ('region_id',),
+}
+
+# A command, its request, and what its error must say.
+UNSUPPORTED = [
+    ('store label 1 rack=a', 'POST store/1/label', 'rutile serve --zone'),
+    ('store weight 1 2 2', 'POST store/1/weight', 'no equivalent'),
+    ('store limit', 'GET stores/limit', 'no equivalent'),
+    ('store limit 1 5', 'POST store/1/limit', 'no equivalent'),
+    ('store remove-tombstone', 'DELETE stores/remove-tombstone', 'no equivalent'),
+    ('member delete name n1', 'DELETE members/name/n1', 'rutile node remove'),
+    ('member leader_priority n1 5', 'POST members/name/n1', 'no priorities'),
+    ('region keyspace id 1', 'GET regions/keyspace/id/1', 'rutile region list'),
+    ('hot buckets', 'GET hotspot/buckets', 'rutile status --hot'),
+    ('log debug', 'POST admin/log', 'rutile config set log-level'),
+    ('plugin load p.so', 'POST plugin', 'no equivalent'),
+    ('unsafe remove-failed-stores 9', 'POST admin/unsafe/remove-failed-stores', 'rutile recover'),
+    ('unsafe remove-failed-stores show', 'GET admin/unsafe/remove-failed-stores/show', 'rutile recover'),
+    ('scheduler add shuffle-leader-scheduler', 'POST schedulers', 'rutile node drain'),
+    ('scheduler remove balance-leader-scheduler', 'DELETE schedulers/balance-leader-scheduler', 'always on'),
+    ('scheduler pause balance-leader-scheduler 5', 'POST schedulers/balance-leader-scheduler', 'always on'),
+    ('scheduler config balance-leader-scheduler', 'GET scheduler-config/balance-leader-scheduler/list', 'always on'),
+    (f'scheduler config {EVICT} set batch 5', f'POST scheduler-config/{EVICT}/config', 'no settings'),
+    ('scheduler describe balance-region-scheduler', 'GET schedulers/diagnostic/balance-region-scheduler', 'always on'),
+    ('config set max-replicas 5', 'POST config', 'rutile node replicas'),
+    ('config set leader-schedule-limit 5', 'POST config', 'rutile config set'),
+    ('config set cluster-version 9.0.0', 'POST config/cluster-version', 'no equivalent'),
+    ('config show server', 'GET config/pd-server', 'rutile config show'),
+    ('config show label-property', 'GET config/label-property', 'rutile node drain'),
+    ('config show replication-mode', 'GET config/replication-mode', 'no equivalent'),
+    ('config show service-middleware', 'GET service-middleware/config', 'no equivalent'),
+    ('config placement-rules rule-group show', 'GET config/rule_groups', 'rutile node replicas'),
+    ('keyspace list', 'GET /pd/api/v2/keyspaces', 'rutile keyspace list'),
+    ('keyspace update-state a disabled', 'PUT /pd/api/v2/keyspaces/a/state', 'rutile keyspace set-state'),
+    ('keyspace-group', 'GET /pd/api/v2/tso/keyspace-groups', 'no equivalent'),
+    ('maintenance show', 'GET /pd/api/v2/maintenance', 'rutile node drain'),
+    ('meta-service-group list', 'GET /pd/api/v2/meta-service-groups', 'no equivalent'),
+    ('microservice tso primary', 'GET //pd/api/v2/ms/primary/tso', 'no equivalent'),
+    ('resource-manager config controller show', 'GET /resource-manager/api/v1/config/controller', 'no equivalent'),
+]
+
+
+def stores_of(region, role='Voter'):
+    return {peer['store_id'] for peer in region['peers'] if peer['role_name'] == role}
+
+
+class Commands:
+    """The tests. A subclass provides send(), which returns whether a command has succeeded, and its output."""
+
+    def ctl(self, command, request, body=None):
+        """Repeats a command until it succeeds, because a busy machine can lose a leader at any time."""
+        outputs = []
+
+        def succeeds():
+            is_ok, output = self.send(command, request, body)
+            outputs.append(output)
+            return is_ok
+        try:
+            wait_until(command, succeeds)
+        except AssertionError:
+            self.fail(f'{command}: {outputs[-1]}')
+        return outputs[-1]
+
+    def fails(self, command, request, message, body=None):
+        is_ok, output = self.send(command, request, body)
+        self.assertFalse(is_ok, command)
+        self.assertIn(message, output, command)
+
+    def start(self, count):
+        self.nodes = self.cluster('--replicas', '3', names=[f'n{i + 1}' for i in range(count)])
+        for node in self.nodes:
+            node.flags += ('--zone', f'zone-{node.name}')
+            node.start()
+        self.at = [node.await_listening() for node in self.nodes][0]
+        self.assert_ok(run('put', 'k', 'v', '--timeout-ms', '100000', at=endpoints(self.nodes)))
+        wait_until('all stores', lambda: self.ctl('store check up', 'GET stores/check?state=Up')['count'] == count)
+
+    def leader(self):
+        return self.ctl('member leader show', 'GET leader')['name']
+
+    def lead_placement(self, node):
+        self.ctl(f'member leader transfer {node.name}', f'POST leader/transfer/{node.name}')
+
+    def region(self, key='k'):
+        stored = wire.stored(key)
+        return self.ctl(f'region key {stored.hex()}', 'GET region/key/' + urllib.parse.quote_plus(stored))
+
+    def region_ids(self, command, route):
+        return [region['id'] for region in self.ctl(command, 'GET ' + route)['regions']]
+
+    def check(self, name):
+        return self.region_ids(f'region check {name}', f'regions/check/{name}')
+
+    def operator(self, name, *ids, error=None):
+        command = f'operator add {name} ' + ' '.join(map(str, ids))
+        body = {'name': name, **dict(zip(OPERATORS[name], ids))}
+        if error:
+            return self.fails(command, 'POST operators', error, body)
+        return self.ctl(command, 'POST operators', body)
+
+    def await_operators(self):
+        wait_until('the operators to end', lambda: self.ctl('operator show', 'GET operators') == [])
+
+    def test_members_and_evicting_leaders(self):
+        self.start(3)
+        self.ctl('ping', 'GET ping')
+        self.assertEqual(self.ctl('cluster', 'GET cluster')['max_peer_count'], 3)
+        self.assertTrue(self.ctl('cluster status', 'GET cluster/status')['is_initialized'])
+        self.assertEqual(self.ctl('config show', 'GET config')['replication']['max-replicas'], 3)
+        self.assertEqual(len(self.ctl('member', 'GET members')['members']), 3)
+        wait_until('health', lambda: all(member['health'] for member in self.ctl('health', 'GET health')))
+        self.assertEqual([label['value'] for label in self.ctl('label', 'GET labels')],
+                         ['zone-n1', 'zone-n2', 'zone-n3'])
+        labeled = self.ctl('label store zone zone-n2', 'GET labels/stores?name=zone&value=zone-n2')
+        self.assertEqual([store['store']['id'] for store in labeled['stores']], [2])
+
+        for node in self.nodes[1:]:  # The second request goes to a follower.
+            self.lead_placement(node)
+            self.assertEqual(self.leader(), node.name)
+        self.ctl('member leader resign', 'POST leader/resign')
+        self.assertNotEqual(self.leader(), 'n3')
+        self.fails('member leader transfer n9', 'POST leader/transfer/n9', 'no member n9')
+
+        def evicted():
+            return set(self.ctl(f'scheduler config {EVICT}', f'GET scheduler-config/{EVICT}/list')['store-id-ranges'])
+        config = f'scheduler-config/{EVICT}'
+        self.ctl(f'scheduler add {EVICT} 1', 'POST schedulers', {'name': EVICT, 'store_id': 1})
+        self.assertIn(EVICT, self.ctl('scheduler show', 'GET schedulers'))
+        self.ctl(f'scheduler add {EVICT} 2', f'POST {config}/config', {'name': EVICT, 'store_id': 2})
+        self.fails(f'scheduler add {EVICT} 3', f'POST {config}/config', 'no other node', {'name': EVICT, 'store_id': 3})
+        self.assertEqual(evicted(), {'1', '2'})
+        wait_until('the leaders to move', lambda: self.region()['leader'].get('store_id') == 3)
+        self.operator('transfer-leader', self.region()['id'], 1, error='draining')
+        self.ctl(f'scheduler remove {EVICT}-1', f'DELETE {config}/delete/1')
+        self.assertEqual(evicted(), {'2'})
+        self.ctl(f'scheduler remove {EVICT}', f'DELETE schedulers/{EVICT}')
+        self.assertNotIn(EVICT, self.ctl('scheduler show', 'GET schedulers'))
+        self.assertEqual(self.ctl('scheduler show --status paused', 'GET schedulers?status=paused'), [])
+
+    def test_operators_and_region_checks(self):
+        self.start(4)
+        self.lead_placement(self.nodes[1])
+        left, key = self.region('a')['id'], wire.stored('c').hex()
+        self.ctl(f'operator add split-region {left} --policy=usekey --keys={key}', 'POST operators',
+                 {'name': 'split-region', 'region_id': left, 'policy': 'usekey', 'keys': [key]})
+        wait_until('both halves', lambda: self.region('a')['id'] != self.region()['id'])
+        left, right = self.region('a')['id'], self.region()['id']
+        self.assertIn(right, self.region_ids(f'region sibling {left}', f'regions/sibling/{left}'))
+        self.assertEqual(self.ctl('region range-holes', 'GET regions/range-holes'), [])
+        self.operator('merge-region', right, left, error='right neighbor')
+        self.operator('merge-region', left, right)
+        self.assertEqual(self.region('a')['id'], right)
+
+        wait_until('three voters', lambda: len(stores_of(self.region())) == 3)
+        self.await_operators()
+        voters = stores_of(self.region())
+        spare, = {1, 2, 3, 4} - voters
+        for store in sorted(voters):
+            self.operator('transfer-leader', right, store)
+            self.assertEqual(self.region()['leader']['store_id'], store)
+        self.operator('transfer-leader', right, spare, error='no voter')
+        self.operator('add-peer', right, max(voters), error='already has a replica')
+        self.operator('add-peer', right, 9, error='store 9 not found')
+        self.operator('transfer-leader', 999, 1, error='region 999 not found')
+        self.operator('scatter-region', right, error='rutile region move-peer')
+
+        self.operator('transfer-peer', right, max(voters), spare)
+        wait_until('the move', lambda: stores_of(self.region()) == voters - {max(voters)} | {spare})
+        self.await_operators()
+        wait_until('the history', lambda: any(
+            'starting a replica move' in line and 'operator' in line
+            for line in self.ctl('operator history', 'GET operators/records')))
+
+        # The replica that is added to a stopped node stays a pending learner.
+        store = max(voters)
+        stopped = self.nodes[store - 1]
+        stopped.process.send_signal(signal.SIGSTOP)
+        self.operator('add-peer', right, store)
+        self.assertIn(f'add peer: store [{store}]', self.ctl('operator show', 'GET operators')[0])
+        self.assertIn('RUNNING', self.ctl(f'operator check {right}', f'GET operators/{right}'))
+        self.operator('remove-peer', right, spare, error='already has an operator')
+        for name in ('learner-peer', 'pending-peer', 'down-peer'):
+            wait_until(name, lambda: right in self.check(name))
+        self.assertEqual(self.region_ids(f'region store {store} --type pending', f'regions/store/{store}?type=pending'),
+                         [right])
+        self.ctl(f'operator remove {right}', f'DELETE operators/{right}')
+        self.fails(f'operator check {right}', f'GET operators/{right}', 'operator not found')
+        wait_until('the learner to be removed', lambda: not stores_of(self.region(), 'Learner'))
+        stopped.process.send_signal(signal.SIGCONT)
+
+        self.operator('add-learner', right, store)
+        self.assertEqual(stores_of(self.region(), 'Learner'), {store})
+        self.operator('remove-peer', right, store)
+        self.assertEqual(stores_of(self.region(), 'Learner'), set())
+
+        # The store that is deleted keeps its replica while the only one that could take it is stopped.
+        stopped.process.send_signal(signal.SIGSTOP)
+        self.ctl(f'store delete {spare}', f'DELETE store/{spare}')
+        self.assertEqual(self.ctl(f'store {spare}', f'GET store/{spare}')['store']['state_name'], 'Offline')
+        self.assertIn(right, self.check('offline-peer'))
+        self.ctl(f'store cancel-delete {spare}', f'POST store/{spare}/state?state=Up')
+        self.assertEqual(self.check('offline-peer'), [])
+
+    def test_statistics_and_unsupported_commands(self):
+        self.at = self.serving()
+        self.assert_ok(run('put', 'k', 'v', at=self.at.address))
+        wire.split_at(self.at.address, ['m', 'n'])
+        busy = self.region('m')['id']
+
+        def is_busiest():
+            self.assert_ok(run('put', 'm', 'v' * 10000, at=self.at.address))
+            rates = self.ctl('hot store', 'GET hotspot/stores')['bytes-write-rate']
+            return rates['1'] > 100 and self.region_ids('region topwrite 1', 'regions/writeflow?limit=1') == [busy]
+        wait_until('the write traffic', is_busiest)
+        for name, route in (('topread', 'readflow'), ('topread query', 'readquery'), ('topwrite query', 'writequery'),
+                            ('topconfver', 'confver'), ('topversion', 'version'), ('topsize', 'size'),
+                            ('topkeys', 'keys'), ('topcpu', 'cpu')):
+            self.assertEqual(len(self.region_ids(f'region {name} 2', f'regions/{route}?limit=2')), 2)
+        regions = self.region_ids('region scan', 'regions/key?key=&limit=1024')
+        self.assertEqual(self.check('empty-region'), regions)
+        self.assertIn(self.region('z')['id'], self.check('undersized-region'))
+        for name in ('extra-peer', 'pending-peer', 'down-peer'):
+            self.assertEqual(self.check(name), [])
+        self.assertEqual(self.ctl('region check hist-size', 'GET regions/check/hist-size?bound=10'),
+                         [{'start': 0, 'end': 9, 'count': len(regions)}])
+        self.assertEqual(self.ctl('region check hist-keys', 'GET regions/check/hist-keys?bound=10000')[0]['end'], 9999)
+        self.assert_ok(run('node', 'replicas', '3', at=self.at.address))
+        self.assertEqual(self.check('miss-peer'), regions)
+        self.assertEqual(list(self.ctl('hot write 1', 'GET hotspot/regions/write?store_id=1')['as_leader']), ['1'])
+        self.fails('hot read 9', 'GET hotspot/regions/read?store_id=9', 'store 9 not found')
+
+        def services():
+            listed = self.ctl('service-gc-safepoint', 'GET gc/safepoint')['service_gc_safe_points']
+            return {point['service_id']: point['safe_point'] for point in listed}
+        update = wire.message((2, b'cdc'), (3, 600), (4, 1 << 62))
+        wire.call(self.at.address, '/pdpb.PD/UpdateServiceGCSafePoint', update)
+        self.assertEqual(services()['cdc'], 1 << 62)
+        self.ctl('service-gc-safepoint delete cdc', 'DELETE gc/safepoint/cdc')
+        self.assertNotIn('cdc', services())
+
+        for command, request, message in UNSUPPORTED:
+            self.fails(command, request, message, None if request.startswith('GET') else {})
+
+
+class Requests(Commands, ClusterTest):
+    def send(self, command, request, body):
+        method, route = request.split()
+        path = route if route.startswith('/') else '/pd/api/v1/' + route
+        status, output = test_statistics.request(self.at, method, path, None if body is None else json.dumps(body))
+        if command.startswith('scheduler config'):
+            self.assertNotEqual(status, 404, 'pd-ctl would hide the message')
+        return status == 200, output
+
+    @without('tls', 'access')
+    def test_changes_need_the_right_admin(self):
+        secret = self.file('secret', 'the-secret-of-this-cluster\n')
+        os.chmod(secret, 0o600)
+        self.at = self.serving('data', '--access-control', 'on', '--secret-file', secret)
+        with mock.patch.dict(os.environ, RUTILE_TOKEN_FILE=secret):
+            token = self.assert_ok(run('access', 'add-user', 'ada', '--token', at=self.at.address)).stdout
+            self.lead_placement(self.at)
+        with mock.patch.dict(os.environ, RUTILE_TOKEN_FILE=self.file('ada', token)):
+            self.assertEqual(self.leader(), 'n1')
+            for request in ('POST leader/resign', 'POST leader/transfer/n1', 'DELETE store/1', 'POST operators',
+                            'DELETE operators/2', 'POST schedulers', f'POST scheduler-config/{EVICT}/config',
+                            f'DELETE scheduler-config/{EVICT}/delete/1', 'DELETE gc/safepoint/cdc'):
+                self.fails(request, request, "'admin'")
+
+
+@unittest.skipUnless(PD_CTL, 'no pd-ctl: set PD_CTL or put it on PATH')
+@without('access')  # pd-ctl cannot send a token.
+class RealPdCtl(Commands, ClusterTest):
+    def send(self, command, request, body):
+        flags = ['-u', f'http://{self.at.address}']
+        if 'RUTILE_TLS_CA' in os.environ:
+            flags = ['-u', f'https://{self.at.address}', '--cacert', os.environ['RUTILE_TLS_CA'],
+                     '--cert', os.environ['RUTILE_TLS_CERT'], '--key', os.environ['RUTILE_TLS_KEY']]
+        done = subprocess.run([PD_CTL, *flags, *command.split()], capture_output=True, text=True,
+                              stdin=subprocess.DEVNULL, timeout=PATIENCE_SECONDS)
+        # pd-ctl exits with 0 after most errors, and some commands print the log lines of PD's client.
+        output = ''.join(line for line in done.stdout.splitlines(keepends=True) if not line.startswith('[20'))
+        try:
+            return True, json.loads(output)
+        except ValueError:
+            return output.startswith(('Success', 'time:', 'Delete service')), output + done.stderr
