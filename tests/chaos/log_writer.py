@@ -1,4 +1,5 @@
-"""Stops the log writer of a node that runs, as a debugger does it: that one thread."""
+"""Stops or slows the log writer of a node that runs, as a debugger does it: that one thread."""
+import contextlib
 import ctypes
 import errno
 import os
@@ -7,6 +8,7 @@ import platform
 import time
 
 PTRACE_SEIZE, PTRACE_INTERRUPT, PTRACE_DETACH, WALL = 0x4206, 0x4207, 17, 0x40000000
+PTRACE_SYSCALL, PTRACE_O_TRACESYSGOOD, SYSCALL_STOP = 24, 1, 0x85
 # The numbers of fdatasync, restart_syscall and futex. Machines other than x86-64 share one table.
 FDATASYNC, RESTART, FUTEX = (75, 219, 202) if platform.machine() == 'x86_64' else (83, 128, 98)
 FUTEX_COMMAND_MASK, FUTEX_WAIT_BITSET = 0x7f, 9
@@ -59,3 +61,17 @@ def halt(pid):
 
 def resume(thread):
     libc.ptrace(PTRACE_DETACH, thread, None, None)
+
+
+def delay_syncs(pid: int, seconds: float) -> None:
+    """Makes each sync of the log take `seconds` longer, as on a slow disk. It returns when the process has ended."""
+    thread = thread_of(pid)
+    if libc.ptrace(PTRACE_SEIZE, thread, None, PTRACE_O_TRACESYSGOOD) != 0:
+        raise Skip(f'no ptrace: {os.strerror(ctypes.get_errno())}')
+    libc.ptrace(PTRACE_INTERRUPT, thread, None, None)
+    while os.WIFSTOPPED(status := os.waitpid(thread, WALL)[1]):
+        is_signal = os.WSTOPSIG(status) != SYSCALL_STOP and status >> 16 == 0
+        with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+            if pathlib.Path(f'/proc/{pid}/task/{thread}/syscall').read_text().startswith(f'{FDATASYNC} '):
+                time.sleep(seconds / 2)  # The thread stops both on entry and on exit.
+        libc.ptrace(PTRACE_SYSCALL, thread, None, os.WSTOPSIG(status) if is_signal else 0)

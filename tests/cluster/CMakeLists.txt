@@ -4,7 +4,8 @@ file(GLOB modules CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR} test_*.
 foreach(file IN LISTS modules)
   string(REGEX REPLACE "^test_(.*)\\.py$" "\\1" name ${file})
   set(tests cluster_${name})
-  if(NOT name STREQUAL pods)  # The manifests configure its nodes, so features change nothing.
+  # Features change nothing for these: manifests configure the pods, and the load of the incidents supports none.
+  if(NOT name MATCHES "^(pods|incidents)$")
     list(APPEND tests features_cluster_${name})
   endif()
   foreach(test IN LISTS tests)

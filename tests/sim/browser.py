@@ -13,7 +13,7 @@ import time
 
 # Keys that have no character (WebDriver, 17.4.2).
 KEYS = {'Home': '\ue011', 'End': '\ue010', 'ArrowLeft': '\ue012', 'ArrowUp': '\ue013', 'ArrowRight': '\ue014',
-        'ArrowDown': '\ue015'}
+        'ArrowDown': '\ue015', 'Enter': '\ue007'}
 # It talks to nobody but us.
 FLAGS = ('--headless', '--no-sandbox', '--disable-gpu', '--disable-quic', '--no-first-run',
          '--disable-background-networking', '--disable-component-update', '--disable-sync',
@@ -32,7 +32,7 @@ def find():
 class Browser:
     """One window. Use it in `with`."""
 
-    def __init__(self, width=1400, height=1000, dark=False):
+    def __init__(self, width=1400, height=1000, dark=False, accepts_any_certificate=False):
         chromium, driver = find()
         self.folder = tempfile.TemporaryDirectory(prefix='browser-')
         self.driver = subprocess.Popen([driver, '--port=0'], stdout=subprocess.PIPE, stderr=subprocess.DEVNULL,
@@ -43,6 +43,7 @@ class Browser:
             if dark:
                 flags.append('--force-dark-mode')
             wanted = {'browserName': 'chrome', 'goog:loggingPrefs': {'browser': 'ALL'},
+                      'acceptInsecureCerts': accepts_any_certificate,
                       'goog:chromeOptions': {'binary': chromium, 'args': flags}}
             answer = self.call('POST', '/session', {'capabilities': {'alwaysMatch': wanted}})
             self.session = '/session/' + answer['sessionId']

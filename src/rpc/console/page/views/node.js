@@ -1,0 +1,119 @@
+// One node's own view: its health, its replicas with their Raft logs, and its storage engine.
+import { api } from "../lib/api.js";
+import { h } from "../lib/dom.js";
+import * as format from "../lib/format.js";
+import { healthNotices } from "../lib/health.js";
+import { charts, loadHistory } from "../lib/history.js";
+import {
+  badge, column, dim, keyRange, link, meter, nodeLink, notice, numberColumn, regionLink, searchBox,
+  section, table, tile, tiles, toolbar,
+} from "../lib/parts.js";
+import { searchRegions } from "./regions.js";
+
+const SERIES = ["cpu", "memory", "write_p99", "log_sync_p99"];
+// With more replicas than this, only those that need attention or match the search are listed.
+const MAX_ROWS = 50;
+// A replica that lags by more entries than this needs attention.
+const MAX_LAG = 1000;
+const MAX_SILENCE_SECONDS = 5;
+
+export const title = "Node";
+export const parent = "nodes";
+export const subject = (params, cluster) => params.name ?? cluster?.node;
+export const hasTimeRange = true;
+
+export async function load(params) {
+  const [status, history, found] = await Promise.all([
+    api("node", { name: params.name }), loadHistory(params, SERIES), params.q && searchRegions(params.q)]);
+  return { status, history, found: found && found.regions.map((region) => region.id) };
+}
+
+const needsAttention = (replica) => replica.poisoned || replica.impaired_until || !replica.leader ||
+  replica.last - replica.applied > MAX_LAG ||
+  replica.peers.some((peer) => !peer.active || peer.lag > MAX_LAG);
+
+const regionOf = ({ kind, region }) => (kind === "placement" ? "placement" : regionLink(region));
+
+function role(replica) {
+  if (replica.poisoned) return [badge("poisoned", "bad"), h("small", null, replica.poisoned)];
+  if (replica.impaired_until) return badge("being repaired", "warn");
+  if (!replica.leader) return badge(`${replica.role}, no leader`, "warn");
+  return badge(replica.role, replica.role === "leader" ? "good" : "plain");
+}
+
+const indexColumn = (field) =>
+  numberColumn(format.sentence(field), (replica) => format.count(replica[field]));
+
+const replicaTable = (rows) => table({
+  rows, rowKey: (replica) => replica.region, whenEmpty: "No replica matches or needs attention.",
+  columns: [
+    column("Region", regionOf),
+    column("Keys", (r) => r.kind !== "placement" && keyRange(r.start_key, r.end_key), "wrap"),
+    column("Role", role, "wrap"),
+    ...["term", "applied", "committed", "durable", "last"].map(indexColumn),
+    column("Log in memory", (r) => h("div", { title: `Entries ${r.base + 1} to ${r.last}; the bar is the applied part` },
+      meter((r.applied - r.base) / (r.last - r.base), format.bytes(r.log_bytes_in_memory)))),
+  ],
+});
+
+const followerTable = (replicas, members) => table({
+  rows: replicas.flatMap((replica) =>
+    replica.peers.filter(({ peer }) => peer !== replica.peer).map((peer) => ({ ...peer, replica }))),
+  rowKey: (row) => row.peer, whenEmpty: "This node leads no listed region that has followers.",
+  columns: [
+    column("Region", (row) => regionOf(row.replica)),
+    column("Node", (row) => nodeLink(members.find((member) => member.store_id === row.store)?.name)),
+    column("State", (row) => (row.active ? badge(row.state, "good") : badge(`${row.state}, inactive`, "bad"))),
+    indexColumn("match"), indexColumn("lag"), numberColumn("In flight", (row) => format.count(row.inflight)),
+  ],
+});
+
+function heartbeat({ silent_seconds: silence }) {
+  if (silence === null) return badge("none yet", "warn");
+  return silence > MAX_SILENCE_SECONDS ? badge(`none for ${format.age(silence)}`, "bad") : badge("up", "good");
+}
+
+const memberTable = (rows) => table({
+  rows, rowKey: (member) => member.store_id, whenEmpty: "This node knows no members yet.",
+  columns: [
+    column("Node", (member) => nodeLink(member.name)), numberColumn("Store", (member) => member.store_id),
+    column("Address", (member) => h("code", null, member.address), "wrap"),
+    column("Version", (member) => member.rutile_version || dim("unknown")), column("Heartbeat", heartbeat),
+  ],
+});
+
+const engineTable = (engine) => table({
+  rows: Object.entries(engine), whenEmpty: "The engine reports no statistics.",
+  columns: [
+    column("Name", ([name]) => h("code", null, name), "wrap"),
+    numberColumn("Value", ([, value]) => format.count(Number(value))),
+  ],
+});
+
+export function render({ status, history, found }, params) {
+  const { name, replicas, unlisted, health } = status;
+  const total = replicas.length + (unlisted?.replicas ?? 0);
+  const leaders = replicas.filter((replica) => replica.role === "leader").length + (unlisted?.leads ?? 0);
+  const listed = found ? replicas.filter((replica) => found.includes(replica.region))
+    : total <= MAX_ROWS ? replicas : replicas.filter(needsAttention).slice(0, MAX_ROWS);
+  return [
+    !health.ready && notice("bad", `This node is not ready: ${health.not_ready_reason}`),
+    healthNotices(health),
+    tiles(
+      tile("Uptime", format.age(status.uptime_seconds), link("events", "events", { node: name })),
+      tile("Store", status.store_id, `cluster version ${status.cluster_version}`),
+      tile("Replicas", format.count(total), link("regions", "regions", { node: name })),
+      tile("Leaders", format.count(leaders), link("regions", "regions", { leader: name })),
+      tile("Free space", format.bytes(status.disk.free_bytes), link("all charts", "charts", { node: name })),
+      tile("Placement leader", status.placement_leader ?? "none", null, !status.placement_leader && "bad")),
+    charts(history, SERIES, name),
+    section("Replicas", null,
+      toolbar(searchBox(params, "q", "Find a key or a region id"),
+        dim(`${format.count(listed.length)} of ${format.plural(total, "replica")}`,
+          unlisted && [". Find the others under ", link("Regions", "regions", { node: name, q: params.q })])),
+      replicaTable(listed)),
+    section("Followers of the listed leaders", null, followerTable(listed, status.members)),
+    section("Members, as this node sees them", null, memberTable(status.members)),
+    h("details", null, h("summary", null, "Storage engine"), engineTable(status.engine)),
+  ];
+}

@@ -1,0 +1,44 @@
+// The health of the cluster, what to do about it, and its most telling figures.
+import { api } from "../lib/api.js";
+import * as format from "../lib/format.js";
+import { healthNotices } from "../lib/health.js";
+import { charts, loadHistory } from "../lib/history.js";
+import { link, notice, section, tile, tiles } from "../lib/parts.js";
+import { listRange } from "../lib/time_range.js";
+import { eventTable } from "./events.js";
+import { nodeTable } from "./nodes.js";
+
+const SERIES = ["writes", "write_p99", "reads", "read_p99"];
+const EVENTS = 8;
+
+export const title = "Overview";
+export const hasTimeRange = true;
+
+export async function load(params, cluster) {
+  // The series that led to a finding are shown first.
+  const series = [...cluster.findings.map((finding) => finding.series).filter(Boolean), ...SERIES];
+  const [history, { nodes }, { events }] = await Promise.all([
+    loadHistory(params, series), api("nodes"), api("events", { ...listRange(params), limit: EVENTS })]);
+  return { series, history, nodes, events };
+}
+
+function summary({ nodes, regions, replicas, bytes, requests_per_second, moves }) {
+  const regionTile = (label, state, tone) => tile(label, format.count(regions[state]),
+    link("regions", "regions", { state }), regions[state] > 0 && tone);
+  return tiles(
+    tile("Nodes up", `${nodes.up} of ${nodes.total}`, link("nodes", "nodes"), nodes.up < nodes.total && "bad"),
+    tile("Regions", format.count(regions.total), `${format.plural(replicas, "replica")} each`),
+    regionTile("Unavailable", "unavailable", "bad"),
+    regionTile("Under-replicated", "under_replicated", "warn"),
+    tile("Requests", format.rate(requests_per_second), link("charts", "charts")),
+    tile("Data", format.bytes(bytes), link(format.plural(moves, "move"), "operations")));
+}
+
+export const render = ({ series, history, nodes, events }, params, cluster) => [
+  healthNotices(cluster) || notice("good", "All nodes are up, and all regions are fully replicated."),
+  summary(cluster),
+  charts(history, series),
+  section("Nodes", `Cluster ${cluster.cluster_id} · placement leader: ${cluster.placement_leader ?? "none"}`,
+    nodeTable(nodes)),
+  section("Latest events", link("All events", "events"), eventTable(events)),
+];

@@ -1,0 +1,54 @@
+// One region: its keys, what each of its replicas reports, and its events.
+import { api } from "../lib/api.js";
+import { h } from "../lib/dom.js";
+import * as format from "../lib/format.js";
+import {
+  badge, column, dim, key, nodeLink, numberColumn, section, table, tile, tiles, unreachable,
+} from "../lib/parts.js";
+import { eventTable } from "./events.js";
+import { peerList, regionState } from "./regions.js";
+
+export const title = "Region";
+export const parent = "regions";
+export const subject = (params) => params.id;
+
+export async function load({ id }) {
+  const [answer, { events }] = await Promise.all([api("region", { id }), api("events", { region: id })]);
+  return { ...answer, events };
+}
+
+const boundaries = ({ start, end }) => table({
+  rows: [["Start", start], ["End (excluded)", end]],
+  columns: [
+    column("Boundary", ([name]) => name),
+    column("Key", ([, { text }]) => (text ? key(text) : dim("unbounded")), "wrap whole"),
+    column("As stored, in hex", ([, { hex }]) => h("code", null, hex), "wrap"),
+  ],
+});
+
+const countColumn = (field) =>
+  numberColumn(format.sentence(field.replace("_", " ")), (replica) => format.count(replica[field]));
+
+const replicaTable = (rows) => table({
+  rows, rowKey: (replica) => replica.node, whenEmpty: "No replica has answered.",
+  columns: [
+    column("Node", (replica) => nodeLink(replica.node)),
+    column("Role", ({ role, hibernated, problem }) => [
+      badge(role, problem ? "bad" : role === "leader" ? "good" : "plain"),
+      h("small", null, problem || (hibernated && "hibernated"))], "wrap"),
+    ...["term", "applied", "committed", "durable", "last", "waiting_writes", "waiting_reads"].map(countColumn),
+  ],
+});
+
+export const render = ({ region, replicas, events, ...answer }) => [
+  unreachable(answer.unreachable),
+  tiles(
+    tile("State", regionState(region), peerList(region)),
+    tile("Leader", nodeLink(region.leader), `term ${region.term}`),
+    tile("Size", format.bytes(region.bytes)),
+    tile("Requests", format.rate(region.requests_per_second)),
+    tile("Epoch", `version ${region.version}`, `conf version ${region.conf_version}`)),
+  boundaries(region),
+  section("Replicas", null, replicaTable(replicas)),
+  section("Events", null, eventTable(events, "No event names this region.")),
+];
