@@ -86,6 +86,41 @@ groups:
         annotations:
           summary: "The p99 WAL sync latency on {{ $labels.instance }} is {{ $value | humanizeDuration }}"
           runbook: docs/operations/alerts.md#rutilediskslow
+      - alert: RutileFrequentElections
+        expr: sum(increase(rutile_events_total{kind="election"}[5m])) > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "Regions have kept electing new leaders for half an hour"
+          runbook: docs/operations/alerts.md#rutilefrequentelections
+      - alert: RutileRequestsSlow
+        expr: histogram_quantile(0.99, sum by (instance, type, le) (rate(tikv_grpc_msg_duration_seconds_bucket{type=~"raw_get|raw_put|kv_get|kv_prewrite|kv_commit"}[5m]))) > 1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The p99 latency of {{ $labels.type }} on {{ $labels.instance }} is {{ $value | humanizeDuration }}"
+          runbook: docs/operations/alerts.md#rutilerequestsslow
+      - alert: RutileRegionErrors
+        expr: sum by (instance) (rate(rutile_region_errors_total[5m])) / (sum by (instance) (rate(tikv_grpc_msg_duration_seconds_count[5m])) > 1) > 0.1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} answers {{ $value | humanizePercentage }} of its requests with a region error"
+          runbook: docs/operations/alerts.md#rutileregionerrors
+      - alert: RutileDeadlocks
+        expr: sum(rate(tikv_lock_manager_error_counter{type="deadlock"}[5m])) > 1
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value | humanize }} transactions per second are aborted because of deadlocks"
+          runbook: docs/operations/alerts.md#rutiledeadlocks
+      - alert: RutileEngineStalls
+        expr: rate(tikv_engine_stall_micro_seconds[5m]) / 1e6 > 0.1
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "RocksDB on {{ $labels.instance }} delays writes {{ $value | humanizePercentage }} of the time"
+          runbook: docs/operations/alerts.md#rutileenginestalls
       - alert: RutileEngineStopsWrites
         expr: avg_over_time(rutile_engine{name="writes_stopped"}[5m]) > 0.2
         for: 5m

@@ -7,7 +7,9 @@ import subprocess
 import urllib.error
 import urllib.parse
 
+from features import without
 from harness import ClusterTest, endpoints, free_port, page, run, wait_until
+from wire import call, message
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 RULES = ROOT / 'packaging/monitoring/alerts.yml'
@@ -34,6 +36,14 @@ TROUBLE = {
     'RutileDiskSlow': {'rutile_log_sync_seconds_bucket{le="0.1"}': '0+90x150',
                        'rutile_log_sync_seconds_bucket{le="1"}': '0+100x150',
                        'rutile_log_sync_seconds_bucket{le="+Inf"}': '0+100x150'},
+    'RutileFrequentElections': {'rutile_events_total{kind="election"}': '0+1x150'},
+    'RutileRequestsSlow': {'tikv_grpc_msg_duration_seconds_bucket{type="kv_get",le="1"}': '0+90x150',
+                           'tikv_grpc_msg_duration_seconds_bucket{type="kv_get",le="4"}': '0+100x150',
+                           'tikv_grpc_msg_duration_seconds_bucket{type="kv_get",le="+Inf"}': '0+100x150'},
+    'RutileRegionErrors': {'rutile_region_errors_total': '0+200x150',
+                           'tikv_grpc_msg_duration_seconds_count': '0+1000x150'},
+    'RutileDeadlocks': {'tikv_lock_manager_error_counter{type="deadlock"}': '0+120x150'},
+    'RutileEngineStalls': {'tikv_engine_stall_micro_seconds': '0+12000000x150'},
     'RutileEngineStopsWrites': {'rutile_engine{name="writes_stopped"}': '1x150'},
     'RutileWritesRefused': {'rutile_log_memory_refused_writes_total': '0+1x150'},
     'RutileConnectionsRunOut': {'rutile_server_connections': '95x150', 'rutile_server_connections_limit': '100x150'},
@@ -67,6 +77,7 @@ def ask_prometheus(port, query):
     return []
 
 
+@without('keyspaces')  # The coprocessor does not serve keyspaces.
 class Monitoring(ClusterTest):
     def start_cluster(self):
         nodes, ports = self.cluster(), [free_port() for _ in range(3)]
@@ -78,6 +89,7 @@ class Monitoring(ClusterTest):
         self.assert_ok(run('put', 'k', 'v', at=endpoints(nodes)))
         self.assert_ok(run('backup', 'create', self.path('backups'), at=endpoints(nodes)))
         self.assert_ok(run('backup', 'archive', self.path('backups'), '--once', at=endpoints(nodes)))
+        call(nodes[0].address, '/tikvpb.Tikv/Coprocessor', message((2, 103)))
         wait_until('the backup metrics', lambda: 'rutile_log_backup_checkpoint' in fetch(ports[0], '/metrics'))
         return nodes, ports
 
@@ -87,10 +99,10 @@ class Monitoring(ClusterTest):
 
     def test_all_that_is_asked_for_is_reported(self):
         _, ports = self.start_cluster()
-        series = [line for line in fetch(ports[0], '/metrics').splitlines() if not line.startswith('#')]
-        self.assertEqual(len(PANELS), 34)
+        series = [line for port in ports for line in fetch(port, '/metrics').splitlines() if not line.startswith('#')]
+        self.assertEqual(len(PANELS), 50)
         for query in QUERIES + [query for _, query in ALERTS]:
-            asked = re.findall(r'\b((?:rutile|tikv|process)_\w+)(\{.*?\})?', query)
+            asked = re.findall(r'\b((?:rutile|tikv|pd|grpc_server|process)_\w+)(\{.*?\})?', query)
             self.assertTrue(asked or 'up{' in query, query)
             for name, selector in asked:
                 labels = re.findall(r'\w+="[^"]*"', selector)

@@ -33,6 +33,45 @@ RocksOptions TinyBuffers(const std::string& directory) {
   return {.directory = directory, .write_buffer_bytes = 64 << 10};
 }
 
+std::uint64_t StatisticOf(const KvEngine& engine, std::string_view name) {
+  for (const auto& [own, value] : engine.Statistics()) {
+    if (own == name) return value;
+  }
+  ADD_FAILURE() << "there is no statistic " << name;
+  return 0;
+}
+
+TEST(RocksStatistics, WritesThatWaitForFlushesCountAsStalled) {
+  TemporaryDirectory directory;
+  RocksOptions options = TinyBuffers(directory.path());
+  options.overrides = "max_write_buffer_number=2";
+  const auto engine = OpenRocksEngine(options).value();
+  EXPECT_EQ(StatisticOf(*engine, "write_stall_micros"), 0U);
+  WriteBatch batch;
+  batch.Put(ColumnFamily::kDefault, "key", std::string(1 << 20, 'x'));
+  for (int i = 0; i < 1000 && StatisticOf(*engine, "write_stall_micros") == 0; ++i) {
+    for (int j = 0; j < 4; ++j) ASSERT_TRUE(engine->Write(batch).ok());
+  }
+  EXPECT_GT(StatisticOf(*engine, "write_stall_micros"), 0U);
+}
+
+TEST(RocksStatistics, CompactionDebtBelongsToItsColumnFamily) {
+  TemporaryDirectory directory;
+  const auto engine =
+      OpenRocksEngine(
+          {.directory = directory.path(),
+           .overrides = "disable_auto_compactions=true;level0_file_num_compaction_trigger=2"})
+          .value();
+  WriteBatch batch;
+  batch.Put(ColumnFamily::kWrite, "key", "value");
+  for (int i = 0; i < 3; ++i) {
+    ASSERT_TRUE(engine->Write(batch).ok());
+    ASSERT_TRUE(engine->Flush().ok());
+  }
+  EXPECT_GT(StatisticOf(*engine, "write_pending_compaction_bytes"), 0U);
+  EXPECT_EQ(StatisticOf(*engine, "lock_pending_compaction_bytes"), 0U);
+}
+
 // --- Killed processes
 
 // Returns the writer's n-th batch: some random changes, and the value n in every column family.

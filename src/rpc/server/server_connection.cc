@@ -63,6 +63,44 @@ Status Decode(std::string_view bytes, std::size_t max_elements, transport::Messa
                 fmt::format("cannot parse {} bytes as a {}", bytes.size(), message->GetTypeName()));
 }
 
+// Times one unary call and records its outcome in the metrics. A TiKV call is also traced, for the
+// slow log. Not thread-safe: the call's handler runs between Begin() and End().
+class CallObserver {
+ public:
+  // `slow` may be null.
+  CallObserver(const Methods::Unary& method, SlowRequests* slow)
+      : recorder_(method.recorder), errors_of_(method.errors_of), slow_(slow) {}
+
+  void Begin(const std::string& path) {
+    if (slow_ != nullptr && path.starts_with(kStoreCallPrefix)) {
+      trace_ = slow_->Begin();
+      name_ = path.substr(kStoreCallPrefix.size());
+    } else {
+      began_ = posix::PosixClock().Now();
+    }
+  }
+  void End(const Status& status, const transport::Message& response) {
+    const Duration time = trace_ ? slow_->End(*trace_, name_) : posix::PosixClock().Now() - began_;
+    if (recorder_ == nullptr) return;
+    recorder_->Record(transport::ToGrpcCode(status.code()), time,
+                      status.ok() ? errors_of_(response) : ResponseErrors());
+  }
+  // Records a call that ends without Begin().
+  void Reject(const Status& status) {
+    if (recorder_ != nullptr) recorder_->RecordRejection(transport::ToGrpcCode(status.code()));
+  }
+  // Returns null if the call is not traced.
+  const std::shared_ptr<RequestTrace>& trace() const { return trace_; }
+
+ private:
+  CallRecorder* const recorder_;  // It is null if the server has no call metrics.
+  ResponseErrors (*const errors_of_)(const transport::Message&);
+  SlowRequests* const slow_;
+  std::shared_ptr<RequestTrace> trace_;
+  std::string name_;    // The method name, if the call is traced.
+  Instant began_ = {};  // It is set if the call is not traced.
+};
+
 // The state of one unary call, from its decoded request to its response.
 //
 // The stream and the handler's Done callback share ownership, so either may end first. Complete()
@@ -71,13 +109,13 @@ Status Decode(std::string_view bytes, std::size_t max_elements, transport::Messa
 class UnaryCall final : public Done::Call, public std::enable_shared_from_this<UnaryCall> {
  public:
   // NOLINTNEXTLINE(cppcoreguidelines-pro-type-member-init): the arena initializes block_.
-  UnaryCall(transport::H2Stream& stream, ServerConnection& connection,
+  UnaryCall(transport::H2Stream& stream, ServerConnection& connection, const Methods::Unary& method,
             std::shared_ptr<const transport::Caller> caller)
       : stream_(&stream),
         connection_(connection),
         loop_(connection.loop()),
         open_calls_(&connection.shared().calls),
-        slow_(connection.shared().options.slow),
+        observer_(method, connection.shared().options.slow),
         caller_(std::move(caller)),
         unsent_(connection.shared().unsent),
         max_unsent_bytes_(2 * connection.shared().options.drop_unsent_bytes),
@@ -87,8 +125,6 @@ class UnaryCall final : public Done::Call, public std::enable_shared_from_this<U
   // timeout, or zero if it has none. Call it on the loop.
   void Run(const std::string& path, const Methods::Unary& method, std::string_view bytes,
            Duration timeout) {
-    recorder_ = method.recorder;
-    errors_of_ = method.errors_of;
     transport::Message* request = method.request->New(&arena_);
     const std::size_t max_elements = connection_.shared().options.max_request_elements;
     if (Status status = Decode(bytes, max_elements, request); !status.ok()) {
@@ -99,21 +135,16 @@ class UnaryCall final : public Done::Call, public std::enable_shared_from_this<U
       return Reject(TooManyRequestBytes());
     }
     if (const auto denial = caller_ ? caller_->Admit(path, request) : std::nullopt) {
-      return Deny(*stream_, *denial, recorder_);
+      return Deny(*stream_, *denial, method.recorder);
     }
     if (timeout > Duration() && method.apply_timeout != nullptr)
       method.apply_timeout(request, timeout);
     response_ = method.response->New(&arena_);
-    if (slow_ != nullptr && path.starts_with(kStoreCallPrefix)) {
-      trace_ = slow_->Begin();
-      name_ = path.substr(kStoreCallPrefix.size());
-    } else {
-      began_ = posix::PosixClock().Now();
-    }
+    observer_.Begin(path);
     open_calls_->Add();
     has_started_ = true;
     self_ = shared_from_this();
-    const RequestTrace::Scope scope(trace_);
+    const RequestTrace::Scope scope(observer_.trace());
     method.handle(*request, response_, Done(this));
   }
 
@@ -121,11 +152,7 @@ class UnaryCall final : public Done::Call, public std::enable_shared_from_this<U
 
   void Complete(Status status) override {
     const std::shared_ptr<UnaryCall> keep_alive = std::move(self_);
-    const Duration time = trace_ ? slow_->End(*trace_, name_) : posix::PosixClock().Now() - began_;
-    if (recorder_ != nullptr) {
-      recorder_->Record(transport::ToGrpcCode(status.code()), time,
-                        status.ok() ? errors_of_(*response_) : ResponseErrors());
-    }
+    observer_.End(status, *response_);
     if (status.ok()) {
       const Status caught = CatchExceptions("encoding the response of a call that was executed",
                                             [&] { status = Encode(); });
@@ -163,7 +190,7 @@ class UnaryCall final : public Done::Call, public std::enable_shared_from_this<U
   static constexpr std::size_t kLargeResponseBytes = std::size_t{64} << 10;
 
   void Reject(const Status& status) {
-    if (recorder_ != nullptr) recorder_->RecordRejection(transport::ToGrpcCode(status.code()));
+    observer_.Reject(status);
     stream_->EndWithStatus(status);
   }
 
@@ -203,17 +230,12 @@ class UnaryCall final : public Done::Call, public std::enable_shared_from_this<U
   ServerConnection& connection_;  // Valid while stream_ is not null.
   posix::EventLoop& loop_;
   OpenCalls* const open_calls_;
-  SlowRequests* const slow_;
+  CallObserver observer_;
   const std::shared_ptr<const transport::Caller> caller_;
   const std::shared_ptr<MemoryQuota> unsent_;
   const std::size_t max_unsent_bytes_;
   RequestMemory::Charge request_charge_;
   std::optional<QuotaCharge> response_charge_;
-  CallRecorder* recorder_ = nullptr;  // It is null if the server has no call metrics.
-  decltype(Methods::Unary::errors_of) errors_of_ = nullptr;
-  Instant began_ = {};  // It is set if the call is not traced.
-  std::shared_ptr<RequestTrace> trace_;
-  std::string name_;                 // The method name, if the call is traced.
   std::shared_ptr<UnaryCall> self_;  // Keeps the call alive until Complete().
   Mutex mutex_;
   bool closed_ GUARDED_BY(mutex_) = false;
@@ -434,9 +456,10 @@ class ServerStream final : public transport::H2Stream {
     Guard* const guard = shared_.options.guard;
     const bool is_guarded =
         guard != nullptr && (guard->mode() != AccessControl::kOff || !credentials_.token.empty());
-    unary_ = std::make_shared<UnaryCall>(*this, connection_,
+    const auto& method = std::get<Methods::Unary>(*method_);
+    unary_ = std::make_shared<UnaryCall>(*this, connection_, method,
                                          is_guarded ? guard->CallerOf(TakeCredentials()) : nullptr);
-    unary_->Run(path_, std::get<Methods::Unary>(*method_), request, timeout_);
+    unary_->Run(path_, method, request, timeout_);
   }
 
   void OnPart(std::string_view fields) override {

@@ -85,6 +85,17 @@ void AddGc(node::Node& node, MetricSnapshot* metrics) {
         totals.failures);
 }
 
+void AddDisk(store::Store& store, MetricSnapshot* metrics) {
+  const store::DiskGuard& disk = store.disk();
+  metrics->AddGauge("rutile_disk_free_bytes", "Free space on the data disk, in bytes.",
+                    static_cast<double>(disk.free_bytes()));
+  metrics->AddGauge("rutile_damaged_files", "Storage engine files that are corrupt or unreadable.",
+                    static_cast<double>(store.damage().size()));
+  metrics->AddGauge("rutile_disk_refuses_growth",
+                    "1 while writes that need disk space are rejected.",
+                    disk.rejects_growth() ? 1 : 0);
+}
+
 void AddLongReads(const store::LongReads& reads, MetricSnapshot* metrics) {
   metrics->AddGauge("rutile_long_reads", "Reads in progress that need more than one time slice.",
                     static_cast<double>(reads.reads()));
@@ -111,11 +122,9 @@ void AddLockWaits(const kv::PessimisticLocks& locks, MetricSnapshot* metrics) {
   metrics->AddGauge("tikv_lock_wait_queue_entries_gauge_vec",
                     "Requests that are waiting for a pessimistic lock.",
                     static_cast<double>(locks.waiting()), {{"type", "waiters"}});
-  if (Distribution waits = locks.wait_time().Read(); waits.count > 0) {
-    metrics->AddHistogram("tikv_lock_manager_waiter_lifetime_duration",
-                          "Seconds for which a request waited for a pessimistic lock.",
-                          std::move(waits));
-  }
+  metrics->AddHistogram("tikv_lock_manager_waiter_lifetime_duration",
+                        "Seconds for which a request waited for a pessimistic lock.",
+                        locks.wait_time().Read());
 }
 
 void AddEngine(const engine::KvEngine& engine, MetricSnapshot* metrics) {
@@ -263,14 +272,7 @@ void CollectNodeMetrics(node::Node& node, MetricSnapshot* metrics) {
       "rutile_impaired_replicas",
       "Replicas that lost acknowledged log entries and cannot lead until they have caught up.",
       static_cast<double>(logs.impaired));
-  const store::DiskGuard& disk = node.store().disk();
-  metrics->AddGauge("rutile_disk_free_bytes", "Free space on the data disk, in bytes.",
-                    static_cast<double>(disk.free_bytes()));
-  metrics->AddGauge("rutile_damaged_files", "Storage engine files that are corrupt or unreadable.",
-                    static_cast<double>(node.store().damage().size()));
-  metrics->AddGauge("rutile_disk_refuses_growth",
-                    "1 while writes that need disk space are rejected.",
-                    disk.rejects_growth() ? 1 : 0);
+  AddDisk(node.store(), metrics);
   AddLongReads(node.store().long_reads(), metrics);
   AddGc(node, metrics);
   AddImports(node.imports(), metrics);
