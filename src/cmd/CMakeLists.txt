@@ -20,21 +20,28 @@ add_executable(rutile
   cluster/node_command.cc
   cluster/node_settings.cc
   cluster/node_status.cc
+  cluster/node_versions.cc
   cluster/recover.cc
   cluster/region.cc
   cluster/region_admin.cc
   cluster/region_key.cc
+  cluster/region_list.cc
+  cluster/region_pages.cc
   cluster/replica_table.cc
   cluster/status.cc
   doctor/doctor.cc
   doctor/examine.cc
   doctor/rules.cc
   fail.cc
+  json_output.cc
   kv/bench.cc
   kv/copy_pairs.cc
+  kv/csv.cc
   kv/key_commands.cc
   kv/line_editor.cc
   kv/lock_wait_reporter.cc
+  kv/pair_csv.cc
+  kv/pair_json.cc
   kv/pair_lines.cc
   kv/progress.cc
   kv/shell_history.cc

@@ -40,6 +40,7 @@ void AddStatus(CLI::App& app, int* exit_code);
 void AddNode(CLI::App& app, int* exit_code);
 void AddRecover(CLI::App& app, int* exit_code);
 void AddRegion(CLI::App& app, int* exit_code);
+void AddRegionListing(CLI::App& region, int* exit_code);
 void AddWal(CLI::App& app, int* exit_code);
 void AddBench(CLI::App& app, int* exit_code);
 void AddSim(CLI::App& app, int* exit_code);

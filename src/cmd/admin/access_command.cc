@@ -4,10 +4,12 @@
 #include <cstdio>
 #include <map>
 #include <memory>
+#include <vector>
 
 #include "access/policy.h"
 #include "cmd/cluster/node_status.h"
 #include "cmd/commands.h"
+#include "cmd/json_output.h"
 #include "cmd/text.h"
 #include "crypto/digest.h"
 #include "proto/keyspacepb.pb.h"
@@ -24,7 +26,65 @@ struct AccessFlags {
   std::string prefix = {};
   std::string format = "text";
   bool wants_token = false;
+  bool as_json = false;
 };
+
+using KeyspaceNames = std::map<std::uint32_t, std::string>;
+
+// Describes a grant. Its prefix is escaped, and its keyspace is null if it names none.
+OrderedJson GrantJson(const AccessGrant& grant, const KeyspaceNames& names) {
+  OrderedJson json = {{"right", "an unknown right"},
+                      {"prefix", FormatBytes(TextFormat::kEscaped, grant.prefix())},
+                      {"keyspace", nullptr}};
+  if (AccessGrant::Right_IsValid(grant.right())) {
+    json["right"] = ToString(static_cast<access::Right>(grant.right()));
+  }
+  if (grant.has_keyspace()) {
+    const auto name = names.find(grant.keyspace());
+    json["keyspace"] = name == names.end() ? std::to_string(grant.keyspace()) : name->second;
+  }
+  return json;
+}
+
+// Lists the users and the roles, each sorted by name.
+OrderedJson PolicyJson(const AccessPolicy& policy, const KeyspaceNames& names) {
+  OrderedJson json = {{"users", OrderedJson::array()}, {"roles", OrderedJson::array()}};
+  const std::map<std::string, AccessUser> users(policy.users().begin(), policy.users().end());
+  for (const auto& [name, user] : users) {
+    json["users"].push_back(
+        {{"name", name},
+         {"authentication", user.token_sha256().empty() ? "certificate" : "token"},
+         {"roles", std::vector<std::string>(user.roles().begin(), user.roles().end())}});
+  }
+  const std::map<std::string, AccessRole> roles(policy.roles().begin(), policy.roles().end());
+  for (const auto& [name, role] : roles) {
+    OrderedJson grants = OrderedJson::array();
+    for (const AccessGrant& grant : role.grants()) grants.push_back(GrantJson(grant, names));
+    json["roles"].push_back({{"name", name}, {"grants", std::move(grants)}});
+  }
+  return json;
+}
+
+// Prints the result of PolicyJson() as text.
+void PrintPolicy(const OrderedJson& policy) {
+  for (const OrderedJson& user : policy["users"]) {
+    std::string line =
+        "user " + user.value("name", "") + ", by " + user.value("authentication", "") + ":";
+    for (const OrderedJson& role : user["roles"]) line += " " + role.get<std::string>();
+    PrintLine(user["roles"].empty() ? line + " no role" : line);
+  }
+  for (const OrderedJson& role : policy["roles"]) {
+    const std::string label = "role " + role.value("name", "") + ": ";
+    if (role["grants"].empty()) PrintLine(label + "nothing");
+    for (const OrderedJson& grant : role["grants"]) {
+      const std::string prefix = grant.value("prefix", "");
+      std::string line = label + grant.value("right", "");
+      line += prefix.empty() ? ", all keys" : ", prefix " + prefix;
+      if (!grant["keyspace"].is_null()) line += " in keyspace " + grant.value("keyspace", "");
+      PrintLine(line);
+    }
+  }
+}
 
 Status ShowAccess(const AccessFlags& flags) {
   RUTILE_ASSIGN_OR_RETURN(const auto session, ClientSession::Open(flags.client));
@@ -33,32 +93,11 @@ Status ShowAccess(const AccessFlags& flags) {
       session->CallPlacement<AccessPolicy>("/rutile.Operator/GetAccess", GetAccessRequest()));
   const auto keyspaces = session->CallPlacement<keyspacepb::GetAllKeyspacesResponse>(
       "/keyspacepb.Keyspace/GetAllKeyspaces", keyspacepb::GetAllKeyspacesRequest());
-  std::map<std::uint32_t, std::string> names;
+  KeyspaceNames names;
   if (keyspaces.ok()) {
     for (const auto& one : keyspaces.value().keyspaces()) names[one.id()] = one.name();
   }
-  const std::map<std::string, AccessUser> users(policy.users().begin(), policy.users().end());
-  for (const auto& [name, user] : users) {
-    std::string line =
-        "user " + name + ", by " + (user.token_sha256().empty() ? "certificate:" : "token:");
-    for (const std::string& role : user.roles()) line += " " + role;
-    PrintLine(user.roles().empty() ? line + " no role" : line);
-  }
-  const std::map<std::string, AccessRole> roles(policy.roles().begin(), policy.roles().end());
-  for (const auto& [name, role] : roles) {
-    if (role.grants().empty()) PrintLine("role " + name + ": nothing");
-    for (const AccessGrant& grant : role.grants()) {
-      std::string line = "role " + name + ": ";
-      line += AccessGrant::Right_IsValid(grant.right())
-                  ? ToString(static_cast<access::Right>(grant.right()))
-                  : "an unknown right";
-      line += grant.prefix().empty()
-                  ? ", all keys"
-                  : ", prefix " + FormatBytes(TextFormat::kEscaped, grant.prefix());
-      if (grant.has_keyspace()) line += " in keyspace " + names[grant.keyspace()];
-      PrintLine(line);
-    }
-  }
+  (flags.as_json ? PrintJson : PrintPolicy)(PolicyJson(policy, names));
   return {};
 }
 
@@ -89,7 +128,12 @@ Status ChangeAccess(const AccessFlags& flags, ChangeAccessRequest::Kind kind) {
       session
           ->CallPlacement<OperatorDone>("/rutile.Operator/ChangeAccess", request, /*is_once=*/true)
           .status());
-  if (flags.wants_token) PrintLine(token);
+  if (flags.as_json) {
+    PrintJson(
+        {{"user", flags.user}, {"token", flags.wants_token ? OrderedJson(token) : OrderedJson()}});
+  } else if (flags.wants_token) {
+    PrintLine(token);
+  }
   // GetSettings makes each node catch up with placement, so the change is in effect everywhere when
   // the command exits and not a second later. The change is already committed, so errors are
   // ignored.
@@ -131,9 +175,14 @@ void AddAccess(CLI::App& app, int* exit_code) {
         ->capture_default_str();
     return command;
   };
-  add("show", "List all users and roles", [flags] { return ShowAccess(*flags); });
-  user(change("add-user", "Add a user, authenticated by a client certificate with that common name",
-              ChangeAccessRequest::ADD_USER))
+  const auto json = [&](CLI::App* command) {
+    command->add_flag("--json", flags->as_json, "Print JSON");
+    return command;
+  };
+  json(add("show", "List all users and roles", [flags] { return ShowAccess(*flags); }));
+  json(user(change("add-user",
+                   "Add a user, authenticated by a client certificate with that common name",
+                   ChangeAccessRequest::ADD_USER)))
       ->add_flag("--token", flags->wants_token,
                  "Authenticate by a new token instead, which is printed only once and replaces any "
                  "previous one");

@@ -6,13 +6,12 @@
 #include <cstdio>
 #include <map>
 #include <memory>
-#include <nlohmann/json.hpp>
 
-#include "base/json.h"
 #include "base/printable.h"
 #include "cmd/cluster/node_settings.h"
 #include "cmd/cluster/node_status.h"
 #include "cmd/commands.h"
+#include "cmd/json_output.h"
 #include "cmd/serve/settings_parser.h"
 #include "proto/rutile/operator.pb.h"
 #include "server/settings/settings.h"
@@ -36,7 +35,20 @@ const char* DescribeScope(const std::string& name) {
   RUTILE_UNREACHABLE();
 }
 
+OrderedJson SettingJson(const server::Setting& setting) {
+  return {{"name", setting.name},
+          {"scope", DescribeScope(setting.name)},
+          {"default", setting.value},
+          {"description", setting.description}};
+}
+
 Status Explain(const ConfigFlags& flags) {
+  if (flags.name.empty() && flags.as_json) {
+    OrderedJson all = OrderedJson::array();
+    for (const server::Setting& one : AllSettings()) all.push_back(SettingJson(one));
+    PrintJson({{"settings", std::move(all)}});
+    return {};
+  }
   if (flags.name.empty()) {
     for (const server::Setting& one : AllSettings()) {
       std::printf("%-24s %-10s %s\n", one.name.c_str(), DescribeScope(one.name), one.value.c_str());
@@ -44,6 +56,10 @@ Status Explain(const ConfigFlags& flags) {
     return {};
   }
   RUTILE_ASSIGN_OR_RETURN(const server::Setting one, FindSetting(flags.name));
+  if (flags.as_json) {
+    PrintJson(SettingJson(one));
+    return {};
+  }
   PrintLine(one.name + ": " + one.description);
   if (!one.value.empty()) PrintLine("default on this machine: " + one.value);
   const server::SettingScope scope = server::ScopeOf(one.name);
@@ -77,36 +93,40 @@ void PrintSettings(const std::map<std::string, GetSettingsResponse>& nodes,
   }
 }
 
+void PrintSettingsJson(const std::map<std::string, GetSettingsResponse>& nodes,
+                       const std::string& only) {
+  nlohmann::json json = nlohmann::json::object();
+  for (const auto& [node, response] : nodes) {
+    for (const NodeSetting& one : response.settings()) {
+      if (!only.empty() && one.name() != only) continue;
+      json[node][one.name()] = {{"value", one.value()}, {"origin", one.origin()}};
+      if (one.has_next_value()) json[node][one.name()]["next_value"] = one.next_value();
+    }
+  }
+  PrintJson(json);
+}
+
+Status FetchAndPrintSettings(ClientSession& session, const ConfigFlags& flags,
+                             const std::string& only) {
+  RUTILE_ASSIGN_OR_RETURN(const auto nodes, FetchNodeSettings(session, flags.client));
+  (flags.as_json ? PrintSettingsJson : PrintSettings)(nodes, only);
+  return {};
+}
+
 Status ShowSettings(const ConfigFlags& flags) {
   server::Setting only;
   if (!flags.name.empty()) {
     RUTILE_ASSIGN_OR_RETURN(only, FindSetting(flags.name));
   }
   RUTILE_ASSIGN_OR_RETURN(const auto session, ClientSession::Open(flags.client));
-  RUTILE_ASSIGN_OR_RETURN(const auto nodes, FetchNodeSettings(*session, flags.client));
-  if (!flags.as_json) {
-    PrintSettings(nodes, only.name);
-    return {};
-  }
-  nlohmann::json json = nlohmann::json::object();
-  for (const auto& [node, response] : nodes) {
-    for (const NodeSetting& one : response.settings()) {
-      if (!only.name.empty() && one.name() != only.name) continue;
-      json[node][one.name()] = {{"value", one.value()}, {"origin", one.origin()}};
-      if (one.has_next_value()) json[node][one.name()]["next_value"] = one.next_value();
-    }
-  }
-  PrintLine(DumpJson(json, 2));
-  return {};
+  return FetchAndPrintSettings(*session, flags, only.name);
 }
 
-Status ChangeAndPrint(ClientSession& session, const ClientFlags& flags,
+Status ChangeAndPrint(ClientSession& session, const ConfigFlags& flags,
                       const SetSettingRequest& request) {
   RUTILE_RETURN_IF_ERROR(
       session.CallPlacement<OperatorDone>("/rutile.Operator/SetSetting", request).status());
-  RUTILE_ASSIGN_OR_RETURN(const auto nodes, FetchNodeSettings(session, flags));
-  PrintSettings(nodes, request.name());
-  return {};
+  return FetchAndPrintSettings(session, flags, request.name());
 }
 
 // Unlike SetForCluster(), this does not validate the change on the nodes. Any stored setting can be
@@ -117,7 +137,7 @@ Status UnsetForCluster(const ConfigFlags& flags) {
   RUTILE_ASSIGN_OR_RETURN(const auto session, ClientSession::Open(flags.client));
   SetSettingRequest request;
   request.set_name(known.ok() ? known.value().name : flags.name);
-  const Status status = ChangeAndPrint(*session, flags.client, request);
+  const Status status = ChangeAndPrint(*session, flags, request);
   return !known.ok() && status.code() == Code::kInvalidArgument ? known.status() : status;
 }
 
@@ -141,7 +161,7 @@ Status SetForCluster(const ConfigFlags& flags) {
     if (code == Code::kOk || (is_unreachable && !needs_all)) continue;
     return node.status.status().WithContext("nothing has changed: node " + node.name);
   }
-  return ChangeAndPrint(*session, flags.client, request);
+  return ChangeAndPrint(*session, flags, request);
 }
 
 }  // namespace
@@ -156,14 +176,14 @@ void AddConfig(CLI::App& app, int* exit_code) {
     command->add_option("SETTING", flags->name, "Name of the setting, as in the configuration file")
         ->required(action == SetForCluster || action == UnsetForCluster);
     if (action != Explain) flags->client.AddTo(*command);
+    command->add_flag("--json", flags->as_json, "Print JSON");
     command->callback([flags, action, exit_code] {
       if (const Status status = action(*flags); !status.ok()) *exit_code = Fail(status);
     });
     return command;
   };
   add("explain", "Describe a setting and how to change it, or list all settings", Explain);
-  add("show", "Show the nodes' effective settings and the source of each value", ShowSettings)
-      ->add_flag("--json", flags->as_json, "Print JSON, grouped by node");
+  add("show", "Show the nodes' effective settings and the source of each value", ShowSettings);
   add("set", "Store a cluster-wide setting; a node's own flag or file overrides it", SetForCluster)
       ->add_option("VALUE", flags->value, "New value; numbers take no unit")
       ->required();

@@ -13,6 +13,7 @@
 #include "cmd/client_session.h"
 #include "cmd/cluster/node_settings.h"
 #include "cmd/commands.h"
+#include "cmd/json_output.h"
 #include "env/posix/posix_clock.h"
 #include "env/posix/thread_executor.h"
 #include "proto/meta_storagepb.pb.h"
@@ -26,6 +27,7 @@ struct GcFlags {
   ClientFlags client = {};
   std::optional<std::int64_t> life_ms = {};
   std::string api_version = "v1";
+  bool as_json = false;
 };
 
 Status CheckGcLife(const std::string& flag, std::int64_t life_ms) {
@@ -75,7 +77,15 @@ Result<std::int64_t> ChooseGcLife(const GcFlags& flags) {
       "cannot choose a timestamp for the safe point without --life-ms or the cluster's gc-life-ms");
 }
 
-int Print(const client::GcRoundResult& round) {
+int Print(const client::GcRoundResult& round, bool as_json) {
+  if (as_json) {
+    PrintJson({{"safe_point", ToString(round.safe_point)},
+               {"raised", round.is_raised},
+               {"held_by", round.held_by},
+               {"locks_resolved", round.locks_resolved},
+               {"regions", round.regions}});
+    return kExitOk;
+  }
   const std::string held = round.held_by.empty() ? "" : "; held back by " + round.held_by;
   if (round.is_raised) {
     std::printf("the safe point was raised to %s%s\n", ToString(round.safe_point).c_str(),
@@ -109,7 +119,7 @@ int RunRound(const GcFlags& flags) {
   client::GcRounds rounds(options, client.value()->connect(), clock, random, executor);
   const Result<client::GcRoundResult> round = client::Await(rounds, &client::GcRounds::Run);
   client::AwaitClosed(rounds);
-  return round.ok() ? Print(round.value()) : Fail(round.status());
+  return round.ok() ? Print(round.value(), flags.as_json) : Fail(round.status());
 }
 
 }  // namespace
@@ -124,6 +134,7 @@ void AddGc(CLI::App& app, int* exit_code) {
                       "(default: the cluster's gc-life-ms; required if TiDB controls GC)");
   command->add_option("--api-version", flags->api_version, "API version of the cluster: v1 or v2")
       ->capture_default_str();
+  command->add_flag("--json", flags->as_json, "Print JSON");
   command->callback([flags, exit_code] { *exit_code = RunRound(*flags); });
 }
 

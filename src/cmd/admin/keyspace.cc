@@ -5,8 +5,10 @@
 #include <string>
 #include <utility>
 
+#include "base/json.h"
 #include "cmd/client_session.h"
 #include "cmd/commands.h"
+#include "cmd/json_output.h"
 #include "proto/keyspacepb.pb.h"
 #include "proto/rutile/node.pb.h"
 
@@ -17,30 +19,64 @@ struct KeyspaceFlags {
   ClientFlags client = {};
   std::string name = {};
   std::string state = {};
+  bool as_json = false;
 };
+
+OrderedJson KeyspaceJson(const keyspacepb::KeyspaceMeta& keyspace) {
+  return {{"id", keyspace.id()},
+          {"name", keyspace.name()},
+          {"state", keyspacepb::KeyspaceState_Name(keyspace.state())}};
+}
 
 void Print(const keyspacepb::KeyspaceMeta& keyspace) {
   std::printf("%u\t%s\t%s\n", keyspace.id(), keyspace.name().c_str(),
               keyspacepb::KeyspaceState_Name(keyspace.state()).c_str());
 }
 
-Status List(const KeyspaceFlags& /*flags*/, ClientSession& session) {
+Status List(const KeyspaceFlags& flags, ClientSession& session) {
   RUTILE_ASSIGN_OR_RETURN(
       const auto all,
       session.CallPlacement<keyspacepb::GetAllKeyspacesResponse>(
           "/keyspacepb.Keyspace/GetAllKeyspaces", keyspacepb::GetAllKeyspacesRequest()));
-  for (const keyspacepb::KeyspaceMeta& keyspace : all.keyspaces()) Print(keyspace);
+  OrderedJson list = OrderedJson::array();
+  for (const keyspacepb::KeyspaceMeta& keyspace : all.keyspaces()) {
+    if (flags.as_json) {
+      list.push_back(KeyspaceJson(keyspace));
+    } else {
+      Print(keyspace);
+    }
+  }
+  if (flags.as_json) PrintJson({{"keyspaces", std::move(list)}});
   return {};
 }
 
+// Placement creates keyspaces under any API version, as PD does, but only V2 can store keys in
+// them.
+Status CheckClusterHasKeyspaces(ClientSession& session) {
+  StatusRequest request;
+  request.set_brief(true);
+  RUTILE_ASSIGN_OR_RETURN(const auto response,
+                          session.CallPlacement<StatusResponse>("/rutile.Node/Status", request));
+  const auto status = ParseJson<OrderedJson>(response.json());
+  if (!status.is_object() || status.value("api_version", "") != "v1") return {};
+  return Status(Code::kFailedPrecondition,
+                "the cluster uses API version v1, which has no keyspaces; a cluster gets them when "
+                "it is created with --api-version v2");
+}
+
 Status Create(const KeyspaceFlags& flags, ClientSession& session) {
+  RUTILE_RETURN_IF_ERROR(CheckClusterHasKeyspaces(session));
   CreateKeyspaceRequest request;
   request.set_name(flags.name);
   RUTILE_ASSIGN_OR_RETURN(const auto created, session.CallPlacement<CreateKeyspaceResponse>(
                                                   "/rutile.Node/CreateKeyspace", request,
                                                   /*is_once=*/true));
   if (!created.error().empty()) return Status(Code::kInvalidArgument, created.error());
-  std::printf("keyspace %s has id %u\n", flags.name.c_str(), created.id());
+  if (flags.as_json) {
+    PrintJson({{"id", created.id()}, {"name", flags.name}});
+  } else {
+    std::printf("keyspace %s has id %u\n", flags.name.c_str(), created.id());
+  }
   return {};
 }
 
@@ -61,7 +97,11 @@ Status SetState(const KeyspaceFlags& flags, ClientSession& session) {
   if (changed.header().has_error()) {
     return Status(Code::kFailedPrecondition, changed.header().error().message());
   }
-  Print(changed.keyspace());
+  if (flags.as_json) {
+    PrintJson(KeyspaceJson(changed.keyspace()));
+  } else {
+    Print(changed.keyspace());
+  }
   return {};
 }
 
@@ -71,6 +111,7 @@ CLI::App* Add(CLI::App& parent, const char* name, const char* description,
               const std::shared_ptr<KeyspaceFlags>& flags, KeyspaceAction action, int* exit_code) {
   CLI::App* command = parent.add_subcommand(name, description);
   flags->client.AddTo(*command);
+  command->add_flag("--json", flags->as_json, "Print JSON");
   command->callback([flags, action, exit_code] {
     const auto session = ClientSession::Open(flags->client);
     const Status status = session.ok() ? action(*flags, *session.value()) : session.status();

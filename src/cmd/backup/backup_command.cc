@@ -1,7 +1,7 @@
 // Implements `rutile backup`, which creates, restores, verifies and prunes backups and runs the log
 // backup. See docs/operations/backup.md.
 
-#include <fmt/core.h>
+#include <fmt/format.h>
 #include <sys/types.h>
 
 #include <CLI/CLI.hpp>
@@ -17,10 +17,12 @@
 #include "backup/repository/verify.h"
 #include "backup/restore.h"
 #include "backup/s3/storage.h"
+#include "base/json.h"
 #include "cmd/backup/backup_text.h"
 #include "cmd/backup/log_backup_loop.h"
 #include "cmd/client_session.h"
 #include "cmd/commands.h"
+#include "cmd/json_output.h"
 #include "cmd/text.h"
 #include "server/storage/data_encryption.h"
 
@@ -78,9 +80,10 @@ struct BackupJob {
     if (flags.jobs == 0) work.threads = std::clamp<std::size_t>(2 * nodes.size(), 4, 32);
     return {};
   }
-  void Print(const std::string& line) const {
+  // Prints a result. JSON takes one line, because a log backup has a result for each segment.
+  void Print(const std::string& text, const OrderedJson& json) const {
     progress.Clear();
-    PrintLine(line);
+    PrintLine(flags.as_json ? DumpJson(json) : text);
   }
 };
 
@@ -134,7 +137,8 @@ Status CreateBackup(BackupJob& job) {
   RUTILE_ASSIGN_OR_RETURN(const BackupManifest manifest,
                           backup::Create(*job.cluster, job.repository, options));
   job.Print(fmt::format("backup {} of {}: {}", manifest.timestamp(),
-                        backup::FormatTimestamp(manifest.timestamp()), FormatBackupSize(manifest)));
+                        backup::FormatTimestamp(manifest.timestamp()), FormatBackupSize(manifest)),
+            BackupJson(manifest));
   const Status recorded =
       backup::RecordBackup(*job.cluster, job.repository.storage().location(), manifest.timestamp());
   if (!recorded.ok()) {
@@ -159,8 +163,8 @@ Status RunLogBackup(BackupJob& job) {
     return had_checkpoint && ended.code() == Code::kNotFound ? Status() : std::move(ended);
   }
   const auto print = [&job](const BackupManifest& segment) {
-    job.Print("archived up to " + backup::FormatTimestamp(segment.timestamp()) + ": " +
-              FormatBackupSize(segment));
+    const std::string until = backup::FormatTimestamp(segment.timestamp());
+    job.Print("archived up to " + until + ": " + FormatBackupSize(segment), SegmentJson(segment));
     return FlushOutput();
   };
   return LogBackupLoop(log_backup, *job.cluster, job.repository, files,
@@ -201,22 +205,31 @@ Status RestoreBackup(BackupJob& job) {
                                  FormatMebibytes(done.bytes), backup::FormatTimestamp(done.at));
   if (done.at != done.backup) line += "; raw keys as of " + backup::FormatTimestamp(done.backup);
   if (done.expired > 0) line += fmt::format("; {} had expired", done.expired);
-  job.Print(line);
+  job.Print(line, {{"backup", std::to_string(done.backup)},
+                   {"timestamp", std::to_string(done.at)},
+                   {"time", backup::FormatTimestamp(done.at)},
+                   {"pairs", done.pairs},
+                   {"bytes", done.bytes},
+                   {"expired", done.expired}});
   return {};
 }
 
 Status VerifyBackups(BackupJob& job) {
   RUTILE_ASSIGN_OR_RETURN(const backup::VerifyReport report,
                           backup::Verify(job.repository, job.flags.id, job.work));
-  for (const std::string& line : report.damage) job.Print(line);
-  if (!report.damage.empty()) {
-    return Status(Code::kCorruption,
-                  "found damage or gaps: " + report.damage.front() +
-                      ". Create a new backup now with `rutile backup create --full`");
-  }
-  job.Print(fmt::format("whole: {} backups and {} segments of the archive, {}", report.backups,
-                        report.segments, FormatMebibytes(report.bytes)));
-  return {};
+  const std::string text =
+      report.damage.empty()
+          ? fmt::format("whole: {} backups and {} segments of the archive, {}", report.backups,
+                        report.segments, FormatMebibytes(report.bytes))
+          : fmt::format("{}", fmt::join(report.damage, "\n"));
+  job.Print(text, {{"backups", report.backups},
+                   {"segments", report.segments},
+                   {"bytes", report.bytes},
+                   {"damage", report.damage}});
+  if (report.damage.empty()) return {};
+  return Status(Code::kCorruption,
+                "found damage or gaps: " + report.damage.front() +
+                    ". Create a new backup now with `rutile backup create --full`");
 }
 
 Status PruneBackups(BackupJob& job) {
@@ -226,7 +239,8 @@ Status PruneBackups(BackupJob& job) {
   RUTILE_ASSIGN_OR_RETURN(const backup::PruneResult pruned, backup::Prune(job.repository, options));
   if (pruned.unfinished) job.progress.PrintNote("removed an unfinished backup");
   job.Print(fmt::format("removed {} backups, {} segments of the archive and {} files",
-                        pruned.backups, pruned.segments, pruned.files));
+                        pruned.backups, pruned.segments, pruned.files),
+            {{"backups", pruned.backups}, {"segments", pruned.segments}, {"files", pruned.files}});
   return {};
 }
 
@@ -354,6 +368,7 @@ void AddBackup(CLI::App& app, int* exit_code) {
         ->add_option("LOCATION", flags->location,
                      "Backup location: a local directory or s3://BUCKET/PREFIX")
         ->required();
+    command->add_flag("--json", flags->as_json, "Print JSON");
     AddS3Options(*command, flags->s3);
     command
         ->add_option("--encryption-key-file", flags->encryption_key_file,
@@ -383,8 +398,7 @@ void AddBackup(CLI::App& app, int* exit_code) {
   AddQuickCheck(*create, *flags);
   files(create);
   AddRestoreOptions(*add("restore", "Restore a backup into a cluster", RestoreBackup), *flags);
-  add("list", "List the backups and the time that the log backup covers", ListBackups)
-      ->add_flag("--json", flags->as_json, "Print JSON");
+  add("list", "List the backups and the time that the log backup covers", ListBackups);
   CLI::App* verify =
       add("verify", "Check every file that a restore needs, without connecting to a cluster",
           VerifyBackups);

@@ -8,7 +8,6 @@
 #include <cmath>
 #include <cstdio>
 #include <ctime>
-#include <nlohmann/json.hpp>
 #include <regex>
 #include <utility>
 
@@ -74,6 +73,22 @@ std::string FormatBackupSize(const BackupManifest& manifest) {
                      FormatMebibytes(manifest.written_bytes()));
 }
 
+OrderedJson SegmentJson(const BackupManifest& segment) {
+  const Totals totals = TotalsOf(segment);
+  return {{"id", std::to_string(segment.timestamp())},
+          {"time", backup::FormatTimestamp(segment.timestamp())},
+          {"pairs", totals.pairs},
+          {"bytes", totals.bytes},
+          {"written_bytes", segment.written_bytes()}};
+}
+
+OrderedJson BackupJson(const BackupManifest& manifest) {
+  OrderedJson json = SegmentJson(manifest);
+  json["is_full"] = manifest.is_full();
+  if (!manifest.key_id().empty()) json["key_id"] = manifest.key_id();
+  return json;
+}
+
 Status PrintBackups(backup::Repository& repository, bool as_json) {
   RUTILE_ASSIGN_OR_RETURN(const backup::Catalog catalog, backup::Catalog::Load(repository));
   const std::vector<std::uint64_t>& ids = catalog.backups;
@@ -83,7 +98,7 @@ Status PrintBackups(backup::Repository& repository, bool as_json) {
   if (ids.empty() && !unfinished && segments.empty()) {
     return Status(Code::kNotFound, repository.storage().location() + " has no backups");
   }
-  nlohmann::json json = {{"backups", nlohmann::json::array()}};
+  OrderedJson json = {{"backups", OrderedJson::array()}};
   std::vector<std::string> lines;
   Status damage;
   for (const std::uint64_t id : ids) {
@@ -95,17 +110,8 @@ Status PrintBackups(backup::Repository& repository, bool as_json) {
     lines.push_back(fmt::format("{}  {}{}{}", id, backup::FormatTimestamp(id),
                                 manifest.is_full() ? "  full         " : "  incremental  ",
                                 FormatBackupSize(manifest)));
-    // Ids are strings because many JSON parsers lose the precision of 64-bit numbers.
-    json["backups"].push_back({{"id", std::to_string(id)},
-                               {"time", backup::FormatTimestamp(id)},
-                               {"is_full", manifest.is_full()},
-                               {"pairs", TotalsOf(manifest).pairs},
-                               {"bytes", TotalsOf(manifest).bytes},
-                               {"written_bytes", manifest.written_bytes()}});
-    if (!manifest.key_id().empty()) {
-      lines.back() += "; key " + manifest.key_id();
-      json["backups"].back()["key_id"] = manifest.key_id();
-    }
+    json["backups"].push_back(BackupJson(manifest));
+    if (!manifest.key_id().empty()) lines.back() += "; key " + manifest.key_id();
     if (chain.empty()) continue;
     lines.back() += "; archived up to " + backup::FormatTimestamp(chain.back().until);
     json["backups"].back()["archived_until"] = backup::FormatTimestamp(chain.back().until);

@@ -7,6 +7,7 @@
 #include "backup/restore.h"
 #include "backup/work.h"
 #include "base/status.h"
+#include "cmd/json_output.h"
 
 // Input parsing and output formatting for `rutile backup`.
 namespace rutile::cmd {
@@ -17,6 +18,10 @@ Result<backup::RestorePoint> ParseRestorePoint(const std::string& text);
 // Returns a summary such as "1234 pairs, 5.6 MiB; 0.7 MiB written".
 std::string FormatBackupSize(const BackupManifest& manifest);
 std::string FormatMebibytes(std::uint64_t bytes);
+// These describe a backup and a segment of the log backup. Ids and timestamps are strings, because
+// many JSON parsers lose the precision of 64-bit numbers.
+OrderedJson BackupJson(const BackupManifest& manifest);
+OrderedJson SegmentJson(const BackupManifest& segment);
 // Prints the backups in `repository` and how far the log backup extends each one. If a manifest
 // cannot be read, prints the other backups and then returns the error.
 Status PrintBackups(backup::Repository& repository, bool as_json);

@@ -183,7 +183,8 @@ ClusterHealth CombineHealth(std::vector<MemberResponse> members) {
         {{.kind = node::problem_kind::kNodeDown,
           .what = "node " + member.name + " at " + member.address + " does not answer (" +
                   std::string(member.status.status().message()) + ")",
-          .action = "start it, or check its log"},
+          .action = member.is_leaving ? "wait until its replicas are replaced and it is removed"
+                                      : "start it, or check its log"},
          member.name});
   }
   cluster.primary = ChoosePrimary(statuses);

@@ -22,15 +22,18 @@ std::string StateOf(const Json& node) {
   return state == "serving" ? health : state + ", " + health;
 }
 
-void PrintNodes(const Json& nodes) {
-  std::printf("%-10s %-22s %-17s %8s %8s %10s %10s  %s\n", "node", "address", "state", "regions",
-              "leaders", "size", "free", "zone");
+void PrintNodes(const Json& nodes, const NodeVersions& versions) {
+  std::printf("%-10s %-22s %-17s %8s %8s %10s %10s  %-8s %s\n", "node", "address", "state",
+              "regions", "leaders", "size", "free", "zone", "version");
   for (const Json& node : nodes) {
-    std::printf("%-10s %-22s %-17s %8s %8s %10s %10s  %s\n",
+    const std::string zone = node["zone"];
+    const auto version = versions.find(node["store_id"].get<std::uint64_t>());
+    std::printf("%-10s %-22s %-17s %8s %8s %10s %10s  %-8s %s\n",
                 node["name"].get<std::string>().c_str(), node["address"].get<std::string>().c_str(),
                 StateOf(node).c_str(), node["regions"].dump().c_str(),
                 node["leaders"].dump().c_str(), FormatSize(node["bytes"]).c_str(),
-                FormatSize(node["free_bytes"]).c_str(), node["zone"].get<std::string>().c_str());
+                FormatSize(node["free_bytes"]).c_str(), zone.empty() ? "-" : zone.c_str(),
+                version == versions.end() ? kUnknownNodeVersion : version->second.c_str());
   }
 }
 
@@ -102,9 +105,9 @@ std::optional<NodeSummary> FindNodeSummary(const std::string& cluster, const std
   return std::nullopt;
 }
 
-void PrintCluster(const std::string& cluster) {
+void PrintCluster(const std::string& cluster, const NodeVersions& versions) {
   const Json json = ParseJson<Json>(cluster);
-  PrintNodes(json["nodes"]);
+  PrintNodes(json["nodes"], versions);
   PrintMoves(json);
   PrintStuck(json["nodes"]);
 }

@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "cmd/cluster/node_versions.h"
 #include "node/health/health.h"
 
 namespace rutile::cmd {
@@ -30,7 +31,7 @@ struct NodeSummary {
 std::optional<NodeSummary> FindNodeSummary(const std::string& cluster, const std::string& node);
 
 // Prints the nodes, the replica moves in progress and the regions that cannot be moved.
-void PrintCluster(const std::string& cluster);
+void PrintCluster(const std::string& cluster, const NodeVersions& versions);
 
 // Returns `cluster` with `health` in place of the verdict of the node that described it.
 std::string WithHealth(const std::string& cluster, const node::Health& health);

@@ -4,25 +4,29 @@
 #include <cstdio>
 #include <nlohmann/json.hpp>
 
-#include "base/json.h"
-
 namespace rutile::cmd {
 
-void PrintHotRanges(const std::vector<NodeStatusJson>& nodes) {
+std::vector<nlohmann::json> CollectHotRanges(const std::vector<NodeStatusJson>& nodes) {
   using nlohmann::json;
   std::vector<json> ranges;
   for (const NodeStatusJson& node : nodes) {
     // Nodes of earlier versions omit this field.
-    for (const json& range : ParseJson<json>(node.status).value("hot", json::array())) {
+    for (const json& range : node.status.value("hot", json::array())) {
       ranges.emplace_back(range)["node"] = node.name;
     }
   }
+  std::ranges::sort(ranges, std::greater(),
+                    [](const json& range) { return range.value("processors", 0.0); });
+  return ranges;
+}
+
+void PrintHotRanges(const std::vector<NodeStatusJson>& nodes) {
+  using nlohmann::json;
+  const std::vector<json> ranges = CollectHotRanges(nodes);
   if (ranges.empty()) {
     std::printf("\nno range was busy in the last ten seconds\n");
     return;
   }
-  std::ranges::sort(ranges, std::greater(),
-                    [](const json& range) { return range.value("processors", 0.0); });
   std::printf("\n%-7s %-8s %9s %9s %9s %6s  %s\n", "region", "node", "reads/s", "writes/s", "KiB/s",
               "cores", "keys");
   for (const json& range : ranges) {

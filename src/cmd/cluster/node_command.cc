@@ -257,7 +257,7 @@ int List(NodeFlags flags) {
   if (flags.as_json) {
     PrintLine(WithHealth(cluster.value(), health));
   } else {
-    PrintCluster(cluster.value());
+    PrintCluster(cluster.value(), FindNodeVersions(verdict.value().members));
     PrintHealth(health, DescribeWarnings(health));
   }
   return ExitCodeOf(health);

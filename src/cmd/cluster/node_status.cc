@@ -35,6 +35,7 @@ void MarkIfSuccessor(MemberResponse* response) {
   const auto found =
       ParseJson<nlohmann::json>(response->status.value()).value("store_id", response->store);
   if (found == response->store) return;
+  response->is_leaving = true;
   response->status = Status(Code::kUnavailable, fmt::format("store {} has its address now", found));
 }
 
@@ -106,7 +107,8 @@ Result<std::vector<MemberResponse>> FetchMemberStatuses(ClientSession& session,
       responses.push_back({.name = members[i]["name"],
                            .address = addresses[i],
                            .store = members[i]["store_id"],
-                           .status = std::move(statuses[i])});
+                           .status = std::move(statuses[i]),
+                           .is_leaving = members[i].value("is_leaving", false)});
       MarkIfForeign(status["cluster_id"], &responses.back());
       MarkIfSuccessor(&responses.back());
     }
@@ -115,7 +117,8 @@ Result<std::vector<MemberResponse>> FetchMemberStatuses(ClientSession& session,
     }
     return responses;
   }
-  return client::IsDenial(last) ? last : std::move(last).WithContext("no node answered");
+  if (client::IsDenial(last) || endpoints.empty()) return last;
+  return std::move(last).WithContext("cannot connect to " + flags.endpoints + ": no node answered");
 }
 
 Result<std::vector<MemberResponse>> CallMembers(ClientSession& session, const ClientFlags& flags,

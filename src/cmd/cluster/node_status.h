@@ -26,6 +26,8 @@ struct MemberResponse {
   Result<std::string> status;
   // True if a node of another cluster responded at the address. `status` is then an error.
   bool is_foreign = false;
+  // True if the store is being decommissioned, which includes a store that was replaced.
+  bool is_leaving = false;
 };
 // Gets the member list from the first endpoint that responds, and returns the status of every
 // member. If the flags allow mixed clusters, endpoints of other clusters are appended.

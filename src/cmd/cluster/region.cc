@@ -5,10 +5,12 @@
 #include <memory>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "cmd/cluster/region_admin.h"
 #include "cmd/cluster/region_key.h"
 #include "cmd/commands.h"
+#include "cmd/json_output.h"
 
 namespace rutile::cmd {
 namespace {
@@ -21,27 +23,55 @@ struct RegionFlags {
   bool learner = false;
   std::int64_t wait_seconds = 300;
   RegionKey at = {};
+  bool as_json = false;
 };
 
-using RegionAction = std::function<Status(const RegionFlags&, RegionAdmin&)>;
+// An action may add fields to the result that --json prints.
+using RegionAction = std::function<Status(const RegionFlags&, RegionAdmin&, OrderedJson& result)>;
+
+// The change is complete, so the members are left out if the region has no leader at this moment.
+void AddCurrentMembers(RegionAdmin& admin, OrderedJson& result) {
+  const Result<RegionAdmin::View> view = admin.FetchView();
+  if (!view.ok()) return;
+  result["leader_peer"] = view.value().leader.value();
+  for (const RegionAdmin::Member& member : view.value().members) {
+    result["members"].push_back(
+        {{"peer", member.peer.value()}, {"store", member.store.value()}, {"role", member.role}});
+  }
+}
 
 int Run(const RegionFlags& flags, const RegionAction& action) {
   const auto session = ClientSession::Open(flags.client);
   if (!session.ok()) return Fail(session.status());
-  RegionAdmin region(*session.value(), flags.client, RegionId(flags.region),
-                     Seconds(flags.wait_seconds));
-  Status status = action(flags, region);
-  if (status.ok()) std::printf("done\n");
-  return status.ok() ? kExitOk : Fail(status);
+  RegionAdmin admin(*session.value(), flags.client, RegionId(flags.region),
+                    Seconds(flags.wait_seconds), flags.as_json ? stderr : stdout);
+  OrderedJson result = {{"region", flags.region}};
+  if (const Status status = action(flags, admin, result); !status.ok()) return Fail(status);
+  if (flags.as_json) {
+    AddCurrentMembers(admin, result);
+    PrintJson(result);
+  } else {
+    PrintLine("done");
+  }
+  return kExitOk;
+}
+
+Status SplitAtKey(const RegionFlags& flags, RegionAdmin& admin, OrderedJson& result) {
+  RUTILE_ASSIGN_OR_RETURN(const auto split_key, flags.at.EncodeAsBoundary(admin.session()));
+  std::vector<std::uint64_t> regions;
+  RUTILE_RETURN_IF_ERROR(admin.Split(split_key, &regions));
+  result["regions"] = regions;
+  return {};
 }
 
 CLI::App* AddAction(CLI::App& parent, const std::string& name, const std::string& what,
                     const std::shared_ptr<RegionFlags>& flags, int* exit_code,
                     RegionAction action) {
   CLI::App* command = parent.add_subcommand(name, what);
-  command->add_option("REGION", flags->region, "Region id, as shown by `rutile status`")
+  command->add_option("REGION", flags->region, "Region id, as shown by `rutile region list`")
       ->required();
   flags->client.AddTo(*command);
+  command->add_flag("--json", flags->as_json, "Print the result as JSON, and progress to stderr");
   command
       ->add_option("--wait-seconds", flags->wait_seconds,
                    "Maximum time to wait for a leader and for a new peer to catch up")
@@ -56,11 +86,12 @@ CLI::App* AddAction(CLI::App& parent, const std::string& name, const std::string
 
 void AddRegion(CLI::App& app, int* exit_code) {
   CLI::App* region =
-      app.add_subcommand("region", "Split a region, change its replicas or transfer its leader");
+      app.add_subcommand("region", "List regions, split them, and move their replicas and leaders");
   region->require_subcommand(1);
+  AddRegionListing(*region, exit_code);
   const auto flags = std::make_shared<RegionFlags>();
   const auto peer = [&](CLI::App* command) {
-    command->add_option("PEER", flags->peer, "Peer id, as shown by `rutile status --json`")
+    command->add_option("PEER", flags->peer, "Peer id, as shown by `rutile region show`")
         ->required();
   };
   const auto store = [&](CLI::App* command) {
@@ -68,39 +99,36 @@ void AddRegion(CLI::App& app, int* exit_code) {
   };
 
   CLI::App* add = AddAction(*region, "add-peer", "Add a replica on a store", flags, exit_code,
-                            [](const RegionFlags& given, RegionAdmin& admin) {
+                            [](const RegionFlags& given, RegionAdmin& admin, OrderedJson&) {
                               PeerId added;
                               return admin.AddPeer(StoreId(given.store), given.learner, &added);
                             });
   store(add);
   add->add_flag("--learner", flags->learner, "Add the replica as a non-voting learner");
   peer(AddAction(*region, "remove-peer", "Remove a replica", flags, exit_code,
-                 [](const RegionFlags& given, RegionAdmin& admin) {
+                 [](const RegionFlags& given, RegionAdmin& admin, OrderedJson&) {
                    return admin.RemovePeer(PeerId(given.peer));
                  }));
-  CLI::App* move = AddAction(*region, "move-peer", "Move a replica to another store", flags,
-                             exit_code, [](const RegionFlags& given, RegionAdmin& admin) {
-                               return admin.MovePeer(PeerId(given.peer), StoreId(given.store));
-                             });
+  CLI::App* move =
+      AddAction(*region, "move-peer", "Move a replica to another store", flags, exit_code,
+                [](const RegionFlags& given, RegionAdmin& admin, OrderedJson&) {
+                  return admin.MovePeer(PeerId(given.peer), StoreId(given.store));
+                });
   peer(move);
   store(move);
   peer(AddAction(*region, "rebuild-peer",
                  "Discard a replica and rebuild it on the same store from its peers", flags,
-                 exit_code, [](const RegionFlags& given, RegionAdmin& admin) {
+                 exit_code, [](const RegionFlags& given, RegionAdmin& admin, OrderedJson&) {
                    return admin.RebuildPeer(PeerId(given.peer));
                  }));
-  CLI::App* split = AddAction(*region, "split", "Split a region in two", flags, exit_code,
-                              [](const RegionFlags& given, RegionAdmin& admin) -> Status {
-                                RUTILE_ASSIGN_OR_RETURN(const auto split_key,
-                                                        given.at.EncodeAsBoundary(admin.session()));
-                                return admin.Split(split_key);
-                              });
+  CLI::App* split =
+      AddAction(*region, "split", "Split a region in two", flags, exit_code, SplitAtKey);
   flags->at.AddTo(
       *split, "--at",
       "Split key: the first key of the right-hand region (default: split in half by size)");
   flags->client.AddKeyspaceTo(*split);
   peer(AddAction(*region, "transfer-leader", "Transfer leadership to another voter", flags,
-                 exit_code, [](const RegionFlags& given, RegionAdmin& admin) {
+                 exit_code, [](const RegionFlags& given, RegionAdmin& admin, OrderedJson&) {
                    return admin.TransferLeader(PeerId(given.peer));
                  }));
 }

@@ -85,8 +85,12 @@ const RegionAdmin::Member* RegionAdmin::View::Find(PeerId peer) const {
 }
 
 RegionAdmin::RegionAdmin(ClientSession& session, const ClientFlags& flags, RegionId region,
-                         Duration limit)
-    : session_(session), flags_(flags), region_(region), deadline_(Now() + limit) {}
+                         Duration limit, std::FILE* progress)
+    : session_(session),
+      flags_(flags),
+      region_(region),
+      deadline_(Now() + limit),
+      progress_(progress) {}
 
 Result<RegionAdmin::View> RegionAdmin::FetchView() {
   Status last(Code::kUnavailable, "no node answered");
@@ -188,7 +192,8 @@ Status RegionAdmin::AddPeer(StoreId store, bool learner, PeerId* added) {
   RUTILE_RETURN_IF_ERROR(CheckMembersMayChange());
   RUTILE_RETURN_IF_ERROR(FetchView().status());
   RUTILE_ASSIGN_OR_RETURN(*added, AllocatePeerId());
-  std::printf("adding peer %s on store %s\n", ToString(*added).c_str(), ToString(store).c_str());
+  std::fprintf(progress_, "adding peer %s on store %s\n", ToString(*added).c_str(),
+               ToString(store).c_str());
   const auto is_member = [&](const View& view) { return view.Find(*added) != nullptr; };
   RUTILE_RETURN_IF_ERROR(ChangeMembers({Step(Kind::kAddLearner, *added, store)}, is_member));
   if (learner) return {};
@@ -196,7 +201,7 @@ Status RegionAdmin::AddPeer(StoreId store, bool learner, PeerId* added) {
 }
 
 Status RegionAdmin::Promote(const Steps& steps, PeerId learner) {
-  std::printf("waiting for peer %s to catch up\n", ToString(learner).c_str());
+  std::fprintf(progress_, "waiting for peer %s to catch up\n", ToString(learner).c_str());
   return ChangeMembers(steps, [learner](const View& view) {
     const Member* member = view.Find(learner);
     return member != nullptr && member->role == "voter";
@@ -214,7 +219,7 @@ Status RegionAdmin::Remove(PeerId peer) {
     return Status(Code::kFailedPrecondition,
                   "region " + ToString(region_) + " has no peer " + ToString(peer));
   }
-  std::printf("removing peer %s\n", ToString(peer).c_str());
+  std::fprintf(progress_, "removing peer %s\n", ToString(peer).c_str());
   return ChangeMembers({Step(Kind::kRemove, peer)},
                        [peer](const View& now) { return now.Find(peer) == nullptr; });
 }
@@ -232,7 +237,7 @@ Status RegionAdmin::MovePeer(PeerId peer, StoreId to) {
   if (learner) return RemovePeer(peer);
   // Promote and remove in one joint change, so that fault tolerance never drops in between.
   RUTILE_RETURN_IF_ERROR(Promote({Step(Kind::kPromote, added), Step(Kind::kRemove, peer)}, added));
-  std::printf("peer %s is removed\n", ToString(peer).c_str());
+  std::fprintf(progress_, "peer %s is removed\n", ToString(peer).c_str());
   return {};
 }
 
@@ -260,7 +265,7 @@ Status RegionAdmin::AwaitPlacementPeer(const View& before, PeerId peer) {
   const auto wanted =
       std::min<std::ptrdiff_t>(voters_of(before), before.members.size() < 3 ? 1 : 3);
   const std::string what = "placement to add a new peer on store " + ToString(store);
-  std::printf("waiting for %s\n", what.c_str());
+  std::fprintf(progress_, "waiting for %s\n", what.c_str());
   while (true) {
     const Result<View> view = FetchView();
     if (view.ok() && voters_of(view.value()) >= wanted &&
@@ -274,7 +279,8 @@ Status RegionAdmin::AwaitPlacementPeer(const View& before, PeerId peer) {
   }
 }
 
-Status RegionAdmin::Split(const std::optional<std::string>& split_key) {
+Status RegionAdmin::Split(const std::optional<std::string>& split_key,
+                          std::vector<std::uint64_t>* regions) {
   rutile::SplitRegionRequest request;
   request.set_region_id(region_.value());
   if (split_key) request.set_key(*split_key);
@@ -285,11 +291,12 @@ Status RegionAdmin::Split(const std::optional<std::string>& split_key) {
       const auto response = Call<rutile::SplitRegionResponse>(session_, view.value().leader_address,
                                                               "/rutile.Node/SplitRegion", request);
       if (response.ok() && response.value().error().empty()) {
+        regions->assign(response.value().region_ids().begin(), response.value().region_ids().end());
         std::string id_list;
-        for (const std::uint64_t id : response.value().region_ids()) {
+        for (const std::uint64_t id : *regions) {
           id_list += (id_list.empty() ? "" : ", ") + std::to_string(id);
         }
-        std::printf("the regions are now, in the order of keys: %s\n", id_list.c_str());
+        std::fprintf(progress_, "the regions are now, in the order of keys: %s\n", id_list.c_str());
         return {};
       }
       // Do not retry: the split may have succeeded, and a retry would split the region again.

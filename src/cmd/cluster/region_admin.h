@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <cstdio>
 #include <functional>
 #include <optional>
 #include <string>
@@ -38,7 +39,9 @@ class RegionAdmin {
   };
 
   // `limit` is the total time, counted from now, to wait for a leader or for a peer to catch up.
-  RegionAdmin(ClientSession& session, const ClientFlags& flags, RegionId region, Duration limit);
+  // Progress is printed to `progress`.
+  RegionAdmin(ClientSession& session, const ClientFlags& flags, RegionId region, Duration limit,
+              std::FILE* progress);
 
   // Each of these methods prints its progress and returns once the leader has applied the change.
   Status AddPeer(StoreId store, bool learner, PeerId* added);
@@ -48,8 +51,8 @@ class RegionAdmin {
   Status RebuildPeer(PeerId peer);
   Status TransferLeader(PeerId peer);
   // Splits the region at `split_key`, which is encoded like a region boundary, or in half if it is
-  // nullopt.
-  Status Split(const std::optional<std::string>& split_key);
+  // nullopt. Sets `*regions` to the resulting regions, in key order.
+  Status Split(const std::optional<std::string>& split_key, std::vector<std::uint64_t>* regions);
 
   // Queries all nodes and returns the view of the leader with the highest term.
   Result<View> FetchView();
@@ -76,6 +79,7 @@ class RegionAdmin {
   const ClientFlags& flags_;
   const RegionId region_;
   const Instant deadline_;
+  std::FILE* const progress_;
   // Set by FetchView() when all nodes respond and none has the region, so retrying is useless.
   bool is_region_missing_ = false;
 };

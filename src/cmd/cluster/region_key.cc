@@ -2,13 +2,30 @@
 
 #include <CLI/CLI.hpp>
 #include <cstdint>
-#include <utility>
 
-#include "cmd/text.h"
 #include "codec/api_version.h"
 #include "codec/memcomparable.h"
 
 namespace rutile::cmd {
+
+std::string BoundaryCodec::Encode(std::string_view key) const {
+  const std::string whole = keyspace_prefix + std::string(key);
+  return is_memcomparable ? codec::EncodeMemcomparable(whole) : whole;
+}
+
+KeyRange BoundaryCodec::Encode(const KeyRange& keys) const {
+  if (!keys.upper.empty()) return {.lower = Encode(keys.lower), .upper = Encode(keys.upper)};
+  const std::string end = KeyRange::WithPrefix(keyspace_prefix).upper;
+  return {.lower = Encode(keys.lower), .upper = end.empty() ? "" : codec::EncodeMemcomparable(end)};
+}
+
+std::string BoundaryCodec::Format(std::string_view boundary) const {
+  const std::string key =
+      is_memcomparable ? codec::MemcomparableLowerBound(boundary) : std::string(boundary);
+  if (!key.starts_with(keyspace_prefix)) return {};
+  return FormatBytes(format == TextFormat::kHex ? TextFormat::kHex : TextFormat::kEscaped,
+                     std::string_view(key).substr(keyspace_prefix.size()));
+}
 
 void RegionKey::AddTo(CLI::App& command, const std::string& name, const std::string& description) {
   command.add_option(name, text, description);
@@ -17,16 +34,21 @@ void RegionKey::AddTo(CLI::App& command, const std::string& name, const std::str
   command.add_flag("--txn", is_transactional, "Treat the key as transactional instead of raw");
 }
 
-Result<std::optional<std::string>> RegionKey::EncodeAsBoundary(ClientSession& session) const {
-  if (!text) return std::optional<std::string>();
+Result<BoundaryCodec> RegionKey::FindCodec(ClientSession& session) const {
   RUTILE_ASSIGN_OR_RETURN(const TextFormat form, ParseTextFormat(format));
-  RUTILE_ASSIGN_OR_RETURN(std::string key, ParseBytes(form, *text));
   RUTILE_ASSIGN_OR_RETURN(const std::optional<std::uint32_t> keyspace, session.FindKeyspace());
   const codec::KeyMode mode =
       is_transactional ? codec::KeyMode::kTransactional : codec::KeyMode::kRaw;
-  if (keyspace) key = codec::KeyspacePrefix(mode, *keyspace) + key;
-  if (keyspace || is_transactional) key = codec::EncodeMemcomparable(key);
-  return std::optional(std::move(key));
+  return BoundaryCodec{.format = form,
+                       .keyspace_prefix = keyspace ? codec::KeyspacePrefix(mode, *keyspace) : "",
+                       .is_memcomparable = keyspace || is_transactional};
+}
+
+Result<std::optional<std::string>> RegionKey::EncodeAsBoundary(ClientSession& session) const {
+  if (!text) return std::optional<std::string>();
+  RUTILE_ASSIGN_OR_RETURN(const BoundaryCodec boundaries, FindCodec(session));
+  RUTILE_ASSIGN_OR_RETURN(const std::string key, ParseBytes(boundaries.format, *text));
+  return std::optional(boundaries.Encode(key));
 }
 
 }  // namespace rutile::cmd

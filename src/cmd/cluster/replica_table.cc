@@ -66,33 +66,32 @@ void PrintReplica(const std::string& node, const Json& replica) {
   }
 }
 
-struct NodeReplicas {
-  std::string name = {};
-  Json replicas = {};
-  Json unlisted = {};  // Totals for the replicas that the node did not list.
-};
+// Returns a total over the replicas that the node did not list.
+std::size_t Unlisted(const NodeStatusJson& node, const char* name) {
+  return node.status.value("unlisted", Json::object()).value(name, 0UL);
+}
 
-void PrintTotals(const NodeReplicas& node) {
-  std::size_t leaders = node.unlisted.value("leads", 0UL);
-  std::size_t hibernated = node.unlisted.value("quiet", 0UL);
-  std::uint64_t bytes = node.unlisted.value("log_bytes_in_memory", 0UL);
-  for (const Json& replica : node.replicas) {
+void PrintTotals(const NodeStatusJson& node) {
+  std::size_t leaders = Unlisted(node, "leads");
+  std::size_t hibernated = Unlisted(node, "quiet");
+  std::uint64_t bytes = Unlisted(node, "log_bytes_in_memory");
+  for (const Json& replica : node.status["replicas"]) {
     if (replica["role"] == "leader") ++leaders;
     if (replica.value("quiet", false)) ++hibernated;
     bytes += Number(replica, "log_bytes_in_memory");
   }
   std::printf("%-8s %9zu %9zu %9zu %9llu\n", node.name.c_str(),
-              node.replicas.size() + node.unlisted.value("replicas", 0UL), leaders, hibernated,
+              node.status["replicas"].size() + Unlisted(node, "replicas"), leaders, hibernated,
               static_cast<unsigned long long>((bytes + 1023) / 1024));
 }
 
 // Prints per-node totals and the abnormal replicas, for a cluster with too many regions to list.
-void PrintSummary(const std::vector<NodeReplicas>& nodes, std::size_t regions) {
+void PrintSummary(const std::vector<NodeStatusJson>& nodes, std::size_t regions) {
   std::printf("\n%-8s %9s %9s %9s %9s\n", "node", "replicas", "leads", "quiet", "log KiB");
-  for (const NodeReplicas& node : nodes) PrintTotals(node);
+  for (const NodeStatusJson& node : nodes) PrintTotals(node);
   std::size_t abnormal = 0;
-  for (const NodeReplicas& node : nodes) {
-    for (const Json& replica : node.replicas) {
+  for (const NodeStatusJson& node : nodes) {
+    for (const Json& replica : node.status["replicas"]) {
       if (!IsAbnormal(replica) || ++abnormal > kMaxAbnormalRows) continue;
       if (abnormal == 1) PrintHeader();
       PrintReplica(node.name, replica);
@@ -106,39 +105,30 @@ void PrintSummary(const std::vector<NodeReplicas>& nodes, std::size_t regions) {
 
 }  // namespace
 
-bool PrintReplicas(const std::vector<NodeStatusJson>& statuses, const ReplicaFilter& filter) {
-  std::vector<NodeReplicas> nodes;
+std::size_t CountRegions(const std::vector<NodeStatusJson>& statuses) {
   std::set<std::uint64_t> regions;
   std::size_t leaders = 0, max_replicas = 0;
-  for (const NodeStatusJson& one : statuses) {
-    Json status = ParseJson<Json>(one.status);
-    const NodeReplicas& node = nodes.emplace_back(one.name, std::move(status["replicas"]),
-                                                  status.value("unlisted", Json::object()));
-    leaders += node.unlisted.value("leads", 0UL);
-    max_replicas =
-        std::max(max_replicas, node.replicas.size() + node.unlisted.value("replicas", 0UL));
-    for (const Json& replica : node.replicas) {
+  bool has_all = true;
+  for (const NodeStatusJson& node : statuses) {
+    const Json& replicas = node.status["replicas"];
+    has_all = has_all && !node.status.contains("unlisted");
+    leaders += Unlisted(node, "leads");
+    max_replicas = std::max(max_replicas, replicas.size() + Unlisted(node, "replicas"));
+    for (const Json& replica : replicas) {
       regions.insert(Number(replica, "region"));
       if (replica["role"] == "leader") ++leaders;
     }
   }
-  const bool has_all =
-      std::ranges::all_of(nodes, [](const NodeReplicas& node) { return node.unlisted.empty(); });
-  const std::size_t count = has_all ? regions.size() : std::max(leaders, max_replicas);
-  if (!filter.all && !filter.region && count > kMaxListedRegions) {
-    PrintSummary(nodes, count);
-    return true;
-  }
-  if (filter.region && !regions.contains(*filter.region)) return false;
+  return has_all ? regions.size() : std::max(leaders, max_replicas);
+}
+
+void PrintReplicas(const std::vector<NodeStatusJson>& statuses, bool lists_all) {
+  const std::size_t count = CountRegions(statuses);
+  if (!lists_all && count > kMaxListedRegions) return PrintSummary(statuses, count);
   PrintHeader();
-  for (const NodeReplicas& node : nodes) {
-    for (const Json& replica : node.replicas) {
-      if (!filter.region || Number(replica, "region") == *filter.region) {
-        PrintReplica(node.name, replica);
-      }
-    }
+  for (const NodeStatusJson& node : statuses) {
+    for (const Json& replica : node.status["replicas"]) PrintReplica(node.name, replica);
   }
-  return true;
 }
 
 }  // namespace rutile::cmd

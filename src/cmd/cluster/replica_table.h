@@ -1,27 +1,24 @@
 #pragma once
 
-#include <cstdint>
-#include <optional>
+#include <cstddef>
+#include <nlohmann/json.hpp>
 #include <string>
 #include <vector>
 
 namespace rutile::cmd {
 
-// A node's name and the status that it reported.
+// A node's name and the status that it reported, which must outlive this object.
 struct NodeStatusJson {
   std::string name = {};
-  std::string status = {};  // A serialized JSON object.
+  const nlohmann::json& status;
 };
 
-// Selects the replicas to list. By default, a cluster with few regions has all replicas listed, and
-// a larger one only per-node totals and the abnormal replicas.
-struct ReplicaFilter {
-  bool all = false;
-  std::optional<std::uint64_t> region = {};
-};
+// Returns the number of regions, including placement's. It is an estimate if a node has omitted
+// replicas from its status while regions have no leader.
+std::size_t CountRegions(const std::vector<NodeStatusJson>& statuses);
 
-// Prints the replica table of `rutile status`. Returns false, and prints nothing, if `filter`
-// selects a region that no node has.
-bool PrintReplicas(const std::vector<NodeStatusJson>& statuses, const ReplicaFilter& filter);
+// Prints the replica table of `rutile status`. With many regions, it prints only per-node totals
+// and the abnormal replicas, unless `lists_all` is set.
+void PrintReplicas(const std::vector<NodeStatusJson>& statuses, bool lists_all);
 
 }  // namespace rutile::cmd

@@ -18,6 +18,7 @@
 #include "cmd/cluster/cluster_health.h"
 #include "cmd/cluster/hot_table.h"
 #include "cmd/cluster/node_status.h"
+#include "cmd/cluster/node_versions.h"
 #include "cmd/cluster/region_key.h"
 #include "cmd/cluster/replica_table.h"
 #include "cmd/commands.h"
@@ -34,20 +35,21 @@ using Json = nlohmann::json;
 struct NodeResponse {
   std::string name = {};
   std::string address = {};
-  std::string text = {};   // The status as serialized JSON.
-  Json status = {};        // The parsed status, or null if the node did not respond.
-  std::string error = {};  // The reason why the node did not respond.
+  std::string version = {};  // See NodeVersions.
+  Json status = {};          // The parsed status, or null if the node did not respond.
+  std::string error = {};    // The reason why the node did not respond.
 };
 
 std::vector<NodeResponse> ParseResponses(std::vector<MemberResponse> members) {
+  const NodeVersions versions = FindNodeVersions(members);
   std::vector<NodeResponse> nodes;
   for (MemberResponse& member : members) {
     NodeResponse& node = nodes.emplace_back();
     node.name = std::move(member.name);
     node.address = std::move(member.address);
+    node.version = versions.at(member.store);
     if (member.status.ok()) {
-      node.text = std::move(member.status).value();
-      node.status = ParseJson<Json>(node.text);
+      node.status = ParseJson<Json>(member.status.value());
     } else {
       node.error = member.status.status().message();
     }
@@ -80,12 +82,14 @@ std::vector<std::string> StatusWarnings(const std::vector<NodeResponse>& nodes,
 void PrintNodes(const std::vector<NodeResponse>& nodes) {
   for (const NodeResponse& node : nodes) {
     if (node.status.is_null()) {
-      std::printf("%-8s %-21s down\n", node.name.c_str(), node.address.c_str());
+      std::printf("%-8s %-21s down  version %s\n", node.name.c_str(), node.address.c_str(),
+                  node.version.c_str());
       continue;
     }
-    std::printf("%-8s %-21s up %.0f s, store %s, cluster %s\n", node.name.c_str(),
+    std::printf("%-8s %-21s up %.0f s, store %s, cluster %s  version %s\n", node.name.c_str(),
                 node.address.c_str(), node.status["uptime_seconds"].get<double>(),
-                node.status["store_id"].dump().c_str(), node.status["cluster_id"].dump().c_str());
+                node.status["store_id"].dump().c_str(), node.status["cluster_id"].dump().c_str(),
+                node.version.c_str());
   }
 }
 
@@ -140,11 +144,12 @@ struct StatusFlags {
   ClientFlags client = {};
   bool as_json = false;
   bool hot = false;
-  ReplicaFilter filter = {};
+  bool all = false;
+  std::optional<std::uint64_t> region = {};
   RegionKey key = {};
 };
 
-// If --key is given, sets the filter to the region that contains the key.
+// If --key is given, sets --region to the region that contains the key.
 Status FindRegion(ClientSession& session, StatusFlags* flags) {
   RUTILE_ASSIGN_OR_RETURN(const std::optional<std::string> region_key,
                           flags->key.EncodeAsBoundary(session));
@@ -155,8 +160,96 @@ Status FindRegion(ClientSession& session, StatusFlags* flags) {
                                                    "/pdpb.PD/GetRegion", std::move(request)));
   if (!response.has_region())
     return Status(Code::kUnavailable, "placement has no region for that key");
-  flags->filter.region = response.region().id();
+  flags->region = response.region().id();
   return {};
+}
+
+// Drops all replicas except those of `region`. Fails if that leaves none.
+Status SelectRegion(std::uint64_t region, std::vector<NodeResponse>* nodes) {
+  bool is_found = false, have_all_responded = true;
+  for (NodeResponse& node : *nodes) {
+    if (node.status.is_null()) {
+      have_all_responded = false;
+      continue;
+    }
+    auto& replicas = node.status["replicas"].get_ref<Json::array_t&>();
+    std::erase_if(replicas, [region](const Json& replica) { return replica["region"] != region; });
+    node.status.erase("unlisted");
+    is_found = is_found || !replicas.empty();
+  }
+  if (is_found) return {};
+  if (have_all_responded) {
+    return Status(Code::kNotFound,
+                  fmt::format("region {} does not exist; see `rutile region list`", region));
+  }
+  return Status(Code::kUnavailable,
+                fmt::format("region {}: no reachable node has a replica of it", region));
+}
+
+std::vector<NodeStatusJson> StatusesOf(const std::vector<NodeResponse>& nodes) {
+  std::vector<NodeStatusJson> statuses;
+  for (const NodeResponse& node : nodes) {
+    if (!node.status.is_null()) statuses.push_back({.name = node.name, .status = node.status});
+  }
+  return statuses;
+}
+
+// Every line starts with a label, so that no script takes it for the row of a node or a replica.
+void PrintOverview(const std::vector<NodeResponse>& nodes,
+                   const std::vector<NodeStatusJson>& statuses, const node::Health& health,
+                   std::size_t warnings) {
+  const auto count_of = [](std::size_t count, const char* noun) {
+    return count == 0 ? "" : fmt::format(", {} {}{}", count, noun, count == 1 ? "" : "s");
+  };
+  std::map<std::string, std::size_t> nodes_by_version;
+  for (const NodeResponse& node : nodes) ++nodes_by_version[node.version];
+  std::string versions;
+  for (const auto& [version, count] : nodes_by_version) {
+    versions += (versions.empty() ? "" : ", ") + version;
+    if (count < nodes.size()) versions += fmt::format(" on {}", count);
+  }
+  PrintLine(fmt::format("health:   {}{}{}", health.healthy() ? "healthy" : "not healthy",
+                        count_of(DescribeProblems(health).size(), "problem"),
+                        count_of(warnings, "warning")));
+  PrintLine(fmt::format("nodes:    {} of {} responding", statuses.size(), nodes.size()));
+  PrintLine(fmt::format("regions:  {}, including placement's", CountRegions(statuses)));
+  PrintLine("version:  " + versions + "\n");
+}
+
+void PrintStatusText(const StatusFlags& flags, const std::vector<NodeResponse>& nodes,
+                     const node::Health& health) {
+  const std::vector<std::string> warnings = StatusWarnings(nodes, health);
+  const std::vector<NodeStatusJson> statuses = StatusesOf(nodes);
+  if (!flags.region) PrintOverview(nodes, statuses, health, warnings.size());
+  PrintNodes(nodes);
+  PrintClusterVersion(nodes);
+  if (flags.hot) {
+    PrintHotRanges(statuses);
+  } else {
+    PrintReplicas(statuses, flags.all);
+  }
+  PrintGcProgress(nodes);
+  PrintHealth(health, warnings);
+}
+
+void PrintStatusJson(const StatusFlags& flags, const std::vector<NodeResponse>& nodes,
+                     const node::Health& health) {
+  Json out = {{"healthy", health.healthy()},
+              {"complaints", DescribeProblems(health)},
+              {"problems", ParseJson<Json>(node::HealthJson(health))["problems"]},
+              {"warnings", StatusWarnings(nodes, health)}};
+  if (flags.region) out["region"] = *flags.region;
+  if (flags.hot) out["hot"] = CollectHotRanges(StatusesOf(nodes));
+  out["nodes"] = Json::array();
+  for (const NodeResponse& node : nodes) {
+    Json entry = {{"name", node.name},
+                  {"address", node.address},
+                  {"build", node.version},
+                  {"status", node.status}};
+    if (!node.error.empty()) entry["error"] = node.error;
+    out["nodes"].push_back(std::move(entry));
+  }
+  PrintLine(DumpJson(out, 2));
 }
 
 int RunStatus(StatusFlags flags) {
@@ -164,42 +257,17 @@ int RunStatus(StatusFlags flags) {
   const auto session = ClientSession::Open(flags.client);
   if (!session.ok()) return Fail(session.status());
   if (Status status = FindRegion(*session.value(), &flags); !status.ok()) return Fail(status);
-  const node::StatusScope scope{.is_brief = !flags.as_json && !flags.filter.all,
-                                .region = RegionId(flags.filter.region.value_or(0))};
+  const bool lists_all = !flags.region && !flags.hot && (flags.as_json || flags.all);
+  const node::StatusScope scope{.is_brief = !lists_all,
+                                .region = RegionId(flags.region.value_or(0))};
   Result<ClusterHealth> cluster = FetchHealth(*session.value(), flags.client, scope);
   if (!cluster.ok()) return FailWithoutVerdict(cluster.status());
   const node::Health health = cluster.value().health;
-  const std::vector<NodeResponse> nodes = ParseResponses(std::move(cluster).value().members);
-  const std::vector<std::string> warnings = StatusWarnings(nodes, health);
-  if (flags.as_json) {
-    Json out = {{"healthy", health.healthy()},
-                {"complaints", DescribeProblems(health)},
-                {"problems", ParseJson<Json>(node::HealthJson(health))["problems"]},
-                {"warnings", warnings}};
-    out["nodes"] = Json::array();
-    for (const NodeResponse& node : nodes) {
-      Json entry = {{"name", node.name}, {"address", node.address}, {"status", node.status}};
-      if (!node.error.empty()) entry["error"] = node.error;
-      out["nodes"].push_back(std::move(entry));
-    }
-    std::printf("%s\n", DumpJson(out, 2).c_str());
-  } else {
-    PrintNodes(nodes);
-    PrintClusterVersion(nodes);
-    std::vector<NodeStatusJson> statuses;
-    for (const NodeResponse& node : nodes) {
-      if (!node.status.is_null()) statuses.push_back({.name = node.name, .status = node.text});
-    }
-    if (flags.hot) {
-      PrintHotRanges(statuses);
-    } else if (!PrintReplicas(statuses, flags.filter)) {
-      Fail(Status(Code::kNotFound, fmt::format("region {}: no reachable node has a replica of it",
-                                               *flags.filter.region)));
-      return kExitUnreachable;
-    }
-    PrintGcProgress(nodes);
-    PrintHealth(health, warnings);
+  std::vector<NodeResponse> nodes = ParseResponses(std::move(cluster).value().members);
+  if (flags.region) {
+    if (Status status = SelectRegion(*flags.region, &nodes); !status.ok()) return Fail(status);
   }
+  (flags.as_json ? PrintStatusJson : PrintStatusText)(flags, nodes, health);
   return ExitCodeOf(health);
 }
 
@@ -210,21 +278,19 @@ void AddStatus(CLI::App& app, int* exit_code) {
       "status", "Show cluster health, nodes and replica progress; exits with 4 if unhealthy");
   auto flags = std::make_shared<StatusFlags>();
   flags->client.AddTo(*command);
-  command->add_flag("--all", flags->filter.all, "List all regions, even in a large cluster");
+  command->add_flag("--all", flags->all, "List all regions, even in a large cluster");
   CLI::Option* region =
-      command->add_option("--region", flags->filter.region, "Show only the region with this id");
+      command->add_option("--region", flags->region, "Show only the region with this id");
   flags->key.AddTo(*command, "--key", "Show only the region that contains this key");
   flags->client.AddKeyspaceTo(*command);
-  command->add_flag("--json", flags->as_json, "Print JSON, including all regions")
-      ->excludes(region)
-      ->excludes(command->get_option("--key"));
+  command->add_flag("--json", flags->as_json,
+                    "Print JSON, with all regions unless some are selected");
   command
       ->add_flag("--hot", flags->hot,
                  "Show hot ranges and keys with their request rates instead of replicas")
       ->excludes(region)
       ->excludes("--key")
-      ->excludes("--all")
-      ->excludes("--json");
+      ->excludes("--all");
   command->callback([flags, exit_code] { *exit_code = RunStatus(*flags); });
 }
 

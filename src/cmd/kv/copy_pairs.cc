@@ -13,6 +13,9 @@
 
 #include "client/await.h"
 #include "cmd/commands.h"
+#include "cmd/json_output.h"
+#include "cmd/kv/pair_csv.h"
+#include "cmd/kv/pair_json.h"
 #include "cmd/kv/pair_lines.h"
 #include "cmd/kv/progress.h"
 #include "cmd/kv/ttl.h"
@@ -35,22 +38,31 @@ std::size_t SizeOf(const Pair& pair) {
   return pair.first.size() + pair.second.size() + kPairOverheadBytes;
 }
 
-// Prints one pair. `ttl` is appended to the line and is either empty or a tab and the TTL.
-void Print(const Pair& pair, const std::string& ttl, const ScanRequest& request) {
-  std::string line = FormatBytes(request.format, pair.first);
-  if (!request.options.key_only) line += "\t" + FormatBytes(request.format, pair.second);
-  PrintLine(line + ttl);
+std::string FormatPair(const PairLayout& layout, const PairWithTtl& entry) {
+  switch (layout.syntax) {
+    case PairLayout::Syntax::kLines: return FormatPairLine(layout, entry);
+    case PairLayout::Syntax::kCsv: return FormatPairCsv(layout, entry);
+    case PairLayout::Syntax::kJson: return FormatPairJson(layout, entry);
+  }
+  RUTILE_UNREACHABLE();
 }
 
-Status PrintPage(RawClient& client, const std::vector<Pair>& pairs, const ScanRequest& request) {
-  if (!request.with_ttl) {
-    for (const Pair& pair : pairs) Print(pair, {}, request);
+Result<std::unique_ptr<PairReader>> OpenPairs(const std::string& path, const PairLayout& layout) {
+  if (layout.syntax == PairLayout::Syntax::kCsv) return OpenPairCsv(path, layout);
+  if (layout.syntax == PairLayout::Syntax::kJson) return OpenPairJson(path, layout);
+  RUTILE_ASSIGN_OR_RETURN(auto lines, PairLines::Open(path, layout.format, layout.has_ttl));
+  return std::unique_ptr<PairReader>(std::move(lines));
+}
+
+Status PrintPage(RawClient& client, const std::vector<Pair>& pairs, const PairLayout& layout) {
+  if (!layout.has_ttl) {
+    for (const Pair& pair : pairs) PrintLine(FormatPair(layout, {.pair = pair}));
     return {};
   }
   RUTILE_ASSIGN_OR_RETURN(const auto ttls, FetchTtls(client, pairs));
   for (std::size_t i = 0; i < pairs.size(); ++i) {
     // A key without a result has expired or been deleted since the scan.
-    if (ttls[i]) Print(pairs[i], fmt::format("\t{}", *ttls[i]), request);
+    if (ttls[i]) PrintLine(FormatPair(layout, {.pair = pairs[i], .ttl_seconds = *ttls[i]}));
   }
   return {};
 }
@@ -67,7 +79,7 @@ Status PrintAll(RawClient& client, const ScanRequest& request, Progress* progres
     Status status = pairs.status();
     if (status.ok()) {
       if (shares_terminal) progress->Clear();
-      status = PrintPage(client, pairs.value(), request);
+      status = PrintPage(client, pairs.value(), request.layout);
     }
     if (!status.ok()) {
       if (progress->pairs() == 0) return status;
@@ -125,9 +137,9 @@ class PairWriter {
 
 // Reads pairs into `*buffered`, up to kMaxBufferedBytes. Returns true if it reached the end of the
 // input.
-Result<bool> BufferPairs(PairLines& lines, std::vector<PairWithTtl>* buffered) {
+Result<bool> BufferPairs(PairReader& reader, std::vector<PairWithTtl>* buffered) {
   for (std::size_t bytes = 0; bytes < kMaxBufferedBytes;) {
-    RUTILE_ASSIGN_OR_RETURN(std::optional<PairWithTtl> entry, lines.Next());
+    RUTILE_ASSIGN_OR_RETURN(std::optional<PairWithTtl> entry, reader.Next());
     if (!entry) return true;
     bytes += SizeOf(entry->pair);
     buffered->push_back(std::move(*entry));
@@ -137,11 +149,11 @@ Result<bool> BufferPairs(PairLines& lines, std::vector<PairWithTtl>* buffered) {
 
 // Validates the whole input and rewinds it. Returns false, without reading anything, if the input
 // cannot be rewound.
-Result<bool> ValidateAndRewind(PairLines& lines) {
-  if (!lines.Rewind()) return false;
+Result<bool> ValidateAndRewind(PairReader& reader) {
+  if (!reader.Rewind()) return false;
   while (true) {
-    RUTILE_ASSIGN_OR_RETURN(const std::optional<PairWithTtl> entry, lines.Next());
-    if (!entry) return lines.Rewind();
+    RUTILE_ASSIGN_OR_RETURN(const std::optional<PairWithTtl> entry, reader.Next());
+    if (!entry) return reader.Rewind();
   }
 }
 
@@ -150,10 +162,13 @@ Result<bool> ValidateAndRewind(PairLines& lines) {
 Status PrintPairs(RawClient& client, const ScanRequest& request) {
   Progress progress(request.progress);
   std::uint64_t inexact = 0;
+  const PairLayout& layout = request.layout;
+  if (layout.syntax == PairLayout::Syntax::kCsv && layout.has_header)
+    PrintLine(FormatCsvHeader(layout));
   Status status = PrintAll(client, request, &progress, &inexact);
   progress.Finish();
-  if (status.ok() && inexact > 0 && request.format == TextFormat::kText &&
-      !request.options.key_only && !IsOutputTerminal()) {
+  if (status.ok() && inexact > 0 && layout.syntax == PairLayout::Syntax::kLines &&
+      layout.format == TextFormat::kText && layout.has_values && !IsOutputTerminal()) {
     std::fprintf(stderr,
                  "warning: %llu of these pairs contain line breaks, or spaces in their keys, and "
                  "cannot be read back from this output unchanged; --format escaped is exact\n",
@@ -163,12 +178,11 @@ Status PrintPairs(RawClient& client, const ScanRequest& request) {
 }
 
 Status WritePairs(RawClient& client, const WriteRequest& request) {
-  RUTILE_ASSIGN_OR_RETURN(const auto lines,
-                          PairLines::Open(request.path, request.format, request.with_ttl));
+  RUTILE_ASSIGN_OR_RETURN(const auto reader, OpenPairs(request.path, request.layout));
   std::vector<PairWithTtl> buffered;
-  RUTILE_ASSIGN_OR_RETURN(const bool is_fully_buffered, BufferPairs(*lines, &buffered));
+  RUTILE_ASSIGN_OR_RETURN(const bool is_fully_buffered, BufferPairs(*reader, &buffered));
   if (!is_fully_buffered) {
-    RUTILE_ASSIGN_OR_RETURN(const bool is_checked, ValidateAndRewind(*lines));
+    RUTILE_ASSIGN_OR_RETURN(const bool is_checked, ValidateAndRewind(*reader));
     if (is_checked) buffered.clear();
   }
   Progress progress(request.progress);
@@ -176,14 +190,18 @@ Status WritePairs(RawClient& client, const WriteRequest& request) {
   for (PairWithTtl& entry : buffered) RUTILE_RETURN_IF_ERROR(writer.Put(std::move(entry)));
   buffered = {};
   while (!is_fully_buffered) {
-    Result<std::optional<PairWithTtl>> entry = lines->Next();
+    Result<std::optional<PairWithTtl>> entry = reader->Next();
     if (!entry.ok()) return writer.WithWrittenCount(entry.status());
     if (!entry.value()) break;
     RUTILE_RETURN_IF_ERROR(writer.Put(*std::move(entry).value()));
   }
   RUTILE_RETURN_IF_ERROR(writer.Flush());
   progress.Clear();
-  std::printf("%llu pairs written\n", static_cast<unsigned long long>(writer.written()));
+  if (request.layout.syntax == PairLayout::Syntax::kJson) {
+    PrintJson({{"written", writer.written()}});
+  } else {
+    PrintLine(fmt::format("{} pairs written", writer.written()));
+  }
   return {};
 }
 

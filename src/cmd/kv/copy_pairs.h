@@ -4,7 +4,7 @@
 
 #include "base/status.h"
 #include "client/raw_client.h"
-#include "cmd/text.h"
+#include "cmd/kv/pair_reader.h"
 
 namespace rutile::cmd {
 
@@ -13,8 +13,7 @@ struct ScanRequest {
   std::string start = {};
   std::string end = {};
   client::ScanOptions options = {.limit = client::ScanOptions::kNoLimit};
-  TextFormat format = TextFormat::kText;
-  bool with_ttl = false;  // Adds each key's remaining TTL in seconds as a third column.
+  PairLayout layout = {};
   bool progress = false;  // Reports progress on stderr; see Progress.
 };
 
@@ -25,11 +24,10 @@ Status PrintPairs(client::RawClient& client, const ScanRequest& request);
 // The arguments of `rutile batch-put`.
 struct WriteRequest {
   std::string path = "-";
-  TextFormat format = TextFormat::kText;
-  bool with_ttl = false;
+  PairLayout layout = {};
   bool progress = false;
 };
-// Writes the pairs from a file in the format of PairLines. If a key occurs twice, the later pair
+// Writes the pairs from a file and prints their number. If a key occurs twice, the later pair
 // wins. Malformed input writes nothing, unless it comes from a pipe and is too long to buffer; the
 // error then says how many pairs were written.
 Status WritePairs(client::RawClient& client, const WriteRequest& request);

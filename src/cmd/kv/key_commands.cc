@@ -2,15 +2,17 @@
 #include <unistd.h>
 
 #include <CLI/CLI.hpp>
-#include <cstdio>
 #include <memory>
 #include <optional>
 #include <string>
 #include <utility>
 
+#include "base/key_range.h"
 #include "cmd/client_session.h"
 #include "cmd/commands.h"
+#include "cmd/json_output.h"
 #include "cmd/kv/copy_pairs.h"
+#include "cmd/kv/pair_json.h"
 #include "cmd/text.h"
 
 namespace rutile::cmd {
@@ -34,7 +36,29 @@ struct KeyFlags {
   ScanRequest scan = {};
   std::string file = "-";
   std::optional<std::string> expected = {};
+  std::optional<std::string> prefix = {};
+  bool as_json = false;
+  bool as_csv = false;
+  bool has_no_header = false;
 };
+
+PairLayout LayoutOf(const KeyFlags& flags, TextFormat format) {
+  using Syntax = PairLayout::Syntax;
+  return {.syntax = flags.as_json  ? Syntax::kJson
+                    : flags.as_csv ? Syntax::kCsv
+                                   : Syntax::kLines,
+          .format = format,
+          .has_values = !flags.scan.options.key_only,
+          .has_ttl = flags.with_ttl,
+          .has_header = !flags.has_no_header};
+}
+
+// Returns the keys that --prefix selects. The empty prefix is rejected, because it selects all.
+Result<KeyRange> ParsePrefix(const KeyFlags& flags, TextFormat format) {
+  RUTILE_ASSIGN_OR_RETURN(const std::string prefix, ParseBytes(format, *flags.prefix));
+  if (prefix.empty()) return Status(Code::kInvalidArgument, "--prefix is empty");
+  return KeyRange::WithPrefix(prefix);
+}
 
 // Decodes the key argument. The empty key is valid, but it usually comes from an unset shell
 // variable, so it needs --allow-empty-key.
@@ -56,7 +80,8 @@ Status DoGet(const KeyFlags& flags, TextFormat format, ClientSession& session) {
   RUTILE_ASSIGN_OR_RETURN(const std::optional<std::string> value,
                           Await(session.client(), &RawClient::Get, key));
   if (!value) return Status(Code::kNotFound, "key not found: " + flags.key);
-  PrintLine(FormatBytes(format, *value));
+  PrintLine(flags.as_json ? FormatPairJson(LayoutOf(flags, format), {.pair = {key, *value}})
+                          : FormatBytes(format, *value));
   return {};
 }
 
@@ -66,6 +91,10 @@ Status DoDelete(const KeyFlags& flags, TextFormat format, ClientSession& session
 }
 
 Status DoDeleteRange(const KeyFlags& flags, TextFormat format, ClientSession& session) {
+  if (flags.prefix) {
+    RUTILE_ASSIGN_OR_RETURN(const KeyRange range, ParsePrefix(flags, format));
+    return Await(session.client(), &RawClient::DeleteRange, range.lower, range.upper);
+  }
   RUTILE_ASSIGN_OR_RETURN(const std::string start, ParseBytes(format, flags.key));
   RUTILE_ASSIGN_OR_RETURN(const std::string end, ParseBytes(format, flags.end));
   if ((start.empty() || end.empty()) && !flags.is_unbounded) {
@@ -79,19 +108,22 @@ Status DoDeleteRange(const KeyFlags& flags, TextFormat format, ClientSession& se
 
 Status DoScan(const KeyFlags& flags, TextFormat format, ClientSession& session) {
   ScanRequest scan = flags.scan;
-  scan.format = format;
-  scan.with_ttl = flags.with_ttl;
+  scan.layout = LayoutOf(flags, format);
   // By default, do not mix progress lines with the pairs on one terminal.
   scan.progress = flags.progress || (::isatty(STDERR_FILENO) != 0 && !IsOutputTerminal());
   RUTILE_ASSIGN_OR_RETURN(scan.start, ParseBytes(format, flags.key));
   RUTILE_ASSIGN_OR_RETURN(scan.end, ParseBytes(format, flags.end));
+  if (flags.prefix) {
+    RUTILE_ASSIGN_OR_RETURN(const KeyRange range, ParsePrefix(flags, format));
+    scan.start = scan.options.reverse ? range.upper : range.lower;
+    scan.end = scan.options.reverse ? range.lower : range.upper;
+  }
   return PrintPairs(session.client(), scan);
 }
 
 Status DoBatchPut(const KeyFlags& flags, TextFormat format, ClientSession& session) {
   return WritePairs(session.client(), {.path = flags.file,
-                                       .format = format,
-                                       .with_ttl = flags.with_ttl,
+                                       .layout = LayoutOf(flags, format),
                                        .progress = flags.progress || ::isatty(STDERR_FILENO) != 0});
 }
 
@@ -105,10 +137,14 @@ Status DoCas(const KeyFlags& flags, TextFormat format, ClientSession& session) {
   RUTILE_ASSIGN_OR_RETURN(
       const RawClient::Swapped swapped,
       Await(session.client(), &RawClient::CompareAndSwap, key, expected, value));
-  if (swapped.swapped) {
-    std::printf("swapped\n");
-    return {};
+  if (flags.as_json) {
+    OrderedJson json = {{"swapped", swapped.swapped}};
+    if (swapped.previous) SetBytesField(json, "previous", format, *swapped.previous);
+    PrintJson(json);
+  } else if (swapped.swapped) {
+    PrintLine("swapped");
   }
+  if (swapped.swapped) return {};
   return Status(Code::kFailedPrecondition,
                 swapped.previous
                     ? "not swapped: the value is " + FormatBytes(format, *swapped.previous)
@@ -151,6 +187,55 @@ void AddProgress(CLI::App* command, KeyFlags& flags) {
                     "Print progress to stderr every second, even if it is not a terminal");
 }
 
+// Adds the flags that select the syntax of the pairs that a command prints or reads.
+void AddSyntax(CLI::App* command, KeyFlags& flags, const std::string& verb) {
+  CLI::Option* json =
+      command->add_flag("--json", flags.as_json, verb + " one JSON object for each pair");
+  CLI::Option* csv =
+      command->add_flag("--csv", flags.as_csv, verb + " CSV (RFC 4180) with the header key,value")
+          ->excludes(json);
+  command->add_flag("--no-header", flags.has_no_header, verb + " CSV without a header")->needs(csv);
+}
+
+void AddDeleteRangeOptions(CLI::App* command, KeyFlags& flags) {
+  CLI::Option* start = command->add_option("start", flags.key, "Start of the range (inclusive)");
+  CLI::Option* end = command->add_option("end", flags.end, "End of the range (exclusive)");
+  CLI::Option* unbounded =
+      command->add_flag("--unbounded", flags.is_unbounded,
+                        "Allow an empty start or end, which leaves that side of the range open");
+  CLI::Option* prefix =
+      command->add_option("--prefix", flags.prefix, "Delete the keys that start with this prefix")
+          ->excludes(start)
+          ->excludes(unbounded);
+  // A missing bound is not an empty one, which --unbounded would leave open.
+  command->parse_complete_callback([start, end, prefix] {
+    if (prefix->count() > 0 || end->count() > 0) return;
+    throw CLI::RequiredError(start->count() > 0 ? "end" : "start and end, or --prefix,");
+  });
+}
+
+void AddScanOptions(CLI::App* command, KeyFlags& flags) {
+  CLI::Option* start = command->add_option(
+      "start", flags.key, "Lower bound (inclusive); with --reverse, upper bound (exclusive)");
+  command->add_option("end", flags.end,
+                      "Upper bound (exclusive); with --reverse, lower bound (inclusive)");
+  command->add_option("--prefix", flags.prefix, "Print only the keys that start with this prefix")
+      ->excludes(start);
+  command
+      ->add_option("--limit", flags.scan.options.limit,
+                   "Maximum number of pairs to print (default: all)")
+      ->check(CLI::NonNegativeNumber);
+  command->add_flag("--reverse", flags.scan.options.reverse, "Scan in descending key order");
+  CLI::Option* key_only =
+      command->add_flag("--key-only", flags.scan.options.key_only, "Print only the keys");
+  command
+      ->add_flag("--ttl", flags.with_ttl,
+                 "Print each key's remaining TTL in seconds as a third column; 0 means no expiry")
+      ->excludes(key_only);
+  AddSyntax(command, flags, "Print");
+  AddProgress(command, flags);
+}
+
 }  // namespace
 
 void AddKeyCommands(CLI::App& app, int* exit_code) {
@@ -169,38 +254,21 @@ void AddKeyCommands(CLI::App& app, int* exit_code) {
   command = Add(app, "get", "Print the value of a key; exits with 1 if the key does not exist",
                 flags, DoGet, exit_code);
   AddKey(command, *flags);
+  command->add_flag("--json", flags->as_json, "Print JSON");
 
   flags = make();
   command = Add(app, "delete", "Delete a key", flags, DoDelete, exit_code);
   AddKey(command, *flags);
 
   flags = make();
-  command = Add(app, "delete-range", "Delete all keys in the range [start, end)", flags,
-                DoDeleteRange, exit_code);
-  command->add_option("start", flags->key, "Start of the range (inclusive)")->required();
-  command->add_option("end", flags->end, "End of the range (exclusive)")->required();
-  command->add_flag("--unbounded", flags->is_unbounded,
-                    "Allow an empty start or end, which leaves that side of the range open");
+  command = Add(app, "delete-range", "Delete all keys in the range [start, end), or with a prefix",
+                flags, DoDeleteRange, exit_code);
+  AddDeleteRangeOptions(command, *flags);
 
   flags = make();
   command = Add(app, "scan", "Print the key-value pairs in a range, in key order", flags, DoScan,
                 exit_code);
-  command->add_option("start", flags->key,
-                      "Lower bound (inclusive); with --reverse, upper bound (exclusive)");
-  command->add_option("end", flags->end,
-                      "Upper bound (exclusive); with --reverse, lower bound (inclusive)");
-  command
-      ->add_option("--limit", flags->scan.options.limit,
-                   "Maximum number of pairs to print (default: all)")
-      ->check(CLI::NonNegativeNumber);
-  command->add_flag("--reverse", flags->scan.options.reverse, "Scan in descending key order");
-  CLI::Option* key_only =
-      command->add_flag("--key-only", flags->scan.options.key_only, "Print only the keys");
-  command
-      ->add_flag("--ttl", flags->with_ttl,
-                 "Print each key's remaining TTL in seconds as a third column; 0 means no expiry")
-      ->excludes(key_only);
-  AddProgress(command, *flags);
+  AddScanOptions(command, *flags);
 
   flags = make();
   command = Add(app, "batch-put",
@@ -211,6 +279,7 @@ void AddKeyCommands(CLI::App& app, int* exit_code) {
   command->add_flag(
       "--ttl", flags->with_ttl,
       "Read each key's TTL in seconds from a third column, as `scan --ttl` prints it");
+  AddSyntax(command, *flags, "Read");
   AddProgress(command, *flags);
 
   flags = make();
@@ -220,6 +289,7 @@ void AddKeyCommands(CLI::App& app, int* exit_code) {
   command->add_option("value", flags->value, "New value")->required();
   command->add_option("--expect", flags->expected,
                       "Expected current value (default: the key must not exist)");
+  command->add_flag("--json", flags->as_json, "Print JSON");
 }
 
 }  // namespace rutile::cmd

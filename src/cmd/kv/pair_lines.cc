@@ -95,6 +95,13 @@ Result<std::optional<PairWithTtl>> PairLines::Next() {
   }
 }
 
+std::string FormatPairLine(const PairLayout& layout, const PairWithTtl& entry) {
+  std::string line = FormatBytes(layout.format, entry.pair.first);
+  if (layout.has_values) line += "\t" + FormatBytes(layout.format, entry.pair.second);
+  if (layout.has_ttl) line += "\t" + std::to_string(entry.ttl_seconds);
+  return line;
+}
+
 bool IsExactAsText(std::string_view key, std::string_view value) {
   constexpr std::string_view kByteOrderMarks[] = {"\xEF\xBB\xBF", "\xFF\xFE", "\xFE\xFF"};
   // A key that is empty or consists only of CRs could be the start of a blank line.

@@ -8,16 +8,11 @@
 #include <utility>
 
 #include "base/status.h"
+#include "cmd/kv/pair_reader.h"
 #include "cmd/text.h"
 #include "env/posix/text_lines.h"
 
 namespace rutile::cmd {
-
-// A key-value pair with its TTL. A TTL of zero means that the pair never expires.
-struct PairWithTtl {
-  std::pair<std::string, std::string> pair = {};
-  std::uint64_t ttl_seconds = 0;
-};
 
 // Reads key-value pairs from text with one pair per line, the format that `scan` prints and
 // `batch-put` reads. A tab separates the key from the value; in a line without a tab, the first
@@ -27,18 +22,15 @@ struct PairWithTtl {
 // not (see IsExactAsText()), and ambiguous lines are rejected.
 //
 // Not thread-safe.
-class PairLines {
+class PairLines final : public PairReader {
  public:
   // Opens `path`, or stdin if it is "-". If `has_ttl` is set, each value is followed by a tab and
   // the TTL in seconds. That requires kHex or kEscaped, because in kText a value may contain tabs.
   static Result<std::unique_ptr<PairLines>> Open(const std::string& path, TextFormat format,
                                                  bool has_ttl = false);
 
-  // Returns the next pair, or nullopt at the end of the input. A malformed line gives
-  // kInvalidArgument with the file name, the line number and the cause.
-  Result<std::optional<PairWithTtl>> Next();
-  // Restarts from the first line. Returns false if the input cannot be reread, as with a pipe.
-  bool Rewind() { return lines_->Rewind(); }
+  Result<std::optional<PairWithTtl>> Next() override;
+  bool Rewind() override { return lines_->Rewind(); }
 
  private:
   PairLines(std::unique_ptr<posix::TextLines> lines, TextFormat format, bool has_ttl)
@@ -54,6 +46,9 @@ class PairLines {
   const TextFormat format_;
   const bool has_ttl_;
 };
+
+// Returns the line for a pair, without a line ending.
+std::string FormatPairLine(const PairLayout& layout, const PairWithTtl& entry);
 
 // Returns how to treat a CR that is not followed by LF in input of the given format.
 posix::TextLines::LoneCr LoneCrOf(TextFormat format);

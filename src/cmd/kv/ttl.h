@@ -6,7 +6,7 @@
 
 #include "base/status.h"
 #include "client/raw_client.h"
-#include "cmd/kv/pair_lines.h"
+#include "cmd/kv/pair_reader.h"
 
 namespace rutile::cmd {
 

@@ -1,9 +1,14 @@
+#include <fmt/core.h>
+
 #include <CLI/CLI.hpp>
 #include <cstdio>
 #include <memory>
+#include <optional>
 #include <string>
 
+#include "base/json.h"
 #include "cmd/commands.h"
+#include "cmd/json_output.h"
 #include "cmd/wal/wal_flags.h"
 #include "node/bootstrap/identity.h"
 #include "wal/log_streams.h"
@@ -23,30 +28,9 @@ CLI::App* AddAction(CLI::App& parent, const std::string& name, const std::string
   command->add_option("--data", flags->data, "Data directory of a stopped node")->required();
   command->add_option("--encryption-key-file", flags->encryption_key_file,
                       "Encryption key file that the node uses");
+  command->add_flag("--json", flags->json, "Print JSON");
   command->callback([flags, exit_code, action] { *exit_code = action(*flags); });
   return command;
-}
-
-// Checks that the directory has a valid IDENTITY file and, if --name is given, that it belongs to
-// that node. Prints the problem and returns 1 if not, and returns 0 otherwise.
-int VerifyIdentity(const WalFlags& flags, FileSystem& files) {
-  const Result<node::Identity> identity = node::LoadIdentity(files);
-  if (identity.status().code() == Code::kNotFound) {
-    std::printf(
-        "no-identity IDENTITY at offset 0: the identity file is missing; do: restore the file "
-        "before starting a node in this directory\n");
-    return 1;
-  }
-  if (!identity.ok()) {
-    std::printf("bad-identity %s\n", std::string(identity.status().message()).c_str());
-    return 1;
-  }
-  if (flags.name.empty() || identity.value().name == flags.name) return 0;
-  std::printf(
-      "other-node IDENTITY at offset 0: the directory belongs to node %s (store %s), not to %s; "
-      "do: pass that node's directory with --data\n",
-      identity.value().name.c_str(), ToString(identity.value().store).c_str(), flags.name.c_str());
-  return 1;
 }
 
 // The totals that `verify` reports, summed over all streams.
@@ -58,30 +42,56 @@ struct VerifyTotals {
   std::size_t segments = 0;
   std::size_t regions = 0;
   std::uint64_t batches = 0;
+
+  bool is_clean() const { return fatal == 0 && repairable == 0; }
 };
 
+// Prints a finding, whose first word is its kind.
+void PrintFinding(const WalFlags& flags, const std::string& line) {
+  if (!flags.json) return PrintLine(line);
+  PrintLine(DumpJson(OrderedJson{{"kind", line.substr(0, line.find(' '))}, {"message", line}}));
+}
+
+// Returns a finding unless the directory has a valid IDENTITY file and, if --name is given, belongs
+// to that node.
+std::optional<std::string> FindIdentityProblem(const WalFlags& flags, FileSystem& files) {
+  const Result<node::Identity> identity = node::LoadIdentity(files);
+  if (identity.status().code() == Code::kNotFound) {
+    return "no-identity IDENTITY at offset 0: the identity file is missing; do: restore the file "
+           "before starting a node in this directory";
+  }
+  if (!identity.ok()) return "bad-identity " + std::string(identity.status().message());
+  if (flags.name.empty() || identity.value().name == flags.name) return std::nullopt;
+  return fmt::format(
+      "other-node IDENTITY at offset 0: the directory belongs to node {} (store {}), not to {}; "
+      "do: pass that node's directory with --data",
+      identity.value().name, ToString(identity.value().store), flags.name);
+}
+
 // Prints a line for each region whose log still contains lost entries. Returns their number.
-int ReportLostEntries(const wal::LogIndex& index) {
+int ReportLostEntries(const WalFlags& flags, const wal::LogIndex& index) {
   int regions = 0;
   for (const auto& [id, region] : index.regions()) {
     const wal::RegionLog log = index.Describe(region);
     if (!log.lost) continue;
     ++regions;
-    std::printf(
-        "lost-entries region %s peer %s: some entries from %s to %s are corrupt; do: start the "
-        "node, which fetches them from the region's other peers; if there are none, restore a "
-        "backup\n",
-        ToString(id).c_str(), ToString(log.peer).c_str(), ToString(log.lost->first).c_str(),
-        ToString(log.lost->last).c_str());
+    PrintFinding(
+        flags,
+        fmt::format(
+            "lost-entries region {} peer {}: some entries from {} to {} are corrupt; do: start the "
+            "node, which fetches them from the region's other peers; if there are none, restore a "
+            "backup",
+            ToString(id), ToString(log.peer), ToString(log.lost->first), ToString(log.lost->last)));
   }
   return regions;
 }
 
 // Reads one stream, prints its findings and adds its counts to `totals`.
-Status VerifyLog(FileSystem& files, const std::string& directory, VerifyTotals* totals) {
+Status VerifyLog(const WalFlags& flags, FileSystem& files, const std::string& directory,
+                 VerifyTotals* totals) {
   const wal::LogVisitor visitor{.on_finding =
                                     [&](const wal::Finding& finding) {
-                                      std::printf("%s\n", ToString(finding).c_str());
+                                      PrintFinding(flags, ToString(finding));
                                       ++(finding.PreventsStartup() ? totals->fatal
                                          : finding.IsDamage()      ? totals->repairable
                                                                    : totals->harmless);
@@ -93,10 +103,38 @@ Status VerifyLog(FileSystem& files, const std::string& directory, VerifyTotals* 
                                       return Status();
                                     }};
   RUTILE_ASSIGN_OR_RETURN(const wal::Recovered log, wal::ReadLog(files, directory, visitor));
-  totals->regions_with_lost_entries += ReportLostEntries(log.index);
+  totals->regions_with_lost_entries += ReportLostEntries(flags, log.index);
   totals->segments += log.segments.size();
   totals->regions += log.index.regions().size();
   return {};
+}
+
+void PrintVerifyTotals(const VerifyTotals& totals, std::size_t streams) {
+  std::printf("%s: %zu segments, %llu batches, %zu regions",
+              totals.is_clean() ? "clean" : "damaged", totals.segments,
+              static_cast<unsigned long long>(totals.batches), totals.regions);
+  if (streams > 1) std::printf(" in %zu streams", streams);
+  if (totals.fatal != 0) {
+    std::printf("; %d findings with which a node must not start", totals.fatal);
+  }
+  if (totals.repairable != 0) {
+    std::printf("; %d that a node starts with, %d regions having lost entries by it",
+                totals.repairable, totals.regions_with_lost_entries);
+  }
+  if (totals.harmless != 0) std::printf("; %d that the next start puts in order", totals.harmless);
+  std::printf("\n");
+}
+
+void PrintVerifyTotalsJson(const VerifyTotals& totals, std::size_t streams) {
+  PrintLine(DumpJson(OrderedJson{{"kind", totals.is_clean() ? "clean" : "damaged"},
+                                 {"streams", streams},
+                                 {"segments", totals.segments},
+                                 {"batches", totals.batches},
+                                 {"regions", totals.regions},
+                                 {"fatal", totals.fatal},
+                                 {"repairable", totals.repairable},
+                                 {"harmless", totals.harmless},
+                                 {"regions_with_lost_entries", totals.regions_with_lost_entries}}));
 }
 
 }  // namespace
@@ -137,25 +175,17 @@ int WalVerify(const WalFlags& flags) {
   const Result<StoppedNode> node = StoppedNode::Open(flags);
   if (!node.ok()) return Fail(node.status());
   FileSystem& files = *node.value().files;
-  VerifyTotals totals{.fatal = VerifyIdentity(flags, files)};
+  VerifyTotals totals;
+  if (const std::optional<std::string> problem = FindIdentityProblem(flags, files)) {
+    PrintFinding(flags, *problem);
+    ++totals.fatal;
+  }
   for (const std::string& directory : node.value().logs) {
-    if (const Status status = VerifyLog(files, directory, &totals); !status.ok())
+    if (const Status status = VerifyLog(flags, files, directory, &totals); !status.ok())
       return Fail(status);
   }
-  const bool clean = totals.fatal == 0 && totals.repairable == 0;
-  std::printf("%s: %zu segments, %llu batches, %zu regions", clean ? "clean" : "damaged",
-              totals.segments, static_cast<unsigned long long>(totals.batches), totals.regions);
-  if (node.value().logs.size() > 1) std::printf(" in %zu streams", node.value().logs.size());
-  if (totals.fatal != 0) {
-    std::printf("; %d findings with which a node must not start", totals.fatal);
-  }
-  if (totals.repairable != 0) {
-    std::printf("; %d that a node starts with, %d regions having lost entries by it",
-                totals.repairable, totals.regions_with_lost_entries);
-  }
-  if (totals.harmless != 0) std::printf("; %d that the next start puts in order", totals.harmless);
-  std::printf("\n");
-  return clean ? kExitOk : kExitDataFailed;
+  (flags.json ? PrintVerifyTotalsJson : PrintVerifyTotals)(totals, node.value().logs.size());
+  return totals.is_clean() ? kExitOk : kExitDataFailed;
 }
 
 void AddWal(CLI::App& app, int* exit_code) {
@@ -166,9 +196,6 @@ void AddWal(CLI::App& app, int* exit_code) {
   const auto region = [&](CLI::App* command) {
     return command->add_option("--region", flags->region, "Region id, as shown by `rutile status`")
         ->check(CLI::PositiveNumber);
-  };
-  const auto json = [&](CLI::App* command) {
-    command->add_flag("--json", flags->json, "Print JSON");
   };
 
   CLI::App* verify =
@@ -184,10 +211,8 @@ void AddWal(CLI::App& app, int* exit_code) {
   dump->add_option("--segment", flags->segment, "Show only records in this segment file");
   dump->add_flag("--payload", flags->payload,
                  "Also print each entry with its first bytes in hexadecimal");
-  json(dump);
 
-  json(AddAction(*wal, "stats", "Show space usage by region and segment", flags, exit_code,
-                 WalStats));
+  AddAction(*wal, "stats", "Show space usage by region and segment", flags, exit_code, WalStats);
 
   CLI::App* exported = AddAction(*wal, "export", "Write one region's log and hard state to a file",
                                  flags, exit_code, WalExport);

@@ -4,6 +4,7 @@
 #include <string>
 
 #include "cmd/commands.h"
+#include "cmd/json_output.h"
 #include "cmd/wal/wal_flags.h"
 #include "env/posix/read_file.h"
 #include "wal/log_streams.h"
@@ -70,7 +71,16 @@ Status Import(const WalFlags& flags, wal::RegionCopy* copy) {
   return wal::ImportRegion(*node.files, options, *copy, flags.replace);
 }
 
-void PrintDone(const char* what, const wal::RegionCopy& copy, const std::string& file) {
+void PrintDone(const WalFlags& flags, const char* what, const wal::RegionCopy& copy,
+               const std::string& file) {
+  if (flags.json) {
+    return PrintJson({{"region", copy.region.value()},
+                      {"peer", copy.peer.value()},
+                      {"first", copy.slice.prev.index.value() + 1},
+                      {"last", copy.slice.last().index.value()},
+                      {"entries", copy.slice.entries.size()},
+                      {"file", file}});
+  }
   std::printf("%s region %s of peer %s: (%s, %s], %zu entries: %s\n", what,
               ToString(copy.region).c_str(), ToString(copy.peer).c_str(),
               ToString(copy.slice.prev).c_str(), ToString(copy.slice.last()).c_str(),
@@ -82,7 +92,7 @@ void PrintDone(const char* what, const wal::RegionCopy& copy, const std::string&
 int WalExport(const WalFlags& flags) {
   wal::RegionCopy copy;
   if (const Status status = Export(flags, &copy); !status.ok()) return Fail(status);
-  PrintDone("exported", copy, flags.out);
+  PrintDone(flags, "exported", copy, flags.out);
   return kExitOk;
 }
 
@@ -90,7 +100,7 @@ int WalImport(const WalFlags& flags) {
   std::fputs(kWarning, stderr);
   wal::RegionCopy copy;
   if (const Status status = Import(flags, &copy); !status.ok()) return Fail(status);
-  PrintDone("imported", copy, flags.in);
+  PrintDone(flags, "imported", copy, flags.in);
   return kExitOk;
 }
 

@@ -175,20 +175,27 @@ Status TextLines::TrimCr(bool has_lf, std::string* line) {
   return {};
 }
 
-Result<std::optional<std::string>> TextLines::Next() {
+Result<std::optional<std::string>> TextLines::NextWithEnding() {
   if (line_number_ == 0) RUTILE_RETURN_IF_ERROR(DetectEncoding());
   ++line_number_;
   RUTILE_ASSIGN_OR_RETURN(const std::size_t end, FindLineEnd());
-  const bool has_end = end < buffer_.size();
-  if (!has_end && position_ == buffer_.size()) return std::optional<std::string>();
-  std::string line = buffer_.substr(position_, end - position_);
-  position_ = has_end ? end + 1 : end;
-  if (line_ending_ != LineEnding::kCr) RUTILE_RETURN_IF_ERROR(TrimCr(has_end, &line));
-  if (line.starts_with(kUtf8Bom)) {
+  if (position_ == buffer_.size()) return std::optional<std::string>();
+  std::string line = buffer_.substr(position_, end + 1 - position_);
+  position_ += line.size();
+  return std::optional<std::string>(std::move(line));
+}
+
+Result<std::optional<std::string>> TextLines::Next() {
+  RUTILE_ASSIGN_OR_RETURN(std::optional<std::string> line, NextWithEnding());
+  if (!line) return line;
+  const bool has_end = line->ends_with(line_ending_ == LineEnding::kCr ? '\r' : '\n');
+  if (has_end) line->pop_back();
+  if (line_ending_ != LineEnding::kCr) RUTILE_RETURN_IF_ERROR(TrimCr(has_end, &*line));
+  if (line->starts_with(kUtf8Bom)) {
     return ErrorAtLine(
         "a byte-order mark inside the text, probably from concatenated files; remove it");
   }
-  return std::optional<std::string>(std::move(line));
+  return line;
 }
 
 }  // namespace rutile::posix

@@ -38,6 +38,8 @@ class TextLines {
 
   // Returns the next line without its line ending, or nullopt at the end of the input.
   Result<std::optional<std::string>> Next();
+  // Like Next(), but keeps the line ending, for formats in which it can be data.
+  Result<std::optional<std::string>> NextWithEnding();
   // Returns "path:number" for the last line that Next() returned or rejected.
   std::string Where() const;
   // Goes back to the first line. Returns false if the input is not seekable, such as a pipe.

@@ -1,0 +1,18 @@
+#pragma once
+
+#include <memory>
+#include <string>
+
+#include "base/status.h"
+#include "cmd/kv/pair_reader.h"
+
+// Pairs as JSON Lines: each line is an object with the fields key, value and optionally ttl.
+namespace rutile::cmd {
+
+// Returns the line for a pair, without a line ending.
+std::string FormatPairJson(const PairLayout& layout, const PairWithTtl& entry);
+
+// Opens `path`, or stdin if it is "-". An unknown field is an error, because it would be dropped.
+Result<std::unique_ptr<PairReader>> OpenPairJson(const std::string& path, const PairLayout& layout);
+
+}  // namespace rutile::cmd
