@@ -97,7 +97,7 @@ class LineChart extends HTMLElement {
           axisLabelFormatter: (date) => timeLabel(Number(date), to - from),
         },
         y: {
-          valueRange: [0, ticks.at(-1)],
+          valueRange: [0, 1.04 * ticks.at(-1)],
           axisLabelWidth: 62,
           ticker: () => ticks.map((v) => ({ v, label: v ? unit(v) : "0" })),
         },

@@ -3,7 +3,8 @@
 import { h, patch, themeColor } from "./dom.js";
 import * as format from "./format.js";
 import { stepTimes } from "./history.js";
-import { dim, key, keyRange } from "./parts.js";
+import { keyRange, shortKey } from "./keys.js";
+import { dim } from "./parts.js";
 import { href } from "./route.js";
 
 const SHADES = 256;
@@ -45,7 +46,7 @@ function keyLabels(rows, lines) {
     if (labels.every((other) => Math.abs(other.y - y) >= LABEL_SPACING)) labels.push({ y, row });
   }
   return labels.map(({ y, row }) => h(row.is_key ? "b" : "span.dim",
-    { style: { top: `${100 * y}%` } }, row.start.text ? key(row.start.text) : "−∞"));
+    { style: { top: `${100 * y}%` } }, row.start.text ? shortKey(row.start.text) : "−∞"));
 }
 
 class HeatMap extends HTMLElement {
@@ -107,7 +108,7 @@ class HeatMap extends HTMLElement {
     const { start, is_key, values } = this.#data.rows[row];
     return [
       h("b", null, format.rate(values[column])), ` at ${format.time(this.#times[column])} on `,
-      is_key ? key(start.text) : keyRange(start.text, this.#data.rows[row + 1]?.start.text),
+      is_key ? shortKey(start.text) : keyRange(start.text, this.#data.rows[row + 1]?.start.text),
     ];
   }
 

@@ -11,7 +11,7 @@ const UNITS = {
 };
 
 export const loadHistory = (params, series) =>
-  api("history", { ...seriesRange(params), series: [...new Set(series)].join() });
+  api("history", { ...seriesRange(params), series: series.join() });
 
 // Returns the start of each step of a history or a heat map.
 export const stepTimes = ({ from_ms, to_ms, step_ms }) =>
@@ -27,7 +27,7 @@ export function nodeNames(history) {
 export function charts(history, series, node) {
   const times = stepTimes(history);
   const names = nodeNames(history);
-  return h("div.charts", null, [...new Set(series)].filter((id) => history.series[id]).map((id) => {
+  return h("div.charts", null, series.filter((id) => history.series[id]).map((id) => {
     const { title, unit, nodes } = history.series[id];
     const lines = names.map((name, index) => ({ name, index, values: nodes[name] ?? [] }));
     return chart({

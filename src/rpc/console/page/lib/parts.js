@@ -14,11 +14,6 @@ export const regionLink = (id) => (id ? link(String(id), "region", { id }) : dim
 export const joined = (items, separator = ", ") => items.map((item, i) => [i > 0 && separator, item]);
 export const timeOf = (ms) => h("time", { title: `${format.dateTime(ms)} UTC` }, format.time(ms));
 
-// Shows a key, which the node has escaped. A long one is cut, and its tooltip has all of it.
-export const key = (text) => h("code.key", { title: text }, text);
-export const keyRange = (start, end) =>
-  [start ? key(start) : dim("−∞"), dim(" … "), end ? key(end) : dim("+∞")];
-
 // Shows text in which commands are between backticks, as they are in the node's messages.
 export const prose = (text) =>
   text.split("`").map((part, i) => (i % 2 ? h("code", null, part) : part));

@@ -44,6 +44,7 @@ export function timeRangePicker(params) {
       shifted(0.5, "›", "Later"),
     ],
     [...SECONDS.keys()].map((name) => h("a", {
-      href: hrefWith({ range: name, from: "", to: "" }), "aria-current": String(name === range.name),
+      href: hrefWith({ range: name, from: "", to: "", before: "" }),
+      "aria-current": String(name === range.name),
     }, name)));
 }

@@ -3,8 +3,9 @@ import { api } from "../lib/api.js";
 import { h } from "../lib/dom.js";
 import * as format from "../lib/format.js";
 import { heatMap } from "../lib/heat_map.js";
+import { wholeKey } from "../lib/keys.js";
 import {
-  column, dim, empty, key, meter, nodeLink, numberColumn, regionLink, section, table, tabs, toolbar,
+  column, dim, empty, meter, nodeLink, numberColumn, regionLink, section, table, tabs, toolbar,
   unreachable,
 } from "../lib/parts.js";
 import { seriesRange } from "../lib/time_range.js";
@@ -20,7 +21,7 @@ export const load = (params) =>
 const hotKeyTable = ({ hot_keys: rows, kind }) => table({
   rows, rowKey: (row) => row.key.hex, whenEmpty: "No single key stands out.",
   columns: [
-    column("Key", (row) => key(row.key.text), "wrap whole"),
+    column("Key", (row) => wholeKey(row.key.text), "wrap"),
     column(`Share of all ${kind}`, (row) => meter(row.share, format.percent(row.share))),
     numberColumn("Requests", (row) => format.rate(row.per_second)),
     column("Region", (row) => regionLink(row.region)),

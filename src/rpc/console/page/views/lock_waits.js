@@ -3,8 +3,9 @@ import { api } from "../lib/api.js";
 import { h } from "../lib/dom.js";
 import * as format from "../lib/format.js";
 import { charts, loadHistory } from "../lib/history.js";
+import { shortKey } from "../lib/keys.js";
 import {
-  column, key, link, nodeLink, numberColumn, section, table, timeOf, unreachable,
+  column, link, nodeLink, numberColumn, section, table, timeOf, unreachable,
 } from "../lib/parts.js";
 
 const SERIES = ["lock_waiters", "lock_wait_p99", "conflicts", "deadlocks"];
@@ -20,7 +21,7 @@ export async function load(params) {
 const waitTable = (rows) => table({
   rows, rowKey: (wait) => `${wait.waiter} ${wait.key.hex}`, whenEmpty: "No transaction is waiting for a lock.",
   columns: [
-    column("Key", (wait) => link(key(wait.key.text), "regions", { q: `0x${wait.key.hex}` })),
+    column("Key", (wait) => link(shortKey(wait.key.text), "regions", { q: `0x${wait.key.hex}` })),
     numberColumn("Waiting for", (wait) => format.duration(wait.seconds)),
     column("Waiter's start_ts", (wait) => h("code", null, wait.waiter)),
     column("Holder's start_ts", (wait) => h("code", null, wait.holder)),

@@ -4,10 +4,12 @@ import { h } from "../lib/dom.js";
 import * as format from "../lib/format.js";
 import { healthNotices } from "../lib/health.js";
 import { charts, loadHistory } from "../lib/history.js";
+import { keyRange } from "../lib/keys.js";
 import {
-  badge, column, dim, keyRange, link, meter, nodeLink, notice, numberColumn, regionLink, searchBox,
+  badge, column, dim, link, meter, nodeLink, notice, numberColumn, regionLink, searchBox,
   section, table, tile, tiles, toolbar,
 } from "../lib/parts.js";
+import { eventTable } from "./events.js";
 import { searchRegions } from "./regions.js";
 
 const SERIES = ["cpu", "memory", "write_p99", "log_sync_p99"];
@@ -16,16 +18,21 @@ const MAX_ROWS = 50;
 // A replica that lags by more entries than this needs attention.
 const MAX_LAG = 1000;
 const MAX_SILENCE_SECONDS = 5;
+const EVENTS = 8;
 
 export const title = "Node";
 export const parent = "nodes";
 export const subject = (params, cluster) => params.name ?? cluster?.node;
 export const hasTimeRange = true;
 
-export async function load(params) {
-  const [status, history, found] = await Promise.all([
-    api("node", { name: params.name }), loadHistory(params, SERIES), params.q && searchRegions(params.q)]);
-  return { status, history, found: found && found.regions.map((region) => region.id) };
+export async function load(params, cluster) {
+  const name = subject(params, cluster);
+  // The events of a node that does not answer are still known, and may say why.
+  const noAnswer = (error) => (error.status === 503 ? { failure: error.message } : Promise.reject(error));
+  const [status, history, { events }, found] = await Promise.all([
+    api("node", { name }).catch(noAnswer), loadHistory(params, SERIES),
+    api("events", { node: name, limit: EVENTS }), params.q && searchRegions(params.q)]);
+  return { status, history, events, found: found && found.regions.map((region) => region.id) };
 }
 
 const needsAttention = (replica) => replica.poisoned || replica.impaired_until || !replica.leader ||
@@ -41,8 +48,11 @@ function role(replica) {
   return badge(replica.role, replica.role === "leader" ? "good" : "plain");
 }
 
-const indexColumn = (field) =>
-  numberColumn(format.sentence(field), (replica) => format.count(replica[field]));
+const indexColumn = (field) => numberColumn(format.sentence(field), (row) => row[field]);
+
+const logUsage = ({ base, applied, last, log_bytes_in_memory: bytes }) =>
+  h("div", { title: `The log has entries ${base + 1} to ${last}. The bar shows how many are applied.` },
+    meter((applied - base) / (last - base), format.bytes(bytes)));
 
 const replicaTable = (rows) => table({
   rows, rowKey: (replica) => replica.region, whenEmpty: "No replica matches or needs attention.",
@@ -51,8 +61,7 @@ const replicaTable = (rows) => table({
     column("Keys", (r) => r.kind !== "placement" && keyRange(r.start_key, r.end_key), "wrap"),
     column("Role", role, "wrap"),
     ...["term", "applied", "committed", "durable", "last"].map(indexColumn),
-    column("Log in memory", (r) => h("div", { title: `Entries ${r.base + 1} to ${r.last}; the bar is the applied part` },
-      meter((r.applied - r.base) / (r.last - r.base), format.bytes(r.log_bytes_in_memory)))),
+    column("Log in memory", logUsage),
   ],
 });
 
@@ -90,7 +99,9 @@ const engineTable = (engine) => table({
   ],
 });
 
-export function render({ status, history, found }, params) {
+export function render({ status, history, events, found }, params) {
+  const latestEvents = section("Latest events", null, eventTable(events, "No event names this node."));
+  if (status.failure) return [notice("bad", format.sentence(status.failure)), latestEvents];
   const { name, replicas, unlisted, health } = status;
   const total = replicas.length + (unlisted?.replicas ?? 0);
   const leaders = replicas.filter((replica) => replica.role === "leader").length + (unlisted?.leads ?? 0);
@@ -105,7 +116,7 @@ export function render({ status, history, found }, params) {
       tile("Replicas", format.count(total), link("regions", "regions", { node: name })),
       tile("Leaders", format.count(leaders), link("regions", "regions", { leader: name })),
       tile("Free space", format.bytes(status.disk.free_bytes), link("all charts", "charts", { node: name })),
-      tile("Placement leader", status.placement_leader ?? "none", null, !status.placement_leader && "bad")),
+      tile("Placement", status.placement_leader ?? "none", "is its leader", !status.placement_leader && "bad")),
     charts(history, SERIES, name),
     section("Replicas", null,
       toolbar(searchBox(params, "q", "Find a key or a region id"),
@@ -114,6 +125,7 @@ export function render({ status, history, found }, params) {
       replicaTable(listed)),
     section("Followers of the listed leaders", null, followerTable(listed, status.members)),
     section("Members, as this node sees them", null, memberTable(status.members)),
+    latestEvents,
     h("details", null, h("summary", null, "Storage engine"), engineTable(status.engine)),
   ];
 }

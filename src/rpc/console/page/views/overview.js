@@ -15,8 +15,9 @@ export const title = "Overview";
 export const hasTimeRange = true;
 
 export async function load(params, cluster) {
-  // The series that led to a finding are shown first.
-  const series = [...cluster.findings.map((finding) => finding.series).filter(Boolean), ...SERIES];
+  // The series that led to a finding come first, and displace the last of the usual ones.
+  const evidence = cluster.findings.map((finding) => finding.series).filter(Boolean);
+  const series = [...new Set([...evidence, ...SERIES])].slice(0, SERIES.length);
   const [history, { nodes }, { events }] = await Promise.all([
     loadHistory(params, series), api("nodes"), api("events", { ...listRange(params), limit: EVENTS })]);
   return { series, history, nodes, events };

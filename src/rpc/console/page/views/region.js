@@ -2,8 +2,9 @@
 import { api } from "../lib/api.js";
 import { h } from "../lib/dom.js";
 import * as format from "../lib/format.js";
+import { wholeKey } from "../lib/keys.js";
 import {
-  badge, column, dim, key, nodeLink, numberColumn, section, table, tile, tiles, unreachable,
+  badge, column, dim, nodeLink, numberColumn, section, table, tile, tiles, unreachable,
 } from "../lib/parts.js";
 import { eventTable } from "./events.js";
 import { peerList, regionState } from "./regions.js";
@@ -21,7 +22,7 @@ const boundaries = ({ start, end }) => table({
   rows: [["Start", start], ["End (excluded)", end]],
   columns: [
     column("Boundary", ([name]) => name),
-    column("Key", ([, { text }]) => (text ? key(text) : dim("unbounded")), "wrap whole"),
+    column("Key", ([, { text }]) => (text ? wholeKey(text) : dim("unbounded")), "wrap"),
     column("As stored, in hex", ([, { hex }]) => h("code", null, hex), "wrap"),
   ],
 });

@@ -2,8 +2,9 @@
 import { api } from "../lib/api.js";
 import { h } from "../lib/dom.js";
 import * as format from "../lib/format.js";
+import { keyRange } from "../lib/keys.js";
 import {
-  badge, column, dim, dropdown, joined, keyRange, nodeDropdown, nodeLink, numberColumn, regionLink,
+  badge, column, dim, dropdown, joined, nodeDropdown, nodeLink, numberColumn, regionLink,
   searchBox, table, toolbar,
 } from "../lib/parts.js";
 import { hrefWith } from "../lib/route.js";
@@ -54,7 +55,7 @@ export const render = (page, params) => [
       ([state, regions]) => [state, `${format.words(state)} (${format.count(regions)})`])]),
     nodeDropdown(params, page.names, "node", "Any node"),
     nodeDropdown(params, page.names, "leader", "Any leader"),
-    dim(`${format.count(page.matched)} of ${format.plural(page.total, "region")}`)),
+    dim(page.matched < page.total && `${format.count(page.matched)} of `, format.plural(page.total, "region"))),
   table({
     rows: page.regions, rowKey: (region) => region.id, sortedBy: params.sort ?? "key",
     whenEmpty: "No region matches.",
