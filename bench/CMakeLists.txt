@@ -3,7 +3,7 @@ find_package(Nghttp2 REQUIRED)
 rutile_library(load
   SOURCES load/etcd_target.cc load/h2_client.cc load/h2_connection.cc load/histogram.cc
           load/raw_target.cc load/routes.cc load/runner.cc load/workload.cc
-  DEPS base env proto
+  DEPS base env proto transport_h2
   LIBS Nghttp2::nghttp2)
 
 rutile_test(bench

@@ -50,7 +50,8 @@ LAYERS = {
                          'transport', 'transport_h2', 'bench', 'sim', 'recovery', 'server', 'monitoring'},
     'sim': BELOW_NODE | {'client', 'cop', 'node', 'proto', 'rpc_services', 'testing', 'raft_testing', 'sim_oracle',
                          'sim_picture', 'recovery'},
-    'bench': BELOW_NODE | {'client', 'client_grpc', 'cop', 'node', 'proto', 'rpc', 'rpc_services', 'testing'},
+    'bench': BELOW_NODE | {'client', 'client_grpc', 'cop', 'node', 'proto', 'rpc', 'rpc_services', 'testing',
+                           'transport_h2'},
     'testing': set(),
 }
 

@@ -11,6 +11,10 @@
 #include "base/status.h"
 #include "base/time.h"
 
+namespace rutile::transport {
+class TlsContext;
+}
+
 namespace rutile::bench {
 
 class H2Connection;
@@ -73,9 +77,13 @@ struct H2ClientOptions {
   int connections = 1;
   // A unary call with no response after this time is canceled and fails with kDeadlineExceeded.
   Duration call_timeout = Seconds(5);
+  // If this is set, connections use TLS.
+  std::shared_ptr<const transport::TlsContext> tls = {};
+  // If this is not empty, each call carries it as a bearer token.
+  std::string token = {};
 };
 
-// A minimal plaintext gRPC client that needs a fraction of a gRPC library's CPU time per call.
+// A minimal gRPC client that needs a fraction of a gRPC library's CPU time per call.
 //
 // It uses nghttp2 for framing and runs an epoll loop on the caller's thread. All calls that start
 // between two polls are sent in one write per connection.

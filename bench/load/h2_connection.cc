@@ -14,6 +14,7 @@
 #include <utility>
 
 #include "base/check.h"
+#include "transport/h2/listen_address.h"
 
 namespace rutile::bench {
 namespace {
@@ -174,7 +175,9 @@ struct H2Callbacks {
 };
 
 H2Connection::H2Connection(const std::string& address, H2Client& client)
-    : address_(address), client_(client) {
+    : address_(address),
+      client_(client),
+      authorization_(client.options().token.empty() ? "" : "Bearer " + client.options().token) {
   client_.all_.push_back(this);
 }
 
@@ -208,13 +211,16 @@ void H2Connection::Connect() {
   nghttp2_submit_settings(session_, NGHTTP2_FLAG_NONE, settings.data(), settings.size());
   nghttp2_session_set_local_window_size(session_, NGHTTP2_FLAG_NONE, 0, kConnectionWindow);
 
-  const std::size_t colon = address_.rfind(':');
-  if (colon == std::string::npos) return MarkBroken("invalid address, expected host:port");
+  const Result<transport::HostAndPort> parts = transport::SplitAddress(address_);
+  if (!parts.ok()) return MarkBroken("invalid address, expected host:port");
+  const auto& [host, port] = parts.value();
+  if (const auto& tls = client_.options_.tls) {
+    tls_ = std::make_unique<transport::TlsSession>(tls, host);
+  }
   addrinfo hints = {};
   hints.ai_socktype = SOCK_STREAM;
   addrinfo* found = nullptr;
-  const int error = getaddrinfo(address_.substr(0, colon).c_str(),
-                                address_.substr(colon + 1).c_str(), &hints, &found);
+  const int error = getaddrinfo(host.c_str(), port.c_str(), &hints, &found);
   if (error != 0) return MarkBroken(gai_strerror(error));
   fd_ = socket(found->ai_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
   const bool refused =
@@ -233,15 +239,18 @@ void H2Connection::Connect() {
 void H2Connection::Submit(H2Call* call, std::string_view path) {
   call->deadline = client_.Now() + client_.options_.call_timeout;
   if (session_ == nullptr) Connect();
-  const std::array<nghttp2_nv, 6> headers = {
-      Header(":method", "POST"), Header(":scheme", "http"),
-      Header(":path", path),     Header(":authority", address_),
-      Header("te", "trailers"),  Header("content-type", "application/grpc")};
+  const std::array<nghttp2_nv, 7> headers = {Header(":method", "POST"),
+                                             Header(":scheme", tls_ == nullptr ? "http" : "https"),
+                                             Header(":path", path),
+                                             Header(":authority", address_),
+                                             Header("te", "trailers"),
+                                             Header("content-type", "application/grpc"),
+                                             Header("authorization", authorization_)};
+  const std::size_t count = headers.size() - (authorization_.empty() ? 1 : 0);
   nghttp2_data_provider body = {};
   body.source.ptr = call;
   body.read_callback = H2Callbacks::ReadBody;
-  call->stream_id =
-      nghttp2_submit_request(session_, nullptr, headers.data(), headers.size(), &body, call);
+  call->stream_id = nghttp2_submit_request(session_, nullptr, headers.data(), count, &body, call);
   // Stream ids run out after 2^30 calls. Reconnecting resets them.
   if (call->stream_id < 0) MarkBroken(nghttp2_strerror(call->stream_id));
   MarkDirty();
@@ -320,6 +329,7 @@ void H2Connection::FailAll() {
   const Status status(Code::kUnavailable, std::exchange(broken_, {}));
   nghttp2_session_del(std::exchange(session_, nullptr));
   if (fd_ >= 0) close(std::exchange(fd_, -1));
+  tls_ = nullptr;
   connected_ = writable_ = false;
   out_.clear();
   out_sent_ = 0;
@@ -349,7 +359,7 @@ void H2Connection::OnEvents(std::uint32_t events) {
 }
 
 void H2Connection::Read() {
-  static thread_local std::array<std::uint8_t, kReadBytes> buffer;
+  static thread_local std::array<char, kReadBytes> buffer;
   while (broken_.empty()) {
     const ssize_t size = recv(fd_, buffer.data(), buffer.size(), 0);
     if (size == 0) return MarkBroken("the server closed the connection");
@@ -358,24 +368,46 @@ void H2Connection::Read() {
       if (errno != EAGAIN) MarkBroken(std::strerror(errno));
       return;
     }
-    const ssize_t consumed =
-        nghttp2_session_mem_recv(session_, buffer.data(), static_cast<std::size_t>(size));
-    if (consumed < 0) return MarkBroken(nghttp2_strerror(static_cast<int>(consumed)));
-    MarkDirty();  // Window updates and acknowledgments may be pending.
+    Receive(std::string_view(buffer.data(), static_cast<std::size_t>(size)));
     // A short read has drained the socket. Later data raises another event.
     if (static_cast<std::size_t>(size) < buffer.size()) return;
   }
 }
 
+void H2Connection::Receive(std::string_view bytes) {
+  std::string plaintext;
+  if (tls_ != nullptr) {
+    const Status status = tls_->Receive(bytes, &plaintext);
+    if (!status.ok()) return MarkBroken(status.message());
+    bytes = plaintext;
+  }
+  const ssize_t consumed = nghttp2_session_mem_recv(
+      session_, reinterpret_cast<const std::uint8_t*>(bytes.data()), bytes.size());
+  if (consumed < 0) return MarkBroken(nghttp2_strerror(static_cast<int>(consumed)));
+  MarkDirty();  // Window updates and acknowledgments may be pending.
+}
+
+bool H2Connection::Serialize() {
+  const std::size_t begin = out_.size();
+  while (out_.size() - out_sent_ < kWriteBytes && (tls_ == nullptr || tls_->is_ready())) {
+    const std::uint8_t* frame = nullptr;
+    const ssize_t size = nghttp2_session_mem_send(session_, &frame);
+    if (size < 0) MarkBroken(nghttp2_strerror(static_cast<int>(size)));
+    if (size <= 0) break;
+    out_.append(reinterpret_cast<const char*>(frame), static_cast<std::size_t>(size));
+  }
+  if (tls_ == nullptr) return broken_.empty();
+  if (out_.size() > begin) {
+    const Status status = tls_->Encrypt(std::string_view(out_).substr(begin));
+    if (!status.ok()) MarkBroken(status.message());
+    out_.resize(begin);
+  }
+  tls_->TakeOutput(&out_);
+  return broken_.empty();
+}
+
 void H2Connection::Write() {
-  while (writable_) {
-    while (out_.size() - out_sent_ < kWriteBytes) {
-      const std::uint8_t* frame = nullptr;
-      const ssize_t size = nghttp2_session_mem_send(session_, &frame);
-      if (size < 0) return MarkBroken(nghttp2_strerror(static_cast<int>(size)));
-      if (size == 0) break;
-      out_.append(reinterpret_cast<const char*>(frame), static_cast<std::size_t>(size));
-    }
+  while (writable_ && Serialize()) {
     if (out_.empty()) return;
     const ssize_t size = send(fd_, out_.data() + out_sent_, out_.size() - out_sent_, MSG_NOSIGNAL);
     if (size < 0) {

@@ -3,12 +3,14 @@
 #include <cstddef>
 #include <cstdint>
 #include <list>
+#include <memory>
 #include <string>
 #include <string_view>
 
 #include "base/status.h"
 #include "base/time.h"
 #include "bench/load/h2_client.h"
+#include "transport/h2/tls.h"
 
 struct nghttp2_session;
 
@@ -30,9 +32,9 @@ struct H2Call {
   H2StreamEvents* events = nullptr;  // Set for a stream.
 };
 
-// One TCP connection of the load generator. It speaks HTTP/2 without TLS (prior knowledge).
+// One TCP connection of the load generator. It speaks HTTP/2, with or without TLS.
 //
-// It deliberately does not use src/transport, for two reasons:
+// It deliberately uses only the TLS of src/transport, for two reasons:
 //
 // * The generator shares its cores with the server under test, so its cost lowers the result. This
 //   class reuses calls and their buffers and does not copy headers. `rutile bench --workload get`
@@ -67,6 +69,10 @@ class H2Connection {
   void MarkDirty();
   void Submit(H2Call* call, std::string_view path);
   void Read();
+  // Passes bytes from the socket to nghttp2.
+  void Receive(std::string_view bytes);
+  // Appends nghttp2's pending frames to `out_`, and returns false if the connection has failed.
+  bool Serialize();
   void Write();
   // Records that the connection has failed. The next Flush() fails its calls.
   void MarkBroken(std::string_view why);
@@ -76,6 +82,8 @@ class H2Connection {
 
   const std::string address_;
   H2Client& client_;
+  const std::string authorization_;  // The header's value, or empty.
+  std::unique_ptr<transport::TlsSession> tls_ = {};
   nghttp2_session* session_ = nullptr;
   int fd_ = -1;
   bool connected_ = false;
