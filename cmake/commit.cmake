@@ -1,4 +1,4 @@
-# Records the Git commit that a binary is built from.
+# Records the Git commit that a binary is built from, and its build type.
 #
 #   rutile_record_commit(<target>)
 #
@@ -18,6 +18,8 @@ namespace rutile::cmd {
 
 extern const char* const kCommit;
 const char* const kCommit = "@commit@";
+extern const char* const kBuildType;
+const char* const kBuildType = "@BUILD_TYPE@";
 
 }  // namespace rutile::cmd
 ]])
@@ -28,6 +30,7 @@ function(rutile_record_commit target)
   set(output "${CMAKE_CURRENT_BINARY_DIR}/commit.cc")
   add_custom_target(${target}_commit
     COMMAND "${CMAKE_COMMAND}" "-DOUTPUT=${output}" "-DSOURCE=${PROJECT_SOURCE_DIR}"
+            "-DBUILD_TYPE=${CMAKE_BUILD_TYPE}"
             -P "${PROJECT_SOURCE_DIR}/cmake/commit.cmake"
     BYPRODUCTS "${output}"
     VERBATIM)

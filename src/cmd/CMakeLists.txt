@@ -4,6 +4,7 @@ find_package(nlohmann_json REQUIRED)
 
 # CLI11's header is by far the most expensive one, and half of the files declare options.
 add_executable(rutile
+  address_url.cc
   admin/access_command.cc
   admin/config_command.cc
   admin/gc.cc
@@ -34,6 +35,15 @@ add_executable(rutile
   doctor/rules.cc
   fail.cc
   json_output.cc
+  flag_units.cc
+  help/catalog.cc
+  help/command_info.cc
+  help/completion.cc
+  help/help_commands.cc
+  help/help_text.cc
+  help/invocation.cc
+  help/man_page.cc
+  help/suggest.cc
   kv/bench.cc
   kv/copy_pairs.cc
   kv/csv.cc

@@ -5,13 +5,17 @@
 #include <CLI/CLI.hpp>
 #include <algorithm>
 #include <map>
+#include <thread>
 #include <utility>
 
 #include "base/mutex.h"
 #include "base/trim.h"
+#include "cmd/address_url.h"
+#include "env/posix/posix_clock.h"
 #include "proto/keyspacepb.pb.h"
 #include "proto/pdpb.pb.h"
 #include "server/security/secrets.h"
+#include "transport/h2/listen_address.h"
 
 namespace rutile::cmd {
 namespace {
@@ -21,18 +25,57 @@ void SetKeyspace(std::uint32_t keyspace, client::ClientOptions* options) {
   options->raw.keyspace = options->txn.keyspace = keyspace;
 }
 
+// Waits until one of `endpoints` accepts a TCP connection, and returns whether one did. Even by
+// default it waits briefly, because scripts run commands right after they start a node.
+bool AwaitListener(const ClientFlags& flags, const std::vector<std::string>& endpoints) {
+  const posix::PosixClock clock;
+  const Duration timeout = Milliseconds(flags.timeout_ms);
+  const Instant start = clock.Now();
+  const Duration patience = flags.is_timeout_given ? timeout : Seconds(1);
+  // This limits an attempt on a host that drops packets.
+  const Duration attempt =
+      std::clamp<Duration>(timeout / std::ssize(endpoints), Milliseconds(1), Seconds(3));
+  while (true) {
+    for (const std::string& endpoint : endpoints) {
+      if (transport::AcceptsConnections(endpoint, attempt)) return true;
+    }
+    if (clock.Now() - start >= patience) return false;
+    std::this_thread::sleep_for(Milliseconds(50));
+  }
+}
+
+// `failures` has the result of a call to each endpoint.
+Status CannotConnect(const std::vector<std::string>& endpoints,
+                     const std::vector<Result<std::string>>& failures) {
+  std::string list;
+  for (std::size_t i = 0; i < endpoints.size(); ++i) {
+    const Status failure = failures[i].status();
+    std::string_view why = failure.message();
+    // The message ends with the cause, after the call and the address.
+    if (const std::size_t colon = why.rfind(": "); colon != std::string_view::npos) {
+      why.remove_prefix(colon + 2);
+    }
+    list += fmt::format("{}{} ({})", i == 0 ? "" : ", ", endpoints[i], why);
+  }
+  return Status(Code::kUnavailable, "cannot connect to " + list +
+                                        "; check that a node is running there, or give the "
+                                        "addresses of other nodes with --endpoint");
+}
+
 }  // namespace
 
 Status CheckEndpointsAgree(const ClientFlags& flags) {
   constexpr Duration kEndpointTimeout = Milliseconds(500);
   const std::vector<std::string> endpoints = flags.EndpointList();
-  if (endpoints.size() < 2) return {};
   ClientFlags unchecked = flags;
   unchecked.allows_mixed_clusters = true;
   RUTILE_ASSIGN_OR_RETURN(const auto session, ClientSession::Open(unchecked));
   const std::vector<Result<std::string>> responses =
       session->CallAll(endpoints, "/pdpb.PD/GetMembers", {},
                        std::min(kEndpointTimeout, Milliseconds(flags.timeout_ms)));
+  if (std::ranges::none_of(responses, &Result<std::string>::ok)) {
+    return AwaitListener(flags, endpoints) ? Status() : CannotConnect(endpoints, responses);
+  }
   std::map<std::uint64_t, std::string> by_cluster;
   for (std::size_t i = 0; i < responses.size(); ++i) {
     pdpb::GetMembersResponse members;
@@ -68,14 +111,15 @@ Result<std::unique_ptr<client::Client>> OpenClient(const ClientFlags& flags,
 void ClientFlags::AddTo(CLI::App& command) {
   command
       .add_option("--endpoint,--endpoints", endpoints,
-                  "Comma-separated host:port addresses of any nodes of the cluster")
+                  "Comma-separated addresses of any nodes of the cluster, as host:port or URLs")
       ->envname("RUTILE_ENDPOINTS")
       ->capture_default_str();
   command
-      .add_option(
-          "--timeout-ms", timeout_ms,
-          "Timeout for the command, or for each request of a long-running one, in milliseconds")
+      .add_option("--timeout-ms", timeout_ms,
+                  "Timeout for the command, or for each request of a long-running one")
       ->check(CLI::PositiveNumber)
+      ->each([this](const std::string& /*value*/) { is_timeout_given = true; })
+      ->envname("RUTILE_TIMEOUT_MS")
       ->capture_default_str();
   command
       .add_option("--tls-ca", tls.ca, "CA certificates (PEM) for verifying the nodes; enables TLS")
@@ -108,7 +152,7 @@ std::vector<std::string> ClientFlags::EndpointList() const {
     const std::size_t end = std::min(endpoints.find(',', begin), endpoints.size());
     // Allow spaces after the commas.
     const std::string_view endpoint = Trim(std::string_view(endpoints).substr(begin, end - begin));
-    if (!endpoint.empty()) list.emplace_back(endpoint);
+    if (!endpoint.empty()) list.push_back(ReplaceUrls(endpoint));
     begin = end + 1;
   }
   return list;
@@ -122,6 +166,9 @@ client::ClientOptions ClientFlags::ToOptions() const {
 }
 
 Result<std::unique_ptr<ClientSession>> ClientSession::Open(const ClientFlags& flags) {
+  if (flags.tls.empty()) {
+    RUTILE_RETURN_IF_ERROR(RejectHttps("--endpoint", flags.endpoints, "--tls-ca"));
+  }
   if (!flags.allows_mixed_clusters) RUTILE_RETURN_IF_ERROR(CheckEndpointsAgree(flags));
   Result<std::unique_ptr<client::Client>> client = client::Client::Open(flags.ToOptions());
   if (!client.ok()) return client.status();

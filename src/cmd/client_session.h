@@ -27,19 +27,26 @@ struct ClientFlags {
   std::string token = {};  // The first token in `token_file`.
   std::string token_file = {};
   std::string keyspace = {};  // The keyspace name. It is empty for API version V1.
-  // Skips CheckEndpointsAgree(), for commands that report mixed clusters themselves.
+  // Skips CheckEndpointsAgree(), for commands that report mixed clusters and unreachable nodes
+  // themselves.
   bool allows_mixed_clusters = false;
+  // If the user chose the timeout, it also applies to waiting for a node to start listening.
+  bool is_timeout_given = false;
 
   // Registers the connection flags on `command`. This object must outlive the parsing.
   void AddTo(CLI::App& command);
   // Registers --keyspace on `command`.
   void AddKeyspaceTo(CLI::App& command);
+  // Returns the endpoints as host:port.
   std::vector<std::string> EndpointList() const;
   client::ClientOptions ToOptions() const;
 };
 
 // Fails with kFailedPrecondition if the endpoints belong to different clusters, so that a command
 // never picks one at random. Endpoints that do not respond within 500 ms are ignored.
+//
+// Fails with kUnavailable if no endpoint accepts connections within a second, or within the timeout
+// if the user gave one. A cluster that is reachable but has no leader passes.
 Status CheckEndpointsAgree(const ClientFlags& flags);
 
 // A command's connection to the cluster. It wraps a client::Client and offers blocking RPCs to the

@@ -7,10 +7,11 @@
 
 namespace CLI {
 class App;
-class Error;
 }  // namespace CLI
 
 namespace rutile::cmd {
+
+struct CommandInfo;
 
 // Process exit codes. They are documented in docs/operations/running.md.
 inline constexpr int kExitOk = 0;
@@ -44,6 +45,8 @@ void AddRegionListing(CLI::App& region, int* exit_code);
 void AddWal(CLI::App& app, int* exit_code);
 void AddBench(CLI::App& app, int* exit_code);
 void AddSim(CLI::App& app, int* exit_code);
+// `*root` must describe `app` by the time that one of these commands runs.
+void AddHelpCommands(CLI::App& app, const CommandInfo* root, int* exit_code);
 
 // Prints "error: <message>" to stderr. The message may contain any bytes.
 void PrintError(std::string_view message);
@@ -62,11 +65,5 @@ void PrintLine(std::string_view line);
 Status CheckOutput();
 // Flushes stdout and then calls CheckOutput().
 Status FlushOutput();
-
-// Makes the options of `app` and its subcommands reject an empty value, which usually comes from an
-// unset shell variable. Call it after all options are registered.
-void RejectEmptyOptions(CLI::App& app);
-// Returns the message of a CLI11 parse error, with its unreadable range errors reworded.
-std::string MessageOf(const CLI::Error& error);
 
 }  // namespace rutile::cmd

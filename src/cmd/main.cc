@@ -4,101 +4,116 @@
 #include <algorithm>
 #include <cstdio>
 #include <string>
-#include <string_view>
 #include <utility>
 #include <vector>
 
 #include "base/version.h"
 #include "cmd/commands.h"
+#include "cmd/help/completion.h"
+#include "cmd/help/help_text.h"
+#include "cmd/help/invocation.h"
+#include "cmd/options.h"
 
+namespace rutile::cmd {
 namespace {
+
+void AddCommands(CLI::App& app, int* exit_code) {
+  AddServe(app, exit_code);
+  AddPlayground(app, exit_code);
+  AddKeyCommands(app, exit_code);
+  AddKeyspace(app, exit_code);
+  AddTxn(app, exit_code);
+  AddGc(app, exit_code);
+  AddStatus(app, exit_code);
+  AddNode(app, exit_code);
+  AddRecover(app, exit_code);
+  AddRegion(app, exit_code);
+  AddBackup(app, exit_code);
+  AddAccess(app, exit_code);
+  AddConfig(app, exit_code);
+  AddDoctor(app, exit_code);
+  AddDebugBundle(app, exit_code);
+  AddTidbSql(app, exit_code);
+  AddWal(app, exit_code);
+  AddBench(app, exit_code);
+  AddSim(app, exit_code);
+}
 
 // Flushes stdout. A command whose output could not be written has failed.
 int FinishOutput(int exit_code) {
-  const rutile::Status status = rutile::cmd::FlushOutput();
+  const Status status = FlushOutput();
   if (status.ok()) return exit_code;
-  const int code = rutile::cmd::Fail(status);
-  return exit_code == rutile::cmd::kExitOk ? code : exit_code;
+  const int code = Fail(status);
+  return exit_code == kExitOk ? code : exit_code;
 }
 
-// Makes each command read its environment variables only if it is selected. CLI11 also reads those
-// of the other commands, and since sibling commands share their flags, a variable would override
-// the command line.
-void ReadEnvOnlyIfSelected(CLI::App& command) {
-  std::vector<std::pair<CLI::Option*, std::string>> variables;
-  for (CLI::Option* option : command.get_options()) {
-    variables.emplace_back(option, option->get_envname());
-    option->envname("");
-  }
-  command.preparse_callback([variables = std::move(variables)](std::size_t /*remaining_args*/) {
-    for (const auto& [option, name] : variables) option->envname(name);
-  });
-  for (CLI::App* subcommand : command.get_subcommands([](CLI::App*) { return true; })) {
-    ReadEnvOnlyIfSelected(*subcommand);
-  }
+int PrintAndFinish(const std::string& text) {
+  std::fwrite(text.data(), 1, text.size(), stdout);
+  return FinishOutput(kExitOk);
 }
 
-}  // namespace
+// Runs the command that `words` select. `*exit_code` is the one that the commands set.
+int ParseAndRun(CLI::App& app, const CommandInfo& root, const std::vector<std::string>& words,
+                const int* exit_code) {
+  const Result<Invocation> found = FindInvocation(root, words);
+  if (!found.ok()) return Fail(found.status());
+  const auto& [command, path, rest] = found.value();
+  if (const Status status = CheckFlags(found.value()); !status.ok()) return Fail(status);
+  if (!command->subcommands.empty() && rest.empty()) {
+    std::fputs(RenderHelp(*command).c_str(), stderr);
+    return kExitUsage;
+  }
+  std::vector<std::string> reversed(rest.rbegin(), rest.rend());  // CLI11 reads from the back.
+  reversed.insert(reversed.end(), path.rbegin(), path.rend());
+  ReadEnvOnlyIfSelected(app);
+  try {
+    app.parse(std::move(reversed));
+  } catch (const CLI::CallForHelp&) {
+    return PrintAndFinish(RenderHelp(*command));
+  } catch (const CLI::CallForVersion& version) {
+    return PrintAndFinish(std::string(version.what()) + "\n");
+  } catch (const CLI::Success&) {
+    return kExitOk;
+  } catch (const CLI::ParseError& error) {
+    PrintError(MessageOf(error) + "\nRun `" + command->path + " --help` for more information.");
+    return kExitUsage;
+  }
+  // A server's exit code does not depend on whether its output could be written.
+  const bool is_server = path.front() == "serve" || path.front() == "playground";
+  return is_server ? *exit_code : FinishOutput(*exit_code);
+}
 
-// The entry point of the `rutile` binary. Exit codes are listed in docs/operations/running.md.
-int main(int argc, char** argv) {
-  rutile::cmd::ReserveStandardStreams();
+int Main(std::vector<std::string> words) {
+  ReserveStandardStreams();
   // Data directories, backups, audit logs and debug bundles hold users' data. The umask also covers
   // the files that RocksDB and child processes create.
   ::umask(S_IRWXG | S_IRWXO);
-  CLI::App app("Rutile: a distributed, transactional, ordered key-value store");
-  app.set_version_flag("--version", std::string("rutile ") + rutile::kVersion);
+  CLI::App app("Rutile: a distributed, transactional, ordered key-value store", "rutile");
+  app.set_version_flag("--version", std::string("rutile ") + kVersion);
   app.require_subcommand(1);
   app.fallthrough(false);
-  app.failure_message([](const CLI::App*, const CLI::Error& error) {
-    return rutile::cmd::MessageOf(error) + "\nRun with --help for more information.\n";
-  });
-  int exit_code = rutile::cmd::kExitOk;
-  rutile::cmd::AddServe(app, &exit_code);
-  rutile::cmd::AddPlayground(app, &exit_code);
-  rutile::cmd::AddKeyCommands(app, &exit_code);
-  rutile::cmd::AddKeyspace(app, &exit_code);
-  rutile::cmd::AddTxn(app, &exit_code);
-  rutile::cmd::AddGc(app, &exit_code);
-  rutile::cmd::AddStatus(app, &exit_code);
-  rutile::cmd::AddNode(app, &exit_code);
-  rutile::cmd::AddRecover(app, &exit_code);
-  rutile::cmd::AddRegion(app, &exit_code);
-  rutile::cmd::AddBackup(app, &exit_code);
-  rutile::cmd::AddAccess(app, &exit_code);
-  rutile::cmd::AddConfig(app, &exit_code);
-  rutile::cmd::AddDoctor(app, &exit_code);
-  rutile::cmd::AddDebugBundle(app, &exit_code);
-  rutile::cmd::AddTidbSql(app, &exit_code);
-  rutile::cmd::AddWal(app, &exit_code);
-  rutile::cmd::AddBench(app, &exit_code);
-  rutile::cmd::AddSim(app, &exit_code);
-  rutile::cmd::RejectEmptyOptions(app);
-  ReadEnvOnlyIfSelected(app);
-  // Treat `rutile help get` as `rutile get --help`.
-  std::vector<const char*> args(argv, argv + argc);
-  if (args.size() > 1 && std::string_view(args[1]) == "help") {
-    args.erase(args.begin() + 1);
-    args.push_back("--help");
-  }
-  const std::string first = args.size() > 1 ? args[1] : "";
-  const auto commands = app.get_subcommands([](const CLI::App*) { return true; });
-  const bool known = first.empty() || first.front() == '-' ||
-                     std::any_of(commands.begin(), commands.end(), [&](const CLI::App* command) {
-                       return command->get_name() == first;
-                     });
-  if (!known) {
-    std::fprintf(stderr, "error: unknown command '%s'; rutile --help lists them\n", first.c_str());
-    return rutile::cmd::kExitUsage;
-  }
-  try {
-    app.parse(static_cast<int>(args.size()), args.data());
-  } catch (const CLI::ParseError& error) {
-    // CLI11 prints the help and the version to stdout with code 0, and usage errors to stderr.
-    if (app.exit(error) != 0) return rutile::cmd::kExitUsage;
-    return FinishOutput(rutile::cmd::kExitOk);
-  }
-  // A server's exit code does not depend on whether its output could be written.
-  const bool is_server = first == "serve" || first == "playground";
-  return is_server ? exit_code : FinishOutput(exit_code);
+  int exit_code = kExitOk;
+  CommandInfo root;
+  AddCommands(app, &exit_code);
+  AddHelpCommands(app, &root, &exit_code);
+  app.get_subcommand("delete")->alias("del");
+  app.get_subcommand("recover")->alias("unsafe-recover");
+  ApplyConventions(app);
+  root = DescribeCommands(app);
+
+  // Two hidden commands take a command line. The completion scripts call `__complete`, and
+  // `__parse` checks a command line without running it, for the test of the examples.
+  const std::string first = words.empty() ? "" : words.front();
+  if (first == "__complete" || first == "__parse") words.erase(words.begin());
+  if (first == "__complete") return PrintAndFinish(Complete(root, std::move(words)));
+  if (first == "__parse") app.parse_complete_callback([] { throw CLI::Success(); });
+  return ParseAndRun(app, root, words, &exit_code);
+}
+
+}  // namespace
+}  // namespace rutile::cmd
+
+// The entry point of the `rutile` binary. Exit codes are listed in docs/operations/running.md.
+int main(int argc, char** argv) {
+  return rutile::cmd::Main(std::vector<std::string>(argv + std::min(argc, 1), argv + argc));
 }

@@ -1,10 +1,14 @@
+#include "cmd/options.h"
+
 #include <CLI/CLI.hpp>
 #include <algorithm>
 #include <array>
-#include <string>
 #include <string_view>
+#include <utility>
+#include <vector>
 
-#include "cmd/commands.h"
+#include "cmd/address_url.h"
+#include "cmd/flag_units.h"
 
 namespace rutile::cmd {
 namespace {
@@ -14,25 +18,64 @@ constexpr std::array<std::string_view, 9> kMayBeEmpty = {
     "--to-prefix", "--api-version", "--cluster-token", "--expect", "--history",
     "key",         "value",         "start",           "end"};
 
-}  // namespace
-
-void RejectEmptyOptions(CLI::App& app) {
+// An empty value usually comes from an unset shell variable.
+void RejectEmptyOptions(CLI::App& command) {
   const auto reject_empty = [](const std::string& value) {
     return value.empty()
                ? std::string(
                      "is empty (is a shell variable unset?); give it a value or omit the option")
                : std::string();
   };
-  for (CLI::Option* option : app.get_options()) {
+  for (CLI::Option* option : command.get_options()) {
     const std::string name = option->get_name();
     const bool has_value = option->get_items_expected_max() > 0;
     if (has_value && std::ranges::find(kMayBeEmpty, name) == kMayBeEmpty.end()) {
       option->check(CLI::Validator(reject_empty, std::string()));
     }
   }
-  for (CLI::App* command : app.get_subcommands([](const CLI::App*) { return true; })) {
-    RejectEmptyOptions(*command);
+}
+
+}  // namespace
+
+void ApplyConventions(CLI::App& command) {
+  AddUnits(command);
+  // TiKV, etcd and pd-ctl use these names.
+  AddAlias(command, "data", "data-dir");
+  AddAlias(command, "endpoint", "pd");
+  if (CLI::Option* node = command.get_option_no_throw("NODE")) {
+    node->transform([](const std::string& text) { return std::string(AddressOfUrl(text)); });
   }
+  RejectEmptyOptions(command);
+  for (CLI::App* subcommand : command.get_subcommands([](CLI::App*) { return true; })) {
+    ApplyConventions(*subcommand);
+  }
+}
+
+void ReadEnvOnlyIfSelected(CLI::App& command) {
+  std::vector<std::pair<CLI::Option*, std::string>> variables;
+  for (CLI::Option* option : command.get_options()) {
+    variables.emplace_back(option, option->get_envname());
+    option->envname("");
+  }
+  command.preparse_callback([variables = std::move(variables)](std::size_t /*remaining_args*/) {
+    for (const auto& [option, name] : variables) option->envname(name);
+  });
+  for (CLI::App* subcommand : command.get_subcommands([](CLI::App*) { return true; })) {
+    ReadEnvOnlyIfSelected(*subcommand);
+  }
+}
+
+void AddAlias(CLI::App& command, const std::string& name, const std::string& alias) {
+  const CLI::Option* option = command.get_option_no_throw("--" + name);
+  if (option == nullptr || command.get_option_no_throw("--" + alias) != nullptr) return;
+  // CLI11 has no setter for the names. The vector itself is not const, so this is well defined.
+  const_cast<std::vector<std::string>&>(option->get_lnames()).push_back(alias);
+}
+
+bool TakesNumber(const CLI::Option& option) {
+  const std::string type = option.get_type_name();
+  return option.get_items_expected_max() > 0 &&
+         (type.starts_with("INT") || type.starts_with("UINT") || type.starts_with("FLOAT"));
 }
 
 std::string MessageOf(const CLI::Error& error) {

@@ -144,10 +144,11 @@ Status UnsetForCluster(const ConfigFlags& flags) {
 Status SetForCluster(const ConfigFlags& flags) {
   RUTILE_ASSIGN_OR_RETURN(const server::Setting setting, FindSetting(flags.name));
   RUTILE_RETURN_IF_ERROR(server::CheckSettingText(setting.name, flags.value));
+  RUTILE_ASSIGN_OR_RETURN(const std::string value, ToStoredValue(setting, flags.name, flags.value));
   RUTILE_ASSIGN_OR_RETURN(const auto session, ClientSession::Open(flags.client));
   SetSettingRequest request;
   request.set_name(setting.name);
-  request.set_value(flags.value);
+  request.set_value(value);
   RUTILE_ASSIGN_OR_RETURN(
       const std::vector<MemberResponse> checks,
       CallMembers(*session, flags.client, "/rutile.Operator/CheckSetting",
@@ -185,7 +186,7 @@ void AddConfig(CLI::App& app, int* exit_code) {
   add("explain", "Describe a setting and how to change it, or list all settings", Explain);
   add("show", "Show the nodes' effective settings and the source of each value", ShowSettings);
   add("set", "Store a cluster-wide setting; a node's own flag or file overrides it", SetForCluster)
-      ->add_option("VALUE", flags->value, "New value; numbers take no unit")
+      ->add_option("VALUE", flags->value, "New value, such as 256MiB, 3h or true")
       ->required();
   add("unset", "Remove a cluster-wide setting", UnsetForCluster);
 }

@@ -14,6 +14,7 @@
 #include "bench/load/runner.h"
 #include "cmd/client_session.h"
 #include "cmd/commands.h"
+#include "transport/h2/tls.h"
 
 namespace rutile::cmd {
 namespace {
@@ -21,7 +22,7 @@ namespace {
 using Json = nlohmann::json;
 
 struct BenchFlags {
-  std::string endpoints = "127.0.0.1:20160";
+  ClientFlags client = {};
   std::string target = "rutile";
   std::string api = "unary";
   std::string workload = "put";
@@ -98,7 +99,9 @@ void PrintProgress(const bench::LoadProgress& progress, bool terminal) {
 }
 
 void FillLoadOptions(const BenchFlags& flags, bench::LoadOptions* load) {
-  load->target.endpoints = ClientFlags{.endpoints = flags.endpoints}.EndpointList();
+  load->target.endpoints = flags.client.EndpointList();
+  load->target.op_timeout = Milliseconds(flags.client.timeout_ms);
+  load->client.token = flags.client.token;
   load->target.kind = flags.target == "etcd" ? bench::TargetKind::kEtcd
                       : flags.api == "batch" ? bench::TargetKind::kRawBatch
                                              : bench::TargetKind::kRawUnary;
@@ -133,6 +136,13 @@ int RunBench(const BenchFlags& flags) {
   }
   bench::LoadOptions load = flags.load;
   FillLoadOptions(flags, &load);
+  if (const Status status = CheckEndpointsAgree(flags.client); !status.ok()) return Fail(status);
+  if (!flags.client.tls.empty()) {
+    using transport::TlsContext;
+    const auto tls = TlsContext::Load(flags.client.tls, TlsContext::Side::kClient);
+    if (!tls.ok()) return Fail(tls.status());
+    load.client.tls = tls.value();
+  }
   load.is_interrupted = CatchInterrupt();
   const bool terminal = isatty(STDERR_FILENO) != 0;
   if (terminal || flags.progress) {
@@ -178,12 +188,10 @@ void AddBench(CLI::App& app, int* exit_code) {
   auto flags = std::make_shared<BenchFlags>();
   CLI::App* command = app.add_subcommand(
       "bench", "Benchmark a cluster; overwrites keys that are zero-padded decimal numbers");
+  flags->client.AddTo(*command);
   command
-      ->add_option("--endpoint,--endpoints", flags->endpoints,
-                   "Comma-separated host:port addresses; for etcd, list the leader first")
-      ->envname("RUTILE_ENDPOINTS")
-      ->capture_default_str();
-  command->add_option("--target", flags->target, "Protocol of the target cluster")
+      ->add_option("--target", flags->target,
+                   "Protocol of the target cluster; for etcd, list the leader first in --endpoint")
       ->check(CLI::IsMember({"rutile", "etcd"}))
       ->capture_default_str();
   command

@@ -5,9 +5,11 @@
 
 #include <CLI/CLI.hpp>
 #include <optional>
+#include <set>
 #include <string>
 
-#include "cmd/commands.h"
+#include "cmd/flag_units.h"
+#include "cmd/options.h"
 #include "env/posix/read_file.h"
 
 namespace rutile::cmd {
@@ -39,6 +41,7 @@ Status ApplyConfigFile(const std::string& path, CLI::App& command) {
     add_error(error.source(), what);
     return Status(Code::kInvalidArgument, errors);
   }
+  std::set<const CLI::Option*> seen;
   for (const auto& [key, node] : table) {
     const std::string name(key.str());
     CLI::Option* option = command.get_option_no_throw("--" + name);
@@ -50,6 +53,14 @@ Status ApplyConfigFile(const std::string& path, CLI::App& command) {
     const std::optional<std::string> text = AsString(node);
     if (!text) {
       add_error(node.source(), "'" + name + "' must be a string, an integer or a boolean");
+      continue;
+    }
+    if (const Status unit = CheckUnitIsKnown(option->get_single_name(), name, *text); !unit.ok()) {
+      add_error(node.source(), std::string(unit.message()));
+      continue;
+    }
+    if (!seen.insert(option).second) {
+      add_error(key.source(), "'" + name + "' is already set under another name");
       continue;
     }
     if (option->count() > 0) continue;  // The command line wins.

@@ -195,6 +195,7 @@ Status WaitReady(const std::vector<Node>& nodes, bool has_keyspaces) {
   if (has_keyspaces) flags.keyspace = "DEFAULT";
   flags.endpoints = EndpointsOf(nodes);
   flags.timeout_ms = 30'000;
+  flags.is_timeout_given = true;
   RUTILE_ASSIGN_OR_RETURN(const auto session, ClientSession::Open(flags));
   // The keyspace lookup fails until placement has a leader.
   constexpr int kMaxAttempts = 600;

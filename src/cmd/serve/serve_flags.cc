@@ -6,9 +6,11 @@
 #include <algorithm>
 #include <cctype>
 #include <map>
-#include <memory>
+#include <utility>
 
 #include "base/host_port.h"
+#include "cmd/address_url.h"
+#include "cmd/flag_units.h"
 #include "env/posix/cpu_limit.h"
 #include "env/posix/memory_limit.h"
 #include "server/bootstrap/own_cluster.h"
@@ -55,6 +57,17 @@ Status CheckLogMemory(const store::ReplicaOptions& replica) {
 Status CheckAddress(const char* flag, const std::string& address) {
   if (address.empty()) return {};
   return ParseHostPort(address).status().WithContext(flag);
+}
+
+Status ReplaceAddressUrls(server::ServerOptions* server) {
+  for (const auto& [flag, list] :
+       {std::pair("--listen", &server->listen), std::pair("--advertise", &server->advertise),
+        std::pair("--status-listen", &server->status_listen), std::pair("--join", &server->join),
+        std::pair("--cluster", &server->cluster)}) {
+    if (server->tls.empty()) RUTILE_RETURN_IF_ERROR(RejectHttps(flag, *list, "--tls-cert"));
+    *list = ReplaceUrls(*list);
+  }
+  return {};
 }
 
 // Returns true for an address that binds all interfaces or any port, which other hosts cannot dial.
@@ -328,26 +341,17 @@ void AddExperimentalOptions(CLI::App* serve, server::ServerOptions& server) {
       ->group(kExperimentalGroup);
 }
 
-// Lists each option under its first name alone, which is also its name as a setting. Scripts read
-// these names from the help.
-class FirstNameFormatter final : public CLI::Formatter {
- public:
-  std::string make_option_name(const CLI::Option* option, bool is_positional) const override {
-    if (option->get_lnames().size() > 1) return option->get_name();
-    return CLI::Formatter::make_option_name(option, is_positional);
-  }
-};
-
-void AddAliasesAndRangesToHelp(CLI::App* serve) {
-  serve->formatter(std::make_shared<FirstNameFormatter>());
+void AddRangesToHelp(CLI::App* serve) {
   const std::uint64_t memory = posix::MemoryLimit();
   for (CLI::Option* option : serve->get_options()) {
-    if (const std::vector<std::string>& names = option->get_lnames(); names.size() > 1) {
-      option->description(fmt::format("{}. Alias: --{}", option->get_description(), names[1]));
-    }
-    if (const auto range = server::FindSettingRange(option->get_single_name(), memory)) {
-      option->description(option->get_description() + ". Range: " + range->ToString());
-    }
+    const auto range = server::FindSettingRange(option->get_single_name(), memory);
+    if (!range) continue;
+    const auto format = [unit = UnitOfFlag(range->name)](std::uint64_t number) {
+      return unit ? FormatFlagNumber(*unit, std::to_string(number)) : std::to_string(number);
+    };
+    option->description(fmt::format("{}. Range: {}{} to {}", option->get_description(),
+                                    range->allows_zero ? "0 or " : "", format(range->min),
+                                    format(range->max)));
   }
 }
 
@@ -402,7 +406,7 @@ void AddSettings(CLI::App* serve, ServeFlags* flags) {
   AddLive(serve, "--allow-empty-values", &server.raw.allow_empty_values,
           "Accept raw writes with an empty value");
   AddExperimentalOptions(serve, server);
-  AddAliasesAndRangesToHelp(serve);
+  AddRangesToHelp(serve);
 }
 
 Status CompleteServerOptions(ServeFlags* flags) {
@@ -425,6 +429,7 @@ Status CompleteServerOptions(ServeFlags* flags) {
   }
   RUTILE_RETURN_IF_ERROR(CheckLogMemory(server.replica));
   if (server.data.empty()) return Status(Code::kInvalidArgument, "--data: no directory given");
+  RUTILE_RETURN_IF_ERROR(ReplaceAddressUrls(&server));
   RUTILE_RETURN_IF_ERROR(CheckAddress("--listen", server.listen));
   RUTILE_RETURN_IF_ERROR(CheckAddress("--status-listen", server.status_listen));
   RUTILE_RETURN_IF_ERROR(CheckPorts(server));

@@ -4,7 +4,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "cmd/commands.h"
+#include "cmd/flag_units.h"
+#include "cmd/options.h"
 #include "cmd/serve/serve_flags.h"
 #include "env/posix/memory_limit.h"
 #include "server/settings/setting_range.h"
@@ -17,6 +18,7 @@ struct BlankOptions {
   BlankOptions() {
     app.set_help_flag();
     AddSettings(&app, &flags);
+    AddUnits(app);
   }
 
   ServeFlags flags;
@@ -24,6 +26,13 @@ struct BlankOptions {
 };
 
 std::string NameOf(const CLI::Option& option) { return option.get_lnames().front(); }
+
+// Accepts a setting's name with leading dashes, or with underscores as in SQL.
+std::string ToFlagName(const std::string& name) {
+  std::string word = name.substr(std::min(name.find_first_not_of('-'), name.size()));
+  std::ranges::replace(word, '_', '-');
+  return word;
+}
 
 server::Setting DefaultOf(const CLI::Option& option) {
   server::Setting setting{.name = NameOf(option),
@@ -117,8 +126,7 @@ std::vector<server::Setting> AllSettings() {
 }
 
 Result<server::Setting> FindSetting(const std::string& name) {
-  std::string word = name.substr(std::min(name.find_first_not_of('-'), name.size()));
-  std::ranges::replace(word, '_', '-');
+  std::string word = ToFlagName(name);
   const BlankOptions blank;
   if (const CLI::Option* option = blank.app.get_option_no_throw("--" + word)) {
     word = NameOf(*option);  // This resolves an alias.
@@ -131,6 +139,16 @@ Result<server::Setting> FindSetting(const std::string& name) {
   }
   return Status(Code::kInvalidArgument, "there is no setting '" + name + "'" + similar +
                                             "; `rutile config explain` lists all");
+}
+
+Result<std::string> ToStoredValue(const server::Setting& setting, const std::string& given_name,
+                                  const std::string& value) {
+  const std::optional<FlagUnit> unit = UnitOfFlag(setting.name);
+  if (!unit) return value;
+  RUTILE_RETURN_IF_ERROR(CheckUnitIsKnown(setting.name, ToFlagName(given_name), value));
+  Result<std::string> number = ToFlagNumber(*unit, value);
+  if (!number.ok()) return number.status().WithContext(setting.name);
+  return number;
 }
 
 server::GivenSettings::Values SettingsGivenTo(const CLI::App& command) {

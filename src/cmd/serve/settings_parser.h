@@ -22,6 +22,10 @@ Result<server::ResolvedSettings> ParseSettings(const server::GivenSettings& give
 std::vector<server::Setting> AllSettings();
 // Returns the setting called `name`, or kInvalidArgument with a list of similar names.
 Result<server::Setting> FindSetting(const std::string& name);
+// Converts a size or duration to the bare number that nodes of every version can read. `given_name`
+// is the name under which the user chose `setting`. Other values are returned unchanged.
+Result<std::string> ToStoredValue(const server::Setting& setting, const std::string& given_name,
+                                  const std::string& value);
 
 // Returns the values that the options of `command` have received so far.
 // REQUIRES: AddSettings() was called on `command`.

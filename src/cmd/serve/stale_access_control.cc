@@ -29,7 +29,8 @@ bool ReportsAccessControlDisabled(const Result<std::string>& reply) {
 
 bool AnyNodeReportsAccessControlDisabled(const std::vector<std::string>& addresses,
                                          const client::TlsFiles& tls) {
-  const auto session = ClientSession::Open({.endpoints = addresses.front(), .tls = tls});
+  const auto session = ClientSession::Open(
+      {.endpoints = addresses.front(), .tls = tls, .allows_mixed_clusters = true});
   if (!session.ok()) return false;
   const std::vector<Result<std::string>> replies =
       session.value()->CallAll(addresses, "/rutile.Operator/GetSettings", "", Seconds(5));

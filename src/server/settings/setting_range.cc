@@ -86,7 +86,7 @@ Status SettingRange::Check(const std::string& text) const {
     return Status(Code::kInvalidArgument, message + "a leading zero means octal; leave it out");
   }
   if (number && ((*number >= min && *number <= max) || (allows_zero && *number == 0))) return {};
-  message += number ? "the range is " : "expected a number without a sign or unit, ";
+  message += number ? "the range is " : "expected a whole number, ";
   message += ToString();
   if (!note.empty()) message += " (" + std::string(note) + ")";
   return Status(Code::kInvalidArgument, message);

@@ -1,0 +1,226 @@
+#include "cmd/help/catalog.h"
+
+#include <algorithm>
+#include <iterator>
+#include <span>
+
+namespace rutile::cmd {
+namespace {
+
+struct CatalogEntry {
+  std::string_view key = {};
+  std::string_view text = {};
+};
+
+// Each entry has a command and the rest of its command line.
+constexpr CatalogEntry kExamples[] = {
+    {"", "playground"},
+    {"", "put greeting hello"},
+    {"", "--endpoint 10.0.0.1:20160 status"},
+    {"access add-user", "alice"},
+    {"access assign", "alice readers"},
+    {"access grant", "readers read --prefix orders/"},
+    {"access remove-role", "readers"},
+    {"access remove-user", "alice"},
+    {"access revoke", "readers --prefix orders/"},
+    {"access show", ""},
+    {"access unassign", "alice readers"},
+    {"backup archive", "/mnt/backups --every 30s"},
+    {"backup create", "/mnt/backups"},
+    {"backup create", "s3://bucket/rutile --full --rate 50MiB/s"},
+    {"backup list", "/mnt/backups"},
+    {"backup prune", "/mnt/backups --keep 7"},
+    {"backup restore", "/mnt/backups"},
+    {"backup restore", "/mnt/backups --at 2026-01-31T12:00:00Z"},
+    {"backup verify", "/mnt/backups"},
+    {"batch-put", "pairs.tsv"},
+    {"bench", "--workload put --duration 30s --value-size 1KiB"},
+    {"bench", "--workload get --preload --distribution zipf"},
+    {"cas", "lock:job worker-1"},
+    {"cas", "counter 8 --expect 7"},
+    {"completion", "bash > ~/.local/share/bash-completion/completions/rutile"},
+    {"completion", "zsh > \"${fpath[1]}/_rutile\""},
+    {"completion", "fish > ~/.config/fish/completions/rutile.fish"},
+    {"config check", "--config /etc/rutile/rutile.toml"},
+    {"config explain", "gc-life"},
+    {"config set", "gc-life 24h"},
+    {"config set", "block-cache-size 8GiB"},
+    {"config show", "region-size"},
+    {"config unset", "gc-life"},
+    {"debug-bundle", "--out incident.tar.gz --profile 10s"},
+    {"delete", "user:1"},
+    {"delete-range", "user:1000 user:2000"},
+    {"doctor", ""},
+    {"doctor", "--data /var/lib/rutile"},
+    {"events", "--since 10m"},
+    {"events", "--follow --kind election,transfer"},
+    {"gc", "--life 1h"},
+    {"get", "user:1"},
+    {"get", "--format hex 757365723a31"},
+    {"keyspace create", "orders"},
+    {"keyspace list", ""},
+    {"keyspace set-state", "orders DISABLED"},
+    {"man", "~/.local/share/man/man1"},
+    {"node drain", "n2 --wait 5m"},
+    {"node list", ""},
+    {"node remove", "n4"},
+    {"node replace", "n2 n5"},
+    {"node replicas", "5"},
+    {"node resume", "n2"},
+    {"playground", ""},
+    {"playground", "--nodes 5 --dir demo --region-size 8MiB"},
+    {"put", "user:1 Alice"},
+    {"put", "session:1 active --ttl 30m"},
+    {"recover", "n2 n3"},
+    {"recover", "n2 n3 --yes"},
+    {"region add-peer", "12 4 --learner"},
+    {"region move-peer", "12 15 4"},
+    {"region rebuild-peer", "12 15"},
+    {"region remove-peer", "12 15"},
+    {"region split", "12 --at user:5000"},
+    {"region transfer-leader", "12 15"},
+    {"scan", "user:1000 user:2000 --limit 10"},
+    {"serve", "--data /var/lib/rutile"},
+    {"serve", "--name n1 --cluster n1=10.0.0.1:20160,n2=10.0.0.2:20160,n3=10.0.0.3:20160"},
+    {"serve", "--join 10.0.0.1:20160 --block-cache-size 8GiB"},
+    {"sim", "--time 1m --jobs 2"},
+    {"sim", "--seed 4711 --minimize"},
+    {"status", ""},
+    {"status", "--key user:1"},
+    {"tidb-sql", "--served"},
+    {"txn", ""},
+    {"txn", "< transfer.txt"},
+    {"version", "--json"},
+    {"wal dump", "--data /var/lib/rutile --region 12 --from 100"},
+    {"wal export", "--data /var/lib/rutile --region 12 --out region-12.log"},
+    {"wal import", "--data /var/lib/rutile --in region-12.log --i-accept-data-loss"},
+    {"wal stats", "--data /var/lib/rutile"},
+    {"wal verify", "--data /var/lib/rutile"},
+};
+
+// In the tables below, each entry has a list of words as its text.
+constexpr CatalogEntry kCommandSections[] = {
+    {"Server commands", "serve playground"},
+    {"Data commands", "put get delete delete-range scan batch-put cas txn keyspace"},
+    {"Cluster commands", "status node region config access backup gc recover"},
+    {"Diagnostic commands", "doctor events debug-bundle wal bench sim"},
+};
+
+constexpr CatalogEntry kServeFlagSections[] = {
+    {"Node flags", "config name data listen advertise status-listen"},
+    {"Cluster flags",
+     "cluster join zone cluster-token replicas api-version cluster-version replace-after-seconds"},
+    {"Security flags",
+     "tls-cert tls-key tls-ca access-control secret-file audit-log encryption-key-file "
+     "allow-unencrypted"},
+    {"Logging flags", "log-level slow-request-ms"},
+    {"Raft flags",
+     "election-timeout-ms lease-reads late-log-ms log-memory-bytes log-streams "
+     "log-compress-from-bytes"},
+    {"Storage flags",
+     "block-cache-bytes memory-locks-bytes disk-reserve-bytes region-bytes merge-after-seconds "
+     "gc-interval-ms gc-life-ms"},
+    {"Request limit flags",
+     "max-key-bytes max-value-bytes max-entry-bytes max-scan-limit allow-empty-values"},
+};
+
+constexpr CatalogEntry kSimFlagSections[] = {
+    {"Run flags", "seed seeds seeds-file script set time jobs twice-every minimize"},
+    {"Scenario flags", "scenario list verbs svg"},
+    {"Output flags", "out print-script probes log history html html-from html-for trace"},
+};
+
+constexpr CatalogEntry kClientFlagSections[] = {
+    {"Workload flags", "workload read-ratio key-bytes value-bytes scan-limit distribution preload"},
+    {"S3 flags", "s3-endpoint s3-region s3-profile s3-role"},
+    {"Connection flags", "endpoint timeout-ms tls-ca tls-cert tls-key token-file"},
+};
+
+constexpr CatalogEntry kPlaceholders[] = {
+    {"ADDRESS", "listen advertise status-listen join"},
+    {"ADDRESS,...", "endpoint"},
+    {"DIR", "data dir"},
+    {"FILE",
+     "audit-log check-trace config history html in out scenario script svg tidb tls-ca "
+     "tls-cert tls-key trace"},
+    {"KEY", "key prefix to-prefix start end"},
+    {"NAME", "name zone keyspace into-keyspace s3-region s3-profile"},
+    {"NAME=ADDRESS,...", "cluster"},
+    {"URL", "s3-endpoint"},
+};
+
+constexpr CatalogEntry kChoices[] = {
+    {"access-control", "off audit on"},
+    {"api-version", "v1 v2"},
+    {"format", "text hex escaped"},
+    {"log-level", "debug info warn error"},
+};
+
+std::vector<std::string> WordsOf(std::string_view list) {
+  std::vector<std::string> words;
+  while (!list.empty()) {
+    words.emplace_back(list.substr(0, list.find(' ')));
+    list.remove_prefix(std::min(words.back().size() + 1, list.size()));
+  }
+  return words;
+}
+
+// Returns the entry whose text lists `word`, or null.
+const CatalogEntry* FindListing(std::span<const CatalogEntry> table, std::string_view word) {
+  const auto found = std::ranges::find_if(table, [word](const CatalogEntry& entry) {
+    return (" " + std::string(entry.text) + " ").find(" " + std::string(word) + " ") !=
+           std::string::npos;
+  });
+  return found == table.end() ? nullptr : &*found;
+}
+
+// Returns `path` without the program's name.
+std::string_view WithoutProgram(std::string_view path) {
+  const std::size_t space = path.find(' ');
+  return space == std::string_view::npos ? "" : path.substr(space + 1);
+}
+
+}  // namespace
+
+std::vector<std::string> ExamplesOf(std::string_view path) {
+  std::vector<std::string> examples;
+  for (const auto& [command, rest] : kExamples) {
+    if (command != WithoutProgram(path)) continue;
+    examples.push_back(std::string(path).append(rest.empty() ? "" : " ").append(rest));
+  }
+  return examples;
+}
+
+HelpSection SectionOfCommand(std::string_view path) {
+  const std::string_view command = WithoutProgram(path);
+  if (command.find(' ') != std::string_view::npos) return {.title = "Commands"};
+  const CatalogEntry* entry = FindListing(kCommandSections, command);
+  if (entry == nullptr) return {.title = "Other commands", .rank = std::size(kCommandSections)};
+  return {.title = std::string(entry->key),
+          .rank = static_cast<std::size_t>(entry - std::begin(kCommandSections))};
+}
+
+HelpSection SectionOfFlag(std::string_view path, std::string_view name, std::string_view group) {
+  const std::string_view command = WithoutProgram(path);
+  std::span<const CatalogEntry> table = kClientFlagSections;
+  if (command == "serve" || command == "config check") table = kServeFlagSections;
+  if (command == "sim") table = kSimFlagSections;
+  if (group != "Options") return {.title = std::string(group), .rank = table.size() + 1};
+  const CatalogEntry* entry = FindListing(table, name);
+  if (entry == nullptr) return {.title = "Flags"};
+  return {.title = std::string(entry->key),
+          .rank = static_cast<std::size_t>(entry - table.data()) + 1};
+}
+
+std::string_view PlaceholderOfFlag(std::string_view name) {
+  if (name.ends_with("-file")) return "FILE";
+  const CatalogEntry* entry = FindListing(kPlaceholders, name);
+  return entry == nullptr ? "TEXT" : entry->key;
+}
+
+std::vector<std::string> ChoicesOfFlag(std::string_view name) {
+  const auto* entry = std::ranges::find(kChoices, name, &CatalogEntry::key);
+  return WordsOf(entry == std::end(kChoices) ? "" : entry->text);
+}
+
+}  // namespace rutile::cmd

@@ -1,0 +1,100 @@
+#include "cmd/help/invocation.h"
+
+#include <algorithm>
+#include <cctype>
+
+#include "base/printable.h"
+#include "cmd/flag_units.h"
+#include "cmd/help/suggest.h"
+
+namespace rutile::cmd {
+namespace {
+
+Status UnknownWord(const CommandInfo& command, const std::string& kind, const std::string& word,
+                   const std::vector<std::string>& known) {
+  return Status(Code::kInvalidArgument, "unknown " + kind + " '" + Printable(word) + "' for `" +
+                                            command.path + "`" + DidYouMean(word, known) +
+                                            "\nRun `" + command.path + " --help` for the " + kind +
+                                            "s.");
+}
+
+Status UnknownCommand(const CommandInfo& group, const std::string& word) {
+  std::vector<std::string> known;
+  for (const CommandInfo& command : group.subcommands) {
+    known.insert(known.end(), command.names.begin(), command.names.end());
+  }
+  return UnknownWord(group, "command", word, known);
+}
+
+void CollectFlagNames(const CommandInfo& command, std::vector<std::string>* names) {
+  for (const FlagSection& section : command.flag_sections) {
+    for (const FlagInfo& flag : section.flags) {
+      names->insert(names->end(), flag.names.begin(), flag.names.end());
+    }
+  }
+  for (const CommandInfo& subcommand : command.subcommands) CollectFlagNames(subcommand, names);
+}
+
+Status UnknownFlag(const CommandInfo& command, const std::string& word) {
+  std::vector<std::string> known;
+  CollectFlagNames(command, &known);
+  return UnknownWord(command, "flag", word, known);
+}
+
+bool IsLongFlag(const std::string& word) {
+  return word.starts_with("--") && std::isalnum(static_cast<unsigned char>(word[2])) != 0;
+}
+
+}  // namespace
+
+const FlagInfo* FindFlagAtOrBelow(const CommandInfo& command, std::string_view name) {
+  if (const FlagInfo* flag = command.FindFlag(name)) return flag;
+  for (const CommandInfo& subcommand : command.subcommands) {
+    if (const FlagInfo* flag = FindFlagAtOrBelow(subcommand, name)) return flag;
+  }
+  return nullptr;
+}
+
+Result<Invocation> FindInvocation(const CommandInfo& root, const std::vector<std::string>& words) {
+  Invocation found{.command = &root};
+  auto word = words.begin();
+  for (; word != words.end() && !found.command->subcommands.empty(); ++word) {
+    if (*word == "help") {
+      found.rest.emplace_back("--help");
+    } else if (word->starts_with('-')) {
+      found.rest.push_back(*word);
+      const FlagInfo* flag = FindFlagAtOrBelow(*found.command, *word);
+      if (flag == nullptr && IsLongFlag(*word) && word->find('=') == std::string::npos) {
+        // The next word may be this flag's value, so it must not be blamed.
+        return UnknownFlag(*found.command, *word);
+      }
+      if (flag != nullptr && flag->takes_value() && word + 1 != words.end()) {
+        found.rest.push_back(*++word);
+      }
+    } else if (const CommandInfo* subcommand = found.command->FindSubcommand(*word)) {
+      found.command = subcommand;
+      found.path.push_back(*word);
+    } else {
+      return UnknownCommand(*found.command, *word);
+    }
+  }
+  found.rest.insert(found.rest.end(), word, words.end());
+  return found;
+}
+
+Status CheckFlags(const Invocation& invocation) {
+  const std::vector<std::string>& words = invocation.rest;
+  for (std::size_t i = 0; i < words.size() && words[i] != "--"; ++i) {
+    if (!IsLongFlag(words[i])) continue;
+    const std::string name = words[i].substr(0, words[i].find('='));
+    const FlagInfo* flag = invocation.command->FindFlag(name);
+    if (flag == nullptr) return UnknownFlag(*invocation.command, name);
+    if (!flag->takes_value()) continue;
+    std::string value = words[i].substr(std::min(name.size() + 1, words[i].size()));
+    if (value.empty() && ++i < words.size()) value = words[i];
+    RUTILE_RETURN_IF_ERROR(CheckUnitIsKnown(flag->names.front().substr(2), name.substr(2), value));
+  }
+  return {};
+}
+
+}  // namespace rutile::cmd
