@@ -25,6 +25,7 @@
 #include "server/bootstrap/directory_check.h"
 #include "server/bootstrap/loopback_check.h"
 #include "server/bootstrap/node_names.h"
+#include "server/ports/console.h"
 #include "server/security/secrets.h"
 #include "server/server.h"
 #include "server/settings/node_settings.h"
@@ -153,10 +154,9 @@ int RunAcceptStaleCopy(const server::ServerOptions& server) {
 }
 
 void PrintListening(const std::string& name, const std::string& address,
-                    const std::string& status_address) {
-  std::printf("rutile %s: node %s serves clients at %s", kVersion, name.c_str(), address.c_str());
-  if (!status_address.empty()) std::printf(", its state at http://%s/", status_address.c_str());
-  std::printf("\n");
+                    const std::string& console_url) {
+  std::printf("rutile %s: node %s serves clients at %s, its console at %s\n", kVersion,
+              name.c_str(), address.c_str(), console_url.c_str());
   std::fflush(stdout);
 }
 
@@ -187,7 +187,7 @@ int RunNode(const server::ServerOptions& options, const server::GivenSettings& g
   bool has_printed = false;
   process.on_waiting = [&] {
     if (std::exchange(has_printed, true)) return;
-    PrintListening(options.name, options.listen, options.status_listen);
+    PrintListening(options.name, options.listen, server::ConsoleUrl(options));
   };
   bool was_stopped = false;
   process.pause = [&was_stopped, pause = process.pause](Duration time) {
@@ -202,7 +202,7 @@ int RunNode(const server::ServerOptions& options, const server::GivenSettings& g
   }
   if (!has_printed) {
     PrintListening(server.value()->name(), server.value()->address(),
-                   server.value()->status_address());
+                   server.value()->console_url());
   }
 
   int signal = 0;
