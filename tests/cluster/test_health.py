@@ -136,4 +136,6 @@ class Health(ClusterTest):
             node.start()
             wait_until(f'{node.name} to be ready', lambda: is_ready(node))
             self.await_healthy(at)
-            self.assertEqual('runs an earlier release' in run('status', at=at).stdout, node is not nodes[-1])
+            status = run('status', at=at).stdout
+            self.assertEqual('runs an earlier release' in status, node is not nodes[-1])
+            self.assertEqual(status.count('  version older\n'), len(nodes) - 1 - nodes.index(node), status)

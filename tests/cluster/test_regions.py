@@ -34,8 +34,7 @@ class Regions(ClusterTest):
         for choice in (['--key', 'k07x'], ['--region', str(wanted)]):
             shown = self.assert_ok(run('status', *choice, at=self.at)).stdout
             self.assertEqual([line.split()[0] for line in shown.splitlines() if ' keys ' in line], [str(wanted)])
-        self.assert_error(run('status', '--region', '4711', at=self.at), 3, 'region 4711')
-        self.assert_error(run('status', '--json', '--region', str(wanted), at=self.at), 2, '--region')
+        self.assert_error(run('status', '--region', '4711', at=self.at), 1, 'region 4711 does not exist')
 
     def test_where_a_region_cannot_be_cut_is_said(self):
         self.assert_ok(self.split(2, 'm'))

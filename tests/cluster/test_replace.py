@@ -49,7 +49,11 @@ class Replace(ClusterTest):
         third.start().await_listening()
         self.assertIn('replaces a store', third.output())
         self.assertNotIn('clock', third.output())
-        answers = [node['status'] for node in json.loads(run('status', '--json', at=self.at).stdout)['nodes']]
+        report = json.loads(run('status', '--json', at=self.at).stdout)
+        for problem in report['problems']:
+            if 'has its address now' in problem['what']:
+                self.assertIn('wait until its replicas are replaced', problem['do'])
+        answers = [node['status'] for node in report['nodes']]
         stores = [status['store_id'] for status in answers if status]
         self.assertEqual(len(stores), len(set(stores)), 'the successor is also shown as the old store')
         wait_until('the old store to be removed', lambda: set(self.stores()) == {'n1', 'n2', 'n3'})
