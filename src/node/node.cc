@@ -315,7 +315,7 @@ std::string Node::DescribeCluster() const {
 }
 
 void Node::TransferLeadership(RegionId region, PeerId to) {
-  scheduler_->TransferLeadership(region, to);
+  scheduler_->TransferLeadership(region, to, store::TransferReason::kRequest);
 }
 
 void Node::Stop() { store_->Stop(); }

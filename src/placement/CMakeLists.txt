@@ -1,6 +1,7 @@
 rutile_library(placement
   SOURCES
     change_setting.cc
+    cluster/command_events.cc
     cluster/heartbeats.cc
     cluster/membership.cc
     cluster/region_directory.cc

@@ -2,6 +2,7 @@
 
 #include <cstddef>
 
+#include "placement/cluster/command_events.h"
 #include "store/disk/disk_monitor.h"
 #include "store/peer_message.h"
 
@@ -38,6 +39,7 @@ class Placement::StoreAdapter final : public RaftGroup,
     store_.CatchUp(store::kPlacementRegion, std::move(done));
   }
   void Propose(Term term, std::string command, store::WriteDone done, Task on_step_down) override {
+    done = WithCommandEvent(command, View(), store_.logger(), std::move(done));
     store_.WritePayload({.region = store::kPlacementRegion, .term = term}, std::move(command),
                         std::move(done), std::move(on_step_down));
   }

@@ -4,6 +4,7 @@ rutile_library(schedule
     balance/cluster_info.cc
     balance/move_history.cc
     balance/move_step.cc
+    balance/operator_events.cc
     balance/operator_step.cc
     balance/peer_disks.cc
     balance/stuck_operations.cc

@@ -77,11 +77,11 @@ void Scheduler::Reconfigure(std::uint64_t region_bytes, const Balancer::Options&
       [this, balance, region_bytes] { balancer_.SetOptions(balance, region_bytes); });
 }
 
-void Scheduler::TransferLeadership(RegionId region, PeerId to) {
+void Scheduler::TransferLeadership(RegionId region, PeerId to, store::TransferReason reason) {
   // Replicating the locks reads the engine, and the caller may be the control executor.
-  deps_.requests.Post([this, region, to] {
+  deps_.requests.Post([=, this] {
     kv::PersistMemoryLocks(deps_.store, deps_.transactions, deps_.control, region,
-                           [this, region, to] { deps_.store.TransferLeadership(region, to); });
+                           [=, this] { deps_.store.TransferLeadership(region, to, reason); });
   });
 }
 

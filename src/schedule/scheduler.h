@@ -62,7 +62,7 @@ class Scheduler {
 
   // Transfers the leadership of a region that is led here, after replicating its in-memory
   // pessimistic locks.
-  void TransferLeadership(RegionId region, PeerId to);
+  void TransferLeadership(RegionId region, PeerId to, store::TransferReason reason);
   // Returns whether this node leads a region whose leadership another store could take now.
   bool CanEvictLeader() const;
 

@@ -27,6 +27,7 @@ rutile_library(store
     lifecycle/uninitialized_peers.cc
     liveness/election_priority.cc
     liveness/hibernation.cc
+    liveness/leadership_events.cc
     liveness/lease_guard.cc
     liveness/lease_promise.cc
     liveness/lease_tracker.cc

@@ -5,6 +5,7 @@
 #include <variant>
 
 #include "base/diagnostics/buggify.h"
+#include "base/diagnostics/event.h"
 #include "base/diagnostics/probe.h"
 #include "base/exceptions.h"
 #include "store/disk/disk_monitor.h"
@@ -280,8 +281,8 @@ void Store::CatchUp(RegionId region, UniqueFunction<void(std::optional<RegionErr
   reader_->CatchUp(region, std::move(done));
 }
 
-void Store::TransferLeadership(RegionId region, PeerId to) {
-  if (const auto replica = registry_->Find(region)) replica->TransferLeadership(to);
+void Store::TransferLeadership(RegionId region, PeerId to, TransferReason reason) {
+  if (const auto replica = registry_->Find(region)) replica->TransferLeadership(to, reason);
 }
 
 void Store::ChangeMembers(const RequestHeader& header, std::vector<MemberStep> steps,
@@ -320,9 +321,10 @@ void Store::OnConsistencyCheckFailed(RegionId region, PeerId peer, Index at) {
   const std::shared_ptr<Replica> replica = registry_->Find(region);
   if (replica == nullptr || replica->self() != peer || region < kFirstUserRegion) return;
   if (replica->lease_state().region->IsUninitialized() || replica->installed() >= at) return;
-  RUTILE_LOG(deps_.logger, kError, "replica failed the consistency check and will be rebuilt",
-             {"region", ToString(region)}, {"peer", ToString(peer)},
-             {"do", "check the memory and the disk of this machine"});
+  RUTILE_EVENT(deps_.logger, kError, kRepair,
+               "replica failed the consistency check and will be rebuilt",
+               "it differs from the majority", {"region", ToString(region)},
+               {"peer", ToString(peer)}, {"do", "check the memory and the disk of this machine"});
   registry_->MarkInconsistent(region, at);
   repair_->OnDefect(region);
 }

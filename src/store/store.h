@@ -11,6 +11,7 @@
 
 #include "store/apply/apply_queue.h"
 #include "store/disk/disk_guard.h"
+#include "store/liveness/leadership_events.h"
 #include "store/load_samples.h"
 #include "store/log/log_memory.h"
 #include "store/log/log_metrics.h"
@@ -144,7 +145,8 @@ class Store final : private ReplicaHost {
   // Passes a descriptor that was applied on some store to the region's replica here, which destroys
   // itself if the descriptor shows that it was removed.
   void OnDescriptorLearned(Region region);
-  void TransferLeadership(RegionId region, PeerId to);
+  void TransferLeadership(RegionId region, PeerId to,
+                          TransferReason reason = TransferReason::kRequest);
   UnsafeRecovery& unsafe_recovery() { return *unsafe_recovery_; }
   // Changes the region's membership by all of `steps` or none (see PlanChange). The ids of new
   // peers must be freshly allocated by placement. `done` runs on an executor of the store, or
@@ -165,6 +167,8 @@ class Store final : private ReplicaHost {
   // Returns whether `bytes` that bypass the Raft log fit on the disk without touching its reserve.
   // If so, they count as written.
   bool AdmitBulkWrite(std::uint64_t bytes);
+  Logger& logger() const { return deps_.logger; }
+  const StoreLiveness& liveness() const { return *liveness_; }
   const DiskGuard& disk() const { return disk_; }
   const DiskMonitor& disk_monitor() const { return *disk_monitor_; }
   std::size_t pending_log_bytes() const { return logs_->pending_bytes(); }

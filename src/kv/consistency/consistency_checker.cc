@@ -8,6 +8,7 @@
 #include <variant>
 #include <vector>
 
+#include "base/diagnostics/event.h"
 #include "base/diagnostics/probe.h"
 
 namespace rutile::kv {
@@ -161,9 +162,9 @@ void ConsistencyChecker::FinishRound() {
     AddCooldown(region, bytes, /*ends_pass=*/pass.next() == DataPosition());
   }
   if (finding.is_disputed) {
-    RUTILE_LOG(deps_.logger, kError,
-               "consistency check failed: replicas differ, and it is unclear which are correct",
-               {"region", ToString(region)});
+    RUTILE_EVENT(deps_.logger, kError, kRepair,
+                 "consistency check failed: replicas differ, and it is unclear which are correct",
+                 "no majority agrees", {"region", ToString(region)});
   }
   const store::Peer* divergent =
       finding.divergent ? round.region.FindPeer(*finding.divergent) : nullptr;
@@ -214,10 +215,12 @@ void ConsistencyChecker::OnVerdict(const SliceVerdict& verdict) {
     if (HasAgreed(verdict.region)) {
       return deps_.store.OnConsistencyCheckFailed(verdict.region, verdict.peer, verdict.at);
     }
-    RUTILE_LOG(deps_.logger, kError,
-               "consistency check failed: the local replica differs and may have another history, "
-               "so it is not rebuilt",
-               {"region", ToString(verdict.region)}, {"do", kKeptReplicaSteps});
+    RUTILE_EVENT(
+        deps_.logger, kError, kRepair,
+        "consistency check failed: the local replica differs and may have another history, "
+        "so it is not rebuilt",
+        "it differs from the majority", {"region", ToString(verdict.region)},
+        {"do", kKeptReplicaSteps});
     MutexLock lock(mutex_);
     divergent_replicas_[verdict.region] = verdict.peer;
   });

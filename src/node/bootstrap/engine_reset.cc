@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/diagnostics/event.h"
 #include "base/diagnostics/probe.h"
 
 namespace rutile::node {
@@ -77,10 +78,10 @@ Result<OpenedEngine> OpenOrResetEngine(
   if (status.code() != Code::kCorruption || !has_peers) return status;
 
   RUTILE_SOMETIMES(true, "node: an engine with damaged metadata is reset");
-  RUTILE_LOG(logger, kError,
-             "the engine's metadata are damaged: its files move to kv/damaged, and all replicas "
-             "are rebuilt from other nodes",
-             {"error", status.ToString()}, {"do", "check the disk"});
+  RUTILE_EVENT(logger, kError, kRepair,
+               "the engine's metadata are damaged: its files move to kv/damaged, and all replicas "
+               "are rebuilt from other nodes",
+               "damaged metadata", {"error", status.ToString()}, {"do", "check the disk"});
   opened.engine = nullptr;
   opened.history = store::EngineHistory::kRebuilding;
   RUTILE_RETURN_IF_ERROR(RecordReset(files, kResetMoving));

@@ -4,6 +4,7 @@
 #include <atomic>
 #include <utility>
 
+#include "base/diagnostics/event.h"
 #include "schedule/plan/cluster_view.h"
 
 namespace rutile::node {
@@ -181,9 +182,8 @@ void HealthMonitor::Publish() {
     not_ready_reason_ = report.not_ready_reason;
   }
   if (report.readiness != before) {
-    RUTILE_LOG(
-        deps_.logger, kInfo, health.ready() ? "node is ready" : "node is not ready",
-        {"reason", health.ready() ? "its replicas are up to date" : report.not_ready_reason});
+    RUTILE_EVENT(deps_.logger, kInfo, kNode, health.ready() ? "node is ready" : "node is not ready",
+                 health.ready() ? "its replicas are up to date" : report.not_ready_reason);
   }
   for (const NodeHealthView& node : input.nodes) {
     const StoreId store = node.status.info.id;

@@ -8,6 +8,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/diagnostics/event.h"
 #include "codec/api_version.h"
 #include "kv/split_keys.h"
 #include "node/status_json.h"
@@ -93,6 +94,16 @@ void ListRegions(const placement::Placement& placement, const ListRegionsRequest
   }
 }
 
+void ReportMemberSteps(const ChangeMembersRequest& request, Logger& logger) {
+  for (const MemberStep& step : request.steps()) {
+    RUTILE_EVENT(logger, kInfo, kMove, "membership changed", "requested",
+                 {"region", std::to_string(request.region_id())},
+                 {"step", MemberStep::Kind_Name(step.kind())},
+                 {"peer", std::to_string(step.peer_id())},
+                 {"to_store", std::to_string(step.store_id())});
+  }
+}
+
 }  // namespace
 
 void NodeService::Register(Methods* methods) {
@@ -162,7 +173,11 @@ void NodeService::ChangeMembers(const ChangeMembersRequest& request,
   }
   node_.store().ChangeMembers(
       {.region = RegionId(request.region_id())}, std::move(steps),
-      [response, done = std::move(done)](const store::ChangeOutcome& outcome) mutable {
+      [this, &request, response,
+       done = std::move(done)](const store::ChangeOutcome& outcome) mutable {
+        if (const auto* status = std::get_if<Status>(&outcome); status != nullptr && status->ok()) {
+          ReportMemberSteps(request, node_.store().logger());
+        }
         std::visit([response](const auto& result) { SetResponseError(result, response); }, outcome);
         done();
       });

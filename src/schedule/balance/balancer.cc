@@ -3,7 +3,6 @@
 #include <fmt/core.h>
 
 #include <algorithm>
-#include <iterator>
 #include <memory>
 #include <set>
 #include <string>
@@ -11,6 +10,7 @@
 
 #include "base/diagnostics/probe.h"
 #include "schedule/balance/move_step.h"
+#include "schedule/balance/operator_events.h"
 #include "schedule/balance/stuck_operations.h"
 #include "schedule/plan/affinity_groups.h"
 #include "schedule/plan/placement_group.h"
@@ -53,7 +53,9 @@ void Balancer::OnOperatorStep(std::string_view payload) {
   if (group && op->placement_term != Term() && op->placement_term < group->term) return;
   const std::optional<store::LeaseState> replica = deps_.store.GetLeaseState(op->region);
   if (!replica || !replica->is_leader || replica->region->epoch != op->epoch) return;
-  if (op->leader != PeerId()) deps_.transfer_leadership(op->region, op->leader);
+  if (op->leader != PeerId()) {
+    deps_.transfer_leadership(op->region, op->leader, ExplainTransfer(deps_.placement, op->region));
+  }
   if (!op->merge_into.IsZero()) {
     deps_.merger.StartMerge(op->region, op->merge_into, MaxMergedBytes());
   }
@@ -65,13 +67,13 @@ void Balancer::OnOperatorStep(std::string_view payload) {
 
 void Balancer::StartEvictingLeaders() {
   deps_.executor.PostAfter(kEvictInterval, [this] { StartEvictingLeaders(); });
-  deps_.executor.Post([this] { EvictLeaders(); });
+  deps_.executor.Post([this] { EvictLeaders(store::TransferReason::kShutdown); });
 }
 
-void Balancer::EvictLeaders() {
+void Balancer::EvictLeaders(store::TransferReason reason) {
   for (const Handover& one : handover_.Next(deps_.placement.self(), deps_.store.ListLeaseStates(),
                                             deps_.placement.Stores(), deps_.clock.Now())) {
-    deps_.transfer_leadership(one.region, one.to);
+    deps_.transfer_leadership(one.region, one.to, reason);
   }
 }
 
@@ -85,7 +87,7 @@ void Balancer::OnTimer() {
 
 void Balancer::Tick() {
   const placement::StoreState own = deps_.placement.View()->StateOf(deps_.placement.self());
-  if (!IsServing(own)) EvictLeaders();
+  if (!IsServing(own)) EvictLeaders(store::TransferReason::kDrain);
   const Instant now = deps_.clock.Now();
   const std::optional<store::LeaseState> replica =
       deps_.store.GetLeaseState(store::kPlacementRegion);
@@ -98,6 +100,9 @@ void Balancer::Tick() {
   history_.Observe(
       state->moves, [this](RegionId region) { return deps_.placement.regions().FindRoute(region); },
       now);
+  if (const auto before = std::exchange(last_state_, leads ? state : nullptr); before && leads) {
+    ReportEndedMoves(*before, *state, deps_.placement.regions(), deps_.logger);
+  }
   if (!leads || state->cluster_version < placement::cluster_version::kMoves) return;
   DispatchOperators(*state);
   CheckPlacementGroup();
@@ -215,7 +220,8 @@ void Balancer::CheckPlacementGroup() {
   std::optional<GroupStep> step = NextGroupStep(*replica->region, replica->self, nodes);
   if (!step) return;
   if (step->leader != PeerId()) {
-    return deps_.transfer_leadership(store::kPlacementRegion, step->leader);
+    return deps_.transfer_leadership(store::kPlacementRegion, step->leader,
+                                     store::TransferReason::kMove);
   }
   is_changing_group_ = true;
   if (step->changes.front().kind != StepKind::kAddLearner) {
@@ -310,14 +316,13 @@ void Balancer::MarkCandidates(ClusterInfo* cluster) const {
   }
 }
 
-void Balancer::BeginMove(const Operator& op, const ClusterInfo& cluster) {
+void Balancer::BeginMove(const Operator& op, std::string_view reason, const ClusterInfo& cluster) {
   const auto store = [&](ClusterView::StoreIndex index) {
     return index == ClusterView::kNoStore ? StoreId() : cluster.stores[index].info.id;
   };
   const Move move{.kind = op.kind, .from = store(op.from), .to = store(op.to)};
   const RegionId region = cluster.regions[op.region].region.id;
-  RUTILE_LOG(deps_.logger, kInfo, "starting a replica move", {"region", ToString(region)},
-             {"from_store", ToString(move.from)}, {"to_store", ToString(move.to)});
+  ReportMove("starting a replica move", reason, region, move, deps_.logger);
   needs_plan_ = true;
   ++pending_proposals_;
   deps_.placement.ExecuteInTerm(tenure_.term(),
@@ -369,18 +374,21 @@ void Balancer::Plan(const placement::State& state) {
   Planner planner(cluster.view, cluster.in_progress, limits);
   for (const std::uint32_t region : FindPausedRegions(rules, cluster.regions))
     planner.Pause(region);
-  std::vector<Operator> ops = planner.Repair();
-  const auto more = std::back_inserter(ops);
-  std::ranges::move(planner.BalanceZones(), more);
-  std::ranges::move(planner.Colocate(), more);
-  std::ranges::move(planner.Merge(static_cast<std::uint32_t>(MaxMergedBytes() >> 20)), more);
-  std::ranges::move(planner.Scatter(), more);
-  std::ranges::move(planner.BalanceReplicas(), more);
-  std::ranges::move(planner.BalanceLeaders(), more);
+  std::vector<std::pair<Operator, std::string_view>> ops;  // Each has its reason.
+  for (const Operator& op : planner.Repair()) ops.emplace_back(op, ExplainRepair(op, cluster.view));
+  const auto add = [&ops](const std::vector<Operator>& planned, std::string_view reason) {
+    for (const Operator& op : planned) ops.emplace_back(op, reason);
+  };
+  add(planner.BalanceZones(), "zone balance");
+  add(planner.Colocate(), "affinity group");
+  add(planner.Merge(static_cast<std::uint32_t>(MaxMergedBytes() >> 20)), "merge");
+  add(planner.Scatter(), "scatter");
+  add(planner.BalanceReplicas(), "balance");
+  add(planner.BalanceLeaders(), "balance");
   // Plans follow each other quickly only while merges succeed, because each failed merge blocks
   // clients for a while.
   is_merging_ = cluster.regions.size() < std::exchange(last_region_count_, cluster.regions.size());
-  for (const Operator& op : ops) {
+  for (const auto& [op, reason] : ops) {
     const Route& route = cluster.regions[op.region];
     OperatorStep step{.region = route.region.id, .epoch = route.region.epoch};
     if (op.kind == Operator::Kind::kMerge) {
@@ -388,7 +396,7 @@ void Balancer::Plan(const placement::State& state) {
     } else if (op.kind == Operator::Kind::kLead) {
       step.leader = route.region.PeerOn(cluster.stores[op.to].info.id)->id;
     } else {
-      BeginMove(op, cluster);
+      BeginMove(op, reason, cluster);
       continue;
     }
     Send(route, std::move(step));

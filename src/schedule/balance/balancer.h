@@ -50,7 +50,7 @@ class Balancer {
     placement::Placement& placement;
     RegionMerger& merger;
     std::uint64_t region_bytes;  // See RegionSplitter::Options.
-    std::function<void(RegionId region, PeerId to)> transfer_leadership;
+    std::function<void(RegionId region, PeerId to, store::TransferReason)> transfer_leadership;
     Executor& executor;
     const Clock& clock;
     Logger& logger;
@@ -80,7 +80,7 @@ class Balancer {
   void OnTimer();
   void Tick();
   bool IsPlanDue(const placement::State& state, Instant now);
-  void EvictLeaders();
+  void EvictLeaders(store::TransferReason reason);
   // Returns how long the store has sent no heartbeat, or a lower bound if this node has never
   // received one. It is infinite for a store that unsafe recovery has fenced.
   Duration HeartbeatAgeOf(const placement::StoreStatus& store) const;
@@ -101,8 +101,8 @@ class Balancer {
   void Plan(const placement::State& state);
   // Marks the regions that may merge and those that are to be scattered.
   void MarkCandidates(ClusterInfo* cluster) const;
-  void BeginMove(const Operator& op, const ClusterInfo& cluster);
   std::uint64_t MaxMergedBytes() const { return MaxMergedBytes(deps_.region_bytes); }
+  void BeginMove(const Operator& op, std::string_view reason, const ClusterInfo& cluster);
   // Makes each decommissioning store that is known to be empty a tombstone.
   void FinishDecommissions(const ClusterInfo& cluster);
   // Returns whether a store that seems empty really is. Routes may be stale, so every region must
@@ -115,6 +115,8 @@ class Balancer {
   Options options_;
   Deps deps_;
   LeaderTenure tenure_;
+  // The state at the last tick, if this node led placement then.
+  std::shared_ptr<const placement::State> last_state_;
   MoveHistory history_;
   std::size_t stuck_count_ = 0;       // The number of problems that are currently reported.
   std::set<StoreId> fencing_stores_;  // See StoreHeartbeat::accepts_fenced_steps.

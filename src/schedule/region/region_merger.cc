@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "base/diagnostics/buggify.h"
+#include "base/diagnostics/event.h"
 #include "base/diagnostics/probe.h"
 #include "kv/lock/lock_handover.h"
 #include "kv/split_keys.h"
@@ -22,6 +23,18 @@ constexpr Duration kMaxMergeBackoff = Seconds(1);
 // A rollback takes less than this even if a stalled leader has to be replaced first.
 constexpr Duration kStuckMergeTime = Seconds(15);
 constexpr char kStuckMergeKey[] = "stuck merge";
+
+// Reports the steps that end a merge. `region` has applied `command`.
+void ReportMergeStep(RegionId region, const store::MergeCommand& command, Logger& logger) {
+  if (command.kind == MergeStep::kCommit) {
+    RUTILE_EVENT(logger, kInfo, kMerge, "region merged", "small region",
+                 {"region", ToString(command.other.id)}, {"into", ToString(region)});
+  } else if (command.kind == MergeStep::kRollback) {
+    RUTILE_EVENT(logger, kInfo, kMerge, "merge rolled back",
+                 "the target has changed, or a replica was not ready in time",
+                 {"region", ToString(region)});
+  }
+}
 
 }  // namespace
 
@@ -220,7 +233,10 @@ void RegionMerger::Propose(RegionId region, const store::MergeCommand& command) 
   if (!replica || !replica->is_leader || replica->region->epoch != command.epoch) return;
   if (!proposing_.insert(region).second) return;
   deps_.store.WritePayload({.region = region}, EncodeMerge(command),
-                           [this, region](const store::WriteOutcome&) {
+                           [this, region, command](const store::WriteOutcome& outcome) {
+                             if (std::holds_alternative<store::CommandResult>(outcome)) {
+                               ReportMergeStep(region, command, deps_.store.logger());
+                             }
                              deps_.executor.Post([this, region] { proposing_.erase(region); });
                            });
 }

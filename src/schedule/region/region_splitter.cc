@@ -6,6 +6,7 @@
 #include <utility>
 #include <variant>
 
+#include "base/diagnostics/event.h"
 #include "codec/memcomparable.h"
 #include "kv/lock/lock_handover.h"
 #include "kv/split_keys.h"
@@ -56,8 +57,9 @@ std::uint32_t RegionSplitter::MeasureAndSplit(const store::Region& region) {
         kv::FindSplitKeys(deps_.engine, region, target_bytes, kMaxChildren);
     // An error is ignored here, because the code that reads corrupted data reports it.
     if (keys.ok() && !keys.value().empty()) {
-      Split({.region = region.id, .epoch = region.epoch}, std::move(keys).value(),
-            [](const store::SplitOutcome&) {});
+      Split(
+          {.region = region.id, .epoch = region.epoch}, std::move(keys).value(),
+          [](const store::SplitOutcome&) {}, "size");
     }
   }
   return static_cast<std::uint32_t>(std::min<std::uint64_t>((bytes + 1023) >> 10, UINT32_MAX));
@@ -75,8 +77,9 @@ void RegionSplitter::SplitNearNow(RegionId region, const std::string& key) {
   std::string_view rest = key;
   const bool is_encoded =
       codec::DecodeMemcomparable(&rest) || kv::NeedsEncodedSplitKeys(*deps_.engine.GetSnapshot());
-  Split({.region = region, .epoch = replica->region->epoch}, {kv::AlignSplitKey(key, is_encoded)},
-        [](const store::SplitOutcome&) {});
+  Split(
+      {.region = region, .epoch = replica->region->epoch}, {kv::AlignSplitKey(key, is_encoded)},
+      [](const store::SplitOutcome&) {}, "load");
 }
 
 void RegionSplitter::SplitInHalf(const store::RequestHeader& header, store::SplitDone done) {
@@ -94,10 +97,11 @@ void RegionSplitter::SplitInHalf(const store::RequestHeader& header, store::Spli
 }
 
 void RegionSplitter::Split(const store::RequestHeader& header, std::vector<std::string> keys,
-                           store::SplitDone done) {
+                           store::SplitDone done, std::string reason) {
   Attempt(std::make_shared<SplitTask>(SplitTask{.header = header,
                                                 .keys = std::move(keys),
                                                 .done = std::move(done),
+                                                .reason = std::move(reason),
                                                 .deadline = deps_.clock.Now() + kSplitTimeout}));
 }
 
@@ -147,6 +151,11 @@ void RegionSplitter::Submit(const SplitTaskPtr& task) {
                   term = replica ? replica->term : Term()](store::SplitOutcome outcome) {
     deps_.scheduler.memory_locks().Reopen(task->header.region, term);
     const auto* children = std::get_if<std::vector<store::Region>>(&outcome);
+    if (children != nullptr) {
+      RUTILE_EVENT(deps_.store.logger(), kInfo, kSplit, "region split", task->reason,
+                   {"region", ToString(task->header.region)},
+                   {"parts", std::to_string(children->size())});
+    }
     if (children != nullptr && children->size() > store::kMinChildrenToScatter) {
       std::vector<RegionId> new_regions;
       // The last child is not scattered. It may be split further, which would have to wait for its

@@ -47,9 +47,9 @@ class RegionSplitter {
   void Start();
 
   // Splits a region at `keys`, which are encoded like region boundaries. If the region cannot be
-  // split right now, it retries for several seconds.
+  // split right now, it retries for several seconds. `reason` is for the event log.
   void Split(const store::RequestHeader& header, std::vector<std::string> keys,
-             store::SplitDone done);
+             store::SplitDone done, std::string reason = "requested");
   // Splits a region at its approximate middle key. Fails with kFailedPrecondition if there is none.
   void SplitInHalf(const store::RequestHeader& header, store::SplitDone done);
   // Splits a hot region at or just after `key`, if it is led here and has another peer that could
@@ -65,6 +65,7 @@ class RegionSplitter {
     store::RequestHeader header = {};
     std::vector<std::string> keys = {};
     store::SplitDone done = {};
+    std::string reason = {};
     Instant deadline = {};
     std::uint64_t first_id = 0;  // The allocated ids are [first_id, first_id + ids).
     std::uint64_t ids = 0;

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/diagnostics/event.h"
 #include "base/diagnostics/probe.h"
 
 namespace rutile::store {
@@ -73,13 +74,13 @@ void DiskMonitor::LogSpace() const {
   RUTILE_SOMETIMES(is_full, "store: a disk is too full to finish transactions");
   RUTILE_SOMETIMES(!guard_.rejects_growth(), "store: a full disk has free space again");
   if (guard_.rejects_growth()) {
-    RUTILE_LOG(deps_.logger, kWarn,
-               is_full ? "disk is full; writes other than deletions are refused"
-                       : "disk is almost full; writes that add data are refused",
-               {"reason", guard_.reason()});
+    RUTILE_EVENT(deps_.logger, kWarn, kDisk,
+                 is_full ? "disk is full; writes other than deletions are refused"
+                         : "disk is almost full; writes that add data are refused",
+                 "low on space", {"space", guard_.reason()});
   } else {
-    RUTILE_LOG(deps_.logger, kInfo, "disk has free space again; all writes are accepted",
-               {"free_bytes", std::to_string(guard_.free_bytes())});
+    RUTILE_EVENT(deps_.logger, kInfo, kDisk, "disk has free space again; all writes are accepted",
+                 "space was freed", {"free_bytes", std::to_string(guard_.free_bytes())});
   }
 }
 
@@ -104,11 +105,11 @@ void DiskMonitor::CheckPeriodically() {
     stall_ = {.activity = detector_.activity(), .duration = detector_.stalled_for()};
   }
   if (detector_.is_stalled() && !was_stalled) {
-    RUTILE_LOG(deps_.logger, kWarn, "disk writes are blocked; leaders move to other nodes",
-               {"blocked", detector_.activity()});
+    RUTILE_EVENT(deps_.logger, kWarn, kDisk, "disk writes are blocked; leaders move to other nodes",
+                 "stalled disk", {"blocked", detector_.activity()});
   } else if (was_stalled && !detector_.is_stalled()) {
-    RUTILE_LOG(deps_.logger, kInfo, "the disk has recovered from a stall",
-               {"free_bytes", std::to_string(guard_.free_bytes())});
+    RUTILE_EVENT(deps_.logger, kInfo, kDisk, "the disk has recovered from a stall",
+                 "writes complete again", {"free_bytes", std::to_string(guard_.free_bytes())});
   }
   UpdateCondition();
 }

@@ -28,6 +28,13 @@ bool ElectionPriority::ObserveDisk(DiskCondition condition) {
 
 bool ElectionPriority::MeansDamaged(std::int32_t priority) { return priority == kDamagedPriority; }
 
+std::string_view ElectionPriority::Ailment(bool is_damaged) const {
+  if (is_damaged) return "damaged data";
+  if (disk_ == DiskCondition::kStalled) return "stalled disk";
+  if (disk_ != DiskCondition::kHealthy) return "full disk";
+  return is_log_slow_ ? "slow disk" : "";
+}
+
 std::int32_t ElectionPriority::Value(std::int32_t configured, bool is_damaged) const {
   if (is_damaged) return kDamagedPriority;
   if (disk_ != DiskCondition::kHealthy) return kSlowLogPriority - static_cast<std::int32_t>(disk_);

@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstdint>
+#include <string_view>
 
 #include "base/time.h"
 #include "store/disk/disk_condition.h"
@@ -36,6 +37,8 @@ class ElectionPriority {
   std::int32_t Value(std::int32_t configured, bool is_damaged) const;
   // Returns whether a peer that reports `priority` has damaged data.
   static bool MeansDamaged(std::int32_t priority);
+  // Returns what lowers the priority, such as "slow disk", or an empty string.
+  std::string_view Ailment(bool is_damaged) const;
   bool is_log_slow() const { return is_log_slow_; }
 
  private:

@@ -210,6 +210,15 @@ const StoreLink& StoreLiveness::LinkTo(StoreId store) {
   return remotes_[store].link;
 }
 
+std::optional<Instant> StoreLiveness::SilentSince(StoreId store) const {
+  MutexLock lock(mutex_);
+  const auto found = remotes_.find(store);
+  if (found == remotes_.end()) return std::nullopt;
+  const RemoteStore& remote = found->second;
+  if (remote.state.live || remote.latest.number == 0) return std::nullopt;
+  return remote.received_at;
+}
+
 bool StoreLiveness::IsLive(StoreId store) const {
   MutexLock lock(mutex_);
   const auto found = remotes_.find(store);

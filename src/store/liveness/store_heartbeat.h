@@ -98,6 +98,9 @@ class StoreLiveness {
   // Returns how many times any store has gone down or come up.
   std::uint64_t changes() const { return change_count_.load(std::memory_order_acquire); }
   bool IsLive(StoreId store) const;
+  // Returns when a store that has gone down was last heard from. Returns nullopt if it is live or
+  // was never heard from.
+  std::optional<Instant> SilentSince(StoreId store) const;
 
  private:
   struct RemoteStore {

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/diagnostics/event.h"
 #include "base/diagnostics/probe.h"
 #include "codec/keys.h"
 
@@ -89,8 +90,8 @@ void DamageRepair::FindDamage() {
   const std::vector<engine::Damage> known = std::exchange(ssts_, deps_.engine.FindDamage());
   for (const engine::Damage& sst : ssts_) {
     if (std::ranges::find(known, sst.what, &engine::Damage::what) != known.end()) continue;
-    RUTILE_LOG(deps_.logger, kError, "the disk has damaged data", {"what", sst.what},
-               {"do", "check the disk"});
+    RUTILE_EVENT(deps_.logger, kError, kRepair, "the disk has damaged data", "damaged SST",
+                 {"what", sst.what}, {"do", "check the disk"});
   }
 }
 
@@ -126,8 +127,9 @@ Status DamageRepair::DropSsts() {
       continue;
     }
     RUTILE_RETURN_IF_ERROR(status);
-    RUTILE_LOG(deps_.logger, kWarn, "dropped a damaged SST; other nodes have intact copies",
-               {"what", sst->what});
+    RUTILE_EVENT(deps_.logger, kWarn, kRepair,
+                 "dropped a damaged SST; other nodes have intact copies", "damaged SST",
+                 {"what", sst->what});
     sst = ssts_.erase(sst);
   }
   return {};

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/check.h"
+#include "base/diagnostics/event.h"
 #include "base/diagnostics/probe.h"
 #include "store/peer_message.h"
 #include "wal/recovery/finding.h"
@@ -109,8 +110,8 @@ Status CheckPeersCanRepair(RegionId region, const LogRepair& repair, const raft:
 }
 
 void ReportLogRepair(Logger& logger, const LogRepair& repair) {
-  RUTILE_LOG(
-      logger, kWarn, "the disk has lost entries of a log",
+  RUTILE_EVENT(
+      logger, kWarn, kRepair, "the disk has lost entries of a log", "damaged WAL",
       {"region", ToString(repair.write.region)}, {"peer", ToString(repair.write.peer)},
       {"from", ToString(repair.lost.first)}, {"to", ToString(repair.lost.last)},
       {"file", repair.lost.path}, {"offset", std::to_string(repair.lost.offset)},

@@ -4,6 +4,7 @@
 #include <optional>
 #include <utility>
 
+#include "base/diagnostics/event.h"
 #include "codec/keys.h"
 #include "store/admin/split.h"
 #include "store/apply/apply_queue.h"
@@ -241,9 +242,9 @@ Status UnsafeRecovery::Start(const Change& change) {
                           deps_.registry.CreateSuccessors(old, tombstone, change.successors));
   if (started.empty()) return {};  // The store has stopped.
   for (const std::shared_ptr<Replica>& replica : started) {
-    RUTILE_LOG(deps_.store.logger, kWarn, "region created by recovery",
-               {"region", ToString(replica->region_id())},
-               {"data", change.old != nullptr ? "from region " + ToString(old) : "none"});
+    RUTILE_EVENT(deps_.store.logger, kWarn, kRepair, "region created by recovery",
+                 "unsafe recovery", {"region", ToString(replica->region_id())},
+                 {"data", change.old != nullptr ? "from region " + ToString(old) : "none"});
     replica->Start();
   }
   if (change.old != nullptr) deps_.destroyer.FinishDestroy(old, change.old->self());

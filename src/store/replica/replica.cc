@@ -7,6 +7,7 @@
 
 #include "base/check.h"
 #include "base/diagnostics/buggify.h"
+#include "base/diagnostics/event.h"
 #include "base/diagnostics/probe.h"
 #include "store/admin/membership.h"
 #include "store/busy_backoff.h"
@@ -131,10 +132,10 @@ void RecordCommitLatency(const std::vector<Proposal>& committed, const ReplicaDe
 
 void LogNoLongerImpaired(const Replica& replica, Logger& logger) {
   RUTILE_SOMETIMES(true, "store: an impaired replica has recovered its lost entries");
-  RUTILE_LOG(logger, kInfo, "replica has recovered the log entries that its disk lost",
-             {"region", ToString(replica.region_id())}, {"peer", ToString(replica.self())},
-             {"term", ToString(replica.raft().term())},
-             {"last", ToString(replica.raft().tail().last())});
+  RUTILE_EVENT(logger, kInfo, kRepair, "replica has recovered the log entries that its disk lost",
+               "replicated from the leader", {"region", ToString(replica.region_id())},
+               {"peer", ToString(replica.self())}, {"term", ToString(replica.raft().term())},
+               {"last", ToString(replica.raft().tail().last())});
 }
 
 // Blocks on the file system.
@@ -535,9 +536,10 @@ void Replica::Handle(raft::Effects effects) {
     }
   }
   if (!effects.poisoned.empty()) {
-    RUTILE_LOG(deps_.logger, kError, "replica is poisoned and no longer takes part in its region",
-               {"region", ToString(region_id())}, {"peer", ToString(self())},
-               {"reason", effects.poisoned});
+    RUTILE_EVENT(deps_.logger, kError, kRepair,
+                 "replica is poisoned and no longer takes part in its region", "broken invariant",
+                 {"region", ToString(region_id())}, {"peer", ToString(self())},
+                 {"error", effects.poisoned});
     published_.MarkPoisoned();
     proposals_.Abandon("the replica on this store is poisoned");
     deps_.liveness.RecordReplicaFailure();  // Hibernated followers would not notice otherwise.
@@ -546,6 +548,7 @@ void Replica::Handle(raft::Effects effects) {
   if (effects.state_changed) {
     if (!raft_.is_leader()) proposals_.OnStepDown();
     host_.OnStateChanged(*this);
+    leadership_events_.OnStateChanged(LeadershipContext());
     if (published_.ClearImpaired(raft_.hard_state())) LogNoLongerImpaired(*this, deps_.logger);
     if (raft_.is_leader()) {
       const std::vector<RegionId> children = split_merge_.TakeLeaderless(deps_.clock.Now());
@@ -571,11 +574,24 @@ void Replica::PublishLeaseState() {
                                lease_.quorum());
 }
 
+LeadershipEvents::Context Replica::LeadershipContext() const {
+  return {.raft = raft_,
+          .members = members_,
+          .liveness = deps_.liveness,
+          .logger = deps_.logger,
+          .now = deps_.clock.Now(),
+          .leader_contact = hibernation_.leader_contact(),
+          .ailment = priority_.Ailment(rebuild_.is_damaged())};
+}
+
 void Replica::SendMessages(const raft::Messages& messages) {
   for (const raft::Message& message : messages) {
     if (RUTILE_BUGGIFY("buggify store: a message to a peer is dropped")) continue;
     const std::optional<Peer> peer = members_.Find(message.to);
     if (!peer) continue;
+    if (LeadershipEvents::IsRelevant(message)) {
+      leadership_events_.OnSend(message, LeadershipContext());
+    }
     if (!message.slice.empty()) deps_.log_metrics.appends.Add();
     const std::uint64_t promise_epoch =
         options_.hibernate_regions ? lease_.Promise(message, *peer, region(), deps_.liveness, raft_)

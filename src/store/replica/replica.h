@@ -16,6 +16,7 @@
 #include "store/apply/apply_queue.h"
 #include "store/liveness/election_priority.h"
 #include "store/liveness/hibernation.h"
+#include "store/liveness/leadership_events.h"
 #include "store/liveness/lease_tracker.h"
 #include "store/log/log_compactor.h"
 #include "store/options.h"
@@ -91,7 +92,7 @@ class Replica final : public Ticker::Client,
 
   // --- Any thread: administration.
 
-  void TransferLeadership(PeerId to);
+  void TransferLeadership(PeerId to, TransferReason reason = TransferReason::kRequest);
   void ChangeMembers(ChangeRequest request);
   void Split(SplitRequest request);
   // Campaigns immediately in a region that has just been created. With `only_if_successor`, only
@@ -184,6 +185,7 @@ class Replica final : public Ticker::Client,
   // Carries out the effects of a step of the Raft core.
   void Handle(raft::Effects effects);
   void PublishLeaseState();
+  LeadershipEvents::Context LeadershipContext() const;
   void SendMessages(const raft::Messages& messages);
   // `installs` is true if the write resets the log to a snapshot.
   void SubmitWrite(raft::LogWrite write, bool installs);
@@ -249,6 +251,7 @@ class Replica final : public Ticker::Client,
   Hibernation hibernation_;
   LeaseTracker lease_;
   ElectionPriority priority_;
+  LeadershipEvents leadership_events_;
   LogCompactor compactor_;
   SplitMergeState split_merge_;
   RebuildState rebuild_;

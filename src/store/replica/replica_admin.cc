@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "base/diagnostics/event.h"
 #include "base/diagnostics/probe.h"
 #include "store/admin/member_change.h"
 #include "store/repair/log_repair.h"
@@ -42,8 +43,8 @@ WriteDone WrapSplitDone(std::vector<Region> regions, SplitDone done, Executor& e
 
 // --- Leadership and unsafe recovery.
 
-void Replica::TransferLeadership(PeerId to) {
-  deps_.executor.Post(WhileAlive([this, to] {
+void Replica::TransferLeadership(PeerId to, TransferReason reason) {
+  deps_.executor.Post(WhileAlive([this, to, reason] {
     if (teardown_.is_stopped()) return;
     // A damaged replica would return leadership at once, and each change cancels the snapshots
     // that its repair depends on.
@@ -51,6 +52,7 @@ void Replica::TransferLeadership(PeerId to) {
       return peer.id == to && ElectionPriority::MeansDamaged(peer.priority);
     };
     if (std::ranges::any_of(raft_.Peers(), is_damaged_target)) return;
+    leadership_events_.OnTransferRequested(to, reason);
     Handle(raft_.TransferLeadership(deps_.clock.Now(), to));
   }));
 }
@@ -83,10 +85,10 @@ void Replica::ForceLeader(std::vector<std::string> first_commands,
       return done(Status(Code::kFailedPrecondition,
                          name + " has a leader, peer " + ToString(raft_.leader())));
     }
-    RUTILE_LOG(deps_.logger, kWarn,
-               "unsafe recovery: forced a leader, and the region continues without its majority",
-               {"region", ToString(region_id())}, {"last", ToString(last)},
-               {"without", ToString(raft_.configuration())});
+    RUTILE_EVENT(deps_.logger, kWarn, kRepair,
+                 "unsafe recovery: forced a leader, and the region continues without its majority",
+                 "requested", {"region", ToString(region_id())}, {"last", ToString(last)},
+                 {"without", ToString(raft_.configuration())});
     done({});
   }));
 }
@@ -254,11 +256,11 @@ void Replica::OnDamage(DataState state) {
 }
 
 void Replica::OnApplyDamage(const Status& status, bool is_stuck) {
-  RUTILE_LOG(deps_.logger, kError,
-             is_stuck ? "replica has stopped applying its log because its data is damaged"
-                      : "skipped a command because it touches damaged data",
-             {"region", ToString(region_id())}, {"peer", ToString(self())},
-             {"error", status.ToString()});
+  RUTILE_EVENT(deps_.logger, kError, kRepair,
+               is_stuck ? "replica has stopped applying its log because its data is damaged"
+                        : "skipped a command because it touches damaged data",
+               "damaged data", {"region", ToString(region_id())}, {"peer", ToString(self())},
+               {"error", status.ToString()});
   if (!is_stuck) return;
   // A sole replica has no peer to get its data from.
   if (lease_state().region->peers.size() == 1) return host_.OnFailure(status);
@@ -311,10 +313,10 @@ void Replica::OnRebuildPermit(const RebuildPermit& permit) {
   deps_.executor.Post(WhileAlive([this, permit] {
     if (!MayRebuild() || !rebuild_.AnswersLastQuery(permit)) return;
     RUTILE_SOMETIMES(true, "store: a damaged replica is rebuilt");
-    RUTILE_LOG(deps_.logger, kWarn,
-               "replica data is damaged: rebuilding the replica from a snapshot",
-               {"region", ToString(region_id())}, {"peer", ToString(self())},
-               {"last", ToString(raft_.tail().last())});
+    RUTILE_EVENT(deps_.logger, kWarn, kRepair,
+                 "replica data is damaged: rebuilding the replica from a snapshot",
+                 "another replica is intact", {"region", ToString(region_id())},
+                 {"peer", ToString(self())}, {"last", ToString(raft_.tail().last())});
     deps_.liveness.WithdrawSupport();  // The new replica will not know of this one's lease promise.
     Stop(Teardown::Disposal::kRebuild);
   }));

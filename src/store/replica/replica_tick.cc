@@ -5,6 +5,7 @@
 #include <string>
 
 #include "base/diagnostics/buggify.h"
+#include "base/diagnostics/event.h"
 #include "base/diagnostics/probe.h"
 #include "store/disk/disk_monitor.h"
 #include "store/replica/replica.h"
@@ -15,13 +16,14 @@ namespace {
 void LogSlowLogChange(const Replica& leader, bool is_slow, Duration wait, Logger& logger) {
   RUTILE_SOMETIMES(is_slow, "store: a leader's own log is slow");
   const raft::Raft& raft = leader.raft();
-  RUTILE_LOG(
-      logger, kWarn,
+  RUTILE_EVENT(
+      logger, kWarn, kDisk,
       is_slow
           ? "log writes on this store are slow: transferring leadership to a peer that has kept up"
           : "log writes on this store are fast again, and its replica is still the leader",
-      {"region", ToString(leader.region_id())}, {"term", ToString(raft.term())},
-      {"last", ToString(raft.tail().last())}, {"durable", ToString(raft.tail().durable())},
+      is_slow ? "slow disk" : "disk has recovered", {"region", ToString(leader.region_id())},
+      {"term", ToString(raft.term())}, {"last", ToString(raft.tail().last())},
+      {"durable", ToString(raft.tail().durable())},
       {"waits_ms", std::to_string(ToMilliseconds(wait))});
 }
 
