@@ -34,7 +34,6 @@ add_executable(rutile
   doctor/examine.cc
   doctor/rules.cc
   fail.cc
-  json_output.cc
   flag_units.cc
   help/catalog.cc
   help/command_info.cc

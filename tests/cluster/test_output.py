@@ -33,7 +33,7 @@ AWKWARD = {b'': b'', b'key': b'value', b'a,b': b'"quoted", "twice"', b'lf\n': b'
 def commands(*path):
     """Yields the name and the help of every command without subcommands."""
     text = subprocess.run([harness.binary, *path, '--help'], capture_output=True, text=True, check=True).stdout
-    is_parent = re.search(r'^Usage:.*COMMAND', text, re.M)
+    is_parent = re.search(r'^Usage:\s+.*COMMAND', text, re.M)
     for name in re.findall(r'^  ([a-z][a-z-]*)(?:, \S+)*  +\S', text, re.M) if is_parent else ():
         yield from commands(*path, name)
     if not is_parent:

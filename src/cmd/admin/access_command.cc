@@ -4,6 +4,7 @@
 #include <cstdio>
 #include <map>
 #include <memory>
+#include <nlohmann/json.hpp>
 #include <vector>
 
 #include "access/policy.h"
@@ -17,6 +18,8 @@
 
 namespace rutile::cmd {
 namespace {
+
+using OrderedJson = nlohmann::ordered_json;
 
 struct AccessFlags {
   ClientFlags client = {};
@@ -97,7 +100,7 @@ Status ShowAccess(const AccessFlags& flags) {
   if (keyspaces.ok()) {
     for (const auto& one : keyspaces.value().keyspaces()) names[one.id()] = one.name();
   }
-  (flags.as_json ? PrintJson : PrintPolicy)(PolicyJson(policy, names));
+  (flags.as_json ? PrintJson<OrderedJson> : PrintPolicy)(PolicyJson(policy, names));
   return {};
 }
 
@@ -129,8 +132,8 @@ Status ChangeAccess(const AccessFlags& flags, ChangeAccessRequest::Kind kind) {
           ->CallPlacement<OperatorDone>("/rutile.Operator/ChangeAccess", request, /*is_once=*/true)
           .status());
   if (flags.as_json) {
-    PrintJson(
-        {{"user", flags.user}, {"token", flags.wants_token ? OrderedJson(token) : OrderedJson()}});
+    PrintJson(OrderedJson{{"user", flags.user},
+                          {"token", flags.wants_token ? OrderedJson(token) : OrderedJson()}});
   } else if (flags.wants_token) {
     PrintLine(token);
   }

@@ -6,6 +6,7 @@
 #include <cstdio>
 #include <map>
 #include <memory>
+#include <nlohmann/json.hpp>
 
 #include "base/printable.h"
 #include "cmd/cluster/node_settings.h"
@@ -18,6 +19,8 @@
 
 namespace rutile::cmd {
 namespace {
+
+using OrderedJson = nlohmann::ordered_json;
 
 struct ConfigFlags {
   ClientFlags client = {};
@@ -46,7 +49,7 @@ Status Explain(const ConfigFlags& flags) {
   if (flags.name.empty() && flags.as_json) {
     OrderedJson all = OrderedJson::array();
     for (const server::Setting& one : AllSettings()) all.push_back(SettingJson(one));
-    PrintJson({{"settings", std::move(all)}});
+    PrintJson(OrderedJson{{"settings", std::move(all)}});
     return {};
   }
   if (flags.name.empty()) {

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <cstdio>
 #include <memory>
+#include <nlohmann/json.hpp>
 #include <optional>
 #include <string>
 
@@ -22,6 +23,8 @@
 
 namespace rutile::cmd {
 namespace {
+
+using OrderedJson = nlohmann::ordered_json;
 
 struct GcFlags {
   ClientFlags client = {};
@@ -79,11 +82,11 @@ Result<std::int64_t> ChooseGcLife(const GcFlags& flags) {
 
 int Print(const client::GcRoundResult& round, bool as_json) {
   if (as_json) {
-    PrintJson({{"safe_point", ToString(round.safe_point)},
-               {"raised", round.is_raised},
-               {"held_by", round.held_by},
-               {"locks_resolved", round.locks_resolved},
-               {"regions", round.regions}});
+    PrintJson(OrderedJson{{"safe_point", ToString(round.safe_point)},
+                          {"raised", round.is_raised},
+                          {"held_by", round.held_by},
+                          {"locks_resolved", round.locks_resolved},
+                          {"regions", round.regions}});
     return kExitOk;
   }
   const std::string held = round.held_by.empty() ? "" : "; held back by " + round.held_by;

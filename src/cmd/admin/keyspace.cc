@@ -2,6 +2,7 @@
 #include <cstdint>
 #include <cstdio>
 #include <memory>
+#include <nlohmann/json.hpp>
 #include <string>
 #include <utility>
 
@@ -14,6 +15,8 @@
 
 namespace rutile::cmd {
 namespace {
+
+using OrderedJson = nlohmann::ordered_json;
 
 struct KeyspaceFlags {
   ClientFlags client = {};
@@ -46,7 +49,7 @@ Status List(const KeyspaceFlags& flags, ClientSession& session) {
       Print(keyspace);
     }
   }
-  if (flags.as_json) PrintJson({{"keyspaces", std::move(list)}});
+  if (flags.as_json) PrintJson(OrderedJson{{"keyspaces", std::move(list)}});
   return {};
 }
 
@@ -73,7 +76,7 @@ Status Create(const KeyspaceFlags& flags, ClientSession& session) {
                                                   /*is_once=*/true));
   if (!created.error().empty()) return Status(Code::kInvalidArgument, created.error());
   if (flags.as_json) {
-    PrintJson({{"id", created.id()}, {"name", flags.name}});
+    PrintJson(OrderedJson{{"id", created.id()}, {"name", flags.name}});
   } else {
     std::printf("keyspace %s has id %u\n", flags.name.c_str(), created.id());
   }

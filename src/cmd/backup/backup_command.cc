@@ -8,6 +8,7 @@
 #include <filesystem>
 #include <map>
 #include <memory>
+#include <nlohmann/json.hpp>
 
 #include "backup/create.h"
 #include "backup/log_backup.h"
@@ -22,7 +23,6 @@
 #include "cmd/backup/log_backup_loop.h"
 #include "cmd/client_session.h"
 #include "cmd/commands.h"
-#include "cmd/json_output.h"
 #include "cmd/text.h"
 #include "server/storage/data_encryption.h"
 
@@ -32,6 +32,8 @@ extern "C" int mallctl(const char* name, void* old_value, std::size_t* old_size,
 
 namespace rutile::cmd {
 namespace {
+
+using OrderedJson = nlohmann::ordered_json;
 
 // Makes the arenas that jemalloc creates from now on keep their freed memory. It otherwise returns
 // a buffer of 8 MiB to the kernel at once, and the page faults double the CPU time of a restore.
@@ -81,9 +83,9 @@ struct BackupJob {
     return {};
   }
   // Prints a result. JSON takes one line, because a log backup has a result for each segment.
-  void Print(const std::string& text, const OrderedJson& json) const {
+  void Print(const std::string& text, const std::string& json) const {
     progress.Clear();
-    PrintLine(flags.as_json ? DumpJson(json) : text);
+    PrintLine(flags.as_json ? json : text);
   }
 };
 
@@ -138,7 +140,7 @@ Status CreateBackup(BackupJob& job) {
                           backup::Create(*job.cluster, job.repository, options));
   job.Print(fmt::format("backup {} of {}: {}", manifest.timestamp(),
                         backup::FormatTimestamp(manifest.timestamp()), FormatBackupSize(manifest)),
-            BackupJson(manifest));
+            FormatBackupJson(manifest));
   const Status recorded =
       backup::RecordBackup(*job.cluster, job.repository.storage().location(), manifest.timestamp());
   if (!recorded.ok()) {
@@ -164,7 +166,8 @@ Status RunLogBackup(BackupJob& job) {
   }
   const auto print = [&job](const BackupManifest& segment) {
     const std::string until = backup::FormatTimestamp(segment.timestamp());
-    job.Print("archived up to " + until + ": " + FormatBackupSize(segment), SegmentJson(segment));
+    job.Print("archived up to " + until + ": " + FormatBackupSize(segment),
+              FormatBackupJson(segment));
     return FlushOutput();
   };
   return LogBackupLoop(log_backup, *job.cluster, job.repository, files,
@@ -205,12 +208,12 @@ Status RestoreBackup(BackupJob& job) {
                                  FormatMebibytes(done.bytes), backup::FormatTimestamp(done.at));
   if (done.at != done.backup) line += "; raw keys as of " + backup::FormatTimestamp(done.backup);
   if (done.expired > 0) line += fmt::format("; {} had expired", done.expired);
-  job.Print(line, {{"backup", std::to_string(done.backup)},
-                   {"timestamp", std::to_string(done.at)},
-                   {"time", backup::FormatTimestamp(done.at)},
-                   {"pairs", done.pairs},
-                   {"bytes", done.bytes},
-                   {"expired", done.expired}});
+  job.Print(line, DumpJson(OrderedJson{{"backup", std::to_string(done.backup)},
+                                       {"timestamp", std::to_string(done.at)},
+                                       {"time", backup::FormatTimestamp(done.at)},
+                                       {"pairs", done.pairs},
+                                       {"bytes", done.bytes},
+                                       {"expired", done.expired}}));
   return {};
 }
 
@@ -222,10 +225,10 @@ Status VerifyBackups(BackupJob& job) {
           ? fmt::format("whole: {} backups and {} segments of the archive, {}", report.backups,
                         report.segments, FormatMebibytes(report.bytes))
           : fmt::format("{}", fmt::join(report.damage, "\n"));
-  job.Print(text, {{"backups", report.backups},
-                   {"segments", report.segments},
-                   {"bytes", report.bytes},
-                   {"damage", report.damage}});
+  job.Print(text, DumpJson(OrderedJson{{"backups", report.backups},
+                                       {"segments", report.segments},
+                                       {"bytes", report.bytes},
+                                       {"damage", report.damage}}));
   if (report.damage.empty()) return {};
   return Status(Code::kCorruption,
                 "found damage or gaps: " + report.damage.front() +
@@ -238,9 +241,11 @@ Status PruneBackups(BackupJob& job) {
   options.work = job.work;
   RUTILE_ASSIGN_OR_RETURN(const backup::PruneResult pruned, backup::Prune(job.repository, options));
   if (pruned.unfinished) job.progress.PrintNote("removed an unfinished backup");
-  job.Print(fmt::format("removed {} backups, {} segments of the archive and {} files",
-                        pruned.backups, pruned.segments, pruned.files),
-            {{"backups", pruned.backups}, {"segments", pruned.segments}, {"files", pruned.files}});
+  job.Print(
+      fmt::format("removed {} backups, {} segments of the archive and {} files", pruned.backups,
+                  pruned.segments, pruned.files),
+      DumpJson(OrderedJson{
+          {"backups", pruned.backups}, {"segments", pruned.segments}, {"files", pruned.files}}));
   return {};
 }
 

@@ -8,6 +8,7 @@
 #include <cmath>
 #include <cstdio>
 #include <ctime>
+#include <nlohmann/json.hpp>
 #include <regex>
 #include <utility>
 
@@ -17,6 +18,8 @@
 
 namespace rutile::cmd {
 namespace {
+
+using OrderedJson = nlohmann::ordered_json;
 
 struct Totals {
   std::uint64_t pairs = 0;
@@ -30,6 +33,19 @@ Totals TotalsOf(const BackupManifest& manifest) {
     totals.bytes += span.bytes();
   }
   return totals;
+}
+
+OrderedJson BackupJson(const BackupManifest& manifest) {
+  const Totals totals = TotalsOf(manifest);
+  // Ids are strings because many JSON parsers lose the precision of 64-bit numbers.
+  OrderedJson json = {{"id", std::to_string(manifest.timestamp())},
+                      {"time", backup::FormatTimestamp(manifest.timestamp())},
+                      {"is_full", manifest.is_full()},
+                      {"pairs", totals.pairs},
+                      {"bytes", totals.bytes},
+                      {"written_bytes", manifest.written_bytes()}};
+  if (!manifest.key_id().empty()) json["key_id"] = manifest.key_id();
+  return json;
 }
 
 }  // namespace
@@ -73,20 +89,8 @@ std::string FormatBackupSize(const BackupManifest& manifest) {
                      FormatMebibytes(manifest.written_bytes()));
 }
 
-OrderedJson SegmentJson(const BackupManifest& segment) {
-  const Totals totals = TotalsOf(segment);
-  return {{"id", std::to_string(segment.timestamp())},
-          {"time", backup::FormatTimestamp(segment.timestamp())},
-          {"pairs", totals.pairs},
-          {"bytes", totals.bytes},
-          {"written_bytes", segment.written_bytes()}};
-}
-
-OrderedJson BackupJson(const BackupManifest& manifest) {
-  OrderedJson json = SegmentJson(manifest);
-  json["is_full"] = manifest.is_full();
-  if (!manifest.key_id().empty()) json["key_id"] = manifest.key_id();
-  return json;
+std::string FormatBackupJson(const BackupManifest& manifest) {
+  return DumpJson(BackupJson(manifest));
 }
 
 Status PrintBackups(backup::Repository& repository, bool as_json) {

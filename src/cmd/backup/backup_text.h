@@ -7,7 +7,6 @@
 #include "backup/restore.h"
 #include "backup/work.h"
 #include "base/status.h"
-#include "cmd/json_output.h"
 
 // Input parsing and output formatting for `rutile backup`.
 namespace rutile::cmd {
@@ -18,10 +17,8 @@ Result<backup::RestorePoint> ParseRestorePoint(const std::string& text);
 // Returns a summary such as "1234 pairs, 5.6 MiB; 0.7 MiB written".
 std::string FormatBackupSize(const BackupManifest& manifest);
 std::string FormatMebibytes(std::uint64_t bytes);
-// These describe a backup and a segment of the log backup. Ids and timestamps are strings, because
-// many JSON parsers lose the precision of 64-bit numbers.
-OrderedJson BackupJson(const BackupManifest& manifest);
-OrderedJson SegmentJson(const BackupManifest& segment);
+// Describes a backup, or a segment of the log backup, as one line of JSON.
+std::string FormatBackupJson(const BackupManifest& manifest);
 // Prints the backups in `repository` and how far the log backup extends each one. If a manifest
 // cannot be read, prints the other backups and then returns the error.
 Status PrintBackups(backup::Repository& repository, bool as_json);

@@ -1,28 +1,15 @@
 #include "cmd/cluster/hot_table.h"
 
-#include <algorithm>
 #include <cstdio>
 #include <nlohmann/json.hpp>
 
+#include "base/json.h"
+
 namespace rutile::cmd {
 
-std::vector<nlohmann::json> CollectHotRanges(const std::vector<NodeStatusJson>& nodes) {
+void PrintHotRanges(const std::string& hot) {
   using nlohmann::json;
-  std::vector<json> ranges;
-  for (const NodeStatusJson& node : nodes) {
-    // Nodes of earlier versions omit this field.
-    for (const json& range : node.status.value("hot", json::array())) {
-      ranges.emplace_back(range)["node"] = node.name;
-    }
-  }
-  std::ranges::sort(ranges, std::greater(),
-                    [](const json& range) { return range.value("processors", 0.0); });
-  return ranges;
-}
-
-void PrintHotRanges(const std::vector<NodeStatusJson>& nodes) {
-  using nlohmann::json;
-  const std::vector<json> ranges = CollectHotRanges(nodes);
+  const json ranges = ParseJson<json>(hot);
   if (ranges.empty()) {
     std::printf("\nno range was busy in the last ten seconds\n");
     return;

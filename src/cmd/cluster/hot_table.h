@@ -1,15 +1,11 @@
 #pragma once
 
-#include <vector>
-
-#include "cmd/cluster/replica_table.h"
+#include <string>
 
 namespace rutile::cmd {
 
-// Returns the hot ranges of all nodes in descending order of CPU usage, each with the field "node".
-std::vector<nlohmann::json> CollectHotRanges(const std::vector<NodeStatusJson>& nodes);
-
-// Prints those ranges, each with its hot key if it has one.
-void PrintHotRanges(const std::vector<NodeStatusJson>& nodes);
+// Prints hot ranges, each with its hot key if it has one. `hot` is a serialized JSON array of the
+// ranges in the nodes' statuses, each with the additional field "node".
+void PrintHotRanges(const std::string& hot);
 
 }  // namespace rutile::cmd

@@ -3,6 +3,7 @@
 #include <cstdio>
 #include <functional>
 #include <memory>
+#include <nlohmann/json.hpp>
 #include <string>
 #include <utility>
 #include <vector>
@@ -14,6 +15,8 @@
 
 namespace rutile::cmd {
 namespace {
+
+using OrderedJson = nlohmann::ordered_json;
 
 struct RegionFlags {
   ClientFlags client = {};

@@ -8,6 +8,7 @@
 #include <cstdio>
 #include <limits>
 #include <memory>
+#include <nlohmann/json.hpp>
 #include <optional>
 #include <string>
 #include <utility>
@@ -23,6 +24,8 @@
 
 namespace rutile::cmd {
 namespace {
+
+using OrderedJson = nlohmann::ordered_json;
 
 using ListedRegion = ListRegionsResponse::Region;
 

@@ -1,10 +1,8 @@
 #include "cmd/cluster/replica_table.h"
 
-#include <algorithm>
 #include <cstddef>
 #include <cstdio>
 #include <nlohmann/json.hpp>
-#include <set>
 #include <string>
 #include <vector>
 
@@ -66,32 +64,33 @@ void PrintReplica(const std::string& node, const Json& replica) {
   }
 }
 
-// Returns a total over the replicas that the node did not list.
-std::size_t Unlisted(const NodeStatusJson& node, const char* name) {
-  return node.status.value("unlisted", Json::object()).value(name, 0UL);
-}
+struct NodeReplicas {
+  std::string name = {};
+  Json replicas = {};
+  Json unlisted = {};  // Totals for the replicas that the node did not list.
+};
 
-void PrintTotals(const NodeStatusJson& node) {
-  std::size_t leaders = Unlisted(node, "leads");
-  std::size_t hibernated = Unlisted(node, "quiet");
-  std::uint64_t bytes = Unlisted(node, "log_bytes_in_memory");
-  for (const Json& replica : node.status["replicas"]) {
+void PrintTotals(const NodeReplicas& node) {
+  std::size_t leaders = node.unlisted.value("leads", 0UL);
+  std::size_t hibernated = node.unlisted.value("quiet", 0UL);
+  std::uint64_t bytes = node.unlisted.value("log_bytes_in_memory", 0UL);
+  for (const Json& replica : node.replicas) {
     if (replica["role"] == "leader") ++leaders;
     if (replica.value("quiet", false)) ++hibernated;
     bytes += Number(replica, "log_bytes_in_memory");
   }
   std::printf("%-8s %9zu %9zu %9zu %9llu\n", node.name.c_str(),
-              node.status["replicas"].size() + Unlisted(node, "replicas"), leaders, hibernated,
+              node.replicas.size() + node.unlisted.value("replicas", 0UL), leaders, hibernated,
               static_cast<unsigned long long>((bytes + 1023) / 1024));
 }
 
 // Prints per-node totals and the abnormal replicas, for a cluster with too many regions to list.
-void PrintSummary(const std::vector<NodeStatusJson>& nodes, std::size_t regions) {
+void PrintSummary(const std::vector<NodeReplicas>& nodes, std::size_t regions) {
   std::printf("\n%-8s %9s %9s %9s %9s\n", "node", "replicas", "leads", "quiet", "log KiB");
-  for (const NodeStatusJson& node : nodes) PrintTotals(node);
+  for (const NodeReplicas& node : nodes) PrintTotals(node);
   std::size_t abnormal = 0;
-  for (const NodeStatusJson& node : nodes) {
-    for (const Json& replica : node.status["replicas"]) {
+  for (const NodeReplicas& node : nodes) {
+    for (const Json& replica : node.replicas) {
       if (!IsAbnormal(replica) || ++abnormal > kMaxAbnormalRows) continue;
       if (abnormal == 1) PrintHeader();
       PrintReplica(node.name, replica);
@@ -105,29 +104,18 @@ void PrintSummary(const std::vector<NodeStatusJson>& nodes, std::size_t regions)
 
 }  // namespace
 
-std::size_t CountRegions(const std::vector<NodeStatusJson>& statuses) {
-  std::set<std::uint64_t> regions;
-  std::size_t leaders = 0, max_replicas = 0;
-  bool has_all = true;
-  for (const NodeStatusJson& node : statuses) {
-    const Json& replicas = node.status["replicas"];
-    has_all = has_all && !node.status.contains("unlisted");
-    leaders += Unlisted(node, "leads");
-    max_replicas = std::max(max_replicas, replicas.size() + Unlisted(node, "replicas"));
-    for (const Json& replica : replicas) {
-      regions.insert(Number(replica, "region"));
-      if (replica["role"] == "leader") ++leaders;
-    }
+void PrintReplicas(const std::vector<NodeStatusJson>& statuses, std::size_t regions,
+                   bool lists_all) {
+  std::vector<NodeReplicas> nodes;
+  for (const NodeStatusJson& one : statuses) {
+    Json status = ParseJson<Json>(one.status);
+    nodes.emplace_back(one.name, std::move(status["replicas"]),
+                       status.value("unlisted", Json::object()));
   }
-  return has_all ? regions.size() : std::max(leaders, max_replicas);
-}
-
-void PrintReplicas(const std::vector<NodeStatusJson>& statuses, bool lists_all) {
-  const std::size_t count = CountRegions(statuses);
-  if (!lists_all && count > kMaxListedRegions) return PrintSummary(statuses, count);
+  if (!lists_all && regions > kMaxListedRegions) return PrintSummary(nodes, regions);
   PrintHeader();
-  for (const NodeStatusJson& node : statuses) {
-    for (const Json& replica : node.status["replicas"]) PrintReplica(node.name, replica);
+  for (const NodeReplicas& node : nodes) {
+    for (const Json& replica : node.replicas) PrintReplica(node.name, replica);
   }
 }
 

@@ -9,6 +9,7 @@
 #include <memory>
 #include <nlohmann/json.hpp>
 #include <optional>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -36,6 +37,7 @@ struct NodeResponse {
   std::string name = {};
   std::string address = {};
   std::string version = {};  // See NodeVersions.
+  std::string text = {};     // The status as serialized JSON.
   Json status = {};          // The parsed status, or null if the node did not respond.
   std::string error = {};    // The reason why the node did not respond.
 };
@@ -49,7 +51,8 @@ std::vector<NodeResponse> ParseResponses(std::vector<MemberResponse> members) {
     node.address = std::move(member.address);
     node.version = versions.at(member.store);
     if (member.status.ok()) {
-      node.status = ParseJson<Json>(member.status.value());
+      node.text = std::move(member.status).value();
+      node.status = ParseJson<Json>(node.text);
     } else {
       node.error = member.status.status().message();
     }
@@ -175,6 +178,7 @@ Status SelectRegion(std::uint64_t region, std::vector<NodeResponse>* nodes) {
     auto& replicas = node.status["replicas"].get_ref<Json::array_t&>();
     std::erase_if(replicas, [region](const Json& replica) { return replica["region"] != region; });
     node.status.erase("unlisted");
+    node.text = DumpJson(node.status);
     is_found = is_found || !replicas.empty();
   }
   if (is_found) return {};
@@ -186,18 +190,45 @@ Status SelectRegion(std::uint64_t region, std::vector<NodeResponse>* nodes) {
                 fmt::format("region {}: no reachable node has a replica of it", region));
 }
 
-std::vector<NodeStatusJson> StatusesOf(const std::vector<NodeResponse>& nodes) {
-  std::vector<NodeStatusJson> statuses;
+// Returns the number of regions, including placement's. It is an estimate if a node has omitted
+// replicas from its status while regions have no leader.
+std::size_t CountRegions(const std::vector<NodeResponse>& nodes) {
+  std::set<std::uint64_t> regions;
+  std::size_t leaders = 0, max_replicas = 0;
+  bool has_all = true;
   for (const NodeResponse& node : nodes) {
-    if (!node.status.is_null()) statuses.push_back({.name = node.name, .status = node.status});
+    if (node.status.is_null()) continue;
+    const Json& replicas = node.status["replicas"];
+    const Json unlisted = node.status.value("unlisted", Json::object());
+    has_all = has_all && unlisted.empty();
+    leaders += unlisted.value("leads", 0UL);
+    max_replicas = std::max(max_replicas, replicas.size() + unlisted.value("replicas", 0UL));
+    for (const Json& replica : replicas) {
+      regions.insert(replica["region"].get<std::uint64_t>());
+      if (replica["role"] == "leader") ++leaders;
+    }
   }
-  return statuses;
+  return has_all ? regions.size() : std::max(leaders, max_replicas);
+}
+
+// Returns the hot ranges of all nodes in descending order of CPU usage.
+Json CollectHotRanges(const std::vector<NodeResponse>& nodes) {
+  std::vector<Json> ranges;
+  for (const NodeResponse& node : nodes) {
+    if (node.status.is_null()) continue;
+    // Nodes of earlier versions omit this field.
+    for (const Json& range : node.status.value("hot", Json::array())) {
+      ranges.emplace_back(range)["node"] = node.name;
+    }
+  }
+  std::ranges::sort(ranges, std::greater(),
+                    [](const Json& range) { return range.value("processors", 0.0); });
+  return ranges;
 }
 
 // Every line starts with a label, so that no script takes it for the row of a node or a replica.
-void PrintOverview(const std::vector<NodeResponse>& nodes,
-                   const std::vector<NodeStatusJson>& statuses, const node::Health& health,
-                   std::size_t warnings) {
+void PrintOverview(const std::vector<NodeResponse>& nodes, std::size_t regions,
+                   const node::Health& health, std::size_t warnings) {
   const auto count_of = [](std::size_t count, const char* noun) {
     return count == 0 ? "" : fmt::format(", {} {}{}", count, noun, count == 1 ? "" : "s");
   };
@@ -208,25 +239,31 @@ void PrintOverview(const std::vector<NodeResponse>& nodes,
     versions += (versions.empty() ? "" : ", ") + version;
     if (count < nodes.size()) versions += fmt::format(" on {}", count);
   }
+  const auto responding =
+      std::ranges::count_if(nodes, [](const NodeResponse& node) { return !node.status.is_null(); });
   PrintLine(fmt::format("health:   {}{}{}", health.healthy() ? "healthy" : "not healthy",
                         count_of(DescribeProblems(health).size(), "problem"),
                         count_of(warnings, "warning")));
-  PrintLine(fmt::format("nodes:    {} of {} responding", statuses.size(), nodes.size()));
-  PrintLine(fmt::format("regions:  {}, including placement's", CountRegions(statuses)));
+  PrintLine(fmt::format("nodes:    {} of {} responding", responding, nodes.size()));
+  PrintLine(fmt::format("regions:  {}, including placement's", regions));
   PrintLine("version:  " + versions + "\n");
 }
 
 void PrintStatusText(const StatusFlags& flags, const std::vector<NodeResponse>& nodes,
                      const node::Health& health) {
   const std::vector<std::string> warnings = StatusWarnings(nodes, health);
-  const std::vector<NodeStatusJson> statuses = StatusesOf(nodes);
-  if (!flags.region) PrintOverview(nodes, statuses, health, warnings.size());
+  const std::size_t regions = CountRegions(nodes);
+  if (!flags.region) PrintOverview(nodes, regions, health, warnings.size());
   PrintNodes(nodes);
   PrintClusterVersion(nodes);
   if (flags.hot) {
-    PrintHotRanges(statuses);
+    PrintHotRanges(DumpJson(CollectHotRanges(nodes)));
   } else {
-    PrintReplicas(statuses, flags.all);
+    std::vector<NodeStatusJson> statuses;
+    for (const NodeResponse& node : nodes) {
+      if (!node.status.is_null()) statuses.push_back({.name = node.name, .status = node.text});
+    }
+    PrintReplicas(statuses, regions, flags.all);
   }
   PrintGcProgress(nodes);
   PrintHealth(health, warnings);
@@ -239,7 +276,7 @@ void PrintStatusJson(const StatusFlags& flags, const std::vector<NodeResponse>& 
               {"problems", ParseJson<Json>(node::HealthJson(health))["problems"]},
               {"warnings", StatusWarnings(nodes, health)}};
   if (flags.region) out["region"] = *flags.region;
-  if (flags.hot) out["hot"] = CollectHotRanges(StatusesOf(nodes));
+  if (flags.hot) out["hot"] = CollectHotRanges(nodes);
   out["nodes"] = Json::array();
   for (const NodeResponse& node : nodes) {
     Json entry = {{"name", node.name},

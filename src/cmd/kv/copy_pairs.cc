@@ -13,7 +13,6 @@
 
 #include "client/await.h"
 #include "cmd/commands.h"
-#include "cmd/json_output.h"
 #include "cmd/kv/pair_csv.h"
 #include "cmd/kv/pair_json.h"
 #include "cmd/kv/pair_lines.h"
@@ -198,7 +197,7 @@ Status WritePairs(RawClient& client, const WriteRequest& request) {
   RUTILE_RETURN_IF_ERROR(writer.Flush());
   progress.Clear();
   if (request.layout.syntax == PairLayout::Syntax::kJson) {
-    PrintJson({{"written", writer.written()}});
+    PrintLine(fmt::format(R"({{"written":{}}})", writer.written()));
   } else {
     PrintLine(fmt::format("{} pairs written", writer.written()));
   }

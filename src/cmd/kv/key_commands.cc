@@ -10,7 +10,6 @@
 #include "base/key_range.h"
 #include "cmd/client_session.h"
 #include "cmd/commands.h"
-#include "cmd/json_output.h"
 #include "cmd/kv/copy_pairs.h"
 #include "cmd/kv/pair_json.h"
 #include "cmd/text.h"
@@ -138,9 +137,7 @@ Status DoCas(const KeyFlags& flags, TextFormat format, ClientSession& session) {
       const RawClient::Swapped swapped,
       Await(session.client(), &RawClient::CompareAndSwap, key, expected, value));
   if (flags.as_json) {
-    OrderedJson json = {{"swapped", swapped.swapped}};
-    if (swapped.previous) SetBytesField(json, "previous", format, *swapped.previous);
-    PrintJson(json);
+    PrintLine(FormatSwapJson(format, swapped.swapped, swapped.previous));
   } else if (swapped.swapped) {
     PrintLine("swapped");
   }

@@ -1,14 +1,44 @@
 #include "cmd/kv/pair_json.h"
 
+#include <nlohmann/json.hpp>
 #include <utility>
 
 #include "base/json.h"
 #include "base/printable.h"
-#include "cmd/json_output.h"
+#include "cop/collation/utf8.h"
 #include "env/posix/text_lines.h"
 
 namespace rutile::cmd {
 namespace {
+
+using OrderedJson = nlohmann::ordered_json;
+
+constexpr char kHexFieldSuffix[] = "_hex";
+
+// Stores a key or value in the field `name` of `object`. A JSON string must be Unicode, so kText
+// bytes that are not UTF-8 are stored as hexadecimal digits in `name`_hex.
+void SetBytesField(OrderedJson& object, const std::string& name, TextFormat format,
+                   std::string_view bytes) {
+  if (format == TextFormat::kText && !cop::IsValidUtf8(bytes)) {
+    object[name + kHexFieldSuffix] = FormatBytes(TextFormat::kHex, bytes);
+  } else {
+    object[name] = FormatBytes(format, bytes);
+  }
+}
+
+// Reverses SetBytesField() and removes the field.
+Result<std::string> TakeBytesField(OrderedJson& object, const std::string& name,
+                                   TextFormat format) {
+  const bool is_hex = !object.contains(name);
+  const auto field = object.find(is_hex ? name + kHexFieldSuffix : name);
+  if (field == object.end() || !field->is_string()) {
+    return Status(Code::kInvalidArgument, "expected a string in the field \"" + name + "\"");
+  }
+  Result<std::string> bytes =
+      ParseBytes(is_hex ? TextFormat::kHex : format, field->get_ref<const std::string&>());
+  object.erase(field);
+  return bytes;
+}
 
 Result<PairWithTtl> ParsePairJson(const std::string& line, const PairLayout& layout) {
   OrderedJson object = ParseJson<OrderedJson>(line);
@@ -61,6 +91,13 @@ std::string FormatPairJson(const PairLayout& layout, const PairWithTtl& entry) {
   SetBytesField(object, "key", layout.format, entry.pair.first);
   if (layout.has_values) SetBytesField(object, "value", layout.format, entry.pair.second);
   if (layout.has_ttl) object["ttl"] = entry.ttl_seconds;
+  return DumpJson(object);
+}
+
+std::string FormatSwapJson(TextFormat format, bool swapped,
+                           const std::optional<std::string>& previous) {
+  OrderedJson object = {{"swapped", swapped}};
+  if (previous) SetBytesField(object, "previous", format, *previous);
   return DumpJson(object);
 }
 

@@ -3,12 +3,12 @@
 #include <CLI/CLI.hpp>
 #include <cstdio>
 #include <memory>
+#include <nlohmann/json.hpp>
 #include <optional>
 #include <string>
 
 #include "base/json.h"
 #include "cmd/commands.h"
-#include "cmd/json_output.h"
 #include "cmd/wal/wal_flags.h"
 #include "node/bootstrap/identity.h"
 #include "wal/log_streams.h"
@@ -18,6 +18,8 @@
 // implements `rutile wal verify`.
 namespace rutile::cmd {
 namespace {
+
+using OrderedJson = nlohmann::ordered_json;
 
 using WalAction = int (*)(const WalFlags&);
 

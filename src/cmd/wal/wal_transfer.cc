@@ -1,6 +1,7 @@
 #include <fmt/core.h>
 
 #include <cstdio>
+#include <nlohmann/json.hpp>
 #include <string>
 
 #include "cmd/commands.h"
@@ -14,6 +15,8 @@
 // back.
 namespace rutile::cmd {
 namespace {
+
+using OrderedJson = nlohmann::ordered_json;
 
 constexpr const char* kWarning =
     "WARNING: this overwrites a replica's durable Raft state. If the node's log has, or ever had, "
@@ -74,12 +77,12 @@ Status Import(const WalFlags& flags, wal::RegionCopy* copy) {
 void PrintDone(const WalFlags& flags, const char* what, const wal::RegionCopy& copy,
                const std::string& file) {
   if (flags.json) {
-    return PrintJson({{"region", copy.region.value()},
-                      {"peer", copy.peer.value()},
-                      {"first", copy.slice.prev.index.value() + 1},
-                      {"last", copy.slice.last().index.value()},
-                      {"entries", copy.slice.entries.size()},
-                      {"file", file}});
+    return PrintJson(OrderedJson{{"region", copy.region.value()},
+                                 {"peer", copy.peer.value()},
+                                 {"first", copy.slice.prev.index.value() + 1},
+                                 {"last", copy.slice.last().index.value()},
+                                 {"entries", copy.slice.entries.size()},
+                                 {"file", file}});
   }
   std::printf("%s region %s of peer %s: (%s, %s], %zu entries: %s\n", what,
               ToString(copy.region).c_str(), ToString(copy.peer).c_str(),
