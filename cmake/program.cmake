@@ -11,6 +11,8 @@ install(TARGETS rutile RUNTIME COMPONENT program)
 set(packaging ${PROJECT_SOURCE_DIR}/packaging)
 install(DIRECTORY ${packaging}/monitoring DESTINATION ${CMAKE_INSTALL_DATADIR}/rutile COMPONENT program)
 install(PROGRAMS ${packaging}/scheduled-backup DESTINATION ${CMAKE_INSTALL_DATADIR}/rutile COMPONENT program)
+# scripts/package generates the man pages and the completion scripts.
+install(DIRECTORY ${PROJECT_BINARY_DIR}/generated-share/ DESTINATION ${CMAKE_INSTALL_DATADIR} OPTIONAL COMPONENT program)
 
 # The manual and what it links to keep the layout of the repository, so that the links work.
 install(DIRECTORY docs examples DESTINATION ${CMAKE_INSTALL_DOCDIR} COMPONENT program)

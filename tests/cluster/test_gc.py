@@ -145,4 +145,5 @@ class Rounds(ClusterTest):
             self.assertEqual(((self.begun(at) >> 18) - (safe_point >> 18)) // 3_600_000, hours)
 
     def test_without_a_server(self):
-        self.assert_error(run('gc', '--timeout-ms', '500', at='127.0.0.1:1'), 3, 'a timestamp')
+        self.assert_error(run('gc', '--timeout-ms', '500', at=f'127.0.0.1:{free_port()}'), 3,
+                          'cannot connect')

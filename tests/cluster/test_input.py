@@ -146,11 +146,9 @@ class Commands(ClusterTest):
         self.assert_error(run('batch-put', at=at, stdin='a 1\nlonely\n'), 2, '-:2', 'expected a key')
         self.assert_ok(run('scan', at=at), '')
 
-    @without('keyspaces')  # The keyspace lookup would fail first, with another message.
     def test_nobody_at_the_endpoint(self):
         nobody = f'127.0.0.1:{free_port()}'
-        self.assert_error(run('get', 'k', '--timeout-ms', '500', at=nobody), 3,
-                          'gave up after', nobody)
+        self.assert_error(run('get', 'k', '--timeout-ms', '500', at=nobody), 3, 'cannot connect to ' + nobody)
         self.assert_error(run('status', '--timeout-ms', '500', at=nobody), 3, 'no node answered')
         self.assert_error(run('get', 'k', '--timeout-ms', '-5', at=nobody), 2, '--timeout-ms')
         self.assert_error(run('put', 'k', 'v', '--ttl', '-1', at=nobody), 2, '--ttl')

@@ -12,14 +12,22 @@ REFUSED_ABOVE = {'cluster-version', 'election-timeout-ms', 'gc-interval-ms', 'gc
 TOLERATED_BELOW = {'log-memory-bytes', 'max-entry-bytes', 'max-key-bytes', 'region-bytes', 'replace-after-seconds'}
 
 
+def to_number(name, text):
+    """Converts a bound such as 16MiB or 1m30s to the unit of the setting `name`."""
+    units = {'': 1, 'B': 1, 'KiB': 1 << 10, 'MiB': 1 << 20, 'GiB': 1 << 30, 'TiB': 1 << 40, 'PiB': 1 << 50,
+             'ms': 1, 's': 1000, 'm': 60_000, 'h': 3_600_000, 'd': 86_400_000}
+    amount = sum(int(number) * units[unit] for number, unit in re.findall(r'(\d+)(\D*)', text))
+    return amount // 1000 if name.endswith('-seconds') else amount
+
+
 def ranges():
     """{name: (min, max)} of every numeric flag of `rutile serve`. A flag without a range is an error."""
     found = {}
     for option in re.split(r'\n(?=  -)', run('serve', '--help').stdout):
-        if numeric := re.match(r'  --(\S+) (U?INT|FLOAT)', option):
-            bounds = re.search(r'Range: (?:0 or )?(\d+) to (\d+)', option)
-            assert bounds, f'--{numeric[1]} has no range; add one to src/server/settings/setting_range.cc'
-            found[numeric[1]] = (int(bounds[1]), int(bounds[2]))
+        if numeric := re.match(r'  --([\w-]+)(?:, \S+)* (NUMBER|SIZE|DURATION)', option):
+            name, bounds = numeric[1], re.search(r'Range: (?:0 or )?(\w+) to (\w+)', ' '.join(option.split()))
+            assert bounds, f'--{name} has no range; add one to src/server/settings/setting_range.cc'
+            found[name] = (to_number(name, bounds[1]), to_number(name, bounds[2]))
     assert len(found) > 20, found
     return found
 

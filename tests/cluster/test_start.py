@@ -10,7 +10,7 @@ class Flags(ClusterTest):
     def test_unknown_flags_and_commands(self):
         self.assert_error(run('serve', '--colour'), 2, '--colour', '--help')
         self.assert_error(run('frobnicate'), 2, 'frobnicate', '--help')
-        self.assert_error(run(), 2, 'subcommand', '--help')
+        self.assert_error(run(), 2, 'Usage:', '--help')
         self.assert_error(run('put', 'key'), 2, 'value is required')
         self.assert_error(run('put', 'a', 'b', 'c'), 2, 'not expected: c')
 
@@ -42,7 +42,7 @@ class Flags(ClusterTest):
                 self.assert_error(self.refused('--advertise', advertise), 2,
                                   '--advertise ' + advertise, 'cannot dial')
         for address, words in (('fd00::11:20160', 'brackets, as in [fd00::11]:20160'),
-                               ('fd00::11', 'brackets'), ('http://127.0.0.1:20160', 'URL'),
+                               ('fd00::11', 'brackets'), ('grpc://127.0.0.1:20160', 'URL'),
                                ('10.0.0.256:1', 'IPv4'), ('my host:1', 'character')):
             for flags in (('--cluster', f'n1={address}'), ('--listen', address), ('--advertise', address)):
                 with self.subTest(flags=flags):

@@ -4,7 +4,7 @@ import subprocess
 
 import harness
 from features import without
-from harness import ClusterTest, endpoints, run
+from harness import ClusterTest, endpoints, free_port, run
 
 
 class Shell(ClusterTest):
@@ -133,4 +133,5 @@ class Shell(ClusterTest):
 
     @without('keyspaces')  # The keyspace lookup would fail first, with another message.
     def test_without_a_server(self):
-        self.assert_error(run('txn', '--timeout-ms', '500', at='127.0.0.1:1', stdin='begin\n'), 3, 'unavailable')
+        self.assert_error(run('txn', '--timeout-ms', '500', at=f'127.0.0.1:{free_port()}', stdin='begin\n'), 3,
+                          'cannot connect')

@@ -22,6 +22,10 @@ def expect(path, why):
 for name in ('alerts.yml', 'dashboard.json'):
     expect(prefix / 'share/rutile/monitoring' / name, 'Prometheus and Grafana need it')
 
+for name in ('man/man1/rutile.1.gz', 'man/man1/rutile-node-drain.1.gz', 'bash-completion/completions/rutile',
+             'zsh/vendor-completions/_rutile', 'fish/vendor_completions.d/rutile.fish'):
+    expect(prefix / 'share' / name, 'scripts/package generates it')
+
 for page in doc.rglob('*.md'):
     for link in re.findall(r'\]\((?!\w+:)([^)#]+)', page.read_text()):
         expect(page.parent / link, f'{page.name} links to it')

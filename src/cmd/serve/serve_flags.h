@@ -14,7 +14,7 @@ class Option;
 namespace rutile::cmd {
 
 // The help group of the options for benchmarks and tests. They do not count as settings.
-inline constexpr const char* kExperimentalGroup = "Experimental options";
+inline constexpr const char* kExperimentalGroup = "Experimental flags";
 
 // A node's settings as parsed from the command line. Options that need no conversion are parsed
 // directly into `server`.
