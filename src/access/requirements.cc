@@ -96,7 +96,7 @@ RequirementTable BuildRequirementTable() {
   AddCalls(&table, "/grpc.health.v1.Health/", {.kind = Kind::kNothing, .always_audited = false},
            {"Check"});
   AddCalls(&table, "/rutile.", kReadAll,
-           {"Recovery/Survey", "Node/Status", "Node/Cluster", "Node/ListRegions"});
+           {"Events/List", "Recovery/Survey", "Node/Status", "Node/Cluster", "Node/ListRegions"});
   AddCalls(&table, "/rutile.", {.always_audited = false},
            {"Backup/Export", "Backup/Stage", "Backup/Ingest", "Operator/GetSettings",
             "Operator/CheckSetting", "Operator/GetAccess"});

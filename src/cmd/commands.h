@@ -30,6 +30,7 @@ void AddAccess(CLI::App& app, int* exit_code);
 void AddConfig(CLI::App& app, int* exit_code);
 void AddConfigCheck(CLI::App& config, int* exit_code);
 void AddDebugBundle(CLI::App& app, int* exit_code);
+void AddEvents(CLI::App& app, int* exit_code);
 void AddDoctor(CLI::App& app, int* exit_code);
 void AddPlayground(CLI::App& app, int* exit_code);
 void AddTidbSql(CLI::App& app, int* exit_code);

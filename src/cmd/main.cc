@@ -31,6 +31,7 @@ void AddCommands(CLI::App& app, int* exit_code) {
   AddBackup(app, exit_code);
   AddAccess(app, exit_code);
   AddConfig(app, exit_code);
+  AddEvents(app, exit_code);
   AddDoctor(app, exit_code);
   AddDebugBundle(app, exit_code);
   AddTidbSql(app, exit_code);

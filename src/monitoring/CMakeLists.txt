@@ -4,6 +4,8 @@ rutile_library(monitoring
   SOURCES
     events/cursor.cc
     events/journal.cc
+    events/journal_file.cc
     events/query.cc
+    events/recorder.cc
   DEPS base codec codec_crc32c env proto
   LIBS nlohmann_json::nlohmann_json)

@@ -22,6 +22,9 @@ rutile_library(server
     diagnostics/machine_load.cc
     diagnostics/server_info.cc
     drain.cc
+    events/event_log.cc
+    events/event_replicator.cc
+    events/node_watcher.cc
     gc_runner.cc
     peers/identity_guard.cc
     peers/membership.cc
@@ -47,7 +50,7 @@ rutile_library(server
     storage/disk_space_wait.cc
     storage/storage.cc
   DEPS base codec codec_crc32c env crypto wal engine txn store kv placement schedule transport transport_h2 client
-       access node rpc_http rpc_services rpc recovery proto
+       access monitoring node rpc_http rpc_services rpc recovery proto
   LIBS nlohmann_json::nlohmann_json ${PROFILER} ${RE2})
 
 # These tests need no running node. Whole servers are tested in tests/cluster.

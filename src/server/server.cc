@@ -150,6 +150,7 @@ Server::Impl::~Impl() {
     // Either the node could not listen, or Stop() has run and these calls are repeats.
     identity_guard_->Stop();
     node_->Stop();
+    telemetry_.events().Stop();
     threads_.Shutdown();
   }
 }
@@ -172,6 +173,7 @@ Status Server::Impl::Start(const Process& process) {
   storage_.SetRunning(true);
   identity_guard_->Start(*node_);
   node_->Start();
+  telemetry_.events().Start(*node_, directory_.data_files(), ClientConnect(), process.commit);
 
   CreateGcRunner();  // As soon as the port is open, a call can reschedule it.
   RUTILE_RETURN_IF_ERROR(OpenPorts(process, open_files.connections));
@@ -199,10 +201,12 @@ void Server::Impl::Stop() {
          .transfer_leaders = [this] { node_->Drain(); },
          .requests = [this] { return telemetry_.client_port().requests(); }},
         clock_, [](Duration time) { std::this_thread::sleep_for(time); });
+  telemetry_.events().AnnounceStop(membership_->is_removed());
   status_port_.reset();
   client_port_->Stop();
   node_->Stop();
   storage_.SetRunning(false);
+  telemetry_.events().Stop();
   threads_.Shutdown();
   if (Status status = node_->Flush(); !status.ok()) {
     RUTILE_LOG(logger_, kWarn,
@@ -338,6 +342,7 @@ Status Server::Impl::OpenPorts(const Process& process, std::size_t max_connectio
                               .clock = clock_,
                               .executor = threads_.diagnostics()},
                              &methods);
+  telemetry_.events().Register(&methods);
   peers_->Register(&methods);
   identity_guard_->Register(&methods);
   RUTILE_RETURN_IF_ERROR(

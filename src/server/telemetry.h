@@ -11,6 +11,7 @@
 #include "rpc/services/unsupported_calls.h"
 #include "rpc/status/gc_reporter.h"
 #include "rpc/status/node_metrics.h"
+#include "server/events/event_log.h"
 #include "server/security/security.h"
 
 namespace rutile::server {
@@ -23,7 +24,10 @@ class Telemetry {
  public:
   // `logger` and `clock` outlive the object.
   Telemetry(Logger& logger, const Clock& clock)
-      : slow_requests_(logger, clock), unsupported_calls_(logger), gc_(logger, clock) {}
+      : slow_requests_(logger, clock),
+        unsupported_calls_(logger),
+        gc_(logger, clock),
+        events_(logger, clock) {}
 
   rpc::CallMetrics& calls() { return calls_; }
   rpc::CoprocessorMetrics& coprocessor() { return coprocessor_; }
@@ -32,13 +36,14 @@ class Telemetry {
   rpc::LogMetrics& raft_log() { return raft_log_; }
   rpc::ServerMetrics& client_port() { return client_port_; }
   rpc::GcReporter& gc() { return gc_; }
+  EventLog& events() { return events_; }
 
   // Adds these metrics and those of `security` to `out`.
   void Collect(const Security& security, MetricSnapshot* out) const {
     for (const MetricRegistry* registry :
          {&raft_log_.registry(), &client_port_.registry(), &gc_.registry(),
-          &security.guard().registry(), &slow_requests_.registry(),
-          &unsupported_calls_.registry()}) {
+          &security.guard().registry(), &slow_requests_.registry(), &unsupported_calls_.registry(),
+          &events_.registry()}) {
       registry->Collect(out);
     }
     calls_.Collect(out);
@@ -60,6 +65,7 @@ class Telemetry {
   rpc::LogMetrics raft_log_;
   rpc::ServerMetrics client_port_;
   rpc::GcReporter gc_;
+  EventLog events_;
 };
 
 }  // namespace rutile::server

@@ -122,6 +122,8 @@ METHODS = {
     '/diagnosticspb.Diagnostics/server_info': {},
     '/rutile.Statistics/GetRegions': {'keys_of': 2},
     '/rutile.Statistics/GetHotRegions': {},
+    '/rutile.Events/List': {},
+    '/rutile.Events/RecordBackup': {'message': b'm', 'reason': b'r'},
     '/rutile.Backup/Cut': {},
     '/rutile.Backup/Stage': {'id': b'i', 'is_raw': 1},
     '/rutile.Backup/Ingest': {},

@@ -19,6 +19,7 @@
 #include "backup/restore.h"
 #include "backup/s3/storage.h"
 #include "base/json.h"
+#include "cmd/backup/backup_events.h"
 #include "cmd/backup/backup_text.h"
 #include "cmd/backup/log_backup_loop.h"
 #include "cmd/client_session.h"
@@ -74,6 +75,8 @@ struct BackupJob {
   ProgressLine& progress;
   backup::WorkOptions work = {};
   std::unique_ptr<backup::Cluster> cluster = {};  // Null until Connect() succeeds.
+  std::optional<BackupEvents> events = {};        // Set by Begin().
+  std::string result = {};                        // What the event log says about a successful job.
 
   Status Connect() {
     RUTILE_RETURN_IF_ERROR(CheckEndpointsAgree(flags.client));
@@ -81,6 +84,10 @@ struct BackupJob {
     RUTILE_ASSIGN_OR_RETURN(const std::vector<std::string> nodes, cluster->StoreAddresses());
     if (flags.jobs == 0) work.threads = std::clamp<std::size_t>(2 * nodes.size(), 4, 32);
     return {};
+  }
+  // Records in the event log that `activity` starts. RunBackupCommand() records how it ends.
+  void Begin(const char* activity) {
+    events.emplace(flags.client, activity, repository.storage().location());
   }
   // Prints a result. JSON takes one line, because a log backup has a result for each segment.
   void Print(const std::string& text, const std::string& json) const {
@@ -136,8 +143,10 @@ Status CreateBackup(BackupJob& job) {
   options.check = CheckDepthOf(job.flags);
   options.leader_timeout = Milliseconds(job.flags.client.timeout_ms);
   options.work = job.work;
+  job.Begin("backup");
   RUTILE_ASSIGN_OR_RETURN(const BackupManifest manifest,
                           backup::Create(*job.cluster, job.repository, options));
+  job.result = fmt::format("backup {}: {}", manifest.timestamp(), FormatBackupSize(manifest));
   job.Print(fmt::format("backup {} of {}: {}", manifest.timestamp(),
                         backup::FormatTimestamp(manifest.timestamp()), FormatBackupSize(manifest)),
             FormatBackupJson(manifest));
@@ -156,6 +165,7 @@ Status RunLogBackup(BackupJob& job) {
   job.work.on_progress = [](const backup::Progress&) {};
   backup::LogBackup log_backup(*job.cluster, job.repository,
                                {.span_bytes = job.flags.create.span_bytes, .work = job.work});
+  job.Begin(job.flags.end ? "removal of a log backup" : "log backup");
   if (job.flags.end) {
     RUTILE_ASSIGN_OR_RETURN(
         const bool had_checkpoint,
@@ -202,12 +212,14 @@ Status RestoreBackup(BackupJob& job) {
   KeepFreedMemory();
   RUTILE_RETURN_IF_ERROR(job.Connect());
   options.work = job.work;
+  job.Begin("restore");
   RUTILE_ASSIGN_OR_RETURN(const backup::RestoreResult done,
                           backup::Restore(*job.cluster, job.repository, options));
   std::string line = fmt::format("restored {} pairs, {}, as of {}", done.pairs,
                                  FormatMebibytes(done.bytes), backup::FormatTimestamp(done.at));
   if (done.at != done.backup) line += "; raw keys as of " + backup::FormatTimestamp(done.backup);
   if (done.expired > 0) line += fmt::format("; {} had expired", done.expired);
+  job.result = line;
   job.Print(line, DumpJson(OrderedJson{{"backup", std::to_string(done.backup)},
                                        {"timestamp", std::to_string(done.at)},
                                        {"time", backup::FormatTimestamp(done.at)},
@@ -266,7 +278,9 @@ Status RunBackupCommand(const BackupFlags& flags, Status (*action)(BackupJob&)) 
   job.work.bytes_per_second = static_cast<std::uint64_t>(flags.mib_per_second * (1 << 20));
   job.work.on_progress = [&progress](const backup::Progress& now) { progress.Show(now); };
   job.work.on_note = [&progress](const std::string& line) { progress.PrintNote(line); };
-  return action(job);
+  Status status = action(job);
+  if (job.events) job.events->RecordEnd(status, job.result);
+  return status;
 }
 
 void AddS3Options(CLI::App& command, backup::s3::Options& options) {

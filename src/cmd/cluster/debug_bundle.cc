@@ -10,9 +10,11 @@
 #include <map>
 #include <memory>
 
+#include "cmd/cluster/event_reader.h"
 #include "cmd/cluster/node_status.h"
 #include "cmd/commands.h"
 #include "env/posix/posix_files.h"
+#include "monitoring/events/query.h"
 #include "proto/rutile/node.pb.h"
 #include "proto/rutile/operator.pb.h"
 
@@ -55,6 +57,18 @@ Status Collect(ClientSession& session, const BundleFlags& flags, const std::stri
   return {};
 }
 
+void CollectEvents(ClientSession& session, const ClientFlags& flags, BundleFiles* files) {
+  const Result<std::vector<ClusterEvent>> events = EventReader(session, flags).ReadNew();
+  if (!events.ok()) {
+    (*files)["missing.txt"] += "events: " + events.status().ToString() + "\n";
+    return;
+  }
+  for (const ClusterEvent& event : events.value()) {
+    (*files)["events.txt"] += monitoring::EventLine(event) + "\n";
+    (*files)["events.jsonl"] += monitoring::EventJson(event) + "\n";
+  }
+}
+
 Result<BundleFiles> CollectAll(BundleFlags flags) {
   flags.client.allows_mixed_clusters = true;
   RUTILE_ASSIGN_OR_RETURN(const auto session, ClientSession::Open(flags.client));
@@ -81,6 +95,7 @@ Result<BundleFiles> CollectAll(BundleFlags flags) {
       [](const DiagnoseResponse& response, const auto& add) {
         for (const auto& [name, bytes] : response.files()) add(name, bytes);
       }));
+  CollectEvents(*session, flags.client, &files);
   return files;
 }
 

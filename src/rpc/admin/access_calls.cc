@@ -4,8 +4,10 @@
 
 #include "access/policy.h"
 #include "access/policy_change.h"
+#include "base/diagnostics/event.h"
 #include "placement/change_setting.h"
 #include "proto/rutile/operator.pb.h"
+#include "rpc/server/guard.h"
 #include "rpc/services/pd/placement_call.h"
 
 namespace rutile::rpc {
@@ -29,6 +31,17 @@ void RegisterAccessCalls(node::Node& node, Methods* methods) {
   methods->Handle<ChangeAccessRequest, OperatorDone>(
       "/rutile.Operator/ChangeAccess",
       [&node](const ChangeAccessRequest& request, OperatorDone* /*response*/, Done done) {
+        // The change may remove the caller, so its name is looked up first.
+        std::string by = Guard::UserOf(done.caller().get());
+        auto respond = [&node, &request, by = std::move(by),
+                        done = std::move(done)](const Status& status) mutable {
+          if (status.ok()) {
+            RUTILE_EVENT(node.store().logger(), kInfo, kSetting, "access rules changed",
+                         "requested", {"change", ChangeAccessRequest::Kind_Name(request.kind())},
+                         {"user", request.user()}, {"role", request.role()}, {"by", by});
+          }
+          done(status);
+        };
         placement::ChangeSetting(
             node.placement(), std::string(access::kPolicySetting),
             [request, api = node.identity().api](
@@ -38,7 +51,7 @@ void RegisterAccessCalls(node::Node& node, Methods* methods) {
                   access::ApplyPolicyChange(EncodedPolicyOf(current), request, api));
               return std::optional(std::move(next));
             },
-            std::move(done));
+            std::move(respond));
       });
 }
 

@@ -45,6 +45,10 @@ class Guard::GuardedCaller final : public transport::Caller {
         token_hash_(credentials_.token.empty() ? "" : crypto::Sha256(credentials_.token)),
         has_secret_(guard.secret_hashes_.contains(token_hash_)) {}
 
+  std::string name() const {
+    const std::shared_ptr<const access::Policy> policy = guard_.policy();
+    return NameOf(FindUser(*policy));
+  }
   bool is_node() const { return has_secret_ && !credentials_.on_behalf_of; }
   // Returns the user that the credentials identify, or null if the policy has none.
   const access::User* FindUser(const access::Policy& policy) const {
@@ -172,6 +176,10 @@ transport::Metadata Guard::ForwardingMetadata(Credentials credentials) {
   const access::User* const user = caller.FindUser(*known);
   metadata.emplace_back(transport::kOnBehalfOf, user == nullptr ? "" : user->name);
   return metadata;
+}
+
+std::string Guard::UserOf(const transport::Caller* caller) {
+  return caller == nullptr ? "" : static_cast<const GuardedCaller*>(caller)->name();
 }
 
 bool Guard::IsNode(const transport::Caller& caller) {

@@ -60,6 +60,8 @@ class Guard {
   // Returns whether the caller has presented a cluster secret on its own behalf. `caller` must come
   // from CallerOf().
   static bool IsNode(const transport::Caller& caller);
+  // Returns the name that the audit log has for such a caller, or an empty string if it is null.
+  static std::string UserOf(const transport::Caller* caller);
   const MetricRegistry& registry() const { return registry_; }
 
  private:

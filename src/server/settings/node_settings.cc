@@ -6,6 +6,7 @@
 #include <cstdlib>
 #include <utility>
 
+#include "base/diagnostics/event.h"
 #include "base/printable.h"
 #include "codec/crc32c.h"
 #include "codec/integers.h"
@@ -33,6 +34,16 @@ Status CheckDiskReserve(FileSystem& files, const std::string& value) {
                 fmt::format("--disk-reserve-bytes {}: the disk has only {} bytes free, so the node "
                             "would refuse all writes",
                             value, free.value()));
+}
+
+// No cluster-wide setting is a secret: those are per node.
+void ReportSettingChange(const SetSettingRequest& request, const std::optional<std::string>& before,
+                         const transport::Caller* caller, Logger& logger) {
+  constexpr char kUnset[] = "(default)";
+  RUTILE_EVENT(logger, kInfo, kSetting, "setting changed", "requested", {"name", request.name()},
+               {"from", before.value_or(kUnset)},
+               {"to", request.has_value() ? request.value() : kUnset},
+               {"by", rpc::Guard::UserOf(caller)});
 }
 
 }  // namespace
@@ -193,13 +204,21 @@ void NodeSettings::Register(placement::Placement& placement, rpc::Methods* metho
   methods->Handle<SetSettingRequest, OperatorDone>(
       "/rutile.Operator/SetSetting",
       [this, &placement](const SetSettingRequest& request, OperatorDone*, rpc::Done done) {
+        const auto before = std::make_shared<std::optional<std::string>>();
         const auto change =
-            [this, request, has_secret = HasPresentedSecret(done)](
+            [this, request, before, has_secret = HasPresentedSecret(done)](
                 const placement::Settings& now) -> Result<std::optional<std::string>> {
           RUTILE_RETURN_IF_ERROR(Check(request, now, has_secret));
+          *before = now.Find(NameInCluster(request.name()));
           return request.has_value() ? std::optional(request.value()) : std::nullopt;
         };
-        placement::ChangeSetting(placement, NameInCluster(request.name()), change, std::move(done));
+        auto respond = [this, &request, before,
+                        done = std::move(done)](const Status& status) mutable {
+          if (status.ok()) ReportSettingChange(request, *before, done.caller().get(), deps_.logger);
+          done(status);
+        };
+        placement::ChangeSetting(placement, NameInCluster(request.name()), change,
+                                 std::move(respond));
       });
 }
 
