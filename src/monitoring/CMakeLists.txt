@@ -9,3 +9,9 @@ rutile_library(monitoring
     events/recorder.cc
   DEPS base codec codec_crc32c env proto
   LIBS nlohmann_json::nlohmann_json)
+
+rutile_test(monitoring
+  SOURCES
+    events/journal_test.cc
+    events/recorder_test.cc
+  DEPS monitoring)

@@ -59,6 +59,7 @@ rutile_test(server
     bootstrap/startup_test.cc
     diagnostics/diagnostics_test.cc
     drain_test.cc
+    events/node_watcher_test.cc
     gc_runner_test.cc
     peers/membership_test.cc
     ports/status_port_test.cc
