@@ -87,6 +87,10 @@ void RegionRequestSender::OnRegionLoaded(const std::shared_ptr<RequestState>& st
     state->wants_prev_region = true;
     return LoadRegion(state);
   }
+  // A split or a merge between the two lookups can yield a region that does not end at the key.
+  if (state->wants_prev_region && route.end_key != spec.key) {
+    return Retry(state, Status(Code::kUnavailable, "placement does not know the previous region"));
+  }
   routes_.Put(route);
   ChooseTarget(*state, &route);
   ResolveStoreAndSend(state, route);

@@ -89,8 +89,12 @@ std::optional<Route> RouteTable::FindBefore(std::string_view key) const {
   auto it = by_start_.upper_bound(key);
   if (it == by_start_.begin()) return std::nullopt;
   const auto holder = std::prev(it);
-  if (holder == by_start_.begin()) return std::nullopt;
-  return std::prev(holder)->second;
+  if (holder == by_start_.begin() || !holder->second.region.Contains(key)) return std::nullopt;
+  // The table has gaps while regions have not reported. A reverse scan that continued in a region
+  // beyond a gap would silently skip keys.
+  const Route& before = std::prev(holder)->second;
+  if (before.region.end_key != holder->first) return std::nullopt;
+  return before;
 }
 
 std::optional<Route> RouteTable::Find(RegionId region) const {

@@ -32,6 +32,16 @@ TEST(RouteTable, FindsTheRegionOfAKey) {
   EXPECT_EQ(table.Find(RegionId(3))->region.start_key, "m");
 }
 
+TEST(RouteTable, PreviousRegionIsNeverBeyondAGap) {
+  RouteTable table;
+  EXPECT_TRUE(table.Update(MakeRoute(2, "", "c", 3, 1)));
+  EXPECT_TRUE(table.Update(MakeRoute(4, "m", "p", 3, 1)));
+  EXPECT_FALSE(table.FindBefore("m"));
+  EXPECT_TRUE(table.Update(MakeRoute(3, "c", "m", 3, 1)));
+  EXPECT_EQ(table.FindBefore("m")->region.id, RegionId(3));
+  EXPECT_FALSE(table.FindBefore("x")) << "no known region contains the key";
+}
+
 TEST(RouteTable, HigherTermDeterminesTheLeader) {
   RouteTable table;
   EXPECT_TRUE(table.Update(MakeRoute(2, "", "", 1, 5, 1)));
