@@ -106,7 +106,8 @@ RequirementTable BuildRequirementTable() {
   AddCalls(&table, "/diagnosticspb.Diagnostics/", {.always_audited = false}, {"server_info"});
   AddCalls(&table, "/rutile.Node/", {.kind = Kind::kNode}, {"Join"});
   AddCalls(&table, "/rutile.", {.kind = Kind::kNode, .always_audited = false},
-           {"Node/Peer", "Node/Identify", "Statistics/GetRegions", "Statistics/GetHotRegions"});
+           {"Node/Peer", "Node/Identify", "Console/Gather", "Statistics/GetRegions",
+            "Statistics/GetHotRegions"});
   return table;
 }
 

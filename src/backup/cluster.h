@@ -12,6 +12,7 @@
 #include "client/client.h"
 #include "client/routing/connections.h"
 #include "client/txn/txn_core.h"
+#include "codec/backup_progress.h"
 #include "env/posix/posix_clock.h"
 #include "env/posix/thread_executor.h"
 #include "proto/rutile/backup.pb.h"
@@ -19,7 +20,7 @@
 namespace rutile::backup {
 
 // The service names of the GC barriers that backups and log backups hold begin with these.
-inline constexpr char kBackupBarrierPrefix[] = "backup-";
+using codec::kBackupBarrierPrefix;
 inline constexpr char kLogBackupBarrierPrefix[] = "archive-";
 
 // The connection to the cluster that is backed up or restored into. It wraps the asynchronous

@@ -12,4 +12,7 @@ inline constexpr std::string_view kLastBackupPrefix = "/rutile/backup/last_succe
 // The time up to which the log backup has all commits.
 inline constexpr std::string_view kLogCheckpointPrefix = "/rutile/backup/log_checkpoint/";
 
+// The service name of the GC barrier that a backup holds while it runs begins with this.
+inline constexpr char kBackupBarrierPrefix[] = "backup-";
+
 }  // namespace rutile::codec

@@ -7,6 +7,12 @@ rutile_library(monitoring
     events/journal_file.cc
     events/query.cc
     events/recorder.cc
+    history/heat_map.cc
+    history/history.cc
+    history/key_load.cc
+    history/measure.cc
+    history/sample.cc
+    history/segment_log.cc
   DEPS base codec codec_crc32c env proto
   LIBS nlohmann_json::nlohmann_json)
 

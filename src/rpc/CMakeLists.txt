@@ -88,6 +88,16 @@ rutile_library(rpc
     admin/node_service.cc
     admin/replacement_guard.cc
     admin/split_calls.cc
+    console/api/activity_views.cc
+    console/api/api.cc
+    console/api/cluster_views.cc
+    console/api/findings.cc
+    console/api/gatherer.cc
+    console/api/history_views.cc
+    console/api/keys.cc
+    console/api/local_parts.cc
+    console/api/region_views.cc
+    console/api/views.cc
     console/assets.cc
     console/login.cc
     console/sessions.cc

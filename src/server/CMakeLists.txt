@@ -17,6 +17,7 @@ rutile_library(server
     bootstrap/startup.cc
     diagnostics/diagnostics_service.cc
     diagnostics/host_facts.cc
+    diagnostics/history_recorder.cc
     diagnostics/log_search.cc
     diagnostics/machine_facts.cc
     diagnostics/machine_load.cc
@@ -32,6 +33,7 @@ rutile_library(server
     peers/peer_network.cc
     ports/client_port.cc
     ports/console.cc
+    ports/console_backend.cc
     ports/diagnosis.cc
     ports/profiles.cc
     ports/status_port.cc

@@ -13,6 +13,7 @@
 #include "env/posix/posix_clock.h"
 #include "node/node.h"
 #include "recovery/service.h"
+#include "rpc/console/api/api.h"
 #include "rpc/services/txn/txn_safe_point.h"
 #include "rpc/status/node_metrics.h"
 #include "server/bootstrap/changed_list.h"
@@ -32,6 +33,7 @@
 #include "server/peers/peer_network.h"
 #include "server/ports/client_port.h"
 #include "server/ports/console.h"
+#include "server/ports/console_backend.h"
 #include "server/ports/diagnosis.h"
 #include "server/ports/status_port.h"
 #include "server/security/security.h"
@@ -136,6 +138,7 @@ class Server::Impl {
   std::unique_ptr<IdentityGuard> identity_guard_;
   std::unique_ptr<PeerNetwork> peers_;
   std::unique_ptr<node::Node> node_;
+  std::unique_ptr<ConsoleBackend> console_;
   std::unique_ptr<ClientPort> client_port_;
   std::unique_ptr<rpc::HttpStatusServer> status_port_;  // Null without --status-listen.
   std::unique_ptr<GcRunner> gc_;
@@ -195,6 +198,7 @@ Status Server::Impl::Start(const Process& process) {
 void Server::Impl::Stop() {
   is_serving_ = false;
   threads_.operations().Shutdown();
+  console_->Stop();
   gc_->Stop();
   identity_guard_->Stop();
   Drain({.has_leaders = [this] { return node_->CanEvictLeader(); },
@@ -325,7 +329,12 @@ Status Server::Impl::OpenPorts(const Process& process, std::size_t max_connectio
                       .telemetry = telemetry_,
                       .connect = ClientConnect(),
                       .is_serving = is_serving_,
-                      .settings = [this] { return PublicSettings(); }};
+                      .settings = [this] { return PublicSettings(); },
+                      .add_console_api =
+                          [this](rpc::HttpRouter& router) {
+                            rpc::console::AddApiRoutes(console_->sources(), router);
+                          }};
+  console_ = std::make_unique<ConsoleBackend>(deps, *settings_, directory_.data_files(), logger_);
   client_port_ = std::make_unique<ClientPort>(deps, *membership_, threads_, clock_, logger_);
   rpc::Methods methods = client_port_->CreateServices(options_);
   settings_->Register(node_->placement(), &methods);
@@ -343,6 +352,7 @@ Status Server::Impl::OpenPorts(const Process& process, std::size_t max_connectio
                               .executor = threads_.diagnostics()},
                              &methods);
   telemetry_.events().Register(&methods);
+  rpc::console::RegisterGatherCall(console_->sources(), threads_.diagnostics(), &methods);
   peers_->Register(&methods);
   identity_guard_->Register(&methods);
   RUTILE_RETURN_IF_ERROR(

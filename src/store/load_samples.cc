@@ -51,11 +51,23 @@ void LoadSamples::Add(Sample sample) {
 }
 
 LoadSamples::Batch LoadSamples::Drain() {
+  std::shared_ptr<const Batch> batch;
+  {
+    MutexLock lock(mutex_);
+    if (!samples_.empty()) {
+      const double weight = static_cast<double>(kSampleInterval * std::exchange(added_, 0)) /
+                            static_cast<double>(samples_.size());
+      batch = std::make_shared<const Batch>(
+          Batch{.samples = std::exchange(samples_, {}), .weight = weight});
+    }
+    drained_ = batch;
+  }
+  return batch == nullptr ? Batch() : *batch;
+}
+
+std::shared_ptr<const LoadSamples::Batch> LoadSamples::LastDrained() const {
   MutexLock lock(mutex_);
-  if (samples_.empty()) return {};
-  const double weight = static_cast<double>(kSampleInterval * std::exchange(added_, 0)) /
-                        static_cast<double>(samples_.size());
-  return {.samples = std::exchange(samples_, {}), .weight = weight};
+  return drained_;
 }
 
 }  // namespace rutile::store

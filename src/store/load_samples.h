@@ -3,6 +3,7 @@
 #include <atomic>
 #include <cstddef>
 #include <cstdint>
+#include <memory>
 #include <string>
 #include <vector>
 
@@ -42,6 +43,8 @@ class LoadSamples {
   void AddWrite(RegionId region, const Command& command);
   // Removes and returns the samples collected since the last call.
   Batch Drain();
+  // Returns what the last Drain() has returned, or null if that had no samples.
+  std::shared_ptr<const Batch> LastDrained() const;
 
  private:
   // The interval is prime, so that it does not fall into step with a client that cycles through a
@@ -52,10 +55,11 @@ class LoadSamples {
   void Add(Sample sample) REQUIRES(mutex_);
 
   std::atomic<std::uint64_t> requests_ = 0;
-  Mutex mutex_;
+  mutable Mutex mutex_;
   SeededRandom random_ GUARDED_BY(mutex_){1};
   std::vector<Sample> samples_ GUARDED_BY(mutex_);
   std::uint64_t added_ GUARDED_BY(mutex_) = 0;  // Samples offered since the last Drain().
+  std::shared_ptr<const Batch> drained_ GUARDED_BY(mutex_);
 };
 
 }  // namespace rutile::store

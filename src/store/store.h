@@ -176,6 +176,7 @@ class Store final : private ReplicaHost {
   const LogMemory& log_memory() const { return log_memory_; }
   const LogMetrics& log_metrics() const { return log_metrics_; }
   const LongReads& long_reads() const;
+  const SnapshotManager& snapshots() const { return *snapshots_; }
   // Returns how many records of the write CF the region's replica has changed since it was opened,
   // or nothing if the region has no replica here.
   std::optional<std::uint64_t> RecordsChanged(RegionId region) const;

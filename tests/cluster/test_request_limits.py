@@ -124,6 +124,7 @@ METHODS = {
     '/rutile.Statistics/GetHotRegions': {},
     '/rutile.Events/List': {},
     '/rutile.Events/RecordBackup': {'message': b'm', 'reason': b'r'},
+    '/rutile.Console/Gather': {'part': 2, 'step_ms': 10000, 'steps': 9},
     '/rutile.Backup/Cut': {},
     '/rutile.Backup/Stage': {'id': b'i', 'is_raw': 1},
     '/rutile.Backup/Ingest': {},

@@ -468,6 +468,7 @@ Health EvaluateHealth(const HealthInput& input) {
   Health health{.not_ready_reason = ReadinessCheck(input, nodes).Run()};
   ProblemCollector collector(input, nodes);
   health.problems = collector.Run(health.not_ready_reason);
+  health.wanted_replicas = WantedReplicas(input);
   health.unavailable_regions = collector.unavailable_regions();
   health.under_replicated_regions = collector.under_replicated_regions();
   if (nodes.Find(input.self) == nullptr) {

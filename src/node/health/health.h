@@ -90,6 +90,7 @@ struct Health {
   // The data regions without a leader, and those that have a quorum but too few live replicas.
   std::uint64_t unavailable_regions = 0;
   std::uint64_t under_replicated_regions = 0;
+  std::uint64_t wanted_replicas = 0;  // A region with fewer live voters is under-replicated.
 
   bool healthy() const;
   bool ready() const { return not_ready_reason.empty(); }

@@ -67,13 +67,15 @@ class StoreCaller {
     return Status(Code::kInternal, "store " + ToString(store) + " sent a malformed response");
   }
 
- private:
-  Result<std::string> CallEncoded(StoreId store, const std::string& method, std::string request);
-  // Starts the calls, runs `meanwhile`, and waits for the responses.
+  // Starts calls with encoded requests to other stores, runs `meanwhile`, and waits for the
+  // responses.
   std::map<StoreId, std::string> CallOthers(const std::string& method,
                                             const std::map<StoreId, std::string>& requests,
                                             Duration timeout,
                                             const std::function<void()>& meanwhile);
+
+ private:
+  Result<std::string> CallEncoded(StoreId store, const std::string& method, std::string request);
   client::Channel& ChannelTo(const std::string& address);
 
   node::Node& node_;

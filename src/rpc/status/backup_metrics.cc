@@ -14,9 +14,11 @@ namespace {
 
 constexpr int kMaxBackupLocations = 64;
 
+}  // namespace
+
 // Any etcd client can write these values, so their number, keys and contents are not trusted.
-std::map<std::string, std::int64_t> RecordedTimes(const placement::EtcdStore& values,
-                                                  std::string_view prefix) {
+std::map<std::string, std::int64_t> RecordedBackupTimes(const placement::EtcdStore& values,
+                                                        std::string_view prefix) {
   std::map<std::string, std::int64_t> times;
   int visited = 0;
   const auto add = [&](const placement::EtcdKeyValuePtr& pair) {
@@ -32,11 +34,9 @@ std::map<std::string, std::int64_t> RecordedTimes(const placement::EtcdStore& va
   return times;
 }
 
-}  // namespace
-
 void CollectBackupMetrics(const placement::EtcdStore& values, MetricSnapshot* out) {
   const auto add = [&](std::string_view prefix, std::string_view name, std::string_view help) {
-    for (const auto& [location, seconds] : RecordedTimes(values, prefix)) {
+    for (const auto& [location, seconds] : RecordedBackupTimes(values, prefix)) {
       out->AddGauge(name, help, static_cast<double>(seconds), {{"location", location}});
     }
   };

@@ -10,6 +10,7 @@
 #include "engine/rocks/rocks_encryption.h"
 #include "env/posix/read_file.h"
 #include "monitoring/events/journal_file.h"
+#include "monitoring/history/history.h"
 #include "node/bootstrap/identity.h"
 #include "placement/placement.h"
 #include "store/snapshot/snapshot_file.h"
@@ -22,6 +23,7 @@ namespace {
 crypto::FileUse UseOfDataFile(const std::string& path) {
   if (path.starts_with(store::SnapshotFile::Directory())) return crypto::FileUse::kWrittenOnce;
   if (path.starts_with(monitoring::JournalFile::kDirectory)) return crypto::FileUse::kWrittenOnce;
+  if (path.starts_with(monitoring::History::kDirectory)) return crypto::FileUse::kWrittenOnce;
   if (!path.starts_with(wal::Options().directory)) return crypto::FileUse::kPlain;
   return path.ends_with(wal::kSpareSuffix) ? crypto::FileUse::kRecycled
                                            : crypto::FileUse::kOverwritten;

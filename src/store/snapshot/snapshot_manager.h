@@ -3,6 +3,7 @@
 #include <cstdint>
 #include <set>
 #include <string>
+#include <vector>
 
 #include "base/ids.h"
 #include "base/status.h"
@@ -49,6 +50,7 @@ class SnapshotManager {
   void Cancel(RegionId region, PeerId to);
   void OnChunk(StoreId from, SnapshotChunk chunk);
   void OnReply(const SnapshotChunkReply& reply);
+  std::vector<SnapshotProgress> Sending() const { return sender_.Sending(); }
 
   // --- The background executor, or recovery at startup.
 

@@ -150,6 +150,9 @@ void SnapshotSender::OnReply(const SnapshotChunkReply& reply) {
   }
   const auto acknowledged = transfer.sent.lower_bound(reply.next);
   if (acknowledged == transfer.sent.begin()) return;
+  for (auto chunk = transfer.sent.begin(); chunk != acknowledged; ++chunk) {
+    AddProgress(transfer.request, chunk->second.data.size());
+  }
   transfer.sent.erase(transfer.sent.begin(), acknowledged);
   transfer.last_progress = clock_.Now();
   transfer.accepted = true;
@@ -163,13 +166,34 @@ void SnapshotSender::Cancel(RegionId region, PeerId to) {
 }
 
 void SnapshotSender::Forget(RegionId region) {
-  std::erase_if(transfers_, [region](const auto& one) { return one.first.first == region; });
+  const auto is_of_region = [region](const auto& one) { return one.first.first == region; };
+  std::erase_if(transfers_, is_of_region);
+  MutexLock lock(mutex_);
+  std::erase_if(progress_, is_of_region);
+}
+
+std::vector<SnapshotProgress> SnapshotSender::Sending() const {
+  MutexLock lock(mutex_);
+  std::vector<SnapshotProgress> all;
+  all.reserve(progress_.size());
+  for (const auto& [key, progress] : progress_) all.push_back(progress);
+  return all;
+}
+
+void SnapshotSender::AddProgress(const Request& request, std::uint64_t bytes) {
+  MutexLock lock(mutex_);
+  SnapshotProgress& progress = progress_[{request.region, request.to.id}];
+  progress = {.region = request.region, .to = request.to.store, .bytes = progress.bytes + bytes};
 }
 
 void SnapshotSender::End(const Key& key, bool sent) {
   const auto found = transfers_.find(key);
   const LogId id = found->second.meta.id;
   transfers_.erase(found);
+  {
+    MutexLock lock(mutex_);
+    progress_.erase(key);
+  }
   on_end_(key.first, key.second, id, sent);
 }
 

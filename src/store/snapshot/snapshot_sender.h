@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "base/ids.h"
+#include "base/mutex.h"
 #include "base/task.h"
 #include "base/time.h"
 #include "engine/kv_engine.h"
@@ -20,6 +21,13 @@
 
 namespace rutile::store {
 
+// How far an outgoing snapshot has come.
+struct SnapshotProgress {
+  RegionId region = {};
+  StoreId to = {};
+  std::uint64_t bytes = 0;  // The receiver has acknowledged this much.
+};
+
 // Streams snapshots to the peers that need them.
 //
 // A transfer reads one engine snapshot chunk by chunk and keeps only a window of chunks in flight,
@@ -28,7 +36,7 @@ namespace rutile::store {
 // transfer ends only at the next periodic check, and every attempt begins with a single chunk. This
 // keeps retries cheap while the receiver lacks space or is busy with another sender.
 //
-// Not thread-safe: used on the background executor.
+// Sending() is thread-safe. All other methods are used on the background executor.
 class SnapshotSender {
  public:
   // Reports the outcome of a transfer. Called on the background executor.
@@ -56,6 +64,8 @@ class SnapshotSender {
   void Cancel(RegionId region, PeerId to);
   // Drops the region's transfers without reporting them. Call it when the replica is destroyed.
   void Forget(RegionId region);
+  // Lists the transfers that their receivers have accepted.
+  std::vector<SnapshotProgress> Sending() const;
 
  private:
   using Key = std::pair<RegionId, PeerId>;
@@ -83,6 +93,7 @@ class SnapshotSender {
   void SendChunk(const Transfer& transfer, SnapshotChunk* chunk);
   // Returns the records for the next chunk, and sets `complete` at the end of the snapshot.
   Result<std::string> ReadNextChunk(Transfer& transfer);
+  void AddProgress(const Request& request, std::uint64_t bytes);
   void End(const Key& key, bool sent);
   void CheckTransfers();
 
@@ -95,6 +106,8 @@ class SnapshotSender {
   std::map<Key, Transfer> transfers_;
   std::uint64_t next_number_;
   bool is_check_scheduled_ = false;
+  mutable Mutex mutex_;
+  std::map<Key, SnapshotProgress> progress_ GUARDED_BY(mutex_);
 };
 
 }  // namespace rutile::store

@@ -1,0 +1,56 @@
+#pragma once
+
+#include <map>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "base/ids.h"
+#include "base/time.h"
+#include "monitoring/history/sample.h"
+#include "proto/rutile/console.pb.h"
+#include "rpc/console/api/keys.h"
+#include "rpc/console/api/sources.h"
+#include "rpc/pd_api/store_caller.h"
+
+namespace rutile::rpc::console {
+
+inline constexpr char kGatherCall[] = "/rutile.Console/Gather";
+inline constexpr Duration kGatherTimeout = Seconds(2);
+
+// The parts that the nodes have returned for one request.
+struct Gathered {
+  // These decode each node's part. A malformed sample is left out.
+  std::map<std::string, Json> json() const;
+  std::map<std::string, std::vector<monitoring::Sample>> samples() const;
+
+  std::map<std::string, GatherResponse> parts = {};  // The key is the node's name.
+  std::vector<std::string> unreachable = {};
+};
+
+// Asks the nodes of the cluster for their parts of a view, all at once.
+//
+// It takes the nodes from this node's own copy of the membership, so it needs no placement leader.
+// Nodes that are known to be down are not called, so they cost no time.
+//
+// Thread-safe. Gather() blocks for up to kGatherTimeout.
+class Gatherer {
+ public:
+  // `sources` outlives the object.
+  explicit Gatherer(const Sources& sources)
+      : sources_(sources), caller_(sources.node, sources.connect) {}
+
+  const Sources& sources() const { return sources_; }
+  node::Node& node() const { return sources_.node; }
+  std::uint64_t now_ms() const { return node().store().clock().WallMillis(); }
+
+  // Asks the stores in `only`, or all if it is empty.
+  Gathered Gather(const GatherRequest& request, const std::set<StoreId>& only = {});
+  Gathered Gather(GatherRequest::Part part, const std::set<StoreId>& only = {});
+
+ private:
+  const Sources& sources_;
+  StoreCaller caller_;
+};
+
+}  // namespace rutile::rpc::console

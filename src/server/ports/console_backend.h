@@ -1,0 +1,31 @@
+#pragma once
+
+#include "base/diagnostics/log.h"
+#include "env/env.h"
+#include "rpc/console/api/sources.h"
+#include "server/diagnostics/history_recorder.h"
+#include "server/ports/port_deps.h"
+#include "server/settings/node_settings.h"
+
+namespace rutile::server {
+
+// Provides a node's data for the web console: it records the history, and connects the console's
+// routes and its gRPC call with the node's components.
+//
+// Thread-safe. It must outlive the ports.
+class ConsoleBackend {
+ public:
+  // The referenced components outlive the object. `files` is where the history is kept.
+  ConsoleBackend(const PortDeps& deps, const NodeSettings& settings, FileSystem& files,
+                 Logger& logger);
+
+  const rpc::console::Sources& sources() const { return sources_; }
+  // Stops recording. The history remains readable.
+  void Stop() { recorder_.Stop(); }
+
+ private:
+  HistoryRecorder recorder_;
+  const rpc::console::Sources sources_;
+};
+
+}  // namespace rutile::server
