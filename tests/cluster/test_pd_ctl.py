@@ -194,7 +194,7 @@ class Commands:
         wait_until('the move', lambda: stores_of(self.region()) == voters - {max(voters)} | {spare})
         self.await_operators()
         wait_until('the history', lambda: any(
-            'starting a replica move' in line and 'operator' in line
+            'starting a replica move' in line and 'requested' in line
             for line in self.ctl('operator history', 'GET operators/records')))
 
         # The replica that is added to a stopped node stays a pending learner.

@@ -10,6 +10,7 @@
 
 #include "proto/rutile/node.pb.h"
 #include "rpc/pd_api/pd_api.h"
+#include "schedule/balance/operator_events.h"
 #include "store/admin/merge.h"
 
 namespace rutile::rpc {
@@ -109,6 +110,8 @@ Status BeginReplicaMove(node::Node& node, const store::Region& region, StoreId f
   if (running != state->moves.end() && (running->second.from != from || running->second.to != to)) {
     return CannotRun("another operator of region " + ToString(region.id) + " has started first");
   }
+  schedule::ReportMove("starting a replica move", "requested", region.id, move,
+                       node.store().logger());
   return {};
 }
 

@@ -107,7 +107,8 @@ Status ClientPort::Listen(const std::string& address, std::size_t max_connection
                    .guard = &security.guard(),
                    .connect = deps_.connect,
                    .unsupported = &unsupported,
-                   .settings = deps_.settings});
+                   .settings = deps_.settings,
+                   .events = &deps_.telemetry.events().journal()});
   MountConsole(deps_, "client", service);
   http_ = std::make_unique<rpc::HttpServer>(std::move(service));
 
