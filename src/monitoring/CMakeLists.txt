@@ -20,4 +20,6 @@ rutile_test(monitoring
   SOURCES
     events/journal_test.cc
     events/recorder_test.cc
+    history/heat_map_test.cc
+    history/history_test.cc
   DEPS monitoring)

@@ -143,6 +143,7 @@ rutile_library(rpc
 
 rutile_test(rpc
   SOURCES
+    console/api/findings_test.cc
     console/sessions_test.cc
     pd_api/pd_region_json_test.cc
     pd_api/pd_requests_test.cc
