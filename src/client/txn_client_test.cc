@@ -147,6 +147,14 @@ TEST_F(TxnClientTest, AReverseScanCrossesRegionsAndMergesItsOwnWrites) {
   EXPECT_EQ("", scan("d", "c", 3));
 }
 
+TEST_F(TxnClientTest, AReverseScanRejectsAPreviousRegionThatIsNotAdjacent) {
+  stores_.data = {{"a", "old"}, {"c", "old"}, {"n", "old"}};
+  stores_.stale_prev_regions = 1;
+  auto transaction = Begin();
+  EXPECT_EQ("n=old c=old a=old ", Scanned(*transaction, &Transaction::ReverseScan, "", "z", 100));
+  EXPECT_EQ(stores_.stale_prev_regions, 0);
+}
+
 TEST_F(TxnClientTest, ReadsOfLargeValuesAreSplit) {
   std::string expected;
   Strings keys;

@@ -45,6 +45,7 @@ class FakeStores {
   std::uint64_t clock_ms = 1000;                 // The physical part of the TSO.
   std::uint64_t count = 0;                       // The logical part of the TSO.
   bool one_region = false;                       // Makes placement report one region for all keys.
+  int stale_prev_regions = 0;  // This many GetPrevRegion calls return a region that ends too early.
   StrictPlacement placement = {};
   std::size_t max_request_bytes = std::size_t{8} << 20;  // The size limit of a Raft entry.
   std::size_t max_response_bytes = std::size_t{64} << 20;
@@ -113,9 +114,13 @@ class FakeStores {
     done({}, response.SerializeAsString());
   }
   // Returns the region below the boundary.
-  void ServeGetPrevRegion(const Channel::Callback& done) const {
+  void ServeGetPrevRegion(const Channel::Callback& done) {
     pdpb::GetRegionResponse response;
     *response.mutable_region() = Region(1);
+    if (stale_prev_regions > 0) {
+      --stale_prev_regions;
+      response.mutable_region()->set_end_key(codec::EncodeMemcomparable("b"));
+    }
     *response.mutable_leader() = response.region().peers(0);
     done({}, response.SerializeAsString());
   }
