@@ -65,7 +65,7 @@ class Events(ClusterTest):
         for value in ('700', '800'):
             self.assert_ok(run('config', 'set', 'slow-request-ms', value, at=at))
         self.assert_ok(run('put', 'k', 'private', at=at))
-        self.assert_ok(run('region', 'split', '--key', 'm', at=at))
+        self.assert_ok(run('region', 'split', '2', '--at', 'm', at=at))
         drained = self.leader(nodes)
         self.assert_ok(run('node', 'drain', drained.name, at=at))
         self.assert_ok(run('backup', 'create', self.path('backup'), at=at))
