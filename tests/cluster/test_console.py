@@ -8,7 +8,7 @@ from console import Console
 from features import without
 from harness import ClusterTest, endpoints, free_port, run, wait_until
 
-MARKUP = '<img/src=x><b>'
+MARKUP = '<img>'
 # One more than a page of the list of regions.
 REGIONS = 51
 

@@ -36,3 +36,7 @@ export async function api(name, params = {}, options = {}) {
   if (!response.ok) throw new ApiError(response.status, errorMessage(text));
   return text ? parse(text) : null;
 }
+
+// Returns an error handler that turns the HTTP status `status` into the response {failure: message}.
+export const tolerate = (status) => (error) =>
+  (error.status === status ? { failure: error.message } : Promise.reject(error));

@@ -3,6 +3,8 @@ import { h } from "./dom.js";
 import * as format from "./format.js";
 import { href, hrefWith, replaceParams, setParams } from "./route.js";
 
+const PLACEMENT_REGION = 1;
+
 export const dim = (...content) => h("span.dim", null, content);
 // `tone` is "good", "warn", "bad" or "plain".
 export const badge = (text, tone = "plain") => h("span.badge", { className: tone }, text);
@@ -10,7 +12,8 @@ export const notice = (tone, ...content) => h("div.notice", { className: tone },
 export const empty = (text) => h("p.empty", null, text);
 export const link = (text, view, params) => h("a", { href: href(view, params) }, text);
 export const nodeLink = (name) => (name ? link(name, "node", { name }) : dim("–"));
-export const regionLink = (id) => (id ? link(String(id), "region", { id }) : dim("–"));
+export const regionLink = (id) =>
+  (id === PLACEMENT_REGION ? "placement" : id ? link(String(id), "region", { id }) : dim("–"));
 export const joined = (items, separator = ", ") => items.map((item, i) => [i > 0 && separator, item]);
 export const timeOf = (ms) => h("time", { title: `${format.dateTime(ms)} UTC` }, format.time(ms));
 

@@ -1,5 +1,5 @@
 // One node's own view: its health, its replicas with their Raft logs, and its storage engine.
-import { api } from "../lib/api.js";
+import { api, tolerate } from "../lib/api.js";
 import { h } from "../lib/dom.js";
 import * as format from "../lib/format.js";
 import { healthNotices } from "../lib/health.js";
@@ -28,9 +28,8 @@ export const hasTimeRange = true;
 export async function load(params, cluster) {
   const name = subject(params, cluster);
   // The events of a node that does not answer are still known, and may say why.
-  const noAnswer = (error) => (error.status === 503 ? { failure: error.message } : Promise.reject(error));
   const [status, history, { events }, found] = await Promise.all([
-    api("node", { name }).catch(noAnswer), loadHistory(params, SERIES),
+    api("node", { name }).catch(tolerate(503)), loadHistory(params, SERIES),
     api("events", { node: name, limit: EVENTS }), params.q && searchRegions(params.q)]);
   return { status, history, events, found: found && found.regions.map((region) => region.id) };
 }
@@ -38,8 +37,6 @@ export async function load(params, cluster) {
 const needsAttention = (replica) => replica.poisoned || replica.impaired_until || !replica.leader ||
   replica.last - replica.applied > MAX_LAG ||
   replica.peers.some((peer) => !peer.active || peer.lag > MAX_LAG);
-
-const regionOf = ({ kind, region }) => (kind === "placement" ? "placement" : regionLink(region));
 
 function role(replica) {
   if (replica.poisoned) return [badge("poisoned", "bad"), h("small", null, replica.poisoned)];
@@ -57,7 +54,7 @@ const logUsage = ({ base, applied, last, log_bytes_in_memory: bytes }) =>
 const replicaTable = (rows) => table({
   rows, rowKey: (replica) => replica.region, whenEmpty: "No replica matches or needs attention.",
   columns: [
-    column("Region", regionOf),
+    column("Region", (replica) => regionLink(replica.region)),
     column("Keys", (r) => r.kind !== "placement" && keyRange(r.start_key, r.end_key), "wrap"),
     column("Role", role, "wrap"),
     ...["term", "applied", "committed", "durable", "last"].map(indexColumn),
@@ -67,10 +64,10 @@ const replicaTable = (rows) => table({
 
 const followerTable = (replicas, members) => table({
   rows: replicas.flatMap((replica) =>
-    replica.peers.filter(({ peer }) => peer !== replica.peer).map((peer) => ({ ...peer, replica }))),
+    replica.peers.filter(({ peer }) => peer !== replica.peer).map((peer) => ({ ...peer, region: replica.region }))),
   rowKey: (row) => row.peer, whenEmpty: "This node leads no listed region that has followers.",
   columns: [
-    column("Region", (row) => regionOf(row.replica)),
+    column("Region", (row) => regionLink(row.region)),
     column("Node", (row) => nodeLink(members.find((member) => member.store_id === row.store)?.name)),
     column("State", (row) => (row.active ? badge(row.state, "good") : badge(`${row.state}, inactive`, "bad"))),
     indexColumn("match"), indexColumn("lag"), numberColumn("In flight", (row) => format.count(row.inflight)),

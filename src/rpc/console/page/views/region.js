@@ -1,10 +1,10 @@
 // One region: its keys, what each of its replicas reports, and its events.
-import { api } from "../lib/api.js";
+import { api, tolerate } from "../lib/api.js";
 import { h } from "../lib/dom.js";
 import * as format from "../lib/format.js";
 import { wholeKey } from "../lib/keys.js";
 import {
-  badge, column, dim, nodeLink, numberColumn, section, table, tile, tiles, unreachable,
+  badge, column, dim, nodeLink, notice, numberColumn, section, table, tile, tiles, unreachable,
 } from "../lib/parts.js";
 import { eventTable } from "./events.js";
 import { peerList, regionState } from "./regions.js";
@@ -14,7 +14,9 @@ export const parent = "regions";
 export const subject = (params) => params.id;
 
 export async function load({ id }) {
-  const [answer, { events }] = await Promise.all([api("region", { id }), api("events", { region: id })]);
+  // A region that has been merged still has its events.
+  const [answer, { events }] = await Promise.all(
+    [api("region", { id }).catch(tolerate(404)), api("events", { region: id })]);
   return { ...answer, events };
 }
 
@@ -41,7 +43,7 @@ const replicaTable = (rows) => table({
   ],
 });
 
-export const render = ({ region, replicas, events, ...answer }) => [
+const description = ({ region, replicas, ...answer }) => [
   unreachable(answer.unreachable),
   tiles(
     tile("State", regionState(region), peerList(region)),
@@ -51,5 +53,9 @@ export const render = ({ region, replicas, events, ...answer }) => [
     tile("Epoch", `version ${region.version}`, `conf version ${region.conf_version}`)),
   boundaries(region),
   section("Replicas", null, replicaTable(replicas)),
-  section("Events", null, eventTable(events, "No event names this region.")),
+];
+
+export const render = (answer) => [
+  answer.failure ? notice("warn", format.sentence(answer.failure)) : description(answer),
+  section("Events", null, eventTable(answer.events, "No event names this region.")),
 ];
