@@ -57,6 +57,8 @@ OPEN_LABELS = {
 }
 # These labels are open only in the given metric.
 OPEN_LABELS_BY_METRIC = {
+    'rutile_events_total': {'kind': 'an [event kind](../operations/events.md)',
+                            'reason': 'the reason of an election, transfer, split, merge or move'},
     'rutile_grpc_msg_errors_total': {'type': 'a TiKV call'},
     'rutile_health_problems': {'kind': 'a [problem kind](../operations/status.md)'},
     'tikv_grpc_msg_duration_seconds': {'type': 'a TiKV call, such as `raw_put` or `kv_prewrite`'},

@@ -87,7 +87,7 @@ groups:
           summary: "The p99 WAL sync latency on {{ $labels.instance }} is {{ $value | humanizeDuration }}"
           runbook: docs/operations/alerts.md#rutilediskslow
       - alert: RutileFrequentElections
-        expr: sum(increase(rutile_events_total{kind="election"}[5m])) > 0
+        expr: sum(increase(rutile_events_total{kind="election",reason!~"split|leader transfer"}[5m])) > 0
         for: 30m
         labels: {severity: warning}
         annotations:
