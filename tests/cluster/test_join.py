@@ -138,7 +138,7 @@ class Join(ClusterTest):
         first.kill()
         self.assert_ok(run('get', 'hello', at=endpoints(nodes[1:])), 'world\n')
 
-    @without('tls', 'access', 'keyspaces')  # `rutile bench` supports none of these.
+    @without('keyspaces')  # `rutile bench` writes keys of API V1.
     def test_a_rolling_restart_shows_clients_no_error(self):
         self.start()
         load = subprocess.Popen([harness.binary, 'bench', '--endpoint', self.at, '--workload', 'mixed', '--rate', '500',

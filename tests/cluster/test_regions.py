@@ -77,7 +77,7 @@ class Regions(ClusterTest):
             node.start().await_listening()
         wait_until('one region after a crash', is_one)
 
-    @without('tls', 'access', 'keyspaces')  # `rutile bench` supports none of these.
+    @without('keyspaces')  # `rutile bench` writes keys of API V1.
     def test_a_hot_key_is_named(self):
         self.assertIn('no range was busy', self.assert_ok(run('status', '--hot', at=self.at)).stdout)
         load = subprocess.Popen([harness.binary, 'bench', '--endpoint', self.at, '--workload', 'mixed', '--keys', '1',

@@ -31,7 +31,7 @@ class Seeing(ClusterTest):
         self.assertRegex(line, r'slow request.*call=RawPut.*region=2')
         self.assertNotIn('private', leader.output())
 
-    @without('tls', 'access', 'keyspaces')  # `rutile bench` supports none of these.
+    @without('keyspaces')  # `rutile bench` writes keys of API V1.
     def test_profiles_come_over_http(self):
         port = free_port()
         node = self.serving('data', '--status-listen', f'127.0.0.1:{port}')

@@ -44,7 +44,7 @@ class WalTools(ClusterTest):
                                   f'in use by process {self.served.process.pid}', 'stop that process')
 
     def test_flags_and_directories_that_make_no_sense(self):
-        self.assert_error(run('wal'), 2, 'subcommand')
+        self.assert_error(run('wal'), 2, 'Commands:')
         self.assert_error(run('wal', 'verify'), 2, '--data')
         self.assert_error(run('wal', 'verify', '--data', self.path('nowhere')), 2,
                           self.path('nowhere'), 'no log that can be read', 'data directory of a node')
