@@ -10,6 +10,7 @@ add_executable(rutile
   admin/gc.cc
   admin/keyspace.cc
   backup/backup_command.cc
+  backup/backup_events.cc
   backup/backup_text.cc
   backup/client_files.cc
   backup/log_backup_loop.cc
@@ -17,6 +18,8 @@ add_executable(rutile
   cluster/cluster_health.cc
   cluster/cluster_table.cc
   cluster/debug_bundle.cc
+  cluster/event_reader.cc
+  cluster/events_command.cc
   cluster/hot_table.cc
   cluster/node_command.cc
   cluster/node_settings.cc
