@@ -291,6 +291,7 @@ class Requests(Commands, ClusterTest):
                             'DELETE operators/2', 'POST schedulers', f'POST scheduler-config/{EVICT}/config',
                             f'DELETE scheduler-config/{EVICT}/delete/1', 'DELETE gc/safepoint/cdc'):
                 self.fails(request, request, "'admin'")
+            self.fails('operator history', 'GET operators/records', "'read'")
 
 
 @unittest.skipUnless(PD_CTL, 'no pd-ctl: set PD_CTL or put it on PATH')

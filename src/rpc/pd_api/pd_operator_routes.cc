@@ -70,10 +70,12 @@ Result<HttpResponse> RemoveOperator(placement::Placement& placement, const HttpR
   return HttpMessage(200, "The pending operator is canceled.");
 }
 
-Result<HttpResponse> ListOperatorHistory(const monitoring::EventJournal* events,
-                                         const HttpRequest& request) {
+Result<HttpResponse> ListOperatorHistory(const PdApiOptions& options, const HttpRequest& request) {
   constexpr std::size_t kMaxRecords = 1000;
-  if (events == nullptr) {
+  if (options.guard != nullptr) {
+    if (auto denial = AuthorizeHttp(*options.guard, request, "/rutile.Events/List")) return *denial;
+  }
+  if (options.events == nullptr) {
     return HttpMessage(
         404, "the history of operators is served on the clients' port, and by `rutile events`");
   }
@@ -83,7 +85,7 @@ Result<HttpResponse> ListOperatorHistory(const monitoring::EventJournal* events,
   const monitoring::EventFilter filter{.since_ms = std::min(from_seconds, UINT64_MAX / 1000) * 1000,
                                        .kinds = {"transfer", "move", "split", "merge"}};
   nlohmann::json records = nlohmann::json::array();
-  for (const monitoring::EventPtr& event : events->Find(filter, kMaxRecords)) {
+  for (const monitoring::EventPtr& event : options.events->Find(filter, kMaxRecords)) {
     records.push_back(monitoring::EventLine(*event));
   }
   return HttpResponse{.body = DumpJson(records, /*indent=*/2)};
@@ -94,7 +96,7 @@ Result<HttpResponse> ListOperatorHistory(const monitoring::EventJournal* events,
 void AddPdOperatorRoutes(PdApi& api, const std::shared_ptr<StoreCaller>& stores) {
   const auto placement = std::ref(stores->node().placement());
   api.Get("operators", std::bind_front(ListOperators, placement));
-  api.Get("operators/records", std::bind_front(ListOperatorHistory, api.options().events));
+  api.Get("operators/records", std::bind_front(ListOperatorHistory, api.options()));
   api.Get("operators/{}", std::bind_front(CheckOperator, placement), RouteCost::kBlocking);
   api.OperatorChange("DELETE", "operators/{}", std::bind_front(RemoveOperator, placement));
   api.OperatorChange(
