@@ -50,8 +50,10 @@ Status JournalFile::Load() {
 
 Status JournalFile::Save() {
   const bool replaces = file_ == nullptr || appended_ >= kMaxAppendedEvents;
-  if (replaces) saved_ = EventCursor();
-  const std::vector<EventPtr> events = journal_.After(saved_);
+  // This cursor also covers the evicted events, so that an idle journal is not scanned again.
+  EventCursor arrived = journal_.cursor();
+  const std::vector<EventPtr> events = journal_.After(replaces ? EventCursor() : saved_);
+  saved_ = std::move(arrived);
   if (events.empty()) return {};
   std::string records;
   for (const EventPtr& event : events) {

@@ -36,8 +36,10 @@ void RecordBackupEvent(const ClusterEvent& request, const transport::Caller* cal
   constexpr std::size_t kMaxFields = 8;
   std::vector<LogField> fields = {{"reason", request.reason()}, {"by", rpc::Guard::UserOf(caller)}};
   for (const ClusterEvent::Detail& detail : request.details()) {
-    // A client cannot make its event be about a store or pass for another user.
-    const bool is_reserved = detail.name().ends_with("store") || detail.name() == "by";
+    // A client cannot make its event be about a node or a region, or pass for another user.
+    const std::string& name = detail.name();
+    const bool is_reserved =
+        name.ends_with("store") || name.ends_with("_node") || name == "region" || name == "by";
     if (!is_reserved && fields.size() < kMaxFields)
       fields.push_back({detail.name(), detail.value()});
   }
