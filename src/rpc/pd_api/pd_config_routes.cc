@@ -98,7 +98,7 @@ void AddConfigItems(std::span<const ConfigItem> items, const SettingValues& sett
 }
 
 ConfigJson ReplicationConfig(const placement::Placement& placement) {
-  return {{"max-replicas", placement.View()->replicas},
+  return {{"max-replicas", placement.replicas()},
           {"location-labels", "zone"},
           {"enable-placement-rules", "false"}};
 }

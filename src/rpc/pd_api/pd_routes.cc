@@ -55,7 +55,7 @@ void AddClusterRoutes(PdApi& api, node::Node& node) {
       RouteCost::kInstant);
   api.Get("cluster", [&placement](const HttpRequest&) {
     const nlohmann::json cluster = {{"id", placement.cluster().value()},
-                                    {"max_peer_count", placement.View()->replicas}};
+                                    {"max_peer_count", placement.replicas()}};
     return HttpResponse{.body = DumpJson(cluster)};
   });
   // TiDB asks for these whenever it lists the cluster. Like PD without microservices, there are
