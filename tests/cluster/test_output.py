@@ -206,7 +206,7 @@ class Regions(OutputTest):
         keys = [f'k{i:04}' for i in range(1100)]
         wire.split_at(self.at, keys)
         wait_until('all routes', lambda: [region['start_key'] for region in self.regions()] == ['', *keys])
-        self.assertEqual([region['start_key'] for region in self.regions('--prefix', 'k010')], keys[100:110])
+        self.assertEqual([region['start_key'] for region in self.regions('--prefix', 'k010')], keys[99:110])
         self.assertEqual([region['end_key'] for region in self.regions('--start', 'k0005x', '--end', 'k0007')],
                          ['k0006', 'k0007'])
         self.assertEqual(len(self.regions('--limit', '1050', '--node', 'n1', '--leader', '1')), 1050)
