@@ -53,7 +53,7 @@ class Connections(ClusterTest):
         self.assert_ok(run('--endpoint', url(at), 'del', 'k', *keyspace_flags(harness.enabled.names)))
         self.assert_error(run('get', 'k', at=at), 1)
         self.assert_ok(run('node', f'--endpoint={at}', 'resume', url(at)))
-        self.assert_ok(run('config', 'check', '--data-dir', self.path('other'), '--join', url(at)))
+        self.assert_ok(run('serve', '--check-config', '--data-dir', self.path('other'), '--join', url(at)))
         self.assert_ok(run('__parse', 'unsafe-recover', 'n2'))
 
     @without('tls')

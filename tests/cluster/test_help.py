@@ -50,7 +50,7 @@ class Help(ClusterTest):
 
     def test_every_size_and_duration_flag_takes_units(self):
         flag = r'^  (--[\w-]+)(?:, --\S+)* (\S+).*\n((?: {6}.*\n)+)'
-        unit = r'(?i)\b(ms|(milli)?seconds?|minutes|hours|days|bytes|[kmg]ib|size|time(out)?)\b'
+        unit = r'(?i)\b(ms|(milli)?seconds?|minutes|hours|days|bytes|[kmg]ib|size(?! the)|time(out)?)\b'
         checked = set()
         for path, text in all_help().items():
             for name, value, description in re.findall(flag, text, re.M):
@@ -149,7 +149,8 @@ class Completion(ClusterTest):
         self.check_on_terminal(['bash', '--norc', '-i'], 'source ./_rutile')
 
     def test_zsh(self):
-        self.check_on_terminal(['zsh', '-f', '-i'], 'bindkey -e; fpath=($PWD $fpath); autoload compinit; compinit -uD')
+        self.check_on_terminal(['zsh', '-f', '-i'],
+                               'bindkey -e; fpath=($PWD $fpath); autoload compinit; compinit -u -D')
 
     def test_fish(self):
         script = 'source ./_rutile' + ''.join(f'; complete -C "{typed}"' for typed in self.CASES)
