@@ -16,7 +16,7 @@ HOT_KEY = 'a-very-hot-key'
 GATHERED = ('overview', 'nodes', 'history', 'heatmap', 'slow-requests', 'lock-waits', 'operations', 'settings')
 
 
-def get(node, route, **query):
+def get(node, route, /, **query):
     """Returns the JSON of a route, or the status code of its error."""
     context, headers = None, {}
     if certificate := os.environ.get('RUTILE_TLS_CA'):
@@ -80,7 +80,7 @@ class ConsoleApi(ClusterTest):
 
     def test_regions_are_searched_sorted_and_paged(self):
         nodes = self.start()
-        for key in 'tm':
+        for key in 'mt':
             self.assert_ok(run('region', 'split', '2', '--at', key, at=endpoints(nodes)))
         n1 = nodes[0]
         wait_until('three healthy regions', lambda: get(n1, 'regions')['states']['healthy'] == 3)
