@@ -86,6 +86,10 @@ class Events(ClusterTest):
                 self.assertEqual(len(self.await_event(node.address, **once)), 1, once)
         self.await_event(at, kind='transfer', reason='drain', node=drained.name)
         self.await_event(at, kind='election', reason='leader transfer', from_node=drained.name)
+        self.assert_ok(run('node', 'remove', drained.name, at=at))
+        self.await_event(joined.address, kind='move', reason='decommission', from_node=drained.name, to_node='n4')
+        self.await_event(joined.address, kind='move', reason='completed', to_node='n4')
+        self.await_event(joined.address, node=drained.name, message='node was removed')
 
         out = self.path('bundle.tar.gz')
         self.assert_ok(run('debug-bundle', '--out', out, '--profile-seconds', '0', at=at))
