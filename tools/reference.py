@@ -289,7 +289,7 @@ def metrics_in_source() -> set[str]:
         is_test = path.stem.endswith('_test') or 'testing' in path.relative_to(ROOT).parts
         if path.suffix in ('.h', '.cc') and not is_test:
             names.update(METRIC_LITERAL.findall(path.read_text(encoding='utf-8')))
-    return names
+    return names - {'rutile_version'}  # That is a JSON field.
 
 
 def start_coprocessor_task(address: str) -> None:

@@ -88,8 +88,8 @@ class OneNode(ClusterTest):
     def test_calls_of_pd_and_etcd_are_counted_by_result(self):
         self.call('/etcdserverpb.KV/Put', key=b'a', value=b'b')
         self.assertEqual(self.total('grpc_server_handling_seconds_count', grpc_service='etcdserverpb.KV'), 1)
-        self.call('/pdpb.PD/GetStore', store_id=999)
-        self.assertEqual(self.total('rutile_grpc_response_errors_total', grpc_method='GetStore'), 1)
+        self.call('/pdpb.PD/GetOperator', region_id=999)
+        self.assertEqual(self.total('rutile_grpc_response_errors_total', grpc_method='GetOperator'), 1)
         self.call('/pdpb.PD/GetStore', header={'cluster_id': 1})
         self.assertEqual(self.total('grpc_server_handled_total', grpc_code='FailedPrecondition'), 1)
         self.assertGreater(self.total('pd_server_handle_tso_duration_seconds_count'), 0)
