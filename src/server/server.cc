@@ -352,7 +352,7 @@ Status Server::Impl::OpenPorts(const Process& process, std::size_t max_connectio
                               .executor = threads_.diagnostics()},
                              &methods);
   telemetry_.events().Register(&methods);
-  rpc::console::RegisterGatherCall(console_->sources(), threads_.diagnostics(), &methods);
+  console_->Register(&methods);
   peers_->Register(&methods);
   identity_guard_->Register(&methods);
   RUTILE_RETURN_IF_ERROR(

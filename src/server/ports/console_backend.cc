@@ -4,6 +4,7 @@
 #include <utility>
 #include <vector>
 
+#include "rpc/console/api/api.h"
 #include "rpc/status/node_metrics.h"
 
 namespace rutile::server {
@@ -46,5 +47,14 @@ ConsoleBackend::ConsoleBackend(const PortDeps& deps, const NodeSettings& setting
                      return DescribePublicSettings(settings, values());
                    },
                .connect = deps.connect} {}
+
+void ConsoleBackend::Register(rpc::Methods* methods) {
+  rpc::console::RegisterGatherCall(sources_, thread_, methods);
+}
+
+void ConsoleBackend::Stop() {
+  thread_.Shutdown();
+  recorder_.Stop();
+}
 
 }  // namespace rutile::server

@@ -2,6 +2,7 @@
 
 #include "base/diagnostics/log.h"
 #include "env/env.h"
+#include "env/posix/thread_executor.h"
 #include "rpc/console/api/sources.h"
 #include "server/diagnostics/history_recorder.h"
 #include "server/ports/port_deps.h"
@@ -20,12 +21,17 @@ class ConsoleBackend {
                  Logger& logger);
 
   const rpc::console::Sources& sources() const { return sources_; }
-  // Stops recording. The history remains readable.
-  void Stop() { recorder_.Stop(); }
+  // Registers the call with which other nodes gather this node's part.
+  void Register(rpc::Methods* methods);
+  // Stops recording, and answering other nodes. The history remains readable.
+  void Stop();
 
  private:
   HistoryRecorder recorder_;
   const rpc::console::Sources sources_;
+  // This thread answers other nodes. It has normal priority and never waits for the disk, because
+  // the console matters most when the node is overloaded.
+  posix::ThreadExecutor thread_{"console"};
 };
 
 }  // namespace rutile::server

@@ -206,7 +206,7 @@ Result<Json> EventsView(Gatherer& cluster, const HttpRequest& request) {
 
 Result<Json> OperationsView(Gatherer& cluster, const HttpRequest&) {
   const Gathered gathered = cluster.Gather(GatherRequest::OPERATIONS);
-  const Json state = ParseJson<Json>(cluster.node().DescribeCluster());
+  const Json state = cluster.DescribeCluster();
   const double fair_leaders = state.at("regions").get<double>() /
                               std::max(1.0, static_cast<double>(state.at("nodes").size()));
   const double fair_regions = fair_leaders * state.at("replicas").get<double>();

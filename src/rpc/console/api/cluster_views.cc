@@ -37,7 +37,7 @@ Result<Json> OverviewView(Gatherer& cluster, const HttpRequest&) {
   const Gathered recent = cluster.Gather(GatherRequest::RECENT);
   const node::Health health = node.health().Evaluate();
   const Json problems = ParseJson<Json>(node::HealthJson(health));
-  const Json state = ParseJson<Json>(node.DescribeCluster());
+  const Json state = cluster.DescribeCluster();
   std::uint64_t up = 0, bytes = 0, requests = 0;
   for (const Json& one : state.at("nodes")) {
     bytes += one.at("bytes").get<std::uint64_t>();
@@ -72,7 +72,7 @@ Result<Json> NodesView(Gatherer& cluster, const HttpRequest&) {
   for (const placement::StoreStatus& store : cluster.node().placement().Stores()) {
     disk_bytes[store.info.name] = store.heartbeat.process_info.disk_mib << 20;
   }
-  Json state = ParseJson<Json>(cluster.node().DescribeCluster());
+  Json state = cluster.DescribeCluster();
   for (Json& one : state.at("nodes")) {
     const auto name = one.at("name").get<std::string>();
     one["disk_bytes"] = disk_bytes[name];

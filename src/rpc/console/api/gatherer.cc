@@ -28,6 +28,17 @@ std::map<std::string, std::vector<monitoring::Sample>> Gathered::samples() const
   return all;
 }
 
+Json Gatherer::DescribeCluster() {
+  const Clock& clock = node().store().clock();
+  // Concurrent callers wait here, and then share one result.
+  MutexLock lock(mutex_);
+  if (const Instant began = clock.Now(); began >= described_until_) {
+    description_ = node().DescribeCluster();
+    described_until_ = began + 10 * (clock.Now() - began);
+  }
+  return ParseJson<Json>(description_);
+}
+
 Gathered Gatherer::Gather(GatherRequest::Part part, const std::set<StoreId>& only) {
   GatherRequest request;
   request.set_part(part);

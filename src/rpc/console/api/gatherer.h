@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "base/ids.h"
+#include "base/mutex.h"
 #include "base/time.h"
 #include "monitoring/history/sample.h"
 #include "proto/rutile/console.pb.h"
@@ -47,10 +48,16 @@ class Gatherer {
   // Asks the stores in `only`, or all if it is empty.
   Gathered Gather(const GatherRequest& request, const std::set<StoreId>& only = {});
   Gathered Gather(GatherRequest::Part part, const std::set<StoreId>& only = {});
+  // Returns Node::DescribeCluster(). That visits every region, so a result is reused for ten times
+  // as long as it took, which bounds the cost however many consoles are open.
+  Json DescribeCluster();
 
  private:
   const Sources& sources_;
   StoreCaller caller_;
+  Mutex mutex_;
+  std::string description_ GUARDED_BY(mutex_);
+  Instant described_until_ GUARDED_BY(mutex_) = Instant::min();
 };
 
 }  // namespace rutile::rpc::console

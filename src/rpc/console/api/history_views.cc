@@ -69,7 +69,7 @@ Result<std::vector<monitoring::SeriesInfo>> SeriesParam(const HttpRequest& reque
 // Returns the start keys of all regions, in order.
 std::vector<std::string> RegionStarts(node::Node& node) {
   std::vector<std::string> starts;
-  for (placement::Route& route : node.placement().regions().ScanRoutes("", "", 0)) {
+  for (placement::Route& route : AllRoutes(node)) {
     starts.push_back(std::move(route.region.start_key));
   }
   return starts;

@@ -158,7 +158,7 @@ Result<Json> RegionsView(Gatherer& cluster, const HttpRequest& request) {
   RUTILE_ASSIGN_OR_RETURN(const std::uint64_t limit, NumberParam(request, "limit", 50, 1, 500));
 
   const placement::RegionDirectory& regions = node.placement().regions();
-  const std::vector<Route> routes = regions.ScanRoutes("", "", 0);
+  const std::vector<Route> routes = AllRoutes(node);
   const RegionDescriber describer(node);
   std::array<std::size_t, kRegionStateNames.size()> counts = {};
   // Each match has its sort value and its index in `routes`, so ties are in key order.

@@ -2,6 +2,8 @@
 
 #include <fmt/core.h>
 
+#include <algorithm>
+#include <iterator>
 #include <nlohmann/json.hpp>
 
 #include "base/printable.h"
@@ -26,6 +28,19 @@ Result<StoreId> NodeParam(const HttpRequest& request, std::string_view name, nod
     if (store.info.name == wanted) return store.info.id;
   }
   return Status(Code::kNotFound, "the cluster has no node named " + Printable(wanted));
+}
+
+std::vector<placement::Route> AllRoutes(node::Node& node) {
+  constexpr std::size_t kPageRoutes = 1024;
+  std::vector<placement::Route> routes;
+  std::string next;
+  do {
+    std::vector<placement::Route> page =
+        node.placement().regions().ScanRoutes(next, "", kPageRoutes);
+    next = page.empty() ? "" : page.back().region.end_key;
+    std::ranges::move(page, std::back_inserter(routes));
+  } while (!next.empty());
+  return routes;
 }
 
 Json RegionOfKey(node::Node& node, std::string_view stored_key) {

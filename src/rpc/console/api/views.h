@@ -2,6 +2,7 @@
 
 #include <cstdint>
 #include <string_view>
+#include <vector>
 
 #include "base/ids.h"
 #include "base/status.h"
@@ -18,6 +19,8 @@ Result<std::uint64_t> NumberParam(const HttpRequest& request, std::string_view n
                                   std::uint64_t max = UINT64_MAX);
 // Returns the store of the node that a query parameter names, or zero if it is absent or empty.
 Result<StoreId> NodeParam(const HttpRequest& request, std::string_view name, node::Node& node);
+// Returns all routes in key order. It copies them in pages, so that it holds up no client's lookup.
+std::vector<placement::Route> AllRoutes(node::Node& node);
 // Returns the id of the region that holds a key now, or null.
 Json RegionOfKey(node::Node& node, std::string_view stored_key);
 
