@@ -154,9 +154,11 @@ int RunAcceptStaleCopy(const server::ServerOptions& server) {
 }
 
 void PrintListening(const std::string& name, const std::string& address,
-                    const std::string& console_url) {
-  std::printf("rutile %s: node %s serves clients at %s, its console at %s\n", kVersion,
-              name.c_str(), address.c_str(), console_url.c_str());
+                    const std::string& status_address, const std::string& console_url) {
+  // Scripts parse the first line, so it must not change.
+  std::printf("rutile %s: node %s serves clients at %s", kVersion, name.c_str(), address.c_str());
+  if (!status_address.empty()) std::printf(", its state at http://%s/", status_address.c_str());
+  std::printf("\nIts console is at %s\n", console_url.c_str());
   std::fflush(stdout);
 }
 
@@ -187,7 +189,8 @@ int RunNode(const server::ServerOptions& options, const server::GivenSettings& g
   bool has_printed = false;
   process.on_waiting = [&] {
     if (std::exchange(has_printed, true)) return;
-    PrintListening(options.name, options.listen, server::ConsoleUrl(options));
+    PrintListening(options.name, options.listen, options.status_listen,
+                   server::ConsoleUrl(options));
   };
   bool was_stopped = false;
   process.pause = [&was_stopped, pause = process.pause](Duration time) {
@@ -202,7 +205,7 @@ int RunNode(const server::ServerOptions& options, const server::GivenSettings& g
   }
   if (!has_printed) {
     PrintListening(server.value()->name(), server.value()->address(),
-                   server.value()->console_url());
+                   server.value()->status_address(), server.value()->console_url());
   }
 
   int signal = 0;
