@@ -42,14 +42,18 @@ class Views(ClusterTest):
 
     def test_every_view_shows_real_data_and_keys_stay_text(self):
         window = self.enterContext(Console())
-        nodes = self.serving_cluster('--slow-request-ms', '1')
+        status_address = f'127.0.0.1:{free_port()}'
+        nodes = self.cluster('--slow-request-ms', '1')
+        nodes[0].flags += ('--status-listen', status_address)
+        for node in [node.start() for node in nodes]:
+            node.await_listening()
         at = endpoints(nodes)
         self.assert_ok(run('put', 'k', 'v', '--timeout-ms', '60000', at=at))
         self.assert_ok(run('region', 'split', '2', '--at', MARKUP, at=at))
         self.assert_ok(run('backup', 'create', self.path('backups'), at=at))
         self.keep_writing(at, f'{MARKUP}hot')
         self.keep_a_lock_waiter(at, f'{MARKUP}locked')
-        window.connect(nodes[0].address)
+        window.connect(status_address)
         window.log_in()
         for view, selector, *words in (
                 ('locks', 'tbody tr', f'{MARKUP}locked'),
@@ -112,9 +116,11 @@ class Login(ClusterTest):
     def test_data_is_shown_only_between_login_and_logout(self):
         window = self.enterContext(Console())
         secured = harness.features.Features({'tls', 'access'}, self.scratch)
-        node = self.serving('data', *secured.node_flags)
+        # The client port would require a certificate from the browser.
+        status_address = f'127.0.0.1:{free_port()}'
+        node = self.serving('data', '--status-listen', status_address, *secured.node_flags)
         secret = pathlib.Path(secured.environment['RUTILE_TOKEN_FILE']).read_text().strip()
-        window.visit(f'https://{node.address}/console/#/nodes')
+        window.visit(f'https://{status_address}/console/#/nodes')
         window.type('.login input', *'wrong', 'Enter')
         window.await_text('.login .notice')
         window.save_picture('login')

@@ -23,7 +23,8 @@ export async function load(params) {
 }
 
 function description({ message, reason, count, time_ms, until_ms, details, node, reporter }) {
-  const facts = Object.entries(details).map(([name, value]) => `${name.replaceAll("_", " ")}: ${value}`);
+  const facts = Object.entries(details).map(([name, value]) => (name.endsWith("_ms")
+    ? `${name.slice(0, -3)}: ${format.duration(value / 1000)}` : `${name.replaceAll("_", " ")}: ${value}`));
   if (reporter !== node) facts.push(`reported by ${reporter}`);
   return [
     h("b", null, format.sentence(message)),
