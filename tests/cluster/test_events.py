@@ -129,4 +129,6 @@ class Events(ClusterTest):
         self.assert_ok(run('events', '--node', 'other', at=at), '')
         self.assert_ok(run('events', '--since', '2999-01-01T00:00:00Z', at=at), '')
         self.assert_error(run('events', '--since', '10', at=at), 2, '--since', '10m')
+        self.assert_error(run('events', '--since', '2026-02-31T00:00:00Z', at=at), 2, '--since')
+        self.assertIn('no event involves a node named n9', run('events', '--node', 'n9', at=at).stderr)
         self.assert_error(run('events', '--kind', 'elections', at=at), 2, 'election')

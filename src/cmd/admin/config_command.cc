@@ -109,11 +109,15 @@ void PrintSettingsJson(const std::map<std::string, GetSettingsResponse>& nodes,
   PrintJson(json);
 }
 
-Status FetchAndPrintSettings(ClientSession& session, const ConfigFlags& flags,
-                             const std::string& only) {
-  RUTILE_ASSIGN_OR_RETURN(const auto nodes, FetchNodeSettings(session, flags.client));
-  (flags.as_json ? PrintSettingsJson : PrintSettings)(nodes, only);
-  return {};
+void WarnOfOverrides(const std::map<std::string, GetSettingsResponse>& nodes,
+                     const std::string& name) {
+  for (const auto& [node, response] : nodes) {
+    for (const NodeSetting& one : response.settings()) {
+      if (one.name() != name || (one.origin() != "flag" && one.origin() != "file")) continue;
+      std::fprintf(stderr, "warning: node %s keeps the value of its own %s; remove %s there\n",
+                   node.c_str(), one.origin().c_str(), name.c_str());
+    }
+  }
 }
 
 Status ShowSettings(const ConfigFlags& flags) {
@@ -122,14 +126,19 @@ Status ShowSettings(const ConfigFlags& flags) {
     RUTILE_ASSIGN_OR_RETURN(only, FindSetting(flags.name));
   }
   RUTILE_ASSIGN_OR_RETURN(const auto session, ClientSession::Open(flags.client));
-  return FetchAndPrintSettings(*session, flags, only.name);
+  RUTILE_ASSIGN_OR_RETURN(const auto nodes, FetchNodeSettings(*session, flags.client));
+  (flags.as_json ? PrintSettingsJson : PrintSettings)(nodes, only.name);
+  return {};
 }
 
 Status ChangeAndPrint(ClientSession& session, const ConfigFlags& flags,
                       const SetSettingRequest& request) {
   RUTILE_RETURN_IF_ERROR(
       session.CallPlacement<OperatorDone>("/rutile.Operator/SetSetting", request).status());
-  return FetchAndPrintSettings(session, flags, request.name());
+  RUTILE_ASSIGN_OR_RETURN(const auto nodes, FetchNodeSettings(session, flags.client));
+  (flags.as_json ? PrintSettingsJson : PrintSettings)(nodes, request.name());
+  if (request.has_value()) WarnOfOverrides(nodes, request.name());
+  return {};
 }
 
 // Unlike SetForCluster(), this does not validate the change on the nodes. Any stored setting can be

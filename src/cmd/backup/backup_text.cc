@@ -65,8 +65,9 @@ Result<backup::RestorePoint> ParseRestorePoint(const std::string& text) {
   const std::string plain = is_match ? match.format("$1 $2 $4") : "";
   const char* const rest = ::strptime(plain.c_str(), "%Y-%m-%d %H:%M:%S %z", &time);
   const long offset = time.tm_gmtoff;
+  const int day = time.tm_mday;  // timegm() moves a day that does not exist into the next month.
   const std::time_t seconds = ::timegm(&time) - offset;
-  if (rest == nullptr || *rest != '\0' || seconds < 0) {
+  if (rest == nullptr || *rest != '\0' || seconds < 0 || time.tm_mday != day) {
     return Status(Code::kInvalidArgument, "--at " + text +
                                               ": expected a backup id, a timestamp, `latest`, or a "
                                               "time with its zone, such as 2026-01-31T12:00:00Z");

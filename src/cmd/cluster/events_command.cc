@@ -83,6 +83,12 @@ Status ShowEvents(EventsFlags flags) {
   RUTILE_ASSIGN_OR_RETURN(const auto session, ClientSession::Open(flags.client));
   EventReader reader(*session, flags.client);
   RUTILE_ASSIGN_OR_RETURN(std::vector<ClusterEvent> events, reader.ReadNew());
+  const monitoring::EventFilter by_node{.node = flags.filter.node};
+  const auto involves_node = [&](const ClusterEvent& event) { return by_node.Matches(event); };
+  if (!by_node.node.empty() && std::ranges::none_of(events, involves_node)) {
+    std::fprintf(stderr, "warning: no event involves a node named %s; see `rutile node list`\n",
+                 Printable(by_node.node).c_str());
+  }
   const std::size_t limit =
       flags.limit.value_or(flags.since.empty() ? kDefaultEventLimit : SIZE_MAX);
   RUTILE_RETURN_IF_ERROR(PrintEvents(std::move(events), flags, limit));

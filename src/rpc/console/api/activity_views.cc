@@ -41,7 +41,8 @@ Json EventListJson(const std::vector<monitoring::EventPtr>& events) {
 Json BackupTimesJson(const placement::State& state, std::string_view prefix) {
   Json list = Json::array();
   for (const auto& [location, seconds] : RecordedBackupTimes(state.etcd, prefix)) {
-    list.push_back({{"location", location}, {"time_ms", static_cast<double>(seconds) * 1000}});
+    list.push_back(
+        {{"location", location}, {"time_ms", static_cast<std::uint64_t>(seconds) * 1000}});
   }
   return list;
 }
