@@ -125,8 +125,9 @@ class Rounds(ClusterTest):
     def test_wrong_times(self):
         for flags, words in ((('--gc-life-ms', '999'), ('--gc-life-ms 999', '1000 milliseconds')),
                              (('--gc-interval-ms', '99'), ('--gc-interval-ms 99', '100 milliseconds')),
-                             (('--gc-interval-ms', '-1'), ('--gc-interval-ms -1',)),
-                             (('--gc-life-ms', '9999999999999'), ('30 days',))):
+                             (('--gc-interval-ms', '-1'), ('--gc-interval-ms', "'-1' is negative")),
+                             (('--gc-life-ms', '9999999999'), ('30 days',)),
+                             (('--gc-life-ms', '9999999999999'), ('--gc-life-ms', 'is too large'))):
             with self.subTest(flags=flags):
                 self.assert_error(self.refused(*flags), 2, *words)
         self.assert_error(run('gc', '--life-ms', '5', at='127.0.0.1:1'), 2, '--life-ms 5')

@@ -73,7 +73,7 @@ func (c *Cluster) environment() []string {
 
 func (c *Cluster) admitClients(ctx context.Context) error {
 	for _, words := range [][]string{{"add-user", "client"}, {"grant", "all", "admin"}, {"assign", "client", "all"}} {
-		if output, err := c.Run(ctx, append([]string{"access"}, words...)...); err != nil {
+		if output, err := c.Run(ctx, append(append([]string{"access"}, words...), "--timeout-ms", "60000")...); err != nil {
 			return fmt.Errorf("%w: %s", err, output)
 		}
 	}
