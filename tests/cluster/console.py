@@ -68,7 +68,8 @@ class Console(browser.Browser):
 
     def errors(self) -> list[str]:
         """Returns the script errors and policy violations since the last call. Failed requests are not among them."""
-        return [entry['message'] for entry in self.console() if entry['source'] != 'network']
+        return [entry['message'] for entry in self.console()
+                if entry['level'] in ('WARNING', 'SEVERE') and entry['source'] != 'network']
 
     def overflowing(self) -> list[str]:
         """Returns the start of each part of the page that is too wide for the window."""

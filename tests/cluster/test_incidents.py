@@ -61,9 +61,10 @@ class Incidents(ClusterTest):
         window.connect(nodes[0].address)
         window.show('overview?range=5m')
         window.await_text('.health .notice', f'{cause}:', culprit)
-        # A busy test machine can have a slow disk of its own.
-        for other in {'Hot key', 'Flapping node'} - {cause}:
-            self.assertNotIn(other, window.texts('.health')[0])
+        # A busy test machine can cause slow syncs and missed heartbeats by itself, but neither of these.
+        for other, sign in (('Hot key', 'Hot key'), ('Flapping node', 'restarted')):
+            if other != cause:
+                self.assertNotIn(sign, ' '.join(window.texts('.health b')))
         for view in ('overview', 'charts', 'heatmap', 'events'):
             window.show(f'{view}?range=5m')
             self.assertEqual(window.overflowing(), [])

@@ -41,7 +41,7 @@ export function render(answer, params) {
       columns: [
         column("Setting", (setting) => h("code", null, setting.name)),
         column("Value", values, "wrap wide"),
-        column("Description", (setting) => dim(setting.description), "wrap"),
+        column("Description", (setting) => dim(prose(setting.description)), "wrap"),
       ],
     }),
   ];

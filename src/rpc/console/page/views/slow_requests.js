@@ -39,7 +39,7 @@ const stageColumns = (stagesOf) => [
     title: `${name}: ${format.duration(seconds)}`,
     style: { width: `${100 * seconds / sum(stagesOf(row))}%`, background: color(stageIndex(name)) },
   })))),
-  column("Stages, longest first", (row) => longestFirst(stagesOf(row)).map(({ name, seconds }, i) =>
+  column("Longest stages", (row) => longestFirst(stagesOf(row)).slice(0, 2).map(({ name, seconds }, i) =>
     (i === 0 ? [swatch(stageIndex(name)), `${name} ${format.duration(seconds)}`]
       : dim(`, ${name} ${format.duration(seconds)}`))), "wrap"),
 ];
