@@ -18,6 +18,9 @@ foreach(file IN LISTS modules)
     endif()
   endforeach()
 endforeach()
+# A browser needs a CPU of its own, and other tests' disk writes would be an incident that nobody staged.
+set_tests_properties(cluster_console features_cluster_console PROPERTIES PROCESSORS 2)
+set_tests_properties(cluster_incidents PROPERTIES RUN_SERIAL ON)
 
 # Data directories that earlier releases wrote.
 add_test(NAME earlier_versions
