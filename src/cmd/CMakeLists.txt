@@ -91,9 +91,6 @@ rutile_record_commit(rutile)
 # These tests need no cluster. The commands are tested end to end in tests/cluster.
 rutile_test(cmd
   SOURCES
-    backup/backup_events.cc
-    cluster/event_reader.cc
-    cluster/events_command.cc
     doctor/rules.cc
     doctor/rules_test.cc
     kv/pair_lines.cc
