@@ -7,7 +7,7 @@ import subprocess
 
 import harness
 from certificates import TlsTest
-from features import without
+from features import keyspace_flags, selected, without
 from harness import PATIENCE_SECONDS, free_port, run, wait_until
 
 SESSION = '/console/api/session'
@@ -110,7 +110,7 @@ class ConsoleLogin(TlsTest):
         self.assertEqual(fetch(port, SESSION, browser, 'POST', bearer('wrong')).status, 401)
         self.assertEqual(fetch(port, SESSION, browser, 'POST').status, 400)
 
-        partial = self.add_reader('shop', '--prefix', 'shop/')
+        partial = self.add_reader('shop', '--prefix', 'shop/', *keyspace_flags(selected()))
         token = self.add_reader('ada')
         first, second = self.log_in(port, token), self.log_in(port, token)
         self.assertEqual(fetch(port, SESSION, browser, 'POST', bearer(partial)).status, 403)
