@@ -7,7 +7,7 @@ import subprocess
 
 import harness
 import wire
-from features import without
+from features import keyspace_flags, selected, without
 from harness import ClusterTest, endpoints, run, wait_until
 
 WITHOUT_JSON = {
@@ -170,11 +170,12 @@ class Administration(OutputTest):
         self.assert_ok(run('put', 'k', 'v', at=self.at))
         wait_until('the cluster version', lambda: not node.status()['cluster_version_held_by'])
         self.assertRegex(self.json('access', 'add-user', 'ada', '--token')['token'], '^[0-9a-f]{64}$')
-        self.assert_ok(run('access', 'grant', 'readers', 'read', '--prefix', 'ü', at=self.at))
+        in_keyspace = keyspace_flags(selected())
+        self.assert_ok(run('access', 'grant', 'readers', 'read', '--prefix', 'ü', *in_keyspace, at=self.at))
         policy = self.json('access', 'show')
         self.assertIn({'name': 'ada', 'authentication': 'token', 'roles': []}, policy['users'])
-        self.assertIn({'name': 'readers', 'grants': [{'right': 'read', 'prefix': r'\xc3\xbc', 'keyspace': None}]},
-                      policy['roles'])
+        grant = {'right': 'read', 'prefix': r'\xc3\xbc', 'keyspace': in_keyspace[-1] if in_keyspace else None}
+        self.assertIn({'name': 'readers', 'grants': [grant]}, policy['roles'])
         self.assertIn(self.json('config', 'explain', 'gc-life-ms'), self.json('config', 'explain')['settings'])
         self.assertEqual(self.json('config', 'set', 'gc-life-ms', '700000'), self.json('config', 'show', 'gc-life-ms'))
         self.assertGreater(int(self.json('gc')['safe_point']), 0)

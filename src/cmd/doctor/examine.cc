@@ -1,5 +1,6 @@
 #include "cmd/doctor/examine.h"
 
+#include <fmt/core.h>
 #include <sys/timex.h>
 
 #include <algorithm>
@@ -66,7 +67,7 @@ std::string OwnVersion(const MemberResponse& member) {
     if (entry.value("store_id", std::uint64_t{0}) != member.store) continue;
     const std::string version = entry.value("rutile_version", placement::kOlderRutileVersion);
     const std::string commit = entry.value("commit", "");
-    return commit.empty() ? version : version + " (" + commit + ")";
+    return commit.empty() ? version : fmt::format("{} ({})", version, commit);
   }
   return placement::kOlderRutileVersion;
 }

@@ -71,15 +71,15 @@ class HealthTest : public ::testing::Test {
 };
 
 TEST_F(HealthTest, AWorkingClusterIsHealthyAndReady) {
-  EXPECT_EQ(Evaluate(), Health());
+  EXPECT_EQ(Evaluate(), Health{.wanted_replicas = 3});
   Restart();
-  EXPECT_EQ(Evaluate(), Health());
+  EXPECT_EQ(Evaluate(), Health{.wanted_replicas = 3});
 }
 
 TEST_F(HealthTest, ASingleNodeNeedsOneReplicaUnlessMoreWereChosen) {
   Build(1, {1});
   Restart();
-  EXPECT_EQ(Evaluate(), Health());
+  EXPECT_EQ(Evaluate(), Health{.wanted_replicas = 1});
   input_.is_replicas_default = false;
   EXPECT_THAT(Kinds(), ElementsAre("under_replicated"));
 }
@@ -143,7 +143,7 @@ TEST_F(HealthTest, OnlyOverdueFindingsCount) {
     for (const std::size_t node : {1u, 3u}) {
       Build(3, {1, 2, 3});
       AddFinding(node, kind, node, /*is_overdue=*/false);
-      EXPECT_EQ(Evaluate(), Health());
+      EXPECT_EQ(Evaluate(), Health{.wanted_replicas = 3});
       AddFinding(node, kind, node, /*is_overdue=*/true);
       EXPECT_EQ(Kinds().size(), 1u);
       EXPECT_EQ(Evaluate().ready(), node != 1 || kind == Kind::kStaleRoute);
@@ -236,7 +236,9 @@ TEST_F(HealthTest, AnEarlierReleaseIsOnlyAWarningAndGetsTimeToSendItsLog) {
 TEST_F(HealthTest, JsonRoundTrip) {
   View(3).status.clock_skew = Milliseconds(-2500);
   EXPECT_THAT(Text(), HasSubstr("the clock of node n3 is 2.5 s behind"));
-  EXPECT_EQ(ParseHealthJson(Text()), Evaluate());
+  Health sent = Evaluate();
+  sent.wanted_replicas = 0;  // Only the evaluating node uses it, so the JSON leaves it out.
+  EXPECT_EQ(ParseHealthJson(Text()), sent);
   EXPECT_FALSE(ParseHealthJson("{}"));
   EXPECT_FALSE(ParseHealthJson("not JSON"));
 }
