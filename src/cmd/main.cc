@@ -53,17 +53,23 @@ int PrintAndFinish(const std::string& text) {
   return FinishOutput(kExitOk);
 }
 
+bool IsHelpOrVersionFlag(const std::string& word) {
+  return word == "--help" || word == "-h" || word == "--version";
+}
+
 // Runs the command that `words` select. `*exit_code` is the one that the commands set.
 int ParseAndRun(CLI::App& app, const CommandInfo& root, const std::vector<std::string>& words,
                 const int* exit_code) {
   const Result<Invocation> found = FindInvocation(root, words);
   if (!found.ok()) return Fail(found.status());
   const auto& [command, path, rest] = found.value();
-  if (const Status status = CheckFlags(found.value()); !status.ok()) return Fail(status);
-  if (!command->subcommands.empty() && rest.empty()) {
+  // A group without a command prints its help, also if flags of its commands are given.
+  const bool is_group = !command->subcommands.empty();
+  if (is_group && std::ranges::none_of(rest, IsHelpOrVersionFlag)) {
     std::fputs(RenderHelp(*command).c_str(), stderr);
     return kExitUsage;
   }
+  if (const Status status = CheckFlags(found.value()); !status.ok()) return Fail(status);
   std::vector<std::string> reversed(rest.rbegin(), rest.rend());  // CLI11 reads from the back.
   reversed.insert(reversed.end(), path.rbegin(), path.rend());
   ReadEnvOnlyIfSelected(app);

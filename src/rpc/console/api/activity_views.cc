@@ -18,13 +18,10 @@ namespace rutile::rpc::console {
 namespace {
 
 // Joins the items of all nodes, and keeps those with the highest values of the field `by`.
-Json TopItems(std::map<std::string, Json> parts, const char* by) {
+Json TopItems(const std::map<std::string, Json>& parts, const char* by) {
   Json::array_t items;
-  for (auto& [name, part] : parts) {
-    for (Json& item : part.at("items")) {
-      item["node"] = name;
-      items.push_back(std::move(item));
-    }
+  for (const auto& [name, part] : parts) {
+    for (const Json& item : part.at("items")) items.emplace_back(item)["node"] = name;
   }
   std::ranges::stable_sort(items, std::greater(),
                            [by](const Json& item) { return item.at(by).get<double>(); });
@@ -176,7 +173,7 @@ Result<Json> LockWaitsView(Gatherer& cluster, const HttpRequest&) {
   std::uint64_t total = 0;
   for (const auto& [name, part] : parts) total += part.at("total").get<std::uint64_t>();
   return Json{{"total", total},
-              {"waits", TopItems(std::move(parts), "seconds")},
+              {"waits", TopItems(parts, "seconds")},
               {"unreachable", gathered.unreachable}};
 }
 

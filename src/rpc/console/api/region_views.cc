@@ -8,6 +8,7 @@
 #include "codec/memcomparable.h"
 #include "crypto/digest.h"
 #include "node/health/health.h"
+#include "node/health/health_monitor.h"
 #include "rpc/console/api/views.h"
 
 namespace rutile::rpc::console {
