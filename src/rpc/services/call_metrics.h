@@ -56,17 +56,17 @@ class CallRecorder {
   void CollectAsTikv(Distribution time, double failures, MetricSnapshot* out) const;
   void CollectAsPd(Distribution time, MetricSnapshot* out) const;
 
-  const Style style_;
-  const Labels labels_;
-  ErrorMetrics& error_kinds_;
-  Histogram time_{Buckets::Latency()};
   Counter messages_;
-  // The calls by their status. TiKV's names have no count of successful calls.
-  std::array<std::atomic<std::uint64_t>, grpc_code::kUnauthenticated + 1> codes_ = {};
   // The responses with errors. Each is counted once.
   Counter region_errors_;
   Counter key_errors_;
   Counter other_errors_;
+  const Style style_;
+  const Labels labels_;
+  ErrorMetrics& error_kinds_;
+  Histogram time_{Buckets::Latency()};
+  // The calls by their status. TiKV's names have no count of successful calls.
+  std::array<std::atomic<std::uint64_t>, grpc_code::kUnauthenticated + 1> codes_ = {};
 };
 
 // The metrics of the calls that a node serves. Services obtain their recorders when they are
