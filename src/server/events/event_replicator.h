@@ -16,11 +16,11 @@ namespace rutile::server {
 
 // Copies events between the journals of all nodes.
 //
-// There is one call, List, which fetches whatever the caller's cursor does not cover, whoever has
-// recorded it. A node with new events of its own calls the others with `has_news` until they have
-// fetched from it. Whenever a node comes or goes, all nodes fetch from each other, so that a new or
-// wiped node gets the history, and the last events of a dead node reach everyone. Without events
-// there are no calls and no connections.
+// There is one call, List, which fetches whatever the caller's cursor does not cover, whichever
+// node recorded it. A node with new events of its own calls the others with `has_news` until they
+// have fetched from it. Whenever a node comes or goes, all nodes fetch from each other, so that a
+// new or wiped node gets the history, and the last events of a dead node reach everyone. Without
+// events there are no calls and no connections.
 //
 // Not thread-safe: used on its executor, which must be shut down before the object is destroyed.
 class EventReplicator {
