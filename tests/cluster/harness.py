@@ -226,6 +226,15 @@ class ClusterTest(unittest.TestCase):
         nodes = [node.start() for node in self.cluster(*flags, **named)]
         return [node.await_listening() for node in nodes]
 
+    def monitored_cluster(self):
+        """Starts three nodes with status ports, and returns the nodes and the ports."""
+        nodes = self.cluster()
+        ports = [free_port() for _ in nodes]
+        for node, port in zip(nodes, ports):
+            node.flags += ('--status-listen', f'127.0.0.1:{port}')
+            node.start()
+        return [node.await_listening() for node in nodes], ports
+
     def file(self, name, text):
         """Writes it in one step, and returns its path."""
         with open(self.path(name + '.new'), 'w', encoding='utf-8') as file:

@@ -159,12 +159,7 @@ class OneNode(ClusterTest):
 
 class ThreeNodes(ClusterTest):
     def test_losing_nodes_causes_elections_then_under_replication_then_unavailability(self):
-        nodes, ports = self.cluster(), [free_port() for _ in range(3)]
-        for node, port in zip(nodes, ports):
-            node.flags += ('--status-listen', f'127.0.0.1:{port}')
-            node.start()
-        for node in nodes:
-            node.await_listening()
+        nodes, ports = self.monitored_cluster()
         self.assert_ok(run('put', 'k', 'v', '--timeout-ms', '60000', at=endpoints(nodes)))
         wait_until('a healthy cluster', lambda: all(total(port, 'rutile_healthy') for port in ports))
         self.assertEqual(total(ports[0], 'rutile_regions_under_replicated'), 0)

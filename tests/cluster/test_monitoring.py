@@ -80,12 +80,7 @@ def ask_prometheus(port, query):
 @without('keyspaces')  # The coprocessor does not serve keyspaces.
 class Monitoring(ClusterTest):
     def start_cluster(self):
-        nodes, ports = self.cluster(), [free_port() for _ in range(3)]
-        for node, port in zip(nodes, ports):
-            node.flags += ('--status-listen', f'127.0.0.1:{port}')
-            node.start()
-        for node in nodes:
-            node.await_listening()
+        nodes, ports = self.monitored_cluster()
         self.assert_ok(run('put', 'k', 'v', at=endpoints(nodes)))
         self.assert_ok(run('backup', 'create', self.path('backups'), at=endpoints(nodes)))
         self.assert_ok(run('backup', 'archive', self.path('backups'), '--once', at=endpoints(nodes)))

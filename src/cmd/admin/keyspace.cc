@@ -10,6 +10,7 @@
 #include "cmd/client_session.h"
 #include "cmd/commands.h"
 #include "cmd/json_output.h"
+#include "cmd/session_command.h"
 #include "proto/keyspacepb.pb.h"
 #include "proto/rutile/node.pb.h"
 
@@ -108,36 +109,22 @@ Status SetState(const KeyspaceFlags& flags, ClientSession& session) {
   return {};
 }
 
-using KeyspaceAction = Status (*)(const KeyspaceFlags&, ClientSession&);
-
-CLI::App* Add(CLI::App& parent, const char* name, const char* description,
-              const std::shared_ptr<KeyspaceFlags>& flags, KeyspaceAction action, int* exit_code) {
-  CLI::App* command = parent.add_subcommand(name, description);
-  flags->client.AddTo(*command);
-  command->add_flag("--json", flags->as_json, "Print JSON");
-  command->callback([flags, action, exit_code] {
-    const auto session = ClientSession::Open(flags->client);
-    const Status status = session.ok() ? action(*flags, *session.value()) : session.status();
-    if (!status.ok()) *exit_code = Fail(status);
-  });
-  return command;
-}
-
 }  // namespace
 
 void AddKeyspace(CLI::App& app, int* exit_code) {
   CLI::App* keyspace = app.add_subcommand("keyspace", "Manage keyspaces (API version v2 only)");
   keyspace->require_subcommand(1);
   const auto flags = std::make_shared<KeyspaceFlags>();
-  Add(*keyspace, "list", "List the id, name and state of each keyspace", flags, List, exit_code);
-  Add(*keyspace, "create", "Create a keyspace", flags, Create, exit_code)
+  AddSessionCommand(*keyspace, "list", "List the id, name and state of each keyspace", flags, List,
+                    exit_code);
+  AddSessionCommand(*keyspace, "create", "Create a keyspace", flags, Create, exit_code)
       ->add_option("NAME", flags->name,
                    "Name of the keyspace: 1 to 20 letters, digits, '-' and '_'")
       ->required();
-  CLI::App* set =
-      Add(*keyspace, "set-state",
-          "Set a keyspace's state, which only informs clients; nodes serve its keys in every state",
-          flags, SetState, exit_code);
+  CLI::App* set = AddSessionCommand(
+      *keyspace, "set-state",
+      "Set a keyspace's state, which only informs clients; nodes serve its keys in every state",
+      flags, SetState, exit_code);
   set->add_option("NAME", flags->name, "Name of the keyspace")->required();
   set->add_option("STATE", flags->state, "New state: ENABLED, DISABLED, ARCHIVED or TOMBSTONE")
       ->required();

@@ -20,6 +20,7 @@
 #include "cmd/cluster/region_pages.h"
 #include "cmd/commands.h"
 #include "cmd/json_output.h"
+#include "cmd/session_command.h"
 #include "store/region/region.h"
 
 namespace rutile::cmd {
@@ -247,15 +248,8 @@ void AddRegionListing(CLI::App& region, int* exit_code) {
   const auto flags = std::make_shared<RegionListFlags>();
   const auto add = [&](const char* name, const char* what,
                        Status (*action)(const RegionListFlags&, ClientSession&)) {
-    CLI::App* command = region.add_subcommand(name, what);
-    flags->client.AddTo(*command);
+    CLI::App* command = AddSessionCommand(region, name, what, flags, action, exit_code);
     flags->client.AddKeyspaceTo(*command);
-    command->add_flag("--json", flags->as_json, "Print JSON");
-    command->callback([flags, action, exit_code] {
-      const auto session = ClientSession::Open(flags->client);
-      const Status status = session.ok() ? action(*flags, *session.value()) : session.status();
-      if (!status.ok()) *exit_code = Fail(status);
-    });
     return command;
   };
 

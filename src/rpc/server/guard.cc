@@ -163,9 +163,7 @@ std::shared_ptr<const transport::Caller> Guard::CallerOf(Credentials credentials
 }
 
 std::string Guard::NameOf(Credentials credentials) {
-  const GuardedCaller caller(*this, std::move(credentials));
-  const std::shared_ptr<const access::Policy> known = policy();
-  return caller.NameOf(caller.FindUser(*known));
+  return GuardedCaller(*this, std::move(credentials)).name();
 }
 
 transport::Metadata Guard::ForwardingMetadata(Credentials credentials) {
