@@ -29,6 +29,7 @@ rutile_test(base
     key_range_test.cc
     printable_test.cc
     quota_test.cc
+    range_gaps_test.cc
     rare_test.cc
     small_mutex_test.cc
     small_vector_test.cc

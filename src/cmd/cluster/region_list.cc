@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "base/json.h"
+#include "base/range_gaps.h"
 #include "cmd/cluster/cluster_table.h"
 #include "cmd/cluster/region_key.h"
 #include "cmd/cluster/region_pages.h"
@@ -197,15 +198,35 @@ Result<KeyRange> ParseListedRange(const RegionListFlags& flags, TextFormat forma
   return range;
 }
 
+void WarnOfRouteGaps(const std::vector<KeyRange>& gaps, const BoundaryCodec& boundaries) {
+  if (gaps.empty()) return;
+  const std::string others = gaps.size() == 1 ? "" : fmt::format(" and {} more", gaps.size() - 1);
+  std::fprintf(stderr,
+               "warning: the list is incomplete, because no leader has reported a region for the "
+               "range [\"%s\", \"%s\")%s; see `rutile status`\n",
+               boundaries.Format(gaps.front().lower).c_str(),
+               boundaries.Format(gaps.front().upper).c_str(), others.c_str());
+}
+
 Status ListRegions(const RegionListFlags& flags, ClientSession& session) {
   RUTILE_ASSIGN_OR_RETURN(const BoundaryCodec boundaries, flags.key.FindCodec(session));
   RUTILE_ASSIGN_OR_RETURN(const KeyRange keys, ParseListedRange(flags, boundaries.format));
   RegionLister lister(flags, boundaries);
-  RUTILE_RETURN_IF_ERROR(
-      RegionPages(session, flags.client).Scan(boundaries.Encode(keys), [&](const auto& page) {
-        return lister.AddPage(page);
-      }));
-  return lister.Flush();
+  const KeyRange range = boundaries.Encode(keys);
+  GapFinder finder(range);
+  const auto on_page = [&](const ListRegionsResponse& page) -> Result<bool> {
+    for (const ListedRegion& region : page.regions()) {
+      finder.Add(region.start_key(), region.end_key());
+    }
+    RUTILE_ASSIGN_OR_RETURN(const bool wants_more, lister.AddPage(page));
+    // The keys after the limit are not wanted, so they are no gap.
+    if (!wants_more && !page.regions().empty()) finder.Add(page.regions().rbegin()->end_key(), "");
+    return wants_more;
+  };
+  RUTILE_RETURN_IF_ERROR(RegionPages(session, flags.client).Scan(range, on_page));
+  RUTILE_RETURN_IF_ERROR(lister.Flush());
+  WarnOfRouteGaps(finder.Gaps(), boundaries);
+  return {};
 }
 
 Status ShowRegion(const RegionListFlags& flags, ClientSession& session) {

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "base/json.h"
+#include "base/range_gaps.h"
 #include "rpc/pd_api/pd_routes.h"
 #include "rpc/pd_api/region_statistics.h"
 
@@ -108,13 +109,9 @@ Result<HttpResponse> GetRegionHistogram(bool by_keys, StoreCaller& stores,
 HttpResponse ListRangeHoles(StoreCaller& stores, const HttpRequest& /*request*/) {
   const std::vector<placement::Route> routes = stores.placement().regions().ScanRoutes("", "", 0);
   nlohmann::json holes = nlohmann::json::array();
-  std::string_view end;
-  for (const placement::Route& route : routes) {
-    const std::string& start = route.region.start_key;
-    if (start != end) holes.push_back(nlohmann::json::array({PdKey(end), PdKey(start)}));
-    end = route.region.end_key;
+  for (const KeyRange& gap : FindRouteGaps(routes, KeyRange())) {
+    holes.push_back(nlohmann::json::array({PdKey(gap.lower), PdKey(gap.upper)}));
   }
-  if (routes.empty() || !end.empty()) holes.push_back(nlohmann::json::array({PdKey(end), ""}));
   return {.body = DumpJson(holes)};
 }
 

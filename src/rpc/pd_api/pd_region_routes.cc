@@ -11,6 +11,7 @@
 #include <utility>
 #include <vector>
 
+#include "base/range_gaps.h"
 #include "crypto/digest.h"
 #include "rpc/pd_api/pd_region_json.h"
 #include "rpc/pd_api/pd_routes.h"
@@ -182,8 +183,10 @@ Result<HttpResponse> GetReplicationState(StoreCaller& stores, const HttpRequest&
     const auto voters = std::ranges::count(peers, store::PeerRole::kVoter, &store::Peer::role);
     return !route.region.joint && std::cmp_greater_equal(voters, wanted);
   };
-  const bool is_done =
-      std::ranges::all_of(placement.regions().ScanRoutes(*start, *end, 0), is_replicated);
+  const std::vector<placement::Route> routes = placement.regions().ScanRoutes(*start, *end, 0);
+  // Nothing is known about the replicas of keys whose region has not reported.
+  const bool is_done = FindRouteGaps(routes, {.lower = *start, .upper = *end}).empty() &&
+                       std::ranges::all_of(routes, is_replicated);
   return HttpResponse{.body = is_done ? R"("REPLICATED")" : R"("INPROGRESS")"};
 }
 
