@@ -65,7 +65,8 @@ class Events(ClusterTest):
         for value in ('700', '800'):
             self.assert_ok(run('config', 'set', 'slow-request-ms', value, at=at))
         self.assert_ok(run('put', 'k', 'private', at=at))
-        self.assert_ok(run('region', 'split', '2', '--at', 'm', at=at))
+        split = json.loads(self.assert_ok(run('region', 'split', '2', '--at', 'm', '--json', at=at)).stdout)
+        new_region, = set(split['regions']) - {2}
         drained = self.leader(nodes)
         self.assert_ok(run('node', 'drain', drained.name, at=at))
         self.assert_ok(run('backup', 'create', self.path('backup'), at=at))
@@ -78,7 +79,7 @@ class Events(ClusterTest):
         joined = self.serving('n4', '--join', nodes[0].address, name='n4')
         for node in (nodes[2], joined):
             for once in ({'name': 'slow-request-ms', 'from': '700', 'to': '800'},
-                         {'kind': 'split', 'reason': 'requested'},
+                         {'kind': 'split', 'reason': 'requested', 'new_regions': str(new_region)},
                          {'message': 'node is draining', 'node': drained.name},
                          {'message': 'node joined', 'node': 'n4'},
                          {'message': 'backup finished'},

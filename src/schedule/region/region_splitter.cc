@@ -3,8 +3,10 @@
 #include <algorithm>
 #include <map>
 #include <optional>
+#include <string>
 #include <utility>
 #include <variant>
+#include <vector>
 
 #include "base/diagnostics/event.h"
 #include "codec/memcomparable.h"
@@ -13,6 +15,19 @@
 
 namespace rutile::schedule {
 namespace {
+
+// Returns the first few ids that a split of `parent` has created, separated by commas.
+std::string ListNewRegions(const std::vector<store::Region>& children, RegionId parent) {
+  constexpr std::size_t kMaxListed = 10;
+  std::string list;
+  std::size_t count = 0;
+  for (const store::Region& child : children) {
+    if (child.id == parent) continue;
+    if (++count > kMaxListed) return list + ",...";
+    list += (list.empty() ? "" : ",") + ToString(child.id);
+  }
+  return list;
+}
 
 constexpr Duration kSplitTimeout = Seconds(10);
 constexpr Duration kSplitRetryBackoff = Milliseconds(50);
@@ -154,7 +169,8 @@ void RegionSplitter::Submit(const SplitTaskPtr& task) {
     if (children != nullptr) {
       RUTILE_EVENT(deps_.store.logger(), kInfo, kSplit, "region split", task->reason,
                    {"region", ToString(task->header.region)},
-                   {"parts", std::to_string(children->size())});
+                   {"parts", std::to_string(children->size())},
+                   {"new_regions", ListNewRegions(*children, task->header.region)});
     }
     if (children != nullptr && children->size() > store::kMinChildrenToScatter) {
       std::vector<RegionId> new_regions;
