@@ -2,6 +2,8 @@
 
 #include <fmt/core.h>
 
+#include <algorithm>
+
 #include "base/trim.h"
 
 namespace rutile::cmd {
@@ -35,6 +37,22 @@ Status RejectHttps(std::string_view flag, std::string_view list, std::string_vie
   return Status(
       Code::kInvalidArgument,
       fmt::format("{} has an https:// URL, but TLS is not configured; add {}", flag, tls_flag));
+}
+
+Status RejectUrlPaths(std::string_view flag, std::string_view list) {
+  for (std::size_t begin = 0; begin < list.size();) {
+    const std::size_t end = std::min(list.find_first_of(",=", begin), list.size());
+    const std::string_view url = Trim(list.substr(begin, end - begin));
+    const std::string_view address = AddressOfUrl(url);
+    const std::size_t slash = address.find('/');
+    if (address != url && slash != std::string_view::npos) {
+      return Status(Code::kInvalidArgument,
+                    fmt::format("{} {}: the URL of a node has no path; remove '{}'", flag, url,
+                                address.substr(slash)));
+    }
+    begin = end + 1;
+  }
+  return {};
 }
 
 }  // namespace rutile::cmd

@@ -20,4 +20,7 @@ std::string ReplaceUrls(std::string_view list);
 // connection would not be encrypted. `tls_flag` is the flag that would enable TLS.
 Status RejectHttps(std::string_view flag, std::string_view list, std::string_view tls_flag);
 
+// Returns kInvalidArgument if `list`, the value of `flag`, has a URL with a path.
+Status RejectUrlPaths(std::string_view flag, std::string_view list);
+
 }  // namespace rutile::cmd

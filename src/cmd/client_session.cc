@@ -166,6 +166,7 @@ client::ClientOptions ClientFlags::ToOptions() const {
 }
 
 Result<std::unique_ptr<ClientSession>> ClientSession::Open(const ClientFlags& flags) {
+  RUTILE_RETURN_IF_ERROR(RejectUrlPaths("--endpoint", flags.endpoints));
   if (flags.tls.empty()) {
     RUTILE_RETURN_IF_ERROR(RejectHttps("--endpoint", flags.endpoints, "--tls-ca"));
   }

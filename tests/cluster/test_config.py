@@ -49,6 +49,8 @@ class Config(ClusterTest):
         wait_until('all to know', lambda: self.shown(at, 'max-value-bytes')
                    == {'n1': {'value': '20', 'origin': 'flag'}, 'n2': wanted, 'n3': wanted})
         self.assertEqual(self.shown(at, 'late-log-ms')['n1'], {'value': '700', 'origin': 'cluster'})
+        self.assertEqual(self.assert_ok(run('config', 'set', 'max-value-bytes', '15', at=at)).stderr,
+                         'warning: node n1 keeps the value of its own flag; remove max-value-bytes there\n')
         self.assert_ok(run('config', 'unset', 'max-value-bytes', at=at))
         self.assertEqual(self.shown(at, 'max-value-bytes')['n2']['origin'], 'default')
 

@@ -36,6 +36,7 @@ class Units(ClusterTest):
             self.assert_error(run(*check, flag), 2, words)
         self.assert_ok(run(*check, '--merge-after', '0'))
         for text, words in {'gc-life = 5000': 'add a unit', 'gc-life-ms = "1GiB"': 'unit of size',
+                            'late-log-ms = 700\ngc-life=3h': 'put quotes around',
                             'gc-life = "1h"\ngc-life-ms = 5000': 'another name'}.items():
             self.assert_error(run(*check, '--config', self.file('bad.toml', text)), 2, 'bad.toml:', words)
         with mock.patch.dict(os.environ, RUTILE_TIMEOUT_MS='1MiB'):
@@ -62,6 +63,12 @@ class Connections(ClusterTest):
         for arguments in (('get', 'k'), ('status',), ('bench',)):
             self.assert_error(run(*arguments, at=nobody), 2, 'https://', '--tls-ca')
         self.assert_error(run('config', 'check', '--data', self.path('data'), '--join', nobody), 2, '--tls-cert')
+
+    @without('tls')
+    def test_a_url_with_a_path_is_rejected(self):
+        nobody = f'http://127.0.0.1:{free_port()}/pd/api/v1'
+        self.assert_error(run('get', 'k', at=nobody), 2, '--endpoint', "remove '/pd/api/v1'")
+        self.assert_error(run('config', 'check', '--data', self.path('data'), '--join', nobody), 2, '--join', 'no path')
 
     def test_refused_connections_are_named(self):
         first, second = (f'127.0.0.1:{free_port()}' for _ in range(2))

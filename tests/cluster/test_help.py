@@ -85,10 +85,17 @@ class Help(ClusterTest):
 
     def test_a_mistyped_name_gets_a_suggestion(self):
         for line, words in {'stauts': "did you mean 'status'?", 'node lst': "did you mean 'list'?",
+                            'set k v': "did you mean 'put'?", 'config put a b': "did you mean 'set'?",
                             'help bakcup': "did you mean 'backup'?", 'scan --limt=3': "did you mean '--limit'?",
                             '--endpont h:1 get k': "'--endpoint'", 'get --rev k': "unknown flag '--rev'"}.items():
             self.assert_error(plain('__parse', *line.split()), 2, words, '--help')
         self.assertNotIn('did you mean', plain('frobnicate').stderr)
+
+    def test_a_wrong_value_gets_a_hint(self):
+        for line, words in {'events --kind ,': 'names none of election, ',
+                            'region transfer-leader 2 n1': "'n1' is not a peer id; `rutile region show",
+                            'region add-peer 2 n1': "'n1' is not a store id; `rutile node list`"}.items():
+            self.assert_error(plain('__parse', *line.split()), 2, words)
 
     def test_a_value_may_look_like_a_flag_or_a_command(self):
         for line in ('put -- --key --value', 'cas k v --expect --old', 'get help', 'scan del help',

@@ -67,6 +67,15 @@ Status SplitAtKey(const RegionFlags& flags, RegionAdmin& admin, OrderedJson& res
   return {};
 }
 
+// Rejects a node name or other text in place of an id. `where` says how to find the id.
+CLI::Validator ExpectId(const std::string& kind, const std::string& where) {
+  const auto check = [kind, where](const std::string& value) {
+    if (value.find_first_not_of("0123456789") == std::string::npos) return std::string();
+    return "'" + value + "' is not a " + kind + " id; " + where;
+  };
+  return {check, std::string()};
+}
+
 CLI::App* AddAction(CLI::App& parent, const std::string& name, const std::string& what,
                     const std::shared_ptr<RegionFlags>& flags, int* exit_code,
                     RegionAction action) {
@@ -95,10 +104,13 @@ void AddRegion(CLI::App& app, int* exit_code) {
   const auto flags = std::make_shared<RegionFlags>();
   const auto peer = [&](CLI::App* command) {
     command->add_option("PEER", flags->peer, "Peer id, as shown by `rutile region show`")
-        ->required();
+        ->required()
+        ->check(ExpectId("peer", "`rutile region show REGION` lists the peer on each node"));
   };
   const auto store = [&](CLI::App* command) {
-    command->add_option("STORE", flags->store, "Store id, as shown by `rutile status`")->required();
+    command->add_option("STORE", flags->store, "Store id, as shown by `rutile status`")
+        ->required()
+        ->check(ExpectId("store", "`rutile node list` shows the store of each node"));
   };
 
   CLI::App* add = AddAction(*region, "add-peer", "Add a replica on a store", flags, exit_code,

@@ -1,7 +1,12 @@
 #include "cmd/help/invocation.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
+#include <array>
 #include <cctype>
+#include <string_view>
+#include <utility>
 
 #include "base/printable.h"
 #include "cmd/flag_units.h"
@@ -10,12 +15,14 @@
 namespace rutile::cmd {
 namespace {
 
+constexpr std::array<std::pair<std::string_view, std::string_view>, 5> kCommandSynonyms = {
+    {{"set", "put"}, {"put", "set"}, {"rm", "delete"}, {"rm", "remove"}, {"ls", "list"}}};
+
 Status UnknownWord(const CommandInfo& command, const std::string& kind, const std::string& word,
-                   const std::vector<std::string>& known) {
+                   const std::string& suggestion) {
   return Status(Code::kInvalidArgument, "unknown " + kind + " '" + Printable(word) + "' for `" +
-                                            command.path + "`" + DidYouMean(word, known) +
-                                            "\nRun `" + command.path + " --help` for the " + kind +
-                                            "s.");
+                                            command.path + "`" + suggestion + "\nRun `" +
+                                            command.path + " --help` for the " + kind + "s.");
 }
 
 Status UnknownCommand(const CommandInfo& group, const std::string& word) {
@@ -23,7 +30,13 @@ Status UnknownCommand(const CommandInfo& group, const std::string& word) {
   for (const CommandInfo& command : group.subcommands) {
     known.insert(known.end(), command.names.begin(), command.names.end());
   }
-  return UnknownWord(group, "command", word, known);
+  // Other tools' names for a command are a better guess than a similar spelling.
+  for (const auto& [synonym, name] : kCommandSynonyms) {
+    if (word == synonym && std::ranges::count(known, name) > 0) {
+      return UnknownWord(group, "command", word, "; did you mean '" + std::string(name) + "'?");
+    }
+  }
+  return UnknownWord(group, "command", word, DidYouMean(word, known));
 }
 
 void CollectFlagNames(const CommandInfo& command, std::vector<std::string>* names) {
@@ -38,7 +51,7 @@ void CollectFlagNames(const CommandInfo& command, std::vector<std::string>* name
 Status UnknownFlag(const CommandInfo& command, const std::string& word) {
   std::vector<std::string> known;
   CollectFlagNames(command, &known);
-  return UnknownWord(command, "flag", word, known);
+  return UnknownWord(command, "flag", word, DidYouMean(word, known));
 }
 
 bool IsLongFlag(const std::string& word) {
@@ -92,6 +105,12 @@ Status CheckFlags(const Invocation& invocation) {
     if (!flag->takes_value()) continue;
     std::string value = words[i].substr(std::min(name.size() + 1, words[i].size()));
     if (value.empty() && ++i < words.size()) value = words[i];
+    // CLI11 drops the empty elements of a list, and would then say that the value is missing.
+    if (!flag->choices.empty() && !value.empty() &&
+        value.find_first_not_of(',') == std::string::npos) {
+      return Status(Code::kInvalidArgument, fmt::format("{} {}: the value names none of {}", name,
+                                                        value, fmt::join(flag->choices, ", ")));
+    }
     RUTILE_RETURN_IF_ERROR(CheckUnitIsKnown(flag->names.front().substr(2), name.substr(2), value));
   }
   return {};

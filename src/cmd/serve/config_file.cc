@@ -6,8 +6,11 @@
 #include <CLI/CLI.hpp>
 #include <optional>
 #include <set>
+#include <sstream>
 #include <string>
+#include <string_view>
 
+#include "base/trim.h"
 #include "cmd/flag_units.h"
 #include "cmd/options.h"
 #include "env/posix/read_file.h"
@@ -20,6 +23,21 @@ std::optional<std::string> AsString(const toml::node& node) {
   if (node.is_boolean()) return node.ref<bool>() ? "true" : "false";
   if (node.is_integer()) return std::to_string(node.ref<std::int64_t>());
   return std::nullopt;
+}
+
+// Returns whether the line with this number, counted from 1, gives a key a value that TOML accepts
+// only in quotes.
+bool LacksQuotes(const std::string& contents, std::size_t number) {
+  std::istringstream lines(contents);
+  std::string line;
+  for (std::size_t i = 0; i < number; ++i) std::getline(lines, line);
+  const std::string_view setting = std::string_view(line).substr(0, line.find('#'));
+  const std::size_t equals = setting.find('=');
+  if (equals == std::string_view::npos) return false;
+  const std::string_view value = Trim(setting.substr(equals + 1));
+  return value.find_first_not_of("0123456789") != std::string_view::npos &&
+         value.find_first_of("\"'") == std::string_view::npos && value != "true" &&
+         value != "false";
 }
 
 }  // namespace
@@ -37,7 +55,11 @@ Status ApplyConfigFile(const std::string& path, CLI::App& command) {
     table = toml::parse(contents.value(), path);
   } catch (const toml::parse_error& error) {
     std::string what(error.description());
-    if (what.find("utf-8") != std::string::npos) what += "; save the file in UTF-8";
+    if (what.find("utf-8") != std::string::npos) {
+      what += "; save the file in UTF-8";
+    } else if (LacksQuotes(contents.value(), error.source().begin.line)) {
+      what += R"(; put quotes around any value but an integer or a boolean, as in gc-life = "3h")";
+    }
     add_error(error.source(), what);
     return Status(Code::kInvalidArgument, errors);
   }

@@ -65,6 +65,7 @@ Status ReplaceAddressUrls(server::ServerOptions* server) {
         std::pair("--status-listen", &server->status_listen), std::pair("--join", &server->join),
         std::pair("--cluster", &server->cluster)}) {
     if (server->tls.empty()) RUTILE_RETURN_IF_ERROR(RejectHttps(flag, *list, "--tls-cert"));
+    RUTILE_RETURN_IF_ERROR(RejectUrlPaths(flag, *list));
     *list = ReplaceUrls(*list);
   }
   return {};
@@ -371,7 +372,7 @@ void AddSettings(CLI::App* serve, ServeFlags* flags) {
                     "address in --cluster, or --listen, or with --join the local address that "
                     "reaches the cluster, with port 20160)");
   serve->add_option("--status-listen", server.status_listen,
-                    "Address (host:port) of the HTTP status page and metrics (default: disabled)");
+                    "Address (host:port) of the HTTP console and metrics (default: disabled)");
   serve->add_option("--data", server.data, "Data directory")->capture_default_str();
   AddClusterOptions(*serve, *flags);
   AddTlsOptions(*serve, server.tls);
