@@ -6,6 +6,7 @@ import re
 import subprocess
 
 import harness
+import test_statistics
 import wire
 from features import keyspace_flags, selected, without
 from harness import ClusterTest, endpoints, run, wait_until
@@ -200,6 +201,21 @@ class Administration(OutputTest):
 class Regions(OutputTest):
     def regions(self, *flags):
         return self.json_lines('region', 'list', *flags, *harness.features.keyspace_flags(harness.enabled.names))
+
+    @without('keyspaces', 'tiny-regions', 'access')  # The last node runs without placement.
+    def test_keys_without_a_known_region_are_reported(self):
+        first = self.serving('n1', '--replicas', '1')
+        self.assert_ok(run('put', 'k', 'v', at=first.address))
+        second = self.serving('n2', '--join', first.address, name='n2')
+        wait_until('the routes', lambda: run('region', 'list', '--json', at=second.address).stdout)
+        self.assertEqual(self.assert_ok(run('region', 'list', at=second.address)).stderr, '')
+        first.kill()
+        second.kill()
+        second.start().await_listening()  # It has no replica of the region, and no leader reports it.
+        listed = self.assert_ok(run('region', 'list', '--json', '--prefix', 'k', at=second.address), '')
+        self.assertIn('no leader has reported a region for the range ["k", "l")', listed.stderr)
+        self.assertEqual(test_statistics.request(second, 'GET', '/pd/api/v1/regions/replicated?startKey=6b&endKey=6c'),
+                         (200, 'INPROGRESS'))
 
     @without('tiny-regions')
     def test_regions_are_listed_in_pages_and_filtered(self):
