@@ -90,6 +90,8 @@ class Commands:
     def fails(self, command, request, message, body=None):
         is_ok, output = self.send(command, request, body)
         self.assertFalse(is_ok, command)
+        if 'unknown command' in output:  # For example, v8.5.7 has no `meta-service-group`.
+            self.skipTest(f'this version of pd-ctl lacks `{command}`')
         self.assertIn(message, output, command)
 
     def start(self, count):
@@ -265,7 +267,8 @@ class Commands:
         self.assertNotIn('cdc', services())
 
         for command, request, message in UNSUPPORTED:
-            self.fails(command, request, message, None if request.startswith('GET') else {})
+            with self.subTest(command):
+                self.fails(command, request, message, None if request.startswith('GET') else {})
 
 
 class Requests(Commands, ClusterTest):
