@@ -71,6 +71,7 @@ add_executable(rutile
   serve/stale_access_control.cc
   serve/stderr_log.cc
   serve/tidb.cc
+  session_command.cc
   sim/sim_command.cc
   sim/sim_jobs.cc
   sim/sim_run.cc

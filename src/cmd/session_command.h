@@ -1,29 +1,27 @@
 #pragma once
 
-#include <CLI/CLI.hpp>
+#include <functional>
 #include <memory>
 
 #include "base/status.h"
 #include "cmd/client_session.h"
-#include "cmd/commands.h"
 
 namespace rutile::cmd {
 
 // Registers a subcommand of `parent` that has the connection flags and --json, and that runs
-// `action` with a session. `Flags` must have the fields `client` and `as_json`.
+// `action` with a session. `client` and `as_json` must live as long as `action`.
+CLI::App* AddSessionCommand(CLI::App& parent, const char* name, const char* description,
+                            ClientFlags* client, bool* as_json,
+                            std::function<Status(ClientSession&)> action, int* exit_code);
+
+// The same for a struct of flags that has the fields `client` and `as_json`.
 template <class Flags>
 CLI::App* AddSessionCommand(CLI::App& parent, const char* name, const char* description,
                             const std::shared_ptr<Flags>& flags,
                             Status (*action)(const Flags&, ClientSession&), int* exit_code) {
-  CLI::App* command = parent.add_subcommand(name, description);
-  flags->client.AddTo(*command);
-  command->add_flag("--json", flags->as_json, "Print JSON");
-  command->callback([flags, action, exit_code] {
-    const auto session = ClientSession::Open(flags->client);
-    const Status status = session.ok() ? action(*flags, *session.value()) : session.status();
-    if (!status.ok()) *exit_code = Fail(status);
-  });
-  return command;
+  return AddSessionCommand(
+      parent, name, description, &flags->client, &flags->as_json,
+      [flags, action](ClientSession& session) { return action(*flags, session); }, exit_code);
 }
 
 }  // namespace rutile::cmd
