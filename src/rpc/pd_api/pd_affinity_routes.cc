@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "base/json.h"
+#include "base/range_gaps.h"
 #include "rpc/pd_api/pd_requests.h"
 #include "rpc/pd_api/pd_routes.h"
 #include "schedule/plan/affinity_groups.h"
@@ -33,8 +34,9 @@ Result<bool> ParseBoolParam(const HttpRequest& request, std::string_view name) {
 
 nlohmann::json AffinityGroupJson(const placement::Placement& placement, const std::string& id,
                                  const schedule::AffinityGroup& group) {
-  const schedule::AffinityProgress progress = schedule::MeasureAffinity(
-      placement.regions().ScanRoutes(group.range.lower, group.range.upper, 0));
+  const std::vector<placement::Route> routes =
+      placement.regions().ScanRoutes(group.range.lower, group.range.upper, 0);
+  const schedule::AffinityProgress progress = schedule::MeasureAffinity(routes);
   nlohmann::json json = {{"id", id},
                          {"create_timestamp", group.created_at_seconds},
                          {"phase", "pending"},
@@ -42,7 +44,9 @@ nlohmann::json AffinityGroupJson(const placement::Placement& placement, const st
                          {"region_count", progress.regions},
                          {"affinity_region_count", progress.colocated_regions}};
   if (progress.leader == StoreId()) return json;
-  json["phase"] = progress.colocated_regions == progress.regions ? "stable" : "preparing";
+  const bool is_stable =
+      progress.colocated_regions == progress.regions && FindRouteGaps(routes, group.range).empty();
+  json["phase"] = is_stable ? "stable" : "preparing";
   json["leader_store_id"] = progress.leader.value();
   for (const StoreId store : progress.voters) json["voter_store_ids"].push_back(store.value());
   return json;
