@@ -96,6 +96,9 @@ inline constexpr auto kAllSeries = std::to_array<SeriesInfo>({
      "Under-replicated regions"},
 });
 
+// A disk whose median log sync takes this long is slow, whatever the other disks do.
+inline constexpr double kSlowLogSyncSeconds = 0.1;
+
 constexpr std::size_t IndexOf(Series series) { return static_cast<std::size_t>(series); }
 constexpr const SeriesInfo& InfoOf(Series series) { return kAllSeries[IndexOf(series)]; }
 

@@ -1,7 +1,10 @@
 #include "server/diagnostics/history_recorder.h"
 
+#include <cmath>
+#include <string>
 #include <utility>
 
+#include "base/diagnostics/event.h"
 #include "base/exceptions.h"
 #include "env/posix/cpu_limit.h"
 #include "monitoring/history/measure.h"
@@ -60,6 +63,9 @@ void HistoryRecorder::TakeSample() {
     sample.reads = SummarizeKeys(*keys, /*is_write=*/false);
     sample.writes = SummarizeKeys(*keys, /*is_write=*/true);
   }
+  if (const auto& median = sample[monitoring::Series::kLogSyncP50]) {
+    ReportSlowSyncs(static_cast<double>(*median));
+  }
 
   const Status status = history_.Add(sample);
   if (!status.ok() && !is_failing_) {
@@ -68,6 +74,21 @@ void HistoryRecorder::TakeSample() {
                {"error", status.ToString()});
   }
   is_failing_ = !status.ok();
+}
+
+// Leaders report only single writes that take very long. They miss a disk that is steadily slow,
+// and any slow disk on a node that leads nothing.
+void HistoryRecorder::ReportSlowSyncs(double median_seconds) {
+  constexpr int kMinSlowSamples = 2;
+  const LogField median{"median_ms", std::to_string(std::lround(1000 * median_seconds))};
+  if (median_seconds >= monitoring::kSlowLogSyncSeconds) {
+    if (++slow_samples_ != kMinSlowSamples) return;
+    RUTILE_EVENT(deps_.logger, kWarn, kDisk, "log syncs are persistently slow", "slow disk",
+                 median);
+  } else if (std::exchange(slow_samples_, 0) >= kMinSlowSamples) {
+    RUTILE_EVENT(deps_.logger, kInfo, kDisk, "log syncs are fast again", "disk has recovered",
+                 median);
+  }
 }
 
 }  // namespace rutile::server

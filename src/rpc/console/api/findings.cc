@@ -63,7 +63,7 @@ void FindFlapping(const std::vector<monitoring::EventPtr>& events, std::vector<F
 }
 
 void FindSlowDisks(const RecentSamplesByNode& nodes, std::vector<Finding>* findings) {
-  constexpr double kMinSeconds = 0.01, kMinRatio = 5, kAlwaysSlowSeconds = 0.1;
+  constexpr double kMinSeconds = 0.01, kMinRatio = 5;
   std::map<std::string, double> syncs;
   for (const auto& [node, samples] : nodes) {
     if (const auto seconds = Sustained(samples, Series::kLogSyncP50)) syncs[node] = *seconds;
@@ -76,7 +76,7 @@ void FindSlowDisks(const RecentSamplesByNode& nodes, std::vector<Finding>* findi
     std::ranges::sort(others);
     const double usual = others.empty() ? 0 : others[(others.size() - 1) / 2];
     const bool is_outlier = usual > 0 && seconds >= kMinSeconds && seconds >= kMinRatio * usual;
-    if (!is_outlier && seconds < kAlwaysSlowSeconds) continue;
+    if (!is_outlier && seconds < monitoring::kSlowLogSyncSeconds) continue;
     findings->push_back(
         {.kind = "slow_disk",
          .what = is_outlier
