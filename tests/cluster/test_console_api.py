@@ -170,7 +170,10 @@ class ConsoleApi(ClusterTest):
 
         recorded = values(node, 'memory')
         node.kill()
-        stored = b''.join(path.read_bytes() for path in pathlib.Path(self.path('data/history/fine')).iterdir())
-        self.assertEqual(b'rutile history' in stored, not os.path.exists(self.path('data/KEYS')))
+        for directory, plaintext in (('history', 'rutile history'), ('events', 'node started')):
+            files = [path for path in pathlib.Path(self.path('data'), directory).rglob('*') if path.is_file()]
+            stored = b''.join(path.read_bytes() for path in files)
+            self.assertTrue(stored, directory)
+            self.assertEqual(plaintext.encode() in stored, 'encryption' not in harness.enabled.names, directory)
         node.start().await_listening()
         wait_until('the history to be loaded', lambda: recorded.items() <= values(node, 'memory').items())
