@@ -84,6 +84,11 @@ class Views(ClusterTest):
 
         nodes[2].kill()
         window.await_text('.notice', 'node n3 is disconnected', 'Start it')
+        window.show('charts')
+        window.await_text('.notice', 'No answer from n3', 'its own history')
+        nodes[2].start().await_listening()
+        window.show('events?kind=node')
+        window.await_text('tr:has(.badge.bad)', 'n3', 'restart after a crash')
         nodes[0].kill()
         window.await_text('[role=alert]', 'is not responding', 'stale')
         self.assertEqual(window.errors(), [])

@@ -89,3 +89,6 @@ class Incidents(ClusterTest):
         if slowing.done() and isinstance(slowing.exception(), log_writer.Skip):
             self.skipTest(str(slowing.exception()))
         self.check(window, slow, 'Slow disk', slow[1].name)
+        window.await_text('tbody tr', slow[1].name, 'Log syncs are persistently slow')
+        window.show('nodes')
+        window.await_text('tbody tr', slow[1].name, 'slow disk')

@@ -14,8 +14,12 @@ const colorName = (index) => `--series-${index % COLORS}`;
 export const color = (index) => `var(${colorName(index)})`;
 export const swatch = (index) => h("i.swatch", { style: { background: color(index) } });
 
+// The last step may still be incomplete.
+export const latest = (values) => values.at(-1) ?? values.at(-2);
+
 // `times` are Unix milliseconds. Each of `lines` has a `name`, the `index` of its color, and
-// `values` that are null where nothing was recorded. `unit` is a function of format.js.
+// `values` that are null where nothing was recorded. `unit` is a function of format.js, and `note`
+// says what a value covers.
 export const chart = (data) => h("line-chart.card", { key: data.title, data });
 
 // Returns round values from zero to at least `max`.
@@ -114,16 +118,15 @@ class LineChart extends HTMLElement {
   }
 
   #pointAt(ms) {
-    const { title, times, lines, unit } = this.#data;
+    const { title, note, times, lines, unit } = this.#data;
     const row = times.indexOf(ms);
     this.#cursor = row < 0 ? null : ms;
     this.#graph?.setSelection(row < 0 ? false : row);
-    // The last interval may still be incomplete.
-    const valueOf = (values) => (row < 0 ? values.at(-1) ?? values.at(-2) : values[row]);
+    const valueOf = (values) => (row < 0 ? latest(values) : values[row]);
     const hasData = lines.some(({ values }) => values.some((value) => value !== null));
     patch(this.#caption, [
       h("h3", null, title),
-      h("span.dim", null, row >= 0 ? format.time(ms) : !hasData && "No data in this range"),
+      h("span.dim", null, row >= 0 ? format.time(ms) : hasData ? note : "No data in this range"),
     ]);
     patch(this.#legend, lines.map(({ name, index, values }) => h("button", {
       key: name, "aria-pressed": String(!this.#hidden.has(name)), onclick: () => this.#toggle(name),

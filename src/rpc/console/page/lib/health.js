@@ -1,7 +1,7 @@
 // Shows what is wrong, what to do about it, and where the evidence is.
 import { h } from "./dom.js";
 import * as format from "./format.js";
-import { joined, link, notice, prose } from "./parts.js";
+import { badge, dim, joined, link, notice, prose } from "./parts.js";
 
 function evidence({ kind, node, region, series }) {
   return [
@@ -12,17 +12,32 @@ function evidence({ kind, node, region, series }) {
   ].filter(Boolean);
 }
 
-const entry = (tone, label) => (item) => notice(tone,
+const kindName = ({ kind }) => kind.replaceAll("_", " ");
+// A flapping node's text has a time span of its own.
+const findingSpan = ({ kind }) => kind !== "flapping_node" && dim(" in the last 30 s");
+
+const entry = (tone, label, span) => (item) => notice(tone,
   h("span.links", null, joined(evidence(item), " · ")),
-  h("b", null, h("span", { className: tone }, `${label(item)}: `), item.what),
+  h("b", null, h("span", { className: tone }, `${label(item)}: `), item.what), span?.(item),
   item.do && h("p", null, prose(format.sentence(item.do))));
 
 // Findings come first, because they are the likely causes of the problems.
-export function healthNotices({ findings = [], problems, warnings }) {
+export function healthNotices({ findings = [], problems = [], warnings = [] }) {
   const notices = [
-    ...findings.map(entry("warn", ({ kind }) => format.sentence(kind.replaceAll("_", " ")))),
+    ...findings.map(entry("warn", (item) => format.sentence(kindName(item)), findingSpan)),
     ...problems.map(entry("bad", () => "Problem")),
     ...warnings.map(entry("warn", () => "Warning")),
   ];
   return notices.length > 0 && h("div.stack.health", null, notices);
+}
+
+// Shows the cluster's findings, or only those about `node`.
+export const findingNotices = ({ findings }, node) =>
+  healthNotices({ findings: findings.filter((finding) => !node || finding.node === node) });
+
+// Returns a badge for each kind of trouble that the cluster currently sees on a node.
+export function troubleBadges({ findings, problems, warnings }, node) {
+  const badges = (items, tone) => [...new Set(items.filter((item) => item.node === node).map(kindName))]
+    .map((name) => badge(name, tone));
+  return [...badges(problems, "bad"), ...badges([...findings, ...warnings], "warn")];
 }

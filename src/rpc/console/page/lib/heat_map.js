@@ -14,6 +14,8 @@ const TIME_LABELS = 6;
 const LABEL_SPACING = 0.05;
 // The row of a single hot key takes about this fraction of the height, or more if rows are few.
 const HOT_ROW_HEIGHT = 0.03;
+// The scale reaches at least this many requests per second, so that a trickle does not look hot.
+const MIN_SCALE = 100;
 
 // `data` is the response of the route `heatmap`. It is copied so that a change of theme repaints it.
 export const heatMap = (data) => h("heat-map.card", { data: { ...data } });
@@ -53,14 +55,16 @@ class HeatMap extends HTMLElement {
   #data;
   #times;
   #lines;
-  #max;
+  #max;  // The rate that gets the hottest shade.
   #cursor = null;  // The selected {row, column}.
 
   set data(data) {
     this.#data = data;
     this.#times = stepTimes(data);
     this.#lines = rowsOfLines(data.rows);
-    this.#max = data.rows.reduce((max, { values }) => Math.max(max, ...values), 0);
+    // The scale ends at the peak of all rows together, so an even load is pale however high it is.
+    const totals = this.#times.map((_, x) => data.rows.reduce((sum, { values }) => sum + values[x], 0));
+    this.#max = Math.max(MIN_SCALE, ...totals);
     this.#select(this.#cursor);
     this.#paint();
   }
@@ -73,7 +77,7 @@ class HeatMap extends HTMLElement {
       for (const [x, value] of this.#data.rows[row].values.entries()) {
         if (value === null) continue;
         // The square root keeps a moderate load visible beside a hot key.
-        const shade = 4 * Math.round((SHADES - 1) * Math.sqrt(value / (this.#max || 1)));
+        const shade = 4 * Math.round((SHADES - 1) * Math.sqrt(value / this.#max));
         image.data.set(shades.subarray(shade, shade + 4), 4 * (y * width + x));
       }
     }
@@ -98,7 +102,7 @@ class HeatMap extends HTMLElement {
         (_, i) => h("span", null, format.time(from + (to - from) * i / (TIME_LABELS - 1))))),
       h("div.reading", null,
         h("span", { "aria-live": "polite" }, this.#reading()),
-        h("span.scale", null, "0", h("i"), format.rate(this.#max))),
+        h("span.scale", null, "0", h("i"), format.rate(this.#max / 4), h("i"), format.rate(this.#max))),
     ]);
   }
 

@@ -1,17 +1,44 @@
 // Loads time series, and shows each as a chart with one line for each node.
 import { api } from "./api.js";
-import { chart } from "./chart.js";
+import { chart, latest } from "./chart.js";
 import { h } from "./dom.js";
 import * as format from "./format.js";
+import { notice } from "./parts.js";
 import { seriesRange } from "./time_range.js";
 
 const UNITS = {
   per_second: format.rate, seconds: format.duration, bytes: format.bytes,
   bytes_per_second: format.byteRate, ratio: format.percent, count: format.count,
 };
+const SAMPLE_MS = 10000;
+const REQUEST_SERIES = ["reads", "writes", "queries"];
 
 export const loadHistory = (params, series) =>
   api("history", { ...seriesRange(params), series: series.join() });
+
+// Returns a map from each node's name to its load in its last sample. Tables show this and not the
+// heartbeats' figures, which are measured differently and would disagree with the charts.
+export async function loadLatest() {
+  const { series } = await api("history",
+    { range: 2 * SAMPLE_MS, series: [...REQUEST_SERIES, "write_p99", "read_p99"].join() });
+  return new Map(Object.keys(series.reads.nodes).map((name) => {
+    const value = (id) => latest(series[id].nodes[name]) ?? NaN;
+    const requests = REQUEST_SERIES.reduce((sum, id) => sum + value(id), 0);
+    return [name, { requests, write_p99: value("write_p99"), read_p99: value("read_p99") }];
+  }));
+}
+
+// Says why the nodes that did not answer are missing from a history or a heat map.
+export const missingHistory = ({ unreachable: names }) => names.length > 0 && notice("warn",
+  `No answer from ${names.join(", ")}. Each node stores its own history, so even its past is missing `,
+  "here until it answers again.");
+
+// Says what one value of a series covers.
+function stepNote(id, stepMs) {
+  const step = format.age(stepMs / 1000);
+  if (stepMs === SAMPLE_MS) return `${step} samples`;
+  return `${id.endsWith("_p99") ? "peak" : "mean"} of each ${step}`;
+}
 
 // Returns the start of each step of a history or a heat map.
 export const stepTimes = ({ from_ms, to_ms, step_ms }) =>
@@ -32,7 +59,7 @@ export function charts(history, series, node) {
     const lines = names.map((name, index) => ({ name, index, values: nodes[name] ?? [] }));
     return chart({
       title, times, from: history.from_ms, to: history.to_ms, unit: UNITS[unit] ?? format.compact,
-      lines: lines.filter(({ name }) => !node || name === node),
+      note: stepNote(id, history.step_ms), lines: lines.filter(({ name }) => !node || name === node),
     });
   }));
 }

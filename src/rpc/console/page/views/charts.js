@@ -1,6 +1,7 @@
 // The history of all nodes, in dashboards by subject.
-import { charts, loadHistory, nodeNames } from "../lib/history.js";
-import { dim, nodeDropdown, tabs, toolbar, unreachable } from "../lib/parts.js";
+import { findingNotices } from "../lib/health.js";
+import { charts, loadHistory, missingHistory, nodeNames } from "../lib/history.js";
+import { dim, nodeDropdown, tabs, toolbar } from "../lib/parts.js";
 
 // The first dashboard has the series that tell the common causes of trouble apart.
 const DASHBOARDS = new Map([
@@ -22,10 +23,11 @@ export const hasTimeRange = true;
 export const load = async (params) =>
   ({ series: seriesOf(params), history: await loadHistory(params, seriesOf(params)) });
 
-export const render = ({ series, history }, params) => [
+export const render = ({ series, history }, params, cluster) => [
   toolbar(
     tabs(params, "dashboard", "Dashboard", [...DASHBOARDS.keys()].map((name) => [name, name])),
     nodeDropdown(params, nodeNames(history)), dim("Drag to zoom")),
-  unreachable(history.unreachable),
+  findingNotices(cluster, params.node),
+  missingHistory(history),
   charts(history, series, params.node),
 ];

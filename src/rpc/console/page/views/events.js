@@ -1,7 +1,9 @@
 // The cluster's event log, newest first.
 import { api } from "../lib/api.js";
 import { h } from "../lib/dom.js";
+import { eventFacts, eventTone, rawDetails } from "../lib/event_text.js";
 import * as format from "../lib/format.js";
+import { findingNotices } from "../lib/health.js";
 import {
   badge, column, dim, dropdown, joined, nodeDropdown, nodeLink, regionLink, table, timeOf, toolbar,
 } from "../lib/parts.js";
@@ -9,7 +11,6 @@ import { hrefWith } from "../lib/route.js";
 import { listRange } from "../lib/time_range.js";
 
 const KINDS = ["node", "disk", "election", "transfer", "split", "merge", "move", "repair", "setting", "backup"];
-const LEVEL_TONES = { warn: "warn", error: "bad" };
 const MAX_REGIONS = 3;
 
 export const title = "Events";
@@ -22,15 +23,13 @@ export async function load(params) {
   return { ...page, names: nodes.map(({ name }) => name) };
 }
 
-function description({ message, reason, count, time_ms, until_ms, details, node, reporter }) {
-  const facts = Object.entries(details).map(([name, value]) => (name.endsWith("_ms")
-    ? `${name.slice(0, -3)}: ${format.duration(value / 1000)}` : `${name.replaceAll("_", " ")}: ${value}`));
-  if (reporter !== node) facts.push(`reported by ${reporter}`);
+function description(event) {
+  const { message, reason, count, time_ms, until_ms } = event;
   return [
     h("b", null, format.sentence(message)),
     count > 1 && ` ${format.count(count)} times in ${format.duration((until_ms - time_ms) / 1000)}`,
     reason && `: ${reason}`,
-    h("small", null, facts.join(" · ")),
+    h("small", { title: rawDetails(event) }, eventFacts(event)),
   ];
 }
 
@@ -42,17 +41,18 @@ export const eventTable = (rows, whenEmpty = "No events in this time range.") =>
   rows, whenEmpty, rowKey: (event) => event.id,
   columns: [
     column("Time", (event) => timeOf(event.time_ms)),
-    column("Kind", ({ kind, level }) => h("span", { title: level }, badge(kind, LEVEL_TONES[level]))),
+    column("Kind", (event) => h("span", { title: event.level }, badge(event.kind, eventTone(event)))),
     column("Node", (event) => nodeLink(event.node)),
     column("Event and reason", description, "wrap"),
     column("Regions", regionList),
   ],
 });
 
-export const render = ({ events, more, names }, params) => [
+export const render = ({ events, more, names }, params, cluster) => [
   toolbar(
     dropdown(params, "kind", "Kind", [["", "All kinds"], ...KINDS.map((kind) => [kind, kind])]),
     nodeDropdown(params, names)),
+  findingNotices(cluster, params.node),
   eventTable(events),
   (more || Boolean(params.before)) && toolbar(h("nav.tabs.pager", { "aria-label": "Pages" },
     params.before && h("a", { href: hrefWith({ before: "" }) }, "Newest"),

@@ -3,10 +3,10 @@ import { api } from "../lib/api.js";
 import { h } from "../lib/dom.js";
 import * as format from "../lib/format.js";
 import { heatMap } from "../lib/heat_map.js";
+import { missingHistory } from "../lib/history.js";
 import { wholeKey } from "../lib/keys.js";
 import {
   column, dim, empty, meter, nodeLink, numberColumn, regionLink, section, table, tabs, toolbar,
-  unreachable,
 } from "../lib/parts.js";
 import { seriesRange } from "../lib/time_range.js";
 
@@ -31,9 +31,9 @@ const hotKeyTable = ({ hot_keys: rows, kind }) => table({
 
 export const render = (map, params) => [
   toolbar(tabs(params, "kind", "Requests", [["writes", "Writes"], ["reads", "Reads"]]),
-    dim("Estimated from samples")),
-  unreachable(map.unreachable),
+    dim(`Estimated from samples. A cell is the mean of ${format.age(map.step_ms / 1000)}.`)),
+  missingHistory(map),
   map.rows.some(({ values }) => values.some(Boolean)) ? heatMap(map)
     : h("div.card", null, empty(`No ${map.kind} were sampled in this time range.`)),
-  section("Hot keys", null, hotKeyTable(map)),
+  section("Hot keys", "Means over the time range", hotKeyTable(map)),
 ];

@@ -2,8 +2,8 @@
 import { api, tolerate } from "../lib/api.js";
 import { h } from "../lib/dom.js";
 import * as format from "../lib/format.js";
-import { healthNotices } from "../lib/health.js";
-import { charts, loadHistory } from "../lib/history.js";
+import { findingNotices, healthNotices, troubleBadges } from "../lib/health.js";
+import { charts, loadHistory, missingHistory } from "../lib/history.js";
 import { keyRange } from "../lib/keys.js";
 import {
   badge, column, dim, link, meter, nodeLink, notice, numberColumn, regionLink, searchBox,
@@ -42,7 +42,7 @@ function role(replica) {
   if (replica.poisoned) return [badge("poisoned", "bad"), h("small", null, replica.poisoned)];
   if (replica.impaired_until) return badge("being repaired", "warn");
   if (!replica.leader) return badge(`${replica.role}, no leader`, "warn");
-  return badge(replica.role, replica.role === "leader" ? "good" : "plain");
+  return badge(replica.role);
 }
 
 const indexColumn = (field) => numberColumn(format.sentence(field), (row) => row[field]);
@@ -69,22 +69,23 @@ const followerTable = (replicas, members) => table({
   columns: [
     column("Region", (row) => regionLink(row.region)),
     column("Node", (row) => nodeLink(members.find((member) => member.store_id === row.store)?.name)),
-    column("State", (row) => (row.active ? badge(row.state, "good") : badge(`${row.state}, inactive`, "bad"))),
+    column("State", (row) => (row.active ? badge(row.state) : badge(`${row.state}, inactive`, "bad"))),
     indexColumn("match"), indexColumn("lag"), numberColumn("In flight", (row) => format.count(row.inflight)),
   ],
 });
 
 function heartbeat({ silent_seconds: silence }) {
   if (silence === null) return badge("none yet", "warn");
-  return silence > MAX_SILENCE_SECONDS ? badge(`none for ${format.age(silence)}`, "bad") : badge("up", "good");
+  return silence > MAX_SILENCE_SECONDS ? badge(`none for ${format.age(silence)}`, "bad") : badge("arriving");
 }
 
-const memberTable = (rows) => table({
+const memberTable = (rows, cluster) => table({
   rows, rowKey: (member) => member.store_id, whenEmpty: "This node knows no members yet.",
   columns: [
     column("Node", (member) => nodeLink(member.name)), numberColumn("Store", (member) => member.store_id),
     column("Address", (member) => h("code", null, member.address), "wrap"),
-    column("Version", (member) => member.rutile_version || dim("unknown")), column("Heartbeat", heartbeat),
+    column("Version", (member) => member.rutile_version || dim("unknown")), column("Heartbeats", heartbeat),
+    column("Trouble", (member) => h("div.badges", null, troubleBadges(cluster, member.name))),
   ],
 });
 
@@ -96,9 +97,12 @@ const engineTable = (engine) => table({
   ],
 });
 
-export function render({ status, history, events, found }, params) {
+export function render({ status, history, events, found }, params, cluster) {
   const latestEvents = section("Latest events", null, eventTable(events, "No event names this node."));
-  if (status.failure) return [notice("bad", format.sentence(status.failure)), latestEvents];
+  const findings = findingNotices(cluster, subject(params, cluster));
+  if (status.failure) {
+    return [notice("bad", format.sentence(status.failure)), findings, missingHistory(history), latestEvents];
+  }
   const { name, replicas, unlisted, health } = status;
   const total = replicas.length + (unlisted?.replicas ?? 0);
   const leaders = replicas.filter((replica) => replica.role === "leader").length + (unlisted?.leads ?? 0);
@@ -106,6 +110,7 @@ export function render({ status, history, events, found }, params) {
     : total <= MAX_ROWS ? replicas : replicas.filter(needsAttention).slice(0, MAX_ROWS);
   return [
     !health.ready && notice("bad", `This node is not ready: ${health.not_ready_reason}`),
+    findings,
     healthNotices(health),
     tiles(
       tile("Uptime", format.age(status.uptime_seconds), link("events", "events", { node: name })),
@@ -121,7 +126,7 @@ export function render({ status, history, events, found }, params) {
           unlisted && [". Find the others under ", link("Regions", "regions", { node: name, q: params.q })])),
       replicaTable(listed)),
     section("Followers of the listed leaders", null, followerTable(listed, status.members)),
-    section("Members, as this node sees them", null, memberTable(status.members)),
+    section("Members, as this node sees them", null, memberTable(status.members, cluster)),
     latestEvents,
     h("details", null, h("summary", null, "Storage engine"), engineTable(status.engine)),
   ];

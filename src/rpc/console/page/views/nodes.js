@@ -2,9 +2,10 @@
 import { api } from "../lib/api.js";
 import { h } from "../lib/dom.js";
 import * as format from "../lib/format.js";
-import { charts, loadHistory } from "../lib/history.js";
+import { troubleBadges } from "../lib/health.js";
+import { charts, loadHistory, loadLatest, missingHistory } from "../lib/history.js";
 import {
-  badge, column, dim, meter, nodeLink, notice, numberColumn, section, table, unreachable,
+  badge, column, dim, meter, nodeLink, notice, numberColumn, section, table,
 } from "../lib/parts.js";
 
 const SERIES = ["cpu", "memory", "disk_free", "leaders"];
@@ -13,19 +14,28 @@ const NEARLY_FULL = 0.85;
 export const title = "Nodes";
 export const hasTimeRange = true;
 
+// Returns the response of the route `nodes`, in which each node also has its latest `load`.
+export async function loadNodes() {
+  const [answer, loads] = await Promise.all([api("nodes"), loadLatest()]);
+  return { ...answer, nodes: answer.nodes.map((node) => ({ ...node, load: loads.get(node.name) })) };
+}
+
 export async function load(params) {
-  const [answer, history] = await Promise.all([api("nodes"), loadHistory(params, SERIES)]);
+  const [answer, history] = await Promise.all([loadNodes(), loadHistory(params, SERIES)]);
   return { ...answer, history };
 }
 
-export function nodeState({ health, state, disk, silent_seconds: silence }) {
+function nodeState({ name, health, state, disk, process, silent_seconds: silence }, cluster) {
   if (state === "gone") return badge("removed");
   if (health !== "up") {
     return [badge(health === "dead" ? "dead" : "disconnected", "bad"),
       silence !== null && h("small", null, `for ${format.age(silence)}`)];
   }
   if (disk !== "healthy") return badge(`disk ${disk}`, "bad");
-  return badge(state, state === "serving" ? "good" : "warn");
+  const badges = troubleBadges(cluster, name);
+  if (!process) badges.unshift(badge("no answer", "warn"));
+  if (state !== "serving") badges.unshift(badge(state, "warn"));
+  return badges.length > 0 ? h("div.badges", null, badges) : badge(state, "good");
 }
 
 function usage(used, total, label) {
@@ -40,21 +50,19 @@ function disk({ free_bytes: free, disk_bytes: size, bytes }) {
   const total = size || free + bytes;
   return usage(total - free, total, `${format.bytes(free)} free`);
 }
-// A node that is down still has the load of its last heartbeat.
-const whileUp = (field, unit) => (node) => unit((node.health === "up" && node[field]) || null);
 const sorted = (nodes) => nodes.toSorted((a, b) => format.byName(a.name, b.name));
 
 const NAME = column("Node", (node) => nodeLink(node.name), "wrap");
 
-export const nodeTable = (nodes) => table({
+export const nodeTable = (nodes, cluster) => table({
   rows: sorted(nodes), rowKey: (node) => node.store_id, whenEmpty: "No nodes are known yet.",
   columns: [
-    NAME, column("State", nodeState),
+    NAME, column("State", (node) => nodeState(node, cluster)),
     numberColumn("Uptime", (node) => format.age(node.process?.uptime_seconds)),
     column("CPU", cpu), column("Memory", memory), column("Disk", disk),
-    numberColumn("Requests", whileUp("requests_per_second", format.rate)),
-    numberColumn("Write p99", whileUp("write_p99_seconds", format.duration)),
-    numberColumn("Read p99", whileUp("read_p99_seconds", format.duration)),
+    numberColumn("Requests", (node) => format.rate(node.load?.requests)),
+    numberColumn("Write p99", (node) => format.duration(node.load?.write_p99)),
+    numberColumn("Read p99", (node) => format.duration(node.load?.read_p99)),
   ],
 });
 
@@ -76,12 +84,12 @@ const inventory = (nodes, leader) => table({
   ],
 });
 
-export function render(data) {
+export function render(data, params, cluster) {
   const builds = new Set(data.nodes.filter((node) => node.health === "up").map((node) => version(node).join()));
   return [
-    unreachable(data.unreachable),
+    missingHistory(data.history),
     builds.size > 1 && notice("warn", "The nodes run different versions. Finish the upgrade."),
-    section("Load", null, nodeTable(data.nodes)),
+    section("Load", "In the last 10 s sample", nodeTable(data.nodes, cluster)),
     section("Versions and data", null, inventory(data.nodes, data.placement_leader)),
     charts(data.history, SERIES),
   ];

@@ -6,7 +6,7 @@ import { charts, loadHistory } from "../lib/history.js";
 import { link, notice, section, tile, tiles } from "../lib/parts.js";
 import { listRange } from "../lib/time_range.js";
 import { eventTable } from "./events.js";
-import { nodeTable } from "./nodes.js";
+import { loadNodes, nodeTable } from "./nodes.js";
 
 const SERIES = ["writes", "write_p99", "reads", "read_p99"];
 const EVENTS = 8;
@@ -19,11 +19,13 @@ export async function load(params, cluster) {
   const evidence = cluster.findings.map((finding) => finding.series).filter(Boolean);
   const series = [...new Set([...evidence, ...SERIES])].slice(0, SERIES.length);
   const [history, { nodes }, { events }] = await Promise.all([
-    loadHistory(params, series), api("nodes"), api("events", { ...listRange(params), limit: EVENTS })]);
+    loadHistory(params, series), loadNodes(), api("events", { ...listRange(params), limit: EVENTS })]);
   return { series, history, nodes, events };
 }
 
-function summary({ nodes, regions, replicas, bytes, requests_per_second, moves }) {
+function summary({ nodes, regions, replicas, bytes, moves }, loads) {
+  const rates = loads.map((load) => load?.requests).filter(Number.isFinite);
+  const requests = rates.length > 0 ? rates.reduce((sum, rate) => sum + rate) : null;
   const regionTile = (label, state, tone) => tile(label, format.count(regions[state]),
     link("regions", "regions", { state }), regions[state] > 0 && tone);
   return tiles(
@@ -31,15 +33,15 @@ function summary({ nodes, regions, replicas, bytes, requests_per_second, moves }
     tile("Regions", format.count(regions.total), `${format.plural(replicas, "replica")} each`),
     regionTile("Unavailable", "unavailable", "bad"),
     regionTile("Under-replicated", "under_replicated", "warn"),
-    tile("Requests", format.rate(requests_per_second), link("charts", "charts")),
+    tile("Requests", format.rate(requests), link("last 10 s", "charts")),
     tile("Data", format.bytes(bytes), link(format.plural(moves, "move"), "operations")));
 }
 
 export const render = ({ series, history, nodes, events }, params, cluster) => [
   healthNotices(cluster) || notice("good", "All nodes are up, and all regions are fully replicated."),
-  summary(cluster),
+  summary(cluster, nodes.map((node) => node.load)),
   charts(history, series),
   section("Nodes", `Cluster ${cluster.cluster_id} · placement leader: ${cluster.placement_leader ?? "none"}`,
-    nodeTable(nodes)),
+    nodeTable(nodes, cluster)),
   section("Latest events", link("All events", "events"), eventTable(events)),
 ];

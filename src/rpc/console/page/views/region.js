@@ -37,7 +37,7 @@ const replicaTable = (rows) => table({
   columns: [
     column("Node", (replica) => nodeLink(replica.node)),
     column("Role", ({ role, hibernated, problem }) => [
-      badge(role, problem ? "bad" : role === "leader" ? "good" : "plain"),
+      badge(role, problem ? "bad" : "plain"),
       h("small", null, problem || (hibernated && "hibernated"))], "wrap"),
     ...["term", "applied", "committed", "durable", "last", "waiting_writes", "waiting_reads"].map(countColumn),
   ],
@@ -49,7 +49,7 @@ const description = ({ region, replicas, ...answer }) => [
     tile("State", regionState(region), peerList(region)),
     tile("Leader", nodeLink(region.leader), `term ${region.term}`),
     tile("Size", format.bytes(region.bytes)),
-    tile("Requests", format.rate(region.requests_per_second)),
+    tile("Load", format.rate(region.requests_per_second), "80 s moving average"),
     tile("Epoch", `version ${region.version}`, `conf version ${region.conf_version}`)),
   boundaries(region),
   section("Replicas", null, replicaTable(replicas)),

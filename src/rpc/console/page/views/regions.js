@@ -66,8 +66,9 @@ export const render = (page, params) => [
       column("Leader", (region) => nodeLink(region.leader)),
       column("Replicas", peerList, "wrap"),
       numberColumn("Size", (region) => format.bytes(region.bytes), "bytes"),
-      numberColumn("Requests", (region) => format.rate(region.requests_per_second), "requests"),
+      numberColumn("Load", (region) => format.rate(region.requests_per_second), "requests"),
     ],
   }),
   pager(page),
+  dim("Load is an 80 s moving average of requests. Scans and large values can count as several."),
 ];
