@@ -24,7 +24,7 @@ namespace rutile::fuzz {
 namespace {
 
 // In-memory backup storage. It aborts if a read tries to escape the repository's directory.
-class MemoryStorage final : public backup::Storage {
+class MemoryStorage final : public external::Storage {
  public:
   const std::string& location() const override { return location_; }
   Status Put(const std::string& name, std::string_view bytes) override {

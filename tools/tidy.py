@@ -35,7 +35,8 @@ LAYERS = {
     'transport_h2': {'base', 'env', 'proto', 'transport'},
     'client': {'base', 'codec', 'env', 'proto', 'transport'},
     'client_grpc': {'base', 'client', 'env', 'transport_h2'},
-    'backup': {'base', 'codec', 'env', 'crypto', 'pairs', 'client', 'client_grpc', 'proto'},
+    'external': {'base', 'env', 'crypto'},
+    'backup': {'base', 'codec', 'env', 'crypto', 'pairs', 'client', 'client_grpc', 'external', 'proto'},
     'access': {'base', 'codec', 'proto'},
     'monitoring': {'base', 'codec', 'codec_crc32c', 'env', 'proto'},
     'node': BELOW_NODE,
@@ -43,11 +44,13 @@ LAYERS = {
     'rpc_services': {'base', 'codec', 'env', 'mvcc', 'txn', 'cop', 'store', 'kv', 'placement', 'proto', 'transport'},
     'rpc': BELOW_NODE | {'access', 'client', 'cop', 'node', 'proto', 'rpc_http', 'rpc_services', 'transport',
                          'transport_h2', 'monitoring'},
+    'br': BELOW_NODE | {'external', 'node', 'proto', 'rpc_services', 'transport'},
     'recovery': BELOW_NODE | {'client', 'node', 'proto', 'rpc_services'},
     'server': BELOW_NODE | {'access', 'client', 'node', 'proto', 'recovery', 'rpc', 'rpc_http', 'rpc_services',
-                            'transport', 'transport_h2', 'monitoring'},
+                            'transport', 'transport_h2', 'monitoring', 'br'},
     'cmd': BELOW_NODE | {'access', 'backup', 'client', 'client_grpc', 'cop', 'node', 'proto', 'rpc', 'rpc_services',
-                         'transport', 'transport_h2', 'bench', 'sim', 'recovery', 'server', 'monitoring'},
+                         'transport', 'transport_h2', 'bench', 'sim', 'recovery', 'server', 'monitoring', 'br',
+                         'external'},
     'sim': BELOW_NODE | {'client', 'cop', 'node', 'proto', 'rpc_services', 'testing', 'raft_testing', 'sim_oracle',
                          'sim_picture', 'recovery'},
     'bench': BELOW_NODE | {'client', 'client_grpc', 'cop', 'node', 'proto', 'rpc', 'rpc_services', 'testing',
@@ -67,7 +70,7 @@ DOUBLE = re.compile(r'env/sim/.*|.*testing[/.].*')
 # Where the machine is touched for real, or another's library is wrapped that touches it. All else
 # runs in the simulated world too, where one seed must give one run.
 REAL = ('src/env/posix/', 'src/rpc/', 'src/transport/h2/', 'src/server/', 'src/cmd/', 'src/engine/rocks/', 'src/backup/', 'bench/',
-        'src/rpc/http/', 'tests/', 'fuzz/')
+        'src/rpc/http/', 'src/external/', 'src/br/', 'tests/', 'fuzz/')
 MACHINE = re.compile(r'thread|future|condition_variable|semaphore|latch|barrier|stop_token|random|ctime|time\.h'
                      r'|fstream|filesystem|csignal|signal\.h|sys/.*|unistd\.h|fcntl\.h|poll\.h|dirent\.h|pthread\.h'
                      r'|sched\.h|netdb\.h|netinet/.*|arpa/.*|net/.*')

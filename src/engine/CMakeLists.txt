@@ -10,6 +10,7 @@ else()
   # The static library is faster: in the shared one, each key comparison looks up thread-local counters.
   set(rocksdb RocksDB::rocksdb)
 endif()
+set(RUTILE_ROCKSDB ${rocksdb} PARENT_SCOPE)  # The br module reads and writes TiKV's SSTs.
 
 rutile_library(engine
   SOURCES

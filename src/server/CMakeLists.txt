@@ -52,7 +52,7 @@ rutile_library(server
     storage/disk_space_wait.cc
     storage/storage.cc
   DEPS base codec codec_crc32c env crypto wal engine txn store kv placement schedule transport transport_h2 client
-       access monitoring node rpc_http rpc_services rpc recovery proto
+       access monitoring node rpc_http rpc_services rpc br recovery proto
   LIBS nlohmann_json::nlohmann_json ${PROFILER} ${RE2})
 
 # These tests need no running node. Whole servers are tested in tests/cluster.

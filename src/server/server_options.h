@@ -67,6 +67,8 @@ struct ServerOptions {
   std::string encryption_key_file = {};
   // An empty node without a key may join a cluster that has encrypted nodes.
   bool allow_unencrypted = false;
+  // The directories and S3 endpoints that BR's requests may name; see br::StoragePolicy.
+  std::string external_storage = {};
 };
 
 // The settings that an operator gave to one node, by name.

@@ -49,6 +49,7 @@ ServerThreads::ServerThreads(const ThreadCounts& counts)
       background_("background", kBackgroundNice),
       queries_(NewPool<posix::ThreadExecutor>("query", counts.query)),
       imports_(NewPool<posix::ThreadExecutor>("import", 1 + counts.blocking)),
+      br_(NewPool<posix::ThreadExecutor>("br", counts.blocking, kBackgroundNice)),
       diagnostics_("diagnostics", kDiagnosticsNice) {
   bulk_loop_.Post([] { posix::RunInBackground(kBackgroundNice); });
   for (const auto& thread : imports_) thread->Post([] { posix::RunInBackground(kBackgroundNice); });
@@ -71,6 +72,7 @@ store::Store::Executors ServerThreads::StartForStore(std::size_t log_streams) {
 void ServerThreads::Shutdown() {
   operations_.Shutdown();
   diagnostics_.Shutdown();
+  for (const auto& executor : br_) executor->Shutdown();
   for (const auto& executor : imports_) executor->Shutdown();
   for (const auto& executor : log_) executor->Shutdown();
   for (const auto& executor : apply_) executor->Shutdown();
@@ -88,6 +90,8 @@ void ServerThreads::Shutdown() {
 }
 
 std::vector<Executor*> ServerThreads::imports() const { return PointersTo<Executor>(imports_); }
+
+std::vector<Executor*> ServerThreads::br() const { return PointersTo<Executor>(br_); }
 
 std::vector<posix::EventLoop*> ServerThreads::client_loops() const {
   return PointersTo<posix::EventLoop>(client_loops_);

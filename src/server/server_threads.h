@@ -39,6 +39,8 @@ class ServerThreads {
   Executor& control() { return control_; }
   // The first import thread runs ingestions, and the others write SSTs.
   std::vector<Executor*> imports() const;
+  // These threads read and write the files of BR's backups.
+  std::vector<Executor*> br() const;
   // Applies changed settings, certificates and keys.
   posix::ThreadExecutor& operations() { return operations_; }
   // Collects statistics and diagnostics for other nodes and for TiDB.
@@ -64,6 +66,7 @@ class ServerThreads {
   posix::ThreadExecutor reads_{"reads"};
   const Threads queries_;
   const Threads imports_;
+  const Threads br_;
   posix::ThreadExecutor operations_{"operator"};
   posix::ThreadExecutor diagnostics_;
 };

@@ -40,7 +40,7 @@ class BackupCatalog : public ::testing::Test {
   }
 
   const rutile::testing::TemporaryDirectory directory_;
-  Repository repository_{NewLocalStorage(directory_.path())};
+  Repository repository_{external::NewLocalStorage(directory_.path())};
 };
 
 TEST_F(BackupCatalog, FindsSegmentsLostAtTheBeginningMiddleAndEnd) {

@@ -51,8 +51,8 @@ TEST(BackupCipher, TheFirstKeyEncryptsAndAnyKeyDecrypts) {
 
 TEST(BackupCipher, ARepositoryRefusesRenamedAndUnencryptedManifests) {
   const rutile::testing::TemporaryDirectory directory;
-  Repository plain(NewLocalStorage(directory.path()));
-  Repository encrypted(NewLocalStorage(directory.path()), CipherOf("k"));
+  Repository plain(external::NewLocalStorage(directory.path()));
+  Repository encrypted(external::NewLocalStorage(directory.path()), CipherOf("k"));
   BackupManifest manifest;
   manifest.set_format(Repository::kFormat);
   manifest.set_timestamp(7);

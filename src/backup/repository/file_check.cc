@@ -8,7 +8,7 @@ namespace rutile::backup {
 namespace {
 
 // Lists those object directories that `spans` refer to.
-Result<std::set<std::string>> ListObjectPaths(Storage& storage, const SpanList& spans) {
+Result<std::set<std::string>> ListObjectPaths(external::Storage& storage, const SpanList& spans) {
   std::set<std::string> directories, paths;
   for (const BackupSpan* span : spans) {
     for (const BackupObject* object : ObjectsOf(*span)) {

@@ -38,7 +38,7 @@ class BackupLayers : public ::testing::Test {
   }
 
   const rutile::testing::TemporaryDirectory directory_;
-  Repository repository_{NewLocalStorage(directory_.path())};
+  Repository repository_{external::NewLocalStorage(directory_.path())};
   BackupSpan span_;
   Model model_;
 };
@@ -88,7 +88,7 @@ TEST_F(BackupLayers, AManifestHasGoldenBytesAndALaterFormatIsRefused) {
 }
 
 TEST_F(BackupLayers, AManifestCannotNameAFileOutsideOfTheRepository) {
-  Repository inner(NewLocalStorage(directory_.path() + "/inner"));
+  Repository inner(external::NewLocalStorage(directory_.path() + "/inner"));
   ASSERT_TRUE(inner.PutObject(Repository::kData, 1, "inside").ok());
   BackupObject object = repository_.PutObject(Repository::kData, 1, "outside").value();
   const std::string name = object.name();

@@ -70,13 +70,13 @@ std::string HolderOf(const LockFile& file) {
          file.process.host + ")";
 }
 
-Status LockedBy(const Storage& storage, const LockFile& file) {
+Status LockedBy(const external::Storage& storage, const LockFile& file) {
   return Status(Code::kFailedPrecondition, storage.location() + " is locked by " + HolderOf(file) +
                                                "; try again when that command has finished");
 }
 
 // Lists the locks of log backups for kLogBackup, and the exclusive locks otherwise.
-Result<std::vector<LockFile>> ListLocks(Storage& storage, Purpose purpose) {
+Result<std::vector<LockFile>> ListLocks(external::Storage& storage, Purpose purpose) {
   RUTILE_ASSIGN_OR_RETURN(const std::vector<std::string> names,
                           storage.List(LocationLock::kDirectory));
   std::vector<LockFile> files;
@@ -98,7 +98,7 @@ Result<std::vector<LockFile>> ListLocks(Storage& storage, Purpose purpose) {
 }
 
 // Returns a lock whose holder is alive. If there is none, it removes the stale ones.
-Result<std::optional<LockFile>> FindHolderOrRemoveStale(Storage& storage, Purpose purpose,
+Result<std::optional<LockFile>> FindHolderOrRemoveStale(external::Storage& storage, Purpose purpose,
                                                         const LockOptions& options) {
   const posix::PosixClock clock;
   RUTILE_ASSIGN_OR_RETURN(const std::vector<LockFile> first, ListLocks(storage, purpose));
@@ -128,7 +128,7 @@ Result<std::optional<LockFile>> FindHolderOrRemoveStale(Storage& storage, Purpos
 
 }  // namespace
 
-LocationLock::LocationLock(Storage& storage, Purpose purpose, LockOptions options)
+LocationLock::LocationLock(external::Storage& storage, Purpose purpose, LockOptions options)
     : storage_(storage),
       purpose_(purpose),
       options_(std::move(options)),
@@ -142,7 +142,8 @@ LocationLock::~LocationLock() {
   LiveNonces::Get().Remove(nonce_);
 }
 
-Result<std::unique_ptr<LocationLock>> LocationLock::Acquire(Storage& storage, Purpose purpose,
+Result<std::unique_ptr<LocationLock>> LocationLock::Acquire(external::Storage& storage,
+                                                            Purpose purpose,
                                                             const LockOptions& options) {
   // Two contenders may both back off, and a process that was just killed may not have exited yet.
   constexpr int kAttempts = 4;
@@ -168,7 +169,8 @@ Result<std::unique_ptr<LocationLock>> LocationLock::Acquire(Storage& storage, Pu
   }
 }
 
-Result<bool> LocationLock::IsLogBackupWriting(Storage& storage, const LockOptions& options) {
+Result<bool> LocationLock::IsLogBackupWriting(external::Storage& storage,
+                                              const LockOptions& options) {
   RUTILE_ASSIGN_OR_RETURN(const std::optional<LockFile> holder,
                           FindHolderOrRemoveStale(storage, Purpose::kLogBackup, options));
   if (holder) return true;

@@ -9,10 +9,10 @@
 #include <thread>
 
 #include "backup/repository/process_id.h"
-#include "backup/repository/storage.h"
 #include "base/status.h"
 #include "base/time.h"
 #include "env/posix/posix_clock.h"
+#include "external/storage.h"
 
 namespace rutile::backup {
 
@@ -47,10 +47,10 @@ class LocationLock {
 
   // Returns kFailedPrecondition, naming the holder, if the location is locked. May block for
   // `expiry`. `storage` must outlive the lock.
-  static Result<std::unique_ptr<LocationLock>> Acquire(Storage& storage, Purpose purpose,
+  static Result<std::unique_ptr<LocationLock>> Acquire(external::Storage& storage, Purpose purpose,
                                                        const LockOptions& options);
   // Returns whether a kLogBackup lock is held, and removes stale ones. May block for `expiry`.
-  static Result<bool> IsLogBackupWriting(Storage& storage, const LockOptions& options);
+  static Result<bool> IsLogBackupWriting(external::Storage& storage, const LockOptions& options);
 
   // Releases the lock. A file that cannot be removed becomes stale.
   ~LocationLock();
@@ -62,12 +62,12 @@ class LocationLock {
   Status Check();
 
  private:
-  LocationLock(Storage& storage, Purpose purpose, LockOptions options);
+  LocationLock(external::Storage& storage, Purpose purpose, LockOptions options);
   Status Renew();  // REQUIRES: mutex_ is held.
   void RemoveFilesExcept(const std::string& kept);
   void StartRenewing();
 
-  Storage& storage_;
+  external::Storage& storage_;
   const Purpose purpose_;
   const LockOptions options_;
   const std::string nonce_;  // Tells apart the locks of one process.

@@ -17,7 +17,7 @@ using ::testing::HasSubstr;
 using Purpose = LocationLock::Purpose;
 
 // A local storage whose puts or removals can be made to fail.
-class FailingStorage final : public Storage {
+class FailingStorage final : public external::Storage {
  public:
   const std::string& location() const override { return local_->location(); }
   Status Put(const std::string& name, std::string_view bytes) override {
@@ -36,7 +36,7 @@ class FailingStorage final : public Storage {
 
  private:
   const rutile::testing::TemporaryDirectory directory_;
-  const std::unique_ptr<Storage> local_ = NewLocalStorage(directory_.path());
+  const std::unique_ptr<external::Storage> local_ = external::NewLocalStorage(directory_.path());
 };
 
 class BackupLock : public ::testing::Test {

@@ -171,7 +171,7 @@ class Pruner {
   }
 
   Repository& repository_;
-  Storage& storage_;
+  external::Storage& storage_;
   const PruneOptions& options_;
   LocationLock& lock_;
   std::map<std::string, std::vector<std::string>> listed_;  // The names in each directory.
@@ -180,7 +180,7 @@ class Pruner {
   PruneResult pruned_;
 };
 
-Result<bool> HasBackupFiles(Storage& storage) {
+Result<bool> HasBackupFiles(external::Storage& storage) {
   for (const char* directory : Repository::kDirectories) {
     RUTILE_ASSIGN_OR_RETURN(const std::vector<std::string> names, storage.List(directory));
     if (!names.empty()) return true;
@@ -193,7 +193,7 @@ Result<bool> HasBackupFiles(Storage& storage) {
 }  // namespace
 
 Result<PruneResult> Prune(Repository& repository, const PruneOptions& options) {
-  Storage& storage = repository.storage();
+  external::Storage& storage = repository.storage();
   // This comes before the lock, which would create a misspelled directory.
   RUTILE_ASSIGN_OR_RETURN(const bool has_files, HasBackupFiles(storage));
   if (!has_files) {

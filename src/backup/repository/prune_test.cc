@@ -34,7 +34,7 @@ class BackupPrune : public ::testing::Test {
   bool Exists(const std::string& name) { return repository_.storage().Get(name).ok(); }
 
   const rutile::testing::TemporaryDirectory directory_;
-  Repository repository_{NewLocalStorage(directory_.path())};
+  Repository repository_{external::NewLocalStorage(directory_.path())};
 };
 
 TEST_F(BackupPrune, RemovesWhatKilledRunsLeftAndNothingElse) {

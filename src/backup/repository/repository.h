@@ -9,8 +9,8 @@
 #include <vector>
 
 #include "backup/repository/cipher.h"
-#include "backup/repository/storage.h"
 #include "base/status.h"
+#include "external/storage.h"
 #include "proto/rutile/backup.pb.h"
 
 namespace rutile::backup {
@@ -47,11 +47,11 @@ class Repository {
 
   // With a cipher, everything is written encrypted, and unencrypted manifests are rejected because
   // they are not authenticated. A missing or wrong key gives kFailedPrecondition.
-  explicit Repository(std::unique_ptr<Storage> storage, std::optional<Cipher> cipher = {})
+  explicit Repository(std::unique_ptr<external::Storage> storage, std::optional<Cipher> cipher = {})
       : storage_(std::move(storage)), cipher_(std::move(cipher)) {}
   // The id of the key that new files get. Empty without encryption.
   std::string key_id() const { return cipher_ ? cipher_->key_id() : ""; }
-  Storage& storage() { return *storage_; }
+  external::Storage& storage() { return *storage_; }
 
   // Returns the ids of all backups, in order. A backup's id is its timestamp.
   Result<std::vector<std::uint64_t>> Backups();
@@ -96,7 +96,7 @@ class Repository {
   Status SaveAs(const std::string& name, const BackupManifest& manifest);
   Status Damaged(const std::string& name, const std::string& what) const;
 
-  const std::unique_ptr<Storage> storage_;
+  const std::unique_ptr<external::Storage> storage_;
   const std::optional<Cipher> cipher_;
 };
 

@@ -17,7 +17,6 @@
 #include "backup/repository/prune.h"
 #include "backup/repository/verify.h"
 #include "backup/restore.h"
-#include "backup/s3/storage.h"
 #include "base/json.h"
 #include "cmd/backup/backup_events.h"
 #include "cmd/backup/backup_text.h"
@@ -25,6 +24,7 @@
 #include "cmd/client_session.h"
 #include "cmd/commands.h"
 #include "cmd/text.h"
+#include "external/s3/storage.h"
 #include "server/storage/data_encryption.h"
 
 // jemalloc's control function. It is null in a binary without jemalloc.
@@ -48,7 +48,7 @@ void KeepFreedMemory() {
 struct BackupFlags {
   ClientFlags client = {.timeout_ms = 60'000};
   std::string location = {};
-  backup::s3::Options s3 = {};
+  external::s3::Options s3 = {};
   std::size_t jobs = 0;
   double mib_per_second = 0;
   std::string keys = "all";
@@ -96,8 +96,9 @@ struct BackupJob {
   }
 };
 
-Result<std::unique_ptr<backup::Storage>> OpenStorage(const BackupFlags& flags) {
-  if (flags.location.starts_with("s3://")) return backup::s3::OpenBucket(flags.location, flags.s3);
+Result<std::unique_ptr<external::Storage>> OpenStorage(const BackupFlags& flags) {
+  if (flags.location.starts_with("s3://"))
+    return external::s3::OpenBucket(flags.location, flags.s3);
   if (flags.location.find("://") != std::string::npos) {
     return Status(Code::kInvalidArgument,
                   flags.location + ": expected a directory or s3://BUCKET/PREFIX");
@@ -106,7 +107,7 @@ Result<std::unique_ptr<backup::Storage>> OpenStorage(const BackupFlags& flags) {
   // directory.
   std::error_code ignored;
   const std::filesystem::path directory = std::filesystem::absolute(flags.location + "/", ignored);
-  return backup::NewLocalStorage(directory.lexically_normal().parent_path());
+  return external::NewLocalStorage(directory.lexically_normal().parent_path());
 }
 
 // Returns the key ranges that --keys and --keyspace select.
@@ -264,7 +265,7 @@ Status PruneBackups(BackupJob& job) {
 Status ListBackups(BackupJob& job) { return PrintBackups(job.repository, job.flags.as_json); }
 
 Status RunBackupCommand(const BackupFlags& flags, Status (*action)(BackupJob&)) {
-  RUTILE_ASSIGN_OR_RETURN(std::unique_ptr<backup::Storage> storage, OpenStorage(flags));
+  RUTILE_ASSIGN_OR_RETURN(std::unique_ptr<external::Storage> storage, OpenStorage(flags));
   std::optional<backup::Cipher> cipher;
   if (!flags.encryption_key_file.empty()) {
     RUTILE_ASSIGN_OR_RETURN(crypto::MasterKeys keys,
@@ -283,8 +284,8 @@ Status RunBackupCommand(const BackupFlags& flags, Status (*action)(BackupJob&)) 
   return status;
 }
 
-void AddS3Options(CLI::App& command, backup::s3::Options& options) {
-  using backup::s3::Role;
+void AddS3Options(CLI::App& command, external::s3::Options& options) {
+  using external::s3::Role;
   static const std::map<std::string, Role> roles = {{"web-identity", Role::kWebIdentity},
                                                     {"container", Role::kContainer},
                                                     {"instance", Role::kInstance}};

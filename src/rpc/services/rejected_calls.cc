@@ -4,39 +4,10 @@
 #include <string>
 #include <utility>
 
-#include "proto/brpb.pb.h"
 #include "proto/cdcpb.pb.h"
 
 namespace rutile::rpc {
 namespace {
-
-// Rejects a backup stream so that BR stops and shows the reason.
-//
-// BR, which also runs TiDB's BACKUP statement, tolerates ten unclassified errors from one store in
-// one round, and gives up with the message of the next. Its count restarts with each round, so one
-// stream must carry them all. The errors on which it stops immediately would make it report a wrong
-// cause, such as a cluster id mismatch.
-class BackupRejector final : public transport::TypedStreamHandler<::backup::BackupRequest> {
- public:
-  explicit BackupRejector(std::shared_ptr<transport::StreamSender> sender)
-      : sender_(std::move(sender)) {}
-
-  void OnClosed(const Status& /*status*/) override {}
-
- private:
-  static constexpr int kErrorsToSend = 32;
-
-  void OnTyped(const ::backup::BackupRequest& /*request*/) override {
-    ::backup::BackupResponse response;
-    response.mutable_error()->set_msg(
-        "Rutile does not support BR or the BACKUP statement; use `rutile backup` or Dumpling");
-    for (int i = 0; i < kErrorsToSend; ++i) sender_->Send(response);
-    sender_->Finish(Status());
-  }
-  void OnHalfClosed() override { sender_->Finish(Status()); }
-
-  const std::shared_ptr<transport::StreamSender> sender_;
-};
 
 // Rejects a change feed so that TiCDC stops and shows the reason.
 //
@@ -79,8 +50,6 @@ void RegisterRejector(const char* method, UnsupportedCalls& unsupported, Methods
 }  // namespace
 
 void RegisterRejectedCalls(UnsupportedCalls& unsupported, Methods* methods) {
-  RegisterRejector<::backup::BackupRequest, BackupRejector>("/backup.Backup/backup", unsupported,
-                                                            methods);
   RegisterRejector<cdcpb::ChangeDataRequest, ChangeFeedRejector>("/cdcpb.ChangeData/EventFeedV2",
                                                                  unsupported, methods);
 }

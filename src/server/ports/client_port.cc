@@ -3,6 +3,7 @@
 #include <string_view>
 #include <vector>
 
+#include "br/services.h"
 #include "client/routing/region_admin_client.h"
 #include "env/posix/posix_clock.h"
 #include "recovery/service.h"
@@ -62,6 +63,15 @@ void ClientPort::CreateTikvServices(const ServerOptions& options, rpc::Methods* 
   batch_->Register(methods);
   import_ = std::make_unique<rpc::ImportService>(node.store(), node.imports(), served);
   import_->Register(methods);
+  const br::Deps br_deps{.node = node,
+                         .config = served,
+                         .storage = br::StoragePolicy::Parse(options.external_storage).value(),
+                         .workers = threads_.br(),
+                         .is_serving = deps_.is_serving,
+                         .clock = clock_,
+                         .logger = logger_};
+  br::RegisterBackupCall(br_deps, methods);
+  br::RegisterRestoreCalls(br_deps, methods);
 }
 
 void ClientPort::CreatePdServices(rpc::Methods* methods) {
