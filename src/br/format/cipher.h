@@ -1,0 +1,31 @@
+#pragma once
+
+#include <cstddef>
+#include <span>
+#include <string_view>
+
+#include "base/status.h"
+
+namespace brpb {
+class CipherInfo;
+}  // namespace brpb
+
+namespace rutile::br {
+
+// BR encrypts each file as a whole in CTR mode, with the request's key and a random IV per file.
+// The functions are thread-safe, and no error contains the key.
+
+inline constexpr std::size_t kCipherIvBytes = 16;
+
+// Returns false if the method is PLAINTEXT or unset.
+bool IsEncrypted(const brpb::CipherInfo& cipher);
+
+// Returns kInvalidArgument if the method is unknown or the key has the wrong length, and
+// kUnimplemented if this system's OpenSSL lacks the method.
+Status CheckCipher(const brpb::CipherInfo& cipher);
+
+// Encrypts or decrypts a whole file in place, and does nothing unless IsEncrypted(). It fails like
+// CheckCipher(), or if the IV has the wrong length. It cannot detect a wrong key; SstReader does.
+Status ApplyCipher(const brpb::CipherInfo& cipher, std::string_view iv, std::span<char> file);
+
+}  // namespace rutile::br
