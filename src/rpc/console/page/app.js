@@ -127,7 +127,7 @@ function verdict() {
   return [
     link(!cluster.healthy ? badge(`Not healthy: ${format.plural(cluster.problems.length, "problem")}`, "bad")
       : notes > 0 ? badge(`Available, with ${format.plural(notes, "warning")}`, "warn")
-        : badge("Healthy", "good"), "overview"),
+        : badge("Cluster healthy", "good"), "overview"),
     isPaused && badge("Updates paused"),
   ];
 }

@@ -19,17 +19,34 @@ const MAX_ROWS = 50;
 const MAX_LAG = 1000;
 const MAX_SILENCE_SECONDS = 5;
 const EVENTS = 8;
+// Collecting a status visits every replica on the region threads, which delays requests. A node with
+// more replicas than this is therefore asked less often.
+const MANY_REPLICAS = 10000;
+const LARGE_STATUS_MS = 60000;
 
 export const title = "Node";
 export const parent = "nodes";
 export const subject = (params, cluster) => params.name ?? cluster?.node;
 export const hasTimeRange = true;
 
+const replicaCount = ({ replicas, unlisted }) => replicas.length + (unlisted?.replicas ?? 0);
+
+// The last status that had many replicas, with the `time` at which it was loaded.
+let largeStatus = null;
+
+async function loadStatus(name, { unreachable }) {
+  const isFresh = largeStatus?.name === name && Date.now() - largeStatus.time < LARGE_STATUS_MS;
+  if (isFresh && !unreachable.includes(name)) return largeStatus;
+  const status = await api("node", { name });
+  largeStatus = replicaCount(status) > MANY_REPLICAS ? { ...status, time: Date.now() } : null;
+  return largeStatus ?? status;
+}
+
 export async function load(params, cluster) {
   const name = subject(params, cluster);
   // The events of a node that does not answer are still known, and may say why.
   const [status, history, { events }, found] = await Promise.all([
-    api("node", { name }).catch(tolerate(503)), loadHistory(params, SERIES),
+    loadStatus(name, cluster).catch(tolerate(503)), loadHistory(params, SERIES),
     api("events", { node: name, limit: EVENTS }), params.q && searchRegions(params.q)]);
   return { status, history, events, found: found && found.regions.map((region) => region.id) };
 }
@@ -104,12 +121,14 @@ export function render({ status, history, events, found }, params, cluster) {
     return [notice("bad", format.sentence(status.failure)), findings, missingHistory(history), latestEvents];
   }
   const { name, replicas, unlisted, health } = status;
-  const total = replicas.length + (unlisted?.replicas ?? 0);
+  const total = replicaCount(status);
   const leaders = replicas.filter((replica) => replica.role === "leader").length + (unlisted?.leads ?? 0);
   const listed = found ? replicas.filter((replica) => found.includes(replica.region))
     : total <= MAX_ROWS ? replicas : replicas.filter(needsAttention).slice(0, MAX_ROWS);
   return [
     !health.ready && notice("bad", `This node is not ready: ${health.not_ready_reason}`),
+    status.time > 0 && dim(`This status is from ${format.time(status.time)} UTC. With so many replicas, `,
+      "it is refreshed once a minute, because collecting it delays requests."),
     findings,
     healthNotices(health),
     tiles(

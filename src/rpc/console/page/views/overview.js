@@ -30,7 +30,7 @@ function summary({ nodes, regions, replicas, bytes, moves }, loads) {
     link("regions", "regions", { state }), regions[state] > 0 && tone);
   return tiles(
     tile("Nodes up", `${nodes.up} of ${nodes.total}`, link("nodes", "nodes"), nodes.up < nodes.total && "bad"),
-    tile("Regions", format.count(regions.total), `${format.plural(replicas, "replica")} each`),
+    tile("Regions", format.count(regions.total), `target: ${format.plural(replicas, "replica")}`),
     regionTile("Unavailable", "unavailable", "bad"),
     regionTile("Under-replicated", "under_replicated", "warn"),
     tile("Requests", format.rate(requests), link("last 10 s", "charts")),
