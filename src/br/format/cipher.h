@@ -6,9 +6,9 @@
 
 #include "base/status.h"
 
-namespace brpb {
+namespace backup {
 class CipherInfo;
-}  // namespace brpb
+}  // namespace backup
 
 namespace rutile::br {
 
@@ -18,14 +18,14 @@ namespace rutile::br {
 inline constexpr std::size_t kCipherIvBytes = 16;
 
 // Returns false if the method is PLAINTEXT or unset.
-bool IsEncrypted(const brpb::CipherInfo& cipher);
+bool IsEncrypted(const ::backup::CipherInfo& cipher);
 
 // Returns kInvalidArgument if the method is unknown or the key has the wrong length, and
 // kUnimplemented if this system's OpenSSL lacks the method.
-Status CheckCipher(const brpb::CipherInfo& cipher);
+Status CheckCipher(const ::backup::CipherInfo& cipher);
 
 // Encrypts or decrypts a whole file in place, and does nothing unless IsEncrypted(). It fails like
 // CheckCipher(), or if the IV has the wrong length. It cannot detect a wrong key; SstReader does.
-Status ApplyCipher(const brpb::CipherInfo& cipher, std::string_view iv, std::span<char> file);
+Status ApplyCipher(const ::backup::CipherInfo& cipher, std::string_view iv, std::span<char> file);
 
 }  // namespace rutile::br
