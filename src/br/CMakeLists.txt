@@ -1,12 +1,23 @@
 find_package(OpenSSL REQUIRED)
+find_library(LZ4 lz4 REQUIRED)
+find_library(SNAPPY snappy REQUIRED)
+find_library(ZSTD zstd REQUIRED)
 find_package(RocksDB REQUIRED CONFIG)
 
 rutile_library(br
   SOURCES
     backup/backup_call.cc
 
+    format/cipher.cc
+    format/raw_record.cc
+    format/sst_block.cc
+    format/sst_reader.cc
+    format/sst_writer.cc
+    format/tikv_properties.cc
+    format/write_record.cc
+
     restore/restore_calls.cc
 
     storage_policy.cc
   DEPS base codec env crypto pairs engine mvcc txn store kv external node transport rpc_services proto
-  LIBS ${RUTILE_ROCKSDB} OpenSSL::Crypto)
+  LIBS ${RUTILE_ROCKSDB} OpenSSL::Crypto ${LZ4} ${SNAPPY} ${ZSTD})

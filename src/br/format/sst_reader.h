@@ -21,7 +21,9 @@ namespace rutile::br {
 // Not thread-safe.
 class SstReader {
  public:
-  static constexpr std::size_t kMaxBlockBytes = std::size_t{128} << 20;  // Uncompressed.
+  // These bound the uncompressed size of a data block, and of the index or the properties.
+  static constexpr std::size_t kMaxBlockBytes = std::size_t{128} << 20;
+  static constexpr std::size_t kMaxMetaBlockBytes = std::size_t{32} << 20;
   static constexpr std::size_t kMaxKeyBytes = std::size_t{64} << 10;
 
   // Returns a reader that is not positioned yet. `file` must outlive it. Returns kCorruption if the

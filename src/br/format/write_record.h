@@ -22,7 +22,7 @@ struct WriteView {
   // TiKV's GC fence: the commit_ts of the key's next put or delete, or zero. If that version does
   // not exist, GC has removed it, and this record is not valid for reads at or after the fence.
   // Rutile's records have no fence. A backup contains only records that were valid at its
-  // timestamp, and TiKV clears their fences, so a restore can ignore it.
+  // timestamp, so a restore keeps the record and drops the fence.
   mvcc::Timestamp gc_fence = {};
 
   friend bool operator==(const WriteView&, const WriteView&) = default;
