@@ -21,3 +21,11 @@ rutile_library(br
     storage_policy.cc
   DEPS base codec env crypto pairs engine mvcc txn store kv external node transport rpc_services proto
   LIBS ${RUTILE_ROCKSDB} OpenSSL::Crypto ${LZ4} ${SNAPPY} ${ZSTD})
+
+rutile_test(br
+  SOURCES
+    format/cipher_test.cc
+    format/records_test.cc
+    format/sst_test.cc
+  DEPS base br codec crypto mvcc proto
+  LIBS ${RUTILE_ROCKSDB})
