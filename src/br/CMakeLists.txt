@@ -7,6 +7,13 @@ find_package(RocksDB REQUIRED CONFIG)
 rutile_library(br
   SOURCES
     backup/backup_call.cc
+    backup/backup_job.cc
+    backup/backup_reporter.cc
+    backup/backup_spec.cc
+    backup/backup_stream.cc
+    backup/piece_writer.cc
+    backup/range_planner.cc
+    backup/range_scanner.cc
 
     format/cipher.cc
     format/raw_record.cc

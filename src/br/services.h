@@ -4,6 +4,7 @@
 #include <vector>
 
 #include "base/diagnostics/log.h"
+#include "base/diagnostics/metrics.h"
 #include "br/storage_policy.h"
 #include "env/env.h"
 #include "node/node.h"
@@ -27,8 +28,8 @@ struct Deps {
   Logger& logger;
 };
 
-// Registers Backup/backup.
-void RegisterBackupCall(const Deps& deps, rpc::Methods* methods);
+// Registers Backup/backup, and adds its metrics to `metrics`, which outlives the server.
+void RegisterBackupCall(const Deps& deps, MetricRegistry& metrics, rpc::Methods* methods);
 // Registers ImportSST/Download and ImportSST/SetDownloadSpeedLimit.
 void RegisterRestoreCalls(const Deps& deps, rpc::Methods* methods);
 

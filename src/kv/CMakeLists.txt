@@ -10,6 +10,7 @@ rutile_library(kv
     bulk/raw_export.cc
     bulk/raw_snapshots.cc
     bulk/txn_export.cc
+    bulk/txn_value_filter.cc
     consistency/check_message.cc
     consistency/check_pass.cc
     consistency/consistency_checker.cc

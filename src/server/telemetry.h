@@ -3,6 +3,7 @@
 #include <string>
 
 #include "base/diagnostics/log.h"
+#include "base/diagnostics/metrics.h"
 #include "env/env.h"
 #include "rpc/server/connection_limit.h"
 #include "rpc/services/call_metrics.h"
@@ -37,13 +38,14 @@ class Telemetry {
   rpc::ServerMetrics& client_port() { return client_port_; }
   rpc::GcReporter& gc() { return gc_; }
   EventLog& events() { return events_; }
+  MetricRegistry& br() { return br_; }
 
   // Adds these metrics and those of `security` to `out`.
   void Collect(const Security& security, MetricSnapshot* out) const {
     for (const MetricRegistry* registry :
          {&raft_log_.registry(), &client_port_.registry(), &gc_.registry(),
           &security.guard().registry(), &slow_requests_.registry(), &unsupported_calls_.registry(),
-          &events_.registry()}) {
+          &events_.registry(), &br_}) {
       registry->Collect(out);
     }
     calls_.Collect(out);
@@ -66,6 +68,7 @@ class Telemetry {
   rpc::ServerMetrics client_port_;
   rpc::GcReporter gc_;
   EventLog events_;
+  MetricRegistry br_;
 };
 
 }  // namespace rutile::server

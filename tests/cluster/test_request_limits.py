@@ -116,7 +116,7 @@ METHODS = {
         ListResourceGroups GetResourceGroup AddResourceGroup ModifyResourceGroup DeleteResourceGroup
         AcquireTokenBuckets'''.split()},
     '/grpc.health.v1.Health/Check': {},
-    '/backup.Backup/backup': {},
+    '/backup.Backup/backup': {'end_version': 9, 'storage_backend': {'noop': {}}},
     '/cdcpb.ChangeData/EventFeedV2': {},
     '/diagnosticspb.Diagnostics/search_log': {},
     '/diagnosticspb.Diagnostics/server_info': {},

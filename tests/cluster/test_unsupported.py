@@ -4,7 +4,7 @@ import json
 from harness import ClusterTest, free_port, page, run, wait_until
 from wire import call, fields, message
 
-BACKUP = '/backup.Backup/backup'
+CHANGE_FEED = '/cdcpb.ChangeData/EventFeedV2'
 
 
 def dig(encoded, *numbers):
@@ -14,20 +14,9 @@ def dig(encoded, *numbers):
     return encoded
 
 
-def messages(stream):
-    """The messages of a streamed answer, which wire.call() returns without its first prefix."""
-    return stream.split(b'\0' + (2 + stream[1]).to_bytes(4, 'big'))
-
-
 class Unsupported(ClusterTest):
-    def test_br_gets_more_errors_than_it_tolerates(self):
-        answers = messages(call(self.serving().address, BACKUP, b''))
-        self.assertGreater(len(answers), 10)
-        for answer in answers:
-            self.assertIn(b'use `rutile backup`', dig(answer, 1, 1))
-
     def test_a_change_feed_gets_a_compatibility_error(self):
-        event = dig(call(self.serving().address, '/cdcpb.ChangeData/EventFeedV2', message((2, 5), (7, 9))), 1)
+        event = dig(call(self.serving().address, CHANGE_FEED, message((2, 5), (7, 9))), 1)
         self.assertEqual((dig(event, 1), dig(event, 7)), (5, 9))
         self.assertIn(b'does not support change feeds', dig(event, 5, 5, 1))
 
@@ -42,7 +31,7 @@ class Unsupported(ClusterTest):
     def test_each_method_is_logged_once_and_counted(self):
         port = free_port()
         node = self.serving('data', '--status-listen', f'127.0.0.1:{port}')
-        methods = (BACKUP, '/debugpb.Debug/Get', '/resource_manager.ResourceManager/AddResourceGroup')
+        methods = (CHANGE_FEED, '/debugpb.Debug/Get', '/resource_manager.ResourceManager/AddResourceGroup')
         for method in 3 * methods:
             call(node.address, method, b'')
         metrics = page(port, '/metrics').decode()

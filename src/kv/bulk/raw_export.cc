@@ -6,13 +6,12 @@
 #include "codec/keys.h"
 #include "codec/memcomparable.h"
 #include "kv/raw/raw_value.h"
-#include "mvcc/keys.h"
 
 namespace rutile::kv {
 
 RawExport::RawExport(const engine::Snapshot& snapshot, const store::Region& region,
                      ExportRequest request, bool is_encoded, std::uint64_t now_seconds)
-    : snapshot_(snapshot),
+    : transactional_(snapshot),
       region_(region),
       is_encoded_(is_encoded),
       now_seconds_(now_seconds),
@@ -27,19 +26,6 @@ RawExport::RawExport(const engine::Snapshot& snapshot, const store::Region& regi
   iterator_->Seek(codec::DataKey(stored(writer_.range().lower)));
 }
 
-Result<bool> RawExport::IsTransactional(std::string_view engine_key) {
-  std::string_view rest = codec::UserKey(engine_key);
-  if (!codec::DecodeMemcomparable(&rest) || rest.size() != engine::kVersionBytes) return false;
-  const std::string_view lock_key = engine_key.substr(0, engine_key.size() - rest.size());
-  if (versions_ == nullptr) versions_ = snapshot_.NewVersionCursor();
-  versions_->Seek(mvcc::VersionOfLockKey(lock_key, mvcc::kMaxTimestamp));
-  if (versions_->Valid()) return true;
-  RUTILE_RETURN_IF_ERROR(versions_->status());
-  RUTILE_ASSIGN_OR_RETURN(const auto lock, snapshot_.Get(engine::ColumnFamily::kLock, lock_key));
-  // Without a write record or a lock, it may still be a transactional value that GC left behind.
-  return lock.has_value() || !DecodeRawValue(iterator_->value()).ok();
-}
-
 Result<bool> RawExport::FillPage(store::TimeSlice& time_slice) {
   std::optional<std::string> decoded;
   for (; iterator_->Valid(); iterator_->Next()) {
@@ -51,7 +37,8 @@ Result<bool> RawExport::FillPage(store::TimeSlice& time_slice) {
       if (!decoded) return Status(Code::kCorruption, "a raw key is not memcomparable-encoded");
       key = *decoded;
     } else {
-      RUTILE_ASSIGN_OR_RETURN(const bool is_transactional, IsTransactional(iterator_->key()));
+      RUTILE_ASSIGN_OR_RETURN(const bool is_transactional,
+                              transactional_.Matches(iterator_->key(), iterator_->value()));
       if (is_transactional) continue;
     }
     if (writer_.is_full()) {

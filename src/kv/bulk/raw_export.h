@@ -6,6 +6,7 @@
 #include "base/status.h"
 #include "engine/kv_engine.h"
 #include "kv/bulk/export_page.h"
+#include "kv/bulk/txn_value_filter.h"
 #include "store/read/time_slice.h"
 #include "store/region/region.h"
 
@@ -25,17 +26,12 @@ class RawExport {
   ExportPage& page() { return writer_.page(); }
 
  private:
-  // Returns whether the current entry is the long value of a transaction. In API V1, these share
-  // the default CF with raw keys.
-  Result<bool> IsTransactional(std::string_view engine_key);
-
-  const engine::Snapshot& snapshot_;
+  TxnValueFilter transactional_;
   const store::Region& region_;
   const bool is_encoded_;
   const std::uint64_t now_seconds_;
   PageWriter writer_;
   std::unique_ptr<engine::Iterator> iterator_;
-  std::unique_ptr<engine::Cursor> versions_;  // Created on first use.
 };
 
 }  // namespace rutile::kv

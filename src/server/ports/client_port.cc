@@ -70,7 +70,7 @@ void ClientPort::CreateTikvServices(const ServerOptions& options, rpc::Methods* 
                          .is_serving = deps_.is_serving,
                          .clock = clock_,
                          .logger = logger_};
-  br::RegisterBackupCall(br_deps, methods);
+  br::RegisterBackupCall(br_deps, deps_.telemetry.br(), methods);
   br::RegisterRestoreCalls(br_deps, methods);
 }
 
