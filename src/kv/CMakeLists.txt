@@ -9,6 +9,7 @@ rutile_library(kv
     bulk/imports.cc
     bulk/raw_export.cc
     bulk/raw_snapshots.cc
+    bulk/restoring_regions.cc
     bulk/txn_export.cc
     bulk/txn_value_filter.cc
     consistency/check_message.cc

@@ -4,6 +4,8 @@
 
 #include <utility>
 
+#include "kv/raw/raw_value.h"
+
 namespace rutile::kv {
 namespace {
 
@@ -23,7 +25,9 @@ Status ImportQuotaError(const MemoryQuota& quota) {
 }  // namespace
 
 ImportStream::ImportStream(Options options)
-    : quota_(std::move(options.quota)),
+    : kind_(options.kind),
+      ttl_clock_(options.ttl_clock),
+      quota_(std::move(options.quota)),
       batch_bytes_(options.batch_bytes),
       keeps_batches_(options.keeps_batches),
       executor_(options.executor) {
@@ -40,11 +44,28 @@ ImportStream::~ImportStream() {
 
 Status ImportStream::Add(std::string_view key, std::optional<std::string_view> value,
                          mvcc::Timestamp commit) {
-  const pairs::Pair pair{
-      .key = key, .value = value.value_or(""), .time = commit.value(), .is_deleted = !value};
-  RUTILE_RETURN_IF_ERROR(CheckImportedPair(ImportKind::kTransactional, pair));
+  return AddPair(
+      {.key = key, .value = value.value_or(""), .time = commit.value(), .is_deleted = !value});
+}
+
+Status ImportStream::AddRaw(std::string_view key, std::optional<std::string_view> value,
+                            std::uint64_t ttl_seconds) {
+  if (!value) return AddPair({.key = key, .time = kExpiryOfDeletedKey});
+  if (ttl_seconds == 0) return AddPair({.key = key, .value = *value});
+  if (has_ssts_) {
+    return Status(Code::kInvalidArgument,
+                  "a large import that began without a TTL cannot continue with one; send the "
+                  "pairs with a TTL in a separate stream");
+  }
+  output_ = nullptr;
+  const std::uint64_t expiry = ExpiryAfter(ttl_clock_->WallMillis() / 1000, ttl_seconds);
+  return AddPair({.key = key, .value = *value, .time = expiry});
+}
+
+Status ImportStream::AddPair(const pairs::Pair& pair) {
+  RUTILE_RETURN_IF_ERROR(CheckImportedPair(kind_, pair));
   if (output_ == nullptr && !keeps_batches_) return {};
-  const std::size_t bytes = key.size() + pair.value.size() + kPairOverhead;
+  const std::size_t bytes = pair.key.size() + pair.value.size() + kPairOverhead;
   const bool is_full = !batches_.empty() && batches_.back().charge.bytes() + bytes > batch_bytes_;
   if (is_full && output_ != nullptr) {
     // The buffers of the two SSTs are about as large as a batch each.
@@ -53,7 +74,7 @@ Status ImportStream::Add(std::string_view key, std::optional<std::string_view> v
     if (!writer_charge_.TryGrow(*quota_, buffers + filters)) return ImportQuotaError(*quota_);
     WriteBatch();
   }
-  if (is_full || batches_.empty()) batches_.push_back({.quota = quota_});
+  if (is_full || batches_.empty()) batches_.push_back({.quota = quota_, .kind = kind_});
   ImportBatch& batch = batches_.back();
   if (!batch.charge.TryGrow(*quota_, bytes)) return ImportQuotaError(*quota_);
   ++uncharged_pairs_;

@@ -2,6 +2,7 @@
 
 #include <atomic>
 #include <cstddef>
+#include <cstdint>
 #include <deque>
 #include <functional>
 #include <memory>
@@ -18,14 +19,15 @@
 
 namespace rutile::kv {
 
-// A list of transactional pairs in memory (see pairs::Append), and its share of the memory quota.
+// A list of pairs in memory (see pairs::Append), and its share of the memory quota.
 struct ImportBatch {
   std::shared_ptr<MemoryQuota> quota = {};
   QuotaCharge charge = {};
+  ImportKind kind = ImportKind::kTransactional;
   std::string list = {};
 };
 
-// Receives the transactional pairs of one import as they arrive from a client.
+// Receives the pairs of one import as they arrive from a client.
 //
 // It collects them in batches. With an SST writer, each full batch goes to that writer's executor,
 // so an import of any size needs little memory. An import that never fills a batch stays in memory,
@@ -35,6 +37,8 @@ struct ImportBatch {
 class ImportStream {
  public:
   struct Options {
+    ImportKind kind = ImportKind::kTransactional;
+    const Clock* ttl_clock = nullptr;  // Raw pairs need it, to compute their expiry.
     std::shared_ptr<MemoryQuota> quota = {};
     std::size_t batch_bytes = 0;
     // False if batches in memory are of no use, because this store does not lead the region.
@@ -53,6 +57,12 @@ class ImportStream {
   // Adds a put, or a deletion if there is no value. Returns kResourceExhausted while the memory
   // quota is used up. Errors of the SST writer are reported only by FinishSsts().
   Status Add(std::string_view key, std::optional<std::string_view> value, mvcc::Timestamp commit);
+  // Like Add(), for an import of raw pairs. A TTL of zero means that the pair does not expire.
+  //
+  // Each store would compute another expiry, so a TTL keeps the whole import in memory, and the
+  // leader's copy is applied. That fails with kInvalidArgument once has_ssts().
+  Status AddRaw(std::string_view key, std::optional<std::string_view> value,
+                std::uint64_t ttl_seconds);
   // Returns whether the caller should stop adding pairs until the SST writer has caught up.
   bool is_backlogged() const;
 
@@ -72,9 +82,12 @@ class ImportStream {
     std::atomic<int> queued_batches = 0;
   };
 
+  Status AddPair(const pairs::Pair& pair);
   // Passes the only batch to the SST writer.
   void WriteBatch();
 
+  const ImportKind kind_;
+  const Clock* const ttl_clock_;
   const std::shared_ptr<MemoryQuota> quota_;
   const std::size_t batch_bytes_;
   const bool keeps_batches_;

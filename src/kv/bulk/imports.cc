@@ -12,7 +12,7 @@ store::Command CommandOfBatch(const ImportBatch& batch) {
   store::Command command;
   const std::vector<pairs::Pair> decoded = pairs::DecodeList(batch.list).value();
   for (const pairs::Pair& pair : decoded) {
-    ImportRecords records = RecordsOf(ImportKind::kTransactional, pair);
+    ImportRecords records = RecordsOf(batch.kind, pair);
     const auto put = [&](engine::ColumnFamily family, std::optional<std::string>& value) {
       if (!value) return;
       command.mutations.push_back({.family = family,
@@ -23,6 +23,22 @@ store::Command CommandOfBatch(const ImportBatch& batch) {
     put(engine::ColumnFamily::kWrite, records.write_value);
   }
   return command;
+}
+
+std::string StagedId(const std::string& id, Imports::Variant variant) {
+  return variant == 0 ? id : id + "/variant-" + std::to_string(variant);
+}
+
+Status NoIngestionError() {
+  return Status(Code::kFailedPrecondition,
+                "ingesting SSTs needs cluster version 6; upgrade all nodes first");
+}
+
+// Returns whether no client repeats an ingestion of downloads or raw pairs after this reply.
+bool EndsImport(const TxnReply<Ingested>& reply) {
+  const auto* error = std::get_if<store::RegionError>(&reply);
+  if (error != nullptr) return std::holds_alternative<store::EpochNotMatch>(*error);
+  return std::holds_alternative<Ingested>(reply);
 }
 
 }  // namespace
@@ -42,12 +58,21 @@ Imports::Imports(const Options& options, Deps deps)
       deps_(std::move(deps)),
       quota_(std::make_shared<MemoryQuota>(options.max_bytes)),
       sst_quota_(std::make_shared<MemoryQuota>(options.max_sst_bytes)),
-      ingester_(std::make_shared<SstIngester>(SstIngester::Deps{.store = deps_.store,
-                                                                .engine = deps_.engine,
-                                                                .files = deps_.files,
-                                                                .writes = deps_.raw_writes,
-                                                                .executor = executor()},
-                                              options.ttl, deps_.random)) {}
+      ingester_(
+          std::make_shared<SstIngester>(SstIngester::Deps{.store = deps_.store,
+                                                          .engine = deps_.engine,
+                                                          .files = deps_.files,
+                                                          .writes = deps_.raw_writes,
+                                                          .executor = executor(),
+                                                          .max_entry_bytes = options.batch_bytes},
+                                        options.ttl, deps_.random)),
+      restoring_(deps_.store.clock()) {}
+
+Status Imports::Open() {
+  return ingester_->Open([weak = weak_from_this()](const std::string& id) {
+    if (const auto self = weak.lock()) self->Extract(id);
+  });
+}
 
 // --- Staging.
 
@@ -62,14 +87,21 @@ std::unique_ptr<ImportSstWriter> Imports::NewSstWriter(ImportKind kind,
       kind, StagedStem(number), sst_quota_, std::move(check));
 }
 
-std::unique_ptr<ImportStream> Imports::Begin(RegionId region, std::function<void()> on_progress) {
+std::unique_ptr<ImportStream> Imports::Begin(RegionId region, std::function<void()> on_progress,
+                                             ImportKind kind) {
   const std::optional<store::LeaseState> lease_state = deps_.store.GetLeaseState(region);
-  ImportStream::Options options{.quota = quota_,
-                                .batch_bytes = options_.batch_bytes,
-                                .keeps_batches = lease_state && lease_state->is_leader,
-                                .on_progress = std::move(on_progress)};
+  // client-java sends raw pairs only once, even if the leader changes, so followers keep them too.
+  const bool keeps_batches = (lease_state && lease_state->is_leader) ||
+                             (kind != ImportKind::kTransactional && can_ingest_ssts());
+  ImportStream::Options options{
+      .kind = kind,
+      .ttl_clock = deps_.ttl_clock != nullptr ? deps_.ttl_clock : &deps_.store.clock(),
+      .quota = quota_,
+      .batch_bytes = options_.batch_bytes,
+      .keeps_batches = keeps_batches,
+      .on_progress = std::move(on_progress)};
   if (can_ingest_ssts()) {
-    options.writer = NewSstWriter(ImportKind::kTransactional, /*check=*/nullptr, &options.executor);
+    options.writer = NewSstWriter(kind, /*check=*/nullptr, &options.executor);
   }
   return std::make_unique<ImportStream>(std::move(options));
 }
@@ -87,10 +119,7 @@ void Imports::Stage(const std::string& id, std::unique_ptr<ImportStream> stream,
 
 void Imports::StageList(const std::string& id, ImportKind kind, std::string_view list,
                         ImportSstWriter::PairCheck check, StatusDone done) {
-  if (!can_ingest_ssts()) {
-    return done(Status(Code::kFailedPrecondition,
-                       "ingesting SSTs needs cluster version 6; upgrade all nodes first"));
-  }
+  if (!can_ingest_ssts()) return done(NoIngestionError());
   Executor* executor = nullptr;
   std::unique_ptr<ImportSstWriter> writer = NewSstWriter(kind, std::move(check), &executor);
   executor->Post([self = shared_from_this(), id, list, writer = std::move(writer),
@@ -98,6 +127,28 @@ void Imports::StageList(const std::string& id, ImportKind kind, std::string_view
     writer->Append(list);
     self->RetainSsts(id, writer->Finish(), std::move(done));
   });
+}
+
+Result<std::unique_ptr<ImportSstWriter>> Imports::BeginDownload() {
+  if (!can_ingest_ssts()) return NoIngestionError();
+  Executor* unused = nullptr;
+  std::unique_ptr<ImportSstWriter> writer =
+      NewSstWriter(ImportKind::kRecords, /*check=*/nullptr, &unused);
+  writer->KeepRecords(options_.batch_bytes);
+  return writer;
+}
+
+void Imports::StageDownload(const Choice& name, StagedSsts ssts, StatusDone done) {
+  ssts.is_download = true;
+  // The copy only saves a flush, so it leaves most of the quota to imports that need it.
+  ssts.records.shrink_to_fit();
+  if (auto charge = QuotaCharge::Try(*quota_, ssts.records.size(), quota_->limit_bytes() / 8)) {
+    ssts.memory_quota = quota_;
+    ssts.memory_charge = *std::move(charge);
+  } else {
+    std::string().swap(ssts.records);
+  }
+  RetainSsts(StagedId(name.id, name.variant), std::move(ssts), std::move(done));
 }
 
 void Imports::RetainSsts(const std::string& id, Result<StagedSsts> ssts, StatusDone done) {
@@ -143,11 +194,53 @@ std::optional<std::deque<ImportBatch>> Imports::Extract(const std::string& id) {
 
 void Imports::Ingest(const store::RequestHeader& header, std::vector<std::string> ids,
                      TxnDone<Ingested> done) {
-  auto ingestion = std::make_unique<Ingestion>(
-      Ingestion{.header = header, .ids = std::move(ids), .done = std::move(done)});
-  executor().Post([self = shared_from_this(), ingestion = std::move(ingestion)]() mutable {
+  std::vector<Choice> choices;
+  choices.reserve(ids.size());
+  for (std::string& id : ids) choices.push_back({.id = std::move(id)});
+  IngestChoices(header, std::move(choices), std::move(done));
+}
+
+void Imports::IngestChoices(const store::RequestHeader& header, std::vector<Choice> choices,
+                            TxnDone<Ingested> done) {
+  auto ingestion =
+      std::make_unique<Ingestion>(Ingestion{.header = header, .done = std::move(done)});
+  executor().Post([self = shared_from_this(), choices = std::move(choices),
+                   ingestion = std::move(ingestion)]() mutable {
+    self->Resolve(choices, *ingestion);
     self->WriteNextBatch(std::move(ingestion));
   });
+}
+
+void Imports::Resolve(const std::vector<Choice>& choices, Ingestion& ingestion) {
+  std::vector<std::string> disposable;
+  for (const Choice& choice : choices) {
+    std::string id = choice.id;
+    for (Variant variant = 1; variant <= kMaxVariant; ++variant) {
+      std::string variant_id = StagedId(choice.id, variant);
+      if (ingester_->Find(variant_id) == nullptr) continue;
+      if (variant == choice.variant) id = variant_id;
+      disposable.push_back(std::move(variant_id));
+    }
+    const StagedSsts* plain = ingester_->Find(choice.id);
+    if (plain != nullptr ? plain->is_download : HasRawBatches(choice.id)) {
+      disposable.push_back(choice.id);
+    }
+    ingestion.ids.push_back(std::move(id));
+  }
+  if (disposable.empty() || !can_ingest_ssts()) return;
+  ingestion.done = [ingester = ingester_, region = ingestion.header.region,
+                    disposable = std::move(disposable),
+                    done = std::move(ingestion.done)](TxnReply<Ingested> reply) mutable {
+    if (EndsImport(reply)) ingester->Discard(region, disposable);
+    done(std::move(reply));
+  };
+}
+
+bool Imports::HasRawBatches(const std::string& id) {
+  MutexLock lock(mutex_);
+  const auto found = in_memory_.find(id);
+  return found != in_memory_.end() && !found->second.batches.empty() &&
+         found->second.batches.front().kind != ImportKind::kTransactional;
 }
 
 void Imports::WriteNextBatch(std::unique_ptr<Ingestion> ingestion) {
@@ -166,11 +259,17 @@ void Imports::WriteNextBatch(std::unique_ptr<Ingestion> ingestion) {
   }
   const store::RequestHeader header = ingestion->header;
   store::Command command = CommandOfBatch(ingestion->batches.front());
-  deps_.store.Write(header, std::move(command),
-                    [self = shared_from_this(),
-                     ingestion = std::move(ingestion)](store::WriteOutcome outcome) mutable {
-                      self->OnWritten(std::move(ingestion), std::move(outcome));
-                    });
+  const bool is_raw = ingestion->batches.front().kind != ImportKind::kTransactional;
+  store::WriteDone done = [self = shared_from_this(),
+                           ingestion = std::move(ingestion)](store::WriteOutcome outcome) mutable {
+    self->OnWritten(std::move(ingestion), std::move(outcome));
+  };
+  auto write = [&store = deps_.store, header, command = std::move(command),
+                done = std::move(done)]() mutable {
+    store.Write(header, std::move(command), std::move(done));
+  };
+  // NOLINTNEXTLINE(clang-analyzer-cplusplus.NewDeleteLeaks): the hold owns it until it has run.
+  is_raw ? deps_.raw_writes.RunOrDefer(std::move(write)) : write();
 }
 
 void Imports::OnWritten(std::unique_ptr<Ingestion> ingestion, store::WriteOutcome outcome) {

@@ -19,6 +19,7 @@
 #include "base/time.h"
 #include "env/env.h"
 #include "kv/bulk/import_stream.h"
+#include "kv/bulk/restoring_regions.h"
 #include "kv/ingest/sst_ingester.h"
 #include "store/store.h"
 
@@ -33,8 +34,12 @@ namespace rutile::kv {
 //
 //   - Each store writes the pairs into SSTs, and one log entry ingests them (see SstIngester).
 //   - The leader keeps the pairs in memory, and writes each batch as an ordinary entry. This is
-//     done if they fit into one batch, or if some node cannot ingest SSTs yet. Only in that last
-//     case can a failure leave a part of an import applied.
+//     done if they fit into one batch, if they are raw pairs with a TTL, or if some node cannot
+//     ingest SSTs yet. Only in the last two cases can a failure leave a part of an import applied.
+//
+// A download is an import of finished engine records, which the store has read from a backup. If
+// their meaning depends on something that the client says only when it ingests them, the store
+// stages one variant for each possibility.
 //
 // Importing the same pairs again is idempotent.
 //
@@ -58,19 +63,29 @@ class Imports : public std::enable_shared_from_this<Imports> {
     std::vector<Executor*> executors;
     std::function<bool()> all_nodes_ingest_ssts;  // Any thread may call it.
     std::uint64_t random = 0;                     // A number that differs in every process.
+    const Clock* ttl_clock = nullptr;  // TTLs count from its wall time. The default is the store's.
+  };
+  // Variants are numbered from 1 to kMaxVariant. Zero stands for an import without variants.
+  using Variant = std::uint8_t;
+  static constexpr Variant kMaxVariant = 3;
+  // Names an import to ingest. The variant is ignored if the import has none.
+  struct Choice {
+    std::string id = {};
+    Variant variant = 0;
   };
   using StatusDone = UniqueFunction<void(Status)>;
 
   Imports(const Options& options, Deps deps);
 
   // Cleans up after an earlier process. Call it once, before all other methods. It blocks.
-  Status Open() { return ingester_->Open(); }
+  Status Open();
 
   // Returns whether the cluster version allows ingesting SSTs.
   bool can_ingest_ssts() const { return deps_.all_nodes_ingest_ssts(); }
 
-  // Starts an import of transactional pairs. See ImportStream for `on_progress`.
-  std::unique_ptr<ImportStream> Begin(RegionId region, std::function<void()> on_progress);
+  // Starts an import of pairs. See ImportStream for `on_progress`.
+  std::unique_ptr<ImportStream> Begin(RegionId region, std::function<void()> on_progress,
+                                      ImportKind kind = ImportKind::kTransactional);
   // Stages the import for `Options::ttl`, in place of any other with the same id. `done` may run
   // before the call returns.
   void Stage(const std::string& id, std::unique_ptr<ImportStream> stream, StatusDone done);
@@ -80,11 +95,22 @@ class Imports : public std::enable_shared_from_this<Imports> {
   void StageList(const std::string& id, ImportKind kind, std::string_view list,
                  ImportSstWriter::PairCheck check, StatusDone done);
 
+  // Returns a writer of kind kRecords, for use on any thread that may block. Fails with
+  // kFailedPrecondition unless can_ingest_ssts().
+  Result<std::unique_ptr<ImportSstWriter>> BeginDownload();
+  // Stages the result of such a writer, like Stage().
+  void StageDownload(const Choice& name, StagedSsts ssts, StatusDone done);
+  RestoringRegions& restoring() { return restoring_; }
+
   // Applies the staged imports to the region. Those in SSTs are applied atomically, after those in
   // memory. After ServerIsBusy, the same request may be retried. After a Status, the client must
   // stage the imports again: for example, kNotFound means that some replica lacks one.
   void Ingest(const store::RequestHeader& header, std::vector<std::string> ids,
               TxnDone<Ingested> done);
+  // Like Ingest(). Downloads are discarded after success and after EpochNotMatch, with all their
+  // variants.
+  void IngestChoices(const store::RequestHeader& header, std::vector<Choice> choices,
+                     TxnDone<Ingested> done);
 
   // These return the size of the pairs that wait in memory and in SSTs.
   std::size_t waiting_bytes() const { return quota_->used_bytes(); }
@@ -108,6 +134,9 @@ class Imports : public std::enable_shared_from_this<Imports> {
   // Removes the import from memory and returns its batches, if it is there.
   std::optional<std::deque<ImportBatch>> Extract(const std::string& id);
   void Expire(const std::string& id, std::uint64_t timer);
+  // Finds the ids under which the choices are staged, and arranges for their removal.
+  void Resolve(const std::vector<Choice>& choices, Ingestion& ingestion);
+  bool HasRawBatches(const std::string& id);
   void WriteNextBatch(std::unique_ptr<Ingestion> ingestion);
   void OnWritten(std::unique_ptr<Ingestion> ingestion, store::WriteOutcome outcome);
 
@@ -116,6 +145,7 @@ class Imports : public std::enable_shared_from_this<Imports> {
   const std::shared_ptr<MemoryQuota> quota_;
   const std::shared_ptr<MemoryQuota> sst_quota_;
   const std::shared_ptr<SstIngester> ingester_;
+  RestoringRegions restoring_;
   std::atomic<std::uint64_t> next_writer_ = 0;
   Mutex mutex_;
   std::map<std::string, MemoryImport> in_memory_ GUARDED_BY(mutex_);

@@ -31,7 +31,7 @@ TEST(IngestFormats, AHoldMessageHasTheseBytes) {
   EXPECT_EQ(EncodeHoldMessage(message), bytes);
   EXPECT_EQ(DecodeHoldMessage(bytes), message);
   EXPECT_FALSE(DecodeHoldMessage(bytes.substr(0, bytes.size() - 1)));
-  EXPECT_FALSE(DecodeHoldMessage("\6" + bytes.substr(1)));
+  EXPECT_FALSE(DecodeHoldMessage("\7" + bytes.substr(1)));
 }
 
 TEST(IngestFormats, TheNameOfAHeldSstIdentifiesItsIngestion) {

@@ -26,7 +26,7 @@ std::optional<HoldMessage> DecodeHoldMessage(std::string_view bytes) {
   while (reader.ok() && !reader.rest().empty()) {
     message.imports.push_back({.id = std::string(reader.Bytes()), .digest = reader.Fixed64()});
   }
-  if (!reader.ok() || message.kind < Kind::kHold || message.kind > Kind::kRefused) {
+  if (!reader.ok() || message.kind < Kind::kHold || message.kind > Kind::kDiscard) {
     return std::nullopt;
   }
   return message;

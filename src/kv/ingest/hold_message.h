@@ -27,10 +27,13 @@ struct HoldMessage {
     // The leader sends these two.
     kHold = 1,     // Asks the store to hold `imports`, or to keep holding them.
     kRelease = 2,  // Says that no entry of this ingestion will ever take effect.
-    // The others are replies to kHold.
+    // These three are replies to kHold.
     kHeld = 3,
     kBusy = 4,     // The store cannot ingest now, but the imports stay staged.
     kRefused = 5,  // The client has to send the imports again.
+    // The leader says that the client has no more use for these staged imports. The token and the
+    // digests are zero.
+    kDiscard = 6,
   };
   Kind kind = Kind::kHold;
   IngestionId ingestion = {};

@@ -14,7 +14,12 @@ enum class ImportKind : std::uint8_t {
   kTransactional = 1,  // A pair's time is its commit timestamp.
   kRaw = 2,            // A pair's time is its expiry. There are no deletions.
   kEncodedRaw = 3,     // Like kRaw, with the memcomparable keys of API V2.
+  kRecords = 4,        // There are no pairs. The import consists of finished engine records.
 };
+
+// An SST cannot delete a key, so an import deletes a raw key by storing an empty value with this
+// expiry, which has long passed.
+inline constexpr std::uint64_t kExpiryOfDeletedKey = 1;
 
 // The engine records of one imported pair. All have the same key.
 struct ImportRecords {

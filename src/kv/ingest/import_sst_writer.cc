@@ -75,6 +75,47 @@ Status ImportSstWriter::AppendPair(const pairs::Pair& pair) {
   return {};
 }
 
+Status ImportSstWriter::AppendRecord(engine::ColumnFamily family, std::string_view key,
+                                     std::string_view value) {
+  if (status_.ok()) status_ = WriteRecord(family, key, value);
+  return status_;
+}
+
+Status ImportSstWriter::WriteRecord(engine::ColumnFamily family, std::string_view key,
+                                    std::string_view value) {
+  const bool is_write = family == engine::ColumnFamily::kWrite;
+  std::string& last_key = is_write ? last_write_key_ : last_key_;
+  if (key <= last_key) {
+    return Status(Code::kInvalidArgument, "the keys of an import must be strictly increasing");
+  }
+  const std::size_t bytes = key.size() + value.size();
+  if (bytes > reserved_bytes_) {
+    reserved_bytes_ = std::max(bytes, kMinImportCharge);
+    RUTILE_RETURN_IF_ERROR(Reserve(reserved_bytes_));
+  }
+  reserved_bytes_ -= bytes;
+  RUTILE_RETURN_IF_ERROR(Put(family, key, value));
+
+  ImportContents& contents = ssts_.contents;
+  const std::string_view user_key = codec::UserKey(key);
+  const bool is_first = contents.default_records + contents.write_records == 0;
+  if (is_first || (last_key.empty() && user_key < ssts_.first_key)) ssts_.first_key = user_key;
+  last_key = key;
+  ++(is_write ? contents.write_records : contents.default_records);
+  const auto tag = static_cast<std::uint64_t>(family);
+  contents.digest = pairs::Fingerprint::Of(key, contents.digest + tag).low;
+  contents.digest = pairs::Fingerprint::Of(value, contents.digest).low;
+
+  if (max_kept_bytes_ == 0) return {};
+  if (ssts_.records.size() + bytes <= max_kept_bytes_) {
+    pairs::Append({.key = user_key, .value = value, .time = tag}, &ssts_.records);
+  } else {
+    max_kept_bytes_ = 0;
+    std::string().swap(ssts_.records);
+  }
+  return {};
+}
+
 Status ImportSstWriter::Put(engine::ColumnFamily family, std::string_view key,
                             std::string_view value) {
   auto& writer = family == engine::ColumnFamily::kWrite ? write_writer_ : default_writer_;
@@ -86,6 +127,7 @@ Status ImportSstWriter::Put(engine::ColumnFamily family, std::string_view key,
 }
 
 Result<StagedSsts> ImportSstWriter::Finish() {
+  last_key_ = std::max(last_key_, last_write_key_);
   if (status_.ok() && last_key_.empty()) {
     status_ = Status(Code::kInvalidArgument, "the import has no pairs");
   }

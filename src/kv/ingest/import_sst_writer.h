@@ -1,5 +1,6 @@
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <functional>
 #include <memory>
@@ -26,6 +27,13 @@ struct StagedSsts {
   // The import's share of the quota for staged SSTs, which it keeps alive.
   std::shared_ptr<MemoryQuota> quota = {};
   QuotaCharge charge = {};
+  // It was downloaded from a backup. Its client downloads it again after almost any error.
+  bool is_download = false;
+  // A small download keeps a copy of its records here, so that an ordinary entry can apply it. It
+  // is a list of pairs (see pairs::Append) whose times are column families.
+  std::string records = {};
+  std::shared_ptr<MemoryQuota> memory_quota = {};
+  QuotaCharge memory_charge = {};
 };
 
 // Writes the sorted pairs of one import into SSTs. The first error is sticky: later pairs are
@@ -49,6 +57,11 @@ class ImportSstWriter {
 
   // Adds a list of pairs (see pairs::Append), which follow those of earlier calls.
   void Append(std::string_view list);
+  // Adds an engine record to an import of kind kRecords, and returns the first error so far.
+  // `family` is kDefault or kWrite. The keys of each must be strictly increasing.
+  Status AppendRecord(engine::ColumnFamily family, std::string_view key, std::string_view value);
+  // Fills StagedSsts::records unless they exceed `max_bytes`. Call it before AppendRecord().
+  void KeepRecords(std::size_t max_bytes) { max_kept_bytes_ = max_bytes; }
   // Syncs the files, but not their directory. After an error, it removes them. The error is
   // kInvalidArgument if the pairs were malformed or unsorted, and kResourceExhausted if the quota
   // or the disk was full.
@@ -60,6 +73,7 @@ class ImportSstWriter {
   Status AppendList(std::string_view list);
   Status Reserve(std::size_t bytes);
   Status AppendPair(const pairs::Pair& pair);
+  Status WriteRecord(engine::ColumnFamily family, std::string_view key, std::string_view value);
   // Creates the SST of `family` with its first record.
   Status Put(engine::ColumnFamily family, std::string_view key, std::string_view value);
 
@@ -69,7 +83,12 @@ class ImportSstWriter {
   StagedSsts ssts_;
   std::unique_ptr<engine::SstWriter> default_writer_;
   std::unique_ptr<engine::SstWriter> write_writer_;
-  std::string last_key_;  // The engine key of the last pair. It is empty before the first.
+  // The engine key of the last pair, or of the last record in kDefault. It is empty before the
+  // first.
+  std::string last_key_;
+  std::string last_write_key_;      // The key of the last record in kWrite.
+  std::size_t reserved_bytes_ = 0;  // What records may still add before the next Reserve().
+  std::size_t max_kept_bytes_ = 0;
   Status status_;
 };
 

@@ -11,6 +11,9 @@ namespace {
 constexpr Duration kIngesterTick = Seconds(1);
 constexpr Duration kHoldTimeout = Seconds(5);
 constexpr Duration kIngestBusyBackoff = Milliseconds(200);
+// How long the ingestion of a download waits for compactions. BR would answer ServerIsBusy by
+// downloading the files again, and only a few times.
+constexpr Duration kDownloadPatience = Seconds(60);
 
 // Returns whether a command with this outcome is certain not to be executed on any replica.
 bool HasNoEffect(const TxnReply<Ingested>& outcome) {
@@ -21,7 +24,8 @@ bool HasNoEffect(const TxnReply<Ingested>& outcome) {
 
 }  // namespace
 
-Status SstIngester::Open() {
+Status SstIngester::Open(std::function<void(const std::string&)> on_discard) {
+  on_discard_ = std::move(on_discard);
   RUTILE_RETURN_IF_ERROR(staging_.Recover());
   ScheduleTick();
   deps_.store.Watch(weak_from_this());
@@ -34,6 +38,16 @@ void SstIngester::Add(const std::string& id, StagedSsts ssts) {
 }
 
 // --- The leader.
+
+void SstIngester::Discard(RegionId region, const std::vector<std::string>& ids) {
+  HoldMessage message{.kind = HoldMessage::Kind::kDiscard, .ingestion = {.region = region}};
+  for (const std::string& id : ids) message.imports.push_back({.id = id});
+  Send(deps_.store.id(), message);
+  const store::Region known = deps_.store.LastKnownDescriptor(region);
+  for (const store::Peer& peer : known.peers) {
+    if (peer.store != deps_.store.id()) Send(peer.store, message);
+  }
+}
 
 // The read validates the header, and returns a descriptor that matches it. A region error takes
 // precedence over a missing import, or a client with a stale route would send the import here
@@ -73,12 +87,46 @@ void SstIngester::Begin(Ingestion ingestion, const std::vector<std::string>& ids
     }
     ingestion.imports.push_back({.id = import, .digest = ssts->contents.digest});
     ingestion.command.imports.push_back(ssts->contents);
+    if (ssts->is_download) ingestion.patience = deps_.store.clock().Now() + kDownloadPatience;
   }
-  for (const store::Peer& peer : region.peers) ingestion.awaited.insert(peer.store);
-  ingestion.deadline = deps_.store.clock().Now() + kHoldTimeout;
+  if (TryWriteEntry(ingestion, ids)) return;
+  AwaitHolds(ingestion);
   SendToReplicas(HoldMessage::Kind::kHold, id, ingestion);
   ingestions_.emplace(id, std::move(ingestion));
   ScheduleTick();
+}
+
+bool SstIngester::TryWriteEntry(Ingestion& ingestion, const std::vector<std::string>& ids) {
+  std::size_t bytes = 0;
+  for (const std::string& id : ids) {
+    const std::string& records = staging_.Find(id)->records;
+    bytes += records.size();
+    if (records.empty() || bytes > deps_.max_entry_bytes) return false;
+  }
+  store::Command command;
+  for (const std::string& id : ids) {
+    const std::vector<pairs::Pair> records = pairs::DecodeList(staging_.Find(id)->records).value();
+    for (const pairs::Pair& record : records) {
+      command.mutations.push_back({.family = static_cast<engine::ColumnFamily>(record.time),
+                                   .key = std::string(record.key),
+                                   .value = std::string(record.value)});
+    }
+  }
+  store::WriteDone done = [done = std::move(ingestion.done)](store::WriteOutcome outcome) mutable {
+    auto* error = std::get_if<store::RegionError>(&outcome);
+    error != nullptr ? done(std::move(*error)) : done(Ingested{});
+  };
+  // NOLINTNEXTLINE(clang-analyzer-cplusplus.NewDeleteLeaks): the hold owns it until it has run.
+  deps_.writes.RunOrDefer([&store = deps_.store, header = ingestion.header,
+                           command = std::move(command), done = std::move(done)]() mutable {
+    store.Write(header, std::move(command), std::move(done));
+  });
+  return true;
+}
+
+void SstIngester::AwaitHolds(Ingestion& ingestion) const {
+  for (const store::Peer& peer : ingestion.region.peers) ingestion.awaited.insert(peer.store);
+  ingestion.deadline = deps_.store.clock().Now() + kHoldTimeout;
 }
 
 void SstIngester::SendToReplicas(HoldMessage::Kind kind, const IngestionId& id,
@@ -94,6 +142,8 @@ void SstIngester::OnReply(StoreId from, const HoldMessage& reply) {
   if (deps_.store.clock().Now() >= found->second.deadline) return;
   const std::string why = "store " + ToString(from) + " cannot ingest the import: " + reply.reason;
   if (reply.kind == HoldMessage::Kind::kBusy) {
+    // The next tick asks all stores again.
+    if (deps_.store.clock().Now() < found->second.patience) return AwaitHolds(found->second);
     return Finish(reply.ingestion, store::RegionError(store::ServerIsBusy{
                                        .reason = why, .backoff = kIngestBusyBackoff}));
   }
@@ -193,6 +243,12 @@ void SstIngester::OnMessage(StoreId from, const HoldMessage& message) {
   switch (message.kind) {
     case HoldMessage::Kind::kHold: return Send(from, Hold(message));
     case HoldMessage::Kind::kRelease: return staging_.Release(message.ingestion);
+    case HoldMessage::Kind::kDiscard:
+      for (const ImportRef& import : message.imports) {
+        staging_.Remove(import.id);
+        on_discard_(import.id);
+      }
+      return;
     case HoldMessage::Kind::kHeld:
     case HoldMessage::Kind::kBusy:
     case HoldMessage::Kind::kRefused: return OnReply(from, message);

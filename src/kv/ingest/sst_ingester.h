@@ -1,7 +1,9 @@
 #pragma once
 
 #include <atomic>
+#include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <set>
@@ -30,6 +32,9 @@ struct Ingested {};
 // Only when all have confirmed that does it propose an IngestCommand. It renews the holds until it
 // knows the outcome, and releases them if the command has had no effect.
 //
+// Small downloads need none of this. The leader writes its copy of their records as one ordinary
+// entry, which saves the flush.
+//
 // A hold outlives its leader if that crashes, or if the release is lost. It then expires, but its
 // files are removed only after the local replica has caught up with its group. By then the entry
 // has been applied or can never be committed.
@@ -46,6 +51,8 @@ class SstIngester final : public store::StoreWatcher,
     FileSystem& files;
     WriteHold& writes;   // Ingestions pass through it, because they may have raw keys.
     Executor& executor;  // Its tasks may block on the disk.
+    // The most bytes of downloaded records that one ordinary entry may carry.
+    std::size_t max_entry_bytes = 0;
   };
 
   // `first_token` must be random, so that no two processes use the same tokens.
@@ -54,9 +61,15 @@ class SstIngester final : public store::StoreWatcher,
 
   // Recovers the files of an earlier process and starts to handle messages. Call it once, on any
   // thread, before all other methods. It blocks.
-  Status Open();
+  // `on_discard` runs on the executor for each id that a leader has discarded.
+  Status Open(std::function<void(const std::string&)> on_discard);
   // Stages an import in place of any other with the same id.
   void Add(const std::string& id, StagedSsts ssts);
+  // Returns null if no import with this id is staged.
+  const StagedSsts* Find(const std::string& id) const { return staging_.Find(id); }
+  // Asks the stores of `region` to remove these staged imports now. Those that miss the message
+  // keep them until they expire. Any thread.
+  void Discard(RegionId region, const std::vector<std::string>& ids);
   // See Imports::Ingest(). `ids` must not be empty. Any thread.
   void Ingest(store::RequestHeader header, std::vector<std::string> ids, TxnDone<Ingested> done);
 
@@ -77,11 +90,15 @@ class SstIngester final : public store::StoreWatcher,
     // The stores that have not confirmed their hold. The command is proposed when it gets empty.
     std::set<StoreId> awaited = {};
     Instant deadline = {};  // The deadline for those confirmations.
+    Instant patience = {};  // Until then, the leader waits for stores that are busy.
     TxnDone<Ingested> done = {};
   };
 
   // --- The leader.
   void Begin(Ingestion ingestion, const std::vector<std::string>& ids);
+  // Applies the imports with an ordinary entry, if they are small downloads.
+  bool TryWriteEntry(Ingestion& ingestion, const std::vector<std::string>& ids);
+  void AwaitHolds(Ingestion& ingestion) const;
   void SendToReplicas(HoldMessage::Kind kind, const IngestionId& id, const Ingestion& ingestion);
   void OnReply(StoreId from, const HoldMessage& reply);
   void Propose(const IngestionId& id, const Ingestion& ingestion);
@@ -100,6 +117,7 @@ class SstIngester final : public store::StoreWatcher,
 
   const Deps deps_;
   StagingArea staging_;
+  std::function<void(const std::string&)> on_discard_;
   std::map<IngestionId, Ingestion> ingestions_;
   std::set<IngestionId> catching_up_;  // The expired holds that wait for Store::CatchUp().
   std::uint64_t next_token_;

@@ -27,10 +27,14 @@ Status StagingArea::Recover() {
 }
 
 void StagingArea::Add(const std::string& id, StagedSsts ssts) {
+  Remove(id);
+  staged_.emplace(id, Staged{.ssts = std::move(ssts), .expires = clock_.Now() + ttl_});
+}
+
+void StagingArea::Remove(const std::string& id) {
   if (const auto old = staged_.extract(id); !old.empty()) {
     RemoveImport(old.mapped().ssts.contents, old.mapped().ssts.stem);
   }
-  staged_.emplace(id, Staged{.ssts = std::move(ssts), .expires = clock_.Now() + ttl_});
 }
 
 const StagedSsts* StagingArea::Find(const std::string& id) const {

@@ -34,6 +34,8 @@ class StagingArea {
 
   // Stages an import in place of any other with the same id.
   void Add(const std::string& id, StagedSsts ssts);
+  // Removes the staged import with this id, if there is one.
+  void Remove(const std::string& id);
   // Returns null if no import with this id is staged.
   const StagedSsts* Find(const std::string& id) const;
 

@@ -11,8 +11,6 @@ namespace rutile::kv {
 namespace {
 
 constexpr engine::ColumnFamily kFamily = engine::ColumnFamily::kDefault;
-// The largest expiry, which is never reached. Longer TTLs saturate to it.
-constexpr std::uint64_t kMaxExpiry = UINT64_MAX;
 
 std::optional<store::RegionError> NotInRegion(const store::Region& region, std::string_view key) {
   if (region.Contains(key)) return std::nullopt;
@@ -222,9 +220,7 @@ void RawKv::Reject(const store::RequestHeader& header, Status reason, RawDone<T>
 }
 
 std::uint64_t RawKv::ExpiryOf(std::uint64_t ttl_seconds) const {
-  if (ttl_seconds == 0) return 0;
-  const std::uint64_t now = clock_.WallMillis() / 1000;
-  return ttl_seconds > kMaxExpiry - now ? kMaxExpiry : now + ttl_seconds;
+  return ttl_seconds == 0 ? 0 : ExpiryAfter(NowSeconds(), ttl_seconds);
 }
 
 void RawKv::Get(const store::RequestHeader& header, std::string key,

@@ -9,12 +9,21 @@ constexpr std::uint8_t kHasExpiry = 1;
 
 }  // namespace
 
+std::uint64_t ExpiryAfter(std::uint64_t now_seconds, std::uint64_t ttl_seconds) {
+  if (ttl_seconds == 0) return 0;
+  return ttl_seconds > UINT64_MAX - now_seconds ? UINT64_MAX : now_seconds + ttl_seconds;
+}
+
+void AppendRawValueSuffix(std::string* out, std::uint64_t expires_at) {
+  if (expires_at != 0) codec::PutFixed64(out, expires_at);
+  codec::PutFixed8(out, expires_at != 0 ? kHasExpiry : 0);
+}
+
 std::string EncodeRawValue(std::string_view value, std::uint64_t expires_at) {
   std::string out;
   out.reserve(value.size() + 9);
   out.append(value);
-  if (expires_at != 0) codec::PutFixed64(&out, expires_at);
-  codec::PutFixed8(&out, expires_at != 0 ? kHasExpiry : 0);
+  AppendRawValueSuffix(&out, expires_at);
   return out;
 }
 

@@ -23,6 +23,12 @@ struct RawValue {
   }
 };
 
+// Returns the expiry of a value that is written now. A TTL of zero means that it never expires, and
+// a very long one saturates.
+std::uint64_t ExpiryAfter(std::uint64_t now_seconds, std::uint64_t ttl_seconds);
+
+// Appends what follows the user's value.
+void AppendRawValueSuffix(std::string* out, std::uint64_t expires_at);
 std::string EncodeRawValue(std::string_view value, std::uint64_t expires_at);
 // The returned value points into `bytes`.
 Result<RawValue> DecodeRawValue(std::string_view bytes);
