@@ -229,7 +229,8 @@ Status Node::OpenImports(const Environment& environment, std::uint64_t process) 
                                           .raw_writes = raw_->hold(),
                                           .executors = std::move(executors),
                                           .all_nodes_ingest_ssts = all_nodes_ingest_ssts,
-                                          .random = process});
+                                          .random = process,
+                                          .ttl_clock = &cluster_clock_});
   return imports_->Open();
 }
 
@@ -248,7 +249,10 @@ void Node::OpenBackgroundWorkers(const Environment& environment, std::uint64_t p
                                 .cluster_clock = cluster_clock_,
                                 .logger = environment.logger,
                                 .problems = problems_,
-                                .requests_so_far = environment.requests_so_far});
+                                .requests_so_far = environment.requests_so_far,
+                                .is_restoring = [this](RegionId region) {
+                                  return imports_->restoring().Contains(region);
+                                }});
   gc_ = std::make_unique<kv::GcWorker>(
       kv::GcWorker::Deps{.store = *store_,
                          .scheduler = txn_->scheduler(),

@@ -67,7 +67,7 @@ void RegionSplitter::CheckSizes() {
 std::uint32_t RegionSplitter::MeasureAndSplit(const store::Region& region) {
   const std::uint64_t bytes = kv::ApproximateRegionSize(deps_.engine, region);
   const std::uint64_t target_bytes = options_.region_bytes;
-  if (target_bytes > 0 && bytes >= target_bytes + target_bytes / 2) {
+  if (target_bytes > 0 && bytes >= target_bytes + target_bytes / 2 && !IsRestoring(region.id)) {
     Result<std::vector<std::string>> keys =
         kv::FindSplitKeys(deps_.engine, region, target_bytes, kMaxChildren);
     // An error is ignored here, because the code that reads corrupted data reports it.
@@ -87,6 +87,7 @@ void RegionSplitter::SplitNear(RegionId region, const std::string& key) {
 void RegionSplitter::SplitNearNow(RegionId region, const std::string& key) {
   const std::optional<store::LeaseState> replica = deps_.store.GetLeaseState(region);
   if (options_.region_bytes == 0 || !replica || replica->region->peers.size() < 2) return;
+  if (IsRestoring(region)) return;
   // Transactions may read keys before the engine has any transactional data, so the key's own
   // format is checked too.
   std::string_view rest = key;

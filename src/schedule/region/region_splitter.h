@@ -1,8 +1,10 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "base/ids.h"
@@ -40,9 +42,12 @@ class RegionSplitter {
     placement::Placement& placement;
     Executor& executor;
     const Clock& clock;
+    // Returns whether a backup is being restored into the region, which then splits only on
+    // request. It may be null.
+    std::function<bool(RegionId)> is_restoring = {};
   };
   // The references in `deps` must outlive the object and the tasks that it posts.
-  RegionSplitter(const Options& options, Deps deps) : options_(options), deps_(deps) {}
+  RegionSplitter(const Options& options, Deps deps) : options_(options), deps_(std::move(deps)) {}
 
   void Start();
 
@@ -78,6 +83,9 @@ class RegionSplitter {
     std::uint32_t kib = 0;
   };
 
+  bool IsRestoring(RegionId region) const {
+    return deps_.is_restoring && deps_.is_restoring(region);
+  }
   void CheckSizes();
   void SplitNearNow(RegionId region, const std::string& key);
   // Starts a split if the region is too large. Returns its size in KiB.
