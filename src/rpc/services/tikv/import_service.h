@@ -9,8 +9,12 @@
 
 namespace rutile::rpc {
 
-// Serves the ImportSST calls with which TiDB builds an index or imports a table. kv::Imports does
-// the work. The handlers are thread-safe.
+// Returns the variant of a download that has raw pairs in the format of `api_version`.
+kv::Imports::Variant RawVariantOf(kvrpcpb::APIVersion api_version);
+
+// Serves the ImportSST calls with which TiDB builds an index or imports a table, client-java loads
+// raw pairs, and BR ingests what it has downloaded. kv::Imports does the work. The handlers are
+// thread-safe.
 class ImportService {
  public:
   // `store` and `imports` outlive the service, which outlives the server.
