@@ -23,6 +23,12 @@ rutile_library(br
     format/tikv_properties.cc
     format/write_record.cc
 
+    restore/download.cc
+    restore/download_limiter.cc
+    restore/download_queue.cc
+    restore/file_contents.cc
+    restore/file_converter.cc
+    restore/key_rewriter.cc
     restore/restore_calls.cc
 
     storage_policy.cc

@@ -1,0 +1,26 @@
+#pragma once
+
+#include <vector>
+
+#include "base/status.h"
+#include "br/format/sst_reader.h"
+#include "br/restore/file_converter.h"
+#include "codec/api_version.h"
+#include "external/storage.h"
+#include "proto/import_sstpb.pb.h"
+
+namespace rutile::br {
+
+// Returns what the file of a Download request may contain, in a cluster of API version `api`.
+//
+// The request does not always say. `br restore txn` calls its files raw, so such a file of the
+// default CF counts as transactional if `storage` has the write CF's file of the same name. And
+// `br restore raw` reveals the API version only when it ingests, so the result may have both kRawV1
+// and kRawV1Ttl. In all other cases it has one element.
+//
+// It blocks, and moves `file`.
+Result<std::vector<FileContent>> PossibleContents(const import_sstpb::DownloadRequest& request,
+                                                  codec::ApiVersion api, SstReader& file,
+                                                  external::Storage& storage);
+
+}  // namespace rutile::br
