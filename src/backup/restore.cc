@@ -11,6 +11,7 @@
 #include "backup/repository/layers.h"
 #include "backup/sst_target.h"
 #include "backup/target.h"
+#include "proto/pdpb.pb.h"
 
 namespace rutile::backup {
 namespace {
@@ -21,6 +22,24 @@ struct RestorePlan {
   std::vector<BackupManifest> segments = {};
   std::uint64_t at = 0;
 };
+
+// Returns the time by which the cluster expires raw keys. The TSO has it, unless PD's reset-ts has
+// put the TSO ahead. The time of the stores' latest heartbeat reveals that.
+Result<std::uint64_t> ExpiryClockSeconds(Cluster& cluster) {
+  constexpr std::uint64_t kMaxHeartbeatAgeMs = 2000;
+  RUTILE_ASSIGN_OR_RETURN(const std::uint64_t timestamp, cluster.GetTimestamp());
+  RUTILE_ASSIGN_OR_RETURN(const auto all,
+                          cluster.CallPlacementLeader<pdpb::GetAllStoresResponse>(
+                              "/pdpb.PD/GetAllStores", pdpb::GetAllStoresRequest()));
+  std::int64_t heartbeat_ns = 0;
+  for (const metapb::Store& store : all.stores()) {
+    heartbeat_ns = std::max(heartbeat_ns, store.last_heartbeat());
+  }
+  const std::uint64_t tso_ms = client::PhysicalMillis(client::Timestamp(timestamp));
+  const auto heartbeat_ms = static_cast<std::uint64_t>(heartbeat_ns / 1'000'000);
+  const bool is_ahead = heartbeat_ms > 0 && tso_ms > heartbeat_ms + kMaxHeartbeatAgeMs;
+  return (is_ahead ? heartbeat_ms : tso_ms) / 1000;
+}
 
 // Returns the timestamp to restore, given that backup `id` and the log backup cover everything up
 // to `log_end` without a gap.
@@ -288,8 +307,10 @@ class Restorer {
   // Writes `pairs` under their rewritten keys, skipping expired ones. Returns the bytes written.
   Result<std::uint64_t> Write(const RewriteRule& rule, std::span<const pairs::Pair> pairs,
                               bool is_log_segment, WorkRunner& work) {
-    RUTILE_ASSIGN_OR_RETURN(const std::uint64_t timestamp, cluster_.GetTimestamp());
-    const std::uint64_t now = client::PhysicalMillis(client::Timestamp(timestamp)) / 1000;
+    std::uint64_t now = 0;
+    if (rule.is_raw) {
+      RUTILE_ASSIGN_OR_RETURN(now, ExpiryClockSeconds(cluster_));
+    }
     std::vector<Row> rows;
     rows.reserve(pairs.size());
     for (const pairs::Pair& pair : pairs) {

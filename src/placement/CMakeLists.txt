@@ -28,11 +28,13 @@ rutile_library(placement
     keyspace/keyspace.cc
     keyspace/keyspace_gc.cc
     placement.cc
+    reset_timestamp.cc
     settings.cc
     state.cc
     state_machine.cc
     tso/clock_sync.cc
     tso/cluster_clock.cc
+    tso/timestamp_lead.cc
     tso/timestamp_oracle.cc
     tso/timestamp_relay.cc
     tso/tso.cc
@@ -67,6 +69,7 @@ rutile_test(placement
     state_machine_test.cc
     tso/clock_sync_test.cc
     tso/cluster_clock_test.cc
+    tso/timestamp_lead_test.cc
     tso/timestamp_oracle_test.cc
     tso/timestamp_relay_test.cc
     tso/tso_test.cc

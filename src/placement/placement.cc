@@ -3,6 +3,7 @@
 #include <cstddef>
 
 #include "placement/cluster/command_events.h"
+#include "placement/tso/timestamp_lead.h"
 #include "store/disk/disk_monitor.h"
 #include "store/peer_message.h"
 
@@ -108,7 +109,9 @@ Placement::Placement(Options options, store::Store& store, StateMachine& machine
       timestamp_relay_(TimestampRelayDeps(store)),
       lessor_(group_, leadership_, relay_, clock),
       watchers_(executors.requests) {
-  clock_sync_.OnRestart(View()->timestamp_bound_ms);
+  const std::shared_ptr<const State> state = View();
+  clock_sync_.OnRestart(
+      ReadTimestampLead(*state->settings).BoundInClusterTime(state->timestamp_bound_ms));
   machine.SetEtcdListener([this] { watchers_.Wake(); });
   store.Watch(adapter_);
 }

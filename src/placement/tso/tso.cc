@@ -11,6 +11,7 @@
 #include "base/diagnostics/probe.h"
 #include "base/exceptions.h"
 #include "placement/command.h"
+#include "placement/tso/timestamp_lead.h"
 
 namespace rutile::placement {
 
@@ -34,13 +35,14 @@ void Tso::Grant(const Leadership::Confirmation& leader, std::uint32_t count, Tim
   bool is_stale = false;  // This node was elected again after the confirmation.
   {
     MutexLock lock(mutex_);
+    const std::shared_ptr<const State> state = group_.View();
+    const TimestampLead lead = ReadTimestampLead(*state->settings);
     is_stale = oracle_.term() > leader.term;
     if (oracle_.term() < leader.term) {
-      const std::uint64_t persisted_ms = group_.View()->timestamp_bound_ms;
-      clock_sync_.OnElected(persisted_ms);
-      oracle_.BeginTerm(leader.term, persisted_ms);
+      clock_sync_.OnElected(lead.BoundInClusterTime(state->timestamp_bound_ms));
+      oracle_.BeginTerm(leader.term, state->timestamp_bound_ms);
     }
-    const std::uint64_t now_ms = clock_.WallMillis();
+    const std::uint64_t now_ms = lead.ToPhysical(clock_.WallMillis());
     if (!is_stale) bound = oracle_.RequestBound(now_ms);
     granted = oracle_.Grant(leader.term, count, now_ms);
     if (!granted && !is_stale) waiting_.push_back({count, std::move(done)});
