@@ -18,6 +18,7 @@ rutile_library(schedule
     plan/planner.cc
     plan/planner_ranges.cc
     plan/scheduling_rules.cc
+    plan/temporary_limits.cc
     region/merge_message.cc
     region/region_merger.cc
     region/region_splitter.cc
@@ -41,6 +42,7 @@ rutile_test(schedule
     plan/planner_ranges_test.cc
     plan/planner_test.cc
     plan/scheduling_rules_test.cc
+    plan/temporary_limits_test.cc
     region/merge_message_test.cc
     testing/planned_world.cc
   DEPS base codec env placement schedule store)

@@ -6,7 +6,9 @@
 #include <memory>
 #include <set>
 #include <string>
+#include <string_view>
 #include <utility>
+#include <vector>
 
 #include "base/diagnostics/probe.h"
 #include "schedule/balance/move_step.h"
@@ -15,6 +17,7 @@
 #include "schedule/plan/affinity_groups.h"
 #include "schedule/plan/placement_group.h"
 #include "schedule/plan/scheduling_rules.h"
+#include "schedule/plan/temporary_limits.h"
 #include "store/repair/unsafe_recovery.h"
 
 namespace rutile::schedule {
@@ -37,6 +40,37 @@ constexpr Duration kLeaderWarmup = Seconds(20);
 // A region leader that has lost contact with its peers has stepped down after this time, so a later
 // heartbeat is from a current leader.
 constexpr Duration kStaleRouteMargin = Seconds(2);
+
+using ReasonedOperator = std::pair<Operator, std::string_view>;
+
+// Runs one planning pass under the rules and limits that clients have stored in `etcd`.
+std::vector<ReasonedOperator> PlanOperators(const ClusterInfo& cluster,
+                                            const placement::EtcdStore& etcd, std::uint64_t now_ms,
+                                            std::uint64_t max_merged_bytes) {
+  const SchedulingRules rules = ReadSchedulingRules(etcd, now_ms);
+  const TemporaryLimits temporary = ReadTemporaryLimits(etcd, now_ms);
+  Planner::Limits limits;
+  limits.merges = temporary.MergeLimit().value_or(rules.merge_limit.value_or(limits.merges));
+  Planner planner(cluster.view, cluster.in_progress, limits);
+  for (const std::uint32_t region : FindPausedRegions(rules, cluster.regions))
+    planner.Pause(region);
+  std::vector<ReasonedOperator> ops;
+  for (const Operator& op : planner.Repair()) ops.emplace_back(op, ExplainRepair(op, cluster.view));
+  const auto add = [&ops](const std::vector<Operator>& planned, std::string_view reason) {
+    for (const Operator& op : planned) ops.emplace_back(op, reason);
+  };
+  const bool moves_replicas = !temporary.PausesReplicaBalance();
+  const bool moves_leaders = !temporary.PausesLeaderBalance();
+  if (moves_replicas) add(planner.BalanceZones(), "zone balance");
+  if (moves_replicas && moves_leaders) add(planner.Colocate(), "affinity group");
+  add(planner.Merge(static_cast<std::uint32_t>(max_merged_bytes >> 20)), "merge");
+  add(planner.Scatter(), "scatter");
+  if (moves_replicas) add(planner.BalanceReplicas(), "balance");
+  // The leaders of paused regions are still evicted from stores that must not lead.
+  for (std::uint32_t i = 0; !moves_leaders && i < cluster.regions.size(); ++i) planner.Pause(i);
+  add(planner.BalanceLeaders(), "balance");
+  return ops;
+}
 
 }  // namespace
 
@@ -367,24 +401,9 @@ void Balancer::Plan(const placement::State& state) {
   MarkCandidates(&cluster);
   FinishDecommissions(cluster);
   FinishPreparing(cluster);
-  const SchedulingRules rules = ReadSchedulingRules(state.etcd, deps_.clock.WallMillis());
   cluster.view.affinities = FindAffinitySpans(ReadAffinityGroups(state.etcd), cluster.regions);
-  Planner::Limits limits;
-  limits.merges = rules.merge_limit.value_or(limits.merges);
-  Planner planner(cluster.view, cluster.in_progress, limits);
-  for (const std::uint32_t region : FindPausedRegions(rules, cluster.regions))
-    planner.Pause(region);
-  std::vector<std::pair<Operator, std::string_view>> ops;  // Each has its reason.
-  for (const Operator& op : planner.Repair()) ops.emplace_back(op, ExplainRepair(op, cluster.view));
-  const auto add = [&ops](const std::vector<Operator>& planned, std::string_view reason) {
-    for (const Operator& op : planned) ops.emplace_back(op, reason);
-  };
-  add(planner.BalanceZones(), "zone balance");
-  add(planner.Colocate(), "affinity group");
-  add(planner.Merge(static_cast<std::uint32_t>(MaxMergedBytes() >> 20)), "merge");
-  add(planner.Scatter(), "scatter");
-  add(planner.BalanceReplicas(), "balance");
-  add(planner.BalanceLeaders(), "balance");
+  const std::vector<ReasonedOperator> ops =
+      PlanOperators(cluster, state.etcd, deps_.clock.WallMillis(), MaxMergedBytes());
   // Plans follow each other quickly only while merges succeed, because each failed merge blocks
   // clients for a while.
   is_merging_ = cluster.regions.size() < std::exchange(last_region_count_, cluster.regions.size());
