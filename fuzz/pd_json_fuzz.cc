@@ -40,6 +40,9 @@ void Check(std::string_view body) {
   CheckError(rpc::CheckRuleBatch(body));
   CheckError(rpc::CheckRuleBundles(body));
   CheckError(rpc::ParseEvictLeaderScheduler(body).status());
+  CheckError(rpc::ParseTemporaryConfig(body, /*is_removal=*/false).status());
+  CheckError(rpc::ParseSchedulerDelay(body).status());
+  CheckError(rpc::ParseTimestampReset(body).status());
   CheckError(rpc::ParseOperator(body).status());
   CheckError(rpc::ParseNewKeyspace(body).status());
   CheckError(rpc::ParseHotHistoryFilter(body).status());

@@ -118,7 +118,9 @@ rutile_test(sim
     system_tests/join_test.cc
     system_tests/membership_test.cc
     system_tests/range_deletion_test.cc
+    system_tests/reset_timestamp_test.cc
     system_tests/scenario_test.cc
+    system_tests/scheduler_pause_test.cc
     system_tests/space_test.cc
     workloads/transaction_records_test.cc
   DEPS base codec engine mvcc sim)

@@ -109,6 +109,7 @@ rutile_library(rpc
     pd_api/pd_keyspace_routes.cc
     pd_api/pd_node_routes.cc
     pd_api/pd_operator_routes.cc
+    pd_api/pd_pause_routes.cc
     pd_api/pd_region_check_routes.cc
     pd_api/pd_region_json.cc
     pd_api/pd_region_routes.cc
@@ -117,6 +118,7 @@ rutile_library(rpc
     pd_api/pd_routes.cc
     pd_api/pd_rule_routes.cc
     pd_api/pd_safe_point_routes.cc
+    pd_api/pd_timestamp_routes.cc
     pd_api/region_operators.cc
     pd_api/region_statistics.cc
     pd_api/route_advice.cc

@@ -44,7 +44,7 @@ UNSUPPORTED = [
     ('unsafe remove-failed-stores show', 'GET admin/unsafe/remove-failed-stores/show', 'rutile recover'),
     ('scheduler add shuffle-leader-scheduler', 'POST schedulers', 'rutile node drain'),
     ('scheduler remove balance-leader-scheduler', 'DELETE schedulers/balance-leader-scheduler', 'always on'),
-    ('scheduler pause balance-leader-scheduler 5', 'POST schedulers/balance-leader-scheduler', 'always on'),
+    (f'scheduler pause {EVICT} 5', f'POST schedulers/{EVICT}', 'rutile node resume'),
     ('scheduler config balance-leader-scheduler', 'GET scheduler-config/balance-leader-scheduler/list', 'always on'),
     (f'scheduler config {EVICT} set batch 5', f'POST scheduler-config/{EVICT}/config', 'no settings'),
     ('scheduler describe balance-region-scheduler', 'GET schedulers/diagnostic/balance-region-scheduler', 'always on'),
@@ -164,6 +164,13 @@ class Commands:
         self.ctl(f'scheduler remove {EVICT}', f'DELETE schedulers/{EVICT}')
         self.assertNotIn(EVICT, self.ctl('scheduler show', 'GET schedulers'))
         self.assertEqual(self.ctl('scheduler show --status paused', 'GET schedulers?status=paused'), [])
+
+        name = 'balance-leader-scheduler'
+        paused = ('scheduler show --status paused --timestamp', 'GET schedulers?status=paused&timestamp=true')
+        self.ctl(f'scheduler pause {name} 600', f'POST schedulers/{name}', {'delay': 600})
+        self.assertEqual([pause['name'] for pause in self.ctl(*paused)], [name])
+        self.ctl(f'scheduler resume {name}', f'POST schedulers/{name}', {'delay': 0})
+        self.assertEqual(self.ctl(*paused), [])
 
     def test_operators_and_region_checks(self):
         self.start(4)

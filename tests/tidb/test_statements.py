@@ -300,7 +300,7 @@ class Statements(StatementTest):
         self.sql(f'flashback cluster to tso {then}')
         self.assertEqual(self.sql.value('select count(*) from undone'), '8')
         self.assertEqual(harness.page(self.nodes[0].port, '/pd/api/v1/config/schedule'),
-                         b'{"merge-schedule-limit":256}')
+                         b'{"merge-schedule-limit":256,"max-merge-region-size":52}')
 
     def test_followers_and_the_past_are_read(self):
         self.fill('past', 5)

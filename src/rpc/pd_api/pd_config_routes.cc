@@ -103,13 +103,13 @@ ConfigJson ReplicationConfig(const placement::Placement& placement) {
           {"enable-placement-rules", "false"}};
 }
 
-ConfigJson PdConfig(node::Node& node, const SettingValues& settings) {
-  const auto rules = schedule::ReadSchedulingRules(node.placement().View()->etcd,
-                                                   node.cluster_clock().WallMillis());
+ConfigJson PdConfig(node::Node& node, const PdApiOptions& options) {
+  const std::string schedule = PdScheduleConfig(
+      node.placement().View()->etcd, node.cluster_clock().WallMillis(), RegionBytesOf(options));
   ConfigJson config = {{"cluster-version", node::kReportedVersion},
                        {"replication", ReplicationConfig(node.placement())},
-                       {"schedule", ParseJson<ConfigJson>(PdScheduleConfig(rules))}};
-  AddConfigItems(kPdItems, settings, config);
+                       {"schedule", ParseJson<ConfigJson>(schedule)}};
+  AddConfigItems(kPdItems, options.settings(), config);
   return config;
 }
 
@@ -145,8 +145,8 @@ HttpResponse GetTikvConfig(const node::Node& node, const PdApiOptions& options,
 }  // namespace
 
 void AddPdConfigRoutes(PdApi& api, node::Node& node) {
-  api.Get("config", [&node, settings = api.options().settings](const HttpRequest&) {
-    return HttpResponse{.body = DumpJson(PdConfig(node, settings()))};
+  api.Get("config", [&node, options = api.options()](const HttpRequest&) {
+    return HttpResponse{.body = DumpJson(PdConfig(node, options))};
   });
   api.Get("config/replicate", [&node](const HttpRequest&) {
     return HttpResponse{.body = DumpJson(ReplicationConfig(node.placement()))};
@@ -154,9 +154,6 @@ void AddPdConfigRoutes(PdApi& api, node::Node& node) {
   api.Get("/config", [&node, options = api.options()](const HttpRequest& request) {
     return GetTikvConfig(node, options, request);
   });
-  api.Reject("POST", "config",
-             "Rutile does not support PD's settings; use `rutile config set`, or `rutile node "
-             "replicas` for max-replicas");
   api.Reject("POST", "config/replicate",
              "Rutile does not support PD's settings; use `rutile node replicas`");
   api.Reject("POST", "/config", "Rutile does not support TiKV's settings; use `rutile config set`");

@@ -183,10 +183,23 @@ std::string PdLabels(const std::vector<StoreStatus>& stores) {
 }
 
 std::string PdSchedulers(const std::vector<StoreStatus>& stores) {
-  Json json = {"balance-region-scheduler", "balance-leader-scheduler"};
+  Json json = Json::array();
+  for (const std::string_view name : kPausableSchedulers) json.push_back(name);
   const bool is_any_draining = std::ranges::any_of(
       stores, [](const StoreStatus& store) { return store.state == StoreState::kDraining; });
   if (is_any_draining) json.push_back(kEvictLeaderScheduler);
+  return DumpJson(json);
+}
+
+std::string PdPausedSchedulers(const schedule::TemporaryLimits& limits, bool with_times) {
+  Json json = Json::array();
+  for (const auto& [name, pause] : limits.by_name) {
+    if (std::ranges::count(kPausableSchedulers, name) == 0) continue;
+    const Json period = {{"name", name},
+                         {"paused_at", Utc(pause.set_at_ms)},
+                         {"resume_at", Utc(pause.expires_at_ms)}};
+    json.push_back(with_times ? period : Json(name));
+  }
   return DumpJson(json);
 }
 
@@ -226,9 +239,20 @@ std::string PdRuleGroup(const schedule::SchedulingRules& rules, const std::strin
       Json{{"id", id}, {"index", group->second.index}, {"override", group->second.overrides}});
 }
 
-std::string PdScheduleConfig(const schedule::SchedulingRules& rules) {
-  const std::uint64_t limit = rules.merge_limit.value_or(schedule::Planner::Limits().merges);
-  return DumpJson(Json{{"merge-schedule-limit", limit}});
+std::string PdScheduleConfig(const placement::EtcdStore& etcd, std::uint64_t now_ms,
+                             std::uint64_t region_bytes) {
+  using schedule::TemporaryLimits;
+  Json json = Json::object();
+  json[std::string(TemporaryLimits::kMergeLimit)] =
+      schedule::ReadSchedulingRules(etcd, now_ms)
+          .merge_limit.value_or(schedule::Planner::Limits().merges);
+  // The smaller of two regions that merge has at most a fifth of the split size.
+  json[std::string(TemporaryLimits::kMergeSize)] = PdMib(region_bytes / 5);
+  const TemporaryLimits limits = schedule::ReadTemporaryLimits(etcd, now_ms);
+  for (const auto& [name, limit] : limits.by_name) {
+    if (std::ranges::count(kPausableSchedulers, name) == 0) json[name] = limit.value;
+  }
+  return DumpJson(json);
 }
 
 std::string PdKeyspace(const placement::Keyspace& keyspace) {

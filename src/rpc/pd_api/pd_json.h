@@ -9,6 +9,7 @@
 #include "placement/placement.h"
 #include "schedule/balance/cluster_info.h"
 #include "schedule/plan/scheduling_rules.h"
+#include "schedule/plan/temporary_limits.h"
 
 namespace rutile::rpc {
 
@@ -32,8 +33,12 @@ std::string PdStore(const schedule::ClusterInfo& cluster_info, const placement::
 std::string PdLabels(const std::vector<placement::StoreStatus>& stores);
 
 inline constexpr std::string_view kEvictLeaderScheduler = "evict-leader-scheduler";
+inline constexpr std::string_view kPausableSchedulers[] = {
+    schedule::TemporaryLimits::kRegionScheduler, schedule::TemporaryLimits::kLeaderScheduler};
 // Lists the schedulers. They include "evict-leader-scheduler" while any store is draining.
 std::string PdSchedulers(const std::vector<placement::StoreStatus>& stores);
+// Lists the names of the paused schedulers, or objects that also say when each pause ends.
+std::string PdPausedSchedulers(const schedule::TemporaryLimits& limits, bool with_times);
 // Renders the configuration of evict-leader-scheduler, which lists the draining stores.
 std::string PdEvictedStores(const std::vector<placement::StoreStatus>& stores);
 
@@ -41,7 +46,9 @@ std::string PdEvictedStores(const std::vector<placement::StoreStatus>& stores);
 std::string PdLabelRules(const schedule::SchedulingRules& rules, std::uint64_t now_ms);
 // An unknown group is shown as an empty object.
 std::string PdRuleGroup(const schedule::SchedulingRules& rules, const std::string& id);
-std::string PdScheduleConfig(const schedule::SchedulingRules& rules);
+// Shows the limits that are in force at `now_ms`. BR changes only the items that it finds here.
+std::string PdScheduleConfig(const placement::EtcdStore& etcd, std::uint64_t now_ms,
+                             std::uint64_t region_bytes);
 
 std::string PdKeyspace(const placement::Keyspace& keyspace);
 // `stores` is null if the request had no scope.

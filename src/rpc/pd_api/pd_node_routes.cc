@@ -218,12 +218,6 @@ Result<HttpResponse> RemoveScheduler(placement::Placement& placement, const Http
 // Tools add and remove one scheduler, which moves all leaders off the stores that it lists.
 void AddSchedulerRoutes(PdApi& api, placement::Placement& placement) {
   const std::string config = "scheduler-config/" + std::string(kEvictLeaderScheduler);
-  api.Get("schedulers", [&placement](const HttpRequest& request) {
-    const std::string status = request.Param("status").value_or("");
-    if (status.empty()) return HttpResponse{.body = PdSchedulers(placement.Stores())};
-    if (status == "paused" || status == "disabled") return HttpResponse{.body = "[]"};
-    return HttpMessage(400, "status must be paused or disabled, not '" + status + "'");
-  });
   api.Get(config + "/list", [&placement](const HttpRequest&) {
     return HttpResponse{.body = PdEvictedStores(placement.Stores())};
   });

@@ -12,6 +12,7 @@
 #include "crypto/digest.h"
 #include "placement/keyspace/keyspace.h"
 #include "rpc/pd_api/route_advice.h"
+#include "schedule/plan/temporary_limits.h"
 
 namespace rutile::rpc {
 namespace {
@@ -158,6 +159,14 @@ Status ReadLabelRule(const BodyJson& rule, std::uint64_t now_ms, LabelRulePatch*
   }
   patch->sets[std::move(id)] = std::move(pause);
   return {};
+}
+
+Result<std::uint64_t> ReadMergeLimit(const BodyJson& limit) {
+  constexpr std::uint64_t kMaxLimit = 4096;
+  if (!limit.is_number_unsigned() || limit.get<std::uint64_t>() > kMaxLimit) {
+    return MalformedBody(fmt::format("merge-schedule-limit must be 0 to {}", kMaxLimit));
+  }
+  return limit.get<std::uint64_t>();
 }
 
 Status CheckAffinityGroupId(std::string_view id) {
@@ -363,11 +372,54 @@ Result<std::optional<std::uint64_t>> ParseScheduleConfig(std::string_view body) 
   const BodyJson& limit = MemberOf(config, kItem);
   // TiDB restores null after a flashback that began on a version without this item.
   if (limit.is_null()) return std::optional<std::uint64_t>();
-  constexpr std::uint64_t kMaxLimit = 4096;
-  if (!limit.is_number_unsigned() || limit.get<std::uint64_t>() > kMaxLimit) {
-    return MalformedBody(fmt::format("merge-schedule-limit must be 0 to {}", kMaxLimit));
+  RUTILE_ASSIGN_OR_RETURN(const std::uint64_t value, ReadMergeLimit(limit));
+  return std::optional(value);
+}
+
+Result<LimitValues> ParseTemporaryConfig(std::string_view body, bool is_removal) {
+  using schedule::TemporaryLimits;
+  constexpr std::string_view kPrefix = "schedule.";
+  constexpr std::array kItems = {TemporaryLimits::kMergeLimit, TemporaryLimits::kMergeSize,
+                                 TemporaryLimits::kLeaderLimit, TemporaryLimits::kRegionLimit};
+  RUTILE_ASSIGN_OR_RETURN(const BodyJson config, ParseBody(body, BodyJson::value_t::object));
+  LimitValues values;
+  for (auto item = config.begin(); item != config.end(); ++item) {
+    const std::string name =
+        item.key().substr(item.key().starts_with(kPrefix) ? kPrefix.size() : 0);
+    const bool is_known = std::ranges::count(kItems, name) > 0;
+    if (is_known && (is_removal || *item == 0)) {
+      values[name] = 0;
+    } else if (name == TemporaryLimits::kMergeLimit) {
+      RUTILE_ASSIGN_OR_RETURN(values[name], ReadMergeLimit(*item));
+    } else {
+      return Status(Code::kUnimplemented,
+                    fmt::format("Rutile does not support this value of '{:.100}'; with ttlSecond, "
+                                "set merge-schedule-limit, or set max-merge-region-size, "
+                                "leader-schedule-limit or region-schedule-limit to 0",
+                                name));
+    }
   }
-  return std::optional(limit.get<std::uint64_t>());
+  return values;
+}
+
+Result<std::uint64_t> ParseSchedulerDelay(std::string_view body) {
+  RUTILE_ASSIGN_OR_RETURN(const BodyJson json, ParseBody(body, BodyJson::value_t::object));
+  const BodyJson& delay = MemberOf(json, "delay");
+  if (delay.is_number_unsigned()) return delay.get<std::uint64_t>();
+  return MalformedBody("'delay' must be the seconds to pause for, or 0 to resume");
+}
+
+Result<TimestampReset> ParseTimestampReset(std::string_view body) {
+  RUTILE_ASSIGN_OR_RETURN(const BodyJson json, ParseBody(body, BodyJson::value_t::object));
+  RUTILE_ASSIGN_OR_RETURN(const std::string digits, StringMember(json, "tso"));
+  TimestampReset reset;
+  const char* const end = digits.data() + digits.size();
+  const auto parsed = std::from_chars(digits.data(), end, reset.timestamp);
+  if (parsed.ec != std::errc() || parsed.ptr != end) {
+    return MalformedBody("'tso' must be a timestamp in decimal");
+  }
+  RUTILE_ASSIGN_OR_RETURN(reset.is_forced, BoolMember(json, "force-use-larger"));
+  return reset;
 }
 
 Result<StoreId> ParseEvictLeaderScheduler(std::string_view body) {

@@ -52,6 +52,21 @@ Result<AffinityGroupDeletion> ParseAffinityGroupDeletion(std::string_view body);
 // default.
 Result<std::optional<std::uint64_t>> ParseScheduleConfig(std::string_view body);
 
+// Values by the names in schedule::TemporaryLimits.
+using LimitValues = std::map<std::string, std::uint64_t>;
+// Parses configuration items that have a TTL. Their names may have the prefix "schedule.". A
+// removal carries the items' earlier values, which are not needed.
+Result<LimitValues> ParseTemporaryConfig(std::string_view body, bool is_removal);
+
+// Returns for how many seconds a scheduler is to pause. Zero resumes it.
+Result<std::uint64_t> ParseSchedulerDelay(std::string_view body);
+
+struct TimestampReset {
+  std::uint64_t timestamp = 0;
+  bool is_forced = false;  // PD's force-use-larger.
+};
+Result<TimestampReset> ParseTimestampReset(std::string_view body);
+
 // Returns the store that is to lose its leaders.
 Result<StoreId> ParseEvictLeaderScheduler(std::string_view body);
 

@@ -12,6 +12,7 @@
 #include <utility>
 #include <vector>
 
+#include "placement/tso/timestamp_lead.h"
 #include "proto/kvrpcpb.pb.h"
 #include "rpc/pd_api/pd_json.h"
 #include "rpc/pd_api/pd_routes.h"
@@ -28,10 +29,13 @@ constexpr int kMaxResolveRounds = 10;
 constexpr Duration kResolveInterval = Milliseconds(30);
 constexpr Duration kResolveTimeout = Milliseconds(500);
 
-bool IsRecent(std::uint64_t timestamp, const Clock& clock) {
+bool IsRecent(std::uint64_t timestamp, node::Node& node) {
   constexpr int kLogicalBits = 18;
   constexpr std::uint64_t kRecentMs = 5000;
-  return (timestamp >> kLogicalBits) + kRecentMs >= clock.WallMillis();
+  const placement::TimestampLead lead =
+      placement::ReadTimestampLead(*node.placement().View()->settings);
+  return (timestamp >> kLogicalBits) + kRecentMs >=
+         lead.ToPhysical(node.cluster_clock().WallMillis());
 }
 
 kvrpcpb::StoreSafeTSResponse LocalResolvedTs(node::Node& node,
@@ -61,8 +65,8 @@ ResolvedByStore CollectResolvedTs(StoreCaller& stores, const std::vector<StoreId
                                      kResolveTimeout, LocalResolvedTs);
     for (const auto& [id, reply] : replies) {
       resolved[id] = reply.safe_ts();
-      const bool is_final = reply.safe_ts() != 0 &&
-                            (round > 0 || IsRecent(reply.safe_ts(), stores.node().cluster_clock()));
+      const bool is_final =
+          reply.safe_ts() != 0 && (round > 0 || IsRecent(reply.safe_ts(), stores.node()));
       if (!is_final) pending.try_emplace(id);
     }
   }

@@ -87,6 +87,8 @@ HttpService NewPdService(node::Node& node, const PdApiOptions& options) {
   AddPdNodeRoutes(api, stores);
   AddPdOperatorRoutes(api, stores);
   AddPdSafePointRoutes(api, node);
+  AddPdTimestampRoutes(api, node);
+  AddPdPauseRoutes(api, node);
   AddPdRegionRoutes(api, stores);
   AddPdRegionCheckRoutes(api, stores);
   AddPdHotRoutes(api, stores);

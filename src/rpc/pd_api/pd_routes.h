@@ -23,10 +23,15 @@ HttpHandler WithStores(std::shared_ptr<StoreCaller> stores, Serve serve) {
   };
 }
 
+// Serves a POST of `config` or `config/schedule` that has the parameter ttlSecond.
+Result<HttpResponse> SetTemporaryConfig(node::Node& node, const HttpRequest& request);
+
 // These add one group of routes each. NewPdService calls all of them.
 void AddPdNodeRoutes(PdApi& api, const std::shared_ptr<StoreCaller>& stores);
 void AddPdOperatorRoutes(PdApi& api, const std::shared_ptr<StoreCaller>& stores);
 void AddPdSafePointRoutes(PdApi& api, node::Node& node);
+void AddPdTimestampRoutes(PdApi& api, node::Node& node);
+void AddPdPauseRoutes(PdApi& api, node::Node& node);
 void AddPdConfigRoutes(PdApi& api, node::Node& node);
 void AddPdRegionRoutes(PdApi& api, const std::shared_ptr<StoreCaller>& stores);
 void AddPdRegionCheckRoutes(PdApi& api, const std::shared_ptr<StoreCaller>& stores);

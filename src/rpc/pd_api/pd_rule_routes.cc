@@ -121,15 +121,15 @@ void AddRuleGroupRoutes(PdApi& api, node::Node& node) {
 void AddScheduleConfigRoutes(PdApi& api, node::Node& node) {
   api.Get(
       "config/schedule",
-      [&node](const HttpRequest&) -> Result<HttpResponse> {
-        RUTILE_ASSIGN_OR_RETURN(const SchedulingRules rules, CurrentRules(node));
-        return HttpResponse{.body = PdScheduleConfig(rules)};
+      [&node, options = api.options()](const HttpRequest&) -> Result<HttpResponse> {
+        RUTILE_ASSIGN_OR_RETURN(const auto state, AwaitCurrentState(node.placement()));
+        return HttpResponse{.body = PdScheduleConfig(state->etcd, node.cluster_clock().WallMillis(),
+                                                     RegionBytesOf(options))};
       },
       RouteCost::kBlocking);
   api.ClientChange("POST", "config/schedule", kRuleRights,
                    [&node](const HttpRequest& request) -> Result<HttpResponse> {
-                     if (request.Param("ttlSecond"))
-                       return HttpMessage(400, "ttlSecond is not supported");
+                     if (request.Param("ttlSecond")) return SetTemporaryConfig(node, request);
                      RUTILE_ASSIGN_OR_RETURN(const auto limit, ParseScheduleConfig(request.body));
                      return UpdateRules(
                          node, [&limit](SchedulingRules* rules) { rules->merge_limit = limit; });

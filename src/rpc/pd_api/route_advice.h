@@ -8,8 +8,8 @@ namespace rutile::rpc {
 
 inline constexpr std::string_view kSchedulerAdvice =
     "evict-leader-scheduler is the only scheduler that can be changed, and only by adding or "
-    "removing stores (`rutile node drain`, `rutile node resume`); balancing is always on and has "
-    "no settings";
+    "removing stores (`rutile node drain`, `rutile node resume`); balancing has no settings, and "
+    "is always on unless it is paused (`pd-ctl scheduler pause`)";
 
 // Returns the `rutile` command that replaces the unsupported route `path`, or why there is none.
 // Returns an empty string if pd-ctl does not use the route.

@@ -2,6 +2,7 @@
 
 #include <fmt/core.h>
 
+#include <algorithm>
 #include <cstdint>
 #include <string>
 #include <utility>
@@ -31,6 +32,18 @@ void FillMember(const placement::Member& member, const std::string& scheme, pdpb
   out->set_member_id(member.store.value());
   out->add_peer_urls(scheme + "://" + member.address);
   out->add_client_urls(scheme + "://" + member.address);
+}
+
+// Returns the time from which the stores' last heartbeats are counted back. BR skips a store whose
+// last heartbeat seems old by its own clock, and the cluster time lags for long after the wall
+// clocks were set forward. So this node's wall clock counts if it is ahead.
+std::uint64_t HeartbeatClockMillis(const std::vector<placement::StoreStatus>& stores, StoreId self,
+                                   const Clock& cluster_clock) {
+  std::uint64_t now_ms = cluster_clock.WallMillis();
+  for (const placement::StoreStatus& store : stores) {
+    if (store.info.id == self) now_ms = std::max(now_ms, store.heartbeat.wall_ms);
+  }
+  return now_ms;
 }
 
 void FillStore(const placement::StoreStatus& status, std::uint64_t now_ms, metapb::Store* out) {
@@ -259,9 +272,11 @@ void PlacementService::RegisterStores(Methods* methods) {
   HandlePlacementCall<pdpb::GetStoreRequest, pdpb::GetStoreResponse>(
       methods, cluster, service + "GetStore",
       [this](const pdpb::GetStoreRequest& request, auto* response, Done done) {
-        for (const placement::StoreStatus& store : placement_.Stores(/*with_tombstones=*/true)) {
+        const auto stores = placement_.Stores(/*with_tombstones=*/true);
+        for (const placement::StoreStatus& store : stores) {
           if (store.info.id.value() != request.store_id()) continue;
-          FillStore(store, clock_.WallMillis(), response->mutable_store());
+          FillStore(store, HeartbeatClockMillis(stores, placement_.self(), clock_),
+                    response->mutable_store());
           return done();
         }
         // Clients recognize a removed store by this message. It is a gRPC error, because some
@@ -273,8 +288,10 @@ void PlacementService::RegisterStores(Methods* methods) {
       methods, cluster, service + "GetAllStores",
       [this](const pdpb::GetAllStoresRequest& request, auto* response, Done done) {
         const bool with_tombstones = !request.exclude_tombstone_stores();
-        for (const placement::StoreStatus& store : placement_.Stores(with_tombstones)) {
-          FillStore(store, clock_.WallMillis(), response->add_stores());
+        const auto stores = placement_.Stores(with_tombstones);
+        const std::uint64_t now_ms = HeartbeatClockMillis(stores, placement_.self(), clock_);
+        for (const placement::StoreStatus& store : stores) {
+          FillStore(store, now_ms, response->add_stores());
         }
         done();
       });
