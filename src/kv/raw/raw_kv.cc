@@ -57,6 +57,11 @@ Status MalformedRawKey(std::string_view stored) {
                             stored.size()));
 }
 
+// Returns whether `key` is an encoded key followed by a timestamp.
+bool HasVersionSuffix(std::string_view key) {
+  return codec::DecodeMemcomparable(&key) && key.size() == sizeof(std::uint64_t);
+}
+
 // Iterates over the unexpired pairs of several ranges in order, over one or more time slices. Not
 // thread-safe.
 class RawRangeScanner {
@@ -116,8 +121,12 @@ class RawRangeScanner {
     const std::string_view engine_key = iterator_->key();
     const std::string_view stored = iterator_->value();
     view.time_slice->CountRecord(engine_key.size() + stored.size());
-    RUTILE_ASSIGN_OR_RETURN(const RawValue raw, DecodeRawValue(stored));
-    if (raw.IsLive(mode_.now_seconds)) {
+    const Result<RawValue> decoded = DecodeRawValue(stored);
+    if (!decoded.ok()) {
+      // With API V1, the long values of transactional keys lie between the raw pairs.
+      if (mode_.is_encoded || !HasVersionSuffix(codec::UserKey(engine_key)))
+        return decoded.status();
+    } else if (const RawValue& raw = decoded.value(); raw.IsLive(mode_.now_seconds)) {
       const std::string_view key = codec::UserKey(engine_key);
       if (mode_.is_encoded && !decoder_.Decode(key)) return MalformedRawKey(key);
       visit(mode_.is_encoded ? decoder_.decoded() : key, raw.value);
