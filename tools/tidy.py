@@ -37,6 +37,7 @@ LAYERS = {
     'client_grpc': {'base', 'client', 'env', 'transport_h2'},
     'external': {'base', 'env', 'crypto'},
     'backup': {'base', 'codec', 'env', 'crypto', 'pairs', 'client', 'client_grpc', 'external', 'proto'},
+    'copy': {'base', 'codec', 'env', 'crypto', 'client', 'client_grpc', 'backup', 'proto'},
     'access': {'base', 'codec', 'proto'},
     'monitoring': {'base', 'codec', 'codec_crc32c', 'env', 'proto'},
     'node': BELOW_NODE,
@@ -50,7 +51,7 @@ LAYERS = {
                             'transport', 'transport_h2', 'monitoring', 'br'},
     'cmd': BELOW_NODE | {'access', 'backup', 'client', 'client_grpc', 'cop', 'node', 'proto', 'rpc', 'rpc_services',
                          'transport', 'transport_h2', 'bench', 'sim', 'recovery', 'server', 'monitoring', 'br',
-                         'external'},
+                         'external', 'copy'},
     'sim': BELOW_NODE | {'client', 'cop', 'node', 'proto', 'rpc_services', 'testing', 'raft_testing', 'sim_oracle',
                          'sim_picture', 'recovery'},
     'bench': BELOW_NODE | {'client', 'client_grpc', 'cop', 'node', 'proto', 'rpc', 'rpc_services', 'testing',
@@ -70,7 +71,7 @@ DOUBLE = re.compile(r'env/sim/.*|.*testing[/.].*')
 # Where the machine is touched for real, or another's library is wrapped that touches it. All else
 # runs in the simulated world too, where one seed must give one run.
 REAL = ('src/env/posix/', 'src/rpc/', 'src/transport/h2/', 'src/server/', 'src/cmd/', 'src/engine/rocks/', 'src/backup/', 'bench/',
-        'src/rpc/http/', 'src/external/', 'src/br/', 'tests/', 'fuzz/')
+        'src/rpc/http/', 'src/external/', 'src/br/', 'src/copy/', 'tests/', 'fuzz/')
 MACHINE = re.compile(r'thread|future|condition_variable|semaphore|latch|barrier|stop_token|random|ctime|time\.h'
                      r'|fstream|filesystem|csignal|signal\.h|sys/.*|unistd\.h|fcntl\.h|poll\.h|dirent\.h|pthread\.h'
                      r'|sched\.h|netdb\.h|netinet/.*|arpa/.*|net/.*')

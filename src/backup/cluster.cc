@@ -82,6 +82,17 @@ Result<std::unique_ptr<Cluster>> Cluster::Open(const client::ClientOptions& opti
   return cluster;
 }
 
+Result<std::unique_ptr<Cluster>> Cluster::OpenAsTikv(const client::ClientOptions& options) {
+  RUTILE_ASSIGN_OR_RETURN(std::unique_ptr<client::Client> client, client::Client::Open(options));
+  std::unique_ptr<Cluster> cluster(new Cluster(std::move(client), options));
+  RUTILE_ASSIGN_OR_RETURN(const auto members,
+                          cluster->CallPlacementLeader<pdpb::GetMembersResponse>(
+                              "/pdpb.PD/GetMembers", pdpb::GetMembersRequest()));
+  cluster->id_ = members.header().cluster_id();
+  cluster->OpenCore();
+  return cluster;
+}
+
 Cluster::~Cluster() { CloseCore(); }
 
 Status Cluster::Reconnect(const client::ClientOptions& options) {
@@ -250,7 +261,9 @@ Result<ExportResponse> Cluster::ExportTransactional(ExportRequest* request) {
       SendToRegion<ExportResponse>(where, *request, [](const client::Route&, ExportRequest*) {}));
   const Instant deadline = core_->NewDeadline();
   while (page.has_lock()) {
-    RUTILE_ASSIGN_OR_RETURN(const bool is_resolved, ResolveLock(page.lock(), request));
+    RUTILE_ASSIGN_OR_RETURN(
+        const bool is_resolved,
+        ResolveLocks({page.lock()}, request->timestamp(), request->mutable_context()));
     if (is_resolved) break;
     if (clock_.Now() >= deadline) {
       return Status(Code::kUnavailable,
@@ -263,17 +276,21 @@ Result<ExportResponse> Cluster::ExportTransactional(ExportRequest* request) {
   return page;
 }
 
-Result<bool> Cluster::ResolveLock(const kvrpcpb::LockInfo& lock, ExportRequest* request) {
+Result<bool> Cluster::ResolveLocks(const std::vector<kvrpcpb::LockInfo>& locks,
+                                   std::uint64_t timestamp, kvrpcpb::Context* context) {
+  std::vector<client::EncounteredLock> encountered;
+  encountered.reserve(locks.size());
+  for (const kvrpcpb::LockInfo& lock : locks)
+    encountered.push_back(client::ToEncounteredLock(lock));
   RUTILE_ASSIGN_OR_RETURN(const client::ResolveLocksResult resolved,
                           client::Await<Result<client::ResolveLocksResult>>([&](const auto& done) {
                             executor_.Post([&, done] {
-                              client::ResolveLocks(core_, {client::ToEncounteredLock(lock)},
-                                                   client::Timestamp(request->timestamp()),
+                              client::ResolveLocks(core_, encountered, client::Timestamp(timestamp),
                                                    core_->NewDeadline(), done);
                             });
                           }));
   for (const client::Timestamp start : resolved.bypassed) {
-    request->mutable_context()->add_resolved_locks(start.value());
+    context->add_resolved_locks(start.value());
   }
   return !resolved.is_blocked();
 }

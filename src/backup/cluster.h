@@ -31,6 +31,10 @@ class Cluster {
   // Connects and reads the cluster's id and API version. `options.txn.timeout` limits each later
   // call, including its retries.
   static Result<std::unique_ptr<Cluster>> Open(const client::ClientOptions& options);
+  // Like Open(), but the cluster may be TiKV with PD, so `options.txn.api` must give its API
+  // version. The methods that need Rutile's own calls then fail: Ping(), Reconnect(), Broadcast*()
+  // and Export*().
+  static Result<std::unique_ptr<Cluster>> OpenAsTikv(const client::ClientOptions& options);
   ~Cluster();
   Cluster(const Cluster&) = delete;
   Cluster& operator=(const Cluster&) = delete;
@@ -76,6 +80,10 @@ class Cluster {
   // resolves it before returning, and returns kUnavailable if it still blocks at the timeout. Adds
   // the transactions whose locks can be ignored to the resolved locks of `request`.
   Result<ExportResponse> ExportTransactional(ExportRequest* request);
+  // Tries once to resolve the `locks` that a read at `timestamp` encountered. Returns true if none
+  // blocks it any longer. Adds the transactions whose locks it can ignore to `context`.
+  Result<bool> ResolveLocks(const std::vector<kvrpcpb::LockInfo>& locks, std::uint64_t timestamp,
+                            kvrpcpb::Context* context);
 
   // Calls `method`, which has the form "/package.Service/Call", on the placement leader.
   template <class Response, class Request>
@@ -83,14 +91,17 @@ class Cluster {
   // Sends `request` to the leader of the region at `where`; see client::RegionRequestSender::Run().
   template <class Response, class Request, class Fill>
   Result<Response> SendToRegion(client::RequestSpec where, Request request, Fill fill);
+  // Like SendToRegion(), but returns at once. `done(result, route)` must not block.
+  template <class Response, class Request, class Done>
+  void StartSendToRegion(client::RequestSpec where, Request request, Done done) {
+    core_->Run<Response>(std::move(where), std::move(request), std::move(done));
+  }
   // Returns a client that closes when its last reference is dropped. It must not outlive this
   // object.
   std::shared_ptr<client::TxnClient> NewTxnClient(std::uint32_t keyspace);
 
  private:
   Cluster(std::unique_ptr<client::Client> client, const client::ClientOptions& options);
-  // Tries once to resolve `lock`. Returns true if the lock is gone or no longer blocks the export.
-  Result<bool> ResolveLock(const kvrpcpb::LockInfo& lock, ExportRequest* request);
   Status PingWith(client::Client& client) const;
   void OpenCore();
   void CloseCore();

@@ -13,6 +13,7 @@ add_executable(rutile
   backup/backup_events.cc
   backup/backup_text.cc
   backup/client_files.cc
+  backup/copy_command.cc
   backup/log_backup_loop.cc
   client_session.cc
   cluster/cluster_health.cc
@@ -83,7 +84,7 @@ add_executable(rutile
   wal/wal_stats.cc
   wal/wal_transfer.cc)
 target_link_libraries(rutile PRIVATE
-  rutile_backup rutile_cop rutile_load rutile_sim rutile_server rutile_node rutile_client rutile_client_grpc
+  rutile_backup rutile_cop rutile_copy rutile_load rutile_sim rutile_server rutile_node rutile_client rutile_client_grpc
   rutile_options rutile_warnings CLI11::CLI11 nlohmann_json::nlohmann_json ${LIBEDIT})
 target_precompile_headers(rutile PRIVATE <CLI/CLI.hpp>)
 rutile_allocator(rutile)

@@ -46,7 +46,7 @@ bool AwaitListener(const ClientFlags& flags, const std::vector<std::string>& end
 
 // `failures` has the result of a call to each endpoint.
 Status CannotConnect(const std::vector<std::string>& endpoints,
-                     const std::vector<Result<std::string>>& failures) {
+                     const std::vector<Result<std::string>>& failures, const std::string& flag) {
   std::string list;
   for (std::size_t i = 0; i < endpoints.size(); ++i) {
     const Status failure = failures[i].status();
@@ -59,12 +59,17 @@ Status CannotConnect(const std::vector<std::string>& endpoints,
   }
   return Status(Code::kUnavailable, "cannot connect to " + list +
                                         "; check that a node is running there, or give the "
-                                        "addresses of other nodes with --endpoint");
+                                        "addresses of other nodes with " +
+                                        flag);
 }
 
 }  // namespace
 
 Status CheckEndpointsAgree(const ClientFlags& flags) {
+  return CheckEndpointsAgree(flags, "--endpoint");
+}
+
+Status CheckEndpointsAgree(const ClientFlags& flags, const std::string& flag) {
   constexpr Duration kEndpointTimeout = Milliseconds(500);
   const std::vector<std::string> endpoints = flags.EndpointList();
   ClientFlags unchecked = flags;
@@ -74,7 +79,7 @@ Status CheckEndpointsAgree(const ClientFlags& flags) {
       session->CallAll(endpoints, "/pdpb.PD/GetMembers", {},
                        std::min(kEndpointTimeout, Milliseconds(flags.timeout_ms)));
   if (std::ranges::none_of(responses, &Result<std::string>::ok)) {
-    return AwaitListener(flags, endpoints) ? Status() : CannotConnect(endpoints, responses);
+    return AwaitListener(flags, endpoints) ? Status() : CannotConnect(endpoints, responses, flag);
   }
   std::map<std::uint64_t, std::string> by_cluster;
   for (std::size_t i = 0; i < responses.size(); ++i) {

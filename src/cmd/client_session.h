@@ -48,6 +48,8 @@ struct ClientFlags {
 // Fails with kUnavailable if no endpoint accepts connections within a second, or within the timeout
 // if the user gave one. A cluster that is reachable but has no leader passes.
 Status CheckEndpointsAgree(const ClientFlags& flags);
+// The same for endpoints that were given with `flag` instead of --endpoint.
+Status CheckEndpointsAgree(const ClientFlags& flags, const std::string& flag);
 
 // A command's connection to the cluster. It wraps a client::Client and offers blocking RPCs to the
 // placement leader and to individual nodes.

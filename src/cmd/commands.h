@@ -26,6 +26,7 @@ inline constexpr int kExitDataFailed = 70;
 // `*exit_code`.
 void AddServe(CLI::App& app, int* exit_code);
 void AddBackup(CLI::App& app, int* exit_code);
+void AddCopy(CLI::App& app, int* exit_code);
 void AddAccess(CLI::App& app, int* exit_code);
 void AddConfig(CLI::App& app, int* exit_code);
 void AddConfigCheck(CLI::App& config, int* exit_code);

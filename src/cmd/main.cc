@@ -29,6 +29,7 @@ void AddCommands(CLI::App& app, int* exit_code) {
   AddRecover(app, exit_code);
   AddRegion(app, exit_code);
   AddBackup(app, exit_code);
+  AddCopy(app, exit_code);
   AddAccess(app, exit_code);
   AddConfig(app, exit_code);
   AddEvents(app, exit_code);

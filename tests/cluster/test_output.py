@@ -53,7 +53,7 @@ class OutputTest(ClusterTest):
 class Tree(ClusterTest):
     def test_every_command_has_json_or_a_reason(self):
         found = dict(commands())
-        self.assertLessEqual({'get', 'region list', 'backup verify', 'wal dump'}, set(found))
+        self.assertLessEqual({'get', 'copy', 'region list', 'backup verify', 'wal dump'}, set(found))
         lacking = {name for name, text in found.items() if not re.search(r'^ +--json\b', text, re.M)}
         self.assertEqual(lacking, {name for names in WITHOUT_JSON.values() for name in names} & set(found))
 

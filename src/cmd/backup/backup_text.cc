@@ -143,7 +143,9 @@ Status PrintBackups(backup::Repository& repository, bool as_json) {
 
 ProgressLine::ProgressLine() : is_terminal_(::isatty(STDERR_FILENO) != 0) {}
 
-void ProgressLine::Show(const backup::Progress& progress) {
+void ProgressLine::Show(const backup::Progress& progress) { ShowPhase({}, progress); }
+
+void ProgressLine::ShowPhase(std::string_view phase, const backup::Progress& progress) {
   if (progress.elapsed < shown_at_) shown_at_ = {};  // The work has restarted.
   if (progress.elapsed - shown_at_ < Seconds(is_terminal_ || shown_at_ == Duration() ? 1 : 5))
     return;
@@ -151,6 +153,12 @@ void ProgressLine::Show(const backup::Progress& progress) {
   const double seconds = ToSeconds(progress.elapsed);
   const auto rate = static_cast<std::uint64_t>(static_cast<double>(progress.bytes) / seconds);
   Clear();
+  if (!phase.empty()) {
+    constexpr std::size_t kBarWidth = 20;
+    const std::string filled(static_cast<std::size_t>(progress.fraction * kBarWidth), '#');
+    const std::string bar = is_terminal_ ? fmt::format(" [{:<{}}]", filled, kBarWidth) : ":";
+    std::fputs(fmt::format("{}{} ", phase, bar).c_str(), stderr);
+  }
   std::fprintf(stderr, "%.0f %%, %s, %s/s", 100 * progress.fraction,
                FormatMebibytes(progress.bytes).c_str(), FormatMebibytes(rate).c_str());
   if (progress.fraction > 0) {

@@ -2,6 +2,7 @@
 
 #include <cstdint>
 #include <string>
+#include <string_view>
 
 #include "backup/repository/repository.h"
 #include "backup/restore.h"
@@ -35,6 +36,8 @@ class ProgressLine {
   ProgressLine& operator=(const ProgressLine&) = delete;
 
   void Show(const backup::Progress& progress);
+  // Like Show(), but starts the line with the name of a phase and, on a terminal, a bar.
+  void ShowPhase(std::string_view phase, const backup::Progress& progress);
   // Prints `line` to stderr in place of the progress line.
   void PrintNote(const std::string& line);
   // Erases the progress line. Call it before printing anything else.

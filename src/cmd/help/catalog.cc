@@ -48,6 +48,8 @@ constexpr CatalogEntry kExamples[] = {
     {"config set", "block-cache-size 8GiB"},
     {"config show", "region-size"},
     {"config unset", "gc-life"},
+    {"copy", "--from 10.0.0.1:2379 --to 10.0.1.1:20160 --keys txn --rate 50MiB/s"},
+    {"copy", "--from 10.0.0.1:2379 --to 10.0.1.1:20160 --keys raw --prefix user: --verify"},
     {"debug-bundle", "--out incident.tar.gz --profile 10s"},
     {"delete", "user:1"},
     {"delete-range", "user:1000 user:2000"},
@@ -108,7 +110,7 @@ constexpr CatalogEntry kExamples[] = {
 constexpr CatalogEntry kCommandSections[] = {
     {"Server commands", "serve playground"},
     {"Data commands", "put get delete delete-range scan batch-put cas txn keyspace"},
-    {"Cluster commands", "status node region config access backup gc recover"},
+    {"Cluster commands", "status node region config access backup copy gc recover"},
     {"Diagnostic commands", "doctor events debug-bundle wal bench sim"},
 };
 
@@ -136,6 +138,11 @@ constexpr CatalogEntry kSimFlagSections[] = {
     {"Output flags", "out print-script probes log history html html-from html-for trace"},
 };
 
+constexpr CatalogEntry kCopyFlagSections[] = {
+    {"Source flags", "from from-keyspace from-tls-ca from-tls-cert from-tls-key from-token-file"},
+    {"Destination flags", "to to-keyspace to-tls-ca to-tls-cert to-tls-key to-token-file"},
+};
+
 constexpr CatalogEntry kClientFlagSections[] = {
     {"Workload flags", "workload read-ratio key-bytes value-bytes scan-limit distribution preload"},
     {"S3 flags", "s3-endpoint s3-region s3-profile s3-role"},
@@ -147,10 +154,10 @@ constexpr CatalogEntry kPlaceholders[] = {
     {"ADDRESS,...", "endpoint"},
     {"DIR", "data dir"},
     {"FILE",
-     "audit-log check-trace config history html in out scenario script svg tidb tls-ca "
+     "audit-log check-trace config history html in out scenario script state svg tidb tls-ca "
      "tls-cert tls-key trace"},
     {"KEY", "key prefix to-prefix start end"},
-    {"NAME", "name zone keyspace into-keyspace s3-region s3-profile"},
+    {"NAME", "name zone keyspace from-keyspace to-keyspace into-keyspace s3-region s3-profile"},
     {"NAME=ADDRESS,...", "cluster"},
     {"URL", "s3-endpoint"},
 };
@@ -210,6 +217,7 @@ HelpSection SectionOfFlag(std::string_view path, std::string_view name, std::str
   const std::string_view command = WithoutProgram(path);
   std::span<const CatalogEntry> table = kClientFlagSections;
   if (command == "serve" || command == "config check") table = kServeFlagSections;
+  if (command == "copy") table = kCopyFlagSections;
   if (command == "sim") table = kSimFlagSections;
   if (group != "Options") return {.title = std::string(group), .rank = table.size() + 1};
   const CatalogEntry* entry = FindListing(table, name);
@@ -219,7 +227,7 @@ HelpSection SectionOfFlag(std::string_view path, std::string_view name, std::str
 }
 
 std::string_view PlaceholderOfFlag(std::string_view name) {
-  if (name.ends_with("-file")) return "FILE";
+  if (name.ends_with("-file") || name.find("-tls-") != std::string_view::npos) return "FILE";
   const CatalogEntry* entry = FindListing(kPlaceholders, name);
   return entry == nullptr ? "TEXT" : entry->key;
 }

@@ -1,0 +1,236 @@
+// Implements `rutile copy`, which copies keys between two clusters. See docs/operations/copy.md.
+
+#include <fmt/core.h>
+
+#include <CLI/CLI.hpp>
+#include <cstdint>
+#include <memory>
+#include <nlohmann/json.hpp>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "backup/repository/repository.h"
+#include "cmd/address_url.h"
+#include "cmd/backup/backup_text.h"
+#include "cmd/client_session.h"
+#include "cmd/commands.h"
+#include "cmd/json_output.h"
+#include "cmd/text.h"
+#include "copy/copy.h"
+#include "server/security/secrets.h"
+
+namespace rutile::cmd {
+namespace {
+
+struct CopyFlags {
+  ClientFlags from = {};
+  ClientFlags to = {};
+  copy::Options options = {};
+  std::string keys = {};
+  std::string prefix = {};
+  std::string format = "text";
+  std::int64_t timeout_ms = 60'000;
+  std::int64_t safe_point_ttl_seconds = 3600;
+  double mib_per_second = 0;
+  bool drops_ttls = false;
+  bool as_json = false;
+};
+
+// Checks the flags of one side, whose names start with `flag`, and that the cluster is reachable.
+Result<copy::SideOptions> SideOptionsOf(ClientFlags side, const std::string& flag,
+                                        std::int64_t timeout_ms) {
+  side.timeout_ms = timeout_ms;
+  RUTILE_RETURN_IF_ERROR(RejectUrlPaths(flag, side.endpoints));
+  if (side.tls.empty()) RUTILE_RETURN_IF_ERROR(RejectHttps(flag, side.endpoints, flag + "-tls-ca"));
+  if (!side.token_file.empty()) {
+    RUTILE_ASSIGN_OR_RETURN(const std::vector<std::string> tokens,
+                            server::ReadSecrets(side.token_file));
+    if (!tokens.empty()) side.token = tokens.front();
+  }
+  RUTILE_RETURN_IF_ERROR(CheckEndpointsAgree(side, flag).WithContext(flag));
+  return copy::SideOptions{.client = side.ToOptions(), .keyspace = side.keyspace, .flag = flag};
+}
+
+Result<copy::Options> CopyOptionsOf(const CopyFlags& flags) {
+  copy::Options options = flags.options;
+  RUTILE_ASSIGN_OR_RETURN(const TextFormat format, ParseTextFormat(flags.format));
+  RUTILE_ASSIGN_OR_RETURN(options.range.lower, ParseBytes(format, options.range.lower));
+  RUTILE_ASSIGN_OR_RETURN(options.range.upper, ParseBytes(format, options.range.upper));
+  RUTILE_ASSIGN_OR_RETURN(const std::string prefix, ParseBytes(format, flags.prefix));
+  if (!prefix.empty()) options.range = KeyRange::WithPrefix(prefix);
+  if (options.range.empty()) {
+    return Status(Code::kInvalidArgument, "--end must be greater than --start");
+  }
+  options.is_raw = flags.keys == "raw";
+  if (flags.drops_ttls && !options.is_raw) {
+    return Status(Code::kInvalidArgument, "--no-ttl applies only to --keys raw");
+  }
+  options.preserves_ttls = !flags.drops_ttls;
+  options.safe_point_ttl = Seconds(flags.safe_point_ttl_seconds);
+  options.bytes_per_second = static_cast<std::uint64_t>(flags.mib_per_second * (1 << 20));
+  RUTILE_ASSIGN_OR_RETURN(options.source, SideOptionsOf(flags.from, "--from", flags.timeout_ms));
+  RUTILE_ASSIGN_OR_RETURN(options.destination, SideOptionsOf(flags.to, "--to", flags.timeout_ms));
+  return options;
+}
+
+nlohmann::ordered_json CopyReportToJson(const copy::Report& report) {
+  using Json = nlohmann::ordered_json;
+  const copy::Totals& totals = report.totals;
+  const auto key = [](const std::string& bytes) {
+    return FormatBytes(TextFormat::kEscaped, bytes);
+  };
+  const auto checksum = [](const std::optional<copy::Checksum>& sum) {
+    if (!sum) return Json();
+    return Json{{"crc64_xor", fmt::format("{:016x}", sum->crc64_xor)},
+                {"pairs", sum->pairs},
+                {"bytes", sum->bytes}};
+  };
+  Json mismatches = Json::array();
+  for (const copy::Mismatch& one : totals.mismatches) {
+    mismatches.push_back(Json{{"start", key(one.range.lower)},
+                              {"end", key(one.range.upper)},
+                              {"keys", one.keys},
+                              {"first_key", one.keys > 0 ? Json(key(one.first_key)) : Json()}});
+  }
+  return {{"equal", totals.mismatches.empty()},
+          {"pairs", totals.pairs},
+          {"bytes", totals.bytes},
+          {"written_pairs", totals.written_pairs},
+          {"written_bytes", totals.written_bytes},
+          {"deleted_keys", totals.deleted_keys},
+          {"timestamp", report.timestamp > 0 ? Json(std::to_string(report.timestamp)) : Json()},
+          {"resumed", report.is_resumed},
+          {"state", report.state_path.empty() ? Json() : Json(report.state_path)},
+          {"source_checksum", checksum(totals.source_checksum)},
+          {"destination_checksum", checksum(totals.destination_checksum)},
+          {"mismatches", mismatches}};
+}
+
+void PrintCopyReport(const copy::Report& report, const copy::Options& options) {
+  const copy::Totals& totals = report.totals;
+  std::string line = fmt::format("read {} pairs, {}", totals.pairs, FormatMebibytes(totals.bytes));
+  if (!options.only_verifies) {
+    line += fmt::format("; wrote {} pairs, {}; deleted {} keys", totals.written_pairs,
+                        FormatMebibytes(totals.written_bytes), totals.deleted_keys);
+  }
+  PrintLine(line);
+  if (!totals.mismatches.empty()) return;
+  line = "the destination equals the source";
+  if (report.timestamp > 0) line += " as of " + backup::FormatTimestamp(report.timestamp);
+  if (report.timestamp > 0 && report.is_resumed) {
+    line += ", when the interrupted run began; run the command again to copy later changes";
+  }
+  if (!options.preserves_ttls) line += ", apart from TTLs";
+  PrintLine(line);
+}
+
+Status MismatchError(const std::vector<copy::Mismatch>& mismatches, const copy::Options& options) {
+  std::uint64_t keys = 0;
+  for (const copy::Mismatch& one : mismatches) keys += one.keys;
+  const copy::Mismatch& first = mismatches.front();
+  const std::string range =
+      fmt::format("[{}, {})", client::DisplayKey(first.range.lower),
+                  first.range.upper.empty() ? "end" : client::DisplayKey(first.range.upper));
+  std::string text = first.keys == 0
+                         ? "the stores' checksums differ in the range " + range
+                         : fmt::format("{} keys differ, the first of them {} in the range {}", keys,
+                                       client::DisplayKey(first.first_key), range);
+  if (options.only_verifies) return Status(Code::kFailedPrecondition, text);
+  text += options.is_raw ? ". Raw keys have no snapshot, so this is expected if they were written "
+                           "during the copy: stop the writers and run the command again"
+                         : ". Check that nothing else writes to the destination, and run the "
+                           "command again";
+  return Status(Code::kFailedPrecondition, text);
+}
+
+Status RunCopyCommand(const CopyFlags& flags) {
+  RUTILE_ASSIGN_OR_RETURN(copy::Options options, CopyOptionsOf(flags));
+  ProgressLine progress;
+  options.on_progress = [&progress](std::string_view phase, const backup::Progress& now) {
+    progress.ShowPhase(phase, now);
+  };
+  options.on_note = [&progress](const std::string& line) { progress.PrintNote(line); };
+  RUTILE_ASSIGN_OR_RETURN(const copy::Report report, copy::Copy(options));
+  progress.Clear();
+  if (!report.totals.source_checksum || !report.totals.destination_checksum) {
+    progress.PrintNote(
+        "warning: a cluster does not compute checksums, or not for this user, so the keys were "
+        "only compared by reading them");
+  }
+  flags.as_json ? PrintJson(CopyReportToJson(report)) : PrintCopyReport(report, options);
+  if (report.totals.mismatches.empty()) return {};
+  RUTILE_RETURN_IF_ERROR(FlushOutput());
+  return MismatchError(report.totals.mismatches, options);
+}
+
+// Adds --from-keyspace, --from-tls-ca, --from-tls-cert, --from-tls-key and --from-token-file, or
+// --to-keyspace and so on. They have no environment variables, so that one cluster's token never
+// reaches the other.
+void AddSideOptions(CLI::App& command, const std::string& flag, const std::string& name,
+                    ClientFlags& side) {
+  command
+      .add_option(flag, side.endpoints,
+                  "Comma-separated addresses of the " + name + ": Rutile nodes, or TiKV's PD")
+      ->required();
+  command.add_option(flag + "-keyspace", side.keyspace,
+                     "Keyspace of the " + name + " (API version v2 only)");
+  command.add_option(flag + "-tls-ca", side.tls.ca,
+                     "CA certificates (PEM) for verifying the " + name + "; enables TLS");
+  command.add_option(flag + "-tls-cert", side.tls.cert, "Client certificate (PEM) for the " + name);
+  command.add_option(flag + "-tls-key", side.tls.key, "Private key (PEM) of that certificate");
+  command.add_option(flag + "-token-file", side.token_file,
+                     "File containing an access token for the " + name);
+}
+
+}  // namespace
+
+void AddCopy(CLI::App& app, int* exit_code) {
+  CLI::App* command = app.add_subcommand(
+      "copy", "Copy keys between two Rutile or TiKV clusters; a second run copies what changed");
+  const auto flags = std::make_shared<CopyFlags>();
+  copy::Options& options = flags->options;
+  AddSideOptions(*command, "--from", "source", flags->from);
+  AddSideOptions(*command, "--to", "destination", flags->to);
+  command->add_option("--keys", flags->keys, "Kind of keys to copy: raw or transactional")
+      ->check(CLI::IsMember({"raw", "txn"}))
+      ->required();
+  command->add_option("--start", options.range.lower, "Start of the key range (inclusive)");
+  command->add_option("--end", options.range.upper, "End of the key range (exclusive)");
+  command->add_option("--prefix", flags->prefix, "Copy only keys with this prefix")
+      ->excludes("--start", "--end");
+  command->add_option("--format", flags->format, "Encoding of these keys: text, hex or escaped")
+      ->capture_default_str();
+  command->add_flag(
+      "--no-ttl", flags->drops_ttls,
+      "Neither copy nor compare the TTLs of raw keys, which saves a call for each key");
+  command->add_option(
+      "--state", options.state_path,
+      "File that records the copy for later runs (default: rutile-copy-HASH.state)");
+  command->add_flag("--overwrite", options.overwrites,
+                    "Replace or delete keys in the destination that this copy did not write");
+  command->add_flag("--verify", options.only_verifies, "Only compare the two sides; write nothing")
+      ->excludes("--overwrite", "--state");
+  command->add_option("--jobs", options.jobs, "Number of concurrent jobs")
+      ->check(CLI::Range(1, 256))
+      ->capture_default_str();
+  command
+      ->add_option("--rate-mib", flags->mib_per_second,
+                   "Limit on reads from the source, in MiB per second (default: unlimited)")
+      ->check(CLI::Range(0.001, 1e6));
+  command
+      ->add_option("--safe-point-ttl-seconds", flags->safe_point_ttl_seconds,
+                   "How long an interrupted copy of transactional keys holds back the source's GC")
+      ->check(CLI::Range(2, 30 * 24 * 3600))
+      ->capture_default_str();
+  command->add_option("--timeout-ms", flags->timeout_ms, "Timeout for each request")
+      ->check(CLI::PositiveNumber)
+      ->capture_default_str();
+  command->add_flag("--json", flags->as_json, "Print JSON");
+  command->callback([flags, exit_code] {
+    if (const Status status = RunCopyCommand(*flags); !status.ok()) *exit_code = Fail(status);
+  });
+}
+
+}  // namespace rutile::cmd

@@ -1,0 +1,237 @@
+#include "copy/copy.h"
+
+#include <fmt/core.h>
+
+#include <algorithm>
+#include <memory>
+#include <optional>
+#include <utility>
+#include <vector>
+
+#include "copy/raw_side.h"
+#include "copy/safe_point.h"
+#include "copy/segments.h"
+#include "copy/state.h"
+#include "copy/txn_side.h"
+#include "crypto/digest.h"
+#include "env/posix/posix_clock.h"
+
+namespace rutile::copy {
+namespace {
+
+constexpr Duration kSaveInterval = Seconds(1);
+// Segments differ in size, so each job needs several. They are also the unit of the progress bar.
+constexpr std::size_t kSegmentsPerJob = 8;
+constexpr std::size_t kMaxWantedSegments = 512;
+
+// One run of a copy, from connecting to the final state. Not thread-safe.
+class Run {
+ public:
+  explicit Run(const Options& options) : options_(options) {}
+
+  Result<Report> Execute() {
+    RUTILE_RETURN_IF_ERROR(Connect());
+    std::optional<State> earlier;
+    if (!options_.only_verifies) {
+      RUTILE_ASSIGN_OR_RETURN(earlier, LoadState());
+    }
+    RUTILE_ASSIGN_OR_RETURN(report_.is_resumed, Resume(earlier));
+    Status status = report_.is_resumed ? Status() : Begin(earlier);
+    const bool is_resumable = status.ok() && file_ != nullptr;
+    if (status.ok()) status = RunPasses();
+    if (!status.ok() && is_resumable) {
+      return Status(status.code(), std::string(status.message()) +
+                                       "; run the same command again to resume the copy");
+    }
+    if (safe_point_) safe_point_->Remove();
+    RUTILE_RETURN_IF_ERROR(status);
+    return report_;
+  }
+
+ private:
+  Result<std::unique_ptr<ClusterSide>> OpenSide(const SideOptions& side) const {
+    const auto named = [&](auto opened) -> Result<std::unique_ptr<ClusterSide>> {
+      if (!opened.ok()) return opened.status().WithContext(side.flag);
+      return std::unique_ptr<ClusterSide>(std::move(opened).value());
+    };
+    return options_.is_raw ? named(RawSide::Open(side, options_.preserves_ttls))
+                           : named(TxnSide::Open(side));
+  }
+
+  Status Connect() {
+    RUTILE_ASSIGN_OR_RETURN(source_, OpenSide(options_.source));
+    RUTILE_ASSIGN_OR_RETURN(destination_, OpenSide(options_.destination));
+    if (source_->Name() == destination_->Name()) {
+      return Status(Code::kInvalidArgument,
+                    "--from and --to both name " + source_->Name() +
+                        "; give the addresses of another cluster, or another keyspace");
+    }
+    state_.identity =
+        fmt::format("{} keys in [{}, {}) from {} to {}", options_.is_raw ? "raw" : "transactional",
+                    crypto::ToHex(options_.range.lower), crypto::ToHex(options_.range.upper),
+                    source_->Name(), destination_->Name());
+    return {};
+  }
+
+  Result<std::optional<State>> LoadState() {
+    std::string& path = report_.state_path = options_.state_path;
+    if (path.empty())
+      path = "rutile-copy-" + crypto::Sha256(state_.identity).substr(0, 12) + ".state";
+    RUTILE_ASSIGN_OR_RETURN(file_, StateFile::Open(path));
+    RUTILE_ASSIGN_OR_RETURN(std::optional<State> earlier, file_->Load());
+    if (!earlier || earlier->identity == state_.identity) return earlier;
+    return Status(Code::kFailedPrecondition,
+                  fmt::format("{} belongs to the copy of {}, not of {}; choose another --state",
+                              path, earlier->identity, state_.identity));
+  }
+
+  // Protects the source's transactional keys at `timestamp`, and reads them there from now on.
+  Status HoldSnapshot(std::uint64_t timestamp) {
+    safe_point_.emplace(source_->cluster(), timestamp, options_.safe_point_ttl);
+    RUTILE_RETURN_IF_ERROR(safe_point_->Renew().WithContext("the source's service safe point"));
+    static_cast<TxnSide&>(*source_).ReadAt(timestamp);
+    report_.timestamp = state_.timestamp = timestamp;
+    return {};
+  }
+
+  // Takes over an unfinished run if possible, and returns whether it did.
+  Result<bool> Resume(const std::optional<State>& earlier) {
+    if (!earlier || earlier->segments.empty()) return false;
+    if (!options_.is_raw) {
+      const Status held = HoldSnapshot(earlier->timestamp);
+      if (held.code() == Code::kOutOfRange) {
+        safe_point_->Remove();
+        options_.on_note(
+            "GC has passed the timestamp of the interrupted copy, so this run uses a new one and "
+            "writes what differs");
+        return false;
+      }
+      RUTILE_RETURN_IF_ERROR(held);
+    }
+    state_.segments = earlier->segments;
+    options_.on_note("resuming the copy that " + report_.state_path + " records");
+    return true;
+  }
+
+  Status Begin(const std::optional<State>& earlier) {
+    if (!options_.is_raw) {
+      RUTILE_ASSIGN_OR_RETURN(const std::uint64_t now, source_->cluster().GetTimestamp());
+      RUTILE_RETURN_IF_ERROR(HoldSnapshot(now));
+    }
+    RUTILE_ASSIGN_OR_RETURN(std::vector<KeyRange> regions,
+                            source_->DivideAtRegions(options_.range));
+    const Result<std::vector<KeyRange>> ranges =
+        DivideRanges(*source_, std::move(regions),
+                     std::min(kSegmentsPerJob * options_.jobs, kMaxWantedSegments));
+    RUTILE_RETURN_IF_ERROR(ranges.status().WithContext("reading the source"));
+    for (const KeyRange& range : ranges.value()) {
+      state_.segments.push_back({.range = range, .next = range.lower});
+    }
+    if (options_.only_verifies) return {};
+    if (!options_.overwrites) {
+      RUTILE_RETURN_IF_ERROR(earlier ? CheckDestinationIsUnchanged(*earlier)
+                                     : CheckDestinationIsEmpty());
+    }
+    return file_->Save(state_);
+  }
+
+  Status CheckDestinationIsEmpty() {
+    const Result<std::optional<std::string>> key = destination_->FirstKey(options_.range);
+    RUTILE_RETURN_IF_ERROR(key.status().WithContext("reading the destination"));
+    if (!key.value()) return {};
+    return Status(
+        Code::kFailedPrecondition,
+        fmt::format("the destination already has keys in the range, such as {}, and there is no "
+                    "{} from an earlier run; nothing was written. Pass that run's --state, or "
+                    "--overwrite to replace these keys and delete those that the source lacks",
+                    client::DisplayKey(*key.value()), report_.state_path));
+  }
+
+  // Keeps a repeated command from destroying what applications have written since the switch.
+  Status CheckDestinationIsUnchanged(const State& earlier) {
+    if (!earlier.destination) return {};
+    std::vector<std::optional<Checksum>> parts(state_.segments.size());
+    backup::WorkRunner runner(WorkFor("checking"), parts.size());
+    const auto compute = [&](std::size_t i) -> Status {
+      RUTILE_ASSIGN_OR_RETURN(parts[i], destination_->ComputeChecksum(state_.segments[i].range));
+      return runner.ReportProgress(1, 0);
+    };
+    RUTILE_RETURN_IF_ERROR(runner.Run(parts.size(), compute, [this] { return RenewIfDue(); }));
+    Checksum now;
+    for (const std::optional<Checksum>& part : parts) {
+      if (!part) return {};
+      now.Add(*part);
+    }
+    const Checksum& then = *earlier.destination;
+    if (now == then || (earlier.has_ttls && now.pairs < then.pairs)) return {};
+    return Status(
+        Code::kFailedPrecondition,
+        fmt::format("the destination has been written to since the last run (it had {} pairs in "
+                    "the range and has {}, with another checksum); nothing was written. Pass "
+                    "--overwrite to discard those writes",
+                    then.pairs, now.pairs));
+  }
+
+  Status RunPasses() {
+    Passes passes(*source_, *destination_, state_.segments);
+    if (file_ != nullptr) RUTILE_RETURN_IF_ERROR(Transfer(passes));
+    RUTILE_RETURN_IF_ERROR(passes.Verify(WorkFor("comparing"), [this] { return RenewIfDue(); }));
+    // This proves that GC has not affected any read.
+    if (safe_point_) RUTILE_RETURN_IF_ERROR(safe_point_->Renew());
+    report_.totals = passes.totals();
+    if (file_ == nullptr) return {};
+    state_.segments.clear();
+    state_.destination = report_.totals.destination_checksum;
+    // The keys of a mismatch may have a TTL that the source no longer shows.
+    state_.has_ttls = report_.totals.has_ttls ||
+                      (options_.is_raw && report_.is_resumed && !report_.totals.mismatches.empty());
+    return file_->Save(state_);
+  }
+
+  Status Transfer(Passes& passes) {
+    if (safe_point_) {
+      options_.on_note(fmt::format(
+          "reading at timestamp {}; after an interruption, the service safe point {} holds back "
+          "the source's GC for {} s",
+          state_.timestamp, safe_point_->service(),
+          ToMilliseconds(options_.safe_point_ttl) / 1000));
+    }
+    const posix::BootClock clock;
+    Instant saved_at = clock.Now();
+    const auto save = [&] {
+      saved_at = clock.Now();
+      state_.segments = passes.segments();
+      return file_->Save(state_);
+    };
+    const Status transferred = passes.Transfer(WorkFor("copying"), [&]() -> Status {
+      RUTILE_RETURN_IF_ERROR(RenewIfDue());
+      return clock.Now() - saved_at < kSaveInterval ? Status() : save();
+    });
+    const Status saved = save();
+    return transferred.ok() ? saved : transferred;
+  }
+
+  Status RenewIfDue() { return safe_point_ ? safe_point_->RenewIfDue() : Status(); }
+
+  backup::WorkOptions WorkFor(std::string_view phase) const {
+    return {.threads = options_.jobs,
+            .bytes_per_second = options_.bytes_per_second,
+            .on_progress = [this, phase](const backup::Progress& progress) {
+              options_.on_progress(phase, progress);
+            }};
+  }
+
+  const Options& options_;
+  std::unique_ptr<ClusterSide> source_;
+  std::unique_ptr<ClusterSide> destination_;
+  std::unique_ptr<StateFile> file_;      // It is null if the run only verifies.
+  std::optional<SafePoint> safe_point_;  // It is set only for transactional keys.
+  State state_;
+  Report report_;
+};
+
+}  // namespace
+
+Result<Report> Copy(const Options& options) { return Run(options).Execute(); }
+
+}  // namespace rutile::copy

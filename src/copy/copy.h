@@ -1,0 +1,53 @@
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <string>
+#include <string_view>
+
+#include "backup/work.h"
+#include "base/key_range.h"
+#include "base/status.h"
+#include "base/time.h"
+#include "copy/cluster_side.h"
+#include "copy/passes.h"
+
+// Copies keys between two clusters that speak TiKV's protocol. See docs/operations/copy.md.
+namespace rutile::copy {
+
+struct Options {
+  SideOptions source = {};
+  SideOptions destination = {};
+  bool is_raw = true;
+  KeyRange range = {};
+  bool preserves_ttls = true;
+  // Allows deleting and replacing keys in the destination that this copy did not write.
+  bool overwrites = false;
+  // Only compares the two sides. It writes neither to the destination nor to a state file.
+  bool only_verifies = false;
+  // If this is empty, the file is in the working directory and named after the sides and the range.
+  std::string state_path = {};
+  // How long the source keeps the snapshot of transactional keys after an interruption.
+  Duration safe_point_ttl = Seconds(3600);
+  std::size_t jobs = 8;
+  std::uint64_t bytes_per_second = 0;  // Limits the reads from the source. Zero means unlimited.
+  // Both callbacks run on the caller's thread.
+  std::function<void(std::string_view phase, const backup::Progress&)> on_progress =
+      [](std::string_view, const backup::Progress&) {};
+  std::function<void(const std::string&)> on_note = [](const std::string&) {};
+};
+
+struct Report {
+  Totals totals = {};
+  // The destination equals the source as of this timestamp. It is zero for raw keys.
+  std::uint64_t timestamp = 0;
+  bool is_resumed = false;
+  std::string state_path = {};
+};
+
+// Makes the destination's range equal to the source's, or continues an interrupted run. A run that
+// ends with differences still succeeds, and reports them in `totals.mismatches`.
+Result<Report> Copy(const Options& options);
+
+}  // namespace rutile::copy

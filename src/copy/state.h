@@ -1,0 +1,63 @@
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "base/key_range.h"
+#include "base/status.h"
+#include "copy/side.h"
+#include "env/posix/posix_files.h"
+
+namespace rutile::copy {
+
+// The unit of parallel work and of resumption.
+struct Segment {
+  KeyRange range = {};
+  // The first key that has not been copied, or nullopt if all have been.
+  std::optional<std::string> next = {};
+
+  friend bool operator==(const Segment&, const Segment&) = default;
+};
+
+// What a copy remembers between runs. Its existence proves that the keys in the destination's range
+// were written by this copy. The format is described in docs/formats/copy-state.md.
+struct State {
+  std::string identity = {};    // One line that names both sides and the range.
+  std::uint64_t timestamp = 0;  // The timestamp of the source's snapshot. It is zero for raw keys.
+  std::vector<Segment> segments = {};  // It is empty once the run has finished.
+  // The destination's checksum at the end of a finished run, if its stores could compute it.
+  std::optional<Checksum> destination = {};
+  bool has_ttls = false;  // Expiring keys change that checksum.
+
+  friend bool operator==(const State&, const State&) = default;
+};
+
+std::string EncodeState(const State& state);
+// Returns nullopt if `text` is not a complete and undamaged state.
+std::optional<State> DecodeState(std::string_view text);
+
+// The file that holds a State. It is locked against other copies while this object exists. Not
+// thread-safe.
+class StateFile {
+ public:
+  static Result<std::unique_ptr<StateFile>> Open(const std::string& path);
+
+  // Returns nullopt if the file does not exist.
+  Result<std::optional<State>> Load();
+  // Replaces the file atomically and durably.
+  Status Save(const State& state);
+
+ private:
+  StateFile(std::string path, const std::string& directory, std::string name);
+
+  const std::string path_;
+  const std::string name_;
+  posix::PosixFileSystem files_;
+  std::unique_ptr<DirectoryLock> lock_;
+};
+
+}  // namespace rutile::copy

@@ -1,0 +1,49 @@
+#include "copy/state.h"
+
+#include <gtest/gtest.h>
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+
+namespace rutile::copy {
+namespace {
+
+State ExampleState() {
+  return {.identity = "raw keys in [, ) from cluster 1 to cluster 2",
+          .timestamp = 7,
+          .segments = {{.range = {"", "a"}, .next = ""},
+                       {.range = {"a", "b\n"}, .next = std::nullopt},
+                       {.range = {"b\n", ""}, .next = "c"}},
+          .destination = Checksum{.crc64_xor = UINT64_MAX, .pairs = 2, .bytes = 3},
+          .has_ttls = true};
+}
+
+TEST(CopyState, HasGoldenBytes) {
+  const std::string golden =
+      "rutile copy state 1\n"
+      "raw keys in [, ) from cluster 1 to cluster 2\n"
+      "timestamp 7\n"
+      "ttls 1\n"
+      "destination 18446744073709551615 2 3\n"
+      "segment x x61 x\n"
+      "segment x61 x620a done\n"
+      "segment x620a x x63\n"
+      "end 55441f06102cd4ca\n";
+  EXPECT_EQ(EncodeState(ExampleState()), golden);
+  EXPECT_EQ(DecodeState(golden), ExampleState());
+}
+
+TEST(CopyState, RejectsEveryTruncationAndChangedByte) {
+  const std::string text = EncodeState(ExampleState());
+  for (std::size_t i = 0; i < text.size(); ++i) {
+    std::string changed = text;
+    changed[i] ^= 1;
+    EXPECT_EQ(DecodeState(changed), std::nullopt) << i;
+    EXPECT_EQ(DecodeState(text.substr(0, i)), std::nullopt) << i;
+  }
+}
+
+}  // namespace
+}  // namespace rutile::copy
