@@ -4,6 +4,7 @@ rutile_library(env
     handoff_batch.cc
     posix/cgroups.cc
     posix/cpu_limit.cc
+    posix/descriptor.cc
     posix/event_loop.cc
     posix/file_limit.cc
     posix/memory_limit.cc
