@@ -1,10 +1,11 @@
 rutile_library(access
   SOURCES
+    audit_text.cc
     policy.cc
     policy_change.cc
     requirements.cc
   DEPS base codec proto)
 
 rutile_test(access
-  SOURCES requirements_test.cc policy_test.cc
+  SOURCES audit_text_test.cc policy_test.cc requirements_test.cc
   DEPS access base proto)

@@ -78,7 +78,9 @@ RequirementTable BuildRequirementTable() {
   AddCalls(&table, "/resource_manager.ResourceManager/", kAnyUser,
            {"GetResourceGroup", "ListResourceGroups", "AcquireTokenBuckets"});
   AddCalls(&table, "/import_sstpb.ImportSST/", kWriteAll,
-           {"SwitchMode", "Write", "Ingest", "MultiIngest"});
+           {"SwitchMode", "Write", "RawWrite", "Ingest", "MultiIngest"});
+  // A restore makes this call for each file and replica, which would flood the audit log.
+  AddCalls(&table, "/import_sstpb.ImportSST/", {.always_audited = false}, {"Download"});
   AddCalls(&table, "/import_sstpb.ImportSST/", kReadAll, {"DuplicateDetect"});
   AddCalls(&table, "/keyspacepb.Keyspace/", kAnyUser, {"LoadKeyspace", "LoadKeyspaceByID"});
   AddCalls(&table, "/keyspacepb.Keyspace/", kReadAll, {"GetAllKeyspaces"});
@@ -90,9 +92,9 @@ RequirementTable BuildRequirementTable() {
   AddCalls(&table, "/etcdserverpb.", kWriteAll,
            {"KV/Put", "KV/DeleteRange", "KV/Txn", "Lease/LeaseGrant", "Lease/LeaseRevoke",
             "Lease/LeaseKeepAlive"});
-  // These calls are unsupported and always rejected. Clients would retry an access denial forever,
-  // so every user may get as far as the rejection.
-  AddCalls(&table, "/", kAnyUser, {"backup.Backup/backup", "cdcpb.ChangeData/EventFeedV2"});
+  // This call is unsupported and always rejected. TiCDC would retry an access denial forever, so
+  // every user may get as far as the rejection.
+  AddCalls(&table, "/", kAnyUser, {"cdcpb.ChangeData/EventFeedV2"});
   AddCalls(&table, "/grpc.health.v1.Health/", {.kind = Kind::kNothing, .always_audited = false},
            {"Check"});
   AddCalls(&table, "/rutile.", kReadAll,
@@ -194,6 +196,9 @@ Requirement RequirementFor(std::string_view method, const Message* request) {
       static_cast<const JoinRequest&>(*request).is_query()) {
     return {.kind = Kind::kNode, .always_audited = false};
   }
+  // BR retries a failed stream forever, so every user may open it. Its handler then checks the
+  // request, which requires the admin right, and reports a denial in a response.
+  if (request == nullptr && method == "/backup.Backup/backup") return kAnyUser;
   const auto found = table.find(method);
   return found == table.end() ? Requirement() : found->second;
 }

@@ -8,6 +8,7 @@
 #include <set>
 #include <vector>
 
+#include "proto/brpb.pb.h"
 #include "proto/etcd.pb.h"
 #include "proto/kvrpcpb.pb.h"
 #include "proto/rutile/node.pb.h"
@@ -111,6 +112,20 @@ TEST(Requirements, DuplicateDetectionNeedsTheRightToReadAllKeys) {
   EXPECT_EQ("the right 'read' to all keys", FindMissingRight(LimitedUser(), requirement, nullptr));
   EXPECT_EQ(std::nullopt,
             FindMissingRight(User{.grants = {{Right::kRead, KeyRange()}}}, requirement, nullptr));
+}
+
+TEST(Requirements, BackupAndRestoreRequireAdmin) {
+  const User writer{.grants = {{Right::kWrite, KeyRange()}}};
+  const auto verdict = [&](const std::string& method, const Message* request) {
+    return FindMissingRight(writer, RequirementFor(method, request), request).value_or("allowed");
+  };
+  const std::string no_admin = "the right 'admin' to all keys";
+  const ::backup::BackupRequest request;
+  EXPECT_EQ("allowed", verdict("/backup.Backup/backup", nullptr));
+  EXPECT_EQ(no_admin, verdict("/backup.Backup/backup", &request));
+  EXPECT_EQ(no_admin, verdict("/import_sstpb.ImportSST/Download", nullptr));
+  EXPECT_EQ(no_admin, verdict("/import_sstpb.ImportSST/SetDownloadSpeedLimit", nullptr));
+  EXPECT_EQ("allowed", verdict("/import_sstpb.ImportSST/RawWrite", nullptr));
 }
 
 TEST(Requirements, AnyUserMayReadOnlyTheSafePointKeyFromEtcd) {

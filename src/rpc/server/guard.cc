@@ -5,6 +5,7 @@
 
 #include <utility>
 
+#include "access/audit_text.h"
 #include "access/requirements.h"
 #include "crypto/digest.h"
 #include "proto/tikvpb.pb.h"
@@ -73,7 +74,7 @@ class Guard::GuardedCaller final : public transport::Caller {
     if (denial) {
       AuditDenial(user, call, denial->why, mode);
     } else if (requirement.always_audited) {
-      const std::string text = call.request == nullptr ? "" : call.request->ShortDebugString();
+      const std::string text = call.request == nullptr ? "" : access::AuditText(*call.request);
       RUTILE_LOG(guard_.audit_, kInfo, "audit: administration", {"user", NameOf(user)},
                  {"from", credentials_.peer}, {"call", call.method},
                  {"request", text.substr(0, kAuditedRequestBytes)});
