@@ -6,6 +6,7 @@ find_package(RocksDB REQUIRED CONFIG)
 
 rutile_library(br
   SOURCES
+    allowed_storage.cc
     backup/backup_call.cc
     backup/backup_job.cc
     backup/backup_reporter.cc
@@ -40,5 +41,6 @@ rutile_test(br
     format/cipher_test.cc
     format/records_test.cc
     format/sst_test.cc
-  DEPS base br codec crypto mvcc proto
+    storage_policy_test.cc
+  DEPS base br codec crypto external mvcc proto
   LIBS ${RUTILE_ROCKSDB})

@@ -84,7 +84,8 @@ add_executable(rutile
   wal/wal_stats.cc
   wal/wal_transfer.cc)
 target_link_libraries(rutile PRIVATE
-  rutile_backup rutile_cop rutile_copy rutile_load rutile_sim rutile_server rutile_node rutile_client rutile_client_grpc
+  rutile_backup rutile_br rutile_cop rutile_copy rutile_load rutile_sim rutile_server rutile_node
+  rutile_client rutile_client_grpc
   rutile_options rutile_warnings CLI11::CLI11 nlohmann_json::nlohmann_json ${LIBEDIT})
 target_precompile_headers(rutile PRIVATE <CLI/CLI.hpp>)
 rutile_allocator(rutile)

@@ -5,7 +5,9 @@ find_package(pugixml REQUIRED)
 
 rutile_library(external
   SOURCES
+    confined_directory.cc
     local_storage.cc
+    paths.cc
     s3/client.cc
     s3/config.cc
     s3/credential_chain.cc

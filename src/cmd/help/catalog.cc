@@ -120,7 +120,7 @@ constexpr CatalogEntry kServeFlagSections[] = {
      "cluster join zone cluster-token replicas api-version cluster-version replace-after-seconds"},
     {"Security flags",
      "tls-cert tls-key tls-ca access-control secret-file audit-log encryption-key-file "
-     "allow-unencrypted"},
+     "allow-unencrypted external-storage"},
     {"Logging flags", "log-level slow-request-ms"},
     {"Raft flags",
      "election-timeout-ms lease-reads late-log-ms log-memory-bytes log-streams "
@@ -157,6 +157,7 @@ constexpr CatalogEntry kPlaceholders[] = {
      "audit-log check-trace config history html in out scenario script state svg tidb tls-ca "
      "tls-cert tls-key trace"},
     {"KEY", "key prefix to-prefix start end"},
+    {"LOCATION,...", "external-storage"},
     {"NAME", "name zone keyspace from-keyspace to-keyspace into-keyspace s3-region s3-profile"},
     {"NAME=ADDRESS,...", "cluster"},
     {"URL", "s3-endpoint"},

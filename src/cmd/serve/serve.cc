@@ -13,6 +13,7 @@
 #include "base/host_port.h"
 #include "base/printable.h"
 #include "base/version.h"
+#include "br/storage_policy.h"
 #include "cmd/commands.h"
 #include "cmd/serve/commit.h"
 #include "cmd/serve/config_file.h"
@@ -132,6 +133,12 @@ server::Server::Process MakeProcessHooks(StderrLog& log, const sigset_t& signals
           .recent_log = [&log] { return log.Recent(); }};
 }
 
+Status CheckExternalStorage(const server::ServerOptions& options) {
+  const Result<br::StoragePolicy> policy = br::StoragePolicy::Parse(options.external_storage);
+  return (policy.ok() ? policy.value().CheckOnNode(options.data) : policy.status())
+      .WithContext("--external-storage");
+}
+
 // Prints the result of a one-shot command, which fails if the line cannot be written.
 int PrintResult(const std::string& line) {
   PrintLine(line);
@@ -244,6 +251,7 @@ int Serve(ServeCommand* serve, CLI::App& command) {
     std::fprintf(stderr, "warning: %s\n", std::string(names.message()).c_str());
     options.zone = Printable(options.zone);
   }
+  if (Status status = CheckExternalStorage(options); !status.ok()) return Fail(status);
   if (Status status = CheckFiles(options, serve->check_config); !status.ok()) return Fail(status);
   if (serve->check_config) {
     for (const std::string& warning : resolved.value().warnings) {

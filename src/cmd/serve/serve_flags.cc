@@ -306,6 +306,10 @@ void AddSecurityOptions(CLI::App& serve, ServeFlags& flags) {
   serve.add_option("--encryption-key-file", flags.server.encryption_key_file,
                    "File with the master keys for encryption at rest, which must be enabled at the "
                    "node's first start. Add a new key as the first line to rotate");
+  serve.add_option("--external-storage", flags.server.external_storage,
+                   "Comma-separated locations that BR may back up to and restore from: absolute "
+                   "directories, s3://BUCKET[/PREFIX], and S3 endpoints as "
+                   "http[s]://HOST[:PORT][/BUCKET[/PREFIX]] (default: none)");
 }
 
 void AddExperimentalOptions(CLI::App* serve, server::ServerOptions& server) {
