@@ -38,9 +38,12 @@ rutile_library(br
 
 rutile_test(br
   SOURCES
+    backup/backup_stream_test.cc
+    backup/range_planner_test.cc
+    backup/range_scanner_test.cc
     format/cipher_test.cc
     format/records_test.cc
     format/sst_test.cc
     storage_policy_test.cc
-  DEPS base br codec crypto external mvcc proto
+  DEPS base br codec crypto engine_testing external kv mvcc proto
   LIBS ${RUTILE_ROCKSDB})

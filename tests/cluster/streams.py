@@ -81,6 +81,15 @@ class Connection:
         reply = self._replies[stream]
         return reply._replace(head=reply.head[5:])
 
+    def messages(self, stream):
+        """Yields the messages of a call that has ended. They must not exceed a mebibyte together."""
+        reply, at = self._replies[stream], 0
+        assert len(reply.head) == reply.size
+        while at < reply.size:
+            size = int.from_bytes(reply.head[at + 1:at + 5], 'big')
+            yield reply.head[at + 5:at + 5 + size]
+            at += 5 + size
+
     def sync(self):
         """Returns when the server has read all that was sent."""
         pongs = self._pongs

@@ -92,10 +92,9 @@ Status PieceWriter::AddRaw(std::string_view key, std::string_view value, std::ui
 Status PieceWriter::UploadSst(Sst& sst, external::Storage& storage, ::backup::File* file) const {
   RUTILE_ASSIGN_OR_RETURN(std::string bytes, sst.writer->Finish());
   sst.writer.reset();
-  if (IsEncrypted(spec_.cipher)) {
-    file->set_cipher_iv(crypto::SecureRandomBytes(kCipherIvBytes));
-    RUTILE_RETURN_IF_ERROR(ApplyCipher(spec_.cipher, file->cipher_iv(), bytes));
-  }
+  // Like TiKV, this gives an IV even to a file that is not encrypted.
+  file->set_cipher_iv(crypto::SecureRandomBytes(kCipherIvBytes));
+  RUTILE_RETURN_IF_ERROR(ApplyCipher(spec_.cipher, file->cipher_iv(), bytes));
   crypto::Hasher hasher;
   RUTILE_ASSIGN_OR_RETURN(const std::string_view digest,
                           hasher.Digest(crypto::HashAlgorithm::kSha256, bytes));
