@@ -40,6 +40,7 @@ class ExternalStorage(ClusterTest):
     def start(self, *flags):
         self.server = self.serving('data', *flags)
         self.assert_ok(run('put', 'key', 'value', at=self.server.address))
+        wait_until('the cluster version', lambda: (self.server.status() or {}).get('cluster_version', 0) >= 6)
 
     def call(self, method, request):
         with Connection(self.server.address) as connection:
