@@ -90,12 +90,12 @@ std::uint64_t Download::Run() {
   Status status = ConvertAll();
   // After an error too, staging is what removes the finished outputs in the end.
   StageOutputs(std::move(status));
-  return file_bytes_;
+  return fetched_bytes_;
 }
 
 Result<std::string> Download::Fetch() {
   RUTILE_ASSIGN_OR_RETURN(std::string bytes, storage_->Get(request_.name()));
-  file_bytes_ = bytes.size();
+  fetched_bytes_ = bytes.size();
   const std::uint64_t expected = request_.sst().length();
   if (expected != 0 && expected != bytes.size()) {
     return Status(Code::kCorruption,
@@ -119,8 +119,9 @@ Status Download::ConvertAll() {
                                            : "it is corrupt, or needs an encryption key");
   }
   SstReader& file = *opened.value();
-  RUTILE_ASSIGN_OR_RETURN(const std::vector<FileContent> contents,
-                          PossibleContents(request_, deps_->config.api, file, *storage_));
+  RUTILE_ASSIGN_OR_RETURN(
+      const std::vector<FileContent> contents,
+      PossibleContents(request_, deps_->config.api, file, *storage_, &fetched_bytes_));
   for (const FileContent content : contents) RUTILE_RETURN_IF_ERROR(Convert(file, content, keys));
   return {};
 }

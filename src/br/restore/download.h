@@ -35,7 +35,7 @@ class Download : public std::enable_shared_from_this<Download> {
 
   // Checks the request without blocking. If it is unacceptable, this responds and returns false.
   bool Prepare();
-  // Does the work and responds, possibly later. Returns the size of the file. It blocks.
+  // Does the work and responds, possibly later. Returns the bytes that it has read. It blocks.
   std::uint64_t Run();
   void Fail(const Status& status);
 
@@ -59,7 +59,7 @@ class Download : public std::enable_shared_from_this<Download> {
   rpc::Done done_;
   std::unique_ptr<external::Storage> storage_;
   std::optional<RegionId> restoring_;  // The region whose splits this download postpones.
-  std::uint64_t file_bytes_ = 0;
+  std::uint64_t fetched_bytes_ = 0;
   std::vector<Output> outputs_;
 };
 

@@ -19,13 +19,16 @@ std::optional<std::string> UserKeyOfVersion(std::string_view key) {
   return key.size() == engine::kVersionBytes ? decoded : std::nullopt;
 }
 
-Result<bool> HasWriteFile(const std::string& name, external::Storage& storage) {
+Result<bool> HasWriteFile(const std::string& name, external::Storage& storage,
+                          std::uint64_t* fetched_bytes) {
   constexpr std::string_view kSuffix = "default.sst";
   if (!name.ends_with(kSuffix)) return false;
-  const Status status =
-      storage.Get(name.substr(0, name.size() - kSuffix.size()) + "write.sst").status();
-  if (status.ok() || status.code() == Code::kNotFound) return status.ok();
-  return status;
+  const Result<std::string> file =
+      storage.Get(name.substr(0, name.size() - kSuffix.size()) + "write.sst");
+  if (file.status().code() == Code::kNotFound) return false;
+  RUTILE_RETURN_IF_ERROR(file.status());
+  *fetched_bytes += file.value().size();
+  return true;
 }
 
 Result<bool> AllValuesMayHaveExpiry(SstReader& file) {
@@ -40,7 +43,8 @@ Result<bool> AllValuesMayHaveExpiry(SstReader& file) {
 
 Result<std::vector<FileContent>> PossibleContents(const import_sstpb::DownloadRequest& request,
                                                   codec::ApiVersion api, SstReader& file,
-                                                  external::Storage& storage) {
+                                                  external::Storage& storage,
+                                                  std::uint64_t* fetched_bytes) {
   const import_sstpb::SSTMeta& meta = request.sst();
   if (meta.cf_name() == "write") return std::vector{FileContent::kWrites};
   if (meta.cf_name() != "default") {
@@ -70,7 +74,8 @@ Result<std::vector<FileContent>> PossibleContents(const import_sstpb::DownloadRe
   // V1 is also what a client sends that does not say.
   if (meta.api_version() == kvrpcpb::V1TTL) return std::vector{FileContent::kRawV1Ttl};
   if (first) {
-    RUTILE_ASSIGN_OR_RETURN(const bool is_transactional, HasWriteFile(request.name(), storage));
+    RUTILE_ASSIGN_OR_RETURN(const bool is_transactional,
+                            HasWriteFile(request.name(), storage, fetched_bytes));
     if (is_transactional) return std::vector{FileContent::kLoneValues};
   }
   RUTILE_ASSIGN_OR_RETURN(const bool may_have_ttl, AllValuesMayHaveExpiry(file));

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <cstdint>
 #include <vector>
 
 #include "base/status.h"
@@ -18,9 +19,10 @@ namespace rutile::br {
 // `br restore raw` reveals the API version only when it ingests, so the result may have both kRawV1
 // and kRawV1Ttl. In all other cases it has one element.
 //
-// It blocks, and moves `file`.
+// It blocks, moves `file`, and adds what it reads from `storage` to `*fetched_bytes`.
 Result<std::vector<FileContent>> PossibleContents(const import_sstpb::DownloadRequest& request,
                                                   codec::ApiVersion api, SstReader& file,
-                                                  external::Storage& storage);
+                                                  external::Storage& storage,
+                                                  std::uint64_t* fetched_bytes);
 
 }  // namespace rutile::br
