@@ -41,9 +41,14 @@ rutile_test(br
     backup/backup_stream_test.cc
     backup/range_planner_test.cc
     backup/range_scanner_test.cc
+
     format/cipher_test.cc
     format/records_test.cc
     format/sst_test.cc
+
+    restore/download_queue_test.cc
+    restore/file_converter_test.cc
+
     storage_policy_test.cc
-  DEPS base br codec crypto engine_testing external kv mvcc proto
+  DEPS base br codec crypto engine_testing env external kv mvcc proto
   LIBS ${RUTILE_ROCKSDB})

@@ -226,5 +226,167 @@ TEST_F(SstImportsTest, RawPairsKeepTheirExpiryAndWaitForTheSnapshotOfABackup) {
   }
 }
 
+// --- The imports of BR and client-java: downloads, and streams of raw pairs.
+
+class DownloadsFixture : public testing::ImportStores {
+ protected:
+  using Family = engine::ColumnFamily;
+  static constexpr int kRows = 20;
+
+  static std::string RowKey(int row) { return Key(std::to_string(100 + row)); }
+  static std::string RowValue(mvcc::Timestamp start) { return ToString(start).append(300, '.'); }
+
+  // Stages one of the two files of a transaction that has written all rows.
+  void Download(std::size_t i, const Imports::Choice& name, Family family, mvcc::Timestamp start) {
+    const std::unique_ptr<ImportSstWriter> writer = imports(i).BeginDownload().value();
+    const bool is_write = family == Family::kWrite;
+    const mvcc::Timestamp version(start.value() + (is_write ? 1 : 0));
+    const std::string value = is_write ? mvcc::EncodeWrite({.start_ts = start}) : RowValue(start);
+    for (int row = 0; row < kRows; ++row) {
+      ASSERT_TRUE(writer->AppendRecord(family, mvcc::VersionKey(RowKey(row), version), value).ok());
+    }
+    imports(i).StageDownload(name, writer->Finish().value(),
+                             [](const Status& status) { EXPECT_TRUE(status.ok()); });
+    world_.RunFor(Milliseconds(100));
+  }
+  void DownloadEverywhere(mvcc::Timestamp start) {
+    for (std::size_t i = 0; i < kStores; ++i) {
+      Download(i, {.id = "values"}, Family::kDefault, start);
+      Download(i, {.id = "writes"}, Family::kWrite, start);
+    }
+  }
+  TxnReply<Ingested> IngestChoices(const store::RequestHeader& header,
+                                   std::vector<Imports::Choice> choices) {
+    const auto reply = std::make_shared<std::optional<TxnReply<Ingested>>>();
+    imports(leader_).IngestChoices(header, std::move(choices), [reply](TxnReply<Ingested> outcome) {
+      *reply = std::move(outcome);
+    });
+    world_.RunUntil([&] { return reply->has_value(); }, Seconds(10));
+    return reply->value_or(Status(Code::kDeadlineExceeded, "no answer"));
+  }
+  void ExpectNothingWaits() {
+    world_.RunFor(Seconds(4));
+    for (std::size_t i = 0; i < kStores; ++i) {
+      EXPECT_EQ(imports(i).waiting_bytes() + imports(i).waiting_sst_bytes(), 0U) << i;
+    }
+  }
+};
+
+// The parameter says whether the files are small enough for one ordinary entry.
+class DownloadsTest : public DownloadsFixture, public ::testing::WithParamInterface<bool> {
+ protected:
+  // If they are not, the write file alone still is.
+  DownloadsTest() { import_options_.batch_bytes = GetParam() ? 100'000 : 2000; }
+};
+INSTANTIATE_TEST_SUITE_P(Small, DownloadsTest, ::testing::Bool());
+
+TEST_P(DownloadsTest, BothColumnFamiliesAreAppliedTogether) {
+  const mvcc::Timestamp start = Now();
+  DownloadEverywhere(start);
+  EXPECT_TRUE(std::holds_alternative<store::RegionError>(
+      Ingest((leader_ + 1) % kStores, {"writes", "values"})));
+  Must(Ingest(leader_, {"writes", "values"}));
+  EXPECT_EQ(imports(leader_).sst_ingestions(), GetParam() ? 0U : 1U);
+  EXPECT_EQ(Read(RowKey(kRows - 1), Now()), RowValue(start));
+  ExpectNothingWaits();
+}
+
+TEST_P(DownloadsTest, AMissingFileKeepsTheOthersOut) {
+  DownloadEverywhere(Now());
+  EXPECT_EQ(std::get<Status>(Ingest(leader_, {"writes", "other"})).code(), Code::kNotFound);
+  EXPECT_EQ(CountOf(Family::kWrite), std::vector<std::size_t>(kStores, 0));
+}
+
+TEST_P(DownloadsTest, NoCrashSeparatesValuesFromTheirWriteRecords) {
+  std::size_t interrupted = 0;
+  for (std::uint64_t seed = 1; seed <= 30; ++seed) {
+    SeededRandom random(seed);
+    leader_ = AwaitLeaderOf(0);
+    const mvcc::Timestamp start = Now();
+    DownloadEverywhere(start);
+    const Reply reply = BeginIngest(leader_, {"writes", "values"});
+    world_.RunFor(Microseconds(static_cast<std::int64_t>(random.Below(20'000))));
+    for (std::size_t i = 0; i < kStores; ++i) {
+      if (random.OneIn(3)) continue;
+      Stop(i);
+      Restart(i);
+    }
+    EXPECT_EQ(CountOf(Family::kDefault), CountOf(Family::kWrite)) << "seed " << seed;
+    world_.RunFor(Seconds(10));
+    leader_ = AwaitLeaderOf(0);
+    const std::vector<std::size_t> values = CountOf(Family::kDefault);
+    EXPECT_EQ(values, std::vector<std::size_t>(kStores, values[0])) << "seed " << seed;
+    EXPECT_EQ(values, CountOf(Family::kWrite)) << "seed " << seed;
+    if (reply->has_value() && std::holds_alternative<Ingested>(**reply)) {
+      EXPECT_EQ(Read(RowKey(0), Now()), RowValue(start)) << "seed " << seed;
+    } else {
+      ++interrupted;
+    }
+  }
+  EXPECT_GT(interrupted, 0U);
+  EXPECT_LT(interrupted, 30U);
+}
+
+TEST_P(DownloadsTest, OnlyTheChosenVariantIsIngestedAndTheOthersAreDiscarded) {
+  const mvcc::Timestamp first = Now();
+  const mvcc::Timestamp second = Now();
+  for (std::size_t i = 0; i < kStores; ++i) {
+    Download(i, {.id = "values", .variant = 1}, Family::kDefault, first);
+    Download(i, {.id = "values", .variant = 2}, Family::kDefault, second);
+    Download(i, {.id = "writes"}, Family::kWrite, second);
+  }
+  EXPECT_EQ(std::get<Status>(IngestChoices(Header(), {{"values", 3}})).code(), Code::kNotFound);
+  Must(IngestChoices(Header(), {{"values", 2}, {"writes", 2}}));
+  EXPECT_EQ(Read(RowKey(0), Now()), RowValue(second));
+  ExpectNothingWaits();
+  EXPECT_EQ(CountOf(Family::kDefault), std::vector<std::size_t>(kStores, kRows));
+}
+
+TEST_P(DownloadsTest, DownloadsForAnotherEpochAreDiscarded) {
+  DownloadEverywhere(Now());
+  const store::RequestHeader stale{.region = kRegion,
+                                   .epoch = store::RegionEpoch{.conf_version = 9, .version = 9}};
+  EXPECT_TRUE(std::holds_alternative<store::EpochNotMatch>(
+      std::get<store::RegionError>(IngestChoices(stale, {{.id = "values"}, {.id = "writes"}}))));
+  ExpectNothingWaits();
+}
+
+using OtherDownloadsTest = DownloadsFixture;
+
+TEST_F(OtherDownloadsTest, DownloadsNeedClusterVersion6) {
+  ingests_ssts_ = false;
+  EXPECT_EQ(imports(0).BeginDownload().status().code(), Code::kFailedPrecondition);
+}
+
+TEST_F(OtherDownloadsTest, ARegionIsRestoringDuringItsDownloadsAndShortlyAfter) {
+  RestoringRegions& restoring = imports(0).restoring();
+  restoring.BeginDownload(kRegion);
+  world_.RunFor(2 * RestoringRegions::kGracePeriod);
+  restoring.BeginDownload(RegionId(99));
+  EXPECT_TRUE(restoring.Contains(kRegion));
+  restoring.EndDownload(kRegion);
+  world_.RunFor(RestoringRegions::kGracePeriod / 2);
+  EXPECT_TRUE(restoring.Contains(kRegion));
+  world_.RunFor(RestoringRegions::kGracePeriod);
+  EXPECT_FALSE(restoring.Contains(kRegion));
+}
+
+TEST_F(OtherDownloadsTest, RawPairsWithATtlGetTheSameExpiryOnAllReplicas) {
+  import_options_.batch_bytes = 100;
+  for (std::size_t i = 0; i < kStores; ++i) {
+    auto stream = imports(i).Begin(kRegion, /*on_progress=*/nullptr, ImportKind::kEncodedRaw);
+    for (int row = 0; row < kRows; ++row) ASSERT_TRUE(stream->AddRaw(RowKey(row), "v", 1000).ok());
+    ASSERT_TRUE(Stage(i, "id", std::move(stream)).ok());
+    world_.RunFor(Seconds(2));
+  }
+  Must(Ingest(leader_));
+  ExpectNothingWaits();
+  const std::string key = mvcc::LockKey(RowKey(kRows - 1));
+  const std::string stored = processes_[0].engine->Get(Family::kDefault, key).value().value_or("");
+  EXPECT_GE(DecodeRawValue(stored).value().expires_at, 1000U);
+  for (const Process& process : processes_)
+    EXPECT_EQ(process.engine->Get(Family::kDefault, key).value(), stored);
+}
+
 }  // namespace
 }  // namespace rutile::kv

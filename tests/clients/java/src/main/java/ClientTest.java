@@ -16,6 +16,7 @@ import org.tikv.common.TiConfiguration;
 import org.tikv.common.TiSession;
 import org.tikv.common.util.BackOffer;
 import org.tikv.common.util.ConcreteBackOffer;
+import org.tikv.common.util.Pair;
 import org.tikv.kvproto.Kvrpcpb;
 import org.tikv.raw.RawKVClient;
 import org.tikv.shade.com.google.protobuf.ByteString;
@@ -49,7 +50,9 @@ public final class ClientTest {
             & run("txn_commit_and_read", ClientTest::commitAndRead)
             & run("txn_scan", ClientTest::scan)
             & run("txn_conflict", ClientTest::conflict)
-            & run("txn_reader_ends_a_lock", ClientTest::readerEndsALock);
+            & run("txn_reader_ends_a_lock", ClientTest::readerEndsALock)
+            // This is last, because transactional clients cannot read the boundaries of its splits.
+            & run("raw_bulk_load", () -> bulkLoad(endpoints));
     System.exit(ok ? 0 : 1);
   }
 
@@ -160,6 +163,25 @@ public final class ClientTest {
           Map.of("java/raw/k", "1", "java/raw/l", "2"));
       client.delete(key);
       expect("deleted", client.get(key), Optional.empty());
+    }
+  }
+
+  /** Loads pairs with a TTL, and then enough without one to be ingested as an SST. */
+  private static void bulkLoad(String endpoints) throws Exception {
+    try (TiSession rawSession = TiSession.create(TiConfiguration.createRawDefault(endpoints));
+        RawKVClient client = rawSession.createRawClient()) {
+      for (long ttl : new long[] {100_000, 0}) {
+        String prefix = "java/bulk/" + ttl;
+        Map<String, String> writes = numbered(prefix, 1000);
+        writes.replaceAll((key, value) -> value.repeat(ttl == 0 ? 30 : 1));
+        List<Pair<ByteString, ByteString>> pairs = new ArrayList<>();
+        writes.forEach((key, value) -> pairs.add(Pair.create(bytes(key), bytes(value))));
+        client.ingest(pairs, ttl);
+        expect("all pairs are there",
+            map(client.scan(bytes(prefix + "/"), bytes(prefix + "0"))).equals(writes), true);
+        long left = client.getKeyTTL(bytes(prefix + "/0007")).orElse(-1L);
+        expect("the TTL " + left + " is near " + ttl, left <= ttl && left >= ttl * 9 / 10, true);
+      }
     }
   }
 
