@@ -183,9 +183,13 @@ class OneNode(BackupTest):
         pairs = {b'k1': b'lasting', b'k2': b'expiring'}
         in_keyspace = {b'r\0\0\0' + key: value for key, value in pairs.items()}
 
-        pieces = self.back_up([(b'a', b'z')], is_raw_kv=1, cf=b'default')
-        self.assertEqual(checksum_of_files(pieces), checksum(in_keyspace if self.is_v2 else pairs))
-        self.assertEqual({piece.api_version for piece in pieces}, {V2 if self.is_v2 else V1TTL})
+        like_br = {'ranges': [(b'a', b'z')], 'is_raw_kv': 1, 'cf': b'default'}
+        if self.is_v2:
+            self.assert_stops_br(self.call(**like_br), b'TiKV-BR')
+        else:
+            pieces = self.back_up(**like_br)
+            self.assertEqual(checksum_of_files(pieces), checksum(pairs))
+            self.assertEqual({piece.api_version for piece in pieces}, {V1TTL})
 
         pieces = self.call(is_raw_kv=1, start_key=self.raw + b'k', end_key=self.raw + b'z', dst_api_version=V2)
         self.assertEqual(checksum_of_files(pieces), checksum(in_keyspace))

@@ -40,21 +40,24 @@ Result<RawFormat> RequestedRawFormat(const ::backup::BackupRequest& request,
                   fmt::format("column family '{}' does not hold raw data; use default",
                               Printable(request.cf())));
   }
-  const bool is_v2 = cluster_api == codec::ApiVersion::kV2;
   const kvrpcpb::APIVersion wanted = request.dst_api_version();
   if (wanted == kvrpcpb::V2) return RawFormat::kV2;
+  // TiKV rejects this too. `br restore raw` does not encode keys to find their regions, so it would
+  // silently skip some.
+  if (cluster_api == codec::ApiVersion::kV2) {
+    return Status(Code::kInvalidArgument,
+                  "raw keys of API V2 can be backed up only in that version, which `br backup raw` "
+                  "does not support; use --dst-api-version v2 with TiKV-BR, or `rutile backup`");
+  }
+  if (wanted == kvrpcpb::V1TTL) return RawFormat::kV1Ttl;
+  if (wanted != kvrpcpb::V1) {
+    return Status(Code::kInvalidArgument,
+                  "the requested API version is unknown; use --dst-api-version v1ttl or v2");
+  }
   // `br backup raw` leaves the version unset, which reads as V1, and records the one in the
   // responses. All stores must choose the same, so they choose one that can hold every key. TiKV-BR
   // records the version that it asked for instead. Unlike BR, it never sends sub-ranges.
-  if (wanted == kvrpcpb::V1 && !request.sub_ranges().empty()) {
-    return is_v2 ? RawFormat::kV2 : RawFormat::kV1Ttl;
-  }
-  if (!is_v2 && wanted == kvrpcpb::V1) return RawFormat::kV1;
-  if (!is_v2 && wanted == kvrpcpb::V1TTL) return RawFormat::kV1Ttl;
-  return Status(Code::kInvalidArgument,
-                fmt::format("the raw keys of this API {} cluster cannot be backed up in the "
-                            "requested API version; use --dst-api-version {}",
-                            codec::ToString(cluster_api), is_v2 ? "v2" : "v1ttl or v2"));
+  return request.sub_ranges().empty() ? RawFormat::kV1 : RawFormat::kV1Ttl;
 }
 
 Status CheckBackupVersions(const ::backup::BackupRequest& request) {
