@@ -169,6 +169,9 @@ class OneNode(BackupTest):
         self.assertEqual([(file['start_version'], file['end_version'], len(file['cipher_iv']))
                           for file in files_of(incremental)], 2 * [(first, second, 16)])
 
+        # A short life time also shortens the delay before regions act on a safe point.
+        self.assert_ok(run('config', 'set', 'gc-life-ms', '1000', at=self.at))
+
         def is_refused():
             self.assert_ok(run('gc', '--life-ms', '1000', at=self.at))
             pieces = self.call(ranges=everything, start_version=first, end_version=self.now())
@@ -256,6 +259,7 @@ class OneNode(BackupTest):
         self.assertIn('BR backup failed on this node', self.nodes[0].output())
 
 
+@without('tiny-regions')  # It sets the region size itself.
 class ThreeNodes(BackupTest):
     def test_pieces_cover_many_ranges_and_regions_also_from_followers_and_after_a_node_dies(self):
         self.start('--region-bytes', str(32 << 10), names=('n1', 'n2', 'n3'))
