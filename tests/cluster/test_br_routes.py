@@ -132,7 +132,7 @@ class Routes(ClusterTest):
         self.assertGreater(config['coprocessor']['region-split-keys'], 0)
         self.assertGreater(config['import']['num-threads'], 0)
         self.assertIs(config['log-backup']['enable'], False)  # So `br log start` refuses to start.
-        self.assertEqual(pd(node, 'config/replicate')['max-replicas'], 1)
+        self.assertEqual(pd(node, 'config/replicate')['max-replicas'], 3)
         wait_until('the empty region', lambda: pd(node, 'regions/check/empty-region')['count'] == 1)
 
     @without('tls', 'access')

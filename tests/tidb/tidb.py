@@ -90,7 +90,7 @@ class Server:
     def __init__(self, directory: str, endpoints: str | None, config: str = '') -> None:
         os.makedirs(directory, exist_ok=True)
         self.port: int = harness.free_port()
-        self._status_port: int = harness.free_port()
+        self.status_port: int = harness.free_port()
         self.log = f'{directory}/tidb.log'
         store = ['--store=unistore', f'--path={directory}/data']
         if endpoints is not None:
@@ -99,7 +99,7 @@ class Server:
         with open(self.log, 'wb') as log:
             self.process = subprocess.Popen(
                 [program(), *store, '--host=127.0.0.1', f'-P={self.port}', '--status-host=127.0.0.1',
-                 f'--status={self._status_port}', f'--socket={directory}/socket', f'--temp-dir={directory}/temp',
+                 f'--status={self.status_port}', f'--socket={directory}/socket', f'--temp-dir={directory}/temp',
                  f'--log-slow-query={directory}/slow.log', f'--config={directory}/config.toml'],
                 stdin=subprocess.DEVNULL, stdout=log, stderr=log,
                 env=dict(os.environ, AWS_EC2_METADATA_DISABLED='true'))  # The tests stay on this machine.
@@ -120,7 +120,7 @@ class Server:
     def resign(self) -> None:
         """Lets another server own DDL."""
         direct = urllib.request.build_opener(urllib.request.ProxyHandler({}))
-        direct.open(f'http://127.0.0.1:{self._status_port}/ddl/owner/resign', b'').close()
+        direct.open(f'http://127.0.0.1:{self.status_port}/ddl/owner/resign', b'').close()
 
     def kill(self) -> None:
         self.process.kill()
