@@ -195,5 +195,14 @@ TEST(Checksums, XorTheCrcsOfAllPairsUnderTheirOldPrefix) {
   EXPECT_FALSE(run({{"other", ""}}).ok());
 }
 
+// Clients stop adding up the regions' sums at a response without bytes.
+TEST(Checksums, TheResponseForNoPairsIsNotEmpty) {
+  const std::string response = RunHandler(MakeChecksumHandler("", AmpleResources()), {}).value();
+  EXPECT_FALSE(response.empty());
+  tipb::ChecksumResponse sums;
+  ASSERT_TRUE(sums.ParseFromString(response));
+  EXPECT_EQ(sums.ByteSizeLong(), 0U);
+}
+
 }  // namespace
 }  // namespace rutile::cop::testing

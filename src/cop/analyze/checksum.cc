@@ -30,9 +30,14 @@ class ChecksumHandler final : public RequestHandler {
   }
 
   Result<std::string> Finish() override {
-    if (!lacks_prefix_) return sums_.SerializeAsString();
-    return Status(Code::kInvalidArgument,
-                  "a key does not start with the prefix of the checksum's rewrite rule");
+    if (lacks_prefix_) {
+      return Status(Code::kInvalidArgument,
+                    "a key does not start with the prefix of the checksum's rewrite rule");
+    }
+    // Sums of zero would be encoded in no bytes. TiDB, BR and Lightning take such a response for
+    // the end of the result, and skip the remaining regions. So `total_kvs: 0` is spelled out.
+    if (sums_.total_kvs() == 0) return std::string("\x10\x00", 2);
+    return sums_.SerializeAsString();
   }
 
  private:
