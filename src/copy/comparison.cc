@@ -52,7 +52,7 @@ Pair* Comparison::Cursor::PeekBelow(const std::optional<std::string>& bound) {
 
 Status Comparison::Refill(Cursor& cursor) const {
   if (cursor.taken < cursor.page.pairs.size() || !cursor.page.next) return {};
-  // An empty stretch that the page covers is still valid, and must not be skipped.
+  // The page also says that there are no keys up to its end, which the other side has yet to reach.
   if (*cursor.page.next > *next_) return {};
   Result<Page> page = cursor.side.Read({*cursor.page.next, upper_}, &cursor.size);
   if (!page.ok()) return page.status().WithContext(cursor.name);

@@ -101,10 +101,11 @@ class Run {
       const Status held = HoldSnapshot(earlier->timestamp);
       if (held.code() == Code::kOutOfRange) {
         safe_point_->Remove();
-        options_.on_note(
-            "GC has passed the timestamp of the interrupted copy, so this run uses a new one and "
-            "writes what differs");
-        return false;
+        if (options_.overwrites) return false;
+        return Status(Code::kFailedPrecondition,
+                      "GC has passed the timestamp of the interrupted copy. If nothing else has "
+                      "written to the destination since, pass --overwrite to continue at a new "
+                      "timestamp, which writes only what differs");
       }
       RUTILE_RETURN_IF_ERROR(held);
     }
@@ -149,7 +150,13 @@ class Run {
 
   // Keeps a repeated command from destroying what applications have written since the switch.
   Status CheckDestinationIsUnchanged(const State& earlier) {
-    if (!earlier.destination) return {};
+    const auto warn = [this] {
+      options_.on_note(
+          "warning: without checksums, this run cannot tell whether others have written to the "
+          "destination");
+      return Status();
+    };
+    if (!earlier.destination) return warn();
     std::vector<std::optional<Checksum>> parts(state_.segments.size());
     backup::WorkRunner runner(WorkFor("checking"), parts.size());
     const auto compute = [&](std::size_t i) -> Status {
@@ -159,17 +166,15 @@ class Run {
     RUTILE_RETURN_IF_ERROR(runner.Run(parts.size(), compute, [this] { return RenewIfDue(); }));
     Checksum now;
     for (const std::optional<Checksum>& part : parts) {
-      if (!part) return {};
+      if (!part) return warn();
       now.Add(*part);
     }
     const Checksum& then = *earlier.destination;
     if (now == then || (earlier.has_ttls && now.pairs < then.pairs)) return {};
     return Status(
         Code::kFailedPrecondition,
-        fmt::format("the destination has been written to since the last run (it had {} pairs in "
-                    "the range and has {}, with another checksum); nothing was written. Pass "
-                    "--overwrite to discard those writes",
-                    then.pairs, now.pairs));
+        "something else has written to the destination's range since the last run began, because "
+        "its checksum has changed; nothing was written. Pass --overwrite to discard those writes");
   }
 
   Status RunPasses() {
@@ -182,6 +187,8 @@ class Run {
     if (file_ == nullptr) return {};
     state_.segments.clear();
     state_.destination = report_.totals.destination_checksum;
+    // A snapshot does not change, so a mismatch is another writer's. The next run must notice it.
+    if (!options_.is_raw && !report_.totals.mismatches.empty()) state_.destination = Checksum();
     // The keys of a mismatch may have a TTL that the source no longer shows.
     state_.has_ttls = report_.totals.has_ttls ||
                       (options_.is_raw && report_.is_resumed && !report_.totals.mismatches.empty());

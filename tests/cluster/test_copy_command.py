@@ -96,7 +96,7 @@ class CopyTest(ClusterTest):
         neutral = {b'flag1': b'1', b'flag2': b'1', b'row00001': pairs[b'row00002'], b'row00002': pairs[b'row00001']}
         self.write(self.source, neutral)
         verified = self.copy('--verify', '--json')
-        self.assert_error(verified, 1, "4 keys differ, the first of them 'flag1' in the range [")
+        self.assert_error(verified, 1, "4 keys differ, starting with 'flag1' in the range [")
         self.assertEqual(json.loads(verified.stdout)['source_checksum'], first['source_checksum'])
         self.write(self.source, {b'row00007': None, b'new': b'v'})
         second = self.copied()
@@ -165,7 +165,7 @@ class Raw(CopyTest):
         self.assertEqual(self.read(self.destination), {b'b1': b'1', b'c2': b'other'})
         self.assert_error(self.copy('--start', 'a', '--end', 'b'), 1, 'belongs to the copy of', '--state')
         self.write(self.destination, {b'b1': b'2'})
-        self.assert_error(self.copy('--prefix', 'b'), 1, 'written to since the last run', '--overwrite')
+        self.assert_error(self.copy('--prefix', 'b'), 1, 'since the last run', '--overwrite')
         self.file('raw.state', 'something else\n')
         self.assert_error(self.copy(), 1, 'is damaged')
         self.assertEqual(self.read(self.destination), {b'b1': b'2', b'c2': b'other'})
@@ -178,6 +178,11 @@ class Raw(CopyTest):
 
 class Transactional(CopyTest):
     keys = 'txn'
+
+    def gc_holder(self):
+        """Runs GC on the source, and returns the name of the copy's safe point if that holds it back."""
+        holder = json.loads(self.assert_ok(run('gc', '--life-ms', '1000', '--json', at=self.source)).stdout)['held_by']
+        return holder if holder.startswith('copy-') else None
 
     def test_a_second_run_copies_only_what_changed(self):
         self.start_pair()
@@ -192,28 +197,35 @@ class Transactional(CopyTest):
         process.wait()
         later = rows(3000, seed=1)
         self.write(self.source, later)
-        held = json.loads(self.assert_ok(run('gc', '--life-ms', '1', '--json', at=self.source)).stdout)
+        held = wait_until('GC to reach the safe point', self.gc_holder)
         report = self.copied()
-        self.assertEqual((report['resumed'], 'copy-' + report['timestamp']), (True, held['held_by']))
+        self.assertEqual((report['resumed'], 'copy-' + report['timestamp']), (True, held))
         self.assertEqual(self.read(self.destination), pairs)
-        self.assertNotIn('copy-', self.assert_ok(run('gc', '--life-ms', '1', '--json', at=self.source)).stdout)
+        self.assertIsNone(self.gc_holder())
         self.assertEqual(self.copied()['written_pairs'], len(later))
 
     def test_the_safe_point_is_renewed_and_then_expires(self):
         self.start_pair()
         self.write(self.source, rows(4000))
         process = self.slow_copy('--safe-point-ttl', '2s')
-
-        def is_held():
-            return 'copy-' in self.assert_ok(run('gc', '--life-ms', '1', '--json', at=self.source)).stdout
         with self.assertRaises(subprocess.TimeoutExpired):
             process.wait(timeout=2)
-        self.assertTrue(is_held())
+        self.assertIsNotNone(self.gc_holder())
         process.kill()
         self.write(self.source, {b'row00000': b'later'})
-        wait_until('the safe point to expire', lambda: not is_held())
-        self.assertIn('GC has passed', self.assert_ok(self.copy()).stderr)
+        wait_until('the safe point to expire', lambda: not self.gc_holder())
+        self.assert_error(self.copy(), 1, 'GC has passed', '--overwrite')
+        self.assertFalse(self.copied('--overwrite')['resumed'])
         self.assertEqual(self.read(self.destination), self.read(self.source))
+
+    def test_another_writer_of_the_destination_is_a_mismatch(self):
+        self.start_pair()
+        self.write(self.source, rows(1200))
+        process = self.slow_copy()
+        self.write(self.destination, {b'row00001x': b'other'})
+        self.assert_error(self.finish(process), 1, "'row00001x'", '--overwrite')
+        self.assert_error(self.copy(), 1, 'since the last run')
+        self.assertEqual(self.copied('--overwrite')['deleted_keys'], 1)
 
     @without('keyspaces', 'tiny-regions')  # The requests below name region 2 and keys of API V1.
     def test_abandoned_locks_are_resolved(self):

@@ -133,15 +133,15 @@ Status MismatchError(const std::vector<copy::Mismatch>& mismatches, const copy::
   const std::string range =
       fmt::format("[{}, {})", client::DisplayKey(first.range.lower),
                   first.range.upper.empty() ? "end" : client::DisplayKey(first.range.upper));
-  std::string text = first.keys == 0
-                         ? "the stores' checksums differ in the range " + range
-                         : fmt::format("{} keys differ, the first of them {} in the range {}", keys,
-                                       client::DisplayKey(first.first_key), range);
+  std::string text = first.keys == 0 ? "the stores' checksums differ in the range " + range
+                                     : fmt::format("{} {}, starting with {} in the range {}", keys,
+                                                   keys == 1 ? "key differs" : "keys differ",
+                                                   client::DisplayKey(first.first_key), range);
   if (options.only_verifies) return Status(Code::kFailedPrecondition, text);
   text += options.is_raw ? ". Raw keys have no snapshot, so this is expected if they were written "
                            "during the copy: stop the writers and run the command again"
-                         : ". Check that nothing else writes to the destination, and run the "
-                           "command again";
+                         : ". Something else has probably written to the destination; to discard "
+                           "those writes, run the command again with --overwrite";
   return Status(Code::kFailedPrecondition, text);
 }
 
