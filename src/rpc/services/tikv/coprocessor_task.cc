@@ -66,10 +66,10 @@ KeyRange SpanOf(const std::vector<KeyRange>& ranges) {
 }
 
 // Rejects a range that extends past the region, whose remainder would otherwise be skipped
-// silently.
+// silently. The region may end at a raw key, which is not the encoding of any key.
 Status CheckWithin(const KeyRange& span, const store::Region& region) {
   if (region.end_key.empty() ||
-      (!span.upper.empty() && codec::EncodeMemcomparable(span.upper) <= region.end_key)) {
+      (!span.upper.empty() && span.upper <= codec::MemcomparableLowerBound(region.end_key))) {
     return {};
   }
   return Status(Code::kInvalidArgument,
@@ -104,7 +104,8 @@ Result<mvcc::View> ViewOfQuery(const ServingConfig& config, const coprocessor::R
   if (const auto why = ValidateRequest(request.context(), config, codec::KeyMode::kTransactional)) {
     return Status(Code::kInvalidArgument, *why);
   }
-  if (config.api != codec::ApiVersion::kV1) {
+  // A checksum does not interpret keys, so their keyspace prefix does not matter to it.
+  if (config.api != codec::ApiVersion::kV1 && request.tp() != cop::Request::kChecksum) {
     return Status(Code::kUnimplemented,
                   "coprocessor requests are not supported in keyspaces; start the cluster with "
                   "--api-version v1");
