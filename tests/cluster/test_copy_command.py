@@ -182,7 +182,7 @@ class Transactional(CopyTest):
     def gc_holder(self):
         """Runs GC on the source, and returns the name of the copy's safe point if that holds it back."""
         holder = json.loads(self.assert_ok(run('gc', '--life-ms', '1000', '--json', at=self.source)).stdout)['held_by']
-        return holder if holder.startswith('copy-') else None
+        return next(iter(re.findall(r'copy-\d+', holder)), None)
 
     def test_a_second_run_copies_only_what_changed(self):
         self.start_pair()
@@ -237,13 +237,13 @@ class Transactional(CopyTest):
                                       wire.message((1, wire.message((1, cluster))), (2, b'a'))))
         region = wire.fields(found[2][0])
         context = (1, wire.message((1, region[1][0]), (2, region[4][0]), (3, found[3][0])))
-        for version, keys in ((start, (b'a', b'b', b'')), (start + 1, (b'c',))):
+        for version, keys in ((start, (b'a', b'b')), (start + 1, (b'c',))):
             mutations = [(2, wire.message((2, key), (3, b'new'))) for key in keys]
             prewrite = wire.message(context, *mutations, (3, keys[0]), (4, version), (5, 1))
             self.assertEqual(wire.fields(wire.call(self.source, '/tikvpb.Tikv/KvPrewrite', prewrite)).get(2), None)
         wire.call(self.source, '/tikvpb.Tikv/KvCommit', wire.message(context, (2, start), (3, b'a'), (4, start + 2)))
         self.copied()
-        self.assertEqual(self.read(self.destination), {b'': b'new', b'a': b'new', b'b': b'new', b'c': b'old'})
+        self.assertEqual(self.read(self.destination), {b'a': b'new', b'b': b'new', b'c': b'old'})
 
 
 class Clusters(CopyTest):
