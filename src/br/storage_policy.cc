@@ -113,6 +113,7 @@ struct StoragePolicy::Rules {
   Result<s3::Config> aws;
   // All requests without keys share these, because loading them may run a command or call STS.
   std::shared_ptr<s3::CredentialCache> node_credentials;
+  const std::atomic<bool>* is_wanted = nullptr;
 };
 
 OpenedStorage StoragePolicy::Rules::Open(const ::backup::StorageBackend& backend) const {
@@ -162,8 +163,10 @@ OpenedStorage StoragePolicy::Rules::OpenS3(const ::backup::S3& request) const {
         "the virtual-hosted style needs the bucket in the setting external-storage; list " +
             location.endpoint + "/" + location.bucket + ", or use force-path-style=true");
   }
-  s3::Client::Settings settings{
-      .region = config.Region(), .ca_file = config.CaFile(), .advice = kBrAdviceTerms};
+  s3::Client::Settings settings{.region = config.Region(),
+                                .ca_file = config.CaFile(),
+                                .advice = kBrAdviceTerms,
+                                .is_wanted = is_wanted};
   RUTILE_ASSIGN_OR_RETURN(settings.max_attempts, config.MaxAttempts());
   return s3::NewBucketStorage(
       {.location = location.ToString(),
@@ -200,6 +203,15 @@ Result<StoragePolicy> StoragePolicy::Parse(std::string_view setting, const s3::S
             .aws = std::move(aws),
             .node_credentials = std::make_shared<s3::CredentialCache>(
                 system, [&system] { return LoadNodeCredentials(system); })});
+  return policy;
+}
+
+StoragePolicy StoragePolicy::CancelingUnless(const std::atomic<bool>& is_wanted) const {
+  if (rules_ == nullptr) return *this;
+  const auto rules = std::make_shared<Rules>(*rules_);
+  rules->is_wanted = &is_wanted;
+  StoragePolicy policy;
+  policy.rules_ = rules;
   return policy;
 }
 

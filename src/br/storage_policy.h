@@ -1,5 +1,6 @@
 #pragma once
 
+#include <atomic>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -28,6 +29,10 @@ class StoragePolicy {
   // Checks what Parse() cannot: that no directory overlaps the node's data directory, and that the
   // node's AWS configuration is valid if the setting lists S3.
   Status CheckOnNode(const std::string& data_directory) const;
+
+  // Returns a policy whose storages stop waiting for S3 once `is_wanted` is false. The flag must
+  // outlive them.
+  StoragePolicy CancelingUnless(const std::atomic<bool>& is_wanted) const;
 
   // Opens the storage without blocking. Its Put() and Get() take a file name as BR spells it, with
   // or without directories, and reject a name that escapes the storage. If the storage is not

@@ -144,6 +144,16 @@ class ExternalStorage(ClusterTest):
         self.assert_download_fails(s3(self.aws.url), 'a.sst', 'too large')
         self.assertEqual(select.select([listener], [], [], 0)[0], [])
 
+    def test_a_silent_endpoint_does_not_keep_the_node_from_stopping(self):
+        listener = self.enterContext(socket.create_server(('127.0.0.1', 0)))
+        silent = f'http://127.0.0.1:{listener.getsockname()[1]}'
+        self.start('--external-storage', silent)
+        with Connection(self.server.address) as connection:
+            connection.begin(DOWNLOAD, framed(encode('import_sstpb.DownloadRequest', {
+                'sst': {'uuid': b'id', 'cf_name': b'default'}, 'name': b'a.sst', 'storage_backend': s3(silent)})))
+            wait_until('the node to connect', lambda: select.select([listener], [], [], 0)[0])
+            self.assertEqual(self.server.stop(), 0)  # All attempts together would take six minutes.
+
     @without('access')
     def test_only_an_administrator_is_served_and_no_credentials_are_recorded(self):
         os.environ['RUTILE_TOKEN_FILE'] = secret = self.file('secret', 'the-secret-of-this-cluster\n')

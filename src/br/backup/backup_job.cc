@@ -273,6 +273,8 @@ std::string BackupJob::FileStem(const store::Region& region, const std::string& 
 }
 
 void BackupJob::Fail(const Status& error) {
+  // A stopping node cancels its uploads, and other nodes take over its ranges.
+  if (IsCanceled()) return;
   if (stream_->Fail(error)) service_->reporter.ReportFailure(error);
 }
 

@@ -63,9 +63,10 @@ void ClientPort::CreateTikvServices(const ServerOptions& options, rpc::Methods* 
   batch_->Register(methods);
   import_ = std::make_unique<rpc::ImportService>(node.store(), node.imports(), served);
   import_->Register(methods);
+  const br::StoragePolicy storage = br::StoragePolicy::Parse(options.external_storage).value();
   const br::Deps br_deps{.node = node,
                          .config = served,
-                         .storage = br::StoragePolicy::Parse(options.external_storage).value(),
+                         .storage = storage.CancelingUnless(deps_.is_serving),
                          .workers = threads_.br(),
                          .is_serving = deps_.is_serving,
                          .clock = clock_,
