@@ -101,6 +101,7 @@ class PhysicalImport(SqlTest):
         code, output, log = self.load('strict', [rows(0, 1000), rows(1000, 2000) + [(7, 7, 'again')]],
                                       strategy='error', engine_bytes=1)
         self.assertNotEqual(code, 0, log[-3000:])
+        self.assertIn('[enginesCnt=3]', log)  # The third has the indexes.
         self.assertIn("found data conflict records in table strict, primary key is '7'", output + log)
 
     def test_duplicates_are_replaced(self):
