@@ -24,6 +24,12 @@ constexpr std::size_t kRecordsPerCancelCheck = 256;
 
 Status ScanCanceled() { return Status(Code::kUnavailable, "the backup was canceled"); }
 
+// Every replica has the same records, so unlike the engine's kCorruption this is not worth a retry.
+Status InconsistentData(std::string_view what) {
+  return Status(Code::kFailedPrecondition,
+                std::string(what) + "; if a restore was interrupted, repeat it before the backup");
+}
+
 engine::Bounds BulkBoundsOf(const KeyRange& keys, bool is_encoded) {
   const auto stored = [is_encoded](const std::string& key) {
     return is_encoded && !key.empty() ? codec::EncodeMemcomparable(key) : key;
@@ -46,7 +52,7 @@ class TxnRangeScanner final : public RangeScanner {
     for (std::size_t records = 0; writes_->Valid(); ++records) {
       if (records % kRecordsPerCancelCheck == 0 && is_canceled()) return ScanCanceled();
       const std::optional<mvcc::VersionKeyParts> parts = mvcc::SplitVersionKey(writes_->key());
-      if (!parts) return Status(Code::kCorruption, "a write record's key has no timestamp");
+      if (!parts) return InconsistentData("a write record's key has no timestamp");
       if (parts->lock_key == finished_key_ || parts->timestamp > spec_.view.at) {
         Skip(parts->lock_key);
         continue;
@@ -61,7 +67,7 @@ class TxnRangeScanner final : public RangeScanner {
         }
         if (is_put || !spec_.since.IsZero()) {
           if (!user_key_.Decode(codec::UserKey(parts->lock_key))) {
-            return Status(Code::kCorruption, "a write record's key is not memcomparable-encoded");
+            return InconsistentData("a write record's key is not memcomparable-encoded");
           }
           if (piece.is_full()) return NextPiece(user_key_.decoded());
           RUTILE_RETURN_IF_ERROR(Add(parts->lock_key, write, piece));
@@ -90,13 +96,15 @@ class TxnRangeScanner final : public RangeScanner {
       return WriteView{.start_ts = mvcc::Timestamp(codec::Reader(bytes.substr(1)).Varint()),
                        .short_value = short_value};
     }
-    RUTILE_ASSIGN_OR_RETURN(decoded_, mvcc::DecodeWrite(bytes));
+    Result<mvcc::Write> decoded = mvcc::DecodeWrite(bytes);
+    if (!decoded.ok()) return InconsistentData(decoded.status().message());
+    decoded_ = std::move(decoded).value();
     return ViewOf(decoded_);
   }
 
   Status Add(std::string_view lock_key, const WriteView& write, PieceWriter& piece) {
     if (write.short_value && write.short_value->size() > mvcc::kShortValueMaxBytes) {
-      return Status(Code::kCorruption, "a write record's inlined value is too long");
+      return InconsistentData("a write record's inlined value is too long");
     }
     if (write.kind != mvcc::Write::Kind::kPut || write.short_value) {
       return piece.AddVersion(user_key_.decoded(), writes_->key(), write);
@@ -119,7 +127,7 @@ class TxnRangeScanner final : public RangeScanner {
     values_->Seek(value_key_);
     if (values_->Valid() && values_->key() == value_key_) return {};
     RUTILE_RETURN_IF_ERROR(values_->status());
-    return mvcc::MissingValue(start_ts);
+    return InconsistentData(mvcc::MissingValue(start_ts).message());
   }
 
   const BackupSpec& spec_;
@@ -153,7 +161,7 @@ class RawRangeScanner final : public RangeScanner {
       std::string_view key = codec::UserKey(pairs_->key());
       if (is_encoded_) {
         if (!user_key_.Decode(key)) {
-          return Status(Code::kCorruption, "a raw key is not memcomparable-encoded");
+          return InconsistentData("a raw key is not memcomparable-encoded");
         }
         key = user_key_.decoded();
       } else {
@@ -161,7 +169,9 @@ class RawRangeScanner final : public RangeScanner {
                                 transactional_.Matches(pairs_->key(), pairs_->value()));
         if (is_transactional) continue;
       }
-      RUTILE_ASSIGN_OR_RETURN(const kv::RawValue raw, kv::DecodeRawValue(pairs_->value()));
+      const Result<kv::RawValue> decoded = kv::DecodeRawValue(pairs_->value());
+      if (!decoded.ok()) return InconsistentData(decoded.status().message());
+      const kv::RawValue& raw = decoded.value();
       if (!raw.IsLive(now_seconds_)) continue;
       if (piece.is_full()) return NextPiece(key);
       RUTILE_RETURN_IF_ERROR(piece.AddRaw(key, raw.value, raw.expires_at));

@@ -35,6 +35,7 @@ class RangeScanner {
 
   // Adds pairs until `piece` is full. Returns the key at which the next piece starts, or nullopt at
   // the end of the range. It polls `is_canceled`, and fails with kUnavailable if that returns true.
+  // Malformed or missing records yield kFailedPrecondition, and only a damaged SST kCorruption.
   virtual Result<std::optional<std::string>> Fill(PieceWriter& piece,
                                                   const std::function<bool()>& is_canceled) = 0;
 };

@@ -173,7 +173,7 @@ TEST_F(RangeScannerTest, APieceEndsAtTheFirstKeyOfTheNextAndAnEmptyOneHasNoFiles
 TEST_F(RangeScannerTest, AMissingValueOrACancellationFailsTheScan) {
   Store(ColumnFamily::kWrite, mvcc::VersionKey("a", Timestamp(10)),
         mvcc::EncodeWrite({.start_ts = Timestamp(9)}));
-  EXPECT_EQ(BackUp().code(), Code::kCorruption);
+  EXPECT_EQ(BackUp().code(), Code::kFailedPrecondition);
   is_canceled_ = true;
   EXPECT_EQ(BackUp().code(), Code::kUnavailable);
 }
