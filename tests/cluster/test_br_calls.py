@@ -249,11 +249,12 @@ class Keys(RestoreTest):
     @without('keyspaces')  # Only an API V1 cluster has both formats.
     def test_values_of_a_plain_v1_backup_keep_their_last_eight_bytes(self):
         self.start()
-        pairs = rows('k', 30, (8, 9, 255))
+        pairs = {**rows('k', 30, (8, 9, 255)), 'k1': 'short'}
         self.assert_ok(run('batch-put', '-', at=self.at, stdin=lines(pairs)))
         pieces = self.call(is_raw_kv=1)
         self.assertEqual({piece.api_version for piece in pieces}, {V1})
         self.move_to()
+        split_at(self.at, ['k0020'])  # Only the first region's values could have an expiry.
         self.restore(files_of(pieces), api_version=V1)
         self.assertEqual(self.raw_keys(), lines(pairs))
         wait_until('both variants to be removed', lambda: not self.staged_files())

@@ -122,7 +122,12 @@ Status Download::ConvertAll() {
   RUTILE_ASSIGN_OR_RETURN(
       const std::vector<FileContent> contents,
       PossibleContents(request_, deps_->config.api, file, *storage_, &fetched_bytes_));
-  for (const FileContent content : contents) RUTILE_RETURN_IF_ERROR(Convert(file, content, keys));
+  for (const FileContent content : contents) {
+    Status status = Convert(file, content, keys);
+    // The first conversion has found the same pairs intact, so they merely lack this format.
+    if (status.code() == Code::kCorruption && content != contents.front()) continue;
+    RUTILE_RETURN_IF_ERROR(std::move(status));
+  }
   return {};
 }
 

@@ -4,7 +4,6 @@
 #include <string>
 #include <string_view>
 
-#include "br/format/raw_record.h"
 #include "codec/keys.h"
 #include "codec/memcomparable.h"
 
@@ -28,14 +27,6 @@ Result<bool> HasWriteFile(const std::string& name, external::Storage& storage,
   if (file.status().code() == Code::kNotFound) return false;
   RUTILE_RETURN_IF_ERROR(file.status());
   *fetched_bytes += file.value().size();
-  return true;
-}
-
-Result<bool> AllValuesMayHaveExpiry(SstReader& file) {
-  for (; file.Valid(); file.Next()) {
-    if (!ParseTikvRawValue(RawFormat::kV1Ttl, file.value()).ok()) return false;
-  }
-  RUTILE_RETURN_IF_ERROR(file.status());
   return true;
 }
 
@@ -78,8 +69,6 @@ Result<std::vector<FileContent>> PossibleContents(const import_sstpb::DownloadRe
                             HasWriteFile(request.name(), storage, fetched_bytes));
     if (is_transactional) return std::vector{FileContent::kLoneValues};
   }
-  RUTILE_ASSIGN_OR_RETURN(const bool may_have_ttl, AllValuesMayHaveExpiry(file));
-  if (!may_have_ttl) return std::vector{FileContent::kRawV1};
   return std::vector{FileContent::kRawV1, FileContent::kRawV1Ttl};
 }
 

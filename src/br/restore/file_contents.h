@@ -16,8 +16,8 @@ namespace rutile::br {
 //
 // The request does not always say. `br restore txn` calls its files raw, so such a file of the
 // default CF counts as transactional if `storage` has the write CF's file of the same name. And
-// `br restore raw` reveals the API version only when it ingests, so the result may have both kRawV1
-// and kRawV1Ttl. In all other cases it has one element.
+// `br restore raw` reveals the API version only when it ingests, so the result may be kRawV1 and
+// then kRawV1Ttl. In all other cases it has one element.
 //
 // It blocks, moves `file`, and adds what it reads from `storage` to `*fetched_bytes`.
 Result<std::vector<FileContent>> PossibleContents(const import_sstpb::DownloadRequest& request,
