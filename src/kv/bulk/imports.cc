@@ -38,7 +38,7 @@ Status NoIngestionError() {
 bool EndsImport(const TxnReply<Ingested>& reply) {
   const auto* error = std::get_if<store::RegionError>(&reply);
   if (error != nullptr) return std::holds_alternative<store::EpochNotMatch>(*error);
-  return std::holds_alternative<Ingested>(reply);
+  return true;
 }
 
 }  // namespace

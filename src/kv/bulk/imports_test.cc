@@ -335,11 +335,18 @@ TEST_P(DownloadsTest, OnlyTheChosenVariantIsIngestedAndTheOthersAreDiscarded) {
     Download(i, {.id = "values", .variant = 2}, Family::kDefault, second);
     Download(i, {.id = "writes"}, Family::kWrite, second);
   }
-  EXPECT_EQ(std::get<Status>(IngestChoices(Header(), {{"values", 3}})).code(), Code::kNotFound);
   Must(IngestChoices(Header(), {{"values", 2}, {"writes", 2}}));
   EXPECT_EQ(Read(RowKey(0), Now()), RowValue(second));
   ExpectNothingWaits();
   EXPECT_EQ(CountOf(Family::kDefault), std::vector<std::size_t>(kStores, kRows));
+}
+
+TEST_P(DownloadsTest, AVariantThatWasNotStagedIsNotFound) {
+  for (std::size_t i = 0; i < kStores; ++i) {
+    Download(i, {.id = "values", .variant = 1}, Family::kDefault, Now());
+  }
+  EXPECT_EQ(std::get<Status>(IngestChoices(Header(), {{"values", 2}})).code(), Code::kNotFound);
+  ExpectNothingWaits();
 }
 
 TEST_P(DownloadsTest, DownloadsForAnotherEpochAreDiscarded) {
@@ -356,6 +363,20 @@ using OtherDownloadsTest = DownloadsFixture;
 TEST_F(OtherDownloadsTest, DownloadsNeedClusterVersion6) {
   ingests_ssts_ = false;
   EXPECT_EQ(imports(0).BeginDownload().status().code(), Code::kFailedPrecondition);
+}
+
+TEST_F(OtherDownloadsTest, DownloadsOutlastTheTtlUnlessSpaceIsShort) {
+  constexpr std::size_t kCharge = std::size_t{512} << 10;
+  import_options_.ttl = Seconds(2);
+  import_options_.max_sst_bytes = 2 * kCharge;
+  Download(0, {.id = "first"}, Family::kWrite, Now());
+  world_.RunFor(Seconds(10));
+  EXPECT_EQ(imports(0).waiting_sst_bytes(), kCharge);
+  Download(0, {.id = "second"}, Family::kWrite, Now());
+  world_.RunFor(Seconds(10));
+  EXPECT_EQ(imports(0).waiting_sst_bytes(), kCharge);
+  world_.RunFor(Seconds(16));
+  EXPECT_EQ(imports(0).waiting_sst_bytes(), 0U);
 }
 
 TEST_F(OtherDownloadsTest, ARegionIsRestoringDuringItsDownloadsAndShortlyAfter) {

@@ -7,6 +7,18 @@
 #include "base/diagnostics/probe.h"
 
 namespace rutile::kv {
+namespace {
+
+// A download outlasts its TTL by this many more, because BR lets a fast store run far ahead of the
+// slowest replica.
+constexpr int kExtraTtlsOfDownload = 11;
+
+// Abandoned downloads must not keep new ones out, so they get no extra time if space is short.
+bool HasExtraTime(const StagedSsts& ssts) {
+  return ssts.is_download && ssts.quota->used_bytes() < ssts.quota->limit_bytes() / 4 * 3;
+}
+
+}  // namespace
 
 Status StagingArea::Recover() {
   if (!files_.Exists(kIngestDirectory)) return {};
@@ -96,7 +108,8 @@ std::vector<IngestionId> StagingArea::Sweep() {
   const Instant now = clock_.Now();
   std::erase_if(staged_, [&](const auto& entry) {
     const Staged& staged = entry.second;
-    if (now < staged.expires) return false;
+    const int extra_ttls = HasExtraTime(staged.ssts) ? kExtraTtlsOfDownload : 0;
+    if (now < staged.expires + extra_ttls * ttl_) return false;
     RemoveImport(staged.ssts.contents, staged.ssts.stem);
     return true;
   });
