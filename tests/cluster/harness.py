@@ -261,5 +261,11 @@ class ClusterTest(unittest.TestCase):
         self.assertNotIn('terminate called', result.stderr)
 
 
+def await_ingestion(nodes):
+    """Waits until a new cluster has raised its version to 6, from which it ingests SSTs."""
+    for node in nodes:
+        wait_until('the cluster version', lambda: (node.status() or {}).get('cluster_version', 0) >= 6)
+
+
 def endpoints(nodes):
     return ','.join(node.address for node in nodes)

@@ -3,19 +3,15 @@ import json
 import os
 import pathlib
 import random
-import shutil
-import socket
 import subprocess
 import threading
-import unittest
 
 import harness
+import s3_server
 import wire
 from features import without
 from harness import ClusterTest, endpoints, free_port, run, wait_until
-from s3_mock import isolate_from_aws
 
-RCLONE = shutil.which('rclone', path=str(pathlib.Path(__file__).resolve().parents[2] / 'build/s3/bin'))
 SMALL_FILES = ('--file-bytes', '20000')
 
 
@@ -274,23 +270,11 @@ class Backups(BackupTest):
         self.assertIn('file', run('backup', 'create', self.file('file', ''), at=at).stderr)
 
 
-@unittest.skipUnless(RCLONE, 'there is no server for S3: scripts/install-deps --s3')
+@s3_server.required
 class Bucket(BackupTest):
     def setUp(self):
         super().setUp()
-        port = free_port()
-        os.makedirs(self.path('s3/bucket'))
-        server = subprocess.Popen([RCLONE, 'serve', 's3', self.path('s3'), '--addr', f'127.0.0.1:{port}',
-                                   '--auth-key', 'user,password', '--config', os.devnull], stderr=subprocess.DEVNULL)
-        self.addCleanup(server.wait)
-        self.addCleanup(server.kill)
-
-        def listens():
-            with socket.socket() as probe:
-                return probe.connect_ex(('127.0.0.1', port)) == 0
-        wait_until('the server for S3', listens)
-        isolate_from_aws(self, f'http://127.0.0.1:{port}')
-        os.environ.update(AWS_ACCESS_KEY_ID='user', AWS_SECRET_ACCESS_KEY='password')
+        s3_server.start(self, self.path('s3'), free_port())
         self.folder = 's3://bucket/our-cluster/2026'
 
     @without('tiny-regions')  # It counts the backup's files.

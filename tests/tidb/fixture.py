@@ -1,6 +1,10 @@
 """What the tests of this directory stand on."""
+import contextlib
 import os
+import shutil
+import subprocess
 import tempfile
+import threading
 import unittest
 
 import tidb
@@ -20,16 +24,26 @@ class SqlTest(unittest.TestCase):
         scratch = tempfile.TemporaryDirectory(prefix='rutile-tidb-test-')
         cls.addClassCleanup(scratch.cleanup)
         cls.scratch = scratch.name
-        ports = {f'n{i + 1}': harness.free_port() for i in range(cls.NODES)}
-        members = ','.join(f'{name}=127.0.0.1:{port}' for name, port in ports.items())
-        cls.nodes = [harness.Node(f'{cls.scratch}/{name}', '--cluster', members, *cls.FLAGS,
-                                  name=name, port=port).start() for name, port in ports.items()]
-        for node in cls.nodes:
-            cls.addClassCleanup(node.kill)
-        cls.endpoints = harness.endpoints([node.await_listening() for node in cls.nodes])
+        cls.nodes = cls.start_nodes('n', cls.NODES)
+        cls.endpoints = harness.endpoints(cls.nodes)
         cls.server = cls.start_tidb('tidb', cls.endpoints)
         cls.sql = cls.server.session()
         cls.addClassCleanup(cls.sql.close)
+
+    @classmethod
+    def node_flags(cls):
+        return cls.FLAGS
+
+    @classmethod
+    def start_nodes(cls, prefix, count):
+        """Starts a cluster whose node names begin with `prefix`, and returns its nodes."""
+        ports = {f'{prefix}{i + 1}': harness.free_port() for i in range(count)}
+        members = ','.join(f'{name}=127.0.0.1:{port}' for name, port in ports.items())
+        nodes = [harness.Node(f'{cls.scratch}/{name}', '--cluster', members, *cls.node_flags(),
+                              name=name, port=port).start() for name, port in ports.items()]
+        for node in nodes:
+            cls.addClassCleanup(node.kill)
+        return [node.await_listening() for node in nodes]
 
     @classmethod
     def start_tidb(cls, name, endpoints):
@@ -41,6 +55,46 @@ class SqlTest(unittest.TestCase):
         session = (server or self.server).session()
         self.addCleanup(session.close)
         return session
+
+    @contextlib.contextmanager
+    def beside(self, *jobs):
+        """Runs each job again and again meanwhile. It gets an event that is set when it is to stop."""
+        stop, failures = threading.Event(), []
+
+        def repeat(job):
+            try:
+                while not stop.is_set():
+                    job(stop)
+            except Exception as failure:
+                failures.append(failure)
+                stop.set()
+        threads = [threading.Thread(target=repeat, args=(job,)) for job in jobs]
+        for thread in threads:
+            thread.start()
+        try:
+            yield stop
+        finally:
+            stop.set()
+            for thread in threads:
+                thread.join()
+        if failures:
+            raise failures[0]
+
+    def tpcc(self, server, *arguments):
+        """Runs go-tpc with one warehouse in the database `tpcc`, and returns its output."""
+        program = os.environ.get('GO_TPC') or shutil.which('go-tpc')
+        if program is None:
+            self.skipTest('no go-tpc: see README.md')
+        return subprocess.check_output(
+            [program, 'tpcc', '-H', '127.0.0.1', '-P', str(server.port), '-D', 'tpcc', '--warehouses', '1', '-T', '4',
+             *arguments], text=True, stderr=subprocess.STDOUT, env=dict(os.environ, AWS_EC2_METADATA_DISABLED='true'))
+
+    def check_tpcc(self, server):
+        """Asserts TPC-C's consistency conditions, and returns their number."""
+        checked = self.tpcc(server, 'check')
+        self.assertNotRegex(checked, 'failed|err')
+        self.assertGreater(checked.count('begin to check'), 10)
+        return checked.count('begin to check')
 
     def tearDown(self):
         for node in self.nodes:

@@ -1,11 +1,9 @@
 """SQL on three nodes whose regions split, move and die."""
 import collections
-import contextlib
 import json
 import os
 import random
 import re
-import shutil
 import subprocess
 import sys
 import threading
@@ -56,30 +54,6 @@ class Faults(SqlTest):
         # A replica that is rebuilt comes as a snapshot, as one does that moves to a further node.
         how = self.random.choice(['transfer-leader', 'rebuild-peer'])
         self.counts[how] += harness.run('region', how, region, peer, '--wait-seconds', '20', at=self.endpoints).returncode == 0
-
-    @contextlib.contextmanager
-    def beside(self, *jobs):
-        """Runs each job again and again meanwhile. It gets an event that is set when it is to stop."""
-        stop, failures = threading.Event(), []
-
-        def repeat(job):
-            try:
-                while not stop.is_set():
-                    job(stop)
-            except Exception as failure:
-                failures.append(failure)
-                stop.set()
-        threads = [threading.Thread(target=repeat, args=(job,)) for job in jobs]
-        for thread in threads:
-            thread.start()
-        try:
-            yield stop
-        finally:
-            stop.set()
-            for thread in threads:
-                thread.join()
-        if failures:
-            raise failures[0]
 
     def faults(self, table, rows):
         session = self.session()
@@ -156,22 +130,12 @@ class Faults(SqlTest):
         self.sql('admin check table sbtest1')
 
     def test_tpcc_and_its_checks(self):
-        program = os.environ.get('GO_TPC') or shutil.which('go-tpc')
-        if program is None:
-            self.skipTest('no go-tpc: see README.md')
-
-        def tpcc(*arguments):
-            return subprocess.check_output([program, 'tpcc', '-H', '127.0.0.1', '-P', str(self.server.port), '-D', 'tpcc',
-                                            '--warehouses', '1', '-T', '4', *arguments], text=True, stderr=subprocess.STDOUT)
-        tpcc('prepare')
+        self.tpcc(self.server, 'prepare')
         with self.beside(self.faults('tpcc.item', 100_000)):
-            report = tpcc('run', '--time', f'{LOAD_SECONDS}s')
+            report = self.tpcc(self.server, 'run', '--time', f'{LOAD_SECONDS}s')
         self.counts['tpmC'] = float(re.search(r'tpmC: ([\d.]+)', report)[1])
         self.assertGreater(self.counts['tpmC'], 0)
-        checked = tpcc('check')
-        self.counts['conditions'] = checked.count('begin to check')
-        self.assertGreater(self.counts['conditions'], 10)
-        self.assertNotRegex(checked, 'failed|err')
+        self.counts['conditions'] = self.check_tpcc(self.server)
 
     def test_a_second_tidb_takes_over_from_one_that_is_killed(self):
         doomed = self.start_tidb('second', self.endpoints)

@@ -199,9 +199,9 @@ class Statements(StatementTest):
             listed = {row[0] for row in self.sql(f'select region_id from information_schema.{view}')}
             self.assertLessEqual(regions, listed, view)
 
-    def test_the_backup_statement_fails_and_names_the_alternative(self):
+    def test_the_backup_statement_fails_by_default_and_names_the_setting(self):
         self.fill('saved', 1)
-        self.assert_refused(f"backup table saved to 'local://{self.scratch}/br'", 'rutile backup')
+        self.assert_refused(f"backup table saved to 'local://{self.scratch}/br'", 'external-storage')
 
     def test_statistics_lead_to_estimates(self):
         self.fill('analyzed', 13, 'id int primary key, a int, b varchar(400), v int as (a % 10), key (a), key kv (v)')
