@@ -9,6 +9,7 @@ import signal
 import subprocess
 import sys
 import tempfile
+import time
 import typing
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / 'tests' / 'cluster'))
@@ -89,6 +90,27 @@ def process_cpu_seconds(pid: int) -> float:
     """Returns the user and system time that a process has used so far."""
     fields = pathlib.Path(f'/proc/{pid}/stat').read_text().rpartition(')')[2].split()
     return (int(fields[11]) + int(fields[12])) / os.sysconf('SC_CLK_TCK')
+
+
+def timed(work: typing.Callable[[], object]) -> float:
+    os.sync()
+    begin = time.monotonic()
+    work()
+    return time.monotonic() - begin
+
+
+def await_rest(cluster: Cluster) -> None:
+    """Compactions would take the processors from whatever comes first."""
+    for node in cluster.nodes:
+        before = -1.0
+        while (now := cluster.metric(node, 'process_cpu_seconds_total')) - before > 0.1:
+            before = now
+            time.sleep(1)
+
+
+def peak_mib(node: Node) -> int:
+    with open(f'/proc/{node.process.pid}/status') as status:
+        return next(int(line.split()[1]) for line in status if line.startswith('VmHWM')) // 1024
 
 
 class Load:
