@@ -65,6 +65,10 @@ IMPURE = re.compile(r'thread|mutex|shared_mutex|atomic|future|condition_variable
                     r'|cstdio|fstream|iostream|filesystem|random|sys/.*|unistd\.h|fcntl\.h|grpc.*|google/.*'
                     r'|rocksdb/.*|spdlog/.*|fmt/.*|base/mutex\.h|proto/.*')
 HEAVY = re.compile(r'iostream|regex|filesystem|future|ranges|fstream')
+# The manual also names these flags of PingCAP's `br`.
+BR_FLAGS = {'--allow-pitr-from-incremental', '--ca', '--cert', '--check-requirements', '--checksum', '--compression',
+            '--crypter', '--lastbackupts', '--ratelimit', '--send-credentials-to-tikv'}
+
 FOREIGN = re.compile(r'(grpc|grpcpp|google|rocksdb|spdlog|fmt|CLI|toml\+\+|nlohmann|boost|prometheus)[/.].*')
 DOUBLE = re.compile(r'env/sim/.*|.*testing[/.].*')
 
@@ -315,7 +319,7 @@ class Names:
         everything = '\n'.join(texts)
         self.words = set(re.findall(r'[A-Za-z_]\w*', everything))
         self.tests = set(re.findall(r'\bTEST(?:_F|_P)?\(\s*(\w+),\s*(\w+)\)', everything))
-        self.flags = set(re.findall(r'--[a-z][a-z-]+', '\n'.join(
+        self.flags = BR_FLAGS | set(re.findall(r'--[a-z][a-z-]+', '\n'.join(
             path.read_text() for top in ('src/cmd', 'scripts', 'tests/clients', 'bench', 'sim', 'tools', 'cmake')
             for path in (root / top).rglob('*') if path.is_file() and path.suffix in ('', '.h', '.cc', '.py', '.txt'))))
 
