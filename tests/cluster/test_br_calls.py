@@ -232,6 +232,16 @@ class Keys(RestoreTest):
         self.assertEqual(checksum_of_files(again), checksum(
             {self.txn + b'old/' + key.encode(): value.encode() for key, value in table.items()}))
 
+    @without('keyspaces')  # In API V2, a key's first byte says whether it is raw.
+    def test_transactional_values_are_refused_if_their_write_file_is_missing(self):
+        self.start()
+        self.commit({'old/key': 'v' * 256})
+        values, writes = sorted(self.back_up_table(), key=lambda file: file['cf'])
+        (self.folder / writes['name'].decode()).unlink()
+        request = self.download_request(values, self.regions()[0])
+        self.assertEqual(self.send(self.nodes[0], IMPORT + 'Download', request).status, NOT_FOUND)
+        wait_until('the reason', lambda: 'write.sst file of the same name is missing' in self.nodes[0].output())
+
     def test_raw_pairs_keep_their_ttls_and_are_cut_at_regions(self):
         self.start()
         pairs = rows('k', 30)

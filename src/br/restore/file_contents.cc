@@ -1,11 +1,14 @@
 #include "br/restore/file_contents.h"
 
+#include <cstdint>
 #include <optional>
 #include <string>
 #include <string_view>
 
 #include "codec/keys.h"
 #include "codec/memcomparable.h"
+#include "mvcc/keys.h"
+#include "mvcc/types.h"
 
 namespace rutile::br {
 namespace {
@@ -16,6 +19,17 @@ std::optional<std::string> UserKeyOfVersion(std::string_view key) {
   key.remove_prefix(1);
   std::optional<std::string> decoded = codec::DecodeMemcomparable(&key);
   return key.size() == engine::kVersionBytes ? decoded : std::nullopt;
+}
+
+// Returns whether a pair with a versioned key has the size and the timestamp of a transaction's
+// long value. A raw pair is very unlikely to have both.
+bool IsLikeLongValue(std::string_view key, std::string_view value) {
+  constexpr std::uint64_t kYear2015Ms = 1'420'070'400'000;
+  constexpr std::uint64_t kYear2100Ms = 4'102'444'800'000;
+  const std::optional<mvcc::VersionKeyParts> parts = mvcc::SplitVersionKey(key);
+  if (!parts || value.size() <= mvcc::kShortValueMaxBytes) return false;
+  const std::uint64_t ms = mvcc::PhysicalMillis(parts->timestamp);
+  return ms >= kYear2015Ms && ms < kYear2100Ms;
 }
 
 Result<bool> HasWriteFile(const std::string& name, external::Storage& storage,
@@ -68,6 +82,11 @@ Result<std::vector<FileContent>> PossibleContents(const import_sstpb::DownloadRe
     RUTILE_ASSIGN_OR_RETURN(const bool is_transactional,
                             HasWriteFile(request.name(), storage, fetched_bytes));
     if (is_transactional) return std::vector{FileContent::kLoneValues};
+    if (IsLikeLongValue(file.key(), file.value())) {
+      return Status(Code::kInvalidArgument,
+                    "it holds values of transactions, but the write.sst file of the same name is "
+                    "missing; restore a complete backup of `br backup txn`, or use `rutile copy`");
+    }
   }
   return std::vector{FileContent::kRawV1, FileContent::kRawV1Ttl};
 }
