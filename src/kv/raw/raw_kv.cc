@@ -5,7 +5,9 @@
 #include "codec/crc64.h"
 #include "codec/keys.h"
 #include "codec/memcomparable.h"
+#include "kv/bulk/txn_value_filter.h"
 #include "kv/raw/raw_value.h"
+#include "mvcc/types.h"
 
 namespace rutile::kv {
 namespace {
@@ -59,7 +61,9 @@ Status MalformedRawKey(std::string_view stored) {
 
 // Returns whether `key` is an encoded key followed by a timestamp.
 bool HasVersionSuffix(std::string_view key) {
-  return codec::DecodeMemcomparable(&key) && key.size() == sizeof(std::uint64_t);
+  constexpr std::size_t kGroupBytes = 9;
+  return key.size() % kGroupBytes == engine::kVersionBytes && codec::DecodeMemcomparable(&key) &&
+         key.size() == engine::kVersionBytes;
 }
 
 // Iterates over the unexpired pairs of several ranges in order, over one or more time slices. Not
@@ -121,17 +125,25 @@ class RawRangeScanner {
     const std::string_view engine_key = iterator_->key();
     const std::string_view stored = iterator_->value();
     view.time_slice->CountRecord(engine_key.size() + stored.size());
-    const Result<RawValue> decoded = DecodeRawValue(stored);
-    if (!decoded.ok()) {
-      // With API V1, the long values of transactional keys lie between the raw pairs.
-      if (mode_.is_encoded || !HasVersionSuffix(codec::UserKey(engine_key)))
-        return decoded.status();
-    } else if (const RawValue& raw = decoded.value(); raw.IsLive(mode_.now_seconds)) {
+    // With API V1, the long values of transactional keys lie between the raw pairs.
+    if (!mode_.is_encoded && stored.size() > mvcc::kShortValueMaxBytes &&
+        HasVersionSuffix(codec::UserKey(engine_key))) {
+      view.time_slice->CountLookup(0);
+      RUTILE_ASSIGN_OR_RETURN(const bool is_transactional,
+                              TxnValueFilter(view.snapshot).Matches(engine_key, stored));
+      if (is_transactional) return Step();
+    }
+    RUTILE_ASSIGN_OR_RETURN(const RawValue raw, DecodeRawValue(stored));
+    if (raw.IsLive(mode_.now_seconds)) {
       const std::string_view key = codec::UserKey(engine_key);
       if (mode_.is_encoded && !decoder_.Decode(key)) return MalformedRawKey(key);
       visit(mode_.is_encoded ? decoder_.decoded() : key, raw.value);
       if (--remaining_ == 0) return {};
     }
+    return Step();
+  }
+
+  Status Step() {
     mode_.reverse ? iterator_->Prev() : iterator_->Next();
     return {};
   }
