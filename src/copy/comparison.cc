@@ -91,7 +91,9 @@ Result<Step> Comparison::Advance() {
     if (found != nullptr) ++destination_.taken;
     ++step.source_pairs;
     step.source_bytes += wanted->key.size() + wanted->value.size();
-    step.has_ttls |= wanted->ttl.seconds != 0;
+    if (wanted->ttl.seconds != 0) {
+      step.min_ttl_seconds = std::min(step.min_ttl_seconds, wanted->ttl.seconds);
+    }
     if (found == nullptr
             ? IsIgnored(*wanted)
             : found->value == wanted->value && HaveSameExpiry(found->ttl, wanted->ttl)) {

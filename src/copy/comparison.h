@@ -14,6 +14,9 @@
 
 namespace rutile::copy {
 
+// The shortest TTL among keys that never expire.
+inline constexpr std::uint64_t kNoTtl = UINT64_MAX;
+
 // The outcome of comparing one stretch of keys.
 struct Step {
   Changes changes = {};
@@ -21,7 +24,7 @@ struct Step {
   std::vector<KeyRange> changed_ranges = {};
   std::uint64_t source_pairs = 0;
   std::uint64_t source_bytes = 0;
-  bool has_ttls = false;  // Some key of the source expires.
+  std::uint64_t min_ttl_seconds = kNoTtl;  // The shortest TTL among the source's keys.
 };
 
 // Compares a range on both sides exactly, by merging two scans. Checksums cannot replace this: the

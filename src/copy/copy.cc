@@ -8,6 +8,7 @@
 #include <utility>
 #include <vector>
 
+#include "copy/expiry.h"
 #include "copy/raw_side.h"
 #include "copy/safe_point.h"
 #include "copy/segments.h"
@@ -23,6 +24,8 @@ constexpr Duration kSaveInterval = Seconds(1);
 // Segments differ in size, so each job needs several. They are also the unit of the progress bar.
 constexpr std::size_t kSegmentsPerJob = 8;
 constexpr std::size_t kMaxWantedSegments = 512;
+
+std::uint64_t UnixNow() { return posix::PosixClock().WallMillis() / 1000; }
 
 // One run of a copy, from connecting to the final state. Not thread-safe.
 class Run {
@@ -110,7 +113,9 @@ class Run {
       RUTILE_RETURN_IF_ERROR(held);
     }
     state_.segments = earlier->segments;
-    options_.on_note("resuming the copy that " + report_.state_path + " records");
+    options_.on_note(
+        "resuming the copy that " + report_.state_path +
+        " records; it replaces anything that others have written to the destination since");
     return true;
   }
 
@@ -170,7 +175,13 @@ class Run {
       now.Add(*part);
     }
     const Checksum& then = *earlier.destination;
-    if (now == then || (earlier.has_ttls && now.pairs < then.pairs)) return {};
+    if (now == then) return {};
+    if (earlier.first_expiry != 0 && earlier.first_expiry <= UnixNow() && now.pairs < then.pairs) {
+      options_.on_note(
+          "warning: keys may have expired, so this run cannot tell whether others have written to "
+          "the destination");
+      return {};
+    }
     return Status(
         Code::kFailedPrecondition,
         "something else has written to the destination's range since the last run began, because "
@@ -184,15 +195,31 @@ class Run {
     // This proves that GC has not affected any read.
     if (safe_point_) RUTILE_RETURN_IF_ERROR(safe_point_->Renew());
     report_.totals = passes.totals();
+    if (report_.totals.pairs == 0 && !report_.is_resumed) {
+      options_.on_note(
+          "warning: the source has no keys of this kind in the range; check --keys, the range and "
+          "its --format");
+    }
     if (file_ == nullptr) return {};
     state_.segments.clear();
     state_.destination = report_.totals.destination_checksum;
     // A snapshot does not change, so a mismatch is another writer's. The next run must notice it.
     if (!options_.is_raw && !report_.totals.mismatches.empty()) state_.destination = Checksum();
-    // The keys of a mismatch may have a TTL that the source no longer shows.
-    state_.has_ttls = report_.totals.has_ttls ||
-                      (options_.is_raw && report_.is_resumed && !report_.totals.mismatches.empty());
+    state_.first_expiry = FirstExpiry();
     return file_->Save(state_);
+  }
+
+  // Returns a Unix time before which no key of the destination expires, or zero if none ever does.
+  std::uint64_t FirstExpiry() const {
+    // The keys of a mismatch may have a TTL that the source no longer shows.
+    if (options_.is_raw && report_.is_resumed && !report_.totals.mismatches.empty()) {
+      return started_at_;
+    }
+    const std::uint64_t ttl = report_.totals.min_ttl_seconds;
+    if (ttl >= kNoTtl - started_at_) return 0;
+    // Keys whose expiry times are within twice the tolerance can count as equal.
+    return started_at_ + ttl -
+           static_cast<std::uint64_t>(ToMilliseconds(2 * kExpiryTolerance) / 1000);
   }
 
   Status Transfer(Passes& passes) {
@@ -229,6 +256,7 @@ class Run {
   }
 
   const Options& options_;
+  const std::uint64_t started_at_ = UnixNow();
   std::unique_ptr<ClusterSide> source_;
   std::unique_ptr<ClusterSide> destination_;
   std::unique_ptr<StateFile> file_;      // It is null if the run only verifies.

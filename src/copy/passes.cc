@@ -3,8 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "copy/comparison.h"
-
 namespace rutile::copy {
 namespace {
 
@@ -85,7 +83,7 @@ Status Passes::TransferSegment(std::size_t index, backup::WorkRunner& runner) {
       totals_.written_pairs += puts;
       totals_.written_bytes += written_bytes;
       totals_.deleted_keys += deletes;
-      totals_.has_ttls |= step.has_ttls;
+      totals_.min_ttl_seconds = std::min(totals_.min_ttl_seconds, step.min_ttl_seconds);
     }
     RUTILE_RETURN_IF_ERROR(runner.ReportProgress(comparison.next() ? 0 : 1, step.source_bytes));
   }
@@ -127,7 +125,7 @@ Status Passes::VerifySegment(std::size_t index, backup::WorkRunner& runner) {
       mismatch.keys += step.changes.puts.size() + step.changes.deletes.size();
       {
         MutexLock lock(mutex_);
-        totals_.has_ttls |= step.has_ttls;
+        totals_.min_ttl_seconds = std::min(totals_.min_ttl_seconds, step.min_ttl_seconds);
         totals_.pairs += has_transferred_ ? 0 : step.source_pairs;
         totals_.bytes += has_transferred_ ? 0 : step.source_bytes;
       }

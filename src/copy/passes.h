@@ -12,6 +12,7 @@
 #include "base/mutex.h"
 #include "base/status.h"
 #include "copy/cluster_side.h"
+#include "copy/comparison.h"
 #include "copy/state.h"
 #include "env/posix/posix_clock.h"
 
@@ -31,7 +32,7 @@ struct Totals {
   std::uint64_t written_pairs = 0;
   std::uint64_t written_bytes = 0;
   std::uint64_t deleted_keys = 0;
-  bool has_ttls = false;
+  std::uint64_t min_ttl_seconds = kNoTtl;
   std::vector<Mismatch> mismatches = {};  // There is at most one for each segment, in key order.
   // The checksums of the whole range, if the stores computed them.
   std::optional<Checksum> source_checksum = Checksum();

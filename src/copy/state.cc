@@ -41,8 +41,8 @@ std::optional<Segment> ReadSegment(std::istream& in) {
 }  // namespace
 
 std::string EncodeState(const State& state) {
-  std::string text = fmt::format("{}\n{}\ntimestamp {}\nttls {:d}\n", kStateHeader, state.identity,
-                                 state.timestamp, state.has_ttls);
+  std::string text = fmt::format("{}\n{}\ntimestamp {}\nexpiry {}\n", kStateHeader, state.identity,
+                                 state.timestamp, state.first_expiry);
   if (const std::optional<Checksum>& sum = state.destination) {
     text += fmt::format("destination {} {} {}\n", sum->crc64_xor, sum->pairs, sum->bytes);
   }
@@ -66,8 +66,8 @@ std::optional<State> DecodeState(std::string_view text) {
   while (in >> word) {
     if (word == "timestamp") {
       in >> state.timestamp;
-    } else if (word == "ttls") {
-      in >> state.has_ttls;
+    } else if (word == "expiry") {
+      in >> state.first_expiry;
     } else if (word == "destination") {
       Checksum& sum = state.destination.emplace();
       in >> sum.crc64_xor >> sum.pairs >> sum.bytes;

@@ -31,7 +31,8 @@ struct State {
   std::vector<Segment> segments = {};  // It is empty once the run has finished.
   // The destination's checksum at the end of a finished run, if its stores could compute it.
   std::optional<Checksum> destination = {};
-  bool has_ttls = false;  // Expiring keys change that checksum.
+  // From this Unix time on, keys may have expired, which changes that checksum. Zero means never.
+  std::uint64_t first_expiry = 0;
 
   friend bool operator==(const State&, const State&) = default;
 };

@@ -17,7 +17,7 @@ State ExampleState() {
                        {.range = {"a", "b\n"}, .next = std::nullopt},
                        {.range = {"b\n", ""}, .next = "c"}},
           .destination = Checksum{.crc64_xor = UINT64_MAX, .pairs = 2, .bytes = 3},
-          .has_ttls = true};
+          .first_expiry = 1};
 }
 
 TEST(CopyState, HasGoldenBytes) {
@@ -25,12 +25,12 @@ TEST(CopyState, HasGoldenBytes) {
       "rutile copy state 1\n"
       "raw keys in [, ) from cluster 1 to cluster 2\n"
       "timestamp 7\n"
-      "ttls 1\n"
+      "expiry 1\n"
       "destination 18446744073709551615 2 3\n"
       "segment x x61 x\n"
       "segment x61 x620a done\n"
       "segment x620a x x63\n"
-      "end 55441f06102cd4ca\n";
+      "end 212a1c0646937475\n";
   EXPECT_EQ(EncodeState(ExampleState()), golden);
   EXPECT_EQ(DecodeState(golden), ExampleState());
 }

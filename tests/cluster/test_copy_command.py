@@ -134,6 +134,27 @@ class Raw(CopyTest):
         self.copied(*SLOW)
         self.copied()
 
+    def test_deletions_on_the_destination_are_not_mistaken_for_expiry(self):
+        self.start_pair()
+        self.assert_ok(run('batch-put', '--ttl', at=self.source, stdin='a\tv\t5000\nb\tv\t5000\n'))
+        self.copied()
+        self.assert_ok(run('delete', 'a', at=self.destination))
+        self.assert_error(self.copy(), 1, '--overwrite')
+        self.assertEqual(self.read(self.destination), {b'b': b'v'})
+
+    def test_an_empty_source_range_causes_a_warning(self):
+        self.start_pair()
+        self.assertIn('the source has no keys', self.assert_ok(self.copy('--prefix', 'mistyped')).stderr)
+
+    def test_transactional_values_do_not_count_as_writes_to_the_destination(self):
+        self.start_pair()
+        self.write(self.source, {b'raw': b'v'})
+        self.copied()
+        # The last byte of each value is a valid flag of a raw value.
+        self.write(self.destination, {b'a': b'v' * 255 + b'\0', b'b': b'\xff' * 300 + b'\1'}, keys='txn')
+        self.assertEqual(self.read(self.destination), {b'raw': b'v'})
+        self.assertEqual(self.copied()['written_pairs'], 0)
+
     def test_writes_during_the_copy_are_reported(self):
         self.start_pair()
         pairs = rows(1200)
