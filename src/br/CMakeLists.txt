@@ -1,3 +1,4 @@
+find_library(ISAL isal REQUIRED)
 find_package(OpenSSL REQUIRED)
 find_library(LZ4 lz4 REQUIRED)
 find_library(SNAPPY snappy REQUIRED)
@@ -34,7 +35,7 @@ rutile_library(br
 
     storage_policy.cc
   DEPS base codec env crypto pairs engine mvcc txn store kv external node transport rpc_services proto
-  LIBS ${RUTILE_ROCKSDB} OpenSSL::Crypto ${LZ4} ${SNAPPY} ${ZSTD})
+  LIBS ${ISAL} ${RUTILE_ROCKSDB} OpenSSL::Crypto ${LZ4} ${SNAPPY} ${ZSTD})
 
 rutile_test(br
   SOURCES

@@ -16,6 +16,10 @@ namespace rutile::br {
 namespace {
 
 constexpr std::size_t kTikvBlockBytes = std::size_t{32} << 10;
+// A file that outgrows the first size gets room for a whole piece of a backup at once. Doubling
+// the buffer would copy it and fault in its pages again each time.
+constexpr std::size_t kSmallFileBytes = std::size_t{1} << 20;
+constexpr std::size_t kLargeFileBytes = std::size_t{40} << 20;
 
 // A file system in which the only writable file is a string.
 class StringFileSystem final : public rocksdb::FileSystemWrapper {
@@ -45,6 +49,7 @@ class StringFileSystem final : public rocksdb::FileSystemWrapper {
     using FSWritableFile::Append;
     rocksdb::IOStatus Append(const rocksdb::Slice& data, const rocksdb::IOOptions&,
                              rocksdb::IODebugContext*) override {
+      if (bytes_->size() + data.size() > kSmallFileBytes) bytes_->reserve(kLargeFileBytes);
       bytes_->append(data.data(), data.size());
       return {};
     }
