@@ -85,10 +85,11 @@ Result<std::unique_ptr<Cluster>> Cluster::Open(const client::ClientOptions& opti
 Result<std::unique_ptr<Cluster>> Cluster::OpenAsTikv(const client::ClientOptions& options) {
   RUTILE_ASSIGN_OR_RETURN(std::unique_ptr<client::Client> client, client::Client::Open(options));
   std::unique_ptr<Cluster> cluster(new Cluster(std::move(client), options));
-  RUTILE_ASSIGN_OR_RETURN(const auto members,
-                          cluster->CallPlacementLeader<pdpb::GetMembersResponse>(
-                              "/pdpb.PD/GetMembers", pdpb::GetMembersRequest()));
-  cluster->id_ = members.header().cluster_id();
+  // Any response has the id. GetMembers would report an election in its header, and not be retried.
+  RUTILE_ASSIGN_OR_RETURN(const auto response,
+                          cluster->CallPlacementLeader<pdpb::IsBootstrappedResponse>(
+                              "/pdpb.PD/IsBootstrapped", pdpb::IsBootstrappedRequest()));
+  cluster->id_ = response.header().cluster_id();
   cluster->OpenCore();
   return cluster;
 }

@@ -59,7 +59,8 @@ class CopyTest(ClusterTest):
             with open(self.path(self.keys + '.state'), encoding='ascii') as state:
                 return state.read().count(' done\n') >= 2 or process.poll() is not None
         wait_until('progress', has_progress)
-        self.assertIsNone(process.poll(), 'the copy ended early')
+        if process.poll() is not None:
+            self.fail('the copy ended early: ' + process.stderr.read())
         return process
 
     def finish(self, process):
@@ -136,7 +137,7 @@ class Raw(CopyTest):
 
     def test_deletions_on_the_destination_are_not_mistaken_for_expiry(self):
         self.start_pair()
-        self.assert_ok(run('batch-put', '--ttl', at=self.source, stdin='a\tv\t5000\nb\tv\t5000\n'))
+        self.assert_ok(run('batch-put', '--format', 'escaped', '--ttl', at=self.source, stdin='a\tv\t5000\nb\tv\t5000\n'))
         self.copied()
         self.assert_ok(run('delete', 'a', at=self.destination))
         self.assert_error(self.copy(), 1, '--overwrite')
