@@ -137,7 +137,8 @@ class Raw(CopyTest):
 
     def test_deletions_on_the_destination_are_not_mistaken_for_expiry(self):
         self.start_pair()
-        self.assert_ok(run('batch-put', '--format', 'escaped', '--ttl', at=self.source, stdin='a\tv\t5000\nb\tv\t5000\n'))
+        lines = 'a\tv\t5000\nb\tv\t5000\n'
+        self.assert_ok(run('batch-put', '--format', 'escaped', '--ttl', at=self.source, stdin=lines))
         self.copied()
         self.assert_ok(run('delete', 'a', at=self.destination))
         self.assert_error(self.copy(), 1, '--overwrite')
