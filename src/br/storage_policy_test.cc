@@ -1,5 +1,6 @@
 #include "br/storage_policy.h"
 
+#include <fmt/core.h>
 #include <gmock/gmock.h>
 #include <google/protobuf/text_format.h>
 #include <gtest/gtest.h>
@@ -223,7 +224,7 @@ TEST_F(StoragePolicyTest, ARequestStaysWithinItsBucketAndPrefix) {
 TEST_F(StoragePolicyTest, NeitherBucketNorRegionCanSelectAnotherHost) {
   const std::string at = "endpoint: 'http://s3.test' ";
   for (const std::string bucket : {"other.test/", "other.test#", "a@other.test", ".."}) {
-    EXPECT_THAT(Upload("http://s3.test", at + "bucket: '" + bucket + "'"),
+    EXPECT_THAT(Upload("http://s3.test", fmt::format("{}bucket: '{}'", at, bucket)),
                 HasSubstr("the name of a bucket"));
   }
   EXPECT_THAT(Upload("http://s3.test", at + "bucket: 'data'"), HasSubstr("virtual-hosted"));
