@@ -191,7 +191,7 @@ class Tables(RestoreTest):
             self.assertEqual(self.send(self.nodes[0], IMPORT + 'Download', request).status, NOT_FOUND, words)
             wait_until(words, lambda: any(path.name in line and words in line
                                           for line in self.nodes[0].output()[before:].splitlines()))
-            self.assertIn(b'import not found', self.ingest(self.regions()[0], [request['sst']]))
+            wait_until('the refusal', lambda: b'import not found' in self.ingest(self.regions()[0], [request['sst']]))
             self.assertEqual(self.staged_files(), [])
 
         assert_fails('key is wrong', cipher_info={**CIPHER, 'cipher_key': bytes(16)})
@@ -251,7 +251,8 @@ class Keys(RestoreTest):
         self.move_to()
         split_at(self.at, ['k0010'])
         own, other = (V2, V1TTL) if self.is_v2 else (V1TTL, V2)
-        self.assertIn(b'A raw backup in API V', self.try_restore(files, api_version=other))
+        # Until the new regions have leaders, the first error is a region error.
+        wait_until('the refusal', lambda: b'A raw backup in API V' in self.try_restore(files, api_version=other))
         self.restore(files, api_version=own)
         self.assertEqual(self.raw_keys(), lines(pairs))
         self.assertTrue(90_000 < int(self.ttl('k0003')) <= 100_000)

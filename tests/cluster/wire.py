@@ -81,11 +81,22 @@ def stored(key):
     return b''.join(group.ljust(8, b'\0') + bytes([0xF7 + len(group)]) for group in groups)
 
 
+def boundaries(address):
+    """Returns the start keys of the regions in a node's routes, or nothing while these have a gap."""
+    regions = [fields(meta) for meta in fields(call(address, '/pdpb.PD/ScanRegions', b'')).get(2, [])]
+    starts, ends = ([region.get(number, [b''])[0] for region in regions] for number in (2, 3))
+    return starts if [b''] + ends == starts + [b''] else []
+
+
 def split_at(address, keys):
-    """Cuts regions at these keys, which are text."""
+    """Splits regions at these keys, which are text, and waits until the node's routes have the new boundaries."""
+    def split(batch):
+        # The request is idempotent. It is repeated because a merge may remove a boundary before it is seen.
+        response = call(address, '/pdpb.PD/SplitRegions', message(*[(2, key) for key in batch]))
+        return fields(response).get(2) == [100] and set(batch) <= set(boundaries(address))
+
     for first in range(0, len(keys), 1000):
-        request = message(*[(2, stored(key)) for key in keys[first:first + 1000]])
-        wait_until('a split', lambda: fields(call(address, '/pdpb.PD/SplitRegions', request)).get(2) == [100])
+        wait_until('a split', lambda: split([stored(key) for key in keys[first:first + 1000]]))
 
 
 def _varint(number):
