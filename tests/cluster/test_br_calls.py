@@ -10,7 +10,7 @@ from features import without
 from harness import free_port, page, run, wait_until
 from streams import Connection, framed
 from test_br_backup import AES128_CTR, SIZES, V1, V1TTL, V2, BackupTest, checksum, checksum_of_files, files_of
-from wire import fields, split_at
+from wire import fields, split_and_await_routes
 
 IMPORT = '/import_sstpb.ImportSST/'
 OK, INVALID_ARGUMENT, NOT_FOUND, UNIMPLEMENTED = 0, 3, 5, 12
@@ -249,7 +249,7 @@ class Keys(RestoreTest):
         self.assert_ok(run('put', 'k0003', pairs['k0003'], '--ttl', '100000', at=self.at))
         files = files_of(self.back_up_raw())
         self.move_to()
-        split_at(self.at, ['k0010'])
+        split_and_await_routes(self.at, ['k0010'])
         own, other = (V2, V1TTL) if self.is_v2 else (V1TTL, V2)
         # Until the new regions have leaders, the first error is a region error.
         wait_until('the refusal', lambda: b'A raw backup in API V' in self.try_restore(files, api_version=other))
@@ -265,7 +265,7 @@ class Keys(RestoreTest):
         pieces = self.call(is_raw_kv=1)
         self.assertEqual({piece.api_version for piece in pieces}, {V1})
         self.move_to()
-        split_at(self.at, ['k0020'])  # Only the first region's values could have an expiry.
+        split_and_await_routes(self.at, ['k0020'])  # Only the first region's values could have an expiry.
         self.restore(files_of(pieces), api_version=V1)
         self.assertEqual(self.raw_keys(), lines(pairs))
         wait_until('both variants to be removed', lambda: not self.staged_files())

@@ -89,14 +89,19 @@ def boundaries(address):
 
 
 def split_at(address, keys):
-    """Splits regions at these keys, which are text, and waits until the node's routes have the new boundaries."""
-    def split(batch):
-        # The request is idempotent. It is repeated because a merge may remove a boundary before it is seen.
-        response = call(address, '/pdpb.PD/SplitRegions', message(*[(2, key) for key in batch]))
-        return fields(response).get(2) == [100] and set(batch) <= set(boundaries(address))
-
+    """Splits regions at these keys, which are text. The node's routes may show the new regions only later."""
     for first in range(0, len(keys), 1000):
-        wait_until('a split', lambda: split([stored(key) for key in keys[first:first + 1000]]))
+        request = message(*[(2, stored(key)) for key in keys[first:first + 1000]])
+        wait_until('a split', lambda: fields(call(address, '/pdpb.PD/SplitRegions', request)).get(2) == [100])
+
+
+def split_and_await_routes(address, keys):
+    """Works like split_at(), and waits for the routes. They must fit in one response, so it is for few regions."""
+    def is_routed():
+        split_at(address, keys)  # It is repeated because a merge may remove a boundary before it is seen.
+        return {stored(key) for key in keys} <= set(boundaries(address))
+
+    wait_until('the new routes', is_routed)
 
 
 def _varint(number):
