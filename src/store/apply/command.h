@@ -50,6 +50,10 @@ struct Command {
   // The proposer's wall clock time. All replicas use it to decide which raw values have expired.
   std::uint64_t now_seconds = 0;
   std::vector<Mutation> mutations = {};
+  // The TSO timestamp at which change feeds report a command whose records have none: a raw write,
+  // a range deletion or an import. Zero for all others. See kv::TimestampedWrites.
+  std::uint64_t timestamp = 0;
+  bool is_import = false;  // REQUIRES: `timestamp` is set.
 
   // Returns an estimate of the encoded size.
   std::size_t size_bytes() const;
