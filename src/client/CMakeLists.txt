@@ -29,7 +29,8 @@ rutile_library(client_grpc
   DEPS base client env transport_h2)
 # The public API is described in docs/client.md. Applications cannot use the core library on its own.
 rutile_install(client IN client NAME client_core
-  CLIENT await.h channel.h client.h raw_client.h tls_files.h txn_client.h txn_error.h write_buffer.h)
+  CLIENT await.h channel.h client.h raw_client.h tls_files.h txn_client.h txn_error.h watch.h
+    write_buffer.h)
 rutile_install(client_grpc IN client NAME client)
 
 rutile_test(client

@@ -31,6 +31,9 @@ struct WatchOptions {
   Duration gc_ttl = Seconds(600);
   // The memory for changes that wait for their turn. A single larger transaction fails the watch.
   std::size_t max_buffer_bytes = std::size_t{256} << 20;
+  // An established watch fails if a part of its range cannot be watched for this long. Until then,
+  // the timeout of the client applies.
+  Duration max_outage = Seconds(600);
 };
 
 struct Change {
@@ -70,9 +73,14 @@ struct WatchBatch {
 class Watch {
  public:
   virtual ~Watch() = default;
-  // Passes the next batch to `done`. Without changes, an empty batch comes about once a second.
-  // Only one call may be pending. An error is final: kOutOfRange if GC has passed `since`, and
-  // kFailedPrecondition if raw history is missing.
+  // Passes the next batch to `done`, which must not block. The first batch comes once the watch is
+  // established. Without changes, an empty batch comes about once a second. Only one call may be
+  // pending, and each call allows GC to pass the batch before it.
+  //
+  // An error is final. It is kOutOfRange if GC has passed `since`, kInvalidArgument if `since` is
+  // in the future, kFailedPrecondition if raw history or a permission is missing, kUnimplemented if
+  // the cluster has no change feeds yet, kResourceExhausted if a transaction exceeds the buffer,
+  // and kUnavailable if a part of the range cannot be watched for too long.
   virtual void Next(std::function<void(Result<WatchBatch>)> done) = 0;
 };
 
