@@ -43,12 +43,17 @@ void ClientPort::CreateTikvServices(const ServerOptions& options, rpc::Methods* 
   const auto shares_locks = [&node] {
     return node.placement().View()->cluster_version >= placement::cluster_version::kSplits;
   };
+  const auto records_sources = [&node] {
+    return node.placement().View()->cluster_version >= placement::cluster_version::kChangeFeeds;
+  };
   const auto split = [&node](const store::RequestHeader& header, std::vector<std::string> keys,
                              store::SplitDone done) {
     node.splitter().Split(header, std::move(keys), std::move(done));
   };
-  const rpc::ServingConfig served{
-      .cluster = identity.cluster, .api = identity.api, .shared_locks_enabled = shares_locks};
+  const rpc::ServingConfig served{.cluster = identity.cluster,
+                                  .api = identity.api,
+                                  .shared_locks_enabled = shares_locks,
+                                  .txn_source_enabled = records_sources};
   raw_ = std::make_unique<rpc::RawService>(node.raw(), served);
   raw_->Register(methods);
   txn_ = std::make_unique<rpc::TxnService>(node.txn(), served);
