@@ -7,6 +7,7 @@
 #include <string_view>
 
 #include "base/status.h"
+#include "base/time.h"
 #include "transport/caller.h"
 
 namespace rutile::transport {
@@ -28,6 +29,13 @@ class StreamSender {
   // client. On a client, OK half-closes the stream, and any other status cancels it immediately.
   // Only the first call has an effect.
   virtual void Finish(Status status) = 0;
+  // On a server, acts like Finish(), but resets the stream and discards its output if the client
+  // has not read everything after `grace`.
+  virtual void FinishWithin(const Status& status, Duration /*grace*/) { Finish(status); }
+  // Returns whether output is known to be unwritten. StreamHandler::OnDrained() follows if so.
+  virtual bool has_queued_output() const { return false; }
+  // On a server, returns the request header `features`, or an empty string.
+  virtual std::string_view features() const { return {}; }
   // On a server, schedules another call of PartialMessageHandler::ProcessPending(), so that reading
   // can resume.
   virtual void RequestResume() {}

@@ -155,6 +155,7 @@ Status ParseLoggingAndAccessControl(ServeFlags* flags) {
 void SetMemoryDefaults(std::uint64_t memory, server::ServerOptions* server) {
   server->block_cache_bytes = memory / 4;
   server->query_memory_bytes = memory / 4;
+  server->feed_memory_bytes = std::min(server->feed_memory_bytes, memory / 16);
   server->max_write_buffer_bytes = memory / 32;
   server->replica.log_memory_bytes = std::min(server->replica.log_memory_bytes, memory / 4);
 }

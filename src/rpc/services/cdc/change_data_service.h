@@ -1,0 +1,32 @@
+#pragma once
+
+#include <cstddef>
+
+#include "rpc/services/methods.h"
+#include "rpc/services/request_validation.h"
+
+namespace rutile::feed {
+class Feeds;
+}  // namespace rutile::feed
+
+namespace rutile::store {
+class Store;
+}  // namespace rutile::store
+
+namespace rutile::rpc {
+
+struct ChangeDataDeps {
+  // Both outlive the streams.
+  feed::Feeds& feeds;
+  store::Store& store;
+  ServingConfig config = {};
+  // The memory for what all streams remember about their registrations. Further registrations get
+  // `server_is_busy`.
+  std::size_t registration_bytes = std::size_t{64} << 20;
+};
+
+// Registers TiKV's change feed service, cdcpb.ChangeData, with Rutile's extensions. It has no
+// threads or timers of its own. See docs/reference/protocol.md.
+void RegisterChangeDataService(ChangeDataDeps deps, Methods* methods);
+
+}  // namespace rutile::rpc
