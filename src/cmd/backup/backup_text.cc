@@ -169,6 +169,15 @@ void ProgressLine::ShowPhase(std::string_view phase, const backup::Progress& pro
   if (!is_terminal_) std::fputc('\n', stderr);
 }
 
+void ProgressLine::ShowText(const std::string& line, Duration elapsed) {
+  const bool is_first = shown_at_ == Duration() || elapsed < shown_at_;
+  if (!is_terminal_ && !is_first && elapsed - shown_at_ < Seconds(10)) return;
+  shown_at_ = elapsed;
+  Clear();
+  std::fprintf(stderr, is_terminal_ ? "%s" : "%s\n", line.c_str());
+  is_shown_ = is_terminal_;
+}
+
 void ProgressLine::PrintNote(const std::string& line) {
   Clear();
   std::fprintf(stderr, "%s\n", line.c_str());
