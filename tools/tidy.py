@@ -13,7 +13,7 @@ import class_size
 # Room -> the rooms that it may include. Adding an arrow is an architectural decision: do it in its
 # own commit, and say why. The DEPS in src/*/CMakeLists.txt must stay within these.
 BELOW_NODE = {'base', 'codec', 'codec_crc32c', 'env', 'crypto', 'pairs', 'raft', 'wal', 'engine', 'mvcc', 'txn',
-              'store', 'kv', 'placement', 'schedule'}
+              'store', 'kv', 'feed', 'placement', 'schedule'}
 LAYERS = {
     'base': set(),
     'codec': {'base'},
@@ -29,6 +29,7 @@ LAYERS = {
     'cop': {'base', 'codec', 'env', 'crypto', 'engine', 'mvcc', 'proto'},
     'store': {'base', 'codec', 'codec_crc32c', 'env', 'raft', 'wal', 'engine'},
     'kv': {'base', 'codec', 'env', 'pairs', 'engine', 'mvcc', 'txn', 'store'},
+    'feed': {'base', 'codec', 'env', 'engine', 'mvcc', 'txn', 'store', 'kv'},
     'placement': {'base', 'codec', 'env', 'raft', 'engine', 'store'},
     'schedule': {'base', 'codec', 'env', 'engine', 'store', 'kv', 'placement'},
     'transport': {'base'},

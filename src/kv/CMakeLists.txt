@@ -12,6 +12,7 @@ rutile_library(kv
     bulk/restoring_regions.cc
     bulk/txn_export.cc
     bulk/txn_value_filter.cc
+    changes/change_tap.cc
     consistency/check_message.cc
     consistency/check_pass.cc
     consistency/consistency_checker.cc

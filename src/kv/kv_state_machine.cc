@@ -9,7 +9,7 @@
 
 namespace rutile::kv {
 
-Result<store::WriteOutcome> KvStateMachine::Apply(LogId /*id*/, std::string_view bytes,
+Result<store::WriteOutcome> KvStateMachine::Apply(LogId id, std::string_view bytes,
                                                   store::ApplyBatch& batch) {
   RUTILE_ASSIGN_OR_RETURN(store::Command command, store::DecodeCommand(bytes));
   // The region may have split or merged between proposal and apply. Every replica applies entries
@@ -20,6 +20,7 @@ Result<store::WriteOutcome> KvStateMachine::Apply(LogId /*id*/, std::string_view
   }
   RUTILE_ASSIGN_OR_RETURN(std::optional<store::RegionError> error, FlashbackErrorFor(command));
   if (error) return store::WriteOutcome(*std::move(error));
+  RUTILE_RETURN_IF_ERROR(tap_.OnCommand(id.index, command, batch));
   store::CommandResult result;
   for (store::Mutation& mutation : command.mutations) {
     switch (mutation.kind) {
@@ -182,6 +183,7 @@ Status KvStateMachine::Load(engine::KvEngine& engine) {
   if (stored) {
     RUTILE_ASSIGN_OR_RETURN(const store::Region region, store::DecodeRegion(*stored));
     version_ = region.epoch.version;
+    tap_.OnLoaded(region);
   }
   RUTILE_ASSIGN_OR_RETURN(const std::optional<std::string> metadata,
                           engine.Get(engine::ColumnFamily::kMeta, codec::SafePointKey(id_)));

@@ -5,6 +5,7 @@
 #include <string_view>
 #include <vector>
 
+#include "kv/changes/change_tap.h"
 #include "kv/region_metadata.h"
 #include "store/apply/state_machine.h"
 #include "store/region/region.h"
@@ -18,14 +19,16 @@ namespace rutile::kv {
 // Not thread-safe: only the replica's apply executor calls it.
 class KvStateMachine final : public store::StateMachine {
  public:
-  explicit KvStateMachine(const store::Region& region)
-      : id_(region.id), version_(region.epoch.version) {}
+  // Change feeds learn of the commands through `taps`, which may be null.
+  explicit KvStateMachine(const store::Region& region, std::shared_ptr<ChangeTaps> taps = nullptr)
+      : id_(region.id), version_(region.epoch.version), tap_(std::move(taps), region.id) {}
 
   Result<store::WriteOutcome> Apply(LogId id, std::string_view command,
                                     store::ApplyBatch& batch) override;
   std::vector<store::DataRange> Ranges(const store::Region& region) const override;
   std::optional<store::RegionError> CheckMergeAllowed() const override;
   Status CommitMerge(const store::Region& source, store::ApplyBatch& batch) override;
+  void OnSnapshotInstalled() override { tap_.OnSnapshotInstalled(); }
   Status Load(engine::KvEngine& engine) override;
   Result<std::optional<store::RegionError>> Split(const std::vector<store::Region>& children,
                                                   store::ApplyBatch& batch) override;
@@ -46,6 +49,7 @@ class KvStateMachine final : public store::StateMachine {
   const RegionId id_;
   std::uint64_t version_;     // The version in the region's epoch.
   FlashbackState flashback_;  // As of the last applied entry.
+  ChangeTap tap_;
 };
 
 }  // namespace rutile::kv

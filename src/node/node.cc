@@ -4,6 +4,7 @@
 
 #include "kv/kv_state_machine.h"
 #include "node/bootstrap/engine_reset.h"
+#include "node/change_capture.h"
 #include "node/cluster_json.h"
 #include "node/health/health_json.h"
 #include "node/health/health_monitor.h"
@@ -59,7 +60,10 @@ Node::Node(Options options, const Environment& environment)
       cluster_clock_(environment.clock),
       background_(*environment.executors.background),
       started_(environment.clock.Now()),
-      process_status_(environment.process_status) {}
+      process_status_(environment.process_status),
+      changes_(std::make_unique<ChangeCapture>()) {
+  changes_->taps = std::make_shared<kv::ChangeTaps>(options_.feed_memory_bytes);
+}
 
 Node::~Node() {
   if (engine_ != nullptr) engine_->SetCompactionFilter(nullptr);
@@ -193,8 +197,10 @@ Result<std::unique_ptr<Node>> Node::Open(Options options, Environment environmen
 }
 
 std::unique_ptr<store::StateMachine> Node::NewStateMachine(const store::Region& region) {
-  if (region.id != store::kPlacementRegion) return std::make_unique<kv::KvStateMachine>(region);
-  return std::make_unique<SharedStateMachine>(placement_state_);
+  if (region.id == store::kPlacementRegion) {
+    return std::make_unique<SharedStateMachine>(placement_state_);
+  }
+  return std::make_unique<kv::KvStateMachine>(region, changes_->taps);
 }
 
 void Node::OpenServices(const Environment& environment) {
@@ -206,15 +212,49 @@ void Node::OpenServices(const Environment& environment) {
                              .writes = raw_->hold(),
                              .executor = reads != nullptr ? *reads : background_,
                              .clock = cluster_clock_});
-  txn_ = std::make_unique<kv::TxnKv>(
-      *store_, environment.requests, options_.txn, [this](kv::TimestampDone done) {
-        placement_->timestamp_relay().Get(
-            [done = std::move(done)](Result<placement::Timestamp> timestamp) mutable {
-              if (!timestamp.ok()) return done(timestamp.status());
-              done(mvcc::Timestamp(timestamp.value().Compose()));
-            });
-      });
+  txn_ = std::make_unique<kv::TxnKv>(*store_, environment.requests, options_.txn, Timestamps());
+  changes_->timestamped_writes = std::make_shared<kv::TimestampedWrites>();
+  OpenFeeds(environment);
 }
+
+kv::TimestampSource Node::Timestamps() {
+  return [this](kv::TimestampDone done) {
+    placement_->timestamp_relay().Get(
+        [done = std::move(done)](Result<placement::Timestamp> timestamp) mutable {
+          if (!timestamp.ok()) return done(timestamp.status());
+          done(mvcc::Timestamp(timestamp.value().Compose()));
+        });
+  };
+}
+
+void Node::OpenFeeds(const Environment& environment) {
+  Executor* executor = environment.feeds;
+  if (executor == nullptr) executor = environment.executors.reads;
+  const auto safe_point = [state = placement_state_] {
+    return mvcc::Timestamp(placement::EffectiveGcSafePoint(*state->View()));
+  };
+  const auto is_supported = [state = placement_state_] {
+    return state->View()->cluster_version >= placement::cluster_version::kChangeFeeds;
+  };
+  changes_->feeds = std::make_unique<feed::Feeds>(
+      feed::Options{.memory_bytes = options_.feed_memory_bytes},
+      feed::Feeds::Deps{.store = *store_,
+                        .engine = *engine_,
+                        .taps = *changes_->taps,
+                        .concurrency = txn_->concurrency(),
+                        .statuses = txn_->statuses(),
+                        .timestamped_writes = *changes_->timestamped_writes,
+                        .executor = executor != nullptr ? *executor : background_,
+                        .logger = environment.logger,
+                        .timestamps = Timestamps(),
+                        .safe_point = safe_point,
+                        .is_supported = is_supported,
+                        .keeps_raw_history = [this] { return raw_->keeps_history(); },
+                        .now_seconds = [this] { return cluster_clock_.WallMillis() / 1000; },
+                        .are_raw_keys_encoded = options_.identity.api == codec::ApiVersion::kV2});
+}
+
+feed::Feeds& Node::feeds() { return *changes_->feeds; }
 
 Status Node::OpenImports(const Environment& environment, std::uint64_t process) {
   std::vector<Executor*> executors = environment.imports;

@@ -137,6 +137,7 @@ class RawKv {
   // Returns kInvalidArgument if the limits do not allow writing this pair.
   Status CheckValue(std::string_view key, std::string_view value) const;
   void SetLimits(const RawLimits& limits) { limits_ = limits; }
+  bool keeps_history() const { return limits_.keeps_history; }
   // Returns the hold through which all raw writes pass.
   WriteHold& hold() { return hold_; }
 

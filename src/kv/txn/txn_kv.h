@@ -168,6 +168,7 @@ class TxnKv {
   const TxnScheduler& scheduler() const { return commands_.scheduler(); }
   TxnScheduler& scheduler() { return commands_.scheduler(); }
   const txn::ConcurrencyManager& concurrency() const { return concurrency_; }
+  txn::ConcurrencyManager& concurrency() { return concurrency_; }
   const MaxTimestampSync& max_timestamp_sync() const { return commands_.max_timestamp_sync(); }
   const PessimisticLocks& locks() const { return *commands_.locks(); }
 

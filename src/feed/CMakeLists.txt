@@ -1,0 +1,14 @@
+rutile_library(feed
+  SOURCES
+    consumer.cc
+    events.cc
+    feeds.cc
+    incremental_scan.cc
+    leader_check.cc
+    live_feed.cc
+    lock_tracker.cc
+    outbox.cc
+    region_feed.cc
+    registration.cc
+    row_reader.cc
+  DEPS base codec env engine mvcc txn store kv)
