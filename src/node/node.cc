@@ -6,6 +6,7 @@
 #include "node/bootstrap/engine_reset.h"
 #include "node/change_capture.h"
 #include "node/cluster_json.h"
+#include "node/feeds_json.h"
 #include "node/health/health_json.h"
 #include "node/health/health_monitor.h"
 #include "node/status_json.h"
@@ -386,7 +387,8 @@ void Node::CollectStatus(UniqueFunction<void(std::string json)> done, StatusScop
                          .hot = scheduler_->load().HotRegions(),
                          .scope = scope,
                          .process = process_status_(),
-                         .health_json = std::move(health)}));
+                         .health_json = std::move(health),
+                         .feeds_json = FeedsJson(feeds().GetStatistics())}));
       });
 }
 

@@ -136,10 +136,11 @@ rutile_library(rpc
     server/server_connection.cc
     server/waiting_server.cc
     status/backup_metrics.cc
+    status/feed_metrics.cc
     status/gc_reporter.cc
     status/http_status.cc
     status/node_metrics.cc
-  DEPS base codec env crypto pairs raft wal engine store kv placement schedule client access node proto rpc_http transport transport_h2
+  DEPS base codec env crypto pairs raft wal engine store kv feed placement schedule client access node proto rpc_http transport transport_h2
        rpc_services monitoring
   LIBS Nghttp2::nghttp2 nlohmann_json::nlohmann_json)
 
