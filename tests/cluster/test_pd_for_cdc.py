@@ -3,9 +3,12 @@
 test_unsupported.py covers the global configuration item `source_id`, and test_statistics.py the traffic of regions.
 """
 import json
+import os
 import urllib.parse
+from unittest import mock
 
 import wire
+from features import without
 from harness import ClusterTest, await_ingestion, run, wait_until
 from test_statistics import pd, request
 
@@ -52,6 +55,23 @@ class MetaLabel(ClusterTest):
         self.assertEqual((status, '64 boundaries' in text), (400, True), text)
         wait_until('the refusal', lambda: 'cluster-version' in patch(node, sets=META_RULES)[1])
         self.assertEqual((pd(node, RULES), wire.boundaries(node.address)), ([], [b'']))
+
+    @without('access', 'tls')  # It sets up access control itself.
+    def test_it_needs_the_right_to_split(self):
+        secret = self.file('secret', 'the-secret-of-this-cluster\n')
+        node = self.serving('data', '--access-control', 'on', '--secret-file', secret)
+
+        def administer(*words):
+            return self.assert_ok(run('access', *words, '--token-file', secret, at=node.address)).stdout
+        writer = self.file('token', administer('add-user', 'writer', '--token'))
+        administer('grant', 'writer', 'write')
+        administer('assign', 'writer', 'writer')
+        with mock.patch.dict(os.environ, RUTILE_TOKEN_FILE=writer):
+            wait_until('the rights of a writer', lambda: patch(node, deletes=['other'])[0] == 200)
+            self.assertEqual(patch(node, sets=META_RULES)[0], 403)
+            self.assertEqual(pd(node, RULES), [])
+        with mock.patch.dict(os.environ, RUTILE_TOKEN_FILE=secret):
+            wait_until('the label', lambda: patch(node, sets=META_RULES)[0] == 200)
 
 
 class Routes(ClusterTest):
