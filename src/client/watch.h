@@ -21,6 +21,7 @@ struct WatchOptions {
   std::uint64_t since = 0;
   bool initial = false;  // First delivers all pairs as of `since`.
   bool old_values = false;
+  bool bulk_only = false;  // Leaves out all puts and deletions, which then need no memory.
   // Makes a raw watch fail without `raw-history`, instead of running without timestamps.
   bool needs_timestamps = false;
   // In API V2, `range` and all keys include the mode and keyspace prefix, so the watch can span
@@ -50,9 +51,12 @@ struct Change {
   std::string end_key = {};  // Only for the last two kinds. Empty means unbounded.
   std::string value = {};
   std::optional<std::string> old_value = {};
-  // These are zero in the initial state, and for raw keys without history.
+  // The timestamps are zero in the initial state, and for raw keys without history.
   std::uint64_t start_ts = 0;
   std::uint64_t commit_ts = 0;
+  // A kDeleteRange or kGap stands for changes from `commit_ts` to this timestamp, which may be
+  // above the resolved timestamp of its batch. It may be repeated, whole or in parts.
+  std::uint64_t last_ts = 0;
   std::uint64_t expires_at = 0;  // For a raw key, in Unix seconds. Zero means never.
 };
 
@@ -68,6 +72,10 @@ struct WatchBatch {
 
 // Follows the changes of a key range through splits, merges, leader changes and node failures. It
 // delivers each transaction whole, once, and in commit order.
+//
+// Raw keys without history have no timestamps, so only the changes of each key are in order, and
+// the initial state may be mixed with them. If the watch loses a part of its range, it delivers no
+// empty batches until it has that part again, and then delivers a kGap for it.
 //
 // Thread-safe. Destroying it ends the watch, and fails a pending Next().
 class Watch {
