@@ -32,6 +32,11 @@ rutile_test(http
 rutile_library(rpc_services
   SOURCES
     services/call_metrics.cc
+    services/cdc/change_data_service.cc
+    services/cdc/event_encoder.cc
+    services/cdc/feed_stream.cc
+    services/cdc/registration_table.cc
+    services/cdc/request_conversion.cc
     services/convert.cc
     services/error_metrics.cc
     services/etcd/etcd_convert.cc
@@ -50,7 +55,6 @@ rutile_library(rpc_services
     services/pd/resource_groups.cc
     services/pd/safe_point_calls.cc
     services/pd/tso_stream.cc
-    services/rejected_calls.cc
     services/request_validation.cc
     services/slow_requests.cc
     services/tikv/batch_responses.cc
@@ -69,7 +73,7 @@ rutile_library(rpc_services
     services/txn/txn_safe_point.cc
     services/txn/txn_service.cc
     services/unsupported_calls.cc
-  DEPS base codec env mvcc txn cop store kv placement proto transport)
+  DEPS base codec env mvcc txn cop store kv feed placement proto transport)
 
 # The static files of the web console, with its chart library from Debian's libjs-dygraphs.
 find_file(RUTILE_DYGRAPHS dygraph.min.js PATHS /usr/share/javascript/dygraphs REQUIRED)
@@ -153,6 +157,7 @@ rutile_test(rpc
     pd_api/pd_routes_test.cc
     server/connection_limit_test.cc
     services/call_metrics_test.cc
+    services/cdc/conversion_test.cc
     services/etcd/etcd_service_test.cc
     services/etcd/etcd_watch_test.cc
     services/pd/keyspace_calls_test.cc

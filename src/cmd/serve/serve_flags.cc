@@ -332,6 +332,13 @@ void AddExperimentalOptions(CLI::App* serve, server::ServerOptions& server) {
       ->capture_default_str()
       ->group(kExperimentalGroup);
   serve
+      ->add_option("--feed-memory-bytes", server.feed_memory_bytes,
+                   "Memory limit for changes that wait for their consumers; above it, the slowest "
+                   "consumer is disconnected (default: 256 MiB, at most 1/16 of the memory)")
+      ->check(CLI::NonNegativeNumber)
+      ->capture_default_str()
+      ->group(kExperimentalGroup);
+  serve
       ->add_option("--query-memory-bytes", server.query_memory_bytes,
                    "Memory limit for all coprocessor queries (default: a quarter of the memory)")
       ->check(CLI::NonNegativeNumber)

@@ -15,8 +15,8 @@
 #include "rpc/pd_api/statistics_calls.h"
 #include "rpc/server/h2_server.h"
 #include "rpc/server/health.h"
+#include "rpc/services/cdc/change_data_service.h"
 #include "rpc/services/pd/resource_groups.h"
-#include "rpc/services/rejected_calls.h"
 #include "server/ports/console.h"
 
 namespace rutile::server {
@@ -68,6 +68,12 @@ void ClientPort::CreateTikvServices(const ServerOptions& options, rpc::Methods* 
   batch_->Register(methods);
   import_ = std::make_unique<rpc::ImportService>(node.store(), node.imports(), served);
   import_->Register(methods);
+  check_feed_access_ =
+      rpc::RegisterChangeDataService({.feeds = node.feeds(),
+                                      .store = node.store(),
+                                      .config = served,
+                                      .registration_bytes = options.feed_memory_bytes / 4},
+                                     methods);
   const br::StoragePolicy storage = br::StoragePolicy::Parse(options.external_storage).value();
   const br::Deps br_deps{.node = node,
                          .config = served,
@@ -113,8 +119,6 @@ Status ClientPort::Listen(const std::string& address, std::size_t max_connection
   Security& security = deps_.security;
   rpc::UnsupportedCalls& unsupported = deps_.telemetry.unsupported_calls();
   rpc::RegisterHealth(methods, [this] { return deps_.is_serving.load(std::memory_order_relaxed); });
-  // These come after the health check, which must not report their services as serving.
-  rpc::RegisterRejectedCalls(unsupported, &methods);
   methods.RecordIn(deps_.telemetry.calls());
 
   rpc::HttpService service = rpc::NewPdService(

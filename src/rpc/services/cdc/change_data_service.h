@@ -1,6 +1,7 @@
 #pragma once
 
 #include <cstddef>
+#include <functional>
 
 #include "rpc/services/methods.h"
 #include "rpc/services/request_validation.h"
@@ -26,7 +27,11 @@ struct ChangeDataDeps {
 };
 
 // Registers TiKV's change feed service, cdcpb.ChangeData, with Rutile's extensions. It has no
-// threads or timers of its own. See docs/reference/protocol.md.
-void RegisterChangeDataService(ChangeDataDeps deps, Methods* methods);
+// threads or timers of its own. See docs/protocol.md.
+//
+// A stream checks its caller's rights before it sends events. The returned function makes all
+// streams check theirs, so that those without events also end after a revocation. It is
+// thread-safe.
+std::function<void()> RegisterChangeDataService(ChangeDataDeps deps, Methods* methods);
 
 }  // namespace rutile::rpc
