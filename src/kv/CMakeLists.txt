@@ -13,6 +13,8 @@ rutile_library(kv
     bulk/txn_export.cc
     bulk/txn_value_filter.cc
     changes/change_tap.cc
+    changes/raw_history_starter.cc
+    changes/timestamped_writes.cc
     consistency/check_message.cc
     consistency/check_pass.cc
     consistency/consistency_checker.cc

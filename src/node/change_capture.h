@@ -4,6 +4,7 @@
 
 #include "feed/feeds.h"
 #include "kv/changes/change_tap.h"
+#include "kv/changes/raw_history_starter.h"
 #include "kv/changes/timestamped_writes.h"
 
 namespace rutile::node {
@@ -13,6 +14,7 @@ namespace rutile::node {
 struct ChangeCapture {
   std::shared_ptr<kv::ChangeTaps> taps = {};
   std::shared_ptr<kv::TimestampedWrites> timestamped_writes = {};
+  std::shared_ptr<kv::RawHistoryStarter> raw_history_starter = {};
   std::unique_ptr<feed::Feeds> feeds = {};
 };
 

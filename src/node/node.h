@@ -105,8 +105,8 @@ class Node {
   Node& operator=(const Node&) = delete;
 
   void Start();
-  // Applies the options that can change at run time: the key, value and scan limits, the region
-  // size, the balancer's delays, and the GC safe point delay.
+  // Applies the options that can change at run time: the key, value and scan limits, raw history,
+  // the region size, the balancer's delays, and the GC safe point delay.
   void Reconfigure(const Options& options);
   // Transfers the leadership of a region that this node leads to peer `to`, together with the
   // region's in-memory pessimistic locks; see store::Store::TransferLeadership.
@@ -166,6 +166,7 @@ class Node {
   std::unique_ptr<store::StateMachine> NewStateMachine(const store::Region& region);
   // Creates the request handlers that depend on the store and on placement.
   void OpenServices(const Environment& environment);
+  void OpenTimestampedWrites(const Environment& environment);
   void OpenFeeds(const Environment& environment);
   // Returns a source of timestamps from placement's TSO.
   kv::TimestampSource Timestamps();

@@ -127,7 +127,7 @@ constexpr CatalogEntry kServeFlagSections[] = {
      "log-compress-from-bytes"},
     {"Storage flags",
      "block-cache-bytes memory-locks-bytes disk-reserve-bytes region-bytes merge-after-seconds "
-     "gc-interval-ms gc-life-ms"},
+     "gc-interval-ms gc-life-ms raw-history"},
     {"Request limit flags",
      "max-key-bytes max-value-bytes max-entry-bytes max-scan-limit allow-empty-values"},
 };

@@ -418,6 +418,9 @@ void AddSettings(CLI::App* serve, ServeFlags* flags) {
   flags->log_memory = serve->get_option("--log-memory-bytes");
   AddLive(serve, "--allow-empty-values", &server.raw.allow_empty_values,
           "Accept raw writes with an empty value");
+  AddLive(serve, "--raw-history", &server.raw.keeps_history,
+          "Keep the changes of raw keys for the GC life time, so that change feeds can resume and "
+          "log backups include them; each raw write then needs a timestamp");
   AddExperimentalOptions(serve, server);
   AddRangesToHelp(serve);
 }

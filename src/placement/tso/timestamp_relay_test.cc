@@ -39,11 +39,11 @@ class TimestampRelayTest : public ::testing::Test {
         TimestampRelay::Deps{.self = self,
                              .leader = [this] { return known_leader_; },
                              .grant =
-                                 [this, self](TimestampRelay::Done done) {
+                                 [this, self](std::uint32_t count, TimestampRelay::Done done) {
                                    if (self != actual_leader_) {
                                      return done(Status(Code::kUnavailable, "not leader"));
                                    }
-                                   done(Timestamp{++last_, 7});
+                                   done(Timestamp{++last_, 6 + std::uint64_t{count}});
                                  },
                              .send =
                                  [this, self](StoreId to, std::string payload) {

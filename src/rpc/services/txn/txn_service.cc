@@ -367,7 +367,9 @@ void TxnService::UnsafeDestroyRange(const kvrpcpb::UnsafeDestroyRangeRequest& re
                                   ? codec::KeyMode::kRaw
                                   : codec::KeyMode::kTransactional;
   if (RejectIfInvalidTxn(request, config_, response, done, mode)) return;
-  txn_.DestroyRange(
+  const auto destroy =
+      mode == codec::KeyMode::kRaw ? &kv::TxnKv::DestroyRawRange : &kv::TxnKv::DestroyRange;
+  (txn_.*destroy)(
       request.start_key(), request.end_key(),
       TxnCallback<kv::RangeRemoved>(response, std::move(done),
                                     [](kv::RangeRemoved, kvrpcpb::UnsafeDestroyRangeResponse*) {}));
