@@ -12,6 +12,7 @@
 #include "codec/crc64.h"
 #include "codec/keys.h"
 #include "engine/kv_engine.h"
+#include "kv/changes/raw_history.h"
 #include "kv/consistency/shared_data.h"
 #include "kv/gc/safe_point.h"
 #include "store/apply/apply_queue.h"
@@ -324,7 +325,9 @@ void Monitor::CheckOrphanedData(std::size_t node, const engine::Snapshot& snapsh
        {ColumnFamily::kDefault, ColumnFamily::kLock, ColumnFamily::kWrite}) {
     const auto iterator = snapshot.NewIterator(family, {});
     for (iterator->Seek(""); iterator->Valid(); iterator->Next()) {
-      const std::string_view key = codec::UserKey(iterator->key());
+      const Result<kv::RawHistoryKeyParts> history = kv::SplitRawHistoryKey(iterator->key());
+      const std::string_view key =
+          history.ok() ? std::string_view(history.value().key) : codec::UserKey(iterator->key());
       const auto after = std::ranges::upper_bound(regions, key, {}, &store::Region::start_key);
       if (after != regions.begin() && std::prev(after)->Contains(key)) continue;
       return ReportProblem(

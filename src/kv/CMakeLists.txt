@@ -12,8 +12,12 @@ rutile_library(kv
     bulk/restoring_regions.cc
     bulk/txn_export.cc
     bulk/txn_value_filter.cc
+    changes/bulk_changes.cc
     changes/change_tap.cc
+    changes/history_metadata.cc
+    changes/raw_history.cc
     changes/raw_history_starter.cc
+    changes/region_history.cc
     changes/timestamped_writes.cc
     consistency/check_message.cc
     consistency/check_pass.cc
@@ -21,6 +25,7 @@ rutile_library(kv
     consistency/shared_data.cc
     gc/compaction_filter.cc
     gc/gc_worker.cc
+    gc/history_gc.cc
     gc/region_gc.cc
     gc/safe_point.cc
     ingest/hold_message.cc

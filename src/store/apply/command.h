@@ -33,6 +33,8 @@ struct Mutation {
     // Ingests the staged SSTs that `value` names (see kv::IngestCommand). It is the only mutation
     // of its command. `key` is any key in the region.
     kIngest = 8,
+    // Deletes the history record of the raw key `key` at the timestamp `value` (see raw_history.h).
+    kDeleteRawHistory = 9,
   };
   Kind kind = Kind::kPut;
   engine::ColumnFamily family = engine::ColumnFamily::kDefault;
