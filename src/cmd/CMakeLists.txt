@@ -14,6 +14,7 @@ add_executable(rutile
   backup/backup_text.cc
   backup/client_files.cc
   backup/copy_command.cc
+  backup/copy_follow.cc
   backup/log_backup_loop.cc
   client_session.cc
   cluster/cluster_health.cc

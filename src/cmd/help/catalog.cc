@@ -50,6 +50,8 @@ constexpr CatalogEntry kExamples[] = {
     {"config unset", "gc-life"},
     {"copy", "--from 10.0.0.1:2379 --to 10.0.1.1:20160 --keys txn --rate 50MiB/s"},
     {"copy", "--from 10.0.0.1:2379 --to 10.0.1.1:20160 --keys raw --prefix user: --verify"},
+    {"copy", "--from 10.0.0.1:2379 --to 10.0.1.1:20160 --keys txn --follow --state shop.state"},
+    {"copy", "--status shop.state"},
     {"debug-bundle", "--out incident.tar.gz --profile 10s"},
     {"delete", "user:1"},
     {"delete-range", "user:1000 user:2000"},
