@@ -29,7 +29,7 @@ Result<std::optional<client::WatchBatch>> BlockingWatch::Next(Duration wait) {
     return std::optional<client::WatchBatch>();
   }
   mailbox_ = nullptr;
-  RUTILE_RETURN_IF_ERROR(mailbox->batch->status().WithContext("the source's change feed"));
+  RUTILE_RETURN_IF_ERROR(mailbox->batch->status());
   return std::optional(std::move(*mailbox->batch).value());
 }
 

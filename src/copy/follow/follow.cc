@@ -45,6 +45,12 @@ Result<std::unique_ptr<client::Client>> OpenWatchClient(const SideOptions& optio
   return client::Client::Open(std::move(client));
 }
 
+Result<std::optional<client::WatchBatch>> ReadFeed(BlockingWatch& watch) {
+  Result<std::optional<client::WatchBatch>> batch = watch.Next(kWriteInterval);
+  if (batch.ok()) return batch;
+  return batch.status().WithContext("the source's change feed");
+}
+
 // Runs a copy that follows, as a series of attempts. Each one starts from the last state, as a new
 // process would, so an outage and a kill are recovered from in the same way.
 //
@@ -101,14 +107,12 @@ class Follower final : private Replicator::Host {
         must_compare_ = true;
         return true;
       }
-      *error =
-          Status(Code::kOutOfRange,
-                 "the source no longer has the changes since the copy's checkpoint, because "
-                 "GC has passed it (" +
-                     message +
-                     "). Pass --overwrite to compare all keys "
-                     "again, which writes only what differs, and use a --safe-point-ttl that is "
-                     "longer than any interruption");
+      *error = Status(
+          Code::kOutOfRange,
+          fmt::format("the source no longer has the changes since the copy's checkpoint ({}). Pass "
+                      "--overwrite to compare all keys again, which writes only what differs, and "
+                      "use a --safe-point-ttl that is longer than any interruption",
+                      message));
       return false;
     }
     if (!IsOutage(*error)) return false;
@@ -178,7 +182,7 @@ class Follower final : private Replicator::Host {
   Result<std::uint64_t> AwaitFirstTimestamp(BlockingWatch& watch) {
     std::optional<std::uint64_t> established_at;
     while (!IsStopping()) {
-      RUTILE_ASSIGN_OR_RETURN(const auto batch, watch.Next(kWriteInterval));
+      RUTILE_ASSIGN_OR_RETURN(const auto batch, ReadFeed(watch));
       if (!batch) continue;
       if (!established_at) {
         RUTILE_ASSIGN_OR_RETURN(established_at, keeper_.GetTimestamp());
@@ -224,7 +228,7 @@ class Follower final : private Replicator::Host {
 
   // Returns the next batch, and turns the errors that need it into advice or another attempt.
   Result<std::optional<client::WatchBatch>> NextBatch(BlockingWatch& watch) {
-    Result<std::optional<client::WatchBatch>> batch = watch.Next(kWriteInterval);
+    Result<std::optional<client::WatchBatch>> batch = ReadFeed(watch);
     if (batch.ok() || state_->timestamp == 0) return batch;
     const Status& error = batch.status();
     if (error.code() == Code::kResourceExhausted) {

@@ -52,7 +52,8 @@ void Replicator::Collect(client::Change change) {
   using Kind = client::Change::Kind;
   bytes_ += change.key.size() + change.value.size() + kChangeOverheadBytes;
   if (change.kind == Kind::kDeleteRange || change.kind == Kind::kGap) {
-    const std::uint64_t last_ts = position_.checkpoint == 0 ? 0 : change.commit_ts;
+    const std::uint64_t last_ts =
+        position_.checkpoint == 0 ? 0 : std::max(change.commit_ts, change.last_ts);
     bulk_changes_.push_back({{std::move(change.key), std::move(change.end_key)}, last_ts});
     return;
   }

@@ -191,6 +191,19 @@ TEST_F(ReplicatorTest, ALargeImportIsCopiedAfterTheTransactionsAndMarkedAsIncons
   EXPECT_EQ(saved_, (Position{.checkpoint = 1, .pending = 5, .consistent_from = 5}));
 }
 
+TEST_F(ReplicatorTest, ABulkChangeIsComparedOnceTheFeedHasPassedItsEnd) {
+  source_.Put("i1", "imported");
+  Restart({});
+  Change import = ChangeAt(2, Change::Kind::kGap, "i", "j");
+  import.last_ts = 8;
+  ASSERT_TRUE(Apply({import}, 5).ok());
+  EXPECT_TRUE(history_.empty());
+  EXPECT_EQ(replicator_->position(), (Position{.checkpoint = 5, .consistent_from = 8}));
+  ASSERT_TRUE(Apply({}, 9).ok());
+  EXPECT_EQ(read_ts_, 9U);
+  EXPECT_EQ(destination_.Values(), source_.Values());
+}
+
 TEST_F(ReplicatorTest, ARawRangeIsConsistentOnlyOnceTheFeedHasPassedItsCopy) {
   source_.Put("i1", "imported");
   Restart({.is_raw = true});
