@@ -1,11 +1,9 @@
 #include "cmd/backup/copy_follow.h"
 
 #include <fmt/core.h>
+#include <signal.h>
 
-#include <atomic>
-#include <csignal>
 #include <cstdint>
-#include <functional>
 #include <nlohmann/json.hpp>
 #include <string_view>
 
@@ -14,6 +12,7 @@
 #include "cmd/backup/backup_text.h"
 #include "cmd/commands.h"
 #include "cmd/json_output.h"
+#include "cmd/stop_signals.h"
 #include "copy/follow/follow.h"
 #include "env/posix/posix_clock.h"
 
@@ -21,17 +20,6 @@ namespace rutile::cmd {
 namespace {
 
 using FollowPhase = copy::FollowStatus::Phase;
-
-// Catches SIGINT and SIGTERM, and returns a function that tells whether one has arrived. A repeated
-// signal kills the process, which is safe at any time.
-std::function<bool()> CatchRequestToStopFollowing() {
-  static std::atomic<bool> has_arrived = false;
-  struct sigaction action = {};
-  action.sa_handler = [](int) { has_arrived = true; };
-  action.sa_flags = static_cast<int>(SA_RESETHAND | SA_RESTART);
-  for (const int signal : {SIGINT, SIGTERM}) ::sigaction(signal, &action, nullptr);
-  return [] { return has_arrived.load(); };
-}
 
 const char* NameOfFollowPhase(FollowPhase phase) {
   if (phase == FollowPhase::kCopying) return "copying";
@@ -90,6 +78,7 @@ void PrintFollowReport(const copy::FollowReport& report, const copy::Options& op
 }  // namespace
 
 Status RunCopyFollow(copy::Options options, std::size_t buffer_bytes, bool as_json) {
+  ::signal(SIGPIPE, SIG_IGN);  // The copy must outlast the reader of its status.
   const posix::BootClock clock;
   const Instant began = clock.Now();
   Mutex mutex;  // Guards `progress` and stdout, because the callbacks run on several threads.
@@ -113,9 +102,8 @@ Status RunCopyFollow(copy::Options options, std::size_t buffer_bytes, bool as_js
       progress.ShowText(FormatFollowLag(status), clock.Now() - began);
     }
   };
-  const copy::FollowOptions follow{.buffer_bytes = buffer_bytes,
-                                   .should_stop = CatchRequestToStopFollowing(),
-                                   .on_status = show};
+  const copy::FollowOptions follow{
+      .buffer_bytes = buffer_bytes, .should_stop = CatchStopSignals(), .on_status = show};
   RUTILE_ASSIGN_OR_RETURN(const copy::FollowReport report, copy::Follow(options, follow));
   progress.Clear();
   if (as_json) {
