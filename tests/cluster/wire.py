@@ -76,7 +76,12 @@ def stored(key):
     """Returns a raw key as region boundaries have it: with keyspaces, prefixed and in memcomparable form."""
     if os.environ.get('RUTILE_API_VERSION') != 'v2':
         return key.encode()
-    data = b'r\0\0\0' + key.encode()
+    return memcomparable('r\0\0\0' + key)
+
+
+def memcomparable(key):
+    """Returns a key, which is text, in the form that region boundaries have between transactional keys."""
+    data = key.encode()
     groups = [data[at:at + 8] for at in range(0, len(data) + 1, 8)]
     return b''.join(group.ljust(8, b'\0') + bytes([0xF7 + len(group)]) for group in groups)
 
@@ -88,7 +93,7 @@ def boundaries(address):
     return starts if [b''] + ends == starts + [b''] else []
 
 
-def split_at(address, keys):
+def split_at(address, keys, encode=stored):
     """Splits regions at these keys, which are text, and waits until the node's routes have the new boundaries."""
     def split(batch):
         # The request is idempotent. It is repeated because a merge may remove a boundary before it is seen.
@@ -96,7 +101,7 @@ def split_at(address, keys):
         return fields(response).get(2) == [100] and set(batch) <= set(boundaries(address))
 
     for first in range(0, len(keys), 1000):
-        wait_until('a split', lambda: split([stored(key) for key in keys[first:first + 1000]]))
+        wait_until('a split', lambda: split([encode(key) for key in keys[first:first + 1000]]))
 
 
 def _varint(number):
