@@ -20,6 +20,18 @@ rutile_library(client
     txn/txn_reads.cc
     txn_client.cc
     txn_error.cc
+    watch/change_buffer.cc
+    watch/feed_connection.cc
+    watch/feed_messages.cc
+    watch/gc_barrier.cc
+    watch/lock_sweeper.cc
+    watch/new_watch.cc
+    watch/range_feed.cc
+    watch/region_locator.cc
+    watch/snapshot_reader.cc
+    watch/span_table.cc
+    watch/txn_matcher.cc
+    watch/watch_keys.cc
     write_buffer.cc
   DEPS base codec env proto transport)
 
