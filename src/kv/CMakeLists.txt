@@ -69,6 +69,7 @@ rutile_test(kv
     bulk/imports_test.cc
     bulk/raw_snapshots_test.cc
     bulk/txn_export_test.cc
+    changes/timestamped_writes_test.cc
     consistency/check_pass_test.cc
     consistency/consistency_checker_test.cc
     full_disk_test.cc

@@ -94,6 +94,17 @@ TEST_F(TimestampRelayTest, ReachesALocalOrRemoteLeader) {
   EXPECT_EQ(results_.size(), 3u);
 }
 
+TEST_F(TimestampRelayTest, PassesTheCountOfABatchToTheTso) {
+  std::vector<std::uint64_t> last;
+  for (const auto& relay : relays_) {
+    relay->GetBatch(300, [&](const Result<Timestamp>& timestamp) {
+      last.push_back(timestamp.value().logical);
+    });
+  }
+  Deliver();
+  EXPECT_EQ(last, (std::vector<std::uint64_t>{306, 306}));
+}
+
 TEST_F(TimestampRelayTest, ErrorsNameTheirCause) {
   known_leader_.reset();
   Get(0);
