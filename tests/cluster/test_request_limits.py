@@ -29,7 +29,7 @@ FATAL_LOG_PORT = 14172  # A cluster is known by its address.
 
 TIKV, PD, ETCD, META = '/tikvpb.Tikv/', '/pdpb.PD/', '/etcdserverpb.KV/', '/meta_storagepb.MetaStorage/'
 BATCH = TIKV + 'BatchCommands'
-WATCHES = ('/etcdserverpb.Watch/Watch', META + 'Watch')  # These never end by themselves.
+WATCHES = ('/etcdserverpb.Watch/Watch', META + 'Watch', PD + 'WatchGlobalConfig')  # These never end by themselves.
 
 KEY, KEYS, RANGE = {'key': b'k'}, {'keys': b'k'}, {'start_key': b'x', 'end_key': b'y'}
 LOCK = {'mutations': {'key': b'k'}, 'primary_lock': b'k', 'start_version': 10, 'lock_ttl': 1}

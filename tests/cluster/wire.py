@@ -31,6 +31,14 @@ def fields(encoded):
     return found
 
 
+def packed(encoded):
+    """Yields the numbers of a packed repeated field."""
+    at = 0
+    while at < len(encoded):
+        number, at = _take_varint(encoded, at)
+        yield number
+
+
 def connect(address, timeout, protocol='h2'):
     """Opens a connection, by default for HTTP/2, with TLS if the environment names certificates."""
     host, port = address.rsplit(':', 1)
@@ -80,8 +88,8 @@ def stored(key):
 
 
 def memcomparable(key):
-    """Returns a key, which is text, in the form that region boundaries have between transactional keys."""
-    data = key.encode()
+    """Returns a key, which is text or bytes, in the form that region boundaries have between transactional keys."""
+    data = key.encode() if isinstance(key, str) else key
     groups = [data[at:at + 8] for at in range(0, len(data) + 1, 8)]
     return b''.join(group.ljust(8, b'\0') + bytes([0xF7 + len(group)]) for group in groups)
 
