@@ -1,12 +1,14 @@
 """`rutile watch`, for transactional keys and for raw keys with and without history."""
 import json
+import os
 import signal
 import subprocess
 import time
+from unittest import mock
 
 import harness
 import wire
-from features import without
+from features import keyspace_flags, without
 from followers import ACCOUNTS, Background, Bank, commit, destroy_range, region_of, split_accounts, total
 from harness import ClusterTest, await_ingestion, endpoints, run, wait_until
 
@@ -156,7 +158,7 @@ class Transactions(WatchTest):
             self.assert_error(run('watch', 'k', *flags, at=self.at), 1, 'config set raw-history true')
         gc = ('gc', '--life-ms', '1000', '--json')
         wait_until('GC', lambda: int(json.loads(self.do(*gc).stdout)['safe_point']) > old)
-        self.assert_error(run('watch', '--txn', 'k', '--since', str(old), at=self.at), 1, 'safe point', '--initial')
+        self.assert_error(run('watch', '--txn', 'k', '--since', str(old), at=self.at), 1, 'GC has advanced', '--initial')
 
     @without('keyspaces')  # It chooses the API version itself.
     def test_it_sees_only_its_keyspace_and_kind_of_keys(self):
@@ -168,6 +170,21 @@ class Transactions(WatchTest):
             self.assert_ok(run('txn', '--keyspace', keyspace, at=self.at, stdin=f'put k {keyspace}\n'))
         self.assert_ok(watch.finish())
         self.assertEqual(changes_of(watch.lines()), ['put\tk\tshop'])
+
+    @without('access')  # It turns access control on itself.
+    def test_it_needs_only_the_right_to_read_its_prefix(self):
+        secret = self.file('secret', os.urandom(32).hex())
+        os.chmod(secret, 0o600)
+        self.enterContext(mock.patch.dict(os.environ, RUTILE_TOKEN_FILE=secret))
+        self.start('--access-control', 'on', '--secret-file', secret)
+        token = self.file('token', json.loads(self.do('access', 'add-user', 'alice', '--json').stdout)['token'])
+        os.chmod(token, 0o600)
+        self.do('access', 'grant', 'readers', 'read', '--prefix', 'k', *keyspace_flags(harness.enabled.names))
+        self.do('access', 'assign', 'alice', 'readers')
+        commit(self.at, 'put k1 a')
+        flags = ('--txn', '--initial', '--until', 'now', '--token-file', token)
+        self.assertEqual(changes_of(self.watched('k', *flags)), ['initial\tk1\ta'])
+        self.assert_error(run('watch', '--all', *flags, at=self.at), 1, 'access denied')
 
 
 class Raw(WatchTest):
