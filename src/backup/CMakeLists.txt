@@ -5,9 +5,14 @@ rutile_library(backup
   SOURCES
     cluster.cc
     create.cc
-    log_backup.cc
+    log/change_stream.cc
+    log/commit_export.cc
+    log/feed_copier.cc
+    log/log_backup.cc
+    log/segment_writer.cc
     progress_records.cc
     ranges.cc
+    repository/bulk_changes.cc
     repository/catalog.cc
     repository/cipher.cc
     repository/file_check.cc
@@ -18,6 +23,7 @@ rutile_library(backup
     repository/repository.cc
     repository/verify.cc
     restore.cc
+    restore_plan.cc
     rules.cc
     snapshot.cc
     sst_target.cc
@@ -36,4 +42,4 @@ rutile_test(backup
     repository/location_lock_test.cc
     repository/prune_test.cc
     rules_test.cc
-  DEPS backup base crypto env proto)
+  DEPS backup base client crypto env pairs proto)
