@@ -417,6 +417,22 @@ class SlowConsumers(FeedTest):
         resumed.await_initialized(rest)
         self.assertEqual({key for key, _, _ in behind.changes() + rest.changes()}, set(keys))
 
+    def test_registrations_beyond_their_memory_are_busy_until_others_end(self):
+        self.start('--feed-memory-bytes', '4MiB')
+        feed = self.feed()
+        region = self.client.region_of(b'k')
+
+        def register(request_id):
+            one = feed.register(region, self.begin, request_id, start_key=boundary(b'a' * 200_000),
+                                end_key=boundary(b'b' * 200_000))
+            feed.until('an answer', lambda: one.error or one.is_initialized)
+            return one
+        first, second, third = map(register, (1, 2, 3))
+        self.assertEqual((first.error, second.error), (None, None))
+        self.assertIn(b'too many', third.error.server_is_busy.reason)
+        feed.send(request_id=1, deregister={})
+        wait_until('room', lambda: register(3).is_initialized)
+
 
 @without('access', 'tls')  # It sets up access control itself.
 class Access(FeedTest):

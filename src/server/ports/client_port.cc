@@ -72,7 +72,8 @@ void ClientPort::CreateTikvServices(const ServerOptions& options, rpc::Methods* 
       rpc::RegisterChangeDataService({.feeds = node.feeds(),
                                       .store = node.store(),
                                       .config = served,
-                                      .registration_bytes = options.feed_memory_bytes / 4},
+                                      .registration_bytes = options.feed_memory_bytes / 4,
+                                      .executor = &threads_.feeds()},
                                      methods);
   const br::StoragePolicy storage = br::StoragePolicy::Parse(options.external_storage).value();
   const br::Deps br_deps{.node = node,

@@ -6,6 +6,10 @@
 #include "rpc/services/methods.h"
 #include "rpc/services/request_validation.h"
 
+namespace rutile {
+class Executor;
+}  // namespace rutile
+
 namespace rutile::feed {
 class Feeds;
 }  // namespace rutile::feed
@@ -24,6 +28,9 @@ struct ChangeDataDeps {
   // The memory for what all streams remember about their registrations. Further registrations get
   // `server_is_busy`.
   std::size_t registration_bytes = std::size_t{64} << 20;
+  // The executor of `feeds`. If it is set, requests that wait in its queue count against
+  // `registration_bytes`, which bounds that queue.
+  Executor* executor = nullptr;
 };
 
 // Registers TiKV's change feed service, cdcpb.ChangeData, with Rutile's extensions. It has no

@@ -3,6 +3,7 @@
 #include <utility>
 #include <variant>
 
+#include "env/env.h"
 #include "proto/kvrpcpb.pb.h"
 #include "store/store.h"
 
@@ -102,7 +103,7 @@ void FeedStream::Handle(const cdcpb::ChangeDataRequest& request) {
   const feed::RegistrationId client_id{.request = request.request_id(),
                                        .region = RegionId(request.region_id())};
   if (request.extension().expedite()) {
-    if (consumer_) context_->deps.feeds.Expedite(*consumer_);
+    Expedite();
   } else if (request.has_deregister()) {
     for (const feed::RegistrationId id : registrations_.Select(client_id)) Deregister(id);
   } else if (request.has_notify_txn_status()) {
@@ -157,8 +158,31 @@ std::optional<cdcpb::Error> FeedStream::Register(const cdcpb::ChangeDataRequest&
 }
 
 void FeedStream::Deregister(feed::RegistrationId internal_id) {
-  registrations_.Abandon(internal_id);
   context_->deps.feeds.Deregister(*consumer_, internal_id);
+  ChargeWhileQueued(registrations_.Find(internal_id)->charge.bytes());
+  registrations_.Abandon(internal_id);
+}
+
+void FeedStream::Expedite() {
+  if (!consumer_ || is_expedite_queued_) return;
+  context_->deps.feeds.Expedite(*consumer_);
+  if (context_->deps.executor == nullptr) return;
+  is_expedite_queued_ = true;
+  context_->deps.executor->Post([self = shared_from_this()] {
+    MutexLock lock(self->mutex_);
+    self->is_expedite_queued_ = false;
+  });
+}
+
+void FeedStream::ChargeWhileQueued(std::size_t bytes) const {
+  // The charge is destroyed first, because the context owns its quota.
+  struct Held {
+    std::shared_ptr<StreamContext> context;
+    QuotaCharge charge;
+  };
+  if (context_->deps.executor == nullptr) return;
+  context_->deps.executor->Post(
+      [held = Held{context_, QuotaCharge::Force(context_->registrations, bytes)}] {});
 }
 
 std::optional<std::string> FeedStream::FindDenial(const KeyRange& keys) const {
@@ -242,9 +266,13 @@ void FeedStream::ReportError(feed::RegistrationId client_id, cdcpb::Error error)
 void FeedStream::End(Status status) {
   if (std::exchange(has_ended_, true)) return;
   unsent_status_ = std::move(status);
-  registrations_.Clear();
-  if (consumer_) context_->deps.feeds.Close(*consumer_);
+  if (!consumer_) return;
+  context_->deps.feeds.Close(*consumer_);
   consumer_.reset();
+  std::size_t bytes = 0;
+  for (const auto& [id, entry] : registrations_.entries()) bytes += entry.charge.bytes();
+  ChargeWhileQueued(bytes);
+  registrations_.Clear();
 }
 
 void FeedStream::Flush() {

@@ -1,5 +1,6 @@
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <memory>
 #include <optional>
@@ -61,6 +62,9 @@ class FeedStream final : public feed::Sink, public std::enable_shared_from_this<
   // Returns the error that rejects the registration, if any.
   std::optional<cdcpb::Error> Register(const cdcpb::ChangeDataRequest& request) REQUIRES(mutex_);
   void Deregister(feed::RegistrationId internal_id) REQUIRES(mutex_);
+  void Expedite() REQUIRES(mutex_);
+  // Charges `bytes` until the feed executor has run what was posted so far.
+  void ChargeWhileQueued(std::size_t bytes) const;
   // Returns why the caller may not read `keys`, or nullopt if it may.
   std::optional<std::string> FindDenial(const KeyRange& keys) const;
   void EndDeniedRegistrations() REQUIRES(mutex_);
@@ -93,6 +97,7 @@ class FeedStream final : public feed::Sink, public std::enable_shared_from_this<
   RegistrationTable registrations_ GUARDED_BY(mutex_);
   // All registrations were allowed under this version of the access policy, or a later one.
   std::uint64_t policy_version_ GUARDED_BY(mutex_) = 0;
+  bool is_expedite_queued_ GUARDED_BY(mutex_) = false;
   bool has_ended_ GUARDED_BY(mutex_) = false;
   std::optional<Status> unsent_status_ GUARDED_BY(mutex_);  // End() sets it and Flush() takes it.
   bool is_flushing_ GUARDED_BY(mutex_) = false;
