@@ -55,7 +55,7 @@ LAYERS = {
                          'transport', 'transport_h2', 'bench', 'sim', 'recovery', 'server', 'monitoring', 'br',
                          'external', 'copy'},
     'sim': BELOW_NODE | {'client', 'cop', 'node', 'proto', 'rpc_services', 'testing', 'raft_testing', 'sim_oracle',
-                         'sim_picture', 'recovery'},
+                         'sim_picture', 'recovery', 'transport'},
     'bench': BELOW_NODE | {'client', 'client_grpc', 'cop', 'node', 'proto', 'rpc', 'rpc_services', 'testing',
                            'transport_h2'},
     'testing': set(),

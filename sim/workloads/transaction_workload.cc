@@ -31,6 +31,7 @@ constexpr std::size_t kLongValueBytes = 300;  // Too long to be inlined in the w
 const std::string kAccountPrefix = std::string(kTransactionPrefix) + "account-";
 const std::string kListPrefix = std::string(kTransactionPrefix) + "list-";
 const std::string kKeyPrefix = std::string(kTransactionPrefix) + "key-";
+const std::string kLargePrefix = std::string(kTransactionPrefix) + "large-";
 
 // An account's value is its balance followed by a suffix that makes the value unique.
 std::int64_t BalanceOf(const Pairs& pairs, const std::string& key) {
@@ -240,6 +241,7 @@ void TransactionWorkload::MaybeScheduleCrash(Client& client, std::uint64_t calls
 }
 
 void TransactionWorkload::Run(Client& client, const Transaction& transaction) {
+  if (options_.large_keys > 0 && random_.OneIn(16)) return WriteMany(client, transaction);
   const std::uint64_t what = random_.Below(12);
   if (what < 3) return Transfer(client, transaction);
   if (what < 5) return Sum(client, transaction, /*by_scan=*/what == 4);
@@ -412,6 +414,14 @@ void TransactionWorkload::WriteOneOfTwo(Client& client, const Transaction& trans
            Commit(client, transaction);
          });
        });
+}
+
+// Writes enough keys to span several regions, requests and change feed messages.
+void TransactionWorkload::WriteMany(Client& client, const Transaction& transaction) {
+  for (std::size_t i = random_.Below(options_.large_keys); i < options_.large_keys; ++i) {
+    Put(client, transaction, kLargePrefix + std::to_string(i), NewValue("many"));
+  }
+  Commit(client, transaction);
 }
 
 void TransactionWorkload::Sum(Client& client, const Transaction& transaction, bool by_scan) {

@@ -44,6 +44,8 @@ class TransactionWorkload {
     bool readers_pass = true;  // Readers push min_commit_ts instead of waiting for locks.
     bool follower_reads = false;
     std::size_t lists = 2;
+    // If positive, some transactions write up to this many keys at once.
+    std::size_t large_keys = 0;
     // The percentages of transactions that use each protocol.
     std::uint64_t pessimistic_percent = 0;
     std::uint64_t async_percent = 0;
@@ -96,6 +98,7 @@ class TransactionWorkload {
   void Transfer(Client& client, const Transaction& transaction);
   void Append(Client& client, const Transaction& transaction);
   void WriteOneOfTwo(Client& client, const Transaction& transaction);
+  void WriteMany(Client& client, const Transaction& transaction);
   void Sum(Client& client, const Transaction& transaction, bool by_scan);
   void CheckSum(const TransactionRecord& record, const Pairs& pairs);
   void ReadAndWrite(Client& client, const Transaction& transaction);
