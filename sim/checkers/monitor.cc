@@ -86,6 +86,16 @@ std::optional<std::uint64_t> HashOf(const engine::Snapshot& snapshot, const stor
     if (!iterator->status().ok()) return std::nullopt;
     hash = hash * 31 + 1;
   }
+  if (is_placement) return hash;
+  // The history metadata is left out, because an ingestion writes it ahead of the applied index.
+  const auto history = snapshot.NewIterator(
+      ColumnFamily::kWrite, kv::RawHistoryBounds({region.start_key, region.end_key}));
+  for (history->Seek(""); history->Valid(); history->Next()) {
+    hash = codec::Crc64(history->key(), hash) * 31;
+    hash = codec::Crc64(history->value(), hash) * 31;
+    ++*pairs;
+  }
+  if (!history->status().ok()) return std::nullopt;
   return hash;
 }
 

@@ -69,6 +69,9 @@ rutile_test(kv
     bulk/imports_test.cc
     bulk/raw_snapshots_test.cc
     bulk/txn_export_test.cc
+    changes/history_formats_test.cc
+    changes/region_history_test.cc
+    changes/replicated_history_test.cc
     changes/timestamped_writes_test.cc
     consistency/check_pass_test.cc
     consistency/consistency_checker_test.cc

@@ -75,9 +75,10 @@ Status RegionHistory::Record(const store::Command& command, store::ApplyBatch& b
   } else if (command.is_import) {
     AddBulkChange(BulkChangeOfImport(command), &metadata_.bulk_changes);
     Save(batch);
-  } else {
-    if (IsRawWrite(command)) RUTILE_RETURN_IF_ERROR(RecordRawWrite(command, batch));
+  } else if (command.mutations.front().kind == store::Mutation::Kind::kDeleteRange) {
     RecordRangeDeletions(command, batch);
+  } else if (IsRawWrite(command)) {
+    return RecordRawWrite(command, batch);
   }
   return {};
 }
@@ -96,7 +97,8 @@ Status RegionHistory::RecordRawWrite(const store::Command& command, store::Apply
   return {};
 }
 
-// A transactional range deletion includes the default CF, so it also deletes any raw keys.
+// A transactional range deletion includes the default CF, so it also deletes any raw keys. Range
+// deletions have timestamps even while raw history is off, so they do not start it.
 void RegionHistory::RecordRangeDeletions(const store::Command& command, store::ApplyBatch& batch) {
   bool is_changed = false;
   for (const store::Mutation& mutation : command.mutations) {
