@@ -1,8 +1,10 @@
 #include "backup/cluster.h"
 
 #include <fmt/core.h>
+#include <strings.h>
 
 #include <algorithm>
+#include <array>
 #include <future>
 #include <thread>
 
@@ -327,9 +329,14 @@ Result<bool> Cluster::HasRawHistory() {
                                                                  GetSettingsRequest());
   if (response.status().code() == Code::kUnimplemented) return false;
   RUTILE_RETURN_IF_ERROR(response.status());
-  return std::ranges::any_of(response.value().settings(), [](const NodeSetting& setting) {
-    return setting.name() == "raw-history" && setting.value() == "true";
-  });
+  // A value has the spelling that the operator gave it.
+  static constexpr std::array kOff = {"", "0", "false", "off", "no", "disable", "f", "n", "-"};
+  for (const NodeSetting& setting : response.value().settings()) {
+    if (setting.name() != "raw-history") continue;
+    return std::ranges::none_of(
+        kOff, [&](const char* off) { return ::strcasecmp(setting.value().c_str(), off) == 0; });
+  }
+  return false;
 }
 
 }  // namespace rutile::backup
