@@ -35,7 +35,9 @@ rutile_library(backup
 # These tests need no cluster. End-to-end backups are tested in tests/cluster/test_backup.py.
 rutile_test(backup
   SOURCES
+    log/feed_copier_test.cc
     ranges_test.cc
+    repository/bulk_changes_test.cc
     repository/catalog_test.cc
     repository/cipher_test.cc
     repository/layers_test.cc
