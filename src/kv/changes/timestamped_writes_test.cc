@@ -22,7 +22,7 @@ using ::testing::HasSubstr;
 using ::testing::IsEmpty;
 using ::testing::Pair;
 
-// Turns raw history on in all stores. Their TSO issues 101, 102 and so on, and the test can delay
+// Turns raw history on in all stores. Their TSO grants 101, 102 and so on, and the test can delay
 // its responses.
 class TimestampedWritesTest : public testing::RawStores {
  protected:
