@@ -96,6 +96,7 @@ rutile_library(sim
     workloads/feed_consumer.cc
     workloads/feed_workload.cc
     workloads/gc_workload.cc
+    workloads/pipelined_commit.cc
     workloads/register_workload.cc
     workloads/sql_workload.cc
     workloads/table_import.cc

@@ -11,6 +11,7 @@
 #include <variant>
 
 #include "base/diagnostics/probe.h"
+#include "sim/workloads/pipelined_commit.h"
 #include "sim/workloads/table_rows.h"
 #include "sim/workloads/transaction_records.h"
 
@@ -133,22 +134,29 @@ void TransactionWorkload::RestartClient(Client& client) {
     world_.After(Duration(0), [this, &client] { OnClientCrash(client); });
   };
   client.is_relaxed = is_relaxed_;
-  const Duration timeout = is_relaxed_ ? kRelaxedTxnTimeout : options_.timeout;
-  const client::Connect connect = network_.Connector([](StoreId) {});
-  client.txn_client = std::make_unique<client::TxnClient>(
-      client::TxnClientOptions{.endpoints = network_.Endpoints(client.index),
-                               .timeout = 5 * timeout,
-                               .attempt_timeout = timeout,
-                               .lock_ttl = is_relaxed_ ? kRelaxedLockTtl : options_.lock_ttl,
-                               .batch_keys = options_.batch_keys,
-                               .async_keys = options_.async_keys,
-                               .commit_window = options_.commit_window,
-                               .readers_pass = options_.readers_pass,
-                               .follower_reads = options_.follower_reads},
-      [connect, incarnation = client.incarnation](const std::string& address) {
-        return std::make_unique<CrashingChannel>(connect(address), incarnation);
-      },
-      network_.clock(), client.random, network_.executor());
+  client.txn_client =
+      std::make_unique<client::TxnClient>(ClientOptions(client), Connector(client),
+                                          network_.clock(), client.random, network_.executor());
+}
+
+client::TxnClientOptions TransactionWorkload::ClientOptions(const Client& client) const {
+  const Duration timeout = client.is_relaxed ? kRelaxedTxnTimeout : options_.timeout;
+  return {.endpoints = network_.Endpoints(client.index),
+          .timeout = 5 * timeout,
+          .attempt_timeout = timeout,
+          .lock_ttl = client.is_relaxed ? kRelaxedLockTtl : options_.lock_ttl,
+          .batch_keys = options_.batch_keys,
+          .async_keys = options_.async_keys,
+          .commit_window = options_.commit_window,
+          .readers_pass = options_.readers_pass,
+          .follower_reads = options_.follower_reads};
+}
+
+client::Connect TransactionWorkload::Connector(const Client& client) {
+  return [connect = network_.Connector([](StoreId) {}),
+          incarnation = client.incarnation](const std::string& address) {
+    return std::make_unique<CrashingChannel>(connect(address), incarnation);
+  };
 }
 
 void TransactionWorkload::OnClientCrash(Client& client) {
@@ -421,7 +429,26 @@ void TransactionWorkload::WriteMany(Client& client, const Transaction& transacti
   for (std::size_t i = random_.Below(options_.large_keys); i < options_.large_keys; ++i) {
     Put(client, transaction, kLargePrefix + std::to_string(i), NewValue("many"));
   }
-  Commit(client, transaction);
+  random_.OneIn(2) ? Commit(client, transaction) : CommitPipelined(client, transaction->start());
+}
+
+void TransactionWorkload::CommitPipelined(Client& client, client::Timestamp start) {
+  PipelinedTransaction pipelined{.start = start, .heartbeats = random_.Below(4)};
+  for (const auto& [key, write] : client.record.writes) pipelined.puts.emplace(key, write.value);
+  client.is_committing = true;
+  client.record.committing = world_.Now();
+  client.record.may_skip_second_phase = false;
+  MaybeScheduleCrash(client, 2 * client.record.writes.size() + 4);
+  RunPipelinedCommit(
+      std::make_shared<client::TxnCore>(ClientOptions(client), Connector(client), network_.clock(),
+                                        client.random, network_.executor()),
+      network_, std::move(pipelined),
+      [this, &client, incarnation = client.incarnation](TxnOutcome outcome,
+                                                        client::Timestamp commit) {
+        if (incarnation->is_dead) return;
+        client.record.commit = commit.value();
+        Finish(client, outcome);
+      });
 }
 
 void TransactionWorkload::Sum(Client& client, const Transaction& transaction, bool by_scan) {
