@@ -56,8 +56,9 @@ rutile_test(client
     txn/held_locks_test.cc
     txn/txn_commit_test.cc
     txn_client_test.cc
+    watch/watch_test.cc
     write_buffer_test.cc
-  DEPS base client codec env proto)
+  DEPS base client codec env proto transport)
 
 rutile_test(client_grpc
   SOURCES await_test.cc client_test.cc
