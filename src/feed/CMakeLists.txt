@@ -1,6 +1,7 @@
 rutile_library(feed
   SOURCES
     consumer.cc
+    errors.cc
     events.cc
     feeds.cc
     incremental_scan.cc
@@ -10,5 +11,7 @@ rutile_library(feed
     outbox.cc
     region_feed.cc
     registration.cc
+    replica_view.cc
     row_reader.cc
+    watched_regions.cc
   DEPS base codec env engine mvcc txn store kv)
