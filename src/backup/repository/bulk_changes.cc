@@ -5,7 +5,7 @@
 #include <utility>
 
 #include "backup/repository/repository.h"
-#include "client/txn_error.h"
+#include "client/routing/key_codec.h"
 
 namespace rutile::backup {
 namespace {
