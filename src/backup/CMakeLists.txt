@@ -5,14 +5,9 @@ rutile_library(backup
   SOURCES
     cluster.cc
     create.cc
-    log/change_stream.cc
-    log/commit_export.cc
-    log/feed_copier.cc
-    log/log_backup.cc
-    log/segment_writer.cc
+    log_backup.cc
     progress_records.cc
     ranges.cc
-    repository/bulk_changes.cc
     repository/catalog.cc
     repository/cipher.cc
     repository/file_check.cc
@@ -23,7 +18,6 @@ rutile_library(backup
     repository/repository.cc
     repository/verify.cc
     restore.cc
-    restore_plan.cc
     rules.cc
     snapshot.cc
     sst_target.cc
@@ -35,13 +29,11 @@ rutile_library(backup
 # These tests need no cluster. End-to-end backups are tested in tests/cluster/test_backup.py.
 rutile_test(backup
   SOURCES
-    log/feed_copier_test.cc
     ranges_test.cc
-    repository/bulk_changes_test.cc
     repository/catalog_test.cc
     repository/cipher_test.cc
     repository/layers_test.cc
     repository/location_lock_test.cc
     repository/prune_test.cc
     rules_test.cc
-  DEPS backup base client crypto env pairs proto)
+  DEPS backup base crypto env proto)

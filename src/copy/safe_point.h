@@ -2,7 +2,6 @@
 
 #include <cstdint>
 #include <string>
-#include <utility>
 
 #include "backup/cluster.h"
 #include "base/status.h"
@@ -16,9 +15,7 @@ namespace rutile::copy {
 class SafePoint {
  public:
   SafePoint(backup::Cluster& cluster, std::uint64_t timestamp, Duration ttl)
-      : SafePoint(cluster, "copy-" + std::to_string(timestamp), timestamp, ttl) {}
-  SafePoint(backup::Cluster& cluster, std::string service, std::uint64_t timestamp, Duration ttl)
-      : cluster_(cluster), service_(std::move(service)), timestamp_(timestamp), ttl_(ttl) {}
+      : cluster_(cluster), timestamp_(timestamp), ttl_(ttl) {}
 
   // Sets or extends the safe point. Returns kOutOfRange if GC has passed the timestamp, in which
   // case earlier reads may have been wrong.
@@ -28,11 +25,10 @@ class SafePoint {
   // Ignores errors, because the safe point expires by itself.
   void Remove();
 
-  const std::string& service() const { return service_; }
+  std::string service() const { return "copy-" + std::to_string(timestamp_); }
 
  private:
   backup::Cluster& cluster_;
-  const std::string service_;
   const std::uint64_t timestamp_;
   const Duration ttl_;
   const posix::BootClock clock_;

@@ -51,7 +51,6 @@ struct StatusInput {
   StatusScope scope = {};
   ProcessStatus process = {};
   std::string health_json = "{}";  // See HealthJson().
-  std::string feeds_json = "{}";   // See FeedsJson().
 };
 
 // Returns the name of a peer's role in the status.

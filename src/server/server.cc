@@ -65,8 +65,7 @@ node::Node::Options NodeOptionsOf(const ServerOptions& options) {
           .cluster_version = options.cluster_version,
           .zone = options.zone,
           .is_encrypted = !options.encryption_key_file.empty(),
-          .wal = options.log,
-          .feed_memory_bytes = options.feed_memory_bytes};
+          .wal = options.log};
 }
 
 Duration ElectionTimeoutOf(const ServerOptions& options) {
@@ -301,8 +300,7 @@ Status Server::Impl::OpenNode(const Process& process, std::size_t max_engine_fil
       .on_removed = membership_->RemovalCallback(),
       .process_status = [this] { return DescribeProcess(); },
       .probe_files = &directory_.files(),
-      .imports = threads_.imports(),
-      .feeds = &threads_.feeds()};
+      .imports = threads_.imports()};
   RUTILE_ASSIGN_OR_RETURN(node_, node::Node::Open(std::move(node_options), std::move(environment)));
   return {};
 }
@@ -452,7 +450,6 @@ void Server::Impl::Reconfigure(const ServerOptions& next) {
 
 void Server::Impl::Watch() {
   settings_->Update(*node_->placement().View()->settings);
-  client_port_->CheckFeedAccess();
   security_->ReloadCertificates(options_.advertise);
   directory_.CheckEncryption(name(), node_->placement(), node_->problems());
   directory_.CheckDeletedFiles(clock_.Now(), node_->problems());

@@ -4,7 +4,6 @@
 #include <variant>
 
 #include "base/diagnostics/probe.h"
-#include "kv/changes/timestamped_writes.h"
 
 namespace rutile::kv {
 namespace {
@@ -117,7 +116,11 @@ bool SstIngester::TryWriteEntry(Ingestion& ingestion, const std::vector<std::str
     auto* error = std::get_if<store::RegionError>(&outcome);
     error != nullptr ? done(std::move(*error)) : done(Ingested{});
   };
-  Write(ingestion.header, std::move(command), std::move(done));
+  // NOLINTNEXTLINE(clang-analyzer-cplusplus.NewDeleteLeaks): the hold owns it until it has run.
+  deps_.writes.RunOrDefer([&store = deps_.store, header = ingestion.header,
+                           command = std::move(command), done = std::move(done)]() mutable {
+    store.Write(header, std::move(command), std::move(done));
+  });
   return true;
 }
 
@@ -162,16 +165,10 @@ void SstIngester::Propose(const IngestionId& id, const Ingestion& ingestion) {
       error != nullptr ? self->Finish(id, std::move(*error)) : self->Finish(id, Ingested{});
     });
   };
-  Write(ingestion.header, std::move(command), std::move(done));
-}
-
-void SstIngester::Write(const store::RequestHeader& header, store::Command command,
-                        store::WriteDone done) {
-  command.is_import = true;
   // NOLINTNEXTLINE(clang-analyzer-cplusplus.NewDeleteLeaks): the hold owns it until it has run.
-  deps_.writes.RunOrDefer([&store = deps_.store, writes = deps_.timestamped_writes, header,
+  deps_.writes.RunOrDefer([&store = deps_.store, header = ingestion.header,
                            command = std::move(command), done = std::move(done)]() mutable {
-    WriteWithTimestamp(store, writes, header, std::move(command), std::move(done));
+    store.Write(header, std::move(command), std::move(done));
   });
 }
 

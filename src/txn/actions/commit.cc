@@ -58,10 +58,8 @@ Status CommitKey(mvcc::Reader& reader, const CommitRequest& request, const std::
                                                  .min_commit_ts = min_commit_ts});
     return {};
   }
-  Write write = {.kind = KindOf(lock->kind),
-                 .start_ts = request.start_ts,
-                 .short_value = lock->short_value,
-                 .source = lock->source};
+  Write write = {
+      .kind = KindOf(lock->kind), .start_ts = request.start_ts, .short_value = lock->short_value};
   RUTILE_RETURN_IF_ERROR(
       AddCommitRecord(reader, key, request.commit_ts, std::move(write), outcome));
   key_lock.Remove(&outcome->changes);

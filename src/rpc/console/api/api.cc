@@ -35,7 +35,6 @@ void AddApiRoutes(const Sources& sources, HttpRouter& router) {
   add("events", RouteCost::kCompute, EventsView);
   add("operations", RouteCost::kBlocking, OperationsView);
   add("settings", RouteCost::kBlocking, SettingsView);
-  add("feeds", RouteCost::kBlocking, FeedsView);
   add("backups", RouteCost::kCompute, BackupsView);
 }
 

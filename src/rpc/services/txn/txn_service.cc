@@ -159,12 +159,6 @@ void FillLockResponse(const kvrpcpb::PessimisticLockRequest& request,
   }
 }
 
-// The source is dropped while some node could not read it. No change feed can exist until then.
-std::uint64_t SourceToRecord(const kvrpcpb::Context& context, const ServingConfig& config) {
-  if (context.txn_source() == 0) return 0;
-  return !config.txn_source_enabled || config.txn_source_enabled() ? context.txn_source() : 0;
-}
-
 }  // namespace
 
 template <class T, class Response, class Fill>
@@ -256,7 +250,6 @@ void TxnService::Prewrite(const kvrpcpb::PrewriteRequest& request,
     ToProto(prewrite.status(), response->add_errors());
     return done();
   }
-  prewrite.value().source = SourceToRecord(request.context(), config_);
   txn_.Prewrite(ToHeader(request.context()), std::move(prewrite).value(),
                 TxnCallback<txn::PrewriteOutcome>(
                     response, std::move(done),
@@ -275,7 +268,6 @@ void TxnService::Flush(const kvrpcpb::FlushRequest& request, kvrpcpb::FlushRespo
     ToProto(flush.status(), response->add_errors());
     return done();
   }
-  flush.value().source = SourceToRecord(request.context(), config_);
   txn_.Prewrite(ToHeader(request.context()), std::move(flush).value(),
                 TxnCallback<txn::PrewriteOutcome>(
                     response, std::move(done),
@@ -367,9 +359,7 @@ void TxnService::UnsafeDestroyRange(const kvrpcpb::UnsafeDestroyRangeRequest& re
                                   ? codec::KeyMode::kRaw
                                   : codec::KeyMode::kTransactional;
   if (RejectIfInvalidTxn(request, config_, response, done, mode)) return;
-  const auto destroy =
-      mode == codec::KeyMode::kRaw ? &kv::TxnKv::DestroyRawRange : &kv::TxnKv::DestroyRange;
-  (txn_.*destroy)(
+  txn_.DestroyRange(
       request.start_key(), request.end_key(),
       TxnCallback<kv::RangeRemoved>(response, std::move(done),
                                     [](kv::RangeRemoved, kvrpcpb::UnsafeDestroyRangeResponse*) {}));
