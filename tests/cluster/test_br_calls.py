@@ -110,6 +110,17 @@ class RestoreTest(BackupTest):
     def restore(self, files, **values):
         wait_until('the restore', lambda: not self.try_restore(files, **values))
 
+    def assert_ingestion_fails(self, words, attempt):
+        """Repeats `attempt` only after region errors, which new regions return until they have leaders."""
+        def is_refused():
+            errors = attempt()
+            # An error that has more than a message (field 1) is a region error.
+            if errors and words not in errors and all(set(fields(error)) - {1} for error in fields(errors)[1]):
+                return False
+            self.assertIn(words, errors)
+            return True
+        wait_until('the refusal', is_refused)
+
     def rule(self, old, new, **values):
         return {'old_key_prefix': self.txn + old, 'new_key_prefix': self.txn + new, **values}
 
@@ -191,7 +202,7 @@ class Tables(RestoreTest):
             self.assertEqual(self.send(self.nodes[0], IMPORT + 'Download', request).status, NOT_FOUND, words)
             wait_until(words, lambda: any(path.name in line and words in line
                                           for line in self.nodes[0].output()[before:].splitlines()))
-            wait_until('the refusal', lambda: b'import not found' in self.ingest(self.regions()[0], [request['sst']]))
+            self.assert_ingestion_fails(b'import not found', lambda: self.ingest(self.regions()[0], [request['sst']]))
             self.assertEqual(self.staged_files(), [])
 
         assert_fails('key is wrong', cipher_info={**CIPHER, 'cipher_key': bytes(16)})
@@ -251,8 +262,7 @@ class Keys(RestoreTest):
         self.move_to()
         split_and_await_routes(self.at, ['k0010'])
         own, other = (V2, V1TTL) if self.is_v2 else (V1TTL, V2)
-        # Until the new regions have leaders, the first error is a region error.
-        wait_until('the refusal', lambda: b'A raw backup in API V' in self.try_restore(files, api_version=other))
+        self.assert_ingestion_fails(b'A raw backup in API V', lambda: self.try_restore(files, api_version=other))
         self.restore(files, api_version=own)
         self.assertEqual(self.raw_keys(), lines(pairs))
         self.assertTrue(90_000 < int(self.ttl('k0003')) <= 100_000)
